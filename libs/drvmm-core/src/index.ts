@@ -82,7 +82,13 @@ export {
 } from './simulation/protocol-simulation.js';
 export { SyncMachine } from './sync/sync-machine.js';
 export { SyncNode, type SyncNodeOptions } from './sync/sync-node.js';
-export { GateMode, type SyncResult, SyncStatus } from './sync/sync-operation.js';
+export {
+  GateMode,
+  MAX_LEASE_MS,
+  type SyncOperation,
+  type SyncResult,
+  SyncStatus,
+} from './sync/sync-operation.js';
 export { SyncService, type SyncServiceEffect, type SyncServiceEvent } from './sync/sync-service.js';
 export { SyncSession, type SyncSessionOptions } from './sync/sync-session.js';
 export { type GateUser, SendGate } from './transport/send-gate.js';

@@ -21,3 +21,50 @@ export const DS_NEW = 1;
 /** Subscribes also to what there is already, as if it had just changed. */
 export const DS_INITIAL = 2;
 export const DS_NOHANG = 4;
+
+/*
+ * Calls that MINIX lacks: synchronization and process groups. In each request, [2] is the bytes of a name and the data is that
+ * name followed by a value, if the call has one. Those that wait give EAGAIN instead when [3] has DS_NOHANG.
+ */
+
+/** [3] DS_SHARED or DS_EXCLUSIVE; value: what DS_LEADER tells of the holder. Reply: (DS_TOKEN). */
+export const DS_LOCK = 0x810;
+/** [4] permits, [5] how many the semaphore has. Reply: (DS_TOKEN). */
+export const DS_SEM_ACQUIRE = 0x811;
+/** Releases a lock or permits. */
+export const DS_UNLOCK = 0x812;
+/** Reply: type bytes of the exclusive holder's value, data the value, (DS_TOKEN); ENOENT. */
+export const DS_LEADER = 0x813;
+/** [4] parties. Reply: 1 for the last to arrive, 0 for the others. */
+export const DS_BARRIER = 0x814;
+/** Value: the name of a lock that the caller holds exclusively. Reply: (DS_TOKEN) when it holds it again. */
+export const DS_COND_WAIT = 0x815;
+/** [4] not 0: wakes all. Reply: type how many were woken. */
+export const DS_COND_SIGNAL = 0x816;
+
+/** [3] DS_WITH_STATE. Reply: type the number of the first view with the caller. */
+export const DS_GROUP_JOIN = 0x820;
+export const DS_GROUP_LEAVE = 0x821;
+/** Value: the message. */
+export const DS_GROUP_SEND = 0x822;
+/** [4] room in bytes. Reply: type bytes, data, [2] GroupEventKind, [3] whom it is from or about, [4] the view's number. */
+export const DS_GROUP_RECEIVE = 0x823;
+/** [4] the view at whose beginning it was taken; value: the state. */
+export const DS_GROUP_STATE = 0x824;
+
+/** Modes of DS_LOCK: flock's numbers. */
+export const DS_SHARED = 1;
+export const DS_EXCLUSIVE = 2;
+/** The joiner receives nothing until an older member has given it the state. */
+export const DS_WITH_STATE = 1;
+/** The double of a reply that holds a fencing token. */
+export const DS_TOKEN = 1;
+
+export enum GroupEventKind {
+  Message = 1,
+  /** Data: the members' endpoints as i32, oldest first. */
+  View = 2,
+  /** A joiner waits for the state as it is at this event. */
+  StateWanted = 3,
+  State = 4,
+}

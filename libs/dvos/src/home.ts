@@ -240,6 +240,7 @@ export class Home implements PmActions {
     for (const entry of starting) {
       const { endpoint, index } = entry;
       this.origins.undo(entry);
+      this.#o.ds.detach(endpoint);
       this.#o.ipc.forgetLocation(endpoint);
       if (this.#o.nodes.isUp(index)) await this.#kill(index, endpoint);
     }
@@ -587,6 +588,7 @@ export class Home implements PmActions {
   }
 
   async #beginAgain(entry: ProcessEntry, reason: string): Promise<void> {
+    this.#o.ds.detach(entry.endpoint);
     this.#o.ipc.forgetLocation(entry.endpoint);
     try {
       await this.origins.beginAgain(entry);
@@ -606,6 +608,7 @@ export class Home implements PmActions {
     for (const endpoint of vfs.endpoints()) {
       if (this.table.byEndpoint(endpoint) !== undefined) continue;
       vfs.detach(endpoint);
+      this.#o.ds.detach(endpoint);
       for (const { index } of nodes.up()) void this.#kill(index, endpoint, DAMAGED);
     }
   }

@@ -74,7 +74,7 @@ export function openStorage({
     onDevice,
     onLimited,
   });
-  const ds = new DsServer(port(DS), handover?.ds);
+  const ds = new DsServer(port(DS), (endpoint) => vfs.control.has(endpoint), handover?.ds);
   return {
     vfs: vfs.control,
     tty: tty.control,

@@ -126,7 +126,7 @@ export class SyncMachine implements StateMachine {
     return notices;
   }
 
-  holdersOf(name: string): readonly { session: SessionId; mode: GateMode; permits: number; token: number }[] {
+  holdersOf(name: string): readonly Hold[] {
     return this.#gates.get(name)?.holders ?? [];
   }
 
@@ -138,8 +138,13 @@ export class SyncMachine implements StateMachine {
       if (!(error instanceof CodecGarbage)) throw error;
       return encodeResult(syncResult(SyncStatus.Malformed));
     }
+    return encodeResult(this.perform(command, index));
+  }
+
+  /** `apply` without the encoding, for who has checked the sizes. `index` names the session that an `open` begins. */
+  perform(command: SyncCommand, index: number): SyncResult {
     this.#advance(command.timeMs);
-    return encodeResult(this.#perform(command, index));
+    return this.#perform(command, index);
   }
 
   query(bytes: Uint8Array): Uint8Array {
@@ -273,7 +278,11 @@ export class SyncMachine implements StateMachine {
   #end(session: Session): void {
     this.#sessions.delete(session.id);
     if (this.leavesBehind(session.id)) return;
-    const isOther = (one: { session: SessionId }): boolean => one.session !== session.id;
+    this.#withdraw(session, (one) => one.session !== session.id);
+  }
+
+  /** Takes the session's requests out of all objects, but those for which `isOther` holds. */
+  #withdraw(session: Session, isOther: (one: { session: SessionId; sequence: number }) => boolean): void {
     for (const name of session.involved) {
       const barrier = this.#barriers.get(name);
       if (barrier !== undefined) {
@@ -291,7 +300,18 @@ export class SyncMachine implements StateMachine {
         gate.queue = gate.queue.filter(isOther);
         this.#admit(name, gate);
       }
+      this.#forgetIfDone(session.id, name);
     }
+  }
+
+  /** A session remembers a name only while it holds or awaits something of that name: else it would grow without end. */
+  #forgetIfDone(id: SessionId, name: string): void {
+    const isOwn = (one: { session: SessionId }): boolean => one.session === id;
+    const gate = this.#gates.get(name);
+    if (gate?.holders.some(isOwn) || gate?.queue.some(isOwn)) return;
+    if (this.#barriers.get(name)?.waiting.some(isOwn) || this.#conditions.get(name)?.waiting.some(isOwn))
+      return;
+    this.#sessions.get(id)?.involved.delete(name);
   }
 
   #tell(sessionId: SessionId, sequence: number, result: SyncResult): void {
@@ -366,6 +386,7 @@ export class SyncMachine implements StateMachine {
     const at = gate?.holders.findIndex((hold) => this.isHold(hold, session.id, token)) ?? -1;
     if (gate === undefined || at < 0) return syncResult(SyncStatus.NotHeld);
     gate.holders.splice(at, 1);
+    this.#forgetIfDone(session.id, name);
     this.#admit(name, gate);
     return syncResult(SyncStatus.Done);
   }
@@ -380,7 +401,10 @@ export class SyncMachine implements StateMachine {
     barrier.waiting.push({ session: session.id, sequence });
     if (barrier.waiting.length < parties) return syncResult(SyncStatus.Waiting);
     this.#barriers.delete(name);
-    for (const one of barrier.waiting) this.#tell(one.session, one.sequence, syncResult(SyncStatus.Done));
+    for (const one of barrier.waiting) {
+      this.#tell(one.session, one.sequence, syncResult(SyncStatus.Done));
+      this.#forgetIfDone(one.session, name);
+    }
     return syncResult(SyncStatus.Done);
   }
 
@@ -412,6 +436,7 @@ export class SyncMachine implements StateMachine {
       this.#sessions.get(session)?.involved.add(lock);
       gate.queue.push({ session, sequence, mode: GateMode.Exclusive, permits: 1, value: EMPTY });
       this.#admit(lock, gate);
+      this.#forgetIfDone(session, name);
     }
     return syncResult(SyncStatus.Done, woken.length);
   }
@@ -419,19 +444,8 @@ export class SyncMachine implements StateMachine {
   #cancel(session: Session, target: number): SyncResult {
     const now = session.results.get(target);
     if (now?.status !== SyncStatus.Waiting) return now ?? syncResult(SyncStatus.Forgotten);
-    const isOther = (one: { session: SessionId; sequence: number }): boolean =>
-      one.session !== session.id || one.sequence !== target;
     session.results.set(target, syncResult(SyncStatus.Cancelled));
-    for (const name of session.involved) {
-      const barrier = this.#barriers.get(name);
-      if (barrier !== undefined) barrier.waiting = barrier.waiting.filter(isOther);
-      const condition = this.#conditions.get(name);
-      if (condition !== undefined) condition.waiting = condition.waiting.filter(isOther);
-      const gate = this.#gates.get(name);
-      if (gate === undefined) continue;
-      gate.queue = gate.queue.filter(isOther);
-      this.#admit(name, gate);
-    }
+    this.#withdraw(session, (one) => one.session !== session.id || one.sequence !== target);
     return syncResult(SyncStatus.Cancelled);
   }
 

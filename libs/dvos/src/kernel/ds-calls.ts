@@ -6,16 +6,26 @@ import type { Caller } from './caller.js';
 
 type Piece = readonly [pointer: number, length: number];
 
-/** @returns the reply's type, SUSPENDED, or why it was not sent */
-function askDs(c: Caller, call: number, flags: number, first: Piece, second: Piece = NOTHING): number {
+/** Sends both pieces as the data. @returns the reply's type, SUSPENDED, or why it was not sent */
+export function askDs(
+  c: Caller,
+  call: number,
+  flags: number,
+  first: Piece,
+  second: Piece = NOTHING,
+  word4 = 0,
+  word5 = 0,
+): number {
   if (c.step === 0) {
     if (!isInside(c, ...first) || !isInside(c, ...second)) return EFAULT;
+    if ((first[1] >>> 0) + (second[1] >>> 0) > MAX_RIDING_BYTES) return E2BIG;
     const data = Buffer.concat([pieceOf(c, first), pieceOf(c, second)]);
-    if (data.length > MAX_RIDING_BYTES) return E2BIG;
     c.message.clear();
     c.message.type = call;
     c.message.words[2] = first[1];
     c.message.words[3] = flags;
+    c.message.words[4] = word4;
+    c.message.words[5] = word5;
     c.step = 1;
     if (c.sendrec(DS, data) === SUSPENDED) return SUSPENDED;
   }
@@ -23,7 +33,7 @@ function askDs(c: Caller, call: number, flags: number, first: Piece, second: Pie
 }
 
 /** The same, and as much of the answer as there is room for. @returns the length of all of it */
-function fetch(c: Caller, [pointer, room]: Piece, ask: () => number): number {
+export function fetch(c: Caller, [pointer, room]: Piece, ask: () => number): number {
   if (!isInside(c, pointer, room)) return EFAULT;
   const length = ask();
   if (length > 0) c.bytes().set(c.replyData().subarray(0, room >>> 0), pointer >>> 0);
@@ -54,4 +64,4 @@ export const dsCalls = {
   ) => fetch(c, [names, room], () => askDs(c, DS_LIST, 0, [prefix, length], [after, bytes])),
 };
 
-const NOTHING: Piece = [0, 0];
+export const NOTHING: Piece = [0, 0];

@@ -8,6 +8,7 @@ import {
   OK,
   SUSPENDED,
 } from '@drvs/drvmm-core';
+import { coordinationCalls } from './coordination-calls.js';
 import { dsCalls } from './ds-calls.js';
 import { fileCalls } from './file-calls.js';
 import { jumpCalls } from './jumps.js';
@@ -163,6 +164,7 @@ export function dvosCalls(node: NodeView): SystemCalls {
     ...jumpCalls,
     ...termsCalls,
     ...dsCalls,
+    ...coordinationCalls,
     ...socketCalls,
   } as unknown as SystemCalls;
 }

@@ -179,6 +179,30 @@ const DVOS: Readonly<Record<string, readonly [Letters, Letters, ImportKind]>> = 
   ds_check: ['iii', 'i', 'blocking'],
   /** (what names begin with, length, a name, length, pointer, room) -> the length of the names behind that one, NUL-ended */
   ds_list: ['iiiiii', 'i', 'blocking'],
+  /** (name, length, flags as in flock, pointer to a u64 fencing token or 0) */
+  lock: ['iiii', 'i', 'blocking'],
+  /** (name, length, permits, capacity, 4: does not wait, token) */
+  sem_acquire: ['iiiiii', 'i', 'blocking'],
+  /** (name, length, value, length, 4: does not wait, token) */
+  elect: ['iiiiii', 'i', 'blocking'],
+  /** (name, length, pointer, room, token) -> the length of the leader's value */
+  leader: ['iiiii', 'i', 'blocking'],
+  unlock: ['ii', 'i', 'blocking'],
+  /** (name, length, parties) -> 1 for the last to arrive */
+  barrier: ['iii', 'i', 'blocking'],
+  /** (name, length, a lock's name, length, token) */
+  cond_wait: ['iiiii', 'i', 'blocking'],
+  /** (name, length, 1: all) -> how many were woken */
+  cond_signal: ['iii', 'i', 'blocking'],
+  /** (name, length, 1: waits for the state) -> the view's number */
+  group_join: ['iii', 'i', 'blocking'],
+  group_leave: ['ii', 'i', 'blocking'],
+  /** (name, length, pointer, length, 4: does not wait) */
+  group_send: ['iiiii', 'i', 'blocking'],
+  /** (name, length, pointer to i32 kind, member and view, pointer, room, 4: does not wait) -> bytes */
+  group_receive: ['iiiiii', 'i', 'blocking'],
+  /** (name, length, a view's number, pointer, length) */
+  group_state: ['iiiii', 'i', 'blocking'],
   /** (pointer, flags: 1 both close at exec): the reading and the writing descriptor, an i32 each. */
   pipe: ['ii', 'i', 'blocking'],
   /** (fd, least) -> the lowest free descriptor from `least` on, for the same open file */

@@ -8,6 +8,7 @@ import {
   ENOENT,
   ENOSPC,
   type Endpoint,
+  ESRCH,
   INTERRUPT_MESSAGE,
   Message,
   NOTIFY_MESSAGE,
@@ -16,9 +17,13 @@ import {
 import { z } from 'zod';
 import {
   DS_CHECK,
+  DS_COND_SIGNAL,
   DS_DELETE,
+  DS_GROUP_JOIN,
+  DS_GROUP_STATE,
   DS_INITIAL,
   DS_LIST,
+  DS_LOCK,
   DS_NEW,
   DS_NOHANG,
   DS_PUBLISH,
@@ -26,8 +31,10 @@ import {
   DS_SUBSCRIBE,
 } from '../../ds-calls.js';
 import { packEach, type Server, type ServerPort } from '../server.js';
+import { Groups, GroupsHandover } from './groups.js';
+import { Locks, LocksHandover } from './locks.js';
+import { type NamedService, namedRequest, nameOf, textOf } from './request.js';
 
-const NAME_BYTES_MOST = 255;
 const ENTRIES_MOST = 4_096;
 /** Names and values together: they are in the container's memory. */
 const BYTES_MOST = 8 * 1_048_576;
@@ -40,6 +47,8 @@ export const DsHandover = z.object({
   entries: z.array(z.tuple([z.string(), z.string(), z.int()])),
   /** Who, what names begin with, names that have changed and that it has not been told. */
   subscriptions: z.array(z.tuple([z.int(), z.string(), z.array(z.string())])),
+  locks: LocksHandover.optional(),
+  groups: GroupsHandover.optional(),
 });
 export type DsHandover = z.infer<typeof DsHandover>;
 
@@ -58,7 +67,7 @@ interface Subscription {
 export interface DsControl {
   /** `isDamaged`: names of which the values cannot be read are left out. */
   handover(isDamaged?: boolean): DsHandover;
-  /** The process has ended: it subscribes to nothing. */
+  /** The process has ended: it subscribes to nothing, holds nothing, and leaves its groups. */
   detach(endpoint: Endpoint): void;
   /** Those who wait are given back, so that DS owes nobody an answer; only while servers are paused. */
   putBackWaiting(): void;
@@ -67,6 +76,7 @@ export interface DsControl {
 /**
  * DS, the data store: names with values that programs and servers of a DRVM share, on whichever nodes they are, and word of
  * their changes. As MINIX's, it keeps them while the DRVM runs; what is to outlive it belongs into a file.
+ * It also has their locks (`locks.ts`) and process groups (`groups.ts`).
  */
 export class DsServer implements Server {
   readonly endpoint = ENDPOINT;
@@ -78,8 +88,17 @@ export class DsServer implements Server {
   readonly waiting = new Map<Endpoint, Message>();
   #bytes = 0;
   readonly #answer = new Message();
+  readonly #locks: Locks;
+  readonly #groups: Groups;
+  readonly #services: readonly NamedService[];
+  readonly #isAlive: (endpoint: Endpoint) => boolean;
 
-  constructor(port: ServerPort, handover?: DsHandover) {
+  /** @param isAlive whether `detach` is still to come for a process; followers must get the same answers */
+  constructor(port: ServerPort, isAlive: (endpoint: Endpoint) => boolean, handover?: DsHandover) {
+    this.#locks = new Locks(port, handover?.locks);
+    this.#groups = new Groups(port, handover?.groups);
+    this.#services = [this.#locks, this.#groups];
+    this.#isAlive = isAlive;
     this.#port = port;
     for (const [name, value, version] of handover?.entries ?? [])
       this.#put(name, Buffer.from(value, 'base64'), version);
@@ -87,18 +106,18 @@ export class DsServer implements Server {
       this.subscriptions.set(endpoint as Endpoint, { prefix, changed: new Set(changed) });
     this.control = {
       handover: (isDamaged = false) => ({
-        entries: packEach(this.entries, packEntry, isDamaged),
-        subscriptions: [...this.subscriptions].map(([endpoint, { prefix, changed }]) => [
-          endpoint,
-          prefix,
-          [...changed],
-        ]),
+        entries: packTable(this.entries, packEntry, isDamaged),
+        subscriptions: packTable(this.subscriptions, packSubscription, isDamaged),
+        locks: this.#locks.handover(),
+        groups: this.#groups.handover(),
       }),
       detach: (endpoint) => {
+        for (const service of this.#services) service.detach(endpoint);
         this.waiting.delete(endpoint);
         this.subscriptions.delete(endpoint);
       },
       putBackWaiting: () => {
+        for (const service of this.#services) service.putBackWaiting();
         for (const [caller, request] of this.waiting) port.putBack(caller, request, NO_BYTES);
         this.waiting.clear();
       },
@@ -110,6 +129,7 @@ export class DsServer implements Server {
     if (type === NOTIFY_MESSAGE) this.#port.notify(source);
     else if (type === INTERRUPT_MESSAGE) {
       if (this.waiting.delete(source)) this.#reply(source, EINTR);
+      for (const service of this.#services) service.interrupt(source);
     } else {
       const status = this.#serve(message, data);
       if (status !== null) this.#reply(source, status);
@@ -133,17 +153,28 @@ export class DsServer implements Server {
       case DS_LIST:
         return this.#list(source, textOf(data.subarray(0, words[2]!)), textOf(data.subarray(words[2]!)));
       default:
+        if (type >= DS_LOCK && type <= DS_COND_SIGNAL) return this.#pass(this.#locks, message, data);
+        if (type >= DS_GROUP_JOIN && type <= DS_GROUP_STATE) return this.#pass(this.#groups, message, data);
         return EBADCALL;
     }
   }
 
+  #pass(service: NamedService, message: Message, data: Uint8Array): number | null {
+    // The news of a death may overtake the last call: nobody would release what that takes.
+    if (!this.#isAlive(message.source)) return ESRCH;
+    const request = namedRequest(message, data);
+    if (request === null) return EINVAL;
+    service.serve(request);
+    return null;
+  }
+
   onCancelled(caller: Endpoint): void {
     this.waiting.delete(caller);
+    for (const service of this.#services) service.cancel(caller);
   }
 
   #publish(length: number, flags: number, data: Uint8Array): number {
-    const isName = length > 0 && length <= Math.min(NAME_BYTES_MOST, data.length);
-    const name = isName ? textOf(data.subarray(0, length)) : null;
+    const name = nameOf(data, length);
     if (name === null) return EINVAL;
     const former = this.entries.get(name);
     if (former !== undefined && flags & DS_NEW) return EEXIST;
@@ -238,20 +269,25 @@ export class DsServer implements Server {
   }
 }
 
+/** As `packEach`; when the table itself is damaged, programs publish and subscribe anew. */
+function packTable<Row, Packed>(
+  table: Iterable<Row>,
+  pack: (row: Row) => Packed,
+  isDamaged: boolean,
+): Packed[] {
+  return packEach([table], (rows) => packEach(rows, pack, isDamaged), isDamaged)[0] ?? [];
+}
+
+function packSubscription([endpoint, { prefix, changed }]: [
+  Endpoint,
+  Subscription,
+]): DsHandover['subscriptions'][number] {
+  return [endpoint, prefix, [...changed]];
+}
+
 function packEntry([name, { value, version }]: [string, Entry]): DsHandover['entries'][number] {
   if (!(value instanceof Uint8Array)) throw new Error(`the value of ${name} is damaged`);
   return [name, Buffer.from(value).toString('base64'), version];
 }
 
 const NO_BYTES = new Uint8Array(0);
-const decoder = new TextDecoder('utf-8', { fatal: true });
-
-/** Null for what is no text. */
-function textOf(bytes: Uint8Array): string | null {
-  try {
-    const text = decoder.decode(bytes);
-    return text.includes('\0') ? null : text;
-  } catch {
-    return null;
-  }
-}

@@ -40,15 +40,14 @@ const MendedRow = Row.extend({
   state: row.ending === null ? row.state : ('ended' as const),
 }));
 
-/** Names of which the values are whole, and subscriptions; where all of it is damaged, programs publish anew. */
-function soundNames(ds: DsControl): DsHandover {
-  try {
-    const { entries, subscriptions } = carried(ds.handover(true));
-    const [entry, subscription] = [DsHandover.shape.entries.element, DsHandover.shape.subscriptions.element];
-    return { entries: sound(entry, entries), subscriptions: sound(subscription, subscriptions) };
-  } catch {
-    return { entries: [], subscriptions: [] };
-  }
+/**
+ * Names of which the values are whole, and subscriptions. Locks and groups must be whole: to forget a holder would be to
+ * let a second one in.
+ */
+function soundNames(ds: DsControl): Record<string, unknown> {
+  const { entries, subscriptions, ...rest } = carried(ds.handover(true));
+  const [entry, subscription] = [DsHandover.shape.entries.element, DsHandover.shape.subscriptions.element];
+  return { ...rest, entries: sound(entry, entries), subscriptions: sound(subscription, subscriptions) };
 }
 
 /**
