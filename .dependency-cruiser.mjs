@@ -43,7 +43,7 @@ export default {
   ],
   options: {
     doNotFollow: { path: 'node_modules' },
-    exclude: { path: '(/dist/|/\\.next/|/gen/|libs/dvos/src/guest/)' },
+    exclude: { path: '(/dist/|/\\.next/|/gen/|libs/dvos/src/guest/|libs/dvos/sdk/)' },
     tsConfig: { fileName: 'tsconfig.json' },
     tsPreCompilationDeps: true,
     enhancedResolveOptions: {

@@ -1,13 +1,14 @@
 // Builds the system's programs (AssemblyScript) to libs/dvos/dist/guest/*.wasm, and for the benchmark the kernels of the
 // folder bench/. What belongs to one program alone is in a folder of its name; the commands that are declared there are told
 // in NAME.names beside it.
-// A program is built again only when it, its folder, the files under lib/, or this script are newer.
+// A program is built again only when it, its folder, the SDK's package, or this script are newer.
 import { mkdir, readdir, readFile, stat, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 
 const root = join(dirname(fileURLToPath(import.meta.url)), '..');
 const source = join(root, 'libs/dvos/src/guest');
+const packages = join(root, 'libs/dvos/sdk/assemblyscript');
 const target = join(root, 'libs/dvos/dist/guest');
 
 const changedAt = async (path) => (await stat(path).catch(() => null))?.mtimeMs ?? 0;
@@ -18,19 +19,15 @@ const OPTIMIZE_LEVELS = { userland: '1' };
 /** Handlers of signals are told by their places in the table. */
 const MORE_OPTIONS = { userland: ['--exportTable'] };
 
-/** The options that make a WASI program: no JavaScript glue, no `env` imports, everything in memory and globals. */
-export const options = (abort, optimizeLevel = '3') => [
-  '--optimizeLevel',
-  optimizeLevel,
+/** The package's configuration makes a WASI program: no JavaScript glue, no `env` imports, everything in memory and globals. */
+const OPTIONS = [
+  '--path',
+  packages,
+  '--config',
+  join(packages, 'dvos/asconfig.json'),
   '--shrinkLevel',
   '1',
   '--noAssert',
-  '--runtime',
-  'incremental',
-  '--use',
-  `abort=${abort}`,
-  '--disable',
-  'mutable-globals',
 ];
 
 /** When the newest file of the folder was changed; 0 when there is none. */
@@ -53,10 +50,7 @@ async function commandsIn(folder) {
 export async function buildGuests({ force = false, folder = '.' } = {}) {
   await mkdir(join(target, folder), { recursive: true });
   const entries = (await readdir(join(source, folder))).filter((name) => name.endsWith('.ts')).sort();
-  const sharedAt = Math.max(
-    await folderChangedAt(join(source, 'lib')),
-    await changedAt(fileURLToPath(import.meta.url)),
-  );
+  const sharedAt = Math.max(await folderChangedAt(packages), await changedAt(fileURLToPath(import.meta.url)));
   const built = [];
   for (const entry of entries) {
     const name = entry.replace(/\.ts$/, '');
@@ -73,7 +67,9 @@ export async function buildGuests({ force = false, folder = '.' } = {}) {
       root,
       '--outFile',
       out,
-      ...options('libs/dvos/src/guest/lib/wasi/abort', OPTIMIZE_LEVELS[name]),
+      '--optimizeLevel',
+      OPTIMIZE_LEVELS[name] ?? '3',
+      ...OPTIONS,
       ...(MORE_OPTIONS[name] ?? []),
     ]);
     if (result.error) throw new Error(`${entry}: ${result.error.message}\n${result.stderr}`);

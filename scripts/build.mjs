@@ -210,6 +210,7 @@ async function buildAll() {
   if (await exists('scripts/build-guests.mjs')) {
     const reads = [
       'libs/dvos/src/guest',
+      'libs/dvos/sdk/assemblyscript',
       'scripts/build-guests.mjs',
       'node_modules/assemblyscript/package.json',
     ];

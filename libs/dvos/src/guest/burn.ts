@@ -1,6 +1,6 @@
 // burn ROUNDS: computes ROUNDS million rounds of a generator and prints the last state. Fixed work and fixed output:
 // what it takes is the processor time that it is given.
-import { numberArgument, print } from "./lib/wasi";
+import { numberArgument, print } from "dvos/wasi";
 
 /** Marsaglia's xorshift64 (2003). */
 export function _start(): void {

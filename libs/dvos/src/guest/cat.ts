@@ -1,5 +1,5 @@
 // cat [-o FILE] [FILE...]: copies the files (none, or -: standard input) to standard output or to FILE.
-import { args, fail, fd_close, open, read, READ, STDIN, STDOUT, WRITE, writeBytes } from "./lib/wasi";
+import { args, fail, fd_close, open, read, READ, STDIN, STDOUT, WRITE, writeBytes } from "dvos/wasi";
 
 const BUFFER: i32 = 32768;
 const buffer: usize = memory.data(BUFFER);

@@ -1,6 +1,6 @@
 // hello [NAME...]: greets, and says who it is and where.
-import { args, print } from "./lib/wasi";
-import { getpid, nodeName } from "./lib/dvos";
+import { args, print } from "dvos/wasi";
+import { getpid, nodeName } from "dvos/calls";
 
 export function _start(): void {
   const names = args().slice(1);

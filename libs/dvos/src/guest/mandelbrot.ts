@@ -1,5 +1,5 @@
 // mandelbrot [COLUMNS [ROWS [ITERATIONS]]]: draws the Mandelbrot set in characters, a line at a time.
-import { numberArgument, print } from "./lib/wasi";
+import { numberArgument, print } from "dvos/wasi";
 
 const SHADES = " .:-=+*#%@";
 

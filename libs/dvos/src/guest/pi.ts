@@ -1,6 +1,6 @@
 // pi [DIGITS]: prints the digits of pi, 50 on a line, by the spigot of Rabinowitz and Wagon (1995).
 // Memory grows with the digits, time with their square: 20,000 digits take some seconds.
-import { numberArgument, print, writeText, STDOUT } from "./lib/wasi";
+import { numberArgument, print, writeText, STDOUT } from "dvos/wasi";
 
 const PER_LINE = 50;
 let line = "";

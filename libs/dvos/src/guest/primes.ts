@@ -1,6 +1,6 @@
 // primes [LIMIT [STEP]]: counts the primes up to LIMIT (0 or none: without end) by a segmented sieve, and prints a
 // line after every STEP numbers. The output depends on the arguments alone, wherever and however it runs.
-import { numberArgument, print } from "./lib/wasi";
+import { numberArgument, print } from "dvos/wasi";
 
 const SEGMENT: i32 = 1 << 16;
 const composite = new StaticArray<u8>(SEGMENT);

@@ -1,7 +1,7 @@
 // All commands of the system in one program, which has a name in /bin for each of them.
-import { calledAs, finish } from "./lib/command";
-import { programArguments } from "./lib/environment";
-import { warn } from "./lib/output";
+import { calledAs, finish } from "dvos/command";
+import { programArguments } from "dvos/environment";
+import { warn } from "dvos/output";
 import "./userland/all";
 import { commandOf } from "./userland/registry";
 

@@ -1,6 +1,6 @@
 // where [SECONDS]: prints the node that it is on, once and then whenever that changes, for SECONDS (default: once).
-import { monotonicMs, numberArgument, print, sleepMs } from "./lib/wasi";
-import { getpid, node_count, node_index, nodeName } from "./lib/dvos";
+import { monotonicMs, numberArgument, print, sleepMs } from "dvos/wasi";
+import { getpid, node_count, node_index, nodeName } from "dvos/calls";
 
 export function _start(): void {
   const seconds = numberArgument(1, 0);

@@ -10,7 +10,17 @@ const root = fileURLToPath(new URL('../../../..', import.meta.url));
 async function compile(name: string): Promise<Uint8Array> {
   let bytes: Uint8Array | undefined;
   const folder = 'libs/dvos/src/guest';
-  const options = ['--outFile', 'out.wasm', '--baseDir', root, '--use', `abort=${folder}/lib/wasi/abort`];
+  const packages = 'libs/dvos/sdk/assemblyscript';
+  const options = [
+    '--outFile',
+    'out.wasm',
+    '--baseDir',
+    root,
+    '--path',
+    packages,
+    '--config',
+    `${packages}/dvos/asconfig.json`,
+  ];
   const { error, stderr } = await asc.main([`${folder}/${name}.ts`, '-O2', '--noAssert', ...options], {
     writeFile: (_file, contents) => {
       if (typeof contents !== 'string') bytes = contents;

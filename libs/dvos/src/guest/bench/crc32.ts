@@ -1,4 +1,4 @@
-import { print } from "../lib/wasi";
+import { print } from "dvos/wasi";
 // CRC-32 by table of 1 MiB, 30 times: a dependent chain of loads.
 export function _start(): void {
   const table = new StaticArray<u32>(256);

@@ -1,4 +1,4 @@
-import { print } from "../lib/wasi";
+import { print } from "dvos/wasi";
 // The large, branchy program: a small SQL engine. Tokenizer, recursive-descent parser, compiler to bytecode, a virtual
 // machine with a switch, tables with a B-tree index, sorting, grouping, and string functions.
 

@@ -1,4 +1,4 @@
-import { print } from "../lib/wasi";
+import { print } from "dvos/wasi";
 // Escape times of a 160 x 120 grid: floating point in an innermost loop.
 export function _start(): void {
   let sum: i64 = 0;

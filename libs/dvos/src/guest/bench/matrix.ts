@@ -1,4 +1,4 @@
-import { print } from "../lib/wasi";
+import { print } from "dvos/wasi";
 // Product of two 360 x 360 matrices: three nested loops, loads and stores.
 const N = 360;
 export function _start(): void {

@@ -1,4 +1,4 @@
-import { print } from "../lib/wasi";
+import { print } from "dvos/wasi";
 // Five bodies under gravity, 600,000 steps: floating point with objects and short loops.
 class Body {
   constructor(public x: f64, public y: f64, public z: f64, public vx: f64, public vy: f64, public vz: f64, public mass: f64) {}

@@ -1,4 +1,4 @@
-import { print } from "../lib/wasi";
+import { print } from "dvos/wasi";
 // Quicksort of a million numbers through a comparison function: recursion and indirect calls.
 function sort(a: StaticArray<i32>, low: i32, high: i32, compare: (x: i32, y: i32) => i32): void {
   while (low < high) {

@@ -1,4 +1,4 @@
-import { print } from "../lib/wasi";
+import { print } from "dvos/wasi";
 // SHA-256 (FIPS 180-4) of 12 MiB: 32-bit arithmetic in loops of 64 rounds.
 const K: StaticArray<u32> = new StaticArray<u32>(64);
 const W: StaticArray<u32> = new StaticArray<u32>(64);

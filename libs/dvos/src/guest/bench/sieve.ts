@@ -1,4 +1,4 @@
-import { print } from "../lib/wasi";
+import { print } from "dvos/wasi";
 // The sieve of Eratosthenes up to 8 million, five times: short innermost loops over memory.
 export function _start(): void {
   const n = 8000000;

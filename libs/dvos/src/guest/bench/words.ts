@@ -1,4 +1,4 @@
-import { print } from "../lib/wasi";
+import { print } from "dvos/wasi";
 // Splits a text into words and counts them in a map: strings, allocation, hashing, branches.
 export function _start(): void {
   const syllables = ["ka", "lo", "mi", "tu", "ren", "sa", "vo", "pel"];

@@ -1,13 +1,13 @@
 // id, whoami, groups, su, passwd, useradd, userdel, groupadd: users and their groups.
-import { AccountFile } from "../lib/accounts";
-import { Command, complain, complainOf, Given, misused } from "../lib/command";
-import * as dvos from "../lib/dvos";
-import { environment, variable } from "../lib/environment";
-import { EACCES, errno, ENOENT, fromStatus, reason } from "../lib/errors";
-import { changeOwner, CREATE, makeDirectories, open, removeTree, status, WRITE } from "../lib/files";
-import { out } from "../lib/output";
-import { readSecret } from "../lib/terminal";
-import { isDigit, parseWhole, toBytes } from "../lib/text";
+import { AccountFile } from "dvos/accounts";
+import { Command, complain, complainOf, Given, misused } from "dvos/command";
+import * as dvos from "dvos/calls";
+import { environment, variable } from "dvos/environment";
+import { EACCES, errno, ENOENT, fromStatus, reason } from "dvos/errors";
+import { changeOwner, CREATE, makeDirectories, open, removeTree, status, WRITE } from "dvos/files";
+import { out } from "dvos/output";
+import { readSecret } from "dvos/terminal";
+import { isDigit, parseWhole, toBytes } from "dvos/text";
 import { become, without } from "./processes";
 
 const PASSWD: string = "/etc/passwd";

@@ -1,5 +1,5 @@
 // Every command of the system.
-import { Command } from "../lib/command";
+import { Command } from "dvos/command";
 import { groupadd, groups, id, passwd, su, useradd, userdel, whoami } from "./accounts";
 import { cat, head, tail, tee, wc } from "./copying";
 import { cmp, hexdump, od } from "./bytes";

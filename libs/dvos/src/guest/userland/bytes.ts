@@ -1,7 +1,7 @@
 // cmp, od, hexdump: files byte by byte.
-import { Command, complain, Given, missingOperand, wholeNumber } from "../lib/command";
-import { Input } from "../lib/input";
-import { out } from "../lib/output";
+import { Command, complain, Given, missingOperand, wholeNumber } from "dvos/command";
+import { Input } from "dvos/input";
+import { out } from "dvos/output";
 import { closeInput, hasTooMany, openInput, orStandardInput } from "./inputs";
 
 export const cmp = new Command("cmp", "[-ls] FILE [FILE]", "tells where two files first differ", `

@@ -1,16 +1,15 @@
 // cp, mv, rm, mkdir, rmdir, ln, touch: what changes the tree of files.
-import { Command, complain, Given, missingOperand, misused } from "../lib/command";
-import { umask } from "../lib/dvos";
-import { EEXIST, EISDIR, ENOENT, errno, EXDEV, reason } from "../lib/errors";
+import { Command, complain, Given, missingOperand, misused } from "dvos/command";
+import { EEXIST, EISDIR, ENOENT, errno, EXDEV, reason } from "dvos/errors";
 import {
-  changeMode, changeOwner, close, CREATE, isDirectory, LINK, link, list, makeDirectories, makeDirectory, open, ownershipOf, READ, readLink,
+  changeMode, changeOwner, close, currentUmask, CREATE, isDirectory, LINK, link, list, makeDirectories, makeDirectory, open, ownershipOf, READ, readLink,
   removeDirectory, removeFile, removeTree, rename, REPLACE, setTimes, status, symbolicLink, WRITE,
-} from "../lib/files";
-import { Input } from "../lib/input";
-import { out, Output, warn } from "../lib/output";
-import { baseName, folderName, join } from "../lib/paths";
-import { localZone, now, parseMoment } from "../lib/time";
-import { STDIN } from "../lib/wasi";
+} from "dvos/files";
+import { Input } from "dvos/input";
+import { out, Output, warn } from "dvos/output";
+import { baseName, folderName, join } from "dvos/paths";
+import { localZone, now, parseMoment } from "dvos/time";
+import { STDIN } from "dvos/wasi";
 
 /** Whether the person at the terminal says yes. */
 function agrees(question: string): bool {
@@ -45,9 +44,7 @@ function copyMode(from: string, to: string): void {
   const source = ownershipOf(from);
   const target = ownershipOf(to);
   if (source === null || target === null) return;
-  const mask = umask(0);
-  umask(mask);
-  const mode = source.mode & 0o777 & ~mask;
+  const mode = source.mode & 0o777 & ~currentUmask();
   if (mode != target.mode) changeMode(to, mode);
 }
 

@@ -1,8 +1,8 @@
 // tac, nl, paste, comm, fold, split: the lines of files in another arrangement.
-import { Command, complain, complainOf, Given, missingOperand, wholeNumber } from "../lib/command";
-import { close, open, REPLACE } from "../lib/files";
-import { Input } from "../lib/input";
-import { out, Output } from "../lib/output";
+import { Command, complain, complainOf, Given, missingOperand, wholeNumber } from "dvos/command";
+import { close, open, REPLACE } from "dvos/files";
+import { Input } from "dvos/input";
+import { out, Output } from "dvos/output";
 import { unescape } from "./escapes";
 import { closeInput, hasTooMany, Inputs, openInput, orStandardInput } from "./inputs";
 

@@ -1,11 +1,11 @@
 // cat, tee, head, tail, wc: they pass bytes on or count them.
-import { Command, complain, complainOf, Given } from "../lib/command";
-import { APPEND, close, CREATE, open, REGULAR, REPLACE, seek, status, statusOf, WRITE } from "../lib/files";
-import { Input } from "../lib/input";
-import { out, Output } from "../lib/output";
-import { SECOND, sleep } from "../lib/time";
-import { parseWhole } from "../lib/text";
-import { STDIN } from "../lib/wasi";
+import { Command, complain, complainOf, Given } from "dvos/command";
+import { APPEND, close, CREATE, open, REGULAR, REPLACE, seek, status, statusOf, WRITE } from "dvos/files";
+import { Input } from "dvos/input";
+import { out, Output } from "dvos/output";
+import { SECOND, sleep } from "dvos/time";
+import { parseWhole } from "dvos/text";
+import { STDIN } from "dvos/wasi";
 import { closeInput, Inputs, orStandardInput } from "./inputs";
 
 /** Passes on up to `most` bytes (negative: all). */

@@ -1,9 +1,9 @@
 // diff: the lines in which two files differ, by Myers' algorithm (1986).
-import { Command, complain, Given, missingOperand, wholeNumber } from "../lib/command";
-import { isDirectory, status } from "../lib/files";
-import { out } from "../lib/output";
-import { baseName, join } from "../lib/paths";
-import { localZone, Moment } from "../lib/time";
+import { Command, complain, Given, missingOperand, wholeNumber } from "dvos/command";
+import { isDirectory, status } from "dvos/files";
+import { out } from "dvos/output";
+import { baseName, join } from "dvos/paths";
+import { localZone, Moment } from "dvos/time";
 import { closeInput, openInput } from "./inputs";
 
 const TROUBLE: i32 = 2;

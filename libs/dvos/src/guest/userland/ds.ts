@@ -1,11 +1,11 @@
 // ds: names and values that programs of the DRVM share. service: the system's servers.
-import { Command, complain, Given, missingOperand, misused, wholeNumber } from "../lib/command";
-import * as dvos from "../lib/dvos";
-import { EINVAL, ENOENT, ENOSYS, errno, fromStatus, reason } from "../lib/errors";
-import { Input } from "../lib/input";
-import { open, READ } from "../lib/files";
-import { out } from "../lib/output";
-import { decodeText, toBytes } from "../lib/text";
+import { Command, complain, Given, missingOperand, misused, wholeNumber } from "dvos/command";
+import * as dvos from "dvos/calls";
+import { EINVAL, ENOENT, ENOSYS, errno, fromStatus, reason } from "dvos/errors";
+import { Input } from "dvos/input";
+import { open, READ } from "dvos/files";
+import { out } from "dvos/output";
+import { decodeText, toBytes } from "dvos/text";
 
 const INITIAL: i32 = 2;
 const ROOM: i32 = 65536;

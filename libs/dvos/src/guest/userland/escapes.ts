@@ -1,5 +1,5 @@
 // Backslash escapes, as echo -e, printf and tr read them.
-import { isDigit } from "../lib/text";
+import { isDigit } from "dvos/text";
 
 function hexValue(code: i32): i32 {
   if (isDigit(code)) return code - 48;

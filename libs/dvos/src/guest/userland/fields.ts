@@ -1,9 +1,9 @@
 // cut, tr: parts of lines, and characters for others.
-import { Command, complain, Given, missingOperand, misused } from "../lib/command";
-import { Input } from "../lib/input";
-import { out } from "../lib/output";
-import { isDigit, parseWhole } from "../lib/text";
-import { STDIN } from "../lib/wasi";
+import { Command, complain, Given, missingOperand, misused } from "dvos/command";
+import { Input } from "dvos/input";
+import { out } from "dvos/output";
+import { isDigit, parseWhole } from "dvos/text";
+import { STDIN } from "dvos/wasi";
 import { closeInput, Inputs, orStandardInput } from "./inputs";
 import { Unescaper } from "./escapes";
 

@@ -1,12 +1,12 @@
 // find: files in a tree, by what is asked of them.
-import { Command, complain, Given, wholeNumber } from "../lib/command";
-import { reason } from "../lib/errors";
-import { DIRECTORY, LINK, list, REGULAR, removeDirectory, removeFile, status, Status } from "../lib/files";
-import { out } from "../lib/output";
-import { baseName, join } from "../lib/paths";
-import { run } from "../lib/processes";
-import { isDigit, parseWhole } from "../lib/text";
-import { now, SECOND } from "../lib/time";
+import { Command, complain, Given, wholeNumber } from "dvos/command";
+import { reason } from "dvos/errors";
+import { DIRECTORY, LINK, list, REGULAR, removeDirectory, removeFile, status, Status } from "dvos/files";
+import { out } from "dvos/output";
+import { baseName, join } from "dvos/paths";
+import { run } from "dvos/processes";
+import { isDigit, parseWhole } from "dvos/text";
+import { now, SECOND } from "dvos/time";
 import { matchesPattern } from "./patterns";
 
 /** A file that is being judged. */

@@ -1,5 +1,5 @@
 // Text by a format with `%`, as printf and awk make it.
-import { isDigit } from "../lib/text";
+import { isDigit } from "dvos/text";
 import { fixed } from "./small";
 
 const WHOLE: string = "diouxX";

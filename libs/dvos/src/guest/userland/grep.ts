@@ -1,11 +1,11 @@
 // grep: lines that match a pattern.
-import { Command, complain, Given, wholeNumber } from "../lib/command";
-import { isDirectory, list } from "../lib/files";
-import { Input } from "../lib/input";
-import { out } from "../lib/output";
-import { join } from "../lib/paths";
-import { Regex } from "../lib/regex";
-import { isWordUnit } from "../lib/text";
+import { Command, complain, Given, wholeNumber } from "dvos/command";
+import { isDirectory, list } from "dvos/files";
+import { Input } from "dvos/input";
+import { out } from "dvos/output";
+import { join } from "dvos/paths";
+import { Regex } from "dvos/regex";
+import { isWordUnit } from "dvos/text";
 import { closeInput, openInput, orStandardInput } from "./inputs";
 
 const FOUND: i32 = 0;

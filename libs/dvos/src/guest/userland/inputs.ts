@@ -1,9 +1,9 @@
 // What the commands over text files share: each operand in turn, `-` or none for standard input.
-import { complainOf, misused } from "../lib/command";
-import { EISDIR, succeeded } from "../lib/errors";
-import { close, open, READ, statusOf } from "../lib/files";
-import { Input } from "../lib/input";
-import { STDIN } from "../lib/wasi";
+import { complainOf, misused } from "dvos/command";
+import { EISDIR, succeeded } from "dvos/errors";
+import { close, open, READ, statusOf } from "dvos/files";
+import { Input } from "dvos/input";
+import { STDIN } from "dvos/wasi";
 
 /** @returns null after a complaint */
 export function openInput(name: string, silently: bool = false): Input | null {

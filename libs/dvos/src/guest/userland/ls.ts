@@ -1,13 +1,13 @@
 // ls: what is in directories.
-import { AccountFile } from "../lib/accounts";
-import { Command, complain, Given } from "../lib/command";
-import { reason } from "../lib/errors";
-import { DIRECTORY, LINK, list, ownershipOf, readLink, REGULAR, status, Status } from "../lib/files";
-import { out } from "../lib/output";
-import { join } from "../lib/paths";
-import { isTerminal, terminalColumns } from "../lib/terminal";
-import { localZone, Moment, now, SECOND, Zone } from "../lib/time";
-import { STDOUT } from "../lib/wasi";
+import { AccountFile } from "dvos/accounts";
+import { Command, complain, Given } from "dvos/command";
+import { reason } from "dvos/errors";
+import { DIRECTORY, LINK, list, ownershipOf, readLink, REGULAR, status, Status } from "dvos/files";
+import { out } from "dvos/output";
+import { join } from "dvos/paths";
+import { isTerminal, terminalColumns } from "dvos/terminal";
+import { localZone, Moment, now, SECOND, Zone } from "dvos/time";
+import { STDOUT } from "dvos/wasi";
 import { modeText } from "./modes";
 
 const HALF_A_YEAR: i64 = 15778476 * SECOND;

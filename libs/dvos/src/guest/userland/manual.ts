@@ -1,6 +1,6 @@
 // help, man: the manual, made of the same lines as --help.
-import { Command, complain, Given, sentence } from "../lib/command";
-import { out } from "../lib/output";
+import { Command, complain, Given, sentence } from "dvos/command";
+import { out } from "dvos/output";
 import { commands, commandOf } from "./registry";
 import { Builtin, builtinOf, builtins } from "./shell/builtin";
 

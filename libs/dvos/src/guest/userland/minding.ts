@@ -1,15 +1,15 @@
 // timeout, nohup, pgrep, pkill: programs that are watched, let alone, and found.
-import { Command, complain, Given, missingOperand, misused } from "../lib/command";
-import * as dvos from "../lib/dvos";
-import { environment, variable } from "../lib/environment";
-import { ENOENT, errno, fromStatus, reason } from "../lib/errors";
-import { APPEND, CREATE, open, WRITE } from "../lib/files";
-import { out, warn } from "../lib/output";
-import { findProgram, fork, spawn, Streams, wait } from "../lib/processes";
-import { Regex } from "../lib/regex";
-import { isTerminal } from "../lib/terminal";
-import { elapsed, sleep } from "../lib/time";
-import { proc_exit, STDERR, STDOUT } from "../lib/wasi";
+import { Command, complain, Given, missingOperand, misused } from "dvos/command";
+import * as dvos from "dvos/calls";
+import { environment, variable } from "dvos/environment";
+import { ENOENT, errno, fromStatus, reason } from "dvos/errors";
+import { APPEND, CREATE, open, WRITE } from "dvos/files";
+import { out, warn } from "dvos/output";
+import { findProgram, fork, spawn, Streams, wait } from "dvos/processes";
+import { Regex } from "dvos/regex";
+import { isTerminal } from "dvos/terminal";
+import { elapsed, sleep } from "dvos/time";
+import { proc_exit, STDERR, STDOUT } from "dvos/wasi";
 import { become } from "./processes";
 import { signalNumber } from "./signals";
 import { durationOf } from "./small";

@@ -1,10 +1,10 @@
 // Modes of files in letters; chmod, chown, chgrp.
-import { AccountFile } from "../lib/accounts";
-import { Command, complain, Given, misused } from "../lib/command";
-import { reason } from "../lib/errors";
-import { changeMode, changeOwner, DIRECTORY, isDirectory, LINK, list, ownershipOf } from "../lib/files";
-import { join } from "../lib/paths";
-import { isDigit } from "../lib/text";
+import { AccountFile } from "dvos/accounts";
+import { Command, complain, Given, misused } from "dvos/command";
+import { reason } from "dvos/errors";
+import { changeMode, changeOwner, DIRECTORY, isDirectory, LINK, list, ownershipOf } from "dvos/files";
+import { join } from "dvos/paths";
+import { isDigit } from "dvos/text";
 
 /** As `ls -l` begins. */
 export function modeText(kind: i32, mode: i32): string {

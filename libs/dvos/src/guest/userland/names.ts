@@ -1,14 +1,14 @@
 // readlink, realpath, mktemp, stat: what there is about names of files.
-import { Command, complain, complainOf, Given, missingOperand, misused } from "../lib/command";
-import { AccountFile } from "../lib/accounts";
-import { EEXIST, errno, reason, succeeded } from "../lib/errors";
-import { close, CREATE, DIRECTORY, EXCLUSIVE, LINK, makeDirectory, open, ownershipOf, readLink, status, WRITE } from "../lib/files";
-import { umask } from "../lib/dvos";
-import { variable } from "../lib/environment";
-import { out } from "../lib/output";
-import { folderName, join, normalize } from "../lib/paths";
-import { localZone, Moment, SECOND } from "../lib/time";
-import { random_get } from "../lib/wasi";
+import { Command, complain, complainOf, Given, missingOperand, misused } from "dvos/command";
+import { AccountFile } from "dvos/accounts";
+import { EEXIST, errno, reason, succeeded } from "dvos/errors";
+import { close, CREATE, DIRECTORY, EXCLUSIVE, LINK, makeDirectory, open, ownershipOf, readLink, status, WRITE } from "dvos/files";
+import { umask } from "dvos/calls";
+import { variable } from "dvos/environment";
+import { out } from "dvos/output";
+import { folderName, join, normalize } from "dvos/paths";
+import { localZone, Moment, SECOND } from "dvos/time";
+import { random_get } from "dvos/wasi";
 import { modeText } from "./modes";
 
 const LINKS_MOST: i32 = 40;

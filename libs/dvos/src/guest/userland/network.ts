@@ -1,12 +1,12 @@
 // nc, wget: what passes between programs, and from hosts outside where the DRVM may reach them.
-import { Command, complain, complainOf, Given, misused } from "../lib/command";
-import * as dvos from "../lib/dvos";
-import { EACCES, errno, fromStatus, reason } from "../lib/errors";
-import { close, open, REPLACE } from "../lib/files";
-import { Input, readSome } from "../lib/input";
-import { out, warn, writeAll } from "../lib/output";
-import { isDigit, parseWhole, toBytes } from "../lib/text";
-import { poll_oneoff, sock_shutdown, STDIN, STDOUT } from "../lib/wasi";
+import { Command, complain, complainOf, Given, misused } from "dvos/command";
+import * as dvos from "dvos/calls";
+import { EACCES, errno, fromStatus, reason } from "dvos/errors";
+import { close, open, REPLACE } from "dvos/files";
+import { Input, readSome } from "dvos/input";
+import { out, warn, writeAll } from "dvos/output";
+import { isDigit, parseWhole, toBytes } from "dvos/text";
+import { poll_oneoff, sock_shutdown, STDIN, STDOUT } from "dvos/wasi";
 
 const STREAM: i32 = 6;
 const SHUT_WRITE: i32 = 2;

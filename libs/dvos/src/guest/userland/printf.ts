@@ -1,7 +1,7 @@
 // printf: text by a format.
-import { Command, complain, Given, missingOperand } from "../lib/command";
-import { out } from "../lib/output";
-import { isDigit, parseWhole } from "../lib/text";
+import { Command, complain, Given, missingOperand } from "dvos/command";
+import { out } from "dvos/output";
+import { isDigit, parseWhole } from "dvos/text";
 import { Unescaper, unescape } from "./escapes";
 import { Formatter, isRealLetter, isWholeLetter, realText, wholeText } from "./formats";
 

@@ -1,14 +1,14 @@
 // kill, env, xargs, time, nice, on, migrate: what starts, moves and ends processes.
-import { Command, complain, complainOf, Given, missingOperand, misused, wholeNumber } from "../lib/command";
-import * as dvos from "../lib/dvos";
-import { environment, variable } from "../lib/environment";
-import { ENOENT, errno, fromStatus, reason } from "../lib/errors";
-import { close, CREATE, open, READ, WRITE } from "../lib/files";
-import { Input } from "../lib/input";
-import { out, warn } from "../lib/output";
-import { exec, findProgram, nodeIndex, run, spawn, Streams, wait } from "../lib/processes";
-import { parseWhole } from "../lib/text";
-import { elapsed, SECOND } from "../lib/time";
+import { Command, complain, complainOf, Given, missingOperand, misused, wholeNumber } from "dvos/command";
+import * as dvos from "dvos/calls";
+import { environment, variable } from "dvos/environment";
+import { ENOENT, errno, fromStatus, reason } from "dvos/errors";
+import { close, CREATE, open, READ, WRITE } from "dvos/files";
+import { Input } from "dvos/input";
+import { out, warn } from "dvos/output";
+import { exec, findProgram, nodeIndex, run, spawn, Streams, wait } from "dvos/processes";
+import { parseWhole } from "dvos/text";
+import { elapsed, SECOND } from "dvos/time";
 import { closeInput, openInput } from "./inputs";
 import { fixed } from "./small";
 import { signalName, signalNames, signalNumber } from "./signals";

@@ -1,5 +1,5 @@
 // The commands by name. all.ts fills it: a command like `man`, which looks into it, is itself among them.
-import { Command } from "../lib/command";
+import { Command } from "dvos/command";
 
 /** In the order in which `help` lists them. */
 export const commands: Command[] = [];

@@ -1,12 +1,12 @@
 // sha256sum, sync: whether files are whole, and whether they are on the disk.
-import { Command, complain, complainOf, Given } from "../lib/command";
-import * as dvos from "../lib/dvos";
-import { fromStatus, reason, succeeded } from "../lib/errors";
-import { close, open, READ } from "../lib/files";
-import { Input } from "../lib/input";
-import { out } from "../lib/output";
-import { Sha256 } from "../lib/sha256";
-import { fd_sync } from "../lib/wasi";
+import { Command, complain, complainOf, Given } from "dvos/command";
+import * as dvos from "dvos/calls";
+import { fromStatus, reason, succeeded } from "dvos/errors";
+import { close, open, READ } from "dvos/files";
+import { Input } from "dvos/input";
+import { out } from "dvos/output";
+import { Sha256 } from "dvos/sha256";
+import { fd_sync } from "dvos/wasi";
 import { closeInput, Inputs, openInput, orStandardInput } from "./inputs";
 
 const DIGITS: i32 = 64;

@@ -1,9 +1,9 @@
 // The script of sed: read once into commands.
-import { open, REPLACE } from "../lib/files";
-import { Output } from "../lib/output";
-import { reason } from "../lib/errors";
-import { Regex } from "../lib/regex";
-import { isDigit, isSpace } from "../lib/text";
+import { open, REPLACE } from "dvos/files";
+import { Output } from "dvos/output";
+import { reason } from "dvos/errors";
+import { Regex } from "dvos/regex";
+import { isDigit, isSpace } from "dvos/text";
 
 export const NO_ADDRESS: i32 = 0;
 export const LINE: i32 = 1;

@@ -1,9 +1,9 @@
 // sed: edits lines by a script (sed-script.ts).
-import { Command, complain, complainOf, Given } from "../lib/command";
-import { close, open, REPLACE, rename } from "../lib/files";
-import { Input } from "../lib/input";
-import { out, Output } from "../lib/output";
-import { Regex } from "../lib/regex";
+import { Command, complain, complainOf, Given } from "dvos/command";
+import { close, open, REPLACE, rename } from "dvos/files";
+import { Input } from "dvos/input";
+import { out, Output } from "dvos/output";
+import { Regex } from "dvos/regex";
 import { closeInput, openInput, orStandardInput } from "./inputs";
 import {
   Address, AS_IT_IS, Instruction, LAST, LINE, LOWER, LOWER_ONE, MORE, MULTIPLE, NO_ADDRESS, PATTERN, Script, STEP, UPPER, UPPER_ONE,

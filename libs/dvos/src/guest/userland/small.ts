@@ -1,13 +1,13 @@
 // The small ones: text and numbers without files.
-import { Command, complain, complainOf, Given, missingOperand, misused } from "../lib/command";
-import { environment, variable } from "../lib/environment";
-import { out } from "../lib/output";
-import { baseName, folderName, workingDirectory } from "../lib/paths";
-import { localZone, Moment, now, parseMoment, SECOND, sleep as wait, Zone } from "../lib/time";
-import { status } from "../lib/files";
+import { Command, complain, complainOf, Given, missingOperand, misused } from "dvos/command";
+import { environment, variable } from "dvos/environment";
+import { out } from "dvos/output";
+import { baseName, folderName, workingDirectory } from "dvos/paths";
+import { localZone, Moment, now, parseMoment, SECOND, sleep as wait, Zone } from "dvos/time";
+import { status } from "dvos/files";
 import { hasTooMany } from "./inputs";
 import { unescape } from "./escapes";
-import { isDigit, joined } from "../lib/text";
+import { isDigit, joined } from "dvos/text";
 
 export const yes = new Command("yes", "[TEXT...]", "prints a line again and again, until it is stopped", "", (given: Given): i32 => {
   const line = given.operands.length == 0 ? "y" : given.operands.join(" ");

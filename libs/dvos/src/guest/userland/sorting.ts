@@ -1,8 +1,8 @@
 // sort, uniq: lines in order, and lines that are the same.
-import { Command, complain, complainOf, Given, wholeNumber } from "../lib/command";
-import { close, open, REPLACE } from "../lib/files";
-import { out, Output } from "../lib/output";
-import { isDigit, isSpace } from "../lib/text";
+import { Command, complain, complainOf, Given, wholeNumber } from "dvos/command";
+import { close, open, REPLACE } from "dvos/files";
+import { out, Output } from "dvos/output";
+import { isDigit, isSpace } from "dvos/text";
 import { closeInput, hasTooMany, openInput, orStandardInput } from "./inputs";
 
 /** One `-k START[.UNIT][LETTERS][,END[.UNIT][LETTERS]]`; without `-k` the whole line. */

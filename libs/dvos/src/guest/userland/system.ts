@@ -1,15 +1,15 @@
 // ps, top, nodes, free, uptime, uname, du: what /proc and the nodes tell.
-import { AccountFile } from "../lib/accounts";
-import { Command, complain, complainOf, Given, misused, wholeNumber } from "../lib/command";
-import * as dvos from "../lib/dvos";
-import { reason } from "../lib/errors";
-import { close, list, makeDirectories, makeDirectory, open, READ, REGULAR, removeDirectory, status } from "../lib/files";
-import { Input, readSome } from "../lib/input";
-import { out } from "../lib/output";
-import { join } from "../lib/paths";
-import { isTerminal } from "../lib/terminal";
-import { localZone, Moment, now, SECOND, sleep } from "../lib/time";
-import { STDOUT } from "../lib/wasi";
+import { AccountFile } from "dvos/accounts";
+import { Command, complain, complainOf, Given, misused, wholeNumber } from "dvos/command";
+import * as dvos from "dvos/calls";
+import { reason } from "dvos/errors";
+import { close, list, makeDirectories, makeDirectory, open, READ, REGULAR, removeDirectory, status } from "dvos/files";
+import { Input, readSome } from "dvos/input";
+import { out } from "dvos/output";
+import { join } from "dvos/paths";
+import { isTerminal } from "dvos/terminal";
+import { localZone, Moment, now, SECOND, sleep } from "dvos/time";
+import { STDOUT } from "dvos/wasi";
 import { humanSize } from "./ls";
 
 function linesOf(path: string): string[] {

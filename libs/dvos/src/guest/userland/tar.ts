@@ -1,16 +1,16 @@
 // tar: many files in one, as POSIX has them (ustar, with pax records for long names).
-import { Command, complain, complainOf, Given, misused } from "../lib/command";
-import { reason } from "../lib/errors";
+import { Command, complain, complainOf, Given, misused } from "dvos/command";
+import { reason } from "dvos/errors";
 import {
   changeMode, changeOwner, close, DIRECTORY, isDirectory, LINK, link, list, makeDirectories, open, ownershipOf, READ, readLink, REGULAR, removeFile, REPLACE, setTimes,
   Status, status, statusOf, symbolicLink,
-} from "../lib/files";
-import { Input } from "../lib/input";
-import { out, Output, warn } from "../lib/output";
-import { folderName, join, normalize, setWorkingDirectory } from "../lib/paths";
-import { decodeText, toBytes } from "../lib/text";
-import { localZone, Moment, SECOND } from "../lib/time";
-import { STDIN, STDOUT } from "../lib/wasi";
+} from "dvos/files";
+import { Input } from "dvos/input";
+import { out, Output, warn } from "dvos/output";
+import { folderName, join, normalize, setWorkingDirectory } from "dvos/paths";
+import { decodeText, toBytes } from "dvos/text";
+import { localZone, Moment, SECOND } from "dvos/time";
+import { STDIN, STDOUT } from "dvos/wasi";
 import { modeText } from "./modes";
 
 const BLOCK: i32 = 512;

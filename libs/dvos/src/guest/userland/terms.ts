@@ -1,11 +1,11 @@
 // nice, renice, taskset, migrate: on what terms programs run.
-import { Command, complain, Given, missingOperand, misused } from "../lib/command";
-import * as dvos from "../lib/dvos";
-import { environment } from "../lib/environment";
-import { fromStatus, reason } from "../lib/errors";
-import { out } from "../lib/output";
-import { nodeIndex } from "../lib/processes";
-import { parseWhole } from "../lib/text";
+import { Command, complain, Given, missingOperand, misused } from "dvos/command";
+import * as dvos from "dvos/calls";
+import { environment } from "dvos/environment";
+import { fromStatus, reason } from "dvos/errors";
+import { out } from "dvos/output";
+import { nodeIndex } from "dvos/processes";
+import { parseWhole } from "dvos/text";
 import { become } from "./processes";
 
 const NODES_BYTES: i32 = 128;

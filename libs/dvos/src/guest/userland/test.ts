@@ -1,8 +1,8 @@
 // test and [: conditions.
-import { Command, complain, Given } from "../lib/command";
-import { DIRECTORY, LINK, MAY_READ, MAY_RUN, MAY_WRITE, mayAccess, REGULAR, status } from "../lib/files";
-import { isTerminal } from "../lib/terminal";
-import { parseWhole } from "../lib/text";
+import { Command, complain, Given } from "dvos/command";
+import { DIRECTORY, LINK, MAY_READ, MAY_RUN, MAY_WRITE, mayAccess, REGULAR, status } from "dvos/files";
+import { isTerminal } from "dvos/terminal";
+import { parseWhole } from "dvos/text";
 
 const TRUE: i32 = 0;
 const FALSE: i32 = 1;

@@ -1,15 +1,15 @@
 // vi: a small editor for the whole screen, with the commands that people's fingers know.
-import { Command, Given, misused } from "../lib/command";
-import { reason } from "../lib/errors";
-import { close, open, READ, REPLACE, rename, status } from "../lib/files";
-import { Input } from "../lib/input";
-import { out, Output } from "../lib/output";
-import { Regex } from "../lib/regex";
+import { Command, Given, misused } from "dvos/command";
+import { reason } from "dvos/errors";
+import { close, open, READ, REPLACE, rename, status } from "dvos/files";
+import { Input } from "dvos/input";
+import { out, Output } from "dvos/output";
+import { Regex } from "dvos/regex";
 import {
   DELETE, DOWN, END, endKeys, ESCAPE, HOME, Keys, LEFT, NO_MORE, PAGE_DOWN, PAGE_UP, RIGHT, startKeys, terminalColumns, terminalRows, UP,
-} from "../lib/terminal";
-import { isDigit, isSpace, isWordUnit, parseWhole } from "../lib/text";
-import { STDOUT } from "../lib/wasi";
+} from "dvos/terminal";
+import { isDigit, isSpace, isWordUnit, parseWhole } from "dvos/text";
+import { STDOUT } from "dvos/wasi";
 
 const UNDO_MOST: i32 = 200;
 const TAB_WIDTH: i32 = 8;

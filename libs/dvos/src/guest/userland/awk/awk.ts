@@ -1,8 +1,8 @@
 // awk: programs over lines and their fields.
-import { Command, complainOf, Given, missingOperand } from "../../lib/command";
-import { READ, open } from "../../lib/files";
+import { Command, complainOf, Given, missingOperand } from "dvos/command";
+import { READ, open } from "dvos/files";
 import { readAll } from "../shell/builtins";
-import { STDIN } from "../../lib/wasi";
+import { STDIN } from "dvos/wasi";
 import { Machine } from "./machine";
 import { parse } from "./parser";
 import { FS } from "./syntax";

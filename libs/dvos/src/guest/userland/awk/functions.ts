@@ -1,7 +1,7 @@
 // The functions that awk has.
-import { Regex } from "../../lib/regex";
-import { run } from "../../lib/processes";
-import { now, SECOND } from "../../lib/time";
+import { Regex } from "dvos/regex";
+import { run } from "dvos/processes";
+import { now, SECOND } from "dvos/time";
 import { Machine } from "./machine";
 import { byRegex, split } from "./records";
 import { close, flushAll } from "./streams";

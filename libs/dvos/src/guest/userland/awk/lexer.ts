@@ -1,5 +1,5 @@
 // Reads an awk program into words.
-import { isDigit, isLetter, isWordUnit } from "../../lib/text";
+import { isDigit, isLetter, isWordUnit } from "dvos/text";
 import { Unescaper } from "../escapes";
 import { fail } from "./syntax";
 

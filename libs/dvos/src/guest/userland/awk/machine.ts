@@ -1,8 +1,8 @@
 // Runs an awk program over its input.
-import { environment } from "../../lib/environment";
-import { Input } from "../../lib/input";
-import { out, Output } from "../../lib/output";
-import { Regex } from "../../lib/regex";
+import { environment } from "dvos/environment";
+import { Input } from "dvos/input";
+import { out, Output } from "dvos/output";
+import { Regex } from "dvos/regex";
 import { closeInput, openInput } from "../inputs";
 import { callBuiltin } from "./functions";
 import { unescaped } from "./lexer";

@@ -1,5 +1,5 @@
 // Reads the words of an awk program into a tree, by the grammar of POSIX: each method reads what binds as strongly as it says, or more.
-import { Regex } from "../../lib/regex";
+import { Regex } from "dvos/regex";
 import { CALLED, END, EXPRESSION, FUNCTION, NAME, NUMBER, SIGN, Token, tokensOf } from "./lexer";
 import {
   AND, ARITHMETIC, ASSIGNMENT, BLOCK, BREAK, BUILTIN, CALL, CHOICE, COMPARISON, CONCATENATION, CONSTANT, CONTINUE, DELETE, DO, ELEMENT, EQUAL, EXIT,

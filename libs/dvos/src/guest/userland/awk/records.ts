@@ -1,7 +1,7 @@
 // Records, and the fields that they are split into when somebody asks for them.
-import { Input } from "../../lib/input";
-import { Regex } from "../../lib/regex";
-import { isSpace } from "../../lib/text";
+import { Input } from "dvos/input";
+import { Regex } from "dvos/regex";
+import { isSpace } from "dvos/text";
 import { regexOf } from "./parser";
 import { CONVFMT, FS, OFS, RS } from "./syntax";
 import { nothing, ofInput, Value } from "./value";

@@ -1,11 +1,11 @@
 // Files and commands that an awk program reads from and writes to, by the texts that name them.
-import { environment } from "../../lib/environment";
-import { APPEND, close as closeFile, CREATE, open, READ, REPLACE, WRITE } from "../../lib/files";
-import { Input } from "../../lib/input";
-import { out, Output, warnings } from "../../lib/output";
-import { Pipe, spawn, Streams, wait } from "../../lib/processes";
-import { reason } from "../../lib/errors";
-import { STDERR, STDIN, STDOUT } from "../../lib/wasi";
+import { environment } from "dvos/environment";
+import { APPEND, close as closeFile, CREATE, open, READ, REPLACE, WRITE } from "dvos/files";
+import { Input } from "dvos/input";
+import { out, Output, warnings } from "dvos/output";
+import { Pipe, spawn, Streams, wait } from "dvos/processes";
+import { reason } from "dvos/errors";
+import { STDERR, STDIN, STDOUT } from "dvos/wasi";
 import { fail } from "./syntax";
 
 class Target {

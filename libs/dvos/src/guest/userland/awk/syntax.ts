@@ -1,6 +1,6 @@
 // What an awk program is made of.
-import { complain, finish } from "../../lib/command";
-import { Regex } from "../../lib/regex";
+import { complain, finish } from "dvos/command";
+import { Regex } from "dvos/regex";
 import { Value } from "./value";
 
 // Expressions.

@@ -1,5 +1,5 @@
 // Values of awk: a number, a text, or what was read and may be taken for either.
-import { isDigit, isSpace } from "../../lib/text";
+import { isDigit, isSpace } from "dvos/text";
 import { Formatter, general, isRealLetter, isWholeLetter, realText, wholeText } from "../formats";
 import { fail } from "./syntax";
 

@@ -1,5 +1,5 @@
 // Arithmetic of $(( )): whole numbers of 64 bits, with C's operators.
-import { isDigit, isSpace, isWordUnit } from "../../lib/text";
+import { isDigit, isSpace, isWordUnit } from "dvos/text";
 import { State } from "./state";
 
 /** From the loosest to the tightest. */

@@ -1,12 +1,12 @@
 // What only the shell itself can do.
-import * as dvos from "../../lib/dvos";
-import { ENOENT, errno, reason } from "../../lib/errors";
-import { close, isDirectory, MAY_RUN, mayAccess, open, READ, REGULAR } from "../../lib/files";
-import { Input } from "../../lib/input";
-import { out } from "../../lib/output";
-import { normalize, setWorkingDirectory } from "../../lib/paths";
-import { exec, findProgram, wait } from "../../lib/processes";
-import { isDigit, joined, parseWhole } from "../../lib/text";
+import * as dvos from "dvos/calls";
+import { ENOENT, errno, reason } from "dvos/errors";
+import { currentUmask, close, isDirectory, MAY_RUN, mayAccess, open, READ, REGULAR } from "dvos/files";
+import { Input } from "dvos/input";
+import { out } from "dvos/output";
+import { normalize, setWorkingDirectory } from "dvos/paths";
+import { exec, findProgram, wait } from "dvos/processes";
+import { isDigit, joined, parseWhole } from "dvos/text";
 import { modeText, parseMode } from "../modes";
 import { quote } from "../printf";
 import { commandOf } from "../registry";
@@ -141,8 +141,7 @@ function shift(shell: Interpreter, words: string[]): i32 {
 
 /** What new files are kept from: `022`, or by -S and in letters what they may have. */
 function umask(shell: Interpreter, words: string[]): i32 {
-  const mask = dvos.umask(0);
-  dvos.umask(mask);
+  const mask = currentUmask();
   const inLetters = words.length > 1 && words[1] == "-S";
   if (words.length == (inLetters ? 2 : 1)) {
     const letters = modeText(REGULAR, 0o777 & ~mask).replaceAll("-", " ");

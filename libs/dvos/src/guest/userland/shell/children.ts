@@ -1,10 +1,10 @@
 // What the shell has other processes do: programs, parts of pipelines, subshells, command substitution.
-import { setpgid } from "../../lib/dvos";
-import { ENOENT, ENOEXEC, errno, reason } from "../../lib/errors";
-import { close } from "../../lib/files";
-import { Input } from "../../lib/input";
-import { out } from "../../lib/output";
-import { findProgram, FOREGROUND, fork, nodeIndex, onNode, OWN_GROUP, Pipe, spawn, wait } from "../../lib/processes";
+import { setpgid } from "dvos/calls";
+import { ENOENT, ENOEXEC, errno, reason } from "dvos/errors";
+import { close } from "dvos/files";
+import { Input } from "dvos/input";
+import { out } from "dvos/output";
+import { findProgram, FOREGROUND, fork, nodeIndex, onNode, OWN_GROUP, Pipe, spawn, wait } from "dvos/processes";
 import { commandOf } from "../registry";
 import { builtinOf } from "./builtin";
 import { Interpreter, isOwn } from "./interpreter";

@@ -1,7 +1,7 @@
 // What the tabulator completes: commands at their place, files elsewhere.
-import { DIRECTORY, isDirectory, list } from "../../lib/files";
-import { out } from "../../lib/output";
-import { join } from "../../lib/paths";
+import { DIRECTORY, isDirectory, list } from "dvos/files";
+import { out } from "dvos/output";
+import { join } from "dvos/paths";
 import { builtins } from "./builtin";
 import { State } from "./state";
 

@@ -3,9 +3,9 @@
 //   tilde, parameters, commands, arithmetic ──▶ fields (IFS) ──▶ names of files ──▶ without quotes
 //
 // All of it happens in one walk. What was quoted is remembered by a second text in which it is escaped, the pattern.
-import { isDirectory, list, status } from "../../lib/files";
-import { join } from "../../lib/paths";
-import { isDigit, isWordUnit } from "../../lib/text";
+import { isDirectory, list, status } from "dvos/files";
+import { join } from "dvos/paths";
+import { isDigit, isWordUnit } from "dvos/text";
 import { isPattern, matchesPattern } from "../patterns";
 import { Arithmetic } from "./arithmetic";
 import { arithmeticEnd, isName, Parser } from "./parser";

@@ -1,6 +1,6 @@
 // Whose the terminal is.
-import { getpgid, tcsetpgrp } from "../../lib/dvos";
-import { STDIN } from "../../lib/wasi";
+import { getpgid, tcsetpgrp } from "dvos/calls";
+import { STDIN } from "dvos/wasi";
 
 export function giveTerminal(group: i32): void {
   tcsetpgrp(STDIN, group);

@@ -1,10 +1,10 @@
 // Runs what the parser has read.
-import { Command } from "../../lib/command";
-import { setpgid } from "../../lib/dvos";
-import { close } from "../../lib/files";
-import { out, warn } from "../../lib/output";
-import { elapsed, SECOND } from "../../lib/time";
-import { proc_exit } from "../../lib/wasi";
+import { Command } from "dvos/command";
+import { setpgid } from "dvos/calls";
+import { close } from "dvos/files";
+import { out, warn } from "dvos/output";
+import { elapsed, SECOND } from "dvos/time";
+import { proc_exit } from "dvos/wasi";
 import { matchesPattern } from "../patterns";
 import { quote } from "../printf";
 import { commandOf } from "../registry";

@@ -1,9 +1,9 @@
 // Jobs: what runs in the background, was stopped, or is being waited for.
-import { kill } from "../../lib/dvos";
-import { EINTR, errno } from "../../lib/errors";
-import { out, warn } from "../../lib/output";
-import { ALSO_STOPPED, Ending, NO_HANG, wait } from "../../lib/processes";
-import { parseWhole } from "../../lib/text";
+import { kill } from "dvos/calls";
+import { EINTR, errno } from "dvos/errors";
+import { out, warn } from "dvos/output";
+import { ALSO_STOPPED, Ending, NO_HANG, wait } from "dvos/processes";
+import { parseWhole } from "dvos/text";
 import { giveTerminal, takeTerminal } from "./foreground";
 import { SIGINT, SIGTSTP, takeCaught } from "./traps";
 import { Interpreter } from "./interpreter";

@@ -1,8 +1,8 @@
 // ulimit: what the shell and the programs that it starts may use.
-import * as dvos from "../../lib/dvos";
-import { fromStatus, reason } from "../../lib/errors";
-import { out } from "../../lib/output";
-import { parseWhole } from "../../lib/text";
+import * as dvos from "dvos/calls";
+import { fromStatus, reason } from "dvos/errors";
+import { out } from "dvos/output";
+import { parseWhole } from "dvos/text";
 import { Interpreter } from "./interpreter";
 
 class Limit {

@@ -1,9 +1,9 @@
 // The line that a person types: keys as in Emacs, history, search, and what completion.ts offers.
-import { out } from "../../lib/output";
+import { out } from "dvos/output";
 import {
   DELETE, DOWN, END, endKeys, HOME, Keys, LEFT, NO_MORE, RIGHT, startKeys, terminalColumns, UP,
-} from "../../lib/terminal";
-import { STDOUT } from "../../lib/wasi";
+} from "dvos/terminal";
+import { STDOUT } from "dvos/wasi";
 import { Completion } from "./completion";
 
 const CONTROL_R: i32 = 18;

@@ -1,5 +1,5 @@
 // Reads scripts by the grammar of POSIX (2.10). Words keep their quotes: expansion.ts resolves them when they are used.
-import { isDigit, isWordUnit } from "../../lib/text";
+import { isDigit, isWordUnit } from "dvos/text";
 import {
   AND, CASE, FOR, FUNCTION, GROUP, IF, LIST, Node, OR, PIPELINE, Redirection, SIMPLE, SUBSHELL, WHILE,
 } from "./syntax";

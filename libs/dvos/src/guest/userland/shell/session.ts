@@ -1,7 +1,7 @@
 // A session at a terminal: prompt, history, jobs.
-import { getpgid, getpid, nodeName, setpgid } from "../../lib/dvos";
-import { APPEND, close, CREATE, open, READ, REPLACE, WRITE } from "../../lib/files";
-import { Output, out, warn } from "../../lib/output";
+import { getpgid, getpid, nodeName, setpgid } from "dvos/calls";
+import { APPEND, close, CREATE, open, READ, REPLACE, WRITE } from "dvos/files";
+import { Output, out, warn } from "dvos/output";
 import { Completion } from "./completion";
 import { takeTerminal } from "./foreground";
 import { Interpreter } from "./interpreter";

@@ -1,12 +1,12 @@
 // sh: the shell.
-import { Command, complain, Given } from "../../lib/command";
-import { getpid } from "../../lib/dvos";
-import { environment } from "../../lib/environment";
-import { reason } from "../../lib/errors";
-import { open, READ } from "../../lib/files";
-import { Input } from "../../lib/input";
-import { echoes, isTerminal } from "../../lib/terminal";
-import { STDERR, STDIN } from "../../lib/wasi";
+import { Command, complain, Given } from "dvos/command";
+import { getpid } from "dvos/calls";
+import { environment } from "dvos/environment";
+import { reason } from "dvos/errors";
+import { open, READ } from "dvos/files";
+import { Input } from "dvos/input";
+import { echoes, isTerminal } from "dvos/terminal";
+import { STDERR, STDIN } from "dvos/wasi";
 import { readAll } from "./builtins";
 import { Interpreter, makeShell } from "./interpreter";
 import { Parser } from "./parser";

@@ -1,12 +1,12 @@
 // Where the descriptors of a command lead. One plan serves both for programs, which are started with it, and for what the
 // shell does itself, which puts its own descriptors there and back.
-import { dup, dup2 } from "../../lib/dvos";
-import { reason } from "../../lib/errors";
-import { APPEND, close, CREATE, open, READ, REPLACE, WRITE } from "../../lib/files";
-import { out, writeAll } from "../../lib/output";
-import { Pipe, Streams } from "../../lib/processes";
-import { isDigit, toBytes } from "../../lib/text";
-import { fd_prestat_get } from "../../lib/wasi";
+import { dup, dup2 } from "dvos/calls";
+import { reason } from "dvos/errors";
+import { APPEND, close, CREATE, open, READ, REPLACE, WRITE } from "dvos/files";
+import { out, writeAll } from "dvos/output";
+import { Pipe, Streams } from "dvos/processes";
+import { isDigit, toBytes } from "dvos/text";
+import { fd_prestat_get } from "dvos/wasi";
 import { Expansion } from "./expansion";
 import { unquoted } from "./parser";
 import { Redirection } from "./syntax";

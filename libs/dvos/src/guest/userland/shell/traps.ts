@@ -1,7 +1,7 @@
 // Signals that the shell catches. The handler only notes them: their commands are run between two others.
-import { sigaction } from "../../lib/dvos";
-import { fromStatus } from "../../lib/errors";
-import { out } from "../../lib/output";
+import { sigaction } from "dvos/calls";
+import { fromStatus } from "dvos/errors";
+import { out } from "dvos/output";
 import { quote } from "../printf";
 import { signalName } from "../signals";
 

@@ -1,5 +1,5 @@
 // Processes: starting programs on this node or another, and waiting for them.
-import * as dvos from "./dvos";
+import * as dvos from "./calls";
 import { ENOENT, errno, fromStatus, succeeded } from "./errors";
 import { environment, variable } from "./environment";
 import { close, isDirectory, open, READ, status } from "./files";

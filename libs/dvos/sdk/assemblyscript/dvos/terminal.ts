@@ -1,5 +1,5 @@
 // The terminal, if there is one: its size, and keys one by one.
-import { isatty, tcgetattr, tcgetwinsize, tcsetattr } from "./dvos";
+import { isatty, tcgetattr, tcgetwinsize, tcsetattr } from "./calls";
 import { Input } from "./input";
 import { variable } from "./environment";
 import { warn, warnings } from "./output";

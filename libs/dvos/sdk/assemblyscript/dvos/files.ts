@@ -1,5 +1,5 @@
 // Files by path. What fails says so by its result (-1, false or null); `errno` and `reason()` tell why.
-import * as dvos from "./dvos";
+import * as dvos from "./calls";
 import { EEXIST, errno, fromStatus, succeeded } from "./errors";
 import { Place, locate, join } from "./paths";
 import { decodeText, toBytes } from "./text";
@@ -107,6 +107,13 @@ export function ownershipOf(path: string, follows: bool = true): Ownership | nul
   if (place === null) return null;
   const mode = fromStatus(dvos.owner(place.fd, place.pointer, place.length, follows ? FOLLOW : 0, scratch));
   return mode < 0 ? null : new Ownership(mode, load<i32>(scratch), load<i32>(scratch, 4));
+}
+
+/** The bits that new files do not get. The system tells them only in exchange for others. */
+export function currentUmask(): i32 {
+  const mask = dvos.umask(0);
+  dvos.umask(mask);
+  return mask;
 }
 
 export function changeMode(path: string, mode: i32): bool {
