@@ -126,7 +126,7 @@ export class Group {
 
   /** Without effect when who joined in `view` has a state already, or has left. */
   giveState(endpoint: number, view: number, data: Uint8Array): void {
-    const joiner = this.#members.values().find(({ firstView }) => firstView === view);
+    const joiner = [...this.#members.values()].find(({ firstView }) => firstView === view);
     if (!joiner?.wantsState) return;
     joiner.wantsState = false;
     joiner.state = this.#keep({ kind: GroupEventKind.State, member: endpoint, view, data });
