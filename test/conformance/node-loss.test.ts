@@ -1,3 +1,4 @@
+import type { MigrationMode } from '@drvs/contracts';
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
 import { type ProcessDrvm, startDrvm } from '../bench/support/drvm.mjs';
 import { underNode, walker } from './programs.js';
@@ -65,12 +66,14 @@ describe('when containers are killed', () => {
   };
 
   /** Kills container `index` `ms` after the start of a migration from node2 to node3. */
-  const killDuring = async (index: number, ms: number) => {
+  const killDuring = async (index: number, ms: number, mode: MigrationMode) => {
     const pid = await startLarge('node2');
-    const moving = drvm.call('process.migrate', { pid, to: 'node3', requestKey: `kill-${index}-${ms}` }).then(
-      () => 'moved' as const,
-      (error: { code: string }) => error.code,
-    );
+    const moving = drvm
+      .call('process.migrate', { pid, to: 'node3', mode, requestKey: `kill-${index}-${ms}` })
+      .then(
+        () => 'moved' as const,
+        (error: { code: string }) => error.code,
+      );
     await pause(ms);
     await drvm.kill(index);
     try {
@@ -80,10 +83,17 @@ describe('when containers are killed', () => {
     }
   };
 
-  test.each([5, 60, 200])(
-    'the target dies %i ms into a migration: the process goes on at the source, unless it had arrived',
-    async (ms) => {
-      const { migration, end } = await killDuring(2, ms);
+  const MOMENTS: [number, MigrationMode][] = [
+    [5, 'pre-copy'],
+    [60, 'pre-copy'],
+    [200, 'pre-copy'],
+    [90, 'post-copy'],
+  ];
+
+  test.each(MOMENTS)(
+    'the target dies %i ms into a migration by %s: the process goes on at the source, unless it had arrived',
+    async (ms, mode) => {
+      const { migration, end } = await killDuring(2, ms, mode);
       // Refused at once when the loss was known already.
       if (migration !== 'moved') expect(['MigrationFailed', 'NodeUnreachable']).toContain(migration);
       if (end === 'told') expect(['moved', 'MigrationFailed']).toContain(migration);
@@ -91,10 +101,10 @@ describe('when containers are killed', () => {
     60_000,
   );
 
-  test.each([5, 60, 200])(
-    'the source dies %i ms into a migration: the process is at the target, or told dead',
-    async (ms) => {
-      const { migration, end } = await killDuring(1, ms);
+  test.each(MOMENTS)(
+    'the source dies %i ms into a migration by %s: the process is at the target, or told dead',
+    async (ms, mode) => {
+      const { migration, end } = await killDuring(1, ms, mode);
       if (migration === 'moved') expect(end).toBe('whole');
       else expect(end).toBe('told');
     },

@@ -3,6 +3,7 @@ import { readdirSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
+import { MigrationMode } from '@drvs/contracts';
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
 import { cCompiler } from '../support/c-program.js';
 import { Drvm } from './drvm.js';
@@ -13,7 +14,8 @@ const NODES = ['node1', 'node2'];
 
 /**
  * Programs of others, compiled from their unchanged sources, pass the tests that their authors have written for them: once in
- * peace, and once while each of their processes is moved from node to node all the time.
+ * peace, and once while each of their processes is moved from node to node all the time, in each of the modes. One
+ * of the nodes has several vCPUs.
  */
 describe('programs from elsewhere', () => {
   let drvm: Drvm | null = null;
@@ -26,6 +28,7 @@ describe('programs from elsewhere', () => {
     if ((await cCompiler()) === null) return;
     await run(join(import.meta.dirname, 'upstream/build.sh'), [FOLDER]);
     drvm = await Drvm.start({ nodes: NODES.length, lostAfterMs: 30_000 });
+    await drvm.limit(1, { cpuMilli: 2000 });
     for (const name of ['bzip2', 'jq', 'jimsh', 'sqlite3'])
       await drvm.upload(`/bin/${name}`, await readFile(join(FOLDER, `${name}.wasm`)));
   }, 300_000);
@@ -52,8 +55,10 @@ describe('programs from elsewhere', () => {
       await new Promise((resolve) => setTimeout(resolve, 50));
       for (const each of await system.call('process.list', {})) {
         const to = NODES[(NODES.indexOf(each.node) + 1) % NODES.length]!;
+        // Post-copy compiles the program once more: now and then is enough.
+        const mode = MigrationMode.options[moves % 7] ?? 'pre-copy';
         await system
-          .call('process.migrate', { pid: each.pid, to, requestKey: `move-${each.pid}-${moves}` })
+          .call('process.migrate', { pid: each.pid, to, mode, requestKey: `move-${each.pid}-${moves}` })
           .then(
             () => moves++,
             // It has ended, or begun another program.

@@ -1,4 +1,4 @@
-import { readFileSync } from 'node:fs';
+import { readdirSync, readFileSync } from 'node:fs';
 import { DrvsError } from '@drvs/contracts';
 import { afterEach, expect, test } from '@jest/globals';
 import { AgentWorld, SMALL } from './testing/agent-process.js';
@@ -105,6 +105,24 @@ test('a program that takes all the CPU it can get stays within the DRVM’s shar
   await world.api.container('fisica', 'process.kill', { pid: result.pid, signal: 'SIGKILL' });
   const { result: exit } = await world.api.container('fisica', 'process.wait', { pid: result.pid });
   expect(exit.exitCode).toBe(137);
+});
+
+test('with two vCPUs programs compute on threads of their own, inside the walls of the container', async () => {
+  world = await AgentWorld.connected({ DRVS_OFFER_CPU: '2' });
+  const { osPid } = await world.start('fisica', { limits: { ...SMALL, cpuMilli: 2000 } });
+  await put('/bin/burn.wasm', readFileSync(new URL('burn.wasm', PROGRAMS)));
+  const burn = { program: '/bin/burn.wasm', args: ['100000'] };
+  for (let count = 0; count < 2; count++)
+    await world.api.container('fisica', 'process.start', burn, { timeoutMs: 60_000 });
+  /** Field 14 of proc_pid_stat(5), in hundredths of a second; a thread starts in far less than 20 of them. */
+  const hasComputed = (task: string) => {
+    const fields = readFileSync(`/proc/${osPid}/task/${task}/stat`, 'utf8').split(' ');
+    return fields[1] === '(vcpu)' && Number(fields[13]) > 20;
+  };
+  await until(
+    'two threads compute',
+    () => readdirSync(`/proc/${osPid}/task`).filter(hasComputed).length === 2,
+  );
 });
 
 test('a caller that gives up ends its wait in the container, not the process', async () => {

@@ -195,6 +195,10 @@ export const ExitStatus = z.object({
 });
 export type ExitStatus = z.infer<typeof ExitStatus>;
 
+/** When the memory of a process travels: while it runs at the source, while it runs at the target, or while it stands still. */
+export const MigrationMode = z.enum(['pre-copy', 'post-copy', 'stop-and-copy']);
+export type MigrationMode = z.infer<typeof MigrationMode>;
+
 export const MigrationResult = z.object({
   pid: z.int(),
   from: z.string(),
@@ -352,7 +356,12 @@ export const ContainerMethods = {
   'console.close': { params: z.object({ console: z.int() }), result: z.object({}) },
   /** (home) The migration mechanism, with the place said by the caller; the same key twice gives the same answer. */
   'process.migrate': {
-    params: z.object({ pid: z.int(), to: z.string(), requestKey: z.string().max(200) }),
+    params: z.object({
+      pid: z.int(),
+      to: z.string(),
+      requestKey: z.string().max(200),
+      mode: MigrationMode.optional(),
+    }),
     result: MigrationResult,
   },
   /**

@@ -1,6 +1,6 @@
 import { z } from 'zod';
 import { AgentMethods } from './agent-channel.js';
-import { ContainerSpec } from './container-control.js';
+import { ContainerSpec, MigrationMode } from './container-control.js';
 
 /**
  * What BullMQ carries. Two kinds of queues: `operations` (one job an operation; its worker walks the steps) and one
@@ -49,6 +49,7 @@ export const AgentJobs = {
     drvmId: z.string(),
     pid: z.int(),
     to: z.string(),
+    mode: MigrationMode.optional(),
     /** The same key twice moves once; without it the operation's id is the key. */
     requestKey: z.string().max(200).optional(),
   }),

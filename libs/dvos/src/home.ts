@@ -2,6 +2,7 @@ import {
   type ContainerEvent,
   DrvsError,
   type ExitStatus,
+  type MigrationMode,
   type MigrationResult,
   type ProcessRow,
   type RpcContext,
@@ -667,15 +668,22 @@ export class Home implements PmActions {
     pid,
     to,
     requestKey,
+    mode,
   }: {
     pid: number;
     to: string;
     requestKey: string;
+    mode?: MigrationMode;
   }): Promise<MigrationResult> {
-    return this.#move(this.#known(pid), this.#o.nodes.named(to).index, requestKey);
+    return this.#move(this.#known(pid), this.#o.nodes.named(to).index, requestKey, mode);
   }
 
-  async #move(entry: ProcessEntry, to: number, requestKey: string): Promise<MigrationResult> {
+  async #move(
+    entry: ProcessEntry,
+    to: number,
+    requestKey: string,
+    mode?: MigrationMode,
+  ): Promise<MigrationResult> {
     if (entry.state === 'starting')
       throw new DrvsError('StateConflict', `process ${entry.pid} is only just starting`);
     const earlier = this.#migrations.resultOf(requestKey);
@@ -683,7 +691,7 @@ export class Home implements PmActions {
     await this.#restUntil.get(entry.pid);
     if (entry.ending !== null) throw this.#over(entry);
     try {
-      return await this.#migrations.move(entry, to, requestKey);
+      return await this.#migrations.move(entry, to, requestKey, mode);
     } catch (error) {
       // Lost with its node: the migration's own error says so. Otherwise it came to its end before it could be frozen.
       const ending = this.#endingOf(entry);

@@ -1,9 +1,10 @@
 import { DrvsError } from '@drvs/contracts';
 import type { IpcKernel } from '@drvs/drvmm-core';
-import { PAGE_BYTES, type ProcessIdentity } from './kernel/process.js';
+import type { ProcessIdentity } from './kernel/process.js';
 import { SIGKILL } from './kernel/signals.js';
 import type { NodeCounters, SystaskPort } from './kernel/systask.js';
 import { readMeta } from './loader/meta.js';
+import { PAGE_BYTES } from './loader/shared-memory.js';
 import type { DrvmNode, Nodes } from './nodes.js';
 import { type PlacementCandidate, placeChild, placeProcess } from './placement.js';
 import type { Programs } from './programs.js';

@@ -1,4 +1,4 @@
-import { DrvsError, type ErrorCode, MigrationResult } from '@drvs/contracts';
+import { DrvsError, type ErrorCode, type MigrationMode, MigrationResult } from '@drvs/contracts';
 import {
   type IpcKernel,
   MAX_REMEMBERED,
@@ -68,6 +68,7 @@ export class Migrations {
   readonly #o: MigrationsOptions;
   readonly #coordinator: MigrationCoordinator;
   readonly #waiters = new Map<number, Waiter[]>();
+  readonly #modes = new Map<number, MigrationMode>();
   /** When the image of a migration was complete at its target, and how long it had been frozen by then. */
   readonly #frozen = new Map<number, { frozenMs: number; rounds: number; at: number }>();
   /** To be given when the source has let go too, so that who has the answer can migrate the process again at once. */
@@ -134,7 +135,12 @@ export class Migrations {
    * Moves a process; asked again with the same key, the same answer.
    * @throws DrvsError MigrationUnderWay, MigrationFailed (it stays where it was, or was lost with its node), ...
    */
-  async move(entry: ProcessEntry, to: number, requestKey: string): Promise<MigrationResult> {
+  async move(
+    entry: ProcessEntry,
+    to: number,
+    requestKey: string,
+    mode: MigrationMode = 'pre-copy',
+  ): Promise<MigrationResult> {
     const { endpoint, pid, index: from } = entry;
     const epoch = this.#o.ipc.epochOf(endpoint) ?? 1;
     const { id, outcome, effects } = this.#coordinator.begin(
@@ -155,6 +161,7 @@ export class Migrations {
       const waiters = this.#waiters.get(id) ?? [];
       this.#waiters.set(id, [...waiters, { resolve, reject }]);
     });
+    this.#modes.set(id, mode);
     if (effects.length > 0 && entry.ending === null) entry.state = 'migrating';
     this.#ticker ??= setInterval(() => this.#step({ kind: 'tick' }), TICK_MS).unref();
     this.#carryOut(effects);
@@ -216,8 +223,9 @@ export class Migrations {
         case 'start': {
           const entry = this.#o.entryOf(endpoint);
           if (entry === undefined) throw new DrvsError('NotFound', `process ${effect.pid} has ended`);
+          const mode = this.#modes.get(id)!;
           await this.#o.provide(effect.to, entry.programHash);
-          const depart = { id, endpoint, to: effect.to };
+          const depart = { id, endpoint, to: effect.to, mode };
           const { bytes, frozenMs, rounds } = await systask('systask.depart', depart, {
             timeoutMs: DEPART_TIMEOUT_MS,
           });
@@ -262,6 +270,7 @@ export class Migrations {
   #finish({ id, request, outcome }: MigrationEffect & { kind: 'finished' }): void {
     const rounds = this.#frozen.get(id)?.rounds ?? 1;
     this.#frozen.delete(id);
+    this.#modes.delete(id);
     const entry = this.#o.entryOf(request.endpoint);
     if (entry !== undefined && entry.ending === null) entry.state = 'alive';
     const waiters = this.#waiters.get(id) ?? [];

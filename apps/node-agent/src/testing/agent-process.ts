@@ -31,9 +31,9 @@ export class AgentWorld implements AsyncDisposable {
   }
 
   /** Starts the agent and waits for its channel. */
-  static async connected(): Promise<AgentWorld> {
+  static async connected(env: Record<string, string> = {}): Promise<AgentWorld> {
     const world = await AgentWorld.create();
-    world.spawn();
+    world.spawn(env);
     await world.api.connected();
     return world;
   }

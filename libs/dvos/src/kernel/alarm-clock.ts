@@ -1,11 +1,11 @@
-import { type Sleeper, Sleepers } from './sleepers.js';
+import { Heap, type HeapEntry } from './heap.js';
 
 /** setTimeout's longest, about 24 days; a later sleeper is looked at again then. */
 const TIMEOUT_MOST_MS = 0x7fff_ffff;
 
 /** One timer for all who sleep. Times are those of performance.now(). */
-export class AlarmClock<S extends Sleeper> {
-  readonly #sleepers = new Sleepers<S>();
+export class AlarmClock<S extends HeapEntry> {
+  readonly #sleepers = new Heap<S>();
   #timer: NodeJS.Timeout | null = null;
   #timerAt = Number.POSITIVE_INFINITY;
   #isClosed = false;
@@ -21,7 +21,7 @@ export class AlarmClock<S extends Sleeper> {
   set(sleeper: S, at: number): void {
     this.clear(sleeper);
     if (at === Number.POSITIVE_INFINITY) return;
-    sleeper.alarmAt = at;
+    sleeper.heapKey = at;
     this.#sleepers.add(sleeper);
     this.#arm();
   }
@@ -33,7 +33,7 @@ export class AlarmClock<S extends Sleeper> {
   /** Wakes all whose time has come. */
   check(): void {
     const now = performance.now();
-    for (let first = this.#sleepers.peek(); first && first.alarmAt <= now; first = this.#sleepers.peek()) {
+    for (let first = this.#sleepers.peek(); first && first.heapKey <= now; first = this.#sleepers.peek()) {
       this.#sleepers.remove(first);
       this.ring(first);
     }
@@ -50,12 +50,12 @@ export class AlarmClock<S extends Sleeper> {
     const first = this.#sleepers.peek();
     if (first === undefined || this.#isClosed) return;
     if (this.#timer !== null) {
-      if (this.#timerAt <= first.alarmAt) return;
+      if (this.#timerAt <= first.heapKey) return;
       clearTimeout(this.#timer);
     }
-    this.#timerAt = first.alarmAt;
+    this.#timerAt = first.heapKey;
     // Timers of Node count whole milliseconds and may fire early by a part of one.
-    const delay = Math.ceil(Math.min(TIMEOUT_MOST_MS, Math.max(0, first.alarmAt - performance.now())));
+    const delay = Math.ceil(Math.min(TIMEOUT_MOST_MS, Math.max(0, first.heapKey - performance.now())));
     this.#timer = setTimeout(() => {
       this.#timer = null;
       this.check();

@@ -16,11 +16,11 @@ const GUESTS_LEAST = 0.5;
  * How much of a container's CPU its guests may use. The host holds the whole container when it has used its share, servers included, and then
  * every call to them waits, from other nodes, too. So guests are held before that: what servers need comes first.
  *
- * All times in ms; CPU is that of the kernel's thread.
+ * All times in ms; CPU is that of the kernel's thread and the vCPU threads together.
  */
 export class CpuAllowance {
-  /** CPU per time for the container; 1 and more is all of the thread, and nobody is held. */
-  #limit = Number.POSITIVE_INFINITY;
+  /** CPU per time for the container; 1 is all of its only thread, and nobody is held. */
+  #limit = 1;
   /** Below 0, guests wait until it has grown again. */
   #creditMs = 0;
   burstMs = BURST_MS;
@@ -37,7 +37,7 @@ export class CpuAllowance {
   }
 
   /**
-   * After a burst in which guests have used `guestMs`; `cpuMs` is all that the thread has used so far.
+   * After a burst in which guests have used `guestMs`; `cpuMs` is all that the threads have used so far.
    * @returns how long guests must wait, 0 for not at all
    */
   charge(guestMs: number, now: number, cpuMs: number): number {
@@ -45,9 +45,15 @@ export class CpuAllowance {
     const earned = (now - this.now) * this.#limit;
     this.now = now;
     this.cpuMs = cpuMs;
-    if (this.#limit >= 1) return 0;
+    if (this.#limit === 1) return 0;
     const left = Math.max(GUESTS_LEAST * earned, earned - SERVERS_WEIGHT * serversMs);
     this.#creditMs = Math.min(HOST_PERIOD_MS * this.#limit, this.#creditMs + left) - guestMs;
     return Math.max(0, -this.#creditMs / this.#limit);
   }
+}
+
+/** What the calling thread has used. */
+export function threadCpuMs(): number {
+  const { user, system } = process.threadCpuUsage();
+  return (user + system) / 1000;
 }

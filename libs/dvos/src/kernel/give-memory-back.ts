@@ -9,9 +9,9 @@ let collect: (() => void) | null = null;
  */
 export function giveMemoryBack(): void {
   if (collect === null) {
+    // The flag is the whole process's, and stays: another thread may be between these two lines.
     setFlagsFromString('--expose-gc');
     collect = runInNewContext('gc') as () => void;
-    setFlagsFromString('--no-expose-gc');
   }
   collect();
 }

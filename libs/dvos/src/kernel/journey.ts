@@ -1,8 +1,9 @@
 import { LOADER_VERSION } from '../loader/meta.js';
+import { PAGE_BYTES } from '../loader/shared-memory.js';
 import { DEFAULT_TERMS } from '../process-terms.js';
 import type { PackedRecord, ProcessRecord } from './image.js';
 import { packInterrupted, unpackInterrupted } from './interrupted.js';
-import { type GuestProcess, PAGE_BYTES } from './process.js';
+import type { GuestProcess } from './process.js';
 
 /** All of a process but its memory's contents, for its way to another node; it is frozen and stays so. */
 export function packProcess(process: GuestProcess, ipc: Uint8Array): PackedRecord {

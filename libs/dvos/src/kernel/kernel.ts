@@ -10,9 +10,11 @@ import {
   statusName,
 } from '@drvs/drvmm-core';
 import type { GuestStreams } from '../inet/guest-streams.js';
+import { PAGE_BYTES } from '../loader/shared-memory.js';
 import type { ProcessTerms } from '../process-terms.js';
 import { AlarmClock } from './alarm-clock.js';
 import { type Ending, endingOfSignal } from './ending.js';
+import { HeadStart } from './head-start.js';
 import { packRecord, unpackRecord } from './image.js';
 import { packProcess, unpackProcess } from './journey.js';
 import {
@@ -20,6 +22,7 @@ import {
   BLOCK_BYTES,
   changedBlocks,
   changedParts,
+  copyBlocks,
   damaged,
   memoryParts,
   NO_PART,
@@ -29,17 +32,11 @@ import {
 } from './machine-state.js';
 import { Machines } from './machines.js';
 import type { CompiledModule, Modules } from './modules.js';
-import {
-  type Alarm,
-  GuestProcess,
-  PAGE_BYTES,
-  type ProcessHost,
-  type ProcessIdentity,
-  Wait,
-} from './process.js';
+import { type Alarm, GuestProcess, type ProcessHost, type ProcessIdentity, Wait } from './process.js';
 import type { Processor } from './processor.js';
 import { Scheduler } from './scheduler.js';
 import { SIGALRM, SIGCONT } from './signals.js';
+import { THREAD_BYTES } from './vcpu/thread.js';
 
 /** What one container knows of a process of its own. */
 export interface ProcessCounters {
@@ -98,6 +95,8 @@ export class Kernel implements ProcessHost {
   readonly #processes = new Map<Endpoint, GuestProcess>();
   /** By the migration's id. */
   readonly #arrivals = new Map<number, Arrival>();
+  /** Of arrivals by post-copy, until just after their activation. */
+  readonly #headStarts = new Map<GuestProcess, HeadStart>();
   readonly #calledOff = new Set<number>();
   readonly #alarms = new AlarmClock<Alarm>((alarm) => this.#ringAlarm(alarm));
   readonly #onEnded: KernelOptions['onEnded'];
@@ -115,11 +114,7 @@ export class Kernel implements ProcessHost {
     this.#memoryLimitBytes = options.memoryLimitBytes;
     this.#onEnded = options.onEnded;
     this.#onLimited = options.onLimited;
-    this.scheduler = new Scheduler(
-      options.processor,
-      (process) => this.#bury(process),
-      options.liveMachinesMost,
-    );
+    this.scheduler = new Scheduler(this, (process) => this.#bury(process), options.liveMachinesMost);
   }
 
   get memoryBytes(): number {
@@ -203,7 +198,8 @@ export class Kernel implements ProcessHost {
     this.#makeRoom(parent.memoryBytes, what);
     const { args, env, programHash, module, memoryBytes } = parent;
     const process = new GuestProcess(this, { ...child, args, env, programHash }, module);
-    process.mountUsed(memoryBytes / PAGE_BYTES);
+    if (this.scheduler.vcpus.shares(memoryBytes)) process.mountShared(memoryBytes / PAGE_BYTES);
+    else process.mountUsed(memoryBytes / PAGE_BYTES);
     process.memoryBytes = memoryBytes;
     if (!this.scheduler.makeLive(process) || !this.scheduler.makeLive(parent)) {
       this.scheduler.forget(process);
@@ -322,6 +318,7 @@ export class Kernel implements ProcessHost {
   close(): void {
     this.scheduler.close();
     this.#alarms.close();
+    for (const process of this.#headStarts.keys()) this.#endHeadStart(process);
   }
 
   // ---- migration: the side that the process leaves
@@ -342,6 +339,12 @@ export class Kernel implements ProcessHost {
     }
     process.isFrozen = true;
     this.scheduler.withdraw(process);
+  }
+
+  /** A frozen process that was on a vCPU has come to its next safe point, or to its end. */
+  async atRest(endpoint: Endpoint): Promise<void> {
+    const { thread } = this.#resident(endpoint);
+    if (thread !== null) await new Promise<void>((resolve) => thread.recall(resolve));
   }
 
   /** Goes on as if nothing had been. */
@@ -374,8 +377,10 @@ export class Kernel implements ProcessHost {
       process.materialize();
       const piece = shadow.subarray(at, at + PART_BYTES);
       const memory = process.bytes().subarray(at, at + piece.length);
-      const blocks = [...(isFirst ? nonZeroBlocks(memory) : changedBlocks(memory, piece))];
-      if (isFirst || blocks.length > 0) piece.set(memory);
+      // A vCPU may write meanwhile: what is sent is read from the shadow, and nothing else changes there.
+      if (isFirst) piece.set(memory);
+      const blocks = [...(isFirst ? nonZeroBlocks(piece) : changedBlocks(memory, piece))];
+      if (!isFirst) copyBlocks(memory, piece, blocks);
       if (blocks.length > 0) yield* memoryParts(piece, blocks, at / BLOCK_BYTES);
       else if ((at + PART_BYTES) % STRETCH_BYTES === 0) yield NO_PART;
     }
@@ -388,13 +393,14 @@ export class Kernel implements ProcessHost {
   depart(
     endpoint: Endpoint,
     shadow: Uint8Array | null = null,
-  ): { record: Uint8Array; parts: Iterable<Uint8Array> } {
+  ): { record: Uint8Array; memory: Uint8Array; parts: Iterable<Uint8Array> } {
     const process = this.#resident(endpoint);
-    if (!process.isFrozen) throw new DrvsError('Internal', `process ${process.pid} is not frozen`);
+    if (!process.isFrozen || process.thread !== null)
+      throw new DrvsError('Internal', `process ${process.pid} is not frozen`);
     const record = packRecord(packProcess(process, this.ipc.extract(endpoint)));
-    if (!process.isSuspended) return { record, parts: [] };
+    if (!process.isSuspended) return { record, memory: NO_PART, parts: [] };
     const memory = process.bytes();
-    return { record, parts: shadow === null ? memoryParts(memory) : changedParts(memory, shadow) };
+    return { record, memory, parts: shadow === null ? memoryParts(memory) : changedParts(memory, shadow) };
   }
 
   /** The process lives at `to` now: what is left of it here goes, and who still speaks to it here is sent there. */
@@ -413,7 +419,7 @@ export class Kernel implements ProcessHost {
    * A process will come by migration `id`: makes room and a machine for it.
    * @throws DrvsError when there is no room, or the migration was called off before.
    */
-  expect(id: number, outline: ProcessOutline, hasBegun = true): void {
+  expect(id: number, outline: ProcessOutline, { hasBegun = true, isShared = false } = {}): void {
     if (this.#calledOff.has(id)) throw new DrvsError('MigrationFailed', 'the migration was called off');
     if (this.#arrivals.has(id)) throw new DrvsError('MigrationFailed', 'the process is arriving already');
     const { pid, programHash, memoryPages } = outline;
@@ -425,7 +431,9 @@ export class Kernel implements ProcessHost {
     this.#makeRoom(bytes, `process ${pid}`);
     const process = new GuestProcess(this, outline, module);
     try {
-      if (hasBegun) process.prepareMachine(memoryPages);
+      const isMounted =
+        hasBegun && (isShared || this.scheduler.vcpus.shares(bytes)) && process.mountShared(memoryPages);
+      if (hasBegun && !isMounted) process.prepareMachine(memoryPages);
     } catch (error) {
       this.release(bytes);
       throw new DrvsError('MigrationFailed', `the target cannot take on process ${pid}: ${String(error)}`, {
@@ -438,13 +446,42 @@ export class Kernel implements ProcessHost {
     this.#arrivals.set(id, { process, ipc: null, checksum: 0, isInstalled: false });
   }
 
+  /** The same by post-copy: the process runs when its record has come. @throws DrvsError as `expect` */
+  expectRecordFirst(id: number, outline: ProcessOutline): Promise<void> {
+    this.expect(id, outline, { isShared: true });
+    const { process } = this.#arriving(id);
+    if (!process.isShared)
+      throw new DrvsError('MigrationFailed', 'the target has no room for a shared memory');
+    this.#makeRoom(THREAD_BYTES, 'the thread for post-copy');
+    try {
+      const headStart = new HeadStart(process);
+      this.#headStarts.set(process, headStart);
+      return headStart.ready;
+    } catch (error) {
+      this.release(THREAD_BYTES);
+      throw error;
+    }
+  }
+
+  /** Of a process that comes by post-copy. */
+  headStartOf(id: number): HeadStart | undefined {
+    return this.#headStarts.get(this.#arriving(id).process);
+  }
+
+  #endHeadStart(process: GuestProcess): void {
+    if (!this.#headStarts.has(process)) return;
+    this.#headStarts.get(process)!.close();
+    this.#headStarts.delete(process);
+    this.release(THREAD_BYTES);
+  }
+
   /** The record of migration `id` has come. @throws DrvsError as `expect`, and when the record is not whole. */
   arrive(id: number, recordBytes: Uint8Array): void {
     const packed = unpackRecord(recordBytes);
     const { record } = packed;
     if (!this.#arrivals.has(id)) {
       const outline = { ...record, endpoint: record.endpoint as Endpoint };
-      this.expect(id, outline, record.isSuspended);
+      this.expect(id, outline, { hasBegun: record.isSuspended });
     }
     const arrival = this.#arriving(id);
     const { process } = arrival;
@@ -457,6 +494,7 @@ export class Kernel implements ProcessHost {
     unpackProcess(process, packed);
     arrival.ipc = packed.ipc;
     arrival.checksum = crc32(recordBytes, arrival.checksum);
+    this.#headStarts.get(process)?.begin();
   }
 
   addPart(id: number, part: Uint8Array): void {
@@ -473,6 +511,8 @@ export class Kernel implements ProcessHost {
       throw damaged(`checksum ${arrival.checksum.toString(16)}, sent as ${checksum.toString(16)}`);
     }
     if (arrival.ipc === null) throw damaged('its record is missing');
+    const failure = this.headStartOf(id)?.failure;
+    if (failure) throw failure;
     this.ipc.install(arrival.process.endpoint, arrival.process, PEER_PRIVILEGES, arrival.ipc);
     arrival.isInstalled = true;
   }
@@ -492,7 +532,12 @@ export class Kernel implements ProcessHost {
     this.ipc.activate(endpoint, epoch);
     process.isFrozen = false;
     this.#armAlarm(process);
-    this.scheduler.adopt(process);
+    const adopt = () => {
+      this.#endHeadStart(process);
+      this.scheduler.adopt(process);
+    };
+    if (process.thread === null) adopt();
+    else this.#headStarts.get(process)!.finish(adopt);
   }
 
   /** It does not come after all, whatever of it may still arrive. */
@@ -505,6 +550,7 @@ export class Kernel implements ProcessHost {
     const arrival = this.#arrivals.get(id);
     if (arrival === undefined) return;
     this.#arrivals.delete(id);
+    this.#endHeadStart(arrival.process);
     if (arrival.isInstalled) this.ipc.rollback(arrival.process.endpoint);
     this.release(arrival.process.memoryBytes);
     this.modules.release(arrival.process.module);
@@ -558,6 +604,7 @@ export class Kernel implements ProcessHost {
   }
 
   #remove(process: GuestProcess): void {
+    this.#endHeadStart(process);
     this.scheduler.forget(process);
     this.#alarms.clear(process.alarm);
     this.streams.forget(process.endpoint);

@@ -1,6 +1,7 @@
 import { constants, zstdCompressSync, zstdDecompressSync } from 'node:zlib';
 import { DrvsError } from '@drvs/contracts';
 import type { ModuleMeta } from '../loader/meta.js';
+import { PAGE_BYTES } from '../loader/shared-memory.js';
 
 /**
  * What the machine of a suspended guest holds: globals, tables and linear memory, in a form that another machine of
@@ -16,6 +17,9 @@ export const BLOCK_BYTES = 4096;
  * time on the two nodes, large enough that a call each costs nothing to speak of.
  */
 export const PART_BYTES = 256 * 1024;
+export const PART_PAGES = PART_BYTES / PAGE_BYTES;
+/** A copy of so much memory fits beside the DVOS in its part of the node's memory; a larger one takes the place of guests. */
+export const COPY_BYTES_FREE = 32 * 1024 * 1024;
 const RUN_HEADER_BYTES = 8;
 const LARGEST_PART_BYTES = PART_BYTES + BLOCK_BYTES + RUN_HEADER_BYTES;
 const ZERO_BLOCK = Buffer.alloc(BLOCK_BYTES);
@@ -214,6 +218,13 @@ export function* nonZeroBlocks(memory: Uint8Array): Generator<number> {
     const at = block * BLOCK_BYTES;
     // Most blocks of a working program differ from zero in their first bytes already: no call then.
     if (bytes[at] !== 0 || bytes.compare(ZERO_BLOCK, 0, BLOCK_BYTES, at, at + BLOCK_BYTES) !== 0) yield block;
+  }
+}
+
+export function copyBlocks(source: Uint8Array, target: Uint8Array, blocks: Iterable<number>): void {
+  for (const block of blocks) {
+    const at = block * BLOCK_BYTES;
+    target.set(source.subarray(at, at + BLOCK_BYTES), at);
   }
 }
 

@@ -1,10 +1,14 @@
+import { PAGES_MOST, withGuestMemory } from '../loader/shared-memory.js';
+import { giveMemoryBack } from './give-memory-back.js';
 import { applyPart, memoryParts } from './machine-state.js';
-import type { CompiledModule } from './modules.js';
+import { type CompiledModule, sharedModuleOf } from './modules.js';
 
 /** Machines that wait for another process have so much memory together: it fits beside the DVOS in its part of the node's. */
 const IDLE_BYTES_MOST = 16 * 1024 * 1024;
 /** To clean a larger one takes longer than to make one, of which only the pages that are used are ever made. */
 const KEPT_BYTES_MOST = 2 * 1024 * 1024;
+/** So much memory of machines that are gone may wait for the collector. */
+const DROPPED_BYTES_MOST = 16 * 1024 * 1024;
 
 /** What instantiation gives a machine: its globals, and the memory that is not zero. */
 export interface Beginning {
@@ -21,6 +25,7 @@ export class Machines {
   /** By module, the longest unused first. */
   readonly #idle = new Map<CompiledModule, WebAssembly.Exports[]>();
   #idleBytes = 0;
+  #droppedBytes = 0;
 
   constructor(private readonly imports: WebAssembly.Imports) {}
 
@@ -37,6 +42,24 @@ export class Machines {
     // There are used ones already: from the next time on they will do.
     if (module.beginning === null && this.#idle.has(module)) module.beginning = beginningOf(module, exports);
     return exports;
+  }
+
+  /** One whose memory is all zero, and can be seen by vCPU threads. @throws as `make` */
+  makeShared(module: CompiledModule, pages: number): WebAssembly.Exports {
+    const maximum = module.meta.memory.maximumPages ?? PAGES_MOST;
+    const memory = new WebAssembly.Memory({ initial: pages, maximum, shared: true });
+    return new WebAssembly.Instance(sharedModuleOf(module), withGuestMemory(this.imports, memory)).exports;
+  }
+
+  /** V8 does not count shared memories, so they are no reason for it to collect garbage: so many bytes are garbage now. */
+  dropped(bytes: number): void {
+    const isDue = this.#droppedBytes > DROPPED_BYTES_MOST;
+    this.#droppedBytes += bytes;
+    if (isDue || this.#droppedBytes <= DROPPED_BYTES_MOST) return;
+    setImmediate(() => {
+      this.#droppedBytes = 0;
+      giveMemoryBack();
+    });
   }
 
   /** One of at most so many pages with something in it, which the caller overwrites as a whole; null: there is none. */

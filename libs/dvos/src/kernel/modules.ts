@@ -1,4 +1,5 @@
 import { type ModuleMeta, readMeta } from '../loader/meta.js';
+import { withSharedMemory } from '../loader/shared-memory.js';
 import type { Beginning } from './machines.js';
 
 /** An instrumented program, compiled, with what the kernel must know of it. */
@@ -13,6 +14,14 @@ export interface CompiledModule {
   dataBlocks: readonly number[] | null;
   /** What a machine is made to be again for another process; found when there is one to be used again. */
   beginning: Beginning | null;
+  /** See `sharedModuleOf`. */
+  shared?: WebAssembly.Module;
+}
+
+/** The program for processes with shared memory; compiled when the first one needs it. */
+export function sharedModuleOf(module: CompiledModule): WebAssembly.Module {
+  module.shared ??= new WebAssembly.Module(withSharedMemory(module.bytes));
+  return module.shared;
 }
 
 /** Instrumented bytes kept at most while no process runs them. V8's code for them is some times as large. */

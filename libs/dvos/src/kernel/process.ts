@@ -10,16 +10,21 @@ import {
 } from '@drvs/drvmm-core';
 import { SHORT_BYTES } from '../first-bytes.js';
 import type { GuestStreams } from '../inet/guest-streams.js';
+import { PAGE_BYTES, PAGES_MOST } from '../loader/shared-memory.js';
 import { PM_KILL } from '../pm-calls.js';
 import { DEFAULT_TERMS, mostOf, type ProcessTerms } from '../process-terms.js';
 import type { Caller } from './caller.js';
 import { type Ending, endingOfExit, endingOfSignal, endingOfTrap } from './ending.js';
+import { enterGuest, type GuestExports } from './guest-exports.js';
+import type { HeapEntry } from './heap.js';
 import { copyOfInterrupted, type Interrupted, interruptedOf, resume } from './interrupted.js';
 import {
   applyPart,
   BLOCK_BYTES,
+  COPY_BYTES_FREE,
   captureGlobals,
   captureTables,
+  copyBlocks,
   type FunctionNames,
   type GlobalValues,
   memoryParts,
@@ -34,10 +39,9 @@ import type { CompiledModule } from './modules.js';
 import type { Processor } from './processor.js';
 import { DEFAULT, IGNORE, SignalState } from './signal-state.js';
 import { SIGKILL, SIGXCPU } from './signals.js';
-import type { Sleeper } from './sleepers.js';
-
-/** Bytes of a WebAssembly page. */
-export const PAGE_BYTES = 65_536;
+import { STACK_HEADER } from './stack-slot.js';
+import { Habit } from './vcpu/habit.js';
+import type { VcpuThread } from './vcpu/thread.js';
 
 /** What a process that does not run waits for. */
 export const Wait = {
@@ -93,19 +97,8 @@ export interface MachineState {
   readonly memoryPages: number;
 }
 
-interface GuestExports {
-  readonly memory: WebAssembly.Memory;
-  readonly _start: () => void;
-  readonly asyncify_start_unwind: (data: number) => void;
-  readonly asyncify_stop_unwind: () => void;
-  readonly asyncify_start_rewind: (data: number) => void;
-  readonly asyncify_stop_rewind: () => void;
-  readonly 'drvs.fuel': WebAssembly.Global;
-  /** Of programs that handle signals. */
-  readonly 'drvs.table'?: WebAssembly.Table;
-}
-
 const NO_BYTES = new Uint8Array(0);
+const NO_VIEW = new DataView(NO_BYTES.buffer);
 /** LLVM's leaf functions use so much below the stack pointer without moving it. */
 const RED_ZONE_BYTES = 128;
 /** Each step of nice is worth so much of the CPU: 14 times more or less at the ends. */
@@ -120,10 +113,10 @@ const FUEL_MOST = 0x7fff_ffff;
 /**
  * A guest process: a portable image and the machine that it runs on at present.
  *
- * It never runs while anything else of the container does: between its turns its stack is unwound into `savedStack`,
- * so the rest (linear memory, globals, tables, this record) is all there is of it.
+ * Between its turns its stack is unwound into `savedStack`, so the rest (linear memory, globals, tables, this record) is all
+ * there is of it. It runs beside the kernel only while `thread` is set.
  */
-export class GuestProcess implements Caller, Owner, Sleeper {
+export class GuestProcess implements Caller, Owner, HeapEntry {
   readonly endpoint: Endpoint;
   readonly pid: number;
   args: readonly string[];
@@ -146,9 +139,15 @@ export class GuestProcess implements Caller, Owner, Sleeper {
   /** It sleeps for something besides the time, which may wake it. */
   isLightSleeper = false;
   /** The same in the container's. */
-  alarmAt = 0;
+  heapKey = 0;
   heapIndex = -1;
+  /** For the kernel's thread, or for a vCPU. */
   isQueued = false;
+  /** The vCPU thread on which it runs now. */
+  thread: VcpuThread | null = null;
+  /** vCPU threads can see its memory. */
+  isShared = false;
+  readonly habit = new Habit();
   isStopped = false;
   isFrozen = false;
   /** It has begun, and its stack is in `savedStack`. */
@@ -181,7 +180,7 @@ export class GuestProcess implements Caller, Owner, Sleeper {
   weight = 1;
   /** What is left of them, in ms; below 0: it has had more. */
   creditMs = 0;
-  /** When it has used so much CPU, `overdue` is asked. */
+  /** When it has used so much CPU, it is overdue. */
   cpuAlertMs = Number.POSITIVE_INFINITY;
 
   cpuMsUsed = 0;
@@ -202,7 +201,7 @@ export class GuestProcess implements Caller, Owner, Sleeper {
   #functionNames: FunctionNames = null;
   /** The machine's state while the process is put away. */
   #away: (MachineState & { parts: Uint8Array[] }) | null = null;
-  #fuel!: WebAssembly.Global;
+  #fuel: WebAssembly.Global | null = null;
   #bytes!: Uint8Array;
   #view!: DataView;
 
@@ -231,8 +230,13 @@ export class GuestProcess implements Caller, Owner, Sleeper {
     this.cpuAlertMs = mostOf(terms, 'cpu') * 1000;
   }
 
+  charge(cpuMs: number): void {
+    this.cpuMsUsed += cpuMs;
+    if (this.cpuMsUsed >= this.cpuAlertMs) this.#overdue();
+  }
+
   /** It has used the CPU that it may have: SIGXCPU each second from then on, and the end at the hard limit. */
-  overdue(): void {
+  #overdue(): void {
     const { soft, hard } = this.terms.limits.cpu;
     this.cpuAlertMs = Math.min(this.cpuMsUsed + 1000, hard === null ? Number.POSITIVE_INFINITY : hard * 1000);
     const reason = `it has used ${(this.cpuMsUsed / 1000).toFixed(1)} s of CPU; its limit is ${soft} s`;
@@ -364,6 +368,11 @@ export class GuestProcess implements Caller, Owner, Sleeper {
     return this.#exports !== null;
   }
 
+  /** Of a process that is live. */
+  get exports(): GuestExports {
+    return this.#exports!;
+  }
+
   get canRun(): boolean {
     return this.wait === Wait.turn && !this.isStopped && !this.isFrozen && this.ending === null;
   }
@@ -381,11 +390,41 @@ export class GuestProcess implements Caller, Owner, Sleeper {
   }
 
   #mount(exports: WebAssembly.Exports): void {
-    this.#exports = exports as unknown as GuestExports;
+    this.#exports = exports as GuestExports;
     this.#fuel = this.#exports['drvs.fuel'];
     this.#fuelGiven = 0;
     this.#functionNames = nameFunctions(exports, this.module.meta);
     this.#refreshMemory();
+  }
+
+  /** Takes a machine with shared memory, all zero. @returns false when V8 has no address space for another memory */
+  mountShared(memoryPages: number): boolean {
+    try {
+      this.#mount(this.host.machines.makeShared(this.module, memoryPages));
+    } catch (error) {
+      if (error instanceof RangeError) return false;
+      throw error;
+    }
+    this.isShared = true;
+    return true;
+  }
+
+  /** Moves a suspended process into shared memory. @returns false when there is no room for two copies of it */
+  share(): boolean {
+    const state = this.captureMachine();
+    const former = this.#bytes;
+    const blocks = [...nonZeroBlocks(former)];
+    const bytes = blocks.length * BLOCK_BYTES;
+    if (bytes > COPY_BYTES_FREE) {
+      // For the moment only, until the former one is collected.
+      if (!this.host.reserve(bytes)) return false;
+      this.host.release(bytes);
+    }
+    if (!this.mountShared(state.memoryPages)) return false;
+    this.restoreMachine(state);
+    copyBlocks(former, this.#bytes, blocks);
+    this.host.machines.dropped(bytes);
+    return true;
   }
 
   /** Gives the machine up and keeps only its bytes, until the next turn. */
@@ -402,7 +441,7 @@ export class GuestProcess implements Caller, Owner, Sleeper {
   /** The state of the machine, without the memory's contents: `memoryParts(bytes())` are those. */
   captureMachine(): MachineState {
     this.materialize();
-    const exports = this.#exports as unknown as WebAssembly.Exports;
+    const exports = this.exports;
     return {
       globals: captureGlobals(exports, this.module.meta),
       tables: captureTables(exports, this.module.meta, this.#functionNames),
@@ -423,7 +462,7 @@ export class GuestProcess implements Caller, Owner, Sleeper {
 
   /** Takes on globals and tables, and the memory's size if it has grown since it was prepared. */
   restoreMachine({ globals, tables, memoryPages }: MachineState): void {
-    const exports = this.#exports as unknown as WebAssembly.Exports;
+    const exports = this.exports;
     this.#growTo(memoryPages);
     restoreGlobals(exports, this.module.meta, globals);
     restoreTables(exports, this.module.meta, tables, this.#functionNames);
@@ -446,7 +485,7 @@ export class GuestProcess implements Caller, Owner, Sleeper {
   /** Becomes what `parent` is, in the middle of the call that makes this process its child; both have their machines. */
   copyFrom(parent: GuestProcess): void {
     const pages = parent.#bytes.length / PAGE_BYTES;
-    if (this.#isUsed) this.#growTo(pages);
+    if (this.#isUsed || this.isShared) this.#growTo(pages);
     else this.prepareMachine(pages);
     for (const { export: name } of this.module.meta.globals) {
       const exports = (process: GuestProcess) =>
@@ -455,12 +494,7 @@ export class GuestProcess implements Caller, Owner, Sleeper {
     }
     // A page of a new memory that nobody writes to is never made; in a used one there is something everywhere.
     if (this.#isUsed) this.#bytes.set(parent.#bytes);
-    else {
-      for (const block of nonZeroBlocks(parent.#bytes)) {
-        const at = block * BLOCK_BYTES;
-        this.#bytes.set(parent.#bytes.subarray(at, at + BLOCK_BYTES), at);
-      }
-    }
+    else copyBlocks(parent.#bytes, this.#bytes, nonZeroBlocks(parent.#bytes));
     this.terms = parent.terms;
     this.signals.copyFrom(parent.signals);
     this.handler = parent.handler;
@@ -498,16 +532,20 @@ export class GuestProcess implements Caller, Owner, Sleeper {
   /** The process is over: another one of its program may have the machine. */
   leaveMachine(): void {
     const isAtRest = !this.isUnwinding && !this.isRewinding;
-    if (this.#exports !== null && isAtRest)
-      this.host.machines.keep(this.module, this.#exports as unknown as WebAssembly.Exports);
+    if (this.#exports !== null && isAtRest && !this.isShared)
+      this.host.machines.keep(this.module, this.exports);
     this.demolish();
   }
 
   /** Forgets the machine; the memory goes with it. */
   demolish(): void {
+    if (this.isShared) this.host.machines.dropped(this.#bytes.length);
+    this.isShared = false;
     this.#exports = null;
     this.#functionNames = null;
     this.#bytes = NO_BYTES;
+    this.#view = NO_VIEW;
+    this.#fuel = null;
   }
 
   #refreshMemory(): void {
@@ -529,7 +567,7 @@ export class GuestProcess implements Caller, Owner, Sleeper {
     const before = memory.buffer.byteLength / PAGE_BYTES;
     const more = pages >>> 0;
     if (more === 0) return before;
-    if (before + more > 65_536) return -1;
+    if (before + more > PAGES_MOST) return -1;
     if ((before + more) * PAGE_BYTES > mostOf(this.terms, 'memory')) return -1;
     if (!this.host.reserve(more * PAGE_BYTES)) {
       const mib = Math.ceil(((before + more) * PAGE_BYTES) / 1_048_576);
@@ -554,9 +592,9 @@ export class GuestProcess implements Caller, Owner, Sleeper {
         while (this.signals.due !== 0 && this.isSuspended && this.canRun) this.#interrupt();
         if (!this.canRun) return;
         this.#activate();
-      } while (this.isSuspended ? this.#changeStack() : this.#goOn());
+      } while (this.isSuspended ? this.#changeStack() : this.goOn());
     } catch (error) {
-      this.ending ??= endingOfTrap(error, this.isUnwinding, this.#lacksMemory);
+      this.trap(error, this.isUnwinding);
       // (A handler may have parameters that no signal's number can be.)
       const isOfGuest =
         error instanceof Error &&
@@ -565,23 +603,27 @@ export class GuestProcess implements Caller, Owner, Sleeper {
     }
   }
 
+  /** `error` has come out of its code. */
+  trap(error: unknown, isUnwinding: boolean): void {
+    this.ending ??= endingOfTrap(error, isUnwinding, this.#lacksMemory);
+  }
+
   /** Runs the program, or a handler, from its beginning or from where it was set aside. */
   #activate(): void {
-    const { processor } = this.host;
+    const { stack } = this.host.processor;
     const guest = this.#exports!;
     if (this.isSuspended) {
-      processor.loadStack(this.savedStack, this.savedStackBytes);
+      stack.load(this);
       this.isSuspended = false;
       this.isRewinding = true;
-      guest.asyncify_start_rewind(processor.stackHeader);
+      guest.asyncify_start_rewind(STACK_HEADER);
     }
-    if (this.handler === 0) guest._start();
-    else (guest['drvs.table']!.get(this.handler) as (signal: number) => void)(this.signal);
+    enterGuest(guest, this.handler, this.signal);
     if (!this.isUnwinding) return;
     guest.asyncify_stop_unwind();
     this.isUnwinding = false;
     this.isSuspended = true;
-    if (this.ending === null) processor.storeStack(this);
+    if (this.ending === null) stack.store(this);
   }
 
   /** A signal is due: its handler is what runs next, over what was set aside. */
@@ -615,7 +657,7 @@ export class GuestProcess implements Caller, Owner, Sleeper {
   }
 
   /** The program, or a handler, has returned. @returns whether there is something that it had interrupted */
-  #goOn(): boolean {
+  goOn(): boolean {
     const interrupted = this.interrupted.pop();
     if (interrupted === undefined) {
       this.ending ??= endingOfExit(0);
@@ -656,8 +698,8 @@ export class GuestProcess implements Caller, Owner, Sleeper {
   /** From within an import: the stack is unwound as soon as the import returns. */
   leave(): void {
     this.isUnwinding = true;
-    this.host.processor.clearStack();
-    this.#exports!.asyncify_start_unwind(this.host.processor.stackHeader);
+    this.host.processor.stack.clear();
+    this.#exports!.asyncify_start_unwind(STACK_HEADER);
   }
 
   /** Sets the process aside at a call whose result is known already. */
@@ -673,7 +715,7 @@ export class GuestProcess implements Caller, Owner, Sleeper {
   refuel(ms: number): void {
     this.fuelMs = 0;
     this.#fuelGiven = Math.min(FUEL_MOST, Math.max(FUEL_LEAST, Math.round(this.fuelPerMs * ms)));
-    this.#fuel.value = this.#fuelGiven;
+    this.#fuel!.value = this.#fuelGiven;
   }
 
   /**
@@ -695,8 +737,8 @@ export class GuestProcess implements Caller, Owner, Sleeper {
 }
 
 /** When the process is to get SIGALRM. */
-export class Alarm implements Sleeper {
-  alarmAt = 0;
+export class Alarm implements HeapEntry {
+  heapKey = 0;
   heapIndex = -1;
   /** In the process's monotonic clock. */
   dueMs = Number.POSITIVE_INFINITY;

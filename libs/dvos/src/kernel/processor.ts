@@ -3,9 +3,10 @@ import { type ImportModule, KNOWN_IMPORTS, type KnownImport } from '../loader/im
 import type { SystemCall } from './caller.js';
 import type { GuestProcess } from './process.js';
 import { type GatedCall, gateStack } from './stack-gate.js';
+import { StackSlot } from './stack-slot.js';
 
 /**
- * The thread as a processor of guest code: one stack slot, one process at a time, and the imports through which guests
+ * The kernel's thread as a processor of guest code: one stack slot, one process at a time, and the imports through which guests
  * come into the kernel.
  *
  * The imports are the same functions for every process (the running one is `current`), so a process costs no closures.
@@ -22,20 +23,6 @@ const CALLS_PER_CLOCK = 64;
 const TAKEN_MOST_MS = 50;
 /** A turn with less than this part left is over. */
 const SLICE_REST = 0.15;
-/**
- * Pages of the stack slot. V8's own stack (about 1 MB) overflows before a guest's frames fill 4 MiB of it, unless the
- * frames hold very many locals.
- */
-const STACK_PAGES = 64;
-/** Where the asyncify header `{i32 position, i32 end}` is; the slot begins behind it. Any place but 0. */
-const STACK_HEADER = 16;
-const STACK_BASE = STACK_HEADER + 8;
-/**
- * A saved stack gets room in steps of this, so that a process whose depth varies a little does not allocate; and it is copied
- * with all its room, from views that are there already: making one takes longer than copying so little.
- */
-const SAVED_STACK_STEP = 256;
-const VIEWS = 16;
 
 /** Immediate calls that change more than the guest's own memory: a lack of stack must not meet them half-way. */
 const CHANGING_CALLS: ReadonlySet<string> = new Set(['dvos.grant', 'dvos.revoke']);
@@ -47,15 +34,15 @@ type AnyCall = (caller: GuestProcess, ...args: GuestValue[]) => number;
 
 export class Processor {
   readonly imports: WebAssembly.Imports;
-  readonly stackHeader = STACK_HEADER;
+  readonly stack = new StackSlot();
   current: GuestProcess | null = null;
   /** How long turns are now. */
   sliceMs = SLICE_MS;
+  /** System calls in the present or latest turn, but for those that a vCPU thread answers itself. */
+  calls = 0;
 
-  readonly #stack: Uint8Array;
-  /** Of the stack's first steps. */
-  readonly #views: readonly Uint8Array[];
-  readonly #stackHeader: Int32Array;
+  /** In the order of KNOWN_IMPORTS. */
+  readonly #unbound: AnyCall[] = [];
   #turnBegan = 0;
   #turnEnds = 0;
   /** Of the present turn, what the host has used for something else: it is made up for. */
@@ -68,10 +55,7 @@ export class Processor {
 
   /** @param calls what is bound to each import module, by the import's name */
   constructor(calls: Record<ImportModule, SystemCalls>) {
-    const memory = new WebAssembly.Memory({ initial: STACK_PAGES, maximum: STACK_PAGES });
-    this.#stack = new Uint8Array(memory.buffer);
-    this.#views = Array.from({ length: VIEWS }, (_, steps) => this.#firstOfStack(steps * SAVED_STACK_STEP));
-    this.#stackHeader = new Int32Array(memory.buffer, STACK_HEADER, 2);
+    const { memory } = this.stack;
     this.imports = { drvs: { stack_memory: memory } };
     const gated: (GatedCall & { module: string; name: string })[] = [
       { module: 'drvs', name: 'safepoint', parameters: [], results: [], call: () => this.#safepoint() },
@@ -87,6 +71,7 @@ export class Processor {
       const { module, name, parameters, results } = known;
       const bound = calls[module][name];
       if (bound === undefined) throw new Error(`no system call is bound to ${module}.${name}`);
+      this.#unbound.push(bound as unknown as AnyCall);
       const call = this.#bind(known, bound as unknown as AnyCall);
       if (known.kind === 'blocking' || CHANGING_CALLS.has(`${module}.${name}`))
         gated.push({ module, name, parameters, results, call });
@@ -103,15 +88,17 @@ export class Processor {
 
   /**
    * One turn, from now on: `began`, as whoever asks has just looked at the clock. Afterwards the process is suspended or over.
+   * @param isBrief it ends with the first call or safe point: the process goes on elsewhere
    * @returns milliseconds that it has used
    */
-  run(process: GuestProcess, began: number): number {
+  run(process: GuestProcess, began: number, isBrief = false): number {
     process.materialize();
     this.current = process;
     this.#lostMs = 0;
     this.#turnBegan = began;
-    this.#turnEnds = began + this.sliceMs;
-    this.#callsToClock = CALLS_PER_CLOCK;
+    this.#turnEnds = isBrief ? began : began + this.sliceMs;
+    this.#callsToClock = isBrief ? 0 : CALLS_PER_CLOCK;
+    this.calls = 0;
     if (!process.hasFuel) process.refuel(this.sliceMs);
     process.enter();
     this.current = null;
@@ -139,31 +126,9 @@ export class Processor {
     return process === this.current ? performance.now() - this.#turnBegan : 0;
   }
 
-  clearStack(): void {
-    this.#stackHeader[0] = STACK_BASE;
-    this.#stackHeader[1] = this.#stack.length;
-  }
-
-  #firstOfStack(length: number): Uint8Array {
-    return this.#stack.subarray(STACK_BASE, STACK_BASE + length);
-  }
-
-  loadStack(saved: Uint8Array, length: number): void {
-    this.#stack.set(saved, STACK_BASE);
-    this.#stackHeader[0] = STACK_BASE + length;
-    this.#stackHeader[1] = this.#stack.length;
-  }
-
-  storeStack(process: GuestProcess): void {
-    const length = this.#stackHeader[0] - STACK_BASE;
-    if (process.savedStack.length < length || process.savedStack.length > 4 * length + SAVED_STACK_STEP) {
-      const room = Math.ceil(length / SAVED_STACK_STEP) * SAVED_STACK_STEP;
-      process.savedStack = new Uint8Array(Math.min(room, this.#stack.length - STACK_BASE));
-    }
-    const { savedStack } = process;
-    const view = this.#views[savedStack.length / SAVED_STACK_STEP];
-    savedStack.set(view ?? this.#firstOfStack(savedStack.length));
-    process.savedStackBytes = length;
+  /** Makes an immediate call, by its index in KNOWN_IMPORTS, for a process that waits in it on a vCPU. */
+  callFor(process: GuestProcess, index: number, values: Float64Array): number {
+    return this.#unbound[index]!(process, values[0]!, values[1]!, values[2]!, values[3]!);
   }
 
   #safepoint(): void {
@@ -192,6 +157,7 @@ export class Processor {
 
   /** A blocking call has its result: it goes back to the guest, or is kept where the guest must make room. */
   #finish(process: GuestProcess, result: number): number {
+    this.calls++;
     if (process.step !== 0) {
       process.step = 0;
       const { scratch } = process;
@@ -221,24 +187,27 @@ export class Processor {
 
   #bind(known: KnownImport, call: AnyCall): (...args: never[]) => number {
     return known.kind === 'immediate'
-      ? this.#bindImmediate(known.parameters.length, call)
+      ? this.#bindImmediate(known.parameters.length, call, known.name === 'clock_time_get' ? 0 : 1)
       : this.#bindBlocking(known.parameters.length, call);
   }
 
   /** One function per number of parameters: rest parameters would allocate an array per call. */
-  #bindImmediate(arity: number, call: AnyCall): (...args: never[]) => number {
+  #bindImmediate(arity: number, call: AnyCall, counts: 0 | 1): (...args: never[]) => number {
+    const caller = () => {
+      this.calls += counts;
+      return this.current!;
+    };
     switch (arity) {
       case 0:
-        return () => call(this.current!);
+        return () => call(caller());
       case 1:
-        return (a: GuestValue) => call(this.current!, a);
+        return (a: GuestValue) => call(caller(), a);
       case 2:
-        return (a: GuestValue, b: GuestValue) => call(this.current!, a, b);
+        return (a: GuestValue, b: GuestValue) => call(caller(), a, b);
       case 3:
-        return (a: GuestValue, b: GuestValue, c: GuestValue) => call(this.current!, a, b, c);
+        return (a: GuestValue, b: GuestValue, c: GuestValue) => call(caller(), a, b, c);
       case 4:
-        return (a: GuestValue, b: GuestValue, c: GuestValue, d: GuestValue) =>
-          call(this.current!, a, b, c, d);
+        return (a: GuestValue, b: GuestValue, c: GuestValue, d: GuestValue) => call(caller(), a, b, c, d);
       default:
         throw new Error(`no immediate system call has ${arity} parameters`);
     }

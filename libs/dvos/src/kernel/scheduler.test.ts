@@ -1,6 +1,5 @@
 import { expect, test } from '@jest/globals';
-import type { GuestProcess } from './process.js';
-import type { Processor } from './processor.js';
+import type { GuestProcess, ProcessHost } from './process.js';
 import { Scheduler } from './scheduler.js';
 
 /** A program that computes for ever, as far as the scheduler sees it. */
@@ -12,8 +11,8 @@ const computing = (weight: number) => ({
   isLive: true,
   canRun: true,
   ending: null as object | null,
-  cpuMsUsed: 0,
-  cpuAlertMs: Number.POSITIVE_INFINITY,
+  thread: null,
+  charge() {},
 });
 
 test('turns are shared by weight, and nobody waits for ever', async () => {
@@ -29,7 +28,7 @@ test('turns are shared by weight, and nobody waits for ever', async () => {
       return 2;
     },
   };
-  const scheduler = new Scheduler(processor as unknown as Processor, () => {});
+  const scheduler = new Scheduler({ processor } as unknown as ProcessHost, () => {});
   for (const process of processes) scheduler.admit(process as unknown as GuestProcess);
   while (left > 0) await new Promise((resolve) => setImmediate(resolve));
   scheduler.close();

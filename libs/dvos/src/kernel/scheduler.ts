@@ -1,9 +1,10 @@
 import { AlarmClock } from './alarm-clock.js';
-import { CpuAllowance } from './cpu-allowance.js';
+import { CpuAllowance, threadCpuMs } from './cpu-allowance.js';
 import { endingOfSignal } from './ending.js';
-import { type GuestProcess, Wait } from './process.js';
+import { type GuestProcess, type ProcessHost, Wait } from './process.js';
 import { type Processor, SLICE_MS } from './processor.js';
 import { SIGKILL } from './signals.js';
+import { VcpuPool } from './vcpu/pool.js';
 
 /** Where so many want to run that a round would take longer than this, their turns are shorter, but not below the least. */
 const ROUND_MS = 250;
@@ -17,9 +18,11 @@ export const LIVE_MACHINES_MOST = 8192;
 const CPU_SHARE_WEIGHT = 0.2;
 
 /**
- * Who runs next on this thread: round robin over those that may run, in bursts between which I/O is served. In a round each
+ * Who runs next on the kernel's thread: round robin over those that may run, in bursts between which I/O is served. In a round each
  * has as many slices as its weight says (1 without `nice`), and what it has used less or more counts in the next: deficit round
  * robin (Shreedhar and Varghese, 1995). Nothing is scheduled while nobody may run.
+ *
+ * In a container with several vCPUs, processes that compute are handed to `vcpus`, and come back for their system calls.
  */
 export class Scheduler {
   readonly #queue = new RunQueue();
@@ -33,21 +36,36 @@ export class Scheduler {
   readonly #live = new Set<GuestProcess>();
   turns = 0;
   readonly #allowance = new CpuAllowance(performance.now(), threadCpuMs());
+  readonly processor: Processor;
+  readonly vcpus: VcpuPool;
+  /** All that vCPU threads have used. */
+  #vcpuMs = 0;
 
   constructor(
-    readonly processor: Processor,
+    host: Pick<ProcessHost, 'processor' | 'reserve' | 'release'>,
     /** The process's turn has ended it. */
     private readonly onEnded: (process: GuestProcess) => void,
     private readonly liveMost = LIVE_MACHINES_MOST,
-  ) {}
+  ) {
+    this.processor = host.processor;
+    this.vcpus = new VcpuPool(host, {
+      called: (process) => this.#turn(process, performance.now()),
+      returned: (process) => this.adopt(process),
+      used: (cpuMs) => {
+        this.#vcpuMs += cpuMs;
+        this.#charge(cpuMs, performance.now(), threadCpuMs());
+      },
+    });
+  }
 
   /** Thousandths of a CPU for the container: guests may use what its servers leave of it. */
   set cpuMilli(milli: number) {
     this.#allowance.limit = Math.max(1, milli) / 1000;
+    this.vcpus.count = Math.ceil(milli / 1000);
   }
 
   get runnable(): number {
-    return this.#queue.length;
+    return this.#queue.length + this.vcpus.size;
   }
 
   /** The process may run again, whatever it waited for. */
@@ -64,16 +82,17 @@ export class Scheduler {
       this.#sleepers.set(process, process.wakeAt - process.clockOffsetMs);
       return;
     }
-    if (process.isQueued || !process.canRun) return;
+    if (process.isQueued || process.thread !== null || !process.canRun) return;
     process.isQueued = true;
     this.#queue.push(process);
     this.#dispatch();
   }
 
-  /** A process that comes with its machine. */
+  /** A process that comes with its machine, from another node or thread, where it may have ended. */
   adopt(process: GuestProcess): void {
     this.#live.add(process);
-    this.admit(process);
+    if (process.ending === null) this.admit(process);
+    else this.onEnded(process);
   }
 
   #dispatch(): void {
@@ -82,7 +101,7 @@ export class Scheduler {
     this.#immediate = setImmediate(() => this.#burst());
   }
 
-  /** No guest has a turn for so long, or until `resume`: something short is more urgent. */
+  /** No guest has a turn on this thread for so long, or until `resume`: something short is more urgent. */
   hold(ms: number): void {
     if (this.#isClosed) return;
     if (this.#holdTimer !== null) clearTimeout(this.#holdTimer);
@@ -95,6 +114,7 @@ export class Scheduler {
     if (this.#holdTimer === null) return;
     clearTimeout(this.#holdTimer);
     this.#holdTimer = null;
+    this.vcpus.isHeld = false;
     this.#dispatch();
   }
 
@@ -106,6 +126,7 @@ export class Scheduler {
   /** The process has ended or moved away: nothing of it is kept. */
   forget(process: GuestProcess): void {
     this.withdraw(process);
+    this.vcpus.forget(process);
     this.#live.delete(process);
   }
 
@@ -113,6 +134,7 @@ export class Scheduler {
     this.#isClosed = true;
     if (this.#immediate !== null) clearImmediate(this.#immediate);
     this.#sleepers.close();
+    this.vcpus.close();
     if (this.#holdTimer !== null) clearTimeout(this.#holdTimer);
     this.#immediate = null;
     this.#holdTimer = null;
@@ -125,12 +147,10 @@ export class Scheduler {
     let used = 0;
     let now = began;
     for (;;) {
+      // Processes on vCPUs wait for the event loop with each of their calls.
+      const burstMs = this.vcpus.size > 0 ? SLICE_LEAST_MS : this.#allowance.burstMs;
       // (In one turn a thousand may have been woken.)
-      const sliceMs = Math.min(
-        SLICE_MS,
-        this.#allowance.burstMs,
-        Math.max(SLICE_LEAST_MS, ROUND_MS / this.#queue.length),
-      );
+      const sliceMs = Math.min(SLICE_MS, burstMs, Math.max(SLICE_LEAST_MS, ROUND_MS / this.#queue.length));
       this.processor.sliceMs = sliceMs;
       const process = this.#queue.shift();
       if (process === undefined) break;
@@ -144,7 +164,7 @@ export class Scheduler {
       }
       used += this.#turn(process, now);
       now = Math.max(now, this.processor.endedAt);
-      if (now - began >= this.#allowance.burstMs) break;
+      if (now - began >= burstMs) break;
     }
     const cpuEnded = threadCpuMs();
     const cpuMs = cpuEnded - cpuBegan;
@@ -154,9 +174,15 @@ export class Scheduler {
       this.#cpuShare += (share - this.#cpuShare) * CPU_SHARE_WEIGHT;
     }
     if (this.#sleepers.size > 0) this.#sleepers.check();
-    const waitMs = this.#allowance.charge(cpuMs, now, cpuEnded);
-    if (waitMs > 0) this.hold(Math.ceil(waitMs));
+    this.#charge(cpuMs, now, cpuEnded);
     this.#dispatch();
+  }
+
+  #charge(guestMs: number, now: number, threadMs: number): void {
+    const waitMs = this.#allowance.charge(guestMs, now, threadMs + this.#vcpuMs);
+    if (waitMs === 0) return;
+    this.hold(Math.ceil(waitMs));
+    this.vcpus.isHeld = true;
   }
 
   #turn(process: GuestProcess, now: number): number {
@@ -165,18 +191,20 @@ export class Scheduler {
     if (!this.makeLive(process)) {
       process.ending = endingOfSignal(SIGKILL, 'out of memory: the node has no room for the process');
     } else {
-      ms = this.processor.run(process, now);
+      ms = this.processor.run(process, now, this.vcpus.awaits(process) && this.runnable > 0);
+      if (this.vcpus.isOn) process.habit.note(ms, this.processor.calls);
       // Who waits begins anew. So does who had far too much: it was held up, and has not had it.
       const leftMs = process.creditMs - ms;
       process.creditMs = process.canRun && leftMs >= -this.processor.sliceMs ? leftMs : 0;
-      process.cpuMsUsed += ms * this.#cpuShare;
-      if (process.cpuMsUsed >= process.cpuAlertMs) process.overdue();
+      process.charge(ms * this.#cpuShare);
     }
     const half = this.processor.sliceMs / 2;
     if (process.ending !== null) this.onEnded(process);
+    else if (this.vcpus.offer(process, this.runnable > 0)) process.creditMs = 0;
     else if (process.creditMs >= half && ms > half && process.canRun) {
       process.isQueued = true;
       this.#queue.unshift(process);
+      this.#dispatch();
     } else this.admit(process);
     return ms;
   }
@@ -203,16 +231,12 @@ export class Scheduler {
   #putSomeAway(): void {
     let wanted = Math.ceil(this.#live.size / 8);
     for (const process of this.#live) {
+      if (this.vcpus.has(process)) continue;
       if (wanted-- === 0) return;
       process.putAway();
       this.#live.delete(process);
     }
   }
-}
-
-function threadCpuMs(): number {
-  const { user, system } = process.threadCpuUsage();
-  return (user + system) / 1000;
 }
 
 /** A ring buffer that doubles: no garbage per turn. */

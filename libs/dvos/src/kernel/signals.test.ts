@@ -1,8 +1,8 @@
 import { constants } from 'node:os';
 import { describe, expect, test } from '@jest/globals';
 import { endingOfExit, endingOfSignal, endingOfTrap } from './ending.js';
+import { Heap } from './heap.js';
 import { SIGNALS, signalNamed } from './signals.js';
-import { Sleepers } from './sleepers.js';
 
 describe('signals', () => {
   test('have the numbers of Linux', () => {
@@ -39,13 +39,13 @@ describe('endings', () => {
 
 describe('sleepers', () => {
   test('come in the order of their alarms, whoever is taken out in between', () => {
-    const sleepers = new Sleepers<{ alarmAt: number; heapIndex: number }>();
-    const all = Array.from({ length: 500 }, (_, index) => ({ alarmAt: (index * 7919) % 503, heapIndex: -1 }));
+    const sleepers = new Heap<{ heapKey: number; heapIndex: number }>();
+    const all = Array.from({ length: 500 }, (_, index) => ({ heapKey: (index * 7919) % 503, heapIndex: -1 }));
     for (const sleeper of all) sleepers.add(sleeper);
     for (let index = 0; index < all.length; index += 3) sleepers.remove(all[index]!);
     const order: number[] = [];
     for (let first = sleepers.peek(); first; first = sleepers.peek()) {
-      order.push(first.alarmAt);
+      order.push(first.heapKey);
       sleepers.remove(first);
     }
     expect(order).toEqual([...order].sort((a, b) => a - b));

@@ -1,5 +1,6 @@
 import { BinaryWriter } from '../loader/binary.js';
 import type { ValueType } from '../loader/imports.js';
+import { Section } from '../loader/sections.js';
 
 /**
  * Gates between guests and the kernel: before a system call touches anything, it is proved that the thread's stack
@@ -32,8 +33,6 @@ export interface GatedCall {
 }
 
 const VALUE_TYPES: Readonly<Record<ValueType, number>> = { i32: 0x7f, i64: 0x7e, f32: 0x7d, f64: 0x7c };
-
-const Section = { type: 1, import: 2, function: 3, export: 7, code: 10 } as const;
 
 const Op = {
   if: 0x04,

@@ -1,12 +1,22 @@
 import { crc32 } from 'node:zlib';
-import { DrvsError, type RpcHandler, type RpcPeer } from '@drvs/contracts';
+import { DrvsError, MigrationMode, type RpcHandler, type RpcPeer } from '@drvs/contracts';
 import { CompressionChoice, type Endpoint } from '@drvs/drvmm-core';
 import { z } from 'zod';
+import { PAGE_BYTES, PAGES_MOST } from '../loader/shared-memory.js';
 import { ProcessTerms } from '../process-terms.js';
 import { type Ending, EndingShape } from './ending.js';
 import type { Kernel, ProcessOutline } from './kernel.js';
-import { PART_BYTES, packPart, unpackPart } from './machine-state.js';
-import { PAGE_BYTES } from './process.js';
+import {
+  BLOCK_BYTES,
+  COPY_BYTES_FREE,
+  memoryParts,
+  NO_PART,
+  nonZeroBlocks,
+  PART_BYTES,
+  PART_PAGES,
+  packPart,
+  unpackPart,
+} from './machine-state.js';
 import { Shadows } from './shadows.js';
 
 /**
@@ -14,6 +24,7 @@ import { Shadows } from './shadows.js';
  *
  *     home ──start, signal, counters, depart, rollback, departed, activate, callOff──▶ any container
  *     source ──expect, part…, record, part…, install──▶ target  (straight, while home waits for `depart`)
+ *            ──postCopy, record, part…, install──────▶         (the same by post-copy)
  *     any container ──ended──▶ home                      (again and again until home has it)
  *
  * The calls go over the control lane of the transport. Each may be made twice without harm: endpoints are never used
@@ -73,12 +84,16 @@ export type EndedReport = z.infer<typeof EndedReport>;
 
 const Departed = z.object({
   bytes: z.number(),
-  /** Milliseconds from the freeze to the target's word that all is there. */
+  /** Milliseconds from the freeze to the target's word that all is there, less what it has computed there meanwhile. */
   frozenMs: z.number(),
   /** 1: all was sent while it stood still; more: copies of what had changed meanwhile were sent before. */
   rounds: z.int(),
 });
 export type Departed = z.infer<typeof Departed>;
+
+const Outline = Identity.extend({ id: z.int(), memoryPages: z.int() });
+/** Not said by releases that take parts only as they are. */
+const Expected = z.object({ takesPacked: z.boolean().default(false) });
 
 export const SystaskMethods = {
   /** Body: the instrumented module. Answers when it is compiled. */
@@ -109,7 +124,12 @@ export const SystaskMethods = {
   'systask.counters': { params: z.object({}), result: NodeCounters },
   /** Freezes and sends the image to container `to`; frozen it stays until `rollback` or `departed`. */
   'systask.depart': {
-    params: z.object({ id: z.int(), endpoint: EndpointNumber, to: z.int() }),
+    params: z.object({
+      id: z.int(),
+      endpoint: EndpointNumber,
+      to: z.int(),
+      mode: MigrationMode.default('pre-copy'),
+    }),
     result: Departed,
   },
   /** Stops the sending and lets the process go on. */
@@ -129,19 +149,30 @@ export const SystaskMethods = {
     result: z.object({ isInstalled: z.boolean() }),
   },
   /** From the source: this process will come, and its memory before its record. */
-  'systask.expect': {
-    params: Identity.extend({ id: z.int(), memoryPages: z.int() }),
-    /** Not said by releases that take parts only as they are. */
-    result: z.object({ takesPacked: z.boolean().default(false) }),
-  },
+  'systask.expect': { params: Outline, result: Expected },
+  /** The same, with its record first. Answers when the target is ready to let it run. */
+  'systask.postCopy': { params: Outline, result: Expected },
   /** From the source. Body: the record. */
   'systask.record': { params: z.object({ id: z.int() }), result: z.object({}) },
   /** From the source. Body: a part of the memory, or its packed form. */
   'systask.part': {
-    params: z.object({ id: z.int(), isPacked: z.boolean().default(false) }),
-    result: z.object({}),
+    params: z.object({
+      id: z.int(),
+      isPacked: z.boolean().default(false),
+      /** In post-copy: it has all of the PART_PAGES pages from this one on. */
+      firstPage: z
+        .int()
+        .min(0)
+        .max(PAGES_MOST - PART_PAGES)
+        .optional(),
+    }),
+    /** The page that the process waits for. */
+    result: z.object({ wanted: z.int().min(0).nullish() }),
   },
-  'systask.install': { params: z.object({ id: z.int(), checksum: z.int() }), result: z.object({}) },
+  'systask.install': {
+    params: z.object({ id: z.int(), checksum: z.int() }),
+    result: z.object({ computedMs: z.number().default(0) }),
+  },
 } as const;
 type Method = keyof typeof SystaskMethods;
 type Params<M extends Method> = z.infer<(typeof SystaskMethods)[M]['params']>;
@@ -162,9 +193,7 @@ const BYTES_UNDER_WAY = 7 * PART_BYTES;
 const PART_TIMEOUT_MS = 100_000;
 /** The guests of a node let a small image pass before them; a large one shares the thread with them. */
 const HOLD_MS = 20;
-/** A copy of so much memory fits beside the DVOS in its part of the node's memory. */
-const SHADOW_BYTES_FREE = 32 * 1024 * 1024;
-/** A larger one takes the place of guests, where there is some. Larger images yet are sent at a standstill. */
+/** Larger images are sent at a standstill: pre-copy needs a copy of what it has sent. */
 const SHADOW_BYTES_MOST = 512 * 1024 * 1024;
 /** So much is sent in a few milliseconds: no further round before the process stops. */
 const REST_BYTES = 1024 * 1024;
@@ -266,7 +295,7 @@ export class Systask {
           reads: { ...this.#options.reads() },
         };
       case 'systask.depart':
-        return this.#depart(p.id, endpoint, p.to);
+        return this.#depart(p.id, endpoint, p.to, p.mode);
       case 'systask.rollback':
         this.#rollBack(p.id, endpoint);
         return {};
@@ -286,22 +315,29 @@ export class Systask {
       case 'systask.expect':
         kernel.expect(p.id, { ...(params as Params<'systask.expect'>), endpoint });
         return { takesPacked: true };
+      case 'systask.postCopy':
+        return kernel
+          .expectRecordFirst(p.id, { ...(params as Params<'systask.postCopy'>), endpoint })
+          .then(() => ({ takesPacked: true }));
       case 'systask.record':
         kernel.scheduler.hold(HOLD_MS);
         kernel.arrive(p.id, body);
         return {};
-      case 'systask.part':
+      case 'systask.part': {
         kernel.addPart(p.id, p.isPacked ? unpackPart(body) : body);
-        return {};
+        const headStart = kernel.headStartOf(p.id);
+        if (p.firstPage !== undefined) headStart?.arrived(p.firstPage);
+        return { wanted: headStart?.wanted };
+      }
       case 'systask.install':
         kernel.install(p.id, p.checksum);
-        return {};
+        return { computedMs: kernel.headStartOf(p.id)?.computedMs ?? 0 };
       default:
         throw new DrvsError('NotFound', `the system task has no call ${method}`);
     }
   }
 
-  async #depart(id: number, endpoint: Endpoint, to: number): Promise<Departed> {
+  async #depart(id: number, endpoint: Endpoint, to: number, mode: MigrationMode): Promise<Departed> {
     if (this.#departures.has(endpoint))
       throw new DrvsError('MigrationUnderWay', 'the process is leaving already');
     const target = this.#options.control(to);
@@ -319,15 +355,20 @@ export class Systask {
     try {
       const { signal } = departure.abort;
       const sending = new Sending(target, id, signal, this.#wayTo(target));
-      const rounds = await this.#preCopy(endpoint, sending, departure);
+      const outline = this.#kernel.outline(endpoint);
+      const isPostCopy = outline !== null && mode === 'post-copy';
+      if (isPostCopy) await sending.expectRecordFirst(outline);
+      const rounds =
+        outline !== null && mode === 'pre-copy' ? await this.#preCopy(outline, sending, departure) : 0;
       await this.#freeze(endpoint, signal);
       const began = performance.now();
       this.#kernel.scheduler.hold(HOLD_MS);
-      const { record, parts } = this.#kernel.depart(endpoint, departure.shadow);
+      const { record, memory, parts } = this.#kernel.depart(endpoint, departure.shadow);
       sending.record(record);
-      for (const part of parts) await sending.part(part);
-      await sending.end();
-      const frozenMs = performance.now() - began;
+      if (isPostCopy) await sending.onDemand(memory);
+      else for (const part of parts) await sending.part(part);
+      const computedMs = await sending.end();
+      const frozenMs = performance.now() - began - computedMs;
       return { bytes: sending.bytes, frozenMs, rounds: rounds + 1 };
     } finally {
       this.#kernel.release(departure.reservedBytes);
@@ -356,7 +397,8 @@ export class Systask {
     for (let attempt = 1; ; attempt++) {
       try {
         this.#kernel.freeze(endpoint);
-        return;
+        await this.#kernel.atRest(endpoint);
+        return signal.throwIfAborted();
       } catch (error) {
         if (!(error instanceof DrvsError) || error.code !== 'StateConflict' || attempt === FREEZE_TRIES)
           throw error;
@@ -371,12 +413,11 @@ export class Systask {
    * stands still or it gets no less. The departure's shadow is what the target has of it then; none when it was not worth it.
    * @returns the rounds that it took
    */
-  async #preCopy(endpoint: Endpoint, sending: Sending, departure: Departure): Promise<number> {
-    const outline = this.#kernel.outline(endpoint);
-    if (outline === null) return 0;
+  async #preCopy(outline: ProcessOutline, sending: Sending, departure: Departure): Promise<number> {
+    const { endpoint } = outline;
     const bytes = outline.memoryPages * PAGE_BYTES;
     if (bytes > SHADOW_BYTES_MOST) return 0;
-    if (bytes > SHADOW_BYTES_FREE) {
+    if (bytes > COPY_BYTES_FREE) {
       if (!this.#kernel.reserve(bytes)) return 0;
       departure.reservedBytes = bytes;
     }
@@ -411,6 +452,9 @@ class Sending {
   #checksum = 0;
   #underWay: Promise<unknown>[] = [];
   #bytesUnderWay = 0;
+  #ownUntil = 0;
+  /** The page that the target has asked for last. */
+  #wanted: number | null = null;
 
   constructor(
     private readonly target: RpcPeer,
@@ -419,16 +463,38 @@ class Sending {
     private readonly way: Way,
   ) {}
 
-  expect(outline: ProcessOutline): void {
-    void this.#call('systask.expect', { id: this.id, ...outline }).then(
+  expect(outline: ProcessOutline, method: Method = 'systask.expect'): void {
+    void this.#call(method, { id: this.id, ...outline }).then(
       ({ result }) => {
-        this.way.takesPacked = SystaskMethods['systask.expect'].result.parse(result).takesPacked;
+        this.way.takesPacked = Expected.parse(result).takesPacked;
       },
       () => undefined,
     );
   }
 
+  async expectRecordFirst(outline: ProcessOutline): Promise<void> {
+    this.expect(outline, 'systask.postCopy');
+    await this.settled();
+  }
+
+  /** Sends each part of the memory once: the one that the process waits for, then those behind it, which it may want next. */
+  async onDemand(memory: Uint8Array): Promise<void> {
+    const isSent = new Uint8Array(Math.ceil(memory.length / PART_BYTES));
+    let next = 0;
+    for (let left = isSent.length; left > 0; left--) {
+      const wanted = Math.floor((this.#wanted ?? 0) / PART_PAGES);
+      if (isSent[wanted] === 0) next = wanted;
+      while (isSent[next] === 1) next = (next + 1) % isSent.length;
+      isSent[next] = 1;
+      const piece = memory.subarray(next * PART_BYTES, (next + 1) * PART_BYTES);
+      const [part = NO_PART] = memoryParts(piece, nonZeroBlocks(piece), (next * PART_BYTES) / BLOCK_BYTES);
+      await this.#sendPart(part, next * PART_PAGES);
+      this.signal.throwIfAborted();
+    }
+  }
+
   record(record: Uint8Array): void {
+    this.#ownUntil = 0;
     this.#count(record);
     this.bytes += record.length;
     this.#call('systask.record', { id: this.id }, record);
@@ -437,28 +503,39 @@ class Sending {
   /** The part's buffer may be used again when this returns. */
   async part(part: Uint8Array): Promise<void> {
     if (part.length > 0) await this.#sendPart(part);
-    // What was written leaves now, while the next part is made.
-    else await new Promise((resolve) => setImmediate(resolve));
+    else await this.#giveWay();
     this.signal.throwIfAborted();
   }
 
-  async #sendPart(part: Uint8Array): Promise<void> {
+  async #sendPart(part: Uint8Array, firstPage?: number): Promise<void> {
     this.#count(part);
-    const packed = this.way.takesPacked ? this.#pack(part) : null;
+    const packed = this.way.takesPacked && part.length > 0 ? this.#pack(part) : null;
     const body = packed ?? part;
     const { length } = body;
     this.bytes += length;
     this.#bytesUnderWay += length;
     const sentMs = performance.now();
-    void this.#call('systask.part', { id: this.id, isPacked: packed !== null }, body).then(
-      () => {
+    void this.#call('systask.part', { id: this.id, isPacked: packed !== null, firstPage }, body).then(
+      ({ result }) => {
+        this.#wanted = SystaskMethods['systask.part'].result.safeParse(result).data?.wanted ?? null;
         this.#bytesUnderWay -= length;
-        this.way.compression.confirmed(length, sentMs, performance.now());
+        if (length > 0) this.way.compression.confirmed(length, sentMs, performance.now());
       },
       () => undefined,
     );
-    if (!this.#isFull) await new Promise((resolve) => setImmediate(resolve));
+    if (!this.#isFull) await this.#giveWay();
     while (this.#isFull) await this.#underWay.shift();
+  }
+
+  /**
+   * What was written leaves, and guests have a turn. The image then has the thread for as long as they had it: with one part
+   * for each of their turns, it would crawl.
+   */
+  async #giveWay(): Promise<void> {
+    const began = performance.now();
+    if (began < this.#ownUntil) return;
+    await new Promise((resolve) => setImmediate(resolve));
+    this.#ownUntil = 2 * performance.now() - began;
   }
 
   get #isFull(): boolean {
@@ -482,9 +559,11 @@ class Sending {
     this.signal.throwIfAborted();
   }
 
-  async end(): Promise<void> {
-    this.#call('systask.install', { id: this.id, checksum: this.#checksum });
+  /** @returns for how many milliseconds the process has computed at the target */
+  async end(): Promise<number> {
+    const installed = this.#call('systask.install', { id: this.id, checksum: this.#checksum });
     await this.settled();
+    return SystaskMethods['systask.install'].result.parse((await installed).result).computedMs;
   }
 
   #count(bytes: Uint8Array): void {

@@ -20,6 +20,7 @@ export const op = {
   localTee: 0x22,
   globalGet: 0x23,
   globalSet: 0x24,
+  i32Store: 0x36,
   memoryGrow: 0x40,
   i32Const: 0x41,
   i64Const: 0x42,
@@ -76,6 +77,9 @@ export class Instruction {
   immediate = 0;
   /** the table of a call_indirect */
   table = 0;
+  /** of a load or a store: the memory's index, and what is added to the address */
+  memory = 0;
+  offset = 0;
   /** the depths of a br_table, the default last */
   depths: number[] = [];
 }
@@ -87,7 +91,7 @@ export function decode(reader: BinaryReader, into: Instruction): void {
   into.code = code;
   if (code >= 0x45 && code <= 0xc4) {
     // numeric instructions have no immediates
-  } else if (code >= 0x28 && code <= 0x3e) skipMemoryArgument(reader);
+  } else if (code >= 0x28 && code <= 0x3e) readMemoryArgument(reader, into);
   else
     switch (code) {
       case op.unreachable:
@@ -186,10 +190,21 @@ export function requireNumber(valueType: number): void {
   if (valueType < 0x7b || valueType > 0x7f) throw new UnsupportedInstruction('reference values', REFERENCES);
 }
 
-function skipMemoryArgument(reader: BinaryReader): void {
-  const flags = reader.u32();
-  if ((flags & 0x40) !== 0) reader.u32();
+/** In the flags of a load or a store. */
+export const HAS_MEMORY_INDEX = 0x40;
+
+/** Whether it is a load or a store. */
+export const hasMemoryArgument = ({ code, sub }: Instruction): boolean =>
+  code === op.simd ? sub <= 11 || (sub >= 84 && sub <= 93) : code >= 0x28 && code <= 0x3e;
+
+function readMemoryArgument(reader: BinaryReader, into: Instruction): void {
+  into.memory = (reader.u32() & HAS_MEMORY_INDEX) === 0 ? 0 : reader.u32();
+  // It has 32 bits, but may be spelled out to 64.
+  const start = reader.at;
   reader.skipLeb();
+  into.offset = 0;
+  for (let at = reader.at - 1; at >= start; at--)
+    into.offset = 128 * into.offset + (reader.bytes[at]! & 0x7f);
 }
 
 function decodeBulk(reader: BinaryReader, into: Instruction): void {
@@ -220,11 +235,11 @@ function decodeBulk(reader: BinaryReader, into: Instruction): void {
 function decodeSimd(reader: BinaryReader, into: Instruction): void {
   const sub = reader.u32();
   into.sub = sub;
-  if (sub <= 11 || sub === 92 || sub === 93) skipMemoryArgument(reader);
+  if (sub <= 11 || sub === 92 || sub === 93) readMemoryArgument(reader, into);
   else if (sub === 12 || sub === 13) reader.skip(16);
   else if (sub >= 21 && sub <= 34) reader.skip(1);
   else if (sub >= 84 && sub <= 91) {
-    skipMemoryArgument(reader);
+    readMemoryArgument(reader, into);
     reader.skip(1);
   } else if (sub > 255)
     throw new UnsupportedInstruction(

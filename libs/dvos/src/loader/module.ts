@@ -1,4 +1,4 @@
-import { BinaryReader, MalformedModule } from './binary.js';
+import { BinaryReader, type BinaryWriter, MalformedModule } from './binary.js';
 import { op, requireNumber, UnsupportedInstruction } from './instructions.js';
 
 /** A module taken apart as far as the loader needs it; ranges are byte offsets into `bytes`. */
@@ -165,6 +165,12 @@ function readFunctionType(reader: BinaryReader): FunctionType {
   return { parameters: list(), results: list() };
 }
 
+export function writeType(out: BinaryWriter, { parameters, results }: FunctionType): BinaryWriter {
+  out.u8(0x60);
+  for (const types of [parameters, results]) out.u32(types.length).raw(Uint8Array.from(types));
+  return out;
+}
+
 function readImport(parsed: ParsedModule, reader: BinaryReader): void {
   const found: ParsedImport = { module: reader.name(), name: reader.name(), kind: reader.u8(), type: 0 };
   parsed.imports.push(found);
@@ -217,7 +223,7 @@ function readGlobal(parsed: ParsedModule, reader: BinaryReader): void {
 }
 
 /** Passes over a constant expression; a function that it refers to is reported. */
-function skipConstant(reader: BinaryReader, onFunction: (index: number) => void = () => {}): void {
+export function skipConstant(reader: BinaryReader, onFunction: (index: number) => void = () => {}): void {
   for (;;) {
     const code = reader.u8();
     if (code === op.end) return;

@@ -3,7 +3,7 @@ import { type BranchHints, writeBranchHints } from './branch-hints.js';
 import { buildCallGraph } from './call-graph.js';
 import { DRVS_MODULE, FUEL, MEMORY_GROW, SAFEPOINT, TABLE } from './imports.js';
 import { op } from './instructions.js';
-import { external, type FunctionType, type ParsedModule, type Range } from './module.js';
+import { external, type FunctionType, type ParsedModule, type Range, writeType } from './module.js';
 import { type SafePointContext, writeBody } from './safe-points.js';
 
 /** What was exported for the kernel. */
@@ -177,15 +177,7 @@ class TypeTable {
   }
 
   write(): BinaryWriter {
-    const list = (w: BinaryWriter, types: number[]) => {
-      w.u32(types.length);
-      for (const type of types) w.u8(type);
-    };
-    return writeList(this.types, (w, { parameters, results }) => {
-      w.u8(0x60);
-      list(w, parameters);
-      list(w, results);
-    });
+    return writeList(this.types, writeType);
   }
 }
 

@@ -1,10 +1,20 @@
 import { BinaryReader, BinaryWriter, MalformedModule } from './binary.js';
 import { type BranchHints, readBranchHints, writeBranchHints } from './branch-hints.js';
 import { DRVS_MODULE, STACK_MEMORY } from './imports.js';
-import { bulkOp, decode, EMPTY_BLOCK, Instruction, op, UnsupportedInstruction } from './instructions.js';
+import {
+  bulkOp,
+  decode,
+  EMPTY_BLOCK,
+  HAS_MEMORY_INDEX,
+  hasMemoryArgument,
+  Instruction,
+  op,
+  UnsupportedInstruction,
+} from './instructions.js';
 import { liveAtSites } from './liveness.js';
-import { external, type FunctionType, type ParsedModule, parseModule } from './module.js';
+import { external, type FunctionType, type ParsedModule, parseModule, writeType } from './module.js';
 import { F32, F64, I32, I64, simpleEffect, V128 } from './operand-types.js';
+import { extended } from './sections.js';
 
 /**
  * Lets the code unwind its stack into a second memory, and rewind it from there. The protocol is that of Binaryen's
@@ -53,7 +63,7 @@ const UNWINDING = 1;
 const REWINDING = 2;
 /** The stack memory is imported and so comes first. */
 const STACK = 0;
-const GUEST = 1;
+export const GUEST = 1;
 
 class ModuleWriter {
   private readonly imported: number;
@@ -105,11 +115,9 @@ class ModuleWriter {
       const content = new BinaryReader(module.bytes, reader.at, reader.at + size);
       reader.skip(size);
       const append = (count: number, items: BinaryWriter): void => {
-        const total = content.u32() + count;
-        const section = new BinaryWriter().u32(total).raw(module.bytes, content.at, content.end);
-        out.u8(id).sized(section.raw(items.result()));
+        out.u8(id).sized(extended(content, count).raw(items.result()));
       };
-      if (id === 1) out.u8(1).sized(writeTypes(types));
+      if (id === 1) out.u8(1).sized(types.reduce(writeType, new BinaryWriter().u32(types.length)));
       else if (id === 2) out.u8(2).sized(withStackMemory(content));
       else if (id === 3)
         append(
@@ -215,7 +223,7 @@ function findUnwindable(
   return found;
 }
 
-function skipLocals(reader: BinaryReader): void {
+export function skipLocals(reader: BinaryReader): void {
   for (let groups = reader.u32(); groups > 0; groups--) {
     reader.u32();
     reader.u8();
@@ -226,17 +234,6 @@ function findType(types: FunctionType[], parameters: number[], results: number[]
   const same = (a: number[], b: number[]) => a.length === b.length && a.every((type, i) => type === b[i]);
   const found = types.findIndex((t) => same(t.parameters, parameters) && same(t.results, results));
   return found >= 0 ? found : types.push({ parameters, results }) - 1;
-}
-
-function writeTypes(types: readonly FunctionType[]): BinaryWriter {
-  const out = new BinaryWriter(1024).u32(types.length);
-  for (const { parameters, results } of types) {
-    out.u8(0x60).u32(parameters.length);
-    for (const type of parameters) out.u8(type);
-    out.u32(results.length);
-    for (const type of results) out.u8(type);
-  }
-  return out;
 }
 
 function withStackMemory(content: BinaryReader): BinaryWriter {
@@ -295,7 +292,7 @@ function copyInstruction(out: BinaryWriter, bytes: Uint8Array, instruction: Inst
       return;
     }
   }
-  if (code === op.simd && (sub <= 11 || (sub >= 84 && sub <= 93))) {
+  if (code === op.simd && hasMemoryArgument(instruction)) {
     const reader = new BinaryReader(bytes, start + 1, end);
     reader.u32();
     copyMemoryArgument(out.u8(code).u32(sub), bytes, reader.at, end);
@@ -303,8 +300,6 @@ function copyInstruction(out: BinaryWriter, bytes: Uint8Array, instruction: Inst
   }
   out.raw(bytes, start, end);
 }
-
-const HAS_MEMORY_INDEX = 0x40;
 
 function copyMemoryArgument(out: BinaryWriter, bytes: Uint8Array, at: number, end: number): void {
   const reader = new BinaryReader(bytes, at, end);

@@ -16,18 +16,15 @@ import type { OpenStream } from '../inet/guest-streams.js';
 import type { StreamEnd } from '../inet/stream-end.js';
 import type { Caller } from '../kernel/caller.js';
 import { ERRNO, errnoOf } from './errno.js';
-import { isInside, setNanos, setSize, staging, toMs } from './guest-memory.js';
+import { isInside, setSize, staging } from './guest-memory.js';
+import { isClock, MONOTONIC, REALTIME, readClock, setNanos, THREAD_CPU, toMs } from './time.js';
 import { ASKED, begin, mustWait, result } from './vfs-request.js';
 
-const REALTIME = 0;
-const MONOTONIC = 1;
-const PROCESS_CPU = 2;
-const THREAD_CPU = 3;
 /** Clocks are told in microseconds' steps: finer ones would measure only this system. */
 const RESOLUTION_MS = 0.001;
 
 export function clock_res_get(c: Caller, clock: number, address: number): number {
-  if (clock < REALTIME || clock > THREAD_CPU) return ERRNO.INVAL;
+  if (!isClock(clock)) return ERRNO.INVAL;
   if (!isInside(c, address, 8)) return ERRNO.FAULT;
   setNanos(c.view(), address >>> 0, RESOLUTION_MS);
   return ERRNO.SUCCESS;
@@ -35,22 +32,8 @@ export function clock_res_get(c: Caller, clock: number, address: number): number
 
 export function clock_time_get(c: Caller, clock: number, _precision: bigint, address: number): number {
   if (!isInside(c, address, 8)) return ERRNO.FAULT;
-  let ms: number;
-  switch (clock) {
-    case REALTIME:
-      ms = c.realtimeMs();
-      break;
-    case MONOTONIC:
-      ms = c.monotonicMs();
-      break;
-    case PROCESS_CPU:
-    case THREAD_CPU:
-      ms = c.cpuMs();
-      break;
-    default:
-      return ERRNO.INVAL;
-  }
-  setNanos(c.view(), address >>> 0, Math.max(0, ms));
+  if (!isClock(clock)) return ERRNO.INVAL;
+  setNanos(c.view(), address >>> 0, readClock(c, clock));
   return ERRNO.SUCCESS;
 }
 

@@ -54,7 +54,7 @@ import {
 } from '../calls.js';
 import type { Caller } from '../kernel/caller.js';
 import { ERRNO, errnoOf } from './errno.js';
-import { gather, isInside, scatter, setNanos, setSize, toSize, vectorLength } from './guest-memory.js';
+import { gather, isInside, scatter, setSize, toSize, vectorLength } from './guest-memory.js';
 import {
   BROKEN,
   brokenPipe,
@@ -65,6 +65,7 @@ import {
   streamOf,
   writeStream,
 } from './streams.js';
+import { setNanos } from './time.js';
 import { ASKED, begin, mustWait, result, resultErrno } from './vfs-request.js';
 
 export const FILESTAT_BYTES = 64;

@@ -10,7 +10,6 @@ import { ERRNO } from './errno.js';
 /** Vectors of one read or write (IOV_MAX of Linux). */
 export const IOV_MAX = 1024;
 const IOV_BYTES = 8;
-const NANOS_PER_MS = 1_000_000;
 const TWO_32 = 2 ** 32;
 
 /** Where requests are put together: one for the thread, used up within each call. */
@@ -106,22 +105,8 @@ export function setSize(view: DataView, address: number, value: number): void {
   view.setUint32(address + 4, Math.floor(value / TWO_32), true);
 }
 
-/** Milliseconds (with fraction) and nanoseconds as a u64 of nanoseconds, exactly: a double has too few bits for it. */
-export function setNanos(view: DataView, address: number, ms: number, nanos = 0): void {
-  const whole = Math.floor(ms);
-  const high = Math.floor(whole / TWO_32);
-  const low = (whole % TWO_32) * NANOS_PER_MS + Math.floor((ms - whole) * NANOS_PER_MS) + nanos;
-  view.setUint32(address, low % TWO_32, true);
-  view.setUint32(address + 4, high * NANOS_PER_MS + Math.floor(low / TWO_32), true);
-}
-
 /** A u64 argument as a number, -1 when it is beyond what a number holds exactly. */
 export function toSize(value: bigint): number {
   const unsigned = BigInt.asUintN(64, value);
   return unsigned <= 0x1f_ffff_ffff_ffffn ? Number(unsigned) : -1;
-}
-
-/** Nanoseconds (u64) as milliseconds with fraction: for durations, where the last digits do not matter. */
-export function toMs(nanos: bigint): number {
-  return Number(BigInt.asUintN(64, nanos)) / NANOS_PER_MS;
 }

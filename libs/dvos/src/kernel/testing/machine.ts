@@ -1,10 +1,11 @@
 import { createHash } from 'node:crypto';
-import { IpcKernel } from '@drvs/drvmm-core';
+import { type Endpoint, IpcKernel } from '@drvs/drvmm-core';
 import { instrument } from '@drvs/dvos/loader';
 import binaryen from 'binaryen';
 import { noNetwork } from '../../inet/no-network.js';
 import { KNOWN_IMPORTS } from '../../loader/imports.js';
 import type { ProcessTerms } from '../../process-terms.js';
+import { clock_time_get } from '../../wasi/clocks.js';
 import type { SystemCall } from '../caller.js';
 import { dvosCalls } from '../dvos-calls.js';
 import type { Ending } from '../ending.js';
@@ -15,6 +16,7 @@ import { Processor, type SystemCalls } from '../processor.js';
 /** Calls of WASI that these programs make, without servers: a line of output, sleep, exit. */
 function consoleCalls(lines: string[]): SystemCalls {
   const wanted: Record<string, SystemCall> = {
+    clock_time_get,
     proc_exit: (caller, code: number) => caller.exit(code),
     proc_raise: (caller, signal: number) => caller.raise(signal),
     sched_yield: (caller) => {
@@ -105,9 +107,9 @@ export function closeMachines(): void {
 const programs = new Map<string, Uint8Array>();
 
 export function assemble(wat: string): Uint8Array {
-  const { MVP, BulkMemory, SignExt, MutableGlobals } = binaryen.Features;
+  const { MVP, BulkMemory, SignExt, MutableGlobals, SIMD128, BulkMemoryOpt } = binaryen.Features;
   const module = binaryen.parseText(wat);
-  module.setFeatures(MVP | BulkMemory | SignExt | MutableGlobals);
+  module.setFeatures(MVP | BulkMemory | SignExt | MutableGlobals | SIMD128 | BulkMemoryOpt);
   const bytes = module.emitBinary();
   module.dispose();
   return bytes;
@@ -123,11 +125,17 @@ export function build(wat: string): { hash: string; bytes: Uint8Array } {
   return { hash, bytes };
 }
 
+export const endpointOf = (pid: number) => (0x2_0000 + 29 + pid) as Endpoint;
+
+export async function until(isTrue: () => boolean): Promise<void> {
+  while (!isTrue()) await new Promise((resolve) => setTimeout(resolve, 1));
+}
+
 export async function start(machine: Machine, wat: string, pid = 1, terms?: ProcessTerms): Promise<void> {
   const { hash, bytes } = build(wat);
   const module = await machine.kernel.modules.add(hash, bytes);
   machine.kernel.start(
-    { endpoint: (0x2_0000 + 29 + pid) as never, pid, args: ['test'], env: [], programHash: hash, terms },
+    { endpoint: endpointOf(pid), pid, args: ['test'], env: [], programHash: hash, terms },
     module,
   );
 }

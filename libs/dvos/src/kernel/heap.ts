@@ -1,12 +1,12 @@
-/** A binary heap of what waits for a time; the earliest is at the top. Entries that no longer matter are skipped by the owner. */
-export interface Sleeper {
-  /** In the clock of the heap's owner, ms. */
-  alarmAt: number;
+export interface HeapEntry {
+  /** What the heap is ordered by: a time in the clock of its owner, ms. */
+  heapKey: number;
   /** Index in the heap, -1 when it is not there; kept by the heap so that removal is O(log n). */
   heapIndex: number;
 }
 
-export class Sleepers<S extends Sleeper> {
+/** A binary heap; the entry with the least key is at the top. */
+export class Heap<S extends HeapEntry> {
   readonly #heap: S[] = [];
 
   get size(): number {
@@ -17,18 +17,18 @@ export class Sleepers<S extends Sleeper> {
     return this.#heap[0];
   }
 
-  add(sleeper: S): void {
-    sleeper.heapIndex = this.#heap.length;
-    this.#heap.push(sleeper);
-    this.#up(sleeper.heapIndex);
+  add(entry: S): void {
+    entry.heapIndex = this.#heap.length;
+    this.#heap.push(entry);
+    this.#up(entry.heapIndex);
   }
 
-  remove(sleeper: S): void {
-    const index = sleeper.heapIndex;
+  remove(entry: S): void {
+    const index = entry.heapIndex;
     if (index < 0) return;
     const last = this.#heap.pop()!;
-    sleeper.heapIndex = -1;
-    if (last === sleeper) return;
+    entry.heapIndex = -1;
+    if (last === entry) return;
     this.#heap[index] = last;
     last.heapIndex = index;
     this.#up(index);
@@ -40,7 +40,7 @@ export class Sleepers<S extends Sleeper> {
     let index = start;
     while (index > 0) {
       const parent = (index - 1) >> 1;
-      if (heap[parent].alarmAt <= heap[index].alarmAt) return;
+      if (heap[parent].heapKey <= heap[index].heapKey) return;
       this.#swap(parent, index);
       index = parent;
     }
@@ -52,7 +52,7 @@ export class Sleepers<S extends Sleeper> {
     for (;;) {
       let least = index;
       for (let child = 2 * index + 1; child <= 2 * index + 2; child++) {
-        if (child < heap.length && heap[child].alarmAt < heap[least].alarmAt) least = child;
+        if (child < heap.length && heap[child].heapKey < heap[least].heapKey) least = child;
       }
       if (least === index) return;
       this.#swap(least, index);

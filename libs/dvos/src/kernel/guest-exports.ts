@@ -1,0 +1,18 @@
+/** What an instrumented module exports, besides its globals. */
+export type GuestExports = WebAssembly.Exports & {
+  readonly memory: WebAssembly.Memory;
+  readonly _start: () => void;
+  readonly asyncify_start_unwind: (data: number) => void;
+  readonly asyncify_stop_unwind: () => void;
+  readonly asyncify_start_rewind: (data: number) => void;
+  readonly asyncify_stop_rewind: () => void;
+  readonly 'drvs.fuel': WebAssembly.Global;
+  /** Of programs that handle signals. */
+  readonly 'drvs.table'?: WebAssembly.Table;
+};
+
+/** Calls the program (`handler` 0), or the handler of a signal by its index in the program's table. */
+export function enterGuest(guest: GuestExports, handler: number, signal: number): void {
+  if (handler === 0) guest._start();
+  else (guest['drvs.table']!.get(handler) as (signal: number) => void)(signal);
+}
