@@ -1,8 +1,8 @@
-// One end of a bare TLS stream, for test/bench/network.mjs. `listen` reads all that comes, `send` writes so many blocks of 64 KiB and
+// One end of a bare TLS stream, for test/bench/support/bare-tls.mjs. `listen` reads all that comes, `send` writes so many blocks of 64 KiB and
 // tells how long it took until the other side had them.
 import { connect, createServer } from 'node:tls';
 
-process.once('message', ({ key, certificate, port, blocks }) => {
+process.on('message', ({ key, certificate, port, blocks }) => {
   const identity = { key, cert: certificate, ca: certificate, rejectUnauthorized: false };
   if (blocks === undefined) {
     const server = createServer(identity, (socket) => {

@@ -18,8 +18,8 @@ const transport = {
   async close() {},
 };
 
-/** A DRVM of one node with one vCPU, in this process. */
-export async function startAlone({ memoryMiB = 512 } = {}) {
+/** A DRVM of one node, in this process. */
+export async function startAlone({ memoryMiB = 512, cpuMilli = 1000 } = {}) {
   const folder = mkdtempSync(join(tmpdir(), 'drvs-alone-'));
   const container = new MolContainer({
     spec: {
@@ -29,7 +29,7 @@ export async function startAlone({ memoryMiB = 512 } = {}) {
       generation: 1,
       index: 0,
       home: 0,
-      limits: { cpuMilli: 1000, memoryMiB, diskGiB: 4, networkMbps: 0 },
+      limits: { cpuMilli, memoryMiB, diskGiB: 4, networkMbps: 0 },
       peers: [{ index: 0, nodeId: 'node1', nodeName: 'node1', host: '127.0.0.1', port: 1 }],
       authorityCertificate: '',
       certificate: '',
