@@ -61,10 +61,10 @@ export class AgentJobProcessor {
   }
 
   async #migrate(nodeId: string, data: unknown, signal: AbortSignal): Promise<unknown> {
-    const { operationId, drvmId, pid, to, requestKey } = AgentJobs['process.migrate'].parse(data);
+    const { operationId, drvmId, pid, to, mode, requestKey } = AgentJobs['process.migrate'].parse(data);
     await this.#requireUnderWay(operationId);
     const options = { timeoutMs: TIMEOUT_MS['process.migrate'], signal };
-    const params = { pid, to, requestKey: requestKey ?? operationId };
+    const params = { pid, to, mode, requestKey: requestKey ?? operationId };
     return (await this.links.require(nodeId).callContainer(drvmId, 'process.migrate', params, options))
       .result;
   }

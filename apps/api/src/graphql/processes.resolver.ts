@@ -1,4 +1,4 @@
-import { StartProcess } from '@drvs/contracts';
+import { MigrationMode, StartProcess } from '@drvs/contracts';
 import {
   Args,
   ArgsType,
@@ -121,8 +121,15 @@ export class ProcessesResolver {
     @Args('drvm', { type: () => ID }) drvm: string,
     @Args('pid', { type: () => Int }) pid: number,
     @Args('to') to: string,
+    @Args('mode', {
+      type: () => String,
+      nullable: true,
+      description: 'pre-copy (the default), post-copy or stop-and-copy',
+    })
+    mode?: string | null,
   ): Promise<Operation> {
-    return operationObject(await this.processes.migrate(actor, drvm, pid, to));
+    const how = MigrationMode.optional().parse(mode ?? undefined);
+    return operationObject(await this.processes.migrate(actor, drvm, pid, to, how));
   }
 
   @Subscription(() => [Process], {

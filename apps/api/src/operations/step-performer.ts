@@ -5,6 +5,7 @@ import {
   type ContainerSpec,
   type ContainerState,
   DrvsError,
+  type MigrationMode,
   MigrationResult,
   type OperationKind,
 } from '@drvs/contracts';
@@ -394,8 +395,8 @@ export class StepPerformer {
   async #migrate(context: OperationContext, options: NodeJobOptions): Promise<StepOutcome> {
     const { name, homeIndex } = await this.#drvm(context.drvmId);
     const home = homeSliceOf({ name, homeIndex, slices: context.slices });
-    const { pid, to } = context.params as { pid: number; to: string };
-    const answer = await this.#run(home, 'process.migrate', { ...ids(context), pid, to }, options);
+    const { pid, to, mode } = context.params as { pid: number; to: string; mode?: MigrationMode };
+    const answer = await this.#run(home, 'process.migrate', { ...ids(context), pid, to, mode }, options);
     const result = MigrationResult.parse(answer);
     return {
       result,

@@ -1,4 +1,11 @@
-import { ExitStatus, MigrationPreview, type OperationView, ProcessRow, StartProcess } from '@drvs/contracts';
+import {
+  ExitStatus,
+  MigrationMode,
+  MigrationPreview,
+  type OperationView,
+  ProcessRow,
+  StartProcess,
+} from '@drvs/contracts';
 import { Body, Controller, Get, HttpCode, Param, Post, Query, Req, Res } from '@nestjs/common';
 import { ApiTags } from '@nestjs/swagger';
 import type { FastifyReply, FastifyRequest } from 'fastify';
@@ -21,7 +28,7 @@ const HEAD_AFTER_MS = 300;
 
 const Pid = z.coerce.number().int().min(0);
 const Kill = z.object({ signal: z.string().max(20).default('SIGTERM') });
-const Migrate = z.object({ to: z.string().min(1).max(63) });
+const Migrate = z.object({ to: z.string().min(1).max(63), mode: MigrationMode.optional() });
 const Preview = z.object({
   pids: z
     .string()
@@ -137,10 +144,10 @@ export class ProcessesController {
     @CurrentActor() actor: Actor,
     @Param('drvm') drvm: string,
     @Param('pid', new ZodPipe(Pid)) pid: number,
-    @Body(new ZodPipe(Migrate)) { to }: z.infer<typeof Migrate>,
+    @Body(new ZodPipe(Migrate)) { to, mode }: z.infer<typeof Migrate>,
     @Res({ passthrough: true }) reply: FastifyReply,
   ): Promise<OperationView> {
-    const operation = await this.processes.migrate(actor, drvm, pid, to);
+    const operation = await this.processes.migrate(actor, drvm, pid, to, mode);
     void reply.header('location', `/api/v1/operations/${operation.id}`);
     return operation;
   }

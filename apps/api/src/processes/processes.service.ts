@@ -1,6 +1,7 @@
 import {
   DrvsError,
   type ExitStatus,
+  type MigrationMode,
   type MigrationPreview,
   type OperationView,
   type ProcessRow,
@@ -116,7 +117,13 @@ export class ProcessesService {
   }
 
   /** @throws DrvsError MigrationUnderWay (as the ledger's unique violation) when this process is migrating */
-  async migrate(actor: Actor, drvm: string, pid: number, to: string): Promise<OperationView> {
+  async migrate(
+    actor: Actor,
+    drvm: string,
+    pid: number,
+    to: string,
+    mode?: MigrationMode,
+  ): Promise<OperationView> {
     requirePermission(actor, 'process:write');
     const found = await this.home.find(actor, drvm);
     sliceOn(found, to);
@@ -128,7 +135,7 @@ export class ProcessesService {
         subject: `drvm/${found.name}/pid/${pid}`,
         tenantId: found.tenantId,
         drvmId: found.id,
-        params: { pid, to },
+        params: { pid, to, mode },
         actor,
       });
       await this.audit.append(tx, actor, 'process.migrate', `drvm/${found.name}/pid/${pid}`, found.tenantId, {

@@ -1,5 +1,11 @@
-import type { MigrationPreview, MigrationResult, OperationView, ProcessRow } from '@drvs/contracts';
-import { type Command, InvalidArgumentError } from 'commander';
+import {
+  MigrationMode,
+  type MigrationPreview,
+  type MigrationResult,
+  type OperationView,
+  type ProcessRow,
+} from '@drvs/contracts';
+import { type Command, InvalidArgumentError, Option } from 'commander';
 import { drvmPath } from '../api/drvm-path.js';
 import { followOutput } from '../api/output-stream.js';
 import { Exit } from '../failure.js';
@@ -52,20 +58,34 @@ export function registerProcess(program: Command, shell: Shell): void {
     .argument('<drvm>')
     .argument('<pid>', 'its number in `drvs ps`', parsePid)
     .requiredOption('--to <node>', 'where it goes on')
+    .addOption(
+      new Option('--mode <mode>', 'when its memory travels; pre-copy unless said otherwise').choices(
+        MigrationMode.options,
+      ),
+    )
     .option('--dry-run', 'only say what it would take, and what speaks against it')
     .addOption(noWait())
-    .action(async (drvm: string, pid: number, options: { to: string; wait: boolean; dryRun?: boolean }) => {
-      const client = await shell.client();
-      if (options.dryRun) {
-        const query = new URLSearchParams({ pids: String(pid), to: options.to });
-        const at = `${drvmPath(drvm)}/processes/migration-preview?${query}`;
-        shell.answer(await client.get<MigrationPreview>(at), renderPreview);
-        return;
-      }
-      const operation = await client.post<OperationView>(`${path(drvm, pid)}/migrate`, { to: options.to });
-      const ended = await shell.ended(operation, options.wait);
-      if (ended) shell.answer(ended.result as MigrationResult, renderMigration);
-    });
+    .action(
+      async (
+        drvm: string,
+        pid: number,
+        options: { to: string; mode?: MigrationMode; wait: boolean; dryRun?: boolean },
+      ) => {
+        const client = await shell.client();
+        if (options.dryRun) {
+          const query = new URLSearchParams({ pids: String(pid), to: options.to });
+          const at = `${drvmPath(drvm)}/processes/migration-preview?${query}`;
+          shell.answer(await client.get<MigrationPreview>(at), renderPreview);
+          return;
+        }
+        const operation = await client.post<OperationView>(`${path(drvm, pid)}/migrate`, {
+          to: options.to,
+          mode: options.mode,
+        });
+        const ended = await shell.ended(operation, options.wait);
+        if (ended) shell.answer(ended.result as MigrationResult, renderMigration);
+      },
+    );
 
   program
     .command('logs')
