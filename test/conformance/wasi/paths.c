@@ -150,8 +150,7 @@ static void symbolic_links(__wasi_fd_t dir) {
   ERRNO_IS(__wasi_path_symlink("x", dir, "symlink"), __WASI_ERRNO_EXIST);
   ERRNO_IS(__wasi_path_symlink("x", dir, "target/"), __WASI_ERRNO_NOTDIR, __WASI_ERRNO_EXIST);
   ERRNO_IS(__wasi_path_symlink("x", dir, "new/"), __WASI_ERRNO_NOTDIR, __WASI_ERRNO_NOENT);
-  ERRNO_IS(__wasi_path_symlink("/etc", dir, "absolute"), __WASI_ERRNO_PERM, __WASI_ERRNO_NOTCAPABLE, 0);
-  (void)__wasi_path_unlink_file(dir, "absolute");
+  ERRNO_IS(__wasi_path_symlink("/etc", dir, "absolute"), __WASI_ERRNO_PERM);
   OK(__wasi_path_readlink(dir, "symlink", (uint8_t *)text, sizeof text, &length));
   CHECK(length == 6 && memcmp(text, "target", 6) == 0);
   // A buffer that is too small takes what fits.
@@ -185,6 +184,18 @@ static void symbolic_links(__wasi_fd_t dir) {
   OK(__wasi_path_unlink_file(dir, "out"));
 }
 
+static void rights_asked_for(__wasi_fd_t dir) {
+  __wasi_fd_t fd;
+  __wasi_filesize_t position;
+  ERRNO_IS(open_at(dir, ".", __WASI_OFLAGS_DIRECTORY, __WASI_RIGHTS_FD_WRITE, 0, &fd), __WASI_ERRNO_ISDIR);
+  OK(open_at(dir, "sought", __WASI_OFLAGS_CREAT, __WASI_RIGHTS_FD_SEEK, 0, &fd));
+  OK(__wasi_fd_seek(fd, 7, __WASI_WHENCE_SET, &position));
+  OK(__wasi_fd_tell(fd, &position));
+  CHECK(position == 7);
+  OK(__wasi_fd_close(fd));
+  OK(__wasi_path_unlink_file(dir, "sought"));
+}
+
 /** @param argv how often, in argv[1]; once without it */
 int main(int argc, char **argv) {
   int rounds = argc > 1 ? atoi(argv[1]) : 1;
@@ -195,6 +206,7 @@ int main(int argc, char **argv) {
     renaming(dir);
     hard_links(dir);
     symbolic_links(dir);
+    rights_asked_for(dir);
   }
   return verdict(dir, "paths");
 }

@@ -130,7 +130,8 @@ function poll(
   }
   if (c.step === SLEEPING && c.outcome === EINTR) return ERRNO.INTR;
   const streams = pollStreams(c, layout, start, length);
-  if ((answers === null || isNothingYet(answers)) && streams !== READY) {
+  const isReady = (answers !== null && !isNothingYet(answers)) || streams === READY;
+  if (!isReady) {
     const deadline = earliest(c, layout, start, length);
     if (deadline > c.monotonicMs()) {
       if (answers === null && streams === NONE) {
@@ -145,7 +146,9 @@ function poll(
       return c.sleepUntil(Math.min(deadline, c.monotonicMs() + pause), true);
     }
   }
-  const events = putEvents(c, layout, start, output >>> 0, length, answers);
+  // What was ready at the first question has not timed out, however long the answer or a migration took.
+  const now = isReady && c.scratch[PAUSE] === 0 ? c.scratch[BEGAN]! : c.monotonicMs();
+  const events = putEvents(c, layout, start, output >>> 0, length, answers, now);
   c.view().setUint32(stored >>> 0, events, true);
   return ERRNO.SUCCESS;
 }
@@ -272,12 +275,12 @@ function putEvents(
   output: number,
   length: number,
   answers: Uint8Array | null,
+  now: number,
 ): number {
   const guest = c.view();
   const input = c.bytes().slice(start, start + length * layout.bytes);
   const view = new DataView(input.buffer);
   const answer = answers && new DataView(answers.buffer, answers.byteOffset, answers.length);
-  const now = c.monotonicMs();
   let events = 0;
   let asked = 0;
   for (let i = 0; i < length; i++) {

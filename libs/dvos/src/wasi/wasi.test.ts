@@ -366,6 +366,19 @@ describe('poll_oneoff', () => {
     expect([one.step, ...one.scratch]).toEqual([0, 0, 0, 0, 0]);
   });
 
+  it('reports no timeout beside a descriptor that was ready at once, however late the answer comes', () => {
+    const one = guest();
+    const sendrec = one.sendrec.bind(one);
+    one.sendrec = (to, data) => {
+      one.clockMs += 500;
+      return sendrec(to, data);
+    };
+    clock(one, 0, 1, 200n * MS);
+    descriptor(one, 1, 2, 1);
+    expect(one.call('poll_oneoff', 2048, 4096, 2, OUT)).toBe(0);
+    expect(events(one)).toEqual([[101, 0, 2]]);
+  });
+
   it('knows absolute times of both clocks', () => {
     const one = guest();
     one.clockMs = 50;

@@ -12,6 +12,7 @@ import {
   RIGHT,
   SECOND_FD,
 } from '../../calls.js';
+import type { Descriptor } from './filedes.js';
 import type { Inode } from './inode.js';
 import { blocksOf } from './inode-tree.js';
 import { FILE_MAX_BYTES, LINK_MAX } from './limits.js';
@@ -152,6 +153,9 @@ export const symlink: VfsCall = (vfs, process, { words }, data) => {
   if (target === '') return ENOENT;
   if (vfs.lookup.inode) return EEXIST;
   if (vfs.lookup.mustBeDirectory) return ENOENT;
+  // It would lead out of the directory to which the process is confined.
+  const { filp } = process.find(words[FD]!, 0) as Descriptor;
+  if (target.startsWith('/') && filp.inode !== vfs.tree.root) return EPERM;
   const made = vfs.make(FILE_SYMLINK, 0o777, 0, target);
   return typeof made === 'number' ? made : OK;
 };

@@ -145,8 +145,9 @@ function found(
   if (!mayAccess(inode, vfs.lookup.credentials, accessFor(inode, how, rights))) return EACCES;
   if (inode.entries) {
     if (how & (OPEN_CREATE | OPEN_TRUNCATE)) return EISDIR;
-    if (rights & WRITE_RIGHTS && !(how & OPEN_DIRECTORY)) return EISDIR;
-    return inode;
+    // A program that asks for all rights there are gets those of a directory; one that asks for a file's wants to write.
+    const wantsDirectory = how & OPEN_DIRECTORY && rights & RIGHT.PATH_OPEN;
+    return rights & WRITE_RIGHTS && !wantsDirectory ? EISDIR : inode;
   }
   if (how & OPEN_TRUNCATE && inode.kind === FILE_REGULAR) {
     const status = resize(vfs, inode, 0);
@@ -167,10 +168,11 @@ export const close: VfsCall = (vfs, process, { words }) => (vfs.drop(process, wo
 export const lseek: VfsCall = (vfs, process, { words, doubles }) => {
   const offset = doubles[POSITION]!;
   const whence = words[WHENCE]!;
-  // Asking where one is needs less than moving.
-  const isTell = whence === SEEK_CUR && offset === 0;
-  const descriptor = process.find(words[FD]!, isTell ? RIGHT.FD_TELL : RIGHT.FD_SEEK | RIGHT.FD_TELL);
+  const descriptor = process.find(words[FD]!, 0);
   if (typeof descriptor === 'number') return descriptor;
+  // The right to seek implies the right to tell.
+  const isTell = whence === SEEK_CUR && offset === 0;
+  if (!(descriptor.rights & (isTell ? RIGHT.FD_SEEK | RIGHT.FD_TELL : RIGHT.FD_SEEK))) return ENOTCAPABLE;
   const { filp } = descriptor;
   if (isStream(filp.inode)) return ESPIPE;
   let from: number;

@@ -2,7 +2,7 @@
  * From a path to a file. A look-up starts at a directory and, for guests, never leaves it: neither `..` nor an
  * absolute path or symbolic link leads above the directory whose descriptor was used (ENOTCAPABLE), which is WASI's
  * sandbox. Since directories are a tree, a walk down from `start` can meet `start` again only by `..`, so comparing
- * with it is enough.
+ * with it is enough. From the root itself an absolute link leads above nothing, and is followed.
  */
 import { FILE_SYMLINK } from '../../calls.js';
 import { type Credentials, ROOT, ROOT_UID } from '../../credentials.js';
@@ -93,7 +93,7 @@ export class Lookup {
         if (++followed > SYMLINK_MAX) return ELOOP;
         const { target } = inode;
         if (target.charCodeAt(0) === SLASH) {
-          if (!(flags & UNCONFINED)) return ENOTCAPABLE;
+          if (start !== root) return ENOTCAPABLE;
           directory = root;
         }
         if (isLast && target.charCodeAt(target.length - 1) === SLASH) this.mustBeDirectory = true;
