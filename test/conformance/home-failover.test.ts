@@ -28,7 +28,7 @@ describe('a DRVM of three nodes that keeps its home twice', () => {
     shared = await mkdtemp(join(tmpdir(), 'drvs-shared-'));
     await writeFile(join(shared, 'text'), TEXT);
     const devices = [{ key: 'folder:shared', name: 'shared', path: shared, isFolder: true }];
-    drvm = await startDrvm({ nodes: 3, replicas: 2, lostAfterMs: 6_000, devices });
+    drvm = await startDrvm({ nodes: 3, replicas: 2, lostAfterMs: 30_000, devices });
     // The second writes a file of its own: two writers of one file would overwrite each other.
     for (const name of ['scribe', 'other']) {
       const body = scribe({ path: `out/${name}`, lines: LINES, sleepMs: 10 });
@@ -197,6 +197,37 @@ describe('a DRVM of three nodes that keeps its home twice', () => {
     await drvm.call('process.output', { pid }, { ...at, onChunk: (_params, body) => output.push(body) });
     expect(Buffer.concat(output).toString()).toBe(scribed(lines).repeat(2));
     expect(await textOf('/out/hasty', bystander)).toBe(scribed(lines));
+    await drvm.startContainer(home);
+  }, 90_000);
+
+  test('a follower that falls silent is struck off, and its programs go on when it is heard again', async () => {
+    const at = await protectedHome(1);
+    const followersOf = async () => (await drvm.call('container.status', {}, { at })).followers!.indexes;
+    const [silent] = (await followersOf()) as [number];
+    const { pid } = await drvm.call(
+      'process.start',
+      { program: '/bin/scribe', node: `node${silent + 1}` },
+      { at },
+    );
+    await until(
+      'it writes',
+      async () => (await drvm.call('process.output', { pid }, { at })).nextOffset > 200,
+    );
+    drvm.signal(silent, 'SIGSTOP');
+    await drvm.call('file.write', { path: '/out/meanwhile' }, { at });
+    expect(await followersOf()).not.toContain(silent);
+    drvm.signal(silent, 'SIGCONT');
+    expect(await drvm.call('process.wait', { pid }, { at })).toMatchObject({ exitCode: 0 });
+    expect(await textOf('/out/scribe', at)).toBe(scribed(LINES));
+  }, 90_000);
+
+  test('a home that falls silent is replaced before its links time out', async () => {
+    const home = await protectedHome(1);
+    const at = (home + 1) % 3;
+    drvm.signal(home, 'SIGSTOP');
+    expect(await textOf('/out/scribe', at)).toBe(scribed(LINES));
+    expect(drvm.events.findLast(({ kind }) => kind === 'peer.lost')!.text).toMatch(/no node hears it/);
+    await drvm.kill(home);
     await drvm.startContainer(home);
   }, 90_000);
 

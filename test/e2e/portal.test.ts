@@ -1032,18 +1032,24 @@ describe('the portal, in a real browser on the real stack', () => {
   }, 60_000);
 
   // The last one: it takes a node from under the others' feet.
-  it('keeps a shell at work while the node with the files of its DRVM loses power', async () => {
+  it('keeps a console at work while the nodes under its pipeline lose power', async () => {
     const nodes = ['node1', 'node2', 'node3'];
     const size = { cpu: 0.6, memoryMiB: 960, diskGiB: 3 };
     await stack.rest('POST', 'drvms', { name: 'taller', tenant: 'demo', nodes, replicas: 2, ...size });
-    let home = '';
-    await eventually('its files are on two nodes', async () => {
-      const { body } = await stack.rest<DrvmView>('GET', 'drvms/taller');
-      home = body.nodes.find(({ isHome }) => isHome)?.node ?? '';
-      return body.nodes.some(({ isInStep }) => isInStep);
-    });
-    const node = nodes.find((name) => name !== home);
-    const { console } = await create<{ console: number }>('drvms/taller/consoles', { node });
+    const protectedHome = (former = '') =>
+      eventually(
+        'all nodes are up and the files are on two',
+        async () => {
+          const { body } = await stack.rest<DrvmView>('GET', 'drvms/taller');
+          const home = body.nodes.find(({ isHome }) => isHome)?.node;
+          const hasCopy = body.nodes.some(({ isInStep, isHome }) => isInStep && !isHome);
+          return body.state === 'running' && hasCopy && home !== former && home;
+        },
+        90_000,
+      );
+    const home = await protectedHome();
+    const [near, far] = nodes.filter((name) => name !== home);
+    const { console } = await create<{ console: number }>('drvms/taller/consoles', { node: near });
     const page = await open(member, '/drvms/taller/console');
     await page.getByRole('tab', { name: new RegExp(`${console}`) }).click();
     await page.locator('[role=status][data-state=live]').waitFor();
@@ -1052,28 +1058,59 @@ describe('the portal, in a real browser on the real stack', () => {
       return rows.map((row) => row.replaceAll('\u00a0', ' ').trimEnd()).join('\n');
     };
     const shows = (text: RegExp) =>
-      eventually(`the terminal shows ${text}`, async () => text.test(await shown()));
-    const type = (line: string) => page.keyboard.type(`${line}\n`);
+      eventually(`the terminal shows ${text}`, async () => text.test(await shown()), 60_000).catch(async () =>
+        expect(await shown()).toMatch(text),
+      );
+    const type = async (line: string) => {
+      await page.keyboard.insertText(line);
+      await page.keyboard.press('Enter');
+    };
+    const signal = async (node: string, name: NodeJS.Signals) => {
+      for (const pid of await processesOf(join(stack.data, 'nodes', node))) process.kill(pid, name);
+    };
 
-    await type('for n in 1 2 3 4 5 6 7 8; do echo "echo line $n of \\$(uname -n)"; done > script');
-    await type(`on ${home} sh script | on node3 sort -r | on node1 tee kept | wc -l`);
-    await shows(/^8$/m);
-    await type(`on ${home} sleep 1000 &`);
-    await type('top -b -n 1 | head -8');
-    await shows(new RegExp(`${home} .*sleep 1000`));
-    await type('clear; sha256sum script kept > sums; sync; echo synced $?');
-    await shows(/^synced 0$/m);
+    await type(`echo 'n=0; while sleep 0.3; do n=$((n+1)); echo $n; done' > count; sha256sum count > sums`);
+    await type(
+      `on ${home} sh count | on ${far} tee early | on ${home} cat | on ${near} tee late > /dev/null &`,
+    );
+    await type(`until [ -s late ]; do sleep 0.3; done; on ${near} top`);
+    const stages = [
+      [home, 'sh count'],
+      [far, 'tee early'],
+      [home, 'cat'],
+      [near, 'tee late'],
+    ];
+    const topShows = async (states: string) => {
+      for (const [node, command] of stages)
+        await shows(new RegExp(`${node} [${states}] .* ${command}$`, 'm'));
+    };
+    await topShows('RW');
+    await keepScreenshot(page, 'pipeline-before');
 
-    const folder = join(stack.data, 'nodes', home);
-    for (const pid of await processesOf(folder)) process.kill(pid, 'SIGKILL');
-    // What is typed in the moment of the loss may be refused.
-    await eventually('the shell answers', async () => {
-      await type('clear; sha256sum -c sums');
-      return /^kept: OK$/m.test(await shown());
-    });
-    await type('sort kept | head -1');
-    await shows(new RegExp(`^line 1 of ${home}$`, 'm'));
-  }, 120_000);
+    // A node without power closes no connection: it only falls silent.
+    await signal(home, 'SIGSTOP');
+    try {
+      await topShows('Z');
+      await shows(new RegExp(`^${home} +does not answer$`, 'm'));
+      await keepScreenshot(page, 'pipeline-after');
+      await page.keyboard.press('Control+C');
+      await shows(/[$#]\s*$/);
+      await type('seq $(wc -l < late) | cmp - late && sha256sum late >> sums && sha256sum -c sums');
+      await shows(/^count: OK\nlate: OK$/m);
+    } finally {
+      await signal(home, 'SIGCONT');
+    }
+
+    // Now the shell itself is on the node with the files, and that one crashes.
+    const next = await protectedHome(home);
+    await type(`clear; migrate $$ ${next}; echo moved $?`);
+    await shows(/^moved 0$/m);
+    await signal(next, 'SIGKILL');
+    await shows(/this is a new shell/);
+    await type('sha256sum -c sums');
+    await shows(/^count: OK\nlate: OK$/m);
+    await keepScreenshot(page, 'pipeline-new-shell');
+  }, 240_000);
 });
 
 /** Those of this machine that have the folder in their command lines or environments. */

@@ -445,6 +445,8 @@ export const ContainerEvent = z.object({
   pid: z.int().nullable(),
   node: z.string(),
   text: z.string(),
+  /** Of `home.moved`, when the former home was lost and will answer nothing more: the epoch of the new one. */
+  takeoverEpoch: z.int().optional(),
   /** What of `EVENT_DATA` its kind has besides the pid. */
   data: z.record(z.string(), z.union([z.string(), z.number()])).optional(),
   at: z.string(),

@@ -22,6 +22,8 @@ export interface ConsolesOptions {
   /** Starts a program whose standard streams are the terminal. */
   start(request: ConsoleProgram, terminal: Terminal): Promise<ProcessEntry>;
   signal(entry: ProcessEntry, signal: number): void;
+  /** Resolves when the terminals, as they are now, would survive the loss of home. */
+  settled(): Promise<void>;
   /** Aborted, with what to tell those who wait here, when another container becomes home. */
   readonly leaving: AbortSignal;
 }
@@ -32,6 +34,8 @@ export interface ConsoleProgram {
   readonly env: Record<string, string>;
   readonly node: string | null;
   readonly avoid: string[];
+  /** It begins again on another node when its own is lost. */
+  readonly restart: boolean;
 }
 
 /** Consoles as users see them: terminals with a session of processes in each. */
@@ -65,7 +69,12 @@ export class Consoles {
         PWD: home,
         LANG: 'C.UTF-8',
       };
-      await start({ program: program!, args, env: { ...environment, ...env }, node, avoid }, terminal);
+      // A shell that is fed a script must not run the rest of it without the state that its beginning made.
+      const restart = command.length === 0 && echo;
+      await start(
+        { program: program!, args, env: { ...environment, ...env }, node, avoid, restart },
+        terminal,
+      );
       return this.#row(terminal);
     } catch (error) {
       terminals.close(terminal);
@@ -108,6 +117,8 @@ export class Consoles {
         if (bytes.length > 0 || isFirst) {
           lost += Math.max(0, at - next);
           next = at + bytes.length;
+          // The next home must go on at the offset that the viewer has reached.
+          await this.#o.settled();
           await context.chunk({ offset: at }, bytes);
         } else if (isHungUp) {
           const ending = table.byPid(session)?.ending;

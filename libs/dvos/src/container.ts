@@ -192,6 +192,7 @@ export class MolContainer implements DvosContainer {
       (index, name) =>
         index === spec.index ? this.#systask.local : remoteSystask(() => transport.control(index), name),
       (index) => index === spec.index || transport.isUp(index),
+      (index) => this.#replicas.isSilent(index),
     );
     this.#nodes.setPeers(spec.peers);
     this.#rs = new ReincarnationServer({
@@ -250,6 +251,7 @@ export class MolContainer implements DvosContainer {
         nodes: this.#nodes,
         programs: this.#programs,
         moves: this.#moves,
+        peers: () => this.#spec.peers,
         control: (peer) => transport.control(peer),
         incarnationOf: (peer) => this.#incarnationOf(peer),
         seat: () => this.#seat,
@@ -432,7 +434,8 @@ export class MolContainer implements DvosContainer {
     this.#tellNodes();
     this.#announce();
     const name = this.#nodes.nameOf(this.#spec.index);
-    this.#o.emit(this.#event('home.moved', null, this.#spec.index, `the home of the DRVM is ${name} now`));
+    const event = this.#event('home.moved', null, this.#spec.index, `the home of the DRVM is ${name} now`);
+    this.#o.emit(this.#isHomeMissed ? { ...event, takeoverEpoch: this.#moves.place.epoch } : event);
   }
 
   #leaveSeat(): void {

@@ -125,6 +125,7 @@ export class Home implements PmActions {
       table,
       terminals: tty.terminals,
       vfs,
+      settled: options.settled,
       start: async (program, terminal) => {
         const entry = await this.origins.start(StartProcess.parse(program), terminal);
         this.#sayStarted(entry);
@@ -347,7 +348,7 @@ export class Home implements PmActions {
     const indexes = new Set([...this.table.alive()].map(({ index }) => index));
     await Promise.all(
       [...indexes].map(async (index) => {
-        if (!this.#o.nodes.isUp(index)) return;
+        if (!this.#o.nodes.isResponsive(index)) return;
         try {
           const { systask } = this.#o.nodes.at(index);
           const { processes } = await systask('systask.counters', {}, { timeoutMs: COUNTERS_TIMEOUT_MS });
@@ -592,6 +593,7 @@ export class Home implements PmActions {
     this.#o.ds.detach(entry.endpoint);
     this.#o.ipc.forgetLocation(entry.endpoint);
     try {
+      this.#o.tty.terminals.ofSession(entry.pid)?.reset(`${reason}; this is a new shell`);
       await this.origins.beginAgain(entry);
       const text = `${entry.command} begins again on ${this.#o.nodes.nameOf(entry.index)}: ${reason}`;
       this.#say('process.restarted', entry.pid, entry.index, text, { command: entry.command });

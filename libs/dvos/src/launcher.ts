@@ -59,7 +59,7 @@ export class Launcher {
   /** The nodes that come into question, with their counters. */
   async look(chosen: DrvmNode | null, avoid: readonly string[]): Promise<NodesSeen> {
     const { nodes } = this.#o;
-    const open = nodes.up().filter(({ name, index }) => !avoid.includes(name) && nodes.isOpen(index));
+    const open = nodes.responsive().filter(({ name, index }) => !avoid.includes(name) && nodes.isOpen(index));
     if (chosen === null && open.length === 0) {
       const closed = nodes.names();
       throw new DrvsError(
@@ -95,10 +95,10 @@ export class Launcher {
   async lookAround(): Promise<NodesSeen> {
     const now = performance.now();
     if (now - this.#seenAt > COUNTERS_FRESH_MS) {
-      this.#seen = await this.#ask(this.#o.nodes.up(), false);
+      this.#seen = await this.#ask(this.#o.nodes.responsive(), false);
       this.#seenAt = now;
     }
-    return this.#seen.filter(({ node }) => this.#o.nodes.isUp(node.index));
+    return this.#seen.filter(({ node }) => this.#o.nodes.isResponsive(node.index));
   }
 
   /** @returns the index of the node for a process that begins with so much memory */

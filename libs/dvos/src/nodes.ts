@@ -17,6 +17,7 @@ export class Nodes {
   constructor(
     private readonly portOf: (index: number, name: string) => SystaskPort,
     private readonly isUpNow: (index: number) => boolean,
+    private readonly isSilent: (index: number) => boolean = () => false,
   ) {}
 
   setPeers(peers: readonly ContainerPeer[]): void {
@@ -40,6 +41,15 @@ export class Nodes {
 
   isUp(index: number): boolean {
     return this.#byIndex.has(index) && this.isUpNow(index);
+  }
+
+  /** Up, and not suspected of being lost: worth waiting for. */
+  isResponsive(index: number): boolean {
+    return this.isUp(index) && !this.isSilent(index);
+  }
+
+  responsive(): DrvmNode[] {
+    return this.up().filter(({ index }) => !this.isSilent(index));
   }
 
   /** Also for a node that has left the DRVM: its name then is `node <index>`. */

@@ -84,6 +84,6 @@ function driversOf({ node, counters }: { node: DrvmNode; counters: NodeCounters 
 }
 
 async function ask(nodes: Nodes, { index, systask }: DrvmNode): Promise<NodeCounters | null> {
-  if (!nodes.isUp(index)) return null;
+  if (!nodes.isResponsive(index)) return null;
   return systask('systask.counters', {}, { timeoutMs: COUNTERS_TIMEOUT_MS }).catch(() => null);
 }

@@ -84,7 +84,7 @@ export class ProcessMaker implements ProcessOrigins {
         terminal?.take(pid);
       },
     );
-    if (params.restart && terminal === null) this.births.set(entry.pid, params);
+    if (params.restart) this.births.set(entry.pid, params);
     return entry;
   }
 
@@ -105,7 +105,9 @@ export class ProcessMaker implements ProcessOrigins {
     const bytes = await launcher.prepare(program);
     entry.index = launcher.place(await launcher.look(null, params.avoid), bytes, params.program);
     entry.programHash = program.hash;
-    vfs.attach(endpoint, { stdinPath: params.stdinPath, directories: params.directories, ttyId: pid });
+    const terminal = this.#o.tty.terminals.ofSession(pid);
+    const ttyId = terminal === undefined ? pid : FIRST_TERMINAL_LINE + terminal.id;
+    vfs.attach(endpoint, { stdinPath: params.stdinPath, directories: params.directories, ttyId });
     await launcher.launch(entry, { endpoint, pid, args, env, programHash: program.hash, terms }, program);
     if (entry.ending === null) entry.state = 'alive';
   }

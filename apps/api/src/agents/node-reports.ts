@@ -232,9 +232,21 @@ export class NodeReports {
   async containerEvent(nodeId: string, event: ContainerEvent): Promise<void> {
     const slice = await this.database.unrestricted.slice.findUnique({
       where: { drvmId_nodeId: { drvmId: event.drvmId, nodeId } },
-      select: { drvm: { select: { name: true, tenantId: true, tenant: { select: { name: true } } } } },
+      select: {
+        index: true,
+        drvm: { select: { name: true, tenantId: true, tenant: { select: { name: true } } } },
+      },
     });
     if (!slice) return;
+    if (event.takeoverEpoch !== undefined) {
+      const { drvmId: id, takeoverEpoch: homeEpoch } = event;
+      await this.database.unrestricted.drvm.updateMany({
+        where: { id, homeEpoch: { lt: homeEpoch } },
+        data: { homeIndex: slice.index, homeEpoch },
+      });
+      await this.database.unrestricted
+        .$executeRaw`SELECT pg_notify('drvs_takeover', ${`${id}/${slice.index}`})`;
+    }
     await recordEvent(this.database.unrestricted, {
       kind: event.kind,
       at: new Date(event.at),

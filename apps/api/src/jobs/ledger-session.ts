@@ -13,7 +13,7 @@ import pg from 'pg';
 import { CONFIG, type Config } from '../config/config.js';
 import { Gathered } from '../database/gathered.js';
 
-const CHANNELS = ['drvs_operation', 'drvs_event', 'drvs_job', 'drvs_frame'] as const;
+const CHANNELS = ['drvs_operation', 'drvs_event', 'drvs_job', 'drvs_frame', 'drvs_takeover'] as const;
 export type LedgerChannel = (typeof CHANNELS)[number];
 const RECONNECT_MS = 1_000;
 const eachOf = (call: string): string =>

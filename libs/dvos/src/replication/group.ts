@@ -71,7 +71,8 @@ export class CharterGroup {
 
   /** Until there is an answer: a majority of the group must be up for that. */
   async ask(command: CharterCommand): Promise<Charter | null> {
-    const { index, nodes, control } = this.#host;
+    const { index, nodes } = this.#host;
+    const control = (at: number) => (nodes.isResponsive(at) ? this.#host.control(at) : undefined);
     let { leader } = this.#node;
     for (let attempt = 0; !this.#isClosed; attempt++) {
       const all = nodes.all();

@@ -14,6 +14,9 @@ export const ReplicaMethods = {
   'replica.program': z.object({ hash: z.string().regex(/^[0-9a-f]{64}$/) }),
   /** Whether this container hears that one in that life. */
   'replica.hears': z.object({ index: z.int(), life: z.string() }),
+  /** From a follower: nobody hears that container in that life, so the session with it is to end now. */
+  'replica.unheard': z.object({ index: z.int(), life: z.string() }),
+  'replica.ping': z.object({}),
   /** From a follower: it wants to answer reads. Answer: `Granted`. */
   'replica.lease': z.object({}),
   /** From home: you follow no more, and answer no reads. */

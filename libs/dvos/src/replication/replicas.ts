@@ -1,5 +1,6 @@
 import {
   type ContainerMethods,
+  type ContainerPeer,
   DrvsError,
   type HomePlace,
   type Replication,
@@ -30,6 +31,7 @@ import { CharterGroup, type GroupHost } from './group.js';
 import { HomeRows } from './home-rows.js';
 import { decodeEntries, encodeEntries } from './log.js';
 import { callReplica, type ReplicaMethod, ReplicaMethods } from './methods.js';
+import { Probes } from './probes.js';
 import { LEASE_MS, ReadLease } from './read-lease.js';
 import { Recorder } from './recorder.js';
 
@@ -56,6 +58,8 @@ export interface ReplicasHost extends GroupHost {
   readonly ipc: IpcKernel;
   readonly programs: Programs;
   readonly moves: HomeMoves;
+  /** All containers of the DRVM, this one too. */
+  peers(): readonly ContainerPeer[];
   incarnationOf(peer: number): string | null;
   seat(): HomeSeat | null;
   openStorage(folder: string, portOf: (endpoint: Endpoint) => ServerPort, handover: StorageHandover): Storage;
@@ -88,6 +92,7 @@ export class Replicas {
   #settings: Replication | null;
   #succession: Succession;
   #group: CharterGroup | null = null;
+  #probes: Probes | null = null;
   #answers = new Answers();
   #rows = new HomeRows();
   #following: { readonly home: CharterMember; readonly seat: Follower; readonly lease: ReadLease } | null =
@@ -187,6 +192,17 @@ export class Replicas {
   async open(hasBeenHome: boolean): Promise<boolean> {
     if (this.#settings === null) return false;
     this.#group = await CharterGroup.open(this.#host, this.#settings);
+    const { index, moves, peers, incarnationOf } = this.#host;
+    this.#probes = new Probes({
+      self: peers().find((peer) => peer.index === index)!,
+      // Home watches all others, and they watch home.
+      watched: () =>
+        peers()
+          .filter((peer) => peer.index !== index && incarnationOf(peer.index) !== null)
+          .filter((peer) => [index, peer.index].includes(moves.place.index)),
+      ping: (peer) => this.#call(peer, 'replica.ping', {}),
+      fellSilent: (peer) => this.#fellSilent(peer),
+    });
     this.#ticker = setInterval(() => this.#tick(), TICK_MS);
     return hasBeenHome || !this.#group.isFresh;
   }
@@ -237,6 +253,7 @@ export class Replicas {
     if (this.#ticker !== null) clearInterval(this.#ticker);
     if (this.#giveUp !== null) clearTimeout(this.#giveUp);
     this.unfollow();
+    await this.#probes?.close();
     await this.#group?.close();
   }
 
@@ -390,7 +407,7 @@ export class Replicas {
     if (isFull || this.#isRecruiting || this.#isDismissing) return;
     const taken = new Set([this.#self, ...followers].map(({ index }) => index));
     const to = this.#host.nodes
-      .up()
+      .responsive()
       .find(({ index }) => !taken.has(index) && (this.#refusedUntil.get(index) ?? 0) < now)?.index;
     if (to === undefined) return;
     this.#isRecruiting = true;
@@ -492,15 +509,7 @@ export class Replicas {
   /** Home is not heard here. It is lost when nobody hears it. */
   async #homeLost(home: CharterMember): Promise<void> {
     while (!this.#isClosed && this.#following?.home === home) {
-      const others = this.#host.nodes.up().filter(({ index }) => index !== this.#self.index);
-      const heard = await Promise.all(
-        others.map(({ index }) =>
-          this.#call(index, 'replica.hears', home).then(
-            (answer) => answer === true,
-            () => false,
-          ),
-        ),
-      );
+      const heard = await this.#askWitnesses(home);
       if (!heard.includes(true)) {
         if (this.#following?.home === home) this.#carryOut(this.#succession.homeLost());
         return;
@@ -509,11 +518,60 @@ export class Replicas {
     }
   }
 
+  /**
+   * Home has fallen silent here. If it has for all others too, their sessions with it end now and not at their timeouts. A
+   * container that is itself cut off gets no such answers, and loses nothing by a short interruption.
+   */
+  async #homeSilent(home: CharterMember): Promise<void> {
+    const isSilent = () => !this.#isClosed && this.#following?.home === home && this.isSilent(home.index);
+    while (isSilent()) {
+      const witnesses = this.#witnesses();
+      const heard = await this.#askWitnesses(home);
+      if (witnesses.length > 0 && heard.every((hears) => hears === false) && isSilent()) {
+        for (const index of witnesses) this.#call(index, 'replica.unheard', home).catch(() => undefined);
+        this.#endSession(home);
+        return;
+      }
+      await pause(HEARD_AGAIN_MS);
+    }
+  }
+
+  #witnesses(): number[] {
+    const up = this.#host.nodes.responsive().map(({ index }) => index);
+    return up.filter((index) => index !== this.#self.index);
+  }
+
+  /** @returns of each whether it hears home; null: it has not answered */
+  #askWitnesses(home: CharterMember): Promise<unknown[]> {
+    return Promise.all(
+      this.#witnesses().map((index) => this.#call(index, 'replica.hears', home).catch(() => null)),
+    );
+  }
+
+  #endSession({ index, life }: CharterMember): void {
+    if (this.#host.incarnationOf(index) === life) this.#host.control(index)?.close('no node hears it');
+  }
+
   // ── all
 
-  peerLost(peer: number): void {
+  /** The node answers no probes. Its session, and so its processes, may still outlive that. */
+  isSilent(peer: number): boolean {
+    return this.#probes?.isSilent(peer) ?? false;
+  }
+
+  #fellSilent(peer: number): void {
+    this.#strikeOff(peer);
+    const home = this.#following?.home;
+    if (home?.index === peer) void this.#homeSilent(home);
+  }
+
+  #strikeOff(peer: number): void {
     const follower = this.#succession.followers.find(({ index }) => index === peer);
     if (follower !== undefined) this.#carryOut(this.#succession.lost(follower));
+  }
+
+  peerLost(peer: number): void {
+    this.#strikeOff(peer);
     const home = this.#following?.home;
     if (home?.index === peer) void this.#homeLost(home);
   }
@@ -556,7 +614,15 @@ export class Replicas {
     handle('replica.program', ({ hash }, body) =>
       this.#host.programs.keep(hash, body.slice()).then(() => ({})),
     );
-    handle('replica.hears', ({ index, life }) => this.#host.incarnationOf(index) === life);
+    handle(
+      'replica.hears',
+      ({ index, life }) => this.#host.incarnationOf(index) === life && !this.isSilent(index),
+    );
+    handle('replica.unheard', (member) => {
+      this.#endSession(member);
+      return {};
+    });
+    handle('replica.ping', () => ({}));
   }
 
   #carryOut(effects: readonly SuccessionEffect[]): void {

@@ -132,6 +132,10 @@ function putNodes(): void {
   for (let i = 0; i < lines.length; i++) {
     const words = lines[i].split(" ");
     if (words.length < 6) continue;
+    if (words[2] == "0") {
+      out.line(words[1].padEnd(17) + "does not answer");
+      continue;
+    }
     const cpu = (I64.parseInt(words[2]) / 1000).toString() + "." + (I64.parseInt(words[2]) / 100 % 10).toString();
     out.line(words[1].padEnd(14) + cpu.padStart(6) + humanSize(I64.parseInt(words[3])).padStart(9) + humanSize(I64.parseInt(words[4])).padStart(9) + words[5].padStart(8));
   }

@@ -4,7 +4,7 @@ import { SIGCONT, SIGHUP, SIGTTIN, SIGTTOU, SIGWINCH } from '../../kernel/signal
 import type { OpenTerminal } from '../vfs/terminal-files.js';
 import { LineDiscipline } from './line-discipline.js';
 import { SCREEN_LOG_BYTES, ScreenLog } from './screen-log.js';
-import { packTermios, type Termios, TOSTOP, unpackTermios } from './termios.js';
+import { packTermios, sane, type Termios, TOSTOP, unpackTermios } from './termios.js';
 
 const ROWS_MOST = 1000;
 const COLUMNS_MOST = 1000;
@@ -96,6 +96,14 @@ export class Terminal implements OpenTerminal {
   take(pid: number): void {
     this.session = pid;
     this.foreground = pid;
+  }
+
+  /** The session's first process begins again: its job in the foreground is hung up, and viewers are told why. */
+  reset(notice: string): void {
+    if (this.foreground !== this.session) this.#signal(SIGHUP);
+    this.foreground = this.session;
+    this.line.configure(sane(), true);
+    this.line.write(Buffer.from(`\n[${notice}]\n`));
   }
 
   // ---- from programs

@@ -164,6 +164,7 @@ export class ProcFs {
   /** Nobody has read or awaits anything, as at a home that has just begun. */
   forget(): void {
     this.#shownAt = Number.NEGATIVE_INFINITY;
+    this.#isAsked = false;
     this.#readers.clear();
     this.#awaiting.clear();
   }

@@ -300,7 +300,7 @@ describe('files', () => {
 describe('paths', () => {
   it('never lead out of the directory that was opened', () => {
     symlink('../..', 'up');
-    symlink('/home', 'absolute');
+    vfs.control.link('/home', '/home/box/absolute');
     symlink('inside/../inside', 'around');
     for (const path of [
       '..',

@@ -1,0 +1,27 @@
+import { expect, it } from '@jest/globals';
+import { DOUBTED_AFTER, SILENT_AFTER, Silence } from './silence.js';
+
+const rounds = (silence: Silence, count: number, watched = [1, 2]) =>
+  Array.from({ length: count }, () => silence.round(watched));
+
+it('doubts a node that stops answering, calls it silent once, and takes that back when it is heard', () => {
+  const silence = new Silence();
+  silence.heard(1);
+  const verdicts = rounds(silence, 3 * SILENT_AFTER);
+  expect(verdicts[DOUBTED_AFTER - 1]).toEqual({ doubted: [1], silent: [] });
+  expect(verdicts[SILENT_AFTER - 1]).toEqual({ doubted: [], silent: [1] });
+  // Node 2 has never answered: datagrams may not reach it at all.
+  expect(verdicts.flatMap(({ silent }) => silent)).toEqual([1]);
+  expect(silence.has(1)).toBe(true);
+  silence.heard(1);
+  expect(silence.has(1)).toBe(false);
+});
+
+it('holds nothing against a node that was not watched in between', () => {
+  const silence = new Silence();
+  silence.heard(1);
+  rounds(silence, SILENT_AFTER - 1);
+  rounds(silence, 1, [2]);
+  rounds(silence, SILENT_AFTER);
+  expect(silence.has(1)).toBe(false);
+});
