@@ -87,6 +87,8 @@ export class Home implements PmActions {
   readonly #started = new Map<string, { pid: number; node: string }>();
   /** Aborted, with the reason for those who wait here, when another container becomes home. */
   readonly #leaving = new AbortController();
+  /** Lost with their nodes, and being started on others by this home. */
+  readonly #beginningAgain = new Set<ProcessEntry>();
   #guestMigrations = 0;
   /** Calls of users that are being carried out, and signals under way. */
   #underWay = 0;
@@ -238,7 +240,9 @@ export class Home implements PmActions {
    * just starting is undone, and migrations are brought to one of their ends.
    */
   async recover({ migrations }: Household): Promise<void> {
-    const starting = [...this.table.alive()].filter(({ state }) => state === 'starting');
+    const starting = [...this.table.alive()].filter(
+      (entry) => entry.state === 'starting' && !this.#beginningAgain.has(entry),
+    );
     for (const entry of starting) {
       const { endpoint, index } = entry;
       this.origins.undo(entry);
@@ -592,6 +596,7 @@ export class Home implements PmActions {
   async #beginAgain(entry: ProcessEntry, reason: string): Promise<void> {
     this.#o.ds.detach(entry.endpoint);
     this.#o.ipc.forgetLocation(entry.endpoint);
+    this.#beginningAgain.add(entry);
     try {
       this.#o.tty.terminals.ofSession(entry.pid)?.reset(`${reason}; this is a new shell`);
       await this.origins.beginAgain(entry);
@@ -600,6 +605,8 @@ export class Home implements PmActions {
     } catch (error) {
       const { message } = DrvsError.from(error);
       this.#end(entry, endingOfSignal(SIGKILL, `${reason}, and it could not begin again: ${message}`));
+    } finally {
+      this.#beginningAgain.delete(entry);
     }
   }
 

@@ -26,6 +26,8 @@ export class LineEditor {
   private at: i32 = 0;
   /** What ^K, ^U and ^W have taken away. */
   private cut: string = "";
+  /** Columns beside the prompt, when the line was last drawn. */
+  private room: i32 = 0;
   private place: i32 = 0;
   private draft: string = "";
   private keys: Keys = new Keys(false);
@@ -75,17 +77,14 @@ export class LineEditor {
     return isEnded ? null : this.isInterrupted ? "" : this.text;
   }
 
-  private get room(): i32 {
-    return max(10, terminalColumns(STDOUT) - widthOf(this.prompt) - 1);
-  }
-
   private hasRoom(): bool {
     return this.text.length + 1 < this.room;
   }
 
   /** The line scrolls sideways when it is longer than the terminal is wide. */
   private show(): void {
-    const room = this.room;
+    const room = max(10, terminalColumns(STDOUT) - widthOf(this.prompt) - 1);
+    this.room = room;
     const from = this.at > room ? this.at - room : 0;
     const shown = this.text.substring(from, from + room);
     out.put("\r" + this.prompt + shown.replaceAll("\n", " ") + "\x1b[K");
