@@ -208,6 +208,23 @@ export class Drvm {
     };
   }
 
+  /** Starts a script of root's shell. @returns its pid */
+  async startScript(script: string, node: string | null = 'node1'): Promise<number> {
+    const { pid } = await this.call('process.start', {
+      program: '/bin/sh',
+      args: ['-c', `exec 2>&1; ${script}`],
+      env: { PATH: '/bin', PWD: '/' },
+      directories: [{ path: '/', as: '/' }],
+      node,
+    });
+    return pid;
+  }
+
+  /** What such a script prints, errors too. */
+  async runScript(script: string, node = 'node1'): Promise<string> {
+    return (await this.outputOf(await this.startScript(script, node))).stdout.trim();
+  }
+
   async until(isTrue: () => boolean | Promise<boolean>, ms = 60_000): Promise<void> {
     const deadline = performance.now() + ms;
     while (!(await isTrue())) {

@@ -10,6 +10,42 @@ const TEXT = 'a line of the host\n'.repeat(5_000);
 /** Begin anew one after the other. */
 const SERVERS = ['vfs', 'pm', 'vfs', 'ds', 'vfs'];
 
+/**
+ * Each of its children writes a byte. Two come one after the other, and then it writes one itself. A second after SIGUSR1 ten come
+ * at once, and it closes the descriptor. Exits with how many of the ten have succeeded.
+ */
+const BREEDER = `(module
+  (import "dvos" "fork" (func $fork (result i32)))
+  (import "dvos" "wait" (func $wait (param i32 i32 i32) (result i32)))
+  (import "dvos" "sigaction" (func $sigaction (param i32 i32) (result i32)))
+  (import "wasi_snapshot_preview1" "poll_oneoff" (func $poll (param i32 i32 i32 i32) (result i32)))
+  (import "wasi_snapshot_preview1" "fd_write" (func $write (param i32 i32 i32 i32) (result i32)))
+  (import "wasi_snapshot_preview1" "fd_close" (func $close (param i32) (result i32)))
+  (import "wasi_snapshot_preview1" "proc_exit" (func $exit (param i32)))
+  (memory (export "memory") 1) (data (i32.const 4) "\\01") (data (i32.const 80) "\\01")
+  (table 3 funcref) (elem (i32.const 2) $told)
+  (global $isTold (mut i32) (i32.const 0))
+  (func $told (param i32) (global.set $isTold (i32.const 1)))
+  (func $sleep (param $ms i64)
+    (i64.store (i32.const 88) (i64.mul (local.get $ms) (i64.const 1000000)))
+    (drop (call $poll (i32.const 64) (i32.const 128) (i32.const 1) (i32.const 8))))
+  (func $child (param $ms i64) (local $errno i32)
+    (if (call $fork) (then return))
+    (local.set $errno (call $write (i32.const 1) (i32.const 0) (i32.const 1) (i32.const 8)))
+    (call $sleep (local.get $ms))
+    (call $exit (local.get $errno)))
+  (func $reap (result i32)
+    (i32.and (i32.gt_s (call $wait (i32.const -1) (i32.const 0) (i32.const 8)) (i32.const 0)) (i32.eqz (i32.load (i32.const 8)))))
+  (func (export "_start")
+    (drop (call $sigaction (i32.const 10) (i32.const 2)))
+    ${'(call $child (i64.const 0)) (drop (call $reap))'.repeat(2)}
+    (drop (call $write (i32.const 1) (i32.const 0) (i32.const 1) (i32.const 8)))
+    (loop $idle (call $sleep (i64.const 20)) (br_if $idle (i32.eqz (global.get $isTold))))
+    (call $sleep (i64.const 1000))
+    ${'(call $child (i64.const 1000))'.repeat(10)}
+    (drop (call $close (i32.const 1)))
+    (i32.const 0) ${'(call $reap) (i32.add)'.repeat(10)} (call $exit)))`;
+
 const pause = (ms: number) => new Promise((resolve) => setTimeout(resolve, ms));
 
 async function until(what: string, isSo: () => Promise<boolean>): Promise<void> {
@@ -122,6 +158,43 @@ describe('a DRVM of three nodes that keeps its home twice', () => {
     const output: Buffer[] = [];
     await drvm.call('process.output', { pid }, { ...at, onChunk: (_params, body) => output.push(body) });
     expect(Buffer.concat(output).toString()).toMatch(/\n1000\nrefused\n$/);
+    await drvm.startContainer(home);
+  }, 90_000);
+
+  test('nodes fork while home stands still; when it is killed, the next home has the children, with their files', async () => {
+    const home = await protectedHome(1);
+    const others = [0, 1, 2].filter((index) => index !== home);
+    const at = { at: others[0]! };
+    await until(
+      'home hears all',
+      async () => (await drvm.call('container.status', {}, { at: home })).state === 'running',
+    );
+    await drvm.call('file.write', { path: '/bin/breeder', mode: 0o755 }, { ...at, body: assemble(BREEDER) });
+    const pids: number[] = [];
+    for (const index of others) {
+      const { pid } = await drvm.call(
+        'process.start',
+        { program: '/bin/breeder', node: `node${index + 1}` },
+        at,
+      );
+      await until(
+        'it has slots',
+        async () => (await drvm.call('process.output', { pid }, at)).nextOffset >= 3,
+      );
+      pids.push(pid);
+    }
+    const counts = () =>
+      Promise.all(
+        others.map(async (index) => (await drvm.call('container.status', {}, { at: index })).processes),
+      );
+    for (const pid of pids) await drvm.call('process.kill', { pid, signal: 'USR1' }, at);
+    drvm.signal(home, 'SIGSTOP');
+    await until('all children are there', async () => (await counts()).every((count) => count === 11));
+    await drvm.kill(home);
+    for (const pid of pids) {
+      expect(await drvm.call('process.wait', { pid }, at)).toMatchObject({ exitCode: 10 });
+      expect((await drvm.call('process.output', { pid }, at)).nextOffset).toBe(13);
+    }
     await drvm.startContainer(home);
   }, 90_000);
 

@@ -12,17 +12,7 @@ describe('the users of a DRVM over two nodes', () => {
   }, 60_000);
   afterAll(async () => drvm?.stop());
 
-  /** What a script of root prints, errors too. */
-  const run = async (script: string): Promise<string> => {
-    const { pid } = await drvm.call('process.start', {
-      program: '/bin/sh',
-      args: ['-c', `exec 2>&1; ${script}`],
-      env: { PATH: '/bin', PWD: '/' },
-      directories: [{ path: '/', as: '/' }],
-      node: 'node1',
-    });
-    return (await drvm.outputOf(pid)).stdout.trim();
-  };
+  const run = (script: string) => drvm.runScript(script);
   const as = (user: string, script: string): Promise<string> => run(`su - ${user} -c '${script}'`);
 
   test('are who they are on every node, in all that they start', async () => {
@@ -32,6 +22,25 @@ describe('the users of a DRVM over two nodes', () => {
       ['/home/ana', ana, ana, 'node2', ana].join('\n'),
     );
     expect(await run('id luis; groups luis')).toMatch(/^uid=1001\(luis\).*\nluis lab$/);
+  });
+
+  test('have the limits of /etc/limits.conf, and their processes count together in all sessions and on all nodes', async () => {
+    await run(
+      `useradd -G lab eva; printf 'eva - nproc 4\\n@lab hard nofile 64\\n* - nofile 32\\n' > /etc/limits.conf`,
+    );
+    expect(await as('eva', 'ulimit -Sn; ulimit -Hn; ulimit -u 5')).toMatch(/^32\n64\n.*not permitted$/);
+    expect(await as('root', 'ulimit -n')).toBe('unlimited');
+    await as('eva', 'on node1 sleep 600 & on node2 sleep 600 &');
+    const nested = 'migrate $$ node2; (echo one; (echo two); true); true';
+    expect(await as('eva', nested)).toMatch(/^one\n.*cannot fork: Resource temporarily unavailable$/);
+    expect(drvm.events.findLast(({ kind }) => kind === 'process.limited')?.text).toMatch(
+      /has 4 processes, and may have 4/,
+    );
+    expect(await as('ana', nested)).toBe('one\ntwo');
+    await run('pkill -u eva');
+    await drvm.until(async () => (await drvm.call('process.list', {})).length === 0);
+    expect(await as('eva', nested)).toBe('one\ntwo');
+    await run('rm /etc/limits.conf; userdel -r eva');
   });
 
   test('are refused the files of others, and given those of their groups', async () => {

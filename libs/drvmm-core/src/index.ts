@@ -80,6 +80,7 @@ export {
   type ProtocolSimulationReport,
   simulateProtocols,
 } from './simulation/protocol-simulation.js';
+export { World } from './simulation/world.js';
 export { SyncMachine } from './sync/sync-machine.js';
 export { SyncNode, type SyncNodeOptions } from './sync/sync-node.js';
 export {

@@ -39,6 +39,14 @@ enum {
 DVOS_CALL(getpid) int dvos_getpid(void);
 DVOS_CALL(getppid) int dvos_getppid(void);
 DVOS_CALL(fork) int dvos_fork(void);
+/* The child begins on the node of this index. */
+DVOS_CALL(fork_on) int dvos_fork_on(int node);
+
+/* CPU time of the caller, and of the children that it has waited for. */
+typedef struct {
+  uint64_t own_ns, children_ns;
+} dvos_cpu_times;
+DVOS_CALL(times) int dvos_times(dvos_cpu_times *times);
 
 enum { DVOS_SPAWN_GROUP = 1, DVOS_SPAWN_FOREGROUND = 2 };
 /* The node of this index, among the flags of dvos_spawn. */

@@ -3,16 +3,18 @@ import { promisify } from 'node:util';
 import { DrvsError } from '@drvs/contracts';
 import { EACCES, ENOENT, EPERM, OK } from '@drvs/drvmm-core';
 import { type Credentials, GROUPS_MOST, ROOT_UID } from './credentials.js';
+import type { ProcessTerms } from './process-terms.js';
 import type { VfsControl } from './servers/vfs/control.js';
+import { readSettings } from './settings-file.js';
+import { limitsAtLogin } from './user-limits.js';
 
 const PASSWD = '/etc/passwd';
 const GROUP = '/etc/group';
 const SHADOW = '/etc/shadow';
+const LIMITS = '/etc/limits.conf';
 /** What a DRVM without users has. */
 const ROOT_ACCOUNT = 'root:x:0:0:root:/home/root:/bin/sh\n';
 const ROOT_GROUP = 'root:x:0:\n';
-/** Larger than for as many users as there are pids. */
-const FILE_BYTES_MOST = 16 * 1024 * 1024;
 
 /**
  * The strength that OWASP's Password Storage Cheat Sheet has for 16 MiB: a tenth of a second or two for each guess.
@@ -56,6 +58,17 @@ export class Accounts {
     if (euid !== ROOT_UID && !(await this.#isRight(name, password))) return EACCES;
     const { uid, gid } = account;
     return { uid, euid: uid, suid: uid, gid, egid: gid, sgid: gid, groups: this.#groupsOf(name) };
+  }
+
+  /** The limits of a process that becomes this user's. Root has only those that name it. */
+  limitsOf(
+    name: string,
+    { uid, gid, groups }: Credentials,
+    present: ProcessTerms['limits'],
+  ): ProcessTerms['limits'] {
+    const own = this.#lines(GROUP).filter(([, , each]) => [gid, ...groups].includes(Number(each)));
+    const shared = uid === ROOT_UID ? [] : ['*', ...own.map(([group]) => `@${group}`)];
+    return limitsAtLogin(readSettings(this.#vfs, LIMITS), [...shared, name], present);
   }
 
   /** Who is not root changes only the own password, and has to know the former one. @returns OK, ENOENT, EPERM or EACCES */
@@ -112,16 +125,10 @@ export class Accounts {
 
   /** The fields of each line; none where there is no such file. */
   #lines(path: string): string[][] {
-    try {
-      const text = Buffer.from(this.#vfs.readWhole(path, FILE_BYTES_MOST)).toString();
-      return text
-        .split('\n')
-        .filter((line) => line !== '')
-        .map((line) => line.split(':'));
-    } catch (error) {
-      if (error instanceof DrvsError && error.code === 'NotFound') return [];
-      throw error;
-    }
+    return readSettings(this.#vfs, path)
+      .split('\n')
+      .filter((line) => line !== '')
+      .map((line) => line.split(':'));
   }
 
   /** Whole or not at all, for nobody but root. */

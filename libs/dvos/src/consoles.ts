@@ -21,7 +21,7 @@ export interface ConsolesOptions {
   readonly vfs: VfsControl;
   /** Starts a program whose standard streams are the terminal. */
   start(request: ConsoleProgram, terminal: Terminal): Promise<ProcessEntry>;
-  signal(entry: ProcessEntry, signal: number): void;
+  signalGroup(entries: readonly ProcessEntry[], signal: number): void;
   /** Resolves when the terminals, as they are now, would survive the loss of home. */
   settled(): Promise<void>;
   /** Aborted, with what to tell those who wait here, when another container becomes home. */
@@ -178,16 +178,14 @@ function homeOf(user: string, vfs: VfsControl): string {
 }
 
 /** The process table as TTY sees it. */
-function usersOf({ table, signal }: ConsolesOptions): TerminalUsers {
+function usersOf({ table, signalGroup }: ConsolesOptions): TerminalUsers {
   const groupOf = (pgid: number) => [...table.alive()].filter((entry) => entry.pgid === pgid);
   return {
     membershipOf: (endpoint) => table.byEndpoint(endpoint) ?? null,
     hasGroup: (pgid, sid) => groupOf(pgid).some((entry) => entry.sid === sid),
     signalGroup: (pgid, number) => {
       // Never within a guest's own call: it must have been set aside first.
-      setImmediate(() => {
-        for (const entry of groupOf(pgid)) signal(entry, number);
-      });
+      setImmediate(() => signalGroup(groupOf(pgid), number));
     },
   };
 }

@@ -51,6 +51,8 @@ import { Pm } from './servers/pm/pm.js';
 import { ReincarnationServer, SUPERVISION, type Supervision } from './servers/rs/rs.js';
 import { salvage } from './servers/rs/salvage.js';
 import type { Server, ServerPort } from './servers/server.js';
+import { LocalForks } from './slots/local-forks.js';
+import { PM_SLOTS, SlotAnswer, SlotRequest } from './slots/protocol.js';
 import { openStorage, type Storage, type StorageHandover } from './storage.js';
 import { installSystemPrograms } from './system-programs.js';
 import { wasiCalls, wasiUnstableCalls } from './wasi/index.js';
@@ -101,6 +103,11 @@ export class MolContainer implements DvosContainer {
   readonly #systask: Systask;
   readonly #nodes: Nodes;
   readonly #reports: EndReports;
+  readonly #forks = new LocalForks({
+    kernel: () => this.#kernel,
+    isHome: () => this.#seat !== null,
+    askHome: (request) => this.#askForSlots(request),
+  });
   readonly #devices: DeviceTask;
   readonly #inet: InetTask;
   readonly #programs: Programs;
@@ -155,7 +162,7 @@ export class MolContainer implements DvosContainer {
     });
     const container = this;
     heedBranchHints();
-    const processor = new Processor({
+    const calls = this.#forks.wrap({
       wasi_snapshot_preview1: wasiCalls,
       wasi_unstable: wasiUnstableCalls,
       dvos: dvosCalls({
@@ -170,12 +177,13 @@ export class MolContainer implements DvosContainer {
     });
     this.#kernel = new Kernel({
       ipc: this.#ipc,
-      processor,
+      processor: new Processor(calls),
       modules: new Modules(),
       streams: this.#inet.guests,
       answerHere: (process, server, data) => this.#replicas.read(process, server, data),
       memoryLimitBytes: guestMemoryBytes(spec),
-      onEnded: (identity, ending, cpuMs) => this.#ended(identity, ending, cpuMs),
+      onEnded: (identity, ending, cpuMs) =>
+        this.#forks.whenRegistered(identity.endpoint, () => this.#ended(identity, ending, cpuMs)),
       onLimited: ({ pid, args }, text) => this.#complaints.about(pid, args.join(' '), text),
     });
     this.#kernel.scheduler.cpuMilli = spec.limits.cpuMilli;
@@ -183,6 +191,7 @@ export class MolContainer implements DvosContainer {
     this.#systask = new Systask({
       index: spec.index,
       kernel: this.#kernel,
+      forks: this.#forks,
       cpuMilli: () => this.#spec.limits.cpuMilli,
       drivers: () => this.#devices.record,
       reads: () => this.#replicas.reads,
@@ -336,7 +345,7 @@ export class MolContainer implements DvosContainer {
   #succeed(epoch: number, storage: Storage, household: Household): void {
     const journal = new ProcessJournal(this.#record.folderOf(epoch));
     const { table, places } = household;
-    journal.catchUp(table.entries, table.firstGeneration);
+    journal.catchUp(table.entries, { lastPid: table.lastPid, lastGeneration: table.firstGeneration });
     const seat = this.#seatOf(journal, storage, household);
     this.#ipc.pauseServers();
     this.#moves.succeed(
@@ -529,6 +538,7 @@ export class MolContainer implements DvosContainer {
   #announce(): void {
     this.#devices.announce();
     this.#inet.announce();
+    this.#forks.homeChanged();
   }
 
   status(): ContainerStatus {
@@ -575,6 +585,7 @@ export class MolContainer implements DvosContainer {
     await this.#moves.passGate();
     if (this.#seat !== null) await this.#seat.home.stopAll(graceMs);
     else await this.#endGuests(graceMs);
+    this.#forks.clear();
     this.#kernel.close();
     this.#devices.close();
     this.#rs.close();
@@ -683,19 +694,34 @@ export class MolContainer implements DvosContainer {
   #serve(peer: number, rpc: RpcPeer): void {
     this.#systask.serve(rpc);
     rpc.handle(PM_ENDED, async (params) => {
-      const report = EndedReport.parse(params);
-      await this.#moves.passGate();
-      if (this.#seat === null) throw this.#elsewhere();
-      this.#seat.home.ended(report);
-      await this.#replicas.settled();
+      await this.#atHome((home) => home.ended(EndedReport.parse(params)));
       return {};
     });
+    rpc.handle(PM_SLOTS, (params) =>
+      this.#atHome((home) => home.origins.register(peer, SlotRequest.parse(params))),
+    );
     for (const method of Object.keys(ContainerMethods) as ContainerMethod[]) {
       if (OWN_METHODS.has(method)) continue;
       rpc.handle(method, (params, context) => this.#performForPeer(method, params, context));
     }
     this.#replicas.serveMethods(peer, rpc);
     this.#moves.serve(peer, rpc);
+  }
+
+  /** Answers when what `work` has done survives the loss of this container. @throws DrvsError when home is elsewhere */
+  async #atHome<T>(work: (home: Home) => T): Promise<T> {
+    await this.#moves.passGate();
+    if (this.#seat === null) throw this.#elsewhere();
+    const answer = work(this.#seat.home);
+    await this.#replicas.settled();
+    return answer;
+  }
+
+  async #askForSlots(request: SlotRequest): Promise<SlotAnswer> {
+    const rpc = this.#o.transport.control(this.#homeIndex);
+    // This container may have become home since the forks.
+    if (rpc === undefined) return this.#atHome((home) => home.origins.register(this.#spec.index, request));
+    return SlotAnswer.parse((await rpc.call(PM_SLOTS, request)).result);
   }
 
   #peerUp(peer: number, incarnation: string, version: number): void {
@@ -749,6 +775,7 @@ export class MolContainer implements DvosContainer {
   #givenUp(reason: string): void {
     this.#kernel.endAll(endingOfSignal(SIGKILL, reason));
     this.#inet.clear();
+    this.#forks.clear();
     this.#reports.clear();
   }
 

@@ -20,7 +20,6 @@ import type { Counters, EndedReport, SystaskPort } from './kernel/systask.js';
 import { Launcher } from './launcher.js';
 import { type MigrationOutcome, Migrations, MigrationsState } from './migrations.js';
 import type { Nodes } from './nodes.js';
-import { STATUS_CONTINUED, STATUS_STOPPED } from './pm-calls.js';
 import { type Copies, lookAtAll } from './proc-view.js';
 import type { FormerProcess, ProcessJournal } from './process-journal.js';
 import { ProcessMaker } from './process-maker.js';
@@ -33,6 +32,7 @@ import type { ServiceRow } from './servers/rs/rs.js';
 import type { TtyControl } from './servers/tty/main.js';
 import { TerminalsSnapshot } from './servers/tty/terminals.js';
 import type { VfsControl } from './servers/vfs/control.js';
+import { SignalDelivery } from './signal-delivery.js';
 import { StorageHandover } from './storage.js';
 
 /** Answers to starts kept by their callers' keys. */
@@ -77,8 +77,7 @@ export class Home implements PmActions {
   readonly #migrations: Migrations;
   readonly #starts = new Map<string, Promise<{ pid: number; node: string }>>();
   readonly #endWaiters = new Map<number, Set<() => void>>();
-  /** Signals for processes that are between two nodes. */
-  readonly #heldSignals = new Map<number, number[]>();
+  readonly #signals: SignalDelivery;
   /** Those who wait for the end of a process's migration. */
   #landings: { entry: ProcessEntry; resolve: () => void }[] = [];
   /** What a kernel does with the image of a process at present, by its pid: the process does not move meanwhile. */
@@ -102,7 +101,9 @@ export class Home implements PmActions {
     const { ipc, nodes, programs, vfs, tty } = options;
     const { table } = this;
     const launcher = new Launcher({ ipc, nodes, programs, table });
+    this.#signals = new SignalDelivery(table, nodes);
     this.origins = new ProcessMaker({
+      ipc,
       nodes,
       launcher,
       table,
@@ -110,6 +111,8 @@ export class Home implements PmActions {
       vfs,
       tty,
       complaints: options.complaints,
+      signals: this.#signals,
+      move: (entry, to) => this.#migrations.move(entry, to, `fork:${entry.endpoint}`, 'stop-and-copy'),
       atRest: (entry, work) => this.#atRest(entry, work),
     });
     this.accounts = new Accounts(vfs);
@@ -133,7 +136,7 @@ export class Home implements PmActions {
         this.#sayStarted(entry);
         return entry;
       },
-      signal: (entry, signal) => void this.signal(entry, signal),
+      signalGroup: (entries, signal) => void this.signalGroup(entries, signal),
       leaving: this.#leaving.signal,
     });
     this.#migrations = new Migrations({
@@ -188,6 +191,7 @@ export class Home implements PmActions {
       programHash: '',
       state: 'ended',
       cpuMs: 0,
+      childrenCpuMs: 0,
       memoryBytes: 0,
       ending,
       endedAt,
@@ -489,37 +493,18 @@ export class Home implements PmActions {
         hint: 'Signals are those of Linux, for instance TERM, KILL, STOP, CONT, INT, HUP, or their numbers.',
       });
     }
-    await this.#deliver(this.#alive(pid), signal.number);
+    await this.#signals.toProcess(this.#alive(pid), signal.number);
     return { pid, signal: signal.name };
   }
 
   /** PmActions: a guest's kill. */
   async signal(entry: ProcessEntry, signal: number): Promise<void> {
-    await this.whileUnderWay(() => this.#deliver(entry, signal)).catch(() => undefined);
+    await this.whileUnderWay(() => this.#signals.toProcess(entry, signal)).catch(() => undefined);
   }
 
-  /** @returns when the signal has had its effect, or is kept for the end of a migration. */
-  async #deliver(entry: ProcessEntry, signal: number): Promise<void> {
-    if (entry.state === 'migrating') {
-      const held = this.#heldSignals.get(entry.pid) ?? [];
-      // Each signal once: like Linux's pending set.
-      if (!held.includes(signal)) held.push(signal);
-      this.#heldSignals.set(entry.pid, held);
-      return;
-    }
-    const { endpoint } = entry;
-    const { systask } = this.#o.nodes.at(entry.index);
-    const { change } = await systask('systask.signal', { endpoint, signal, reason: null });
-    if (change !== null && entry.ending === null) {
-      this.table.report(entry, change === 'stopped' ? STATUS_STOPPED | (signal << 8) : STATUS_CONTINUED);
-    }
-  }
-
-  async #releaseSignals(entry: ProcessEntry): Promise<void> {
-    const held = this.#heldSignals.get(entry.pid);
-    if (held === undefined) return;
-    this.#heldSignals.delete(entry.pid);
-    for (const signal of held) if (entry.ending === null) await this.#deliver(entry, signal);
+  /** PmActions */
+  signalGroup(entries: readonly ProcessEntry[], signal: number): Promise<void> {
+    return this.whileUnderWay(() => this.#signals.toGroup(entries, signal));
   }
 
   // ---- ends
@@ -557,11 +542,11 @@ export class Home implements PmActions {
     vfs.detach(entry.endpoint);
     ds.detach(entry.endpoint);
     ipc.forgetLocation(entry.endpoint);
-    this.#heldSignals.delete(entry.pid);
     this.origins.births.delete(entry.pid);
     tty.close(entry.pid);
     for (const forgotten of this.table.end(entry, ending, now)) tty.remove(forgotten.pid);
     journal.ended(entry.pid, ending, now);
+    this.#signals.release(entry);
     // Of what users have started: a shell's commands are told to the shell, thousands in a second.
     if (entry.origin === entry.pid) {
       const data = endData(entry.command, ending);
@@ -584,6 +569,7 @@ export class Home implements PmActions {
   /** The container is gone, or was out of reach so long that it has ended its guests itself. */
   nodeLost(index: number): void {
     this.#migrations.nodeLost(index);
+    this.table.slots.reclaim(index);
     for (const entry of this.table.aliveOn(index)) {
       // One that is on its way from there may be whole at its target: its migration decides.
       if (this.#migrations.holds(entry)) continue;
@@ -719,6 +705,8 @@ export class Home implements PmActions {
   }
 
   #migrated(entry: ProcessEntry, outcome: MigrationOutcome): void {
+    // The child of a fork onto another node: its parent hears how it went.
+    if (entry.state === 'starting') return;
     const landed = this.#landings.filter((landing) => landing.entry === entry);
     this.#landings = this.#landings.filter((landing) => landing.entry !== entry);
     if (outcome.kind === 'moved') {
@@ -731,7 +719,7 @@ export class Home implements PmActions {
         this.#end(entry, endingOfSignal(SIGKILL, `${NODE_LOST}: ${outcome.reason}`));
     }
     for (const { resolve } of landed) resolve();
-    void this.#releaseSignals(entry).catch(() => undefined);
+    this.#signals.release(entry);
   }
 
   // ---- stopping
@@ -741,7 +729,7 @@ export class Home implements PmActions {
     this.origins.isClosed = true;
     const deadline = performance.now() + graceMs;
     for (const signal of [SIGTERM, SIGKILL]) {
-      await Promise.allSettled([...this.table.alive()].map((entry) => this.#deliver(entry, signal)));
+      await this.#signals.toGroup([...this.table.alive()], signal);
       const until = signal === SIGTERM ? deadline : performance.now() + COUNTERS_TIMEOUT_MS;
       while (this.table.live > 0 && performance.now() < until) {
         await new Promise((resolve) => setTimeout(resolve, STOP_POLL_MS));

@@ -7,6 +7,7 @@ import { readMeta } from './loader/meta.js';
 import { PAGE_BYTES } from './loader/shared-memory.js';
 import type { DrvmNode, Nodes } from './nodes.js';
 import { type PlacementCandidate, placeChild, placeProcess } from './placement.js';
+import { reserveOf } from './process-terms.js';
 import type { Programs } from './programs.js';
 import type { ProcessEntry, ProcessTable } from './servers/pm/table.js';
 import type { ProgramFile } from './servers/vfs/program-file.js';
@@ -37,6 +38,7 @@ export class Launcher {
   readonly #memoryBytes = new Map<string, number>();
   #seen: NodesSeen = [];
   #seenAt = Number.NEGATIVE_INFINITY;
+  #looking: Promise<void> | null = null;
 
   constructor(options: LauncherOptions) {
     this.#o = options;
@@ -91,18 +93,31 @@ export class Launcher {
     return seen.filter((answer) => answer !== null);
   }
 
-  /** All nodes as they were a moment ago at most. */
-  async lookAround(): Promise<NodesSeen> {
-    const now = performance.now();
-    if (now - this.#seenAt > COUNTERS_FRESH_MS) {
-      this.#seen = await this.#ask(this.#o.nodes.responsive(), false);
-      this.#seenAt = now;
+  /** All nodes as they were a moment ago at most; as they are, where one had no room for `bytes` then. */
+  async lookAround(bytes: number): Promise<NodesSeen> {
+    const isFull = this.#seen.some(
+      ({ counters }) => counters.memoryBytes + bytes > counters.memoryLimitBytes,
+    );
+    if (isFull || performance.now() - this.#seenAt > COUNTERS_FRESH_MS) {
+      // One look for all who spawn at the same time.
+      this.#looking ??= this.#ask(this.#o.nodes.responsive(), false).then((seen) => {
+        this.#seen = seen;
+        this.#seenAt = performance.now();
+        this.#looking = null;
+      });
+      await this.#looking;
     }
     return this.#seen.filter(({ node }) => this.#o.nodes.isResponsive(node.index));
   }
 
   /** @returns the index of the node for a process that begins with so much memory */
-  place(seen: NodesSeen, bytes: number, what: string, parent: ProcessEntry | null = null): number {
+  place(
+    seen: NodesSeen,
+    bytes: number,
+    what: string,
+    parent: ProcessEntry | null = null,
+    terms = parent?.terms,
+  ): number {
     const candidates = this.#eligible(seen, parent).map(({ node, counters }): PlacementCandidate => {
       const states = new Map(counters.processes.map(({ endpoint, state }) => [endpoint, state]));
       const load = this.#o.table
@@ -110,7 +125,8 @@ export class Launcher {
         .filter(
           (entry) => entry !== parent && (states.get(entry.endpoint) ?? 'running') === 'running',
         ).length;
-      return { index: node.index, name: node.name, load, ...counters };
+      const memoryLimitBytes = counters.memoryLimitBytes + reserveOf(terms);
+      return { index: node.index, name: node.name, load, ...counters, memoryLimitBytes };
     });
     const index =
       parent === null

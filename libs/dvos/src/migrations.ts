@@ -117,7 +117,7 @@ export class Migrations {
               at(to).then((systask) => systask('systask.callOff', { id })),
             ],
       );
-      if (entry !== undefined && entry.ending === null) entry.state = 'alive';
+      if (entry?.state === 'migrating') entry.state = 'alive';
     }
   }
 
@@ -162,7 +162,7 @@ export class Migrations {
       this.#waiters.set(id, [...waiters, { resolve, reject }]);
     });
     this.#modes.set(id, mode);
-    if (effects.length > 0 && entry.ending === null) entry.state = 'migrating';
+    if (effects.length > 0 && entry.state === 'alive') entry.state = 'migrating';
     this.#ticker ??= setInterval(() => this.#step({ kind: 'tick' }), TICK_MS).unref();
     this.#carryOut(effects);
     return answer;
@@ -272,7 +272,7 @@ export class Migrations {
     this.#frozen.delete(id);
     this.#modes.delete(id);
     const entry = this.#o.entryOf(request.endpoint);
-    if (entry !== undefined && entry.ending === null) entry.state = 'alive';
+    if (entry?.state === 'migrating') entry.state = 'alive';
     const waiters = this.#waiters.get(id) ?? [];
     this.#waiters.delete(id);
     if (outcome.isMoved) {

@@ -3,7 +3,7 @@
  * The words of the request and of the reply are given beside each; a reply's type is 0 or more, or a negative status.
  */
 
-/** Reply: type the child's pid; the child itself has 0 from its kernel. */
+/** [2] 1: the child is to begin on the node of index [3]. Reply: type the child's pid; the child itself has 0 from its kernel. */
 export const PM_FORK = 2;
 /** [2] pid as in waitpid, [3] WAIT_* bits. Reply: type the child's pid, or 0 with WAIT_NOHANG; [2] its status. */
 export const PM_WAITPID = 17;
@@ -18,6 +18,8 @@ export const PM_SETUID = 23;
 export const PM_GETUID = 24;
 /** [2] pid as in kill, [3] the signal's number (0: only asks whether it exists). Reply: type OK, ESRCH, EPERM or EINVAL. */
 export const PM_KILL = 37;
+/** Reply: type OK, doubles[2] milliseconds of CPU of the children that the caller has waited for, and of theirs. */
+export const PM_TIMES = 43;
 /** As PM_SETUID and PM_GETUID, of the group. */
 export const PM_SETGID = 46;
 export const PM_GETGID = 47;

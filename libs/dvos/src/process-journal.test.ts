@@ -16,7 +16,7 @@ const write = (journal: ProcessJournal, count: number) => {
   const table = new ProcessTable({ lastPid: journal.lastPid, lastGeneration: journal.lastGeneration });
   for (let made = 0; made < count; made++) {
     const entry = table.add({ command: 'program', programHash: '', startedAt: 5, index: 1 })!;
-    journal.started(entry, table.firstGeneration);
+    journal.started(entry, table.slots.mark);
     if (made % 2 === 0) journal.ended(entry.pid, endingOfExit(4), 9);
   }
 };

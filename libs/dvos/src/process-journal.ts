@@ -10,6 +10,7 @@ import {
 } from 'node:fs';
 import { dirname, join } from 'node:path';
 import type { Ending } from './kernel/ending.js';
+import type { LedgerStart } from './slots/ledger.js';
 
 /** What is told of processes of a former life of the home container. */
 export interface FormerProcess {
@@ -24,7 +25,16 @@ export interface FormerProcess {
 }
 
 type Line =
-  | { t: 'start'; pid: number; ppid: number; command: string; at: number; index: number; generation: number }
+  | {
+      t: 'start';
+      pid: number;
+      ppid: number;
+      command: string;
+      at: number;
+      index: number;
+      generation: number;
+      lastPid?: number;
+    }
   | { t: 'end'; pid: number; ending: Ending; at: number };
 
 /** Former processes remembered over a restart. */
@@ -61,9 +71,19 @@ export class ProcessJournal {
     return former?.ending === null ? former : undefined;
   }
 
-  started(entry: Omit<FormerProcess, 'ending' | 'endedAt'>, generation: number): void {
+  /** `mark`: how far pids and endpoints are given out; nodes use theirs in any order. */
+  started(entry: Omit<FormerProcess, 'ending' | 'endedAt'>, mark: LedgerStart): void {
     const { pid, ppid, command, startedAt: at, index } = entry;
-    this.#note({ t: 'start', pid, ppid, command, at, index, generation });
+    this.#note({
+      t: 'start',
+      pid,
+      ppid,
+      command,
+      at,
+      index,
+      generation: mark.lastGeneration,
+      lastPid: mark.lastPid,
+    });
   }
 
   ended(pid: number, ending: Ending, at: number): void {
@@ -71,9 +91,9 @@ export class ProcessJournal {
   }
 
   /** What a home that was lost knew of processes, and this journal does not. */
-  catchUp(entries: readonly FormerProcess[], generation: number): void {
+  catchUp(entries: readonly FormerProcess[], mark: LedgerStart): void {
     for (const entry of entries) {
-      if (!this.#former.has(entry.pid)) this.started(entry, generation);
+      if (!this.#former.has(entry.pid)) this.started(entry, mark);
       if (entry.ending !== null && this.#former.get(entry.pid)?.ending === null)
         this.ended(entry.pid, entry.ending, entry.endedAt);
     }
@@ -111,7 +131,7 @@ export class ProcessJournal {
 
   #apply(line: Line): void {
     if (line.t === 'start') {
-      this.lastPid = line.pid;
+      this.lastPid = line.lastPid ?? line.pid;
       this.lastGeneration = Math.max(this.lastGeneration, line.generation);
       const { pid, ppid, command, index, at } = line;
       this.#former.set(pid, { pid, ppid, command, index, startedAt: at, ending: null, endedAt: 0 });
@@ -128,12 +148,11 @@ export class ProcessJournal {
   #rewrite(): void {
     this.close();
     const lines: Line[] = [];
+    const { lastPid, lastGeneration: generation } = this;
     for (const { pid, ppid, command, index, startedAt, ending, endedAt } of this.#former.values()) {
-      lines.push({ t: 'start', pid, ppid, command, index, at: startedAt, generation: this.lastGeneration });
+      lines.push({ t: 'start', pid, ppid, command, index, at: startedAt, generation, lastPid });
       if (ending) lines.push({ t: 'end', pid, ending, at: endedAt });
     }
-    // The pid counter must survive even when it went round or its process was forgotten.
-    lines.sort((a, b) => Number(a.pid === this.lastPid) - Number(b.pid === this.lastPid));
     const half = `${this.#path}.half`;
     writeFileSync(half, lines.map((line) => `${JSON.stringify(line)}\n`).join(''));
     const file = openSync(half, 'r+');

@@ -1,5 +1,5 @@
 import { DrvsError, type StartProcess } from '@drvs/contracts';
-import { EAGAIN, EBUSY, EIO, ENOEXEC, ENOMEM, OK } from '@drvs/drvmm-core';
+import { EAGAIN, EBUSY, EIO, ENOEXEC, ENOMEM, type IpcKernel, OK } from '@drvs/drvmm-core';
 import type { Complaints } from './complaints.js';
 import { ROOT } from './credentials.js';
 import { endingOfSignal } from './kernel/ending.js';
@@ -9,20 +9,17 @@ import type { Launcher } from './launcher.js';
 import type { Nodes } from './nodes.js';
 import { CHILD_CAUGHT, CHILD_DEFAULT } from './pm-calls.js';
 import type { ProcessJournal } from './process-journal.js';
-import { mostOf } from './process-terms.js';
+import { DEFAULT_TERMS, mostOf, RESERVE_BYTES } from './process-terms.js';
 import type { ProcessOrigins, ProgramRequest, SpawnRequest } from './servers/pm/state.js';
-import {
-  DESCENDANTS_MOST,
-  PROCESSES_MOST,
-  PROCESSES_RESERVED,
-  type ProcessEntry,
-  type ProcessTable,
-} from './servers/pm/table.js';
+import type { ProcessEntry, ProcessTable } from './servers/pm/table.js';
 import type { TtyControl } from './servers/tty/main.js';
 import type { Terminal } from './servers/tty/terminal.js';
 import type { VfsControl } from './servers/vfs/control.js';
 import { argumentsFor, type ProgramFile } from './servers/vfs/program-file.js';
 import { FIRST_TERMINAL_LINE } from './servers/vfs/terminal-files.js';
+import type { SignalDelivery } from './signal-delivery.js';
+import type { SlotAnswer, SlotRequest } from './slots/protocol.js';
+import { register } from './slots/registrar.js';
 
 /** argv and environment together, as Linux's ARG_MAX is by default. */
 const ARGUMENTS_BYTES_MOST = 2 * 1024 * 1024;
@@ -30,6 +27,7 @@ const ARGUMENTS_BYTES_MOST = 2 * 1024 * 1024;
 const NEVER_STARTED = endingOfSignal(SIGKILL, 'it could not be started');
 
 export interface ProcessMakerOptions {
+  readonly ipc: IpcKernel;
   readonly nodes: Nodes;
   readonly launcher: Launcher;
   readonly table: ProcessTable;
@@ -37,6 +35,9 @@ export interface ProcessMakerOptions {
   readonly vfs: VfsControl;
   readonly tty: TtyControl;
   readonly complaints: Complaints;
+  readonly signals: SignalDelivery;
+  /** Migrates a process that is starting. @throws DrvsError when it stays where it is */
+  move(entry: ProcessEntry, to: number): Promise<unknown>;
   /** Does `work` with the system task of the node that has the process, which stays there meanwhile. */
   atRest<T>(entry: ProcessEntry, work: (systask: SystaskPort) => Promise<T>): Promise<T>;
 }
@@ -72,18 +73,21 @@ export class ProcessMaker implements ProcessOrigins {
     const given = argumentsFor(program, args);
     const bytes = await launcher.prepare(program);
     const seen = await launcher.look(chosen, params.avoid);
-    // From the choice to the row without a pause: starts at the same time see each other's.
-    const index = launcher.place(seen, bytes, params.program);
-    const entry = await this.#begin(
-      { program, args: given, env, index, parent: null },
-      ({ endpoint, pid }) => {
-        tty.open(pid);
-        const { stdinPath, directories } = params;
-        const ttyId = terminal === null ? pid : FIRST_TERMINAL_LINE + terminal.id;
-        vfs.attach(endpoint, { stdinPath, directories, ttyId });
-        terminal?.take(pid);
-      },
+    const isShort = seen.some(
+      ({ counters }) => counters.memoryLimitBytes - counters.memoryBytes < RESERVE_BYTES,
     );
+    const terms = isShort && terminal !== null ? { ...DEFAULT_TERMS, hasReserve: true } : DEFAULT_TERMS;
+    // From the choice to the row without a pause: starts at the same time see each other's.
+    const index = launcher.place(seen, bytes, params.program, null, terms);
+    const entry = await this.#begin({ program, args: given, env, index, parent: null }, (entry) => {
+      const { endpoint, pid } = entry;
+      entry.terms = terms;
+      tty.open(pid);
+      const { stdinPath, directories } = params;
+      const ttyId = terminal === null ? pid : FIRST_TERMINAL_LINE + terminal.id;
+      vfs.attach(endpoint, { stdinPath, directories, ttyId });
+      terminal?.take(pid);
+    });
     if (params.restart) this.births.set(entry.pid, params);
     return entry;
   }
@@ -109,11 +113,11 @@ export class ProcessMaker implements ProcessOrigins {
     const ttyId = terminal === undefined ? pid : FIRST_TERMINAL_LINE + terminal.id;
     vfs.attach(endpoint, { stdinPath: params.stdinPath, directories: params.directories, ttyId });
     await launcher.launch(entry, { endpoint, pid, args, env, programHash: program.hash, terms }, program);
-    if (entry.ending === null) entry.state = 'alive';
+    this.#begun(entry);
   }
 
   spawn(parent: ProcessEntry, request: SpawnRequest): Promise<number> {
-    return statusOf(async () => {
+    return this.#makeChild(parent, async () => {
       const { launcher, vfs, tty } = this.#o;
       const { directory, path, env, files } = request;
       const program = vfs.programFor(parent.endpoint, directory, path);
@@ -122,15 +126,30 @@ export class ProcessMaker implements ProcessOrigins {
       const bytes = await launcher.prepare(program);
       if (bytes > mostOf(parent.terms, 'memory')) return ENOMEM;
       if (!this.#mayBegin(parent, request.index)) return EBUSY;
-      const seen = await launcher.lookAround();
-      const index = request.index ?? launcher.place(seen, bytes, args[0] ?? 'a program', parent);
-      const child = await this.#begin({ program, args, env, index, parent }, (entry) => {
-        if (request.foundsGroup) entry.pgid = entry.pid;
-        const status = vfs.inherit(parent.endpoint, entry.endpoint, files);
-        if (status !== OK) throw new Refusal(status);
-        if (request.isForeground) tty.terminals.bringForward(entry.sid, entry.pgid);
+      const seen = await launcher.lookAround(bytes);
+      return this.#o.signals.afterGroupSignals(parent, () => {
+        const index = request.index ?? launcher.place(seen, bytes, args[0] ?? 'a program', parent);
+        return this.#begin({ program, args, env, index, parent }, (entry) => {
+          if (request.foundsGroup) entry.pgid = entry.pid;
+          const status = vfs.inherit(parent.endpoint, entry.endpoint, files);
+          if (status !== OK) throw new Refusal(status);
+          if (request.isForeground) tty.terminals.bringForward(entry.sid, entry.pgid);
+        });
       });
-      return child.pid;
+    });
+  }
+
+  /** @returns the child's pid, or a status; a family that has run out of memory or processes is named to its user. */
+  #makeChild(parent: ProcessEntry, make: () => Promise<ProcessEntry | number>): Promise<number> {
+    return statusOf(async () => {
+      try {
+        const child = await make();
+        return typeof child === 'number' ? child : child.pid;
+      } catch (error) {
+        if (error instanceof DrvsError && error.code === 'InsufficientResources')
+          this.#o.complaints.about(parent.origin, parent.command, `may start no more: ${error.message}`);
+        throw error;
+      }
     });
   }
 
@@ -159,22 +178,50 @@ export class ProcessMaker implements ProcessOrigins {
     });
   }
 
-  fork(parent: ProcessEntry): Promise<number> {
-    return statusOf(() =>
-      this.#o.atRest(parent, async (systask) => {
-        const { vfs } = this.#o;
-        const { command, programHash, index } = parent;
-        const child = this.#enter({ command, programHash, index, startedAt: Date.now() }, parent);
-        await this.#bringUp(child, async () => {
-          vfs.fork(parent.endpoint, child.endpoint);
-          const { endpoint, pid } = child;
-          await this.#o.launcher.placed(child, () =>
-            systask('systask.fork', { endpoint: parent.endpoint, child: { endpoint, pid } }),
-          );
-        });
-        return child.pid;
-      }),
-    );
+  fork(parent: ProcessEntry, to: number | null): Promise<number> {
+    const { atRest, signals } = this.#o;
+    return this.#makeChild(parent, async () => {
+      if (!this.#mayBegin(parent, to)) return EBUSY;
+      return atRest(parent, (systask) =>
+        signals.afterGroupSignals(parent, () => this.#fork(parent, systask, to)),
+      );
+    });
+  }
+
+  /** A child for another node is copied beside its parent, and migrates before its first instruction. */
+  async #fork(parent: ProcessEntry, systask: SystaskPort, to: number | null): Promise<ProcessEntry> {
+    const { vfs, launcher, move } = this.#o;
+    const { command, programHash, index } = parent;
+    const child = this.#enter({ command, programHash, index, startedAt: Date.now() }, parent);
+    const { endpoint, pid } = child;
+    const isLeaving = to !== null && to !== index;
+    await this.#bringUp(child, async () => {
+      vfs.fork(parent.endpoint, endpoint);
+      await launcher.placed(child, async () => {
+        await systask('systask.fork', { endpoint: parent.endpoint, child: { endpoint, pid }, isLeaving });
+        if (isLeaving) await move(child, to);
+      });
+    });
+    return child;
+  }
+
+  /** Enters the children that node `index` has forked in its own slots, and donates more. */
+  register(index: number, request: SlotRequest): SlotAnswer {
+    const { table, nodes, journal, vfs, ipc, signals } = this.#o;
+    const onBorn = (child: ProcessEntry, parent: ProcessEntry) => {
+      journal.started(child, table.slots.mark);
+      // The parent's descriptors were lost with a failed VFS, and it is being ended.
+      if (!vfs.has(parent.endpoint)) return this.undo(child);
+      vfs.fork(parent.endpoint, child.endpoint);
+      ipc.setLocation(child.endpoint, index, 1);
+      this.#begun(child);
+      signals.inherit(child, parent);
+    };
+    const wantsSlots = request.wantsSlots && nodes.isUp(index) && !this.isClosed;
+    return register({ table, nodes: nodes.count, now: Date.now(), onBorn }, index, {
+      ...request,
+      wantsSlots,
+    });
   }
 
   /** A new row, what `equip` gives it, and the process itself. */
@@ -183,9 +230,9 @@ export class ProcessMaker implements ProcessOrigins {
     const { hash: programHash } = program;
     const row = { command: args.join(' '), programHash, startedAt: Date.now(), index };
     const entry = this.#enter(row, parent);
-    const { endpoint, pid, terms } = entry;
     await this.#bringUp(entry, async () => {
       equip(entry);
+      const { endpoint, pid, terms } = entry;
       await this.#o.launcher.launch(entry, { endpoint, pid, args, env, programHash, terms }, program);
     });
     return entry;
@@ -193,22 +240,28 @@ export class ProcessMaker implements ProcessOrigins {
 
   #enter(row: Parameters<ProcessTable['add']>[0], parent: ProcessEntry | null): ProcessEntry {
     if (this.isClosed) throw new DrvsError('StateConflict', 'the DRVM is stopping; no program is started');
+    if (parent?.ending) throw new DrvsError('StateConflict', `process ${parent.pid} has ended`);
     const entry = this.#o.table.add(row, parent);
-    if (entry === null) throw this.#tooMany(parent);
+    if (entry === null) throw new DrvsError('InsufficientResources', this.#o.table.limitReached(parent)!);
     return entry;
   }
 
   /** All of a process, or nothing. */
   async #bringUp(entry: ProcessEntry, work: () => Promise<void>): Promise<void> {
     const { table, journal } = this.#o;
-    journal.started(entry, table.firstGeneration);
+    journal.started(entry, table.slots.mark);
     try {
       await work();
     } catch (error) {
       this.undo(entry);
       throw error;
     }
-    if (entry.ending === null && entry.state === 'starting') entry.state = 'alive';
+    this.#begun(entry);
+  }
+
+  #begun(entry: ProcessEntry): void {
+    if (entry.state === 'starting') entry.state = 'alive';
+    this.#o.signals.release(entry);
   }
 
   /** Of a process that has not begun: as if nobody had asked for it. */
@@ -217,24 +270,10 @@ export class ProcessMaker implements ProcessOrigins {
     const { pid, endpoint } = entry;
     vfs.detach(endpoint);
     tty.remove(pid);
+    this.#o.signals.release(entry);
     if (entry.ending !== null) return;
     journal.ended(pid, NEVER_STARTED, Date.now());
     table.remove(entry);
-  }
-
-  #tooMany(parent: ProcessEntry | null): DrvsError {
-    const { live } = this.#o.table;
-    if (parent === null || live >= PROCESSES_MOST - PROCESSES_RESERVED) {
-      return new DrvsError(
-        'InsufficientResources',
-        `the DRVM has ${live} processes, as many as there can be`,
-      );
-    }
-    const { origin, command, pid, terms } = parent;
-    const most = Math.min(DESCENDANTS_MOST, mostOf(terms, 'processes'));
-    const text = `may start no more: ${most} processes descend from process ${origin}`;
-    this.#o.complaints.about(origin, command, text);
-    return new DrvsError('InsufficientResources', `process ${pid} ${text}`);
   }
 }
 

@@ -13,11 +13,18 @@ export const ProcessTerms = z.object({
   nice: z.int().min(-20).max(19),
   /** Indexes of the nodes where the DVOS may have it; null: any. */
   nodes: z.array(z.int()).nullable(),
-  /** Seconds of CPU, bytes of its memory, open files, and processes that descend from one that a user has started. */
+  /** Seconds of CPU, bytes of its memory, open files, and processes: of its user, or for root those of its `origin`. */
   limits: z.object({ cpu: Limit, memory: Limit, files: Limit, processes: Limit }),
+  /** It belongs to a console that was opened when memory had run out, and may use RESERVE_BYTES. */
+  hasReserve: z.boolean().optional(),
 });
 export type ProcessTerms = z.infer<typeof ProcessTerms>;
 export type LimitName = keyof ProcessTerms['limits'];
+
+/** Memory beyond a node's limit for programs, out of the DVOS's own part: enough for a shell, `ps` and `kill`. */
+export const RESERVE_BYTES = 16 * 1024 * 1024;
+
+export const reserveOf = (terms?: ProcessTerms): number => (terms?.hasReserve ? RESERVE_BYTES : 0);
 
 const NO_LIMIT: Limit = { soft: null, hard: null };
 

@@ -171,6 +171,36 @@ static void users(void) {
   CHECK(wait_for(child), 0);
 }
 
+/* A child on each node, with its parent's memory and descriptors; what it computes counts once it is waited for. */
+static void forks_elsewhere(void) {
+  int here = dvos_node_index();
+  for (int node = 0; node < dvos_node_count(); node++) {
+    int32_t ends[2];
+    dvos_cpu_times before, now;
+    CHECK(dvos_pipe(ends, 0), 0);
+    CHECK(dvos_times(&before), 0);
+    int child = dvos_fork_on(node);
+    if (child == 0) {
+      char where = dvos_node_index();
+      do dvos_times(&now);
+      while (now.own_ns < 1000000);
+      _exit(write(ends[1], &where, 1) == 1 && now.children_ns == 0 ? here : 99);
+    }
+    char where = -1;
+    CHECK(read(ends[0], &where, 1), 1);
+    CHECK(where, node);
+    dvos_times(&now);
+    CHECK(now.children_ns == before.children_ns, 1);
+    CHECK(wait_for(child), here << 8);
+    dvos_times(&now);
+    CHECK(now.children_ns > before.children_ns, 1);
+    close(ends[0]);
+    close(ends[1]);
+  }
+  CHECK(dvos_node_index(), here);
+  CHECK(dvos_fork_on(-1), DVOS_EINVAL);
+}
+
 int main(int argc, char **argv) {
   if (argc > 1 && !strcmp(argv[1], "produce")) {
     for (int i = 0; i < 100; i++) printf("line%d\n", i % 10);
@@ -187,6 +217,7 @@ int main(int argc, char **argv) {
     CHECK(dvos_migrate(node), 0);
     pipeline(argv[0]);
     forks();
+    forks_elsewhere();
     parts();
     users();
     signals();

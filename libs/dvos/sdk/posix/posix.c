@@ -17,7 +17,9 @@
 #include <string.h>
 #include <sys/file.h>
 #include <sys/stat.h>
+#include <sys/times.h>
 #include <sys/wait.h>
+#include <time.h>
 #include <unistd.h>
 
 extern char **environ;
@@ -297,6 +299,16 @@ pid_t waitpid(pid_t pid, int *status, int options) {
   return result(dvos_wait(pid, options, status != NULL ? (int32_t *)status : &ignored));
 }
 pid_t wait(int *status) { return waitpid(-1, status, 0); }
+
+/* All CPU time counts as the user's. */
+clock_t times(struct tms *used) {
+  const uint64_t tick_ns = 1000000000 / sysconf(_SC_CLK_TCK);
+  dvos_cpu_times cpu;
+  struct timespec now;
+  if (result(dvos_times(&cpu)) < 0 || clock_gettime(CLOCK_MONOTONIC, &now) < 0) return -1;
+  *used = (struct tms){.tms_utime = cpu.own_ns / tick_ns, .tms_cutime = cpu.children_ns / tick_ns};
+  return (now.tv_sec * 1000000000 + now.tv_nsec) / tick_ns;
+}
 
 int execve(const char *path, char *const argv[], char *const env[]) {
   static char strings[2 * DVOS_ARGUMENTS_MOST];

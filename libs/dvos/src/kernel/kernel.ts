@@ -11,7 +11,7 @@ import {
 } from '@drvs/drvmm-core';
 import type { GuestStreams } from '../inet/guest-streams.js';
 import { PAGE_BYTES } from '../loader/shared-memory.js';
-import type { ProcessTerms } from '../process-terms.js';
+import { type ProcessTerms, reserveOf } from '../process-terms.js';
 import { AlarmClock } from './alarm-clock.js';
 import { type Ending, endingOfSignal } from './ending.js';
 import { HeadStart } from './head-start.js';
@@ -136,8 +136,8 @@ export class Kernel implements ProcessHost {
 
   // ---- ProcessHost
 
-  reserve(bytes: number): boolean {
-    if (this.#memoryBytes + bytes > this.#memoryLimitBytes) return false;
+  reserve(bytes: number, terms?: ProcessTerms): boolean {
+    if (this.#memoryBytes + bytes > this.#memoryLimitBytes + reserveOf(terms)) return false;
     this.#memoryBytes += bytes;
     return true;
   }
@@ -176,7 +176,11 @@ export class Kernel implements ProcessHost {
   /** @throws DrvsError ProgramTooLarge (never fits here), InsufficientResources (not now). */
   start(identity: ProcessIdentity, module: CompiledModule): void {
     if (this.#processes.has(identity.endpoint)) return;
-    this.#makeRoom(module.meta.memory.initialPages * PAGE_BYTES, identity.args[0] ?? 'the program');
+    this.#makeRoom(
+      module.meta.memory.initialPages * PAGE_BYTES,
+      identity.args[0] ?? 'the program',
+      identity.terms,
+    );
     this.#enter(new GuestProcess(this, identity, module));
   }
 
@@ -189,13 +193,14 @@ export class Kernel implements ProcessHost {
 
   /**
    * A child that is all that its parent is now, in the middle of the parent's call: there the child gets 0.
+   * @param isLeaving it sleeps until it has been moved to another node
    * @throws DrvsError as `start`, and StateConflict when the parent is not in a call.
    */
-  fork(parentEndpoint: Endpoint, child: Pick<ProcessIdentity, 'endpoint' | 'pid'>): void {
+  fork(parentEndpoint: Endpoint, child: Pick<ProcessIdentity, 'endpoint' | 'pid'>, isLeaving = false): void {
     if (this.#processes.has(child.endpoint)) return;
     const parent = this.#waiting(parentEndpoint);
     const what = `the child of process ${parent.pid}`;
-    this.#makeRoom(parent.memoryBytes, what);
+    this.#makeRoom(parent.memoryBytes, what, parent.terms);
     const { args, env, programHash, module, memoryBytes } = parent;
     const process = new GuestProcess(this, { ...child, args, env, programHash }, module);
     if (this.scheduler.vcpus.shares(memoryBytes)) process.mountShared(memoryBytes / PAGE_BYTES);
@@ -207,6 +212,7 @@ export class Kernel implements ProcessHost {
       throw new DrvsError('InsufficientResources', `${what} has no room among the processes of the node`);
     }
     process.copyFrom(parent);
+    if (isLeaving) process.sleepUntil(Number.POSITIVE_INFINITY, true);
     this.#enter(process);
   }
 
@@ -216,7 +222,11 @@ export class Kernel implements ProcessHost {
     const { memoryBytes } = process;
     this.release(memoryBytes);
     try {
-      this.#makeRoom(module.meta.memory.initialPages * PAGE_BYTES, identity.args[0] ?? 'the program');
+      this.#makeRoom(
+        module.meta.memory.initialPages * PAGE_BYTES,
+        identity.args[0] ?? 'the program',
+        process.terms,
+      );
     } catch (error) {
       this.#memoryBytes += memoryBytes;
       throw error;
@@ -574,8 +584,8 @@ export class Kernel implements ProcessHost {
     return arrival;
   }
 
-  #makeRoom(bytes: number, what: string): void {
-    if (this.reserve(bytes)) return;
+  #makeRoom(bytes: number, what: string, terms?: ProcessTerms): void {
+    if (this.reserve(bytes, terms)) return;
     const mib = (value: number) => `${Math.ceil(value / 1_048_576)} MiB`;
     const limit = mib(this.#memoryLimitBytes);
     if (bytes > this.#memoryLimitBytes) {
@@ -587,7 +597,7 @@ export class Kernel implements ProcessHost {
         },
       );
     }
-    const free = mib(this.#memoryLimitBytes - this.#memoryBytes);
+    const free = mib(Math.max(0, this.#memoryLimitBytes - this.#memoryBytes));
     throw new DrvsError(
       'InsufficientResources',
       `${what} needs ${mib(bytes)}; ${free} of ${limit} are free there`,

@@ -1,5 +1,5 @@
 /** Calls of the `dvos` module about processes. PM answers them. */
-import { E2BIG, EFAULT, EINVAL, MAX_RIDING_BYTES, OK, PM, SUSPENDED } from '@drvs/drvmm-core';
+import { E2BIG, EAGAIN, EFAULT, EINVAL, MAX_RIDING_BYTES, OK, PM, SUSPENDED } from '@drvs/drvmm-core';
 import {
   PM_EXEC,
   PM_FORK,
@@ -20,6 +20,7 @@ import {
   PM_SETSID,
   PM_SETUID,
   PM_SPAWN,
+  PM_TIMES,
   PM_WAITPID,
 } from '../pm-calls.js';
 import { isInside } from '../wasi/guest-memory.js';
@@ -28,6 +29,7 @@ import type { Caller } from './caller.js';
 const PAIR_BYTES = 8;
 const STATUS_BYTES = 4;
 const GROUP_BYTES = 4;
+const TIMES_BYTES = 16;
 
 /** Asks PM with words from 2 on. @returns its reply's type, or SUSPENDED. */
 export function askPm(c: Caller, call: number, a = 0, b = 0): number {
@@ -46,6 +48,18 @@ export function askPm(c: Caller, call: number, a = 0, b = 0): number {
 function secondOf(c: Caller, call: number, a = 0): number {
   const status = askPm(c, call, a);
   return status < 0 ? status : c.message.words[2]!;
+}
+
+/** Who is refused a child hears of it so much later: a fork bomb that has filled the DRVM leaves its CPU to the others. */
+const REFUSAL_DELAY_MS = 500;
+const STEP_REFUSED = 2;
+
+/** The result of a call that makes a child. */
+function childOrRefusal(c: Caller, result: number): number {
+  if (c.step === STEP_REFUSED) return EAGAIN;
+  if (result !== EAGAIN) return result;
+  c.step = STEP_REFUSED;
+  return c.sleepUntil(c.monotonicMs() + REFUSAL_DELAY_MS);
 }
 
 /** A copy of a piece of the guest's memory, or EFAULT. */
@@ -145,7 +159,17 @@ export const processCalls = {
   login: (c: Caller, ...texts: number[]) => tellPm(c, PM_LOGIN, texts),
   passwd: (c: Caller, ...texts: number[]) => tellPm(c, PM_PASSWD, texts),
 
-  fork: (c: Caller) => askPm(c, PM_FORK),
+  fork: (c: Caller) => childOrRefusal(c, askPm(c, PM_FORK)),
+  fork_on: (c: Caller, index: number) => childOrRefusal(c, askPm(c, PM_FORK, 1, index)),
+
+  times(c: Caller, pointer: number): number {
+    if (!isInside(c, pointer, TIMES_BYTES)) return EFAULT;
+    const status = askPm(c, PM_TIMES);
+    if (status !== OK) return status;
+    for (const [place, ms] of [c.cpuMs(), c.message.doubles[2]!].entries())
+      c.view().setBigUint64((pointer >>> 0) + 8 * place, BigInt(Math.round(ms * 1e6)), true);
+    return OK;
+  },
 
   exec(c: Caller, ...program: ProgramArguments): number {
     if (c.step === 0) {
@@ -179,7 +203,7 @@ export const processCalls = {
       const status = askToRun(c, PM_SPAWN, program, pairs);
       if (status !== OK) return status;
     }
-    return c.outcome < 0 ? c.outcome : c.message.type;
+    return childOrRefusal(c, c.outcome < 0 ? c.outcome : c.message.type);
   },
 
   wait(c: Caller, pid: number, options: number, status: number): number {

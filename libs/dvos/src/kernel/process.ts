@@ -78,7 +78,7 @@ export interface ProcessHost {
    */
   answerHere(process: GuestProcess, server: Endpoint, data: Uint8Array): Uint8Array | null;
   /** Takes memory out of what the container may give to guests. @returns false when there is not so much. */
-  reserve(bytes: number): boolean;
+  reserve(bytes: number, terms?: ProcessTerms): boolean;
   release(bytes: number): void;
   /** `process` may run again. */
   wake(process: GuestProcess): void;
@@ -569,7 +569,7 @@ export class GuestProcess implements Caller, Owner, HeapEntry {
     if (more === 0) return before;
     if (before + more > PAGES_MOST) return -1;
     if ((before + more) * PAGE_BYTES > mostOf(this.terms, 'memory')) return -1;
-    if (!this.host.reserve(more * PAGE_BYTES)) {
+    if (!this.host.reserve(more * PAGE_BYTES, this.terms)) {
       const mib = Math.ceil(((before + more) * PAGE_BYTES) / 1_048_576);
       this.host.limited(this, `asks for ${mib} MiB of memory, and the DRVM has no more on this node`);
       return -1;

@@ -4,6 +4,7 @@ import { CompressionChoice, type Endpoint } from '@drvs/drvmm-core';
 import { z } from 'zod';
 import { PAGE_BYTES, PAGES_MOST } from '../loader/shared-memory.js';
 import { ProcessTerms } from '../process-terms.js';
+import type { LocalForks } from '../slots/local-forks.js';
 import { type Ending, EndingShape } from './ending.js';
 import type { Kernel, ProcessOutline } from './kernel.js';
 import {
@@ -108,6 +109,7 @@ export const SystaskMethods = {
     params: z.object({
       endpoint: EndpointNumber,
       child: z.object({ endpoint: EndpointNumber, pid: z.int() }),
+      isLeaving: z.boolean().optional(),
     }),
     result: z.object({}),
   },
@@ -115,6 +117,11 @@ export const SystaskMethods = {
   'systask.signal': {
     params: z.object({ endpoint: EndpointNumber, signal: z.int(), reason: z.string().nullable() }),
     result: z.object({ found: z.boolean(), change: SignalChange.nullable().default(null) }),
+  },
+  /** To all of them at one instant, and to the children that they have forked and home may not know yet. */
+  'systask.signalGroup': {
+    params: z.object({ endpoints: z.array(EndpointNumber), signal: z.int() }),
+    result: z.object({ changes: z.array(z.object({ endpoint: EndpointNumber, change: SignalChange })) }),
   },
   /** The process goes on under these terms. */
   'systask.terms': {
@@ -206,6 +213,7 @@ const FREEZE_RETRY_MS = 2;
 export interface SystaskOptions {
   readonly index: number;
   readonly kernel: Kernel;
+  readonly forks: Pick<LocalForks, 'whenRegistered' | 'withOffspring'>;
   /** The container's share of CPU now. */
   cpuMilli(): number;
   drivers(): DriverRecord;
@@ -275,12 +283,18 @@ export class Systask {
         return { started: true };
       }
       case 'systask.fork': {
-        const { child } = params as Params<'systask.fork'>;
-        kernel.fork(endpoint, { ...child, endpoint: child.endpoint as Endpoint });
+        const { child, isLeaving } = params as Params<'systask.fork'>;
+        kernel.fork(endpoint, { ...child, endpoint: child.endpoint as Endpoint }, isLeaving);
         return {};
       }
       case 'systask.signal':
         return kernel.signal(endpoint, p.signal, p.reason);
+      case 'systask.signalGroup': {
+        const changes = this.#options.forks
+          .withOffspring(p.endpoints as Endpoint[])
+          .map((member) => ({ endpoint: member, change: kernel.signal(member, p.signal).change }));
+        return { changes: changes.filter(({ change }) => change !== null) };
+      }
       case 'systask.terms':
         kernel.setTerms(endpoint, (params as Params<'systask.terms'>).terms);
         return {};
@@ -395,6 +409,8 @@ export class Systask {
 
   async #freeze(endpoint: Endpoint, signal: AbortSignal): Promise<void> {
     for (let attempt = 1; ; attempt++) {
+      await new Promise<void>((resolve) => this.#options.forks.whenRegistered(endpoint, resolve));
+      signal.throwIfAborted();
       try {
         this.#kernel.freeze(endpoint);
         await this.#kernel.atRest(endpoint);
@@ -404,7 +420,6 @@ export class Systask {
           throw error;
       }
       await new Promise((resolve) => setTimeout(resolve, FREEZE_RETRY_MS));
-      signal.throwIfAborted();
     }
   }
 

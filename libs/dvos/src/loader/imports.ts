@@ -102,6 +102,10 @@ const DVOS: Readonly<Record<string, readonly [Letters, Letters, ImportKind]>> = 
   exec: ['iiiiiii', 'i', 'blocking'],
   /** -> the child's pid; in the child, which is what the caller is, 0 */
   fork: ['', 'i', 'blocking'],
+  /** (index of a node): as `fork`, and the child begins there */
+  fork_on: ['i', 'i', 'blocking'],
+  /** (pointer to two u64): nanoseconds of CPU of the caller, and of the children that it has waited for */
+  times: ['i', 'i', 'blocking'],
   /** (pid as in waitpid, WAIT_* options, pointer to an i32 status or 0) -> the child's pid */
   wait: ['iii', 'i', 'blocking'],
   /** (pid, signal): 0 is the own group, -1 all others, below that a group */

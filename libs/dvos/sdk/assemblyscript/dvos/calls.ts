@@ -18,6 +18,8 @@ export declare function getppid(): i32;
 // @ts-ignore: decorator
 @external("dvos", "fork")
 export declare function fork(): i32;
+@external("dvos", "times")
+export declare function times(pointer: usize): i32;
 // @ts-ignore: decorator
 @external("dvos", "spawn")
 export declare function spawn(

@@ -1,4 +1,5 @@
 // timeout, nohup, pgrep, pkill: programs that are watched, let alone, and found.
+import { AccountFile } from "dvos/accounts";
 import { Command, complain, Given, missingOperand, misused } from "dvos/command";
 import * as dvos from "dvos/calls";
 import { environment, variable } from "dvos/environment";
@@ -111,12 +112,24 @@ export const pgrep = new Command("pgrep", "[-fx] PATTERN", "prints the PIDs of p
   return pids.length == 0 ? 1 : 0;
 }).misusedAs(2);
 
-export const pkill = new Command("pkill", "[-fx] [-s SIGNAL | -NUMBER] PATTERN", "sends a signal to processes by name, on all nodes", MATCHING + `
+/** As that user, by one call: a list of processes would be out of date before it was read. */
+function killUser(name: string, signal: i32): i32 {
+  const uid = new AccountFile("/etc/passwd").numberOf(name);
+  if (uid < 0) return misused("user " + name + " does not exist");
+  if (uid == 0) return misused("root's signal would reach the processes of all users; kill -SIGNAL -1 does that");
+  if (fromStatus(dvos.setuid(uid)) >= 0) return dvos.kill(-1, signal) < 0 ? 1 : 0;
+  complain(name + ": " + reason());
+  return 1;
+}
+
+export const pkill = new Command("pkill", "[-fx] [-s SIGNAL | -NUMBER] PATTERN | -u USER", "sends a signal to processes by name, on all nodes", MATCHING + `
   -s, -NUMBER, --signal SIGNAL  instead of TERM
+  -u, --user USER  to all of that user at one instant, however fast they fork
 `, (given: Given): i32 => {
-  if (given.operands.length != 1) return misused("one pattern is needed");
+  if (given.operands.length != (given.has("u") ? 0 : 1)) return misused("either one pattern or a user is needed");
   const signal = signalNumber(given.text("s", "TERM"));
   if (signal < 0) return misused("'" + given.text("s", "") + "': invalid signal");
+  if (given.has("u")) return killUser(given.text("u", ""), signal);
   const pids = matching(given.operands[0], given.has("f"), given.has("x"));
   if (pids === null) return 2;
   let reached = 0;

@@ -50,7 +50,7 @@ export const kill = new Command("kill", "[-SIGNAL | -s SIGNAL] PID... | -l", "se
   }
   return code;
 }, `
-Signals by name or number: TERM (without a signal), KILL, INT, STOP, CONT, HUP. A negative PID means a process group.
+Signals by name or number: TERM (without a signal), KILL, INT, STOP, CONT, HUP. A negative PID means a process group, -1 all other processes.
 `).raw();
 
 export const env = new Command("env", "[-i] [-u NAME] [NAME=VALUE]... [COMMAND [WORD...]]", "runs a command with other variables, or prints them", `
@@ -197,13 +197,22 @@ export const xargs = new Command("xargs", "[-0rt] [-n COUNT] [-P COUNT] [-I TEXT
   return crew.code;
 });
 
-export const time = new Command("time", "COMMAND [WORD...]", "tells how long a command takes", `
+/** Nanoseconds of CPU that the children have used which were waited for. */
+function childrenCpu(): i64 {
+  const times = memory.data(16, 8);
+  dvos.times(times);
+  return load<i64>(times, 8);
+}
+
+export const time = new Command("time", "COMMAND [WORD...]", "tells how long a command takes, and how much CPU on all nodes", `
   -p  as POSIX has it, which is how it is anyway
 `, (given: Given): i32 => {
   if (given.operands.length == 0) return missingOperand();
+  const before = childrenCpu();
   const start = elapsed();
   const code = run(given.operands);
   warn("real " + fixed(<f64>(elapsed() - start) / <f64>SECOND, 3));
+  warn("user " + fixed(<f64>(childrenCpu() - before) / 1e9, 3));
   if (code == 127) complain(given.operands[0] + ": " + reason());
   return code;
 });

@@ -82,8 +82,10 @@ export const login: PmCall = (pm, caller, { words }, data) => {
   answerWith(pm, caller, async () => {
     const found = await pm.actions.accounts.login(name, password, caller.credentials);
     if (typeof found === 'number') return found;
-    pm.actions.setCredentials(caller, found);
-    return OK;
+    const limits = pm.actions.accounts.limitsOf(name, found, caller.terms.limits);
+    const status = await pm.actions.setTerms(caller, { ...caller.terms, limits });
+    if (status === OK) pm.actions.setCredentials(caller, found);
+    return status;
   });
 };
 

@@ -37,7 +37,11 @@ export function answerWith(pm: PmState, { endpoint }: ProcessEntry, make: () => 
   );
 }
 
-export const fork: PmCall = (pm, caller) => answerWith(pm, caller, () => pm.actions.origins.fork(caller));
+export const fork: PmCall = (pm, caller, { words }) => {
+  const index = words[2] === 1 ? words[3]! : null;
+  if (index !== null && !pm.actions.hasNode(index)) pm.reply(caller.endpoint, EINVAL);
+  else answerWith(pm, caller, () => pm.actions.origins.fork(caller, index));
+};
 
 export const exec: PmCall = (pm, caller, { words }, data) => {
   const request = parseProgram(words, data);
@@ -100,6 +104,12 @@ export const waitpid: PmCall = (pm, caller, request) => {
   pm.waiting.set(caller.endpoint, kept);
 };
 
+export const times: PmCall = (pm, caller) => {
+  const answer = new Message();
+  answer.doubles[2] = caller.childrenCpuMs;
+  pm.port.reply(caller.endpoint, answer);
+};
+
 /** A child of `parent` has ended, or was stopped, or goes on. */
 export function childChanged(pm: PmState, parent: ProcessEntry): void {
   if (parent.onChild === CHILD_CAUGHT) void pm.actions.signal(parent, SIGCHLD);
@@ -115,6 +125,7 @@ function answerWait(pm: PmState, parent: ProcessEntry, { words }: Message): bool
     hasChild = true;
     const { news } = child;
     if (news === null || !isAskedFor(child, news, words[3]!)) continue;
+    if (child.ending !== null) parent.childrenCpuMs += child.cpuMs + child.childrenCpuMs;
     pm.table.taken(child);
     pm.reply(parent.endpoint, child.pid, news);
     return true;

@@ -75,6 +75,9 @@ function build() {
     table,
     {
       signal: async (entry, signal) => void signals.push([entry.pid, signal]),
+      signalGroup: async (entries, signal) => {
+        for (const { pid } of entries) signals.push([pid, signal]);
+      },
       migrate: (entry, index, done) => void migrations.push({ entry, index, done }),
       hasNode: (index) => index < 2,
       nodes: () => [0, 1],

@@ -37,6 +37,7 @@ import {
   PM_SETUID,
   PM_SIGACTION,
   PM_SPAWN,
+  PM_TIMES,
   PM_WAITPID,
 } from '../../pm-calls.js';
 import type { Server, ServerPort } from '../server.js';
@@ -53,7 +54,7 @@ import {
   setgroups,
   setuid,
 } from './credentials.js';
-import { childChanged, exec, fork, spawn, waitpid } from './forkexit.js';
+import { childChanged, exec, fork, spawn, times, waitpid } from './forkexit.js';
 import { getpgid, getpid, setpgid, setsid } from './getset.js';
 import { kill, sigaction } from './signal.js';
 import { type PmActions, type PmCall, PmState } from './state.js';
@@ -78,6 +79,7 @@ const CALLS: ReadonlyMap<number, PmCall> = new Map([
   [PM_SETUID, setuid],
   [PM_GETUID, getuid],
   [PM_KILL, kill],
+  [PM_TIMES, times],
   [PM_SETGID, setgid],
   [PM_GETGID, getgid],
   [PM_EXEC, exec],

@@ -19,11 +19,13 @@ export const kill: PmCall = (pm, caller, { words }) => {
     return;
   }
   const alive = signal === 0 ? [] : targets.filter(({ ending }) => ending === null);
-  const delivered = alive.map((target) => pm.actions.signal(target, signal));
+  const delivered =
+    pid > 0 && alive.length > 0
+      ? pm.actions.signal(alive[0]!, signal)
+      : pm.actions.signalGroup(alive, signal);
   // A signal to oneself has its effect before the call returns; the others' are not waited for.
-  const own = delivered[alive.indexOf(caller)];
-  if (own === undefined) pm.reply(endpoint, OK);
-  else void own.then(() => pm.reply(endpoint, OK));
+  if (alive.includes(caller)) void delivered.then(() => pm.reply(endpoint, OK));
+  else pm.reply(endpoint, OK);
 };
 
 export const sigaction: PmCall = (pm, caller, { words }) => {

@@ -27,6 +27,8 @@ export interface SpawnRequest extends ProgramRequest {
 export interface PmActions {
   /** Sends a signal to a process that lives; settled when it has had its effect. */
   signal(entry: ProcessEntry, signal: number): Promise<void>;
+  /** The same to a group, and to the children that its members are just making. */
+  signalGroup(entries: readonly ProcessEntry[], signal: number): Promise<void>;
   /** Moves a process; `done` gets the status for the one who asked. */
   migrate(entry: ProcessEntry, index: number, done: (status: number) => void): void;
   /** Whether there is a node of this index. */
@@ -47,8 +49,8 @@ export interface PmActions {
 export interface ProcessOrigins {
   /** Starts a program as a child. @returns its pid */
   spawn(parent: ProcessEntry, request: SpawnRequest): Promise<number>;
-  /** @returns the pid of the child */
-  fork(parent: ProcessEntry): Promise<number>;
+  /** `index`: of the node where the child begins; null: its parent's. @returns the pid of the child */
+  fork(parent: ProcessEntry, index: number | null): Promise<number>;
   /** The process goes on as another program. @returns OK */
   exec(entry: ProcessEntry, request: ProgramRequest): Promise<number>;
 }

@@ -1,16 +1,11 @@
-import {
-  type Endpoint,
-  FIRST_USER_SLOT,
-  MAX_GENERATION,
-  MAX_SLOTS,
-  makeEndpoint,
-  slotOf,
-} from '@drvs/drvmm-core';
+import type { Endpoint } from '@drvs/drvmm-core';
 import { z } from 'zod';
-import { Credentials, ROOT } from '../../credentials.js';
+import { Credentials, ROOT, ROOT_UID } from '../../credentials.js';
 import { type Ending, EndingShape, waitStatusOf } from '../../kernel/ending.js';
 import { CHILD_DEFAULT, CHILD_IGNORED } from '../../pm-calls.js';
 import { DEFAULT_TERMS, mostOf, ProcessTerms } from '../../process-terms.js';
+import { LedgerSnapshot, type LedgerStart, SlotLedger } from '../../slots/ledger.js';
+import type { Slot } from '../../slots/protocol.js';
 
 /** A process as PM knows it, from its start until its row is forgotten. */
 export interface ProcessEntry {
@@ -31,6 +26,8 @@ export interface ProcessEntry {
   index: number;
   state: 'starting' | 'alive' | 'migrating' | 'ended';
   cpuMs: number;
+  /** Of the children that it has waited for, and of theirs. */
+  childrenCpuMs: number;
   memoryBytes: number;
   ending: Ending | null;
   endedAt: number;
@@ -45,8 +42,6 @@ export interface ProcessEntry {
 /** What a row begins with; the rest follows from its parent, or is counted. */
 export type NewProcess = Pick<ProcessEntry, 'command' | 'programHash' | 'startedAt' | 'index'>;
 
-/** Like Linux's pid_max on 64 bits; pids go round. */
-const PID_MOST = 4_194_303;
 /** Live processes of a DRVM at most; slots go round too, and a free one must be found at once. */
 export const PROCESSES_MOST = 65_536;
 /** Of these, processes leave so many to users, who must be able to start something when all others are taken. */
@@ -59,14 +54,8 @@ export const ENDED_KEPT_MS = 10 * 60_000;
 /** ...but never more than this. */
 export const ENDED_MOST = 20_000;
 
-/** Where the table goes on after a restart, so that no pid or endpoint of a former life is given again soon. */
-export interface TableStart {
-  readonly lastPid: number;
-  readonly lastGeneration: number;
-}
-
 /** The whole table, as it goes from one home to the next. */
-export const TableSnapshot = z.object({
+export const TableSnapshot = LedgerSnapshot.extend({
   entries: z.array(
     z.object({
       pid: z.int(),
@@ -81,6 +70,7 @@ export const TableSnapshot = z.object({
       index: z.int(),
       state: z.enum(['starting', 'alive', 'migrating', 'ended']),
       cpuMs: z.number(),
+      childrenCpuMs: z.number().default(0),
       memoryBytes: z.number(),
       ending: EndingShape.nullable(),
       endedAt: z.number(),
@@ -90,11 +80,6 @@ export const TableSnapshot = z.object({
       credentials: Credentials.default(ROOT),
     }),
   ),
-  lastPid: z.int(),
-  lastSlot: z.int(),
-  firstGeneration: z.int(),
-  /** Base64 of u16 per slot, as far as slots were used. */
-  generations: z.string(),
 });
 export type TableSnapshot = z.infer<typeof TableSnapshot>;
 
@@ -107,45 +92,29 @@ export class ProcessTable {
   /** By their parents' pids: those who live, and zombies. */
   readonly #children = new Map<number, Set<ProcessEntry>>();
   readonly #descendants = new Map<number, number>();
-  readonly #generations = new Uint16Array(MAX_SLOTS);
-  readonly #usedSlots = new Set<number>();
-  #firstGeneration: number;
-  #lastPid: number;
-  #lastSlot = FIRST_USER_SLOT - 1;
+  readonly #slots: SlotLedger;
 
   /** Told when `wait` of a process may have another answer than before. */
   onNews: (parent: ProcessEntry) => void = () => {};
 
-  constructor({ lastPid, lastGeneration }: TableStart) {
-    this.#lastPid = lastPid;
-    this.#firstGeneration = lastGeneration >= MAX_GENERATION ? 1 : lastGeneration + 1;
+  constructor(start: LedgerStart) {
+    this.#slots = new SlotLedger(start, (pid) => this.#byPid.has(pid));
   }
 
   /** In the order in which rows were made, those that ended in the order of their ends. */
   snapshot(): TableSnapshot {
     const ended = [...this.#ended].flatMap((pid) => this.#byPid.get(pid) ?? []);
-    const used = this.#generations.findLastIndex((generation) => generation !== 0) + 1;
-    const generations = Buffer.from(this.#generations.buffer, 0, used * 2).toString('base64');
     return {
       entries: [...ended, ...this.#zombies(), ...this.#byEndpoint.values()].map((entry) => ({
         ...entry,
         ending: entry.ending && { ...entry.ending },
       })),
-      lastPid: this.#lastPid,
-      lastSlot: this.#lastSlot,
-      firstGeneration: this.#firstGeneration,
-      generations,
+      ...this.#slots.snapshot(),
     };
   }
 
   static restore(snapshot: TableSnapshot): ProcessTable {
     const table = new ProcessTable({ lastPid: snapshot.lastPid, lastGeneration: 0 });
-    table.#firstGeneration = snapshot.firstGeneration;
-    table.#lastSlot = snapshot.lastSlot;
-    const bytes = Buffer.from(snapshot.generations, 'base64');
-    for (let slot = 0; slot * 2 + 1 < bytes.length && slot < MAX_SLOTS; slot++) {
-      table.#generations[slot] = bytes.readUInt16LE(slot * 2);
-    }
     for (const row of snapshot.entries) {
       const entry: ProcessEntry = { ...row, endpoint: row.endpoint as Endpoint };
       if (entry.ending !== null && entry.news === null) {
@@ -153,10 +122,9 @@ export class ProcessTable {
         continue;
       }
       table.#enter(entry);
-      if (entry.ending !== null) continue;
-      table.#byEndpoint.set(entry.endpoint, entry);
-      table.#usedSlots.add(slotOf(entry.endpoint));
+      if (entry.ending === null) table.#byEndpoint.set(entry.endpoint, entry);
     }
+    table.#slots.restore(snapshot, table.#byEndpoint.keys());
     return table;
   }
 
@@ -183,13 +151,38 @@ export class ProcessTable {
     if (siblings?.delete(entry) && siblings.size === 0) this.#children.delete(entry.ppid);
   }
 
-  /** Generation of endpoints given so far in this life at least. */
-  get firstGeneration(): number {
-    return this.#firstGeneration;
+  get slots(): SlotLedger {
+    return this.#slots;
   }
 
   get live(): number {
-    return this.#usedSlots.size;
+    return this.#byEndpoint.size;
+  }
+
+  /** Those that live, and zombies. */
+  get size(): number {
+    return this.#byPid.size - this.#ended.size;
+  }
+
+  /** Which limit keeps `parent`, or a user (null), from making another process; null: none. */
+  limitReached(parent: ProcessEntry | null): string | null {
+    const { taken, donated } = this.#slots;
+    if (taken >= PROCESSES_MOST - (parent === null ? 0 : PROCESSES_RESERVED))
+      return `the DRVM has ${this.live} processes, as many as there can be`;
+    if (parent === null) return null;
+    const {
+      origin,
+      terms,
+      credentials: { uid },
+    } = parent;
+    const most = mostOf(terms, 'processes');
+    const family = this.#descendants.get(origin) ?? 0;
+    if (family + donated >= DESCENDANTS_MOST || (uid === ROOT_UID && family >= most))
+      return `${family} processes descend from process ${origin}`;
+    if (uid === ROOT_UID || this.size < most) return null;
+    let own = 0;
+    for (const { credentials } of this.present()) if (credentials.uid === uid) own++;
+    return own >= most ? `user ${uid} has ${own} processes, and may have ${most}` : null;
   }
 
   /**
@@ -197,13 +190,11 @@ export class ProcessTable {
    * @returns null when there are as many as there may be.
    */
   add(fields: NewProcess, parent: ProcessEntry | null = null): ProcessEntry | null {
-    if (this.#usedSlots.size >= PROCESSES_MOST) return null;
-    if (parent !== null) {
-      if (this.#usedSlots.size >= PROCESSES_MOST - PROCESSES_RESERVED) return null;
-      const most = Math.min(DESCENDANTS_MOST, mostOf(parent.terms, 'processes'));
-      if ((this.#descendants.get(parent.origin) ?? 0) >= most) return null;
-    }
-    const pid = this.#nextPid();
+    return this.limitReached(parent) === null ? this.addIn(this.#slots.take(), fields, parent) : null;
+  }
+
+  /** The same in a slot that was taken from `slots`. */
+  addIn({ pid, endpoint }: Slot, fields: NewProcess, parent: ProcessEntry | null): ProcessEntry {
     const { pid: ppid, pgid, sid, origin } = parent ?? { pid: 0, pgid: pid, sid: pid, origin: pid };
     const entry: ProcessEntry = {
       ...fields,
@@ -212,9 +203,10 @@ export class ProcessTable {
       pgid,
       sid,
       origin,
-      endpoint: this.#nextEndpoint(),
+      endpoint,
       state: 'starting',
       cpuMs: 0,
+      childrenCpuMs: 0,
       memoryBytes: 0,
       ending: null,
       endedAt: 0,
@@ -278,7 +270,7 @@ export class ProcessTable {
     entry.endedAt = now;
     entry.memoryBytes = 0;
     this.#byEndpoint.delete(entry.endpoint);
-    this.#usedSlots.delete(slotOf(entry.endpoint));
+    this.#slots.release(entry.endpoint);
     for (const orphan of [...this.childrenOf(entry)]) this.#orphan(orphan);
     const parent = this.#byPid.get(entry.ppid);
     if (parent === undefined) this.#retire(entry);
@@ -327,7 +319,7 @@ export class ProcessTable {
     this.#leave(entry);
     this.#byPid.delete(entry.pid);
     this.#byEndpoint.delete(entry.endpoint);
-    this.#usedSlots.delete(slotOf(entry.endpoint));
+    this.#slots.release(entry.endpoint);
   }
 
   #forgetEnded(now: number): ProcessEntry[] {
@@ -341,24 +333,5 @@ export class ProcessTable {
       forgotten.push(entry);
     }
     return forgotten;
-  }
-
-  #nextPid(): number {
-    do {
-      this.#lastPid = this.#lastPid >= PID_MOST ? 1 : this.#lastPid + 1;
-    } while (this.#byPid.has(this.#lastPid));
-    return this.#lastPid;
-  }
-
-  #nextEndpoint(): Endpoint {
-    do {
-      this.#lastSlot = this.#lastSlot + 1 >= MAX_SLOTS ? FIRST_USER_SLOT : this.#lastSlot + 1;
-    } while (this.#usedSlots.has(this.#lastSlot));
-    const slot = this.#lastSlot;
-    const before = this.#generations[slot];
-    const generation = before === 0 ? this.#firstGeneration : before >= MAX_GENERATION ? 1 : before + 1;
-    this.#generations[slot] = generation;
-    this.#usedSlots.add(slot);
-    return makeEndpoint(slot, generation);
   }
 }

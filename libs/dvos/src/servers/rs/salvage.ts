@@ -29,6 +29,7 @@ const MendedRow = Row.extend({
   origin: Row.shape.origin.catch(0),
   state: Row.shape.state.catch('alive'),
   cpuMs: Row.shape.cpuMs.catch(0),
+  childrenCpuMs: Row.shape.childrenCpuMs.catch(0),
   memoryBytes: Row.shape.memoryBytes.catch(0),
   onChild: Row.shape.onChild.catch(0),
   terms: Row.shape.terms.catch(DEFAULT_TERMS),

@@ -1,0 +1,76 @@
+import type { Endpoint } from '@drvs/drvmm-core';
+import { type Birth, SLOTS_PER_NODE, type Slot, type SlotAnswer, type SlotRequest } from './protocol.js';
+
+/** With fewer free slots a node asks for more; the rest lasts while it waits for them. */
+const FREE_LOW = SLOTS_PER_NODE / 2;
+
+/** A node's side of the protocol (protocol.ts): the free slots that it owns, and the births that home has yet to confirm. */
+export class SlotStock {
+  #free: Slot[] = [];
+  #births: Birth[] = [];
+  #underWay: SlotRequest | null = null;
+  #wantsSlots = false;
+
+  /** The slot for the next fork; null: there is none, and the next request asks for some. */
+  next(): Slot | null {
+    this.#wantsSlots = this.#free.length <= FREE_LOW;
+    return this.#free[0] ?? null;
+  }
+
+  /** `parent` has forked in the slot that `next` gave. */
+  forked(parent: Endpoint): void {
+    this.#births.push({ parent, child: this.#free.shift()!.endpoint });
+  }
+
+  /** Whether the process is parent or child in a birth that home may not know. Asked at each system call: no allocation. */
+  isPending(endpoint: Endpoint): boolean {
+    for (let at = 0; at < this.#births.length; at++) {
+      const { parent, child } = this.#births[at]!;
+      if (parent === endpoint || child === endpoint) return true;
+    }
+    return false;
+  }
+
+  /** These processes, and those of their descendants that home may not know. */
+  withOffspring(endpoints: readonly Endpoint[]): Endpoint[] {
+    const family = new Set(endpoints);
+    for (const { parent, child } of this.#births) if (family.has(parent)) family.add(child);
+    return [...family];
+  }
+
+  /** What is to be sent to home now, if anything. The caller owes `answered` or `failed`. */
+  request(): SlotRequest | null {
+    if (this.#underWay !== null || (this.#births.length === 0 && !this.#wantsSlots)) return null;
+    this.#underWay = { births: [...this.#births], wantsSlots: this.#wantsSlots };
+    this.#wantsSlots = false;
+    return this.#underWay;
+  }
+
+  /** @returns the children that must end */
+  answered(request: SlotRequest, { refused, slots }: SlotAnswer): readonly Endpoint[] {
+    if (request !== this.#underWay) return [];
+    this.#underWay = null;
+    this.#births.splice(0, request.births.length);
+    if (slots !== null) this.#free = slots.filter(({ endpoint }) => !this.isPending(endpoint));
+    else if (refused.length > 0) this.#free = [];
+    return refused;
+  }
+
+  /** No answer has come: its births are in the next request. */
+  failed(request: SlotRequest): void {
+    if (request === this.#underWay) this.#underWay = null;
+  }
+
+  /** Home is another, or is heard again, and may have inherited the free slots: only its next answer counts. */
+  homeChanged(): void {
+    this.#wantsSlots ||= this.#free.length > 0;
+    this.#free = [];
+    this.#underWay = null;
+  }
+
+  /** Home has given up the processes of this node. */
+  clear(): void {
+    this.homeChanged();
+    this.#births = [];
+  }
+}
