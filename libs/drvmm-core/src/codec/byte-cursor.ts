@@ -1,3 +1,6 @@
+// (The global of this name is a getter.)
+import { Buffer } from 'node:buffer';
+
 /**
  * Bytes that are not what they should be: from a peer or a disk, never a fault of this program. Without a stack: what
  * a peer can make us do as often as it likes must be cheap.
@@ -15,52 +18,78 @@ export class CodecGarbage extends Error {
 const FIRST_CAPACITY_BYTES = 128;
 const TWO_32 = 4_294_967_296;
 const NO_BYTES: Uint8Array = Buffer.alloc(0);
+const SLAB_BYTES = 8_192;
+/** Up to here a loop over ASCII is cheaper than a call into Node. */
+const SHORT_TEXT_BYTES = 32;
+
+/** Memory that writers fill one after another, as Node's pool of buffers is. */
+class Slab {
+  readonly bytes: Buffer;
+  readonly memory: ArrayBuffer;
+  readonly view: DataView;
+  used = 0;
+
+  constructor(leastBytes: number) {
+    this.bytes = Buffer.allocUnsafeSlow(Math.max(leastBytes, SLAB_BYTES));
+    this.memory = this.bytes.buffer as ArrayBuffer;
+    this.view = new DataView(this.memory);
+  }
+}
+
+/** Left by the writer that finished last. A slab has one writer at a time. */
+let spareSlab: Slab | null = null;
 
 /** Writes little-endian fields one after another into a buffer that grows. */
 export class ByteWriter {
-  #buffer: Buffer;
-  #length = 0;
+  #slab: Slab;
+  #start = 0;
+  #end = 0;
 
   /** `reserved`: bytes left free at the front, for what is only known at the end. */
   constructor(capacity = FIRST_CAPACITY_BYTES, reserved = 0) {
-    this.#buffer = Buffer.allocUnsafe(capacity + reserved);
-    this.#length = reserved;
+    if (spareSlab !== null && spareSlab.used + capacity + reserved <= SLAB_BYTES) {
+      this.#slab = spareSlab;
+      spareSlab = null;
+    } else this.#slab = new Slab(capacity + reserved);
+    this.#start = this.#slab.used;
+    this.#end = this.#start + reserved;
   }
 
   get length(): number {
-    return this.#length;
+    return this.#end - this.#start;
   }
 
   u8(value: number): this {
-    this.#room(1);
-    this.#buffer[this.#length++] = value;
+    const at = this.#claim(1);
+    this.#slab.view.setUint8(at, value);
     return this;
   }
 
+  /** @throws RangeError */
   u16(value: number): this {
-    this.#room(2);
-    this.#length = this.#buffer.writeUInt16LE(value, this.#length);
+    const at = this.#claim(2);
+    this.#slab.bytes.writeUInt16LE(value, at);
     return this;
   }
 
   u32(value: number): this {
-    this.#room(4);
-    this.#word(value);
+    const at = this.#claim(4);
+    this.#slab.view.setUint32(at, value, true);
     return this;
   }
 
   /** Integers up to 2^53 - 1, as 64 bits. */
   u64(value: number): this {
-    this.#room(8);
-    this.#word(value % TWO_32);
-    this.#word(Math.floor(value / TWO_32));
+    const at = this.#claim(8);
+    const { view } = this.#slab;
+    view.setUint32(at, value, true);
+    view.setUint32(at + 4, Math.floor(value / TWO_32), true);
     return this;
   }
 
   raw(bytes: Uint8Array): this {
-    this.#room(bytes.length);
-    this.#buffer.set(bytes, this.#length);
-    this.#length += bytes.length;
+    const at = this.#claim(bytes.length);
+    if (bytes.length > 0) this.#slab.bytes.set(bytes, at);
     return this;
   }
 
@@ -71,41 +100,69 @@ export class ByteWriter {
 
   /** Length u16, then UTF-8. */
   text(text: string): this {
-    const length = Buffer.byteLength(text);
-    this.u16(length);
-    this.#room(length);
-    this.#length += this.#buffer.write(text, this.#length);
+    const isPlain = isShortAscii(text);
+    const length = isPlain ? text.length : Buffer.byteLength(text);
+    const at = this.u16(length).#claim(length);
+    const { bytes } = this.#slab;
+    if (isPlain) for (let i = 0; i < length; i++) bytes[at + i] = text.charCodeAt(i);
+    else bytes.write(text, at);
     return this;
   }
 
   /** What was written; the writer is used up. */
   finish(): Buffer {
-    return this.#length === this.#buffer.length ? this.#buffer : this.#buffer.subarray(0, this.#length);
+    const slab = this.#slab;
+    if (slab.used === this.#start && slab.bytes.length === SLAB_BYTES) {
+      // Aligned, and past the start even where nothing was written: a slab is handed on once.
+      slab.used = (this.#end + 8) & ~7;
+      spareSlab = slab;
+    }
+    return Buffer.from(slab.memory, this.#start, this.length);
   }
 
-  #word(value: number): void {
-    const buffer = this.#buffer;
-    const at = this.#length;
-    buffer[at] = value;
-    buffer[at + 1] = value >>> 8;
-    buffer[at + 2] = value >>> 16;
-    buffer[at + 3] = value >>> 24;
-    this.#length = at + 4;
+  /** @returns where the next `count` bytes go; the slab may be another one then */
+  #claim(count: number): number {
+    if (this.#end + count > this.#slab.bytes.length) this.#grow(count);
+    const at = this.#end;
+    this.#end = at + count;
+    return at;
   }
 
-  #room(count: number): void {
-    const needed = this.#length + count;
-    if (needed <= this.#buffer.length) return;
-    const grown = Buffer.allocUnsafe(Math.max(needed, this.#buffer.length * 2));
-    this.#buffer.copy(grown, 0, 0, this.#length);
-    this.#buffer = grown;
+  #grow(count: number): void {
+    const { length } = this;
+    const grown = new Slab(length + Math.max(count, length));
+    this.#slab.bytes.copy(grown.bytes, 0, this.#start, this.#end);
+    this.#slab = grown;
+    this.#start = 0;
+    this.#end = length;
   }
+}
+
+function isShortAscii(text: string): boolean {
+  if (text.length > SHORT_TEXT_BYTES) return false;
+  for (let i = 0; i < text.length; i++) if (text.charCodeAt(i) > 127) return false;
+  return true;
+}
+
+/** Short ASCII texts that were read lately, by a hash of their bytes: names come again and again, and are keys of maps. */
+const recentTexts = new Array<string>(1_024).fill('');
+
+function shortText(bytes: Buffer, at: number, length: number): string {
+  let slot = 0;
+  for (let i = 0; i < length; i++) slot = (slot * 31 + bytes[at + i]!) & (recentTexts.length - 1);
+  const recent = recentTexts[slot]!;
+  let isSame = recent.length === length;
+  for (let i = 0; isSame && i < length; i++) isSame = recent.charCodeAt(i) === bytes[at + i];
+  if (isSame) return recent;
+  const text = bytes.toString('utf8', at, at + length);
+  if (isShortAscii(text)) recentTexts[slot] = text;
+  return text;
 }
 
 /** Reads what ByteWriter wrote. Every read is checked against the end: @throws CodecGarbage */
 export class ByteReader {
   readonly #buffer: Buffer;
-  #at: number;
+  #at = 0;
 
   constructor(bytes: Uint8Array, at = 0) {
     this.#buffer = Buffer.isBuffer(bytes)
@@ -134,7 +191,8 @@ export class ByteReader {
     const at = this.#take(8);
     const high = this.#wordAt(at + 4);
     if (high >= 0x20_0000) throw new CodecGarbage('an integer beyond 2^53');
-    return high * TWO_32 + this.#wordAt(at);
+    // (Small ones stay small integers to V8, which a product does not.)
+    return high === 0 ? this.#wordAt(at) : high * TWO_32 + this.#wordAt(at);
   }
 
   boolean(): boolean {
@@ -158,7 +216,7 @@ export class ByteReader {
   /** As bytes, but a copy, for what outlives the frame. */
   ownBytes(lengthMax: number): Uint8Array {
     const view = this.bytes(lengthMax);
-    return view.length === 0 ? view : Uint8Array.from(view);
+    return view.length === 0 ? view : new Uint8Array(view);
   }
 
   text(bytesMax: number): string {
@@ -166,6 +224,7 @@ export class ByteReader {
     if (length > bytesMax)
       throw new CodecGarbage(`a text of ${length} bytes where ${bytesMax} are the limit`);
     const at = this.#take(length);
+    if (length <= SHORT_TEXT_BYTES) return shortText(this.#buffer, at, length);
     return this.#buffer.toString('utf8', at, at + length);
   }
 

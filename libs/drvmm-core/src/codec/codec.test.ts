@@ -66,3 +66,23 @@ describe('a checked frame', () => {
     expect(() => openFrame(FrameProtocol.Consensus, 2, frame)).toThrow('version 1');
   });
 });
+
+it('writers that take turns, grow and finish in any order keep their bytes apart', () => {
+  const turn = fc.tuple(fc.nat(2), fc.oneof(fc.nat(40), fc.nat(9_000)), fc.boolean());
+  fc.assert(
+    fc.property(fc.array(turn, { minLength: 30 }), (turns) => {
+      const begin = () => ({ writer: new ByteWriter(), parts: [] as Buffer[] });
+      const open = [begin(), begin(), begin()];
+      const finished: [Buffer, Buffer][] = [];
+      for (const [fill, [at, length, isLast]] of turns.entries()) {
+        const { writer, parts } = open[at]!;
+        parts.push(Buffer.alloc(length, fill));
+        writer.raw(parts.at(-1)!);
+        if (!isLast) continue;
+        finished.push([writer.finish(), Buffer.concat(parts)]);
+        open[at] = begin();
+      }
+      return finished.every(([written, wanted]) => written.equals(wanted));
+    }),
+  );
+});

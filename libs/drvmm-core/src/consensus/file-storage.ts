@@ -8,10 +8,14 @@ import { numberOfLogFile } from './log-record.js';
 /**
  * A replica's log in a folder of the host: does what DurableLog asks for. Group commit is DurableLog's: what comes
  * while a sync is under way goes with the next.
+ *
+ * Files are opened with O_DSYNC, so that a write and its sync are one trip to the thread pool.
  */
 export class FileStorage {
   readonly #folder: string;
   readonly #open = new Map<string, FileHandle>();
+  /** Files that nothing but synchronous writes has changed since their last sync. */
+  readonly #synced = new Set<string>();
 
   private constructor(folder: string) {
     this.#folder = folder;
@@ -70,10 +74,13 @@ export class FileStorage {
         return;
       }
       case 'sync':
+        if (this.#synced.has(operation.file)) return;
         // The length is synced too where it changed; times are not.
         await (await this.#handle(operation.file)).datasync();
+        this.#synced.add(operation.file);
         return;
       case 'truncate':
+        this.#synced.delete(operation.file);
         await (await this.#handle(operation.file)).truncate(operation.length);
         return;
       case 'syncFolder': {
@@ -86,6 +93,7 @@ export class FileStorage {
         return;
       }
       case 'remove': {
+        this.#synced.delete(operation.file);
         await this.#open.get(operation.file)?.close();
         this.#open.delete(operation.file);
         await unlink(join(this.#folder, operation.file)).catch((error: NodeJS.ErrnoException) => {
@@ -100,7 +108,11 @@ export class FileStorage {
   async #handle(file: string): Promise<FileHandle> {
     let handle = this.#open.get(file);
     if (handle === undefined) {
-      handle = await open(join(this.#folder, file), constants.O_RDWR | constants.O_CREAT, 0o600);
+      handle = await open(
+        join(this.#folder, file),
+        constants.O_RDWR | constants.O_CREAT | constants.O_DSYNC,
+        0o600,
+      );
       this.#open.set(file, handle);
     }
     return handle;

@@ -38,6 +38,10 @@ import { MAX_ENTRIES_PER_APPEND, MAX_SNAPSHOT_BYTES, type RaftMessage } from './
  * What it promises: at most one leader in a term; entries that are committed stay; replicas apply the same entries
  * in the same order; a `readReady` index covers every command answered before the read began.
  *
+ * Replication is thrifty (Moraru, Andersen, Kaminsky 2013): entries and rounds for reads go at once to the followers that
+ * complete a quorum, the most advanced first, and to the others in one batch within CATCH_UP_MS. A follower that stalls
+ * is overtaken by that batch and loses its place. Safety does not depend on it: any message may be late.
+ *
  * Everything that waits is bounded: uncommitted bytes, bytes on their way to each follower, reads, snapshot parts.
  */
 export interface RaftTiming {
@@ -71,6 +75,10 @@ const SNAPSHOT_WINDOW_BYTES = 4 * SNAPSHOT_CHUNK_BYTES;
 const PROMOTION_LAG_ENTRIES = 1_024;
 const MAX_REMEMBERED_ROUNDS = 1_024;
 const TRAILING_ENTRIES = 4_096;
+/** Followers outside the quorum are served within this time: the most that a stalled follower adds to a commit. */
+const CATCH_UP_MS = 4;
+/** A follower acknowledges entries before it applies the earlier ones: the leader waits only for the former. */
+const APPLY_WITHIN_MS = 1;
 
 export enum RaftRole {
   Follower = 'follower',
@@ -156,6 +164,8 @@ interface Progress {
   match: number;
   /** Newest heartbeat round that it answered. */
   round: number;
+  /** Newest round that it was sent. */
+  sentRound: number;
   isPaused: boolean;
   inflight: { last: number; bytes: number }[];
   inflightBytes: number;
@@ -207,12 +217,15 @@ export class Raft {
   #verified: number;
   #lastRound = 0;
   #owesAck = false;
+  /** Not null: what is committed waits for the next tick, which is due then. */
+  #applyDeadlineMs: number | null = null;
   /** The newest that the leader was answered in. */
   #answeredRound = 0;
   #assembly: SnapshotAssembly | null = null;
 
   #progress = new Map<ReplicaId, Progress>();
   #heartbeatDeadlineMs = 0;
+  #catchUpDeadlineMs = Number.POSITIVE_INFINITY;
   #round = 0;
   #rounds: { round: number; sentMs: number }[] = [];
   #quorumRound = 0;
@@ -304,8 +317,9 @@ export class Raft {
 
   /** When the next tick is due. */
   get nextDeadlineMs(): number {
-    if (this.#role !== RaftRole.Leader) return this.#electionDeadlineMs;
-    return this.#unsaved.length > 0 ? this.#nowMs : this.#heartbeatDeadlineMs;
+    if (this.#role !== RaftRole.Leader) return this.#applyDeadlineMs ?? this.#electionDeadlineMs;
+    if (this.#unsaved.length > 0) return this.#nowMs;
+    return Math.min(this.#heartbeatDeadlineMs, this.#catchUpDeadlineMs);
   }
 
   step(event: RaftEvent, nowMs: number): RaftEffect[] {
@@ -444,6 +458,7 @@ export class Raft {
   // ── time ──────────────────────────────────────────────────────────────────────────────────────────────────────
 
   #tick(): void {
+    this.#applyDeadlineMs = null;
     if (this.#role === RaftRole.Leader) {
       if (this.#nowMs >= this.#heartbeatDeadlineMs) this.#beat();
       return;
@@ -459,6 +474,7 @@ export class Raft {
     }
     if (this.#transferTo !== NO_REPLICA && this.#nowMs >= this.#transferDeadlineMs)
       this.#transferTo = NO_REPLICA;
+    this.#catchUpDeadlineMs = this.#nowMs;
     this.#startRound();
   }
 
@@ -584,7 +600,7 @@ export class Raft {
     this.#isLeaseForfeit = false;
     this.#termStart = this.#log.lastIndex + 1;
     this.#uncommittedBytes = 0;
-    for (let index = this.#commit + 1; index < this.#termStart; index++) {
+    for (let index = this.#applied + 1; index < this.#termStart; index++) {
       this.#uncommittedBytes += sizeOf(this.#log.at(index)!);
     }
     this.#setRole(RaftRole.Leader);
@@ -599,6 +615,7 @@ export class Raft {
       this.#reads = [];
       this.#progress = new Map();
     }
+    this.#applyDeadlineMs = null;
     this.#role = role;
     this.#effects.push({ kind: 'role', role, term: this.#term, leader: this.#leader });
   }
@@ -702,8 +719,10 @@ export class Raft {
     const last = previousIndex + entries.length;
     this.#verified = Math.max(this.#verified, last);
     this.#commitTo(this.followerCommit(message.commit, last));
-    if (at < entries.length) this.#owesAck = true;
-    else this.#acknowledge();
+    if (at < entries.length) {
+      this.#owesAck = true;
+      if (this.#applied < this.#commit) this.#applyDeadlineMs ??= this.#nowMs + APPLY_WITHIN_MS;
+    } else this.#acknowledge();
   }
 
   #replaceFrom(index: number, entries: readonly LogEntry[]): void {
@@ -900,9 +919,33 @@ export class Raft {
     transfer.sent = Math.max(transfer.sent, offset);
   }
 
-  /** Sends what there is to send, as far as the window has room; isDue: something at any rate. */
-  #replicate(to: ReplicaId, progress: Progress, isDue: boolean): void {
-    let mustSend = isDue;
+  /** Serves the quorum, and everybody once the catch-up is due. */
+  #broadcast(): void {
+    const isForAll = this.#nowMs >= this.#catchUpDeadlineMs;
+    if (isForAll) this.#catchUpDeadlineMs = Number.POSITIVE_INFINITY;
+    for (const [id, progress] of this.#progress) {
+      const isSteady = progress.state === 'replicate';
+      if (isSteady && progress.next > this.#log.lastIndex && progress.sentRound === this.#round) continue;
+      if (isForAll || !isSteady || this.#completesQuorum(id, progress)) this.#replicate(id, progress);
+      else this.#catchUpDeadlineMs = Math.min(this.#catchUpDeadlineMs, this.#nowMs + CATCH_UP_MS);
+    }
+  }
+
+  /** Whether the leader and the voters ahead of this follower are too few without it. */
+  #completesQuorum(id: ReplicaId, { match, round }: Progress): boolean {
+    const { voters } = this.configuration;
+    let ahead = 0;
+    for (const voter of voters) {
+      const other = this.#progress.get(voter);
+      if (other === undefined || (other.match - match || other.round - round || id - voter) > 0) ahead++;
+    }
+    return ahead < this.quorumSize(voters.length) && voters.includes(id);
+  }
+
+  /** Sends what there is to send, as far as the window has room; in a new round, something at any rate. */
+  #replicate(to: ReplicaId, progress: Progress): void {
+    let mustSend = progress.sentRound < this.#round;
+    progress.sentRound = this.#round;
     for (;;) {
       if (progress.state !== 'snapshot' && this.#log.termAt(progress.next - 1) === undefined) {
         const { data } = this.#snapshot;
@@ -1071,6 +1114,7 @@ export class Raft {
         next: this.#termStart,
         match: 0,
         round: 0,
+        sentRound: 0,
         isPaused: false,
         inflight: [],
         inflightBytes: 0,
@@ -1115,7 +1159,7 @@ export class Raft {
         read.index = this.#commit;
       }
     }
-    for (const [id, progress] of this.#progress) this.#replicate(id, progress, true);
+    this.#broadcast();
     this.#advanceQuorumRound();
   }
 
@@ -1260,10 +1304,8 @@ export class Raft {
     if (this.#role === RaftRole.Leader) {
       this.#advanceCommit();
     }
-    if (this.#role === RaftRole.Leader) {
-      for (const [id, progress] of this.#progress) this.#replicate(id, progress, false);
-    }
-    this.#applyCommitted();
+    if (this.#role === RaftRole.Leader) this.#broadcast();
+    if (this.#applyDeadlineMs === null) this.#applyCommitted();
     if (this.#role === RaftRole.Leader) this.#serveReads();
     this.#save();
     for (const one of this.#held) if (one.sequence < 0) one.sequence = this.#issued;

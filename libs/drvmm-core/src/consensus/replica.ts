@@ -70,7 +70,8 @@ export interface ReplicaOptions {
 
 const COMPACT_AFTER_BYTES = 16 * 1024 * 1024;
 /** Of a log in memory only: a snapshot writes no disk there, and entries that are kept are work for the garbage collector. */
-const COMPACT_AFTER_BYTES_IN_MEMORY = 1024 * 1024;
+const COMPACT_AFTER_BYTES_IN_MEMORY = 128 * 1024;
+const TRAILING_ENTRIES_IN_MEMORY = 1_024;
 const EMPTY = new Uint8Array(0);
 
 export class Replica {
@@ -108,7 +109,7 @@ export class Replica {
       timing: options.timing,
       random: options.random,
       nowMs: options.nowMs,
-      trailingEntries: options.trailingEntries,
+      trailingEntries: options.trailingEntries ?? (this.#isVolatile ? TRAILING_ENTRIES_IN_MEMORY : undefined),
       appendBytes: options.appendBytes,
     };
     this.#raft = options.createRaft?.(raftOptions) ?? new Raft(raftOptions);

@@ -50,18 +50,28 @@ export class SlidingMap<Value> {
     this.#next = 0;
   }
 
+  /** The least key; undefined when there is none. */
+  get firstKey(): number | undefined {
+    if (this.#older.size > 0) return this.#older.keys().next().value;
+    return this.#recentSize === 0 ? undefined : this.#firstRecent();
+  }
+
   /** In ascending order. */
   *keys(): Generator<number> {
     yield* this.#older.keys();
     if (this.#recentSize === 0) return;
-    while (this.#recent[this.#first & (RECENT - 1)] === undefined) this.#first++;
-    for (let key = this.#first; key < this.#next; key++)
+    for (let key = this.#firstRecent(); key < this.#next; key++)
       if (this.#recent[key & (RECENT - 1)] !== undefined) yield key;
   }
 
   /** In the order of their keys. */
   *values(): Generator<Value> {
     for (const key of this.keys()) yield this.get(key)!;
+  }
+
+  #firstRecent(): number {
+    while (this.#recent[this.#first & (RECENT - 1)] === undefined) this.#first++;
+    return this.#first;
   }
 
   #isRecent(key: number): boolean {

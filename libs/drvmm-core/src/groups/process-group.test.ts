@@ -83,6 +83,21 @@ describe('a process group', () => {
     expect(world.violations).toEqual([]);
   });
 
+  it('orders the multicasts of a lone sender without a round, and takes one when the sender changes', () => {
+    const { members, settle } = pair();
+    settle(2_000);
+    const isGivenAtOnce = (place: number): boolean => {
+      const effects = members[place]!.step(
+        { kind: 'multicast', id: 1, order: GroupOrder.Total, data: new Uint8Array(1) },
+        0,
+      );
+      settle(2);
+      return effects.some(({ kind }) => kind === 'deliver');
+    };
+    expect([0, 0, 1, 1].map(isGivenAtOnce)).toEqual([false, true, false, true]);
+    expect(new Array(WINDOW_MESSAGES).fill(1).every(isGivenAtOnce)).toBe(true);
+  });
+
   it('goes on in each part of a partition, and merges when it is over', () => {
     const { world, simulation } = group(5, 2);
     run(world, 3_000);

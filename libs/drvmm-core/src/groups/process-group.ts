@@ -626,7 +626,9 @@ export class ProcessGroup {
     for (const message of body.messages) {
       if (!traffic.receive(sender, message)) continue;
       this.#receivedCount++;
-      const isAwaited = message.order === GroupOrder.Total && message.timestamp > this.#announcedClock;
+      const isAwaited =
+        message.order === GroupOrder.Total &&
+        (traffic.yieldTo(message.timestamp) || message.timestamp > this.#announcedClock);
       if (!isAwaited && message.order !== GroupOrder.Safe) continue;
       this.#isUrgent = true;
       this.#awaitedBy ??= from;

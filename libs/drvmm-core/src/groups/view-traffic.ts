@@ -18,9 +18,15 @@ import {
  * timestamp, so that nothing earlier can come. The order is in the messages, not in anybody's decision: members that
  * a partition parts may have been given different messages, never the same ones in different orders.
  *
+ * A member that hears a total message sets its clock far ahead (`yieldTo`), as idle servers skip their turns in Mencius
+ * (Mao, Junqueira, Marzullo 2008). The sender's next messages then fall before every other clock and are given on
+ * arrival, as a sequencer's would be. A change of sender costs one round.
+ *
  * Bounded by flow control: a sender is at most WINDOW ahead of the slowest member that is given its messages.
  */
 export const WINDOW_BYTES = 4 * 1024 * 1024;
+/** Timestamps that a listener leaves to a sender at a time. */
+const YIELDED_TIMESTAMPS = WINDOW_MESSAGES / 2;
 
 interface Report {
   readonly received: number[];
@@ -94,7 +100,8 @@ export class ViewTraffic {
 
   /** Whether everyone keeps up. */
   get isWindowOpen(): boolean {
-    const slowest = Math.min(...this.#reports.map(({ delivered }) => delivered[this.#self]!));
+    let slowest = this.#sent;
+    for (const { delivered } of this.#reports) slowest = Math.min(slowest, delivered[this.#self]!);
     while (this.#flightFrom <= slowest) {
       this.#flightFrom++;
       this.#flightBytes -= this.#flight.shift()!;
@@ -144,6 +151,13 @@ export class ViewTraffic {
     return true;
   }
 
+  /** Leaves the timestamps after this one to its sender. @returns false: more than half of them were left to it already. */
+  yieldTo(timestamp: number): boolean {
+    if (this.#clock > timestamp + YIELDED_TIMESTAMPS / 2) return false;
+    this.#clock = timestamp + YIELDED_TIMESTAMPS;
+    return true;
+  }
+
   /** Whether something that was sent is known to be missing. */
   isLacking(sender: number): boolean {
     const received = this.received[sender]!;
@@ -158,7 +172,6 @@ export class ViewTraffic {
     received: readonly number[],
     delivered: readonly number[],
   ): void {
-    this.#clock = Math.max(this.#clock, clock);
     const claim = this.#claims[member]!;
     if (clock > claim.clock) {
       claim.clock = clock;

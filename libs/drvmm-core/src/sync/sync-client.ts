@@ -204,7 +204,7 @@ export class SyncClient {
     const request = ++this.#lastRequest;
     if (call.requests.push(request) > MAX_REMEMBERED_REQUESTS) this.#requests.delete(call.requests.shift()!);
     this.#requests.set(request, { call, sentMs: this.#nowMs, target: this.#target, choice: this.#choice });
-    const retryMs = Math.min(this.#patienceMs, this.#timeoutMs * 2 ** call.tries++);
+    const retryMs = Math.min(this.#patienceMs, this.#timeoutMs * (1 << Math.min(call.tries++, 30)));
     call.dueMs = this.#nowMs + (call.isWaiting ? POLL_MS : retryMs);
     this.#nextDueMs = Math.min(this.#nextDueMs, call.dueMs);
     const { replicas } = this.#options;
@@ -237,14 +237,15 @@ export class SyncClient {
     let command: SyncCommand;
     if (event !== null) {
       const { operation } = event;
-      command = { kind: 'operate', timeMs: 0, session, sequence, ...this.#acknowledgement(), operation };
+      const { acknowledged, awaited } = this.#acknowledgement();
+      command = { kind: 'operate', timeMs: 0, session, sequence, acknowledged, awaited, operation };
     } else if (session === 0) command = { kind: 'open', timeMs: 0, leaseMs };
     else command = { kind: 'renew', timeMs: 0, session, ...this.#acknowledgement() };
     return encodeSyncFrame({ kind: 'command', client, request, command: encodeCommand(command) });
   }
 
   #acknowledgement(): Acknowledgement {
-    const [oldest = this.#lastSequence + 1] = this.#operations.keys();
+    const oldest = this.#operations.firstKey ?? this.#lastSequence + 1;
     if (this.#lastSequence - oldest < WINDOW) return { acknowledged: oldest - 1, awaited: [] };
     const acknowledged = this.#lastSequence - WINDOW;
     const awaited: number[] = [];

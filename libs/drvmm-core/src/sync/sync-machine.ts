@@ -345,13 +345,17 @@ export class SyncMachine implements StateMachine {
     const capacity = mode === GateMode.Permits ? operation.capacity : 0;
     if (mode === GateMode.Permits && (permits === 0 || permits > capacity))
       return syncResult(SyncStatus.Malformed);
-    const gate = this.#gates.get(name) ?? { capacity, holders: [], queue: [] };
+    const gate = this.#gates.get(name);
+    if (gate === undefined) {
+      // Nobody holds it or waits for it.
+      if (this.#isFull) return syncResult(SyncStatus.LimitReached);
+      const hold = this.#grant({ session: session.id, sequence, mode, permits, value });
+      session.involved.add(name);
+      this.#gates.set(name, { capacity, holders: [hold], queue: [] });
+      return syncResult(SyncStatus.Granted, hold.token);
+    }
     if (gate.capacity !== capacity) return syncResult(SyncStatus.Conflict);
     if (gate.queue.length >= MAX_WAITERS) return syncResult(SyncStatus.LimitReached);
-    if (!this.#gates.has(name)) {
-      if (this.#isFull) return syncResult(SyncStatus.LimitReached);
-      this.#gates.set(name, gate);
-    }
     const request: Request = { session: session.id, sequence, mode, permits, value };
     if (isTry && (gate.queue.length > 0 || !this.isAdmitted(gate.holders, request, capacity))) {
       return syncResult(SyncStatus.Busy);
@@ -374,18 +378,23 @@ export class SyncMachine implements StateMachine {
       const request = gate.queue[at]!;
       if (!this.isAdmitted(gate.holders, request, gate.capacity)) break;
       gate.queue.splice(at, 1);
-      this.#lastToken = this.tokenAfter(this.#lastToken);
-      gate.holders.push({ ...request, token: this.#lastToken });
+      gate.holders.push(this.#grant(request));
       this.#tell(request.session, request.sequence, syncResult(SyncStatus.Granted, this.#lastToken));
     }
     if (gate.holders.length === 0 && gate.queue.length === 0) this.#gates.delete(name);
+  }
+
+  #grant({ session, sequence, mode, permits, value }: Request): Hold {
+    this.#lastToken = this.tokenAfter(this.#lastToken);
+    return { session, sequence, mode, permits, value, token: this.#lastToken };
   }
 
   #release(session: Session, name: string, token: number): SyncResult {
     const gate = this.#gates.get(name);
     const at = gate?.holders.findIndex((hold) => this.isHold(hold, session.id, token)) ?? -1;
     if (gate === undefined || at < 0) return syncResult(SyncStatus.NotHeld);
-    gate.holders.splice(at, 1);
+    if (at === 0) gate.holders.shift();
+    else gate.holders.splice(at, 1);
     this.#forgetIfDone(session.id, name);
     this.#admit(name, gate);
     return syncResult(SyncStatus.Done);

@@ -142,8 +142,8 @@ export function encodeCommand(command: SyncCommand): Buffer {
 
 /** A copy of an encoded command, at another time. */
 export function stampCommand(command: Uint8Array, timeMs: number): Buffer {
-  const stamped = Buffer.from(command);
-  stamped.writeUInt32LE(timeMs % 2 ** 32, 1);
+  const stamped = new ByteWriter(command.length).raw(command).finish();
+  stamped.writeUInt32LE(timeMs >>> 0, 1);
   stamped.writeUInt32LE(Math.floor(timeMs / 2 ** 32), 5);
   return stamped;
 }
@@ -282,8 +282,14 @@ export function readResult(reader: ByteReader): SyncResult {
   return { status, token: reader.u64(), value: reader.ownBytes(MAX_VALUE_BYTES) };
 }
 
+/** The commonest result, encoded once. */
+const DONE = writeResult(new ByteWriter(), syncResult(SyncStatus.Done)).finish();
+
+/** The bytes may be shared: they are only to be read. */
 export const encodeResult = (result: SyncResult): Buffer =>
-  writeResult(new ByteWriter(RESULT_HEADER_BYTES + result.value.length), result).finish();
+  result.status === SyncStatus.Done && result.token === 0 && result.value.length === 0
+    ? DONE
+    : writeResult(new ByteWriter(RESULT_HEADER_BYTES + result.value.length), result).finish();
 
 export function decodeResult(bytes: Uint8Array): SyncResult {
   const reader = new ByteReader(bytes);

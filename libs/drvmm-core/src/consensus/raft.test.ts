@@ -1,0 +1,39 @@
+import { expect, test } from '@jest/globals';
+import { emptyState } from './log-entry.js';
+import { DEFAULT_RAFT_TIMING, Raft, type RaftEvent } from './raft.js';
+
+test('a leader serves a quorum first, the rest soon after, and replaces a follower that stalls', () => {
+  const ids = [1, 2, 3];
+  const replicas = ids.map(
+    (id) =>
+      new Raft({ id, state: emptyState(ids), timing: DEFAULT_RAFT_TIMING, random: () => id / 4, nowMs: 0 }),
+  );
+  const leader = replicas[0]!;
+  let nowMs = 0;
+  let stalled = 0;
+  const step = (id: number, event: RaftEvent): void => {
+    if (id === stalled) return;
+    for (const effect of replicas[id - 1]!.step(event, nowMs)) {
+      if (effect.kind === 'send') step(effect.to, { kind: 'message', from: id, message: effect.message });
+      if (effect.kind === 'persist') step(id, { kind: 'persisted', sequence: effect.batch.sequence });
+    }
+  };
+  const tick = () => {
+    nowMs = leader.nextDeadlineMs;
+    step(1, { kind: 'tick' });
+    return { commit: leader.commit, logs: replicas.map(({ lastIndex }) => lastIndex) };
+  };
+  const propose = () => {
+    step(1, { kind: 'propose', id: 0, data: new Uint8Array(1) });
+    return tick();
+  };
+  tick();
+  const electedMs = nowMs;
+  expect(propose()).toEqual({ commit: 2, logs: [2, 2, 1] });
+  expect(tick()).toEqual({ commit: 2, logs: [2, 2, 2] });
+  stalled = 2;
+  expect(propose()).toEqual({ commit: 2, logs: [3, 2, 2] });
+  expect(tick()).toEqual({ commit: 3, logs: [3, 2, 3] });
+  expect(propose()).toEqual({ commit: 4, logs: [4, 2, 4] });
+  expect(nowMs - electedMs).toBeLessThan(DEFAULT_RAFT_TIMING.heartbeatMs);
+});
