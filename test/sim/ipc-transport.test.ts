@@ -32,6 +32,7 @@ async function node(
     by?: TestAuthority;
     trust?: TestAuthority;
     port?: number;
+    prefersUnixSocket?: boolean;
   } = {},
 ): Promise<Node> {
   const issued = await (more.by ?? authority).issue(more.name ?? containerName(DRVM, index));
@@ -43,6 +44,7 @@ async function node(
     ...issued,
     authority: (more.trust ?? authority).certificate,
     lostAfterMs: 1_500,
+    prefersUnixSocket: more.prefersUnixSocket,
   });
   const log: string[] = [];
   transport.events = {
@@ -178,6 +180,24 @@ describe('the transport between containers', () => {
     const numbers = Array.from({ length: sent }, (_, i) => i);
     expect(high.log).toEqual(['up 0 run-0', ...numbers.map((i) => `0:${i}`)]);
     expect(low.log).toEqual(['up 1 run-1', ...numbers.map((i) => `1:${i}`)]);
+  });
+
+  it('goes over a Unix socket on one host, and over TCP where a stranger holds its name', async () => {
+    const local = await node(0, { prefersUnixSocket: true });
+    const other = await node(1);
+    const dialler = await node(2, { prefersUnixSocket: true });
+    const squatter = createTcpServer((socket) => socket.destroy());
+    squatter.listen(`\0${containerName(DRVM, 1)}:${other.transport.port}`);
+    opened.push({ close: () => void squatter.close() });
+    for (const { transport } of [local, other]) transport.setPeers([peer(2, dialler.transport.port)]);
+    // Nobody listens at this address.
+    dialler.transport.setPeers([
+      { ...peer(0, local.transport.port), host: '127.0.0.2' },
+      peer(1, other.transport.port),
+    ]);
+    await until(() => dialler.transport.isUp(0) && dialler.transport.isUp(1), 'both up');
+    dialler.transport.sendIpc(0, Buffer.from('near'));
+    await until(() => local.log.includes('2:near'), 'the frame');
   });
 
   it('carries frames both ways, in order, and says who is up', async () => {

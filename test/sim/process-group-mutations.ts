@@ -98,7 +98,7 @@ export const PROCESS_GROUP_MUTATIONS: readonly ProtocolMutation[] = [
   ),
   views(
     'a multicast of one view is taken in another',
-    4,
+    1,
     class extends ProcessGroup {
       protected override isOfView(): boolean {
         return true;
@@ -107,7 +107,7 @@ export const PROCESS_GROUP_MUTATIONS: readonly ProtocolMutation[] = [
   ),
   views(
     'a view is installed though a newer proposal was answered',
-    8,
+    17,
     class extends ProcessGroup {
       protected override isPromised(): boolean {
         return true;

@@ -1,4 +1,5 @@
 import {
+  type CreateKernel,
   type CreateProcessGroup,
   type CreateSwim,
   crc32c,
@@ -22,12 +23,14 @@ import {
   type SyncServiceEffect,
   type SyncServiceEvent,
 } from '@drvs/drvmm-core';
+import { IPC_MUTATIONS } from './ipc-mutations.js';
 import { PROCESS_GROUP_MUTATIONS } from './process-group-mutations.js';
 
 /** A mistake that somebody could make in one of the protocols: the real code with one rule wrong. */
 export interface ProtocolMutation {
   readonly name: string;
   readonly parts?: Partial<GroupParts>;
+  readonly createKernel?: CreateKernel;
   readonly createSwim?: CreateSwim;
   readonly createProcessGroup?: CreateProcessGroup;
   /** Under which faults it shows soonest; all when not said. */
@@ -73,7 +76,7 @@ export const PROTOCOL_MUTATIONS: readonly ProtocolMutation[] = [
   ),
   raft(
     'a replica without room answers each append, and is sent the next at once',
-    12,
+    22,
     class extends Raft {
       protected override isAnswered(_round: number, _answeredRound: number): boolean {
         return false;
@@ -83,7 +86,7 @@ export const PROTOCOL_MUTATIONS: readonly ProtocolMutation[] = [
   ),
   raft(
     'a replica votes for one that lacks entries',
-    4,
+    1,
     class extends Raft {
       protected override isUpToDate(_lastIndex: number, _lastTerm: number): boolean {
         return true;
@@ -101,7 +104,7 @@ export const PROTOCOL_MUTATIONS: readonly ProtocolMutation[] = [
   ),
   raft(
     'a follower does not look at the entry before',
-    2,
+    19,
     class extends Raft {
       protected override matchesPrevious(index: number, _term: number): boolean {
         return this.termAt(index) !== undefined;
@@ -119,7 +122,7 @@ export const PROTOCOL_MUTATIONS: readonly ProtocolMutation[] = [
   ),
   raft(
     'a follower keeps its own entries where they conflict',
-    2,
+    9,
     class extends Raft {
       protected override firstConflict(entries: readonly LogEntry[]): number {
         const at = entries.findIndex(({ index }) => index > this.lastIndex);
@@ -129,7 +132,7 @@ export const PROTOCOL_MUTATIONS: readonly ProtocolMutation[] = [
   ),
   raft(
     'a follower takes all that it has for committed',
-    4,
+    33,
     class extends Raft {
       protected override followerCommit(leaderCommit: number, _lastVerified: number): number {
         return Math.min(leaderCommit, this.lastIndex);
@@ -138,7 +141,7 @@ export const PROTOCOL_MUTATIONS: readonly ProtocolMutation[] = [
   ),
   raft(
     'a vote is given before it is durable',
-    20,
+    8,
     class extends Raft {
       protected override waitsForStorage(message: RaftMessage): boolean {
         return message.kind !== 'voteReply';
@@ -148,7 +151,7 @@ export const PROTOCOL_MUTATIONS: readonly ProtocolMutation[] = [
   ),
   raft(
     'entries are acknowledged before they are durable',
-    2,
+    1,
     class extends Raft {
       protected override vouchedIndex(_durableIndex: number, lastIndex: number): number {
         return lastIndex;
@@ -168,7 +171,7 @@ export const PROTOCOL_MUTATIONS: readonly ProtocolMutation[] = [
   ),
   raft(
     'a new leader reads before it knows what is committed',
-    8,
+    1,
     class extends Raft {
       protected override mayServeReads(): boolean {
         return true;
@@ -239,7 +242,7 @@ export const PROTOCOL_MUTATIONS: readonly ProtocolMutation[] = [
   },
   {
     name: 'records on disk are believed whatever their checksum',
-    seed: 14,
+    seed: 40,
     parts: {
       createReader: () =>
         new (class extends RecordReader {
@@ -252,7 +255,7 @@ export const PROTOCOL_MUTATIONS: readonly ProtocolMutation[] = [
   },
   {
     name: 'frames are believed whatever their checksum',
-    seed: 2,
+    seed: 1,
     parts: {
       createService: (options) =>
         new (class extends SyncService {
@@ -306,7 +309,7 @@ export const PROTOCOL_MUTATIONS: readonly ProtocolMutation[] = [
   ),
   machine(
     'anyone may release a lock',
-    1,
+    6,
     class extends SyncMachine {
       protected override isHold(): boolean {
         return true;
@@ -315,7 +318,7 @@ export const PROTOCOL_MUTATIONS: readonly ProtocolMutation[] = [
   ),
   machine(
     'locks of a dead session stay held',
-    1,
+    2,
     class extends SyncMachine {
       protected override leavesBehind(): boolean {
         return true;
@@ -324,7 +327,7 @@ export const PROTOCOL_MUTATIONS: readonly ProtocolMutation[] = [
   ),
   {
     name: 'leases are measured by the clock of whoever leads',
-    seed: 1,
+    seed: 3,
     parts: {
       createService: (options) =>
         new (class extends SyncService {
@@ -358,7 +361,7 @@ export const PROTOCOL_MUTATIONS: readonly ProtocolMutation[] = [
   },
   {
     name: 'a member raises the incarnation of another',
-    seed: 3,
+    seed: 1,
     createSwim: (options) =>
       new (class extends Swim {
         override step(...[event, nowMs]: Parameters<Swim['step']>): ReturnType<Swim['step']> {
@@ -374,6 +377,7 @@ export const PROTOCOL_MUTATIONS: readonly ProtocolMutation[] = [
     faults: ['crash', 'partition', 'loss', 'pause'],
   },
   ...PROCESS_GROUP_MUTATIONS,
+  ...IPC_MUTATIONS,
 ];
 
 /** The old file goes first. */

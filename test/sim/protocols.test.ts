@@ -13,6 +13,7 @@ function withMutation(mutation: ProtocolMutation, seed: number): ProtocolSimulat
     faults: mutation.faults ?? FAULT_KINDS,
     faultEveryMs: mutation.faultEveryMs ?? 200,
     parts: mutation.parts,
+    createKernel: mutation.createKernel,
     createSwim: mutation.createSwim,
     withMembership: mutation.createSwim !== undefined,
     createProcessGroup: mutation.createProcessGroup,

@@ -70,6 +70,7 @@ export { Succession, type SuccessionEffect } from './replication/succession.js';
 export { DecayingAverage } from './sensing/decaying-average.js';
 export { type KnownLoad, LoadBoard, type NodeLoad } from './sensing/load-board.js';
 export type { GroupParts } from './simulation/group-simulation.js';
+export type { CreateKernel } from './simulation/ipc-world.js';
 export type { CreateSwim } from './simulation/membership-simulation.js';
 export type { CreateProcessGroup } from './simulation/multicast-simulation.js';
 export {
@@ -94,4 +95,5 @@ export { SyncService, type SyncServiceEffect, type SyncServiceEvent } from './sy
 export { SyncSession, type SyncSessionOptions } from './sync/sync-session.js';
 export { type GateUser, SendGate } from './transport/send-gate.js';
 export { containerName, createTransport, LEFT_DRVM } from './transport/tls-transport.js';
+export { TokenBucket } from './transport/token-bucket.js';
 export type { Transport, TransportEvents, TransportOptions } from './transport/transport.js';

@@ -355,12 +355,14 @@ export class Copies {
     if (status === EMIGRATE) this.#parts.places.learn(copy.granter, hintIndex, hintEpoch, peer);
     const place = this.#parts.places.directory.indexOf(copy.granter);
     const local = this.#parts.table.find(copy.granter);
+    // It had left there, and has come back since.
+    const isStale = status === EMIGRATE && hintEpoch < (before?.epoch ?? 0);
     if (++copy.replays > MAX_COPY_REPLAYS) {
       this.end(copy, EDEADSRCDST);
     } else if (local !== undefined) {
       copy.sentTo = this.#parts.index;
       this.resume(copy.granter);
-    } else if (place !== undefined && place !== peer) {
+    } else if (place !== undefined && (place !== peer || isStale)) {
       this.#sendChunk(copy, at);
     } else if (isSystemEndpoint(copy.granter) || !this.#parts.places.mayAskHome()) {
       this.end(copy, EDEADSRCDST);

@@ -1,3 +1,4 @@
+import { takeChase } from './deadlock.js';
 import { type Endpoint, fixedIndexOf, isEndpoint, isServerEndpoint, isSystemEndpoint } from './endpoint.js';
 import { EBADCALL, EBADSRCDST, EDEADSRCDST, EMIGRATE, ENOTBIND, ENOTREADY, OK } from './errors.js';
 import {
@@ -86,6 +87,7 @@ export class Delivery {
       case FrameKind.Probe:
       case FrameKind.Watch:
       case FrameKind.AwaitBind:
+      case FrameKind.Chase:
       case FrameKind.CopyFrom:
         this.#admit(peer, frame);
         return;
@@ -273,6 +275,9 @@ export class Delivery {
         this.#answer(FrameKind.Probed, peer, frame, waits ? 1 : 0);
         return;
       }
+      case FrameKind.Chase:
+        takeChase(this.#parts, target, frame);
+        return;
       case FrameKind.Watch:
         target.watchers.set(source, sequence);
         return;
@@ -507,12 +512,11 @@ export class Delivery {
       case FrameKind.Moved:
         if (hintIndex < 0 || hintIndex > 1023) break;
         this.#parts.places.learn(sourceOf(frame), hintIndex, hintEpoch, peer);
-        caller.sentTo = hintIndex;
-        if (hintIndex !== this.#parts.index && !this.#parts.places.up.has(hintIndex))
-          this.#parts.losses.verify(caller);
+        this.#parts.losses.follow(caller, hintIndex);
         return;
       case FrameKind.Probed:
         caller.isVerifying = false;
+        if ((frame[1]! & FINAL) !== 0) caller.mustVerify = false;
         if (readInt(frame, 20) === 1) {
           // Relayed by a former place, more may come from there.
           if (peer === caller.sentTo) caller.trail = [this.#parts.index];

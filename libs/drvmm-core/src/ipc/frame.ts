@@ -1,3 +1,4 @@
+import { Buffer } from 'node:buffer';
 import { takeFrameBuffer } from './frame-buffers.js';
 import { MESSAGE_BYTES, type Message } from './message.js';
 
@@ -13,6 +14,8 @@ import { MESSAGE_BYTES, type Message } from './message.js';
 export const HEADER_BYTES = 32;
 /** Version 2 of the protocol brought Relay, AwaitBind and NONBLOCKING: a kernel of version 1 would not understand them. */
 export const COMPLETE_CALLS_SINCE = 2;
+/** Version 3 brought Chase. */
+export const CHASE_SINCE = 3;
 export const MESSAGE_END = HEADER_BYTES + MESSAGE_BYTES;
 const MESSAGE_WORDS = MESSAGE_BYTES / 4;
 /** Sequences from here on are tries of senda; those of calls are below. */
@@ -55,6 +58,8 @@ export enum FrameKind {
   Relay = 18,
   /** The call `sequence` of source waits until target is bound: say so (Status). */
   AwaitBind = 19,
+  /** A probe for deadlock follows the call `sequence` of source. It began at endpoint a, in its call b, c hops ago. */
+  Chase = 20,
 }
 
 export const EXPECTS_REPLY = 1;

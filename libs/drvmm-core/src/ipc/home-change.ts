@@ -8,6 +8,13 @@ import { awaitsReply } from './rendezvous.js';
 
 type PlaceRow = readonly [endpoint: number, index: number, epoch: number];
 
+interface Postponed {
+  server: Endpoint;
+  sequence: number;
+  message: Message;
+  data: Uint8Array;
+}
+
 /**
  * The servers of a DRVM move to another container, with the authority over places.
  *
@@ -26,6 +33,8 @@ export class HomeChange {
   readonly #parts: Parts;
   readonly #barriers = new Map<number, { readonly waiting: Set<number>; readonly done: () => void }>();
   #nextBarrier = 1;
+  /** By caller, oldest first. */
+  readonly #postponed = new Map<Endpoint, Postponed>();
 
   constructor(parts: Parts) {
     this.#parts = parts;
@@ -40,7 +49,27 @@ export class HomeChange {
     this.#sendAgain(former);
   }
 
+  postpone(server: Endpoint, sequence: number, request: Message, data: Uint8Array): void {
+    const message = new Message();
+    message.copyFrom(request);
+    this.#postponed.set(message.source, { server, sequence, message, data: new Uint8Array(data) });
+  }
+
+  resumePostponed(): void {
+    this.#putBackPostponed();
+    for (const server of this.#servers()) this.#parts.rendezvous.drain(server);
+  }
+
+  #putBackPostponed(): void {
+    for (const [caller, { server, sequence, message, data }] of this.#postponed) {
+      if (this.#parts.table.find(server)?.owed.get(caller) === sequence)
+        this.putBack(server, caller, message, data);
+    }
+    this.#postponed.clear();
+  }
+
   pauseServers(): void {
+    this.#putBackPostponed();
     for (const server of this.#servers()) {
       server.isPaused = true;
       // After the barrier its tables say what nobody has taken. They go along with it, and are sent from the next home.

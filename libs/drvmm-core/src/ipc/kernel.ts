@@ -1,8 +1,9 @@
 import { type AsynchronousMessage, AsynchronousSends } from './asynchronous-sends.js';
 import { BindWaits } from './bind-waits.js';
+import { CallTimer } from './call-timer.js';
 import { Copies, type CopyDone, type CopyElement } from './copies.js';
 import { Deadlines } from './deadlines.js';
-import { isDeadlock } from './deadlock.js';
+import { chaseDeadlocks, isDeadlock } from './deadlock.js';
 import { Delivery } from './delivery.js';
 import { ANY, type Endpoint, HARDWARE, isEndpoint, isServerEndpoint, isSystemEndpoint } from './endpoint.js';
 import {
@@ -22,6 +23,7 @@ import {
   SUSPENDED,
 } from './errors.js';
 import {
+  CHASE_SINCE,
   COMPLETE_CALLS_SINCE,
   FrameKind,
   HEADER_BYTES,
@@ -94,6 +96,7 @@ export class IpcKernel {
     const parts = { index, home, awaitsHome: false, counters, table: this.#table, nowMs } as {
       -readonly [part in keyof Parts]: Parts[part];
     };
+    parts.callTimer = new CallTimer(nowMs);
     parts.deadlines = new Deadlines();
     parts.asynchronous = new AsynchronousSends(parts, (from, { destination, message, data }) =>
       this.#isAwaited(this.#table.find(from)!, destination)
@@ -459,6 +462,11 @@ export class IpcKernel {
     }
   }
 
+  /** Looks for circles of senders across containers, and ends one call of each with ELOCKED. Call it every second or so. */
+  chaseDeadlocks(): void {
+    chaseDeadlocks(this.#parts);
+  }
+
   // ── notifications and answers ───────────────────────────────────────────────────────────────────────────────────
 
   /**
@@ -513,7 +521,7 @@ export class IpcKernel {
       this.#parts.rendezvous.hold(
         caller,
         this.index,
-        makeMessageFrame(FrameKind.Reply, 0, from, to, sequence, 0, message, data),
+        makeMessageFrame(FrameKind.Reply, 0, from, to, sequence, server.epoch, message, data),
       );
     } else {
       this.#parts.rendezvous.complete(caller, OK, from, message, data);
@@ -704,7 +712,7 @@ export class IpcKernel {
   }
 
   /** `version`: of the protocol, as the transport says; calls that a kernel there does not know give ENOSYS. */
-  peerUp(peer: number, version = COMPLETE_CALLS_SINCE): void {
+  peerUp(peer: number, version = CHASE_SINCE): void {
     this.#parts.losses.peerUp(peer, version);
   }
 
@@ -797,6 +805,20 @@ export class IpcKernel {
     return this.#parts.homeChange.putBack(server, caller, message, data);
   }
 
+  /**
+   * A server leaves the request that it is being given untouched, and is given it again after resumePostponed; meanwhile it takes
+   * others. When servers are paused it is put back. @returns false: it is no request, and cannot wait.
+   */
+  postpone(server: Endpoint, message: Message, data: Uint8Array): boolean {
+    const sequence = this.sequenceOf(server, message.source);
+    if (sequence !== 0) this.#parts.homeChange.postpone(server, sequence, message, data);
+    return sequence !== 0;
+  }
+
+  resumePostponed(): void {
+    this.#parts.homeChange.resumePostponed();
+  }
+
   /** A server will not answer what it has taken: all that is asked again, of the next instance. Only while servers are paused. */
   recall(server: Endpoint): void {
     this.#parts.homeChange.recall(server);
@@ -823,6 +845,18 @@ export class IpcKernel {
   /** This container is home from now on: its directory is the truth, and holds these places and no others. */
   becomeHome(places: readonly (readonly [endpoint: number, index: number, epoch: number])[]): void {
     this.#parts.homeChange.becomeHome(places);
+  }
+
+  /** Messages passed here or sent away since the start, and the latency of late (CallTimer). */
+  get usage(): { messages: number; latencyUs: number } {
+    const { localMessages, framesSent } = this.counters;
+    return { messages: localMessages + framesSent, latencyUs: Math.round(this.#parts.callTimer.latencyUs) };
+  }
+
+  /** Of a process bound here. `calls`: on whatever containers it has lived, modulo 2^31. */
+  usageOf(endpoint: Endpoint): { calls: number; latencyUs: number } {
+    const process = this.#table.find(endpoint);
+    return { calls: process?.sequence ?? 0, latencyUs: Math.round(process?.latencyUs ?? 0) };
   }
 
   /** What IS shows: one row per process bound here. */

@@ -89,8 +89,10 @@ export class LocalProcess {
   needsRouting = false;
   /** The partner's container was lost: home is asked whether the partner had moved away before. */
   isVerifying = false;
-  /** (arriving) A container that had to do with its call was lost meanwhile. */
+  /** A container that had to do with its call was lost, and whether the call lives on is not known yet. */
   mustVerify = false;
+  /** Containers that were lost during its call; they may be up again, without what they held. */
+  lostMeanwhile: Set<number> | null = null;
   /** The place that said it does not know the target. */
   refutedIndex = -1;
   refutedEpoch = 0;
@@ -108,6 +110,12 @@ export class LocalProcess {
   relays = 0;
   endStatus = 0;
   endData: Uint8Array = NO_BYTES;
+
+  /** The sequence of the call that CallTimer times, and when it began. */
+  timedCall = -1;
+  timedFromMs = 0;
+  /** Of its requests, of late; 0: none was timed on this container. */
+  latencyUs = 0;
 
   held: HeldFrame[] = [];
   /** Copies that this process asked for and that go on. */

@@ -36,6 +36,7 @@ export class Losses {
     }
     for (const process of this.#parts.table.arriving.values()) {
       forgetHeld(process, peer);
+      noteLoss(process, peer);
       if (process.sentTo === peer || process.trail.includes(peer)) process.mustVerify = true;
     }
     for (const process of [...this.#parts.table.processes]) {
@@ -54,6 +55,7 @@ export class Losses {
     }
     for (const caller of [...this.#parts.table.processes]) {
       if (caller.phase !== Phase.Outstanding && caller.phase !== Phase.Receiving) continue;
+      noteLoss(caller, peer);
       if (caller.isExtracted) {
         if (caller.sentTo === peer || caller.trail.includes(peer)) this.#holdLoss(caller);
         continue;
@@ -100,6 +102,13 @@ export class Losses {
       index,
       makeFrame(FrameKind.Status, 0, moved.callTarget, endpoint, moved.sequence, 0, EDEADSRCDST, 0, 0),
     );
+  }
+
+  /** The call has moved along with its partner, to a container that may have been lost before this news came. */
+  follow(caller: LocalProcess, index: number): void {
+    caller.sentTo = index;
+    if (index !== this.#parts.index && (!this.isUp(index) || caller.lostMeanwhile?.has(index)))
+      this.verify(caller);
   }
 
   /** The container that a call was sent to is lost. Had the partner moved away before, the call may live on there. */
@@ -153,6 +162,8 @@ export class Losses {
       if (waits) caller.trail = [this.#parts.index];
       else if (isFinal) this.#parts.rendezvous.fail(caller);
     } else if (sentTo !== LOCATING && this.#parts.places.up.has(sentTo)) {
+      // Should the caller move before the answer comes, it asks again from there.
+      if (isFinal) caller.mustVerify = true;
       this.#parts.places.emit(
         sentTo,
         makeFrame(FrameKind.Probe, isFinal ? FINAL : 0, endpoint, callTarget, sequence, epoch, 0, 0, 0),
@@ -161,6 +172,12 @@ export class Losses {
       this.#parts.rendezvous.fail(caller);
     }
   }
+}
+
+function noteLoss(caller: LocalProcess, peer: number): void {
+  if (caller.phase !== Phase.Outstanding || isSystemEndpoint(caller.callTarget)) return;
+  caller.lostMeanwhile ??= new Set();
+  caller.lostMeanwhile.add(peer);
 }
 
 /** Frames of a lost container say nothing any more, besides a reply, which was given. */

@@ -250,9 +250,14 @@ export class Migration {
   #resumeReceive(process: LocalProcess): void {
     const source = process.callTarget;
     const receives = process.callKind === CallKind.Receive;
+    // Taking a message tells its sender, whose next one must not find this process still receiving.
+    process.phase = Phase.Idle;
     if (receives && this.#parts.rendezvous.takeWaiting(process, source, process.inbox)) {
       this.#parts.rendezvous.complete(process, OK, process.inbox.words[0]!, process.inbox, process.lastData);
-    } else if (source !== ANY) {
+      return;
+    }
+    process.phase = Phase.Receiving;
+    if (source !== ANY) {
       process.needsRouting = false;
       this.#parts.rendezvous.reroute(process);
     }
@@ -313,8 +318,7 @@ export class Migration {
     } else if (local.isExtracted) {
       this.#parts.rendezvous.hold(local, this.#parts.index, frame);
     } else if (local.phase === Phase.Outstanding && local.sequence === sequence) {
-      local.sentTo = to;
-      if (!this.#parts.places.up.has(to)) this.#parts.losses.verify(local);
+      this.#parts.losses.follow(local, to);
     }
   }
 }

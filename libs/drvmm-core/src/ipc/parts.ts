@@ -1,5 +1,6 @@
 import type { AsynchronousSends } from './asynchronous-sends.js';
 import type { BindWaits } from './bind-waits.js';
+import type { CallTimer } from './call-timer.js';
 import type { Copies } from './copies.js';
 import type { Deadlines } from './deadlines.js';
 import type { Delivery } from './delivery.js';
@@ -27,6 +28,7 @@ export interface Parts {
   awaitsHome: boolean;
   readonly asynchronous: AsynchronousSends;
   readonly bindWaits: BindWaits;
+  readonly callTimer: CallTimer;
   readonly deadlines: Deadlines;
   /** A clock that never goes back; only differences of it are used. */
   readonly nowMs: () => number;

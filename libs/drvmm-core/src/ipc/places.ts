@@ -75,7 +75,7 @@ export class Places {
 
   /** The kernel of `peer` understands the frames of this version. */
   speaks(peer: number, version: number): boolean {
-    return (this.versions.get(peer) ?? 0) >= version;
+    return peer === this.#parts.index || (this.versions.get(peer) ?? 0) >= version;
   }
 
   mayAskHome(): boolean {

@@ -64,6 +64,7 @@ export class Rendezvous {
     caller.isVerifying = false;
     caller.needsRouting = false;
     caller.phase = Phase.Outstanding;
+    if (caller.callKind === CallKind.Sendrec) this.#parts.callTimer.begin(caller);
     const status = this.#route(caller);
     if (status !== SUSPENDED) caller.phase = Phase.Idle;
     return status;
@@ -316,6 +317,9 @@ export class Rendezvous {
     process.callData = NO_BYTES;
     process.needsRouting = false;
     process.isVerifying = false;
+    process.mustVerify = false;
+    process.lostMeanwhile = null;
+    if (process.timedCall === process.sequence && status === OK) this.#parts.callTimer.end(process);
     if (process.deadlineAt >= 0) this.#parts.deadlines.clear(process);
     if (process.callKind === CallKind.AwaitUnbind && status === EDEADSRCDST) status = OK;
     if (process.isFrozen) {
@@ -447,8 +451,8 @@ export class Rendezvous {
     this.reroute(caller);
   }
 
-  fail(caller: LocalProcess): void {
-    this.complete(caller, EDEADSRCDST, caller.callTarget, NOTHING, NO_BYTES);
+  fail(caller: LocalProcess, status: number = EDEADSRCDST): void {
+    this.complete(caller, status, caller.callTarget, NOTHING, NO_BYTES);
   }
 }
 

@@ -5,6 +5,7 @@ import {
   PRODUCTION_PARTS,
   SIMULATED_RAFT_TIMING,
 } from './group-simulation.js';
+import { type CreateKernel, IpcWorld } from './ipc-world.js';
 import { type CreateSwim, MembershipSimulation } from './membership-simulation.js';
 import { type CreateProcessGroup, MulticastSimulation } from './multicast-simulation.js';
 import { CALM, World } from './world.js';
@@ -12,7 +13,7 @@ import { CALM, World } from './world.js';
 /**
  * The protocols of the DRVMM, the very code that runs on nodes, under faults in virtual time: membership over all
  * nodes, and synchronization groups by consensus on five nodes each, with clients that use them. Faults come and go
- * until the events are used up; then they end, and all must heal.
+ * until the events are used up; then they end, and all must heal. IPC and migration follow in episodes of their own (IpcWorld).
  */
 export const FAULT_KINDS = [
   'loss',
@@ -24,6 +25,7 @@ export const FAULT_KINDS = [
   'pause',
   'disk',
   'skew',
+  'jump',
   'change',
 ] as const;
 export type FaultKind = (typeof FAULT_KINDS)[number];
@@ -42,6 +44,7 @@ export interface ProtocolSimulationOptions {
   readonly createProcessGroup?: CreateProcessGroup;
   /** Process groups on the nodes of the consensus groups. */
   readonly withProcessGroups?: boolean;
+  readonly createKernel?: CreateKernel;
   /** Is told of the progress now and then, 0 to 1. */
   readonly onProgress?: (share: number) => void;
 }
@@ -66,6 +69,10 @@ const FAULT_EVERY_MS = 300;
 const SWIM_TIMING: SwimTiming = { ...DEFAULT_SWIM_TIMING, probeIntervalMs: 300, probeTimeoutMs: 100 };
 const HEAL_MS = 30_000;
 const HEAL_CHECK_MS = 500;
+const IPC_EPISODE_EVERY_EVENTS = 50_000;
+const IPC_EPISODE_STEPS = 700;
+/** Clocks jump in every third group; the others are held to their leases. */
+const JUMPY_GROUP_EVERY = 3;
 const JUDGE_EVERY_EVENTS = 200_000;
 
 export function simulateProtocols(options: ProtocolSimulationOptions): ProtocolSimulationReport {
@@ -104,11 +111,18 @@ class ProtocolSimulation {
     const { events, onProgress } = this.#options;
     this.#setNetwork();
     this.#scheduleFault();
+    for (const group of this.#groups) {
+      if (!this.#has('jump') || (this.#options.seed + group.group) % JUMPY_GROUP_EVERY !== 0) continue;
+      group.workload.trustsClocks = false;
+      this.#scheduleJump(group);
+    }
     while (world.events < events && world.violations.length === 0 && world.advance()) {
       if (world.events % JUDGE_EVERY_EVENTS === 0) onProgress?.(world.events / events);
     }
     if (world.violations.length === 0) this.#heal();
     for (const { workload } of this.#groups) workload.judge();
+    for (let at = 0; at < events && world.violations.length === 0; at += IPC_EPISODE_EVERY_EVENTS)
+      this.#runIpcEpisode(this.#options.seed + at);
     const { seed, nodes, faults } = this.#options;
     const commits = this.#groups.reduce((sum, { audit }) => sum + audit.commits, 0);
     return {
@@ -122,6 +136,18 @@ class ProtocolSimulation {
       faults,
       counters: { ...world.counters, commits },
     };
+  }
+
+  #runIpcEpisode(seed: number): void {
+    const world = this.#world;
+    const ipc = new IpcWorld(seed, 2 + (seed % 4), 3 + (seed % 8), this.#options.createKernel);
+    const crashes = this.#has('crash');
+    try {
+      ipc.run(IPC_EPISODE_STEPS, { deaths: crashes, crashes, cuts: this.#has('partition'), chases: true });
+    } catch (error) {
+      world.violation(`IPC, episode ${ipc.seed}, step ${ipc.time}: ${(error as Error).message}`);
+    }
+    for (const [name, count] of Object.entries(ipc.counts)) world.count(`ipc.${name}`, count);
   }
 
   // ── faults ────────────────────────────────────────────────────────────────────────────────────────────────────
@@ -148,6 +174,17 @@ class ProtocolSimulation {
       if (this.#areFaultsOver) return;
       this.#inject();
       this.#scheduleFault();
+    });
+  }
+
+  #scheduleJump(group: GroupSimulation): void {
+    const world = this.#world;
+    const { random } = world;
+    world.after(random.between(200, 2_000), () => {
+      if (this.#areFaultsOver) return;
+      world.count('fault.jump');
+      world.jumpClock(random.pick(group.hosts).node, random.between(-2_000, 5_000));
+      this.#scheduleJump(group);
     });
   }
 

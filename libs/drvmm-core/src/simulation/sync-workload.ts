@@ -49,6 +49,8 @@ export class SyncWorkload {
   readonly #registerUses: number[] = new Array(REGISTERS).fill(0);
   readonly #highestToken = new Map<string, number>();
   isOpen = true;
+  /** False where clocks jump: nobody reads by lease or takes its session for alive. All else must hold there too. */
+  trustsClocks = true;
 
   constructor(
     readonly world: World,
@@ -95,7 +97,7 @@ export class SyncWorkload {
       );
     }
     this.#highestToken.set(name, Math.max(this.tokenBefore(name), token));
-    if (!client.isAlive) return;
+    if (!this.trustsClocks || !client.isAlive) return;
     let permits = 1;
     for (const other of this.#clients) {
       if (other === client || !other.isAlive) continue;
@@ -356,7 +358,7 @@ export class WorkloadClient {
     const { name, isCounter } = this.workload.registerName();
     if (isRead) {
       const id = this.#note({ kind: 'register', name, input: { kind: 'read' } });
-      const isLeaseEnough = random.isLucky(0.5);
+      const isLeaseEnough = random.isLucky(0.5) && this.workload.trustsClocks;
       this.#step({ kind: 'ask', id, question: { kind: 'read', name }, isLeaseEnough });
       return;
     }

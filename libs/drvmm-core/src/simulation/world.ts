@@ -22,7 +22,7 @@ export interface SimulatedNode {
   life: number;
   /** Its clock: offset + rate times the true time. */
   readonly rate: number;
-  readonly offsetMs: number;
+  offsetMs: number;
   /** It does nothing until then: a pause of its host. */
   pausedUntilMs: number;
 }
@@ -77,6 +77,13 @@ export class World {
     if (this.violations.length < MAX_VIOLATIONS) {
       this.violations.push(`at ${(this.nowMs / 1000).toFixed(3)} s, event ${this.events}: ${what}`);
     }
+  }
+
+  /** Forward at once; or, since a monotonic clock never goes back, by standing still while its host is suspended. */
+  jumpClock(node: SimulatedNode, byMs: number): void {
+    if (this.nowMs < node.pausedUntilMs || !node.isUp) return;
+    node.offsetMs += byMs * node.rate;
+    if (byMs < 0) node.pausedUntilMs = this.nowMs - byMs;
   }
 
   localMs(node: SimulatedNode): number {

@@ -297,8 +297,8 @@ describe('two releases on one link', () => {
 
   it('speak the greatest version that both know, and ask for nothing beyond it', () => {
     expect(join()).toEqual([
-      ['version 2', 'asked'],
-      ['version 2', 'renew'],
+      ['version 3', 'asked'],
+      ['version 3', 'renew'],
     ]);
     expect(join([1, 1], undefined)).toEqual([['version 1'], ['version 1']]);
     expect(join([1, 5], [2, 3])).toEqual([

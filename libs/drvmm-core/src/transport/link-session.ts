@@ -29,9 +29,9 @@ const WRITE_BYTES = 256 * 1024;
 
 /**
  * Versions of what containers say to each other, so that two releases of one DRVM can live together while it is upgraded:
- * the greater of a release is spoken where both know it. 2: Renew; Relay, AwaitBind and non-blocking sends of IPC.
+ * the greater of a release is spoken where both know it. 2: Renew; Relay, AwaitBind and non-blocking sends of IPC. 3: Chase.
  */
-export const LINK_VERSIONS: readonly [least: number, most: number] = [1, 2];
+export const LINK_VERSIONS: readonly [least: number, most: number] = [1, 3];
 const RENEWAL_SINCE = 2;
 
 /** What the session asks of its shell. None of it may call the session back at once, besides sendIpc and sendControl. */

@@ -1,5 +1,11 @@
 import { randomBytes } from 'node:crypto';
-import { type AddressInfo, connect as connectPlain, type OnReadOpts } from 'node:net';
+import {
+  type AddressInfo,
+  connect as connectPlain,
+  createServer as createPlainServer,
+  type OnReadOpts,
+  type Server as PlainServer,
+} from 'node:net';
 import { performance } from 'node:perf_hooks';
 import { connect, createServer, type Server, type TLSSocket } from 'node:tls';
 import { type ContainerPeer, DrvsError, type FramePipe, RpcPeer } from '@drvs/contracts';
@@ -35,6 +41,10 @@ export const LEFT_DRVM = 'left the DRVM';
 export function containerName(drvmId: string, index: number): string {
   return `drvs:${drvmId}:${index}`;
 }
+
+/** In Linux's abstract namespace: no file to clean up, and gone with its process. Anybody may take such a name; TLS says who did. */
+const unixSocketName = (drvmId: string, index: number, port: number): string =>
+  `\0${containerName(drvmId, index)}:${port}`;
 
 /** One peer: its session, the present connection, and (if this side dials) its address. */
 class Peer {
@@ -106,6 +116,7 @@ class TlsTransport implements Transport {
   #receivedBytes = 0;
   readonly #refusals = { connections: 0, streams: 0 };
   #server: Server | null = null;
+  #unixServer: PlainServer | null = null;
   #ticker: NodeJS.Timeout | null = null;
   #lastTickMs = 0;
   #isClosed = false;
@@ -180,10 +191,21 @@ class TlsTransport implements Transport {
         resolve();
       });
     });
+    if (this.#options.prefersUnixSocket && process.platform === 'linux') this.#listenOnUnixSocket(server);
     this.#lastTickMs = performance.now();
     const everyMs = Math.min(500, Math.max(10, this.#lostAfterMs / 12));
     this.#ticker = setInterval(() => this.#tick(everyMs), everyMs);
     for (const peer of this.#peers.values()) this.#dial(peer);
+  }
+
+  #listenOnUnixSocket(secure: Server): void {
+    const { drvmId, index } = this.#options;
+    const server = createPlainServer((socket) => secure.emit('connection', socket));
+    server.maxConnections = MAX_CONNECTIONS;
+    server.on('error', ({ code }: NodeJS.ErrnoException) =>
+      console.error(`transport: no Unix socket (${code}); peers on this host come over TCP`),
+    );
+    this.#unixServer = server.listen(unixSocketName(drvmId, index, this.port));
   }
 
   setPeers(peers: readonly ContainerPeer[]): void {
@@ -222,8 +244,8 @@ class TlsTransport implements Transport {
     if (this.#gateTimer !== null) clearTimeout(this.#gateTimer);
     for (const peer of [...this.#peers.values()]) this.#remove(peer, 'this container stops');
     for (const socket of this.#unproved) socket.destroy();
-    const server = this.#server;
-    if (server?.listening) await new Promise<void>((resolve) => server.close(() => resolve()));
+    const servers = [this.#server, this.#unixServer].filter((server) => server?.listening);
+    await Promise.all(servers.map((server) => new Promise((resolve) => server!.close(resolve))));
   }
 
   #peer(index: number): Peer {
@@ -332,8 +354,8 @@ class TlsTransport implements Transport {
     });
   }
 
-  /** One attempt; `failed` when it came to nothing. */
-  #connect(peer: Peer, failed: () => void): void {
+  /** One attempt, at the peer's Unix socket and then at its port; `failed` when it came to nothing. */
+  #connect(peer: Peer, failed: () => void, isLocal = this.#unixServer !== null): void {
     const { drvmId } = this.#options;
     const { key, certificate, authority } = this.#identity;
     const generation = this.#generation;
@@ -346,7 +368,7 @@ class TlsTransport implements Transport {
       },
     };
     const socket = connect({
-      ...peer.address!,
+      ...(isLocal ? { path: unixSocketName(drvmId, peer.index, peer.address!.port) } : peer.address!),
       ...{ onread },
       key,
       cert: certificate,
@@ -366,9 +388,13 @@ class TlsTransport implements Transport {
       clearTimeout(giveUp);
       this.#unproved.delete(socket);
       if (peer.retryTimer === giveUp) peer.retryTimer = null;
-      failed();
+      const isWanted = !this.#isClosed && peer.address !== null && peer.retryTimer === null;
+      if (isLocal && isWanted) this.#connect(peer, failed, false);
+      else failed();
     };
-    socket.on('error', (error) => this.#refused(peer, error));
+    socket.on('error', (error) => {
+      if (!isLocal) this.#refused(peer, error);
+    });
     socket.once('close', retry);
     socket.once('secureConnect', () => {
       clearTimeout(giveUp);

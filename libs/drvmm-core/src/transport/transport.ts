@@ -20,6 +20,8 @@ export interface TransportOptions extends TransportIdentity {
   readonly listen: { readonly host: string; readonly port: number };
   /** A peer that is not heard for this long is lost. Default 6,000. */
   readonly lostAfterMs?: number;
+  /** Peers on this host that say so too are reached over a Unix socket, under the same TLS. Linux only. */
+  readonly prefersUnixSocket?: boolean;
 }
 
 export interface TransportEvents {

@@ -1,31 +1,16 @@
-import {
-  AMF_DONE,
-  AMF_NOREPLY,
-  AMF_VALID,
-  ANY,
-  type AsynchronousMessage,
-  type Endpoint,
-  formatEndpoint,
-  GRANT_READ,
-  GRANT_WRITE,
-  type GrantMemory,
-  IpcKernel,
-  Message,
-  makeEndpoint,
-  NOTIFY_MESSAGE,
-  OK,
-  type Owner,
-  PEER_PRIVILEGES,
-  PM,
-  SERVER_PRIVILEGES,
-  SUSPENDED,
-  SYSTASK,
-  statusName,
-  VFS,
-} from '@drvs/drvmm-core';
+import { AMF_DONE, AMF_NOREPLY, AMF_VALID, type AsynchronousMessage } from '../ipc/asynchronous-sends.js';
+import { ANY, type Endpoint, formatEndpoint, makeEndpoint, PM, SYSTASK, VFS } from '../ipc/endpoint.js';
+import { OK, SUSPENDED, statusName } from '../ipc/errors.js';
+import { FrameKind } from '../ipc/frame.js';
+import { IpcKernel, type IpcKernelOptions } from '../ipc/kernel.js';
+import { Message, NOTIFY_MESSAGE } from '../ipc/message.js';
+import { GRANT_READ, GRANT_WRITE, type GrantMemory, type Owner } from '../ipc/owner.js';
+import { PEER_PRIVILEGES, SERVER_PRIVILEGES } from '../ipc/privileges.js';
 
-/** mulberry32: small, and the same everywhere. */
-export function randomFrom(seed: number): () => number {
+export type CreateKernel = (options: IpcKernelOptions) => IpcKernel;
+
+/** mulberry32: the seeds that are kept as tests are of this generator. */
+function randomFrom(seed: number): () => number {
   let state = seed;
   return () => {
     state = (state + 0x6d2b79f5) | 0;
@@ -38,9 +23,7 @@ export function randomFrom(seed: number): () => number {
 const MEMORY_BYTES = 140_000;
 /** This part of a guest's memory never changes; the rest takes writes. */
 const CONSTANT_BYTES = 70_000;
-/** Kinds of frames, as on the wire. */
-const NOTIFY_FRAME = 3;
-const RETURNED_FRAME = 15;
+const CHASE_EVERY_STEPS = 100;
 const REQUEST = 1;
 const REPLY = 2;
 /** Word 5 of a request that PM hands on to VFS. */
@@ -107,6 +90,7 @@ export class IpcWorld {
     readonly seed: number,
     readonly nodes: number,
     guests: number,
+    readonly createKernel: CreateKernel = (options) => new IpcKernel(options),
   ) {
     this.random = randomFrom(seed);
     for (let index = 0; index < nodes; index++) this.kernels.push(this.makeKernel(index));
@@ -121,7 +105,7 @@ export class IpcWorld {
   }
 
   fail(text: string): never {
-    throw new Error(`seed ${this.seed}: ${text}`);
+    throw new Error(text);
   }
 
   below(limit: number): number {
@@ -129,7 +113,7 @@ export class IpcWorld {
   }
 
   makeKernel(index: number): IpcKernel {
-    const kernel = new IpcKernel({
+    const kernel = this.createKernel({
       index,
       nowMs: () => this.time,
       network: {
@@ -284,6 +268,19 @@ export class IpcWorld {
       if ((this.received.get(`${from}>${to}`) ?? 0) < number) {
         this.fail(
           `message ${number} of ${formatEndpoint(from)} to ${formatEndpoint(to)} ended well, never arrived`,
+        );
+      }
+    }
+  }
+
+  /** A guest is bound where it lives and nowhere else; while it moves, in one place at most; when it is dead, nowhere. */
+  checkOwners(): void {
+    for (const { endpoint, node, isAlive, isMoving } of this.guests) {
+      for (const kernel of this.kernels) {
+        const isOwner = isAlive && kernel.index === node;
+        if (kernel.isBound(endpoint) === isOwner || (isOwner && isMoving)) continue;
+        this.fail(
+          `one owner: ${formatEndpoint(endpoint)} of ${node} is ${isOwner ? 'not ' : ''}bound at ${kernel.index}`,
         );
       }
     }
@@ -630,7 +627,7 @@ export class IpcWorld {
 
   /** A notification on its way to or through the dead container is gone with it. */
   excuseNotification(frame: Uint8Array): void {
-    const isNotify = frame[0] === NOTIFY_FRAME || frame[0] === RETURNED_FRAME;
+    const isNotify = frame[0] === FrameKind.Notify || frame[0] === FrameKind.Returned;
     const view = new DataView(frame.buffer, frame.byteOffset, frame.length);
     if (isNotify) this.notifiedAt.delete(`${view.getInt32(4, true)}>${view.getInt32(8, true)}`);
   }
@@ -689,7 +686,7 @@ export class IpcWorld {
 
   // ── the run ──────────────────────────────────────────────────────────────────────────────────────────────────
 
-  run(steps: number, faults: { deaths: boolean; cuts: boolean; crashes: boolean }): void {
+  run(steps: number, faults: { deaths: boolean; cuts: boolean; crashes: boolean; chases?: boolean }): void {
     let generation = 1;
     for (let i = 0; i < steps; i++) {
       this.time++;
@@ -717,6 +714,9 @@ export class IpcWorld {
       } else if (dice < 0.995 && faults.cuts) this.cutLink();
       else if (dice < 0.997 && faults.crashes) this.crash();
       for (const kernel of this.kernels) if (kernel.nextDeadlineMs <= this.time) kernel.expire();
+      if (faults.chases && i % CHASE_EVERY_STEPS === 0)
+        for (const kernel of this.kernels) kernel.chaseDeadlocks();
+      this.checkOwners();
       this.checkArrived();
     }
     this.drain();
@@ -756,7 +756,9 @@ export class IpcWorld {
           );
         }
       }
-      this.kernels[waiting[0]!.node]!.cancel(waiting[0]!.endpoint);
+      for (const kernel of this.kernels) kernel.chaseDeadlocks();
+      while (this.deliver());
+      if (waiting.every(({ doing }) => doing !== 'nothing')) this.fail('a circle of senders is not found');
     }
     this.fail('it never comes to rest');
   }
