@@ -1,5 +1,6 @@
 // Runs the benchmarks, one after another (they would take each other's time), and prints each figure as a ratio to a peer
 // that ran in turn with ours. `npm run bench` all, `npm run bench -- migration ipc` some, `-- --list` their names.
+// `consensus/lock,put` runs parts of one that has parts; flags such as --json are handed on.
 import { spawnSync } from 'node:child_process';
 import { readdirSync } from 'node:fs';
 import { dirname, join } from 'node:path';
@@ -17,20 +18,22 @@ const known = new Map(
     .map((entry) => [entry.name.replace(/\.mjs$/, ''), join(folder, entry.name, entryOf(entry))]),
 );
 
-const wanted = process.argv.slice(2);
-if (wanted.includes('--list')) {
+const words = process.argv.slice(2);
+const flags = words.filter((word) => word.startsWith('--'));
+const wanted = words.filter((word) => !flags.includes(word)).map((word) => word.split(/[/,]/));
+if (flags.includes('--list')) {
   console.log([...known.keys()].join('\n'));
   process.exit(0);
 }
-const unknown = wanted.filter((name) => !known.has(name));
+const unknown = wanted.map(([name]) => name).filter((name) => !known.has(name));
 if (unknown.length > 0) {
   console.error(`There is no benchmark ${unknown.join(', ')}. There are: ${[...known.keys()].join(', ')}.`);
   process.exit(2);
 }
 let failed = 0;
-for (const name of wanted.length > 0 ? wanted : known.keys()) {
+for (const [name, ...parts] of wanted.length > 0 ? wanted : known.keys().map((name) => [name])) {
   console.error(`\n${name}`);
-  const { status } = spawnSync(process.execPath, [known.get(name)], { stdio: 'inherit' });
+  const { status } = spawnSync(process.execPath, [known.get(name), ...parts, ...flags], { stdio: 'inherit' });
   if (status !== 0) failed++;
 }
 process.exit(failed === 0 ? 0 : 1);

@@ -1,16 +1,14 @@
 // Erlang distribution over TLS as a peer: two nodes with certificates, a process that answers what it gets, and callers that
 // measure. Not installed (Debian: erlang-base, erlang-ssl): absent.
-import { execFile, execFileSync, spawn } from 'node:child_process';
+import { execFileSync, spawn } from 'node:child_process';
+import { once } from 'node:events';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { promisify } from 'node:util';
-
-const run = promisify(execFile);
 
 const PROGRAM = `
 -module(echo).
--export([serve/0, measure/1]).
+-export([serve/0, measure/0]).
 
 serve() ->
     register(echo, self()),
@@ -23,42 +21,28 @@ loop() ->
     end,
     loop().
 
-measure([Node, Bytes, One, Many, Outstanding]) ->
-    case net_adm:ping(list_to_atom(Node)) of
-        pong -> ok;
-        pang -> io:format(standard_error, "the nodes do not hear each other~n", []), halt(1)
-    end,
-    To = {echo, list_to_atom(Node)},
-    Body = binary:copy(<<7>>, list_to_integer(Bytes)),
-    _ = times(To, Body, list_to_integer(One)),
-    Times = lists:sort(times(To, Body, list_to_integer(One))),
-    P50 = lists:nth(length(Times) div 2, Times),
-    Calls = list_to_integer(Many),
+% For each line "callers milliseconds": one turn, and a line with its median in microseconds and its calls per millisecond.
+measure() ->
+    pong = net_adm:ping('echo@127.0.0.1'),
+    io:format("ready~n"),
+    turns({echo, 'echo@127.0.0.1'}, binary:copy(<<7>>, 64)).
+
+turns(To, Body) ->
+    {ok, [Callers, Ms]} = io:fread("", "~d ~d"),
     Began = erlang:monotonic_time(nanosecond),
-    flood(To, Body, Calls, list_to_integer(Outstanding)),
+    [To ! {self(), Began, Body} || _ <- lists:seq(1, Callers)],
+    Times = go(To, Body, Began + Ms * 1000000, Callers, []),
     Took = erlang:monotonic_time(nanosecond) - Began,
-    io:format("~p ~p~n", [P50 / 1000, Calls * 1.0e6 / Took]),
-    halt(0).
+    P50 = lists:nth(length(Times) div 2 + 1, lists:sort(Times)),
+    io:format("~p ~p~n", [P50 / 1000, length(Times) * 1.0e6 / Took]),
+    turns(To, Body).
 
-times(_, _, 0) -> [];
-times(To, Body, N) ->
-    Ref = make_ref(),
-    Began = erlang:monotonic_time(nanosecond),
-    To ! {self(), Ref, Body},
-    receive {Ref, _} -> ok end,
-    [erlang:monotonic_time(nanosecond) - Began | times(To, Body, N - 1)].
-
-flood(To, Body, Calls, Outstanding) ->
-    Ref = make_ref(),
-    [To ! {self(), Ref, Body} || _ <- lists:seq(1, Outstanding)],
-    go(To, Body, Ref, Calls - Outstanding, Outstanding).
-
-go(_, _, _, 0, 0) -> ok;
-go(To, Body, Ref, 0, Waiting) ->
-    receive {Ref, _} -> go(To, Body, Ref, 0, Waiting - 1) end;
-go(To, Body, Ref, Left, Waiting) ->
-    receive {Ref, _} -> To ! {self(), Ref, Body} end,
-    go(To, Body, Ref, Left - 1, Waiting).
+go(_, _, _, 0, Times) -> Times;
+go(To, Body, Until, Waiting, Times) ->
+    receive {Sent, _} -> ok end,
+    Now = erlang:monotonic_time(nanosecond),
+    Left = if Now < Until -> To ! {self(), Now, Body}, Waiting; true -> Waiting - 1 end,
+    go(To, Body, Until, Left, [Now - Sent | Times]).
 `;
 
 /** TLS 1.3, as ours; the client's certificate is looked at. (Names of nodes are none that a certificate can have.) */
@@ -81,7 +65,7 @@ async function secured(authority, folder) {
   return ['-proto_dist', 'inet_tls', '-ssl_dist_optfile', optionsPath];
 }
 
-/** @returns {measure(bytes, one, many, outstanding, cpu), stop()}, or null where Erlang is not installed */
+/** @returns {pids, measure(callers, turnMs), stop()}, or null where Erlang is not installed */
 export async function startErlang(authority) {
   const folder = mkdtempSync(join(tmpdir(), 'drvs-bench-erlang-'));
   // (Its port mapper and cookie are the benchmark's own.)
@@ -105,30 +89,35 @@ export async function startErlang(authority) {
   }
   const tls = await secured(authority, folder);
   const shared = ['-noshell', '-setcookie', 'drvs-bench', '-pa', folder, ...tls];
-  const server = spawn('erl', ['-name', 'echo@127.0.0.1', ...shared, '-run', 'echo', 'serve'], {
-    env,
-    stdio: ['ignore', 'pipe', 'inherit'],
-  });
-  await new Promise((resolve, reject) => {
-    server.stdout.once('data', resolve);
-    server.once('exit', (code) => reject(new Error(`erl ended with ${code}`)));
-  });
+  const start = async (name, entry) => {
+    const node = spawn('erl', ['-name', `${name}@127.0.0.1`, ...shared, '-run', 'echo', entry], {
+      env,
+      cwd: folder,
+      stdio: ['pipe', 'pipe', 'inherit'],
+    });
+    process.once('exit', () => node.kill('SIGKILL'));
+    await new Promise((resolve, reject) => {
+      node.stdout.once('data', resolve);
+      node.once('exit', (code) => reject(new Error(`erl ended with ${code}`)));
+    });
+    return node;
+  };
+  const server = await start('echo', 'serve');
+  const caller = await start('caller', 'measure');
   return {
-    pid: server.pid,
-    /** p50 in µs and round trips per ms. `cpu`: on this core alone, or null. Our own links live on meanwhile. */
-    async measure(bytes, one, many, outstanding, cpu) {
-      const args = ['-name', 'caller@127.0.0.1', ...shared, '-run', 'echo', 'measure', 'echo@127.0.0.1'];
-      const erl = ['erl', ...args, ...[bytes, one, many, outstanding].map(String)];
-      const [program, ...rest] = cpu === null ? erl : ['taskset', '-c', String(cpu), ...erl];
-      const { stdout } = await run(program, rest, { env });
-      const [p50, rate] = stdout.trim().split(' ').map(Number);
+    pids: [server.pid, caller.pid],
+    /** Of 64 bytes: p50 in µs and round trips per ms. */
+    async measure(callers, turnMs) {
+      caller.stdin.write(`${callers} ${turnMs}\n`);
+      const [line] = await once(caller.stdout, 'data');
+      const [p50, rate] = String(line).trim().split(' ').map(Number);
       return { p50, rate };
     },
     async stop() {
-      server.removeAllListeners('exit');
-      const gone = new Promise((resolve) => server.once('exit', resolve));
-      server.kill('SIGKILL');
-      await gone;
+      for (const node of [caller, server]) {
+        node.kill('SIGKILL');
+        await once(node, 'exit');
+      }
       execFileSync('epmd', ['-kill'], { env, stdio: 'ignore' });
       clean();
     },

@@ -89,6 +89,9 @@ export async function startEtcd(authority) {
   }
   return {
     call,
+    get pids() {
+      return [...running.values()].map(({ pid }) => pid);
+    },
     /** The member that leads. */
     async leader() {
       for (let i = 0; i < MEMBERS; i++) {

@@ -8,7 +8,7 @@ import { freePort } from './ports.mjs';
 
 /**
  * With an authority it is behind TLS with certificates on both sides, else it has a `url`.
- * @returns {Promise<{ client: Redis, url: string | null, stop(): Promise<void> } | null>}
+ * @returns {Promise<{ client: Redis, pids: number[], url: string | null, stop(): Promise<void> } | null>}
  */
 export async function startRedis(authority = null) {
   if (spawnSync('redis-server', ['--version']).status !== 0) return null;
@@ -31,6 +31,7 @@ export async function startRedis(authority = null) {
   await client.ping();
   return {
     client,
+    pids: [child.pid],
     url: secure ? null : `redis://127.0.0.1:${port}`,
     async stop() {
       client.disconnect();

@@ -9,7 +9,8 @@ export const quantile = (values, part) =>
 
 const spread = (values) => ({ median: median(values), min: Math.min(...values), max: Math.max(...values) });
 
-const digits = (value) => (Math.abs(value) >= 100 ? value.toFixed(0) : value.toPrecision(3));
+const digits = (value) =>
+  Math.abs(value) >= 100 || Number.isInteger(value) ? value.toFixed(0) : value.toPrecision(3);
 const inWords = ({ median: middle, min, max }) =>
   min === max ? digits(middle) : `${digits(middle)} [${digits(min)}..${digits(max)}]`;
 
@@ -50,9 +51,10 @@ export class Report {
     return row;
   }
 
-  /** Prints; with --json one JSON value on standard output and nothing else there. */
+  /** Standard output gets the table, in Markdown, or with --json one JSON value; and nothing else. */
   end() {
     if (process.argv.includes('--json')) console.log(JSON.stringify(this.#rows, null, 2));
+    else console.log(`\n${tableOf(this.#rows)}`);
     const judged = this.#rows.filter(({ verdict }) => verdict !== null);
     const missed = judged.filter(({ verdict }) => verdict === 'missed');
     console.error(`\n${judged.length - missed.length} of ${judged.length} targets met`);
@@ -60,11 +62,27 @@ export class Report {
   }
 }
 
+const targetOf = ({ least, most }) => (least === undefined ? `≤ ${most}` : `≥ ${least}`);
+
+function tableOf(rows) {
+  const head = ['what', 'ours', 'peer', 'ratio', 'wanted'];
+  const body = rows.map(({ name, unit, ours, peer, peers, ratios, wanted, verdict }) => [
+    name,
+    `${inWords(ours)} ${unit}`,
+    peers ? `${peer}: ${digits(peers.median)} ${unit}` : '',
+    ratios ? inWords(ratios) : '',
+    wanted ? `${targetOf(wanted)}: ${verdict}` : '',
+  ]);
+  const widths = head.map((_, at) => Math.max(...[head, ...body].map((cells) => cells[at].length)));
+  return [head, widths.map((width) => '-'.repeat(width)), ...body]
+    .map((cells) => `| ${cells.map((cell, at) => cell.padEnd(widths[at])).join(' | ')} |`)
+    .join('\n');
+}
+
 function lineOf({ name, unit, ours, peer, peers, ratios, wanted, verdict }) {
   const parts = [`${name}: ${inWords(ours)} ${unit}`];
   if (peers) parts.push(`${peer} ${inWords(peers)}`);
   if (ratios) parts.push(`ratio ${inWords(ratios)}`);
-  if (wanted)
-    parts.push(`${wanted.least !== undefined ? `≥ ${wanted.least}` : `≤ ${wanted.most}`}: ${verdict}`);
+  if (wanted) parts.push(`${targetOf(wanted)}: ${verdict}`);
   return parts.join(', ');
 }
