@@ -291,6 +291,23 @@ describe('the network', () => {
   });
 });
 
+describe('weight, pinning and disk rate', () => {
+  it('are set by a supra-administrator and read by the department', async () => {
+    (await create(small('a', { nodes: ['node1'] }))).expect(202);
+    const admin = await api.clientFor('tenant-admin', 'fisica');
+    (await admin.patch('/drvms/a/limits', { cpuWeight: 9_000 })).expect(403);
+    (await admin.post('/drvms/a/rotate-keys')).expect(403);
+    (await api.admin.patch('/drvms/a/limits', { diskMiBps: 0 })).expect(400);
+    (await api.admin.patch('/drvms/a/limits', { cpuWeight: 20, cpus: [3, 1, 3] })).expect(200);
+    expect((await admin.get('/drvms/a/limits')).expect(200)).toMatchObject({
+      cpuWeight: 20,
+      cpus: [1, 3],
+      diskMiBps: null,
+      slices: [{ node: 'node1', load: null }],
+    });
+  });
+});
+
 describe('candidates', () => {
   const ask = { tenant: 'fisica', cpu: 1, memoryMiB: 800, diskGiB: 0, nodes: 2 };
 

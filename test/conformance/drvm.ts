@@ -101,9 +101,13 @@ export class Drvm {
   }
 
   /** Gives a container other limits as it runs; those not named are what they were at first. */
-  async limit(index: number, limits: Partial<ResourceAmounts>): Promise<void> {
+  async limit(
+    index: number,
+    limits: Partial<ResourceAmounts>,
+    tuning?: ContainerSpec['tuning'],
+  ): Promise<void> {
     this.#generation++;
-    await this.call('container.update', this.#specOf(index, limits), { at: index });
+    await this.call('container.update', { ...this.#specOf(index, limits), tuning }, { at: index });
   }
 
   /** These devices of the node are the DRVM's from now on, and no others. */

@@ -2,7 +2,7 @@ import { chmod, mkdir, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
-import type { DrvmView, MigrationResult, NodeView, ProcessRow } from '@drvs/contracts';
+import type { DrvmLimitsView, DrvmView, MigrationResult, NodeView, ProcessRow } from '@drvs/contracts';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { cCompiler, compileC } from '../support/c-program.js';
 import { runUnderNodeWasi } from '../support/node-wasi.js';
@@ -145,6 +145,18 @@ describe('a cluster of three nodes, as ./drvs up makes it', () => {
       const left = (await processes('aula')).map((row) => row.pid);
       return started.every(({ pid }) => !left.includes(pid));
     });
+  });
+
+  it('takes new keys and other limits while its program runs, and tells its load', async () => {
+    const [demo] = await processes('aula');
+    const rotate = () => stack.json<{ fingerprint: string }>('drvm', 'rotate-keys', 'aula');
+    expect(await rotate()).not.toEqual(await rotate());
+    const limits = (...flags: string[]) => stack.json<DrvmLimitsView>('drvm', 'limits', 'aula', ...flags);
+    expect(await limits('--cpus', '0-1', '--disk-rate', '50')).toMatchObject({ cpus: [0, 1], diskMiBps: 50 });
+    const { slices, ...after } = await limits('--cpus', 'default');
+    expect(after).toMatchObject({ cpus: null, cpuWeight: null, diskMiBps: 50 });
+    expect(slices.some(({ load }) => load!.ipcLatencyUs > 0)).toBe(true);
+    expect((await processes('aula'))[0]).toMatchObject({ pid: demo!.pid, startedAt: demo!.startedAt });
   });
 
   it('keeps files that every node sees the same', async () => {

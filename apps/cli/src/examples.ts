@@ -37,6 +37,12 @@ const EXAMPLES: Readonly<Record<string, readonly string[]>> = {
     'drvs drvm network aula --outbound internet --publish node1:8080:80',
     'drvs drvm network aula --no-outbound --unpublish node1:8080',
   ],
+  'drvm limits': [
+    'drvs drvm limits aula',
+    'drvs drvm limits aula --cpus 0-3 --disk-rate 50',
+    'drvs drvm limits aula --disk-rate default',
+  ],
+  'drvm rotate-keys': ['drvs drvm rotate-keys aula'],
   'drvm mend': ['drvs drvm mend aula'],
   'node maintain': [
     'drvs node maintain node1 node2 node3 --rolling --run ./update.sh',

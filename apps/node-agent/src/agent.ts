@@ -258,6 +258,7 @@ export class Agent {
         return work(parsed.data as z.output<(typeof AgentMethods)[M]['params']>, context);
       });
     serve('drvm.prepare', ({ drvmId, index }) => supervisor.prepare(drvmId, index));
+    serve('drvm.rekey', async ({ drvmId }) => ({ certificateRequest: await supervisor.get(drvmId).rekey() }));
     serve('drvm.start', (spec) => supervisor.start(spec));
     serve('drvm.update', (spec) => supervisor.update(spec));
     serve('drvm.stop', async ({ drvmId, graceMs }) => {
@@ -293,7 +294,7 @@ export class Agent {
 
   #measure() {
     const heartbeat = this.#usage.measure(Date.now(), this.supervisor.list(), this.supervisor.diskBytes);
-    this.membership.sample({ ...heartbeat.used, pressure: heartbeat.pressure });
+    this.membership.sample(heartbeat);
     const known = this.#beats++ % KNOWN_EVERY_BEATS === 0 ? this.membership.known() : undefined;
     return { ...heartbeat, energy: this.#energy.read(), known };
   }

@@ -1,9 +1,14 @@
+import { X509Certificate } from 'node:crypto';
+import { once } from 'node:events';
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { connect } from 'node:tls';
 import { DrvsError } from '@drvs/contracts';
 import { afterEach, expect, test } from '@jest/globals';
+import { affinityOf } from './limits/affinity.js';
 import { AgentWorld, groupsOf, SMALL } from './testing/agent-process.js';
 import { until } from './testing/api-peer.js';
+import { TestAuthority } from './testing/authority.js';
 
 /** The spec of a container that runs is changed; nothing restarts. */
 
@@ -22,15 +27,17 @@ const errorOf = (promise: Promise<unknown>): Promise<DrvsError | null> =>
   );
 
 /** The limit that the host enforces; null where it has no such control group. */
-function memoryLimitOf(data: string): number | null {
+function limitOf(data: string, ...files: string[]): number | null {
   for (const folder of groupsOf(data)) {
-    for (const file of ['memory.limit_in_bytes', 'memory.max']) {
+    for (const file of files) {
       const path = join(folder, 'drvms', DRVM, file);
       if (existsSync(path)) return Number(readFileSync(path, 'utf8'));
     }
   }
   return null;
 }
+
+const memoryLimitOf = (data: string) => limitOf(data, 'memory.limit_in_bytes', 'memory.max');
 
 const keptSpec = () =>
   JSON.parse(readFileSync(join(world.folder(DRVM), 'spec.json'), 'utf8')) as { generation: number };
@@ -73,6 +80,49 @@ test('limits grow and shrink while a program runs, twice the same is once, an ol
   if (limit !== null) expect(memoryLimitOf(world.data)).toBe(240 * 1_048_576);
   const { result: rows } = await world.api.container(DRVM, 'process.list', {});
   expect(rows.map((row) => row.pid)).toEqual([pid]);
+});
+
+test('weight, pinning, key and authority change as it runs, and hold for its next process', async () => {
+  world = await AgentWorld.connected();
+  const spec = await world.spec(DRVM);
+  const osPid = (await world.api.call('drvm.start', spec, { timeoutMs: 60_000 })).result.osPid as number;
+  const next = await TestAuthority.create('the next authority');
+  const rekey = async () => (await world.api.call('drvm.rekey', { drvmId: DRVM })).result.certificateRequest;
+  const { certificate } = await next.sign(await rekey());
+  // Asked again, it keeps the key whose certificate may be on its way.
+  await rekey();
+  const keyIn = (pem: string) => new X509Certificate(pem).publicKey;
+  expect(keyIn(certificate).equals(keyIn(spec.certificate))).toBe(false);
+  const all = affinityOf(osPid);
+  const cpus = all.slice(-1);
+  const rotated = { ...spec, certificate, authorityCertificate: next.pem };
+  await world.api.call('drvm.update', {
+    ...rotated,
+    generation: 2,
+    tuning: { cpuWeight: 200, cpus, diskMiBps: null },
+  });
+  const expectAll = async (pid: number) => {
+    await until('it is pinned', () => affinityOf(pid).join() === cpus.join());
+    expect(limitOf(world.data, 'cpu.shares') ?? 2_048).toBe(2_048);
+    expect(limitOf(world.data, 'cpu.weight') ?? 200).toBe(200);
+    const socket = connect({ ...spec.peers[0], ca: next.pem, checkServerIdentity: () => undefined });
+    await once(socket, 'secureConnect');
+    socket.destroy();
+  };
+  await expectAll(osPid);
+  process.kill(osPid, 'SIGKILL');
+  await until(
+    'it runs again',
+    async () => {
+      const { state, restarts } = await world.state(DRVM);
+      return state === 'running' && restarts === 1;
+    },
+    60_000,
+  );
+  const again = (await world.state(DRVM)).osPid as number;
+  await expectAll(again);
+  await world.api.call('drvm.update', { ...rotated, generation: 3 });
+  expect(affinityOf(again)).toEqual(all);
 });
 
 test('what is in use cannot be taken: the refusal has the figures, and nothing has changed', async () => {

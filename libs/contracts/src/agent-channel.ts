@@ -9,6 +9,7 @@ import {
 } from './container-control.js';
 import { NodeCheck } from './node-check.js';
 import { NodeInventory } from './resources.js';
+import { ContainerLoad } from './tuning.js';
 
 /**
  * The channel between the API and an agent: one WebSocket that the agent opens to `GET /agent/v1/channel` with
@@ -56,6 +57,7 @@ export const ContainerState = z.object({
   /** Counted since its process started: to and from its peers. */
   network: z.object({ receivedBytes: z.number().min(0), sentBytes: z.number().min(0) }).optional(),
   refused: Refused.optional(),
+  load: ContainerLoad.optional(),
   /** Of its control group; null where the kernel does not count it. */
   pressure: Pressure.nullish(),
   /** What the limits are enforced with, for instance `cpu: cgroup-v1 (500m), memory: cgroup-v1 (512 MiB), pid+mount namespaces`. */
@@ -128,10 +130,15 @@ export const AgentMethods = {
     params: z.object({ drvmId: z.string(), index: z.int() }),
     result: z.object({ certificateRequest: z.string(), host: z.string(), port: z.int() }),
   },
+  /** A request for the certificate of a new key: of the same one, until a spec has brought that certificate. */
+  'drvm.rekey': {
+    params: z.object({ drvmId: z.string() }),
+    result: z.object({ certificateRequest: z.string() }),
+  },
   /** Keeps the spec and sees to it that the container runs under it; answers when it is up. */
   'drvm.start': { params: ContainerSpec, result: ContainerState },
   /**
-   * Keeps a newer spec and gives it to the container as it runs: limits, peers, home. Nothing restarts; one that is
+   * Keeps a newer spec and gives it to the container as it runs: limits, peers, home, certificates. Nothing restarts; one that is
    * stopped stays stopped and gets it at its next start. All of it or (with an error) nothing.
    */
   'drvm.update': { params: ContainerSpec, result: ContainerState },

@@ -1,5 +1,6 @@
 import { z } from 'zod';
 import { ResourceAmounts } from './resources.js';
+import { Tuning } from './tuning.js';
 
 /**
  * What an agent and a container say to each other over the container's control socket (RpcPeer on a Unix socket,
@@ -93,18 +94,22 @@ export const ContainerSpec = z.object({
   /** Without it there is one home, and what is there is lost with it. It never changes. */
   replication: Replication.optional(),
   limits: ResourceAmounts,
+  tuning: Tuning.optional(),
   /** Of this node. */
   devices: z.array(GivenDevice).max(DEVICES_PER_CONTAINER).optional(),
   /** Without it, programs speak with those of their own DRVM alone. */
   network: NetworkGrants.optional(),
   /** All containers of the DRVM, this one too. Their indexes may have gaps. */
   peers: z.array(ContainerPeer),
-  /** PEM. The DRVM's own authority; nobody outside this DRVM holds a certificate of it. */
+  /** PEM. The DRVM's own authority, and during a rotation the former one after it; nobody outside this DRVM holds a certificate of it. */
   authorityCertificate: z.string(),
   /** PEM, signed by the authority; the key never leaves the node. */
   certificate: z.string(),
 });
 export type ContainerSpec = z.infer<typeof ContainerSpec>;
+
+/** The certificates or keys of a PEM text, each by itself. */
+export const pemBlocks = (text: string): string[] => text.split(/(?=-----BEGIN )/);
 
 /** The DVOS processes as `ps` shows them. */
 export const ProcessRow = z.object({
@@ -286,6 +291,10 @@ export const ContainerMethods = {
       refused: Refused.default({ connections: 0, streams: 0, frames: 0 }),
       /** Of the files of the DRVM, read from the disk and written to it since it started, while it was home. */
       disk: DiskCounters.default({ readBytes: 0, writtenBytes: 0, operations: 0 }),
+      /** For how long its disk rate has made programs wait. */
+      diskHeldMs: z.number().optional(),
+      /** Messages since it started, and the latency of its requests of late. */
+      ipc: z.object({ messages: z.number(), latencyUs: z.number() }).optional(),
       /** Home, as this container knows it. */
       home: HomePlace.default({ index: 0, epoch: 0 }),
       /** Told by home of a replicated DRVM: the containers that could take its place now, and how many there should be. */

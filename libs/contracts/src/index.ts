@@ -10,5 +10,6 @@ export * from './node-check.js';
 export * from './power-views.js';
 export * from './resources.js';
 export * from './rpc.js';
+export * from './tuning.js';
 export * from './views.js';
 export * from './watch-views.js';

@@ -19,6 +19,7 @@ import { Complaints } from './complaints.js';
 import { checkUse } from './container-use.js';
 import { ROOT_UID } from './credentials.js';
 import { DEVICE_PATIENCE_MS, DeviceTask, DRIVER_FAILURES_MOST } from './devices/device-task.js';
+import { DiskGate } from './disk-gate.js';
 import {
   type ContainerOptions,
   type ContainerStatus,
@@ -66,6 +67,7 @@ const NO_TIMEOUT_MS = Number.POSITIVE_INFINITY;
 /** After a stop, reports of ends get so long to reach home. */
 const REPORTS_GRACE_MS = 2_000;
 const POLL_MS = 20;
+const CHASE_DEADLOCKS_EVERY_MS = 1_000;
 const HOME_RESTARTED = 'the DRVM’s home container was restarted';
 /** The index of no container: who is home is yet to be said. */
 const NOBODY = -1;
@@ -131,6 +133,8 @@ export class MolContainer implements DvosContainer {
   #stopping: Promise<void> | null = null;
   /** Since this process started, in all the times that it was home. */
   readonly #disk: DiskCounters = { readBytes: 0, writtenBytes: 0, operations: 0 };
+  readonly #diskGate: DiskGate;
+  readonly #chaser = setInterval(() => this.#ipc.chaseDeadlocks(), CHASE_DEADLOCKS_EVERY_MS).unref();
   readonly #complaints = new Complaints((pid, text) =>
     this.#o.emit(this.#event('process.limited', pid, this.#spec.index, text)),
   );
@@ -145,12 +149,18 @@ export class MolContainer implements DvosContainer {
     this.#ipc = new IpcKernel({
       index: spec.index,
       home: this.#record.place.index,
+      nowMs: () => performance.now(),
       network: {
         send: (peer, frame) => {
           if (!transport.sendIpc(peer, frame)) this.#inet.behind(peer);
         },
       },
     });
+    this.#diskGate = new DiskGate(
+      this.#ipc,
+      this.#disk,
+      (process, fd) => this.#seat?.storage.vfs.isStored(process, fd) ?? false,
+    );
     this.#inet = new InetTask({
       ipc: this.#ipc,
       gate: transport.gate,
@@ -207,7 +217,10 @@ export class MolContainer implements DvosContainer {
     this.#rs = new ReincarnationServer({
       ipc: this.#ipc,
       ...(options.supervision ?? SUPERVISION),
-      serve: (server, message, data) => this.#replicas.recorder.serve(server, message, data),
+      serve: (server, message, data) => {
+        if (this.#diskGate.admits(server.endpoint, message, data))
+          this.#replicas.recorder.serve(server, message, data);
+      },
       cancelled: (server, caller) => this.#replicas.recorder.cancelled(server, caller),
       released: () => this.#replicas.dismiss(),
       renew: () => this.#renewServers(),
@@ -526,6 +539,7 @@ export class MolContainer implements DvosContainer {
   #setGiven(): void {
     this.#devices.setDevices(this.#nodes.nameOf(this.#spec.index), this.#spec.devices ?? []);
     this.#inet.setGrants(this.#spec.network);
+    this.#diskGate.setRate(this.#spec.tuning?.diskMiBps ?? 0);
     this.#tellNodes();
   }
 
@@ -568,6 +582,8 @@ export class MolContainer implements DvosContainer {
       network: { ...transport.sent, receivedBytes: transport.receivedBytes },
       refused: { ...transport.refused, frames: this.#ipc.counters.framesDropped },
       disk: { ...this.#disk },
+      diskHeldMs: this.#diskGate.heldMs,
+      ipc: this.#ipc.usage,
       home: this.#moves.place,
       followers: this.#replicas.followers ?? undefined,
     };
@@ -581,6 +597,8 @@ export class MolContainer implements DvosContainer {
 
   async #stop(graceMs: number): Promise<void> {
     this.#state = 'stopping';
+    clearInterval(this.#chaser);
+    this.#diskGate.setRate(0);
     this.#moves.close();
     await this.#moves.passGate();
     if (this.#seat !== null) await this.#seat.home.stopAll(graceMs);

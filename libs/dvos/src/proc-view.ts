@@ -70,6 +70,7 @@ export async function lookAtAll(
         state: state === 'alive' ? (now?.state ?? 'running') : state === 'ended' ? 'zombie' : state,
         cpuMs: now?.cpuMs ?? entry.cpuMs,
         memoryBytes: now?.memoryBytes ?? entry.memoryBytes,
+        ipc: now?.ipc,
         nice: entry.terms.nice,
       };
     }),

@@ -30,12 +30,15 @@ interface Row {
   is_busy: boolean;
 }
 
+/** SQL: something is changing the DRVM `d`. */
+export const IS_BUSY = `EXISTS (SELECT FROM operation o WHERE o.drvm_id = d.id AND o.state IN ('queued', 'running') AND o.kind LIKE 'drvm.%')
+  OR EXISTS (SELECT FROM slice_change c WHERE c.drvm_id = d.id AND c.ended_at IS NULL)`;
+
 const SLICES = {
   name: 'expected-slices',
   text: `SELECT s.node_id::text, s.slice_index, s.spec_generation::text, s.certificate, d.id::text, d.name, d.state::text,
       d.wanted_state::text,
-      EXISTS (SELECT FROM operation o WHERE o.drvm_id = d.id AND o.state IN ('queued', 'running') AND o.kind LIKE 'drvm.%')
-        OR EXISTS (SELECT FROM slice_change c WHERE c.drvm_id = d.id AND c.ended_at IS NULL) AS is_busy
+      ${IS_BUSY} AS is_busy
     FROM slice s JOIN drvm d ON d.id = s.drvm_id WHERE s.node_id = ANY($1::uuid[])`,
 };
 

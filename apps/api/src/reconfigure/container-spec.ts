@@ -5,6 +5,7 @@ import {
   DvosKind,
   type GivenDevice,
   type ResourceAmounts,
+  type Tuning,
 } from '@drvs/contracts';
 import type { Prisma } from '../gen/client.js';
 
@@ -40,6 +41,7 @@ export function specOf(drvm: SpecifiedDrvm, index: number, limits?: ResourceAmou
     homeEpoch: drvm.homeEpoch,
     ...(drvm.replicas > 1 ? { replication: { replicas: drvm.replicas, founders: FOUNDERS } } : {}),
     limits: limits ?? heldOf(own),
+    tuning: tuningOf(drvm),
     devices: drvm.devices
       .flatMap(({ nodeId, device }) => (nodeId === own.nodeId ? givenOf(device) : []))
       .slice(0, DEVICES_PER_CONTAINER),
@@ -63,6 +65,12 @@ export function specOf(drvm: SpecifiedDrvm, index: number, limits?: ResourceAmou
     certificate: own.certificate,
   };
 }
+
+export const tuningOf = ({ cpuWeight, pinnedCpus, diskMiBps }: SpecifiedDrvm): Tuning => ({
+  cpuWeight,
+  cpus: pinnedCpus.length > 0 ? pinnedCpus : null,
+  diskMiBps,
+});
 
 /** Programs see devices with a file of their own on the host; others are given in the ledger alone. */
 export function givenOf(device: SpecifiedDrvm['devices'][number]['device']): GivenDevice[] {

@@ -5,6 +5,7 @@ import { renderDrvm } from '../output/drvm-text.js';
 import { formatCpu, formatMiB } from '../quantities.js';
 import type { Shell } from '../shell.js';
 import { registerCreate } from './create.js';
+import { registerLimits } from './limits.js';
 import { registerNetwork } from './network.js';
 import { noWait } from './no-wait.js';
 import { registerResize } from './resize.js';
@@ -47,6 +48,7 @@ export function registerDrvm(program: Command, shell: Shell): void {
   registerResize(drvm, shell);
   registerRules(drvm, shell);
   registerNetwork(drvm, shell);
+  registerLimits(drvm, shell);
   registerSnapshots(drvm, shell);
 
   for (const [action, done] of [

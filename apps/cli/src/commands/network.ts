@@ -53,6 +53,22 @@ export function registerNetwork(drvm: Command, shell: Shell): void {
         shell.answer(await client.patch<DrvmNetworkView>(path, change), renderNetwork);
       },
     );
+
+  drvm
+    .command('rotate-keys')
+    .description('replace the keys under which its nodes speak to each other; programs go on')
+    .argument('<drvm>')
+    .action(async (name: string) => {
+      const client = await shell.client();
+      shell.answer(
+        await client.post<{ fingerprint: string }>(`${drvmPath(name)}/rotate-keys`),
+        ({ fingerprint }) =>
+          renderFacts([
+            ['DRVM', name],
+            ['New authority', fingerprint],
+          ]),
+      );
+    });
 }
 
 const parseRanges = (text: string): string[] => text.split(',').map((range) => range.trim());

@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import { KNOWN_NODES_TOLD, type KnownNode } from '@drvs/contracts';
+import { type ContainerLoad, type Heartbeat, KNOWN_NODES_TOLD, type KnownNode } from '@drvs/contracts';
 import {
   DEFAULT_SWIM_TIMING,
   LoadBoard,
@@ -33,14 +33,6 @@ const STATES = {
   [MemberState.Suspect]: 'suspect',
   [MemberState.Dead]: 'dead',
 } as const;
-
-/** What the agent measures of its node. */
-export interface Measured {
-  cpuMilli: number;
-  memoryMiB: number;
-  networkMbps: number;
-  pressure: { cpu: number; memory: number; io: number } | null | undefined;
-}
 
 interface Running {
   readonly swim: Swim;
@@ -112,16 +104,19 @@ export class Membership {
     this.#stop();
   }
 
-  sample({ cpuMilli, memoryMiB, networkMbps, pressure }: Measured): void {
+  sample({ used: { cpuMilli, memoryMiB, networkMbps }, pressure, containers }: Heartbeat): void {
+    const sum = (of: (load: ContainerLoad) => number): number =>
+      containers.reduce((total, { load }) => total + (load ? of(load) : 0), 0);
+    const ipcPerSecond = sum((load) => load.ipcPerSecond);
     const share = (percent: number | undefined): number => (percent ?? 0) * 100;
     this.#board.sample(
       {
         cpuMilli,
         memoryMiB,
-        diskKiBps: 0,
+        diskKiBps: sum((load) => load.diskKiBps),
         networkKiBps: (networkMbps * 1_000_000) / 8 / 1_024,
-        ipcPerSecond: 0,
-        ipcLatencyUs: 0,
+        ipcPerSecond,
+        ipcLatencyUs: sum((load) => load.ipcLatencyUs * load.ipcPerSecond) / Math.max(1, ipcPerSecond),
         cpuPressure: share(pressure?.cpu),
         memoryPressure: share(pressure?.memory),
         ioPressure: share(pressure?.io),

@@ -10,6 +10,7 @@ import {
   FOLDER_ARGUMENT,
   LISTEN_ARGUMENT,
 } from '../supervisor/drvm-folder.js';
+import { keyOf } from '../supervisor/key-ring.js';
 import { AgentLink } from './agent-link.js';
 
 /**
@@ -37,20 +38,29 @@ function argument(name: string): string {
 
 interface Files {
   spec: ContainerSpec;
-  key: string;
+  keyFile: string;
+  identity: ReturnType<typeof identityOf>;
   socket: string;
   data: string;
   listen: { host: string; port: number };
+}
+
+function identityOf(keyFile: string, { certificate, authorityCertificate }: ContainerSpec) {
+  const key = keyOf(readFileSync(keyFile, 'utf8'), certificate);
+  if (key === undefined) throw new Error(`${keyFile} has no key for the container's certificate`);
+  return { key, certificate, authority: authorityCertificate };
 }
 
 function readFiles(): Files {
   const folder = drvmFolder(argument(FOLDER_ARGUMENT));
   const listen = argument(LISTEN_ARGUMENT);
   const colon = listen.lastIndexOf(':');
+  const spec = ContainerSpec.parse(JSON.parse(readFileSync(folder.spec, 'utf8')));
   return {
     // Which devices it may open the agent says once it is up.
-    spec: { ...ContainerSpec.parse(JSON.parse(readFileSync(folder.spec, 'utf8'))), devices: [] },
-    key: readFileSync(folder.key, 'utf8'),
+    spec: { ...spec, devices: [] },
+    keyFile: folder.key,
+    identity: identityOf(folder.key, spec),
     socket: folder.socket,
     data: folder.data,
     listen: { host: listen.slice(0, colon), port: Number(listen.slice(colon + 1)) },
@@ -65,12 +75,18 @@ async function run(files: Files): Promise<void> {
     index: spec.index,
     incarnation,
     listen: files.listen,
-    key: files.key,
-    certificate: spec.certificate,
-    authority: spec.authorityCertificate,
+    prefersUnixSocket: true,
+    ...files.identity,
   });
+  let { identity } = files;
+  const rotate = (next: ContainerSpec): void => {
+    if (next.certificate === identity.certificate && next.authorityCertificate === identity.authority) return;
+    identity = identityOf(files.keyFile, next);
+    transport.rotate(identity);
+  };
   const link: AgentLink = new AgentLink(async (method, params, context) => {
     const answer = await container.call(method, params, context);
+    if (method === 'container.update') rotate(ContainerSpec.parse(params));
     // Answered first, ended then: the agent's call must not end with the connection.
     if (method === 'container.stop') setTimeout(() => end(CONTAINER_EXIT.done, 'stopped as asked'), 50);
     return answer;

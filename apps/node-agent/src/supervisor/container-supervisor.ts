@@ -1,5 +1,5 @@
 import { type ChildProcess, spawn } from 'node:child_process';
-import { createPrivateKey, X509Certificate } from 'node:crypto';
+import { X509Certificate } from 'node:crypto';
 import { closeSync, existsSync, openSync, readSync, renameSync, statSync, truncateSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { isDeepStrictEqual } from 'node:util';
@@ -8,17 +8,22 @@ import {
   type ContainerSpec,
   type ContainerState,
   DrvsError,
+  pemBlocks,
   type RpcContext,
   withBody,
 } from '@drvs/contracts';
+import { LoadMeter } from '../inventory/load-meter.js';
+import { pin, usableCpus } from '../limits/affinity.js';
 import type { Cgroup, CgroupTree } from '../limits/cgroup-tree.js';
 import type { Log } from '../log.js';
 import type { Privileges } from '../namespaces/privileges.js';
+import { certificateRequest, newKey } from './certificate-request.js';
 import { ContainerLink, type ContainerStatus, type LinkHooks } from './container-link.js';
 import type { DeviceAccess } from './device-access.js';
 import { API_HOST_VARIABLE } from './drvm-folder.js';
 import type { DrvmStore, Place, Runtime } from './drvm-store.js';
 import { bootId, findContainers, isAlive, type ProcessIdentity, readStat, signal } from './host-processes.js';
+import { keyOf, newestKey } from './key-ring.js';
 import { CONTAINER_PIDS_MAX, containerCommand, describeIsolation } from './launch.js';
 import type { PortHolder } from './ports.js';
 import { RestartPolicy } from './restart-policy.js';
@@ -95,6 +100,8 @@ export class ContainerSupervisor {
   #running: Running | null = null;
   /** What its process counted, also of one that has ended since: no byte is forgotten because it ended before a report. */
   #counted: Counted | null = null;
+  #meter = new LoadMeter();
+  #load: ContainerState['load'];
   #watch: { abort: AbortController; ended: Promise<void> } | null = null;
   /** Set while the watch waits before the next start. */
   #endDelay: (() => void) | null = null;
@@ -165,14 +172,6 @@ export class ContainerSupervisor {
           hint: 'Call drvm.start with this spec.',
         });
       }
-      if (
-        before.certificate !== spec.certificate ||
-        before.authorityCertificate !== spec.authorityCertificate
-      ) {
-        throw new DrvsError('StateConflict', 'a running container cannot change its certificate', {
-          hint: 'Call drvm.start with this spec: it starts the container anew.',
-        });
-      }
       this.#isUpdating = true;
       try {
         if (this.#isUp && this.#running) await this.#change(this.#running, before, spec, place);
@@ -182,6 +181,23 @@ export class ContainerSupervisor {
         this.#isUpdating = false;
       }
       return this.report();
+    });
+  }
+
+  /** A request for the certificate of its next key. The present one holds until a spec brings that certificate. */
+  rekey(): Promise<string> {
+    return this.#inTurn(() => {
+      const [ring, place] = [this.store.key(), this.store.place()];
+      if (ring === null || place === null || this.#spec === null) {
+        throw new DrvsError('StateConflict', `DRVM ${this.drvmId} was never started on this node`, {
+          hint: 'Start it with `drvs drvm start`.',
+        });
+      }
+      const present = keyOf(ring, this.#spec.certificate);
+      const next = present === newestKey(ring) ? present + newKey() : ring;
+      this.store.setKey(next);
+      this.store.handTo(this.#uid(place));
+      return certificateRequest(newestKey(next), `drvs:${this.drvmId}:${place.index}`);
     });
   }
 
@@ -236,6 +252,7 @@ export class ContainerSupervisor {
       processes: running?.status?.processes ?? 0,
       restarts: this.#restarts,
       ...this.#counted,
+      ...(running && { load: this.#load }),
       pressure: running ? (this.#group()?.pressure() ?? null) : null,
       isolation: running?.isolation ?? '',
       home: running?.status?.home ?? null,
@@ -327,6 +344,13 @@ export class ContainerSupervisor {
     if (!running.link || isDeepStrictEqual(running.applied, spec)) return;
     this.#limit(spec);
     await this.#give(running.link, spec, place);
+    await this.#applied(running, spec, place);
+  }
+
+  /** The container has taken the spec. Should pinning fail, the watch hands over the kept spec again. */
+  async #applied(running: Running, spec: ContainerSpec, place: Place): Promise<void> {
+    running.applied = null;
+    await pin(running.process.pid, usableCpus(spec.tuning?.cpus));
     running.applied = spec;
     running.isolation = this.#isolation(spec, place);
     this.#writeRuntime(running);
@@ -364,9 +388,7 @@ export class ContainerSupervisor {
         throw error;
       }
     }
-    running.applied = spec;
-    running.isolation = this.#isolation(spec, place);
-    this.#writeRuntime(running);
+    await this.#applied(running, spec, place);
   }
 
   /** With the devices that it can open; what it has no longer, it has closed when this returns. */
@@ -412,8 +434,9 @@ export class ContainerSupervisor {
 
   #limit(spec: ContainerSpec): void {
     const { cpuMilli, memoryMiB } = spec.limits;
+    const cpuWeight = spec.tuning?.cpuWeight ?? Math.min(10_000, Math.ceil(cpuMilli / 10) || 1);
     try {
-      this.#group()?.set({ cpuMilli, memoryMiB, pids: CONTAINER_PIDS_MAX });
+      this.#group()?.set({ cpuMilli, memoryMiB, cpuWeight, pids: CONTAINER_PIDS_MAX });
     } catch (error) {
       const { code, message } = error as NodeJS.ErrnoException;
       throw new DrvsError(
@@ -438,6 +461,7 @@ export class ContainerSupervisor {
     return describeIsolation(
       { privileges, uid: this.#uid(place), limits: spec.limits },
       { cpu: tree.versionOf('cpu'), memory: tree.versionOf('memory'), pids: tree.versionOf('pids') },
+      usableCpus(spec.tuning?.cpus),
     );
   }
 
@@ -640,8 +664,8 @@ export class ContainerSupervisor {
           startedAtMs: Date.now(),
           link: null,
           status: null,
-          // Its devices are handed to it when it is up.
-          applied: spec.devices?.length ? null : spec,
+          // Its devices and CPUs are handed to it when it is up.
+          applied: spec.devices?.length || spec.tuning?.cpus ? null : spec,
           exit,
         };
       }
@@ -737,6 +761,12 @@ export class ContainerSupervisor {
   }
 
   #note(status: ContainerStatus): void {
+    if (status.incarnation !== this.#counted?.incarnation) this.#meter = new LoadMeter();
+    this.#load = this.#meter.measure(
+      status,
+      (this.#spec as ContainerSpec).limits.cpuMilli,
+      performance.now(),
+    );
     this.#count(status);
     const isUp = status.state === 'running';
     this.#become(isUp ? 'running' : 'degraded', isUp ? '' : status.detail || status.state);
@@ -910,8 +940,10 @@ function checkCertificate(spec: ContainerSpec, key: string): void {
   let isOfThisAuthority: boolean;
   try {
     const certificate = new X509Certificate(spec.certificate);
-    isOfThisKey = certificate.checkPrivateKey(createPrivateKey(key));
-    isOfThisAuthority = certificate.verify(new X509Certificate(spec.authorityCertificate).publicKey);
+    isOfThisKey = keyOf(key, spec.certificate) !== undefined;
+    isOfThisAuthority = pemBlocks(spec.authorityCertificate).some((authority) =>
+      certificate.verify(new X509Certificate(authority).publicKey),
+    );
   } catch (error) {
     throw new DrvsError('InvalidInput', `the certificate cannot be read: ${(error as Error).message}`, {
       field: 'certificate',

@@ -5,7 +5,7 @@ import { join } from 'node:path';
  *
  *     <agent's data>/drvms/<drvm>/
  *         place.json      index, port, host user; made by drvm.prepare
- *         key.pem         the container's private key; it never leaves this folder
+ *         key.pem         the container's private key (key-ring.ts); it never leaves this folder
  *         spec.json       the newest ContainerSpec
  *         wanted.json     whether the container is to run
  *         runtime.json    the process that runs it now

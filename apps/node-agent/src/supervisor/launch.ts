@@ -72,6 +72,7 @@ export function containerCommand(plan: LaunchPlan): string[] {
 export function describeIsolation(
   plan: Pick<LaunchPlan, 'privileges' | 'uid' | 'limits'>,
   versions: { cpu: 1 | 2 | null; memory: 1 | 2 | null; pids: 1 | 2 | null },
+  cpus: readonly number[],
 ): string {
   const { privileges, uid, limits } = plan;
   const parts = [
@@ -82,6 +83,7 @@ export function describeIsolation(
       ? `memory: kernel of the DVOS only (${limits.memoryMiB} MiB)`
       : `memory: cgroup-v${versions.memory} (${limits.memoryMiB} MiB)`,
   ];
+  if (cpus.length > 0) parts.push(`pinned to CPUs ${cpus.join('+')}`);
   if (versions.pids !== null) parts.push(`pids: cgroup-v${versions.pids} (${CONTAINER_PIDS_MAX})`);
   parts.push(
     privileges.namespaces.length > 0 ? `${privileges.namespaces.join('+')} namespaces` : "host's namespaces",

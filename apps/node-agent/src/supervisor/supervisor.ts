@@ -6,6 +6,7 @@ import { certificateRequest, newKey } from './certificate-request.js';
 import { ContainerSupervisor, type SupervisorSettings } from './container-supervisor.js';
 import { checkDrvmId, DOOMED, DrvmStore, diskBytes } from './drvm-store.js';
 import { findContainers, signal } from './host-processes.js';
+import { newestKey } from './key-ring.js';
 
 /** DRVMs on one node at most: each is a process, a port and a folder. */
 const DRVMS_MAX = 4_096;
@@ -108,7 +109,7 @@ export class Supervisor {
     store.setPlace({ index, port, host: this.host, uid });
     if (!container) this.#open(drvmId);
     return {
-      certificateRequest: await certificateRequest(key, `drvs:${drvmId}:${index}`),
+      certificateRequest: await certificateRequest(newestKey(key), `drvs:${drvmId}:${index}`),
       host: this.host,
       port,
     };

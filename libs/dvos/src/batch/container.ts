@@ -190,6 +190,7 @@ export class BatchContainer implements DvosContainer {
       links,
       network: { ...transport.sent, receivedBytes: transport.receivedBytes },
       refused: { ...transport.refused, frames: this.#ipc.counters.framesDropped },
+      ipc: this.#ipc.usage,
       disk: { readBytes: 0, writtenBytes: 0, operations: 0 },
       home: { index: this.#spec.home, epoch: this.#spec.homeEpoch ?? 0 },
     };

@@ -45,6 +45,7 @@ export interface ProcessCounters {
   readonly state: 'running' | 'waiting' | 'stopped' | 'migrating';
   readonly cpuMs: number;
   readonly memoryBytes: number;
+  readonly ipc: { calls: number; latencyUs: number };
 }
 
 /** Whether there is such a process here, and what a signal has done to it. */
@@ -170,6 +171,7 @@ export class Kernel implements ProcessHost {
       state: stateOf(process),
       cpuMs: process.cpuMsUsed,
       memoryBytes: process.memoryBytes,
+      ipc: this.ipc.usageOf(process.endpoint),
     }));
   }
 

@@ -52,6 +52,7 @@ const Counters = z.object({
   state: z.enum(['running', 'waiting', 'stopped', 'migrating']),
   cpuMs: z.number(),
   memoryBytes: z.number(),
+  ipc: z.object({ calls: z.int(), latencyUs: z.number() }).optional(),
 });
 export type Counters = z.infer<typeof Counters>;
 

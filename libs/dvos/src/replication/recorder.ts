@@ -9,6 +9,7 @@ const READS: ReadonlySet<string> = new Set([
   'handover',
   'has',
   'usage',
+  'isStored',
   'readFile',
   'readWhole',
   'program',

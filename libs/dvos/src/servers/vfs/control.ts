@@ -31,6 +31,7 @@ import { OPEN_MAX, PREOPEN_MAX } from './limits.js';
 import { move, removeDirectory, removeFile, resize } from './link.js';
 import { decodePath, FOLLOW, KEEP_LAST, UNCONFINED } from './path.js';
 import type { ProcView } from './procfs.js';
+import { TextInode } from './procfs.js';
 import { type ProgramFile, programFor, programIn, SCRIPTS_MOST, scriptOf } from './program-file.js';
 import { isPosition, readContent, writeAt } from './read-write.js';
 import { answerRead } from './reads.js';
@@ -337,6 +338,14 @@ export class VfsControl {
   usage(): { usedBytes: number; limitBytes: number; files: number } {
     const { tree, limitBytes } = this.#vfs;
     return { usedBytes: tree.usedBytes, limitBytes, files: tree.count };
+  }
+
+  /** Whether a descriptor of a process is of a regular file on the DRVM's own disk. */
+  isStored(process: Endpoint, fd: number): boolean {
+    const descriptor = this.#vfs.processes.get(process)?.find(fd, 0);
+    if (typeof descriptor !== 'object') return false;
+    const { inode } = descriptor.filp;
+    return inode.kind === FILE_REGULAR && !(inode instanceof TextInode || inode instanceof ImportedInode);
   }
 
   /** A limit below what is used only keeps files from growing. */

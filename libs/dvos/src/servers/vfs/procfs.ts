@@ -16,6 +16,8 @@ export interface ProcProcess {
   readonly state: string;
   readonly cpuMs: number;
   readonly memoryBytes: number;
+  /** Left out where its node has not answered. */
+  readonly ipc?: { readonly calls: number; readonly latencyUs: number };
   readonly nice: number;
   readonly credentials: Credentials;
   readonly command: string;
@@ -115,6 +117,7 @@ class ProcessDirectory extends Inode {
       cmdline: `${process.command.replaceAll(' ', '\0')}\0`,
       node: `${process.node}\n`,
       maps: memoryMap(process),
+      ipc: `Calls:\t${process.ipc?.calls ?? 0}\nLatency:\t${process.ipc?.latencyUs ?? 0}\n`,
     };
     let { number } = this;
     for (const [name, text] of Object.entries(texts))

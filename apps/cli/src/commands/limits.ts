@@ -1,0 +1,76 @@
+import type { ContainerLoad, DrvmLimitsView } from '@drvs/contracts';
+import type { Command } from 'commander';
+import { drvmPath } from '../api/drvm-path.js';
+import { usage } from '../failure.js';
+import { renderFacts, renderTable } from '../output/table.js';
+import type { Shell } from '../shell.js';
+
+type LimitsOptions = Partial<Record<'cpuWeight' | 'cpus' | 'diskRate', string>>;
+
+export function registerLimits(drvm: Command, shell: Shell): void {
+  drvm
+    .command('limits')
+    .description('show its load and which limits hold it; change its CPU weight, pinning and disk rate')
+    .argument('<drvm>')
+    .option('--cpu-weight <weight>', 'its share of CPUs that are short, 1 to 10000; default is 100 a vCPU')
+    .option('--cpus <list>', 'the CPUs of each host that it runs on: 0-3,8; default is all')
+    .option('--disk-rate <MiB/s>', 'of reading and writing its files; default is no limit')
+    .action(async (name: string, { cpuWeight, cpus, diskRate }: LimitsOptions) => {
+      const change = {
+        cpuWeight: setting(cpuWeight, parseWhole),
+        cpus: setting(cpus, parseCpus),
+        diskMiBps: setting(diskRate, parseWhole),
+      };
+      const client = await shell.client();
+      const path = `${drvmPath(name)}/limits`;
+      const isChange = Object.values(change).some((value) => value !== undefined);
+      shell.answer(
+        await (isChange ? client.patch<DrvmLimitsView>(path, change) : client.get<DrvmLimitsView>(path)),
+        renderLimits,
+      );
+    });
+}
+
+function setting<T>(text: string | undefined, parse: (text: string) => T): T | null | undefined {
+  if (text === undefined) return undefined;
+  return text === 'default' ? null : parse(text);
+}
+
+function parseWhole(text: string): number {
+  if (!/^\d{1,9}$/.test(text))
+    throw usage(`"${text}" is no whole number`, 'Write one such as 50, or default.');
+  return Number(text);
+}
+
+function parseCpus(text: string): number[] {
+  return text.split(',').flatMap((range) => {
+    const [, first, last = first] = /^(\d{1,4})(?:-(\d{1,4}))?$/.exec(range) ?? [];
+    const length = Number(last) - Number(first) + 1;
+    if (!(length > 0)) throw usage(`"${text}" is no list of CPUs`, 'Write one such as 0-3,8, or default.');
+    return Array.from({ length }, (_, at) => Number(first) + at);
+  });
+}
+
+function renderLimits({ drvm, cpuWeight, cpus, diskMiBps, slices }: DrvmLimitsView): string {
+  const facts = renderFacts([
+    ['DRVM', drvm],
+    ['CPU weight', String(cpuWeight ?? '100 a vCPU')],
+    ['CPUs', cpus?.join(',') ?? 'all'],
+    ['Disk rate', diskMiBps === null ? 'no limit' : `${diskMiBps} MiB/s`],
+  ]);
+  const columns = ['CPU', 'DISK', 'NETWORK', 'IPC', 'LATENCY', 'HELD BY'];
+  const rows = slices.map(({ node, load }) => [node, ...(load ? cellsOf(load) : columns.map(() => '-'))]);
+  return `${facts}\n${renderTable(['NODE', ...columns], rows)}`;
+}
+
+function cellsOf(load: ContainerLoad): string[] {
+  const held = Object.entries(load.limitedMs).filter(([, ms]) => ms > 0);
+  return [
+    (load.cpuMilli / 1_000).toFixed(2),
+    `${load.diskKiBps} KiB/s`,
+    `${load.networkKiBps} KiB/s`,
+    `${load.ipcPerSecond}/s`,
+    load.ipcLatencyUs === 0 ? '-' : `${load.ipcLatencyUs} µs`,
+    held.map(([limit, ms]) => `${limit} ${(ms / 1_000).toFixed(1)} s`).join(', ') || '-',
+  ];
+}

@@ -1,0 +1,37 @@
+import { afterAll, beforeAll, expect, test } from '@jest/globals';
+import { Drvm } from './drvm.js';
+
+const MIB = 1_048_576;
+const FILE_MIB = 48;
+/** What VFS writes back in one go, and some more. */
+const BURST_MIB = 6;
+
+let drvm: Drvm;
+beforeAll(async () => {
+  drvm = await Drvm.start({ nodes: 2 });
+}, 60_000);
+afterAll(async () => drvm?.stop());
+
+const shell = async (line: string): Promise<number> =>
+  (await drvm.call('process.start', { program: '/bin/sh', args: ['-c', line], node: 'node2' })).pid;
+
+async function setRate(diskMiBps: number | null): Promise<void> {
+  for (const index of [0, 1]) await drvm.limit(index, {}, { cpuWeight: null, cpus: null, diskMiBps });
+}
+
+test('a writer is held to the disk rate while pipes go on, follows home, and ends when the limit is lifted', async () => {
+  const home = () => drvm.containers[0]!.status();
+  const [before, began] = [home().disk.writtenBytes, performance.now()];
+  await setRate(1);
+  const pid = await shell(`head -c ${FILE_MIB * MIB} /dev/zero > /large`);
+  await drvm.until(() => home().diskHeldMs! > 300);
+  const { stdout } = await drvm.outputOf(await shell(`cat /proc/${pid}/ipc | cat`));
+  expect(stdout).toMatch(/^Calls:\t[1-9]\d*\nLatency:\t[1-9]\d*\n$/);
+  expect((home().disk.writtenBytes - before) / MIB).toBeLessThan(
+    (performance.now() - began) / 1_000 + BURST_MIB,
+  );
+  await drvm.call('home.move', { to: 1, requestKey: 'held' });
+  await setRate(null);
+  expect(await drvm.call('process.wait', { pid })).toMatchObject({ exitCode: 0 });
+  expect(await drvm.call('file.stat', { path: '/large' })).toMatchObject({ size: FILE_MIB * MIB });
+}, 120_000);
