@@ -1,5 +1,8 @@
 import { execFile } from 'node:child_process';
 import { existsSync } from 'node:fs';
+import { mkdtemp, readFile, rm } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
 import { promisify } from 'node:util';
 
 const run = promisify(execFile);
@@ -27,4 +30,15 @@ export async function cCompiler(): Promise<string | null> {
 /** Compiles as its author would, with no option of ours. */
 export async function compileC(compiler: string, source: string, target: string): Promise<void> {
   await run(compiler, ['--target=wasm32-wasi', '-O2', '-o', target, source]);
+}
+
+/** The module that the compiler makes of these options and sources. */
+export async function moduleOfC(compiler: string, args: string[]): Promise<Buffer> {
+  const folder = await mkdtemp(join(tmpdir(), 'drvs-c-'));
+  try {
+    await run(compiler, ['--target=wasm32-wasi', '-o', 'program.wasm', ...args], { cwd: folder });
+    return await readFile(join(folder, 'program.wasm'));
+  } finally {
+    await rm(folder, { recursive: true, force: true });
+  }
 }

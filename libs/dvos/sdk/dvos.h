@@ -18,6 +18,8 @@ extern "C" {
 #endif
 
 #define DVOS_CALL(name) __attribute__((import_module("dvos"), import_name(#name)))
+/* A C string as the pointer and length that calls take. It is evaluated twice. */
+#define DVOS_TEXT(string) (string), (int)strlen(string)
 
 enum {
   DVOS_EPERM = -1, DVOS_ENOENT = -2, DVOS_ESRCH = -3, DVOS_EINTR = -4, DVOS_EIO = -5, DVOS_E2BIG = -7,
@@ -26,6 +28,8 @@ enum {
   DVOS_ENOTTY = -25, DVOS_EPIPE = -32, DVOS_ENAMETOOLONG = -36, DVOS_ENETUNREACH = -56, DVOS_EISCONN = -57,
   DVOS_EADDRINUSE = -58, DVOS_ECONNREFUSED = -59, DVOS_ECONNRESET = -60, DVOS_ETIMEDOUT = -61, DVOS_ENOTCONN = -64,
   DVOS_EINPROGRESS = -70, DVOS_EADDRNOTAVAIL = -71, DVOS_EMSGSIZE = -73, DVOS_ENOTSOCK = -74, DVOS_ENOTSUP = -95,
+  DVOS_EEXIST = -17, DVOS_ENOSPC = -28, DVOS_EDEADLK = -35, DVOS_ENOLCK = -37, DVOS_EPROTONOSUPPORT = -68,
+  DVOS_EALREADY = -72, DVOS_ELOCKED = -101, DVOS_EDEADSRCDST = -105,
 };
 
 enum {
@@ -130,6 +134,10 @@ DVOS_CALL(sigprocmask) int dvos_sigprocmask(int how, unsigned set);
 DVOS_CALL(pause) int dvos_pause(void);
 DVOS_CALL(alarm) int dvos_alarm(unsigned milliseconds);
 
+/* posix/setjmp.h has them as C has. */
+DVOS_CALL(setjmp) __attribute__((returns_twice)) int dvos_setjmp(int *buffer, int length);
+DVOS_CALL(longjmp) int dvos_longjmp(int *buffer, int value);
+
 /* ---- descriptors ---- */
 
 enum { DVOS_PIPE_CLOEXEC = 1 };
@@ -156,6 +164,22 @@ enum { DVOS_LOCK_OF_PROCESS = 16, DVOS_LOCK_TEST = 32 };
 /* A part of the file; a length of 0 is all that follows. */
 DVOS_CALL(lock_range) int dvos_lock_range(int fd, int operation, int64_t offset, int64_t length);
 
+/* ---- terminals ---- */
+
+typedef struct {
+  uint32_t iflag, oflag, cflag, lflag;
+  uint8_t cc[20];
+} dvos_termios;
+
+DVOS_CALL(isatty) int dvos_isatty(int fd);
+DVOS_CALL(tcgetattr) int dvos_tcgetattr(int fd, dvos_termios *settings);
+DVOS_CALL(tcsetattr) int dvos_tcsetattr(int fd, int when, const dvos_termios *settings);
+DVOS_CALL(tcgetpgrp) int dvos_tcgetpgrp(int fd);
+DVOS_CALL(tcsetpgrp) int dvos_tcsetpgrp(int fd, int group);
+/* Rows, columns. */
+DVOS_CALL(tcgetwinsize) int dvos_tcgetwinsize(int fd, uint16_t size[2]);
+DVOS_CALL(tcsetwinsize) int dvos_tcsetwinsize(int fd, int rows, int columns);
+
 /* ---- names and values that programs share ---- */
 
 enum { DVOS_DS_NEW = 1, DVOS_DS_INITIAL = 2, DVOS_DS_NOHANG = 4 };
@@ -166,6 +190,40 @@ DVOS_CALL(ds_subscribe) int dvos_ds_subscribe(const char *prefix, int length, in
 DVOS_CALL(ds_check) int dvos_ds_check(char *name, int room, int flags);
 DVOS_CALL(ds_list)
 int dvos_ds_list(const char *prefix, int length, const char *after, int after_length, char *names, int room);
+
+/* ---- locks and their kin, by name. Flags are DVOS_LOCK_*; `token` gets the fencing token, and may be null ---- */
+
+DVOS_CALL(lock) int dvos_lock(const char *name, int length, int flags, uint64_t *token);
+DVOS_CALL(sem_acquire) int dvos_sem_acquire(const char *name, int length, int permits, int capacity, int flags, uint64_t *token);
+DVOS_CALL(elect) int dvos_elect(const char *name, int length, const void *value, int value_length, int flags, uint64_t *token);
+DVOS_CALL(leader) int dvos_leader(const char *name, int length, void *value, int room, uint64_t *token);
+/* Releases a lock, permits or leadership. */
+DVOS_CALL(unlock) int dvos_unlock(const char *name, int length);
+DVOS_CALL(barrier) int dvos_barrier(const char *name, int length, int parties);
+DVOS_CALL(cond_wait) int dvos_cond_wait(const char *name, int length, const char *lock, int lock_length, uint64_t *token);
+DVOS_CALL(cond_signal) int dvos_cond_signal(const char *name, int length, int all);
+
+/* ---- process groups ---- */
+
+enum { DVOS_GROUP_WITH_STATE = 1, DVOS_GROUP_NOWAIT = 4 };
+enum { DVOS_EVENT_MESSAGE = 1, DVOS_EVENT_VIEW, DVOS_EVENT_STATE_WANTED, DVOS_EVENT_STATE };
+typedef struct {
+  int32_t kind;
+  int32_t member; /* the endpoint of the sender, or of who has joined or left */
+  int32_t view;
+} dvos_event;
+
+DVOS_CALL(group_join) int dvos_group_join(const char *name, int length, int flags);
+DVOS_CALL(group_leave) int dvos_group_leave(const char *name, int length);
+DVOS_CALL(group_send) int dvos_group_send(const char *name, int length, const void *data, int data_length, int flags);
+DVOS_CALL(group_receive) int dvos_group_receive(const char *name, int length, dvos_event *event, void *data, int room, int flags);
+DVOS_CALL(group_state) int dvos_group_state(const char *name, int length, int view, const void *state, int state_length);
+
+/* ---- shared memory objects: files of this folder. `mapping` and `twin` begin as zeros ---- */
+
+#define DVOS_SHM_FOLDER "/dev/shm"
+enum { DVOS_PUBLISH = 1, DVOS_REFRESH = 2 };
+DVOS_CALL(msync) int dvos_msync(int fd, int64_t offset, void *mapping, void *twin, int length, int flags);
 
 /* ---- sockets: read, write, send, recv, shutdown, accept, poll and close are wasi-libc's own ---- */
 
@@ -201,6 +259,8 @@ typedef struct {
   int32_t payload[14];
 } dvos_message;
 
+/* As the source of dvos_receive. */
+enum { DVOS_ANY = 0x1face };
 DVOS_CALL(endpoint) int dvos_endpoint(void);
 DVOS_CALL(send) int dvos_send(int to, dvos_message *message);
 DVOS_CALL(receive) int dvos_receive(int from, dvos_message *message);

@@ -124,6 +124,11 @@ export const VFS_RESOLVE = 151;
 export const VFS_LOCK_RANGE = 152;
 /** [FD] directory, [LOOKUP], data path; without a path, [FD] itself. Reply: type the mode, [USER], [GROUP]. */
 export const VFS_OWNER = 153;
+/**
+ * [FD], (POSITION), data: some bytes as they were, then as they are. Those that differ are written, all at once, as far as the
+ * file reaches. Reply: type half the data's bytes, data its second half.
+ */
+export const VFS_MERGE = 159;
 
 /** Words of a request. */
 export const FD = 2;

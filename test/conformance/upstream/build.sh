@@ -10,7 +10,7 @@ script=$(realpath "$0")
 mkdir -p "$1"
 cd "$1"
 
-made_by=$(cat "$script" "$sdk"/*.h "$sdk"/posix/*.* "$sdk"/posix/sys/* | sha256sum)
+made_by=$(cat "$script" "$sdk"/*.h "$sdk"/posix/*.* "$sdk"/posix/*/* | sha256sum)
 [ "$(cat made-by 2>/dev/null)" = "$made_by" ] && exit
 rm -f made-by
 

@@ -1,6 +1,6 @@
 /*
- * What POSIX has and wasi-libc leaves out, by the calls of the DVOS: processes, users, signals, pipes, locks, modes. It lets programs
- * for Unix be compiled as they are:
+ * What POSIX has and wasi-libc leaves out, by the calls of the DVOS: processes, users, signals, pipes, locks, modes, sockets,
+ * mappings. It lets programs for Unix be compiled as they are:
  *
  *     clang --target=wasm32-wasi -O2 -isystem libs/dvos/sdk/posix -o program.wasm program.c libs/dvos/sdk/posix/posix.c
  */
@@ -25,17 +25,31 @@
 extern char **environ;
 
 /* The DVOS has MINIX's numbers, which are POSIX's old ones up to 40. */
-static int result(int status) {
+static int errno_of(int status) {
   static const unsigned char oldest[] = {
       0,      EPERM,  ENOENT,  ESRCH,  EINTR,   EIO,    ENXIO,        E2BIG,  ENOEXEC, EBADF,  ECHILD,
       EAGAIN, ENOMEM, EACCES,  EFAULT, EINVAL,  EBUSY,  EEXIST,       EXDEV,  ENODEV,  ENOTDIR, EISDIR,
       EINVAL, ENFILE, EMFILE,  ENOTTY, ETXTBSY, EFBIG,  ENOSPC,       ESPIPE, EROFS,   EMLINK, EPIPE,
       EDOM,   ERANGE, EDEADLK, ENAMETOOLONG,    ENOLCK, ENOSYS,       ENOTEMPTY,       ELOOP,
   };
+  switch (status) {
+#define SAME(name) case DVOS_##name: return name
+    SAME(ENETUNREACH); SAME(EISCONN); SAME(EADDRINUSE); SAME(ECONNREFUSED); SAME(ECONNRESET); SAME(ETIMEDOUT); SAME(ENOTCONN);
+    SAME(EPROTONOSUPPORT); SAME(EINPROGRESS); SAME(EADDRNOTAVAIL); SAME(EALREADY); SAME(EMSGSIZE); SAME(ENOTSOCK); SAME(ENOTSUP);
+#undef SAME
+  }
+  return -status < (int)sizeof oldest ? oldest[-status] : EIO;
+}
+
+static int result(int status) {
   if (status >= 0) return status;
-  errno = -status < (int)sizeof oldest ? oldest[-status] : status == DVOS_ENOTSUP ? ENOTSUP : EIO;
+  errno = errno_of(status);
   return -1;
 }
+
+#include "signal.inc"
+#include "socket.inc"
+#include "mman.inc"
 
 /* The working directory is a variable of the environment, as for the commands of the system. */
 __attribute__((constructor)) static void begin_in_working_directory(void) {
@@ -164,7 +178,7 @@ static int lock_part(int fd, int command, struct flock *part) {
   if (!is_owned_by_file) operation |= DVOS_LOCK_OF_PROCESS;
   if (step == 0) operation |= DVOS_LOCK_TEST;
   if (step == 1) operation |= DVOS_LOCK_NOWAIT;
-  int status = dvos_lock_range(fd, operation, start, length);
+  int status = RESTARTING(DVOS_EINTR, dvos_lock_range(fd, operation, start, length));
   if (step != 0) return result(status);
   /* Who has it is not told, as with locks of open files on Linux. */
   if (status == 0) part->l_type = F_UNLCK;
@@ -215,7 +229,7 @@ int fcntl(int fd, int command, ...) {
   return -1;
 }
 
-int flock(int fd, int operation) { return result(dvos_flock(fd, operation)); }
+int flock(int fd, int operation) { return result(RESTARTING(DVOS_EINTR, dvos_flock(fd, operation))); }
 int pipe(int ends[2]) { return result(dvos_pipe((int32_t *)ends, 0)); }
 int dup(int fd) { return result(dvos_dup(fd, 0)); }
 int dup2(int fd, int to) { return result(dvos_dup2(fd, to)); }
@@ -292,11 +306,11 @@ pid_t getppid(void) { return dvos_getppid(); }
 pid_t getpgrp(void) { return dvos_getpgid(0); }
 int setpgid(pid_t pid, pid_t group) { return result(dvos_setpgid(pid, group)); }
 pid_t setsid(void) { return result(dvos_setsid()); }
-pid_t fork(void) { return result(dvos_fork()); }
+pid_t fork(void) { return publish_mappings() < 0 ? -1 : result(dvos_fork()); }
 pid_t vfork(void) { return fork(); }
 pid_t waitpid(pid_t pid, int *status, int options) {
   int32_t ignored;
-  return result(dvos_wait(pid, options, status != NULL ? (int32_t *)status : &ignored));
+  return result(RESTARTING(DVOS_EINTR, dvos_wait(pid, options, status != NULL ? (int32_t *)status : &ignored)));
 }
 pid_t wait(int *status) { return waitpid(-1, status, 0); }
 
@@ -319,6 +333,7 @@ int execve(const char *path, char *const argv[], char *const env[]) {
   if (arguments < 0) return result(arguments);
   int variables = dvos_pack(strings + arguments, (int)sizeof strings - arguments, (const char *const *)env);
   if (variables < 0) return result(variables);
+  if (publish_mappings() < 0) return -1;
   return result(
       dvos_exec(DVOS_ROOT, path, (int)strlen(path), strings, arguments, strings + arguments, variables));
 }
@@ -399,29 +414,3 @@ int pclose(FILE *stream) {
   errno = ECHILD;
   return -1;
 }
-
-/* ---- signals ---- */
-
-void __SIG_ERR(int signal) { (void)signal; }
-void __SIG_IGN(int signal) { (void)signal; }
-
-static void (*handlers[_NSIG])(int);
-
-void (*signal(int number, void (*handler)(int)))(int) {
-  if (number <= 0 || number >= _NSIG) {
-    errno = EINVAL;
-    return SIG_ERR;
-  }
-  int status = handler == SIG_DFL   ? dvos_sigaction(number, DVOS_SIG_DFL)
-               : handler == SIG_IGN ? dvos_sigaction(number, DVOS_SIG_IGN)
-                                    : dvos_catch(number, handler);
-  if (result(status) < 0) return SIG_ERR;
-  void (*former)(int) = handlers[number];
-  handlers[number] = handler;
-  return former;
-}
-
-int kill(pid_t pid, int number) { return result(dvos_kill(pid, number)); }
-int raise(int number) { return kill(getpid(), number); }
-int pause(void) { return result(dvos_pause()); }
-unsigned alarm(unsigned seconds) { return ((unsigned)dvos_alarm(seconds * 1000) + 999) / 1000; }

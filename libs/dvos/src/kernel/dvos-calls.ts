@@ -12,6 +12,7 @@ import { coordinationCalls } from './coordination-calls.js';
 import { dsCalls } from './ds-calls.js';
 import { fileCalls } from './file-calls.js';
 import { jumpCalls } from './jumps.js';
+import { mappingCalls } from './mapping-calls.js';
 import type { GuestProcess } from './process.js';
 import { processCalls } from './process-calls.js';
 import type { SystemCalls } from './processor.js';
@@ -163,6 +164,7 @@ export function dvosCalls(node: NodeView): SystemCalls {
     ...signalCalls,
     ...jumpCalls,
     ...termsCalls,
+    ...mappingCalls,
     ...dsCalls,
     ...coordinationCalls,
     ...socketCalls,

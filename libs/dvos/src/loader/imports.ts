@@ -231,6 +231,8 @@ const DVOS: Readonly<Record<string, readonly [Letters, Letters, ImportKind]>> = 
   flock: ['ii', 'i', 'blocking'],
   /** (fd, operation as in flock, offset, length or 0: all that follows) */
   lock_range: ['iiII', 'i', 'blocking'],
+  /** (fd, offset, mapping, its twin, length, 1: publishes changes, 2: refreshes) */
+  msync: ['iIiiii', 'i', 'blocking'],
   /** (fd) -> 1, or ENOTTY */
   isatty: ['i', 'i', 'blocking'],
   /** (fd, pointer to 36 bytes): u32 iflag, oflag, cflag, lflag, u8 cc[20] */

@@ -4,6 +4,7 @@
 export let errno: i32 = 0;
 
 export const EACCES: i32 = 2;
+export const EAGAIN: i32 = 6;
 export const EEXIST: i32 = 20;
 export const EINTR: i32 = 27;
 export const EINVAL: i32 = 28;
@@ -65,12 +66,14 @@ export function reason(error: i32 = errno): string {
     case 32: return "Too many levels of symbolic links";
     case 33: return "Too many open files";
     case 34: return "Too many links";
+    case 35: return "Message too long";
     case 37: return "File name too long";
     case 40: return "Network is unreachable";
     case 41: return "Too many open files in system";
     case 43: return "No such device";
     case 44: return "No such file or directory";
     case 45: return "Exec format error";
+    case 46: return "No locks available";
     case 48: return "Cannot allocate memory";
     case 51: return "No space left on device";
     case 52: return "Function not implemented";

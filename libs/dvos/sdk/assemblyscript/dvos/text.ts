@@ -148,3 +148,20 @@ export function parseWhole(text: string): i64 {
   }
   return text.startsWith("-") ? -value : value;
 }
+
+/** A text as calls take it. The pointer is good for as long as the object is referred to. */
+export class Encoded {
+  private bytes: StaticArray<u8>;
+
+  constructor(text: string) {
+    this.bytes = toBytes(text);
+  }
+
+  get pointer(): usize {
+    return changetype<usize>(this.bytes);
+  }
+
+  get length(): i32 {
+    return this.bytes.length - 1;
+  }
+}

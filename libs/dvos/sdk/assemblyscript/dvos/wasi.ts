@@ -49,6 +49,9 @@ export declare function fd_filestat_set_size(fd: i32, size: i64): i32;
 @external("wasi_snapshot_preview1", "fd_sync")
 export declare function fd_sync(fd: i32): i32;
 // @ts-ignore: decorator
+@external("wasi_snapshot_preview1", "fd_allocate")
+export declare function fd_allocate(fd: i32, offset: i64, length: i64): i32;
+// @ts-ignore: decorator
 @external("wasi_snapshot_preview1", "path_create_directory")
 export declare function path_create_directory(fd: i32, path: usize, length: i32): i32;
 // @ts-ignore: decorator

@@ -57,6 +57,8 @@ export interface AttachOptions {
 export const READ_FILE_MAX_BYTES = 1_048_576;
 const MODE_MASK = 0o7777;
 const SYSTEM_DIRECTORIES = ['/bin', '/dev', '/home', '/proc', '/tmp'];
+/** Where everybody may make shared memory objects. */
+const SHARED_MEMORY = '/dev/shm';
 const SYSTEM_DEVICES = [
   ['/dev/null', DEVICE_NULL],
   ['/dev/zero', DEVICE_ZERO],
@@ -381,6 +383,8 @@ export class VfsControl {
     const isThere = (path: string): boolean =>
       this.#lookUp(path, KEEP_LAST) === OK && this.#vfs.lookup.inode !== null;
     for (const path of SYSTEM_DIRECTORIES) if (!isThere(path)) this.#vfs.make(FILE_DIRECTORY, 0o755);
+    if (!isThere(SHARED_MEMORY) && this.#lookUp(SHARED_MEMORY, KEEP_LAST) === OK)
+      this.#vfs.make(FILE_DIRECTORY, 0o1777);
     for (const [path, device] of SYSTEM_DEVICES) {
       if (!isThere(path) && this.#lookUp(path, KEEP_LAST) === OK) {
         this.#vfs.make(FILE_CHARACTER_DEVICE, 0o666, device);

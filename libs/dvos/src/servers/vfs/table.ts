@@ -3,6 +3,7 @@ import * as calls from '../../calls.js';
 import { resolve } from './hosts.js';
 import * as link from './link.js';
 import { flock } from './lock.js';
+import { merge } from './merge.js';
 import * as misc from './misc.js';
 import * as open from './open.js';
 import { pipe } from './pipe.js';
@@ -51,6 +52,7 @@ const byNumber: [number, VfsCall][] = [
   [calls.VFS_GETDENTS, readWrite.getdents],
   [calls.VFS_PREAD, readWrite.pread],
   [calls.VFS_PWRITE, readWrite.pwrite],
+  [calls.VFS_MERGE, merge],
   [calls.VFS_ALLOCATE, link.allocate],
   [calls.VFS_ADVISE, misc.advise],
   [calls.VFS_FDATASYNC, misc.fdatasync],
