@@ -3,6 +3,7 @@ import {
   mkdirSync,
   mkdtempSync,
   openSync,
+  readdirSync,
   readFileSync,
   rmSync,
   utimesSync,
@@ -11,6 +12,7 @@ import {
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { WASI } from 'node:wasi';
+import { constants, gunzipSync, gzipSync } from 'node:zlib';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { asTranscript, readTranscript } from '../support/transcript.js';
 import { guestPath } from './drvm.js';
@@ -93,6 +95,39 @@ describe('the commands of the system', () => {
     const words = numbers.trim().split('\n');
     expect(run(['echo', ...words], folder, '')).toEqual({ output: `${words.join(' ')}\n`, code: 0 });
   });
+
+  it('compress what zlib decompresses, nearly as well, and the other way round', () => {
+    const root = mkdtempSync(join(folder, 'gzip-'));
+    const [plain, packed] = [join(root, 'a'), join(root, 'a.gz')];
+    const program = readFileSync(guestPath('userland'));
+    for (const bytes of [
+      Buffer.alloc(0),
+      Buffer.from('a'),
+      Buffer.alloc(65_536),
+      program,
+      gzipSync(program),
+    ]) {
+      writeFileSync(plain, bytes);
+      expect(run(['gzip', '-7', 'a'], root, '')).toEqual({ output: '', code: 0 });
+      expect(gunzipSync(readFileSync(packed)).equals(bytes)).toBe(true);
+      expect(readFileSync(packed).length).toBeLessThan(1.1 * gzipSync(bytes).length + 150);
+      const kinds = [{}, { level: 0 }, { strategy: constants.Z_FIXED }];
+      writeFileSync(packed, Buffer.concat(kinds.map((options) => gzipSync(bytes, options))));
+      expect(run(['gunzip', 'a.gz'], root, '')).toEqual({ output: '', code: 0 });
+      expect(readFileSync(plain).equals(Buffer.concat(kinds.map(() => bytes)))).toBe(true);
+    }
+  }, 60_000);
+
+  it('keep a compressed file that is damaged or cut short, and nothing made of it', () => {
+    const root = mkdtempSync(join(folder, 'gzip-'));
+    const whole = gzipSync(Object.values(FILES).join(''));
+    for (let at = 10; at < whole.length; at += 5) {
+      for (const bytes of [whole.subarray(0, at), whole.with(at, ~whole[at]!)]) {
+        writeFileSync(join(root, 'a.gz'), bytes);
+        expect([run(['gunzip', 'a.gz'], root, '').code, readdirSync(root)]).toEqual([1, ['a.gz']]);
+      }
+    }
+  }, 60_000);
 
   it('are told by the file of names, each with its manual', () => {
     const names = readFileSync(guestPath('userland').replace('.wasm', '.names'), 'utf8').trim().split('\n');

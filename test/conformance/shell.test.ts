@@ -134,6 +134,11 @@ describe('the shell of a DRVM over two nodes', () => {
     await type('ihello\rworld\u001b', 'world');
     await type('yyp:wq\r', prompt);
     await type('cat note\r', 'hello\r\nworld\r\nworld\r\n', prompt);
+    await type('seq 100 | less\r', 'K23\r\n', 'K:');
+    await type(' ', 'K24\r\n', 'K46\r\n', 'K:');
+    await type('/70\r', 'K70\r\n', 'K92\r\n', 'K:');
+    await type('G', 'K78\r\n', 'K100\r\n', '(END)');
+    await type('q', prompt);
     await type('exit 3\r');
     expect((await ended).exit).toMatchObject({ exitCode: 3 });
   });

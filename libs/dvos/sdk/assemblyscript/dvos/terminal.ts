@@ -2,7 +2,7 @@
 import { isatty, tcgetattr, tcgetwinsize, tcsetattr } from "./calls";
 import { Input } from "./input";
 import { variable } from "./environment";
-import { warn, warnings } from "./output";
+import { out, warn, warnings } from "./output";
 import { isDigit, parseWhole } from "./text";
 import { STDIN } from "./wasi";
 
@@ -67,6 +67,13 @@ export const UNKNOWN_KEY: i32 = -19;
 export const NO_MORE: i32 = -1;
 export const ESCAPE: i32 = 27;
 
+export const INTERRUPT: i32 = 3;
+const END_OF_INPUT: i32 = 4;
+const BACKSPACE: i32 = 8;
+export const ENTER: i32 = 13;
+const KILL_LINE: i32 = 21;
+const RUBOUT: i32 = 127;
+
 /** Keys as characters or as one of the names above. */
 export class Keys {
   private input: Input;
@@ -93,6 +100,20 @@ export class Keys {
     return code;
   }
 
+  /** Keys up to Enter; null when it is given up. Before each, `prompt` and the text so far are shown, if there is a prompt. */
+  line(prompt: string | null): string | null {
+    let text = "";
+    while (true) {
+      if (prompt !== null) out.put(prompt + text);
+      const key = this.next();
+      if (key == ENTER) return text;
+      if (key == INTERRUPT || key == END_OF_INPUT || key == NO_MORE) return null;
+      if (key == RUBOUT || key == BACKSPACE) text = text.substring(0, text.length - 1);
+      else if (key == KILL_LINE) text = "";
+      else if (key >= 32) text += String.fromCodePoint(key);
+    }
+  }
+
   /** What terminals send for keys without a character: all of it comes at once. */
   private sequence(): i32 {
     const kind = this.input.byte();
@@ -110,28 +131,13 @@ export class Keys {
   }
 }
 
-const INTERRUPT: i32 = 3;
-const END_OF_INPUT: i32 = 4;
-const BACKSPACE: i32 = 8;
-const ENTER: i32 = 13;
-const KILL_LINE: i32 = 21;
-const RUBOUT: i32 = 127;
-
 /** A line that is not shown while it is typed. Null when there is none; where there is no terminal, the next line of the input. */
 export function readSecret(prompt: string): string | null {
   if (!startKeys()) return new Input(STDIN, 1).line();
   warnings.put(prompt);
   warnings.flush();
-  const keys = new Keys(false);
-  let text = "";
-  let key = keys.next();
-  while (key != ENTER && key != INTERRUPT && key != END_OF_INPUT && key != NO_MORE) {
-    if (key == RUBOUT || key == BACKSPACE) text = text.substring(0, text.length - 1);
-    else if (key == KILL_LINE) text = "";
-    else if (key >= 32) text += String.fromCodePoint(key);
-    key = keys.next();
-  }
+  const text = new Keys(false).line(null);
   endKeys();
   warn("");
-  return key == ENTER ? text : null;
+  return text;
 }

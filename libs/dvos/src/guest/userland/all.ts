@@ -10,6 +10,8 @@ import { diff } from "./diff";
 import { ds, fleet, service } from "./ds";
 import { find } from "./find";
 import { grep } from "./grep";
+import { gunzip, gzip, zcat } from "./gzip/gzip";
+import { less } from "./less";
 import { ls } from "./ls";
 import { help, man } from "./manual";
 import { chgrp, chmod, chown } from "./modes";
@@ -34,7 +36,7 @@ import { vi } from "./vi";
 const all: Command[] = [
   ls, cat, cp, mv, rm, mkdir, rmdir, ln, touch, chmod, chown, chgrp, stat, readlink, realpath, mktemp,
   find, grep, sed, awk, sort, uniq, wc, head, tail, cut, tr, tee, cmp, diff, od, hexdump, sha256sum, tar,
-  tac, nl, paste, comm, fold, split,
+  tac, nl, paste, comm, fold, split, gzip, gunzip, zcat, less,
   echo, printf, test, bracket, succeed, failing, seq, yes, basename, dirname, pwd, printenv, date, sleep, clear,
   nc, wget,
   sh, vi, ps, top, kill, pgrep, pkill, nodes, on, env, xargs, time, timeout, nohup, nice, renice, taskset, migrate, ds, service, which, free, uptime, uname, hostname,

@@ -49,7 +49,7 @@ function copyMode(from: string, to: string): void {
 }
 
 /** As far as one may. */
-function copyOwnership(from: string, to: string): void {
+export function copyOwnership(from: string, to: string): void {
   const source = ownershipOf(from);
   if (source === null) return;
   if (!changeOwner(to, source.uid, source.gid)) changeOwner(to, -1, source.gid);

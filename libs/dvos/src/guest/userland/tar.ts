@@ -384,5 +384,5 @@ export const tar = new Command("tar", "-c|-t|-x [-v] [-f ARCHIVE] [-C DIRECTORY]
   return code;
 }, `
 The first options may stand without a dash: tar cf work.tar work; tar tf work.tar; on node2 tar xf work.tar -C /tmp
-Archives are those of any other tar, but not compressed ones.
+Archives are those of any other tar, and compressed by a pipe: zcat a.tgz | tar xf -
 `).raw().misusedAs(2);
