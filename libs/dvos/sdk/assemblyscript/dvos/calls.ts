@@ -5,6 +5,8 @@
 @external("dvos", "getpid") export declare function getpid(): i32;
 @external("dvos", "getppid") export declare function getppid(): i32;
 @external("dvos", "fork") export declare function fork(): i32;
+@external("dvos", "fork_on") export declare function fork_on(node: i32): i32;
+@external("dvos", "times") export declare function times(times: usize): i32;
 @external("dvos", "spawn") export declare function spawn(directory: i32, path: usize, pathLength: i32, args: usize, argsLength: i32, env: usize, envLength: i32, files: usize, filesCount: i32, flags: i32): i32;
 @external("dvos", "exec") export declare function exec(directory: i32, path: usize, pathLength: i32, args: usize, argsLength: i32, env: usize, envLength: i32): i32;
 @external("dvos", "wait") export declare function wait(pid: i32, options: i32, status: usize): i32;

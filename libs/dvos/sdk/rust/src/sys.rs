@@ -9,6 +9,8 @@ extern "C" {
     pub fn getpid() -> i32;
     pub fn getppid() -> i32;
     pub fn fork() -> i32;
+    pub fn fork_on(node: i32) -> i32;
+    pub fn times(times: *mut [u64; 2]) -> i32;
     pub fn spawn(
         directory: i32,
         path: *const u8,
