@@ -89,6 +89,7 @@ export const STATUS_STOPPED = 0x7f;
 
 /** The child founds a process group, which may become the foreground of the caller's terminal. */
 export const SPAWN_GROUP = 1;
+/** Without SPAWN_GROUP, the child joins the group that is in the foreground. */
 export const SPAWN_FOREGROUND = 2;
 /** Bits 8 to 15: 1 more than the index of the node where it is to begin; 0: any. */
 export const SPAWN_NODE_SHIFT = 8;

@@ -131,6 +131,8 @@ export class ProcessMaker implements ProcessOrigins {
         const index = request.index ?? launcher.place(seen, bytes, args[0] ?? 'a program', parent);
         return this.#begin({ program, args, env, index, parent }, (entry) => {
           if (request.foundsGroup) entry.pgid = entry.pid;
+          else if (request.isForeground)
+            entry.pgid = tty.terminals.ofSession(entry.sid)?.foreground ?? entry.pgid;
           const status = vfs.inherit(parent.endpoint, entry.endpoint, files);
           if (status !== OK) throw new Refusal(status);
           if (request.isForeground) tty.terminals.bringForward(entry.sid, entry.pgid);

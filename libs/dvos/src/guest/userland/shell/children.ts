@@ -7,6 +7,7 @@ import { out } from "dvos/output";
 import { findProgram, FOREGROUND, fork, nodeIndex, onNode, OWN_GROUP, Pipe, spawn, wait } from "dvos/processes";
 import { commandOf } from "../registry";
 import { builtinOf } from "./builtin";
+import { giveTerminal } from "./foreground";
 import { Interpreter, isOwn } from "./interpreter";
 import { Job } from "./jobs";
 import { Parser } from "./parser";
@@ -32,7 +33,7 @@ function environmentFor(shell: Interpreter, node: Node): string[] {
 
 /** Starts a program as part of the job. @returns 0, or the exit code when there is none */
 export function startProgram(shell: Interpreter, node: Node, words: string[], plan: Plan, job: Job): i32 {
-  let flags = shell.isInteractive && job.group == 0 ? (job.isForeground ? OWN_GROUP | FOREGROUND : OWN_GROUP) : 0;
+  let flags = shell.isInteractive ? (job.group == 0 ? OWN_GROUP : 0) | (job.isForeground ? FOREGROUND : 0) : 0;
   if (words[0] == "on") {
     const index = words.length > 2 ? nodeIndex(words[1]) : -1;
     if (index < 0) {
@@ -104,6 +105,8 @@ export function startPart(shell: Interpreter, node: Node, plan: Plan, job: Job, 
     shell.exit(shell.run(node));
   }
   joinJob(shell, job, pid);
+  // The child takes the terminal itself, but perhaps only after the next part has begun.
+  if (job.group == pid && job.isForeground) giveTerminal(pid);
   return 0;
 }
 
