@@ -263,6 +263,25 @@ describe('processes of a DRVM over three nodes', () => {
     expect(exit?.exitCode).toBe(0);
   });
 
+  test('a shell forks away from home without a pause, while it moves, home moves, and PM begins anew', async () => {
+    const script = 'i=0; until [ -e /tmp/enough ]; do i=$( (echo $((i+1))) ); (echo $i) || exit; done';
+    const pid = await drvm.startScript(script, 'node2');
+    const printed = async () => (await drvm.call('process.output', { pid })).nextOffset;
+    for (const disturb of [
+      () => drvm.call('process.migrate', { pid, to: 'node3', requestKey: 'forking' }),
+      () => drvm.runScript('service restart pm'),
+      ...[1, 2, 0].map((to) => () => drvm.call('home.move', { to, requestKey: `forking-${to}` })),
+      () => drvm.call('file.write', { path: '/tmp/enough' }),
+    ]) {
+      const before = await printed();
+      await drvm.until(async () => (await printed()) > before + 20);
+      await disturb();
+    }
+    const lines = (await drvm.outputOf(pid)).stdout.trim().split('\n');
+    expect(lines).toEqual(lines.map((_line, at) => String(at + 1)));
+    expect(await drvm.call('process.list', {})).toEqual([]);
+  }, 120_000);
+
   test('the same request key starts once', async () => {
     const start = () =>
       drvm.call('process.start', { program: '/bin/primes.wasm', args: ['1000'], requestKey: 'one' });

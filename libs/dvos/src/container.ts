@@ -51,6 +51,7 @@ import { Replicas } from './replication/replicas.js';
 import { Pm } from './servers/pm/pm.js';
 import { ReincarnationServer, SUPERVISION, type Supervision } from './servers/rs/rs.js';
 import { salvage } from './servers/rs/salvage.js';
+import { SAMPLE_MS } from './servers/sched/sched.js';
 import type { Server, ServerPort } from './servers/server.js';
 import { LocalForks } from './slots/local-forks.js';
 import { PM_SLOTS, SlotAnswer, SlotRequest } from './slots/protocol.js';
@@ -130,6 +131,7 @@ export class MolContainer implements DvosContainer {
   #homeIncarnation: string | null = null;
   /** The session with home has ended, and no other home is known. */
   #isHomeMissed = false;
+  #balancing: NodeJS.Timeout | undefined;
   #stopping: Promise<void> | null = null;
   /** Since this process started, in all the times that it was home. */
   readonly #disk: DiskCounters = { readBytes: 0, writtenBytes: 0, operations: 0 };
@@ -326,9 +328,17 @@ export class MolContainer implements DvosContainer {
     transport.setPeers(this.#spec.peers);
     await transport.start();
     this.#state = 'running';
+    this.#balancing = setInterval(() => this.#balance(), SAMPLE_MS).unref();
     this.#setGiven();
     if (isClaimant) this.#replicas.claim().catch((error: unknown) => this.#claimFailed(error));
     this.#sayRestarted();
+  }
+
+  #balance(): void {
+    const seat = this.#seat;
+    seat?.home.sched
+      .tick(() => seat === this.#seat && !this.#moves.isFrozen && this.#state === 'running')
+      .catch((error: unknown) => console.error('SCHED has failed, and goes on with the next sample:', error));
   }
 
   #sayRestarted(): void {
@@ -599,6 +609,7 @@ export class MolContainer implements DvosContainer {
     this.#state = 'stopping';
     clearInterval(this.#chaser);
     this.#diskGate.setRate(0);
+    clearInterval(this.#balancing);
     this.#moves.close();
     await this.#moves.passGate();
     if (this.#seat !== null) await this.#seat.home.stopAll(graceMs);

@@ -29,6 +29,7 @@ import type { DsControl } from './servers/ds/ds.js';
 import type { PmActions } from './servers/pm/state.js';
 import { type ProcessEntry, ProcessTable, TableSnapshot } from './servers/pm/table.js';
 import type { ServiceRow } from './servers/rs/rs.js';
+import { Sched } from './servers/sched/sched.js';
 import type { TtyControl } from './servers/tty/main.js';
 import { TerminalsSnapshot } from './servers/tty/terminals.js';
 import type { VfsControl } from './servers/vfs/control.js';
@@ -73,6 +74,7 @@ export class Home implements PmActions {
   readonly origins: ProcessMaker;
   readonly accounts: Accounts;
   readonly consoles: Consoles;
+  readonly sched: Sched;
   readonly #o: HomeOptions;
   readonly #migrations: Migrations;
   readonly #starts = new Map<string, Promise<{ pid: number; node: string }>>();
@@ -116,12 +118,19 @@ export class Home implements PmActions {
       atRest: (entry, work) => this.#atRest(entry, work),
     });
     this.accounts = new Accounts(vfs);
+    this.sched = new Sched({
+      nodes,
+      table,
+      vfs,
+      move: (entry, to) =>
+        this.whileUnderWay(() => this.#move(entry, to, `sched:${entry.endpoint}:${++this.#guestMigrations}`)),
+    });
     const startedAt = Date.now();
     const copies = () => this.#o.copies();
     vfs.whenAsked(
       () =>
         void lookAtAll(options.ipc.index, nodes, table, options.services(), startedAt, copies).then((view) =>
-          vfs.showProc(view),
+          vfs.showProc({ ...view, sched: this.sched.describe() }),
         ),
     );
     tty.terminals.onReady = (terminal) => vfs.ready(terminal);
@@ -184,6 +193,7 @@ export class Home implements PmActions {
       sid: pid,
       origin: pid,
       news: null,
+      isPlaced: false,
       onChild: 0,
       terms: DEFAULT_TERMS,
       credentials: ROOT,
@@ -670,7 +680,11 @@ export class Home implements PmActions {
     requestKey: string;
     mode?: MigrationMode;
   }): Promise<MigrationResult> {
-    return this.#move(this.#known(pid), this.#o.nodes.named(to).index, requestKey, mode);
+    const entry = this.#known(pid);
+    const { index } = this.#o.nodes.named(to);
+    entry.isPlaced = true;
+    this.sched.standBack();
+    return this.#move(entry, index, requestKey, mode);
   }
 
   async #move(
@@ -710,6 +724,7 @@ export class Home implements PmActions {
     const landed = this.#landings.filter((landing) => landing.entry === entry);
     this.#landings = this.#landings.filter((landing) => landing.entry !== entry);
     if (outcome.kind === 'moved') {
+      this.sched.migrated(outcome.result);
       const { from, to, pauseMs, bytes } = outcome.result;
       const text = `moved from ${from} to ${to}: ${bytes} bytes, ${pauseMs.toFixed(1)} ms pause`;
       this.#say('process.migrated', entry.pid, entry.index, text, { from, to, pauseMs, bytes });

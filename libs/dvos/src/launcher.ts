@@ -6,10 +6,10 @@ import type { NodeCounters, SystaskPort } from './kernel/systask.js';
 import { readMeta } from './loader/meta.js';
 import { PAGE_BYTES } from './loader/shared-memory.js';
 import type { DrvmNode, Nodes } from './nodes.js';
-import { type PlacementCandidate, placeChild, placeProcess } from './placement.js';
 import { reserveOf } from './process-terms.js';
 import type { Programs } from './programs.js';
 import type { ProcessEntry, ProcessTable } from './servers/pm/table.js';
+import { type PlacementCandidate, placeChild, placeProcess } from './servers/sched/placement.js';
 import type { ProgramFile } from './servers/vfs/program-file.js';
 
 /** A node that does not tell its counters within this gets no new process. */

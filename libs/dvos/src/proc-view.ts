@@ -25,7 +25,7 @@ export async function lookAtAll(
   services: readonly ServiceRow[],
   startedAt: number,
   copies: () => Copies | null,
-): Promise<ProcView> {
+): Promise<Omit<ProcView, 'sched'>> {
   const answers = await Promise.all(
     nodes.all().map(async (node) => ({ node, counters: await ask(nodes, node) })),
   );
@@ -71,6 +71,7 @@ export async function lookAtAll(
         cpuMs: now?.cpuMs ?? entry.cpuMs,
         memoryBytes: now?.memoryBytes ?? entry.memoryBytes,
         ipc: now?.ipc,
+        isPlaced: entry.isPlaced,
         nice: entry.terms.nice,
       };
     }),

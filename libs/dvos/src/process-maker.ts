@@ -77,11 +77,15 @@ export class ProcessMaker implements ProcessOrigins {
       ({ counters }) => counters.memoryLimitBytes - counters.memoryBytes < RESERVE_BYTES,
     );
     const terms = isShort && terminal !== null ? { ...DEFAULT_TERMS, hasReserve: true } : DEFAULT_TERMS;
+    const isAvoiding = nodes
+      .all()
+      .some((node) => nodes.isOpen(node.index) && params.avoid.includes(node.name));
     // From the choice to the row without a pause: starts at the same time see each other's.
     const index = launcher.place(seen, bytes, params.program, null, terms);
     const entry = await this.#begin({ program, args: given, env, index, parent: null }, (entry) => {
       const { endpoint, pid } = entry;
       entry.terms = terms;
+      entry.isPlaced = chosen !== null || isAvoiding;
       tty.open(pid);
       const { stdinPath, directories } = params;
       const ttyId = terminal === null ? pid : FIRST_TERMINAL_LINE + terminal.id;
@@ -130,6 +134,7 @@ export class ProcessMaker implements ProcessOrigins {
       return this.#o.signals.afterGroupSignals(parent, () => {
         const index = request.index ?? launcher.place(seen, bytes, args[0] ?? 'a program', parent);
         return this.#begin({ program, args, env, index, parent }, (entry) => {
+          entry.isPlaced = request.index !== null;
           if (request.foundsGroup) entry.pgid = entry.pid;
           else if (request.isForeground)
             entry.pgid = tty.terminals.ofSession(entry.sid)?.foreground ?? entry.pgid;
@@ -194,7 +199,8 @@ export class ProcessMaker implements ProcessOrigins {
   async #fork(parent: ProcessEntry, systask: SystaskPort, to: number | null): Promise<ProcessEntry> {
     const { vfs, launcher, move } = this.#o;
     const { command, programHash, index } = parent;
-    const child = this.#enter({ command, programHash, index, startedAt: Date.now() }, parent);
+    const isPlaced = to !== null || parent.isPlaced;
+    const child = this.#enter({ command, programHash, index, isPlaced, startedAt: Date.now() }, parent);
     const { endpoint, pid } = child;
     const isLeaving = to !== null && to !== index;
     await this.#bringUp(child, async () => {

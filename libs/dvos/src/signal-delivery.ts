@@ -20,6 +20,8 @@ export class SignalDelivery {
   >();
   /** The latest signal to a group that is on its way to each process. */
   readonly #underWay = new Map<ProcessEntry, Promise<void>>();
+  /** What `wait` is to tell of children that were stopped or continued before home knew them. */
+  readonly #earlyNews = new Map<Endpoint, number>();
 
   constructor(
     private readonly table: ProcessTable,
@@ -36,7 +38,7 @@ export class SignalDelivery {
     const { change } = await this.nodes
       .at(index)
       .systask('systask.signal', { endpoint, signal, reason: null });
-    this.#report(endpoint, signal, change);
+    this.#report(index, endpoint, signal, change);
   }
 
   /** The same by one call to each node. A node that does not answer is lost, and its processes end for that. */
@@ -60,7 +62,7 @@ export class SignalDelivery {
     const endpoints = members.map(({ endpoint }) => endpoint);
     try {
       const { changes } = await this.nodes.at(index).systask('systask.signalGroup', { endpoints, signal });
-      for (const { endpoint, change } of changes) this.#report(endpoint as Endpoint, signal, change);
+      for (const { endpoint, change } of changes) this.#report(index, endpoint as Endpoint, signal, change);
     } catch (error) {
       const { code } = DrvsError.from(error);
       if (code === 'TooManyRequests') await this.#toNode(index, members, signal);
@@ -70,10 +72,13 @@ export class SignalDelivery {
     }
   }
 
-  #report(endpoint: Endpoint, signal: number, change: SignalEffect['change']): void {
+  #report(index: number, endpoint: Endpoint, signal: number, change: SignalEffect['change']): void {
+    if (change === null) return;
+    const status = change === 'stopped' ? STATUS_STOPPED | (signal << 8) : STATUS_CONTINUED;
     const entry = this.table.byEndpoint(endpoint);
-    if (change === null || entry === undefined) return;
-    this.table.report(entry, change === 'stopped' ? STATUS_STOPPED | (signal << 8) : STATUS_CONTINUED);
+    if (entry !== undefined) this.table.report(entry, status);
+    else if (this.table.slots.ownedBy(index).some((slot) => slot.endpoint === endpoint))
+      this.#earlyNews.set(endpoint, status);
   }
 
   async #hold(entry: ProcessEntry, signal: number, isForGroup: boolean): Promise<void> {
@@ -100,8 +105,11 @@ export class SignalDelivery {
     void Promise.allSettled(sent).then(() => held.released.resolve());
   }
 
-  /** A node has forked `child`, perhaps while signals to the group were held for its parent. */
+  /** A node has forked `child`, perhaps while signals to the group were held for its parent or on their way. */
   inherit(child: ProcessEntry, parent: ProcessEntry): void {
+    const news = this.#earlyNews.get(child.endpoint);
+    this.#earlyNews.delete(child.endpoint);
+    if (news !== undefined) this.table.report(child, news);
     for (const [signal, isForGroup] of this.#held.get(parent)?.signals ?? [])
       if (isForGroup) void this.toGroup([child], signal);
   }

@@ -164,8 +164,11 @@ export class Kernel implements ProcessHost {
     return this.#processes.has(endpoint);
   }
 
-  counters(): ProcessCounters[] {
-    return [...this.#processes.values()].map((process) => ({
+  counters(isRunningOnly = false): ProcessCounters[] {
+    const wanted = [...this.#processes.values()].filter(
+      (process) => !isRunningOnly || stateOf(process) === 'running',
+    );
+    return wanted.map((process) => ({
       endpoint: process.endpoint,
       pid: process.pid,
       state: stateOf(process),

@@ -129,7 +129,7 @@ export const SystaskMethods = {
     params: z.object({ endpoint: EndpointNumber, terms: ProcessTerms }),
     result: z.object({}),
   },
-  'systask.counters': { params: z.object({}), result: NodeCounters },
+  'systask.counters': { params: z.object({ isRunningOnly: z.boolean().optional() }), result: NodeCounters },
   /** Freezes and sends the image to container `to`; frozen it stays until `rollback` or `departed`. */
   'systask.depart': {
     params: z.object({
@@ -301,7 +301,7 @@ export class Systask {
         return {};
       case 'systask.counters':
         return {
-          processes: kernel.counters(),
+          processes: kernel.counters(p.isRunningOnly),
           memoryBytes: kernel.memoryBytes,
           memoryLimitBytes: kernel.memoryLimitBytes,
           cpuMilli: this.#options.cpuMilli(),

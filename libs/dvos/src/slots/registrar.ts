@@ -27,8 +27,8 @@ export function register(
     const parent = table.byEndpoint(birth.parent);
     if (parent === undefined) slots.release(slot.endpoint);
     else {
-      const { command, programHash } = parent;
-      onBorn(table.addIn(slot, { command, programHash, index, startedAt: now }, parent), parent);
+      const { command, programHash, isPlaced } = parent;
+      onBorn(table.addIn(slot, { command, programHash, index, isPlaced, startedAt: now }, parent), parent);
     }
   }
   const refused = request.births.map(({ child }) => child).filter((child) => !table.byEndpoint(child));

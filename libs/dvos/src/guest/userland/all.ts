@@ -29,7 +29,7 @@ import { sh } from "./shell/sh";
 import { awk } from "./awk/awk";
 import { df, du, free, fsck, hostname, mount, nodes, ps, rdisk, top, uname, uptime } from "./system";
 import { tar } from "./tar";
-import { migrate, nice, renice, taskset } from "./terms";
+import { migrate, nice, renice, sched, taskset } from "./terms";
 import { bracket, test } from "./test";
 import { vi } from "./vi";
 
@@ -39,7 +39,7 @@ const all: Command[] = [
   tac, nl, paste, comm, fold, split, gzip, gunzip, zcat, less,
   echo, printf, test, bracket, succeed, failing, seq, yes, basename, dirname, pwd, printenv, date, sleep, clear,
   nc, wget,
-  sh, vi, ps, top, kill, pgrep, pkill, nodes, on, env, xargs, time, timeout, nohup, nice, renice, taskset, migrate, ds, service, which, free, uptime, uname, hostname,
+  sh, vi, ps, top, kill, pgrep, pkill, nodes, on, env, xargs, time, timeout, nohup, nice, renice, taskset, migrate, sched, ds, service, which, free, uptime, uname, hostname,
   id, whoami, groups, su, passwd, useradd, userdel, groupadd,
   df, du, sync, fsck, rdisk, fleet, mount, flock, help, man,
 ];

@@ -12,7 +12,7 @@ import { localZone, Moment, now, SECOND, sleep } from "dvos/time";
 import { STDOUT } from "dvos/wasi";
 import { humanSize } from "./ls";
 
-function linesOf(path: string): string[] {
+export function linesOf(path: string): string[] {
   const lines: string[] = [];
   const fd = open(path, READ);
   if (fd < 0) return lines;

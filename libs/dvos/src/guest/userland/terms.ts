@@ -1,12 +1,14 @@
-// nice, renice, taskset, migrate: on what terms programs run.
-import { Command, complain, Given, missingOperand, misused } from "dvos/command";
+// nice, renice, taskset, migrate, sched: on what terms programs run.
+import { Command, complain, complainOf, Given, missingOperand, misused } from "dvos/command";
 import * as dvos from "dvos/calls";
 import { environment } from "dvos/environment";
 import { fromStatus, reason } from "dvos/errors";
-import { out } from "dvos/output";
+import { close, open, REPLACE } from "dvos/files";
+import { out, Output } from "dvos/output";
 import { nodeIndex } from "dvos/processes";
 import { parseWhole } from "dvos/text";
 import { become } from "./processes";
+import { linesOf } from "./system";
 
 const NODES_BYTES: i32 = 128;
 const bits: usize = memory.data(NODES_BYTES);
@@ -103,6 +105,31 @@ export const taskset = new Command("taskset", "[-p] [NODE,...] [PID | COMMAND [W
 }, `
 Nodes by name, or by number from 1 on: taskset node2,node3 make. The program goes there at once if it is elsewhere, and its children
 stay there, too. An administrator, or a plan that empties a node, may still move it.
+`);
+
+const SCHED_SETTINGS = "/etc/sched.conf";
+
+export const sched = new Command("sched", "[on [SECONDS] | off]", "tells how the DRVM balances its nodes, or switches that", "", (given: Given): i32 => {
+  const words = given.operands;
+  if (words.length == 0) {
+    const lines = linesOf("/proc/sched");
+    if (lines.length == 0) return complainOf("/proc/sched");
+    out.line(lines.join("\n"));
+    return 0;
+  }
+  const seconds = words.length == 2 && words[0] == "on" ? parseWhole(words[1]) : -1;
+  const setting = seconds >= 0 ? "on " + seconds.toString() : words.join(" ");
+  if (seconds < 0 && setting != "on" && setting != "off") return misused("on, on with a number of seconds, or off is wanted");
+  const fd = open(SCHED_SETTINGS, REPLACE);
+  if (fd < 0) return complainOf(SCHED_SETTINGS);
+  const file = new Output(fd);
+  file.line(setting);
+  file.flush();
+  close(fd);
+  return 0;
+}, `
+A process that has been busy for SECONDS (10 without them) on a crowded node is moved to one where it is faster, if that pays for the move.
+One that somebody has put on a node, by on or migrate, stays there until taskset -p gives it nodes to choose from. Only root switches.
 `);
 
 export const migrate = new Command("migrate", "PID... NODE", "moves running processes to another node", "", (given: Given): i32 => {

@@ -68,8 +68,11 @@ const migrate: PmCall = (pm, caller, { words }) => {
   if (target === undefined || target.ending !== null) pm.reply(endpoint, ESRCH);
   else if (!mayGovern(caller, target)) pm.reply(endpoint, EPERM);
   else if (!pm.actions.hasNode(words[3]!)) pm.reply(endpoint, EINVAL);
-  else if (target.index === words[3] && target.state === 'alive') pm.reply(endpoint, OK);
-  else pm.actions.migrate(target, words[3]!, (status) => pm.reply(endpoint, status));
+  else {
+    target.isPlaced = true;
+    if (target.index === words[3] && target.state === 'alive') pm.reply(endpoint, OK);
+    else pm.actions.migrate(target, words[3]!, (status) => pm.reply(endpoint, status));
+  }
 };
 
 const CALLS: ReadonlyMap<number, PmCall> = new Map([

@@ -24,6 +24,8 @@ export interface ProcessEntry {
   readonly startedAt: number;
   /** The container that has it. */
   index: number;
+  /** Somebody has chosen that node, for it or for the process that it was forked from: SCHED leaves it there. */
+  isPlaced: boolean;
   state: 'starting' | 'alive' | 'migrating' | 'ended';
   cpuMs: number;
   /** Of the children that it has waited for, and of theirs. */
@@ -40,7 +42,9 @@ export interface ProcessEntry {
 }
 
 /** What a row begins with; the rest follows from its parent, or is counted. */
-export type NewProcess = Pick<ProcessEntry, 'command' | 'programHash' | 'startedAt' | 'index'>;
+export type NewProcess = Pick<ProcessEntry, 'command' | 'programHash' | 'startedAt' | 'index'> & {
+  isPlaced?: boolean;
+};
 
 /** Live processes of a DRVM at most; slots go round too, and a free one must be found at once. */
 export const PROCESSES_MOST = 65_536;
@@ -68,6 +72,7 @@ export const TableSnapshot = LedgerSnapshot.extend({
       programHash: z.string(),
       startedAt: z.number(),
       index: z.int(),
+      isPlaced: z.boolean().default(true),
       state: z.enum(['starting', 'alive', 'migrating', 'ended']),
       cpuMs: z.number(),
       childrenCpuMs: z.number().default(0),
@@ -197,6 +202,7 @@ export class ProcessTable {
   addIn({ pid, endpoint }: Slot, fields: NewProcess, parent: ProcessEntry | null): ProcessEntry {
     const { pid: ppid, pgid, sid, origin } = parent ?? { pid: 0, pgid: pid, sid: pid, origin: pid };
     const entry: ProcessEntry = {
+      isPlaced: false,
       ...fields,
       pid,
       ppid,

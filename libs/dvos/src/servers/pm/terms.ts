@@ -85,14 +85,17 @@ export const getaffinity: PmCall = (pm, caller, { words }) => {
   pm.port.reply(caller.endpoint, answer, bits);
 };
 
-/** All nodes there are: then it may also go to those that come later. */
+/** All nodes there are: then it may also go to those that come later. Among them SCHED may move it. */
 export const setaffinity: PmCall = (pm, caller, { words }, data) => {
   const target = targetOf(pm, caller, words[2]!);
   const wanted = pm.actions.nodes().filter((index) => ((data[index >> 3] ?? 0) >> (index & 7)) & 1);
   if (target === null) pm.reply(caller.endpoint, ESRCH);
   else if (!mayGovern(caller, target)) pm.reply(caller.endpoint, EPERM);
   else if (wanted.length === 0) pm.reply(caller.endpoint, EINVAL);
-  else change(pm, caller, target, { nodes: wanted.length === pm.actions.nodes().length ? null : wanted });
+  else {
+    target.isPlaced = false;
+    change(pm, caller, target, { nodes: wanted.length === pm.actions.nodes().length ? null : wanted });
+  }
 };
 
 function bitsOf(indexes: readonly number[]): Uint8Array {

@@ -27,6 +27,7 @@ const MendedRow = Row.extend({
   pgid: Row.shape.pgid.catch(0),
   sid: Row.shape.sid.catch(0),
   origin: Row.shape.origin.catch(0),
+  isPlaced: Row.shape.isPlaced.catch(true),
   state: Row.shape.state.catch('alive'),
   cpuMs: Row.shape.cpuMs.catch(0),
   childrenCpuMs: Row.shape.childrenCpuMs.catch(0),

@@ -31,6 +31,7 @@ const PROCESS = {
   cpuMs: 1500.4,
   memoryBytes: 65_536,
   nice: 0,
+  isPlaced: false,
   credentials: { ...ROOT, euid: 1000 },
   command: '/bin/primes 1000 5',
 };
@@ -51,6 +52,7 @@ beforeEach(() => {
       { index: 0, name: 'node1', cpuMilli: 500, memoryBytes: 1 << 20, usedBytes: 1 << 18, runnable: 2 },
     ],
     services: [{ name: 'VFS', endpoint: 1, restarts: 2, lastFailure: 'it\ncrashed', asked: 7 }],
+    sched: 'balancing off\n',
     fleets: [{ server: 'VFS', node: 'node3', role: 'reader', lag: 0, answered: 5 }],
     uptimeMs: 12_340,
     replicas: { wanted: 2, names: ['node3'], copied: { sentBytes: 396, usedBytes: 4096 } },
@@ -91,7 +93,7 @@ describe('/proc', () => {
     expect(await read('proc/12/status')).toBe(
       'Name:\tprimes\nState:\trunning\nPid:\t12\nPPid:\t0\nPgid:\t12\nSid:\t12\n' +
         'Uid:\t0\t1000\t0\nGid:\t0\t0\t0\nGroups:\t\nNode:\tnode2\nCpu:\t1500\n' +
-        'Memory:\t65536\nNice:\t0\n',
+        'Memory:\t65536\nNice:\t0\nPlaced:\tno\n',
     );
     expect(await read('proc/12/cmdline')).toBe('/bin/primes\x001000\x005\0');
     expect(await read('proc/nodes')).toBe('0 node1 500 1048576 262144 2\n');

@@ -19,6 +19,7 @@ export interface ProcProcess {
   /** Left out where its node has not answered. */
   readonly ipc?: { readonly calls: number; readonly latencyUs: number };
   readonly nice: number;
+  readonly isPlaced: boolean;
   readonly credentials: Credentials;
   readonly command: string;
 }
@@ -56,6 +57,8 @@ export interface ProcView {
   readonly nodes: readonly ProcNode[];
   readonly services: readonly ServiceRow[];
   readonly fleets: readonly ProcInstance[];
+  /** What SCHED tells of itself. */
+  readonly sched: string;
   /** Since the DRVM's home began. */
   readonly uptimeMs: number;
   /** Where the files are besides home: on how many nodes they should be in all, and what the latest copy has cost. */
@@ -172,7 +175,10 @@ export class ProcFs {
     this.#awaiting.clear();
   }
 
-  show({ processes, nodes, services, fleets, uptimeMs, replicas }: ProcView, disk: ProcDisk): void {
+  show(
+    { processes, nodes, services, fleets, sched = '', uptimeMs, replicas }: ProcView,
+    disk: ProcDisk,
+  ): void {
     this.#isAsked = false;
     this.#readers = this.#awaiting;
     this.#awaiting = new Set();
@@ -187,6 +193,7 @@ export class ProcFs {
       rdisk: replicaLines(replicas),
       services: services.map(serviceLine).join(''),
       fleets: fleets.map(instanceLine).join(''),
+      sched,
       processes: processes.map(processLine).join(''),
     };
     let { number } = this.root;
@@ -227,6 +234,7 @@ function statusLines(process: ProcProcess): string {
     `Cpu:\t${Math.round(process.cpuMs)}`,
     `Memory:\t${process.memoryBytes}`,
     `Nice:\t${process.nice}`,
+    `Placed:\t${process.isPlaced ? 'yes' : 'no'}`,
     '',
   ].join('\n');
 }
