@@ -188,6 +188,8 @@ export const STREAM_RIGHTS = 12;
 
 /** Reply of READ: 1 when one read gives no more than this, however much was asked for. */
 export const READ_IS_ALL = 2;
+/** Reply of WRITE and PWRITE: 1 when the bytes went to a regular file, and no sync was asked for. */
+export const WRITE_IS_BUFFERED = 2;
 /** Reply of PIPE. */
 export const PIPE_READER = 2;
 export const PIPE_WRITER = 3;

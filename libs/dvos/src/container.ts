@@ -39,7 +39,7 @@ import { type Ending, endingOfSignal } from './kernel/ending.js';
 import { giveMemoryBack } from './kernel/give-memory-back.js';
 import { Kernel } from './kernel/kernel.js';
 import { Modules } from './kernel/modules.js';
-import type { ProcessIdentity } from './kernel/process.js';
+import type { GuestProcess, ProcessIdentity } from './kernel/process.js';
 import { Processor } from './kernel/processor.js';
 import { SIGKILL, SIGTERM } from './kernel/signals.js';
 import { EndedReport, EndReports, PM_ENDED, remoteSystask, Systask } from './kernel/systask.js';
@@ -47,6 +47,7 @@ import { heedBranchHints } from './loader/engine.js';
 import { Nodes } from './nodes.js';
 import { ProcessJournal } from './process-journal.js';
 import { Programs } from './programs.js';
+import { EarlyWrites, isContained } from './replication/early-writes.js';
 import { Replicas } from './replication/replicas.js';
 import { Pm } from './servers/pm/pm.js';
 import { ReincarnationServer, SUPERVISION, type Supervision } from './servers/rs/rs.js';
@@ -174,6 +175,10 @@ export class MolContainer implements DvosContainer {
     });
     const container = this;
     heedBranchHints();
+    const earlyWrites = new EarlyWrites({
+      isContained: (caller) => isContained(caller as GuestProcess),
+      rouse: (endpoint) => this.#kernel.rouse(endpoint),
+    });
     const calls = this.#forks.wrap({
       wasi_snapshot_preview1: wasiCalls,
       wasi_unstable: wasiUnstableCalls,
@@ -187,15 +192,18 @@ export class MolContainer implements DvosContainer {
         },
       }),
     });
+    const processor = new Processor(spec.replication === undefined ? calls : earlyWrites.guard(calls));
     this.#kernel = new Kernel({
       ipc: this.#ipc,
-      processor: new Processor(calls),
+      processor,
       modules: new Modules(),
       streams: this.#inet.guests,
       answerHere: (process, server, data) => this.#replicas.read(process, server, data),
       memoryLimitBytes: guestMemoryBytes(spec),
       onEnded: (identity, ending, cpuMs) =>
-        this.#forks.whenRegistered(identity.endpoint, () => this.#ended(identity, ending, cpuMs)),
+        earlyWrites.ended(identity.endpoint, () =>
+          this.#forks.whenRegistered(identity.endpoint, () => this.#ended(identity, ending, cpuMs)),
+        ),
       onLimited: ({ pid, args }, text) => this.#complaints.about(pid, args.join(' '), text),
     });
     this.#kernel.scheduler.cpuMilli = spec.limits.cpuMilli;
@@ -275,6 +283,7 @@ export class MolContainer implements DvosContainer {
         nodes: this.#nodes,
         programs: this.#programs,
         moves: this.#moves,
+        earlyWrites,
         peers: () => this.#spec.peers,
         control: (peer) => transport.control(peer),
         incarnationOf: (peer) => this.#incarnationOf(peer),

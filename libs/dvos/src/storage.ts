@@ -45,6 +45,8 @@ export interface Storage {
   flush(): void;
   /** Tells what changes in files of data from now on; null: no longer. */
   noteChanges(changes: FileChanges | null): void;
+  /** As `HostFileStore.deferSyncs`. */
+  deferSyncs(isDeferred: boolean): void;
   /** Makes everything durable and lets go of the data folder. */
   close(): void;
   /** Lets go of the data folder, where nothing counts any more: another container has it all. */
@@ -92,6 +94,7 @@ export function openStorage({
       );
     },
     noteChanges: (changes) => fileStore.noteChanges(changes),
+    deferSyncs: (isDeferred) => fileStore.deferSyncs(isDeferred),
     close() {
       outputStore.close();
       fileStore.close();

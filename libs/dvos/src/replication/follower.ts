@@ -35,6 +35,7 @@ export class Follower {
 
   constructor(open: (port: (endpoint: Endpoint) => ServerPort) => Storage, household: Household) {
     this.#storage = open((endpoint) => this.#portOf(endpoint));
+    this.#storage.deferSyncs(true);
     this.#rows.update(household);
   }
 
@@ -130,9 +131,10 @@ export class Follower {
     });
   }
 
-  /** Everything is in the host's files, so that a container that is killed now begins with it. */
+  /** Everything is in the host's files, and what was synced is on its disk, so that a container that is killed now begins with it. */
   flush(): void {
     this.#storage.flush();
+    this.#storage.deferSyncs(false);
   }
 
   /**

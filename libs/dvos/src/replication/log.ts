@@ -1,5 +1,5 @@
 import { deserialize, serialize } from 'node:v8';
-import type { Endpoint } from '@drvs/drvmm-core';
+import { type Endpoint, MESSAGE_BYTES } from '@drvs/drvmm-core';
 import { z } from 'zod';
 
 const Bytes = z.custom<Uint8Array>((value) => value instanceof Uint8Array);
@@ -8,15 +8,15 @@ const Address = z.int().transform((endpoint) => endpoint as Endpoint);
 const At = z.number();
 
 /** A message has come to VFS or TTY. `result`: the type of its answer, or SUSPENDED when that came later. */
-const Asked = z.object({
-  kind: z.literal('asked'),
-  server: Address,
-  at: At,
-  sequence: z.int(),
-  result: z.int(),
-  message: Bytes,
-  data: Bytes,
-});
+export interface AskedEntry {
+  readonly kind: 'asked';
+  readonly server: Endpoint;
+  readonly at: number;
+  readonly sequence: number;
+  result: number;
+  readonly message: Buffer;
+  readonly data: Uint8Array;
+}
 /** A caller waits no longer. */
 const Cancelled = z.object({ kind: z.literal('cancelled'), server: Address, at: At, caller: Address });
 /** Home itself has used a server. */
@@ -44,18 +44,71 @@ const Rows = z.object({
   rows: z.array(z.tuple([z.string(), z.string().nullable()])),
 });
 
+const OtherEntry = z.discriminatedUnion('kind', [Cancelled, Control, Answered, Rows]);
+
 /**
  * What home tells its followers, in the order in which it happened. VFS and TTY are state machines: a follower has the
  * same servers, asks them the same, and so has the same files, descriptors and output. The process table, whose
  * changes come from everywhere, is sent as it is.
  */
-const Entries = z.array(z.discriminatedUnion('kind', [Asked, Cancelled, Control, Answered, Rows]));
-
-export type AskedEntry = z.output<typeof Asked>;
+export type LogEntry = AskedEntry | z.output<typeof OtherEntry>;
 export type ControlEntry = z.output<typeof Control>;
-export type LogEntry = z.output<typeof Entries>[number];
 
-export const encodeEntries = (entries: readonly LogEntry[]): Uint8Array => serialize(entries);
+/**
+ * An entry is `u8 kind | u32 bytes of its body | [fields] | body`, little-endian. Requests, which most are, have the fields
+ * `i32 server | u32 sequence | f64 result | f64 at | message`, and their data as body. The body of all others is V8's serialization.
+ */
+const ASKED = 1;
+const OTHER = 2;
+const HEAD_BYTES = 5;
+const MESSAGE_AT = HEAD_BYTES + 24;
+const ASKED_BYTES = MESSAGE_AT + MESSAGE_BYTES;
 
-/** @throws Error or ZodError when it is not well formed. */
-export const decodeEntries = (bytes: Uint8Array): LogEntry[] => Entries.parse(deserialize(bytes));
+export function encodeEntries(entries: readonly LogEntry[]): Uint8Array {
+  const pieces: Uint8Array[] = [];
+  for (const entry of entries) {
+    const isAsked = entry.kind === 'asked';
+    const body = isAsked ? entry.data : serialize(entry);
+    const head = Buffer.allocUnsafe(isAsked ? ASKED_BYTES : HEAD_BYTES);
+    head[0] = isAsked ? ASKED : OTHER;
+    head.writeUInt32LE(body.length, 1);
+    if (isAsked) {
+      head.writeInt32LE(entry.server, HEAD_BYTES);
+      head.writeUInt32LE(entry.sequence, HEAD_BYTES + 4);
+      head.writeDoubleLE(entry.result, HEAD_BYTES + 8);
+      head.writeDoubleLE(entry.at, HEAD_BYTES + 16);
+      head.set(entry.message, MESSAGE_AT);
+    }
+    pieces.push(head, body);
+  }
+  return Buffer.concat(pieces);
+}
+
+/** The entries refer to the bytes given. @throws Error or ZodError when it is not well formed. */
+export function decodeEntries({ buffer, byteOffset, length }: Uint8Array): LogEntry[] {
+  const bytes = Buffer.from(buffer, byteOffset, length);
+  const entries: LogEntry[] = [];
+  for (let at = 0; at < length; ) {
+    const isAsked = bytes[at] === ASKED;
+    const from = at + (isAsked ? ASKED_BYTES : HEAD_BYTES);
+    const to = from + bytes.readUInt32LE(at + 1);
+    if (to > length) throw new Error(`the entry at byte ${at} of a batch is cut short`);
+    // No Buffer: servers count on `slice` to copy.
+    const body = new Uint8Array(buffer, byteOffset + from, to - from);
+    entries.push(
+      isAsked
+        ? {
+            kind: 'asked',
+            server: bytes.readInt32LE(at + HEAD_BYTES) as Endpoint,
+            sequence: bytes.readUInt32LE(at + HEAD_BYTES + 4),
+            result: bytes.readDoubleLE(at + HEAD_BYTES + 8),
+            at: bytes.readDoubleLE(at + HEAD_BYTES + 16),
+            message: bytes.subarray(at + MESSAGE_AT, from),
+            data: body,
+          }
+        : OtherEntry.parse(deserialize(body)),
+    );
+    at = to;
+  }
+  return entries;
+}

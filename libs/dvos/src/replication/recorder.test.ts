@@ -10,6 +10,7 @@ it('lets home do a thing at the very time at which followers are to do it, howev
     answers: new Answers(),
     sent: 0,
     released: 0,
+    answersEarly: () => false,
     flushSoon() {},
     homeTouched() {},
   });
@@ -33,7 +34,15 @@ it('holds an answer back until followers have what led to it, and no longer', ()
     sequenceOf: () => 1,
     reply: (_server: Endpoint, _caller: Endpoint, { type }: Message) => answered.push(type),
   } as unknown as IpcKernel;
-  const host = { ipc, answers: new Answers(), sent: 4, released: 4, flushSoon() {}, homeTouched() {} };
+  const host = {
+    ipc,
+    answers: new Answers(),
+    sent: 4,
+    released: 4,
+    answersEarly: () => false,
+    flushSoon() {},
+    homeTouched() {},
+  };
   const recorder = new Recorder(host);
   recorder.isOn = true;
   const caller = 100 as Endpoint;

@@ -1,4 +1,5 @@
-import { type Endpoint, type IpcKernel, Message, PM, SUSPENDED } from '@drvs/drvmm-core';
+import { type Endpoint, type IpcKernel, Message, PM, SUSPENDED, VFS } from '@drvs/drvmm-core';
+import { FD, VFS_PWRITE, VFS_WRITE, WRITE_IS_BUFFERED } from '../calls.js';
 import type { Server } from '../servers/server.js';
 import type { Storage } from '../storage.js';
 import { type Answers, NO_BYTES } from './answers.js';
@@ -42,6 +43,8 @@ export interface RecorderHost {
   /** The numbers of the latest batch, and of the latest that all followers have. */
   readonly sent: number;
   readonly released: number;
+  /** As `EarlyWrites.admit`. */
+  answersEarly(caller: Endpoint, fd: number, batch: number): boolean;
   /** Something waits to be sent. */
   flushSoon(): void;
   /** The process table may have changed. */
@@ -115,7 +118,7 @@ export class Recorder {
       at: Date.now(),
       sequence: ipc.sequenceOf(endpoint, source),
       result: SUSPENDED,
-      message: message.bytes.slice(),
+      message: Buffer.from(message.bytes),
       data: data.length === 0 ? NO_BYTES : data.slice(),
     };
     this.#note(asked);
@@ -151,7 +154,14 @@ export class Recorder {
       return;
     }
     const asked = this.#asked;
-    if (asked !== null && asked.server === server && sourceOf(asked) === caller) asked.result = message.type;
+    if (asked !== null && asked.server === server && sourceOf(asked) === caller) {
+      asked.result = message.type;
+      const fd = wordOf(asked, FD);
+      if (isBufferedWrite(asked, message) && this.#host.answersEarly(caller, fd, this.#host.sent + 1)) {
+        ipc.reply(server, caller, message);
+        return;
+      }
+    }
     const sequence = ipc.sequenceOf(server, caller);
     const kept = new Message();
     kept.copyFrom(message);
@@ -235,5 +245,14 @@ export class Recorder {
   }
 }
 
-const sourceOf = ({ message }: AskedEntry): Endpoint =>
-  new DataView(message.buffer, message.byteOffset).getInt32(0, true) as Endpoint;
+const wordOf = ({ message }: AskedEntry, index: number): number => message.readInt32LE(index * 4);
+const sourceOf = (asked: AskedEntry): Endpoint => wordOf(asked, 0) as Endpoint;
+
+function isBufferedWrite(asked: AskedEntry, answer: Message): boolean {
+  const type = wordOf(asked, 1);
+  return (
+    asked.server === VFS &&
+    (type === VFS_WRITE || type === VFS_PWRITE) &&
+    answer.words[WRITE_IS_BUFFERED] === 1
+  );
+}

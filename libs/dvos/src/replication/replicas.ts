@@ -26,6 +26,7 @@ import type { Programs } from '../programs.js';
 import type { ServerPort } from '../servers/server.js';
 import type { Storage, StorageHandover } from '../storage.js';
 import { Answers } from './answers.js';
+import type { EarlyWrites } from './early-writes.js';
 import { Follower, mayBeRead } from './follower.js';
 import { CharterGroup, type GroupHost } from './group.js';
 import { HomeRows } from './home-rows.js';
@@ -58,6 +59,7 @@ export interface ReplicasHost extends GroupHost {
   readonly ipc: IpcKernel;
   readonly programs: Programs;
   readonly moves: HomeMoves;
+  readonly earlyWrites: EarlyWrites;
   /** All containers of the DRVM, this one too. */
   peers(): readonly ContainerPeer[];
   incarnationOf(peer: number): string | null;
@@ -141,6 +143,7 @@ export class Replicas {
       get released() {
         return replicas.#succession.released;
       },
+      answersEarly: (caller, fd, batch) => host.earlyWrites.admit(caller, fd, batch),
       flushSoon: () => this.#flushSoon(),
       homeTouched: () => {
         this.#isHomeTouched = true;
@@ -325,6 +328,7 @@ export class Replicas {
 
   #release(upTo: number): void {
     this.recorder.release(upTo);
+    this.#host.earlyWrites.release(upTo);
     const count = this.#waiting.findIndex(({ batch }) => batch > upTo);
     for (const { resolve } of this.#waiting.splice(0, count < 0 ? this.#waiting.length : count)) resolve();
   }

@@ -43,6 +43,12 @@ const MERGE_PAGES = 64;
 const HOST_MARGIN_BYTES = 32 * 1024 * 1024;
 /** Threads of the host that a round of syncs may keep busy: libuv has four. */
 const SYNCS_AT_ONCE = 3;
+/**
+ * A small sync is made on the spot while the disk answers faster than this: the way through the thread pool would double its
+ * time, and nobody is held up for longer than by a guest's turn.
+ */
+const QUICK_SYNC_MS = 1;
+const QUICK_SYNC_PAGES = 4;
 /** No content has this number: only the journal is synced. */
 const NO_FILE = 0;
 /** Buffers of one writev (IOV_MAX is 1024). */
@@ -100,6 +106,10 @@ export class HostFileStore implements FileStore {
   #isJournalDue = false;
   #syncs: SyncRequest[] = [];
   #isSyncing = false;
+  /** How long syncs have taken of late: an average in which the latest weighs an eighth. */
+  #syncMs = QUICK_SYNC_MS;
+  /** Files (null: all) whose syncs are put off until the next `tend`; null: none is. */
+  #deferred: Set<number | null> | null = null;
   #isClosed = false;
   #last: CachedFile | null = null;
   #source: MetadataSource | null = null;
@@ -155,6 +165,8 @@ export class HostFileStore implements FileStore {
   tend(): void {
     this.#measureFree();
     this.flush();
+    for (const inode of this.#deferred ?? []) this.#enqueue({ inode, isDataOnly: false, done() {} });
+    this.#deferred?.clear();
     this.#removeInTime();
     this.#merge();
     void this.sealResting();
@@ -242,7 +254,7 @@ export class HostFileStore implements FileStore {
         }
       }
     }
-    if (file.dirtyPages === 0) this.#dirtyFiles.delete(file);
+    if (file.dirty.size === 0) this.#dirtyFiles.delete(file);
     if (!this.#measure(file)) return EIO;
     if (file.hostSize <= size) return OK;
     // The record of the truncation is durable first: a crash between the two leaves bytes beyond the size, which the
@@ -328,7 +340,25 @@ export class HostFileStore implements FileStore {
   }
 
   syncLater(inode: number | null, isDataOnly: boolean, done: (status: number) => void): void {
-    this.#syncs.push({ inode, isDataOnly, done });
+    if (this.#deferred === null) {
+      this.#enqueue({ inode, isDataOnly, done });
+      return;
+    }
+    this.#deferred.add(inode);
+    queueMicrotask(() => done(OK));
+  }
+
+  /**
+   * For a copy of files that are synced on another node: syncs are answered at once, and made together within FLUSH_MS. When
+   * that ends, everything is made durable.
+   */
+  deferSyncs(isDeferred: boolean): void {
+    this.#deferred = isDeferred ? new Set() : null;
+    if (!isDeferred) this.sync(null);
+  }
+
+  #enqueue(request: SyncRequest): void {
+    this.#syncs.push(request);
     if (!this.#isSyncing) void this.#syncRounds();
   }
 
@@ -338,18 +368,41 @@ export class HostFileStore implements FileStore {
    */
   async #syncRounds(): Promise<void> {
     this.#isSyncing = true;
-    // Who asks in the same turn of the event loop shares the first round.
-    await Promise.resolve();
+    // Who asks in the same turn of the event loop shares the first round, and what is due to followers leaves before it.
+    await new Promise(setImmediate);
     try {
-      while (this.#syncs.length > 0) {
+      while (this.#syncs.length > 0 && !this.#isClosed) {
         const round = this.#syncs;
         this.#syncs = [];
-        const status = await this.#syncRound(round);
+        const began = performance.now();
+        const status = this.#syncQuickly(round) ?? (await this.#syncRound(round));
+        this.#syncMs += (performance.now() - began - this.#syncMs) / 8;
         if (this.#isClosed) return;
         for (const { done } of round) done(status);
       }
     } finally {
       this.#isSyncing = false;
+    }
+  }
+
+  /** The data of one file, of which a few pages were overwritten. @returns null: it is more than that, or the disk is slow */
+  #syncQuickly(round: readonly SyncRequest[]): number | null {
+    const { inode, isDataOnly } = round[0]!;
+    if (round.length > 1 || inode === null || !isDataOnly || this.#syncMs >= QUICK_SYNC_MS) return null;
+    if (this.#isJournalDue || this.#source!.hasNewSize() || this.#unsyncedFolders.size > 0) return null;
+    if (this.#status !== OK || this.#unsynced.has(inode) || this.#overlays.get(inode) !== undefined)
+      return null;
+    const file = this.#file(inode);
+    if (file.hostSize <= 0 || file.dirty.size > QUICK_SYNC_PAGES) return null;
+    try {
+      this.#seals.break([inode]);
+      this.#writePages(file);
+      this.#dirtyFiles.delete(file);
+      this.#host.sync(this.#descriptor(inode));
+      this.#unsynced.delete(inode);
+      return OK;
+    } catch (error) {
+      return this.#failed(error);
     }
   }
 
@@ -630,7 +683,7 @@ export class HostFileStore implements FileStore {
 
   /** Gives checksums to what was not written for so long. */
   sealResting(restMs?: number): Promise<void> {
-    return this.#seals.sealResting((inode) => (this.#files.get(inode)?.dirtyPages ?? 0) > 0, restMs);
+    return this.#seals.sealResting((inode) => (this.#files.get(inode)?.dirty.size ?? 0) > 0, restMs);
   }
 
   /** An empty place in the cache, its content undefined; null when nothing can be given up. */
@@ -653,8 +706,8 @@ export class HostFileStore implements FileStore {
 
   /** @throws the host's error; what was written is clean then, the rest still dirty. */
   #writePages(file: CachedFile): void {
-    if (file.dirtyPages === 0) return;
-    const pages = [...file.pages.values()].filter((page) => page.isDirty).sort((a, b) => a.index - b.index);
+    if (file.dirty.size === 0) return;
+    const pages = [...file.dirty].sort((a, b) => a.index - b.index);
     this.#measure(file);
     const fd = this.#descriptor(file.inode);
     this.#unsynced.add(file.inode);
@@ -680,7 +733,8 @@ export class HostFileStore implements FileStore {
       }
     } finally {
       // Also after half of it: what is clean now may be dropped and read again.
-      file.hostSize = this.#host.size(fd);
+      const { index } = pages.at(-1)!;
+      if ((index + 1) * PAGE_BYTES > file.hostSize) file.hostSize = this.#host.size(fd);
     }
   }
 

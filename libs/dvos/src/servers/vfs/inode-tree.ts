@@ -45,6 +45,10 @@ export class InodeTree {
     return this.#usedBytes;
   }
 
+  get hasNewSize(): boolean {
+    return this.#hasNewSize;
+  }
+
   get count(): number {
     return this.#inodes.size;
   }

@@ -92,6 +92,7 @@ export class VfsServer implements Server {
         return contents;
       },
       takeAttributes: (take) => tree.takeAllAttributes(take),
+      hasNewSize: () => tree.hasNewSize,
       records: () => tree.records(),
     });
     if (handover !== undefined) unpackVfs(this.state, handover);

@@ -26,7 +26,7 @@ export class Page {
 /** What is cached of one file. */
 export class CachedFile {
   readonly pages = new Map<number, Page>();
-  dirtyPages = 0;
+  readonly dirty = new Set<Page>();
   /** Length of the host's file, -1 when it has not been looked at. */
   hostSize = -1;
 
@@ -90,7 +90,7 @@ export class PageCache {
     }
     page.dirtyFrom = from;
     page.dirtyTo = to;
-    page.file.dirtyPages++;
+    page.file.dirty.add(page);
     this.#dirty++;
   }
 
@@ -98,7 +98,7 @@ export class PageCache {
     if (!page.isDirty) return;
     page.dirtyFrom = 0;
     page.dirtyTo = 0;
-    page.file.dirtyPages--;
+    page.file.dirty.delete(page);
     this.#dirty--;
   }
 

@@ -13,6 +13,7 @@ import {
   POSITION,
   READ_IS_ALL,
   RIGHT,
+  WRITE_IS_BUFFERED,
 } from '../../calls.js';
 import { isAttached } from './attached-devices.js';
 import { readDevice, writeDevice } from './device.js';
@@ -141,7 +142,10 @@ export function isPosition(value: number): boolean {
 }
 
 function synced(vfs: VfsState, process: ProcessFiles, filp: Filp, count: number): number {
-  if (!(filp.flags & (FD_DSYNC | FD_SYNC)) || count === 0) return count;
+  if (!(filp.flags & (FD_DSYNC | FD_SYNC)) || count === 0) {
+    vfs.answer.words[WRITE_IS_BUFFERED] = 1;
+    return count;
+  }
   return vfs.replySynced(process, filp.inode.content, count, !(filp.flags & FD_SYNC));
 }
 

@@ -54,6 +54,8 @@ export interface MetadataSource {
    * @returns whether sizes are among them.
    */
   takeAttributes(take: (record: MetadataRecord) => void): boolean;
+  /** What `takeAttributes` would return now. */
+  hasNewSize(): boolean;
   /** Records that make the whole tree. */
   records(): Iterable<MetadataRecord>;
 }
