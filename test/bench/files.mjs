@@ -1,5 +1,6 @@
 // Files of a DRVM against those of the host below it, in turn: reading what is cached, making and removing files, and
-// writes of 4 KiB at random places that are each synced, with the DRVM's files on two nodes.
+// writes of 4 KiB at random places that are each synced, with the DRVM's files on two nodes. And reading on a third node,
+// from its client cache.
 import { closeSync, fdatasyncSync, openSync, readSync, unlinkSync, writeSync } from 'node:fs';
 import { join } from 'node:path';
 import { startAlone } from './support/alone.mjs';
@@ -22,6 +23,7 @@ const program = (length, body) =>
   (import "wasi_snapshot_preview1" "path_open"
     (func $open (param i32 i32 i32 i32 i32 i64 i64 i32 i32) (result i32)))
   (import "wasi_snapshot_preview1" "fd_pread" (func $read (param i32 i32 i32 i64 i32) (result i32)))
+  (import "wasi_snapshot_preview1" "fd_read" (func $next (param i32 i32 i32 i32) (result i32)))
   (import "wasi_snapshot_preview1" "fd_pwrite" (func $write (param i32 i32 i32 i64 i32) (result i32)))
   (import "wasi_snapshot_preview1" "fd_datasync" (func $sync (param i32) (result i32)))
   (import "wasi_snapshot_preview1" "fd_close" (func $close (param i32) (result i32)))
@@ -30,6 +32,8 @@ const program = (length, body) =>
   (func $check (param i32) (if (local.get 0) (then unreachable)))
   (func $make (call $check (call $open (i32.const 3) (i32.const 0) (i32.const 200) (i32.const 1) (i32.const 1)
     (i64.const 0x1fffffff) (i64.const 0x1fffffff) (i32.const 0) (i32.const 64))))
+  (func $look (call $check (call $open (i32.const 3) (i32.const 0) (i32.const 200) (i32.const 1) (i32.const 0)
+    (i64.const 0x26) (i64.const 0) (i32.const 0) (i32.const 64))))
   (func $part (param $i i32) (result i64)
     (i64.mul (i64.extend_i32_u (local.get $i)) (i64.const ${length})))
   (func (export "_start") (local $i i32)
@@ -48,6 +52,17 @@ const fill = loop(FILE_PARTS, transfer('write', part));
 const PROGRAMS = {
   fill: program(PART_BYTES, `(call $make) ${fill}`),
   read: program(PART_BYTES, `(call $make) ${loop(READS, transfer('read', part))}`),
+  // As `cat` does it: opens the file for reading, reads to its end, closes it.
+  scan: program(
+    PART_BYTES,
+    loop(
+      READS / FILE_PARTS,
+      `(call $look)
+      (loop $more (call $check (call $next (i32.load (i32.const 64)) (i32.const 72) (i32.const 1) (i32.const 80)))
+        (br_if $more (i32.load (i32.const 80))))
+      (call $check (call $close (i32.load (i32.const 64))))`,
+    ),
+  ),
   sync: program(
     PAGE_BYTES,
     `(call $make) ${loop(SYNCS, `${transfer('write', place)} (call $check (call $sync (i32.load (i32.const 64))))`)}`,
@@ -125,9 +140,9 @@ try {
   try {
     for (const [name, body] of Object.entries(PROGRAMS))
       await drvm.call('file.write', { path: `/${name}`, mode: 0o755 }, { body });
-    const run = async (program) => {
+    const run = async (program, node = 'node1') => {
       const began = performance.now();
-      const { pid } = await drvm.call('process.start', { program, node: 'node1' });
+      const { pid } = await drvm.call('process.start', { program, node });
       const { exitCode, reason } = await drvm.call('process.wait', { pid });
       if (exitCode !== 0) throw new Error(`${program}: exit code ${exitCode} ${reason ?? ''}`);
       return (performance.now() - began) / 1000;
@@ -136,6 +151,10 @@ try {
     while ((await drvm.call('container.status', {})).followers.indexes.length === 0)
       await new Promise((resolve) => setTimeout(resolve, 50));
     await compare('files.fsync.replicas', '1/s', SYNCS, () => run('/sync'), hostSyncs, { least: 0.5 });
+    const scans = [];
+    for (let round = 0; round <= ROUNDS; round++)
+      scans.push((READS * PART_BYTES) / GIB / (await run('/scan', 'node3')));
+    report.add({ name: 'files.read.away', unit: 'GiB/s', ours: scans.slice(1), wanted: { least: 1 } });
   } finally {
     await drvm.stop();
   }

@@ -72,6 +72,8 @@ export const VFS_FTRUNCATE = 94;
 export const VFS_GETDENTS = 128;
 /** [FD], (POSITION), (LENGTH). Reply as READ. */
 export const VFS_PREAD = 129;
+/** As PREAD, to fill a client cache: home answers it, as no other instance grants leases. */
+export const VFS_FETCH = 154;
 /** [FD], (POSITION), data. Reply as WRITE. */
 export const VFS_PWRITE = 130;
 /** [FD], (POSITION), (LENGTH): the file is at least that long afterwards, and has the room. */
@@ -190,6 +192,15 @@ export const STREAM_RIGHTS = 12;
 export const READ_IS_ALL = 2;
 /** Reply of WRITE and PWRITE: 1 when the bytes went to a regular file, and no sync was asked for. */
 export const WRITE_IS_BUFFERED = 2;
+/** Replies of OPEN, READ, PREAD and FETCH may carry a lease for the caller's node. A word: 0 where there is none. */
+export const LEASE_KIND = 15;
+export const LEASE_OF_CONTENT = 1;
+/** No other descriptor shares the (POSITION), so the caller may move it without telling. */
+export const LEASE_WITH_POSITION = 2;
+/** Doubles. */
+export const LEASE_VERSION = 2;
+export const LEASE_INODE = 4;
+export const LEASE_SIZE = 5;
 /** Reply of PIPE. */
 export const PIPE_READER = 2;
 export const PIPE_WRITER = 3;

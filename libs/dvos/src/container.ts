@@ -15,6 +15,7 @@ import {
 import { type Endpoint, IpcKernel, LEFT_DRVM, PM } from '@drvs/drvmm-core';
 import type { z } from 'zod';
 import { installAccounts } from './accounts.js';
+import { FileCaching } from './cache/file-caching.js';
 import { Complaints } from './complaints.js';
 import { checkUse } from './container-use.js';
 import { ROOT_UID } from './credentials.js';
@@ -118,6 +119,7 @@ export class MolContainer implements DvosContainer {
   readonly #moves: HomeMoves;
   readonly #record: HomeRecord;
   readonly #replicas: Replicas;
+  readonly #caching: FileCaching;
   /** Of the sessions with the peers that are up. */
   readonly #incarnations = new Map<number, string>();
   /** Ends of processes here that came while home, which is here, was frozen. */
@@ -175,6 +177,13 @@ export class MolContainer implements DvosContainer {
     });
     const container = this;
     heedBranchHints();
+    this.#caching = new FileCaching({
+      index: spec.index,
+      isHome: () => this.#seat !== null,
+      locate: (endpoint) => this.#ipc.locate(endpoint),
+      control: (peer) => transport.control(peer),
+      recalled: () => this.#replicas.recalled(),
+    });
     const earlyWrites = new EarlyWrites({
       isContained: (caller) => isContained(caller as GuestProcess),
       rouse: (endpoint) => this.#kernel.rouse(endpoint),
@@ -192,7 +201,8 @@ export class MolContainer implements DvosContainer {
         },
       }),
     });
-    const processor = new Processor(spec.replication === undefined ? calls : earlyWrites.guard(calls));
+    const cached = this.#caching.calls.wrap(calls);
+    const processor = new Processor(spec.replication === undefined ? cached : earlyWrites.guard(cached));
     this.#kernel = new Kernel({
       ipc: this.#ipc,
       processor,
@@ -284,6 +294,7 @@ export class MolContainer implements DvosContainer {
         programs: this.#programs,
         moves: this.#moves,
         earlyWrites,
+        caching: this.#caching,
         peers: () => this.#spec.peers,
         control: (peer) => transport.control(peer),
         incarnationOf: (peer) => this.#incarnationOf(peer),
@@ -412,6 +423,7 @@ export class MolContainer implements DvosContainer {
       diskBytes: this.#spec.limits.diskGiB * GIB,
       port,
       handover,
+      lessor: this.#caching,
       onDevice: (isThere, path) => {
         if (this.#seat === null) return;
         const kind = isThere ? 'device.plugged' : 'device.unplugged';
@@ -744,6 +756,7 @@ export class MolContainer implements DvosContainer {
     }
     this.#replicas.serveMethods(peer, rpc);
     this.#moves.serve(peer, rpc);
+    this.#caching.serve(rpc);
   }
 
   /** Answers when what `work` has done survives the loss of this container. @throws DrvsError when home is elsewhere */

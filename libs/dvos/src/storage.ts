@@ -9,6 +9,7 @@ import { type TtyControl, TtyServer } from './servers/tty/main.js';
 import type { VfsControl } from './servers/vfs/control.js';
 import { VfsHandover } from './servers/vfs/handover.js';
 import { type FileChanges, HostFileStore } from './servers/vfs/host-store.js';
+import type { Lessor } from './servers/vfs/lease.js';
 import { VfsServer } from './servers/vfs/main.js';
 
 export interface StorageOptions {
@@ -18,6 +19,7 @@ export interface StorageOptions {
   port(endpoint: Endpoint): ServerPort;
   /** What another home had open. */
   handover?: StorageHandover;
+  lessor?: Lessor;
   /** A device of a host has come or gone. */
   onDevice?(isThere: boolean, path: string): void;
   /** A process has run into a limit of VFS. */
@@ -59,6 +61,7 @@ export function openStorage({
   diskBytes,
   port,
   handover,
+  lessor,
   onDevice,
   onLimited,
   onTrouble,
@@ -73,6 +76,7 @@ export function openStorage({
     devices: { terminal: tty, random: (target) => void randomFillSync(target) },
     limitBytes: diskBytes,
     handover: handover?.vfs,
+    lessor,
     onDevice,
     onLimited,
   });

@@ -1,4 +1,5 @@
 import type { Endpoint, Message } from '@drvs/drvmm-core';
+import type { CachedDescriptors } from '../cache/cached-descriptors.js';
 import type { GuestStreams } from '../inet/guest-streams.js';
 
 /**
@@ -36,6 +37,8 @@ export interface Caller {
 
   /** Its descriptors that are connections. */
   readonly streams: GuestStreams;
+  /** Those whose files it reads from the node's cache; null: none. */
+  cached: CachedDescriptors | null;
 
   /** The guest's memory now. Never kept across a call of `sendrec` or across suspension: growth detaches it. */
   bytes(): Uint8Array;

@@ -1,3 +1,4 @@
+import type { PackedDescriptors } from '../cache/cached-descriptors.js';
 import { LOADER_VERSION } from '../loader/meta.js';
 import type { ProcessTerms } from '../process-terms.js';
 import type { PackedInterrupted } from './interrupted.js';
@@ -48,6 +49,7 @@ export interface ProcessRecord {
   readonly interrupted: readonly PackedInterrupted[];
   /** In the process's monotonic clock, ms; null: it has asked for no alarm. */
   readonly alarmDueMs: number | null;
+  readonly cached?: PackedDescriptors;
   readonly stackBytes: number;
   readonly replyBytes: number;
 }

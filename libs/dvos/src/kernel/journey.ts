@@ -1,3 +1,4 @@
+import { CachedDescriptors } from '../cache/cached-descriptors.js';
 import { LOADER_VERSION } from '../loader/meta.js';
 import { PAGE_BYTES } from '../loader/shared-memory.js';
 import { DEFAULT_TERMS } from '../process-terms.js';
@@ -40,6 +41,7 @@ export function packProcess(process: GuestProcess, ipc: Uint8Array): PackedRecor
     signal: process.signal,
     interrupted: process.interrupted.map(packInterrupted),
     alarmDueMs: Number.isFinite(process.alarm.dueMs) ? process.alarm.dueMs : null,
+    cached: process.cached === null ? undefined : [...process.cached],
     stackBytes: stack.length,
     replyBytes: reply.length,
   };
@@ -69,6 +71,7 @@ export function unpackProcess(process: GuestProcess, { record, stack, reply }: P
   process.handler = record.handler;
   process.signal = record.signal;
   process.interrupted = record.interrupted.map(unpackInterrupted);
+  process.cached = record.cached === undefined ? null : new CachedDescriptors(record.cached);
   process.alarm.dueMs = record.alarmDueMs ?? Number.POSITIVE_INFINITY;
 }
 

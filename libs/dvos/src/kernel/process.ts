@@ -8,6 +8,7 @@ import {
   PM,
   SUSPENDED,
 } from '@drvs/drvmm-core';
+import type { CachedDescriptors } from '../cache/cached-descriptors.js';
 import { SHORT_BYTES } from '../first-bytes.js';
 import type { GuestStreams } from '../inet/guest-streams.js';
 import { PAGE_BYTES, PAGES_MOST } from '../loader/shared-memory.js';
@@ -123,6 +124,7 @@ export class GuestProcess implements Caller, Owner, HeapEntry {
   env: readonly string[];
   programHash: string;
 
+  cached: CachedDescriptors | null = null;
   readonly message = new Message();
   readonly scratch = new Float64Array(4);
   step = 0;

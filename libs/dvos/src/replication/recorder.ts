@@ -43,6 +43,8 @@ export interface RecorderHost {
   /** The numbers of the latest batch, and of the latest that all followers have. */
   readonly sent: number;
   readonly released: number;
+  /** Some node may still read from its cache what has been overwritten: no answer may leave. */
+  isRecalling(): boolean;
   /** As `EarlyWrites.admit`. */
   answersEarly(caller: Endpoint, fd: number, batch: number): boolean;
   /** Something waits to be sent. */
@@ -53,7 +55,7 @@ export interface RecorderHost {
 
 /**
  * What passes between home's servers and the world: while there are followers, everything that comes in is written down for
- * them, and no answer goes out before they have what led to it. Without followers, two comparisons.
+ * them, and no answer goes out before they have what led to it. Nor does any while client caches are being recalled.
  */
 export class Recorder {
   readonly #host: RecorderHost;
@@ -149,7 +151,8 @@ export class Recorder {
   /** What a server answers. */
   reply(server: Endpoint, caller: Endpoint, message: Message, data: Uint8Array = NO_BYTES): void {
     const { ipc } = this.#host;
-    if (!this.#isOn) {
+    const isRecalling = this.#host.isRecalling();
+    if (!this.#isOn && !isRecalling) {
       ipc.reply(server, caller, message, data);
       return;
     }
@@ -157,7 +160,11 @@ export class Recorder {
     if (asked !== null && asked.server === server && sourceOf(asked) === caller) {
       asked.result = message.type;
       const fd = wordOf(asked, FD);
-      if (isBufferedWrite(asked, message) && this.#host.answersEarly(caller, fd, this.#host.sent + 1)) {
+      if (
+        !isRecalling &&
+        isBufferedWrite(asked, message) &&
+        this.#host.answersEarly(caller, fd, this.#host.sent + 1)
+      ) {
         ipc.reply(server, caller, message);
         return;
       }
@@ -167,7 +174,7 @@ export class Recorder {
     kept.copyFrom(message);
     const bytes = data.length === 0 ? NO_BYTES : data.slice();
     const isSpared = server !== PM && this.#spared.delete(caller);
-    if (server === PM || isSpared) {
+    if (this.#isOn && (server === PM || isSpared)) {
       const at = Date.now();
       // Who has been given what was typed must not be given it again.
       if (server === PM || bytes.length > 0) this.#host.homeTouched();
@@ -190,6 +197,7 @@ export class Recorder {
 
   /** All followers have the batches up to this one. */
   release(upTo: number): void {
+    if (this.#host.isRecalling()) return;
     const count = this.#held.findIndex(({ batch }) => batch > upTo);
     for (const answer of this.#held.splice(0, count < 0 ? this.#held.length : count)) {
       const { server, caller, sequence, message, data } = answer;

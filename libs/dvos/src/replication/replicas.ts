@@ -19,6 +19,7 @@ import {
   type SuccessionEffect,
 } from '@drvs/drvmm-core';
 import type { z } from 'zod';
+import type { FileCaching } from '../cache/file-caching.js';
 import type { HomeState, Household } from '../home.js';
 import type { HomeMoves, HomeSeat } from '../home-move/home-moves.js';
 import type { GuestProcess } from '../kernel/process.js';
@@ -59,6 +60,7 @@ export interface ReplicasHost extends GroupHost {
   readonly ipc: IpcKernel;
   readonly programs: Programs;
   readonly moves: HomeMoves;
+  readonly caching: FileCaching;
   readonly earlyWrites: EarlyWrites;
   /** All containers of the DRVM, this one too. */
   peers(): readonly ContainerPeer[];
@@ -143,6 +145,7 @@ export class Replicas {
       get released() {
         return replicas.#succession.released;
       },
+      isRecalling: () => host.caching.isRecalling,
       answersEarly: (caller, fd, batch) => host.earlyWrites.admit(caller, fd, batch),
       flushSoon: () => this.#flushSoon(),
       homeTouched: () => {
@@ -235,6 +238,7 @@ export class Replicas {
 
   /** Home goes to `to`, which has it all: the group must know before anybody acts on it. @throws DrvsError */
   async hand(to: number): Promise<void> {
+    await this.#host.caching.recallAll();
     if (this.#settings === null) return;
     const life = this.#host.incarnationOf(to);
     if (life === null) throw new DrvsError('ContainerUnreachable', `container ${to} does not answer`);
@@ -262,8 +266,10 @@ export class Replicas {
 
   // ── home: batches
 
-  /** What was done for a user is with all followers: they may be told. */
+  /** What was done for a user is with all followers, and no client cache says otherwise: they may be told. */
   settled(): Promise<void> {
+    const { caching } = this.#host;
+    if (caching.isRecalling) return caching.coherent().then(() => this.settled());
     if (!this.recorder.isOn) return Promise.resolve();
     this.#isHomeTouched = true;
     this.#flushSoon();
@@ -278,6 +284,7 @@ export class Replicas {
   async dismiss(): Promise<void> {
     this.#isDismissing = true;
     try {
+      await this.#host.caching.recallAll();
       // Until the group has struck them off: without a majority, home may answer nothing.
       while (this.recorder.isOn && !this.#isClosed) {
         for (const follower of this.#succession.followers) this.#carryOut(this.#succession.lost(follower));
@@ -288,13 +295,20 @@ export class Replicas {
     }
   }
 
+  /** Client caches have been recalled: what waited for that goes on. */
+  recalled(): void {
+    this.#flushSoon();
+    this.recorder.release(this.recorder.isOn ? this.#succession.released : Number.POSITIVE_INFINITY);
+  }
+
   #flushSoon(): void {
     if (!this.recorder.isOn || this.#isDismissing) return;
     this.#isFlushDue = true;
     // After what has come in this turn of the event loop: it goes together.
     this.#immediate ??= setImmediate(() => {
       this.#immediate = null;
-      if (this.#isFlushDue) this.#flush();
+      // Followers answer reads: they must not show a change before caches have dropped what it replaces.
+      if (this.#isFlushDue && !this.#host.caching.isRecalling) this.#flush();
     });
   }
 

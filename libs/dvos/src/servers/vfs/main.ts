@@ -13,6 +13,7 @@ import type { DeviceDrivers } from './device.js';
 import { unpackVfs, type VfsHandover } from './handover.js';
 import { HostFolders, type ImportedInode } from './host-folders.js';
 import { AWAITS_NAMES } from './inode.js';
+import type { Lessor } from './lease.js';
 import { AWAITS_PROC, VfsState } from './state.js';
 import { EBADCALL, EMFILE } from './status.js';
 import type { FileStore } from './store.js';
@@ -27,6 +28,8 @@ export interface VfsOptions {
   limitBytes: number;
   /** What another home had open: this VFS goes on where that one stopped. */
   handover?: VfsHandover;
+  /** Without one, no node caches files. */
+  lessor?: Lessor;
   /** A device of a host has come or gone. */
   onDevice?(isThere: boolean, path: string): void;
   /** A process has run into a limit. */
@@ -54,7 +57,7 @@ export class VfsServer implements Server {
   readonly #onLimited: VfsOptions['onLimited'];
 
   /** Loads the tree. @throws DrvsError naming the file when what is stored is damaged. */
-  constructor({ port, store, devices, limitBytes, handover, onDevice, onLimited }: VfsOptions) {
+  constructor({ port, store, devices, limitBytes, handover, lessor, onDevice, onLimited }: VfsOptions) {
     this.#onLimited = onLimited;
     const waiting = new WaitingCalls(port, ({ message, data }) => this.#serve(message, data));
     const attached = new AttachedDevices({
@@ -81,7 +84,7 @@ export class VfsServer implements Server {
         if (path !== null) onDevice?.(false, path);
       },
     });
-    this.state = new VfsState(port, store, devices, attached, folders, waiting, limitBytes);
+    this.state = new VfsState(port, store, devices, attached, folders, waiting, limitBytes, lessor);
     this.control = new VfsControl(this.state);
     const { tree } = this.state;
     store.load({

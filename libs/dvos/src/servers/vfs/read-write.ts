@@ -186,6 +186,8 @@ export function writeAt(vfs: VfsState, inode: Inode, position: number, bytes: Ui
   const end = position + data.length;
   const status = vfs.store.write(inode.content, position, data);
   if (status !== OK) {
+    // Some of it may have been taken.
+    vfs.lessor?.changed(inode.number);
     if (end > size) vfs.store.truncate(inode.content, size);
     return status;
   }
@@ -197,6 +199,7 @@ export function writeAt(vfs: VfsState, inode: Inode, position: number, bytes: Ui
 /** The content is new as of now. */
 export function changed(vfs: VfsState, inode: Inode): void {
   const now = vfs.now();
+  vfs.lessor?.changed(inode.number);
   inode.programHash = null;
   inode.modifiedMs = now;
   inode.modifiedNanos = 0;

@@ -9,6 +9,7 @@ import type { Descriptor, Filp, ProcessFiles } from './filedes.js';
 import { type HostFolders, ImportedInode } from './host-folders.js';
 import { AWAITS_NAMES, type Inode } from './inode.js';
 import { InodeTree } from './inode-tree.js';
+import type { Lessor } from './lease.js';
 import { INODE_COST_BYTES, INODE_MAX, LINK_MAX } from './limits.js';
 import { unlock } from './lock.js';
 import type { MetadataRecord } from './metadata-record.js';
@@ -76,6 +77,7 @@ export class VfsState {
     readonly waiting: WaitingCalls,
     /** Bytes that all files may occupy. */
     public limitBytes: number,
+    readonly lessor?: Lessor,
   ) {
     this.proc = new ProcFs(() => port.now());
     this.sockets = new SocketTable(port, waiting);

@@ -57,6 +57,7 @@ export class DirectGuest implements Caller {
   readonly args: readonly string[];
   readonly env: readonly string[];
   readonly streams = noNetwork();
+  cached: Caller['cached'] = null;
   readonly message = new Message();
   readonly scratch = new Float64Array(4);
   step = 0;
