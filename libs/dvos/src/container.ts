@@ -256,7 +256,8 @@ export class MolContainer implements DvosContainer {
       life: options.incarnation,
       failuresMost: options.supervision?.failuresMost ?? DRIVER_FAILURES_MOST,
       patienceMs: options.supervision?.patienceMs ?? DEVICE_PATIENCE_MS,
-      others: (message, data) => this.#inet.take(message, data),
+      others: (message, data) =>
+        this.#replicas.batches.receive(message, data) || this.#inet.take(message, data),
       say: (text) => this.#o.emit(this.#event('server.restarted', null, spec.index, text)),
     });
     this.#programs = new Programs(options.dataFolder, options.instrument);

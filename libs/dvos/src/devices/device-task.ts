@@ -28,11 +28,16 @@ import {
 } from '../folders/protocol.js';
 import { BETWEEN_TASKS } from '../inet/protocol.js';
 import type { DriverRecord } from '../kernel/systask.js';
+import { BATCH_MESSAGES } from '../replication/batch-channel.js';
 import { DeviceFiles } from './device-files.js';
 import { openHostDisk } from './host-disk.js';
 
 /** It answers VFS; to its like it speaks of connections alone. */
-const PRIVILEGES: Privileges = { sendTo: new Set([VFS]), maySend: true, kernelCalls: BETWEEN_TASKS };
+const PRIVILEGES: Privileges = {
+  sendTo: new Set([VFS]),
+  maySend: true,
+  kernelCalls: new Set([...BETWEEN_TASKS, ...BATCH_MESSAGES]),
+};
 
 /** Devices that hang are looked for so often while one does not answer. */
 const LOOKS = 8;

@@ -1,4 +1,4 @@
-import type { Endpoint, Message } from '@drvs/drvmm-core';
+import type { Endpoint } from '@drvs/drvmm-core';
 
 export const NO_BYTES = new Uint8Array(0);
 
@@ -9,7 +9,7 @@ interface Answer {
   readonly server: Endpoint;
   readonly sequence: number;
   readonly at: number;
-  readonly message: Message;
+  readonly message: Uint8Array;
   readonly data: Uint8Array;
 }
 

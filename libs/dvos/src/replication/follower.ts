@@ -24,6 +24,7 @@ export class Follower {
   /** Calls of programs that were answered here, in the place of home. */
   readonly reads = { vfs: 0, pm: 0 };
   readonly #rows = new HomeRows();
+  readonly #request = new Message();
   readonly #storage: Storage;
   /** Of the latest call of each process. */
   readonly #calls = new Map<Endpoint, { server: Endpoint; sequence: number }>();
@@ -48,13 +49,14 @@ export class Follower {
         if (entry.kind === 'asked') this.#ask(entry);
         else if (entry.kind === 'control') this.#use(entry);
         else if (entry.kind === 'cancelled') this.#serverOf(entry.server).onCancelled?.(entry.caller);
-        else this.answers.keep(entry.caller, { ...entry, message: messageOf(entry.message) });
+        else this.answers.keep(entry.caller, entry);
       }
     }
   }
 
   #ask({ server, sequence, result, message: bytes, data }: AskedEntry): void {
-    const message = messageOf(bytes);
+    const message = this.#request;
+    message.bytes.set(bytes);
     const { source, type } = message;
     if (sequence !== 0) this.#calls.set(source, { server, sequence });
     this.#caller = source;
@@ -119,14 +121,12 @@ export class Follower {
     if (caller === this.#caller) this.#result = message.type;
     const call = this.#calls.get(caller);
     if (call?.server !== server) return;
-    const kept = new Message();
-    kept.copyFrom(message);
     const { sequence } = call;
     this.answers.keep(caller, {
       server,
       sequence,
       at: this.#at,
-      message: kept,
+      message: message.bytes.slice(),
       data: data?.slice() ?? NO_BYTES,
     });
   }
@@ -151,10 +151,4 @@ export class Follower {
   close(): void {
     this.#storage.abandon();
   }
-}
-
-function messageOf(bytes: Uint8Array): Message {
-  const message = new Message();
-  message.bytes.set(bytes);
-  return message;
 }

@@ -64,27 +64,35 @@ const HEAD_BYTES = 5;
 const MESSAGE_AT = HEAD_BYTES + 24;
 const ASKED_BYTES = MESSAGE_AT + MESSAGE_BYTES;
 
+/** Batches of the usual size are put together here. */
+const room = Buffer.alloc(128 * 1024);
+
+/** @returns bytes that are valid until the next call */
 export function encodeEntries(entries: readonly LogEntry[]): Uint8Array {
-  const pieces: Uint8Array[] = [];
-  for (const entry of entries) {
+  const bodies = entries.map((entry) => (entry.kind === 'asked' ? entry.data : serialize(entry)));
+  const most = bodies.reduce((sum, { length }) => sum + ASKED_BYTES + length, 0);
+  const bytes = most <= room.length ? room : Buffer.allocUnsafe(most);
+  let at = 0;
+  for (const [index, entry] of entries.entries()) {
     const isAsked = entry.kind === 'asked';
-    const body = isAsked ? entry.data : serialize(entry);
-    const head = Buffer.allocUnsafe(isAsked ? ASKED_BYTES : HEAD_BYTES);
-    head[0] = isAsked ? ASKED : OTHER;
-    head.writeUInt32LE(body.length, 1);
+    const body = bodies[index]!;
+    bytes[at] = isAsked ? ASKED : OTHER;
+    bytes.writeUInt32LE(body.length, at + 1);
     if (isAsked) {
-      head.writeInt32LE(entry.server, HEAD_BYTES);
-      head.writeUInt32LE(entry.sequence, HEAD_BYTES + 4);
-      head.writeDoubleLE(entry.result, HEAD_BYTES + 8);
-      head.writeDoubleLE(entry.at, HEAD_BYTES + 16);
-      head.set(entry.message, MESSAGE_AT);
+      bytes.writeInt32LE(entry.server, at + HEAD_BYTES);
+      bytes.writeUInt32LE(entry.sequence, at + HEAD_BYTES + 4);
+      bytes.writeDoubleLE(entry.result, at + HEAD_BYTES + 8);
+      bytes.writeDoubleLE(entry.at, at + HEAD_BYTES + 16);
+      bytes.set(entry.message, at + MESSAGE_AT);
     }
-    pieces.push(head, body);
+    at += isAsked ? ASKED_BYTES : HEAD_BYTES;
+    bytes.set(body, at);
+    at += body.length;
   }
-  return Buffer.concat(pieces);
+  return bytes.subarray(0, at);
 }
 
-/** The entries refer to the bytes given. @throws Error or ZodError when it is not well formed. */
+/** Requests refer to the bytes given. @throws Error or ZodError when it is not well formed. */
 export function decodeEntries({ buffer, byteOffset, length }: Uint8Array): LogEntry[] {
   const bytes = Buffer.from(buffer, byteOffset, length);
   const entries: LogEntry[] = [];
@@ -106,7 +114,7 @@ export function decodeEntries({ buffer, byteOffset, length }: Uint8Array): LogEn
             message: bytes.subarray(at + MESSAGE_AT, from),
             data: body,
           }
-        : OtherEntry.parse(deserialize(body)),
+        : OtherEntry.parse(deserialize(body.slice())),
     );
     at = to;
   }

@@ -8,8 +8,6 @@ export const ReplicaMethods = {
   'replica.frame': z.object({}),
   /** To whoever may lead the group; it answers with the charter after the command, or with who leads (null: nobody). */
   'replica.charter': z.object({ command: CharterCommand }),
-  /** From home to its followers. Body: log entries. */
-  'replica.batch': z.object({ number: z.int() }),
   /** From home to its followers. Body: an instrumented program of a living process. */
   'replica.program': z.object({ hash: z.string().regex(/^[0-9a-f]{64}$/) }),
   /** Whether this container hears that one in that life. */

@@ -27,12 +27,15 @@ const READS: ReadonlySet<string> = new Set([
   'whenAsked',
 ]);
 
+/** So much data of the requests of one batch is kept without allocating. */
+const ARENA_BYTES = 128 * 1024;
+
 interface HeldAnswer {
   readonly batch: number;
   readonly server: Endpoint;
   readonly caller: Endpoint;
   readonly sequence: number;
-  readonly message: Message;
+  readonly message: Uint8Array;
   readonly data: Uint8Array;
 }
 
@@ -60,6 +63,9 @@ export interface RecorderHost {
 export class Recorder {
   readonly #host: RecorderHost;
   #entries: LogEntry[] = [];
+  readonly #arena = new Uint8Array(ARENA_BYTES);
+  #arenaUsed = 0;
+  readonly #answer = new Message();
   #held: HeldAnswer[] = [];
   #asked: AskedEntry | null = null;
   /** What happens now happens at this time, here and with followers. */
@@ -89,7 +95,9 @@ export class Recorder {
     return this.#instant ?? Date.now();
   }
 
+  /** They are valid until a server is asked again. */
   takeEntries(): LogEntry[] {
+    this.#arenaUsed = 0;
     const entries = this.#entries;
     this.#entries = [];
     return entries;
@@ -104,7 +112,7 @@ export class Recorder {
       answers.forget(Date.now());
       const known = answers.find(endpoint, source, ipc.sequenceOf(endpoint, source));
       if (known !== undefined) {
-        ipc.reply(endpoint, source, known.message, known.data);
+        this.#send(endpoint, source, known.message, known.data);
         return;
       }
     }
@@ -121,7 +129,7 @@ export class Recorder {
       sequence: ipc.sequenceOf(endpoint, source),
       result: SUSPENDED,
       message: Buffer.from(message.bytes),
-      data: data.length === 0 ? NO_BYTES : data.slice(),
+      data: this.#copyOf(data),
     };
     this.#note(asked);
     this.#asked = asked;
@@ -170,8 +178,7 @@ export class Recorder {
       }
     }
     const sequence = ipc.sequenceOf(server, caller);
-    const kept = new Message();
-    kept.copyFrom(message);
+    const kept = message.bytes.slice();
     const bytes = data.length === 0 ? NO_BYTES : data.slice();
     const isSpared = server !== PM && this.#spared.delete(caller);
     if (this.#isOn && (server === PM || isSpared)) {
@@ -184,7 +191,7 @@ export class Recorder {
         at,
         caller,
         sequence,
-        message: kept.bytes.slice(),
+        message: kept,
         data: bytes,
       });
     }
@@ -202,9 +209,23 @@ export class Recorder {
     for (const answer of this.#held.splice(0, count < 0 ? this.#held.length : count)) {
       const { server, caller, sequence, message, data } = answer;
       // Who was interrupted meanwhile may wait for the answer to another call.
-      if (this.#host.ipc.sequenceOf(server, caller) === sequence)
-        this.#host.ipc.reply(server, caller, message, data);
+      if (this.#host.ipc.sequenceOf(server, caller) === sequence) this.#send(server, caller, message, data);
     }
+  }
+
+  #send(server: Endpoint, caller: Endpoint, message: Uint8Array, data: Uint8Array): void {
+    this.#answer.bytes.set(message);
+    this.#host.ipc.reply(server, caller, this.#answer, data);
+  }
+
+  /** A copy for the next batch. */
+  #copyOf(data: Uint8Array): Uint8Array {
+    const from = this.#arenaUsed;
+    if (data.length === 0) return NO_BYTES;
+    if (from + data.length > ARENA_BYTES) return data.slice();
+    this.#arena.set(data, from);
+    this.#arenaUsed += data.length;
+    return this.#arena.subarray(from, this.#arenaUsed);
   }
 
   /** The servers as home uses them: what changes them is written down. */

@@ -17,6 +17,7 @@ import {
   OK,
   Succession,
   type SuccessionEffect,
+  SYSTASK,
 } from '@drvs/drvmm-core';
 import type { z } from 'zod';
 import type { FileCaching } from '../cache/file-caching.js';
@@ -27,6 +28,7 @@ import type { Programs } from '../programs.js';
 import type { ServerPort } from '../servers/server.js';
 import type { Storage, StorageHandover } from '../storage.js';
 import { Answers } from './answers.js';
+import { BatchChannel } from './batch-channel.js';
 import type { EarlyWrites } from './early-writes.js';
 import { Follower, mayBeRead } from './follower.js';
 import { CharterGroup, type GroupHost } from './group.js';
@@ -91,6 +93,7 @@ export interface ReplicasHost extends GroupHost {
  */
 export class Replicas {
   readonly recorder: Recorder;
+  readonly batches: BatchChannel;
   readonly #host: ReplicasHost;
   readonly #self: CharterMember;
   #settings: Replication | null;
@@ -113,6 +116,8 @@ export class Replicas {
   #instances = 1;
   readonly #sentPrograms = new Set<string>();
   readonly #refusedUntil = new Map<number, number>();
+  /** For how many ticks each follower has owed an answer. */
+  readonly #stalledTicks = new Map<number, number>();
   readonly #waiting: { batch: number; resolve: () => void }[] = [];
   #isHomeTouched = false;
   #isFlushDue = false;
@@ -151,6 +156,11 @@ export class Replicas {
       homeTouched: () => {
         this.#isHomeTouched = true;
       },
+    });
+    this.batches = new BatchChannel({
+      post: (peer, message, data) => void host.ipc.post(SYSTASK(host.index), SYSTASK(peer), message, data),
+      take: (peer, number, bytes) => this.#take(peer, number, bytes),
+      answered: (peer, number, isTaken) => this.#answered(peer, number, isTaken),
     });
     host.ipc.awaitsHome = this.isOn;
   }
@@ -326,17 +336,23 @@ export class Replicas {
     }
     const body = encodeEntries(entries);
     const number = this.#succession.next();
-    const succession = this.#succession;
-    for (const member of succession.followers) {
-      this.#call(member.index, 'replica.batch', { number }, body, BATCH_TIMEOUT_MS).then(
-        () => this.#carryOut(succession.acked(member, number)),
-        () => {
-          // One that was dismissed follows no more, and may do so again at once.
-          if (!this.#isDismissing && succession.followers.some(({ life }) => life === member.life))
-            this.#refusedUntil.set(member.index, performance.now() + REFUSED_FOR_MS);
-          this.#carryOut(succession.lost(member));
-        },
-      );
+    for (const { index } of this.#succession.followers) this.batches.send(index, number, body);
+  }
+
+  #answered(peer: number, number: number, isTaken: boolean): void {
+    const member = this.#succession.followers.find(({ index }) => index === peer);
+    if (member === undefined) return;
+    this.#stalledTicks.delete(peer);
+    if (!isTaken && !this.#isDismissing) this.#refusedUntil.set(peer, performance.now() + REFUSED_FOR_MS);
+    this.#carryOut(isTaken ? this.#succession.acked(member, number) : this.#succession.lost(member));
+  }
+
+  #strikeOffStalled(): void {
+    for (const member of this.#succession.followers) {
+      const { index } = member;
+      const ticks = this.#succession.lagOf(member) === 0 ? 0 : (this.#stalledTicks.get(index) ?? 0) + 1;
+      this.#stalledTicks.set(index, ticks);
+      if (ticks * TICK_MS > BATCH_TIMEOUT_MS) this.#answered(index, this.#succession.sent, false);
     }
   }
 
@@ -403,6 +419,7 @@ export class Replicas {
     this.#group?.keepVoters();
     const seat = this.#host.seat();
     if (seat === null) return;
+    this.#strikeOffStalled();
     // What programs write to terminals goes to followers now and then, not with each byte.
     if (seat.storage.tty.terminals.all().length > 0) {
       this.#isHomeTouched = true;
@@ -507,10 +524,9 @@ export class Replicas {
     return this.#following?.seat.reads ?? NO_READS;
   }
 
-  #take(peer: number, number: number, body: Uint8Array): object {
+  #take(peer: number, number: number, body: Uint8Array): boolean {
     const following = this.#following;
-    if (following?.home.index !== peer || !this.#succession.takes(number))
-      throw new DrvsError('StateConflict', 'this container does not follow');
+    if (following?.home.index !== peer || !this.#succession.takes(number)) return false;
     try {
       this.#tookAt = performance.now();
       const entries = decodeEntries(body);
@@ -519,9 +535,9 @@ export class Replicas {
     } catch (error) {
       console.error('the copy of home is out of step, and is made anew:', error);
       this.unfollow();
-      throw error;
+      return false;
     }
-    return {};
+    return true;
   }
 
   /** Home is not heard here. It is lost when nobody hears it. */
@@ -623,7 +639,6 @@ export class Replicas {
       return {};
     });
     handle('replica.charter', ({ command }) => this.#group?.answer(command) ?? { leader: null });
-    handle('replica.batch', ({ number }, body) => this.#take(peer, number, body));
     handle('replica.lease', () => this.#grantLease(peer));
     handle('replica.dismissed', () => {
       if (this.#following?.home.index === peer) this.unfollow();

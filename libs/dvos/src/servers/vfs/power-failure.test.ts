@@ -1,17 +1,16 @@
 import { describe, expect, it } from '@jest/globals';
 import fc from 'fast-check';
 import { DirectSystem } from '../../wasi/testing/direct-guest.js';
-import type { VfsControl } from './control.js';
 import { HostFileStore } from './host-store.js';
 import { VfsServer } from './main.js';
 import { ENOSPC, OK } from './status.js';
 import { FailingHost } from './testing/failing-host.js';
 
-function open(host: FailingHost): { vfs: VfsControl; store: HostFileStore } {
+function open(host: FailingHost) {
   const store = new HostFileStore({ dataFolder: '/data', host });
   const devices = { terminal: { write: () => 0, at: () => undefined }, random: () => {} };
   const server = new VfsServer({ port: new DirectSystem().port, store, devices, limitBytes: 2 ** 30 });
-  return { vfs: server.control, store };
+  return { vfs: server.control, store, tree: server.state.tree };
 }
 
 type Step =
@@ -258,6 +257,30 @@ describe('files when the power fails', () => {
       await live(host, []);
       host.restart(isKept);
       check(host, expected);
+    }
+  });
+
+  it.each([
+    ['at home', false],
+    ['at a follower that has taken over', true],
+  ])('after many small writes, each with a sync of its data, %s', async (_where, isDeferred) => {
+    for (const lastAt of [20_000, 50_000]) {
+      const host = new FailingHost();
+      const { vfs, store, tree } = open(host);
+      vfs.writeFile('/table', new Uint8Array(40_000));
+      const { content } = tree.root.entries!.get('table')!.inode;
+      store.deferSyncs(isDeferred);
+      for (let value = 40; value > 0; value--) {
+        vfs.writeFile('/table', Uint8Array.of(value), { offset: value === 1 ? lastAt : value * 900 });
+        expect(await new Promise((resolve) => store.syncLater(content, true, resolve))).toBe(OK);
+      }
+      if (isDeferred) store.deferSyncs(false);
+      const written = vfs.readWhole('/table', 2 ** 16);
+      store.abandon();
+      host.restart(() => false);
+      const again = open(host);
+      expect(Buffer.compare(again.vfs.readWhole('/table', 2 ** 16), written)).toBe(0);
+      again.store.close();
     }
   });
 
