@@ -1,6 +1,9 @@
 // Every call of the `dvos` module, as docs/dvos/calls.md describes it: the result is 0 or more, or a negative error of MINIX.
 // @ts-nocheck: decorators of functions
 
+// For its `abort`, which asconfig.json names.
+import "./wasi";
+
 // Processes
 @external("dvos", "getpid") export declare function getpid(): i32;
 @external("dvos", "getppid") export declare function getppid(): i32;
