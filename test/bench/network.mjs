@@ -1,8 +1,8 @@
-// A connection between programs on two nodes, written to in blocks of 64 KiB, against a bare TLS socket between two Node processes.
+// A connection and a pipe between programs on two nodes, written to in blocks of 64 KiB, against a bare TLS socket between two Node processes.
 import { fork } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
 import { startDrvm } from './support/drvm.mjs';
-import { median } from './support/report.mjs';
+import { Report } from './support/report.mjs';
 import { wat } from './support/wat.mjs';
 
 const RUNS = 5;
@@ -12,6 +12,10 @@ const PORT = 7000;
 const LOOPBACK = 0x7f000001;
 
 const IMPORTS = `
+  (import "dvos" "pipe" (func $pipe (param i32 i32) (result i32)))
+  (import "dvos" "fork_on" (func $forkOn (param i32) (result i32)))
+  (import "dvos" "wait" (func $wait (param i32 i32 i32) (result i32)))
+  (import "wasi_snapshot_preview1" "fd_close" (func $close (param i32) (result i32)))
   (import "dvos" "socket" (func $socket (param i32 i32) (result i32)))
   (import "dvos" "bind" (func $bind (param i32 i32 i32) (result i32)))
   (import "dvos" "listen" (func $listen (param i32 i32) (result i32)))
@@ -39,26 +43,42 @@ const reader = program(`
   (drop (call $bind (local.get $fd) (i32.const 0) (i32.const ${PORT})))
   (drop (call $listen (local.get $fd) (i32.const 1)))
   (call $drain (call $accept (local.get $fd) (i32.const 0) (i32.const 0)))`);
-const writer = program(`
-  (loop $again (br_if $again (call $connect (local.get $fd) (i32.const ${LOOPBACK}) (i32.const ${PORT}))))
+/** Writes all blocks to $fd, waits by `finish` until the other side has read them, and prints when it began and ended. */
+const timedWrites = (finish) => `
   (drop (call $clock (i32.const 1) (i64.const 0) (i32.const 16)))
   (local.set $left (i32.const ${BLOCKS}))
   (loop $next
     (if (call $write (local.get $fd) (i32.const 0) (i32.const 1) (i32.const 8)) (then (call $exit (i32.const 4))))
     (br_if $next (local.tee $left (i32.sub (local.get $left) (i32.const 1)))))
-  (drop (call $shutdown (local.get $fd) (i32.const 2)))
-  (call $drain (local.get $fd))
+  ${finish}
   (drop (call $clock (i32.const 1) (i64.const 0) (i32.const 24)))
-  (drop (call $write (i32.const 1) (i32.const 32) (i32.const 1) (i32.const 8)))`);
+  (drop (call $write (i32.const 1) (i32.const 32) (i32.const 1) (i32.const 8)))`;
+const writer = program(`
+  (loop $again (br_if $again (call $connect (local.get $fd) (i32.const ${LOOPBACK}) (i32.const ${PORT}))))
+  ${timedWrites('(drop (call $shutdown (local.get $fd) (i32.const 2))) (call $drain (local.get $fd))')}`);
+/** The pipe is at 40; its reader is a child on node3. */
+const piper = program(`
+  (drop (call $pipe (i32.const 40) (i32.const 0)))
+  (local.set $fd (i32.load (i32.const 44)))
+  (if (i32.eqz (call $forkOn (i32.const 2)))
+    (then (drop (call $close (local.get $fd))) (call $drain (i32.load (i32.const 40))) (return)))
+  (drop (call $close (i32.load (i32.const 40))))
+  ${timedWrites('(drop (call $close (local.get $fd))) (drop (call $wait (i32.const -1) (i32.const 0) (i32.const 0)))')}`);
 
 const drvm = await startDrvm({ nodes: 3 });
-await drvm.call('file.write', { path: '/reader', mode: 0o755 }, { body: reader });
-await drvm.call('file.write', { path: '/writer', mode: 0o755 }, { body: writer });
+for (const [name, body] of Object.entries({ reader, writer, piper }))
+  await drvm.call('file.write', { path: `/${name}`, mode: 0o755 }, { body });
 
-/** Between two nodes; neither of them is home unless it is said. */
-async function oursMs(from, to) {
-  const listening = await drvm.call('process.start', { program: '/reader', node: to });
-  const { pid } = await drvm.call('process.start', { program: '/writer', node: from });
+async function streamMs() {
+  const { pid } = await drvm.call('process.start', { program: '/reader', node: 'node3' });
+  const ms = await writerMs('/writer');
+  await drvm.call('process.wait', { pid });
+  return ms;
+}
+
+/** From node2 to node3: neither of them is home. */
+async function writerMs(program) {
+  const { pid } = await drvm.call('process.start', { program, node: 'node2' });
   const chunks = [];
   const { exit } = await drvm.call(
     'process.output',
@@ -66,7 +86,6 @@ async function oursMs(from, to) {
     { onChunk: (_chunk, bytes) => chunks.push(bytes) },
   );
   if (exit.exitCode !== 0) throw new Error(`the writer ended with ${exit.exitCode}`);
-  await drvm.call('process.wait', { pid: listening.pid });
   const times = Buffer.concat(chunks);
   return Number(times.readBigUInt64LE(8) - times.readBigUInt64LE(0)) / 1e6;
 }
@@ -88,23 +107,30 @@ async function peerMs() {
   return ms;
 }
 
+const report = new Report();
+const rateOf = (ms) => (BLOCKS / 16 / ms) * 1000;
 try {
-  await oursMs('node2', 'node3');
-  await peerMs();
-  const ours = [];
-  const peers = [];
-  for (let run = 0; run < RUNS; run++) {
-    ours.push(await oursMs('node2', 'node3'));
-    peers.push(await peerMs());
+  for (const [name, oursMs] of Object.entries({ stream: streamMs, pipe: () => writerMs('/piper') })) {
+    await oursMs();
+    await peerMs();
+    const ours = [];
+    const peers = [];
+    for (let run = 0; run < RUNS; run++) {
+      ours.push(rateOf(await oursMs()));
+      peers.push(rateOf(await peerMs()));
+    }
+    const row = report.add({
+      name: `network.${name}`,
+      unit: 'MiB/s',
+      ours,
+      peer: 'bare TLS',
+      peers,
+      wanted: { least: GOAL },
+    });
+    if (row.verdict === 'missed') process.exitCode = 1;
   }
-  const mib = (ms) => Math.round((BLOCKS / 16 / ms) * 1000);
-  const ratios = ours.map((ms, run) => peers[run] / ms).toSorted((a, b) => a - b);
-  const [least, ratio, most] = [ratios[0], median(ratios), ratios.at(-1)].map((value) => value.toFixed(2));
-  console.log(
-    `network.stream  ${mib(median(ours))} MiB/s   bare TLS ${mib(median(peers))} MiB/s   ${ratio} (${least} to ${most})   goal ≥ ${GOAL}`,
-  );
-  if (Number(ratio) < GOAL) process.exitCode = 1;
 } finally {
   listener.kill();
   await drvm.stop();
 }
+report.end();

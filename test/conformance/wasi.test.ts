@@ -35,19 +35,23 @@ describe('the system calls of WASI preview 1', () => {
     if (folder) await rm(folder, { recursive: true, force: true });
   });
 
-  const start = (program: string, node: string, ...args: string[]) =>
+  const start = (program: string, node: string, path: string, ...args: string[]) =>
     drvm.call('process.start', {
       program: `/bin/${program}`,
       node,
       args,
-      directories: [{ path: '/tmp', as: '/' }],
+      directories: [{ path, as: '/' }],
     });
 
   for (const program of PROGRAMS) {
-    for (const node of ['node1', 'node2']) {
-      test(`${program}: every answer is right on ${node}`, async () => {
+    for (const [node, path] of [
+      ['node1', '/tmp'],
+      ['node2', '/tmp'],
+      ['node1', '/run'],
+    ] as const) {
+      test(`${program}: every answer is right on ${node} in ${path}`, async () => {
         if (compiler === null) return console.warn('no C compiler for wasm32-wasi here: nothing was checked');
-        const { pid } = await start(program, node);
+        const { pid } = await start(program, node, path);
         const { stdout, exit } = await drvm.outputOf(pid);
         expect(stdout).toMatch(/^\d+ checks, 0 failed\n$/);
         expect(exit).toEqual({ exitCode: 0, signal: null, reason: null });
@@ -56,7 +60,7 @@ describe('the system calls of WASI preview 1', () => {
 
     test(`${program}: every answer is right while the program is moved about`, async () => {
       if (compiler === null) return console.warn('no C compiler for wasm32-wasi here: nothing was checked');
-      const { pid } = await start(program, 'node1', String(ROUNDS[program]));
+      const { pid } = await start(program, 'node1', '/tmp', String(ROUNDS[program]));
       const output = drvm.outputOf(pid);
       let moves = 0;
       for (const to of ['node2', 'node1', 'node2', 'node1', 'node2']) {

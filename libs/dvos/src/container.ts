@@ -425,6 +425,8 @@ export class MolContainer implements DvosContainer {
       port,
       handover,
       lessor: this.#caching,
+      // With replicas, what was written to a pipe must outlive the writer's node.
+      placeOf: this.#replicas.isOn ? undefined : (endpoint) => this.#ipc.locate(endpoint),
       onDevice: (isThere, path) => {
         if (this.#seat === null) return;
         const kind = isThere ? 'device.plugged' : 'device.unplugged';

@@ -1,6 +1,16 @@
 import type { DiskCounters } from '@drvs/contracts';
 import { type Endpoint, type IpcKernel, type Message, TokenBucket, VFS } from '@drvs/drvmm-core';
-import { FD, VFS_FDATASYNC, VFS_FSYNC, VFS_PREAD, VFS_PWRITE, VFS_READ, VFS_WRITE } from './calls.js';
+import {
+  FD,
+  VFS_FDATASYNC,
+  VFS_FETCH,
+  VFS_FSYNC,
+  VFS_MERGE,
+  VFS_PREAD,
+  VFS_PWRITE,
+  VFS_READ,
+  VFS_WRITE,
+} from './calls.js';
 
 const MIB = 1_048_576;
 const TRANSFERS: ReadonlySet<number> = new Set([
@@ -8,6 +18,8 @@ const TRANSFERS: ReadonlySet<number> = new Set([
   VFS_WRITE,
   VFS_PREAD,
   VFS_PWRITE,
+  VFS_FETCH,
+  VFS_MERGE,
   VFS_FSYNC,
   VFS_FDATASYNC,
 ]);

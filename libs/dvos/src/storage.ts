@@ -9,17 +9,15 @@ import { type TtyControl, TtyServer } from './servers/tty/main.js';
 import type { VfsControl } from './servers/vfs/control.js';
 import { VfsHandover } from './servers/vfs/handover.js';
 import { type FileChanges, HostFileStore } from './servers/vfs/host-store.js';
-import type { Lessor } from './servers/vfs/lease.js';
-import { VfsServer } from './servers/vfs/main.js';
+import { type VfsOptions, VfsServer } from './servers/vfs/main.js';
 
-export interface StorageOptions {
+export interface StorageOptions extends Pick<VfsOptions, 'lessor' | 'placeOf'> {
   readonly dataFolder: string;
   /** What the DRVM's files may occupy. */
   readonly diskBytes: number;
   port(endpoint: Endpoint): ServerPort;
   /** What another home had open. */
   handover?: StorageHandover;
-  lessor?: Lessor;
   /** A device of a host has come or gone. */
   onDevice?(isThere: boolean, path: string): void;
   /** A process has run into a limit of VFS. */
@@ -62,6 +60,7 @@ export function openStorage({
   port,
   handover,
   lessor,
+  placeOf,
   onDevice,
   onLimited,
   onTrouble,
@@ -77,6 +76,7 @@ export function openStorage({
     limitBytes: diskBytes,
     handover: handover?.vfs,
     lessor,
+    placeOf,
     onDevice,
     onLimited,
   });

@@ -26,6 +26,7 @@ import {
   OPEN_DIAL,
   OPEN_FLAGS,
   OPEN_NONBLOCK,
+  OPEN_PIPE,
   PLACE,
   PORT,
   SIDE,
@@ -117,7 +118,11 @@ export class InetTask {
       const flags = words[OPEN_FLAGS]!;
       const isDialled = (flags & OPEN_DIAL) !== 0;
       const isNonblocking = (flags & OPEN_NONBLOCK) !== 0;
-      this.#streams.open(connection, side, words[PLACE]!, isNonblocking, !isDialled);
+      const end = this.#streams.open(connection, side, words[PLACE]!, isNonblocking, !isDialled);
+      if (flags & OPEN_PIPE && end?.isPipe === false) {
+        end.becomePipe(data);
+        this.#streams.say(end);
+      }
       if (isDialled) void this.#gateway.dial(connection, words[ADDRESS]! >>> 0, words[PORT]!);
     } else return false;
     return true;

@@ -53,6 +53,8 @@ export const PORT = 8;
 
 export const OPEN_NONBLOCK = 1;
 export const OPEN_DIAL = 2;
+/** It is an end of a pipe; the data is what has been written to it. */
+export const OPEN_PIPE = 4;
 
 /** One number for an end. */
 export const keyOf = (connection: number, side: number): number => connection * 2 + side;

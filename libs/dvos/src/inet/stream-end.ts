@@ -1,5 +1,6 @@
 import { EAGAIN, ENOTCONN, EPIPE, MAX_RIDING_BYTES, OK } from '@drvs/drvmm-core';
 import { z } from 'zod';
+import { PIPE_BUF_BYTES } from '../servers/vfs/limits.js';
 import { ByteRing } from './byte-ring.js';
 import { DEAF, FIN, HELLO, PRESSED, type Segment } from './segment.js';
 
@@ -23,6 +24,7 @@ const PackedEnd = z.object({
   moves: z.int(),
   peerMoves: z.int(),
   isNonblocking: z.boolean(),
+  isPipe: z.boolean().default(false),
   isEstablished: z.boolean(),
   isClosed: z.boolean(),
   failure: z.int(),
@@ -48,6 +50,8 @@ export class StreamEnd {
   /** Of this end; a greeting with a lower number is an old one. */
   moves = 0;
   isNonblocking = false;
+  /** It stands for an end of a pipe. */
+  isPipe = false;
   /** The other side has taken the connection, or will: what is written is for it. */
   isEstablished = false;
   /** No process has it any more: it only sees to it that the other end gets everything. */
@@ -81,6 +85,15 @@ export class StreamEnd {
     private readonly shared: SharedRoom,
   ) {}
 
+  /** It has just been made, for a pipe that holds these bytes. Side 0 reads, side 1 writes. */
+  becomePipe(written: Uint8Array): void {
+    this.isPipe = true;
+    this.shutDown(this.side === 1, this.side === 0);
+    if (written.length === 0 || !this.#peerReads) return;
+    this.#out.push(written);
+    this.#written += written.length;
+  }
+
   // ── for who has it
 
   /** Bytes that can be read. */
@@ -106,7 +119,8 @@ export class StreamEnd {
   /** @returns up to `most` bytes from `offset` on, or 0 at the end, EAGAIN, or why there will be none */
   peek(most: number, offset = 0): Uint8Array | number {
     if (offset < this.#in.length) return this.#in.piece(offset, most);
-    if (this.failure !== OK) return this.failure;
+    // The reader of a pipe that has had everything need not care what became of the writer's node.
+    if (this.failure !== OK && !(this.isPipe && this.#isPeerFinished)) return this.failure;
     return this.isAtEnd ? 0 : EAGAIN;
   }
 
@@ -119,13 +133,15 @@ export class StreamEnd {
 
   /** @returns how many bytes were taken, EAGAIN, EPIPE, or another status */
   write(bytes: Uint8Array): number {
-    if (this.failure !== OK) return this.failure;
+    if (this.failure !== OK) return this.isPipe ? EPIPE : this.failure;
     if (!this.isEstablished) return EAGAIN;
     if (this.#isFinished || !this.#peerReads) return EPIPE;
     if (bytes.length === 0) return 0;
     if (this.#roomToWrite() < bytes.length) this.#outRoom = this.#grown(this.#outRoom);
-    const count = Math.min(bytes.length, this.#roomToWrite());
-    if (count === 0) return EAGAIN;
+    const room = this.#roomToWrite();
+    if (room === 0) return EAGAIN;
+    // A small write to a pipe is never cut, so that it is not mixed with another writer's.
+    const count = Math.min(bytes.length, this.isPipe ? Math.max(room, PIPE_BUF_BYTES) : room);
     this.#out.push(count === bytes.length ? bytes : bytes.subarray(0, count));
     this.#written += count;
     return count;
@@ -272,6 +288,7 @@ export class StreamEnd {
       moves: this.moves + 1,
       peerMoves: this.#peerMoves,
       isNonblocking: this.isNonblocking,
+      isPipe: this.isPipe,
       isEstablished: this.isEstablished,
       isClosed: this.isClosed,
       failure: this.failure,
@@ -299,6 +316,7 @@ export class StreamEnd {
     end.peer = record.peer;
     end.moves = record.moves;
     end.isNonblocking = record.isNonblocking;
+    end.isPipe = record.isPipe;
     end.isEstablished = record.isEstablished;
     end.isClosed = record.isClosed;
     end.failure = record.failure;

@@ -225,7 +225,7 @@ export const df = new Command("df", "[-ahikm]", "shows how much room the disk of
     const used = I64.parseInt(words[files ? 4 : 2]);
     const left = max<i64>(total - used, 0);
     const values: i64[] = [total, used, left];
-    out.put("drvs       ");
+    out.put(words[0] == "/" ? "drvs       " : "ramfs      ");
     for (let k = 0; k < values.length; k++) {
       const text = given.has("h") && !files ? humanSize(values[k]) : ((values[k] + unit - 1) / unit).toString();
       out.put(text.padStart(k == 0 ? 10 : 11));

@@ -27,7 +27,7 @@ import { anonymousDevice, packVfs, type VfsHandover } from './handover.js';
 import { ImportedInode } from './host-folders.js';
 import { type DescriptorPair, inherit } from './inherit.js';
 import { AWAITS_NAMES, type Inode } from './inode.js';
-import { OPEN_MAX, PREOPEN_MAX } from './limits.js';
+import { OPEN_MAX, PREOPEN_MAX, RAM_MAX_BYTES } from './limits.js';
 import { move, removeDirectory, removeFile, resize } from './link.js';
 import { decodePath, FOLLOW, KEEP_LAST, UNCONFINED } from './path.js';
 import type { ProcView } from './procfs.js';
@@ -56,7 +56,7 @@ export interface AttachOptions {
 /** One `readFile` at most; more is read in several calls. */
 export const READ_FILE_MAX_BYTES = 1_048_576;
 const MODE_MASK = 0o7777;
-const SYSTEM_DIRECTORIES = ['/bin', '/dev', '/home', '/proc', '/tmp'];
+const SYSTEM_DIRECTORIES = ['/bin', '/dev', '/home', '/proc', '/run', '/tmp'];
 /** Where everybody may make shared memory objects. */
 const SHARED_MEMORY = '/dev/shm';
 const SYSTEM_DEVICES = [
@@ -347,7 +347,10 @@ export class VfsControl {
     const descriptor = this.#vfs.processes.get(process)?.find(fd, 0);
     if (typeof descriptor !== 'object') return false;
     const { inode } = descriptor.filp;
-    return inode.kind === FILE_REGULAR && !(inode instanceof TextInode || inode instanceof ImportedInode);
+    return (
+      inode.kind === FILE_REGULAR &&
+      !(inode.ram || inode instanceof TextInode || inode instanceof ImportedInode)
+    );
   }
 
   /** A limit below what is used only keeps files from growing. */
@@ -360,10 +363,14 @@ export class VfsControl {
     this.#check(this.#vfs.store.sync(null), 'the file system', 'stored');
   }
 
-  mountProc(): void {
+  /** procfs and ramfs. */
+  mountAll(): void {
     const { tree, proc, lookup } = this.#vfs;
     lookup.mounts.set(tree.root.entries!.get('proc')!.inode, proc.root);
     proc.root.parent = tree.root;
+    // What a DRVM has there on its disk is not hidden.
+    const run = tree.root.entries!.get('run')?.inode;
+    if (run?.entries?.size === 0) lookup.mounts.set(run, tree.ramRoot);
   }
 
   /** `ask` is called when somebody wants to see /proc: `showProc` is to follow. */
@@ -374,7 +381,7 @@ export class VfsControl {
   /** What /proc shows from now on, for a moment. */
   showProc(view: ProcView): void {
     const { proc } = this.#vfs;
-    proc.show(view, this.usage());
+    proc.show(view, { ...this.usage(), ramBytes: this.#vfs.tree.ramBytes });
     this.ready(proc);
   }
 
@@ -441,7 +448,7 @@ export class VfsControl {
       );
     }
     const bytes = new Uint8Array(inode.size);
-    this.#check(this.#vfs.store.read(inode.content, 0, bytes), path, 'read');
+    this.#check(this.#vfs.storeOf(inode).read(inode.content, 0, bytes), path, 'read');
     return bytes;
   }
 
@@ -636,6 +643,10 @@ export class VfsControl {
       case ENOTDIR:
         throw new DrvsError('InvalidInput', `${path}: something on the way is not a directory`);
       case ENOSPC:
+        if (this.#vfs.lookup.parent.ram) {
+          const text = `${path} could not be ${done}: /run has room for ${RAM_MAX_BYTES} bytes`;
+          throw new DrvsError('InsufficientResources', text, { hint: 'Remove files there, or use /tmp.' });
+        }
         throw new DrvsError(
           'InsufficientResources',
           `${path} could not be ${done}: ${tree.usedBytes} of the ${limitBytes} bytes of the DRVM's disk are in use, or the disk of its home node is full`,
@@ -654,7 +665,7 @@ export class VfsControl {
 }
 
 const REASONS: Readonly<Record<string, string>> = {
-  EBUSY: 'it is the root, or a name like "." or ".."',
+  EBUSY: 'it is the root of a file system, or a name like "." or ".."',
   EFBIG: 'a file cannot be that large',
   EILSEQ: 'the name is not well-formed Unicode',
   EINVAL: 'a directory cannot be moved into itself, and a name has no zero bytes',
@@ -662,6 +673,7 @@ const REASONS: Readonly<Record<string, string>> = {
   ELOOP: 'too many symbolic links follow one another',
   EMLINK: 'there are too many directories in one',
   ENAMETOOLONG: 'a name has more than 255 bytes, or the path more than 4096',
+  EXDEV: '/run is a file system of its own: copy the file',
   ENOTEMPTY: 'the directory is not empty',
 };
 

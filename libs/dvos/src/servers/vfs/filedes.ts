@@ -3,12 +3,15 @@ import { type Credentials, ROOT } from '../../credentials.js';
 import type { Inode } from './inode.js';
 import { OPEN_MAX } from './limits.js';
 import type { LockedRange, LockHolder } from './range-lock.js';
+import type { OpenEnd } from './socket-table.js';
 import { EBADF, EMFILE, ENOTCAPABLE } from './status.js';
 
 /** An open file: position and flags, shared by the descriptors that were made from one another (MINIX's filp). */
 export class Filp implements LockHolder {
   position = 0;
   references = 0;
+  /** Of a pipe that has become a connection (direct-pipe.ts). */
+  end: OpenEnd | null = null;
   /** 0, SHARED or EXCLUSIVE (lock.ts). */
   lock = 0;
   /** Parts of the file that it has locked (range-lock.ts). */

@@ -11,8 +11,9 @@ import { ROOT } from './inode-tree.js';
 import { lock } from './lock.js';
 import { openedPipe, Pipe, PipeInode } from './pipe.js';
 import { isVirtual, TextInode } from './procfs.js';
+import { packRam, RamContent, RamHandover, unpackRam } from './ramfs.js';
 import { locksOf, setRanges } from './range-lock.js';
-import { packSockets, SocketsHandover, unpackSockets } from './socket-handover.js';
+import { End, packSockets, SocketsHandover, unpackSockets } from './socket-handover.js';
 import { type Socket, SocketInode } from './socket-table.js';
 import type { VfsState } from './state.js';
 
@@ -31,6 +32,7 @@ const Orphan = z.object({
   size: z.number(),
   /** Where the store has its bytes; of a home that does not say so, under its own number. */
   content: z.int().optional(),
+  isInRam: z.boolean().optional(),
   parent: z.int().nullable(),
   times: z.tuple([z.number(), z.number(), z.number(), z.number(), z.number()]),
 });
@@ -48,6 +50,8 @@ const OpenFile = z.object({
   ranges: Ranges.optional(),
   /** Of a pipe: its place in `pipes`. */
   pipe: z.int().optional(),
+  /** Of a pipe that has become a connection. */
+  end: End.nullish(),
   /** Of a socket: its place in `sockets`. */
   socket: z.int().optional(),
   /** Of a file of /proc: what it reads, base64; null for a directory there. */
@@ -89,6 +93,7 @@ export const VfsHandover = z.object({
   directories: z.array(
     z.object({ inode: z.int(), nextCookie: z.int(), cookies: z.array(z.tuple([z.string(), z.int()])) }),
   ),
+  ram: RamHandover.optional(),
   attached: DevicesHandover.optional(),
   folders: FoldersHandover.optional(),
 });
@@ -120,7 +125,11 @@ export function packVfs(vfs: VfsState, isDamaged = false): VfsHandover {
     const file = { inode: inode.number, device: inode.device, flags, minor, position, lock, ranges };
     if (inode instanceof SocketInode)
       return files.push({ ...file, socket: sockets.push(inode.socket) - 1 }) - 1;
-    return files.push(inode instanceof PipeInode ? { ...file, pipe: placeOfPipe(inode.pipe) } : file) - 1;
+    return (
+      files.push(
+        inode instanceof PipeInode ? { ...file, pipe: placeOfPipe(inode.pipe), end: filp.end } : file,
+      ) - 1
+    );
   };
   const placeOfPipe = (pipe: Pipe): number => {
     const place = pipes.indexOf(pipe);
@@ -160,6 +169,7 @@ export function packVfs(vfs: VfsState, isDamaged = false): VfsHandover {
             },
           ],
     ),
+    ram: packRam(vfs.tree),
     attached: vfs.attached.handover(),
     folders: vfs.folders.handover(),
   };
@@ -186,6 +196,7 @@ function describeOrphan(inode: Inode): VfsHandover['orphans'][number] {
     gid,
     size,
     content,
+    isInRam: inode.ram !== null,
     parent: parent?.number ?? null,
     times: [accessMs, accessNanos, modifiedMs, modifiedNanos, changedMs],
   };
@@ -197,15 +208,18 @@ export function unpackVfs(vfs: VfsState, handover: VfsHandover): void {
   tree.reserve(handover.nextInode);
   if (handover.attached !== undefined) vfs.attached.restore(handover.attached);
   if (handover.folders !== undefined) vfs.folders.restore(handover.folders);
-  for (const { number, kind, device, mode, uid, gid, size, content, parent, times } of handover.orphans) {
+  for (const orphan of handover.orphans) {
+    const { number, kind, device, mode, uid, gid, size, content, parent, times } = orphan;
     const inode = new Inode(number, kind, mode, device, '', times[4]);
     inode.content = content ?? number;
     inode.uid = uid;
     inode.gid = gid;
     [inode.accessMs, inode.accessNanos, inode.modifiedMs, inode.modifiedNanos] = times;
     if (parent !== null) inode.parent = tree.get(parent) ?? tree.get(ROOT)!;
+    if (orphan.isInRam) inode.ram = new RamContent();
     tree.adopt(inode, size);
   }
+  if (handover.ram !== undefined) unpackRam(tree, handover.ram);
   const pipes = handover.pipes.map((content) => {
     const pipe = new Pipe(vfs.pipeMemory);
     pipe.write(Buffer.from(content, 'base64'));
@@ -222,6 +236,11 @@ export function unpackVfs(vfs: VfsState, handover: VfsHandover): void {
     if (inode === undefined) throw new Error(`inode ${number}, which is open, does not exist`);
     const filp = new Filp(inode, flags, minor);
     filp.position = position;
+    if (file.end) {
+      filp.end = file.end;
+      vfs.pipeMemory.directEnds++;
+      vfs.sockets.know(file.end);
+    }
     if (file.lock !== 0) lock(vfs, filp, file.lock);
     setRanges(vfs, inode, filp, file.ranges ?? []);
     return filp;

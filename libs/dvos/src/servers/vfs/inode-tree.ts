@@ -11,8 +11,11 @@ import { FILE_DIRECTORY, FILE_REGULAR, FILE_SYMLINK } from '../../calls.js';
 import { Inode } from './inode.js';
 import { BLOCK_BYTES, INODE_COST_BYTES } from './limits.js';
 import type { MetadataRecord } from './metadata-record.js';
+import { RamContent } from './ramfs.js';
 
 export const ROOT = 1;
+/** Beyond all numbers that are given out, and below those of /proc. */
+const RAM_ROOT = 2 ** 47;
 
 /** What `size` bytes of a file occupy of the disk limit. */
 export function blocksOf(size: number): number {
@@ -24,6 +27,9 @@ export class InodeTree {
   readonly #dirty = new Set<Inode>();
   #next = ROOT + 1;
   #usedBytes = 0;
+  #ramBytes = 0;
+  /** Of ramfs. No directory has it by name: it is mounted. */
+  readonly ramRoot: Inode;
   /** The size of a file has changed since the attributes of all were taken. */
   #hasNewSize = false;
   /** Called when what the store has under this number is no longer needed. */
@@ -34,6 +40,11 @@ export class InodeTree {
     root.parent = root;
     root.links = 2;
     this.#inodes.set(ROOT, root);
+    this.ramRoot = new Inode(RAM_ROOT, FILE_DIRECTORY, 0o1777, 0, '', at);
+    this.ramRoot.parent = root;
+    this.ramRoot.links = 2;
+    this.ramRoot.ram = new RamContent();
+    this.#inodes.set(RAM_ROOT, this.ramRoot);
   }
 
   get root(): Inode {
@@ -43,6 +54,15 @@ export class InodeTree {
   /** Bytes of the disk limit in use. */
   get usedBytes(): number {
     return this.#usedBytes;
+  }
+
+  /** What the data of ramfs takes; it is not among `usedBytes`. */
+  get ramBytes(): number {
+    return this.#ramBytes;
+  }
+
+  inodes(): Iterable<Inode> {
+    return this.#inodes.values();
   }
 
   get hasNewSize(): boolean {
@@ -79,6 +99,7 @@ export class InodeTree {
         );
         inode.uid = record.uid;
         inode.gid = record.gid;
+        if (parent.ram) inode.ram = new RamContent();
         this.#inodes.set(inode.number, inode);
         this.#next = Math.max(this.#next, inode.number + 1);
         this.#usedBytes += INODE_COST_BYTES;
@@ -160,13 +181,15 @@ export class InodeTree {
   }
 
   setSize(inode: Inode, size: number): void {
-    if (inode.kind === FILE_REGULAR) this.#usedBytes += blocksOf(size) - blocksOf(inode.size);
-    if (inode.size !== size) this.#hasNewSize = true;
+    const more = inode.kind === FILE_REGULAR ? blocksOf(size) - blocksOf(inode.size) : 0;
+    if (inode.ram) this.#ramBytes += more;
+    else this.#usedBytes += more;
+    if (inode.size !== size && !inode.ram) this.#hasNewSize = true;
     inode.size = size;
   }
 
   markDirty(inode: Inode): void {
-    if (inode.isDirty) return;
+    if (inode.isDirty || inode.ram) return;
     inode.isDirty = true;
     this.#dirty.add(inode);
   }
@@ -219,13 +242,13 @@ export class InodeTree {
   }
 
   /** The records that make this tree out of an empty one: what has no name is not among them. */
-  *records(): Generator<MetadataRecord> {
+  *records(root = this.root): Generator<MetadataRecord> {
     yield { kind: 'counter', next: this.#next };
-    yield attributesOf(this.root);
+    yield attributesOf(root);
     const seen = new Set<Inode>();
-    const directories: Inode[] = [this.root];
+    const directories: Inode[] = [root];
     // Attributes come last: making names changes the times of directories.
-    const attributes: Inode[] = [this.root];
+    const attributes: Inode[] = [root];
     // Grows while it is walked: parents come before their children.
     for (const directory of directories) {
       for (const { name, inode } of directory.entries!.values()) {
@@ -299,7 +322,7 @@ export class InodeTree {
     this.#inodes.delete(inode.number);
     this.#dirty.delete(inode);
     inode.isDirty = false;
-    this.onFreed(inode.content);
+    if (!inode.ram) this.onFreed(inode.content);
   }
 }
 

@@ -5,6 +5,7 @@ import {
   FILE_PIPE,
   FILE_STREAM_SOCKET,
 } from '../../calls.js';
+import type { RamContent } from './ramfs.js';
 import { OK } from './status.js';
 
 /** A name in a directory. Its cookie never changes while the name exists, and never comes again in that directory. */
@@ -127,6 +128,8 @@ export class Inode {
   isDirty = false;
   /** The number under which the store has its bytes. An emptied file gets a new one. */
   content: number;
+  /** Its bytes, if it is of ramfs. */
+  ram: RamContent | null = null;
   /** SHA-256 of the content, hex; null: not known since it changed last. */
   programHash: string | null = null;
 

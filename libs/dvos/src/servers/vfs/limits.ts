@@ -18,6 +18,8 @@ export const FILE_MAX_BYTES = 2 ** 43;
 export const BLOCK_BYTES = 4096;
 /** What a file costs besides its data: its record in the journal. */
 export const INODE_COST_BYTES = 512;
+/** All files of ramfs together: they are in the container's own memory, and travel while home stands still. */
+export const RAM_MAX_BYTES = 16 * 1_048_576;
 /** A write of so many bytes to a pipe is never mixed with another's (Linux's PIPE_BUF). */
 export const PIPE_BUF_BYTES = 4096;
 /** What a pipe holds at most (Linux's default). */

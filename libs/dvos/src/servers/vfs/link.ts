@@ -33,6 +33,7 @@ import {
   ENOTEMPTY,
   EPERM,
   EROFS,
+  EXDEV,
   OK,
 } from './status.js';
 
@@ -50,6 +51,7 @@ export const link: VfsCall = (vfs, process, { words }, data) => {
   if (vfs.lookup.inode) return EEXIST;
   if (mustBeDirectory) return ENOENT;
   if (inode.entries) return EPERM;
+  if (!inode.ram !== !parent.ram) return EXDEV;
   if (inode.links >= LINK_MAX) return EMLINK;
   status = vfs.store.status();
   if (status !== OK) return status;
@@ -83,7 +85,7 @@ export function removeDirectory(vfs: VfsState): number {
   const { inode, parent, name } = vfs.lookup;
   if (!inode) return ENOENT;
   if (!inode.entries) return ENOTDIR;
-  if (inode === vfs.tree.root) return EBUSY;
+  if (inode === vfs.tree.root || inode === vfs.tree.ramRoot) return EBUSY;
   if (name === '') return EINVAL;
   if (hasSnapshots(vfs, parent)) return dropSnapshot(vfs, inode, name);
   if (inode.entries.size > 0) return ENOTEMPTY;
@@ -108,6 +110,8 @@ export function move(vfs: VfsState, inode: Inode | null, parent: Inode, name: st
   if (!inode) return ENOENT;
   if (hasSnapshots(vfs, parent) && replaced === vfs.tree.root) return returnTo(vfs, inode, name);
   if (name === '' || newName === '') return EBUSY;
+  if (inode === vfs.tree.ramRoot || replaced === vfs.tree.ramRoot) return EBUSY;
+  if (!parent.ram !== !newParent.ram) return EXDEV;
   // A snapshot keeps its name, and nothing else becomes one.
   if (hasSnapshots(vfs, parent) || hasSnapshots(vfs, newParent) || isFrozen(vfs, newParent)) return EROFS;
   if (isAbove(inode, newParent)) return EINVAL;
@@ -200,9 +204,9 @@ export function resize(vfs: VfsState, inode: Inode, size: number): number {
   if (grows) {
     const status = vfs.store.status();
     if (status !== OK) return status;
-    if (vfs.tree.usedBytes + blocksOf(size) - blocksOf(inode.size) > vfs.limitBytes) return ENOSPC;
+    if (blocksOf(size) - blocksOf(inode.size) > vfs.roomFor(inode)) return ENOSPC;
   }
-  if (size === 0 && inode.size > 0) {
+  if (size === 0 && inode.size > 0 && !inode.ram) {
     // The old bytes are kept until it is durable that the file is empty: a crash finds it as it was, or emptied.
     const record = { kind: 'empty', inode: inode.number, content: vfs.tree.nextNumber } as const;
     if (inode.links > 0) vfs.commit(record);
@@ -215,5 +219,5 @@ export function resize(vfs: VfsState, inode: Inode, size: number): number {
   changed(vfs, inode);
   if (!shrinks) return OK;
   vfs.commitAttributes(inode);
-  return vfs.store.truncate(inode.content, size);
+  return vfs.storeOf(inode).truncate(inode.content, size);
 }

@@ -30,6 +30,8 @@ export interface VfsOptions {
   handover?: VfsHandover;
   /** Without one, no node caches files. */
   lessor?: Lessor;
+  /** The index of a process's node. Without it, all bytes of pipes pass through VFS. */
+  placeOf?(process: Endpoint): number | undefined;
   /** A device of a host has come or gone. */
   onDevice?(isThere: boolean, path: string): void;
   /** A process has run into a limit. */
@@ -57,7 +59,17 @@ export class VfsServer implements Server {
   readonly #onLimited: VfsOptions['onLimited'];
 
   /** Loads the tree. @throws DrvsError naming the file when what is stored is damaged. */
-  constructor({ port, store, devices, limitBytes, handover, lessor, onDevice, onLimited }: VfsOptions) {
+  constructor({
+    port,
+    store,
+    devices,
+    limitBytes,
+    handover,
+    lessor,
+    placeOf,
+    onDevice,
+    onLimited,
+  }: VfsOptions) {
     this.#onLimited = onLimited;
     const waiting = new WaitingCalls(port, ({ message, data }) => this.#serve(message, data));
     const attached = new AttachedDevices({
@@ -84,14 +96,15 @@ export class VfsServer implements Server {
         if (path !== null) onDevice?.(false, path);
       },
     });
-    this.state = new VfsState(port, store, devices, attached, folders, waiting, limitBytes, lessor);
+    this.state = new VfsState(port, store, devices, attached, folders, waiting, limitBytes, lessor, placeOf);
     this.control = new VfsControl(this.state);
     const { tree } = this.state;
     store.load({
       apply: (record) => tree.apply(record),
       contents() {
         const contents = tree.contents();
-        for (const { number, content = number, size } of handover?.orphans ?? []) contents.set(content, size);
+        for (const { number, content = number, size, isInRam } of handover?.orphans ?? [])
+          if (!isInRam) contents.set(content, size);
         return contents;
       },
       takeAttributes: (take) => tree.takeAllAttributes(take),
@@ -101,7 +114,7 @@ export class VfsServer implements Server {
     if (handover !== undefined) unpackVfs(this.state, handover);
     tree.onFreed = (content) => store.discard(content);
     this.control.makeSystemFiles();
-    this.control.mountProc();
+    this.control.mountAll();
     if (handover === undefined) this.control.clearAttached();
   }
 

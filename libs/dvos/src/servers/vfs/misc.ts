@@ -55,6 +55,7 @@ export const fdatasync: VfsCall = (vfs, process, request) =>
 function syncFile(vfs: VfsState, process: ProcessFiles, request: Message, right: number): number {
   const descriptor = process.find(request.words[FD]!, right);
   if (typeof descriptor === 'number') return descriptor;
+  if (descriptor.filp.inode.ram) return OK;
   if (isDisk(descriptor.filp)) return flushDisk(vfs, descriptor.filp, request);
   return vfs.replySynced(process, descriptor.filp.inode.content, OK, right === RIGHT.FD_DATASYNC);
 }

@@ -1,5 +1,5 @@
 /** Pipes (MINIX's pipe.c): bytes between processes of any nodes, kept by VFS until they are read. */
-import { EAGAIN, ENFILE, EPIPE, type Message, SUSPENDED } from '@drvs/drvmm-core';
+import { EAGAIN, ENFILE, type Endpoint, EPIPE, type Message, NONE, SUSPENDED } from '@drvs/drvmm-core';
 import {
   FD_NONBLOCK,
   FILE_PIPE,
@@ -11,9 +11,11 @@ import {
   RIGHT,
 } from '../../calls.js';
 import { copyBytes } from '../../first-bytes.js';
-import { Filp } from './filedes.js';
+import { connectIfBusy } from './direct-pipe.js';
+import { type Descriptor, Filp } from './filedes.js';
 import { Inode } from './inode.js';
 import { PIPE_BUF_BYTES, PIPE_MAX_BYTES, PIPES_MAX, PIPES_MAX_BYTES } from './limits.js';
+import { tellStream } from './socket-calls.js';
 import type { VfsCall, VfsState } from './state.js';
 import { EINVAL, EMFILE, OK } from './status.js';
 
@@ -28,6 +30,8 @@ export class PipeMemory {
   pipes = 0;
   /** Beyond PIPE_BUF_BYTES for each. */
   extraBytes = 0;
+  /** Open ends of those that have become connections. */
+  directEnds = 0;
 }
 
 /**
@@ -38,6 +42,10 @@ export class Pipe {
   /** Open files on each end. */
   readers = 0;
   writers = 0;
+  /** Who has read from it last, by which open file, and how much was read of late (direct-pipe.ts). */
+  reader: Endpoint = NONE;
+  readingEnd: Filp | null = null;
+  carriedBytes = 0;
   #ring = new Uint8Array(PIPE_BUF_BYTES);
   #start = 0;
   #length = 0;
@@ -144,11 +152,16 @@ export const pipe: VfsCall = (vfs, process, { words }) => {
 };
 
 /** What there is, at most `length` bytes; 0 when nobody can write any more. */
-export function readPipe(vfs: VfsState, filp: Filp, length: number, request: Message): number {
+export function readPipe(vfs: VfsState, descriptor: Descriptor, length: number, request: Message): number {
+  const { filp } = descriptor;
+  if (filp.end !== null) return tellStream(vfs, descriptor, filp.end);
   const { pipe } = filp.inode as PipeInode;
   if (length === 0) return 0;
   const count = pipe.read(vfs.buffer, length);
   if (count > 0) {
+    pipe.reader = request.source;
+    pipe.readingEnd = filp;
+    pipe.carriedBytes += count;
     vfs.ride = vfs.riding.of(count);
     vfs.answer.words[READ_IS_ALL] = 1;
     vfs.waiting.changed(pipe);
@@ -161,10 +174,13 @@ export function readPipe(vfs: VfsState, filp: Filp, length: number, request: Mes
 }
 
 /** Up to PIPE_BUF_BYTES all or nothing; of more, what there is room for: the caller comes again with the rest. */
-export function writePipe(vfs: VfsState, filp: Filp, request: Message, data: Uint8Array): number {
+export function writePipe(vfs: VfsState, descriptor: Descriptor, request: Message, data: Uint8Array): number {
+  const { filp } = descriptor;
   const { pipe } = filp.inode as PipeInode;
   if (pipe.readers === 0) return EPIPE;
   if (data.length === 0) return 0;
+  connectIfBusy(vfs, filp, request.source);
+  if (filp.end !== null) return tellStream(vfs, descriptor, filp.end);
   const needed = data.length <= PIPE_BUF_BYTES ? data.length : 1;
   if (pipe.room >= needed) {
     const count = pipe.write(data);
@@ -184,11 +200,15 @@ export function openedPipe({ inode, minor }: Filp): void {
 }
 
 /** It goes: those at the other end hear of it. */
-export function closedPipe(vfs: VfsState, { inode, minor }: Filp): void {
+export function closedPipe(vfs: VfsState, { inode, minor, end }: Filp): void {
   if (!(inode instanceof PipeInode)) return;
   const { pipe } = inode;
   if (minor === READING_END) pipe.readers--;
   else pipe.writers--;
+  if (end !== null) {
+    vfs.pipeMemory.directEnds--;
+    vfs.sockets.close(end);
+  }
   if (pipe.readers + pipe.writers === 0) pipe.free();
   vfs.waiting.changed(pipe);
 }

@@ -101,7 +101,9 @@ describe('/proc', () => {
     expect(await read('proc/12/node')).toBe('node2\n');
     expect(await read('proc/12/maps')).toBe('00000000-00010000 rw-p 00000000 00:00 0 [memory]\n');
     const { usedBytes, files } = system.vfs.control.usage();
-    expect(await read('proc/statvfs')).toBe(`/ 1000000 ${usedBytes} 100000 ${files}\n`);
+    expect(await read('proc/statvfs')).toBe(
+      `/ 1000000 ${usedBytes} 100000 ${files}\n/run 16777216 0 100000 ${files}\n`,
+    );
     expect(await read('proc/uptime')).toBe('12.34\n');
     expect(await read('proc/meminfo')).toBe('MemTotal:\t1024 kB\nMemFree:\t768 kB\n');
     expect(looks).toBe(1);

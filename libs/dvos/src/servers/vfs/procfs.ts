@@ -4,7 +4,7 @@ import { FILE_DIRECTORY, FILE_REGULAR } from '../../calls.js';
 import type { Credentials } from '../../credentials.js';
 import type { ServiceRow } from '../rs/rs.js';
 import { Inode } from './inode.js';
-import { INODE_MAX } from './limits.js';
+import { INODE_MAX, RAM_MAX_BYTES } from './limits.js';
 import { OK } from './status.js';
 
 export interface ProcProcess {
@@ -38,6 +38,8 @@ export interface ProcDisk {
   readonly usedBytes: number;
   readonly limitBytes: number;
   readonly files: number;
+  /** Of ramfs. */
+  readonly ramBytes: number;
 }
 
 /** One of the instances of a server: at home, or beside it. */
@@ -188,8 +190,8 @@ export class ProcFs {
       nodes: nodes.map(nodeLine).join(''),
       uptime: `${(uptimeMs / 1000).toFixed(2)}\n`,
       meminfo: memoryLines(nodes),
-      mounts: 'drvs / drvs rw 0 0\nproc /proc proc ro 0 0\n',
-      statvfs: `/ ${disk.limitBytes} ${disk.usedBytes} ${INODE_MAX} ${disk.files}\n`,
+      mounts: 'drvs / drvs rw 0 0\nproc /proc proc ro 0 0\nramfs /run ramfs rw 0 0\n',
+      statvfs: `/ ${disk.limitBytes} ${disk.usedBytes} ${INODE_MAX} ${disk.files}\n/run ${RAM_MAX_BYTES} ${disk.ramBytes} ${INODE_MAX} ${disk.files}\n`,
       rdisk: replicaLines(replicas),
       services: services.map(serviceLine).join(''),
       fleets: fleets.map(instanceLine).join(''),

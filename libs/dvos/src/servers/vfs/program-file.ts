@@ -40,7 +40,7 @@ export function programIn(vfs: VfsState, inode: Inode, path: string): ProgramFil
   }
   const readAll = () => {
     const bytes = new Uint8Array(inode.size);
-    if (vfs.store.read(inode.content, 0, bytes) === OK) return bytes;
+    if (vfs.storeOf(inode).read(inode.content, 0, bytes) === OK) return bytes;
     throw new DrvsError('Internal', `${path} cannot be read from the disk of the DRVM’s home node`);
   };
   inode.programHash ??= createHash('sha256').update(readAll()).digest('hex');

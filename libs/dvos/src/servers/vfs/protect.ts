@@ -125,7 +125,7 @@ export const setFlags: VfsCall = (vfs, process, { words }) => {
   if (words[FD_FLAGS]! & ~FD_ALL_FLAGS) return EINVAL;
   descriptor.filp.flags = words[FD_FLAGS]!;
   const { inode } = descriptor.filp;
-  const end = inode instanceof SocketInode ? inode.socket.end : null;
+  const end = inode instanceof SocketInode ? inode.socket.end : descriptor.filp.end;
   return end === null ? OK : tellStream(vfs, descriptor, end);
 };
 

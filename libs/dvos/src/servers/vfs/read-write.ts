@@ -37,7 +37,7 @@ export const read: VfsCall = (vfs, process, request, data) => {
   if (typeof descriptor === 'number') return descriptor;
   const { filp } = descriptor;
   const length = clampLength(vfs, doubles[LENGTH]!);
-  if (filp.inode.kind === FILE_PIPE) return readPipe(vfs, filp, length, request);
+  if (filp.inode.kind === FILE_PIPE) return readPipe(vfs, descriptor, length, request);
   if (filp.inode instanceof SocketInode) return readSocket(vfs, descriptor, length, request);
   if (filp.inode.kind === FILE_CHARACTER_DEVICE) {
     if (isAttached(filp.inode.device)) {
@@ -89,7 +89,7 @@ export const write: VfsCall = (vfs, process, request, data) => {
   if (typeof descriptor === 'number') return descriptor;
   const { filp } = descriptor;
   const { inode } = filp;
-  if (inode.kind === FILE_PIPE) return writePipe(vfs, filp, request, data);
+  if (inode.kind === FILE_PIPE) return writePipe(vfs, descriptor, request, data);
   if (inode instanceof SocketInode) return writeSocket(vfs, descriptor, data);
   if (isDisk(filp)) {
     const count = writeDisk(vfs, filp, filp.position, request, data);
@@ -142,7 +142,7 @@ export function isPosition(value: number): boolean {
 }
 
 function synced(vfs: VfsState, process: ProcessFiles, filp: Filp, count: number): number {
-  if (!(filp.flags & (FD_DSYNC | FD_SYNC)) || count === 0) {
+  if (!(filp.flags & (FD_DSYNC | FD_SYNC)) || count === 0 || filp.inode.ram) {
     vfs.answer.words[WRITE_IS_BUFFERED] = 1;
     return count;
   }
@@ -162,7 +162,7 @@ function readAt(vfs: VfsState, inode: Inode, position: number, length: number): 
 
 /** Fills `target`, which is within the file. */
 export function readContent(vfs: VfsState, inode: Inode, position: number, target: Uint8Array): number {
-  if (!(inode instanceof TextInode)) return vfs.store.read(inode.content, position, target);
+  if (!(inode instanceof TextInode)) return vfs.storeOf(inode).read(inode.content, position, target);
   target.set(inode.bytes.subarray(position, position + target.length));
   return OK;
 }
@@ -175,7 +175,7 @@ export function writeAt(vfs: VfsState, inode: Inode, position: number, bytes: Ui
   if (position + data.length > FILE_MAX_BYTES) return EFBIG;
   const { size } = inode;
   if (position + data.length > size) {
-    const room = vfs.limitBytes - vfs.tree.usedBytes + blocksOf(size);
+    const room = vfs.roomFor(inode) + blocksOf(size);
     if (blocksOf(position + data.length) > room) {
       // What fits is written, as on any full disk; the next write then gets the error.
       const fits = Math.floor(room / BLOCK_BYTES) * BLOCK_BYTES - position;
@@ -184,11 +184,11 @@ export function writeAt(vfs: VfsState, inode: Inode, position: number, bytes: Ui
     }
   }
   const end = position + data.length;
-  const status = vfs.store.write(inode.content, position, data);
+  const status = vfs.storeOf(inode).write(inode.content, position, data);
   if (status !== OK) {
     // Some of it may have been taken.
     vfs.lessor?.changed(inode.number);
-    if (end > size) vfs.store.truncate(inode.content, size);
+    if (end > size) vfs.storeOf(inode).truncate(inode.content, size);
     return status;
   }
   if (end > size) vfs.tree.setSize(inode, end);

@@ -14,9 +14,10 @@ const decoder = new TextDecoder();
 export function scriptLine(vfs: VfsState, inode: Inode): readonly [string, ...string[]] | null {
   if (inode.kind !== FILE_REGULAR || inode.size < 3) return null;
   const mark = new Uint8Array(2);
-  if (vfs.store.read(inode.content, 0, mark) !== OK || (mark[0]! | (mark[1]! << 8)) !== MARK) return null;
+  if (vfs.storeOf(inode).read(inode.content, 0, mark) !== OK || (mark[0]! | (mark[1]! << 8)) !== MARK)
+    return null;
   const bytes = new Uint8Array(Math.min(LINE_BYTES_MOST, inode.size));
-  if (vfs.store.read(inode.content, 0, bytes) !== OK) return null;
+  if (vfs.storeOf(inode).read(inode.content, 0, bytes) !== OK) return null;
   const [line = ''] = decoder.decode(bytes).slice(2).split('\n', 1);
   const [, interpreter, argument] = /^\s*(\S+)\s*(.*?)\s*$/.exec(line) ?? [];
   if (interpreter === undefined) return null;

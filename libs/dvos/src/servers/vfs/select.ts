@@ -17,7 +17,7 @@ import { isAttached } from './attached-devices.js';
 import { isDisk } from './disk-files.js';
 import { BLOCK_BYTES, PIPE_BUF_BYTES } from './limits.js';
 import { PipeInode } from './pipe.js';
-import { readinessOf } from './socket-calls.js';
+import { readinessOf, readinessOfEnd } from './socket-calls.js';
 import { SocketInode } from './socket-table.js';
 import type { VfsCall } from './state.js';
 import { EINVAL, OK } from './status.js';
@@ -37,6 +37,7 @@ export const select: VfsCall = (vfs, process, _request, data) => {
     let state = POLL_READY;
     if (kind !== POLL_READ && kind !== POLL_WRITE) status = EINVAL;
     else if (typeof descriptor === 'number') status = descriptor;
+    else if (descriptor.filp.end !== null) [status, state, bytes] = readinessOfEnd(descriptor.filp.end);
     else if (descriptor.filp.inode instanceof PipeInode) {
       const { pipe } = descriptor.filp.inode;
       bytes = kind === POLL_READ ? pipe.length : pipe.room;

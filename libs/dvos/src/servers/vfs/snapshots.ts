@@ -19,7 +19,7 @@ const UNFINISHED = '.new-';
 const RETURNING = '.back-';
 const RETURNED = '.came-';
 /** Not in a snapshot: they are of the present moment, or snapshots themselves. */
-const LEFT_OUT: ReadonlySet<string> = new Set([SNAPSHOTS, 'dev', 'proc']);
+const LEFT_OUT: ReadonlySet<string> = new Set([SNAPSHOTS, 'dev', 'proc', 'run']);
 
 const directoryOf = ({ tree }: VfsState): Inode | undefined => tree.root.entries!.get(SNAPSHOTS)?.inode;
 

@@ -258,15 +258,18 @@ export function writeSocket(vfs: VfsState, descriptor: Descriptor, data: Uint8Ar
 
 /** For `select`: status, POLL_*, bytes. */
 export function readinessOf(asked: Socket, kind: number): [number, number, number] {
-  const { end } = asked;
-  if (end?.isLost) return [OK, calls.POLL_HUNG_UP, 0];
-  if (end) return [end.side + 2 * end.place, calls.POLL_IS_STREAM, end.connection];
+  if (asked.end) return readinessOfEnd(asked.end);
   if (kind === calls.POLL_WRITE)
     return [OK, asked.isStream ? calls.POLL_HUNG_UP : calls.POLL_READY, BLOCK_BYTES];
   if (asked.isStream && asked.backlog === 0) return [OK, calls.POLL_HUNG_UP, 0];
   const count = asked.isStream ? asked.callers.length : asked.datagrams.length;
   if (count === 0) return [OK, calls.POLL_NOTHING_YET, 0];
   return [OK, calls.POLL_READY, asked.isStream ? count : asked.datagrams[0]!.data.length];
+}
+
+/** The same of a connection: its container knows. */
+export function readinessOfEnd({ connection, side, place, isLost }: OpenEnd): [number, number, number] {
+  return isLost ? [OK, calls.POLL_HUNG_UP, 0] : [side + 2 * place, calls.POLL_IS_STREAM, connection];
 }
 
 const NO_BYTES = new Uint8Array(0);

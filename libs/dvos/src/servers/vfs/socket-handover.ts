@@ -4,12 +4,13 @@ import { ANY_ADDRESS } from '../../inet/addresses.js';
 import { Socket, type SocketTable } from './socket-table.js';
 
 const Name = z.object({ address: z.int(), port: z.int() });
-const End = z.object({
+export const End = z.object({
   connection: z.number(),
   side: z.int(),
   place: z.int(),
   peer: z.int(),
   isDialled: z.boolean(),
+  isPipe: z.boolean().optional(),
   isLost: z.boolean().optional(),
   former: z.array(z.int()).optional(),
 });

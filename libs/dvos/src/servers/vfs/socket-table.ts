@@ -25,6 +25,7 @@ export interface OpenEnd {
   readonly peer: number;
   /** The other end is a host outside. */
   readonly isDialled: boolean;
+  readonly isPipe?: boolean;
   /** Its container was lost, and it with that. */
   isLost?: boolean;
   /** Containers where it has been, and which still send on what comes for it. */
@@ -161,25 +162,26 @@ export class SocketTable {
   /** The end is this socket's: its container makes it. */
   connected(socket: Socket, end: OpenEnd, isNonblocking: boolean): void {
     socket.end = end;
-    this.know(end);
-    this.#open(end, socket.remote, isNonblocking);
+    this.open(end, socket.remote, isNonblocking);
   }
 
   know(end: OpenEnd): void {
     this.#ends.set(inet.keyOf(end.connection, end.side), end);
   }
 
-  #open(
-    { connection, side, place, peer, isDialled }: OpenEnd,
-    remote: SocketName | null,
-    isNonblocking: boolean,
-  ) {
+  /** Has its container make the end. `written`: the first bytes for the other one. */
+  open(end: OpenEnd, remote: SocketName | null, isNonblocking: boolean, written?: Uint8Array): void {
+    const { connection, side, place, peer, isDialled, isPipe } = end;
+    this.know(end);
     const { words } = this.#about(inet.INET_OPEN, connection, side);
     words[inet.PLACE] = peer;
-    words[inet.OPEN_FLAGS] = (isNonblocking ? inet.OPEN_NONBLOCK : 0) | (isDialled ? inet.OPEN_DIAL : 0);
+    words[inet.OPEN_FLAGS] =
+      (isNonblocking ? inet.OPEN_NONBLOCK : 0) |
+      (isDialled ? inet.OPEN_DIAL : 0) |
+      (isPipe ? inet.OPEN_PIPE : 0);
     words[inet.ADDRESS] = remote?.address ?? 0;
     words[inet.PORT] = remote?.port ?? 0;
-    this.port.post(SYSTASK(place), this.#message);
+    this.port.post(SYSTASK(place), this.#message, written);
   }
 
   /** The last descriptor has gone. */
@@ -195,12 +197,13 @@ export class SocketTable {
     socket.callers = [];
     this.#datagramBytes -= socket.bytes;
     socket.datagrams = [];
-    if (socket.end !== null) {
-      this.#ends.delete(inet.keyOf(socket.end.connection, socket.end.side));
-      for (const place of [socket.end.place, ...(socket.end.former ?? [])])
-        this.#tell(inet.INET_CLOSE, { ...socket.end, place });
-    }
+    if (socket.end !== null) this.close(socket.end);
     this.waiting.changed(socket);
+  }
+
+  close(end: OpenEnd): void {
+    this.#ends.delete(inet.keyOf(end.connection, end.side));
+    for (const place of [end.place, ...(end.former ?? [])]) this.#tell(inet.INET_CLOSE, { ...end, place });
   }
 
   #tell(kind: number, { connection, side, place }: OpenEnd): void {
@@ -286,8 +289,7 @@ export class SocketTable {
       this.#tell(inet.INET_CLOSE, { connection, side, place, peer: NOWHERE, isDialled: false });
     }
     for (const [key, end] of this.#ends) {
-      if (end.place === place && !keys.has(key) && !end.isDialled && !end.isLost)
-        this.#open(end, null, false);
+      if (end.place === place && !keys.has(key) && !end.isDialled && !end.isLost) this.open(end, null, false);
     }
   }
 }

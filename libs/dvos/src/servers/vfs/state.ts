@@ -10,7 +10,7 @@ import { type HostFolders, ImportedInode } from './host-folders.js';
 import { AWAITS_NAMES, type Inode } from './inode.js';
 import { InodeTree } from './inode-tree.js';
 import type { Lessor } from './lease.js';
-import { INODE_COST_BYTES, INODE_MAX, LINK_MAX } from './limits.js';
+import { INODE_COST_BYTES, INODE_MAX, LINK_MAX, RAM_MAX_BYTES } from './limits.js';
 import { unlock } from './lock.js';
 import type { MetadataRecord } from './metadata-record.js';
 import { decodePath, Lookup } from './path.js';
@@ -20,7 +20,7 @@ import { dropLocksOf, type LockHolder, setRanges } from './range-lock.js';
 import { isFrozen } from './snapshots.js';
 import { SocketInode, SocketTable } from './socket-table.js';
 import { EMLINK, ENOSPC, ENOTDIR, EROFS, OK } from './status.js';
-import type { FileStore } from './store.js';
+import type { ContentStore, FileStore } from './store.js';
 import type { WaitingCalls } from './waiting-calls.js';
 
 /**
@@ -78,6 +78,7 @@ export class VfsState {
     /** Bytes that all files may occupy. */
     public limitBytes: number,
     readonly lessor?: Lessor,
+    readonly placeOf?: (process: Endpoint) => number | undefined,
   ) {
     this.proc = new ProcFs(() => port.now());
     this.sockets = new SocketTable(port, waiting);
@@ -91,7 +92,16 @@ export class VfsState {
   /** Changes the tree and keeps the change. */
   commit(record: MetadataRecord): void {
     this.tree.apply(record);
-    this.store.append(record);
+    if (!('parent' in record && this.tree.get(record.parent)!.ram)) this.store.append(record);
+  }
+
+  storeOf(inode: Inode): ContentStore {
+    return inode.ram ?? this.store;
+  }
+
+  /** Bytes by which the file system of the inode may still grow. */
+  roomFor(inode: Inode): number {
+    return inode.ram ? RAM_MAX_BYTES - this.tree.ramBytes : this.limitBytes - this.tree.usedBytes;
   }
 
   /** Keeps the inode's size and times as they are now, before a record that builds on them. */

@@ -39,6 +39,7 @@ export {
   EPROTONOSUPPORT,
   EROFS,
   ESPIPE,
+  EXDEV,
   OK,
 } from '@drvs/drvmm-core';
 /** The descriptor was not given the right, or the path leads out of the directory that was opened. */

@@ -44,6 +44,9 @@ export interface FileStore {
   close(): void;
 }
 
+/** Where the bytes of a file are. */
+export type ContentStore = Pick<FileStore, 'read' | 'write' | 'truncate'>;
+
 /** What the store needs of VFS. */
 export interface MetadataSource {
   apply(record: MetadataRecord): void;

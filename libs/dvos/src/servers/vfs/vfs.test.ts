@@ -33,7 +33,7 @@ import {
 } from '../../calls.js';
 import { DirectSystem } from '../../wasi/testing/direct-guest.js';
 import { VfsHandover } from './handover.js';
-import { OPEN_MAX } from './limits.js';
+import { OPEN_MAX, RAM_MAX_BYTES } from './limits.js';
 import { VfsServer } from './main.js';
 import {
   EBADCALL,
@@ -294,6 +294,36 @@ describe('files', () => {
     });
     expect(stat('link', 0).message.doubles[STAT_SIZE]).toBe(11);
     expect(vfs.control.list('/dev').map(({ path }) => path)).toContain('/dev/null');
+  });
+});
+
+describe('ramfs', () => {
+  const textOf = (path: string) => Buffer.from(vfs.control.readWhole(path, RAM_MAX_BYTES)).toString();
+
+  it('goes along to the next home, with what is open and has no name, and never comes to the store', () => {
+    const records = store.records.length;
+    vfs.control.writeFile('/run/below/sparse', Buffer.from('across'), { parents: true, offset: 8190 });
+    vfs.control.writeFile('/run/gone', Buffer.from('still open'));
+    vfs.control.attach(ONE, { stdinPath: '/run/gone', directories: [], ttyId: 8 });
+    vfs.control.remove('/run/gone');
+    vfs.control.sync();
+    expect(store.records).toHaveLength(records);
+
+    start(VfsHandover.parse(JSON.parse(JSON.stringify(vfs.control.handover()))));
+    expect(textOf('/run/below/sparse')).toBe(`${'\0'.repeat(8190)}across`);
+    expect(read(ONE, 0, 100)).toBe('still open');
+    start();
+    expect(vfs.control.list('/run')).toEqual([]);
+  });
+
+  it('has a limit of its own, and shares no names with the disk', () => {
+    vfs.control.writeFile('/run/all', new Uint8Array(RAM_MAX_BYTES));
+    expect(() => vfs.control.writeFile('/run/more', Buffer.from('x'))).toThrow('/run has');
+    vfs.control.writeFile('/tmp/other', Buffer.from('x'));
+    expect(() => vfs.control.rename('/run/all', '/tmp/all')).toThrow('a file system of its own');
+    vfs.control.writeFile('/run/all', Buffer.from('little'), { truncate: true });
+    vfs.control.writeFile('/run/more', Buffer.from('x'));
+    expect(() => vfs.control.rename('/run', '/walk')).toThrow('root of a file system');
   });
 });
 
