@@ -35,7 +35,7 @@ export const IPC_MUTATIONS: readonly ProtocolMutation[] = [
   ),
   kernel(
     'nobody looks for deadlocks across containers',
-    1,
+    3,
     class extends IpcKernel {
       override chaseDeadlocks(): void {}
     },

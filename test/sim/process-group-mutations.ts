@@ -62,7 +62,7 @@ export const PROCESS_GROUP_MUTATIONS: readonly ProtocolMutation[] = [
   ),
   traffic(
     'a multicast is called safe before everyone has it',
-    5,
+    1,
     class extends ViewTraffic {
       protected override isHad(): boolean {
         return true;
@@ -98,7 +98,7 @@ export const PROCESS_GROUP_MUTATIONS: readonly ProtocolMutation[] = [
   ),
   views(
     'a multicast of one view is taken in another',
-    1,
+    10,
     class extends ProcessGroup {
       protected override isOfView(): boolean {
         return true;
@@ -107,7 +107,7 @@ export const PROCESS_GROUP_MUTATIONS: readonly ProtocolMutation[] = [
   ),
   views(
     'a view is installed though a newer proposal was answered',
-    17,
+    28,
     class extends ProcessGroup {
       protected override isPromised(): boolean {
         return true;

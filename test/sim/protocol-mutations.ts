@@ -76,7 +76,7 @@ export const PROTOCOL_MUTATIONS: readonly ProtocolMutation[] = [
   ),
   raft(
     'a replica without room answers each append, and is sent the next at once',
-    22,
+    57,
     class extends Raft {
       protected override isAnswered(_round: number, _answeredRound: number): boolean {
         return false;
@@ -95,7 +95,7 @@ export const PROTOCOL_MUTATIONS: readonly ProtocolMutation[] = [
   ),
   raft(
     'half of the voters are taken for a majority',
-    1,
+    3,
     class extends Raft {
       protected override quorumSize(voters: number): number {
         return Math.max(1, Math.floor(voters / 2));
@@ -104,7 +104,7 @@ export const PROTOCOL_MUTATIONS: readonly ProtocolMutation[] = [
   ),
   raft(
     'a follower does not look at the entry before',
-    19,
+    9,
     class extends Raft {
       protected override matchesPrevious(index: number, _term: number): boolean {
         return this.termAt(index) !== undefined;
@@ -132,7 +132,7 @@ export const PROTOCOL_MUTATIONS: readonly ProtocolMutation[] = [
   ),
   raft(
     'a follower takes all that it has for committed',
-    33,
+    9,
     class extends Raft {
       protected override followerCommit(leaderCommit: number, _lastVerified: number): number {
         return Math.min(leaderCommit, this.lastIndex);
@@ -141,7 +141,7 @@ export const PROTOCOL_MUTATIONS: readonly ProtocolMutation[] = [
   ),
   raft(
     'a vote is given before it is durable',
-    8,
+    29,
     class extends Raft {
       protected override waitsForStorage(message: RaftMessage): boolean {
         return message.kind !== 'voteReply';
@@ -151,7 +151,7 @@ export const PROTOCOL_MUTATIONS: readonly ProtocolMutation[] = [
   ),
   raft(
     'entries are acknowledged before they are durable',
-    1,
+    2,
     class extends Raft {
       protected override vouchedIndex(_durableIndex: number, lastIndex: number): number {
         return lastIndex;
@@ -161,7 +161,7 @@ export const PROTOCOL_MUTATIONS: readonly ProtocolMutation[] = [
   ),
   raft(
     'a leader reads without asking a majority',
-    2,
+    1,
     class extends Raft {
       protected override isRoundAnswered(_round: number, _quorumRound: number): boolean {
         return true;
@@ -171,7 +171,7 @@ export const PROTOCOL_MUTATIONS: readonly ProtocolMutation[] = [
   ),
   raft(
     'a new leader reads before it knows what is committed',
-    1,
+    6,
     class extends Raft {
       protected override mayServeReads(): boolean {
         return true;
@@ -184,7 +184,7 @@ export const PROTOCOL_MUTATIONS: readonly ProtocolMutation[] = [
   ),
   raft(
     'a lease lasts longer than the followers are loyal',
-    9,
+    3,
     class extends Raft {
       protected override leaseMs(): number {
         return 3_000;
@@ -318,7 +318,7 @@ export const PROTOCOL_MUTATIONS: readonly ProtocolMutation[] = [
   ),
   machine(
     'locks of a dead session stay held',
-    2,
+    1,
     class extends SyncMachine {
       protected override leavesBehind(): boolean {
         return true;
@@ -350,7 +350,7 @@ export const PROTOCOL_MUTATIONS: readonly ProtocolMutation[] = [
   },
   {
     name: 'old news of a member is taken for new',
-    seed: 1,
+    seed: 2,
     createSwim: (options) =>
       new (class extends Swim {
         protected override isNews(update: MemberUpdate, known: Readonly<Member>): boolean {
@@ -361,7 +361,7 @@ export const PROTOCOL_MUTATIONS: readonly ProtocolMutation[] = [
   },
   {
     name: 'a member raises the incarnation of another',
-    seed: 1,
+    seed: 6,
     createSwim: (options) =>
       new (class extends Swim {
         override step(...[event, nowMs]: Parameters<Swim['step']>): ReturnType<Swim['step']> {

@@ -66,6 +66,9 @@ function quorum(report, authority) {
   );
 }
 
+/** Three replicas that share the cores with their compilers reach their speed after some seconds. */
+const LOCK_WARM_UPS = 16;
+
 async function lock(report, authority) {
   for (const [where, isLeader, wanted] of [
     ['at the leader', true, { rate: { Redis: 0.5 }, free: { Redis: null }, pinned: { Redis: 2 } }],
@@ -85,6 +88,7 @@ async function lock(report, authority) {
         name,
         ours: lockOf(cluster),
         peers: { Redis: redis && theirs },
+        leastWarmUps: isLeader ? LOCK_WARM_UPS : 0,
         wanted,
         pids,
       });

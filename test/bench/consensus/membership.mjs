@@ -4,7 +4,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { source } from '../support/source.mjs';
 
 const DEATHS = 3;
-const SETTLE_MS = 20_000;
+const SETTLE_MS = 5_000;
 const SAMPLE_MS = 4_000;
 const ROUNDS = 3;
 
@@ -15,11 +15,17 @@ async function simulate(nodes) {
   const { MembershipSimulation } = await core('simulation/membership-simulation');
   const { DEFAULT_SWIM_TIMING, MemberState } = await core('membership/index');
   const world = new World(1, nodes, 0.01);
-  const membership = new MembershipSimulation(world, DEFAULT_SWIM_TIMING);
+  // Gossip of a thousand joins would take a minute: while the cluster forms, news is told once, and all ask a seed again.
+  const timing = { ...DEFAULT_SWIM_TIMING, retransmitFactor: 0 };
+  const membership = new MembershipSimulation(world, timing);
   const run = (ms) => {
     for (const endMs = world.nowMs + ms; world.nowMs < endMs; ) world.advance();
   };
+  run(100);
+  for (const host of membership.hosts) host.step({ kind: 'join', addresses: ['n0'] });
   run(SETTLE_MS);
+  if (membership.wrongBeliefs().length > 0) throw new Error('the cluster has not formed');
+  Object.assign(timing, DEFAULT_SWIM_TIMING);
   const frames = Array.from({ length: ROUNDS }, () => {
     const before = membership.frames;
     run(SAMPLE_MS);

@@ -76,9 +76,16 @@ const PROMOTION_LAG_ENTRIES = 1_024;
 const MAX_REMEMBERED_ROUNDS = 1_024;
 const TRAILING_ENTRIES = 4_096;
 /** Followers outside the quorum are served within this time: the most that a stalled follower adds to a commit. */
-const CATCH_UP_MS = 4;
+const CATCH_UP_MS = 10;
+/** Or sooner, when so many entries wait: they must not be compacted before they were sent. */
+const CATCH_UP_ENTRIES = 256;
+/** Followers of a lost leader spread their first attempts over this at most; only after a split vote over all of their timeouts. */
+const FIRST_ELECTION_SPREAD_MS = 200;
 /** A follower acknowledges entries before it applies the earlier ones: the leader waits only for the former. */
-const APPLY_WITHIN_MS = 1;
+const APPLY_WITHIN_MS = 4;
+/** So many are worth a tick of their own, while the leader is busy with the acknowledgement. */
+const APPLY_SOON_ENTRIES = 32;
+const APPLY_SOON_MS = 1;
 
 export enum RaftRole {
   Follower = 'follower',
@@ -478,9 +485,9 @@ export class Raft {
     this.#startRound();
   }
 
-  #resetElectionDeadline(): void {
+  #resetElectionDeadline(spreadMaxMs = Number.POSITIVE_INFINITY): void {
     const { electionTimeoutMinMs: min, electionTimeoutMaxMs: max } = this.#timing;
-    this.#electionDeadlineMs = this.#nowMs + min + this.#random() * (max - min);
+    this.#electionDeadlineMs = this.#nowMs + min + this.#random() * Math.min(max - min, spreadMaxMs);
   }
 
   get #isAlone(): boolean {
@@ -693,7 +700,7 @@ export class Raft {
     if (this.#role !== RaftRole.Follower || this.#leader !== from) this.#becomeFollower(term, from);
     this.#lastHeardMs = this.#nowMs;
     this.#lastRound = Math.max(this.#lastRound, round);
-    this.#resetElectionDeadline();
+    this.#resetElectionDeadline(FIRST_ELECTION_SPREAD_MS);
     return true;
   }
 
@@ -721,8 +728,14 @@ export class Raft {
     this.#commitTo(this.followerCommit(message.commit, last));
     if (at < entries.length) {
       this.#owesAck = true;
-      if (this.#applied < this.#commit) this.#applyDeadlineMs ??= this.#nowMs + APPLY_WITHIN_MS;
+      this.#deferApplying();
     } else this.#acknowledge();
+  }
+
+  #deferApplying(): void {
+    const waiting = this.#commit - this.#applied;
+    const dueMs = this.#nowMs + (waiting < APPLY_SOON_ENTRIES ? APPLY_WITHIN_MS : APPLY_SOON_MS);
+    if (waiting > 0) this.#applyDeadlineMs = Math.min(this.#applyDeadlineMs ?? dueMs, dueMs);
   }
 
   #replaceFrom(index: number, entries: readonly LogEntry[]): void {
@@ -926,7 +939,9 @@ export class Raft {
     for (const [id, progress] of this.#progress) {
       const isSteady = progress.state === 'replicate';
       if (isSteady && progress.next > this.#log.lastIndex && progress.sentRound === this.#round) continue;
-      if (isForAll || !isSteady || this.#completesQuorum(id, progress)) this.#replicate(id, progress);
+      const isFarBehind = this.#log.lastIndex - progress.next >= CATCH_UP_ENTRIES;
+      if (isForAll || !isSteady || isFarBehind || this.#completesQuorum(id, progress))
+        this.#replicate(id, progress);
       else this.#catchUpDeadlineMs = Math.min(this.#catchUpDeadlineMs, this.#nowMs + CATCH_UP_MS);
     }
   }

@@ -263,7 +263,10 @@ export class Replica {
   }
 
   #store(): void {
-    const operations = this.#log.next();
+    let operations = this.#log.next();
+    // Without a disk there is nothing to wait for.
+    for (; operations?.length === 0; operations = this.#log.next())
+      this.#drive({ kind: 'persisted', sequence: this.#log.completed() });
     if (operations !== null) this.#effects.push({ kind: 'storage', operations });
   }
 }
