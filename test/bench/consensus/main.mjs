@@ -42,7 +42,7 @@ function durable(report, authority) {
         'durable lock and unlock',
         lockOf(cluster),
         { 'own put': putOf(cluster) },
-        { free: { 'own put': null }, pinned: { 'own put': 2.2 } },
+        { rate: { 'own put': null }, free: { 'own put': null }, pinned: { 'own put': 2.2 } },
       ],
     ])
       await compare(report, { name, ours, peers, wanted, pids });

@@ -23,6 +23,8 @@ export interface SimulatedNode {
   /** Its clock: offset + rate times the true time. */
   readonly rate: number;
   offsetMs: number;
+  /** What its clock showed at its last jump; it never shows less. */
+  leastMs: number;
   /** It does nothing until then: a pause of its host. */
   pausedUntilMs: number;
 }
@@ -64,6 +66,7 @@ export class World {
         life: 1,
         rate: 1 + this.random.between(-clockDriftMax, clockDriftMax),
         offsetMs: this.random.between(0, 1_000_000),
+        leastMs: 0,
         pausedUntilMs: 0,
       });
     }
@@ -82,12 +85,13 @@ export class World {
   /** Forward at once; or, since a monotonic clock never goes back, by standing still while its host is suspended. */
   jumpClock(node: SimulatedNode, byMs: number): void {
     if (this.nowMs < node.pausedUntilMs || !node.isUp) return;
+    node.leastMs = this.localMs(node);
     node.offsetMs += byMs * node.rate;
     if (byMs < 0) node.pausedUntilMs = this.nowMs - byMs;
   }
 
   localMs(node: SimulatedNode): number {
-    return node.offsetMs + node.rate * this.nowMs;
+    return Math.max(node.leastMs, node.offsetMs + node.rate * this.nowMs);
   }
 
   after(delayMs: number, run: () => void): void {
