@@ -15,7 +15,7 @@ import { HostFolders, type ImportedInode } from './host-folders.js';
 import { AWAITS_NAMES } from './inode.js';
 import type { Lessor } from './lease.js';
 import { AWAITS_PROC, VfsState } from './state.js';
-import { EBADCALL, EMFILE } from './status.js';
+import { EBADCALL, EMFILE, ENOSPC } from './status.js';
 import type { FileStore } from './store.js';
 import { table } from './table.js';
 import { WaitingCalls } from './waiting-calls.js';
@@ -159,6 +159,7 @@ export class VfsServer implements Server {
     state.folders.gone(source);
     if (result === EMFILE && process)
       this.#onLimited?.(source, `has ${process.most} files open, as many as it may`);
+    if (result === ENOSPC) this.#onLimited?.(source, 'has no space left to write to');
     answer.type = result;
     state.port.reply(source, answer, state.ride);
     return true;
