@@ -221,6 +221,22 @@ describe('a session over connections that break', () => {
     expect(ups).toBeGreaterThan(100);
   });
 
+  it('never assembles a frame in the pool that a small one shared with other buffers', () => {
+    const world = new World(1);
+    const [a, b] = world.ends;
+    while (!a.isUp || !b.isUp) world.step(false);
+    const neighbour = Buffer.from('of somebody else');
+    b.session.giveBack(neighbour.subarray(0, 0));
+    const homes = new Set<ArrayBufferLike>();
+    b.took = (_lane, { buffer, length }) => {
+      if (length === neighbour.buffer.byteLength) homes.add(buffer);
+      return true;
+    };
+    a.session.sendControl(new Uint8Array(neighbour.buffer.byteLength));
+    while (homes.size === 0) world.step(false);
+    expect(homes.has(neighbour.buffer)).toBe(false);
+  });
+
   it('is not held against a peer that nobody listened to', () => {
     const world = new World(1);
     for (let i = 0; i < 200; i++) world.step(false);

@@ -131,6 +131,8 @@ export class LinkSession {
   #toSliceBytes = 0;
   #assembly: Buffer | null = null;
   #spareRoom: Buffer | null = null;
+  /** Made for one frame alone. Small frames lie in Node's pool, among the buffers of the whole process. */
+  readonly #ownRooms = new WeakSet<ArrayBufferLike>();
   #assembled = 0;
   #lastHeardMs = 0;
   #connectedMs = 0;
@@ -429,16 +431,20 @@ export class LinkSession {
   #roomFor(length: number): Buffer {
     const room = this.#spareRoom;
     // (A small frame would keep it from the next large one.)
-    if (room === null || length > room.length || length < room.length / 2) return Buffer.allocUnsafe(length);
-    this.#spareRoom = null;
-    return room.subarray(0, length);
+    if (room !== null && length <= room.length && length >= room.length / 2) {
+      this.#spareRoom = null;
+      return room.subarray(0, length);
+    }
+    if (length < SLICE_BYTES) return Buffer.allocUnsafe(length);
+    const made = Buffer.allocUnsafeSlow(length);
+    this.#ownRooms.add(made.buffer);
+    return made;
   }
 
   /** A frame of the control lane has been looked at: the next one of its size may be put together in the same place. */
   giveBack({ buffer }: Uint8Array): void {
-    // (Smaller ones may share their buffer with others.)
     const { byteLength } = buffer;
-    if (byteLength < SLICE_BYTES || byteLength > SPARE_ROOM_BYTES) return;
+    if (!this.#ownRooms.has(buffer) || byteLength > SPARE_ROOM_BYTES) return;
     if (byteLength >= (this.#spareRoom?.length ?? 0)) this.#spareRoom = Buffer.from(buffer as ArrayBuffer);
   }
 
