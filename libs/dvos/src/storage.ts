@@ -45,8 +45,9 @@ export interface Storage {
   flush(): void;
   /** Tells what changes in files of data from now on; null: no longer. */
   noteChanges(changes: FileChanges | null): void;
-  /** As `HostFileStore.deferSyncs`. */
-  deferSyncs(isDeferred: boolean): void;
+  /** As those of HostFileStore. */
+  deferSyncs(): void;
+  catchUp(): Promise<void>;
   /** Makes everything durable and lets go of the data folder. */
   close(): void;
   /** Lets go of the data folder, where nothing counts any more: another container has it all. */
@@ -98,7 +99,8 @@ export function openStorage({
       );
     },
     noteChanges: (changes) => fileStore.noteChanges(changes),
-    deferSyncs: (isDeferred) => fileStore.deferSyncs(isDeferred),
+    deferSyncs: () => fileStore.deferSyncs(),
+    catchUp: () => fileStore.catchUp(),
     close() {
       outputStore.close();
       fileStore.close();

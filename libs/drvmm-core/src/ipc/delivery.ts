@@ -296,7 +296,7 @@ export class Delivery {
     const expectsReply = (flags & EXPECTS_REPLY) !== 0;
     const data = ridingIn(frame);
     if ((flags & POST) !== 0) {
-      const message = new Message();
+      const message = target.isServer && takesNow(target, source) ? target.inbox : new Message();
       readMessage(frame, message);
       if (!target.isServer || this.#parts.rendezvous.takePost(target, source, message, data) !== OK)
         this.#parts.counters.framesDropped++;

@@ -36,7 +36,7 @@ export class Follower {
 
   constructor(open: (port: (endpoint: Endpoint) => ServerPort) => Storage, household: Household) {
     this.#storage = open((endpoint) => this.#portOf(endpoint));
-    this.#storage.deferSyncs(true);
+    this.#storage.deferSyncs();
     this.#rows.update(household);
   }
 
@@ -131,10 +131,13 @@ export class Follower {
     });
   }
 
-  /** Everything is in the host's files, and what was synced is on its disk, so that a container that is killed now begins with it. */
-  flush(): void {
+  /**
+   * Everything is in the host's files, so that a container that is killed now begins with it. Resolves when what programs have
+   * synced is on the disk, too.
+   */
+  flush(): Promise<void> {
     this.#storage.flush();
-    this.#storage.deferSyncs(false);
+    return this.#storage.catchUp();
   }
 
   /**

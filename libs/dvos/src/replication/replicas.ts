@@ -684,8 +684,9 @@ export class Replicas {
   async #decide(succession: Succession, command: CharterCommand): Promise<void> {
     if (command.kind === 'takeOver' && this.#following !== null) {
       // Should this container die once the group has agreed, it begins as home with what it has.
-      this.#following.seat.flush();
+      const isDurable = this.#following.seat.flush();
       this.#host.moves.setPrepared(command.epoch + 1, this.#following.home.index);
+      await isDurable;
     }
     const charter = await this.#group!.ask(command);
     if (command.kind === 'follow') await this.#endLeases(command.followers);

@@ -111,6 +111,7 @@ export class HostFileStore implements FileStore {
   /** Files (null: all) whose syncs are put off until the next `tend`; null: none is. */
   #deferred: Set<number | null> | null = null;
   #isClosed = false;
+  #onClosed = () => {};
   #last: CachedFile | null = null;
   #source: MetadataSource | null = null;
   #timer: NodeJS.Timeout | null = null;
@@ -165,8 +166,7 @@ export class HostFileStore implements FileStore {
   tend(): void {
     this.#measureFree();
     this.flush();
-    for (const inode of this.#deferred ?? []) this.#enqueue({ inode, isDataOnly: false, done() {} });
-    this.#deferred?.clear();
+    this.#syncDeferred();
     this.#removeInTime();
     this.#merge();
     void this.sealResting();
@@ -348,13 +348,24 @@ export class HostFileStore implements FileStore {
     queueMicrotask(() => done(OK));
   }
 
-  /**
-   * For a copy of files that are synced on another node: syncs are answered at once, and made together within FLUSH_MS. When
-   * that ends, everything is made durable.
-   */
-  deferSyncs(isDeferred: boolean): void {
-    this.#deferred = isDeferred ? new Set() : null;
-    if (!isDeferred) this.sync(null);
+  /** For a copy of files that are synced on another node: syncs are answered at once, and made together within FLUSH_MS. */
+  deferSyncs(): void {
+    this.#deferred = new Set();
+  }
+
+  /** Defers no more. Resolves when all that was deferred has been synced, or the store is closed. */
+  catchUp(): Promise<void> {
+    this.#syncDeferred();
+    this.#deferred = null;
+    return new Promise((resolve) => {
+      this.#onClosed = resolve;
+      this.syncLater(NO_FILE, false, () => resolve());
+    });
+  }
+
+  #syncDeferred(): void {
+    for (const inode of this.#deferred ?? []) this.#enqueue({ inode, isDataOnly: false, done() {} });
+    this.#deferred?.clear();
   }
 
   #enqueue(request: SyncRequest): void {
@@ -556,6 +567,7 @@ export class HostFileStore implements FileStore {
     if (this.#timer) clearInterval(this.#timer);
     this.#timer = null;
     this.#isClosed = true;
+    this.#onClosed();
     this.#seals.close();
     for (const fd of this.#open.values()) this.#host.close(fd);
     this.#open.clear();

@@ -269,12 +269,12 @@ describe('files when the power fails', () => {
       const { vfs, store, tree } = open(host);
       vfs.writeFile('/table', new Uint8Array(40_000));
       const { content } = tree.root.entries!.get('table')!.inode;
-      store.deferSyncs(isDeferred);
+      if (isDeferred) store.deferSyncs();
       for (let value = 40; value > 0; value--) {
         vfs.writeFile('/table', Uint8Array.of(value), { offset: value === 1 ? lastAt : value * 900 });
         expect(await new Promise((resolve) => store.syncLater(content, true, resolve))).toBe(OK);
       }
-      if (isDeferred) store.deferSyncs(false);
+      if (isDeferred) await store.catchUp();
       const written = vfs.readWhole('/table', 2 ** 16);
       store.abandon();
       host.restart(() => false);

@@ -350,6 +350,12 @@ describe('paths', () => {
     expect(stat('up', 0).type).toBe(OK);
   });
 
+  it('may be absolute links for a process that has the root', () => {
+    vfs.control.attach(ONE, { stdinPath: null, directories: [{ path: '/', as: '/' }], ttyId: 8 });
+    symlink('/home/box', 'tmp/absolute');
+    expect(stat('tmp/absolute/inside').type).toBe(OK);
+  });
+
   it('are bounded in length, links and components', () => {
     expect(stat('x'.repeat(256)).type).toBe(ENAMETOOLONG);
     expect(stat('é'.repeat(128)).type).toBe(ENAMETOOLONG);
