@@ -33,6 +33,7 @@ import { mayAccess, READ, WRITE } from './access.js';
 import { isAttached } from './attached-devices.js';
 import { Filp } from './filedes.js';
 import { type Inode, isStream } from './inode.js';
+import { offerLease } from './lease.js';
 import { resize } from './link.js';
 import { FOLLOW, KEEP_LAST } from './path.js';
 import { isVirtual } from './procfs.js';
@@ -119,11 +120,10 @@ export const open: VfsCall = (vfs, process, request, data) => {
   const filp = new Filp(inode, flags, minorOf(inode, process));
   const mask = rightsFor(vfs, inode);
   const inheriting = inode.entries ? words[INHERITING]! & inherited : 0;
-  return vfs.install(
-    process,
-    { filp, rights: rights & mask, inheriting, preopenName: null, closesAtExec: false },
-    mustBeAlone,
-  );
+  const descriptor = { filp, rights: rights & mask, inheriting, preopenName: null, closesAtExec: false };
+  const fd = vfs.install(process, descriptor, mustBeAlone);
+  if (fd >= 0) offerLease(vfs, process, descriptor);
+  return fd;
 };
 
 /** The file that the look-up found, made or emptied as asked. */

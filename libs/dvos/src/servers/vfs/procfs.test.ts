@@ -119,6 +119,14 @@ describe('/proc', () => {
     expect(looks).toBe(2);
   });
 
+  it('is looked at by a follower that takes over while home was looking', async () => {
+    system.vfs.control.whenAsked(() => {});
+    expect(system.ask(ONE, VFS_OPEN, { [FD]: 3 }, 'proc/uptime')).toBeUndefined();
+    system.vfs.control.putBackWaiting();
+    show();
+    expect(await read('proc/uptime')).toBe('12.34\n');
+  });
+
   it('is looked at anew for everybody who comes', async () => {
     expect(await read('proc/12/node')).toBe('node2\n');
     view = { ...view, processes: [{ ...PROCESS, node: 'node1' }] };

@@ -22,6 +22,7 @@ import type { Descriptor, Filp, ProcessFiles } from './filedes.js';
 import { ImportedInode, readImported } from './host-folders.js';
 import { type Inode, isStream } from './inode.js';
 import { blocksOf } from './inode-tree.js';
+import { offerLease } from './lease.js';
 import { BLOCK_BYTES, FILE_MAX_BYTES } from './limits.js';
 import { readPipe, writePipe } from './pipe.js';
 import { TextInode } from './procfs.js';
@@ -55,6 +56,7 @@ export const read: VfsCall = (vfs, process, request, data) => {
   }
   const count = readFile(vfs, filp, filp.position, length, request, data);
   if (count > 0) filp.position += count;
+  if (count >= 0 && filp.references === 1) offerLease(vfs, process, descriptor);
   return count;
 };
 
@@ -66,7 +68,9 @@ export const pread: VfsCall = (vfs, process, request, data) => {
   if (isStream(filp.inode)) return ESPIPE;
   const position = doubles[POSITION]!;
   if (!isPosition(position)) return EINVAL;
-  return readFile(vfs, filp, position, clampLength(vfs, doubles[LENGTH]!), request, data);
+  const count = readFile(vfs, filp, position, clampLength(vfs, doubles[LENGTH]!), request, data);
+  if (count >= 0) offerLease(vfs, process, descriptor);
+  return count;
 };
 
 /** @returns bytes, 0 at the end, a negative status, or SUSPENDED. */

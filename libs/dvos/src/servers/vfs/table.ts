@@ -1,7 +1,6 @@
 /** Call numbers to the functions that carry them out (MINIX's table.c). */
 import * as calls from '../../calls.js';
 import { resolve } from './hosts.js';
-import { withLease } from './lease.js';
 import * as link from './link.js';
 import { flock } from './lock.js';
 import { merge } from './merge.js';
@@ -21,9 +20,9 @@ import { ioctl } from './terminal-files.js';
 export const TABLE_SIZE = 160;
 
 const byNumber: [number, VfsCall][] = [
-  [calls.VFS_READ, withLease(readWrite.read)],
+  [calls.VFS_READ, readWrite.read],
   [calls.VFS_WRITE, readWrite.write],
-  [calls.VFS_OPEN, withLease(open.open)],
+  [calls.VFS_OPEN, open.open],
   [calls.VFS_CLOSE, open.close],
   [calls.VFS_LINK, link.link],
   [calls.VFS_UNLINK, link.unlink],
@@ -51,8 +50,8 @@ const byNumber: [number, VfsCall][] = [
   [calls.VFS_FSYNC, misc.fsync],
   [calls.VFS_FTRUNCATE, link.ftruncate],
   [calls.VFS_GETDENTS, readWrite.getdents],
-  [calls.VFS_FETCH, withLease(readWrite.pread)],
-  [calls.VFS_PREAD, withLease(readWrite.pread)],
+  [calls.VFS_FETCH, readWrite.pread],
+  [calls.VFS_PREAD, readWrite.pread],
   [calls.VFS_PWRITE, readWrite.pwrite],
   [calls.VFS_MERGE, merge],
   [calls.VFS_ALLOCATE, link.allocate],
