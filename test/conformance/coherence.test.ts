@@ -58,6 +58,21 @@ const compiler = await cCompiler();
     });
   }, 120_000);
 
+  test('and nobody hears of a writer at home before the follower has its write', async () => {
+    await followerOf(0);
+    const { pid } = await drvm.call('process.start', { program: '/coherence', node: 'node1' });
+    while (!(await drvm.call('process.list', {})).some(({ state }) => state === 'stopped')) await sleep(20);
+    // Without a majority, home cannot strike its follower off.
+    for (const index of [1, 2]) drvm.signal(index, 'SIGSTOP');
+    const continued = drvm.call('process.kill', { pid, signal: 'CONT' });
+    await sleep(500);
+    const { processes } = await drvm.call('container.status', {});
+    for (const index of [1, 2]) drvm.signal(index, 'SIGCONT');
+    await continued;
+    expect(processes).toBe(1);
+    expect(await drvm.call('process.wait', { pid })).toMatchObject({ exitCode: 0 });
+  }, 120_000);
+
   test('while home moves to the reader and away again, and is lost', async () => {
     const move = (to: number) => () => drvm.call('home.move', { to, requestKey: `to-${to}` });
     await holdsThrough(1, 2, move(2), move(0), async () => {

@@ -80,9 +80,17 @@ static void publish(int number, int is_new) {
   MUST(dvos_send(message.source, &message) == 0);
 }
 
-/* @param argv the index of the reader's node */
+/* Stops itself; when it is continued, it writes and exits. */
+static void last_write(void) {
+  int fd = open("/last", O_CREAT | O_WRONLY, 0644);
+  MUST(dvos_kill(dvos_getpid(), DVOS_SIGSTOP) == 0);
+  MUST(write(fd, "last", 4) == 4);
+  exit(0);
+}
+
+/* @param argv the index of the reader's node; without it, last_write */
 int main(int argc, char **argv) {
-  MUST(argc == 2);
+  if (argc == 1) last_write();
   positions();
   /* The parent reads, so that its verdict is the program's. */
   int32_t ends[2];
