@@ -4,7 +4,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { source } from '../support/source.mjs';
 
 const DEATHS = 3;
-const SETTLE_MS = 5_000;
+const SETTLE_MS = 12_000;
 const SAMPLE_MS = 4_000;
 const ROUNDS = 3;
 

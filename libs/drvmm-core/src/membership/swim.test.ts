@@ -64,6 +64,24 @@ describe('membership', () => {
     expect(framesPerMemberSecond(80)).toBeLessThan(framesPerMemberSecond(10) * 1.3);
   });
 
+  it('fills the gaps of a newcomer whose answer to its join was cut short', () => {
+    const { world, membership } = cluster(100);
+    run(world, 20_000);
+    const host = membership.hosts[50]!;
+    host.crash();
+    host.node.life++;
+    // The frames after the first are lost.
+    const step = host.step.bind(host);
+    let frames = 0;
+    host.step = (event) =>
+      event.kind === 'frame' && world.nowMs < 20_100 && ++frames > 1 ? undefined : step(event);
+    host.start();
+    run(world, 20_100);
+    expect(host.swim!.members.size).toBeLessThan(100);
+    run(world, 20_100 + DEFAULT_SWIM_TIMING.exchangeIntervalMs);
+    expect(host.swim!.members.size).toBe(100);
+  });
+
   it('hears a goodbye at once, and no suspicion comes of it', () => {
     const { world, membership } = cluster(10);
     run(world, 6_000);

@@ -150,6 +150,12 @@ interface Probe {
   isAcked: boolean;
 }
 
+/**
+ * Frames of the answer to a join may be lost, and slices would take minutes to fill the gaps in a large cluster. So a newcomer asks
+ * for all members at each exchange, until so many in a row have shown it nobody new.
+ */
+const QUIET_PULLS = 2;
+
 export class Swim {
   readonly #timing: SwimTiming;
   readonly #random: () => number;
@@ -169,6 +175,7 @@ export class Swim {
   #nextGossipMs: number;
   #nextExchangeMs: number;
   #exchangeCursor = 0;
+  #pullsLeft = QUIET_PULLS;
   #aliveCount = 1;
   #isLeaving = false;
   #seeds: readonly string[] = [];
@@ -390,6 +397,10 @@ export class Swim {
     this.#findSeed();
     const [partner] = this.#pick(1, () => true);
     if (partner !== undefined) this.#sendSlice(partner.address, true);
+    if (partner !== undefined && this.#pullsLeft > 0) {
+      this.#pullsLeft--;
+      this.#join(partner.address);
+    }
     const dead = [...this.#members.values()].filter(({ state }) => state === MemberState.Dead);
     for (const member of this.#members.values()) {
       const isGone = member.state === MemberState.Dead || member.state === MemberState.Left;
@@ -456,6 +467,7 @@ export class Swim {
         // Someone else had this address before.
         if (message.target === this.#self.name && !this.#isLeaving) {
           this.#send(fromAddress, { kind: 'ack', sequence: message.sequence }, this.#correctionFor(from));
+          if (!this.#members.has(from)) this.#pullsLeft = QUIET_PULLS;
         }
         return;
       case 'pingRequest':
@@ -572,6 +584,7 @@ export class Swim {
 
   #meet(update: MemberUpdate): void {
     if (this.#members.size >= MAX_MEMBERS) return;
+    if (this.#pullsLeft > 0) this.#pullsLeft = QUIET_PULLS;
     const { name, address, incarnation, metadata } = update;
     const member: Member = {
       name,
