@@ -92,6 +92,7 @@ export interface SyncNotice {
 }
 
 const EMPTY = new Uint8Array(0);
+const NO_NOTICES: readonly SyncNotice[] = [];
 const SNAPSHOT_VERSION = 1;
 
 export class SyncMachine implements StateMachine {
@@ -120,7 +121,8 @@ export class SyncMachine implements StateMachine {
   }
 
   /** What operations that had been waiting have come to, since the last call. */
-  takeNotices(): SyncNotice[] {
+  takeNotices(): readonly SyncNotice[] {
+    if (this.#notices.length === 0) return NO_NOTICES;
     const notices = this.#notices;
     this.#notices = [];
     return notices;
