@@ -1062,7 +1062,7 @@ describe('the portal, in a real browser on the real stack', () => {
         expect(await shown()).toMatch(text),
       );
     const type = async (line: string) => {
-      await page.keyboard.insertText(line);
+      await page.keyboard.type(line);
       await page.keyboard.press('Enter');
     };
     const signal = async (node: string, name: NodeJS.Signals) => {
