@@ -1,6 +1,5 @@
 // A connection and a pipe between programs on two nodes, written to in blocks of 64 KiB, against a bare TLS socket between two Node processes.
-import { fork } from 'node:child_process';
-import { fileURLToPath } from 'node:url';
+import { startBareTls } from './support/bare-tls.mjs';
 import { startDrvm } from './support/drvm.mjs';
 import { Report } from './support/report.mjs';
 import { wat } from './support/wat.mjs';
@@ -90,34 +89,18 @@ async function writerMs(program) {
   return Number(times.readBigUInt64LE(8) - times.readBigUInt64LE(0)) / 1e6;
 }
 
-const peer = fileURLToPath(new URL('./peers/tls-stream.mjs', import.meta.url));
-const ask = (child, message) =>
-  new Promise((resolve) => {
-    child.once('message', resolve);
-    child.send(message);
-  });
-const { key, certificate } = drvm.identities[0];
-const listener = fork(peer);
-const { port } = await ask(listener, { key, certificate });
-
-async function peerMs() {
-  const child = fork(peer);
-  const { ms } = await ask(child, { key, certificate, port, blocks: BLOCKS });
-  child.kill();
-  return ms;
-}
-
+const bare = await startBareTls(drvm.identities[0]);
 const report = new Report();
 const rateOf = (ms) => (BLOCKS / 16 / ms) * 1000;
 try {
   for (const [name, oursMs] of Object.entries({ stream: streamMs, pipe: () => writerMs('/piper') })) {
     await oursMs();
-    await peerMs();
+    await bare.send(BLOCKS);
     const ours = [];
     const peers = [];
     for (let run = 0; run < RUNS; run++) {
       ours.push(rateOf(await oursMs()));
-      peers.push(rateOf(await peerMs()));
+      peers.push(rateOf(await bare.send(BLOCKS)));
     }
     const row = report.add({
       name: `network.${name}`,
@@ -130,7 +113,7 @@ try {
     if (row.verdict === 'missed') process.exitCode = 1;
   }
 } finally {
-  listener.kill();
+  bare.stop();
   await drvm.stop();
 }
 report.end();
