@@ -1,5 +1,8 @@
+import { VFS } from '@drvs/drvmm-core';
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
+import { LENGTH, VFS_READ } from '../../libs/dvos/src/calls.js';
 import { Drvm } from './drvm.js';
+import { assemble } from './programs.js';
 
 const MIB = 1_048_576;
 const FILE_MIB = 48;
@@ -34,4 +37,22 @@ test('a writer is held to the disk rate while pipes go on, follows home, and end
   await setRate(null);
   expect(await drvm.call('process.wait', { pid })).toMatchObject({ exitCode: 0 });
   expect(await drvm.call('file.stat', { path: '/large' })).toMatchObject({ size: FILE_MIB * MIB });
+}, 120_000);
+
+test('a reader that sends its requests and wants no answers is held to it, too', async () => {
+  const reader = assemble(`(module
+    (import "dvos" "send" (func $send (param i32 i32) (result i32)))
+    (memory (export "memory") 1)
+    (func (export "_start") (local $sent i32)
+      (i32.store (i32.const 4) (i32.const ${VFS_READ}))
+      (f64.store (i32.const ${8 * LENGTH}) (f64.const ${MIB / 16}))
+      (loop $next
+        (drop (call $send (i32.const ${VFS}) (i32.const 0)))
+        (br_if $next (i32.lt_u (local.tee $sent (i32.add (local.get $sent) (i32.const 1))) (i32.const ${16 * FILE_MIB}))))))`);
+  await drvm.upload('/bin/reader', reader);
+  const readMiB = () => drvm.containers[1]!.status().disk.readBytes / MIB;
+  const [before, began] = [readMiB(), performance.now()];
+  await setRate(1);
+  expect(await drvm.runScript('reader < /large; echo $?')).toBe('0');
+  expect(readMiB() - before).toBeLessThan((performance.now() - began) / 1_000 + BURST_MIB);
 }, 120_000);

@@ -1,8 +1,24 @@
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
 import { Drvm } from './drvm.js';
-import { scribe, scribed } from './programs.js';
+import { assemble, scribe, scribed } from './programs.js';
 
 const LINES = 300;
+
+/** Waits at a barrier that never opens, until its next alarm, again and again until DS has the name `enough`. */
+const IMPATIENT = `(module
+  (import "dvos" "sigaction" (func $sigaction (param i32 i32) (result i32)))
+  (import "dvos" "alarm" (func $alarm (param i32) (result i32)))
+  (import "dvos" "barrier" (func $barrier (param i32 i32 i32) (result i32)))
+  (import "dvos" "ds_retrieve" (func $retrieve (param i32 i32 i32 i32) (result i32)))
+  (memory (export "memory") 1) (data (i32.const 0) "enough")
+  (table 3 funcref) (elem (i32.const 2) $wind)
+  (func $wind (param i32) (drop (call $alarm (i32.const 5))))
+  (func (export "_start")
+    (drop (call $sigaction (i32.const 14) (i32.const 2)))
+    (call $wind (i32.const 0))
+    (loop $again
+      (if (i32.ne (call $barrier (i32.const 0) (i32.const 6) (i32.const 9)) (i32.const -4)) (then unreachable))
+      (br_if $again (i32.lt_s (call $retrieve (i32.const 0) (i32.const 6) (i32.const 8) (i32.const 8)) (i32.const 0))))))`;
 
 const pause = (ms: number) => new Promise((resolve) => setTimeout(resolve, ms));
 
@@ -55,5 +71,16 @@ describe('the home of a DRVM moves', () => {
     for (const [at, name] of ['one', 'two', 'three'].entries())
       expect(await contentOf(`/out/${name}`, at)).toBe(scribed(LINES));
     expect(drvm.events.filter(({ kind }) => kind === 'home.moved').length).toBe(4);
+  }, 120_000);
+
+  test('a signal that comes meanwhile interrupts a wait all the same', async () => {
+    await drvm.upload('/bin/impatient', assemble(IMPATIENT));
+    const pids: number[] = [];
+    for (const node of ['node1', 'node2', 'node3'])
+      pids.push((await drvm.call('process.start', { program: '/bin/impatient', node })).pid);
+    await drvm.call('home.move', { to: 1, requestKey: 'under-alarms' });
+    await drvm.runScript('ds put enough yes');
+    await drvm.until(async () => (await drvm.call('process.list', {})).length === 0, 20_000);
+    for (const pid of pids) expect(await drvm.call('process.wait', { pid })).toMatchObject({ exitCode: 0 });
   }, 120_000);
 });

@@ -1,4 +1,5 @@
-import { DS, PM, RS, TTY, VFS, World } from '@drvs/drvmm-core';
+import { DS, ECALLDENIED, PM, RS, SYSTASK, TTY, VFS, World } from '@drvs/drvmm-core';
+import { KNOWN_IMPORTS } from '@drvs/dvos/loader';
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
 import { Drvm } from './drvm.js';
 import { assemble } from './programs.js';
@@ -7,6 +8,8 @@ const program = (pages: number, body: string) =>
   assemble(`(module
     (import "dvos" "fork" (func $fork (result i32)))
     (import "dvos" "fork_on" (func $fork_on (param i32) (result i32)))
+    (import "dvos" "send" (func $send (param i32 i32) (result i32)))
+    (import "dvos" "sendrec" (func $sendrec (param i32 i32) (result i32)))
     (import "dvos" "pause" (func $pause (result i32)))
     (import "dvos" "dup" (func $dup (param i32 i32) (result i32)))
     (import "wasi_snapshot_preview1" "proc_exit" (func $exit (param i32)))
@@ -128,7 +131,96 @@ describe('a DRVM of two small nodes, with hostile programs', () => {
       await isEmpty();
     },
   );
+
+  test('kernels and servers outlive every system call with arguments and data that make no sense', async () => {
+    await drvm.upload('/bin/caller', wildCaller());
+    const runs = ['node1', 'node2']
+      .flatMap((node) => [node, node, node])
+      .map((node, run) => {
+        const file = `/tmp/wild${run}`;
+        return drvm.runScript(
+          `su ana -c 'seq 9999 > ${file}; exec caller < ${file} 2>> ${file} > ${file}.out'; echo $?`,
+          node,
+        );
+      });
+    expect(await Promise.all(runs)).toEqual(runs.map(() => '0'));
+    expect(drvm.events.filter(({ kind }) => kind === 'server.restarted')).toEqual([]);
+    await isEmpty();
+  }, 120_000);
+
+  test('no program reaches a system task, which takes the batches for followers', async () => {
+    const attempts = [0, 1].flatMap((index) =>
+      ['send', 'sendrec'].map(
+        (call) =>
+          `(if (i32.ne (call $${call} (i32.const ${SYSTASK(index)}) (i32.const 0)) (i32.const ${ECALLDENIED})) (then unreachable))`,
+      ),
+    );
+    await drvm.upload('/bin/forger', program(1, attempts.join('')));
+    expect(await drvm.runScript('forger; echo $?')).toBe('0');
+  });
 });
+
+/**
+ * Makes system calls by chance, seeded by its pid; an alarm ends those that wait. A message of its own carries no data, so
+ * this is how a program gets bytes to a server.
+ */
+function wildCaller(): Uint8Array {
+  // These would rightly end it, multiply it or take its alarm away; raw messages have their own test.
+  const leftOut = /^(proc_|kill|fork|exec|longjmp|sig|alarm|setrlimit|send$|sendrec|login|passwd)/;
+  const calls = KNOWN_IMPORTS.filter(({ name }) => !leftOut.test(name));
+  // At 0 there is a name, and at 8 a vector.
+  const values = [
+    0,
+    0,
+    0,
+    0,
+    0,
+    1,
+    1,
+    1,
+    1,
+    2,
+    2,
+    3,
+    3,
+    4,
+    5,
+    8,
+    8,
+    255,
+    65_536,
+    -1,
+    2 ** 31 - 1,
+    -(2 ** 31),
+  ];
+  const argument = (type: string) => (type === 'i64' ? '(i64.extend_i32_s (call $value))' : '(call $value)');
+  const oneOf = (choices: string[]) =>
+    `(local $choice i32) (local.set $choice (call $below (i32.const ${choices.length})))
+    ${choices.map((choice, at) => `(if (i32.eq (local.get $choice) (i32.const ${at})) (then (return ${choice})))`).join('\n')}
+    unreachable`;
+  return assemble(`(module
+    ${calls.map(({ module, name, parameters }) => `(import "${module}" "${name}" (func $${module}.${name} (param ${parameters.join(' ')}) (result i32)))`).join('\n')}
+    (import "dvos" "sigaction" (func $sigaction (param i32 i32) (result i32)))
+    (import "dvos" "alarm" (func $alarm (param i32) (result i32)))
+    (memory (export "memory") 2) (global $seed (mut i32) (i32.const 0))
+    (table 3 funcref) (elem (i32.const 2) $wind)
+    (func $wind (param i32) (drop (call $alarm (i32.const 5))))
+    (func $below (param i32) (result i32)
+      (global.set $seed (i32.add (i32.mul (global.get $seed) (i32.const 1103515245)) (i32.const 12345)))
+      (i32.rem_u (i32.shr_u (global.get $seed) (i32.const 16)) (local.get 0)))
+    (func $value (result i32) ${oneOf(values.map((value) => `(i32.const ${value})`))})
+    (func $any (result i32) ${oneOf(calls.map(({ module, name, parameters }) => `(call $${module}.${name} ${parameters.map(argument).join(' ')})`))})
+    (func (export "_start") (local $made i32)
+      (global.set $seed (call $dvos.getpid))
+      (drop (call $sigaction (i32.const 13) (i32.const 1)))
+      (drop (call $sigaction (i32.const 14) (i32.const 2)))
+      (call $wind (i32.const 0))
+      (loop $next
+        (i64.store (i32.const 0) (i64.const 0x616161612f706d74))
+        (i32.store (i32.const 8) (call $value)) (i32.store (i32.const 12) (call $value))
+        (drop (call $any))
+        (br_if $next (i32.lt_u (local.tee $made (i32.add (local.get $made) (i32.const 1))) (i32.const 3000))))))`);
+}
 
 /** Messages of 16 words: each number that a call of some server has, and those around them, with words at the edges. */
 function nonsense(): Int32Array {

@@ -70,7 +70,8 @@ const NO_TIMEOUT_MS = Number.POSITIVE_INFINITY;
 /** After a stop, reports of ends get so long to reach home. */
 const REPORTS_GRACE_MS = 2_000;
 const POLL_MS = 20;
-const CHASE_DEADLOCKS_EVERY_MS = 1_000;
+/** So often calls are looked for that would wait for ever. */
+const CHASE_EVERY_MS = 1_000;
 const HOME_RESTARTED = 'the DRVM’s home container was restarted';
 /** The index of no container: who is home is yet to be said. */
 const NOBODY = -1;
@@ -139,7 +140,10 @@ export class MolContainer implements DvosContainer {
   /** Since this process started, in all the times that it was home. */
   readonly #disk: DiskCounters = { readBytes: 0, writtenBytes: 0, operations: 0 };
   readonly #diskGate: DiskGate;
-  readonly #chaser = setInterval(() => this.#ipc.chaseDeadlocks(), CHASE_DEADLOCKS_EVERY_MS).unref();
+  readonly #chaser = setInterval(() => {
+    this.#ipc.chaseDeadlocks();
+    this.#kernel.repeatInterrupts();
+  }, CHASE_EVERY_MS).unref();
   readonly #complaints = new Complaints((pid, text) =>
     this.#o.emit(this.#event('process.limited', pid, this.#spec.index, text)),
   );

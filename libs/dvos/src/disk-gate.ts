@@ -54,15 +54,15 @@ export class DiskGate {
     this.#open();
   }
 
-  /** Whether the server may have this message now. If not, it comes again. */
+  /** Whether the server may have this message now. If not, a request comes again; what was merely sent is dropped. */
   admits(server: Endpoint, message: Message, data: Uint8Array): boolean {
     if (!this.#bucket.isLimited || server !== VFS || !TRANSFERS.has(message.type)) return true;
     this.#charge();
     const nowMs = performance.now();
     const waitMs = this.#bucket.waitMs(nowMs);
     if (waitMs === 0 && this.#closed === null) return true;
-    if (!this.isStored(message.source, message.words[FD]!) || !this.ipc.postpone(VFS, message, data))
-      return true;
+    if (!this.isStored(message.source, message.words[FD]!)) return true;
+    this.ipc.postpone(VFS, message, data);
     this.#closed ??= { sinceMs: nowMs, timer: setTimeout(() => this.#open(), Math.ceil(waitMs)).unref() };
     return false;
   }

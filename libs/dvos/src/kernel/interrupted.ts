@@ -1,4 +1,8 @@
 import type { GuestProcess } from './process.js';
+import { STACK_BYTES_MOST } from './stack-slot.js';
+
+/** Handlers within each other: twice as many as there are signals. */
+const NESTED_MOST = 64;
 
 /**
  * What was set aside for the handler of a signal: the program, or another handler, in the call or at the safe point where it
@@ -16,6 +20,12 @@ export interface Interrupted {
   readonly result: number;
   readonly message: readonly number[];
   readonly reply: Uint8Array;
+}
+
+/** Whether there is room for one more handler: what is set aside lies in the kernel's memory, not in the process's. */
+export function mayNest({ interrupted, savedStackBytes }: GuestProcess): boolean {
+  const bytes = interrupted.reduce((sum, { stack }) => sum + stack.length, savedStackBytes);
+  return interrupted.length < NESTED_MOST && bytes <= STACK_BYTES_MOST;
 }
 
 export function interruptedOf(process: GuestProcess): Interrupted {

@@ -296,6 +296,15 @@ export class Kernel implements ProcessHost {
     }
   }
 
+  /**
+   * Tells servers again of signals for their waiting callers; to be called every second or so. The call is asked anew when home
+   * moves, is lost or restarts its servers, but an interrupt that came meanwhile is not.
+   */
+  repeatInterrupts(): void {
+    for (const { wait, signals, isFrozen, endpoint } of this.#processes.values())
+      if (wait === Wait.ipc && signals.due !== 0 && !isFrozen) this.ipc.interrupt(endpoint);
+  }
+
   setAlarm(process: GuestProcess, ms: number): number {
     const { alarm } = process;
     const now = process.monotonicMs();

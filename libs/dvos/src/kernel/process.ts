@@ -18,7 +18,7 @@ import type { Caller } from './caller.js';
 import { type Ending, endingOfExit, endingOfSignal, endingOfTrap } from './ending.js';
 import { enterGuest, type GuestExports } from './guest-exports.js';
 import type { HeapEntry } from './heap.js';
-import { copyOfInterrupted, type Interrupted, interruptedOf, resume } from './interrupted.js';
+import { copyOfInterrupted, type Interrupted, interruptedOf, mayNest, resume } from './interrupted.js';
 import {
   applyPart,
   BLOCK_BYTES,
@@ -39,7 +39,7 @@ import type { Machines } from './machines.js';
 import type { CompiledModule } from './modules.js';
 import type { Processor } from './processor.js';
 import { DEFAULT, IGNORE, SignalState } from './signal-state.js';
-import { SIGKILL, SIGXCPU } from './signals.js';
+import { SIGKILL, SIGSEGV, SIGXCPU } from './signals.js';
 import { STACK_HEADER } from './stack-slot.js';
 import { Habit } from './vcpu/habit.js';
 import type { VcpuThread } from './vcpu/thread.js';
@@ -634,6 +634,10 @@ export class GuestProcess implements Caller, Owner, HeapEntry {
     const handler = this.signals.dispositionOf(signal);
     if (handler <= IGNORE) {
       if (handler === DEFAULT) this.host.punish(this, signal);
+      return;
+    }
+    if (!mayNest(this)) {
+      this.ending = endingOfSignal(SIGSEGV, 'stack overflow: its signal handlers are nested too deeply');
       return;
     }
     // What its leaf functions keep below the pointer must outlive the handler.

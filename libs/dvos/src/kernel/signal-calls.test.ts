@@ -44,6 +44,21 @@ describe('signals that are caught', () => {
     expect(machine.lines).toEqual(['0', '0', '10', String(EINTR), '12', String(EINTR)]);
   });
 
+  test('end a program whose handlers interrupt each other without end', async () => {
+    const machine = makeMachine();
+    const handlers = `(func $usr2 (param i32))
+      (func $usr1 (param i32)
+        (i32.store (i32.const 0) (i32.add (i32.load (i32.const 0)) (i32.const 1)))
+        (if (i32.eq (i32.load (i32.const 0)) (i32.const 10000)) (then (call $exit (i32.const 0))))
+        (drop (call $mask (i32.const 2) (i32.const 0)))
+        (drop (call $raise (i32.const 10))))`;
+    await start(machine, catching(handlers, '(drop (call $raise (i32.const 10)))'));
+    expect(await machine.ended(1)).toMatchObject({
+      signal: 'SIGSEGV',
+      reason: expect.stringMatching(/handlers/),
+    });
+  });
+
   test('reach a program that computes, and leave its computation as it was', async () => {
     const machine = makeMachine();
     await start(

@@ -9,7 +9,7 @@ export interface ParsedModule {
   importedFunctions: ParsedImport[];
   /** type index of each function that the module defines */
   functions: number[];
-  tables: { raw: Range; elementType: number }[];
+  tables: { raw: Range; elementType: number; size: number }[];
   memories: Limits[];
   globals: { type: number; isMutable: boolean; initializer: Range }[];
   exports: { name: string; kind: number; index: number }[];
@@ -209,8 +209,8 @@ function readTable(parsed: ParsedModule, reader: BinaryReader): void {
       'tables of other things than functions',
       'Compile with -mno-reference-types.',
     );
-  readLimits(reader);
-  parsed.tables.push({ raw: { start, end: reader.at }, elementType });
+  const size = readLimits(reader).minimum;
+  parsed.tables.push({ raw: { start, end: reader.at }, elementType, size });
 }
 
 function readGlobal(parsed: ParsedModule, reader: BinaryReader): void {

@@ -44,6 +44,13 @@ const REFUSALS: [string, () => Uint8Array, ErrorCode, RegExp, RegExp][] = [
     /native Linux program/,
     /wasm32-wasi/,
   ],
+  [
+    'huge tables',
+    () => program('(table 60000 funcref) (table 60000 funcref)'),
+    'UnsupportedModule',
+    /120000 entries/,
+    /linker/,
+  ],
   ['a script', () => text('#!/bin/sh\n'), 'NotWebAssembly', /a script/, /Compile/],
   ['text', () => text('(module)'), 'NotWebAssembly', /WebAssembly text/, /Compile/],
   ['a header alone', () => Uint8Array.of(0, 97, 115, 109), 'NotWebAssembly', /only 4 bytes/, /copy it again/],

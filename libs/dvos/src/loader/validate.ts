@@ -121,6 +121,13 @@ function checkSizes(parsed: ParsedModule): void {
       `The program has ${parsed.functions.length} functions; at most ${MAXIMUM_FUNCTIONS} are taken`,
       'Compile for size (-Os) and let the linker drop what is not used (--gc-sections).',
     );
+  // Each takes some 30 bytes in every process, beside its memory.
+  const entries = parsed.tables.reduce((sum, { size }) => sum + size, 0);
+  if (entries > MAXIMUM_FUNCTIONS)
+    throw unsupported(
+      `The program's tables have ${entries} entries; at most ${MAXIMUM_FUNCTIONS} are taken`,
+      'Let the linker choose the size of the table: one entry for each function whose address is taken.',
+    );
   for (const [i, { start, end }] of parsed.bodies.entries()) {
     const index = i + parsed.importedFunctions.length;
     if (end - start > MAXIMUM_FUNCTION_BYTES)

@@ -93,6 +93,13 @@ beforeEach(() => {
 const statuses = (...all: number[]) => all.map((who) => world.status(who));
 const interrupt = (who: number) => world.ask(who, INTERRUPT_MESSAGE, '');
 
+test('names that come and go do not pile up for a subscriber that never asks', () => {
+  world.ask(A, calls.DS_SUBSCRIBE, '');
+  for (let name = 0; name < 10_000; name++)
+    for (const call of [calls.DS_PUBLISH, calls.DS_DELETE]) world.ask(B, call, String(name));
+  expect(world.ds.subscriptions.get(A as Endpoint)!.changed.size).toBe(4_096);
+});
+
 describe('locks', () => {
   const lock = (who: number, flags = DS_EXCLUSIVE, name = 'l') =>
     world.ask(who, calls.DS_LOCK, name, [flags]);

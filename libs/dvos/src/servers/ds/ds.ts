@@ -243,6 +243,9 @@ export class DsServer implements Server {
     for (const [endpoint, subscription] of this.subscriptions) {
       if (!name.startsWith(subscription.prefix)) continue;
       subscription.changed.add(name);
+      // Names that exist are bounded; those that are gone would pile up for who never asks.
+      if (subscription.changed.size > ENTRIES_MOST && !this.entries.has(name))
+        subscription.changed.delete(name);
       if (this.waiting.delete(endpoint)) this.#tell(endpoint, subscription);
     }
   }
