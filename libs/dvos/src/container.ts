@@ -123,7 +123,7 @@ export class MolContainer implements DvosContainer {
   readonly #caching: FileCaching;
   /** Of the sessions with the peers that are up. */
   readonly #incarnations = new Map<number, string>();
-  /** Ends of processes here that came while home, which is here, was frozen. */
+  /** Ends of processes that came while home, which is here, was frozen or damaged. */
   #heldEnds: EndedReport[] = [];
   #spec: ContainerSpec;
   readonly #rs: ReincarnationServer;
@@ -751,7 +751,7 @@ export class MolContainer implements DvosContainer {
   #serve(peer: number, rpc: RpcPeer): void {
     this.#systask.serve(rpc);
     rpc.handle(PM_ENDED, async (params) => {
-      await this.#atHome((home) => home.ended(EndedReport.parse(params)));
+      await this.#atHome((home) => this.#enterEnd(home, EndedReport.parse(params)));
       return {};
     });
     rpc.handle(PM_SLOTS, (params) =>
@@ -841,12 +841,23 @@ export class MolContainer implements DvosContainer {
     const report = { endpoint, pid, ending: { ...ending }, cpuMs };
     // What home knows is packed already: it is told when it goes on, here or elsewhere.
     if (this.#seat !== null && this.#moves.isFrozen) this.#heldEnds.push(report);
+    else if (this.#seat !== null) this.#enterEnd(this.#seat.home, report);
     else this.#report(report);
   }
 
   #report(report: EndedReport): void {
     if (this.#seat !== null) this.#seat.home.ended(report);
     else this.#reports.add(report.endpoint, report.pid, report.ending, report.cpuMs);
+  }
+
+  /** An end goes through the tables of all servers, outside of any message: if it meets damage, their next instances get it. */
+  #enterEnd(home: Home, report: EndedReport): void {
+    try {
+      home.ended(report);
+    } catch (error) {
+      this.#heldEnds.push(report);
+      this.#rs.crashed(PM, `the end of process ${report.pid}`, error);
+    }
   }
 
   // ---- servers

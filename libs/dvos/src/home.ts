@@ -230,12 +230,12 @@ export class Home implements PmActions {
     return { ...this.household(), vfs: this.#o.vfs.handover(), ds: this.#o.ds.handover() };
   }
 
-  /** All of it but what VFS knows; at any time. */
-  household(): Household {
+  /** All of it but what VFS knows; at any time. `isDamaged`: as far as it can be read. */
+  household(isDamaged = false): Household {
     const { ipc, tty } = this.#o;
     return {
       version: 1,
-      table: this.table.snapshot(),
+      table: this.table.snapshot(isDamaged),
       migrations: this.#migrations.pack(),
       starts: [...this.#started],
       births: [...this.origins.births],
@@ -523,7 +523,8 @@ export class Home implements PmActions {
     const { pid, ending, cpuMs } = report;
     const entry = this.table.byEndpoint(report.endpoint as ProcessEntry['endpoint']);
     if (entry === undefined) this.#endedUnknown(pid, ending);
-    if (entry === undefined || entry.pid !== pid) return;
+    if (entry === undefined || entry !== this.table.byPid(pid)) return;
+    if (entry.pid !== pid) throw new Error(`the row of process ${pid} is damaged`);
     entry.cpuMs = cpuMs;
     this.#end(entry, ending);
   }

@@ -8,6 +8,7 @@ import type { AskedEntry, LogEntry } from './log.js';
 /** Methods of the servers' controls that change nothing. */
 const READS: ReadonlySet<string> = new Set([
   'handover',
+  'parties',
   'has',
   'usage',
   'isStored',

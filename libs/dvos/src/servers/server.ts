@@ -55,3 +55,8 @@ export function packEach<Item, Packed>(
     }
   });
 }
+
+/** The same for one thing. */
+export function packOne<Packed>(pack: () => Packed, isDamaged: boolean): Packed | undefined {
+  return packEach([null], pack, isDamaged)[0];
+}

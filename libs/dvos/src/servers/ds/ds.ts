@@ -30,7 +30,7 @@ import {
   DS_RETRIEVE,
   DS_SUBSCRIBE,
 } from '../../ds-calls.js';
-import { packEach, type Server, type ServerPort } from '../server.js';
+import { packEach, packOne, type Server, type ServerPort } from '../server.js';
 import { Groups, GroupsHandover } from './groups.js';
 import { Locks, LocksHandover } from './locks.js';
 import { type NamedService, namedRequest, nameOf, textOf } from './request.js';
@@ -65,8 +65,10 @@ interface Subscription {
 
 /** DS for its neighbours in the home container. */
 export interface DsControl {
-  /** `isDamaged`: names of which the values cannot be read are left out. */
+  /** `isDamaged`: what cannot be read is left out: single names, or all locks, or all groups. */
   handover(isDamaged?: boolean): DsHandover;
+  /** Endpoints that hold or await a lock, or are in a group; undefined when that cannot be read. */
+  parties(service: 'locks' | 'groups'): number[] | undefined;
   /** The process has ended: it subscribes to nothing, holds nothing, and leaves its groups. */
   detach(endpoint: Endpoint): void;
   /** Those who wait are given back, so that DS owes nobody an answer; only while servers are paused. */
@@ -88,16 +90,16 @@ export class DsServer implements Server {
   readonly waiting = new Map<Endpoint, Message>();
   #bytes = 0;
   readonly #answer = new Message();
-  readonly #locks: Locks;
-  readonly #groups: Groups;
+  readonly locks: Locks;
+  readonly groups: Groups;
   readonly #services: readonly NamedService[];
   readonly #isAlive: (endpoint: Endpoint) => boolean;
 
   /** @param isAlive whether `detach` is still to come for a process; followers must get the same answers */
   constructor(port: ServerPort, isAlive: (endpoint: Endpoint) => boolean, handover?: DsHandover) {
-    this.#locks = new Locks(port, handover?.locks);
-    this.#groups = new Groups(port, handover?.groups);
-    this.#services = [this.#locks, this.#groups];
+    this.locks = new Locks(port, handover?.locks);
+    this.groups = new Groups(port, handover?.groups);
+    this.#services = [this.locks, this.groups];
     this.#isAlive = isAlive;
     this.#port = port;
     for (const [name, value, version] of handover?.entries ?? [])
@@ -108,9 +110,10 @@ export class DsServer implements Server {
       handover: (isDamaged = false) => ({
         entries: packTable(this.entries, packEntry, isDamaged),
         subscriptions: packTable(this.subscriptions, packSubscription, isDamaged),
-        locks: this.#locks.handover(),
-        groups: this.#groups.handover(),
+        locks: packOne(() => this.locks.handover(), isDamaged),
+        groups: packOne(() => this.groups.handover(), isDamaged),
       }),
+      parties: (service) => packOne(() => this[service].parties(), true),
       detach: (endpoint) => {
         for (const service of this.#services) service.detach(endpoint);
         this.waiting.delete(endpoint);
@@ -153,8 +156,8 @@ export class DsServer implements Server {
       case DS_LIST:
         return this.#list(source, textOf(data.subarray(0, words[2]!)), textOf(data.subarray(words[2]!)));
       default:
-        if (type >= DS_LOCK && type <= DS_COND_SIGNAL) return this.#pass(this.#locks, message, data);
-        if (type >= DS_GROUP_JOIN && type <= DS_GROUP_STATE) return this.#pass(this.#groups, message, data);
+        if (type >= DS_LOCK && type <= DS_COND_SIGNAL) return this.#pass(this.locks, message, data);
+        if (type >= DS_GROUP_JOIN && type <= DS_GROUP_STATE) return this.#pass(this.groups, message, data);
         return EBADCALL;
     }
   }
@@ -278,7 +281,7 @@ function packTable<Row, Packed>(
   pack: (row: Row) => Packed,
   isDamaged: boolean,
 ): Packed[] {
-  return packEach([table], (rows) => packEach(rows, pack, isDamaged), isDamaged)[0] ?? [];
+  return packOne(() => packEach(table, pack, isDamaged), isDamaged) ?? [];
 }
 
 function packSubscription([endpoint, { prefix, changed }]: [

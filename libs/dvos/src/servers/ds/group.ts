@@ -32,8 +32,8 @@ const PackedEvent = z.object({
 type PackedEvent = z.infer<typeof PackedEvent>;
 
 export const PackedGroup = z.object({
-  view: z.int(),
-  start: z.int(),
+  view: z.int().min(0),
+  start: z.int().min(0),
   log: z.array(PackedEvent),
   members: z.array(
     z.tuple([
@@ -59,26 +59,26 @@ export type PackedGroup = z.infer<typeof PackedGroup>;
 export class Group {
   /** By endpoint, oldest first. */
   readonly #members = new Map<number, Member>();
-  readonly #log: GroupEvent[] = [];
+  private readonly log: GroupEvent[] = [];
   /** The position of the log's first event. */
-  #start = 0;
-  #view = 0;
+  private start = 0;
+  private view = 0;
   #bytes = 0;
 
   constructor(packed?: PackedGroup) {
     if (packed === undefined) return;
-    this.#view = packed.view;
-    this.#start = packed.start;
-    for (const event of packed.log) this.#log.push(this.#keep(unpackEvent(event)));
+    this.view = packed.view;
+    this.start = packed.start;
+    for (const event of packed.log) this.log.push(this.#keep(unpackEvent(event)));
     for (const [endpoint, { state, ...member }] of packed.members)
       this.#members.set(endpoint, { ...member, state: state && this.#keep(unpackEvent(state)) });
   }
 
   pack(): PackedGroup {
     return {
-      view: this.#view,
-      start: this.#start,
-      log: this.#log.map(packEvent),
+      view: this.view,
+      start: this.start,
+      log: this.log.map(packEvent),
       members: [...this.#members].map(([endpoint, member]) => [
         endpoint,
         { ...member, state: member.state && packEvent(member.state) },
@@ -97,17 +97,17 @@ export class Group {
 
   /** Whether the oldest event is kept for this member. */
   isSlowest(endpoint: number): boolean {
-    return this.#members.get(endpoint)!.cursor === this.#start;
+    return this.#members.get(endpoint)!.cursor === this.start;
   }
 
   /** @returns the number of the new view */
   join(endpoint: number, withState: boolean): number {
     const wantsState = withState && this.#members.size > 0;
-    const cursor = this.#start + this.#log.length;
-    this.#members.set(endpoint, { firstView: nextView(this.#view), cursor, wantsState, state: null });
+    const cursor = this.start + this.log.length;
+    this.#members.set(endpoint, { firstView: nextView(this.view), cursor, wantsState, state: null });
     this.#changeView(endpoint);
     if (wantsState) this.#append(GroupEventKind.StateWanted, endpoint, new Uint8Array(0));
-    return this.#view;
+    return this.view;
   }
 
   leave(endpoint: number): void {
@@ -137,7 +137,7 @@ export class Group {
     const member = this.#members.get(endpoint)!;
     if (member.wantsState || member.state !== null) return member.state;
     for (;;) {
-      const event = this.#log[member.cursor - this.#start] ?? null;
+      const event = this.log[member.cursor - this.start] ?? null;
       if (event?.kind !== GroupEventKind.StateWanted || this.#members.get(event.member)?.wantsState)
         return event;
       this.advance(endpoint);
@@ -147,16 +147,16 @@ export class Group {
   advance(endpoint: number): void {
     const member = this.#members.get(endpoint)!;
     if (member.state !== null) this.#dropState(member);
-    else if (member.cursor++ === this.#start) this.#trim();
+    else if (member.cursor++ === this.start) this.#trim();
   }
 
   #changeView(cause: number): void {
-    this.#view = nextView(this.#view);
+    this.view = nextView(this.view);
     this.#append(GroupEventKind.View, cause, new Uint8Array(Int32Array.from(this.#members.keys()).buffer));
   }
 
   #append(kind: GroupEventKind, member: number, data: Uint8Array): void {
-    this.#log.push(this.#keep({ kind, member, view: this.#view, data }));
+    this.log.push(this.#keep({ kind, member, view: this.view, data }));
   }
 
   #keep(event: GroupEvent): GroupEvent {
@@ -170,9 +170,9 @@ export class Group {
   }
 
   #trim(): void {
-    let least = this.#start + this.#log.length;
+    let least = this.start + this.log.length;
     for (const { cursor } of this.#members.values()) least = Math.min(least, cursor);
-    for (; this.#start < least; this.#start++) this.#bytes -= costOf(this.#log.shift()!);
+    for (; this.start < least; this.start++) this.#bytes -= costOf(this.log.shift()!);
   }
 }
 

@@ -40,25 +40,29 @@ export type GroupsHandover = z.infer<typeof GroupsHandover>;
 
 /** The calls of DS about process groups, their limits, and who waits. A call that waits has done nothing yet. */
 export class Groups extends NamedService {
-  readonly #groups = new Map<string, Group>();
+  private readonly groups = new Map<string, Group>();
   /** The names of the groups that each process is in. */
-  readonly #joined = new Map<number, Set<string>>();
+  private readonly joined = new Map<number, Set<string>>();
   readonly #answer = new Message();
-  #memberships = 0;
-  #bytes = 0;
+  private memberships = 0;
+  private bytes = 0;
 
   constructor(port: ServerPort, handover: GroupsHandover = []) {
     super(port);
     for (const [name, packed] of handover) {
       const group = new Group(packed);
-      this.#groups.set(name, group);
-      this.#bytes += group.bytes;
+      this.groups.set(name, group);
+      this.bytes += group.bytes;
       for (const endpoint of group.members.keys()) this.#enrol(endpoint, name);
     }
   }
 
   handover(): GroupsHandover {
-    return [...this.#groups].map(([name, group]) => [name, group.pack()]);
+    return [...this.groups].map(([name, group]) => [name, group.pack()]);
+  }
+
+  parties(): number[] {
+    return [...this.joined.keys()];
   }
 
   serve(request: NamedRequest): void {
@@ -72,19 +76,19 @@ export class Groups extends NamedService {
 
   detach(endpoint: Endpoint): void {
     this.waiting.delete(endpoint);
-    for (const name of this.#joined.get(endpoint) ?? [])
+    for (const name of this.joined.get(endpoint) ?? [])
       this.#change(name, (group) => this.#leave(group, endpoint, name));
   }
 
   /** Does `work`, then the waiting calls that it has made possible. A group exists while it has members. */
   #change(name: string, work: (group: Group) => void): void {
-    const group = this.#groups.get(name) ?? new Group();
+    const group = this.groups.get(name) ?? new Group();
     const before = group.bytes;
     work(group);
     while (this.#retry(name, group));
-    this.#bytes += group.bytes - before;
-    if (group.members.size > 0) this.#groups.set(name, group);
-    else this.#groups.delete(name);
+    this.bytes += group.bytes - before;
+    if (group.members.size > 0) this.groups.set(name, group);
+    else this.groups.delete(name);
   }
 
   /** @returns whether anything has changed that others may wait for */
@@ -120,11 +124,11 @@ export class Groups extends NamedService {
       case DS_GROUP_SEND:
         // The slowest member would wait for itself. As it never does, senders cannot deadlock within a group.
         if (group.bytes >= WINDOW_BYTES) return group.isSlowest(source) ? EAGAIN : SUSPENDED;
-        if (this.#bytes >= BYTES_MOST) return ENOSPC;
+        if (this.bytes >= BYTES_MOST) return ENOSPC;
         group.send(source, value);
         return OK;
       case DS_GROUP_STATE:
-        if (this.#bytes >= BYTES_MOST) return ENOSPC;
+        if (this.bytes >= BYTES_MOST) return ENOSPC;
         group.giveState(source, words[4]!, value);
         return OK;
       default: {
@@ -140,23 +144,23 @@ export class Groups extends NamedService {
   #join(group: Group, endpoint: Endpoint, name: string, withState: boolean): number {
     if (group.members.has(endpoint)) return EEXIST;
     const isGroupFull = group.members.size >= MEMBERS_MOST || group.bytes >= JOIN_WINDOW_BYTES;
-    const isServerFull = this.#memberships >= MEMBERSHIPS_MOST || this.#bytes >= BYTES_MOST;
-    if (isGroupFull || isServerFull || this.#joined.get(endpoint)?.size === GROUPS_PER_PROCESS_MOST)
+    const isServerFull = this.memberships >= MEMBERSHIPS_MOST || this.bytes >= BYTES_MOST;
+    if (isGroupFull || isServerFull || this.joined.get(endpoint)?.size === GROUPS_PER_PROCESS_MOST)
       return ENOSPC;
     this.#enrol(endpoint, name);
     return group.join(endpoint, withState);
   }
 
   #enrol(endpoint: number, name: string): void {
-    this.#joined.set(endpoint, (this.#joined.get(endpoint) ?? new Set<string>()).add(name));
-    this.#memberships++;
+    this.joined.set(endpoint, (this.joined.get(endpoint) ?? new Set<string>()).add(name));
+    this.memberships++;
   }
 
   #leave(group: Group, endpoint: Endpoint, name: string): void {
-    const names = this.#joined.get(endpoint)!;
+    const names = this.joined.get(endpoint)!;
     names.delete(name);
-    if (names.size === 0) this.#joined.delete(endpoint);
-    this.#memberships--;
+    if (names.size === 0) this.joined.delete(endpoint);
+    this.memberships--;
     group.leave(endpoint);
   }
 

@@ -53,7 +53,9 @@ export const LocksHandover = z.object({
   /** The machine's snapshot, in base64. */
   machine: z.string(),
   /** Endpoint, sequence, what it holds, its call. */
-  clients: z.array(z.tuple([z.int(), z.int(), z.array(z.tuple([z.string(), z.int()])), Call.nullable()])),
+  clients: z.array(
+    z.tuple([z.int(), z.int().min(0), z.array(z.tuple([z.string(), z.int()])), Call.nullable()]),
+  ),
 });
 export type LocksHandover = z.infer<typeof LocksHandover>;
 
@@ -96,27 +98,27 @@ class ClockedMachine extends SyncMachine {
  * meanwhile: the second asking only collects the outcome.
  */
 export class Locks extends NamedService {
-  readonly #machine: SyncMachine;
-  readonly #clients = new Map<number, Client>();
+  private readonly machine: SyncMachine;
+  private readonly clients = new Map<number, Client>();
   readonly #answer = new Message();
-  #holds = 0;
+  private holds = 0;
 
   /** @throws CodecGarbage when the handover is damaged */
   constructor(port: ServerPort, handover?: LocksHandover) {
     super(port);
-    this.#machine = new ClockedMachine(port);
+    this.machine = new ClockedMachine(port);
     if (handover === undefined) return;
-    this.#machine.restore(Buffer.from(handover.machine, 'base64'));
+    this.machine.restore(Buffer.from(handover.machine, 'base64'));
     for (const [endpoint, sequence, held, call] of handover.clients) {
-      this.#clients.set(endpoint, { endpoint: endpoint as Endpoint, sequence, held: new Map(held), call });
-      this.#holds += held.length;
+      this.clients.set(endpoint, { endpoint: endpoint as Endpoint, sequence, held: new Map(held), call });
+      this.holds += held.length;
     }
   }
 
   handover(): LocksHandover {
     return {
-      machine: Buffer.from(this.#machine.snapshot()).toString('base64'),
-      clients: [...this.#clients].map(([endpoint, { sequence, held, call }]) => [
+      machine: Buffer.from(this.machine.snapshot()).toString('base64'),
+      clients: [...this.clients].map(([endpoint, { sequence, held, call }]) => [
         endpoint,
         sequence,
         [...held],
@@ -125,13 +127,17 @@ export class Locks extends NamedService {
     };
   }
 
+  parties(): number[] {
+    return [...this.clients.keys()];
+  }
+
   serve(request: NamedRequest): void {
     const { source, type } = request.message;
     if (type === DS_LEADER) {
       this.#tellLeader(source, request.name);
       return;
     }
-    const client = this.#clients.get(source) ?? this.#open(source);
+    const client = this.clients.get(source) ?? this.#open(source);
     if (client.call?.type !== type || client.call.name !== request.name) {
       this.#abandon(client);
       this.#begin(client, request);
@@ -142,7 +148,7 @@ export class Locks extends NamedService {
   }
 
   interrupt(endpoint: Endpoint): void {
-    const client = this.#clients.get(endpoint);
+    const client = this.clients.get(endpoint);
     if (client?.call?.outcome !== null) return;
     this.#settle(client, this.#operate(client, { kind: 'cancel', target: client.sequence }));
     this.#conclude(client);
@@ -151,14 +157,14 @@ export class Locks extends NamedService {
 
   override cancel(endpoint: Endpoint): void {
     super.cancel(endpoint);
-    const client = this.#clients.get(endpoint);
+    const client = this.clients.get(endpoint);
     if (client === undefined) return;
     this.#abandon(client);
     this.#wake();
   }
 
   detach(endpoint: Endpoint): void {
-    const client = this.#clients.get(endpoint);
+    const client = this.clients.get(endpoint);
     if (client === undefined) return;
     this.waiting.delete(endpoint);
     this.#close(client);
@@ -214,7 +220,7 @@ export class Locks extends NamedService {
     if (mode === null || permits <= 0) return EINVAL;
     if (value.length > VALUE_BYTES_MOST) return E2BIG;
     if (held.has(name)) return EDEADLK;
-    if (held.size >= HOLDS_PER_PROCESS_MOST || this.#holds >= HOLDS_MOST) return ENOLCK;
+    if (held.size >= HOLDS_PER_PROCESS_MOST || this.holds >= HOLDS_MOST) return ENOLCK;
     return { kind: 'acquire', name, mode, permits, capacity, isTry: (words[3]! & DS_NOHANG) !== 0, value };
   }
 
@@ -224,7 +230,7 @@ export class Locks extends NamedService {
     const isGranted = status === SyncStatus.Granted;
     if (isGranted) {
       client.held.set(call.gate, token);
-      this.#holds++;
+      this.holds++;
     }
     const answer = status === SyncStatus.Done ? whenDone : (STATUSES[status] ?? EINVAL);
     client.call = { ...call, outcome: { status: answer, token: isGranted ? token : 0 } };
@@ -240,15 +246,15 @@ export class Locks extends NamedService {
   }
 
   #tellLeader(to: Endpoint, name: string): void {
-    const [holder] = this.#machine.holdersOf(name);
+    const [holder] = this.machine.holdersOf(name);
     if (holder?.mode === GateMode.Exclusive) this.#reply(to, holder.value.length, holder.token, holder.value);
     else this.#reply(to, ENOENT, 0);
   }
 
   /** Answers those whose turn has come. */
   #wake(): void {
-    for (const { session, result } of this.#machine.takeNotices()) {
-      const client = this.#clients.get(session)!;
+    for (const { session, result } of this.machine.takeNotices()) {
+      const client = this.clients.get(session)!;
       this.#settle(client, result);
       this.#conclude(client);
     }
@@ -267,7 +273,7 @@ export class Locks extends NamedService {
   }
 
   #drop({ held }: Client, name: string): void {
-    if (held.delete(name)) this.#holds--;
+    if (held.delete(name)) this.holds--;
   }
 
   #operate(client: Client, operation: SyncOperation): SyncResult {
@@ -275,23 +281,23 @@ export class Locks extends NamedService {
     // The result before this one is kept: a cancel asks for it.
     const acknowledged = Math.max(0, sequence - 2);
     const session = client.endpoint;
-    return this.#machine.perform(
+    return this.machine.perform(
       { kind: 'operate', timeMs: 0, session, sequence, acknowledged, awaited: [], operation },
       0,
     );
   }
 
   #open(endpoint: Endpoint): Client {
-    this.#machine.perform({ kind: 'open', timeMs: 0, leaseMs: MAX_LEASE_MS }, endpoint);
+    this.machine.perform({ kind: 'open', timeMs: 0, leaseMs: MAX_LEASE_MS }, endpoint);
     const client: Client = { endpoint, sequence: 0, held: new Map(), call: null };
-    this.#clients.set(endpoint, client);
+    this.clients.set(endpoint, client);
     return client;
   }
 
   #close({ endpoint, held }: Client): void {
-    this.#clients.delete(endpoint);
-    this.#holds -= held.size;
-    this.#machine.perform({ kind: 'close', timeMs: 0, session: endpoint }, 0);
+    this.clients.delete(endpoint);
+    this.holds -= held.size;
+    this.machine.perform({ kind: 'close', timeMs: 0, session: endpoint }, 0);
   }
 
   #reply(to: Endpoint, status: number, token: number, data?: Uint8Array): void {

@@ -38,6 +38,7 @@ export function answerWith(pm: PmState, { endpoint }: ProcessEntry, make: () => 
 }
 
 export const fork: PmCall = (pm, caller, { words }) => {
+  pm.table.slots.check();
   const index = words[2] === 1 ? words[3]! : null;
   if (index !== null && !pm.actions.hasNode(index)) pm.reply(caller.endpoint, EINVAL);
   else answerWith(pm, caller, () => pm.actions.origins.fork(caller, index));
@@ -50,6 +51,7 @@ export const exec: PmCall = (pm, caller, { words }, data) => {
 };
 
 export const spawn: PmCall = (pm, caller, { words }, data) => {
+  pm.table.slots.check();
   const request = parseSpawn(words, data);
   if (typeof request === 'number') pm.reply(caller.endpoint, request);
   else if (request.index !== null && !pm.actions.hasNode(request.index)) pm.reply(caller.endpoint, EINVAL);

@@ -122,6 +122,8 @@ export class Pm implements Server {
 
   onMessage(message: Message, data: Uint8Array): void {
     if (message.type === NOTIFY_MESSAGE) {
+      // Users and nodes take slots without a message.
+      this.state.table.slots.check();
       this.state.port.notify(message.source);
       return;
     }

@@ -62,12 +62,12 @@ export const ENDED_MOST = 20_000;
 export const TableSnapshot = LedgerSnapshot.extend({
   entries: z.array(
     z.object({
-      pid: z.int(),
+      pid: z.int().min(1),
       ppid: z.int(),
-      pgid: z.int().default(0),
-      sid: z.int().default(0),
-      origin: z.int().default(0),
-      endpoint: z.int(),
+      pgid: z.int().min(0).default(0),
+      sid: z.int().min(0).default(0),
+      origin: z.int().min(0).default(0),
+      endpoint: z.int().min(0),
       command: z.string(),
       programHash: z.string(),
       startedAt: z.number(),
@@ -107,21 +107,28 @@ export class ProcessTable {
   }
 
   /** In the order in which rows were made, those that ended in the order of their ends. */
-  snapshot(): TableSnapshot {
+  snapshot(isDamaged = false): TableSnapshot {
     const ended = [...this.#ended].flatMap((pid) => this.#byPid.get(pid) ?? []);
     return {
       entries: [...ended, ...this.#zombies(), ...this.#byEndpoint.values()].map((entry) => ({
         ...entry,
         ending: entry.ending && { ...entry.ending },
       })),
-      ...this.#slots.snapshot(),
+      ...this.#slots.snapshot(isDamaged),
     };
   }
 
   static restore(snapshot: TableSnapshot): ProcessTable {
     const table = new ProcessTable({ lastPid: snapshot.lastPid, lastGeneration: 0 });
     for (const row of snapshot.entries) {
-      const entry: ProcessEntry = { ...row, endpoint: row.endpoint as Endpoint };
+      const entry: ProcessEntry = {
+        ...row,
+        endpoint: row.endpoint as Endpoint,
+        // 0: not known.
+        pgid: row.pgid || row.pid,
+        sid: row.sid || row.pid,
+        origin: row.origin || row.pid,
+      };
       if (entry.ending !== null && entry.news === null) {
         table.addEnded(entry);
         continue;
@@ -129,6 +136,9 @@ export class ProcessTable {
       table.#enter(entry);
       if (entry.ending === null) table.#byEndpoint.set(entry.endpoint, entry);
     }
+    // A parent's row may have been lost with a failed PM.
+    for (const [ppid, children] of table.#children)
+      if (!table.#byPid.has(ppid)) for (const child of [...children]) table.#orphan(child);
     table.#slots.restore(snapshot, table.#byEndpoint.keys());
     return table;
   }
@@ -271,12 +281,12 @@ export class ProcessTable {
    */
   end(entry: ProcessEntry, ending: Ending, now: number): ProcessEntry[] {
     if (entry.ending !== null) return [];
+    this.#slots.release(entry.endpoint);
     entry.ending = ending;
     entry.state = 'ended';
     entry.endedAt = now;
     entry.memoryBytes = 0;
     this.#byEndpoint.delete(entry.endpoint);
-    this.#slots.release(entry.endpoint);
     for (const orphan of [...this.childrenOf(entry)]) this.#orphan(orphan);
     const parent = this.#byPid.get(entry.ppid);
     if (parent === undefined) this.#retire(entry);

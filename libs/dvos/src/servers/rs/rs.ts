@@ -178,11 +178,16 @@ export class ReincarnationServer implements Server {
             service.server.onMessage(message, data);
           else this.#host.serve(service.server, message, data);
         } catch (error) {
-          console.error(`${formatEndpoint(service.server.endpoint)} crashed at call ${type}:`, error);
-          this.#failed(service, `it crashed at call ${type}: ${reasonOf(error)}`, source);
+          this.crashed(service.server.endpoint, `call ${type}`, error, source);
         }
       },
     };
+  }
+
+  /** A server has thrown `error` at some `work`, which `caller` may have asked for. */
+  crashed(server: Endpoint, work: string, error: unknown, caller?: Endpoint): void {
+    console.error(`${formatEndpoint(server)} crashed at ${work}:`, error);
+    this.#failed(this.#services.get(server)!, `it crashed at ${work}: ${reasonOf(error)}`, caller);
   }
 
   /** Whether a server may answer this. If not, its caller will be answered by the next instance. */

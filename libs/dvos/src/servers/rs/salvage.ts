@@ -2,6 +2,7 @@ import { z } from 'zod';
 import { HomeState } from '../../home.js';
 import type { HomeSeat } from '../../home-move/home-moves.js';
 import { DEFAULT_TERMS } from '../../process-terms.js';
+import { LedgerSnapshot, type LedgerStart, SlotLedger } from '../../slots/ledger.js';
 import { type DsControl, DsHandover } from '../ds/ds.js';
 import { TableSnapshot } from '../pm/table.js';
 import { VfsHandover } from '../vfs/handover.js';
@@ -36,20 +37,37 @@ const MendedRow = Row.extend({
   terms: Row.shape.terms.catch(DEFAULT_TERMS),
 }).transform((row) => ({
   ...row,
-  pgid: row.pgid || row.pid,
-  sid: row.sid || row.pid,
-  origin: row.origin || row.pid,
   state: row.ending === null ? row.state : ('ended' as const),
 }));
 
+/** Counters go on from the journal's. Slots of nodes that are forgotten are home's again: children born in them are ended. */
+function mendedLedger(table: unknown, journal: LedgerStart): LedgerSnapshot {
+  const { shape } = LedgerSnapshot;
+  const fresh = new SlotLedger(journal, () => false).snapshot();
+  return LedgerSnapshot.extend({
+    lastPid: shape.lastPid.catch(fresh.lastPid),
+    lastSlot: shape.lastSlot.catch(fresh.lastSlot),
+    firstGeneration: shape.firstGeneration.catch(fresh.firstGeneration),
+    donated: shape.donated.catch([]),
+  }).parse(table);
+}
+
 /**
- * Names of which the values are whole, and subscriptions. Locks and groups must be whole: to forget a holder would be to
- * let a second one in.
+ * Names of which the values are whole, and subscriptions. Locks are kept all or none, and so are groups. To forget a holder
+ * would be to let a second one in, so no process may go on that had, or may have had, a part in what is lost.
  */
-function soundNames(ds: DsControl): Record<string, unknown> {
-  const { entries, subscriptions, ...rest } = carried(ds.handover(true));
-  const [entry, subscription] = [DsHandover.shape.entries.element, DsHandover.shape.subscriptions.element];
-  return { ...rest, entries: sound(entry, entries), subscriptions: sound(subscription, subscriptions) };
+function soundStore(ds: DsControl): { store: DsHandover; mayGoOn(endpoint: number): boolean } {
+  const { shape } = DsHandover;
+  const { entries, subscriptions, locks, groups } = carried(ds.handover(true));
+  const store = {
+    entries: sound(shape.entries.element, entries),
+    subscriptions: sound(shape.subscriptions.element, subscriptions),
+    locks: shape.locks.safeParse(locks).data,
+    groups: shape.groups.safeParse(groups).data,
+  };
+  const lost = (['locks', 'groups'] as const).filter((service) => store[service] === undefined);
+  const parties = new Set(lost.flatMap((service) => ds.parties(service)));
+  return { store, mayGoOn: (endpoint) => !parties.has(undefined) && !parties.has(endpoint) };
 }
 
 /**
@@ -57,20 +75,23 @@ function soundNames(ds: DsControl): Record<string, unknown> {
  * nothing is believed: rows of processes that are damaged are left out. `isWhole`: none was.
  * @throws Error when there is too little left to go on with
  */
-export function salvage({ home, storage }: HomeSeat): { state: HomeState; isWhole: boolean } {
+export function salvage({ home, storage, journal }: HomeSeat): { state: HomeState; isWhole: boolean } {
   try {
     return { state: HomeState.parse(carried(home.pack())), isWhole: true };
   } catch {
     // One row is enough: the others are looked at one by one.
   }
-  const household = carried(home.household());
-  const table = carried(household.table);
-  table.entries = sound(MendedRow, table.entries);
+  const household = carried(home.household(true));
+  const entries = sound(MendedRow, carried(household.table).entries);
+  const table = { ...mendedLedger(household.table, journal), entries };
+  const { store, mayGoOn } = soundStore(storage.ds);
   const vfs = carried(storage.vfs.handover(true));
   const files = z.array(z.unknown()).parse(vfs.files);
   const isFile = files.map((file) => VfsHandover.shape.files.element.safeParse(file).success);
-  vfs.processes = sound(VfsHandover.shape.processes.element, vfs.processes).filter(({ descriptors }) =>
-    descriptors.every(([, place]) => isFile[place] === true),
+  // A process that VFS does not know is refused by VFS and by DS's locks at once, and is then ended.
+  vfs.processes = sound(VfsHandover.shape.processes.element, vfs.processes).filter(
+    ({ endpoint, descriptors }) =>
+      mayGoOn(endpoint) && descriptors.every(([, place]) => isFile[place] === true),
   );
   // Places of files are told by their numbers: one that is damaged stands for an empty device, and nobody has it.
   vfs.files = files.map((file, place) =>
@@ -78,6 +99,6 @@ export function salvage({ home, storage }: HomeSeat): { state: HomeState; isWhol
   );
   vfs.sockets = MendedSockets.parse(vfs.sockets);
   const places = sound(HomeState.shape.places.element, household.places);
-  const state = HomeState.parse({ ...household, table, places, vfs, ds: soundNames(storage.ds) });
+  const state = HomeState.parse({ ...household, table, places, vfs, ds: store });
   return { state, isWhole: false };
 }
