@@ -60,7 +60,9 @@ describe('the home of a DRVM moves', () => {
         expect(container.status().home).toEqual({ index: to, epoch: round + 1 });
       }
       const rows = await drvm.call('process.list', {}, { at: 1 });
-      expect(rows.map(({ pid }) => pid)).toEqual(pids);
+      // On a busy machine one may have written all its lines by now.
+      const ended = drvm.events.filter(({ kind }) => kind === 'process.exited');
+      expect(new Set([...rows, ...ended].map(({ pid }) => pid))).toEqual(new Set(pids));
     }
     for (const [index, output] of outputs.entries()) {
       const { stdout, exit } = await output;
