@@ -193,7 +193,12 @@ export class AgentPeer {
   async #serve(method: AgentMethod, raw: unknown, context: RpcContext): Promise<unknown> {
     const drvmId = (raw as { drvmId?: string }).drvmId;
     // As an agent of a version that knows nothing of the others.
-    if (method === 'cluster.prepare' || method === 'cluster.join')
+    if (
+      method === 'cluster.prepare' ||
+      method === 'cluster.join' ||
+      method === 'cluster.found' ||
+      method === 'cluster.propose'
+    )
       throw new DrvsError('NotFound', `no ${method} here`);
     if (method !== 'container.call' && method !== 'drvm.list') this.calls.push({ method, drvmId });
     await this.before(method, drvmId, raw);

@@ -100,6 +100,7 @@ export class Agent {
       nodeName,
       host,
       file: data.cluster,
+      rosterFolder: data.roster,
       ports,
       taken: () => holder.agent?.supervisor.ports() ?? new Set(),
       log,
@@ -280,7 +281,17 @@ export class Agent {
       await shutDownHost(this.config.shutdown, this.log);
       return {};
     });
-    serve('cluster.prepare', ({ authorityCertificate }) => this.membership.prepare(authorityCertificate));
+    serve('cluster.prepare', ({ authorityCertificate, number }) =>
+      this.membership.prepare(authorityCertificate, number),
+    );
+    serve('cluster.found', ({ epoch }) => {
+      this.membership.roster?.found(epoch);
+      return {};
+    });
+    serve('cluster.propose', (roster) => {
+      this.membership.roster?.propose(roster);
+      return {};
+    });
     serve('cluster.join', async ({ authorityCertificate, certificate, seeds }) => {
       await this.membership.join(authorityCertificate, certificate, seeds);
       return {};
@@ -296,10 +307,12 @@ export class Agent {
     const heartbeat = this.#usage.measure(Date.now(), this.supervisor.list(), this.supervisor.diskBytes);
     this.membership.sample(heartbeat);
     const known = this.#beats++ % KNOWN_EVERY_BEATS === 0 ? this.membership.known() : undefined;
-    return { ...heartbeat, energy: this.#energy.read(), known };
+    const roster = known && this.membership.roster?.report();
+    return { ...heartbeat, energy: this.#energy.read(), known, roster, agent: this.membership.refusals() };
   }
 
   #beat(): void {
+    this.membership.roster?.keepVoters();
     // Measured also while the API is away: the other agents are told.
     const heartbeat = this.#measure();
     if (this.#channel?.isConnected) this.#channel.emit('heartbeat', heartbeat);

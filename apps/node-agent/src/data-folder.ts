@@ -18,6 +18,7 @@ export type Credential = z.infer<typeof Credential>;
  *     drvms/            one folder per DRVM
  *     modules/          instrumented programs
  *     cluster.json      what makes this agent a member among those of the cluster
+ *     roster/           who belongs to the cluster, and the Raft log of a voter
  *     devices.json      files of devices that containers own now, and whose they were before
  */
 export class DataFolder {
@@ -58,6 +59,10 @@ export class DataFolder {
 
   get cluster(): string {
     return join(this.path, 'cluster.json');
+  }
+
+  get roster(): string {
+    return join(this.path, 'roster');
   }
 
   get modules(): string {

@@ -85,6 +85,25 @@ export type KnownNode = z.infer<typeof KnownNode>;
 /** Of a large cluster an agent tells of so many others: those that are missing, and those that it heard last. */
 export const KNOWN_NODES_TOLD = 16;
 
+/** Who belongs to the cluster. Numbers are given once: one up to `lastNumber` that no member has was removed. */
+export const Roster = z.object({
+  lastNumber: z.int().min(0),
+  members: z.array(
+    z.object({ number: z.int().min(1), name: z.string().max(64), address: z.string().max(128) }),
+  ),
+});
+export type Roster = z.infer<typeof Roster>;
+
+export const RosterReport = z.object({
+  /** Of the newest Raft group of the agents that this one knows; 0: none. */
+  epoch: z.int32().min(0),
+  /** SHA-256, in hex, of the JSON of the roster that it holds. */
+  digest: z.string().max(64),
+  /** The names of the voters, when it is their leader. */
+  leads: z.array(z.string().max(64)).max(32).nullable(),
+});
+export type RosterReport = z.infer<typeof RosterReport>;
+
 /** Agent → API, an event each HEARTBEAT_MS. */
 export const Heartbeat = z.object({
   at: z.string(),
@@ -105,6 +124,10 @@ export const Heartbeat = z.object({
   energy: z.object({ source: z.enum(['rapl', 'command']), joules: z.number().min(0) }).nullish(),
   /** Each few seconds, once the agent is a member. */
   known: z.array(KnownNode).max(KNOWN_NODES_TOLD).optional(),
+  /** Along with `known`. */
+  roster: RosterReport.optional(),
+  /** What the agent did not take at its port for other agents, since its process (`incarnation`) started. */
+  agent: ContainerState.pick({ incarnation: true, refused: true }).optional(),
 });
 export type Heartbeat = z.infer<typeof Heartbeat>;
 
@@ -152,13 +175,26 @@ export const AgentMethods = {
   /** The burn-in check of CPU, memory, disk and clock: seconds, and harmless beside running containers. */
   'node.check': { params: z.object({}), result: NodeCheck },
   /**
-   * Where this agent listens for the others, and a request for its certificate: null when it has one of this authority.
+   * Where this agent listens for the others, and a request for its certificate: null when it has a recent one of this authority.
    * The key never leaves the node.
    */
   'cluster.prepare': {
-    params: z.object({ authorityCertificate: z.string().max(16_384) }),
-    result: z.object({ address: z.string().max(128), certificateRequest: z.string().max(16_384).nullable() }),
+    params: z.object({
+      authorityCertificate: z.string().max(16_384),
+      /** Its number in the roster; null: it has none yet. */
+      number: z.int().nullish(),
+    }),
+    result: z.object({
+      address: z.string().max(128),
+      certificateRequest: z.string().max(16_384).nullable(),
+      /** Its certificate does not bear that number. It may have lost its Raft log, so it must get a new one. */
+      needsNumber: z.boolean().optional(),
+    }),
   },
+  /** Makes the agent the first voter of a new Raft group of the agents. An epoch is given once. */
+  'cluster.found': { params: z.object({ epoch: z.int32().min(1) }), result: z.object({}) },
+  /** For the leader of that group. Answers at once; heartbeats tell what was committed. */
+  'cluster.propose': { params: Roster, result: z.object({}) },
   /** Makes the agent a member among the agents of the cluster. All of it is kept, for a time without the API. */
   'cluster.join': {
     params: z.object({

@@ -257,7 +257,7 @@ export const Refused = z.object({
   connections: z.number().min(0),
   /** Of its other containers, for garbage that came over them. */
   streams: z.number().min(0),
-  /** Of IPC: malformed, forged, or for nobody. */
+  /** Of IPC, Raft and membership: malformed, forged, or for nobody. */
   frames: z.number().min(0),
 });
 

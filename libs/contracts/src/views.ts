@@ -63,6 +63,8 @@ export interface SightView {
 /** `node neighbours`. */
 export interface NeighboursView {
   node: string;
+  /** The agents' Raft group; absent while no leader reports. */
+  consensus?: { leader: string; voters: string[] };
   /** What others know of it. */
   seenBy: SightView[];
   /** What it knows of others: in a large cluster of a part of them. */

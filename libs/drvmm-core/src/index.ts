@@ -1,4 +1,5 @@
 export { crc32c } from './codec/crc32c.js';
+export { ConsensusNode, NotLeader } from './consensus/consensus-node.js';
 export { DurableLog, type RecoveredLog, type StorageOperation } from './consensus/durable-log.js';
 export type { LogEntry, ReplicaId } from './consensus/log-entry.js';
 export { RecordReader } from './consensus/log-record.js';
@@ -62,10 +63,11 @@ export * from './migration/coordinator.js';
 export {
   type Charter,
   CharterCommand,
+  CharterMachine,
   isSameMember,
   type Member as CharterMember,
+  readCharter,
 } from './replication/charter.js';
-export { CharterNode, NotLeader } from './replication/charter-node.js';
 export { Succession, type SuccessionEffect } from './replication/succession.js';
 export { DecayingAverage } from './sensing/decaying-average.js';
 export { type KnownLoad, LoadBoard, type NodeLoad } from './sensing/load-board.js';

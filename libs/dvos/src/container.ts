@@ -618,7 +618,10 @@ export class MolContainer implements DvosContainer {
       cpuMs: Math.round((user + system) / 1000),
       links,
       network: { ...transport.sent, receivedBytes: transport.receivedBytes },
-      refused: { ...transport.refused, frames: this.#ipc.counters.framesDropped },
+      refused: {
+        ...transport.refused,
+        frames: this.#ipc.counters.framesDropped + this.#replicas.damagedFrames,
+      },
       disk: { ...this.#disk },
       diskHeldMs: this.#diskGate.heldMs,
       ipc: this.#ipc.usage,

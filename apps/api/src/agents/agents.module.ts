@@ -7,6 +7,7 @@ import { AgentJobProcessor } from './agent-jobs.js';
 import { AgentsService } from './agents.service.js';
 import { BurnIn } from './burn-in.js';
 import { ClusterMembers } from './cluster-members.js';
+import { ClusterRoster } from './cluster-roster.js';
 import { EnrolmentController } from './enrolment.controller.js';
 import { EnrolmentService } from './enrolment.service.js';
 import { LinksModule } from './links.module.js';
@@ -23,6 +24,7 @@ import { Reconciliation } from './reconciliation.js';
     AgentJobProcessor,
     BurnIn,
     ClusterMembers,
+    ClusterRoster,
     EnrolmentService,
     NodeReports,
     NodeSlices,

@@ -40,7 +40,8 @@ import {
 } from './agent-link.js';
 import { AgentLinks } from './agent-links.js';
 import { BurnIn } from './burn-in.js';
-import { ClusterMembers } from './cluster-members.js';
+import { ClusterMembers, WELCOME_EVERY_MS } from './cluster-members.js';
+import { ClusterRoster } from './cluster-roster.js';
 import { NodeReports } from './node-reports.js';
 import { Reconciliation } from './reconciliation.js';
 import { refuseUpgrade, routeUpgrades, type UpgradeHandler } from './upgrade-router.js';
@@ -75,6 +76,7 @@ export class AgentsService implements OnApplicationBootstrap, BeforeApplicationS
     private readonly usage: UsageMeter,
     private readonly burnIn: BurnIn,
     private readonly members: ClusterMembers,
+    private readonly roster: ClusterRoster,
     private readonly processes: ApiProcesses,
   ) {}
 
@@ -156,6 +158,8 @@ export class AgentsService implements OnApplicationBootstrap, BeforeApplicationS
   #connected(node: { id: string; name: string }, websocket: WebSocket): void {
     const peer = new RpcPeer(websocketPipe(websocket), `the agent of ${node.name}`);
     const link = new AgentLink(node.id, node.name, peer);
+    const connectedAt = performance.now();
+    const renewal = setInterval(() => this.#supervise(this.members.welcome(link)), WELCOME_EVERY_MS).unref();
     const silence = setTimeout(() => {
       peer.close('no heartbeat came');
       websocket.terminate();
@@ -170,6 +174,8 @@ export class AgentsService implements OnApplicationBootstrap, BeforeApplicationS
       if (isKnown) await this.reconciliation.compare(link, containers);
       else peer.close('the node was removed');
       await this.members.note(node.id, heartbeat.known);
+      if (isKnown && heartbeat.roster)
+        this.#supervise(this.roster.note(link, heartbeat.roster, receivedAt - connectedAt));
     });
     this.#onEvent(link, 'inventory', (inventory) => this.reports.inventory(node.id, node.name, inventory));
     this.#onEvent(link, 'container.event', (event) => this.reports.containerEvent(node.id, event));
@@ -180,6 +186,7 @@ export class AgentsService implements OnApplicationBootstrap, BeforeApplicationS
     );
     peer.onClosed((reason) => {
       clearTimeout(silence);
+      clearInterval(renewal);
       if (!this.links.remove(link)) return;
       this.#logger.log(`${node.name} is disconnected: ${reason}`);
       this.#supervise(this.processes.letGo(node.id));

@@ -8,6 +8,11 @@ import type { AgentLink } from './agent-link.js';
 const SEALED_FOR = 'cluster/authority';
 /** Addresses that an agent is given to find the others through. */
 const SEEDS = 16;
+const DAY_MS = 86_400_000;
+/** An agent asks for the next certificate after 30 days, so the API may be away for the other 60. */
+const CERTIFICATE_VALID_MS = 90 * DAY_MS;
+/** An agent that stays connected gets the chance to renew so often. */
+export const WELCOME_EVERY_MS = DAY_MS;
 
 /**
  * Lets agents find and trust each other: each gets a certificate of the cluster's authority and some addresses. From then on
@@ -33,14 +38,23 @@ export class ClusterMembers {
     const { nodeId, nodeName } = link;
     const authority = await this.#authority();
     const authorityCertificate = authority.certificate;
-    const { address, certificateRequest } = (await link.call('cluster.prepare', { authorityCertificate }))
-      .result;
+    const { clusterMember } = this.database.unrestricted;
+    const before = (await clusterMember.findUnique({ where: { nodeId } }))?.number ?? null;
+    const { result } = await link.call('cluster.prepare', { authorityCertificate, number: before });
+    const { address, certificateRequest, needsNumber } = result;
+    const { number } = await this.database.system(async (tx) => {
+      const counted = needsNumber
+        ? await tx.clusterAuthority.update({ where: { id: 1 }, data: { lastNumber: { increment: 1 } } })
+        : null;
+      const update = { address, number: counted?.lastNumber };
+      return tx.clusterMember.upsert({ where: { nodeId }, create: { nodeId, ...update }, update });
+    });
+    // An agent of a version without numbers does not renew either.
+    const [name, validMs] = number === null ? [nodeName] : [`${nodeName}:${number}`, CERTIFICATE_VALID_MS];
     const certificate =
       certificateRequest === null
         ? null
-        : await signAs(authority, `drvs:cluster:${nodeName}`, certificateRequest);
-    const { clusterMember } = this.database.unrestricted;
-    await clusterMember.upsert({ where: { nodeId }, create: { nodeId, address }, update: { address } });
+        : await signAs(authority, `drvs:cluster:${name}`, certificateRequest, validMs);
     const others = await clusterMember.findMany({
       where: {
         nodeId: { not: nodeId },

@@ -26,7 +26,7 @@ export class MetricsService {
 
   readonly #refused = new Counter({
     name: 'drvs_refused_total',
-    help: 'Connections, streams and IPC frames that containers did not take: strangers, garbage, forgeries',
+    help: 'Connections, streams and frames (IPC, Raft, membership) that containers and agents did not take: strangers, garbage, forgeries',
     labelNames: ['what'],
     registers: [this.registry],
   });

@@ -1,4 +1,4 @@
-import { KnownNode, type NeighboursView, type SightView } from '@drvs/contracts';
+import { KnownNode, type NeighboursView, NODE_DOWN_AFTER_MS, type SightView } from '@drvs/contracts';
 import { Injectable } from '@nestjs/common';
 import { z } from 'zod';
 import type { Actor } from '../auth/actor.js';
@@ -23,8 +23,13 @@ export class NeighboursService {
     const own = await this.database.unrestricted.clusterMember.findUnique({ where: { nodeId: id } });
     const isFresh = own?.knownAt && Date.now() - own.knownAt.getTime() < FRESH_MS;
     const known = isFresh ? z.array(KnownNode).parse(own.known) : [];
+    const group = await this.database.unrestricted.clusterAuthority.findFirst({
+      where: { ledAt: { gt: new Date(Date.now() - NODE_DOWN_AFTER_MS) } },
+      select: { leader: true, voters: true },
+    });
     return {
       node: name,
+      consensus: group?.leader ? { leader: group.leader, voters: group.voters } : undefined,
       seenBy: (await this.seenBy(name)).map(({ witness, sight }) => ({ ...sight, node: witness })),
       sees: known.map((each) => ({
         ...sightOf(each, own!.knownAt!),

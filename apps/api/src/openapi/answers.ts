@@ -120,6 +120,7 @@ const SightAnswer = z.object({
 
 export const NeighboursAnswer = z.object({
   node: z.string(),
+  consensus: z.object({ leader: z.string(), voters: z.array(z.string()) }).optional(),
   seenBy: z.array(SightAnswer),
   sees: z.array(
     SightAnswer.extend({ load: z.object({ cpu: z.number(), memoryMiB: z.number(), at: time }).nullable() }),

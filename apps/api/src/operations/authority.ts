@@ -27,9 +27,9 @@ x509.cryptoProvider.set(webcrypto);
 /** The name that a container's certificate bears, and that its peers check. */
 export const memberName = (drvmId: string, index: number): string => `drvs:${drvmId}:${index}`;
 
-const validity = (now: Date) => ({
+const validity = (now: Date, validMs = VALIDITY_MS) => ({
   notBefore: new Date(now.getTime() - CLOCK_SKEW_MS),
-  notAfter: new Date(now.getTime() + VALIDITY_MS),
+  notAfter: new Date(now.getTime() + validMs),
 });
 
 export async function createAuthority(drvmId: string, now = new Date()): Promise<Authority> {
@@ -69,7 +69,7 @@ export async function signAs(
   authority: Authority,
   name: string,
   certificateRequest: string,
-  now = new Date(),
+  validMs = VALIDITY_MS,
 ): Promise<string> {
   const request = await verifiedRequest(certificateRequest);
   const issuer = new x509.X509Certificate(authority.certificate);
@@ -82,7 +82,7 @@ export async function signAs(
     publicKey: request.publicKey,
     signingKey,
     signingAlgorithm: ALGORITHM,
-    ...validity(now),
+    ...validity(new Date(), validMs),
     extensions: [
       new x509.BasicConstraintsExtension(false, undefined, true),
       new x509.KeyUsagesExtension(x509.KeyUsageFlags.digitalSignature, true),

@@ -84,11 +84,12 @@ export class TelemetryIngest extends RecurringService {
 
   take(
     nodeId: string,
-    { used, load1, pressure }: Pick<Heartbeat, 'used' | 'load1' | 'pressure'>,
+    { used, load1, pressure, agent }: Pick<Heartbeat, 'used' | 'load1' | 'pressure' | 'agent'>,
     containers: readonly ContainerState[],
     now = performance.now(),
   ): void {
     if (this.#latest.size >= MAX_SUBJECTS) return;
+    if (agent) this.metrics.refusals.take(nodeId, agent);
     let processes = 0;
     for (const container of containers) {
       processes += container.processes;

@@ -48,11 +48,11 @@ export function registerNode(program: Command, shell: Shell): void {
     .argument('<node>')
     .action(async (name: string) => {
       const client = await shell.client();
-      const [node, { seenBy, sees }] = await Promise.all([
+      const [node, { seenBy, sees, consensus }] = await Promise.all([
         client.get<NodeDetailView>(path(name)),
         client.get<NeighboursView>(`${path(name)}/neighbours`),
       ]);
-      shell.answer({ ...node, seenBy, sees }, renderNode);
+      shell.answer({ ...node, seenBy, sees, consensus }, renderNode);
     });
 
   node
@@ -167,7 +167,7 @@ const SIGHT = {
   'ROUND TRIP': ({ roundTripMs }: SightView) => (roundTripMs === null ? '-' : `${roundTripMs} ms`),
 };
 
-function renderNode(node: NodeDetailView & Pick<NeighboursView, 'seenBy' | 'sees'>): string {
+function renderNode(node: NodeDetailView & Omit<NeighboursView, 'node'>): string {
   const { capacity, used, enforcement } = node;
   const facts = renderFacts([
     ['Name', node.name],
@@ -175,6 +175,10 @@ function renderNode(node: NodeDetailView & Pick<NeighboursView, 'seenBy' | 'sees
     ['State', node.state],
     ['Seen', formatAgo(node.lastSeenAt, Date.now())],
     ['Agent', node.agentVersion],
+    [
+      'Raft leader',
+      node.consensus && `${node.consensus.leader} (voters: ${node.consensus.voters.join(', ')})`,
+    ],
     ['Labels', node.labels && renderLabels(node.labels)],
     ['Exclusive to', node.exclusiveTo],
     ['Place', [node.site, node.rack].filter(Boolean).join(' / ')],

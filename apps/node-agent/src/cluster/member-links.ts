@@ -1,8 +1,13 @@
+import type { X509Certificate } from 'node:crypto';
 import { connect, createServer, type Server, type TLSSocket } from 'node:tls';
 import { MEMBERSHIP_FRAME_BYTES } from '@drvs/drvmm-core/membership';
 
-/** A frame on a connection is `u16 length (big endian) | frame`. */
+/** A frame of SWIM is sent as `u16 length | frame`, one of the roster as `u16 ROSTER_MARK | u32 length | frame`; big endian. */
 const LENGTH_BYTES = 2;
+const ROSTER_MARK = 0xffff;
+const ROSTER_HEADER_BYTES = 6;
+/** Room for the largest command of Raft. */
+const ROSTER_FRAME_BYTES = 2 * 1024 * 1024;
 /** Connections that nothing was sent over for so long are closed. */
 const IDLE_MS = 60_000;
 /** Opened by this side; the one that waited longest makes room. */
@@ -19,6 +24,14 @@ export interface MemberIdentity {
   readonly authority: string;
 }
 
+export type MemberProtocol = 'swim' | 'roster';
+
+/** The number in `drvs:cluster:NAME:NUMBER`; null for an agent of a version without the roster. */
+export function numberOf({ subject }: X509Certificate): number | null {
+  const found = /^CN=drvs:cluster:[^:]+:(\d+)$/.exec(subject);
+  return found && Number(found[1]);
+}
+
 /**
  * Carries frames between agents, each at most once: mutual TLS 1.3 under the authority of the cluster. Each side sends over
  * connections that it has opened itself, when it has something to say.
@@ -30,9 +43,17 @@ export class MemberLinks {
   #isClosed = false;
 
   constructor(
-    private readonly identity: MemberIdentity,
-    private readonly onFrame: (frame: Uint8Array) => void,
+    private identity: MemberIdentity,
+    /** `from`: the number in the sender's certificate. */
+    private readonly onFrame: (protocol: MemberProtocol, frame: Uint8Array, from: number | null) => void,
+    private readonly onRefused: (what: 'connections' | 'streams') => void,
   ) {}
+
+  /** New connections use this identity; those that are open go on. */
+  rotate(identity: MemberIdentity): void {
+    this.identity = identity;
+    this.#server?.setSecureContext(this.#credentials());
+  }
 
   /** @throws Error when somebody else has the port. */
   async listen(host: string, port: number): Promise<void> {
@@ -44,8 +65,11 @@ export class MemberLinks {
     });
     server.maxConnections = ACCEPTED_MAX;
     server.on('secureConnection', (socket) => this.#read(socket));
-    // Strangers and port scanners: refused by TLS; nothing to do for us.
-    server.on('tlsClientError', (_error, socket) => socket.destroy());
+    // Strangers and port scanners: refused by TLS.
+    server.on('tlsClientError', (_error, socket) => {
+      this.onRefused('connections');
+      socket.destroy();
+    });
     await new Promise<void>((resolve, reject) => {
       server.once('error', reject);
       server.listen(port, host, () => {
@@ -58,13 +82,15 @@ export class MemberLinks {
     this.#server = server;
   }
 
-  send(to: string, frame: Uint8Array): void {
+  send(protocol: MemberProtocol, to: string, frame: Uint8Array): void {
     if (this.#isClosed) return;
     const socket = this.#opened.get(to) ?? this.#open(to);
     if (socket === null || socket.writableLength > WAITING_BYTES_MAX) return;
-    const framed = Buffer.allocUnsafe(LENGTH_BYTES + frame.length);
-    framed.writeUInt16BE(frame.length);
-    framed.set(frame, LENGTH_BYTES);
+    const start = protocol === 'swim' ? LENGTH_BYTES : ROSTER_HEADER_BYTES;
+    const framed = Buffer.allocUnsafe(start + frame.length);
+    framed.writeUInt16BE(protocol === 'swim' ? frame.length : ROSTER_MARK);
+    if (protocol === 'roster') framed.writeUInt32BE(frame.length, LENGTH_BYTES);
+    framed.set(frame, start);
     socket.write(framed);
   }
 
@@ -116,17 +142,27 @@ export class MemberLinks {
     socket.unref();
     socket.on('error', () => socket.destroy());
     socket.on('close', () => this.#accepted.delete(socket));
+    const certificate = socket.getPeerX509Certificate();
+    if (certificate === undefined) {
+      socket.destroy();
+      return;
+    }
+    const from = numberOf(certificate);
     let held: Buffer = Buffer.alloc(0);
     socket.on('data', (piece: Buffer) => {
       held = held.length === 0 ? piece : Buffer.concat([held, piece]);
       while (held.length >= LENGTH_BYTES) {
-        const end = LENGTH_BYTES + held.readUInt16BE();
-        if (end > LENGTH_BYTES + MEMBERSHIP_FRAME_BYTES) {
+        const isRoster = held.readUInt16BE() === ROSTER_MARK;
+        const start = isRoster ? ROSTER_HEADER_BYTES : LENGTH_BYTES;
+        if (held.length < start) return;
+        const end = start + (isRoster ? held.readUInt32BE(LENGTH_BYTES) : held.readUInt16BE());
+        if (end > start + (isRoster ? ROSTER_FRAME_BYTES : MEMBERSHIP_FRAME_BYTES)) {
+          this.onRefused('streams');
           socket.destroy();
           return;
         }
         if (held.length < end) return;
-        this.onFrame(held.subarray(LENGTH_BYTES, end));
+        this.onFrame(isRoster ? 'roster' : 'swim', held.subarray(start, end), from);
         held = held.subarray(end);
       }
     });

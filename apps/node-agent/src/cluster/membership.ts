@@ -1,3 +1,5 @@
+import { createPrivateKey, randomUUID, X509Certificate } from 'node:crypto';
+import { rmSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { type ContainerLoad, type Heartbeat, KNOWN_NODES_TOLD, type KnownNode } from '@drvs/contracts';
 import {
@@ -13,12 +15,15 @@ import { z } from 'zod';
 import type { Log } from '../log.js';
 import { certificateRequest, newKey } from '../supervisor/certificate-request.js';
 import type { PortHolder } from '../supervisor/ports.js';
-import { type MemberIdentity, MemberLinks } from './member-links.js';
+import { type MemberIdentity, MemberLinks, numberOf } from './member-links.js';
+import { RosterKeeper } from './roster-keeper.js';
 
 const Kept = z.object({
   port: z.int(),
   /** All PEM. */
   key: z.string(),
+  /** Takes the place of `key` when its certificate comes. */
+  nextKey: z.string().optional(),
   authority: z.string().nullable(),
   certificate: z.string().nullable(),
   seeds: z.array(z.string()),
@@ -27,6 +32,11 @@ type Kept = z.infer<typeof Kept>;
 
 /** So long a goodbye has to be heard. */
 const FAREWELL_MS = 100;
+/** A certificate of this age is replaced, and its key with it. */
+const RENEW_AFTER_MS = 30 * 86_400_000;
+const FETCH_ROSTER_EVERY_MS = 3_000;
+/** Members of the roster that are tried at a start, beside the seeds that the API gave. */
+const ROSTER_SEEDS = 16;
 const NOTHING = new Uint8Array(0);
 const STATES = {
   [MemberState.Alive]: 'alive',
@@ -37,7 +47,11 @@ const STATES = {
 interface Running {
   readonly swim: Swim;
   readonly links: MemberLinks;
+  readonly roster: RosterKeeper | null;
 }
+
+const numberIn = ({ certificate }: Kept): number | null =>
+  certificate === null ? null : numberOf(new X509Certificate(certificate));
 
 /**
  * This agent among the agents of the cluster: each probes another one every second, over connections of their own, and tells
@@ -47,6 +61,9 @@ export class Membership {
   #running: Running | null = null;
   readonly #board: LoadBoard;
   #timer: NodeJS.Timeout | null = null;
+  #fetchedAtMs = Number.NEGATIVE_INFINITY;
+  readonly #incarnation = randomUUID();
+  readonly #refused = { connections: 0, streams: 0, frames: 0 };
 
   constructor(
     private readonly options: {
@@ -54,6 +71,7 @@ export class Membership {
       host: string;
       /** The file that keeps what the API gave. */
       file: string;
+      rosterFolder: string;
       ports: PortHolder;
       /** Ports of containers, also of those that are stopped. */
       taken(): ReadonlySet<number>;
@@ -63,13 +81,26 @@ export class Membership {
     this.#board = new LoadBoard({ name: options.nodeName });
   }
 
+  /** Null while this agent is no member, or has no number. */
+  get roster(): RosterKeeper | null {
+    return this.#running?.roster ?? null;
+  }
+
+  refusals(): Heartbeat['agent'] {
+    const frames = this.#refused.frames + this.#board.damaged + (this.#running?.swim.damagedFrames ?? 0);
+    return { incarnation: this.#incarnation, refused: { ...this.#refused, frames } };
+  }
+
   /** Goes on as the member that it was, if it was one. */
   async resume(): Promise<void> {
     const kept = this.#kept();
     if (kept?.authority && kept.certificate) await this.#start(kept);
   }
 
-  async prepare(authority: string): Promise<{ address: string; certificateRequest: string | null }> {
+  async prepare(
+    authority: string,
+    number?: number | null,
+  ): Promise<{ address: string; certificateRequest: string | null; needsNumber?: boolean }> {
     const { ports, nodeName } = this.options;
     let kept = this.#kept();
     if (kept === null || (this.#running === null && !(await ports.hold(kept.port)))) {
@@ -77,12 +108,19 @@ export class Membership {
       kept = { key: newKey(), authority: null, certificate: null, seeds: [], ...kept, port };
       this.#keep(kept);
     }
-    const hasCertificate = kept.authority === authority && kept.certificate !== null;
+    const address = this.#addressOf(kept);
+    const needsNumber = number === undefined ? undefined : number === null || number !== numberIn(kept);
+    const isRecent =
+      kept.certificate !== null &&
+      Date.now() - new X509Certificate(kept.certificate).validFromDate.getTime() < RENEW_AFTER_MS;
+    if (kept.authority === authority && isRecent && !needsNumber)
+      return { address, certificateRequest: null, needsNumber };
+    const nextKey = kept.nextKey ?? newKey();
+    this.#keep({ ...kept, nextKey });
     return {
-      address: this.#addressOf(kept),
-      certificateRequest: hasCertificate
-        ? null
-        : await certificateRequest(kept.key, `drvs:cluster:${nodeName}`),
+      address,
+      certificateRequest: await certificateRequest(nextKey, `drvs:cluster:${nodeName}`),
+      needsNumber,
     };
   }
 
@@ -90,8 +128,19 @@ export class Membership {
     const before = this.#kept();
     if (before === null) return;
     const kept = { ...before, authority, certificate: certificate ?? before.certificate, seeds: [...seeds] };
+    if (
+      certificate !== null &&
+      kept.nextKey &&
+      new X509Certificate(certificate).checkPrivateKey(createPrivateKey(kept.nextKey))
+    ) {
+      kept.key = kept.nextKey;
+      kept.nextKey = undefined;
+    }
+    if (authority !== before.authority || numberIn(kept) !== numberIn(before)) this.#stop();
+    // The roster of another cluster says nothing of this one.
+    if (authority !== before.authority) rmSync(this.options.rosterFolder, { recursive: true, force: true });
     this.#keep(kept);
-    if (certificate !== null) this.#stop();
+    if (certificate !== null) this.#running?.links.rotate(kept as MemberIdentity);
     if (this.#running === null) await this.#start(kept);
     else this.#step({ kind: 'join', addresses: seeds });
   }
@@ -167,9 +216,14 @@ export class Membership {
 
   async #start(kept: Kept): Promise<void> {
     const { nodeName: name, host, ports, log } = this.options;
-    const identity = { key: kept.key, certificate: kept.certificate, authority: kept.authority };
-    const links = new MemberLinks(identity as MemberIdentity, (frame) =>
-      this.#step({ kind: 'frame', frame }),
+    const links = new MemberLinks(
+      kept as MemberIdentity,
+      (protocol, frame, from) => {
+        if (from !== null && this.roster?.isRemoved(from)) this.#refused.frames++;
+        else if (protocol === 'swim') this.#step({ kind: 'frame', frame });
+        else if (from !== null) this.roster?.receive(frame, from);
+      },
+      (what) => this.#refused[what]++,
     );
     await ports.release(kept.port);
     try {
@@ -190,13 +244,33 @@ export class Membership {
       nowMs: performance.now(),
       rider: this.#board,
     });
-    this.#running = { swim, links };
-    this.#step({ kind: 'join', addresses: kept.seeds });
+    const number = numberIn(kept);
+    const { address } = swim.self;
+    const roster =
+      number === null
+        ? null
+        : new RosterKeeper({
+            number,
+            address,
+            folder: this.options.rosterFolder,
+            send: (to, frame) => links.send('roster', to, frame),
+            isAlive: (other) => {
+              const state = swim.members.get(other)?.state;
+              return other === name || state === MemberState.Alive || state === MemberState.Suspect;
+            },
+            onDamagedFrame: () => this.#refused.frames++,
+            log,
+          });
+    this.#running = { swim, links, roster };
+    const others = roster?.addresses.filter((other) => other !== address).slice(-ROSTER_SEEDS) ?? [];
+    this.#step({ kind: 'join', addresses: [...new Set([...kept.seeds, ...others])] });
   }
 
   #stop(): void {
     if (this.#timer !== null) clearTimeout(this.#timer);
     this.#timer = null;
+    this.#refused.frames += this.#running?.swim.damagedFrames ?? 0;
+    this.roster?.close();
     this.#running?.links.close();
     this.#running = null;
   }
@@ -206,8 +280,13 @@ export class Membership {
     const { swim, links } = this.#running;
     const now = performance.now();
     for (const effect of swim.step(event, now)) {
-      if (effect.kind === 'send') links.send(effect.to, effect.frame);
-      else if (effect.member.name !== swim.self.name && effect.member.state !== effect.before) {
+      if (effect.kind === 'send') {
+        links.send('swim', effect.to, effect.frame);
+        // Over a connection that SWIM needs anyway.
+        if (now - this.#fetchedAtMs < FETCH_ROSTER_EVERY_MS) continue;
+        this.#fetchedAtMs = now;
+        this.roster?.fetchFrom(effect.to);
+      } else if (effect.member.name !== swim.self.name && effect.member.state !== effect.before) {
         const { name: node, state } = effect.member;
         this.options.log.info({ node }, `the agent of another node is ${MemberState[state].toLowerCase()}`);
       }

@@ -163,6 +163,8 @@ export function groupsOf(data: string): string[] {
     encoding: 'utf8',
   });
   return ['/sys/fs/cgroup', ...readdirOr('/sys/fs/cgroup').map((mount) => `/sys/fs/cgroup/${mount}`)]
-    .flatMap((mount) => ['node1', 'node2'].map((node) => `${mount}/drvs/${node}-${scope.trim()}`))
+    .flatMap((mount) =>
+      ['node1', 'node2', 'node3', 'node4'].map((node) => `${mount}/drvs/${node}-${scope.trim()}`),
+    )
     .filter((folder) => readdirOr(folder).length > 0);
 }

@@ -37,15 +37,18 @@ export class TestAuthority {
   }
 
   /** @returns the request's subject and a certificate for it. */
-  async sign(requestPem: string): Promise<{ subject: string; certificate: string }> {
+  async sign(
+    requestPem: string,
+    { subject, ageDays = 1 }: { subject?: string; ageDays?: number } = {},
+  ): Promise<{ subject: string; certificate: string }> {
     const request = new x509.Pkcs10CertificateRequest(requestPem);
     if (!(await request.verify(webcrypto))) throw new Error('the request is not signed by its key');
     const certificate = await x509.X509CertificateGenerator.create(
       {
         serialNumber: Buffer.from(webcrypto.getRandomValues(new Uint8Array(8))).toString('hex'),
-        subject: request.subject,
+        subject: subject ?? request.subject,
         issuer: this.certificate.subject,
-        notBefore: new Date(Date.now() - DAY_MS),
+        notBefore: new Date(Date.now() - ageDays * DAY_MS),
         notAfter: new Date(Date.now() + DAY_MS),
         publicKey: request.publicKey,
         signingKey: this.keys.privateKey,

@@ -139,6 +139,16 @@ export function decodeRaftFrame(frame: Uint8Array): {
   return { group, from, to, message };
 }
 
+/** Null: it is damaged, or no frame of Raft. */
+export function groupOfRaftFrame(frame: Uint8Array): number | null {
+  try {
+    return decodeRaftFrame(frame).group;
+  } catch (error) {
+    if (error instanceof CodecGarbage) return null;
+    throw error;
+  }
+}
+
 function readMessage(kind: RaftMessage['kind'] | undefined, reader: ByteReader): RaftMessage {
   const term = reader.u64();
   switch (kind) {

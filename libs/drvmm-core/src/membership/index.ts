@@ -1,4 +1,6 @@
-/** Who is there, and how loaded. A door of its own, so that an agent loads nothing else of the protocols. */
+/** Who belongs, who is there, and how loaded. A door of its own, so that an agent loads nothing else of the protocols. */
+export { ConsensusNode, VOTERS_MOST } from '../consensus/consensus-node.js';
+export { groupOfRaftFrame } from '../consensus/raft-message.js';
 export { DecayingAverage } from '../sensing/decaying-average.js';
 export { LoadBoard } from '../sensing/load-board.js';
 export { MEMBERSHIP_FRAME_BYTES, MemberState } from './membership-frame.js';

@@ -1,6 +1,13 @@
 import { join } from 'node:path';
 import { DrvsError, type Replication, type RpcPeer } from '@drvs/contracts';
-import { type Charter, type CharterCommand, CharterNode, NotLeader } from '@drvs/drvmm-core';
+import {
+  type Charter,
+  type CharterCommand,
+  CharterMachine,
+  ConsensusNode,
+  NotLeader,
+  readCharter,
+} from '@drvs/drvmm-core';
 import type { Nodes } from '../nodes.js';
 import { callReplica } from './methods.js';
 
@@ -16,21 +23,32 @@ export interface GroupHost {
   restart(reason: string): void;
 }
 
+/** Nothing waits for these elections but a change of the charter; so they are easy on hosts that are idle or overloaded. */
+const TIMING = {
+  heartbeatMs: 100,
+  electionTimeoutMinMs: 500,
+  electionTimeoutMaxMs: 1_000,
+  clockDriftMax: 0.05,
+};
+
 /** The consensus group that keeps the charter, as one container sees it: its own part in it, and the way to whoever leads. */
 export class CharterGroup {
   readonly #host: GroupHost;
-  readonly #node: CharterNode;
+  readonly #node: ConsensusNode;
   #isClosed = false;
 
-  private constructor(host: GroupHost, node: CharterNode) {
+  private constructor(host: GroupHost, node: ConsensusNode) {
     this.#host = host;
     this.#node = node;
   }
 
   static async open(host: GroupHost, { founders }: Replication): Promise<CharterGroup> {
-    const node = await CharterNode.open({
+    const node = await ConsensusNode.open({
       index: host.index,
       founders,
+      group: 1,
+      machine: new CharterMachine(),
+      timing: TIMING,
       folder: join(host.dataFolder, 'consensus'),
       // One that is lost is sent again.
       send: (to, body) =>
@@ -43,6 +61,10 @@ export class CharterGroup {
   /** This container has never had a part in it. */
   get isFresh(): boolean {
     return this.#node.isFresh;
+  }
+
+  get damagedFrames(): number {
+    return this.#node.damagedFrames;
   }
 
   receive(frame: Uint8Array): void {
@@ -62,7 +84,7 @@ export class CharterGroup {
   /** For another container: the charter after the command, or who leads. */
   async answer(command: CharterCommand): Promise<{ charter: Charter | null } | { leader: number | null }> {
     try {
-      return { charter: await this.#node.ask(command) };
+      return { charter: readCharter(await this.#node.ask(command)) };
     } catch (error) {
       if (error instanceof NotLeader) return { leader: error.leader };
       throw error;

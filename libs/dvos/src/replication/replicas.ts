@@ -89,7 +89,7 @@ export interface ReplicasHost extends GroupHost {
  *              Follower ──▶ VFS, TTY │            followers: the same servers, asked the same
  *                 └── taken ─────────┘
  *
- *   Succession decides who is home and what may be answered; CharterNode keeps the charter by consensus.
+ *   Succession decides who is home and what may be answered; CharterGroup keeps the charter by consensus.
  */
 export class Replicas {
   readonly recorder: Recorder;
@@ -168,6 +168,11 @@ export class Replicas {
   /** The DRVM is to survive the loss of its home. */
   get isOn(): boolean {
     return this.#settings !== null;
+  }
+
+  /** Of Raft. */
+  get damagedFrames(): number {
+    return this.#group?.damagedFrames ?? 0;
   }
 
   /** Containers that could become home at once; null: this one is not home, or there are to be none. */

@@ -1,40 +1,33 @@
-import type { ReplicaId } from '../consensus/log-entry.js';
-import type { ConfigurationChange, RaftTiming } from '../consensus/raft.js';
-import { Replica } from '../consensus/replica.js';
-import { ReplicaHost } from '../consensus/replica-host.js';
-import { type Charter, type CharterCommand, CharterMachine, readCharter } from './charter.js';
-
-/** Nothing waits for these elections but a change of the charter; so they are easy on hosts that are idle or overloaded. */
-const TIMING: RaftTiming = {
-  heartbeatMs: 100,
-  electionTimeoutMinMs: 500,
-  electionTimeoutMaxMs: 1_000,
-  clockDriftMax: 0.05,
-};
-const GROUP = 1;
+import type { ReplicaId } from './log-entry.js';
+import type { ConfigurationChange, RaftTiming } from './raft.js';
+import { Replica, type StateMachine } from './replica.js';
+import { ReplicaHost } from './replica-host.js';
 
 /** By an index, which is never given again: the number of its replica. */
 const replicaOf = (index: number): ReplicaId => index + 1;
 const indexOf = (id: ReplicaId): number => id - 1;
 
-/** The command was not taken, or nobody knows whether it was: another container may lead. */
+/** The command was not taken, or nobody knows whether it was: another member may lead. */
 export class NotLeader extends Error {
   constructor(readonly leader: number | null) {
-    super(leader === null ? 'the group has no leader now' : `container ${leader} leads the group`);
+    super(leader === null ? 'the group has no leader now' : `member ${leader} leads the group`);
   }
 }
 
-export interface CharterNodeOptions {
+export interface ConsensusNodeOptions {
+  readonly group: number;
+  readonly machine: StateMachine;
+  readonly timing: RaftTiming;
   readonly index: number;
-  /** Indexes of the containers that began the group: the same for all, and for ever. */
+  /** Indexes of the members that began the group: the same for all, and for ever. */
   readonly founders: readonly number[];
   readonly folder: string;
   readonly send: (to: number, frame: Buffer) => void;
   readonly failed: (error: unknown) => void;
 }
 
-/** This container's part in keeping the charter of its DRVM. */
-export class CharterNode {
+/** One member of a durable Raft group that chooses its own voters: a container of a DRVM, or an agent of the cluster. */
+export class ConsensusNode {
   readonly #index: number;
   readonly #host: ReplicaHost;
   readonly #replica: Replica;
@@ -46,7 +39,7 @@ export class CharterNode {
     host: ReplicaHost,
     replica: Replica,
     asked: Map<number, PromiseWithResolvers<Uint8Array>>,
-    /** This container has never had a part in it. */
+    /** This member has never had a part in it. */
     readonly isFresh: boolean,
   ) {
     this.#index = index;
@@ -56,13 +49,13 @@ export class CharterNode {
   }
 
   /** @throws LogCorrupt */
-  static async open(options: CharterNodeOptions): Promise<CharterNode> {
+  static async open(options: ConsensusNodeOptions): Promise<ConsensusNode> {
     const { index, founders, folder, send, failed } = options;
     const asked = new Map<number, PromiseWithResolvers<Uint8Array>>();
     let replica: Replica | null = null;
     let isFresh = true;
     const host = await ReplicaHost.open({
-      group: GROUP,
+      group: options.group,
       // Who joins later begins with nobody, and is told by the leader.
       founders: founders.includes(index) ? founders.map(replicaOf) : [],
       folder,
@@ -71,10 +64,10 @@ export class CharterNode {
         ({ isFresh } = recovered);
         replica = new Replica({
           id: replicaOf(index),
-          group: GROUP,
+          group: options.group,
           recovered,
-          machine: new CharterMachine(),
-          timing: TIMING,
+          machine: options.machine,
+          timing: options.timing,
           random: Math.random,
           nowMs,
         });
@@ -86,7 +79,7 @@ export class CharterNode {
         else asked.get(effect.id)?.reject(new NotLeader(effect.leader === 0 ? null : indexOf(effect.leader)));
       },
     });
-    const node = new CharterNode(index, host, replica!, asked, isFresh);
+    const node = new ConsensusNode(index, host, replica!, asked, isFresh);
     host.start();
     return node;
   }
@@ -102,17 +95,29 @@ export class CharterNode {
     return leader === 0 ? null : indexOf(leader);
   }
 
-  /** @returns the charter after the command. @throws NotLeader */
-  async ask(command: CharterCommand): Promise<Charter | null> {
+  get voters(): number[] {
+    return this.#replica.raft.configuration.voters.map(indexOf);
+  }
+
+  get damagedFrames(): number {
+    return this.#replica.damagedFrames;
+  }
+
+  /** Proposes the command as JSON. @returns what the machine answers. @throws NotLeader */
+  ask(command: object): Promise<Uint8Array> {
     const bytes = Buffer.from(JSON.stringify(command));
-    return readCharter(await this.#waitFor((id) => this.#host.step({ kind: 'propose', id, command: bytes })));
+    return this.#waitFor((id) => this.#host.step({ kind: 'propose', id, command: bytes }));
   }
 
   /**
-   * Brings the voters nearer to what they should be, one step at a time, when this container leads. `present` are the
-   * containers of the DRVM, `up` those that are heard.
+   * Brings the voters nearer to what they should be, one step at a time, when this member leads. `present` are the
+   * members that may vote, `up` those that are heard.
    */
-  async keepVoters(present: readonly number[], up: ReadonlySet<number>): Promise<void> {
+  async keepVoters(
+    present: readonly number[],
+    up: ReadonlySet<number>,
+    mayPromote: (index: number) => boolean = () => true,
+  ): Promise<void> {
     if (this.leader !== this.#index) return;
     const { voters, learners } = this.#replica.raft.configuration;
     const change = nextChange(
@@ -123,6 +128,7 @@ export class CharterNode {
     );
     if (change === null) return;
     const { kind, index } = change;
+    if (kind === 'promote' && !mayPromote(index)) return;
     const wanted = { kind, id: replicaOf(index) } as ConfigurationChange;
     // Refused while another change is under way, or a learner is still behind: it is asked for again.
     await this.#waitFor((id) => this.#host.step({ kind: 'configure', id, change: wanted })).catch(
@@ -149,10 +155,10 @@ export class CharterNode {
 }
 
 /** More voters make decisions slower and survive more losses than a DRVM has copies for. */
-const VOTERS_MOST = 5;
+export const VOTERS_MOST = 5;
 
 /**
- * The next step towards an odd number of voters, all of them containers that the DRVM has. One that is only silent keeps its
+ * The next step towards an odd number of voters, all of them present. One that is only silent keeps its
  * vote: it may come back.
  */
 export function nextChange(

@@ -1,5 +1,5 @@
 import { describe, expect, it } from '@jest/globals';
-import { nextChange } from './charter-node.js';
+import { nextChange } from './consensus-node.js';
 
 describe('the voters of a DRVM', () => {
   /** Carries out all changes, as consensus does: one after the other. */
