@@ -4,6 +4,7 @@ import {
   type CreateSwim,
   crc32c,
   DurableLog,
+  type EpisodeCores,
   type FaultKind,
   GateMode,
   type GroupParts,
@@ -23,6 +24,7 @@ import {
   type SyncServiceEffect,
   type SyncServiceEvent,
 } from '@drvs/drvmm-core';
+import { EPISODE_MUTATIONS } from './episode-mutations.js';
 import { IPC_MUTATIONS } from './ipc-mutations.js';
 import { PROCESS_GROUP_MUTATIONS } from './process-group-mutations.js';
 
@@ -31,6 +33,7 @@ export interface ProtocolMutation {
   readonly name: string;
   readonly parts?: Partial<GroupParts>;
   readonly createKernel?: CreateKernel;
+  readonly cores?: Partial<EpisodeCores>;
   readonly createSwim?: CreateSwim;
   readonly createProcessGroup?: CreateProcessGroup;
   /** Under which faults it shows soonest; all when not said. */
@@ -378,6 +381,7 @@ export const PROTOCOL_MUTATIONS: readonly ProtocolMutation[] = [
   },
   ...PROCESS_GROUP_MUTATIONS,
   ...IPC_MUTATIONS,
+  ...EPISODE_MUTATIONS,
 ];
 
 /** The old file goes first. */

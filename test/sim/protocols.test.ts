@@ -14,6 +14,7 @@ function withMutation(mutation: ProtocolMutation, seed: number): ProtocolSimulat
     faultEveryMs: mutation.faultEveryMs ?? 200,
     parts: mutation.parts,
     createKernel: mutation.createKernel,
+    cores: mutation.cores,
     createSwim: mutation.createSwim,
     withMembership: mutation.createSwim !== undefined,
     createProcessGroup: mutation.createProcessGroup,

@@ -13,6 +13,7 @@ export {
   DEV_READ,
   DEV_REPLY,
   DEV_WRITE,
+  DEVICE_AFRESH,
   DEVICE_DURABLE,
   type DeviceReply,
   type DeviceRequest,
@@ -71,13 +72,13 @@ export {
 export { Succession, type SuccessionEffect } from './replication/succession.js';
 export { DecayingAverage } from './sensing/decaying-average.js';
 export { type KnownLoad, LoadBoard, type NodeLoad } from './sensing/load-board.js';
+export { EPISODE_CORES, type EpisodeCores } from './simulation/episode.js';
+export { FAULT_KINDS, type FaultKind } from './simulation/faults.js';
 export type { GroupParts } from './simulation/group-simulation.js';
 export type { CreateKernel } from './simulation/ipc-world.js';
 export type { CreateSwim } from './simulation/membership-simulation.js';
 export type { CreateProcessGroup } from './simulation/multicast-simulation.js';
 export {
-  FAULT_KINDS,
-  type FaultKind,
   MAX_SIMULATED_NODES,
   NODES_PER_GROUP,
   type ProtocolSimulationReport,

@@ -1,11 +1,12 @@
 import { describe, expect, it } from '@jest/globals';
 import { makeEndpoint } from '../ipc/endpoint.js';
+import { FAULT_KINDS } from '../simulation/faults.js';
+import { migrationEpisode } from '../simulation/migration-world.js';
 import {
   MAX_REMEMBERED,
   MigrationCoordinator,
   type MigrationEffect,
   type MigrationEvent,
-  type MigrationOutcome,
   MOVE_TIMEOUT_MS,
 } from './coordinator.js';
 
@@ -111,187 +112,11 @@ describe('a migration as home decides it', () => {
   });
 });
 
-/** mulberry32 */
-function randomFrom(seed: number): () => number {
-  let state = seed;
-  return () => {
-    state = (state + 0x6d2b79f5) | 0;
-    let t = Math.imul(state ^ (state >>> 15), 1 | state);
-    t = (t + Math.imul(t ^ (t >>> 7), 61 | t)) ^ t;
-    return ((t ^ (t >>> 14)) >>> 0) / 4294967296;
-  };
-}
-
-type Copy = 'running' | 'frozen';
-
-/** Two containers and home, joined by ordered links that are slow, and may die. */
-class World {
-  readonly home = new MigrationCoordinator();
-  readonly random: () => number;
-  now = 0;
-  readonly copies = new Map<number, Copy>([[1, 'running']]);
-  readonly images = new Map<number, { id: number; at: number }>();
-  readonly discarded = new Map<number, Set<number>>([
-    [1, new Set()],
-    [2, new Set()],
-  ]);
-  readonly dead = new Set<number>();
-  readonly links = new Map<string, (() => void)[]>();
-  location = 1;
-  epoch = 1;
-  readonly outcomes: MigrationOutcome[] = [];
-  sending = new Set<number>();
-
-  constructor(readonly seed: number) {
-    this.random = randomFrom(seed);
-  }
-
-  post(from: number, to: number, act: () => void): void {
-    const key = `${from}>${to}`;
-    if (!this.links.has(key)) this.links.set(key, []);
-    this.links.get(key)!.push(() => {
-      if (!this.dead.has(to)) act();
-    });
-  }
-
-  apply(effects: MigrationEffect[]): void {
-    for (const effect of effects) {
-      if (effect.kind === 'finished') this.outcomes.push(effect.outcome);
-      else if (effect.kind === 'relocate') {
-        this.location = effect.index;
-        this.epoch = effect.epoch;
-      } else this.post(0, effect.at, () => this.act(effect));
-    }
-  }
-
-  tell(from: number, event: MigrationEvent): void {
-    this.post(from, 0, () => this.apply(this.home.step(event, this.now)));
-  }
-
-  act(effect: Exclude<MigrationEffect, { kind: 'finished' | 'relocate' }>): void {
-    const { id, at } = effect;
-    switch (effect.kind) {
-      case 'start': {
-        if (this.copies.get(at) !== 'running' || this.random() < 0.1) {
-          this.tell(at, { kind: 'failed', id, reason: 'cannot freeze' });
-          return;
-        }
-        this.copies.set(at, 'frozen');
-        this.sending.add(id);
-        if (this.random() < 0.1) return;
-        this.post(at, effect.to, () => {
-          if (this.discarded.get(effect.to)!.has(id) || this.random() < 0.2) {
-            this.tell(effect.to, { kind: 'refused', id, reason: 'no memory' });
-            return;
-          }
-          this.images.set(effect.to, { id, at: effect.to });
-          this.tell(effect.to, { kind: 'prepared', id, bytes: 1, at: effect.to });
-        });
-        return;
-      }
-      case 'inquire':
-        if (this.images.get(at)?.id === id) this.tell(at, { kind: 'prepared', id, bytes: 1, at });
-        else this.tell(at, { kind: 'refused', id, reason: 'no image' });
-        return;
-      case 'activate':
-        if (this.images.get(at)?.id === id) {
-          this.images.delete(at);
-          this.copies.set(at, 'running');
-        }
-        this.tell(at, { kind: 'activated', id, pauseMs: 1 });
-        return;
-      case 'release':
-        if (this.sending.has(id)) this.copies.delete(at);
-        this.sending.delete(id);
-        this.tell(at, { kind: 'released', id });
-        return;
-      case 'rollback':
-        if (this.sending.delete(id)) this.copies.set(at, 'running');
-        this.tell(at, { kind: 'rolledBack', id });
-        return;
-      case 'discard':
-        this.discarded.get(at)!.add(id);
-        if (this.images.get(at)?.id === id) this.images.delete(at);
-        this.tell(at, { kind: 'discarded', id });
-        return;
-    }
-  }
-
-  kill(index: number): void {
-    this.dead.add(index);
-    this.copies.delete(index);
-    this.images.delete(index);
-    // What it had sent may still arrive, or be cut off; what home hears last is that it is gone.
-    for (const [key, queue] of this.links) {
-      if (key.startsWith(`${index}>`)) queue.length = Math.floor(this.random() * (queue.length + 1));
-      if (key.endsWith(`>${index}`)) queue.length = 0;
-    }
-    this.tell(index, { kind: 'containerLost', index });
-  }
-
-  check(): void {
-    const running = [...this.copies.values()].filter((c) => c === 'running').length;
-    if (running > 1) throw new Error('two copies run');
-  }
-
-  deliverOne(): boolean {
-    const queues = [...this.links.values()].filter((q) => q.length > 0);
-    if (queues.length === 0) return false;
-    queues[Math.floor(this.random() * queues.length)]!.shift()!();
-    this.check();
-    return true;
-  }
-}
-
-function runWorld(seed: number): void {
-  const world = new World(seed);
-  const { random } = world;
-  let asked = 0;
-  const asks = 1 + Math.floor(random() * 4);
-  for (let step = 0; step < 400; step++) {
-    world.now += random() < 0.02 ? MOVE_TIMEOUT_MS : random() * 200;
-    const dice = random();
-    if (dice < 0.05 && asked < asks && !world.home.holds(P)) {
-      const from = world.location;
-      if (!world.dead.has(from) && !world.dead.has(3 - from) && world.copies.has(from)) {
-        asked++;
-        world.apply(world.home.begin(request(`k${asked}`, from, 3 - from, world.epoch), world.now).effects);
-      }
-    } else if (dice < 0.06 && world.dead.size === 0) {
-      world.kill(1 + Math.floor(random() * 2));
-    } else if (dice < 0.1) {
-      world.apply(world.home.step({ kind: 'tick' }, world.now));
-    } else if (dice < 0.11) {
-      world.apply(world.home.step({ kind: 'cancel', id: asked }, world.now));
-    } else {
-      world.deliverOne();
-    }
-    world.check();
-  }
-  for (let round = 0; round < 50; round++) {
-    while (world.deliverOne());
-    world.now += MOVE_TIMEOUT_MS;
-    world.apply(world.home.step({ kind: 'tick' }, world.now));
-  }
-  if (world.home.holds(P)) throw new Error('a migration never ends');
-  if (world.outcomes.length !== asked) throw new Error(`${asked} asked, ${world.outcomes.length} answered`);
-  const running = [...world.copies].filter(([, c]) => c === 'running').map(([at]) => at);
-  const isLost = world.outcomes.some((o) => !o.isMoved && o.isProcessLost) || world.dead.has(world.location);
-  if (isLost) {
-    if (world.dead.size === 0) throw new Error('lost without a death');
-    if (running.length > 0) throw new Error('said to be lost, and runs');
-    return;
-  }
-  if (running.length !== 1) throw new Error(`no copy runs, and nobody says that it is lost`);
-  if (running[0] !== world.location) throw new Error(`it runs at ${running[0]}, home says ${world.location}`);
-  if (world.images.size > 0) throw new Error('an image is left behind');
-}
-
 describe('migrations with slow links, refusals, timeouts, cancels and deaths', () => {
   it('never leave two running copies, nor none unless its container died', () => {
     for (let seed = 1; seed <= 1_500; seed++) {
       try {
-        runWorld(seed);
+        migrationEpisode(seed, FAULT_KINDS);
       } catch (error) {
         throw new Error(`seed ${seed}: ${(error as Error).message}`, { cause: error });
       }

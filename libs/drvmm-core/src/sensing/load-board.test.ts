@@ -1,55 +1,8 @@
 import { describe, expect, it } from '@jest/globals';
 import { MEMBERSHIP_FRAME_BYTES } from '../membership/membership-frame.js';
-import { DEFAULT_SWIM_TIMING, Swim } from '../membership/swim.js';
-import { MembershipSimulation } from '../simulation/membership-simulation.js';
-import { World } from '../simulation/world.js';
+import { loadOf, sensingCluster } from '../simulation/sensing-world.js';
 import { DecayingAverage } from './decaying-average.js';
-import { LoadBoard, MAX_KNOWN_LOADS, type NodeLoad } from './load-board.js';
-
-const loadOf = (cpuMilli: number): NodeLoad => ({
-  cpuMilli,
-  memoryMiB: 100,
-  diskKiBps: 0,
-  networkKiBps: 0,
-  ipcPerSecond: 0,
-  ipcLatencyUs: 0,
-  cpuPressure: 0,
-  memoryPressure: 0,
-  ioPressure: 0,
-});
-
-const SAMPLE_MS = 1_000;
-
-/** Nodes that sample themselves every second: CPU is a thousand times their number, and one for every second. */
-function cluster(nodes: number, seed = 1) {
-  const world = new World(seed, nodes, 0.01);
-  const boards = new Map<string, LoadBoard>();
-  for (const node of world.nodes) boards.set(`n${node.index}`, new LoadBoard({ name: `n${node.index}` }));
-  let largestFrame = 0;
-  const membership = new MembershipSimulation(world, DEFAULT_SWIM_TIMING, (options) => {
-    const swim = new Swim({ ...options, rider: boards.get(options.name)! });
-    const step = swim.step.bind(swim);
-    swim.step = (event, nowMs) => {
-      const effects = step(event, nowMs);
-      for (const effect of effects)
-        if (effect.kind === 'send') largestFrame = Math.max(largestFrame, effect.frame.length);
-      return effects;
-    };
-    return swim;
-  });
-  for (const node of world.nodes) {
-    const sample = (): void => {
-      if (node.isUp) boards.get(`n${node.index}`)!.sample(loadOf(node.index * 1_000), world.localMs(node));
-      world.after(SAMPLE_MS, sample);
-    };
-    world.after(node.index, sample);
-  }
-  const run = (untilMs: number): void => {
-    while (world.nowMs < untilMs && world.advance());
-  };
-  const known = (index: number) => boards.get(`n${index}`)!.known(world.localMs(world.nodes[index]!));
-  return { world, boards, membership, run, known, largestFrame: () => largestFrame };
-}
+import { LoadBoard, MAX_KNOWN_LOADS } from './load-board.js';
 
 describe('a decaying average', () => {
   it('is the first sample at first, and what the figure stays at in the end', () => {
@@ -73,7 +26,7 @@ describe('a decaying average', () => {
 
 describe('what a node knows of the loads of others', () => {
   it('is recent, of many of them, and right, on a network that loses and delays', () => {
-    const { world, run, known, largestFrame } = cluster(40);
+    const { world, run, known, largestFrame } = sensingCluster(40);
     world.network = { loss: 0.05, duplication: 0.02, corruption: 0.01, delayMsMax: 100 };
     run(30_000);
     for (const { index } of world.nodes) {
@@ -87,7 +40,7 @@ describe('what a node knows of the loads of others', () => {
   });
 
   it('is not of nodes that are gone for long', () => {
-    const { world, membership, run, known } = cluster(12);
+    const { world, membership, run, known } = sensingCluster(12);
     run(10_000);
     world.nodes[3]!.isUp = false;
     world.nodes[3]!.life++;
@@ -99,7 +52,7 @@ describe('what a node knows of the loads of others', () => {
   });
 
   it('is never said to be younger than it is, by more than the way takes', () => {
-    const { world, boards, run, known } = cluster(20);
+    const { world, boards, run, known } = sensingCluster(20);
     run(20_000);
     // From now on nobody samples node 0, and all figures of it age.
     boards.get('n0')!.sample = () => undefined;

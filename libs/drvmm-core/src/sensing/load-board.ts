@@ -53,7 +53,7 @@ export interface LoadBoardOptions {
   readonly timeConstantMs?: number;
 }
 
-const AGE_MAX_MS = 20_000;
+export const AGE_MAX_MS = 20_000;
 const TIME_CONSTANT_MS = 4_000;
 /** Of other nodes; the oldest makes room. */
 export const MAX_KNOWN_LOADS = 256;

@@ -1,4 +1,7 @@
 import { DEFAULT_SWIM_TIMING, type SwimTiming } from '../membership/swim.js';
+import { deviceEpisode } from './device-world.js';
+import { EPISODE_CORES, type Episode, type EpisodeCores } from './episode.js';
+import { type FaultKind, networkUnder } from './faults.js';
 import {
   type GroupParts,
   GroupSimulation,
@@ -6,30 +9,18 @@ import {
   SIMULATED_RAFT_TIMING,
 } from './group-simulation.js';
 import { type CreateKernel, IpcWorld } from './ipc-world.js';
+import { linkEpisode } from './link-world.js';
 import { type CreateSwim, MembershipSimulation } from './membership-simulation.js';
+import { migrationEpisode } from './migration-world.js';
 import { type CreateProcessGroup, MulticastSimulation } from './multicast-simulation.js';
+import { sensingEpisode } from './sensing-world.js';
 import { CALM, World } from './world.js';
 
 /**
  * The protocols of the DRVMM, the very code that runs on nodes, under faults in virtual time: membership over all
  * nodes, and synchronization groups by consensus on five nodes each, with clients that use them. Faults come and go
- * until the events are used up; then they end, and all must heal. IPC and migration follow in episodes of their own (IpcWorld).
+ * until the events are used up; then they end, and all must heal. The other protocols follow in episodes.
  */
-export const FAULT_KINDS = [
-  'loss',
-  'duplication',
-  'reordering',
-  'corruption',
-  'partition',
-  'crash',
-  'pause',
-  'disk',
-  'skew',
-  'jump',
-  'change',
-] as const;
-export type FaultKind = (typeof FAULT_KINDS)[number];
-
 export interface ProtocolSimulationOptions {
   readonly nodes: number;
   readonly seed: number;
@@ -45,6 +36,7 @@ export interface ProtocolSimulationOptions {
   /** Process groups on the nodes of the consensus groups. */
   readonly withProcessGroups?: boolean;
   readonly createKernel?: CreateKernel;
+  readonly cores?: Partial<EpisodeCores>;
   /** Is told of the progress now and then, 0 to 1. */
   readonly onProgress?: (share: number) => void;
 }
@@ -71,6 +63,13 @@ const HEAL_MS = 30_000;
 const HEAL_CHECK_MS = 500;
 const IPC_EPISODE_EVERY_EVENTS = 50_000;
 const IPC_EPISODE_STEPS = 700;
+const EPISODES_EVERY_EVENTS = 100_000;
+const EPISODES: readonly { name: string; play: Episode; times: number }[] = [
+  { name: 'transport', play: linkEpisode, times: 1 },
+  { name: 'migration', play: migrationEpisode, times: 8 },
+  { name: 'devices', play: deviceEpisode, times: 2 },
+  { name: 'sensing', play: sensingEpisode, times: 1 },
+];
 /** Clocks jump in every third group; the others are held to their leases. */
 const JUMPY_GROUP_EVERY = 3;
 const JUDGE_EVERY_EVENTS = 200_000;
@@ -123,6 +122,8 @@ class ProtocolSimulation {
     for (const { workload } of this.#groups) workload.judge();
     for (let at = 0; at < events && world.violations.length === 0; at += IPC_EPISODE_EVERY_EVENTS)
       this.#runIpcEpisode(this.#options.seed + at);
+    for (let at = 0; at < events && world.violations.length === 0; at += EPISODES_EVERY_EVENTS)
+      this.#runEpisodes();
     const { seed, nodes, faults } = this.#options;
     const commits = this.#groups.reduce((sum, { audit }) => sum + audit.commits, 0);
     return {
@@ -150,6 +151,22 @@ class ProtocolSimulation {
     for (const [name, count] of Object.entries(ipc.counts)) world.count(`ipc.${name}`, count);
   }
 
+  #runEpisodes(): void {
+    const world = this.#world;
+    const cores = { ...EPISODE_CORES, ...this.#options.cores };
+    for (const { name, play, times } of EPISODES) {
+      for (let i = 0; i < times; i++) {
+        const seed = world.random.u32();
+        try {
+          const counts = play(seed, this.#options.faults, cores);
+          for (const [what, count] of Object.entries(counts)) world.count(`${name}.${what}`, count);
+        } catch (error) {
+          world.violation(`${name}, episode ${seed}: ${(error as Error).message}`);
+        }
+      }
+    }
+  }
+
   // ── faults ────────────────────────────────────────────────────────────────────────────────────────────────────
 
   #has(kind: FaultKind): boolean {
@@ -157,12 +174,7 @@ class ProtocolSimulation {
   }
 
   #setNetwork(): void {
-    this.#world.network = {
-      loss: this.#has('loss') ? 0.03 : 0,
-      duplication: this.#has('duplication') ? 0.03 : 0,
-      corruption: this.#has('corruption') ? 0.01 : 0,
-      delayMsMax: this.#has('reordering') ? 150 : 0,
-    };
+    this.#world.network = networkUnder(this.#options.faults);
   }
 
   #scheduleFault(): void {

@@ -1,5 +1,5 @@
 /** What may leave at once after a pause, as time at the rate. */
-const BURST_MS = 100;
+export const BURST_MS = 100;
 
 /**
  * Bytes that may leave at a rate. The whole of a frame may leave while a single byte is left: what it takes beyond that is

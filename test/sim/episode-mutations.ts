@@ -1,0 +1,70 @@
+import {
+  DEVICE_AFRESH,
+  type DeviceRequest,
+  type DevicesHandover,
+  EPISODE_CORES,
+  type EpisodeCores,
+  type MigrationEffect,
+  type MigrationEvent,
+} from '@drvs/drvmm-core';
+import type { ProtocolMutation } from './protocol-mutations.js';
+
+const { DeviceBackEnd, DeviceRegistry, LinkSession, LoadBoard, MigrationCoordinator, SendGate } =
+  EPISODE_CORES;
+
+const mutation = (name: string, cores: Partial<EpisodeCores>): ProtocolMutation => ({
+  name,
+  seed: 1,
+  events: 1,
+  cores,
+});
+
+export const EPISODE_MUTATIONS: readonly ProtocolMutation[] = [
+  mutation('a session drops what is sent between two connections', {
+    LinkSession: class extends LinkSession {
+      override sendIpc(frame: Uint8Array): boolean {
+        return this.isConnected && super.sendIpc(frame);
+      }
+    },
+  }),
+  mutation('the limit of the rate charges for half of what is sent', {
+    SendGate: class<User extends { flush(): void }> extends SendGate<User> {
+      override sent(bytes: number): void {
+        super.sent(bytes / 2);
+      }
+    },
+  }),
+  mutation('a cancelled migration is rolled back and commits all the same', {
+    MigrationCoordinator: class extends MigrationCoordinator {
+      override step(event: MigrationEvent, nowMs: number): MigrationEffect[] {
+        const [first] = this.requests;
+        if (event.kind !== 'cancel' || first === undefined) return super.step(event, nowMs);
+        const { from, endpoint, pid } = first.request;
+        return [{ kind: 'rollback', id: first.id, at: from, endpoint, pid }];
+      }
+    },
+  }),
+  mutation('the next home is not told of a write that is under way', {
+    DeviceRegistry: class extends DeviceRegistry {
+      override handover(): DevicesHandover {
+        const handover = super.handover();
+        for (const device of handover.devices) device.writing = null;
+        return handover;
+      }
+    },
+  }),
+  mutation('a back end forgets what it has read whenever it is opened', {
+    DeviceBackEnd: class extends DeviceBackEnd {
+      override request(asked: DeviceRequest, data: Uint8Array): void {
+        super.request({ ...asked, flags: asked.flags | DEVICE_AFRESH }, data);
+      }
+    },
+  }),
+  mutation('loads are passed on as if they were new', {
+    LoadBoard: class extends LoadBoard {
+      override take(bytesMax: number): Uint8Array {
+        return super.take(bytesMax, 0);
+      }
+    },
+  }),
+];
