@@ -192,6 +192,10 @@ export const STREAM_RIGHTS = 12;
 export const READ_IS_ALL = 2;
 /** Reply of WRITE and PWRITE: 1 when the bytes went to a regular file, and no sync was asked for. */
 export const WRITE_IS_BUFFERED = 2;
+/** Replies of reads and writes, a word: what their bytes count as for the process. 0: as neither. */
+export const MEDIUM = 14;
+export const MEDIUM_DISK = 1;
+export const MEDIUM_NETWORK = 2;
 /** Replies of OPEN, READ, PREAD and FETCH may carry a lease for the caller's node. A word: 0 where there is none. */
 export const LEASE_KIND = 15;
 export const LEASE_OF_CONTENT = 1;

@@ -71,6 +71,7 @@ export async function lookAtAll(
         cpuMs: now?.cpuMs ?? entry.cpuMs,
         memoryBytes: now?.memoryBytes ?? entry.memoryBytes,
         ipc: now?.ipc,
+        io: now?.io,
         isPlaced: entry.isPlaced,
         nice: entry.terms.nice,
       };

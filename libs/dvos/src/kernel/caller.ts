@@ -1,6 +1,7 @@
 import type { Endpoint, Message } from '@drvs/drvmm-core';
 import type { CachedDescriptors } from '../cache/cached-descriptors.js';
 import type { GuestStreams } from '../inet/guest-streams.js';
+import type { ProcessIo } from '../process-io.js';
 
 /**
  * One guest process as its system calls see it.
@@ -39,6 +40,7 @@ export interface Caller {
   readonly streams: GuestStreams;
   /** Those whose files it reads from the node's cache; null: none. */
   cached: CachedDescriptors | null;
+  readonly io: ProcessIo;
 
   /** The guest's memory now. Never kept across a call of `sendrec` or across suspension: growth detaches it. */
   bytes(): Uint8Array;

@@ -1,5 +1,6 @@
 import type { PackedDescriptors } from '../cache/cached-descriptors.js';
 import { LOADER_VERSION } from '../loader/meta.js';
+import type { ProcessIo } from '../process-io.js';
 import type { ProcessTerms } from '../process-terms.js';
 import type { PackedInterrupted } from './interrupted.js';
 import { damaged, type GlobalValues, type TableValues } from './machine-state.js';
@@ -41,6 +42,7 @@ export interface ProcessRecord {
   readonly result: number;
   readonly monotonicMs: number;
   readonly cpuMs: number;
+  readonly io?: ProcessIo;
   readonly message: readonly number[];
   readonly signals: PackedSignals;
   /** The handler that runs, and its signal; 0: the program itself. */

@@ -35,6 +35,7 @@ export function packProcess(process: GuestProcess, ipc: Uint8Array): PackedRecor
     result: process.result,
     monotonicMs: process.monotonicMs(),
     cpuMs: process.cpuMsUsed,
+    io: process.io,
     message: [...process.message.words],
     signals: process.signals.pack(),
     handler: process.handler,
@@ -66,6 +67,7 @@ export function unpackProcess(process: GuestProcess, { record, stack, reply }: P
   process.result = record.result;
   process.terms = record.terms ?? DEFAULT_TERMS;
   process.cpuMsUsed = record.cpuMs;
+  Object.assign(process.io, record.io);
   process.message.words.set(record.message);
   process.signals.unpack(record.signals);
   process.handler = record.handler;

@@ -11,6 +11,7 @@ import {
 } from '@drvs/drvmm-core';
 import type { GuestStreams } from '../inet/guest-streams.js';
 import { PAGE_BYTES } from '../loader/shared-memory.js';
+import type { ProcessIo } from '../process-io.js';
 import { type ProcessTerms, reserveOf } from '../process-terms.js';
 import { AlarmClock } from './alarm-clock.js';
 import { type Ending, endingOfSignal } from './ending.js';
@@ -46,6 +47,7 @@ export interface ProcessCounters {
   readonly cpuMs: number;
   readonly memoryBytes: number;
   readonly ipc: { calls: number; latencyUs: number };
+  readonly io: ProcessIo;
 }
 
 /** Whether there is such a process here, and what a signal has done to it. */
@@ -175,6 +177,7 @@ export class Kernel implements ProcessHost {
       cpuMs: process.cpuMsUsed,
       memoryBytes: process.memoryBytes,
       ipc: this.ipc.usageOf(process.endpoint),
+      io: { ...process.io },
     }));
   }
 

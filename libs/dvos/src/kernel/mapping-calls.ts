@@ -7,6 +7,7 @@
  */
 import { EFAULT, EINVAL, MAX_RIDING_BYTES, OK, SUSPENDED } from '@drvs/drvmm-core';
 import { LENGTH, POSITION, VFS_MERGE, VFS_PREAD } from '../calls.js';
+import { countRead } from '../process-io.js';
 import { isInside, staging } from '../wasi/guest-memory.js';
 import { ASKED, begin, mustWait, result } from '../wasi/vfs-request.js';
 import type { Caller } from './caller.js';
@@ -68,6 +69,7 @@ function publish(c: Caller, mapping: Mapping): number {
   // From the reply, not from the mapping: a signal's handler may have written there meanwhile.
   c.bytes().set(c.replyData(), mapping.twin + c.scratch[PUBLISHED]!);
   c.scratch[PUBLISHED]! += count;
+  c.io.diskWritten += count;
   return OK;
 }
 
@@ -82,6 +84,7 @@ function refresh(c: Caller, mapping: Mapping): number {
   }
   const count = result(c);
   if (count < 0) return count;
+  countRead(c.io, c.message);
   const content = c.replyData().subarray(0, count);
   const [memory, twin] = pieceOf(c, mapping, at, count);
   if (Buffer.compare(memory, twin) === 0) memory.set(content);

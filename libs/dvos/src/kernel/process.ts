@@ -13,6 +13,7 @@ import { SHORT_BYTES } from '../first-bytes.js';
 import type { GuestStreams } from '../inet/guest-streams.js';
 import { PAGE_BYTES, PAGES_MOST } from '../loader/shared-memory.js';
 import { PM_KILL } from '../pm-calls.js';
+import { noIo } from '../process-io.js';
 import { DEFAULT_TERMS, mostOf, type ProcessTerms } from '../process-terms.js';
 import type { Caller } from './caller.js';
 import { type Ending, endingOfExit, endingOfSignal, endingOfTrap } from './ending.js';
@@ -186,6 +187,7 @@ export class GuestProcess implements Caller, Owner, HeapEntry {
   cpuAlertMs = Number.POSITIVE_INFINITY;
 
   cpuMsUsed = 0;
+  readonly io = noIo();
   /** The process's monotonic clock is the container's plus this. */
   clockOffsetMs: number;
   memoryBytes: number;

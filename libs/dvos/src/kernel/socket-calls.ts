@@ -14,6 +14,7 @@ import {
 import * as calls from '../calls.js';
 import { parseAddress } from '../inet/addresses.js';
 import type { StreamEnd } from '../inet/stream-end.js';
+import { countRead, countWrite } from '../process-io.js';
 import { DATAGRAM_MAX_BYTES } from '../servers/vfs/limits.js';
 import { isInside } from '../wasi/guest-memory.js';
 import { reach, STREAM_WAIT, streamOf, waitFor } from '../wasi/streams.js';
@@ -108,6 +109,7 @@ export const socketCalls = {
     const words = { [calls.ADDRESS]: address, [calls.PORT]: port, [calls.NODE]: c.streams.node };
     if (length >>> 0 > DATAGRAM_MAX_BYTES) return EMSGSIZE;
     const sent = ask(c, calls.VFS_SENDTO, fd, words, c.bytes().subarray(at, at + (length >>> 0)));
+    if (sent > 0) countWrite(c.io, c.message);
     return sent === calls.IS_STREAM ? ENOTSUP : sent;
   },
 
@@ -121,6 +123,7 @@ export const socketCalls = {
     }
     const got = result(c);
     if (got > 0) c.bytes().set(c.replyData().subarray(0, got), pointer >>> 0);
+    if (got > 0) countRead(c.io, c.message);
     if (got >= 0) putName(c, name);
     return got === calls.IS_STREAM ? ENOTSUP : got;
   },

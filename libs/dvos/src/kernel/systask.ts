@@ -3,6 +3,7 @@ import { DrvsError, MigrationMode, type RpcHandler, type RpcPeer } from '@drvs/c
 import { CompressionChoice, type Endpoint } from '@drvs/drvmm-core';
 import { z } from 'zod';
 import { PAGE_BYTES, PAGES_MOST } from '../loader/shared-memory.js';
+import { ProcessIo } from '../process-io.js';
 import { ProcessTerms } from '../process-terms.js';
 import type { LocalForks } from '../slots/local-forks.js';
 import { type Ending, EndingShape } from './ending.js';
@@ -53,6 +54,7 @@ const Counters = z.object({
   cpuMs: z.number(),
   memoryBytes: z.number(),
   ipc: z.object({ calls: z.int(), latencyUs: z.number() }).optional(),
+  io: ProcessIo.optional(),
 });
 export type Counters = z.infer<typeof Counters>;
 

@@ -53,6 +53,7 @@ import {
   WHENCE,
 } from '../calls.js';
 import type { Caller } from '../kernel/caller.js';
+import { countRead, countWrite } from '../process-io.js';
 import { ERRNO, errnoOf } from './errno.js';
 import { gather, isInside, scatter, setSize, toSize, vectorLength } from './guest-memory.js';
 import {
@@ -122,6 +123,7 @@ function writeVectors(
       return written === EPIPE ? brokenPipe(caller) : errnoOf(written);
     }
     scratch[DONE]! += written;
+    countWrite(caller.io, caller.message);
     // Of a full pipe or disk only a part is taken: asking for the rest waits, or meets the error.
     if (written === 0 || scratch[DONE]! >= total) break;
   }
@@ -164,6 +166,7 @@ function readVectors(
     }
     if (got > 0) scatter(caller, vectors, count >>> 0, scratch[DONE]!, caller.replyData());
     scratch[DONE]! += got;
+    countRead(caller.io, caller.message);
     if (got < wanted || scratch[DONE]! >= total || caller.message.words[READ_IS_ALL]) break;
   }
   caller.view().setUint32(resultAddress >>> 0, scratch[DONE]!, true);

@@ -14,6 +14,7 @@ import {
 } from '../calls.js';
 import type { OpenStream } from '../inet/guest-streams.js';
 import type { Caller } from '../kernel/caller.js';
+import { countRead, countWrite } from '../process-io.js';
 import { ERRNO, errnoOf } from './errno.js';
 import { gather, isInside, scatter, vectorLength } from './guest-memory.js';
 import { BROKEN, failed, reach, readStream, streamOf, writeStream } from './streams.js';
@@ -74,6 +75,7 @@ export function sock_recv(
   if (got < 0) return errnoOf(got);
   if (!isKnown) return ERRNO.INVAL;
   if (got > 0) scatter(c, vectors, count >>> 0, 0, c.replyData());
+  countRead(c.io, c.message);
   c.view().setUint32(sizeAddress >>> 0, got, true);
   const isCut = c.message.words[DATAGRAM_BYTES]! > got;
   c.view().setUint16(flagsAddress >>> 0, isCut ? RECV_TRUNCATED : 0, true);
@@ -108,6 +110,7 @@ export function sock_send(
     return writeStream(c, fd, learnt, vectors, count, total, sizeAddress);
   }
   if (sent < 0) return errnoOf(sent);
+  countWrite(c.io, c.message);
   c.view().setUint32(sizeAddress >>> 0, sent, true);
   return ERRNO.SUCCESS;
 }

@@ -92,6 +92,7 @@ export function writeStream(
     return taken === EPIPE ? brokenPipe(c) : errnoOf(taken);
   }
   if (typeof end !== 'number') c.streams.ends.say(end);
+  c.io.networkSent += done;
   c.view().setUint32(resultAddress >>> 0, done, true);
   return ERRNO.SUCCESS;
 }
@@ -132,6 +133,7 @@ export function readStream(
     break;
   }
   if (typeof end !== 'number' && !isPeeking) c.streams.ends.say(end);
+  if (!isPeeking) c.io.networkReceived += done;
   c.view().setUint32(resultAddress >>> 0, done, true);
   return ERRNO.SUCCESS;
 }

@@ -1,6 +1,6 @@
 /** Disks that hosts have given to the DRVM: files of a fixed size whose bytes are on one of its nodes. */
 import { DEV_FLUSH, DEV_READ, DEV_WRITE, DEVICE_DURABLE, type Message } from '@drvs/drvmm-core';
-import { FD_APPEND, FD_DSYNC, FD_SYNC, FILE_BLOCK_DEVICE } from '../../calls.js';
+import { FD_APPEND, FD_DSYNC, FD_SYNC, FILE_BLOCK_DEVICE, MEDIUM, MEDIUM_DISK } from '../../calls.js';
 import type { Filp } from './filedes.js';
 import type { VfsState } from './state.js';
 import { ENOSPC } from './status.js';
@@ -39,6 +39,7 @@ export function writeDisk(
   const length = flags & FD_APPEND ? 0 : Math.min(data.length, inode.size - position);
   if (data.length === 0) return 0;
   if (length <= 0) return ENOSPC;
+  vfs.answer.words[MEDIUM] = MEDIUM_DISK;
   const isDurable = (flags & (FD_DSYNC | FD_SYNC)) !== 0;
   const wanted = { kind: DEV_WRITE, offset: position, length, flags: isDurable ? DEVICE_DURABLE : 0 };
   return vfs.attached.transfer(inode.device, wanted, request, data.subarray(0, length)) as number;

@@ -2,6 +2,7 @@
 import type { Endpoint } from '@drvs/drvmm-core';
 import { FILE_DIRECTORY, FILE_REGULAR } from '../../calls.js';
 import type { Credentials } from '../../credentials.js';
+import { noIo, type ProcessIo } from '../../process-io.js';
 import type { ServiceRow } from '../rs/rs.js';
 import { Inode } from './inode.js';
 import { INODE_MAX, RAM_MAX_BYTES } from './limits.js';
@@ -18,6 +19,7 @@ export interface ProcProcess {
   readonly memoryBytes: number;
   /** Left out where its node has not answered. */
   readonly ipc?: { readonly calls: number; readonly latencyUs: number };
+  readonly io?: ProcessIo;
   readonly nice: number;
   readonly isPlaced: boolean;
   readonly credentials: Credentials;
@@ -122,6 +124,7 @@ class ProcessDirectory extends Inode {
       cmdline: `${process.command.replaceAll(' ', '\0')}\0`,
       node: `${process.node}\n`,
       maps: memoryMap(process),
+      io: ioLines(process),
       ipc: `Calls:\t${process.ipc?.calls ?? 0}\nLatency:\t${process.ipc?.latencyUs ?? 0}\n`,
     };
     let { number } = this;
@@ -285,4 +288,9 @@ function memoryLines(nodes: readonly ProcNode[]): string {
   const used = nodes.reduce((sum, { usedBytes }) => sum + usedBytes, 0);
   const kB = (bytes: number) => `${Math.floor(bytes / 1024)} kB`;
   return `MemTotal:\t${kB(total)}\nMemFree:\t${kB(total - used)}\n`;
+}
+
+function ioLines({ io = noIo() }: ProcProcess): string {
+  const disk = `DiskRead:\t${io.diskRead}\nDiskWritten:\t${io.diskWritten}\n`;
+  return `${disk}NetworkReceived:\t${io.networkReceived}\nNetworkSent:\t${io.networkSent}\n`;
 }

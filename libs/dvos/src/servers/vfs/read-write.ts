@@ -10,6 +10,8 @@ import {
   FILE_DIRECTORY,
   FILE_PIPE,
   LENGTH,
+  MEDIUM,
+  MEDIUM_DISK,
   POSITION,
   READ_IS_ALL,
   RIGHT,
@@ -83,6 +85,7 @@ function readFile(
   data: Uint8Array,
 ): number {
   const { inode } = filp;
+  if (!(inode instanceof TextInode)) vfs.answer.words[MEDIUM] = MEDIUM_DISK;
   if (inode instanceof ImportedInode) return readImported(vfs, inode, position, length, request, data);
   return isDisk(filp) ? readDisk(vfs, filp, position, length, request) : readAt(vfs, inode, position, length);
 }
@@ -148,6 +151,7 @@ export function isPosition(value: number): boolean {
 function synced(vfs: VfsState, process: ProcessFiles, filp: Filp, count: number): number {
   if (!(filp.flags & (FD_DSYNC | FD_SYNC)) || count === 0 || filp.inode.ram) {
     vfs.answer.words[WRITE_IS_BUFFERED] = 1;
+    vfs.answer.words[MEDIUM] = MEDIUM_DISK;
     return count;
   }
   return vfs.replySynced(process, filp.inode.content, count, !(filp.flags & FD_SYNC));

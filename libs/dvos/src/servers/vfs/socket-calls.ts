@@ -213,6 +213,7 @@ function send(
   const isHeard = !remote || (remote.address === source.address && remote.port === source.port);
   if (receiver !== undefined && isHeard)
     vfs.sockets.deliver(receiver, { from: source, data: new Uint8Array(data) });
+  vfs.answer.words[calls.MEDIUM] = calls.MEDIUM_NETWORK;
   return data.length;
 }
 
@@ -238,7 +239,10 @@ function receive(
     vfs.waiting.add(to, request, NO_BYTES);
     return SUSPENDED;
   }
-  if (!isPeeking) vfs.sockets.read(to);
+  if (!isPeeking) {
+    vfs.sockets.read(to);
+    vfs.answer.words[calls.MEDIUM] = calls.MEDIUM_NETWORK;
+  }
   vfs.ride = datagram.data.subarray(0, length);
   tellName(vfs, datagram.from);
   vfs.answer.words[calls.DATAGRAM_BYTES] = datagram.data.length;

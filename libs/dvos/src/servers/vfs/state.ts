@@ -1,5 +1,5 @@
 import { type Endpoint, MAX_RIDING_BYTES, Message, SUSPENDED } from '@drvs/drvmm-core';
-import { FILE_DIRECTORY, RIGHT } from '../../calls.js';
+import { FILE_DIRECTORY, MEDIUM, MEDIUM_DISK, RIGHT } from '../../calls.js';
 import { FirstBytes } from '../../first-bytes.js';
 import type { ServerPort } from '../server.js';
 import { mayName, SET_GROUP } from './access.js';
@@ -123,6 +123,7 @@ export class VfsState {
     this.store.syncLater(content, isDataOnly, (status) => {
       this.#late.clear();
       this.#late.type = status === OK ? result : status;
+      this.#late.words[MEDIUM] = MEDIUM_DISK;
       this.port.reply(endpoint, this.#late);
     });
     return SUSPENDED;

@@ -1,6 +1,7 @@
 import { type Endpoint, Message, OK, SUSPENDED } from '@drvs/drvmm-core';
 import { noNetwork } from '../../inet/no-network.js';
 import type { Caller, SystemCall } from '../../kernel/caller.js';
+import { noIo } from '../../process-io.js';
 import type { Server, ServerPort } from '../../servers/server.js';
 
 /** The servers of a system without a kernel between them and their guests, for tests and benchmarks. */
@@ -57,6 +58,7 @@ export class DirectGuest implements Caller {
   readonly args: readonly string[];
   readonly env: readonly string[];
   readonly streams = noNetwork();
+  readonly io = noIo();
   cached: Caller['cached'] = null;
   readonly message = new Message();
   readonly scratch = new Float64Array(4);
