@@ -9,7 +9,7 @@ import { FAULT_KINDS, simulateProtocols } from '@drvs/drvmm-core';
 const DEFAULTS = { seeds: '200', seed: '1', nodes: '10', events: '100000' };
 
 if (isMainThread) await main();
-else parentPort.on('message', (seed) => parentPort.postMessage(run(seed, workerData)));
+else parentPort.on('message', async (seed) => parentPort.postMessage(await run(seed, workerData)));
 
 function run(seed, { nodes, events }) {
   return simulateProtocols({ seed, nodes, events, faults: FAULT_KINDS });

@@ -251,6 +251,11 @@ describe('devices', () => {
       const given = { key: 'character:dri/card 0', name: 'dri-card-0', path: '/dev/dri/card0' };
       await until('the container is told', () => told()?.length === 1);
       expect(told()).toEqual([given]);
+      const disk = { ...bare, key: 'block:d', type: 'block', name: 'd', path: '/dev/d', sizeBytes: 512 };
+      await db().providedDevice.create({ data: disk });
+      const move = (to: string) => api.admin.post<Problem>(`/drvms/a/devices/${id}/move`, { to });
+      expect((await move('live/block:d')).expect(400).detail).toContain('of another type');
+      expect((await move('live/pci:1')).expect(400).detail).toContain('live/pci:1 cannot be moved');
       await db().providedDevice.update({ where: { id }, data: { present: false } });
       await until('it is told that the device is gone', () => told()?.length === 0);
       await db().providedDevice.update({ where: { id }, data: { present: true } });

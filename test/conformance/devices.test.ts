@@ -250,6 +250,24 @@ describe('devices of a host in a DRVM over three nodes', () => {
     await drvm.give(2, []);
   }, 120_000);
 
+  test('a character device moves to another node under a reader that waits', async () => {
+    const [sensor, spare] = devices();
+    await drvm.give(1, [sensor!]);
+    await drvm.give(2, [spare!]);
+    await drvm.until(async () => (await shell(`ls /${SENSOR} /dev/host/node3/printer > /dev/null`)) === '');
+    const pid = await start('/bin/copy', 'node1');
+    says('old\n');
+    await drvm.until(async () => (await seen(pid)) === 'old\n');
+    await drvm.until(
+      async () => (await drvm.call('device.move', { from: 'node2/sensor', to: 'node3/printer' })).isDone,
+    );
+    await drvm.give(1, []);
+    writeSync(ends.printer, 'new\n');
+    await drvm.until(async () => (await seen(pid)) === 'old\nnew\n');
+    await drvm.give(2, []);
+    expect(await drvm.call('process.wait', { pid })).toMatchObject({ exitCode: ENODEV });
+  }, 120_000);
+
   test('a folder of one node is read on all others, while programs and home move, and neither left nor changed', async () => {
     const shared = join(folder, 'shared');
     mkdirSync(join(shared, 'deep/er'), { recursive: true });

@@ -60,6 +60,15 @@ export const EPISODE_MUTATIONS: readonly ProtocolMutation[] = [
       }
     },
   }),
+  mutation('a disk is said to have moved as soon as it is copied', {
+    DeviceRegistry: class extends DeviceRegistry {
+      override moveDevice(number: number, to: number) {
+        const progress = super.moveDevice(number, to);
+        if (typeof progress === 'number' || progress.sizeBytes === 0) return progress;
+        return { ...progress, isDone: progress.copiedBytes === progress.sizeBytes };
+      }
+    },
+  }),
   mutation('loads are passed on as if they were new', {
     LoadBoard: class extends LoadBoard {
       override take(bytesMax: number): Uint8Array {

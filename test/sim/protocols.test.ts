@@ -1,11 +1,13 @@
 import { FAULT_KINDS, type ProtocolSimulationReport, simulateProtocols } from '@drvs/drvmm-core';
-import { describe, expect, it } from '@jest/globals';
+import { describe, expect, it, jest } from '@jest/globals';
 import { PROTOCOL_MUTATIONS, type ProtocolMutation } from './protocol-mutations.js';
+
+jest.setTimeout(300_000);
 
 /** A mutation that this many seeds do not show counts as one that the simulator cannot find. */
 const SEEDS_MAX = 60;
 
-function withMutation(mutation: ProtocolMutation, seed: number): ProtocolSimulationReport {
+function withMutation(mutation: ProtocolMutation, seed: number): Promise<ProtocolSimulationReport> {
   return simulateProtocols({
     nodes: 5,
     seed,
@@ -23,11 +25,11 @@ function withMutation(mutation: ProtocolMutation, seed: number): ProtocolSimulat
 }
 
 describe('the protocols in virtual time', () => {
-  it('keep their promises under all faults', () => {
+  it('keep their promises under all faults', async () => {
     let judged = 0;
     let undecided = 0;
     for (let seed = 1; seed <= 8; seed++) {
-      const report = simulateProtocols({ nodes: 5, seed, events: 15_000, faults: FAULT_KINDS });
+      const report = await simulateProtocols({ nodes: 5, seed, events: 15_000, faults: FAULT_KINDS });
       expect({ seed, violations: report.violations }).toEqual({ seed, violations: [] });
       judged += report.counters.historiesJudged ?? 0;
       undecided += report.counters.historiesUndecided ?? 0;
@@ -36,21 +38,21 @@ describe('the protocols in virtual time', () => {
     expect(undecided).toBeLessThan(judged / 20);
   });
 
-  it('keep them in several groups on one cluster', () => {
-    const report = simulateProtocols({ nodes: 20, seed: 5, events: 40_000, faults: FAULT_KINDS });
+  it('keep them in several groups on one cluster', async () => {
+    const report = await simulateProtocols({ nodes: 20, seed: 5, events: 40_000, faults: FAULT_KINDS });
     expect(report.violations).toEqual([]);
     expect(report.groups).toBe(4);
     expect(report.counters.commits).toBeGreaterThan(100);
   });
 
-  it('do the same again with the same seed, and something else with another', () => {
+  it('do the same again with the same seed, and something else with another', async () => {
     const run = (seed: number) => simulateProtocols({ nodes: 5, seed, events: 8_000, faults: FAULT_KINDS });
-    expect(run(3)).toEqual(run(3));
-    expect(run(4).digest).not.toBe(run(3).digest);
+    expect(await run(3)).toEqual(await run(3));
+    expect((await run(4)).digest).not.toBe((await run(3)).digest);
   });
 
-  it('elect once and lose nobody when nothing fails', () => {
-    const report = simulateProtocols({ nodes: 5, seed: 1, events: 20_000, faults: [] });
+  it('elect once and lose nobody when nothing fails', async () => {
+    const report = await simulateProtocols({ nodes: 5, seed: 1, events: 20_000, faults: [] });
     expect(report.violations).toEqual([]);
     expect(report.counters).toMatchObject({ elections: 1 });
     expect(report.counters.deathsSeen ?? 0).toBe(0);
@@ -60,10 +62,10 @@ describe('the protocols in virtual time', () => {
 
 describe('the simulator finds that', () => {
   for (const mutation of PROTOCOL_MUTATIONS) {
-    it(mutation.name, () => {
+    it(mutation.name, async () => {
       // The seed that showed it last comes first: a change of the protocols may move it, not hide it.
       for (const seed of [mutation.seed, ...Array.from({ length: SEEDS_MAX }, (_, at) => at + 1)]) {
-        if (withMutation(mutation, seed).violations.length > 0) return;
+        if ((await withMutation(mutation, seed)).violations.length > 0) return;
       }
       throw new Error(`none of ${SEEDS_MAX} seeds shows it`);
     });

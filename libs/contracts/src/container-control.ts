@@ -405,6 +405,7 @@ export const ContainerMethods = {
   /**
    * (home) Copies the disk `from` onto `to` (both NODE/NAME) while it is in use; when that is done, and it is asked again, who
    * uses `from` goes on with the bytes at `to`, and `to` has the old ones. It goes on by itself; asked again it says how far it is.
+   * Character devices are exchanged in the same way, without the copy.
    */
   'device.move': {
     params: z.object({ from: z.string().max(200), to: z.string().max(200) }),

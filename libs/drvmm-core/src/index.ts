@@ -24,10 +24,10 @@ export {
 } from './devices/device-protocol.js';
 export {
   DeviceAnnouncement,
+  type DeviceMoveProgress,
   DeviceRegistry,
   type DeviceRegistryHost,
   DevicesHandover,
-  type DiskMoveProgress,
   FIRST_ATTACHED_DEVICE,
 } from './devices/device-registry.js';
 export { DiskBackEnd } from './devices/disk-back-end.js';

@@ -41,7 +41,7 @@ export function performAtHome(
     case 'console.close':
       return home.consoles.close(p(method).console);
     case 'device.move':
-      return storage.vfs.moveDisk(p(method).from, p(method).to);
+      return storage.vfs.moveDevice(p(method).from, p(method).to);
     default:
       return performOnFiles(storage.vfs, method, params, context.body);
   }

@@ -151,7 +151,8 @@ export class InventoryResolver {
     @Changer() actor: Actor,
     @Args('drvm', { type: () => ID }) drvm: string,
     @Args('device', { type: () => ID }) device: string,
-    @Args('to', { type: () => ID, description: 'A free disk, as large at least' }) to: string,
+    @Args('to', { type: () => ID, description: 'A free device of the same kind, as large at least' })
+    to: string,
   ): Promise<DeviceMove> {
     return this.devices.move(actor, drvm, device, to);
   }

@@ -18,7 +18,7 @@ import { InventoryService } from './inventory.service.js';
 import { DeviceChange, DeviceQuery } from './inventory-request.js';
 
 const DeviceDestination = z.strictObject({
-  /** A disk that is free, or given to the same DRVM: its id, or NODE/KEY. */
+  /** A device of the same type that is free, or given to the same DRVM: its id, or NODE/KEY. */
   to: z.string().min(1).max(400),
 });
 const DeviceReference = z.strictObject({
@@ -91,7 +91,7 @@ export class DevicesController {
   @HttpCode(200)
   @Endpoint({
     summary:
-      'Move what is on one of its disks to a disk of another node, while programs use it; ask until it is done',
+      'Move one of its disks or character devices to one of another node, while programs use it; ask until it is done',
     body: DeviceDestination,
     answer: DeviceMoveAnswer,
     problems: ['StateConflict', 'QuotaExceeded'],

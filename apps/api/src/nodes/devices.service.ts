@@ -147,7 +147,7 @@ export class DevicesService {
   }
 
   /**
-   * Copies one of its disks onto one of another node, and lets it go on there; the old one is free then. The copying goes on by
+   * Lets one of its devices go on with one of another node; the old one is free then. A disk is copied first, which goes on by
    * itself: asked again, it says how far it is.
    */
   async move(actor: Actor, drvmReference: string, reference: string, to: string): Promise<DeviceMoveView> {
@@ -163,7 +163,13 @@ export class DevicesService {
         hint: `See \`drvs device list --drvm ${drvm.name}\`.`,
       });
     }
-    const [source, target] = [diskOf(from), diskOf(onto)];
+    const [source, target] = [movableOf(from), movableOf(onto)];
+    if (from.type !== onto.type) {
+      throw new DrvsError('InvalidInput', `${to} is of another type than ${reference}`, {
+        field: 'to',
+        hint: `Choose a device of type ${from.type}.`,
+      });
+    }
     if (target.sizeBytes < source.sizeBytes) {
       throw new DrvsError('InvalidInput', `${to} is smaller than ${reference}`, {
         field: 'to',
@@ -210,13 +216,13 @@ export class DevicesService {
   }
 }
 
-/** The name that programs know it by, below /dev/host. @throws DrvsError InvalidInput when it is no disk */
-function diskOf(row: DeviceRow): { name: string; sizeBytes: number } {
+/** The name that programs know it by, below /dev/host. @throws DrvsError InvalidInput when it cannot move */
+function movableOf(row: DeviceRow): { name: string; sizeBytes: number } {
   const [given] = givenOf(row);
-  if (given?.diskBytes !== undefined)
-    return { name: `${row.node.name}/${given.name}`, sizeBytes: given.diskBytes };
-  throw new DrvsError('InvalidInput', `${row.node.name}/${row.key} cannot be moved: it is no disk`, {
-    hint: 'What a device of another type does is in the device itself. Disks are those of type block.',
+  if (given !== undefined && !given.isFolder)
+    return { name: `${row.node.name}/${given.name}`, sizeBytes: given.diskBytes ?? 0 };
+  throw new DrvsError('InvalidInput', `${row.node.name}/${row.key} cannot be moved`, {
+    hint: 'Only devices of type block or character that are present can.',
   });
 }
 

@@ -80,10 +80,10 @@ export function registerAllocation(program: Command, shell: Shell): void {
 
   drvm
     .command('move-device')
-    .description('move what is on a disk of a DRVM to a disk of another node, while programs use it')
+    .description('move a disk or a character device of a DRVM to one of another node, while programs use it')
     .argument('<drvm>')
     .argument('<device>', 'its id, or NODE/KEY')
-    .argument('<to>', 'the disk that it goes to: free, and as large')
+    .argument('<to>', 'the device that it goes to: free, of the same kind, and as large')
     .action(async (name: string, device: string, to: string) => {
       const client = await shell.client();
       const progress = shell.progress();

@@ -21,7 +21,7 @@ export function registerProtocols(program: Command, shell: Shell): void {
     program.command('sim').description('the cluster in virtual time, with no cluster at hand');
   sim
     .command('protocols')
-    .description('membership, consensus and locks under faults; exit 1 when a promise of theirs is broken')
+    .description('the protocols of the monitor under faults; exit 1 when a promise of theirs is broken')
     .option('--nodes <count>', 'nodes of the cluster, five to each consensus group', '20')
     .option('--seed <number>', 'repeats a run exactly; a new one each time without it')
     .option('--seeds <count>', 'so many runs, with this seed and those that follow it', '1')
@@ -45,7 +45,7 @@ export function registerProtocols(program: Command, shell: Shell): void {
       for (let done = 0; ; ) {
         const seed = first + done;
         const onProgress = (share: number): void => progress.show(`seed ${seed}`, (done + share) / seeds);
-        report = simulateProtocols({ nodes, seed, events, faults, onProgress });
+        report = await simulateProtocols({ nodes, seed, events, faults, onProgress });
         done++;
         progress.show(`seed ${seed}`, done / seeds);
         // The first run that breaks something is the one to look at.

@@ -8,6 +8,7 @@ import {
   DEV_WRITE,
   DEVICE_AFRESH,
   DEVICE_AT_ONCE,
+  DEVICE_KEPT,
   type DeviceReply,
   type DeviceRequest,
 } from './device-protocol.js';
@@ -166,7 +167,8 @@ export class DeviceBackEnd {
   #read(device: Device, asked: DeviceRequest, held: Held): void {
     const { offset, length } = asked;
     const isValid = offset >= device.readAt && offset <= device.readAt + device.kept.length;
-    if (!isValid || !(length >= 1 && length <= MAX_RIDING_BYTES) || !device.isOpen) {
+    const wantsKept = (asked.flags & DEVICE_KEPT) !== 0;
+    if (!isValid || !(wantsKept || (length >= 1 && length <= MAX_RIDING_BYTES)) || !device.isOpen) {
       this.#refuse(asked, EINVAL);
       return;
     }
@@ -174,7 +176,8 @@ export class DeviceBackEnd {
     device.readAt = offset;
     device.reading = held;
     device.retryMs = RETRY_FIRST_MS;
-    this.#proceed(device);
+    if (wantsKept) this.#end(device, DEV_READ, OK, device.kept);
+    else this.#proceed(device);
   }
 
   #write(device: Device, asked: DeviceRequest, held: Held): void {

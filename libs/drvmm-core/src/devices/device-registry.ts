@@ -11,6 +11,7 @@ import {
   DEV_WRITE,
   DEVICE_AFRESH,
   DEVICE_AT_ONCE,
+  DEVICE_KEPT,
   type DeviceReply,
   type DeviceRequest,
 } from './device-protocol.js';
@@ -87,7 +88,7 @@ export interface DeviceRegistryHost {
   changed(number: number): void;
 }
 
-export interface DiskMoveProgress {
+export interface DeviceMoveProgress {
   readonly copiedBytes: number;
   readonly sizeBytes: number;
   readonly isDone: boolean;
@@ -98,6 +99,14 @@ interface DiskMove {
   readonly to: Front;
   readonly copy: DiskCopy;
   piece: Uint8Array;
+}
+
+/** The move of a character device. */
+interface Switch {
+  readonly from: Front;
+  readonly to: Front;
+  /** Calls wait while the old back end tells how far it wrote, and gives up what it has read ahead. */
+  isSettling: boolean;
 }
 
 interface Writing {
@@ -166,6 +175,7 @@ class Front {
 export class DeviceRegistry {
   readonly #fronts = new Map<number, Front>();
   readonly #moves: DiskMove[] = [];
+  readonly #switches: Switch[] = [];
   #nextNumber: number;
   #nextRequest: number;
 
@@ -440,35 +450,88 @@ export class DeviceRegistry {
     return SUSPENDED;
   }
 
-  // ── disks move
+  // ── back ends move
 
   /**
-   * Copies the disk `number` onto the disk `to`, which nobody uses, and then exchanges the two: who has the first one open
-   * goes on, on the other's back end. To be called again to see how far it is; what fails or moves home begins anew.
-   * @returns EINVAL: one of them is no disk, or `to` is smaller; EBUSY: `to` is in use; ENODEV; EIO
+   * Exchanges the back ends of device `number` and of `to`, which nobody uses: who has the first one open goes on, on the
+   * other's back end. A disk is copied first. To be called again until it is done; what fails or moves home begins anew.
+   * @returns EINVAL: they are of different kinds, or `to` is smaller; EBUSY: `to` is in use; ENODEV; EIO
    */
-  moveDisk(number: number, to: number): DiskMoveProgress | number {
+  moveDevice(number: number, to: number): DeviceMoveProgress | number {
     const [source, target] = [this.#fronts.get(number), this.#fronts.get(to)];
     if (source === undefined || target === undefined) return ENODEV;
-    if (source === target || source.transfers === null) return EINVAL;
+    if (source === target || (source.transfers === null) !== (target.transfers === null)) return EINVAL;
     const sizeBytes = source.diskBytes ?? 0;
     if (source.back.name === target.name) return { copiedBytes: sizeBytes, sizeBytes, isDone: true };
+    if (source.transfers === null) {
+      const status = this.#switchOver(source, target);
+      return status === OK ? { copiedBytes: 0, sizeBytes, isDone: false } : status;
+    }
     let move = this.#moves.find((each) => each.from === source && each.to === target);
     if (move === undefined) {
       if ((target.diskBytes ?? -1) < sizeBytes) return EINVAL;
-      if (target.users > 0 || this.#moveOf(source) !== undefined) return EBUSY;
-      if (source.contact !== 'heard' || target.contact !== 'heard') return EIO;
+      const status = this.#reserve(source, target);
+      if (status !== OK) return status;
       move = { from: source, to: target, copy: new DiskCopy(sizeBytes), piece: NOTHING };
       this.#moves.push(move);
-      source.users++;
-      target.users++;
-      target.isExclusive = true;
       this.#copyOn(move);
     } else if (move.copy.stage === 'ready') {
       move.copy.stage = 'settling';
       this.#copyOn(move);
     }
     return { copiedBytes: move.copy.at, sizeBytes, isDone: false };
+  }
+
+  /** The move is a user of both, and the only one of `to`. @returns OK, EBUSY or EIO */
+  #reserve(from: Front, to: Front): number {
+    if (to.users > 0 || (this.#moveOf(from) ?? this.#switchOf(from)) !== undefined) return EBUSY;
+    if (from.contact !== 'heard' || to.contact !== 'heard') return EIO;
+    from.users++;
+    to.users++;
+    to.isExclusive = true;
+    return OK;
+  }
+
+  /** The first call opens the new device; a later one, when that is open, settles with the old. @returns a status */
+  #switchOver(from: Front, to: Front): number {
+    const begun = this.#switches.find((each) => each.from === from && each.to === to);
+    if (begun === undefined) {
+      const status = this.#reserve(from, to);
+      if (status !== OK) return status;
+      this.#switches.push({ from, to, isSettling: false });
+      this.#open(to);
+    } else if (to.link === 'closed' || (begun.isSettling && from.link === 'closed')) {
+      this.#endSwitch(begun);
+      return EIO;
+    } else if (to.link === 'open' && !begun.isSettling) {
+      begun.isSettling = true;
+      this.#reopen(from);
+    }
+    return OK;
+  }
+
+  #switchOf(front: Front): Switch | undefined {
+    return this.#switches.find(({ from, to }) => from === front || to === front);
+  }
+
+  #exchange(settled: Switch, readAhead: Uint8Array): void {
+    const { from, to } = settled;
+    [from.back, to.back] = [to.back, from.back];
+    from.buffer = Buffer.concat([from.buffer, readAhead]);
+    from.fetchAt = to.fetchAt;
+    from.writeAt = to.writeAt;
+    from.link = 'open';
+    settled.isSettling = false;
+    this.#endSwitch(settled);
+  }
+
+  #endSwitch(ended: Switch): void {
+    const { from, to } = ended;
+    this.#switches.splice(this.#switches.indexOf(ended), 1);
+    if (ended.isSettling) this.#reopen(from);
+    this.closed(to.number);
+    this.closed(from.number);
+    this.host.changed(from.number);
   }
 
   #moveOf(front: Front): DiskMove | undefined {
@@ -536,10 +599,14 @@ export class DeviceRegistry {
   #giveUpMove(front: Front): void {
     const move = this.#moveOf(front);
     if (move !== undefined) this.#endMove(move);
+    const begun = this.#switchOf(front);
+    if (begun !== undefined) this.#endSwitch(begun);
   }
 
   #endMove(move: DiskMove): void {
     this.#moves.splice(this.#moves.indexOf(move), 1);
+    // Else the next move would take the answer to a write of this one for that to a later write of the same place.
+    move.to.transfers?.clear();
     for (const { number, transfers } of [move.from, move.to]) {
       transfers?.gone(COPIER);
       this.closed(number);
@@ -589,6 +656,10 @@ export class DeviceRegistry {
       else front.writing = null;
     }
     front.writeAt = writeAt;
+    if (this.#switchOf(front)?.isSettling) {
+      front.link = 'opening';
+      front.fetching = this.#ask(front, DEV_READ, { flags: DEVICE_KEPT, offset: front.fetchAt });
+    }
     this.#tell(front, null);
     // Whoever asked for it is gone.
     if (front.users === 0) this.#release(front);
@@ -596,6 +667,12 @@ export class DeviceRegistry {
 
   #hasFetched(front: Front, { status }: DeviceReply, data: Uint8Array): void {
     front.fetching = 0;
+    const begun = this.#switchOf(front);
+    if (begun?.isSettling) {
+      if (status === OK) this.#exchange(begun, data);
+      else this.#endSwitch(begun);
+      return;
+    }
     if (status === OK && data.length > 0) {
       front.buffer = data.slice();
       front.fetchAt = (front.fetchAt ?? 0) + data.length;
@@ -629,6 +706,13 @@ export class DeviceRegistry {
     if (front.link !== 'closed' || front.contact !== 'heard') return;
     front.link = 'opening';
     front.opening = this.#ask(front, DEV_OPEN, { flags: front.fetchAt === null ? DEVICE_AFRESH : 0 });
+  }
+
+  /** As a home that takes over does: the back end drops the requests that it holds, and says how far it came. */
+  #reopen(front: Front): void {
+    front.link = 'closed';
+    front.fetching = 0;
+    this.#open(front);
   }
 
   /** Nobody uses it any more. */

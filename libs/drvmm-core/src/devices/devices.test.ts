@@ -151,6 +151,19 @@ describe('an attached device', () => {
     expect(world.open()).toBe(OK);
   });
 
+  it('stays where it is when the device that it is to move to cannot be opened', () => {
+    const world = new World();
+    world.open();
+    world.line.failure = ENXIO;
+    world.moveBackEnd();
+    expect(world.registry.moveDevice(16, 17)).toMatchObject({ isDone: false });
+    expect(world.registry.open(17, false)).toBe(EBUSY);
+    world.run();
+    expect(world.registry.moveDevice(16, 17)).toBe(EIO);
+    world.line.failure = OK;
+    expect(world.settle(() => world.registry.write(16, 100, Buffer.from('abc')))).toBe(3);
+  });
+
   it('refuses what no registry asks', () => {
     const world = new World();
     const ask = (kind: number, offset: number, length: number): void =>

@@ -68,6 +68,10 @@ export class DiskTransfers {
     for (const transfer of this.#byCaller.values()) transfer.outcome ??= status;
   }
 
+  clear(): void {
+    this.#byCaller.clear();
+  }
+
   gone(caller: number): void {
     this.#byCaller.delete(caller);
   }

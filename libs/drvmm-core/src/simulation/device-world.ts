@@ -8,6 +8,7 @@ import { SeededRandom } from './seeded-random.js';
 const FAULTY_STEPS = 600;
 const CALM_STEPS = 300;
 const DRAIN_STEPS = 10_000;
+const SPARE = { id: 100, name: 'node2/spare' };
 const WRITE_BYTES = 3;
 const INDEX = 2;
 const LIFE = 'first';
@@ -36,6 +37,7 @@ export class DeviceWorld {
   life = LIFE;
   isLinked = true;
   device = 1;
+  #spare: 'none' | 'plugged' | 'in use' = 'none';
   /** What the host is doing, and timers. */
   host: Work[] = [];
   toBack: Work[] = [];
@@ -105,7 +107,31 @@ export class DeviceWorld {
     if (this.isLinked) queue.push(work);
   }
 
-  announce(devices = [{ id: this.device, name: 'node2/line' }]): void {
+  get #devices(): { id: number; name: string }[] {
+    const first = { id: this.device, name: 'node2/line' };
+    return { none: [first], plugged: [first, SPARE], 'in use': [SPARE] }[this.#spare];
+  }
+
+  get hasMoved(): boolean {
+    return this.#spare === 'in use';
+  }
+
+  /** One request to move the back end to a second port of the same line. When that is done, the first is taken away. */
+  moveBackEnd(): void {
+    if (this.hasMoved) return;
+    if (this.#spare === 'none') {
+      this.backEnd.plug(SPARE.id, '/dev/spare');
+      this.#spare = 'plugged';
+    }
+    const progress = this.registry.moveDevice(this.number, this.number + 1);
+    if (typeof progress !== 'number' && progress.isDone) {
+      this.backEnd.unplug(this.device);
+      this.#spare = 'in use';
+    }
+    this.announce();
+  }
+
+  announce(devices = this.#devices): void {
     if (this.isLinked) this.registry.announce(INDEX, { life: this.life, devices });
   }
 
@@ -206,7 +232,7 @@ class Users {
   }
 }
 
-/** No byte of a character device is lost or doubled while home moves, the link breaks and the device fills up. */
+/** No byte of a character device is lost or doubled while home and the back end move, the link breaks and the device fills up. */
 export const deviceEpisode: Episode = (seed, faults, cores) => {
   const random = new SeededRandom(seed);
   const world = new DeviceWorld(cores);
@@ -223,6 +249,7 @@ export const deviceEpisode: Episode = (seed, faults, cores) => {
       world.announce();
     } else if (!world.isLinked && random.isLucky(0.2)) world.link();
     else if (faults.includes('partition') && random.isLucky(0.02)) world.unlink();
+    else if (i > FAULTY_STEPS / 2 && random.isLucky(0.15)) world.moveBackEnd();
     else world.step(random.below(6));
     users.turn();
   }
@@ -231,9 +258,11 @@ export const deviceEpisode: Episode = (seed, faults, cores) => {
   const writtenBefore = users.bytesWritten;
   for (let i = 0; i < CALM_STEPS || users.bytesRead !== said; i++) {
     if (i === DRAIN_STEPS) throw new Error(`${users.bytesRead} of ${said} bytes were read`);
+    world.moveBackEnd();
     world.step(random.below(6));
     users.turn();
   }
+  if (!world.hasMoved) throw new Error('the move of the back end never ends');
   if (users.bytesWritten === writtenBefore) throw new Error('writers wait for ever');
   return { bytesRead: said, bytesWritten: users.bytesWritten, homeMoves };
 };

@@ -27,3 +27,6 @@ export type Episode = (
   faults: readonly FaultKind[],
   cores?: EpisodeCores,
 ) => Record<string, number>;
+
+/** For code that uses promises. They settle between two steps, so a seed still repeats the run. */
+export type AsyncEpisode = (...args: Parameters<Episode>) => Promise<ReturnType<Episode>>;

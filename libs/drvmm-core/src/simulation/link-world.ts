@@ -8,7 +8,7 @@ import { SeededRandom } from './seeded-random.js';
 
 const FAULTY_STEPS = 2_500;
 const CALM_STEPS = 400;
-const DRAIN_STEPS = 20_000;
+const DRAIN_STEPS = 100_000;
 /** A slice with its headers: by so much a write may exceed the room that there was. */
 const LONGEST_FRAME_BYTES = SLICE_BYTES + 64;
 export const LOST_AFTER_MS = 6_000;
@@ -51,19 +51,19 @@ class End {
   /** Lifts the limit, or sets one that is near what this end sends on average. */
   changeRate(): void {
     const { random } = this.world;
-    this.#bytesPerMs = random() < 0.4 ? 0 : 30 + random() * 300;
+    this.#bytesPerMs = random() < 0.4 ? 0 : 10 + random() * 100;
     this.#paidAtMs = 0;
     this.gate.setRate(this.#bytesPerMs * 1_000);
   }
 
-  /** By virtual scheduling (ITU-T I.371), independently of the bucket. What keeps the link alive counts, but need not wait. */
+  /** By virtual scheduling (ITU-T I.371), independently of the bucket. What keeps the link alive need not wait, and is left out. */
   #auditRate(bytes: Buffer): void {
-    if (this.#bytesPerMs === 0) return;
+    const kind = bytes[1]! & 15;
+    if (this.#bytesPerMs === 0 || (kind !== LinkKind.Ipc && kind !== LinkKind.Control)) return;
     const { now } = this.world;
     this.#paidAtMs = Math.max(this.#paidAtMs, now) + bytes.length / this.#bytesPerMs;
     const excess = (this.#paidAtMs - now - BURST_MS) * this.#bytesPerMs;
-    const mustWait = bytes[1] === LinkKind.Ipc || bytes[1] === LinkKind.Control;
-    if (mustWait && excess > LONGEST_FRAME_BYTES)
+    if (excess > Math.min(bytes.length, LONGEST_FRAME_BYTES))
       throw new Error(`${Math.round(excess)} bytes more than the rate allows`);
   }
 

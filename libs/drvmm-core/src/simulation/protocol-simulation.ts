@@ -1,6 +1,7 @@
 import { DEFAULT_SWIM_TIMING, type SwimTiming } from '../membership/swim.js';
 import { deviceEpisode } from './device-world.js';
-import { EPISODE_CORES, type Episode, type EpisodeCores } from './episode.js';
+import { diskEpisode } from './disk-world.js';
+import { type AsyncEpisode, EPISODE_CORES, type Episode, type EpisodeCores } from './episode.js';
 import { type FaultKind, networkUnder } from './faults.js';
 import {
   type GroupParts,
@@ -64,17 +65,18 @@ const HEAL_CHECK_MS = 500;
 const IPC_EPISODE_EVERY_EVENTS = 50_000;
 const IPC_EPISODE_STEPS = 700;
 const EPISODES_EVERY_EVENTS = 100_000;
-const EPISODES: readonly { name: string; play: Episode; times: number }[] = [
+const EPISODES: readonly { name: string; play: Episode | AsyncEpisode; times: number }[] = [
   { name: 'transport', play: linkEpisode, times: 1 },
   { name: 'migration', play: migrationEpisode, times: 8 },
   { name: 'devices', play: deviceEpisode, times: 2 },
+  { name: 'disks', play: diskEpisode, times: 1 },
   { name: 'sensing', play: sensingEpisode, times: 1 },
 ];
 /** Clocks jump in every third group; the others are held to their leases. */
 const JUMPY_GROUP_EVERY = 3;
 const JUDGE_EVERY_EVENTS = 200_000;
 
-export function simulateProtocols(options: ProtocolSimulationOptions): ProtocolSimulationReport {
+export function simulateProtocols(options: ProtocolSimulationOptions): Promise<ProtocolSimulationReport> {
   return new ProtocolSimulation(options).run();
 }
 
@@ -105,7 +107,7 @@ class ProtocolSimulation {
     }
   }
 
-  run(): ProtocolSimulationReport {
+  async run(): Promise<ProtocolSimulationReport> {
     const world = this.#world;
     const { events, onProgress } = this.#options;
     this.#setNetwork();
@@ -123,7 +125,7 @@ class ProtocolSimulation {
     for (let at = 0; at < events && world.violations.length === 0; at += IPC_EPISODE_EVERY_EVENTS)
       this.#runIpcEpisode(this.#options.seed + at);
     for (let at = 0; at < events && world.violations.length === 0; at += EPISODES_EVERY_EVENTS)
-      this.#runEpisodes();
+      await this.#runEpisodes();
     const { seed, nodes, faults } = this.#options;
     const commits = this.#groups.reduce((sum, { audit }) => sum + audit.commits, 0);
     return {
@@ -151,14 +153,14 @@ class ProtocolSimulation {
     for (const [name, count] of Object.entries(ipc.counts)) world.count(`ipc.${name}`, count);
   }
 
-  #runEpisodes(): void {
+  async #runEpisodes(): Promise<void> {
     const world = this.#world;
     const cores = { ...EPISODE_CORES, ...this.#options.cores };
     for (const { name, play, times } of EPISODES) {
       for (let i = 0; i < times; i++) {
         const seed = world.random.u32();
         try {
-          const counts = play(seed, this.#options.faults, cores);
+          const counts = await play(seed, this.#options.faults, cores);
           for (const [what, count] of Object.entries(counts)) world.count(`${name}.${what}`, count);
         } catch (error) {
           world.violation(`${name}, episode ${seed}: ${(error as Error).message}`);

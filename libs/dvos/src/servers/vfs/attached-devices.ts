@@ -3,9 +3,9 @@ import {
   DEV_ANNOUNCE,
   DEV_REPLY,
   DeviceAnnouncement,
+  type DeviceMoveProgress,
   DeviceRegistry,
   type DevicesHandover,
-  type DiskMoveProgress,
   type DiskRequest,
   EAGAIN,
   type Endpoint,
@@ -151,9 +151,9 @@ export class AttachedDevices {
     return outcome;
   }
 
-  /** See `DeviceRegistry.moveDisk`. */
-  moveDisk(device: number, to: number): DiskMoveProgress | number {
-    return this.#registry.moveDisk(device, to);
+  /** See `DeviceRegistry.moveDevice`. */
+  moveDevice(device: number, to: number): DeviceMoveProgress | number {
+    return this.#registry.moveDevice(device, to);
   }
 
   /** @returns bytes that can be read at once, or SUSPENDED when there are none yet. */

@@ -1,5 +1,5 @@
 import { DrvsError, type FileStat } from '@drvs/contracts';
-import { type DiskMoveProgress, type Endpoint, type Message, statusName } from '@drvs/drvmm-core';
+import { type DeviceMoveProgress, type Endpoint, type Message, statusName } from '@drvs/drvmm-core';
 import {
   FILE_BLOCK_DEVICE,
   FILE_CHARACTER_DEVICE,
@@ -309,30 +309,34 @@ export class VfsControl {
   }
 
   /**
-   * Copies a disk onto another one while it is in use, and exchanges them in the end.
+   * Exchanges a device for another one while it is in use; a disk is copied first.
    * @param from NODE/NAME, as `to`. @throws DrvsError
    */
-  moveDisk(from: string, to: string): DiskMoveProgress {
+  moveDevice(from: string, to: string): DeviceMoveProgress {
     const numberOf = (name: string): number => this.#existing(`${ATTACHED_DIRECTORY}/${name}`).device;
-    const progress = this.#vfs.attached.moveDisk(numberOf(from), numberOf(to));
+    const progress = this.#vfs.attached.moveDevice(numberOf(from), numberOf(to));
     if (typeof progress !== 'number') return progress;
     if (progress === EINVAL) {
       throw new DrvsError('InvalidInput', `${from} cannot be moved to ${to}`, {
-        hint: 'Both must be disks, and the second one as large as the first. What a character device or a FIFO does is in the device itself.',
+        hint: 'Both must be character devices or FIFOs; or disks, the second one as large as the first.',
       });
     }
     if (progress === EBUSY) {
       throw new DrvsError(
         'StateConflict',
-        `${to} is in use, or a disk is being moved from or to one of the two`,
+        `${to} is in use, or a device is being moved from or to one of the two`,
         {
-          hint: 'Close it in the programs of the DRVM, or choose another disk.',
+          hint: 'Close it in the programs of the DRVM, or choose another device.',
         },
       );
     }
-    throw new DrvsError('NodeUnreachable', `the node of ${from} or that of ${to} does not answer`, {
-      hint: 'Try again when both are up.',
-    });
+    throw new DrvsError(
+      'NodeUnreachable',
+      `the node of ${from} or that of ${to} does not answer, or cannot open its device`,
+      {
+        hint: 'Try again when both are up.',
+      },
+    );
   }
 
   // --- the disk ---
