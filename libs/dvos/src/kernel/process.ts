@@ -79,6 +79,8 @@ export interface ProcessHost {
    * @returns what rides with it, valid until the next call; null: home is to be asked
    */
   answerHere(process: GuestProcess, server: Endpoint, data: Uint8Array): Uint8Array | null;
+  /** What the container may give to guests. */
+  readonly memoryLimitBytes: number;
   /** Takes memory out of what the container may give to guests. @returns false when there is not so much. */
   reserve(bytes: number, terms?: ProcessTerms): boolean;
   release(bytes: number): void;

@@ -42,7 +42,7 @@ export class Scheduler {
   #vcpuMs = 0;
 
   constructor(
-    host: Pick<ProcessHost, 'processor' | 'reserve' | 'release'>,
+    host: Pick<ProcessHost, 'processor' | 'memoryLimitBytes' | 'reserve' | 'release'>,
     /** The process's turn has ended it. */
     private readonly onEnded: (process: GuestProcess) => void,
     private readonly liveMost = LIVE_MACHINES_MOST,

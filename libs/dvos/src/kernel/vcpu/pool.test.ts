@@ -147,8 +147,8 @@ describe('a container with several vCPUs', () => {
     expect(machine.kernel.memoryBytes).toBe(0);
   });
 
-  test('goes on without threads where there is no memory for them', async () => {
-    const machine = makeMachine(8);
+  test('goes on without threads where they would take much of the programs’ memory', async () => {
+    const machine = makeMachine(40);
     machine.kernel.scheduler.cpuMilli = 2000;
     for (const pid of [1, 2]) await start(machine, program(), pid);
     await until(() => cpuMsOf(machine, 2) > 30);

@@ -7,7 +7,9 @@ import { THREAD_BYTES, VcpuThread } from './thread.js';
 const TURN_MS = 8;
 /** With Node's own threads, within the 256 that a container may have. */
 const THREADS_MOST = 192;
-/** Their machines are never put away, so they must be few among those that may be live. */
+/** Of the guests' memory: in a small DRVM with many vCPUs, threads must not crowd out the programs. */
+const THREADS_PART_MOST = 0.35;
+/** Processes on vCPUs. Their machines are never put away, so they must be few among those that may be live. */
 const MEMBERS_MOST = 2048;
 /** Sharing a memory copies it once. A process is worth that when it has computed for so long, or before it grows larger than this. */
 const SHARE_AFTER_MS = 10;
@@ -57,7 +59,7 @@ export class VcpuPool {
   #hasFailed = false;
 
   constructor(
-    private readonly memory: Pick<ProcessHost, 'reserve' | 'release'>,
+    private readonly memory: Pick<ProcessHost, 'memoryLimitBytes' | 'reserve' | 'release'>,
     private readonly events: PoolEvents,
   ) {}
 
@@ -190,7 +192,8 @@ export class VcpuPool {
   /** Starts a thread if there are fewer than `wanted`, and may be more. */
   #grow(wanted: number): void {
     if (this.#hasFailed || this.#threads.size >= Math.min(wanted, this.#limit)) return;
-    if (!this.memory.reserve(THREAD_BYTES)) return;
+    const fits = (this.#threads.size + 1) * THREAD_BYTES <= THREADS_PART_MOST * this.memory.memoryLimitBytes;
+    if (!fits || !this.memory.reserve(THREAD_BYTES)) return;
     let vcpu = 0;
     while (this.#threads.has(vcpu)) vcpu++;
     this.#sweeper ??= setInterval(() => this.#sweep(), REST_MS).unref();
