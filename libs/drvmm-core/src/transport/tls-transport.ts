@@ -46,6 +46,17 @@ export function containerName(drvmId: string, index: number): string {
 const unixSocketName = (drvmId: string, index: number, port: number): string =>
   `\0${containerName(drvmId, index)}:${port}`;
 
+/** A full TLS record. */
+const BULK_CHUNK_BYTES = 16_384;
+
+/**
+ * An accepted socket cannot read into a buffer of ours, and allocates one for each chunk. Left to the collector, those of a bulk
+ * transfer would each be fresh memory, and make V8 collect all its garbage again and again.
+ */
+function free({ buffer, length }: Buffer): void {
+  if (length === BULK_CHUNK_BYTES && buffer.byteLength === length) (buffer as ArrayBuffer).transfer(0);
+}
+
 /** One peer: its session, the present connection, and (if this side dials) its address. */
 class Peer {
   socket: TLSSocket | null = null;
@@ -441,7 +452,9 @@ class TlsTransport implements Transport {
     peer.generation = generation;
     peer.isRenewing = false;
     // (Of a connection that was dialled from here nothing comes this way: #connect.)
-    socket.on('data', (chunk: Buffer) => this.#received(peer, socket, chunk));
+    socket.on('data', (chunk: Buffer) => {
+      if (this.#received(peer, socket, chunk)) free(chunk);
+    });
     socket.on('drain', () => {
       if (peer.socket === socket) peer.session.writable();
     });

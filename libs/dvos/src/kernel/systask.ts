@@ -374,7 +374,11 @@ export class Systask {
       const sending = new Sending(target, id, signal, this.#wayTo(target));
       const outline = this.#kernel.outline(endpoint);
       const isPostCopy = outline !== null && mode === 'post-copy';
-      if (isPostCopy) await sending.expectRecordFirst(outline);
+      if (outline !== null && mode !== 'pre-copy') {
+        // The target makes room and a machine while the process still runs.
+        sending.expect(outline, isPostCopy ? 'systask.postCopy' : 'systask.expect');
+        await sending.settled();
+      }
       const rounds =
         outline !== null && mode === 'pre-copy' ? await this.#preCopy(outline, sending, departure) : 0;
       await this.#freeze(endpoint, signal);
@@ -488,11 +492,6 @@ class Sending {
       },
       () => undefined,
     );
-  }
-
-  async expectRecordFirst(outline: ProcessOutline): Promise<void> {
-    this.expect(outline, 'systask.postCopy');
-    await this.settled();
   }
 
   /** Sends each part of the memory once: the one that the process waits for, then those behind it, which it may want next. */
