@@ -1,5 +1,6 @@
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
 import { Drvm } from './drvm.js';
+import { assemble } from './programs.js';
 
 /** Two people, and a group that both are in. */
 const PEOPLE = 'groupadd -g 50 lab; useradd -G lab ana; useradd -G lab luis';
@@ -41,6 +42,26 @@ describe('the users of a DRVM over two nodes', () => {
     await drvm.until(async () => (await drvm.call('process.list', {})).length === 0);
     expect(await as('eva', nested)).toBe('one\ntwo');
     await run('rm /etc/limits.conf; userdel -r eva');
+  });
+
+  test('have a sum of memory on each node, which neither another session nor a migration gets around', async () => {
+    await drvm.upload(
+      '/bin/large',
+      assemble(`(module (import "dvos" "pause" (func $pause (result i32)))
+        (memory (export "memory") 320) (func (export "_start") (drop (call $pause))))`),
+    );
+    await run(`echo 'ana - memory 32768' > /etc/limits.conf`);
+    const large = async () =>
+      (await drvm.call('process.list', {})).filter(({ memoryBytes }) => memoryBytes >= 320 * 65_536);
+    await as('ana', 'on node1 large & on node2 large &');
+    await drvm.until(async () => (await large()).length === 2);
+    expect(await as('ana', 'on node2 large')).toMatch(/Resource temporarily unavailable/);
+    const { pid } = (await large()).find(({ node }) => node === 'node1')!;
+    await expect(drvm.call('process.migrate', { pid, to: 'node2', requestKey: 'quota' })).rejects.toThrow(
+      /its user may have 32 MiB/,
+    );
+    await run('rm /etc/limits.conf; pkill -u ana');
+    await drvm.until(async () => (await drvm.call('process.list', {})).length === 0);
   });
 
   test('are refused the files of others, and given those of their groups', async () => {

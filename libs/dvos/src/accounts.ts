@@ -6,7 +6,7 @@ import { type Credentials, GROUPS_MOST, ROOT_UID } from './credentials.js';
 import type { ProcessTerms } from './process-terms.js';
 import type { VfsControl } from './servers/vfs/control.js';
 import { readSettings } from './settings-file.js';
-import { limitsAtLogin } from './user-limits.js';
+import { limitsAtLogin, quotaAtLogin } from './user-limits.js';
 
 const PASSWD = '/etc/passwd';
 const GROUP = '/etc/group';
@@ -61,14 +61,14 @@ export class Accounts {
   }
 
   /** The limits of a process that becomes this user's. Root has only those that name it. */
-  limitsOf(
-    name: string,
-    { uid, gid, groups }: Credentials,
-    present: ProcessTerms['limits'],
-  ): ProcessTerms['limits'] {
+  termsOf(name: string, { uid, gid, groups }: Credentials, present: ProcessTerms): ProcessTerms {
     const own = this.#lines(GROUP).filter(([, , each]) => [gid, ...groups].includes(Number(each)));
     const shared = uid === ROOT_UID ? [] : ['*', ...own.map(([group]) => `@${group}`)];
-    return limitsAtLogin(readSettings(this.#vfs, LIMITS), [...shared, name], present);
+    const text = readSettings(this.#vfs, LIMITS);
+    const domains = [...shared, name];
+    const bytes = quotaAtLogin(text, domains);
+    const quota = bytes === null ? present.quota : { uid, bytes };
+    return { ...present, limits: limitsAtLogin(text, domains, present.limits), quota };
   }
 
   /** Who is not root changes only the own password, and has to know the former one. @returns OK, ENOENT, EPERM or EACCES */

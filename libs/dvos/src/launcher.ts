@@ -12,6 +12,8 @@ import type { ProcessEntry, ProcessTable } from './servers/pm/table.js';
 import { type PlacementCandidate, placeChild, placeProcess } from './servers/sched/placement.js';
 import type { ProgramFile } from './servers/vfs/program-file.js';
 
+/** What a kernel charges for an ordinary process beyond its linear memory, at most (kernel/footprint.ts). */
+const OVERHEAD_BYTES = 256 * 1024;
 /** A node that does not tell its counters within this gets no new process. */
 const COUNTERS_TIMEOUT_MS = 2_000;
 /** Sending a program of 64 MiB over a slow link, and compiling it. */
@@ -125,7 +127,7 @@ export class Launcher {
         .filter(
           (entry) => entry !== parent && (states.get(entry.endpoint) ?? 'running') === 'running',
         ).length;
-      const memoryLimitBytes = counters.memoryLimitBytes + reserveOf(terms);
+      const memoryLimitBytes = counters.memoryLimitBytes + reserveOf(terms) - OVERHEAD_BYTES;
       return { index: node.index, name: node.name, load, ...counters, memoryLimitBytes };
     });
     const index =

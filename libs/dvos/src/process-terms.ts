@@ -15,6 +15,8 @@ export const ProcessTerms = z.object({
   nodes: z.array(z.int()).nullable(),
   /** Seconds of CPU, bytes of its memory, open files, and processes: of its user, or for root those of its `origin`. */
   limits: z.object({ cpu: Limit, memory: Limit, files: Limit, processes: Limit }),
+  /** The memory that all processes with this `uid` here may have together on each node. */
+  quota: z.object({ uid: z.int(), bytes: z.number() }).optional(),
   /** It belongs to a console that was opened when memory had run out, and may use RESERVE_BYTES. */
   hasReserve: z.boolean().optional(),
 });

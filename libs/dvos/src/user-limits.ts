@@ -20,11 +20,7 @@ export function limitsAtLogin(
   domains: readonly string[],
   present: ProcessTerms['limits'],
 ): ProcessTerms['limits'] {
-  const lines = text
-    .split('\n')
-    .map((line) => LINE.exec(line))
-    .filter((line) => line !== null);
-  const own = domains.flatMap((domain) => lines.filter((line) => line[1] === domain));
+  const own = linesFor(text, domains);
   const limits = { ...present };
   for (const [item, { name, unit }] of ITEMS) {
     const wanted = (kind: keyof Limit): number | null => {
@@ -36,6 +32,20 @@ export function limitsAtLogin(
     limits[name] = { soft: lesser(wanted('soft'), hard), hard };
   }
   return limits;
+}
+
+/** The bytes that all processes of the user may have on a node, by the item `memory` (KiB), soft or hard; null: no limit. */
+export function quotaAtLogin(text: string, domains: readonly string[]): number | null {
+  const value = linesFor(text, domains).findLast((line) => line[3] === 'memory')?.[4] ?? 'unlimited';
+  return value === 'unlimited' ? null : Number(value) * 1024;
+}
+
+function linesFor(text: string, domains: readonly string[]): RegExpExecArray[] {
+  const lines = text
+    .split('\n')
+    .map((line) => LINE.exec(line))
+    .filter((line) => line !== null);
+  return domains.flatMap((domain) => lines.filter((line) => line[1] === domain));
 }
 
 const lesser = (a: number | null, b: number | null): number | null =>

@@ -645,6 +645,10 @@ export class IpcKernel {
     this.#grants.revokeAll(owner);
   }
 
+  grantCountOf(owner: Endpoint): number {
+    return this.#table.find(owner)?.grants.size ?? 0;
+  }
+
   /** Several copies as one (MINIX vsafecopy): `done` gets OK, or the first failure once all that were begun have ended. */
   vsafecopy(by: Endpoint, vector: readonly CopyElement[], done: CopyDone): number {
     return this.#parts.copies.copyVector(by, vector, done);

@@ -1,9 +1,11 @@
 import {
   EFAULT,
   EINVAL,
+  ENOMEM,
   type Endpoint,
   GRANT_READ,
   GRANT_WRITE,
+  MAX_RIDING_BYTES,
   MESSAGE_BYTES,
   OK,
   SUSPENDED,
@@ -110,10 +112,17 @@ export function dvosCalls(node: NodeView): SystemCalls {
       if (!inMemory(process, at, size)) return EFAULT;
       if (access === 0 || (access & ~(GRANT_READ | GRANT_WRITE)) !== 0) return EINVAL;
       const memory = process.grantMemory(process.endpoint, at, size);
-      return process.host.ipc.grantDirect(process.endpoint, to as Endpoint, memory, access);
+      const id = process.host.ipc.grantDirect(process.endpoint, to as Endpoint, memory, access);
+      if (id < 0 || process.recharge()) return id;
+      process.host.ipc.revoke(process.endpoint, id);
+      return ENOMEM;
     },
 
-    revoke: (process, id) => process.host.ipc.revoke(process.endpoint, id),
+    revoke(process, id) {
+      const status = process.host.ipc.revoke(process.endpoint, id);
+      process.recharge();
+      return status;
+    },
 
     safecopyfrom(process, granter, id, offset, pointer, length) {
       const at = pointer >>> 0;
@@ -121,6 +130,7 @@ export function dvosCalls(node: NodeView): SystemCalls {
       if (process.step === 0) {
         if (!inMemory(process, at, size)) return EFAULT;
         process.step = 1;
+        if (size > MAX_RIDING_BYTES && !process.host.memory.hasRoom(process.terms, size)) return ENOMEM;
         // Into bytes of its own: the process's memory may be elsewhere when the answer comes.
         const copy = new Uint8Array(size);
         const status = process.host.ipc.safecopyFrom(
@@ -131,10 +141,13 @@ export function dvosCalls(node: NodeView): SystemCalls {
           copy,
           (ended) => process.onComplete(process.endpoint, ended, process.message, copy),
         );
-        if (process.settle(status) === SUSPENDED) return SUSPENDED;
+        process.settle(status);
+        // Also while it waits: so it is charged.
         process.reply = copy;
+        if (status === SUSPENDED) return SUSPENDED;
       }
       if (process.outcome === OK) process.bytes().set(process.replyData(), at);
+      process.reply = null;
       return process.outcome;
     },
 

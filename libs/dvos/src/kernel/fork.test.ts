@@ -85,7 +85,8 @@ describe('fork', () => {
           (loop $again (br_if $again (i32.ge_s (call $fork) (i32.const 0))))
           (drop (call $sleep (i32.const 50)))))`,
     );
-    for (let pid = 1; pid <= 32; pid++) expect((await machine.ended(pid)).exitCode).toBe(0);
+    // Each has a page of 64 KiB, and 20 KiB beside it.
+    for (let pid = 1; pid <= 24; pid++) expect((await machine.ended(pid)).exitCode).toBe(0);
     expect(machine.kernel.memoryBytes).toBe(0);
     expect(machine.kernel.size).toBe(0);
   });

@@ -38,7 +38,7 @@ export function interruptedOf(process: GuestProcess): Interrupted {
     hasResult,
     result,
     mask: process.signals.mask,
-    stack: process.savedStack.subarray(0, process.savedStackBytes),
+    stack: new Uint8Array(process.savedStack.subarray(0, process.savedStackBytes)),
     scratch: [...process.scratch],
     message: [...process.message.words],
     reply: new Uint8Array(process.replyData()),

@@ -15,6 +15,7 @@ import { endingOfSignal } from './ending.js';
 import { resume } from './interrupted.js';
 import type { GuestProcess } from './process.js';
 import { SIGSEGV } from './signals.js';
+import { STACK_BYTES_MOST } from './stack-slot.js';
 
 /** Five i32: of the stack all bytes, and those that follow here; the C program's stack pointer; the depth of signal handlers; a mark. */
 const HEADER_BYTES = 20;
@@ -56,6 +57,8 @@ function jump(process: GuestProcess, at: number): boolean {
   const [length, keptLength, stackPointer, depth] = [word(0), word(1), word(2), word(3)];
   const outside = length - keptLength;
   if (word(4) !== MARK || outside < 0 || !isInside(process, at + HEADER_BYTES, keptLength)) return false;
+  // The program may have written anything there.
+  if (length > STACK_BYTES_MOST || keptLength < 0 || depth < 0) return false;
   const kept = process.bytes().slice(at + HEADER_BYTES, at + HEADER_BYTES + keptLength);
   while (process.interrupted.length > depth) resume(process, process.interrupted.pop()!);
   const { savedStack, savedStackBytes } = process;

@@ -76,9 +76,9 @@ describe('kernel', () => {
     expect(machine.complaints).toEqual([]);
     await start(machine, hog, 3);
     await machine.ended(3);
-    expect(machine.lines).toEqual(['16', '256']);
+    expect(machine.lines).toEqual(['16', '255']);
     expect(machine.complaints).toEqual([
-      '3 asks for 17 MiB of memory, and the DRVM has no more on this node',
+      '3 asks for 16 MiB of memory, and the DRVM has no more on this node',
     ]);
   });
 
@@ -222,7 +222,7 @@ describe('kernel', () => {
     const machine = makeMachine(1);
     await expect(
       start(machine, `(module (memory (export "memory") 32) (func (export "_start")))`),
-    ).rejects.toThrow(/needs 2 MiB; the DRVM has 1 MiB/);
+    ).rejects.toThrow(/needs 3 MiB; the DRVM has 1 MiB/);
   });
 
   test('SIGSTOP halts, SIGCONT lets go on, SIGTERM ends', async () => {

@@ -12,9 +12,10 @@ import {
 import type { GuestStreams } from '../inet/guest-streams.js';
 import { PAGE_BYTES } from '../loader/shared-memory.js';
 import type { ProcessIo } from '../process-io.js';
-import { type ProcessTerms, reserveOf } from '../process-terms.js';
+import { DEFAULT_TERMS, type ProcessTerms } from '../process-terms.js';
 import { AlarmClock } from './alarm-clock.js';
 import { type Ending, endingOfSignal } from './ending.js';
+import { fixedBytesOf, footprintOf } from './footprint.js';
 import { HeadStart } from './head-start.js';
 import { packRecord, unpackRecord } from './image.js';
 import { packProcess, unpackProcess } from './journey.js';
@@ -32,6 +33,7 @@ import {
   STRETCH_BYTES,
 } from './machine-state.js';
 import { Machines } from './machines.js';
+import { MemoryLedger } from './memory-ledger.js';
 import type { CompiledModule, Modules } from './modules.js';
 import { type Alarm, GuestProcess, type ProcessHost, type ProcessIdentity, Wait } from './process.js';
 import type { Processor } from './processor.js';
@@ -94,6 +96,7 @@ export class Kernel implements ProcessHost {
   readonly streams: GuestStreams;
   readonly answerHere: ProcessHost['answerHere'];
   readonly modules: Modules;
+  readonly memory: MemoryLedger;
   readonly scheduler: Scheduler;
   readonly #processes = new Map<Endpoint, GuestProcess>();
   /** By the migration's id. */
@@ -104,8 +107,6 @@ export class Kernel implements ProcessHost {
   readonly #alarms = new AlarmClock<Alarm>((alarm) => this.#ringAlarm(alarm));
   readonly #onEnded: KernelOptions['onEnded'];
   readonly #onLimited: KernelOptions['onLimited'];
-  #memoryLimitBytes: number;
-  #memoryBytes = 0;
 
   constructor(options: KernelOptions) {
     this.ipc = options.ipc;
@@ -114,23 +115,24 @@ export class Kernel implements ProcessHost {
     this.modules = options.modules;
     this.streams = options.streams;
     this.answerHere = options.answerHere ?? (() => null);
-    this.#memoryLimitBytes = options.memoryLimitBytes;
+    this.memory = new MemoryLedger(options.memoryLimitBytes, this.modules);
+    this.modules.onForgotten = (module) => this.machines.forget(module);
     this.#onEnded = options.onEnded;
     this.#onLimited = options.onLimited;
     this.scheduler = new Scheduler(this, (process) => this.#bury(process), options.liveMachinesMost);
   }
 
   get memoryBytes(): number {
-    return this.#memoryBytes;
+    return this.memory.usedBytes;
   }
 
   get memoryLimitBytes(): number {
-    return this.#memoryLimitBytes;
+    return this.memory.limitBytes;
   }
 
   /** A lower limit takes memory from nobody: it only stops growth until enough has ended. */
   set memoryLimitBytes(bytes: number) {
-    this.#memoryLimitBytes = bytes;
+    this.memory.limitBytes = bytes;
   }
 
   get size(): number {
@@ -139,14 +141,12 @@ export class Kernel implements ProcessHost {
 
   // ---- ProcessHost
 
-  reserve(bytes: number, terms?: ProcessTerms): boolean {
-    if (this.#memoryBytes + bytes > this.#memoryLimitBytes + reserveOf(terms)) return false;
-    this.#memoryBytes += bytes;
-    return true;
+  reserve(bytes: number): boolean {
+    return this.memory.reserve(bytes);
   }
 
   release(bytes: number): void {
-    this.#memoryBytes -= bytes;
+    this.memory.release(bytes);
   }
 
   wake(process: GuestProcess): void {
@@ -184,16 +184,12 @@ export class Kernel implements ProcessHost {
   /** @throws DrvsError ProgramTooLarge (never fits here), InsufficientResources (not now). */
   start(identity: ProcessIdentity, module: CompiledModule): void {
     if (this.#processes.has(identity.endpoint)) return;
-    this.#makeRoom(
-      module.meta.memory.initialPages * PAGE_BYTES,
-      identity.args[0] ?? 'the program',
-      identity.terms,
-    );
-    this.#enter(new GuestProcess(this, identity, module));
+    const process = new GuestProcess(this, identity, module);
+    this.#makeRoom(process, module, footprintOf(process), identity.args[0] ?? 'the program');
+    this.#enter(process);
   }
 
   #enter(process: GuestProcess): void {
-    this.modules.retain(process.module);
     this.#processes.set(process.endpoint, process);
     this.ipc.bind(process.endpoint, 'process', process, PEER_PRIVILEGES);
     this.scheduler.admit(process);
@@ -208,15 +204,15 @@ export class Kernel implements ProcessHost {
     if (this.#processes.has(child.endpoint)) return;
     const parent = this.#waiting(parentEndpoint);
     const what = `the child of process ${parent.pid}`;
-    this.#makeRoom(parent.memoryBytes, what, parent.terms);
-    const { args, env, programHash, module, memoryBytes } = parent;
-    const process = new GuestProcess(this, { ...child, args, env, programHash }, module);
+    const { args, env, programHash, module, memoryBytes, terms } = parent;
+    const process = new GuestProcess(this, { ...child, args, env, programHash, terms }, module);
+    this.#makeRoom(process, module, parent.chargedBytes, what);
     if (this.scheduler.vcpus.shares(memoryBytes)) process.mountShared(memoryBytes / PAGE_BYTES);
     else process.mountUsed(memoryBytes / PAGE_BYTES);
     process.memoryBytes = memoryBytes;
     if (!this.scheduler.makeLive(process) || !this.scheduler.makeLive(parent)) {
       this.scheduler.forget(process);
-      this.release(memoryBytes);
+      this.#giveBack(process);
       throw new DrvsError('InsufficientResources', `${what} has no room among the processes of the node`);
     }
     process.copyFrom(parent);
@@ -227,19 +223,8 @@ export class Kernel implements ProcessHost {
   /** The process goes on as another program, from its beginning, when its present call ends. @throws DrvsError as `fork` */
   exec(identity: ProcessIdentity, module: CompiledModule): void {
     const process = this.#waiting(identity.endpoint);
-    const { memoryBytes } = process;
-    this.release(memoryBytes);
-    try {
-      this.#makeRoom(
-        module.meta.memory.initialPages * PAGE_BYTES,
-        identity.args[0] ?? 'the program',
-        process.terms,
-      );
-    } catch (error) {
-      this.#memoryBytes += memoryBytes;
-      throw error;
-    }
-    this.modules.retain(module);
+    const bytes = module.meta.memory.initialPages * PAGE_BYTES + fixedBytesOf(identity, module);
+    this.#makeRoom(process, module, bytes, identity.args[0] ?? 'the program');
     this.modules.release(process.module);
     this.scheduler.forget(process);
     this.ipc.revokeAll(process.endpoint);
@@ -282,7 +267,9 @@ export class Kernel implements ProcessHost {
   /** The process, if it is here, goes on under these terms. */
   setTerms(endpoint: Endpoint, terms: ProcessTerms): void {
     const process = this.#processes.get(endpoint);
-    if (process !== undefined) process.terms = terms;
+    if (process === undefined) return;
+    process.terms = terms;
+    this.memory.enter(process, process.chargedBytes);
   }
 
   punish(process: GuestProcess, signal: number): void {
@@ -388,8 +375,8 @@ export class Kernel implements ProcessHost {
   outline(endpoint: Endpoint): ProcessOutline | null {
     const process = this.#resident(endpoint);
     if (!process.isSuspended) return null;
-    const { pid, args, env, programHash, memoryBytes } = process;
-    return { endpoint, pid, args, env, programHash, memoryPages: memoryBytes / PAGE_BYTES };
+    const { pid, args, env, programHash, memoryBytes, terms } = process;
+    return { endpoint, pid, args, env, programHash, terms, memoryPages: memoryBytes / PAGE_BYTES };
   }
 
   /**
@@ -455,21 +442,20 @@ export class Kernel implements ProcessHost {
       throw new DrvsError('MigrationFailed', `the program of process ${pid} is not on the target yet`);
     }
     const bytes = memoryPages * PAGE_BYTES;
-    this.#makeRoom(bytes, `process ${pid}`);
     const process = new GuestProcess(this, outline, module);
+    this.#makeRoom(process, module, bytes + process.fixedBytes, `process ${pid}`);
     try {
       const isMounted =
         hasBegun && (isShared || this.scheduler.vcpus.shares(bytes)) && process.mountShared(memoryPages);
       if (hasBegun && !isMounted) process.prepareMachine(memoryPages);
     } catch (error) {
-      this.release(bytes);
+      this.#giveBack(process);
       throw new DrvsError('MigrationFailed', `the target cannot take on process ${pid}: ${String(error)}`, {
         cause: error,
       });
     }
     process.memoryBytes = bytes;
     process.isFrozen = true;
-    this.modules.retain(module);
     this.#arrivals.set(id, { process, ipc: null, checksum: 0, isInstalled: false });
   }
 
@@ -479,7 +465,8 @@ export class Kernel implements ProcessHost {
     const { process } = this.#arriving(id);
     if (!process.isShared)
       throw new DrvsError('MigrationFailed', 'the target has no room for a shared memory');
-    this.#makeRoom(THREAD_BYTES, 'the thread for post-copy');
+    if (!this.reserve(THREAD_BYTES))
+      throw this.memory.refusal('the thread for post-copy', THREAD_BYTES, DEFAULT_TERMS);
     try {
       const headStart = new HeadStart(process);
       this.#headStarts.set(process, headStart);
@@ -512,13 +499,9 @@ export class Kernel implements ProcessHost {
     }
     const arrival = this.#arriving(id);
     const { process } = arrival;
-    const more = record.memoryPages * PAGE_BYTES - process.memoryBytes;
-    if (more > 0) {
-      this.#makeRoom(more, `process ${record.pid}`);
-      process.memoryBytes += more;
-    }
-    if (record.isSuspended) process.restoreMachine(record);
     unpackProcess(process, packed);
+    this.#recharge(process);
+    if (record.isSuspended) process.restoreMachine(record);
     arrival.ipc = packed.ipc;
     arrival.checksum = crc32(recordBytes, arrival.checksum);
     this.#headStarts.get(process)?.begin();
@@ -542,6 +525,8 @@ export class Kernel implements ProcessHost {
     if (failure) throw failure;
     this.ipc.install(arrival.process.endpoint, arrival.process, PEER_PRIVILEGES, arrival.ipc);
     arrival.isInstalled = true;
+    // With its grants.
+    this.#recharge(arrival.process);
   }
 
   isInstalled(id: number): boolean {
@@ -579,8 +564,7 @@ export class Kernel implements ProcessHost {
     this.#arrivals.delete(id);
     this.#endHeadStart(arrival.process);
     if (arrival.isInstalled) this.ipc.rollback(arrival.process.endpoint);
-    this.release(arrival.process.memoryBytes);
-    this.modules.release(arrival.process.module);
+    this.#giveBack(arrival.process);
     arrival.process.demolish();
   }
 
@@ -601,27 +585,26 @@ export class Kernel implements ProcessHost {
     return arrival;
   }
 
-  #makeRoom(bytes: number, what: string, terms?: ProcessTerms): void {
-    if (this.reserve(bytes, terms)) return;
-    const mib = (value: number) => `${Math.ceil(value / 1_048_576)} MiB`;
-    const limit = mib(this.#memoryLimitBytes);
-    if (bytes > this.#memoryLimitBytes) {
-      throw new DrvsError(
-        'ProgramTooLarge',
-        `${what} needs ${mib(bytes)}; the DRVM has ${limit} for programs there`,
-        {
-          hint: 'Give the DRVM more memory on that node, or start the program on a node where it has more.',
-        },
-      );
-    }
-    const free = mib(Math.max(0, this.#memoryLimitBytes - this.#memoryBytes));
-    throw new DrvsError(
-      'InsufficientResources',
-      `${what} needs ${mib(bytes)}; ${free} of ${limit} are free there`,
-      {
-        hint: 'End other programs of the DRVM on that node, or choose another node.',
-      },
-    );
+  /** Charges the process with `bytes` in all, and retains the module for it. @throws DrvsError as `start` */
+  #makeRoom(process: GuestProcess, module: CompiledModule, bytes: number, what: string): void {
+    const { memory, modules } = this;
+    const { usedBytes } = memory;
+    modules.retain(module);
+    const codeBytes = memory.usedBytes - usedBytes;
+    const fitsCode = codeBytes === 0 || memory.hasRoom(process.terms, bytes - process.chargedBytes);
+    if (fitsCode && memory.charge(process, bytes)) return;
+    modules.release(module);
+    throw memory.refusal(what, bytes + codeBytes, process.terms);
+  }
+
+  #recharge(process: GuestProcess): void {
+    if (!process.recharge())
+      throw this.memory.refusal(`process ${process.pid}`, footprintOf(process), process.terms);
+  }
+
+  #giveBack(process: GuestProcess): void {
+    this.memory.enter(process, 0);
+    this.modules.release(process.module);
   }
 
   #bury(process: GuestProcess): void {
@@ -636,8 +619,7 @@ export class Kernel implements ProcessHost {
     this.#alarms.clear(process.alarm);
     this.streams.forget(process.endpoint);
     this.#processes.delete(process.endpoint);
-    this.release(process.memoryBytes);
-    this.modules.release(process.module);
+    this.#giveBack(process);
     process.leaveMachine();
   }
 }

@@ -69,7 +69,7 @@ export class Machines {
 
   /** The process has ended, and its machine is at rest. */
   keep(module: CompiledModule, exports: WebAssembly.Exports): void {
-    const bytes = bytesOf(exports).length;
+    const bytes = sizeOf(module, exports);
     // A program that has dropped its passive data would miss it.
     if (module.meta.hasPassiveData !== false || bytes > KEPT_BYTES_MOST) return;
     const others = this.#idle.get(module) ?? [];
@@ -79,11 +79,17 @@ export class Machines {
     this.#idleBytes += bytes;
     for (const [longest, machines] of this.#idle) {
       while (this.#idleBytes > IDLE_BYTES_MOST && machines.length > 0) {
-        this.#idleBytes -= bytesOf(machines.shift()!).length;
+        this.#idleBytes -= sizeOf(longest, machines.shift()!);
       }
       if (this.#idleBytes <= IDLE_BYTES_MOST) return;
       this.#idle.delete(longest);
     }
+  }
+
+  /** Its machines would keep the program's code alive. */
+  forget(module: CompiledModule): void {
+    for (const exports of this.#idle.get(module) ?? []) this.#idleBytes -= sizeOf(module, exports);
+    this.#idle.delete(module);
   }
 
   #take(module: CompiledModule, fits: (pages: number) => boolean): WebAssembly.Exports | undefined {
@@ -91,13 +97,16 @@ export class Machines {
     const at = machines?.findLastIndex((exports) => fits(bytesOf(exports).length / 65_536)) ?? -1;
     if (at < 0) return undefined;
     const [found] = machines!.splice(at, 1);
-    this.#idleBytes -= bytesOf(found!).length;
+    this.#idleBytes -= sizeOf(module, found!);
     return found;
   }
 }
 
 const bytesOf = (exports: WebAssembly.Exports): Uint8Array =>
   new Uint8Array((exports.memory as WebAssembly.Memory).buffer);
+
+const sizeOf = ({ meta }: CompiledModule, exports: WebAssembly.Exports): number =>
+  bytesOf(exports).length + meta.instanceBytes;
 
 const globalOf = (exports: WebAssembly.Exports, name: string) =>
   exports[name] as unknown as WebAssembly.Global;

@@ -24,6 +24,9 @@ export function sharedModuleOf(module: CompiledModule): WebAssembly.Module {
   return module.shared;
 }
 
+/** An estimate: its bytes, the engine's copy of them, and machine code for the functions that are called. */
+const codeBytesOf = ({ bytes }: CompiledModule): number => 4 * bytes.length;
+
 /** Instrumented bytes kept at most while no process runs them. V8's code for them is some times as large. */
 const IDLE_BYTES_MOST = 32 * 1024 * 1024;
 
@@ -34,6 +37,9 @@ const IDLE_BYTES_MOST = 32 * 1024 * 1024;
 export class Modules {
   readonly #compiled = new Map<string, { module: CompiledModule; users: number }>();
   readonly #underWay = new Map<string, Promise<CompiledModule>>();
+  /** Of the programs that processes run. */
+  codeBytes = 0;
+  onForgotten: ((module: CompiledModule) => void) | null = null;
 
   has(hash: string): boolean {
     return this.#compiled.has(hash) || this.#underWay.has(hash);
@@ -62,13 +68,14 @@ export class Modules {
 
   retain(module: CompiledModule): void {
     const entry = this.#compiled.get(module.hash);
+    if (!entry?.users) this.codeBytes += codeBytesOf(module);
     if (entry) entry.users++;
     else this.#compiled.set(module.hash, { module, users: 1 });
   }
 
   release(module: CompiledModule): void {
     const entry = this.#compiled.get(module.hash);
-    if (entry) entry.users--;
+    if (entry && --entry.users === 0) this.codeBytes -= codeBytesOf(module);
     this.#forgetIdle();
   }
 
@@ -98,6 +105,7 @@ export class Modules {
       if (idle <= IDLE_BYTES_MOST) return;
       if (users > 0) continue;
       this.#compiled.delete(hash);
+      this.onForgotten?.(module);
       idle -= module.bytes.length;
     }
   }

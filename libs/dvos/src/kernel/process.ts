@@ -17,6 +17,7 @@ import { noIo } from '../process-io.js';
 import { DEFAULT_TERMS, mostOf, type ProcessTerms } from '../process-terms.js';
 import type { Caller } from './caller.js';
 import { type Ending, endingOfExit, endingOfSignal, endingOfTrap } from './ending.js';
+import { fixedBytesOf, footprintOf, savedBytesOf } from './footprint.js';
 import { enterGuest, type GuestExports } from './guest-exports.js';
 import type { HeapEntry } from './heap.js';
 import { copyOfInterrupted, type Interrupted, interruptedOf, mayNest, resume } from './interrupted.js';
@@ -37,6 +38,7 @@ import {
   type TableValues,
 } from './machine-state.js';
 import type { Machines } from './machines.js';
+import type { Account, MemoryLedger } from './memory-ledger.js';
 import type { CompiledModule } from './modules.js';
 import type { Processor } from './processor.js';
 import { DEFAULT, IGNORE, SignalState } from './signal-state.js';
@@ -73,6 +75,7 @@ export interface ProcessHost {
   readonly ipc: IpcKernel;
   readonly processor: Processor;
   readonly machines: Machines;
+  readonly memory: MemoryLedger;
   readonly streams: GuestStreams;
   /**
    * Asks the instance that a server may have in this container, beside home. The answer takes the place of the process's message.
@@ -82,7 +85,7 @@ export interface ProcessHost {
   /** What the container may give to guests. */
   readonly memoryLimitBytes: number;
   /** Takes memory out of what the container may give to guests. @returns false when there is not so much. */
-  reserve(bytes: number, terms?: ProcessTerms): boolean;
+  reserve(bytes: number): boolean;
   release(bytes: number): void;
   /** `process` may run again. */
   wake(process: GuestProcess): void;
@@ -111,6 +114,8 @@ const TURNS_PER_NICE = 1.15;
 const FUEL_PER_MS_AT_FIRST = 200_000;
 /** Fuel that lasts so many times as long as expected has rather waited for the host than been used more slowly. */
 const STALL = 2;
+/** A stack is there before it can be refused: all together may exceed a limit by so much before their processes are ended. */
+const OVERDRAFT_BYTES = 4 * 1024 * 1024;
 const FUEL_LEAST = 1_000;
 const FUEL_MOST = 0x7fff_ffff;
 
@@ -120,7 +125,7 @@ const FUEL_MOST = 0x7fff_ffff;
  * Between its turns its stack is unwound into `savedStack`, so the rest (linear memory, globals, tables, this record) is all
  * there is of it. It runs beside the kernel only while `thread` is set.
  */
-export class GuestProcess implements Caller, Owner, HeapEntry {
+export class GuestProcess implements Caller, Owner, HeapEntry, Account {
   readonly endpoint: Endpoint;
   readonly pid: number;
   args: readonly string[];
@@ -193,6 +198,11 @@ export class GuestProcess implements Caller, Owner, HeapEntry {
   /** The process's monotonic clock is the container's plus this. */
   clockOffsetMs: number;
   memoryBytes: number;
+  /** See footprint.ts. */
+  fixedBytes: number;
+  #savedBytes = 0;
+  chargedBytes = 0;
+  chargedUid: number | undefined;
 
   fuelPerMs = FUEL_PER_MS_AT_FIRST;
   #fuelGiven = 0;
@@ -222,6 +232,7 @@ export class GuestProcess implements Caller, Owner, HeapEntry {
     this.env = identity.env;
     this.programHash = identity.programHash;
     this.memoryBytes = module.meta.memory.initialPages * PAGE_BYTES;
+    this.fixedBytes = fixedBytesOf(identity, module);
     this.clockOffsetMs = -performance.now();
     this.terms = identity.terms ?? DEFAULT_TERMS;
   }
@@ -236,9 +247,11 @@ export class GuestProcess implements Caller, Owner, HeapEntry {
     this.cpuAlertMs = mostOf(terms, 'cpu') * 1000;
   }
 
+  /** After each turn. */
   charge(cpuMs: number): void {
     this.cpuMsUsed += cpuMs;
     if (this.cpuMsUsed >= this.cpuAlertMs) this.#overdue();
+    this.#chargeStack();
   }
 
   /** It has used the CPU that it may have: SIGXCPU each second from then on, and the end at the hard limit. */
@@ -248,6 +261,21 @@ export class GuestProcess implements Caller, Owner, HeapEntry {
     const reason = `it has used ${(this.cpuMsUsed / 1000).toFixed(1)} s of CPU; its limit is ${soft} s`;
     if (hard !== null && this.cpuMsUsed >= hard * 1000) this.ending ??= endingOfSignal(SIGKILL, reason);
     else if (this.signals.take(SIGXCPU) === 'terminate') this.ending ??= endingOfSignal(SIGXCPU, reason);
+  }
+
+  /** Has it charged with what it holds now. @returns false when that is more than it may have */
+  recharge(overdraftBytes = 0): boolean {
+    return this.host.memory.charge(this, footprintOf(this), overdraftBytes);
+  }
+
+  /** What was set aside is charged, or the process ended. */
+  #chargeStack(): void {
+    const bytes = savedBytesOf(this);
+    if (bytes === this.#savedBytes) return;
+    this.#savedBytes = bytes;
+    if (this.recharge(OVERDRAFT_BYTES)) return;
+    const why = this.host.memory.shortage(this.terms);
+    this.ending ??= endingOfSignal(SIGKILL, `out of memory: its stack has ${bytes / 1024} KiB, and ${why}`);
   }
 
   // ---- Caller
@@ -509,6 +537,7 @@ export class GuestProcess implements Caller, Owner, HeapEntry {
     // (A stack that came with a migration is a Buffer, whose slice would be the same bytes.)
     this.savedStack = new Uint8Array(parent.savedStack.subarray(0, parent.savedStackBytes));
     this.savedStackBytes = parent.savedStackBytes;
+    this.#savedBytes = parent.#savedBytes;
     this.clockOffsetMs = parent.clockOffsetMs;
     this.fuelPerMs = parent.fuelPerMs;
     this.isSuspended = true;
@@ -528,6 +557,8 @@ export class GuestProcess implements Caller, Owner, HeapEntry {
     this.savedStack = NO_BYTES;
     this.savedStackBytes = 0;
     this.isSuspended = false;
+    this.fixedBytes = fixedBytesOf(this, module);
+    this.#savedBytes = 0;
     this.signals.forgetHandlers();
     this.handler = 0;
     this.interrupted = [];
@@ -575,16 +606,16 @@ export class GuestProcess implements Caller, Owner, HeapEntry {
     if (more === 0) return before;
     if (before + more > PAGES_MOST) return -1;
     if ((before + more) * PAGE_BYTES > mostOf(this.terms, 'memory')) return -1;
-    if (!this.host.reserve(more * PAGE_BYTES, this.terms)) {
+    if (!this.host.memory.charge(this, this.chargedBytes + more * PAGE_BYTES)) {
       const mib = Math.ceil(((before + more) * PAGE_BYTES) / 1_048_576);
-      this.host.limited(this, `asks for ${mib} MiB of memory, and the DRVM has no more on this node`);
+      this.host.limited(this, `asks for ${mib} MiB of memory, and ${this.host.memory.shortage(this.terms)}`);
       return -1;
     }
     try {
       memory.grow(more);
     } catch {
       // The module's own maximum, or the host has no more: both are an ordinary -1 to the guest.
-      this.host.release(more * PAGE_BYTES);
+      this.host.memory.enter(this, this.chargedBytes - more * PAGE_BYTES);
       return -1;
     }
     this.#refreshMemory();

@@ -1,6 +1,7 @@
 import { DrvsError } from '@drvs/contracts';
 import { BinaryWriter } from './binary.js';
 import { DRVS_MODULE, knownImport, SAFEPOINT } from './imports.js';
+import { instanceBytes } from './instance-bytes.js';
 import { UnsupportedInstruction } from './instructions.js';
 import { LOADER_VERSION, META_SECTION, type ModuleMeta } from './meta.js';
 import { rewriteModule } from './rewrite.js';
@@ -39,6 +40,7 @@ export function instrument(module: Uint8Array): Instrumented {
   const meta: ModuleMeta = {
     loaderVersion: LOADER_VERSION,
     memory: { initialPages: memory.minimum, maximumPages: memory.maximum ?? null },
+    instanceBytes: instanceBytes(parsed),
     fuelType: 'i32',
     globals: written.globals,
     stackPointer: written.stackPointer,

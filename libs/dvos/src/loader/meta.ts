@@ -5,7 +5,7 @@ import type { ImportKind, ImportModule, ValueType } from './imports.js';
  * Names the transformation that the loader makes: part of every cache key, and checked when an image is restored,
  * because an unwound stack fits only the module whose code wrote it. Raise it with each change of the output.
  */
-export const LOADER_VERSION = 'drvs-loader-4';
+export const LOADER_VERSION = 'drvs-loader-5';
 
 /** The custom section of an instrumented module that holds its `ModuleMeta` as JSON. */
 export const META_SECTION = 'drvs.meta';
@@ -14,6 +14,8 @@ export const META_SECTION = 'drvs.meta';
 export interface ModuleMeta {
   loaderVersion: string;
   memory: { initialPages: number /** 64 KiB each; null: no maximum declared */; maximumPages: number | null };
+  /** What the engine needs for each process besides that memory: tables, globals and the like. */
+  instanceBytes: number;
   fuelType: 'i32';
   /** Every mutable global, in index order; `drvs.fuel` is not among them. */
   globals: { export: string; type: ValueType }[];

@@ -69,10 +69,10 @@ export class LocalForks {
   }
 
   /** Null: PM is to be asked, which alone can count processes against a limit, and names who runs into one. */
-  #slotFor({ endpoint, terms, memoryBytes }: GuestProcess): Slot | null {
+  #slotFor({ endpoint, terms, chargedBytes }: GuestProcess): Slot | null {
     const kernel = this.#host.kernel();
     if (this.#host.isHome() || terms.limits.processes.soft !== null) return null;
-    if (kernel.memoryBytes + memoryBytes > kernel.memoryLimitBytes) return null;
+    if (!kernel.memory.hasRoom(terms, chargedBytes)) return null;
     // A migration waits for it, and would for ever if it went on forking.
     if (this.#deferred.has(endpoint)) return null;
     this.#sendSoon();

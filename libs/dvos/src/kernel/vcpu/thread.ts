@@ -185,10 +185,10 @@ export class VcpuThread {
     this.#mailbox.state = State.idle;
     const process = this.#detach();
     if (process !== null) {
-      process.charge(cpuMs);
       if (trap !== null) process.trap(trap.error, trap.isUnwinding);
       else this.#mailbox.takeContext(process.exports, process.module.meta.globals, process);
       if (state === State.returned) process.goOn();
+      process.charge(cpuMs);
       this.events.returned(process, state === State.preempted, fields[Field.ranMs]!);
     }
     if (this.#isClosed) return;

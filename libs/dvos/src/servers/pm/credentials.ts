@@ -82,8 +82,7 @@ export const login: PmCall = (pm, caller, { words }, data) => {
   answerWith(pm, caller, async () => {
     const found = await pm.actions.accounts.login(name, password, caller.credentials);
     if (typeof found === 'number') return found;
-    const limits = pm.actions.accounts.limitsOf(name, found, caller.terms.limits);
-    const status = await pm.actions.setTerms(caller, { ...caller.terms, limits });
+    const status = await pm.actions.setTerms(caller, pm.actions.accounts.termsOf(name, found, caller.terms));
     if (status === OK) pm.actions.setCredentials(caller, found);
     return status;
   });
