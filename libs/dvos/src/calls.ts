@@ -61,7 +61,10 @@ export const VFS_IOCTL = 54;
 export const VFS_CLOEXEC = 55;
 /** [MODE]. Reply: type the former one. */
 export const VFS_UMASK = 60;
-/** Data: pairs of words (descriptor, POLL_READ or POLL_WRITE). Reply: data, a POLL_ANSWER_BYTES record each. */
+/**
+ * [SELECT_WAITS] 1: until one has something; data: pairs of words (descriptor, POLL_READ or POLL_WRITE). Reply: data, a
+ * POLL_ANSWER_BYTES record each.
+ */
 export const VFS_SELECT = 85;
 /** [FD]. Data and metadata durable. */
 export const VFS_FSYNC = 87;
@@ -279,6 +282,7 @@ export const POLL_READ = 1;
 export const POLL_WRITE = 2;
 /** A record of SELECT's answer: i32 status, i32 POLL_READY.., f64 bytes that can be read or written. */
 export const POLL_ANSWER_BYTES = 16;
+export const SELECT_WAITS = 3;
 
 /** Bytes of a WASI dirent before its name: u64 next cookie, u64 inode, u32 name's length, u8 kind, 3 bytes 0. */
 export const DIRENT_BYTES = 24;

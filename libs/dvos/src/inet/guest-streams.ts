@@ -57,6 +57,12 @@ export class GuestStreams {
     if (fd === undefined || known?.size === 0) this.#byProcess.delete(process);
   }
 
+  /** Those of which the ends are not here. */
+  forgetAbsent(process: Endpoint): void {
+    for (const [fd, { name }] of this.#byProcess.get(process) ?? [])
+      if (this.ends.find(name) === undefined) this.forget(process, fd);
+  }
+
   /** The process lives at `to` now, and what it alone uses here goes with it. */
   departed(process: Endpoint, to: number): void {
     const mine = this.#byProcess.get(process);

@@ -66,6 +66,12 @@ export interface Caller {
   sendrec(to: Endpoint, data?: Uint8Array): number;
 
   /**
+   * After a `sendrec` that has returned SUSPENDED, of a request that has no effect: it is cancelled with the outcome ETIMEDOUT
+   * at whatever would end a light sleep until that time, and with EINTR for a signal. @returns SUSPENDED
+   */
+  cancelAt(monotonicMs: number): number;
+
+  /**
    * @param isLight it is also entered again when the kernel is told to rouse the process, and after a migration
    * @returns SUSPENDED; the call is entered again when the process's monotonic clock has reached the time.
    */

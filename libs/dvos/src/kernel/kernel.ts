@@ -156,8 +156,8 @@ export class Kernel implements ProcessHost {
   /** What the process sleeps for may be there: it is to look again. */
   rouse(endpoint: Endpoint): void {
     const process = this.#processes.get(endpoint);
-    if (process?.wait !== Wait.clock || !process.isLightSleeper) return;
-    this.scheduler.wake(process);
+    if (process?.wait === Wait.ipcOrClock) process.cancelCall();
+    else if (process?.wait === Wait.clock && process.isLightSleeper) this.scheduler.wake(process);
   }
 
   // ---- processes
@@ -280,6 +280,7 @@ export class Kernel implements ProcessHost {
   #interrupt(process: GuestProcess): void {
     if (process === this.processor.current) this.processor.attend();
     else if (process.wait === Wait.ipc) this.ipc.interrupt(process.endpoint);
+    else if (process.wait === Wait.ipcOrClock) process.cancelCall();
     else if (process.wait === Wait.clock) {
       process.outcome = EINTR;
       this.scheduler.wake(process);

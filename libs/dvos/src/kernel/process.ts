@@ -1,5 +1,7 @@
 import {
+  EINTR,
   type Endpoint,
+  ETIMEDOUT,
   type GrantMemory,
   type IpcKernel,
   Message,
@@ -55,6 +57,8 @@ export const Wait = {
   ipc: 1,
   /** Its monotonic clock. */
   clock: 2,
+  /** Whichever of the two comes first. */
+  ipcOrClock: 3,
 } as const;
 export type Wait = (typeof Wait)[keyof typeof Wait];
 
@@ -323,6 +327,23 @@ export class GuestProcess implements Caller, Owner, HeapEntry, Account {
     this.wait = Wait.clock;
     this.wakeAt = monotonicMs;
     return SUSPENDED;
+  }
+
+  cancelAt(monotonicMs: number): number {
+    this.isLightSleeper = true;
+    this.wait = Wait.ipcOrClock;
+    this.wakeAt = this.signals.due === 0 ? monotonicMs : 0;
+    return SUSPENDED;
+  }
+
+  /** Gives up the call of `cancelAt`; of a frozen process, when it is admitted again. */
+  cancelCall(): void {
+    this.wakeAt = 0;
+    // Never within the call of a server, which may be the one that is told of it.
+    queueMicrotask(() => {
+      if (this.wait !== Wait.ipcOrClock || this.wakeAt !== 0 || this.isFrozen) return;
+      this.host.ipc.cancel(this.endpoint, this.signals.due === 0 ? ETIMEDOUT : EINTR);
+    });
   }
 
   monotonicMs(): number {

@@ -26,7 +26,9 @@ const CPU_SHARE_WEIGHT = 0.2;
  */
 export class Scheduler {
   readonly #queue = new RunQueue();
-  readonly #sleepers = new AlarmClock<GuestProcess>((process) => this.wake(process));
+  readonly #sleepers = new AlarmClock<GuestProcess>((process) =>
+    process.wait === Wait.ipcOrClock ? process.cancelCall() : this.wake(process),
+  );
   #immediate: NodeJS.Immediate | null = null;
   #holdTimer: NodeJS.Timeout | null = null;
   #isClosed = false;
@@ -78,7 +80,7 @@ export class Scheduler {
   /** Queues the process if it may run, or sets its alarm if it sleeps. */
   admit(process: GuestProcess): void {
     if (process.ending !== null || process.isFrozen) return;
-    if (process.wait === Wait.clock) {
+    if (process.wait === Wait.clock || process.wait === Wait.ipcOrClock) {
       this.#sleepers.set(process, process.wakeAt - process.clockOffsetMs);
       return;
     }

@@ -1,4 +1,12 @@
-import { type Endpoint, type IpcKernel, Message, PM, SUSPENDED, VFS } from '@drvs/drvmm-core';
+import {
+  type Endpoint,
+  INTERRUPT_MESSAGE,
+  type IpcKernel,
+  Message,
+  PM,
+  SUSPENDED,
+  VFS,
+} from '@drvs/drvmm-core';
 import { FD, VFS_PWRITE, VFS_WRITE, WRITE_IS_BUFFERED } from '../calls.js';
 import type { Server } from '../servers/server.js';
 import type { Storage } from '../storage.js';
@@ -119,7 +127,9 @@ export class Recorder {
     }
     // What PM does shows in the rows of home.
     if (endpoint === PM) this.#host.homeTouched();
-    if (!this.#isOn || endpoint === PM) {
+    // Followers know nothing of the call that is interrupted, and could not answer it alike.
+    const isSpared = message.type === INTERRUPT_MESSAGE && this.#spared.has(source);
+    if (!this.#isOn || endpoint === PM || isSpared) {
       server.onMessage(message, data);
       return;
     }

@@ -1,5 +1,5 @@
 /** clock_*, poll_oneoff. */
-import { EINTR, SUSPENDED } from '@drvs/drvmm-core';
+import { EINTR, ETIMEDOUT, SUSPENDED } from '@drvs/drvmm-core';
 import {
   POLL_ANSWER_BYTES,
   POLL_HUNG_UP,
@@ -10,6 +10,7 @@ import {
   POLL_WRITE,
   RIGHT,
   RIGHTS_SOCKET,
+  SELECT_WAITS,
   VFS_SELECT,
 } from '../calls.js';
 import type { OpenStream } from '../inet/guest-streams.js';
@@ -17,6 +18,7 @@ import type { StreamEnd } from '../inet/stream-end.js';
 import type { Caller } from '../kernel/caller.js';
 import { ERRNO, errnoOf } from './errno.js';
 import { isInside, setSize, staging } from './guest-memory.js';
+import { ASK_AGAIN_MS } from './streams.js';
 import { isClock, MONOTONIC, REALTIME, readClock, setNanos, THREAD_CPU, toMs } from './time.js';
 import { ASKED, begin, mustWait, result } from './vfs-request.js';
 
@@ -58,22 +60,22 @@ const ABSOLUTE = 1;
 /** In an event's flags: the other end is closed. */
 const HANG_UP = 1;
 const NEVER = Number.POSITIVE_INFINITY;
+const stagingView = new DataView(staging.buffer);
 
-/** A descriptor that has nothing yet is asked about again so soon, then less and less often. */
-const AGAIN_FIRST_MS = 1;
-const AGAIN_MOST_MS = 16;
-
-/** In `scratch`: when the call began, by the monotonic clock, and how long it last paused between two questions. */
+/** In `scratch`, by the monotonic clock: when the call began, and when an end that is elsewhere is asked for again. */
 const BEGAN = 0;
-const PAUSE = 1;
-/** In `step`, besides ASKED: it sleeps, has only begun, or will ask again. */
+const RETRY_AT = 1;
+/** 1: nothing was ready at first. */
+const HAS_WAITED = 2;
+/** In `step`, besides ASKED: it sleeps, is about to ask, or has a request with VFS that waits there. */
 const SLEEPING = 2;
-const BEGUN = 3;
-const PAUSING = 4;
+const LOOKING = 3;
+const WATCHING = 4;
 
 /**
- * Files are ready at once. Pipes and devices may have nothing yet: then the process sleeps, and asks again, until
- * one has, or a clock is due. Relative times count from the first entry, also when the process is moved while it sleeps.
+ * VFS is first asked what there is now, so that no timeout is too short for what is ready. If nothing is, a second request waits
+ * at VFS as a read would, until a clock, a signal or a connection (whose end is in this container) has it cancelled.
+ * Relative times count from the first entry, also when the process is moved while it waits.
  */
 export function poll_oneoff(c: Caller, input: number, output: number, count: number, stored: number): number {
   return poll(c, PREVIEW_1, input, output, count, stored);
@@ -105,52 +107,57 @@ function poll(
     isInside(c, stored, 4);
   if (!isValid) return ERRNO.FAULT;
   const start = input >>> 0;
-  if (c.step === PAUSING && c.outcome === EINTR) return ERRNO.INTR;
-  if (c.step === 0 || c.step === PAUSING) {
-    if (c.step === 0) c.scratch[BEGAN] = c.monotonicMs();
-    // (Who uses `scratch` sets `step`: the time may have passed already, and the next call must find it clear.)
-    c.step = BEGUN;
+  if (c.step === 0) {
+    c.scratch[BEGAN] = c.monotonicMs();
+    c.step = LOOKING;
+  } else if (c.step !== ASKED && c.outcome === EINTR) return ERRNO.INTR;
+  for (;;) {
     const asked = descriptorsOf(c, layout, start, length);
     if (asked < 0) return -asked;
-    if (asked > 0) {
-      begin(c, VFS_SELECT, 0);
-      if (mustWait(c, staging.subarray(0, asked * 8))) return SUSPENDED;
-    }
-  }
-  let answers: Uint8Array | null = null;
-  if (c.step === ASKED) {
-    if (result(c) < 0) return errnoOf(result(c));
-    answers = c.replyData();
-    const isOther = answers.length !== descriptorsOf(c, layout, start, length) * POLL_ANSWER_BYTES;
-    if (learnStreams(c, layout, start, length, answers) || isOther) {
-      // VFS was asked about connections, which are asked here; or the process has come here meanwhile.
-      c.step = PAUSING;
-      return poll(c, layout, input, output, count, stored);
-    }
-  }
-  if (c.step === SLEEPING && c.outcome === EINTR) return ERRNO.INTR;
-  const streams = pollStreams(c, layout, start, length);
-  const isReady = (answers !== null && !isNothingYet(answers)) || streams === READY;
-  if (!isReady) {
-    const deadline = earliest(c, layout, start, length);
-    if (deadline > c.monotonicMs()) {
-      if (answers === null && streams === NONE) {
-        c.step = SLEEPING;
-        return c.sleepUntil(deadline);
+    if (c.step === LOOKING && asked > 0 && mustWaitForSelect(c, asked, ASKED)) return SUSPENDED;
+    let answers: Uint8Array | null = null;
+    if (c.step === ASKED || (c.step === WATCHING && c.outcome !== ETIMEDOUT)) {
+      if (result(c) < 0) return errnoOf(result(c));
+      answers = c.replyData();
+      // The process has come here meanwhile; or VFS was asked about connections, which are asked here.
+      if (answers.length !== asked * POLL_ANSWER_BYTES || learnStreams(c, answers)) {
+        c.step = LOOKING;
+        continue;
       }
-      c.step = PAUSING;
-      // Connections wake who waits for them.
-      if (answers === null && streams === WAITED_FOR) return c.sleepUntil(deadline, true);
-      const pause = Math.min(c.scratch[PAUSE]! * 2 || AGAIN_FIRST_MS, AGAIN_MOST_MS);
-      c.scratch[PAUSE] = pause;
-      return c.sleepUntil(Math.min(deadline, c.monotonicMs() + pause), true);
     }
+    const streams = pollStreams(c, layout, start, length);
+    const isReady = (answers !== null && !isNothingYet(answers)) || streams === READY;
+    const deadline = earliest(c, layout, start, length);
+    const now = c.monotonicMs();
+    if (isReady || deadline <= now) {
+      // What was ready at the first question has not timed out, however long the answer or a migration took.
+      const at = isReady && c.scratch[HAS_WAITED] === 0 ? c.scratch[BEGAN]! : now;
+      const events = putEvents(c, layout, start, output >>> 0, length, answers, at);
+      c.view().setUint32(stored >>> 0, events, true);
+      return ERRNO.SUCCESS;
+    }
+    c.scratch[HAS_WAITED] = 1;
+    c.scratch[RETRY_AT] = streams === ELSEWHERE ? c.scratch[RETRY_AT] || now + ASK_AGAIN_MS : 0;
+    const wakeAt = Math.min(deadline, c.scratch[RETRY_AT] || NEVER);
+    if (wakeAt <= now) {
+      // An end is long in coming: VFS says where it is.
+      c.streams.forgetAbsent(c.endpoint);
+      c.scratch[RETRY_AT] = 0;
+      c.step = LOOKING;
+    } else if (asked === 0) {
+      c.step = SLEEPING;
+      return c.sleepUntil(wakeAt, streams !== NONE);
+    } else if (mustWaitForSelect(c, asked, WATCHING)) return c.cancelAt(wakeAt);
   }
-  // What was ready at the first question has not timed out, however long the answer or a migration took.
-  const now = isReady && c.scratch[PAUSE] === 0 ? c.scratch[BEGAN]! : c.monotonicMs();
-  const events = putEvents(c, layout, start, output >>> 0, length, answers, now);
-  c.view().setUint32(stored >>> 0, events, true);
-  return ERRNO.SUCCESS;
+}
+
+/** Asks VFS about the descriptors in `staging`. @returns as `mustWait` */
+function mustWaitForSelect(c: Caller, count: number, step: typeof ASKED | typeof WATCHING): boolean {
+  begin(c, VFS_SELECT, 0);
+  c.message.words[SELECT_WAITS] = Number(step === WATCHING);
+  const isSuspended = mustWait(c, staging.subarray(0, count * 8));
+  c.step = step;
+  return isSuspended;
 }
 
 /** Whether each of the descriptors asked about has to be waited for. */
@@ -176,11 +183,8 @@ function pollStreams(c: Caller, layout: SubscriptionLayout, start: number, lengt
     const stream = streamAt(c, view, at);
     if (stream === undefined) continue;
     const end = c.streams.ends.use(stream.name, c.endpoint);
-    if (end === null) {
-      // Should it be long in coming, VFS says where it is.
-      if (c.scratch[PAUSE] === AGAIN_MOST_MS) c.streams.forget(c.endpoint, view.getInt32(at + 16, true));
-      state = Math.max(state, ELSEWHERE);
-    } else if (readinessOf(end, view.getUint8(at + 8)) !== POLL_NOTHING_YET) state = READY;
+    if (end === null) state = Math.max(state, ELSEWHERE);
+    else if (readinessOf(end, view.getUint8(at + 8)) !== POLL_NOTHING_YET) state = READY;
     else {
       c.streams.ends.await(end, c.endpoint);
       state = Math.max(state, WAITED_FOR);
@@ -203,28 +207,16 @@ function streamAt(c: Caller, view: DataView, at: number): OpenStream | undefined
   return stream && stream.rights & RIGHT.POLL_FD_READWRITE ? stream : undefined;
 }
 
-/** Notes which of the descriptors VFS says to be connections. @returns whether there are any */
-function learnStreams(
-  c: Caller,
-  layout: SubscriptionLayout,
-  start: number,
-  length: number,
-  answers: Uint8Array,
-): boolean {
+/** Notes which of the descriptors in `staging` VFS says to be connections. @returns whether there are any */
+function learnStreams(c: Caller, answers: Uint8Array): boolean {
   const answer = new DataView(answers.buffer, answers.byteOffset, answers.length);
-  const view = c.view();
-  let place = 0;
   let hasSome = false;
-  for (let i = 0; i < length && place < answers.length; i++) {
-    const at = start + i * layout.bytes;
-    if (view.getUint8(at + 8) === TAG_CLOCK || streamAt(c, view, at) !== undefined) continue;
-    if (answer.getInt32(place + 4, true) === POLL_IS_STREAM) {
-      const where = answer.getInt32(place, true);
-      const name = { connection: answer.getFloat64(place + 8, true), side: where & 1, place: where >> 1 };
-      c.streams.put(c.endpoint, view.getInt32(at + 16, true), { name, rights: RIGHTS_SOCKET });
-      hasSome = true;
-    }
-    place += POLL_ANSWER_BYTES;
+  for (let i = 0, at = 0; at < answers.length; i++, at += POLL_ANSWER_BYTES) {
+    if (answer.getInt32(at + 4, true) !== POLL_IS_STREAM) continue;
+    const where = answer.getInt32(at, true);
+    const name = { connection: answer.getFloat64(at + 8, true), side: where & 1, place: where >> 1 };
+    c.streams.put(c.endpoint, stagingView.getInt32(i * 8, true), { name, rights: RIGHTS_SOCKET });
+    hasSome = true;
   }
   return hasSome;
 }
@@ -232,7 +224,6 @@ function learnStreams(
 /** Puts the descriptors that VFS is to be asked about into `staging`. @returns how many, or a negative WASI errno. */
 function descriptorsOf(c: Caller, layout: SubscriptionLayout, start: number, length: number): number {
   const view = c.view();
-  const to = new DataView(staging.buffer);
   let asked = 0;
   for (let i = 0; i < length; i++) {
     const at = start + i * layout.bytes;
@@ -240,8 +231,8 @@ function descriptorsOf(c: Caller, layout: SubscriptionLayout, start: number, len
     if (tag === TAG_CLOCK) continue;
     if (tag > TAG_WRITE) return -ERRNO.INVAL;
     if (streamAt(c, view, at) !== undefined) continue;
-    to.setInt32(asked * 8, view.getInt32(at + 16, true), true);
-    to.setInt32(asked * 8 + 4, tag === TAG_READ ? POLL_READ : POLL_WRITE, true);
+    stagingView.setInt32(asked * 8, view.getInt32(at + 16, true), true);
+    stagingView.setInt32(asked * 8 + 4, tag === TAG_READ ? POLL_READ : POLL_WRITE, true);
     asked++;
   }
   return asked;
@@ -301,12 +292,13 @@ function putEvents(
       if (state === POLL_HUNG_UP) flags = HANG_UP;
       bytes = tag === TAG_READ ? end!.readable : end!.writable;
     } else {
+      if (answer === null) continue;
       const place = asked++ * POLL_ANSWER_BYTES;
-      const state = answer!.getInt32(place + 4, true);
+      const state = answer.getInt32(place + 4, true);
       if (state === POLL_NOTHING_YET) continue;
       if (state === POLL_HUNG_UP) flags = HANG_UP;
-      errno = errnoOf(answer!.getInt32(place, true));
-      bytes = answer!.getFloat64(place + 8, true);
+      errno = errnoOf(answer.getInt32(place, true));
+      bytes = answer.getFloat64(place + 8, true);
     }
     const to = output + events++ * EVENT_BYTES;
     guest.setBigUint64(to, view.getBigUint64(at, true), true);

@@ -16,7 +16,7 @@ export const STREAM_WAIT = 4;
 const DONE = 0;
 const MISSED = 3;
 /** An end that is elsewhere is asked for again so often, and given up after so long. */
-const ASK_AGAIN_MS = 50;
+export const ASK_AGAIN_MS = 50;
 const FOUND_WITHIN_MS = 5_000;
 const NEVER = Number.POSITIVE_INFINITY;
 const NEXT = 2;

@@ -129,11 +129,13 @@ export class VfsServer implements Server {
       this.state.port.notify(message.source);
       return;
     }
-    const { attached, folders, sockets } = this.state;
+    const { attached, folders, sockets, waiting } = this.state;
+    // Who asks anew has given up a select, even if word of that is still on its way from another node.
+    if (waiting.pollers.size > 0) waiting.pollers.remove(message.source);
     const isOfContainer =
       attached.take(message, data) || folders.take(message, data) || sockets.take(message, data);
     if (!isOfContainer) this.#serve(message, data);
-    this.state.waiting.revive();
+    waiting.revive();
   }
 
   /** @returns whether the call has been answered. */

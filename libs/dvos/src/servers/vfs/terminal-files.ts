@@ -55,10 +55,11 @@ export function minorOf({ device }: Inode, { line }: ProcessFiles): number {
 }
 
 /** Of an open file on a line: null, when that is a log; ENXIO when the terminal is no more. Followers have no terminals. */
-function terminalOf(vfs: VfsState, { minor }: Filp): OpenTerminal | null | number {
+export function terminalOf(vfs: VfsState, { minor }: Filp, isRevived = false): OpenTerminal | null | number {
   const line = minor >>> 1;
   if (line < FIRST_TERMINAL_LINE) return null;
-  vfs.port.isOwn();
+  // What is being served then is another one's call, which followers must have.
+  if (!isRevived) vfs.port.isOwn();
   return vfs.devices.terminal.at(line - FIRST_TERMINAL_LINE) ?? ENXIO;
 }
 
@@ -87,13 +88,6 @@ export function writeLine(vfs: VfsState, filp: Filp, request: Message, data: Uin
   if (filp.flags & FD_NONBLOCK) return EAGAIN;
   vfs.waiting.add(terminal, request, data);
   return SUSPENDED;
-}
-
-/** Bytes that a read would give, or SUSPENDED; null: the other end is closed. */
-export function readableLine(vfs: VfsState, filp: Filp): number | null {
-  const terminal = terminalOf(vfs, filp);
-  if (terminal === null) return 0;
-  return typeof terminal === 'number' || terminal.isHungUp ? null : terminal.readable();
 }
 
 export const ioctl: VfsCall = (vfs, process, { words }, data) => {

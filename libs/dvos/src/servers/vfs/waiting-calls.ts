@@ -1,11 +1,9 @@
 /** Calls that cannot be carried out yet (MINIX's suspend and revive). */
 import { EINTR, type Endpoint, Message } from '@drvs/drvmm-core';
 import type { ServerPort } from '../server.js';
+import { type Awaited, Pollers, type Request } from './pollers.js';
 
-/** What calls wait for: an attached device's number, a pipe, a terminal. */
-export type Awaited = number | object;
-
-export interface WaitingCall {
+interface WaitingCall {
   readonly caller: Endpoint;
   readonly on: Awaited;
   readonly message: Message;
@@ -26,6 +24,7 @@ const NO_BYTES = new Uint8Array(0);
  * `changed` may be said in the middle of a call; the others are made again by `revive`, when that one is answered.
  */
 export class WaitingCalls {
+  readonly pollers = new Pollers();
   /** One per process at most. */
   readonly #byCaller = new Map<Endpoint, WaitingCall>();
   /** The first of each ring. */
@@ -35,7 +34,7 @@ export class WaitingCalls {
   constructor(
     private readonly port: ServerPort,
     /** Makes the call again. @returns whether it has been answered. */
-    private readonly again: (call: WaitingCall) => boolean,
+    private readonly again: (call: Request) => boolean,
   ) {}
 
   add(on: Awaited, request: Message, data: Uint8Array): void {
@@ -79,6 +78,7 @@ export class WaitingCalls {
 
   /** Those who wait for it may have what they wait for. */
   changed(on: Awaited): void {
+    if (this.pollers.size > 0) this.pollers.changed(on);
     if (this.#first(on) !== undefined && !this.#changed.includes(on)) this.#changed.push(on);
   }
 
@@ -91,6 +91,8 @@ export class WaitingCalls {
       if (first.next === first) this.#revive(first);
       else for (const call of ringOf(first)) this.#revive(call);
     }
+    // Last, for what readers and writers have left.
+    this.pollers.revive(this.again);
   }
 
   #revive(call: WaitingCall): void {
@@ -108,6 +110,7 @@ export class WaitingCalls {
 
   /** `caller` waits no longer. */
   gone(caller: Endpoint): void {
+    this.pollers.remove(caller);
     const call = this.#byCaller.get(caller);
     if (call !== undefined) this.#remove(call);
   }
@@ -126,6 +129,7 @@ export class WaitingCalls {
   putBack(): void {
     for (const { caller, message, data, isWaiting } of this.#byCaller.values())
       if (isWaiting) this.port.putBack(caller, message, data);
+    for (const { message, data } of this.pollers.takeAll()) this.port.putBack(message.source, message, data);
     this.#byCaller.clear();
     this.#byAwaited.clear();
     this.#changed = [];

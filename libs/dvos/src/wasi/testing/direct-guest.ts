@@ -1,4 +1,5 @@
-import { type Endpoint, Message, OK, SUSPENDED } from '@drvs/drvmm-core';
+import { type Endpoint, ETIMEDOUT, Message, OK, SUSPENDED } from '@drvs/drvmm-core';
+import { SELECT_WAITS, VFS_SELECT } from '../../calls.js';
 import { noNetwork } from '../../inet/no-network.js';
 import type { Caller, SystemCall } from '../../kernel/caller.js';
 import { noIo } from '../../process-io.js';
@@ -126,7 +127,8 @@ export class DirectGuest implements Caller {
   }
 
   sendrec(to: Endpoint, data: Uint8Array = NO_BYTES): number {
-    if (!this.#suspends) {
+    const waits = this.message.type === VFS_SELECT && this.message.words[SELECT_WAITS] === 1;
+    if (!this.#suspends && !waits) {
       this.#replyData = this.#system.ask(this.endpoint, to, this.message, data) ?? NO_BYTES;
       this.outcome = OK;
       return OK;
@@ -146,6 +148,15 @@ export class DirectGuest implements Caller {
     this.#resume = () => {
       this.clockMs = Math.max(this.clockMs, monotonicMs);
       this.outcome = OK;
+    };
+    return SUSPENDED;
+  }
+
+  /** Nobody else runs, so nothing happens until then. */
+  cancelAt(monotonicMs: number): number {
+    this.#resume = () => {
+      this.clockMs = Math.max(this.clockMs, monotonicMs);
+      this.outcome = ETIMEDOUT;
     };
     return SUSPENDED;
   }
