@@ -1,5 +1,5 @@
 import { execFileSync } from 'node:child_process';
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { ContainerEvent, ContainerMethod } from '@drvs/contracts';
@@ -155,16 +155,20 @@ afterAll(async () => {
   rmSync(folder, { recursive: true, force: true });
 });
 
+type Known = Record<string, unknown>;
+
+const anyField = (choose: number) => (known: Known) => {
+  const keys = Object.keys(known);
+  known[keys[choose % keys.length]!] = GARBAGE[choose % GARBAGE.length];
+};
+
 /** At the next request something in what the driver knows of the device is overwritten. */
-function damage(prototype: object, choose: number) {
+function damage(prototype: object, overwrite: (known: Known) => void) {
   return inject(prototype, 'request', (work) => {
     const { get } = Map.prototype;
     Map.prototype.get = function (this: Map<unknown, unknown>, key: unknown) {
-      const known = get.call(this, key) as Record<string, unknown> | undefined;
-      if (known !== undefined && 'path' in known) {
-        const keys = Object.keys(known);
-        known[keys[choose % keys.length]!] = GARBAGE[choose % GARBAGE.length];
-      }
+      const known = get.call(this, key) as Known | undefined;
+      if (known !== undefined && 'path' in known) overwrite(known);
       return known;
     };
     try {
@@ -287,12 +291,21 @@ describe('drivers that fail', () => {
     expect(gaveUp).toEqual([]);
   }, 1_200_000);
 
+  test('with a wrong path open no other file of the host, and begin anew with the right one', async () => {
+    const path = join(folder, 'secret');
+    writeFileSync(path, new Uint8Array(DISK_BYTES));
+    await until(damage(BACK_ENDS.disk, (known) => Object.assign(known, { path, opened: null })));
+    expect([EIO, ENODEV]).toContain(await ended('disk'));
+    pids.disk = await start('disk', 4);
+    expect(readFileSync(path).some(Boolean)).toBe(false);
+  });
+
   test('since something that they know is garbage are helped too: the device works for whoever opens it next', async () => {
     let seed = 7;
     for (let round = 0; round < FAULTS; round++) {
       for (const device of DEVICES) {
         seed = (Math.imul(seed, 1_103_515_245) + 12_345) >>> 0;
-        await until(damage(BACK_ENDS[device], seed >>> 8));
+        await until(damage(BACK_ENDS[device], anyField(seed >>> 8)));
         // Whether anything is asked of it once more, or its user has heard of it.
         const isAsked = inject(BACK_ENDS[device], 'request', (work) => work());
         const since = performance.now();

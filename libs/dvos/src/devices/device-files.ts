@@ -16,13 +16,17 @@ export class DeviceFiles {
   /** Devices for which the host is doing something. */
   readonly #busy = new Set<number>();
 
-  /** @param failed hears of what is thrown where the host calls back: a driver's end, and not the container's. */
+  /**
+   * @param vet throws for a path that may not be opened.
+   * @param failed hears of what is thrown where the host calls back: a driver's end, and not the container's.
+   */
   constructor(
     reply: (reply: DeviceReply, data: Uint8Array) => void,
+    vet: (path: string) => string,
     private readonly failed: (error: unknown) => void,
   ) {
     this.backEnd = new DeviceBackEnd({
-      open: (device, path) => this.#open(device, path, 0),
+      open: (device, path) => this.#open(device, vet(path), 0),
       read: (device, length) => this.#read(device, length),
       write: (device, bytes) => this.#write(device, bytes),
       close: (device) => this.#close(device),

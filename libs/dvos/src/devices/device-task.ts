@@ -162,14 +162,21 @@ export class DeviceTask {
     this.#ipc.post(SYSTASK(this.#ipc.index), VFS, this.#message, answer);
   }
 
+  /** A driver whose state is damaged must not open another file of the host, nor fail at it for ever: it crashes instead. */
+  readonly #vet = (path: string, diskBytes?: number): string => {
+    if (this.#given.devices.some((device) => device.path === path && device.diskBytes === diskBytes))
+      return path;
+    throw new Error('it tried to open a device that the DRVM was not given');
+  };
+
   #begin(): void {
-    const files = new DeviceFiles(this.#reply, (error) => {
+    const files = new DeviceFiles(this.#reply, this.#vet, (error) => {
       // What the host still did for former drivers fails for nobody.
       if (files === this.#files) this.#beginAnew(error);
     });
     this.#files = files;
     this.#disks = new DiskBackEnd({
-      open: openHostDisk,
+      open: (path, sizeBytes) => openHostDisk(this.#vet(path, sizeBytes), sizeBytes),
       reply: this.#reply,
       failed: (error) => this.#tell('a disk', 'failed, and who asked it got EIO', error),
       renew: (device) => {
