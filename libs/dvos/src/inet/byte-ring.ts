@@ -1,3 +1,5 @@
+import { copyTarget } from '../copy-target.js';
+
 const FIRST_BYTES = 512;
 
 /**
@@ -5,7 +7,7 @@ const FIRST_BYTES = 512;
  * as it is used, and is given back when it is empty and large.
  */
 export class ByteRing {
-  #bytes = NOTHING;
+  #bytes: Uint8Array = NOTHING;
   #start = 0;
   #length = 0;
 
@@ -42,7 +44,7 @@ export class ByteRing {
   #grow(needed: number): void {
     let size = Math.max(FIRST_BYTES, this.#bytes.length);
     while (size < needed) size *= 2;
-    const bytes = new Uint8Array(size);
+    const bytes = copyTarget(size);
     const first = this.piece(0, this.#length);
     bytes.set(first);
     if (first.length < this.#length) bytes.set(this.piece(first.length, this.#length), first.length);
@@ -52,4 +54,4 @@ export class ByteRing {
 }
 
 const NOTHING = new Uint8Array(0);
-const KEPT_EMPTY_BYTES = 2 ** 20;
+const KEPT_EMPTY_BYTES = 2 ** 21;

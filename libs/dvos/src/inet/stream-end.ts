@@ -6,9 +6,11 @@ import { DEAF, FIN, HELLO, PRESSED, type Segment } from './segment.js';
 
 /** What an end holds in each direction at first; it doubles while that is what holds the stream up. */
 const FIRST_ROOM_BYTES = 8 * 1024;
-export const MOST_ROOM_BYTES = 2 ** 20;
+export const MOST_ROOM_BYTES = 2 ** 21;
 /** For all ends of a container together, beyond FIRST_ROOM_BYTES for each. */
 export const SHARED_ROOM_BYTES = 32 * 2 ** 20;
+/** An end grows by no more than this part of what is left: the first busy ones leave room for those that come later. */
+const GROWTH_SHARE = 1 / 8;
 /** The other end is not known: nobody has accepted yet. */
 export const NOWHERE = -1;
 
@@ -182,7 +184,7 @@ export class StreamEnd {
   }
 
   #grown(room: number): number {
-    if (room >= MOST_ROOM_BYTES || this.shared.left < room) return room;
+    if (room >= MOST_ROOM_BYTES || room > this.shared.left * GROWTH_SHARE) return room;
     this.shared.left -= room;
     return room * 2;
   }

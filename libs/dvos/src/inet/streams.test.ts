@@ -1,6 +1,6 @@
 import { EAGAIN, ECONNRESET, type Endpoint, EPIPE, Message, OK } from '@drvs/drvmm-core';
 import { beforeEach, describe, expect, it } from '@jest/globals';
-import { NOWHERE, type StreamEnd } from './stream-end.js';
+import { MOST_ROOM_BYTES, NOWHERE, type StreamEnd } from './stream-end.js';
 import { type EndName, Streams } from './streams.js';
 
 const CONTAINERS = 4;
@@ -160,7 +160,7 @@ describe('connections', () => {
       streams[0]!.say(asking);
       settle();
     }
-    expect(written).toBeLessThan(2_000_000);
+    expect(written).toBeLessThan(2 * MOST_ROOM_BYTES);
     streams[0]!.await(asking, PROCESS);
     woken = [];
     let got = 0;

@@ -1,5 +1,6 @@
 import { constants, zstdCompressSync, zstdDecompressSync } from 'node:zlib';
 import { DrvsError } from '@drvs/contracts';
+import { copyTarget } from '../copy-target.js';
 import type { ModuleMeta } from '../loader/meta.js';
 import { PAGE_BYTES } from '../loader/shared-memory.js';
 
@@ -142,7 +143,7 @@ export function restoreTables(
 }
 
 /** One for all parts: a buffer for each would soon make the engine look for garbage in all that it has. */
-let partBuffer: Buffer | null = null;
+let partBuffer: Uint8Array | null = null;
 
 /**
  * The parts of a memory that hold `blocks` (by default those that are not all zero), one at a time: each is one copy into
@@ -154,8 +155,8 @@ export function* memoryParts(
   blocks: Iterable<number> = nonZeroBlocks(memory),
   firstBlock = 0,
 ): Generator<Uint8Array> {
-  partBuffer ??= Buffer.allocUnsafeSlow(LARGEST_PART_BYTES);
-  const part = partBuffer;
+  partBuffer ??= copyTarget(LARGEST_PART_BYTES);
+  const part = Buffer.from(partBuffer.buffer, partBuffer.byteOffset, partBuffer.length);
   let filled = 0;
   /** Where the header of the run being written is, and the block that would continue it. */
   let run = -1;
@@ -172,12 +173,12 @@ export function* memoryParts(
     filled += BLOCK_BYTES;
     next = block + 1;
     if (filled + RUN_HEADER_BYTES + BLOCK_BYTES > part.length) {
-      yield new Uint8Array(part.buffer, 0, filled);
+      yield partBuffer.subarray(0, filled);
       filled = 0;
       next = -1;
     }
   }
-  if (filled > 0) yield new Uint8Array(part.buffer, 0, filled);
+  if (filled > 0) yield partBuffer.subarray(0, filled);
 }
 
 /** Comparing so much takes a millisecond or less: for so long nothing else is done. */

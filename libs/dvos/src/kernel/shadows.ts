@@ -1,3 +1,5 @@
+import { copyTarget } from '../copy-target.js';
+
 /** As much as the processes that leave a node side by side need, if they are small: where emptying it takes many. */
 const KEPT_BYTES = 16 * 1024 * 1024;
 const KEPT_MS = 5_000;
@@ -8,20 +10,21 @@ const KEPT_MS = 5_000;
  * through all that it has for what it can throw away.
  */
 export class Shadows {
-  #spare: ArrayBufferLike[] = [];
+  #spare: Uint8Array[] = [];
   #spareBytes = 0;
   #expiry: NodeJS.Timeout | null = null;
 
   /** What is in it is not defined. */
   take(bytes: number): Uint8Array {
     const index = this.#spare.findIndex(({ byteLength }) => byteLength >= bytes);
-    if (index === -1) return new Uint8Array(bytes);
+    if (index === -1) return copyTarget(bytes);
     const [buffer] = this.#spare.splice(index, 1);
     this.#spareBytes -= buffer!.byteLength;
-    return new Uint8Array(buffer!, 0, bytes);
+    return buffer!.subarray(0, bytes);
   }
 
-  giveBack({ buffer }: Uint8Array): void {
+  giveBack(shadow: Uint8Array): void {
+    const buffer = new Uint8Array(shadow.buffer, shadow.byteOffset);
     if (this.#spareBytes + buffer.byteLength > KEPT_BYTES) return;
     this.#spare.push(buffer);
     this.#spareBytes += buffer.byteLength;
