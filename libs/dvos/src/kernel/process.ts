@@ -20,7 +20,7 @@ import { DEFAULT_TERMS, mostOf, type ProcessTerms } from '../process-terms.js';
 import type { Caller } from './caller.js';
 import { type Ending, endingOfExit, endingOfSignal, endingOfTrap } from './ending.js';
 import { fixedBytesOf, footprintOf, savedBytesOf } from './footprint.js';
-import { enterGuest, type GuestExports } from './guest-exports.js';
+import { type Controls, controlsOf, enterGuest, type GuestExports } from './guest-exports.js';
 import type { HeapEntry } from './heap.js';
 import { copyOfInterrupted, type Interrupted, interruptedOf, mayNest, resume } from './interrupted.js';
 import {
@@ -221,7 +221,7 @@ export class GuestProcess implements Caller, Owner, HeapEntry, Account {
   #functionNames: FunctionNames = null;
   /** The machine's state while the process is put away. */
   #away: (MachineState & { parts: Uint8Array[] }) | null = null;
-  #fuel: WebAssembly.Global | null = null;
+  #controls: Controls | null = null;
   #bytes!: Uint8Array;
   #view!: DataView;
 
@@ -446,7 +446,7 @@ export class GuestProcess implements Caller, Owner, HeapEntry, Account {
 
   #mount(exports: WebAssembly.Exports): void {
     this.#exports = exports as GuestExports;
-    this.#fuel = this.#exports['drvs.fuel'];
+    this.#controls = controlsOf(this.#exports);
     this.#fuelGiven = 0;
     this.#functionNames = nameFunctions(exports, this.module.meta);
     this.#refreshMemory();
@@ -603,7 +603,7 @@ export class GuestProcess implements Caller, Owner, HeapEntry, Account {
     this.#functionNames = null;
     this.#bytes = NO_BYTES;
     this.#view = NO_VIEW;
-    this.#fuel = null;
+    this.#controls = null;
   }
 
   #refreshMemory(): void {
@@ -669,7 +669,7 @@ export class GuestProcess implements Caller, Owner, HeapEntry, Account {
   /** Runs the program, or a handler, from its beginning or from where it was set aside. */
   #activate(): void {
     const { stack } = this.host.processor;
-    const guest = this.#exports!;
+    const guest = this.#controls!;
     if (this.isSuspended) {
       stack.load(this);
       this.isSuspended = false;
@@ -754,14 +754,14 @@ export class GuestProcess implements Caller, Owner, HeapEntry, Account {
   /** The guest has come back to the import where it was set aside. */
   arrive(): void {
     this.isRewinding = false;
-    this.#exports!.asyncify_stop_rewind();
+    this.#controls!.asyncify_stop_rewind();
   }
 
   /** From within an import: the stack is unwound as soon as the import returns. */
   leave(): void {
     this.isUnwinding = true;
     this.host.processor.stack.clear();
-    this.#exports!.asyncify_start_unwind(STACK_HEADER);
+    this.#controls!.asyncify_start_unwind(STACK_HEADER);
   }
 
   /** Sets the process aside at a call whose result is known already. */
@@ -777,7 +777,7 @@ export class GuestProcess implements Caller, Owner, HeapEntry, Account {
   refuel(ms: number): void {
     this.fuelMs = 0;
     this.#fuelGiven = Math.min(FUEL_MOST, Math.max(FUEL_LEAST, Math.round(this.fuelPerMs * ms)));
-    this.#fuel!.value = this.#fuelGiven;
+    this.#controls!['drvs.fuel'].value = this.#fuelGiven;
   }
 
   /**

@@ -1,3 +1,5 @@
+// (The global of this name is a getter, which takes as long as the clock.)
+import { performance } from 'node:perf_hooks';
 import { SUSPENDED } from '@drvs/drvmm-core';
 import { type ImportModule, KNOWN_IMPORTS, type KnownImport } from '../loader/imports.js';
 import type { SystemCall } from './caller.js';

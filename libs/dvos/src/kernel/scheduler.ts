@@ -100,7 +100,7 @@ export class Scheduler {
   #dispatch(): void {
     if (this.#immediate !== null || this.#queue.length === 0 || this.#isClosed) return;
     if (this.#holdTimer !== null) return;
-    this.#immediate = setImmediate(() => this.#burst());
+    this.#immediate = setImmediate(this.#burst);
   }
 
   /** No guest has a turn on this thread for so long, or until `resume`: something short is more urgent. */
@@ -142,7 +142,7 @@ export class Scheduler {
     this.#holdTimer = null;
   }
 
-  #burst(): void {
+  readonly #burst = (): void => {
     this.#immediate = null;
     const cpuBegan = threadCpuMs();
     const began = performance.now();
@@ -178,7 +178,7 @@ export class Scheduler {
     if (this.#sleepers.size > 0) this.#sleepers.check();
     this.#charge(cpuMs, now, cpuEnded);
     this.#dispatch();
-  }
+  };
 
   #charge(guestMs: number, now: number, threadMs: number): void {
     const waitMs = this.#allowance.charge(guestMs, now, threadMs + this.#vcpuMs);

@@ -7,10 +7,10 @@ import { Recorder } from './recorder.js';
 it('lets home do a thing at the very time at which followers are to do it, however long it takes', () => {
   const recorder = new Recorder({
     ipc: {} as IpcKernel,
-    answers: new Answers(),
-    sent: 0,
+    answers: () => new Answers(),
+    sent: () => 0,
     isRecalling: () => false,
-    released: 0,
+    released: () => 0,
     answersEarly: () => false,
     flushSoon() {},
     homeTouched() {},
@@ -37,10 +37,10 @@ it('holds an answer back until followers have what led to it, and no longer', ()
   } as unknown as IpcKernel;
   const host = {
     ipc,
-    answers: new Answers(),
-    sent: 4,
+    answers: () => new Answers(),
+    sent: () => 4,
     isRecalling: () => false,
-    released: 4,
+    released: () => 4,
     answersEarly: () => false,
     flushSoon() {},
     homeTouched() {},
@@ -55,9 +55,9 @@ it('holds an answer back until followers have what led to it, and no longer', ()
   answer.type = 1;
   recorder.serve(server, request, new Uint8Array(0));
   recorder.takeEntries();
-  host.sent = 5;
+  host.sent = () => 5;
   expect(answered).toEqual([]);
-  host.released = 5;
+  host.released = () => 5;
   recorder.release(5);
   expect(answered).toEqual([1]);
 

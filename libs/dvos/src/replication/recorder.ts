@@ -51,10 +51,10 @@ interface HeldAnswer {
 export interface RecorderHost {
   readonly ipc: IpcKernel;
   /** Of calls that the home before this one has answered. */
-  readonly answers: Answers;
+  answers(): Answers;
   /** The numbers of the latest batch, and of the latest that all followers have. */
-  readonly sent: number;
-  readonly released: number;
+  sent(): number;
+  released(): number;
   /** Some node may still read from its cache what has been overwritten: no answer may leave. */
   isRecalling(): boolean;
   /** As `EarlyWrites.admit`. */
@@ -114,7 +114,8 @@ export class Recorder {
 
   /** Gives `server` a message, unless it was answered already, by a home that was lost before the answer had arrived. */
   serve(server: Server, message: Message, data: Uint8Array): void {
-    const { ipc, answers } = this.#host;
+    const { ipc } = this.#host;
+    const answers = this.#host.answers();
     const { endpoint } = server;
     const { source } = message;
     if (answers.size > 0) {
@@ -129,15 +130,17 @@ export class Recorder {
     if (endpoint === PM) this.#host.homeTouched();
     // Followers know nothing of the call that is interrupted, and could not answer it alike.
     const isSpared = message.type === INTERRUPT_MESSAGE && this.#spared.has(source);
-    if (!this.#isOn || endpoint === PM || isSpared) {
-      server.onMessage(message, data);
-      return;
-    }
+    if (!this.#isOn || endpoint === PM || isSpared) server.onMessage(message, data);
+    else this.#record(server, message, data);
+  }
+
+  #record(server: Server, message: Message, data: Uint8Array): void {
+    const { endpoint } = server;
     const asked: AskedEntry = {
       kind: 'asked',
       server: endpoint,
       at: Date.now(),
-      sequence: ipc.sequenceOf(endpoint, source),
+      sequence: this.#host.ipc.sequenceOf(endpoint, message.source),
       result: SUSPENDED,
       message: Buffer.from(message.bytes),
       data: this.#copyOf(data),
@@ -169,20 +172,20 @@ export class Recorder {
 
   /** What a server answers. */
   reply(server: Endpoint, caller: Endpoint, message: Message, data: Uint8Array = NO_BYTES): void {
+    if (this.#isOn || this.#host.isRecalling()) this.#hold(server, caller, message, data);
+    else this.#host.ipc.reply(server, caller, message, data);
+  }
+
+  #hold(server: Endpoint, caller: Endpoint, message: Message, data: Uint8Array): void {
     const { ipc } = this.#host;
-    const isRecalling = this.#host.isRecalling();
-    if (!this.#isOn && !isRecalling) {
-      ipc.reply(server, caller, message, data);
-      return;
-    }
     const asked = this.#asked;
     if (asked !== null && asked.server === server && sourceOf(asked) === caller) {
       asked.result = message.type;
       const fd = wordOf(asked, FD);
       if (
-        !isRecalling &&
+        !this.#host.isRecalling() &&
         isBufferedWrite(asked, message) &&
-        this.#host.answersEarly(caller, fd, this.#host.sent + 1)
+        this.#host.answersEarly(caller, fd, this.#host.sent() + 1)
       ) {
         ipc.reply(server, caller, message);
         return;
@@ -207,7 +210,8 @@ export class Recorder {
       });
     }
     // What led to an answer that comes late (the disk has synced) may be with all followers by now.
-    const { sent, released } = this.#host;
+    const sent = this.#host.sent();
+    const released = this.#host.released();
     const batch = this.#entries.length === 0 ? sent : sent + 1;
     this.#held.push({ batch, server, caller, sequence, message: kept, data: bytes });
     if (batch <= released) this.release(released);

@@ -138,18 +138,11 @@ export class Replicas {
     this.#settings = settings ?? null;
     this.#self = { index: host.index, life: host.life };
     this.#succession = new Succession(this.#self);
-    const replicas = this;
     this.recorder = new Recorder({
       ipc: host.ipc,
-      get answers() {
-        return replicas.#answers;
-      },
-      get sent() {
-        return replicas.#succession.sent;
-      },
-      get released() {
-        return replicas.#succession.released;
-      },
+      answers: () => this.#answers,
+      sent: () => this.#succession.sent,
+      released: () => this.#succession.released,
       isRecalling: () => host.caching.isRecalling,
       answersEarly: (caller, fd, batch) => host.earlyWrites.admit(caller, fd, batch),
       flushSoon: () => this.#flushSoon(),
@@ -517,11 +510,14 @@ export class Replicas {
     if (following === null || !mayBeRead(server, message.type)) return null;
     const { home, lease, seat } = following;
     const now = performance.now();
-    if (lease.isDue(now, this.#changedBy))
-      void lease.renew(() => this.#call(home.index, 'replica.lease', {}, undefined, LEASE_MS));
+    if (lease.isDue(now, this.#changedBy)) this.#renew(lease, home.index);
     if (!lease.holds(now, this.#changedBy)) return null;
     message.words[0] = endpoint;
     return seat.read(server, pid, message, data);
+  }
+
+  #renew(lease: ReadLease, home: number): void {
+    void lease.renew(() => this.#call(home, 'replica.lease', {}, undefined, LEASE_MS));
   }
 
   /** Calls that were answered here. */

@@ -1,11 +1,11 @@
 import { DrvsError } from '@drvs/contracts';
 import { EAGAIN, type Endpoint, SUSPENDED } from '@drvs/drvmm-core';
 import type { SystemCall } from '../kernel/caller.js';
+import { type CallTables, mapCalls } from '../kernel/guarded-call.js';
 import type { Kernel } from '../kernel/kernel.js';
 import { type GuestProcess, Wait } from '../kernel/process.js';
-import type { SystemCalls } from '../kernel/processor.js';
 import { SIGKILL } from '../kernel/signals.js';
-import { type ImportModule, KNOWN_IMPORTS } from '../loader/imports.js';
+import { knownImport } from '../loader/imports.js';
 import type { Slot, SlotAnswer, SlotRequest } from './protocol.js';
 import { SlotStock } from './stock.js';
 
@@ -39,22 +39,21 @@ export class LocalForks {
   }
 
   /** The same system calls, with fork done here where it can be, and the others in order behind it. */
-  wrap(modules: Record<ImportModule, SystemCalls>): Record<ImportModule, SystemCalls> {
-    const wrapped = {} as Record<ImportModule, Record<string, SystemCall>>;
-    for (const { module, name, kind } of KNOWN_IMPORTS) {
-      const call = modules[module][name]!;
-      wrapped[module] ??= {};
-      wrapped[module][name] = kind === 'immediate' || name === 'proc_exit' ? call : this.#ordered(call);
-    }
-    const askPm = wrapped.dvos.fork!;
-    wrapped.dvos.fork = (caller) => {
+  wrap(tables: CallTables): CallTables {
+    return mapCalls(tables, (call, name, module) => {
+      if (knownImport(module, name)?.kind !== 'blocking' || name === 'proc_exit') return call;
+      return name === 'fork' ? this.#forkHereOr(this.#ordered(call)) : this.#ordered(call);
+    });
+  }
+
+  #forkHereOr(askPm: SystemCall): SystemCall {
+    return (caller) => {
       const parent = caller as GuestProcess;
       if (parent.step !== 0 || this.#slotFor(parent) === null) return askPm(parent);
       // Its stack must have been unwound first.
       queueMicrotask(() => this.#fork(parent));
       return suspend(parent);
     };
-    return wrapped;
   }
 
   #ordered(call: SystemCall): SystemCall {
