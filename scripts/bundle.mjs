@@ -24,6 +24,10 @@ export const apps = {
     programs: { main: 'apps/cli/src/main.ts', supervisor: 'apps/cli/src/stack/supervisor-main.ts' },
     libraries: ['client', 'contracts', 'drvmm-core', 'policy'],
   },
+  'test/bench': {
+    programs: { main: 'test/bench/support/container-code.ts' },
+    libraries: ['contracts', 'drvmm-core', 'dvos'],
+  },
 };
 
 /** Packages that look for files of their own beside them, and those that Nest loads only where somebody has them. */
@@ -68,6 +72,8 @@ export async function bundle(app) {
       plugins: [placed(target)],
       // A schema that nobody asks is not made.
       treeshake: { manualPureFunctions: ['z'] },
+      // V8 reads a module's constant from memory at each use; system calls use dozens.
+      optimization: { inlineConst: { mode: 'all', pass: 3 } },
       // What is replaced above stays on its line.
       checks: { sourcemapBroken: false },
     });

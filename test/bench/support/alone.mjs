@@ -1,8 +1,8 @@
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { MolContainer } from '@drvs/dvos';
 import { instrument } from '@drvs/dvos/loader';
+import { MolContainer } from '../dist/main.js';
 import { wat } from './wat.mjs';
 
 /** A DRVM of one node has no peers to speak to. */

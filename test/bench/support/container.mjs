@@ -1,7 +1,6 @@
 // One container of a DRVM in an OS process of its own, told by its parent what to be (test/bench/support/drvm.mjs).
 // Messages: {id, method, params, body} → {id, result, error}; the spec comes first.
-import { createTransport } from '@drvs/drvmm-core';
-import { MolContainer } from '@drvs/dvos';
+import { createTransport, MolContainer } from '../dist/main.js';
 
 let diesAt = null;
 process.once('message', async ({ spec, incarnation, dataFolder, identity, authority, lostAfterMs }) => {
