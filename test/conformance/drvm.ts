@@ -19,6 +19,7 @@ import { containerName, createTransport } from '@drvs/drvmm-core';
 import { createContainer, type DvosContainer } from '@drvs/dvos';
 import { instrument } from '@drvs/dvos/loader';
 import type { z } from 'zod';
+import type { Supervision } from '../../libs/dvos/src/servers/rs/rs.js';
 import { freePort } from '../support/ports.js';
 import { Authority, type Identity } from './authority.js';
 
@@ -33,6 +34,7 @@ export interface DrvmOptions {
   dataFolder?: string;
   /** Silence after which a container is lost. Tests that lose none say a long one: a busy machine is silent, too. */
   lostAfterMs?: number;
+  supervision?: Supervision;
 }
 
 /** Instrumented programs, shared by all DRVMs of a test file: it takes a second each. */
@@ -59,6 +61,7 @@ export class Drvm {
     private readonly dvos: DvosKind,
     private readonly folder: string,
     private readonly lostAfterMs: number,
+    private readonly supervision?: Supervision,
   ) {}
 
   static async start({
@@ -66,6 +69,7 @@ export class Drvm {
     memoryMiB = 512,
     dvos = 'mol',
     lostAfterMs = 1_500,
+    supervision,
   }: DrvmOptions = {}): Promise<Drvm> {
     const id = randomUUID();
     const authority = await Authority.create();
@@ -77,7 +81,17 @@ export class Drvm {
       identities.push(await authority.issue(containerName(id, index)));
     }
     const folder = await mkdtemp(join(tmpdir(), 'drvs-conformance-'));
-    const drvm = new Drvm(id, authority, identities, peers, memoryMiB, dvos, folder, lostAfterMs);
+    const drvm = new Drvm(
+      id,
+      authority,
+      identities,
+      peers,
+      memoryMiB,
+      dvos,
+      folder,
+      lostAfterMs,
+      supervision,
+    );
     for (let index = 0; index < nodes; index++) drvm.containers.push(await drvm.startContainer(index));
     await drvm.until(() => drvm.containers.every((container) => container.status().state === 'running'));
     return drvm;
@@ -149,6 +163,7 @@ export class Drvm {
         }
         return bytes;
       },
+      supervision: this.supervision,
       emit: (event) => this.events.push(event),
     });
     await container.start();

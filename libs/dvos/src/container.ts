@@ -53,7 +53,7 @@ import { Replicas } from './replication/replicas.js';
 import { Pm } from './servers/pm/pm.js';
 import { ReincarnationServer, SUPERVISION, type Supervision } from './servers/rs/rs.js';
 import { salvage } from './servers/rs/salvage.js';
-import { SAMPLE_MS } from './servers/sched/sched.js';
+import { type SupervisorHost, TaskSupervisor } from './servers/rs/task-supervisor.js';
 import type { Server, ServerPort } from './servers/server.js';
 import { LocalForks } from './slots/local-forks.js';
 import { PM_SLOTS, SlotAnswer, SlotRequest } from './slots/protocol.js';
@@ -127,6 +127,7 @@ export class MolContainer implements DvosContainer {
   #heldEnds: EndedReport[] = [];
   #spec: ContainerSpec;
   readonly #rs: ReincarnationServer;
+  readonly #schedSupervisor: TaskSupervisor;
   /** How often the servers have begun here. */
   #serversLife = 0;
   /** While this container is home. */
@@ -135,7 +136,7 @@ export class MolContainer implements DvosContainer {
   #homeIncarnation: string | null = null;
   /** The session with home has ended, and no other home is known. */
   #isHomeMissed = false;
-  #balancing: NodeJS.Timeout | undefined;
+  #beating: NodeJS.Timeout | undefined;
   #stopping: Promise<void> | null = null;
   /** Since this process started, in all the times that it was home. */
   readonly #disk: DiskCounters = { readBytes: 0, writtenBytes: 0, operations: 0 };
@@ -170,7 +171,15 @@ export class MolContainer implements DvosContainer {
       this.#disk,
       (process, fd) => this.#seat?.storage.vfs.isStored(process, fd) ?? false,
     );
+    const supervision: Supervision & SupervisorHost = {
+      ...(options.supervision ?? SUPERVISION),
+      say: (text) => this.#o.emit(this.#event('server.restarted', null, spec.index, text)),
+      giveUp: (reason) => this.#restart(reason),
+    };
+    this.#schedSupervisor = new TaskSupervisor('SCHED', supervision, () => this.#seat?.home.sched.renew());
     this.#inet = new InetTask({
+      supervision,
+      peers: () => this.#incarnations.keys(),
       ipc: this.#ipc,
       gate: transport.gate,
       listenOn: spec.peers.find(({ index }) => index === spec.index)?.host ?? '127.0.0.1',
@@ -228,6 +237,10 @@ export class MolContainer implements DvosContainer {
       forks: this.#forks,
       cpuMilli: () => this.#spec.limits.cpuMilli,
       drivers: () => this.#devices.record,
+      tasks: () => [
+        ...(this.#seat === null ? [] : [this.#schedSupervisor.record]),
+        this.#inet.supervisor.record,
+      ],
       reads: () => this.#replicas.reads,
       control: (peer) => transport.control(peer),
     });
@@ -240,7 +253,7 @@ export class MolContainer implements DvosContainer {
     this.#nodes.setPeers(spec.peers);
     this.#rs = new ReincarnationServer({
       ipc: this.#ipc,
-      ...(options.supervision ?? SUPERVISION),
+      ...supervision,
       serve: (server, message, data) => {
         if (this.#diskGate.admits(server.endpoint, message, data))
           this.#replicas.recorder.serve(server, message, data);
@@ -249,8 +262,6 @@ export class MolContainer implements DvosContainer {
       released: () => this.#replicas.dismiss(),
       renew: () => this.#renewServers(),
       isStill: () => this.#moves.isFrozen || this.#seat === null,
-      say: (text) => this.#o.emit(this.#event('server.restarted', null, spec.index, text)),
-      giveUp: (reason) => this.#restart(reason),
       isRoot: (endpoint) => this.#seat?.home.table.byEndpoint(endpoint)?.credentials.euid === ROOT_UID,
       setInstances: (count) => this.#replicas.setInstances(count),
     });
@@ -353,17 +364,16 @@ export class MolContainer implements DvosContainer {
     transport.setPeers(this.#spec.peers);
     await transport.start();
     this.#state = 'running';
-    this.#balancing = setInterval(() => this.#balance(), SAMPLE_MS).unref();
+    this.#beating = setInterval(() => this.#beat(), (this.#o.supervision ?? SUPERVISION).beatMs).unref();
     this.#setGiven();
     if (isClaimant) this.#replicas.claim().catch((error: unknown) => this.#claimFailed(error));
     this.#sayRestarted();
   }
 
-  #balance(): void {
+  #beat(): void {
+    this.#inet.check();
     const seat = this.#seat;
-    seat?.home.sched
-      .tick(() => seat === this.#seat && !this.#moves.isFrozen && this.#state === 'running')
-      .catch((error: unknown) => console.error('SCHED has failed, and goes on with the next sample:', error));
+    seat?.home.sched.tick(() => seat === this.#seat && !this.#moves.isFrozen && this.#state === 'running');
   }
 
   #sayRestarted(): void {
@@ -461,6 +471,7 @@ export class MolContainer implements DvosContainer {
       ds,
       emit: this.#o.emit,
       complaints: this.#complaints,
+      schedSupervisor: this.#schedSupervisor,
       services: () => this.#rs.rows(),
       settled: () => this.#replicas.settled(),
       copies: () => {
@@ -640,7 +651,7 @@ export class MolContainer implements DvosContainer {
     this.#state = 'stopping';
     clearInterval(this.#chaser);
     this.#diskGate.setRate(0);
-    clearInterval(this.#balancing);
+    clearInterval(this.#beating);
     this.#moves.close();
     await this.#moves.passGate();
     if (this.#seat !== null) await this.#seat.home.stopAll(graceMs);

@@ -29,6 +29,7 @@ import type { DsControl } from './servers/ds/ds.js';
 import type { PmActions } from './servers/pm/state.js';
 import { type ProcessEntry, ProcessTable, TableSnapshot } from './servers/pm/table.js';
 import type { ServiceRow } from './servers/rs/rs.js';
+import type { TaskSupervisor } from './servers/rs/task-supervisor.js';
 import { Sched } from './servers/sched/sched.js';
 import type { TtyControl } from './servers/tty/main.js';
 import { TerminalsSnapshot } from './servers/tty/terminals.js';
@@ -56,6 +57,7 @@ export interface HomeOptions {
   readonly ds: DsControl;
   readonly emit: (event: ContainerEvent) => void;
   readonly complaints: Complaints;
+  readonly schedSupervisor: TaskSupervisor;
   services(): readonly ServiceRow[];
   /** What the former home knew: this one goes on where that stopped. Without it, a new life begins. */
   readonly former?: Household;
@@ -119,6 +121,7 @@ export class Home implements PmActions {
     });
     this.accounts = new Accounts(vfs);
     this.sched = new Sched({
+      supervisor: options.schedSupervisor,
       nodes,
       table,
       vfs,

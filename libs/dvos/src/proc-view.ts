@@ -1,4 +1,4 @@
-import { formatEndpoint, SYSTASK } from '@drvs/drvmm-core';
+import { formatEndpoint, NONE, SYSTASK } from '@drvs/drvmm-core';
 import type { NodeCounters } from './kernel/systask.js';
 import type { DrvmNode, Nodes } from './nodes.js';
 import type { ProcessTable } from './servers/pm/table.js';
@@ -38,7 +38,7 @@ export async function lookAtAll(
   return {
     replicas: { wanted: wanted + 1, names: indexes.map((index) => nodes.nameOf(index)), copied },
     uptimeMs: Date.now() - startedAt,
-    services: [...services, ...answers.flatMap(driversOf)],
+    services: [...services, ...answers.flatMap(tasksOf), ...answers.flatMap(driversOf)],
     fleets: services.flatMap(({ name, asked }): ProcInstance[] => [
       { server: name, node: nodes.nameOf(home), role: 'home', lag: 0, answered: asked },
       ...(name === 'RS' ? [] : indexes).map((index, place): ProcInstance => {
@@ -77,6 +77,11 @@ export async function lookAtAll(
       };
     }),
   };
+}
+
+/** SCHED and INET, which have no endpoints of their own. */
+function tasksOf({ counters }: { counters: NodeCounters | null }): ServiceRow[] {
+  return (counters?.tasks ?? []).map((task) => ({ ...task, endpoint: NONE, asked: 0 }));
 }
 
 /** As RS lists the servers: the drivers of a node, once they have failed. */

@@ -33,6 +33,7 @@ beforeEach(async () => {
   gateway = new Gateway({
     index: 0,
     streams,
+    guard: (work) => work(),
     gate: new SendGate({ nowMs: () => 0, wakeIn: () => {} }),
     listenOn: '127.0.0.1',
     forbidden: [],

@@ -17,7 +17,7 @@ import { formatAddress, parseAddress } from './addresses.js';
 import { HostLink } from './host-link.js';
 import { OutboundRules } from './outbound-rules.js';
 import { NOWHERE, type StreamEnd } from './stream-end.js';
-import type { Streams } from './streams.js';
+import type { Guard, Streams } from './streams.js';
 
 const DIAL_TIMEOUT_MS = 30_000;
 /** A port that another process has is asked for again so often. */
@@ -38,6 +38,7 @@ const STATUSES: Readonly<Record<string, number>> = {
 export interface GatewayHost {
   readonly index: number;
   readonly streams: Streams;
+  readonly guard: Guard;
   readonly gate: SendGate<GateUser>;
   /** Where ports are published. */
   readonly listenOn: string;
@@ -60,7 +61,7 @@ interface KnownName {
  * refused, whatever the programs ask for.
  */
 export class Gateway {
-  readonly #host: GatewayHost;
+  #host: GatewayHost;
   #rules = new OutboundRules([]);
   /** By the port of the node. */
   readonly #published = new Map<number, Published>();
@@ -81,6 +82,12 @@ export class Gateway {
     return [...this.#published.values()].flatMap(({ trouble }) => (trouble === null ? [] : [trouble]));
   }
 
+  /** INET has begun anew: connections with hosts are reset, and ports stay published. */
+  renew(streams: Streams, guard: Guard): void {
+    this.#host = { ...this.#host, streams, guard };
+    for (const socket of this.#sockets) if (!socket.destroyed) socket.resetAndDestroy();
+  }
+
   setGrants({ outbound, publish }: NetworkGrants): void {
     this.#rules = new OutboundRules(outbound);
     const wanted = new Map(publish.map(({ port, to }) => [port, to]));
@@ -91,7 +98,7 @@ export class Gateway {
     }
     for (const [port, to] of wanted) {
       if (this.#published.has(port)) continue;
-      const take = (socket: Socket) => this.#called(socket, to);
+      const take = (socket: Socket) => this.#host.guard(() => this.#called(socket, to));
       this.#published.set(port, new Published(this.#host.listenOn, port, to, take));
     }
   }
@@ -108,16 +115,16 @@ export class Gateway {
   }
 
   #link(socket: Socket, end: StreamEnd): void {
-    const { streams, gate } = this.#host;
+    const { streams, gate, guard } = this.#host;
     this.#sockets.add(socket);
     socket.once('close', () => this.#sockets.delete(socket));
-    new HostLink(socket, end, streams, gate, (bytes) => this.#host.countReceived(bytes));
+    new HostLink(socket, end, streams, gate, (bytes) => this.#host.countReceived(bytes), guard);
   }
 
   /** The other end of `connection`, which a process here has, is to be this host. */
   async dial(connection: number, address: number, port: number): Promise<void> {
-    const { streams, index } = this.#host;
-    const refuse = (status: number) => streams.refuse(connection, 0, status);
+    const { streams, index, guard } = this.#host;
+    const refuse = (status: number) => guard(() => streams.refuse(connection, 0, status));
     const text = formatAddress(address);
     if (!this.#rules.allows(text, await this.#addressesOfCluster())) return refuse(EACCES);
     if (this.#sockets.size >= LINKS_MOST) return refuse(ETIMEDOUT);
@@ -134,9 +141,11 @@ export class Gateway {
     socket.once('connect', () => {
       clearTimeout(giveUp);
       socket.off('error', failed);
-      const end = streams.open(connection, 1, index);
-      if (end === undefined) socket.destroy();
-      else this.#link(socket, end);
+      guard(() => {
+        const end = streams === this.#host.streams ? streams.open(connection, 1, index) : undefined;
+        if (end === undefined) socket.destroy();
+        else this.#link(socket, end);
+      });
     });
   }
 

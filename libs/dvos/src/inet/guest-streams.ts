@@ -1,7 +1,7 @@
 import type { Endpoint, Message } from '@drvs/drvmm-core';
 import { STREAM_CONNECTION, STREAM_PLACE, STREAM_RIGHTS, STREAM_SIDE } from '../calls.js';
 import type { StreamEnd } from './stream-end.js';
-import type { EndName, Streams } from './streams.js';
+import type { EndName, Guard, Streams } from './streams.js';
 
 /** A descriptor that is a connection. */
 export interface OpenStream {
@@ -20,10 +20,19 @@ export class GuestStreams {
   constructor(
     /** The container where the processes are. */
     readonly node: number,
-    readonly ends: Streams,
+    public ends: Streams,
     /** The address of a host outside; SUSPENDED: the caller is roused when it is known; or why there is none. */
     readonly lookUp: (name: string, caller: Endpoint) => number,
+    private readonly guard: Guard = (work) => work(),
   ) {}
+
+  /** INET has begun anew: VFS is to be asked again about all. @returns the processes that had any */
+  renew(ends: Streams): Endpoint[] {
+    const processes = [...this.#byProcess.keys()];
+    this.#byProcess.clear();
+    this.ends = ends;
+    return processes;
+  }
 
   find(process: Endpoint, fd: number): OpenStream | undefined {
     if (this.#byProcess.size === 0) return undefined;
@@ -68,10 +77,12 @@ export class GuestStreams {
     const mine = this.#byProcess.get(process);
     if (mine === undefined) return;
     this.#byProcess.delete(process);
-    for (const { name } of mine.values()) {
-      const end = this.ends.find(name);
-      if (end !== undefined && !this.#isUsed(end)) this.ends.give(end, to);
-    }
+    this.guard(() => {
+      for (const { name } of mine.values()) {
+        const end = this.ends.find(name);
+        if (end !== undefined && !this.#isUsed(end)) this.ends.give(end, to);
+      }
+    });
   }
 
   #isUsed({ connection, side }: StreamEnd): boolean {

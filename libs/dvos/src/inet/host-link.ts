@@ -1,7 +1,7 @@
 import type { Socket } from 'node:net';
 import { EAGAIN, ECONNRESET, type GateUser, MAX_RIDING_BYTES, type SendGate } from '@drvs/drvmm-core';
 import type { StreamEnd } from './stream-end.js';
-import type { EndUser, Streams } from './streams.js';
+import type { EndUser, Guard, Streams } from './streams.js';
 
 /**
  * One end of a connection of the DRVM, and the host outside that is behind it: what comes from one goes to the other, as fast as that takes it
@@ -27,6 +27,7 @@ export class HostLink implements EndUser, GateUser {
     streams: Streams,
     gate: SendGate<GateUser>,
     countReceived: (bytes: number) => void,
+    private readonly guard: Guard,
   ) {
     this.#socket = socket;
     this.#end = end;
@@ -35,21 +36,25 @@ export class HostLink implements EndUser, GateUser {
     socket.setNoDelay(true);
     socket.setKeepAlive(true, 60_000);
     streams.setUser(end, this);
+    const takeIn = () => this.#takeIn();
     socket.on('data', (chunk: Buffer) => {
       countReceived(chunk.length);
       this.#left = chunk;
-      this.#takeIn();
+      guard(takeIn);
     });
     socket.on('end', () => {
       this.#hasEnded = true;
-      this.#takeIn();
+      guard(takeIn);
     });
     socket.on('drain', () => {
       this.#isFull = false;
       this.flush();
     });
     socket.on('error', () => {});
-    socket.on('close', () => this.#closed());
+    socket.on('close', () => {
+      gate.leave(this);
+      guard(() => this.#closed());
+    });
     this.changed();
   }
 
@@ -82,6 +87,10 @@ export class HostLink implements EndUser, GateUser {
 
   /** Sends what there is, as far as it may. */
   flush(): void {
+    this.guard(() => this.#flush());
+  }
+
+  #flush(): void {
     if (this.#isFlushing || this.#isOver) return;
     this.#isFlushing = true;
     while (!this.#isFull) {
@@ -105,7 +114,6 @@ export class HostLink implements EndUser, GateUser {
   #closed(): void {
     if (this.#isOver) return;
     this.#isOver = true;
-    this.#gate.leave(this);
     // In the middle of things, or after both sides had finished.
     if (!this.#hasEnded || this.#left !== null) this.#streams.reset(this.#end, ECONNRESET);
     this.#end.close();

@@ -15,6 +15,8 @@ export const INET_WAKE = 0x603;
 export const INET_GONE = 0x604;
 /** (CONNECTION), [SIDE], [PLACE]: processes of that container wait for a change of the end. */
 export const INET_WATCH = 0x605;
+/** To all containers and to VFS: the sender's INET has begun anew, and the ends that it had are lost. */
+export const INET_RESTARTED = 0x623;
 
 /**
  * From VFS: there is an end. (CONNECTION), [SIDE], [PLACE] of the other one or NOWHERE, [OPEN_FLAGS]; with OPEN_DIAL, the other one is
@@ -25,6 +27,8 @@ export const INET_OPEN = 0x610;
 export const INET_CLOSE = 0x611;
 /** From VFS: (CONNECTION), [SIDE]: nobody accepts. */
 export const INET_REFUSE = 0x612;
+/** From VFS: (CONNECTION), [SIDE]: one of its two ends is lost. */
+export const INET_RESET = 0x613;
 
 /** To VFS: (CONNECTION), [SIDE]: the end is here now. */
 export const INET_PLACED = 0x620;
@@ -41,6 +45,7 @@ export const BETWEEN_TASKS: ReadonlySet<number> = new Set([
   INET_WAKE,
   INET_GONE,
   INET_WATCH,
+  INET_RESTARTED,
 ]);
 
 export const CONNECTION = 1;

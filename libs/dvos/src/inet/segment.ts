@@ -69,3 +69,8 @@ export function readSegment({ words, doubles }: Message, segment: Segment): void
   segment.moves = words[13]!;
   segment.status = words[14]!;
 }
+
+/** Whether the places in the message are places in a stream. */
+export function isSegment({ doubles }: Message): boolean {
+  return doubles[1]! >= 0 && doubles[2]! >= 0 && doubles[3]! >= 0 && doubles[4]! >= 0;
+}

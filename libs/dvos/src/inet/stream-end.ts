@@ -1,4 +1,15 @@
-import { EAGAIN, ENOTCONN, EPIPE, MAX_RIDING_BYTES, OK } from '@drvs/drvmm-core';
+import {
+  EACCES,
+  EAGAIN,
+  ECONNREFUSED,
+  ECONNRESET,
+  ENETUNREACH,
+  ENOTCONN,
+  EPIPE,
+  ETIMEDOUT,
+  MAX_RIDING_BYTES,
+  OK,
+} from '@drvs/drvmm-core';
 import { z } from 'zod';
 import { PIPE_BUF_BYTES } from '../servers/vfs/limits.js';
 import { ByteRing } from './byte-ring.js';
@@ -13,6 +24,8 @@ export const SHARED_ROOM_BYTES = 32 * 2 ** 20;
 const GROWTH_SHARE = 1 / 8;
 /** The other end is not known: nobody has accepted yet. */
 export const NOWHERE = -1;
+/** Why a connection can be over. */
+const FAILURES: ReadonlySet<number> = new Set([ECONNRESET, ECONNREFUSED, ENETUNREACH, ETIMEDOUT, EACCES]);
 
 /** What ends may still hold beyond their first room. */
 export interface SharedRoom {
@@ -179,6 +192,27 @@ export class StreamEnd {
     return hasSaidAll && (this.#acked > this.#written || (this.#isPeerFinished && !this.#peerReads));
   }
 
+  /** Whether its invariants hold. Asked at each read and write: it allocates nothing. */
+  get isSound(): boolean {
+    const { peer, failure } = this;
+    return (
+      isCount(this.connection) &&
+      isCount(this.side) &&
+      isCount(this.moves) &&
+      isCount(this.#acked) &&
+      isCount(this.#written) &&
+      isCount(this.#received) &&
+      isFlag(this.isNonblocking) &&
+      isFlag(this.isPipe) &&
+      isFlag(this.isEstablished) &&
+      isFlag(this.isClosed) &&
+      Number.isInteger(this.shared?.left) &&
+      Number.isInteger(peer) &&
+      (peer !== NOWHERE || this.#limit === 0) &&
+      (failure === OK || FAILURES.has(failure))
+    );
+  }
+
   #roomToWrite(): number {
     return Math.max(0, this.#outRoom - this.#out.length);
   }
@@ -338,6 +372,9 @@ export class StreamEnd {
     return end;
   }
 }
+
+const isCount = (value: number): boolean => Number.isInteger(value) && value >= 0;
+const isFlag = (value: boolean): boolean => typeof value === 'boolean';
 
 function* piecesOf(ring: ByteRing): Generator<Uint8Array> {
   for (let at = 0; at < ring.length; ) {

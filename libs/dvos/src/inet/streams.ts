@@ -45,6 +45,9 @@ export interface StreamsHost {
   soon(work: () => void, ms?: number): void;
 }
 
+/** Does work with the streams from outside of INET's messages: what it throws is INET's failure, not the container's. */
+export type Guard = (work: () => void) => void;
+
 /** What is not a process and has an end: told of every change. */
 export interface EndUser {
   changed(end: StreamEnd): void;
@@ -138,6 +141,8 @@ export class Streams {
       this.#departed.delete(key);
       return;
     }
+    // It may be gone before the supervisor's next look, and leave the other end waiting for ever.
+    if (!end.isSound) throw new Error(`the end of connection ${connection} is damaged`);
     end.close();
     this.say(end);
   }
@@ -467,6 +472,12 @@ export class Streams {
       this.#fetched.delete(key);
       this.#wake(key);
     }
+  }
+
+  /** The container has lost its ends, but is there: those that it has made since must hear that theirs here are given up, too. */
+  restarted(place: number): void {
+    for (const end of [...this.#ends.values()]) if (end.peer === place) this.reset(end, ECONNRESET);
+    this.lost(place);
   }
 
   /** All processes of the DRVM have ended, and their connections with them. */

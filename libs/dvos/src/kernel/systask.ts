@@ -5,6 +5,7 @@ import { z } from 'zod';
 import { PAGE_BYTES, PAGES_MOST } from '../loader/shared-memory.js';
 import { ProcessIo } from '../process-io.js';
 import { ProcessTerms } from '../process-terms.js';
+import { TaskRecord } from '../servers/rs/task-supervisor.js';
 import type { LocalForks } from '../slots/local-forks.js';
 import { type Ending, EndingShape } from './ending.js';
 import type { Kernel, ProcessOutline } from './kernel.js';
@@ -73,6 +74,7 @@ const NodeCounters = z.object({
   runnable: z.int(),
   /** A container of an earlier release does not say. */
   drivers: DriverRecord.default({ restarts: 0, lastFailure: '' }),
+  tasks: z.array(TaskRecord).default([]),
   /** Calls that the copies of servers there have answered in the place of home. */
   reads: Reads.default({ vfs: 0, pm: 0 }),
 });
@@ -220,6 +222,7 @@ export interface SystaskOptions {
   /** The container's share of CPU now. */
   cpuMilli(): number;
   drivers(): DriverRecord;
+  tasks(): TaskRecord[];
   reads(): z.infer<typeof Reads>;
   /** The control lane to a peer, while there is one. */
   control(peer: number): RpcPeer | undefined;
@@ -309,6 +312,7 @@ export class Systask {
           cpuMilli: this.#options.cpuMilli(),
           runnable: kernel.scheduler.runnable,
           drivers: this.#options.drivers(),
+          tasks: this.#options.tasks(),
           reads: { ...this.#options.reads() },
         };
       case 'systask.depart':

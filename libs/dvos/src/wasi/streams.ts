@@ -36,7 +36,8 @@ export function reach(c: Caller, fd: number): StreamEnd | number {
   const end = stream && c.streams.ends.use(stream.name, c.endpoint);
   if (end) {
     c.scratch[MISSED] = 0;
-    return end;
+    // No byte is taken from a damaged one, which INET's supervisor will find, too.
+    return end.isSound ? end : ECONNRESET;
   }
   const now = c.monotonicMs();
   const isAgain = c.scratch[MISSED]! > 0;

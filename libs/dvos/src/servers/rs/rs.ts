@@ -7,6 +7,7 @@ import {
   formatEndpoint,
   type IpcKernel,
   Message,
+  NONE,
   NOTIFY_MESSAGE,
   OK,
   type Owner,
@@ -32,6 +33,20 @@ export interface Supervision {
   readonly failuresMost: number;
 }
 export const SUPERVISION: Supervision = { beatMs: 1_000, failuresMost: 50 };
+
+export class FailureRate {
+  #times: number[] = [];
+
+  constructor(private readonly most: number) {}
+
+  /** One more. @throws Error when they are more than `failuresMost` */
+  count(): void {
+    const now = performance.now();
+    this.#times = [...this.#times.filter((at) => now - at < FAILURES_WITHIN_MS), now];
+    if (this.#times.length > this.most)
+      throw new Error(`servers have failed ${this.most} times within ${FAILURES_WITHIN_MS / 1_000} s`);
+  }
+}
 
 /** The last status that MINIX, POSIX or the DVK have a name for lies above this. */
 const STATUS_LEAST = -1_000;
@@ -109,12 +124,13 @@ export class ReincarnationServer implements Server {
   readonly #host: RsHost;
   readonly #services = new Map<Endpoint, Service>();
   #unanswered: Unanswered[] = [];
-  #failures: number[] = [];
+  readonly #rate: FailureRate;
   #isRenewing = false;
   #timer: NodeJS.Timeout | null = null;
 
   constructor(host: RsHost) {
     this.#host = host;
+    this.#rate = new FailureRate(host.failuresMost);
   }
 
   /** Binds the server, or puts it in the place of its former instance. */
@@ -221,8 +237,9 @@ export class ReincarnationServer implements Server {
       return;
     }
     const wanted = this.#services.get(words[2] as Endpoint);
-    const status =
-      type !== RS_RESTART ? EBADCALL : wanted === undefined ? ESRCH : wanted.server === this ? EPERM : OK;
+    // SCHED and INET are listed without an endpoint.
+    const isBarred = words[2] === NONE || wanted?.server === this;
+    const status = type !== RS_RESTART ? EBADCALL : isBarred ? EPERM : wanted === undefined ? ESRCH : OK;
     answer.type = status;
     this.#host.ipc.reply(RS, source, answer);
     if (status === OK) this.#failed(wanted!, 'somebody asked for it');
@@ -274,12 +291,9 @@ export class ReincarnationServer implements Server {
   }
 
   async #renew(text: string): Promise<void> {
-    const { ipc, released, renew, say, giveUp, failuresMost } = this.#host;
-    const now = performance.now();
-    this.#failures = [...this.#failures.filter((at) => now - at < FAILURES_WITHIN_MS), now];
+    const { ipc, released, renew, say, giveUp } = this.#host;
     try {
-      if (this.#failures.length > failuresMost)
-        throw new Error(`servers have failed ${failuresMost} times within ${FAILURES_WITHIN_MS / 1_000} s`);
+      this.#rate.count();
       await released();
       for (const { server, caller, message, data } of this.#unanswered)
         ipc.putBack(server, caller, message, data);
@@ -301,4 +315,4 @@ export class ReincarnationServer implements Server {
 
 const NO_BYTES = new Uint8Array(0);
 
-const reasonOf = (error: unknown): string => (error instanceof Error ? error.message : String(error));
+export const reasonOf = (error: unknown): string => (error instanceof Error ? error.message : String(error));

@@ -75,13 +75,24 @@ interface Forecast {
 }
 
 export class Balancer {
-  #loads = new Map<number, DecayingAverage>();
-  readonly #watches = new Map<number, Watch>();
-  #bytesPerMs = FIRST_BYTES_PER_MS;
+  private averages = new Map<number, DecayingAverage>();
+  private readonly watches = new Map<number, Watch>();
+  private bytesPerMs = FIRST_BYTES_PER_MS;
 
   /** How many have wanted the CPU of late, by the index of each node of the latest sample. */
   get loads(): [index: number, load: number][] {
-    return [...this.#loads].map(([index, { value }]) => [index, value]);
+    return [...this.averages].map(([index, { value }]) => [index, value]);
+  }
+
+  /** Whether its figures are figures. What it has of a process is replaced by each sample, or shows in the moves. */
+  get isSound(): boolean {
+    return (
+      this.bytesPerMs > 0 &&
+      this.loads.every(([, load]) => load >= 0) &&
+      [...this.watches.values()].every(
+        ({ sinceMs, callsPerCpuMs }) => sinceMs >= 0 && callsPerCpuMs.value >= 0,
+      )
+    );
   }
 
   /**
@@ -89,10 +100,10 @@ export class Balancer {
    * @param patienceMs for how long a process must have been busy on its node, also after a move that has failed
    */
   step(nodes: readonly NodeSample[], nowMs: number, patienceMs: number): Move[] {
-    this.#loads = new Map(nodes.map(({ index }) => [index, this.#loads.get(index) ?? average()]));
+    this.averages = new Map(nodes.map(({ index }) => [index, this.averages.get(index) ?? average()]));
     const forecasts = new Map<number, Forecast>();
     for (const { index, cpuMilli, runnable, freeBytes } of nodes) {
-      const load = this.#loads.get(index)!;
+      const load = this.averages.get(index)!;
       load.add(runnable, nowMs);
       const [loadLeast, loadMost] = [Math.min(runnable, load.value), Math.max(runnable, load.value)];
       forecasts.set(index, { index, cpus: cpuMilli / 1000, loadLeast, loadMost, freeBytes });
@@ -103,15 +114,15 @@ export class Balancer {
     const moves: Move[] = [];
     while (moves.length < MOVES_AT_ONCE) {
       const move = this.#bestMove(
-        due.filter(({ last }) => this.#watches.has(last.pid)),
+        due.filter(({ last }) => this.watches.has(last.pid)),
         forecasts,
       );
       if (move === null) break;
       const target = forecasts.get(move.to)!;
       target.loadMost++;
-      target.freeBytes -= this.#watches.get(move.pid)!.last.memoryBytes;
+      target.freeBytes -= this.watches.get(move.pid)!.last.memoryBytes;
       forecasts.get(move.from)!.loadLeast--;
-      this.#watches.delete(move.pid);
+      this.watches.delete(move.pid);
       moves.push(move);
     }
     return moves;
@@ -119,7 +130,7 @@ export class Balancer {
 
   /** An image has taken so long, whoever had it moved. */
   timed(bytes: number, ms: number): void {
-    if (bytes >= TIMED_BYTES_LEAST && ms > 0) this.#bytesPerMs = bytes / ms;
+    if (bytes >= TIMED_BYTES_LEAST && ms > 0) this.bytesPerMs = bytes / ms;
   }
 
   /** @returns the watches of the processes in this sample */
@@ -127,10 +138,10 @@ export class Balancer {
     const seen = new Set<Watch>();
     for (const { index, movable } of nodes) {
       for (const process of movable) {
-        let watch = this.#watches.get(process.pid);
+        let watch = this.watches.get(process.pid);
         if (watch?.index !== index || process.calls < watch.last.calls) {
           watch = { index, sinceMs: nowMs, busy: average(), callsPerCpuMs: average(), last: process };
-          this.#watches.set(process.pid, watch);
+          this.watches.set(process.pid, watch);
         }
         const cpuMs = process.cpuMs - watch.last.cpuMs;
         if (cpuMs > 0) watch.callsPerCpuMs.add((process.calls - watch.last.calls) / cpuMs, nowMs);
@@ -138,9 +149,9 @@ export class Balancer {
         seen.add(watch);
       }
     }
-    for (const [pid, watch] of this.#watches) {
+    for (const [pid, watch] of this.watches) {
       watch.busy.add(seen.has(watch) ? 1 : 0, nowMs);
-      if (watch.busy.value < BUSY_LEAST) this.#watches.delete(pid);
+      if (watch.busy.value < BUSY_LEAST) this.watches.delete(pid);
     }
     return [...seen];
   }
@@ -160,7 +171,7 @@ export class Balancer {
       const here = slowdown(loadLeast, cpus);
       const there = withOneMore(target) + callsPerCpuMs.value * CALL_MS;
       const gainMs = cpuMs * (here - there);
-      const costMs = MOVE_MS + memoryBytes / this.#bytesPerMs;
+      const costMs = MOVE_MS + memoryBytes / this.bytesPerMs;
       if (here < MARGIN * there || gainMs < PAYBACK * costMs) continue;
       if (best === null || gainMs / costMs > best.gainMs / best.costMs)
         best = { pid, from, to: target.index, gainMs, costMs };

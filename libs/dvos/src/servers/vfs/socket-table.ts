@@ -245,7 +245,7 @@ export class SocketTable {
   /** @returns whether the message was about connections */
   take({ type, source, words, doubles }: Message, data: Uint8Array): boolean {
     const place = SYSTASK(0) - source;
-    if (place < 0 || type < inet.INET_PLACED || type > inet.INET_ENDS) return false;
+    if (place < 0 || type < inet.INET_PLACED || type > inet.INET_RESTARTED) return false;
     const connection = doubles[inet.CONNECTION]!;
     const side = words[inet.SIDE]!;
     if (type === inet.INET_PLACED) {
@@ -255,7 +255,8 @@ export class SocketTable {
     } else if (type === inet.INET_CALLED) {
       const from = { address: words[inet.ADDRESS]!, port: words[inet.PORT]! };
       this.#called(connection, place, from, words[inet.TO_PORT]!);
-    } else this.#compare(place, data);
+    } else if (type === inet.INET_RESTARTED) this.#restarted(place);
+    else this.#compare(place, data);
     return true;
   }
 
@@ -278,6 +279,19 @@ export class SocketTable {
   /** The container is gone, with the ends that were there. */
   nodeLost(index: number): void {
     for (const end of this.#ends.values()) if (end.place === index) end.isLost = true;
+  }
+
+  /** The container's INET has lost its ends. Those that are being made at this moment have heard nothing of it. */
+  #restarted(place: number): void {
+    for (const end of this.#ends.values()) {
+      const peer = this.#ends.get(inet.keyOf(end.connection, 1 - end.side))?.place ?? end.peer;
+      if (!end.isLost && (end.place === place || peer === place)) this.#tell(inet.INET_RESET, end);
+    }
+    this.nodeLost(place);
+    for (const listener of [...this.#byPort.values()].flat()) {
+      listener.callers = listener.callers.filter(({ end }) => end.place !== place);
+      this.waiting.changed(listener);
+    }
   }
 
   /** What the home before this one had said to the container, or had been told, may have been lost with it. */
