@@ -23,6 +23,8 @@ import { register } from './slots/registrar.js';
 
 /** argv and environment together, as Linux's ARG_MAX is by default. */
 const ARGUMENTS_BYTES_MOST = 2 * 1024 * 1024;
+/** Of a command line in PM's table, which has thousands of ended processes, too. */
+const COMMAND_LENGTH_MOST = 1024;
 
 const NEVER_STARTED = endingOfSignal(SIGKILL, 'it could not be started');
 
@@ -178,7 +180,7 @@ export class ProcessMaker implements ProcessOrigins {
         launcher.withProgram(systask, program, () => systask('systask.exec', identity)),
       );
       vfs.closeAtExec(endpoint);
-      entry.command = args.join(' ');
+      entry.command = commandOf(args);
       entry.programHash = program.hash;
       if (entry.onChild === CHILD_CAUGHT) entry.onChild = CHILD_DEFAULT;
       return OK;
@@ -218,8 +220,8 @@ export class ProcessMaker implements ProcessOrigins {
     const { table, nodes, journal, vfs, ipc, signals } = this.#o;
     const onBorn = (child: ProcessEntry, parent: ProcessEntry) => {
       journal.started(child, table.slots.mark);
-      // The parent's descriptors were lost with a failed VFS, and it is being ended.
-      if (!vfs.has(parent.endpoint)) return this.undo(child);
+      // The parent's descriptors were lost with a failed VFS, and it is being ended; or there is no room for them twice.
+      if (!vfs.mayFork(parent.endpoint)) return this.undo(child);
       vfs.fork(parent.endpoint, child.endpoint);
       ipc.setLocation(child.endpoint, index, 1);
       this.#begun(child);
@@ -236,7 +238,7 @@ export class ProcessMaker implements ProcessOrigins {
   async #begin(birth: Birth, equip: (entry: ProcessEntry) => void): Promise<ProcessEntry> {
     const { program, args, env, index, parent } = birth;
     const { hash: programHash } = program;
-    const row = { command: args.join(' '), programHash, startedAt: Date.now(), index };
+    const row = { command: commandOf(args), programHash, startedAt: Date.now(), index };
     const entry = this.#enter(row, parent);
     await this.#bringUp(entry, async () => {
       equip(entry);
@@ -315,6 +317,14 @@ function statusOfError({ code }: DrvsError): number {
     default:
       return EIO;
   }
+}
+
+/** A copy of its beginning: a slice would keep the whole line alive. */
+function commandOf(args: readonly string[]): string {
+  const line = args.join(' ');
+  return line.length <= COMMAND_LENGTH_MOST
+    ? line
+    : Buffer.from(line.slice(0, COMMAND_LENGTH_MOST)).toString();
 }
 
 function checkArguments(args: readonly string[], env: readonly string[]): void {

@@ -18,6 +18,7 @@ const READS: ReadonlySet<string> = new Set([
   'handover',
   'parties',
   'has',
+  'mayFork',
   'usage',
   'isStored',
   'readFile',

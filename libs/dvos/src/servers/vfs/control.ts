@@ -109,7 +109,7 @@ export class VfsControl {
       this.#check(this.#vfs.attached.refusal(stdin.device), stdinPath!, 'opened');
     }
     this.detach(endpoint);
-    const process = new ProcessFiles(endpoint, ttyId);
+    const process = new ProcessFiles(endpoint, ttyId, this.#vfs.descriptorRoom);
     const install = (filp: Filp, rights: number, inheriting = 0, name: Uint8Array | null = null): void => {
       this.#vfs.install(process, { filp, rights, inheriting, preopenName: name, closesAtExec: false });
     };
@@ -133,11 +133,18 @@ export class VfsControl {
     this.#vfs.processes.set(endpoint, process);
   }
 
+  /** Whether `fork` would succeed. */
+  mayFork(parent: Endpoint): boolean {
+    return this.#vfs.processes.get(parent)?.mayPassOn() ?? false;
+  }
+
   /** The child gets its parent's descriptors: the same open files, so that they share positions. */
   fork(parent: Endpoint, child: Endpoint): void {
     const from = this.#vfs.processes.get(parent);
     if (!from) throw new DrvsError('NotFound', `process ${parent} has no open files`);
-    const process = new ProcessFiles(child, from.line);
+    if (!from.mayPassOn())
+      throw new DrvsError('InsufficientResources', `the DRVM has no room for ${from.count} more open files`);
+    const process = new ProcessFiles(child, from.line, this.#vfs.descriptorRoom);
     from.copyTo(process);
     this.#vfs.processes.set(child, process);
   }

@@ -1,7 +1,7 @@
 import type { Endpoint } from '@drvs/drvmm-core';
 import { type Credentials, ROOT } from '../../credentials.js';
 import type { Inode } from './inode.js';
-import { OPEN_MAX } from './limits.js';
+import { OPEN_MAX, OWN_OPEN_MAX } from './limits.js';
 import type { LockedRange, LockHolder } from './range-lock.js';
 import type { OpenEnd } from './socket-table.js';
 import { EBADF, EMFILE, ENOTCAPABLE } from './status.js';
@@ -45,6 +45,8 @@ export class ProcessFiles {
   readonly #descriptors: (Descriptor | null)[] = [];
   /** No descriptor below it is free. */
   #firstFree = 0;
+  /** How many it has. */
+  count = 0;
   /** Bits of a mode that new files do not get. */
   umask = 0o022;
   /** Whose it is: decides which files it may open. */
@@ -58,6 +60,8 @@ export class ProcessFiles {
     readonly endpoint: Endpoint,
     /** The TTY line that is its controlling terminal. */
     readonly line: number,
+    /** What is left of SHARED_OPEN_MAX. */
+    private readonly shared: { left: number },
   ) {}
 
   /** The descriptor, or EBADF, or ENOTCAPABLE when it lacks one of the rights. */
@@ -69,14 +73,23 @@ export class ProcessFiles {
 
   /** Whether `add` will find a number. */
   get isFull(): boolean {
-    return this.#firstFree >= this.most;
+    return this.#firstFree >= this.most || !this.#hasRoom;
+  }
+
+  get #hasRoom(): boolean {
+    return this.count < OWN_OPEN_MAX || this.shared.left > 0;
+  }
+
+  /** Whether there is room for a child with so many descriptors. */
+  mayPassOn(count = this.count): boolean {
+    return count - OWN_OPEN_MAX <= Math.max(0, this.shared.left);
   }
 
   /** @returns the lowest free number that is at least `least`, or EMFILE. */
   add(descriptor: Descriptor, least = 0): number {
     let fd = Math.max(this.#firstFree, least);
     while (this.#descriptors[fd]) fd++;
-    if (fd >= this.most) return EMFILE;
+    if (fd >= this.most || !this.#hasRoom) return EMFILE;
     this.#put(fd, descriptor);
     return fd;
   }
@@ -87,6 +100,7 @@ export class ProcessFiles {
     if (!descriptor) return null;
     this.#descriptors[fd] = null;
     descriptor.filp.references--;
+    if (this.count-- > OWN_OPEN_MAX) this.shared.left++;
     if (fd < this.#firstFree) this.#firstFree = fd;
     return descriptor;
   }
@@ -123,6 +137,7 @@ export class ProcessFiles {
     while (this.#descriptors.length < fd) this.#descriptors.push(null);
     this.#descriptors[fd] = descriptor;
     descriptor.filp.references++;
+    if (++this.count > OWN_OPEN_MAX) this.shared.left--;
     while (this.#firstFree < OPEN_MAX && this.#descriptors[this.#firstFree]) this.#firstFree++;
   }
 }

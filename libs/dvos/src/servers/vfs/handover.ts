@@ -246,7 +246,7 @@ export function unpackVfs(vfs: VfsState, handover: VfsHandover): void {
     return filp;
   });
   for (const { endpoint, line, umask, credentials, most, locks, descriptors } of handover.processes) {
-    const process = new ProcessFiles(endpoint as Endpoint, line);
+    const process = new ProcessFiles(endpoint as Endpoint, line, vfs.descriptorRoom);
     process.umask = umask ?? process.umask;
     process.credentials = credentials ?? process.credentials;
     process.most = most ?? process.most;

@@ -1,4 +1,4 @@
-import type { Endpoint } from '@drvs/drvmm-core';
+import { EAGAIN, type Endpoint } from '@drvs/drvmm-core';
 import { type Descriptor, ProcessFiles } from './filedes.js';
 import { OPEN_MAX } from './limits.js';
 import type { VfsState } from './state.js';
@@ -42,7 +42,8 @@ export function inherit(
     while (given.has(fd)) fd++;
     given.set(fd, directory);
   }
-  const process = new ProcessFiles(child, from.line);
+  if (!from.mayPassOn(given.size)) return EAGAIN;
+  const process = new ProcessFiles(child, from.line, vfs.descriptorRoom);
   from.passOn(process);
   for (const [fd, descriptor] of given) process.put(fd, { ...descriptor, closesAtExec: false });
   vfs.processes.set(child, process);

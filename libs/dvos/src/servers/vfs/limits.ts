@@ -8,6 +8,9 @@ export const PATH_MAX_BYTES = 4096;
 export const SYMLINK_MAX = 40;
 /** Descriptors of one process. */
 export const OPEN_MAX = 1024;
+/** So many each process can always have; beyond those, all together have SHARED_OPEN_MAX, some 20 MiB of home's memory. */
+export const OWN_OPEN_MAX = 32;
+export const SHARED_OPEN_MAX = 131_072;
 /** Names of one file: ext4's bound; programs that count links in 16 bits stay right. */
 export const LINK_MAX = 65_000;
 /** Files in all: an inode costs about 400 bytes of the container's memory, which has 160 MiB for everything. */

@@ -160,7 +160,7 @@ export class VfsServer implements Server {
     }
     state.folders.gone(source);
     if (result === EMFILE && process)
-      this.#onLimited?.(source, `has ${process.most} files open, as many as it may`);
+      this.#onLimited?.(source, `has ${process.count} files open, as many as it may`);
     if (result === ENOSPC) this.#onLimited?.(source, 'has no space left to write to');
     answer.type = result;
     state.port.reply(source, answer, state.ride);

@@ -24,7 +24,14 @@ import {
   VFS_SET_FLAGS,
 } from '../../calls.js';
 import { VfsHandover } from './handover.js';
-import { OPEN_MAX, PIPE_BUF_BYTES, PIPE_MAX_BYTES, PIPES_MAX, PIPES_MAX_BYTES } from './limits.js';
+import {
+  OPEN_MAX,
+  OWN_OPEN_MAX,
+  PIPE_BUF_BYTES,
+  PIPE_MAX_BYTES,
+  PIPES_MAX,
+  PIPES_MAX_BYTES,
+} from './limits.js';
 import { Pipe, PipeMemory } from './pipe.js';
 import { EBADF, EINVAL, EMFILE, ENOTCAPABLE, ESPIPE, OK } from './status.js';
 import { AskedVfs } from './testing/asked-vfs.js';
@@ -225,6 +232,26 @@ describe('copies of descriptors', () => {
     close(ONE, writer);
     write(ONE, 1, 'to the pipe');
     expect(read(ONE, reader)).toMatchObject({ text: 'to the pipe' });
+  });
+
+  it('are bounded for all processes together, also at the next home, and a modest process still gets its own', () => {
+    const dup = (from: Endpoint) => system.ask(from, VFS_DUP, { [FD]: 1 })!.type;
+    const modest = 999 as Endpoint;
+    const { control } = system.vfs;
+    control.fork(ONE, modest);
+    while (dup(ONE) >= 0);
+    expect(() => {
+      for (let child = 1000; child < 1200; child++) control.fork(ONE, child as Endpoint);
+    }).toThrow(/no room for 1024 more open files/);
+    expect(control.inherit(ONE, 2000 as Endpoint, null)).toBe(EAGAIN);
+    system.move(control.handover());
+    const greedy = 998 as Endpoint;
+    system.vfs.control.fork(modest, greedy);
+    while (dup(greedy) >= 0);
+    while (dup(modest) >= 0);
+    expect(system.vfs.state.processes.get(modest)!.count).toBe(OWN_OPEN_MAX);
+    system.vfs.onGone(greedy);
+    expect(dup(modest)).toBe(OWN_OPEN_MAX);
   });
 
   it('stay open at exec, also those of a descriptor that does not', () => {

@@ -10,7 +10,7 @@ import { type HostFolders, ImportedInode } from './host-folders.js';
 import { AWAITS_NAMES, type Inode } from './inode.js';
 import { InodeTree } from './inode-tree.js';
 import type { Lessor } from './lease.js';
-import { INODE_COST_BYTES, INODE_MAX, LINK_MAX, RAM_MAX_BYTES } from './limits.js';
+import { INODE_COST_BYTES, INODE_MAX, LINK_MAX, RAM_MAX_BYTES, SHARED_OPEN_MAX } from './limits.js';
 import { unlock } from './lock.js';
 import type { MetadataRecord } from './metadata-record.js';
 import { decodePath, Lookup } from './path.js';
@@ -49,6 +49,7 @@ const CHANGING_RIGHTS =
 export class VfsState {
   readonly tree = new InodeTree();
   readonly processes = new Map<Endpoint, ProcessFiles>();
+  readonly descriptorRoom = { left: SHARED_OPEN_MAX };
   readonly lookup = new Lookup();
   readonly pipeMemory = new PipeMemory();
   readonly proc: ProcFs;
