@@ -4,6 +4,7 @@ import { EACCES, EAGAIN, ECONNREFUSED, ENOENT, type Endpoint, EPIPE, OK, SendGat
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
 import { LOOPBACK } from './addresses.js';
 import { Gateway } from './gateway.js';
+import { noNetwork } from './no-network.js';
 import { OutboundRules } from './outbound-rules.js';
 import { NOWHERE, type StreamEnd } from './stream-end.js';
 import { Streams } from './streams.js';
@@ -99,6 +100,16 @@ describe('the way out of a DRVM', () => {
     streams.say(end);
     expect(await hear(end, () => false)).toBe('HELLO!');
     expect(end.failure).toBe(OK);
+  });
+
+  it('is reset for the host, too, when INET begins anew', async () => {
+    gateway.setGrants({ outbound: ['127.0.0.1/32'], publish: [] });
+    const accepted = once(server, 'connection');
+    const end = await dial();
+    await hear(end, () => end.isEstablished);
+    const [socket] = await accepted;
+    gateway.renew(noNetwork().ends, (work) => work());
+    expect(await once(socket, 'error')).toMatchObject([{ code: 'ECONNRESET' }]);
   });
 
   it('tells that nobody listens there', async () => {

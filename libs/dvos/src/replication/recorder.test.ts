@@ -1,4 +1,4 @@
-import { type Endpoint, type IpcKernel, Message, VFS } from '@drvs/drvmm-core';
+import { type Endpoint, INTERRUPT_MESSAGE, type IpcKernel, Message, VFS } from '@drvs/drvmm-core';
 import { expect, it } from '@jest/globals';
 import type { Storage } from '../storage.js';
 import { Answers } from './answers.js';
@@ -64,4 +64,10 @@ it('holds an answer back until followers have what led to it, and no longer', ()
   answer.type = 2;
   recorder.reply(VFS, caller, answer);
   expect(answered).toEqual([1, 2]);
+
+  // Of a call that followers were spared they hear the answer, and not the interrupt that led to it.
+  recorder.serve({ endpoint: VFS, onMessage: () => recorder.spare() }, request, new Uint8Array(0));
+  request.type = INTERRUPT_MESSAGE;
+  recorder.serve(server, request, new Uint8Array(0));
+  expect(recorder.takeEntries().map(({ kind }) => kind)).toEqual(['answered']);
 });

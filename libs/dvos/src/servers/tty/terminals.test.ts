@@ -13,6 +13,7 @@ import {
   POLL_READY,
   RIGHTS,
   RIGHTS_DEVICE,
+  SELECT_WAITS,
   TTY_GET_ATTRIBUTES,
   TTY_GET_GROUP,
   TTY_GET_SIZE,
@@ -22,6 +23,7 @@ import {
   TTY_SET_SIZE,
   VFS_IOCTL,
   VFS_OPEN,
+  VFS_SELECT,
 } from '../../calls.js';
 import { SIGCONT, SIGHUP, SIGINT, SIGTTIN, SIGWINCH } from '../../kernel/signals.js';
 import { OK } from '../vfs/status.js';
@@ -88,6 +90,16 @@ const open = (from: Endpoint, name: string): number =>
   system.ask(from, VFS_OPEN, { [FD]: 3, [LOOKUP]: 1, [OPEN_FLAGS]: 0, [RIGHTS]: RIGHTS_DEVICE }, name)!.type;
 
 describe('a terminal', () => {
+  it('wakes a select, without keeping from followers the call that is being served then', () => {
+    let spared = 0;
+    system.port.isOwn = () => void spared++;
+    const asked = new Uint8Array(Int32Array.of(0, POLL_READ).buffer);
+    expect(system.ask(SHELL, VFS_SELECT, { [SELECT_WAITS]: 1 }, asked)).toBeUndefined();
+    type('ls\r');
+    expect(system.answers.get(SHELL)?.data.readInt32LE(4)).toBe(POLL_READY);
+    expect(spared).toBe(1);
+  });
+
   it('gives a line to who waits for it, and shows what programs write', () => {
     expect(system.read(SHELL, 0)).toBeUndefined();
     expect(system.poll(JOB, 0, POLL_READ)).toBe(POLL_NOTHING_YET);
