@@ -1,5 +1,7 @@
 import { BinaryWriter } from '../loader/binary.js';
 import type { ValueType } from '../loader/imports.js';
+import { writeType } from '../loader/module.js';
+import { F32, F64, I32, I64 } from '../loader/operand-types.js';
 import { Section } from '../loader/sections.js';
 
 /**
@@ -32,7 +34,8 @@ export interface GatedCall {
   readonly call: (...args: never[]) => unknown;
 }
 
-const VALUE_TYPES: Readonly<Record<ValueType, number>> = { i32: 0x7f, i64: 0x7e, f32: 0x7d, f64: 0x7c };
+const VALUE_TYPES: Readonly<Record<ValueType, number>> = { i32: I32, i64: I64, f32: F32, f64: F64 };
+const encoded = (types: readonly ValueType[]): number[] => types.map((type) => VALUE_TYPES[type]);
 
 const Op = {
   if: 0x04,
@@ -48,7 +51,6 @@ const Op = {
   i32Sub: 0x6b,
 } as const;
 const EMPTY_BLOCK = 0x40;
-const FUNCTION_FORM = 0x60;
 const EXTERNAL_FUNCTION = 0;
 const EXTERNAL_MEMORY = 2;
 
@@ -72,8 +74,9 @@ export function gateStack(
 /** Functions: the calls (imported), then the probe, then the gates. Types: the probe's, then one per call. */
 function gateModule(calls: readonly GatedCall[]): Uint8Array {
   const types = new BinaryWriter().u32(calls.length + 1);
-  writeType(types, ['i32'], []);
-  for (const { parameters, results } of calls) writeType(types, parameters, results);
+  writeType(types, { parameters: [I32], results: [] });
+  for (const { parameters, results } of calls)
+    writeType(types, { parameters: encoded(parameters), results: encoded(results) });
 
   const imports = new BinaryWriter().u32(calls.length + 1);
   imports.name('kernel').name('memory').u8(EXTERNAL_MEMORY).u8(0).u32(0);
@@ -108,17 +111,6 @@ function gateModule(calls: readonly GatedCall[]): Uint8Array {
   return module.result();
 }
 
-function writeType(
-  into: BinaryWriter,
-  parameters: readonly ValueType[],
-  results: readonly ValueType[],
-): void {
-  into.u8(FUNCTION_FORM).u32(parameters.length);
-  for (const type of parameters) into.u8(VALUE_TYPES[type]);
-  into.u32(results.length);
-  for (const type of results) into.u8(VALUE_TYPES[type]);
-}
-
 function gateBody(probe: number, call: number, parameters: number): BinaryWriter {
   const body = new BinaryWriter().u32(0);
   body
@@ -135,7 +127,7 @@ function gateBody(probe: number, call: number, parameters: number): BinaryWriter
  * then writes them, so that all of them have their places in the frame.
  */
 function probeBody(probe: number): BinaryWriter {
-  const body = new BinaryWriter(16 * FRAME_VALUES).u32(1).u32(FRAME_VALUES).u8(VALUE_TYPES.i64);
+  const body = new BinaryWriter(16 * FRAME_VALUES).u32(1).u32(FRAME_VALUES).u8(I64);
   const levels = () => body.u8(Op.localGet).u32(0);
   levels().u8(Op.i32Const).s32(0).u8(Op.i32LessSigned).u8(Op.if).u8(EMPTY_BLOCK);
   for (let value = 0; value < FRAME_VALUES; value++) {

@@ -14,6 +14,8 @@ export const op = {
   return: 0x0f,
   call: 0x10,
   callIndirect: 0x11,
+  returnCall: 0x12,
+  returnCallIndirect: 0x13,
   selectTyped: 0x1c,
   localGet: 0x20,
   localSet: 0x21,
@@ -28,6 +30,7 @@ export const op = {
   f64Const: 0x44,
   i32Eqz: 0x45,
   i32Eq: 0x46,
+  i32Ne: 0x47,
   i32GtU: 0x4b,
   i32LeU: 0x4d,
   i32LtS: 0x48,
@@ -70,6 +73,8 @@ export class Instruction {
   /** the first byte; with `bulk` and `simd`, `sub` says which */
   code = 0;
   sub = 0;
+  /** a tail call; its `code` is that of the plain call */
+  isTail = false;
   /** byte offsets of the whole instruction */
   start = 0;
   end = 0;
@@ -87,7 +92,9 @@ export class Instruction {
 /** Decodes the instruction at the reader. Everything beyond the supported features throws UnsupportedInstruction. */
 export function decode(reader: BinaryReader, into: Instruction): void {
   into.start = reader.at;
-  const code = reader.u8();
+  let code = reader.u8();
+  into.isTail = code === op.returnCall || code === op.returnCallIndirect;
+  if (into.isTail) code = code === op.returnCall ? op.call : op.callIndirect;
   into.code = code;
   if (code >= 0x45 && code <= 0xc4) {
     // numeric instructions have no immediates
@@ -252,8 +259,6 @@ function refusal(code: number): Error {
   if (code >= 0x06 && code <= 0x0a) return new UnsupportedInstruction('exceptions', EXCEPTIONS);
   if (code === 0x18 || code === 0x19 || code === 0x1f)
     return new UnsupportedInstruction('exceptions', EXCEPTIONS);
-  if (code === 0x12 || code === 0x13)
-    return new UnsupportedInstruction('tail calls', 'Compile without tail calls (LLVM: -mno-tail-call).');
   if (code === 0x25 || code === 0x26)
     return new UnsupportedInstruction('tables that change at run time', REFERENCES);
   if (code === 0xfe) return new UnsupportedInstruction('atomic instructions', THREADS);

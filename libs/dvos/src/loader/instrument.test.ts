@@ -6,7 +6,7 @@ import { instrument } from './instrument.js';
 import { LOADER_VERSION, readMeta } from './meta.js';
 import { Miniature, type MiniatureOptions, StoppedByTest } from './miniature-kernel.js';
 
-/** The text format -> a module. */
+/** The text format -> a module; one that imports from `asyncify` is passed through it. */
 function assemble(text: string): Uint8Array {
   const module = binaryen.parseText(text);
   module.setFeatures(
@@ -15,9 +15,11 @@ function assemble(text: string): Uint8Array {
       binaryen.Features.SignExt |
       binaryen.Features.Multivalue |
       binaryen.Features.NontrappingFPToInt |
+      binaryen.Features.TailCall |
       binaryen.Features.SIMD128,
   );
   try {
+    if (text.includes('(import "asyncify"')) module.runPasses(['asyncify']);
     return module.emitBinary();
   } finally {
     module.dispose();
@@ -90,6 +92,45 @@ const PROGRAMS: Record<string, string> = {
     (func (export "_start") (local $i i32)
       (loop $l (call $put32 (call $even (local.get $i)))
         (br_if $l (i32.lt_u (local.tee $i (i32.add (local.get $i) (i32.const 7))) (i32.const 150))))))`,
+  'tail calls between functions with different parameters and several results': `(module ${WRITE}
+    (func $enter (param $n i32) (result i64 i32) (return_call $narrow (local.get $n) (i64.const 1)))
+    (func $narrow (param $n i32) (param $sum i64) (result i64 i32) (local $i i32)
+      (if (i32.eqz (local.get $n)) (then (return_call $last (local.get $sum))))
+      (loop $l
+        (if (i32.eq (local.tee $i (i32.add (local.get $i) (i32.const 1))) (i32.const 1500))
+          (then (return_call $wide (f64.const 3) (i64x2.splat (local.get $sum)) (local.get $n))))
+        (br $l))
+      (unreachable))
+    (func $wide (param $by f64) (param $sum v128) (param $n i32) (result i64 i32)
+      (call $say (local.get $n))
+      (return_call $narrow (i32.sub (local.get $n) (i32.const 1))
+        (i64.mul (i64x2.extract_lane 1 (local.get $sum)) (i64.trunc_f64_s (local.get $by)))))
+    (func $last (param i64) (result i64 i32) (local.get 0) (i32.const 7))
+    (func $say (param i32) (return_call $put32 (local.get 0)))
+    (func (export "_start") (call $enter (i32.const 9)) (call $put32) (return_call $put)))`,
+  'tail calls through a table, and of an import': `(module
+    (type $f (func (param i32 i32 i32 i32) (result i32))) ${WRITE}
+    (table 4 4 funcref) (elem (i32.const 0) $fd_write $direct $nested $pure)
+    (func $direct (type $f) (return_call $fd_write (local.get 0) (local.get 1) (local.get 2) (local.get 3)))
+    (func $nested (type $f) (i32.add (call $choose (i32.const 0)) (local.get 3)))
+    (func $pure (type $f) (i32.const 5))
+    (func $choose (param i32) (result i32)
+      (return_call_indirect (type $f) (i32.const 1) (i32.const 0) (i32.const 1) (i32.const 8) (local.get 0)))
+    (func (export "_start") (local $i i32)
+      (loop $l (call $put32 (i32.add (local.get $i) (call $choose (i32.and (local.get $i) (i32.const 3)))))
+        (br_if $l (i32.lt_u (local.tee $i (i32.add (local.get $i) (i32.const 1))) (i32.const 9))))))`,
+  'a coroutine made with an Asyncify of its own': `(module
+    (import "asyncify" "start_unwind" (func $unwind (param i32))) (import "asyncify" "stop_unwind" (func $unwound))
+    (import "asyncify" "start_rewind" (func $rewind (param i32))) (import "asyncify" "stop_rewind" (func $rewound))
+    ${WRITE} (global $sleeps (mut i32) (i32.const 0))
+    (func $yield (global.set $sleeps (i32.eqz (global.get $sleeps)))
+      (if (global.get $sleeps) (then (call $unwind (i32.const 1000))) (else (call $rewound))))
+    (func $count (local $n i32)
+      (loop $l (call $put32 (local.tee $n (i32.add (local.get $n) (i32.const 100)))) (call $yield) (br $l)))
+    (func (export "_start") (local $i i32)
+      (i32.store (i32.const 1000) (i32.const 1008)) (i32.store (i32.const 1004) (i32.const 2000))
+      (loop $l (call $count) (call $unwound) (call $put32 (local.get $i)) (call $rewind (i32.const 1000))
+        (br_if $l (i32.lt_u (local.tee $i (i32.add (local.get $i) (i32.const 1))) (i32.const 6))))))`,
   'globals of every type, a start function and a grown memory': `(module ${WRITE}
     (global $a (mut i32) (i32.const 1)) (global $b (mut i64) (i64.const 2))
     (global $c (mut f32) (f32.const 3)) (global $d (mut f64) (f64.const 4)) (global $k i32 (i32.const 9))
@@ -195,6 +236,18 @@ describe('a program that is suspended and moved', () => {
       );
     });
   }
+
+  it('needs no more stack for a million tail calls than for one', () => {
+    const original = assemble(`(module ${WRITE}
+      (func $ping (param i32) (return_call $pong (i32.add (local.get 0) (i32.const 1))))
+      (func $pong (param i32)
+        (if (i32.lt_u (local.get 0) (i32.const 500000)) (then (return_call $ping (local.get 0))))
+        (call $put32 (local.get 0)))
+      (func (export "_start") (call $ping (i32.const 0))))`);
+    const result = run(instrument(original).module, { fuel: 50_000, stackBytes: 128, at: () => 'move' });
+    expect(result.output).toEqual(runPlain(original));
+    expect(result.moves).toBeGreaterThan(5);
+  });
 });
 
 describe('a hostile program', () => {
@@ -242,6 +295,14 @@ describe('a hostile program', () => {
       endless(
         '(call $r (i32.const 60))',
         '(func $r (param i32) (if (local.get 0) (then (call $r (i32.sub (local.get 0) (i32.const 1))) (call $r (i32.sub (local.get 0) (i32.const 1))))))',
+      ),
+    ));
+  it('cannot keep the thread by tail calls', () => stops(endless('(call $f)', '(func $f (return_call $f))')));
+  it('cannot keep the thread by indirect tail calls', () =>
+    stops(
+      endless(
+        '(call $f)',
+        '(table 1 funcref) (elem (i32.const 0) $f) (func $f (return_call_indirect (i32.const 0)))',
       ),
     ));
   it('spends fuel by the bytes that it copies', () =>

@@ -81,7 +81,7 @@ function collect(
     else if (code === op.br) add(Event.branch, immediate);
     else if (code === op.brIf) add(Event.branchIf, immediate);
     else if (code === op.brTable) add(Event.branchTable, tables.push([...new Set(instruction.depths)]) - 1);
-    else if (code === op.return || code === op.unreachable) add(Event.leave, 0);
+    else if (code === op.return || code === op.unreachable || instruction.isTail) add(Event.leave, 0);
     else if (isSite(instruction)) add(Event.site, 0);
   }
   return { list: list.subarray(0, length), tables };

@@ -165,6 +165,14 @@ function readFunctionType(reader: BinaryReader): FunctionType {
   return { parameters: list(), results: list() };
 }
 
+/** @param index in the function space: imports first */
+export function typeOfFunction(
+  { types, importedFunctions, functions }: ParsedModule,
+  index: number,
+): FunctionType {
+  return types[importedFunctions[index]?.type ?? functions[index - importedFunctions.length]!]!;
+}
+
 export function writeType(out: BinaryWriter, { parameters, results }: FunctionType): BinaryWriter {
   out.u8(0x60);
   for (const types of [parameters, results]) out.u32(types.length).raw(Uint8Array.from(types));

@@ -7,6 +7,15 @@ export const F32 = 0x7d;
 export const F64 = 0x7c;
 export const V128 = 0x7b;
 
+/** The instruction that gives a zero of each type. */
+export const ZEROS: Readonly<Record<number, Uint8Array>> = {
+  [I32]: Uint8Array.of(op.i32Const, 0),
+  [I64]: Uint8Array.of(op.i64Const, 0),
+  [F32]: Uint8Array.of(op.f32Const, 0, 0, 0, 0),
+  [F64]: Uint8Array.of(op.f64Const, 0, 0, 0, 0, 0, 0, 0, 0),
+  [V128]: Uint8Array.of(op.simd, 12, ...new Array<number>(16).fill(0)),
+};
+
 /** What an instruction takes from the operand stack (how many) and puts on it (a type, or 0 for nothing). */
 interface Effect {
   pops: number;

@@ -5,6 +5,7 @@ import { DRVS_MODULE, FUEL, MEMORY_GROW, SAFEPOINT, TABLE } from './imports.js';
 import { op } from './instructions.js';
 import { external, type FunctionType, type ParsedModule, type Range, writeType } from './module.js';
 import { type SafePointContext, writeBody } from './safe-points.js';
+import { thunkOf } from './tail-calls.js';
 
 /** What was exported for the kernel. */
 export interface Rewritten {
@@ -71,6 +72,15 @@ export function rewriteModule(module: ParsedModule, isImmediate: (index: number)
     bodies.push(folded);
   }
 
+  const thunks = new Map<number, number>();
+  for (const index of module.elements.flatMap(({ functions }) => functions)) {
+    if (index >= imported || thunks.has(index)) continue;
+    thunks.set(index, imported + added + bodies.length);
+    functionTypes.push(module.importedFunctions[index]!.type);
+    bodies.push(thunkOf(module, index));
+  }
+  const tableEntry = (index: number): number => thunks.get(index) ?? renumber(index);
+
   const globals = module.globals.flatMap(({ isMutable, type }, index) =>
     isMutable ? [{ export: `drvs.g${index}`, type: NUMBER_TYPES[type]!, index }] : [],
   );
@@ -101,7 +111,7 @@ export function rewriteModule(module: ParsedModule, isImmediate: (index: number)
   if (module.elements.length > 0)
     section(
       9,
-      writeList(module.elements, (w, segment) => writeElement(w, module, segment.raw, renumber)),
+      writeList(module.elements, (w, segment) => writeElement(w, module, segment.raw, tableEntry)),
     );
   if (module.dataCount !== undefined) section(12, new BinaryWriter().u32(module.dataCount));
   writeBranchHints(out, hints);
@@ -214,7 +224,9 @@ function writeExports(
   renumber: (index: number) => number,
   globals: readonly { export: string; index: number }[],
 ): BinaryWriter {
-  const exports = module.exports.map(({ name, kind, index }) => ({
+  // A program's own Asyncify (for coroutines or setjmp) is code like any other; only its names would clash with ours.
+  const kept = module.exports.filter(({ name }) => !name.startsWith('asyncify_'));
+  const exports = kept.map(({ name, kind, index }) => ({
     name,
     kind,
     index: kind !== external.function ? index : name === '_start' ? startFunction : renumber(index),

@@ -183,10 +183,8 @@ class BodyWriter {
           this.state = undefined;
           break;
         case op.return:
-          this.flush();
-          if (this.state !== undefined) this.noteEnd(this.state);
+          this.leave();
           this.copy();
-          this.state = undefined;
           break;
         case op.unreachable:
           this.copy();
@@ -232,11 +230,6 @@ class BodyWriter {
     if (this.state === undefined) return;
     this.state.distance += distance;
     this.state.charge += charge;
-  }
-
-  private noteEnd(state: State): void {
-    this.endDistance = Math.max(this.endDistance, state.distance);
-    this.endCharge = Math.max(this.endCharge, state.charge);
   }
 
   private resultBlockType(): number {
@@ -304,9 +297,7 @@ class BodyWriter {
     this.state = frame.merged;
     if (this.frames.length === 0) {
       if (this.usesCounter) out.u8(op.end);
-      this.flush();
-      if (this.state !== undefined) this.noteEnd(this.state);
-      this.state = undefined;
+      this.leave();
       out.u8(op.end);
       return;
     }
@@ -343,16 +334,26 @@ class BodyWriter {
         context.graph.isBackEdge(this.index, callee),
       );
     if (!mayUnwind) this.spend(COST_CALL_OUT, COST_CALL_OUT);
-    this.out.u8(op.call).u32(context.renumber(callee));
-    if (isReset) this.writeCounterReset();
+    const target = context.renumber(callee);
+    if (!this.instruction.isTail) {
+      this.out.u8(op.call).u32(target);
+      if (isReset) this.writeCounterReset();
+      return;
+    }
+    this.leave();
+    // An import is called anew at rewinding, with arguments that only this frame can keep.
+    if (callee < context.module.importedFunctions.length) this.out.u8(op.call).u32(target).u8(op.return);
+    else this.out.u8(op.returnCall).u32(target);
   }
 
   private callIndirect(type: number): void {
     const { context } = this;
     const closesCycle = context.graph.isIndirectBackEdge(this.index, type);
     const isReset = this.prepareCall(indirectDistance(context, type), COST_CALL_OUT, closesCycle);
+    const { isTail } = this.instruction;
+    if (isTail) this.leave();
     this.copy();
-    if (isReset) this.writeCounterReset();
+    if (isReset && !isTail) this.writeCounterReset();
   }
 
   /**
@@ -447,9 +448,14 @@ class BodyWriter {
     out.u8(op.globalSet).u32(fuelGlobal);
   }
 
-  /** At the function's end: takes the rounds counted so far from the fuel. */
-  private flush(): void {
-    if (this.state?.isDirty) this.writeFlush();
+  /** Before the function is left: takes the rounds counted so far from the fuel, and ends the path. */
+  private leave(): void {
+    const { state } = this;
+    if (state === undefined) return;
+    if (state.isDirty) this.writeFlush();
+    this.endDistance = Math.max(this.endDistance, state.distance);
+    this.endCharge = Math.max(this.endCharge, state.charge);
+    this.state = undefined;
   }
 }
 

@@ -12,9 +12,17 @@ import {
   UnsupportedInstruction,
 } from './instructions.js';
 import { liveAtSites } from './liveness.js';
-import { external, type FunctionType, type ParsedModule, parseModule, writeType } from './module.js';
-import { F32, F64, I32, I64, simpleEffect, V128 } from './operand-types.js';
+import {
+  external,
+  type FunctionType,
+  type ParsedModule,
+  parseModule,
+  typeOfFunction,
+  writeType,
+} from './module.js';
+import { F32, F64, I32, I64, simpleEffect, V128, ZEROS } from './operand-types.js';
 import { extended } from './sections.js';
+import { type Dispatcher, makeDispatchers } from './tail-calls.js';
 
 /**
  * Lets the code unwind its stack into a second memory, and rewind it from there. The protocol is that of Binaryen's
@@ -47,7 +55,7 @@ import { extended } from './sections.js';
  *
  * So the normal run pays a test of a local for each sequence entered, and a test of a global after each site and at
  * the function's head; code without sites is left as it is. What lies on the operand stack at a point of resumption
- * goes through locals, one for each height and type.
+ * goes through locals, one for each height and type. A tail call is no site, since it leaves no frame: see tail-calls.ts.
  */
 export function makeUnwindable(
   bytes: Uint8Array,
@@ -58,6 +66,8 @@ export function makeUnwindable(
 
 /** Compilers stay below fifty; each is copied at each site, so that a program could make the code grow without bound. */
 const OPERANDS_MAXIMUM = 1000;
+/** Of the function index with which a frame may end. */
+const OWNER_BYTES = 4;
 const NORMAL = 0;
 const UNWINDING = 1;
 const REWINDING = 2;
@@ -73,6 +83,8 @@ class ModuleWriter {
   readonly newHints: BranchHints = new Map();
   readonly stateGlobal: number;
   readonly dataGlobal: number;
+  /** empty unless a function may unwind after it was tail-called */
+  readonly dispatchers: Map<string, Dispatcher>;
 
   constructor(
     readonly module: ParsedModule,
@@ -82,7 +94,9 @@ class ModuleWriter {
     this.stateGlobal = module.globals.length;
     this.dataGlobal = module.globals.length + 1;
     this.hints = readBranchHints(module.bytes);
-    this.mayUnwind = findUnwindable(module, isBlocking);
+    const { mayUnwind, tailTargets } = findUnwindable(module, isBlocking);
+    this.mayUnwind = mayUnwind;
+    this.dispatchers = makeDispatchers(module, tailTargets, mayUnwind.length);
   }
 
   write(): Uint8Array {
@@ -95,6 +109,11 @@ class ModuleWriter {
     const voidType = findType(types, [], []);
     const pointerType = findType(types, [I32], []);
     const stateType = findType(types, [], [I32]);
+    const addedTypes: number[] = [];
+    for (const { type, body } of this.dispatchers.values()) {
+      addedTypes.push(types.push(type) - 1);
+      bodies.push(body);
+    }
     const first = this.imported + bodies.length;
     const api: [string, number, BinaryWriter][] = [
       ['asyncify_start_unwind', pointerType, this.setter(UNWINDING, true)],
@@ -107,6 +126,10 @@ class ModuleWriter {
         new BinaryWriter().u8(0).u8(op.globalGet).u32(this.stateGlobal).u8(op.end),
       ],
     ];
+    for (const [, type, body] of api) {
+      addedTypes.push(type);
+      bodies.push(body);
+    }
     const reader = new BinaryReader(module.bytes, 8);
     while (!reader.isDone) {
       const start = reader.at;
@@ -121,8 +144,8 @@ class ModuleWriter {
       else if (id === 2) out.u8(2).sized(withStackMemory(content));
       else if (id === 3)
         append(
-          api.length,
-          api.reduce((w, [, type]) => w.u32(type), new BinaryWriter()),
+          addedTypes.length,
+          addedTypes.reduce((w, type) => w.u32(type), new BinaryWriter()),
         );
       else if (id === 6) {
         const zero = [I32, 1, op.i32Const, 0, op.end];
@@ -137,22 +160,13 @@ class ModuleWriter {
         );
       else if (id === 10) {
         writeBranchHints(out, this.newHints);
-        const section = new BinaryWriter(module.bytes.length * 2).u32(bodies.length + api.length);
+        const section = new BinaryWriter(module.bytes.length * 2).u32(bodies.length);
         for (const body of bodies) section.sized(body);
-        for (const [, , body] of api) section.sized(body);
         out.u8(10).sized(section);
       } else if (id === 11) out.u8(11).sized(withGuestMemory(content));
       else if (id !== 0) out.raw(module.bytes, start, reader.at);
     }
     return out.result();
-  }
-
-  typeOf(index: number): FunctionType {
-    const { module } = this;
-    const isImport = index < this.imported;
-    return module.types[
-      isImport ? module.importedFunctions[index]!.type : module.functions[index - this.imported]!
-    ]!;
   }
 
   functionIndex(defined: number): number {
@@ -163,7 +177,8 @@ class ModuleWriter {
     return index < this.imported;
   }
 
-  isSite({ code, immediate }: Instruction): boolean {
+  isSite({ code, immediate, isTail }: Instruction): boolean {
+    if (isTail) return false;
     return code === op.callIndirect || (code === op.call && this.mayUnwind[immediate] === 1);
   }
 
@@ -192,15 +207,20 @@ class ModuleWriter {
   }
 }
 
-/** Which functions hold a site: those that call a blocking import or one another of these, or anything indirectly. */
+/**
+ * Which functions may unwind: those that call a blocking import or one another of these, or anything indirectly.
+ * `tailTargets` are those of them that a tail call may reach, in ascending order.
+ */
 function findUnwindable(
   module: ParsedModule,
   isBlocking: (module: string, name: string) => boolean,
-): Uint8Array {
+): { mayUnwind: Uint8Array; tailTargets: number[] } {
   const imported = module.importedFunctions.length;
   const found = new Uint8Array(imported + module.functions.length);
   const callers: number[][] = Array.from({ length: found.length }, () => []);
   const work: number[] = [];
+  const tailCalled = new Set<number>();
+  let hasIndirectTailCall = false;
   const mark = (index: number): void => {
     if (found[index] === 1) return;
     found[index] = 1;
@@ -216,11 +236,17 @@ function findUnwindable(
       decode(reader, instruction);
       if (instruction.code === op.call) callers[instruction.immediate]!.push(imported + i);
       else if (instruction.code === op.callIndirect) mark(imported + i);
+      if (!instruction.isTail) continue;
+      if (instruction.code === op.call) tailCalled.add(instruction.immediate);
+      else hasIndirectTailCall = true;
     }
   }
   for (let next = work.pop(); next !== undefined; next = work.pop())
     for (const caller of callers[next]!) mark(caller);
-  return found;
+  if (hasIndirectTailCall)
+    for (const { functions } of module.elements) for (const index of functions) tailCalled.add(index);
+  const tailTargets = [...tailCalled].filter((index) => found[index] === 1).sort((a, b) => a - b);
+  return { mayUnwind: found, tailTargets };
 }
 
 export function skipLocals(reader: BinaryReader): void {
@@ -370,6 +396,8 @@ class FunctionWriter {
   private readonly resumeLocal: number;
   private readonly siteLocal: number;
   private readonly pointerLocal: number;
+  /** if a chain of tail calls may have this function's results: then its frame ends with its index */
+  private readonly dispatcher: Dispatcher | undefined;
   private labels = 0;
   private site = 0;
   private nextSequence = 0;
@@ -390,6 +418,7 @@ class FunctionWriter {
     const body = this.module.bodies[index]!;
     this.type = this.module.types[this.module.functions[index]!]!;
     this.reader = new BinaryReader(this.module.bytes, body.start, body.end);
+    this.dispatcher = writer.dispatchers.get(this.type.results.join());
     this.bodyStart = body.start;
     this.unlikely = new Set(writer.hints.get(writer.functionIndex(index)));
     this.locals = [...this.type.parameters];
@@ -487,7 +516,8 @@ class FunctionWriter {
           top.isDead = true;
           break;
         default:
-          if (this.writer.isSite(instruction)) {
+          if (instruction.isTail) top.isDead = true;
+          else if (this.writer.isSite(instruction)) {
             sites++;
             top.sequence.points.push({ first: sites, last: sites });
           }
@@ -693,12 +723,15 @@ class FunctionWriter {
   private call(frame: Frame): void {
     const { code, instruction, module, stack, writer } = this;
     const isIndirect = instruction.code === op.callIndirect;
-    const type = isIndirect ? module.types[instruction.immediate]! : writer.typeOf(instruction.immediate);
+    const type = isIndirect
+      ? module.types[instruction.immediate]!
+      : typeOfFunction(module, instruction.immediate);
     const operands = type.parameters.length + (isIndirect ? 1 : 0);
     if (!writer.isSite(instruction)) {
       this.pop(operands);
       stack.push(...type.results);
       code.raw(module.bytes, instruction.start, instruction.end);
+      if (instruction.isTail) this.die(frame);
       return;
     }
     this.spillFrame(frame);
@@ -815,9 +848,10 @@ class FunctionWriter {
     out.u8(op.globalGet).u32(stateGlobal).u8(op.i32Const).s32(REWINDING).u8(op.i32Eq);
     const branch = out.length;
     out.u8(op.if).u8(EMPTY_BLOCK);
+    if (this.dispatcher !== undefined) this.writeOwnerCheck(out, this.dispatcher);
     out.u8(op.globalGet).u32(dataGlobal).u8(op.globalGet).u32(dataGlobal);
     writeAccess(out, LOADS[I32]!, 0);
-    out.u8(op.i32Const).s32(frameSize(saved)).u8(op.i32Sub).u8(op.localTee).u32(pointerLocal);
+    out.u8(op.i32Const).s32(this.frameSize(saved)).u8(op.i32Sub).u8(op.localTee).u32(pointerLocal);
     writeAccess(out, STORES[I32]!, 0);
     for (const { local, type, offset } of saved) {
       out.u8(op.localGet).u32(pointerLocal);
@@ -830,10 +864,25 @@ class FunctionWriter {
     return branch;
   }
 
+  /** Leaves the rewinding to the owner of the next frame, if that is another function. */
+  private writeOwnerCheck(out: BinaryWriter, dispatcher: Dispatcher): void {
+    const { writer, siteLocal: owner } = this;
+    writeAccess(out.u8(op.globalGet).u32(writer.dataGlobal), LOADS[I32]!, 0);
+    writeAccess(out.u8(op.i32Const).s32(OWNER_BYTES).u8(op.i32Sub), LOADS[I32]!, 0);
+    out.u8(op.localTee).u32(owner).u8(op.i32Const).s32(writer.functionIndex(this.index)).u8(op.i32Ne);
+    out.u8(op.if).u8(EMPTY_BLOCK);
+    out.u8(op.localGet).u32(owner).u8(op.returnCall).u32(dispatcher.index).u8(op.end);
+  }
+
+  private frameSize(saved: { type: number }[]): number {
+    const owner = this.dispatcher === undefined ? 0 : OWNER_BYTES;
+    return saved.reduce((sum, { type }) => sum + SIZES[type]!, 4 + owner);
+  }
+
   private writeSave(out: BinaryWriter, saved: { local: number; type: number; offset: number }[]): void {
     const { pointerLocal, siteLocal } = this;
     const { dataGlobal } = this.writer;
-    const size = frameSize(saved);
+    const size = this.frameSize(saved);
     out.u8(op.globalGet).u32(dataGlobal);
     writeAccess(out, LOADS[I32]!, 0);
     out.u8(op.localTee).u32(pointerLocal).u8(op.i32Const).s32(size).u8(op.i32Add);
@@ -846,6 +895,10 @@ class FunctionWriter {
     }
     out.u8(op.localGet).u32(pointerLocal).u8(op.localGet).u32(siteLocal);
     writeAccess(out, STORES[I32]!, 0);
+    if (this.dispatcher !== undefined) {
+      out.u8(op.localGet).u32(pointerLocal).u8(op.i32Const).s32(this.writer.functionIndex(this.index));
+      writeAccess(out, STORES[I32]!, size - OWNER_BYTES);
+    }
     out
       .u8(op.globalGet)
       .u32(dataGlobal)
@@ -875,16 +928,6 @@ const STORES: Readonly<Record<number, number[]>> = {
   [F64]: [0x39],
   [V128]: [op.simd, 11],
 };
-const ZEROS: Readonly<Record<number, Uint8Array>> = {
-  [I32]: Uint8Array.of(op.i32Const, 0),
-  [I64]: Uint8Array.of(op.i64Const, 0),
-  [F32]: Uint8Array.of(op.f32Const, 0, 0, 0, 0),
-  [F64]: Uint8Array.of(op.f64Const, 0, 0, 0, 0, 0, 0, 0, 0),
-  [V128]: Uint8Array.of(op.simd, 12, ...new Array<number>(16).fill(0)),
-};
-
-const frameSize = (saved: { type: number }[]): number =>
-  saved.reduce((sum, { type }) => sum + SIZES[type]!, 4);
 
 /** A load or store of the stack memory, not aligned: frames are packed. */
 function writeAccess(out: BinaryWriter, code: number[], offset: number): void {

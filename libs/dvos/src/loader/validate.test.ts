@@ -144,13 +144,6 @@ const REFUSALS: [string, () => Uint8Array, ErrorCode, RegExp, RegExp][] = [
     /-fno-exceptions/,
   ],
   [
-    'tail calls',
-    () => program('(func $f (return_call $f))'),
-    'UnsupportedModule',
-    /tail calls/,
-    /-mno-tail-call/,
-  ],
-  [
     'atomics',
     () => program('', '(drop (i32.atomic.load (i32.const 0)))'),
     'UnsupportedModule',
@@ -194,10 +187,10 @@ const REFUSALS: [string, () => Uint8Array, ErrorCode, RegExp, RegExp][] = [
   ],
   [
     'an export with a name of ours',
-    () => program('(func (export "asyncify_start_unwind"))'),
+    () => program('(func (export "drvs.g0"))'),
     'UnsupportedModule',
-    /asyncify_start_unwind/,
-    /DRVS does that/,
+    /drvs\.g0/,
+    /another name/,
   ],
   [
     'another thing named memory',

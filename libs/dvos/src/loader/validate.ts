@@ -2,7 +2,7 @@ import { DrvsError } from '@drvs/contracts';
 import { BinaryReader, MalformedModule } from './binary.js';
 import { FUEL, IMPORT_MODULES, type KnownImport, knownImport } from './imports.js';
 import { requireNumber, UnsupportedInstruction } from './instructions.js';
-import { external, type FunctionType, type ParsedModule, parseModule } from './module.js';
+import { external, type FunctionType, type ParsedModule, parseModule, typeOfFunction } from './module.js';
 
 /** Larger programs would keep the instrumentation busy for minutes; a C or Rust program has a tenth of it. */
 export const MAXIMUM_MODULE_BYTES = 32 * 1024 * 1024;
@@ -235,22 +235,17 @@ function checkExports(parsed: ParsedModule): void {
         : 'Compile it as a program with a main function, for WASI preview 1.',
     );
   const imported = parsed.importedFunctions.length;
-  const type =
-    start.index < imported
-      ? parsed.types[parsed.importedFunctions[start.index]!.type]
-      : parsed.types[parsed.functions[start.index - imported]!];
-  if (type === undefined || type.parameters.length + type.results.length > 0)
+  const type = typeOfFunction(parsed, start.index);
+  if (type.parameters.length + type.results.length > 0)
     throw unsupported('The function _start must take and return nothing', 'Compile it as a WASI program.');
   const exportsImport = ({ kind, index }: { kind: number; index: number }) =>
     kind === external.function && index < imported;
   for (const exported of parsed.exports) {
     const { name, kind } = exported;
-    if (name.startsWith('drvs.') || name.startsWith('asyncify_') || name === FUEL)
+    if (name.startsWith('drvs.') || name === FUEL)
       throw unsupported(
         `The program exports "${name}", a name that DRVS needs for itself`,
-        name.startsWith('asyncify_')
-          ? 'Compile it without Asyncify: DRVS does that itself.'
-          : 'Give the export another name.',
+        'Give the export another name.',
       );
     if (name === 'memory' && kind !== external.memory)
       throw unsupported('The program exports something else under the name "memory"', 'Rename that export.');
