@@ -2,9 +2,10 @@ import { mkdtemp, readFile, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
-import { cCompiler, compileC } from '../support/c-program.js';
+import { cCompiler, compileC, moduleOfC } from '../support/c-program.js';
 import { Drvm } from './drvm.js';
 
+const SDK = join(import.meta.dirname, '../../libs/dvos/sdk');
 const PROGRAMS = ['descriptors', 'paths'] as const;
 /** So often are the checks made by a program that is to be moved: once is over in no time. */
 const ROUNDS = { descriptors: 5, paths: 100 };
@@ -23,7 +24,7 @@ describe('the system calls of WASI preview 1', () => {
     if (compiler === null) return;
     folder = await mkdtemp(join(tmpdir(), 'drvs-wasi-'));
     drvm = await Drvm.start({ nodes: 2 });
-    for (const name of PROGRAMS) {
+    for (const name of [...PROGRAMS, 'startup']) {
       const target = join(folder, `${name}.wasm`);
       await compileC(compiler, join(import.meta.dirname, 'wasi', `${name}.c`), target);
       await drvm.upload(`/bin/${name}`, await readFile(target));
@@ -43,6 +44,17 @@ describe('the system calls of WASI preview 1', () => {
       directories: [{ path, as: '/' }],
     });
 
+  async function passes(started: Promise<{ pid: number }>): Promise<void> {
+    const { stdout, exit } = await drvm.outputOf((await started).pid);
+    expect(stdout).toMatch(/^\d+ checks, 0 failed\n$/);
+    expect(exit).toEqual({ exitCode: 0, signal: null, reason: null });
+  }
+
+  test('a program that opens no files begins with its three streams and nothing else', async () => {
+    if (compiler === null) return console.warn('no C compiler for wasm32-wasi here: nothing was checked');
+    await passes(drvm.call('process.start', { program: '/bin/startup', node: 'node2' }));
+  }, 60_000);
+
   for (const program of PROGRAMS) {
     for (const [node, path] of [
       ['node1', '/tmp'],
@@ -51,12 +63,16 @@ describe('the system calls of WASI preview 1', () => {
     ] as const) {
       test(`${program}: every answer is right on ${node} in ${path}`, async () => {
         if (compiler === null) return console.warn('no C compiler for wasm32-wasi here: nothing was checked');
-        const { pid } = await start(program, node, path);
-        const { stdout, exit } = await drvm.outputOf(pid);
-        expect(stdout).toMatch(/^\d+ checks, 0 failed\n$/);
-        expect(exit).toEqual({ exitCode: 0, signal: null, reason: null });
+        await passes(start(program, node, path));
       }, 60_000);
     }
+
+    test(`${program}: every answer is right after a move before each check`, async () => {
+      if (compiler === null) return console.warn('no C compiler for wasm32-wasi here: nothing was checked');
+      const source = join(import.meta.dirname, 'wasi', `${program}.c`);
+      await drvm.upload('/bin/restless', await moduleOfC(compiler, ['-DRESTLESS', `-I${SDK}`, source]));
+      await passes(start('restless', 'node1', '/tmp'));
+    }, 120_000);
 
     test(`${program}: every answer is right while the program is moved about`, async () => {
       if (compiler === null) return console.warn('no C compiler for wasm32-wasi here: nothing was checked');

@@ -135,11 +135,15 @@ export const StartProcess = z.object({
   args: z.array(z.string().max(131_072)).max(4096).default([]),
   name: z.string().max(4096).optional(),
   env: z.record(z.string(), z.string()).default({}),
-  /** Directories of the DRVM opened to it as WASI preopens. */
   directories: z
     .array(z.object({ path: z.string().min(1), as: z.string().min(1) }))
     .max(64)
-    .default([{ path: '/', as: '/' }]),
+    .optional()
+    .meta({
+      description:
+        'Directories of the DRVM opened to it as WASI preopens; by default `/`, if it imports a call that could use it.',
+      example: [{ path: '/', as: '/' }],
+    }),
   /** A file of the DRVM that is its standard input; without it, standard input is empty. */
   stdinPath: z.string().nullable().default(null),
   /** A node's name; without it the DRVM chooses. */

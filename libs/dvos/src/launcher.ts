@@ -33,11 +33,19 @@ export interface LauncherOptions {
 /** What it has seen of the nodes that come into question. */
 export type NodesSeen = readonly { readonly node: DrvmNode; readonly counters: NodeCounters }[];
 
+/** What a program needs to begin. */
+export interface ProgramNeeds {
+  /** Of its first memory. */
+  readonly bytes: number;
+  /** Whether it imports a call that looks into a directory, or one of `dvos`, by which it may pass one on. */
+  readonly usesDirectories: boolean;
+}
+
 /** Brings processes to life: has programs instrumented, chooses nodes, and has their system tasks begin. */
 export class Launcher {
   readonly #o: LauncherOptions;
-  /** First memory of programs, in bytes, by hash. */
-  readonly #memoryBytes = new Map<string, number>();
+  /** By the program's hash. */
+  readonly #needs = new Map<string, ProgramNeeds>();
   #seen: NodesSeen = [];
   #seenAt = Number.NEGATIVE_INFINITY;
   #looking: Promise<void> | null = null;
@@ -46,18 +54,24 @@ export class Launcher {
     this.#o = options;
   }
 
-  /** Has the program instrumented if it never was. @returns the memory that it begins with */
-  async prepare(program: ProgramFile): Promise<number> {
-    const known = this.#memoryBytes.get(program.hash);
+  /** Has the program instrumented if it never was. */
+  async prepare(program: ProgramFile): Promise<ProgramNeeds> {
+    const known = this.#needs.get(program.hash);
     if (known !== undefined) return known;
     const instrumented = await this.#o.programs.instrumented(program.hash, program.read());
-    const bytes = readMeta(instrumented).memory.initialPages * PAGE_BYTES;
-    this.#memoryBytes.set(program.hash, bytes);
-    for (const oldest of this.#memoryBytes.keys()) {
-      if (this.#memoryBytes.size <= KNOWN_MOST) break;
-      this.#memoryBytes.delete(oldest);
+    const { memory, imports } = readMeta(instrumented);
+    const needs = {
+      bytes: memory.initialPages * PAGE_BYTES,
+      usesDirectories: imports.some(
+        ({ module, name }) => module === 'dvos' || name.startsWith('path_') || name === 'fd_readdir',
+      ),
+    };
+    this.#needs.set(program.hash, needs);
+    for (const oldest of this.#needs.keys()) {
+      if (this.#needs.size <= KNOWN_MOST) break;
+      this.#needs.delete(oldest);
     }
-    return bytes;
+    return needs;
   }
 
   /** The nodes that come into question, with their counters. */

@@ -28,6 +28,9 @@ const COMMAND_LENGTH_MOST = 1024;
 
 const NEVER_STARTED = endingOfSignal(SIGKILL, 'it could not be started');
 
+/** A program that has no use for a directory finds only its three streams open, as on any other host of WASI. */
+const defaultDirectories = (areUsed: boolean) => (areUsed ? [{ path: '/', as: '/' }] : []);
+
 export interface ProcessMakerOptions {
   readonly ipc: IpcKernel;
   readonly nodes: Nodes;
@@ -73,7 +76,7 @@ export class ProcessMaker implements ProcessOrigins {
     checkArguments(args, env);
     const program = vfs.program(params.program);
     const given = argumentsFor(program, args);
-    const bytes = await launcher.prepare(program);
+    const { bytes, usesDirectories } = await launcher.prepare(program);
     const seen = await launcher.look(chosen, params.avoid);
     const isShort = seen.some(
       ({ counters }) => counters.memoryLimitBytes - counters.memoryBytes < RESERVE_BYTES,
@@ -89,7 +92,7 @@ export class ProcessMaker implements ProcessOrigins {
       entry.terms = terms;
       entry.isPlaced = chosen !== null || isAvoiding;
       tty.open(pid);
-      const { stdinPath, directories } = params;
+      const { stdinPath, directories = defaultDirectories(usesDirectories) } = params;
       const ttyId = terminal === null ? pid : FIRST_TERMINAL_LINE + terminal.id;
       vfs.attach(endpoint, { stdinPath, directories, ttyId });
       terminal?.take(pid);
@@ -112,12 +115,13 @@ export class ProcessMaker implements ProcessOrigins {
     const program = vfs.program(params.program);
     const args = argumentsFor(program, [params.name ?? params.program, ...params.args]);
     const env = Object.entries(params.env).map(([key, value]) => `${key}=${value}`);
-    const bytes = await launcher.prepare(program);
+    const { bytes, usesDirectories } = await launcher.prepare(program);
     entry.index = launcher.place(await launcher.look(null, params.avoid), bytes, params.program);
     entry.programHash = program.hash;
     const terminal = this.#o.tty.terminals.ofSession(pid);
     const ttyId = terminal === undefined ? pid : FIRST_TERMINAL_LINE + terminal.id;
-    vfs.attach(endpoint, { stdinPath: params.stdinPath, directories: params.directories, ttyId });
+    const { stdinPath, directories = defaultDirectories(usesDirectories) } = params;
+    vfs.attach(endpoint, { stdinPath, directories, ttyId });
     await launcher.launch(entry, { endpoint, pid, args, env, programHash: program.hash, terms }, program);
     this.#begun(entry);
   }
@@ -129,7 +133,7 @@ export class ProcessMaker implements ProcessOrigins {
       const program = vfs.programFor(parent.endpoint, directory, path);
       if (typeof program === 'number') return program;
       const args = argumentsFor(program, request.args);
-      const bytes = await launcher.prepare(program);
+      const { bytes } = await launcher.prepare(program);
       if (bytes > mostOf(parent.terms, 'memory')) return ENOMEM;
       if (!this.#mayBegin(parent, request.index)) return EBUSY;
       const seen = await launcher.lookAround(bytes);
@@ -174,7 +178,7 @@ export class ProcessMaker implements ProcessOrigins {
       const program = vfs.programFor(endpoint, directory, path);
       if (typeof program === 'number') return program;
       const args = argumentsFor(program, asked);
-      if ((await launcher.prepare(program)) > mostOf(entry.terms, 'memory')) return ENOMEM;
+      if ((await launcher.prepare(program)).bytes > mostOf(entry.terms, 'memory')) return ENOMEM;
       const identity = { endpoint, pid, args: [...args], env: [...env], programHash: program.hash };
       await this.#o.atRest(entry, (systask) =>
         launcher.withProgram(systask, program, () => systask('systask.exec', identity)),

@@ -13,10 +13,27 @@ static int checks = 0;
 #define CHECK(condition) \
   (checks++, (condition) ? (void)0 : (failures++, (void)printf("%s:%d: not so: %s\n", __FILE_NAME__, __LINE__, #condition)))
 
+#ifdef RESTLESS
+#include "dvos.h"
+/** Moves to the other of two nodes, the first time that this place is reached. */
+#define MOVE_ONCE()                         \
+  do {                                      \
+    static bool has_moved_;                 \
+    if (has_moved_) break;                  \
+    has_moved_ = true;                      \
+    int target_ = !dvos_node_index();       \
+    dvos_migrate(target_);                  \
+    CHECK(dvos_node_index() == target_);    \
+  } while (0)
+#else
+#define MOVE_ONCE()
+#endif
+
 /** The call's error number is one of those named. */
 #define ERRNO_IS(call, ...)                                                                      \
   do {                                                                                           \
     checks++;                                                                                    \
+    MOVE_ONCE();                                                                                 \
     int got_ = (call);                                                                           \
     const int allowed_[] = {__VA_ARGS__};                                                        \
     bool fits_ = false;                                                                          \
@@ -91,9 +108,13 @@ static inline __wasi_fd_t scratch(const char *name) {
   return fd;
 }
 
+static inline int report(void) {
+  printf("%d checks, %d failed\n", checks, failures);
+  return failures == 0 ? 0 : 1;
+}
+
 static inline int verdict(__wasi_fd_t scratch_fd, const char *name) {
   OK(__wasi_fd_close(scratch_fd));
   OK(__wasi_path_remove_directory(3, name));
-  printf("%d checks, %d failed\n", checks, failures);
-  return failures == 0 ? 0 : 1;
+  return report();
 }

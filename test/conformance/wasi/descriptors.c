@@ -74,7 +74,14 @@ static void rights_only_shrink(__wasi_fd_t dir) {
   OK(__wasi_fd_fdstat_set_rights(less, all.fs_rights_base, all.fs_rights_inheriting & ~__WASI_RIGHTS_FD_FILESTAT_SET_SIZE));
   OK(open_at(less, "file", __WASI_OFLAGS_TRUNC, 0, 0, &fd));
   OK(__wasi_fd_close(fd));
-  OK(__wasi_fd_fdstat_set_rights(less, all.fs_rights_base & ~__WASI_RIGHTS_PATH_FILESTAT_SET_SIZE, 0));
+  // It is enough that the directory passes that right on, if the call asks for it.
+  uint64_t truncate = __WASI_RIGHTS_PATH_FILESTAT_SET_SIZE;
+  OK(__wasi_fd_fdstat_set_rights(less, all.fs_rights_base & ~truncate, truncate));
+  ERRNO_IS(open_at(less, "file", __WASI_OFLAGS_TRUNC, 0, 0, &fd), __WASI_ERRNO_NOTCAPABLE);
+  OK(open_at(less, "file", __WASI_OFLAGS_TRUNC, truncate, 0, &fd));
+  OK(__wasi_fd_close(fd));
+  OK(__wasi_fd_fdstat_set_rights(less, all.fs_rights_base & ~truncate, 0));
+  ERRNO_IS(open_at(less, "file", __WASI_OFLAGS_TRUNC, truncate, 0, &fd), __WASI_ERRNO_NOTCAPABLE);
   ERRNO_IS(open_at(less, "file", __WASI_OFLAGS_TRUNC, 0, 0, &fd), __WASI_ERRNO_PERM, __WASI_ERRNO_NOTCAPABLE);
   OK(__wasi_fd_close(less));
   OK(__wasi_path_unlink_file(dir, "file"));
@@ -172,6 +179,9 @@ static void times(__wasi_fd_t dir) {
   CHECK(filestat(fd).mtim == 9 && filestat(fd).atim == 7);
   OK(__wasi_fd_filestat_set_times(fd, 0, 0, __WASI_FSTFLAGS_MTIM_NOW));
   CHECK(filestat(fd).mtim >= was.mtim && filestat(fd).atim == 7);
+  // A time that the system has set can be copied to the nanosecond.
+  OK(__wasi_fd_filestat_set_times(fd, filestat(fd).mtim, 0, __WASI_FSTFLAGS_ATIM));
+  CHECK(filestat(fd).atim == filestat(fd).mtim);
   OK(__wasi_fd_close(fd));
   OK(__wasi_path_unlink_file(dir, "file"));
 }
@@ -197,6 +207,7 @@ static int listed(__wasi_fd_t dir, size_t size, bool seen[], int most) {
         seen[number] = true;
         CHECK(entry.d_type == __WASI_FILETYPE_REGULAR_FILE);
       }
+      if (strcmp(name, ".") == 0 || strcmp(name, "entry-0") == 0) CHECK(entry.d_ino == stat_of(dir, 0, name).ino);
       entries++;
       cookie = entry.d_next;
       at += sizeof entry + entry.d_namlen;

@@ -20,6 +20,7 @@ import {
   VFS_ACCESS,
   VFS_CHMOD,
   VFS_CHOWN,
+  VFS_FTRUNCATE,
   VFS_MKDIR,
   VFS_OPEN,
   VFS_OWNER,
@@ -30,7 +31,7 @@ import {
 } from '../../calls.js';
 import { type Credentials, ROOT } from '../../credentials.js';
 import { VfsHandover } from './handover.js';
-import { EACCES, EEXIST, ENOENT, EPERM, OK } from './status.js';
+import { EACCES, EEXIST, ENOENT, ENOTCAPABLE, EPERM, OK } from './status.js';
 import { AskedVfs } from './testing/asked-vfs.js';
 
 const BOSS = 100 as Endpoint;
@@ -72,6 +73,15 @@ const ownerOf = (path: string) => {
 };
 
 describe('files of several users', () => {
+  test('open to a reader who also asks to resize them, without that right unless the reader may write', () => {
+    make(ANA, 'home/ana/notes');
+    const resized = (from: Endpoint) => {
+      const fd = open(from, 'home/ana/notes', RIGHT.FD_READ | RIGHT.FD_FILESTAT_SET_SIZE);
+      return call(from, VFS_FTRUNCATE, '', { [FD]: fd });
+    };
+    expect([resized(ANA), resized(LUIS)]).toEqual([OK, ENOTCAPABLE]);
+  });
+
   test('belong to who makes them, also after a move of home and a restart', () => {
     make(ANA, 'home/ana/notes');
     make(BOSS, 'home/ana/order');

@@ -91,7 +91,7 @@ export const open: VfsCall = (vfs, process, request, data) => {
   const { words } = request;
   const how = words[OPEN_FLAGS]!;
   const flags = words[FD_FLAGS]!;
-  const rights = words[RIGHTS]!;
+  let rights = words[RIGHTS]!;
   if (how & ~15 || flags & ~FD_ALL_FLAGS) return EINVAL;
   if (how & OPEN_CREATE && how & OPEN_DIRECTORY) return EINVAL;
   let needed = RIGHT.PATH_OPEN;
@@ -107,8 +107,14 @@ export const open: VfsCall = (vfs, process, request, data) => {
 
   const isExclusive = (how & OPEN_CREATE) !== 0 && (how & OPEN_EXCLUSIVE) !== 0;
   const follow = words[LOOKUP]! & LOOKUP_FOLLOW && !isExclusive ? FOLLOW : 0;
-  const status = vfs.find(process, words[FD]!, needed, data, follow);
+  // Go's directories pass the right to truncate on without holding it. They could get it by opening "." anew.
+  const waived = rights & RIGHT.PATH_FILESTAT_SET_SIZE;
+  const status = vfs.find(process, words[FD]!, needed, data, follow, waived);
   if (status !== OK) return status;
+  // Go asks for the right to resize also when it only reads: it gets a file that it may not write without that right.
+  const existing = vfs.lookup.inode;
+  if (existing && rights & RIGHT.FD_READ && !mayAccess(existing, process.credentials, WRITE))
+    rights &= ~RIGHT.FD_FILESTAT_SET_SIZE;
   if (process.isFull) return EMFILE;
   const inode = found(vfs, how, rights, isExclusive, words[MODE]! & MODE_MASK & ~process.umask);
   if (typeof inode === 'number') return inode;

@@ -162,12 +162,23 @@ export class VfsState {
     return this.tree.get(inode)!;
   }
 
-  /** Looks a path up from a directory's descriptor. @returns OK or a negative status; the find is in `lookup`. */
-  find(process: ProcessFiles, fd: number, rights: number, path: Uint8Array, flags: number): number {
+  /**
+   * Looks a path up from a directory's descriptor.
+   * @param waived those of `rights` that say what is to be done, but that the descriptor need not hold
+   * @returns OK or a negative status; the find is in `lookup`.
+   */
+  find(
+    process: ProcessFiles,
+    fd: number,
+    rights: number,
+    path: Uint8Array,
+    flags: number,
+    waived = 0,
+  ): number {
     const directory = process.find(fd, 0);
     if (typeof directory === 'number') return directory;
     if (!directory.filp.inode.entries) return ENOTDIR;
-    const allowed = process.find(fd, rights);
+    const allowed = process.find(fd, rights & ~waived);
     if (typeof allowed === 'number') return allowed;
     const text = decodePath(path);
     if (typeof text === 'number') return text;
