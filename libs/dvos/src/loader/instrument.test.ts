@@ -305,6 +305,15 @@ describe('a hostile program', () => {
         '(table 1 funcref) (elem (i32.const 0) $f) (func $f (return_call_indirect (i32.const 0)))',
       ),
     ));
+  it('spends fuel for every function in a cycle of tail calls', () => {
+    const work = '(i32.store (i32.const 0) (i32.const 1))'.repeat(100);
+    const chain = Array.from({ length: 100 }, (_, i) => `(func $f${i} ${work} (return_call $f${i + 1}))`);
+    // 200 laps of 30,000 instructions: far more than the fuel of 50 turns.
+    const last = `(global $laps (mut i32) (i32.const 200))
+      (func $f100 (global.set $laps (i32.sub (global.get $laps) (i32.const 1)))
+        (if (global.get $laps) (then (return_call $f0))))`;
+    stops(endless('(call $f0)', chain.join('') + last));
+  });
   it('spends fuel by the bytes that it copies', () =>
     stops(
       endless(

@@ -370,6 +370,8 @@ class BodyWriter {
     if ((closesCycle && !state.isChecked) || state.distance > STRAIGHT_LIMIT || (isDirty && isInLoop))
       this.checkFuel(1 + Math.floor(state.charge / INSTRUCTIONS_PER_UNIT), isDirty);
     else if (isDirty) this.writeFlush();
+    // A cycle of tail calls never returns to the caller that would pay for this path.
+    if (this.instruction.isTail) this.takeCharge(1);
     state.isDirty = false;
     return isDirty;
   }
@@ -398,9 +400,9 @@ class BodyWriter {
     state.isDirty = false;
   }
 
-  private takeCharge(): void {
+  private takeCharge(least = CHARGE_EVERY): void {
     const { state, out } = this;
-    if (state === undefined || state.charge < CHARGE_EVERY) return;
+    if (state === undefined || state.charge < least) return;
     out.u8(op.globalGet).u32(this.context.fuelGlobal);
     out
       .u8(op.i32Const)
