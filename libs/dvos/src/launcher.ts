@@ -37,7 +37,7 @@ export type NodesSeen = readonly { readonly node: DrvmNode; readonly counters: N
 export interface ProgramNeeds {
   /** Of its first memory. */
   readonly bytes: number;
-  /** Whether it imports a call that looks into a directory, or one of `dvos`, by which it may pass one on. */
+  /** Whether it imports a call that finds a directory or looks into one, or one of `dvos`, by which it may pass one on. */
   readonly usesDirectories: boolean;
 }
 
@@ -63,7 +63,7 @@ export class Launcher {
     const needs = {
       bytes: memory.initialPages * PAGE_BYTES,
       usesDirectories: imports.some(
-        ({ module, name }) => module === 'dvos' || name.startsWith('path_') || name === 'fd_readdir',
+        ({ module, name }) => module === 'dvos' || /^(path_|fd_prestat_|fd_readdir)/.test(name),
       ),
     };
     this.#needs.set(program.hash, needs);
