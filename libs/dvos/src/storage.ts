@@ -81,7 +81,7 @@ export function openStorage({
     onDevice,
     onLimited,
   });
-  const ds = new DsServer(port(DS), (endpoint) => vfs.control.has(endpoint), handover?.ds);
+  const ds = new DsServer(port(DS), (endpoint) => vfs.control.credentialsOf(endpoint), handover?.ds);
   return {
     vfs: vfs.control,
     tty: tty.control,

@@ -85,6 +85,7 @@ export const ds = new Command("ds", "put NAME VALUE... | get NAME... | delete NA
   return code;
 }, `
 They are the same on every node, and are kept until the DRVM is stopped; what is to outlive it belongs into a file.
+Names below uid:NUMBER/ are that user's alone, those below gid:NUMBER/ that group's: ds put uid:$(id -u)/key secret
 watch prints a line for each name that is there or changes: ds watch jobs/ | while read name value; do ...; done
 `).raw();
 

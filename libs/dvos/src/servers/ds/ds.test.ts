@@ -1,5 +1,6 @@
 import {
   E2BIG,
+  EACCES,
   EAGAIN,
   EDEADLK,
   EEXIST,
@@ -20,9 +21,10 @@ import {
 } from '@drvs/drvmm-core';
 import { beforeEach, describe, expect, test } from '@jest/globals';
 import fc from 'fast-check';
+import { type Credentials, ROOT } from '../../credentials.js';
 import * as calls from '../../ds-calls.js';
 import type { ServerPort } from '../server.js';
-import { DsHandover, DsServer } from './ds.js';
+import { DsHandover, DsServer, UNTOLD_MOST } from './ds.js';
 import { BYTES_MOST, GROUPS_PER_PROCESS_MOST, MEMBERS_MOST, WINDOW_BYTES } from './groups.js';
 import { HOLDS_MOST, HOLDS_PER_PROCESS_MOST } from './locks.js';
 
@@ -34,6 +36,7 @@ class World {
   nowMs = 0;
   /** The answer to each caller's latest call; null while it waits. */
   readonly answers = new Map<number, { message: Message; data: Buffer } | null>();
+  readonly users = new Map<number, Credentials>();
   readonly dead = new Set<number>();
   readonly #givenBack: [Message, Uint8Array][] = [];
   readonly #port: ServerPort = {
@@ -52,7 +55,11 @@ class World {
   ds = this.#start();
 
   #start(handover?: DsHandover): DsServer {
-    return new DsServer(this.#port, (endpoint) => !this.dead.has(endpoint), handover);
+    return new DsServer(
+      this.#port,
+      (endpoint) => (this.dead.has(endpoint) ? undefined : (this.users.get(endpoint) ?? ROOT)),
+      handover,
+    );
   }
 
   /** `words` from word 3 on. @returns the status so far */
@@ -98,6 +105,55 @@ test('names that come and go do not pile up for a subscriber that never asks', (
   for (let name = 0; name < 10_000; name++)
     for (const call of [calls.DS_PUBLISH, calls.DS_DELETE]) world.ask(B, call, String(name));
   expect(world.ds.subscriptions.get(A as Endpoint)!.changed.size).toBe(4_096);
+});
+
+const textFor = (who: number) => world.answers.get(who)!.data.toString();
+
+test('many subscribers that never ask are bounded together, and one that keeps up is not harmed', () => {
+  for (let who = A; who < A + 200; who++) world.ask(who, calls.DS_SUBSCRIBE, '');
+  for (let name = 0; name < 1_000; name++) {
+    world.ask(A, calls.DS_PUBLISH, String(name));
+    world.ask(A, calls.DS_CHECK, '');
+    expect(textFor(A)).toBe(String(name));
+  }
+  const untold = world.ds.control.handover().subscriptions.flatMap(([, , names]) => names);
+  expect(untold.length).toBeLessThanOrEqual(UNTOLD_MOST);
+  expect(world.ask(B, calls.DS_CHECK, '')).toBe(EINVAL);
+});
+
+test('a subscription that its process’s death has overtaken is not kept', () => {
+  world.kill(A);
+  expect([world.ask(A, calls.DS_SUBSCRIBE, ''), world.ds.subscriptions.size]).toEqual([ESRCH, 0]);
+});
+
+test('a value does not change with the buffer in which it came', () => {
+  world.ask(A, calls.DS_PUBLISH, 'name', [], 'value');
+  world.ask(B, calls.DS_RETRIEVE, 'name');
+  expect(textFor(B)).toBe('value');
+});
+
+describe.each(['uid:7/x', 'gid:70/x', 'gid:71/x'])('the name %s', (name) => {
+  const stranger = { ...ROOT, euid: 70, egid: 7 };
+  beforeEach(() => {
+    world.users.set(A, { ...ROOT, euid: 7, egid: 70, groups: [71] }).set(B, stranger);
+  });
+
+  test('serves its owner and root alone', () => {
+    const { DS_PUBLISH, DS_RETRIEVE, DS_DELETE, DS_LOCK, DS_LEADER, DS_BARRIER, DS_GROUP_JOIN } = calls;
+    for (const call of [DS_PUBLISH, DS_RETRIEVE, DS_DELETE, DS_LOCK, DS_LEADER, DS_BARRIER, DS_GROUP_JOIN]) {
+      const refused = [A, B, C].filter((who) => world.ask(who, call, name, [DS_SHARED, 1]) === EACCES);
+      expect(refused).toEqual([B]);
+    }
+    world.users.set(A, stranger);
+    for (const call of [calls.DS_UNLOCK, calls.DS_GROUP_LEAVE]) expect(world.ask(A, call, name)).toBe(OK);
+  });
+
+  test('is neither listed nor told to others', () => {
+    for (const who of [A, B]) world.ask(who, calls.DS_SUBSCRIBE, '');
+    world.ask(C, calls.DS_PUBLISH, name);
+    expect([A, B].map((who) => world.ask(who, calls.DS_LIST, ''))).toEqual([name.length + 1, 0]);
+    expect([A, B].map((who) => world.ask(who, calls.DS_CHECK, ''))).toEqual([name.length, SUSPENDED]);
+  });
 });
 
 describe('locks', () => {

@@ -1,4 +1,5 @@
 import {
+  EACCES,
   EAGAIN,
   EBADCALL,
   EEXIST,
@@ -15,11 +16,13 @@ import {
   OK,
 } from '@drvs/drvmm-core';
 import { z } from 'zod';
+import type { Credentials } from '../../credentials.js';
 import {
   DS_CHECK,
   DS_COND_SIGNAL,
   DS_DELETE,
   DS_GROUP_JOIN,
+  DS_GROUP_LEAVE,
   DS_GROUP_STATE,
   DS_INITIAL,
   DS_LIST,
@@ -29,8 +32,10 @@ import {
   DS_PUBLISH,
   DS_RETRIEVE,
   DS_SUBSCRIBE,
+  DS_UNLOCK,
 } from '../../ds-calls.js';
 import { packEach, packOne, type Server, type ServerPort } from '../server.js';
+import { mayUse } from './access.js';
 import { Groups, GroupsHandover } from './groups.js';
 import { Locks, LocksHandover } from './locks.js';
 import { type NamedService, namedRequest, nameOf, textOf } from './request.js';
@@ -39,6 +44,8 @@ const ENTRIES_MOST = 4_096;
 /** Names and values together: they are in the container's memory. */
 const BYTES_MOST = 8 * 1_048_576;
 const SUBSCRIPTIONS_MOST = 4_096;
+/** Changes that all subscribers together have yet to be told. */
+export const UNTOLD_MOST = 131_072;
 /** A listing has to fit into one answer. */
 const LIST_BYTES_MOST = 32_768;
 
@@ -93,14 +100,18 @@ export class DsServer implements Server {
   readonly locks: Locks;
   readonly groups: Groups;
   readonly #services: readonly NamedService[];
-  readonly #isAlive: (endpoint: Endpoint) => boolean;
+  readonly #credentialsOf: (endpoint: Endpoint) => Credentials | undefined;
 
-  /** @param isAlive whether `detach` is still to come for a process; followers must get the same answers */
-  constructor(port: ServerPort, isAlive: (endpoint: Endpoint) => boolean, handover?: DsHandover) {
+  /** @param credentialsOf undefined unless `detach` is still to come for the process; followers must get the same answers */
+  constructor(
+    port: ServerPort,
+    credentialsOf: (endpoint: Endpoint) => Credentials | undefined,
+    handover?: DsHandover,
+  ) {
     this.locks = new Locks(port, handover?.locks);
     this.groups = new Groups(port, handover?.groups);
     this.#services = [this.locks, this.groups];
-    this.#isAlive = isAlive;
+    this.#credentialsOf = credentialsOf;
     this.#port = port;
     for (const [name, value, version] of handover?.entries ?? [])
       this.#put(name, Buffer.from(value, 'base64'), version);
@@ -142,13 +153,15 @@ export class DsServer implements Server {
   /** @returns the status of a reply without more; null: it has replied, or will. */
   #serve(message: Message, data: Uint8Array): number | null {
     const { source, type, words } = message;
+    // The news of a death may overtake the last call: nobody would release what that takes.
+    if (this.#credentialsOf(source) === undefined) return ESRCH;
     switch (type) {
       case DS_PUBLISH:
-        return this.#publish(words[2]!, words[3]!, data);
+        return this.#publish(source, words[2]!, words[3]!, data);
       case DS_RETRIEVE:
         return this.#retrieve(source, textOf(data));
       case DS_DELETE:
-        return this.#delete(textOf(data));
+        return this.#delete(source, textOf(data));
       case DS_SUBSCRIBE:
         return this.#subscribe(source, words[3]!, textOf(data));
       case DS_CHECK:
@@ -163,12 +176,23 @@ export class DsServer implements Server {
   }
 
   #pass(service: NamedService, message: Message, data: Uint8Array): number | null {
-    // The news of a death may overtake the last call: nobody would release what that takes.
-    if (!this.#isAlive(message.source)) return ESRCH;
     const request = namedRequest(message, data);
     if (request === null) return EINVAL;
+    // Who has become another user may still give up what it has.
+    const givesUp = message.type === DS_UNLOCK || message.type === DS_GROUP_LEAVE;
+    if (!givesUp && !this.#mayUse(message.source, request.name)) return EACCES;
     service.serve(request);
     return null;
+  }
+
+  #mayUse(process: Endpoint, name: string): boolean {
+    const credentials = this.#credentialsOf(process);
+    return credentials !== undefined && mayUse(credentials, name);
+  }
+
+  /** Those that the process may see. */
+  #namesBelow(process: Endpoint, prefix: string): string[] {
+    return [...this.entries.keys()].filter((name) => name.startsWith(prefix) && this.#mayUse(process, name));
   }
 
   onCancelled(caller: Endpoint): void {
@@ -176,12 +200,13 @@ export class DsServer implements Server {
     for (const service of this.#services) service.cancel(caller);
   }
 
-  #publish(length: number, flags: number, data: Uint8Array): number {
+  #publish(source: Endpoint, length: number, flags: number, data: Uint8Array): number {
     const name = nameOf(data, length);
     if (name === null) return EINVAL;
+    if (!this.#mayUse(source, name)) return EACCES;
     const former = this.entries.get(name);
     if (former !== undefined && flags & DS_NEW) return EEXIST;
-    const value = data.slice(length);
+    const value = new Uint8Array(data.subarray(length));
     const bytes = this.#bytes - (former?.value.length ?? 0) + value.length;
     if (bytes > BYTES_MOST || (former === undefined && this.entries.size >= ENTRIES_MOST)) return ENOSPC;
     const version = (former?.version ?? 0) + 1;
@@ -196,15 +221,19 @@ export class DsServer implements Server {
   }
 
   #retrieve(source: Endpoint, name: string | null): number | null {
-    const entry = name === null ? undefined : this.entries.get(name);
+    if (name === null) return ENOENT;
+    if (!this.#mayUse(source, name)) return EACCES;
+    const entry = this.entries.get(name);
     if (entry === undefined) return ENOENT;
     this.#reply(source, entry.value.length, entry.value, entry.version);
     return null;
   }
 
-  #delete(name: string | null): number {
-    const entry = name === null ? undefined : this.entries.get(name);
-    if (name === null || entry === undefined) return ENOENT;
+  #delete(source: Endpoint, name: string | null): number {
+    if (name === null) return ENOENT;
+    if (!this.#mayUse(source, name)) return EACCES;
+    const entry = this.entries.get(name);
+    if (entry === undefined) return ENOENT;
     this.#bytes -= entry.value.length + name.length;
     this.entries.delete(name);
     this.#changed(name);
@@ -214,9 +243,9 @@ export class DsServer implements Server {
   #subscribe(source: Endpoint, flags: number, prefix: string | null): number {
     if (prefix === null) return EINVAL;
     if (!this.subscriptions.has(source) && this.subscriptions.size >= SUBSCRIPTIONS_MOST) return ENOSPC;
-    const present = flags & DS_INITIAL ? [...this.entries.keys()] : [];
-    const changed = new Set(present.filter((name) => name.startsWith(prefix)));
+    const changed = new Set(flags & DS_INITIAL ? this.#namesBelow(source, prefix) : []);
     this.subscriptions.set(source, { prefix, changed });
+    this.#dropSlowest();
     return OK;
   }
 
@@ -244,18 +273,34 @@ export class DsServer implements Server {
 
   #changed(name: string): void {
     for (const [endpoint, subscription] of this.subscriptions) {
-      if (!name.startsWith(subscription.prefix)) continue;
+      if (!name.startsWith(subscription.prefix) || !this.#mayUse(endpoint, name)) continue;
       subscription.changed.add(name);
       // Names that exist are bounded; those that are gone would pile up for who never asks.
       if (subscription.changed.size > ENTRIES_MOST && !this.entries.has(name))
         subscription.changed.delete(name);
       if (this.waiting.delete(endpoint)) this.#tell(endpoint, subscription);
     }
+    this.#dropSlowest();
+  }
+
+  /** Beyond UNTOLD_MOST, those who are furthest behind lose their subscriptions. */
+  #dropSlowest(): void {
+    let untold = 0;
+    for (const { changed } of this.subscriptions.values()) untold += changed.size;
+    if (untold <= UNTOLD_MOST) return;
+    const slowestFirst = [...this.subscriptions].sort(([, a], [, b]) => b.changed.size - a.changed.size);
+    for (const [endpoint, { changed }] of slowestFirst) {
+      if (untold <= UNTOLD_MOST) return;
+      untold -= changed.size;
+      this.subscriptions.delete(endpoint);
+    }
   }
 
   #list(source: Endpoint, prefix: string | null, after: string | null): number | null {
     if (prefix === null || after === null) return EINVAL;
-    const names = [...this.entries.keys()].filter((name) => name.startsWith(prefix) && name > after).sort();
+    const names = this.#namesBelow(source, prefix)
+      .filter((name) => name > after)
+      .sort();
     const fitting: string[] = [];
     for (let bytes = 0, i = 0; i < names.length; i++) {
       bytes += Buffer.byteLength(names[i]!) + 1;

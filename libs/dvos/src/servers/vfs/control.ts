@@ -160,6 +160,11 @@ export class VfsControl {
     if (process) process.most = Math.min(most, OPEN_MAX);
   }
 
+  /** Undefined when VFS does not know the process. */
+  credentialsOf(endpoint: Endpoint): Credentials | undefined {
+    return this.#vfs.processes.get(endpoint)?.credentials;
+  }
+
   /** The process is of another user or other groups. */
   setCredentials(endpoint: Endpoint, credentials: Credentials): void {
     const process = this.#vfs.processes.get(endpoint);
