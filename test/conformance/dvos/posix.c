@@ -81,14 +81,14 @@ static void sockets(void) {
 }
 
 static void mappings(void) {
-  /* Three nodes write every third byte each, without a lock. Each moves with what it has not published, which exit does. */
+  /* Three nodes write every third byte each, without a lock. Each moves with what it has not published, which exit and _exit do. */
   enum { SIZE = 1200001, BOTH = PROT_READ | PROT_WRITE };
   char *shared = mmap(NULL, SIZE, BOTH, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
   CHECK(shared != MAP_FAILED);
   for (int node = 0; node < 3; node++) {
     if (fork() != 0) continue;
     for (int at = node; at < SIZE; at += 3) shared[at] = 1 + at % 101;
-    exit(dvos_migrate(node));
+    (node == 1 ? _exit : exit)(dvos_migrate(node));
   }
   for (int node = 0; node < 3; node++) reap();
   CHECK(shared[0] == 0 && msync(shared, SIZE, MS_INVALIDATE) == 0);

@@ -34,6 +34,14 @@ __attribute__((destructor)) static void publish_at_exit(void) {
   if (publish_mappings() < 0) perror("a shared mapping could not be written back at exit");
 }
 
+/* These run no destructors. The C library has both in one object, so both are replaced. */
+_Noreturn void _Exit(int code) {
+  publish_mappings();
+  __wasi_proc_exit(code);
+}
+
+_Noreturn void _exit(int code) { _Exit(code); }
+
 /* The link to the mapping that has all of these bytes; it points to NULL when there is none. */
 static struct mapping **find_mapping(const void *address, size_t length) {
   struct mapping **link = &mappings;

@@ -18,7 +18,7 @@ export class SharedMemory {
     cloexec(fd, 1);
     const object = new SharedMemory(fd, new ArrayBuffer(size), new ArrayBuffer(size));
     if (succeeded(fd_allocate(fd, 0, size)) && object.refresh()) return object;
-    object.close();
+    close(fd);
     return null;
   }
 
@@ -37,10 +37,12 @@ export class SharedMemory {
     return this.synchronize(REFRESH);
   }
 
-  /** What was not published is lost. */
-  close(): void {
+  /** Publishes first. @returns whether that has succeeded */
+  close(): bool {
+    const isPublished = this.publish();
     close(this.fd);
     this.fd = -1;
+    return isPublished;
   }
 
   private synchronize(flags: i32): bool {

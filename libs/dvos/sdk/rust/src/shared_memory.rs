@@ -75,3 +75,10 @@ impl SharedMemory {
         .map(drop)
     }
 }
+
+impl Drop for SharedMemory {
+    /// Publishes, as `munmap` does. Call `publish` before to learn of an error.
+    fn drop(&mut self) {
+        let _ = self.publish();
+    }
+}
