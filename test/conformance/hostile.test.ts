@@ -105,6 +105,17 @@ describe('a DRVM of two small nodes, with hostile programs', () => {
     await isEmpty();
   });
 
+  test('recursion without end is named, also in a child of a script', async () => {
+    await drvm.upload(
+      '/bin/abyss',
+      assemble('(module (memory (export "memory") 1) (func $f (export "_start") (call $f) (call $f)))'),
+    );
+    await isNamed(
+      Number(await drvm.runScript('abyss & echo $!; wait 2> /dev/null')),
+      /SIGSEGV: stack overflow/,
+    );
+  });
+
   test('a descriptor leak is named, and others open files as before', async () => {
     await isNamed(await drvm.startScript('exec leak', 'node2'), /files open/);
     expect(await drvm.runScript('echo fine > /tmp/note; cat /tmp/note; pkill leak')).toBe('fine');

@@ -14,7 +14,7 @@ import { Accounts } from './accounts.js';
 import type { Complaints } from './complaints.js';
 import { Consoles } from './consoles.js';
 import { type Credentials, ROOT } from './credentials.js';
-import { type Ending, endingOfSignal } from './kernel/ending.js';
+import { type Ending, endingOfSignal, isFault } from './kernel/ending.js';
 import { SIGKILL, SIGTERM, signalNamed } from './kernel/signals.js';
 import type { Counters, EndedReport, SystaskPort } from './kernel/systask.js';
 import { Launcher } from './launcher.js';
@@ -234,11 +234,11 @@ export class Home implements PmActions {
   }
 
   /** All of it but what VFS knows; at any time. `isDamaged`: as far as it can be read. */
-  household(isDamaged = false): Household {
+  household(isDamaged = false, history?: Iterable<number>): Household {
     const { ipc, tty } = this.#o;
     return {
       version: 1,
-      table: this.table.snapshot(isDamaged),
+      table: this.table.snapshot(isDamaged, history),
       migrations: this.#migrations.pack(),
       starts: [...this.#started],
       births: [...this.origins.births],
@@ -565,7 +565,8 @@ export class Home implements PmActions {
     if (entry.origin === entry.pid) {
       const data = endData(entry.command, ending);
       this.#say('process.exited', entry.pid, entry.index, endText(entry.command, ending), data);
-    }
+    } else if (isFault(ending))
+      this.#o.complaints.about(entry.pid, entry.command, `was ended by ${ending.signal}: ${ending.reason}`);
     const waiters = this.#endWaiters.get(entry.pid);
     this.#endWaiters.delete(entry.pid);
     if (waiters) for (const wake of waiters) wake();

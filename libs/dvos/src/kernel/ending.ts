@@ -29,6 +29,11 @@ export function endingOfSignal(number: number, reason: string | null = null): En
   };
 }
 
+const FAULTS = new Set<string | null>(['SIGSEGV', 'SIGILL', 'SIGFPE', 'SIGABRT', 'SIGXCPU']);
+
+/** Whether the kernel has ended it for what it did itself. */
+export const isFault = ({ signal, reason }: Ending): boolean => reason !== null && FAULTS.has(signal);
+
 /** The same as a parent hears it by `wait`: the exit code in bits 8 to 15, or the number of the signal. */
 export function waitStatusOf({ exitCode, signal }: Ending): number {
   return signal === null ? exitCode << 8 : exitCode - exitCodeOfSignal(0);

@@ -1,5 +1,5 @@
-import { HomeState, type Household } from '../home.js';
-import type { ProcessEntry } from '../servers/pm/table.js';
+import { type Home, HomeState, type Household } from '../home.js';
+import { ENDED_MOST, type ProcessEntry, type ProcessTable } from '../servers/pm/table.js';
 
 const HouseholdShape = HomeState.omit({ vfs: true, ds: true });
 
@@ -17,9 +17,39 @@ const REST = 'rest';
 /** The state of home as rows, so that only those that have changed need to be sent. */
 export class HomeRows {
   readonly #rows = new Map<string, string>();
+  /** The keys of all rows that may still change: not those of retired processes, which can be many thousands. */
+  #open = new Set<string>();
+  /** The table whose history is followed, and the pids that it has retired or forgotten since the last `follow`. */
+  #table: ProcessTable | null = null;
+  readonly #history = new Set<number>();
 
-  /** @returns what is new since the last time. */
-  update(state: Household): [string, string | null][] {
+  /** As `update`, in a time that does not grow with the number of processes that have ended. */
+  follow(home: Pick<Home, 'table' | 'household'>): [string, string | null][] {
+    const { table } = home;
+    const changed =
+      table === this.#table
+        ? this.update(home.household(false, this.#history), this.#open)
+        : this.update(home.household());
+    this.#history.clear();
+    this.#table = table;
+    table.onHistory = this.#noteHistory;
+    return changed;
+  }
+
+  readonly #noteHistory = (pid: number): void => {
+    // Without followers nobody collects them.
+    if (this.#history.size >= ENDED_MOST) this.#table = null;
+    else {
+      this.#history.add(pid);
+      this.#open.add(`entry ${pid}`);
+    }
+  };
+
+  /**
+   * @param covered the keys of the rows that are gone unless `state` has them
+   * @returns what is new since the last time.
+   */
+  update(state: Household, covered: Iterable<string> = this.#rows.keys()): [string, string | null][] {
     const { table, migrations, terminals } = state;
     const rest = {
       ...state,
@@ -36,7 +66,10 @@ export class HomeRows {
       present.add(key);
       if (this.#rows.get(key) !== row) changed.push([key, row]);
     }
-    for (const key of this.#rows.keys()) if (!present.has(key)) changed.push([key, null]);
+    for (const key of covered) if (!present.has(key)) changed.push([key, null]);
+    for (const { pid, ending, news } of table.entries)
+      if (ending !== null && news === null) present.delete(`entry ${pid}`);
+    this.#open = present;
     this.take(changed);
     return changed;
   }

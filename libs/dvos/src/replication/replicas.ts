@@ -21,7 +21,7 @@ import {
 } from '@drvs/drvmm-core';
 import type { z } from 'zod';
 import type { FileCaching } from '../cache/file-caching.js';
-import type { HomeState, Household } from '../home.js';
+import type { Home, HomeState, Household } from '../home.js';
 import type { HomeMoves, HomeSeat } from '../home-move/home-moves.js';
 import type { GuestProcess } from '../kernel/process.js';
 import type { Programs } from '../programs.js';
@@ -327,10 +327,9 @@ export class Replicas {
     const entries = this.recorder.takeEntries();
     if (this.#isHomeTouched) {
       this.#isHomeTouched = false;
-      const household = seat.home.household();
-      const rows = this.#rows.update(household);
+      const rows = this.#rows.follow(seat.home);
       if (rows.length > 0) entries.push({ kind: 'home', rows });
-      this.#sendPrograms(household);
+      this.#sendPrograms(seat.home);
     }
     const body = encodeEntries(entries);
     const number = this.#succession.next();
@@ -362,9 +361,9 @@ export class Replicas {
   }
 
   /** A process that migrates later may need its program again. */
-  #sendPrograms({ table }: Household): void {
-    for (const { programHash: hash, ending } of table.entries) {
-      if (ending !== null || this.#sentPrograms.has(hash)) continue;
+  #sendPrograms({ table }: Home): void {
+    for (const { programHash: hash } of table.alive()) {
+      if (this.#sentPrograms.has(hash)) continue;
       this.#sentPrograms.add(hash);
       void this.#host.programs.instrumented(hash, null).then(
         (body) => {
@@ -466,7 +465,7 @@ export class Replicas {
   #settleRows(): number {
     this.#isHomeTouched = true;
     if (this.recorder.isOn) this.#flush();
-    else this.#rows.update(this.#host.seat()!.home.household());
+    else this.#rows.follow(this.#host.seat()!.home);
     return this.#succession.sent;
   }
 

@@ -101,14 +101,19 @@ export class ProcessTable {
 
   /** Told when `wait` of a process may have another answer than before. */
   onNews: (parent: ProcessEntry) => void = () => {};
+  /** Told when a row is retired, after which it changes no more, and when it is forgotten. */
+  onHistory: (pid: number) => void = () => {};
 
   constructor(start: LedgerStart) {
     this.#slots = new SlotLedger(start, (pid) => this.#byPid.has(pid));
   }
 
-  /** In the order in which rows were made, those that ended in the order of their ends. */
-  snapshot(isDamaged = false): TableSnapshot {
-    const ended = [...this.#ended].flatMap((pid) => this.#byPid.get(pid) ?? []);
+  /**
+   * In the order in which rows were made, those that ended in the order of their ends.
+   * @param history of the retired rows, only those with these pids
+   */
+  snapshot(isDamaged = false, history: Iterable<number> = this.#ended): TableSnapshot {
+    const ended = [...history].flatMap((pid) => (this.#ended.has(pid) && this.#byPid.get(pid)) || []);
     return {
       entries: [...ended, ...this.#zombies(), ...this.#byEndpoint.values()].map((entry) => ({
         ...entry,
@@ -240,6 +245,7 @@ export class ProcessTable {
   addEnded(entry: ProcessEntry): void {
     this.#byPid.set(entry.pid, entry);
     this.#ended.add(entry.pid);
+    this.onHistory(entry.pid);
   }
 
   byPid(pid: number): ProcessEntry | undefined {
@@ -328,6 +334,7 @@ export class ProcessTable {
     this.#leave(entry);
     entry.news = null;
     this.#ended.add(entry.pid);
+    this.onHistory(entry.pid);
   }
 
   /** It never began: no row remains. */
@@ -346,6 +353,7 @@ export class ProcessTable {
       if (this.#ended.size <= ENDED_MOST && now - entry.endedAt < ENDED_KEPT_MS) break;
       this.#ended.delete(pid);
       this.#byPid.delete(pid);
+      this.onHistory(pid);
       forgotten.push(entry);
     }
     return forgotten;
