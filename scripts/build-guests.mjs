@@ -16,8 +16,8 @@ const changedAt = async (path) => (await stat(path).catch(() => null))?.mtimeMs 
 /** Most of the time goes into optimizing, which computing programs need and the large one of all commands hardly does. */
 const OPTIMIZE_LEVELS = { userland: '1' };
 
-/** Handlers of signals are told by their places in the table. */
-const MORE_OPTIONS = { userland: ['--exportTable'] };
+/** Handlers of signals are told by their places in the table. The stack is for recursion in the shell and in awk. */
+const MORE_OPTIONS = { userland: ['--exportTable', '--stackSize', String(160 * 1024)] };
 
 /** The package's configuration makes a WASI program: no JavaScript glue, no `env` imports, everything in memory and globals. */
 const OPTIONS = [

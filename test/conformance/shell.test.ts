@@ -14,7 +14,7 @@ const FILES: Record<string, string> = {
   'log/.hidden': 'secret\n',
 };
 
-/** Scripts over real processes, pipes and signals. What they print is what Debian's dash prints, but for words of errors. */
+/** Scripts over real processes, pipes and signals. What they print is what Debian's dash or `bash --posix` prints, but for words of errors. */
 describe('the shell of a DRVM over two nodes', () => {
   let drvm: Drvm;
   beforeAll(async () => {
@@ -127,6 +127,8 @@ describe('the shell of a DRVM over two nodes', () => {
     await type('\u0003', prompt);
     await type('while :; do :; done\r', '\r\n');
     await type('\u0003', prompt);
+    await type('for i in 1 2; do sh -c "echo round$i; exec sleep 100"; done\r', 'round1');
+    await type('\u0003', prompt);
     await type('cho edited\u0001e\r', '\r\nedited\r\n', prompt);
     await type('\u001b[A\u007f\u007f\r', '\r\nedit\r\n', prompt);
     await type('ech\t completed\r', '\r\ncompleted\r\n', prompt);
@@ -134,6 +136,10 @@ describe('the shell of a DRVM over two nodes', () => {
     await type('ihello\rworld\u001b', 'world');
     await type('yyp:wq\r', prompt);
     await type('cat note\r', 'hello\r\nworld\r\nworld\r\n', prompt);
+    await type('chmod 750 note; ln -s note link; vi link; stat -c %a:%s note\r', 'world');
+    await type('dd:wq\r', '750:12', prompt);
+    await type('ln -sf /dev/full .sh_history; { echo; } > /dev/full\r', 'No space', prompt);
+    await type('history 2\r', '  ln -sf', prompt);
     await type('seq 100 | less\r', 'K23\r\n', 'K:');
     await type(' ', 'K24\r\n', 'K46\r\n', 'K:');
     await type('/70\r', 'K70\r\n', 'K92\r\n', 'K:');

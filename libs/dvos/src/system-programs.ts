@@ -44,6 +44,11 @@ export function installSystemPrograms(vfs: VfsControl, folder = PROGRAMS): strin
       }
       installed.push(name);
     }
+    // Scripts from elsewhere begin with `#!/usr/bin/env`.
+    if (!vfs.list('/').some(({ path }) => path === '/usr')) {
+      vfs.makeDirectory('/usr', true);
+      vfs.link('../bin', '/usr/bin');
+    }
   } catch (error) {
     if (!(error instanceof DrvsError && error.code === 'InsufficientResources')) throw error;
     // The half-written one gives its room back; its owner makes room, and the next start installs it.

@@ -92,6 +92,8 @@ export function sentence(text: string): string {
 class Option {
   names: string[] = [];
   takesValue: bool = false;
+  /** A value in brackets may be left out, and so must be in the option's own word. */
+  isOptional: bool = false;
 
   constructor(line: string) {
     const words = line.substring(0, line.indexOf("  ")).split(" ");
@@ -99,6 +101,7 @@ class Option {
       const word = words[i].endsWith(",") ? words[i].substring(0, words[i].length - 1) : words[i];
       if (word.startsWith("-")) this.names.push(word);
       else this.takesValue = true;
+      if (word.startsWith("[")) this.isOptional = true;
     }
   }
 
@@ -195,8 +198,8 @@ export class Given {
       else this.take(option, "");
       return equals >= 0 ? -1 : at;
     }
-    if (equals >= 0) {
-      this.take(option, word.substring(equals + 1));
+    if (equals >= 0 || option.isOptional) {
+      this.take(option, equals < 0 ? "" : word.substring(equals + 1));
       return at;
     }
     if (at + 1 == words.length) {
@@ -223,7 +226,7 @@ export class Given {
         this.take(option, "");
         continue;
       }
-      if (i + 1 < word.length) {
+      if (i + 1 < word.length || option.isOptional) {
         this.take(option, word.substring(i + 1));
         return at;
       }

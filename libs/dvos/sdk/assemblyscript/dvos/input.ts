@@ -1,9 +1,10 @@
 // Buffered input, by bytes or by lines; no more is held than one buffer and one line.
-import { succeeded } from "./errors";
+import { EINTR, errno, succeeded } from "./errors";
 import { out } from "./output";
 import { decodeText } from "./text";
-import { fd_read } from "./wasi";
+import { fd_read, fd_seek } from "./wasi";
 
+const SEEK_CUR: i32 = 1;
 const vector: usize = memory.data(16, 8);
 
 /** Reads once. @returns the bytes read, 0 at the end, or -1 with `errno` */
@@ -21,6 +22,8 @@ export class Input {
   /** Whether the last line was ended by the separator, and not by the end of the file. */
   isWhole: bool = false;
   hasFailed: bool = false;
+  /** A read that a signal's handler has interrupted is made again. */
+  outlastsSignals: bool = false;
 
   /** With a `size` of 1 nothing is taken that the next reader of the descriptor needs. */
   constructor(public fd: i32, size: i32 = 32768) {
@@ -30,7 +33,9 @@ export class Input {
   /** Fills the buffer once all of it was taken. @returns whether there is anything */
   fill(): bool {
     if (this.at < this.end) return true;
-    const count = readSome(this.fd, changetype<usize>(this.buffer), this.buffer.length);
+    let count = 0;
+    do count = readSome(this.fd, changetype<usize>(this.buffer), this.buffer.length);
+    while (count < 0 && errno == EINTR && this.outlastsSignals);
     this.at = 0;
     this.end = max(count, 0);
     if (count < 0) this.hasFailed = true;
@@ -48,6 +53,11 @@ export class Input {
 
   take(count: i32): void {
     this.at += count;
+  }
+
+  /** Leaves what was not taken to the next reader of the descriptor, if that is a file. */
+  giveBack(): void {
+    if (this.size > 0 && fd_seek(this.fd, -this.size, SEEK_CUR, vector) == 0) this.at = this.end;
   }
 
   /** @returns the next byte, or -1 at the end */

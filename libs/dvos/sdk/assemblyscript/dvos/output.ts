@@ -26,6 +26,9 @@ export class Output {
   private buffer: StaticArray<u8> | null = null;
   private used: i32 = 0;
   private captured: string | null = null;
+  /** Otherwise a write that fails sets `error`, and the program goes on. */
+  endsOnError: bool = true;
+  error: i32 = 0;
 
   constructor(public fd: i32) {}
 
@@ -96,11 +99,12 @@ export class Output {
   private check(error: i32): void {
     if (error == 0) return;
     if (error == EPIPE) proc_exit(BROKEN_PIPE);
-    if (this.fd != STDERR) {
+    if (this.fd != STDERR && this.error == 0) {
       warnings.line("write error: " + reason(error));
       warnings.flush();
     }
-    proc_exit(1);
+    if (this.endsOnError) proc_exit(1);
+    this.error = error;
   }
 }
 

@@ -1,6 +1,6 @@
 // Processes: starting programs on this node or another, and waiting for them.
 import * as dvos from "./calls";
-import { ENOENT, errno, fromStatus, succeeded } from "./errors";
+import { ENOENT, ENOEXEC, errno, fromStatus, succeeded } from "./errors";
 import { environment, variable } from "./environment";
 import { close, isDirectory, open, READ, status } from "./files";
 import { Input } from "./input";
@@ -59,7 +59,19 @@ export function findProgram(name: string, path: string | null): string | null {
   return null;
 }
 
-/** Starts the program at `path` as a child. @returns its pid, or -1 */
+const SHELL: string = "/bin/sh";
+
+/** After a start that has failed: whether the file is a script without `#!`, which the shell reads, as with POSIX's execvp. */
+function isForShell(path: string): bool {
+  return errno == ENOEXEC && path != SHELL;
+}
+
+function shellWords(path: string, words: string[]): string[] {
+  const all: string[] = ["sh", path];
+  return all.concat(words.slice(1));
+}
+
+/** Starts the program or script at `path` as a child. @returns its pid, or -1 */
 export function spawn(path: string, words: string[], variables: string[], streams: Streams, flags: i32): i32 {
   const place = locate(path);
   if (place === null) return -1;
@@ -68,10 +80,11 @@ export function spawn(path: string, words: string[], variables: string[], stream
   const env = toByteList(variables);
   const files = new StaticArray<i32>(streams.pairs.length);
   for (let i = 0; i < files.length; i++) files[i] = streams.pairs[i];
-  return fromStatus(dvos.spawn(
+  const pid = fromStatus(dvos.spawn(
     place.fd, place.pointer, place.length, changetype<usize>(args), args.length, changetype<usize>(env), env.length,
     changetype<usize>(files), files.length == 0 ? ALL : files.length >> 1, flags,
   ));
+  return pid < 0 && isForShell(path) ? spawn(SHELL, shellWords(path, words), variables, streams, flags) : pid;
 }
 
 /** Goes on as the program at `path`; returns only when that fails. */
@@ -82,6 +95,7 @@ export function exec(path: string, words: string[], variables: string[]): void {
   const args = toByteList(words);
   const env = toByteList(variables);
   fromStatus(dvos.exec(place.fd, place.pointer, place.length, changetype<usize>(args), args.length, changetype<usize>(env), env.length));
+  if (isForShell(path)) exec(SHELL, shellWords(path, words), variables);
 }
 
 /** @returns the child's pid, 0 in the child, or -1 */

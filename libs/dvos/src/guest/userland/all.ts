@@ -8,6 +8,7 @@ import { comm, fold, nl, paste, split, tac } from "./columns";
 import { cut, tr } from "./fields";
 import { diff } from "./diff";
 import { ds, fleet, service } from "./ds";
+import { expr } from "./expr";
 import { find } from "./find";
 import { grep } from "./grep";
 import { gunzip, gzip, zcat } from "./gzip/gzip";
@@ -37,7 +38,7 @@ const all: Command[] = [
   ls, cat, cp, mv, rm, mkdir, rmdir, ln, touch, chmod, chown, chgrp, stat, readlink, realpath, mktemp,
   find, grep, sed, awk, sort, uniq, wc, head, tail, cut, tr, tee, cmp, diff, od, hexdump, sha256sum, tar,
   tac, nl, paste, comm, fold, split, gzip, gunzip, zcat, less,
-  echo, printf, test, bracket, succeed, failing, seq, yes, basename, dirname, pwd, printenv, date, sleep, clear,
+  echo, printf, test, bracket, expr, succeed, failing, seq, yes, basename, dirname, pwd, printenv, date, sleep, clear,
   nc, wget,
   sh, vi, ps, top, kill, pgrep, pkill, nodes, on, env, xargs, time, timeout, nohup, nice, renice, taskset, migrate, sched, ds, service, which, free, uptime, uname, hostname,
   id, whoami, groups, su, passwd, useradd, userdel, groupadd,

@@ -10,6 +10,7 @@ import { out, Output, warn } from "dvos/output";
 import { baseName, folderName, join } from "dvos/paths";
 import { localZone, now, parseMoment } from "dvos/time";
 import { STDIN } from "dvos/wasi";
+import { parseMode } from "./modes";
 
 /** Whether the person at the terminal says yes. */
 function agrees(question: string): bool {
@@ -40,11 +41,11 @@ function eachInto(given: Given, act: (from: string, to: string, given: Given) =>
 }
 
 /** A copy may be used as its source may, but for what the umask takes. */
-function copyMode(from: string, to: string): void {
+function copyMode(from: string, to: string, added: i32 = 0): void {
   const source = ownershipOf(from);
   const target = ownershipOf(to);
   if (source === null || target === null) return;
-  const mode = source.mode & 0o777 & ~currentUmask();
+  const mode = (source.mode & 0o777 & ~currentUmask()) | added;
   if (mode != target.mode) changeMode(to, mode);
 }
 
@@ -108,6 +109,8 @@ function copy(from: string, to: string, given: Given): i32 {
       complain(there === null ? "cannot create directory '" + to + "': " + reason() : "cannot overwrite non-directory '" + to + "' with directory '" + from + "'");
       return 1;
     }
+    // It has yet to be filled.
+    if (there === null) copyMode(from, to, 0o700);
     const made = status(to)!;
     const entries = list(from);
     if (entries === null) {
@@ -248,15 +251,19 @@ export const rm = new Command("rm", "[-dfirv] FILE...", "removes files", `
   return code;
 });
 
-export const mkdir = new Command("mkdir", "[-pv] DIRECTORY...", "makes directories", `
+export const mkdir = new Command("mkdir", "[-pv] [-m MODE] DIRECTORY...", "makes directories", `
+  -m, --mode MODE  with this mode, as chmod takes it
   -p, --parents  also those above; one that is there already is no error
   -v, --verbose  tells of each
 `, (given: Given): i32 => {
   if (given.operands.length == 0) return missingOperand();
+  const mode = parseMode(given.text("m", "777"), 0o777, true);
+  if (mode < 0) return misused("invalid mode '" + given.text("m", "") + "'");
   let code = 0;
   for (let i = 0; i < given.operands.length; i++) {
     const path = given.operands[i];
-    if (given.has("p") ? makeDirectories(path) : makeDirectory(path)) {
+    if (given.has("p") && isDirectory(path)) continue;
+    if ((given.has("p") ? makeDirectories(path) : makeDirectory(path)) && (!given.has("m") || changeMode(path, mode))) {
       if (given.has("v")) out.line("mkdir: created directory '" + path + "'");
       continue;
     }

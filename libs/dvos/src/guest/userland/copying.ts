@@ -1,6 +1,6 @@
 // cat, tee, head, tail, wc: they pass bytes on or count them.
 import { Command, complain, complainOf, Given } from "dvos/command";
-import { APPEND, close, CREATE, open, REGULAR, REPLACE, seek, status, statusOf, WRITE } from "dvos/files";
+import { APPEND, close, CREATE, open, REGULAR, REPLACE, seek, Status, status, statusOf, WRITE } from "dvos/files";
 import { Input } from "dvos/input";
 import { out, Output } from "dvos/output";
 import { SECOND, sleep } from "dvos/time";
@@ -29,6 +29,13 @@ function passNumbered(input: Input, skipsEmpty: bool): void {
   }
 }
 
+/** As in `cat * > all` the second time: it would go on until the disk is full. */
+function feedsItself(fd: i32, written: Status | null): bool {
+  if (written === null || written.kind != REGULAR) return false;
+  const read = statusOf(fd);
+  return read !== null && read.isSameAs(written) && read.size > 0;
+}
+
 export const cat = new Command("cat", "[-n] [-o FILE] [FILE...]", "copies files, or standard input, to standard output", `
   -n, --number  numbers the lines
   -b, --number-nonblank  numbers the lines that are not empty
@@ -43,9 +50,13 @@ export const cat = new Command("cat", "[-n] [-o FILE] [FILE...]", "copies files,
     to = new Output(fd);
   }
   lineNumber = 0;
+  const written = statusOf(to.fd);
   const inputs = new Inputs(orStandardInput(given.operands));
   for (let input = inputs.next(); input !== null; input = inputs.next()) {
-    if (given.has("n") || given.has("b")) passNumbered(input, given.has("b"));
+    if (feedsItself(input.fd, written)) {
+      complain(inputs.name + ": input file is output file");
+      inputs.code = 1;
+    } else if (given.has("n") || given.has("b")) passNumbered(input, given.has("b"));
     else {
       while (input.fill()) {
         to.bytes(input.pointer, input.size);
@@ -69,6 +80,7 @@ export const tee = new Command("tee", "[-a] [FILE...]", "copies standard input t
     if (fd < 0) code = complainOf(given.operands[i]);
     else targets.push(new Output(fd));
   }
+  for (let i = 1; i < targets.length; i++) targets[i].endsOnError = false;
   const input = new Input(STDIN);
   while (input.fill()) {
     for (let i = 0; i < targets.length; i++) {
@@ -78,6 +90,7 @@ export const tee = new Command("tee", "[-a] [FILE...]", "copies standard input t
     input.take(input.size);
   }
   for (let i = 1; i < targets.length; i++) close(targets[i].fd);
+  if (targets.some((target) => target.error != 0)) code = 1;
   return code | closeInput(input, "-");
 });
 

@@ -1,12 +1,13 @@
 // grep: lines that match a pattern.
 import { Command, complain, Given, wholeNumber } from "dvos/command";
-import { isDirectory, list } from "dvos/files";
+import { DIRECTORY, Entry, isDirectory, LINK, list, REGULAR } from "dvos/files";
 import { Input } from "dvos/input";
 import { out } from "dvos/output";
 import { join } from "dvos/paths";
 import { Regex } from "dvos/regex";
 import { isWordUnit } from "dvos/text";
-import { closeInput, openInput, orStandardInput } from "./inputs";
+import { closeInput, Inputs, openInput, orStandardInput } from "./inputs";
+import { matchesPattern } from "./patterns";
 
 const FOUND: i32 = 0;
 const NOTHING: i32 = 1;
@@ -143,8 +144,21 @@ class Search {
       this.hasFailed = true;
       return;
     }
-    for (let i = 0; i < entries.length; i++) this.search(path == "." && !this.given.operands.includes(".") ? entries[i].name : join(path, entries[i].name));
+    for (let i = 0; i < entries.length; i++) {
+      if (isSearched(entries[i], this.given)) this.search(path == "." && !this.given.operands.includes(".") ? entries[i].name : join(path, entries[i].name));
+    }
   }
+}
+
+function matchesAny(name: string, patterns: string[]): bool {
+  for (let i = 0; i < patterns.length; i++) if (matchesPattern(name, patterns[i])) return true;
+  return false;
+}
+
+function isSearched(entry: Entry, given: Given): bool {
+  if (entry.kind == DIRECTORY) return true;
+  if (entry.kind != REGULAR && !(entry.kind == LINK && given.has("R"))) return false;
+  return (!given.has("include") || matchesAny(entry.name, given.all("include"))) && !matchesAny(entry.name, given.all("exclude"));
 }
 
 function isRecursive(given: Given): bool {
@@ -163,6 +177,7 @@ export const grep = new Command("grep", "[-E | -F] [OPTION...] PATTERN [FILE...]
   -F, --fixed-strings  the pattern is plain text
   -G, --basic-regexp  the pattern is basic, as without an option
   -e, --regexp PATTERN  a pattern; several may be given
+  -f, --file FILE  a pattern for each line of FILE
   -i, --ignore-case  a and A are the same
   -v, --invert-match  the lines that do not match
   -w, --word-regexp  only whole words
@@ -177,14 +192,21 @@ export const grep = new Command("grep", "[-E | -F] [OPTION...] PATTERN [FILE...]
   -h, --no-filename  never with the files' names
   -H, --with-filename  always with the files' names
   -r, --recursive  all files in the directories
-  -R, --dereference-recursive  the same
+  -R, --dereference-recursive  the same, and follows links
+  --include NAMES  in directories, only files with such names: '*.c'
+  --exclude NAMES  no files with such names
   -m, --max-count COUNT  no more than COUNT lines of a file
   -A, --after-context COUNT  with COUNT lines after each
   -B, --before-context COUNT  with COUNT lines before each
   -C, -NUMBER, --context COUNT  with COUNT lines before and after each
 `, (given: Given): i32 => {
   let texts = given.all("e");
-  if (texts.length == 0) {
+  const files = new Inputs(given.all("f"));
+  for (let input = files.next(); input !== null; input = files.next()) {
+    for (let line = input.line(); line !== null; line = input.line()) texts.push(line);
+  }
+  if (files.code != 0) return TROUBLE;
+  if (texts.length == 0 && !given.has("f")) {
     if (given.operands.length == 0) {
       complain("a pattern is missing; see grep --help");
       return TROUBLE;

@@ -26,6 +26,7 @@ export function openInput(name: string, silently: bool = false): Input | null {
 /** Closes it. @returns 1 after a complaint if reading has failed, else 0 */
 export function closeInput(input: Input, name: string): i32 {
   if (input.fd != STDIN) close(input.fd);
+  else input.giveBack();
   return input.hasFailed ? complainOf(name) : 0;
 }
 

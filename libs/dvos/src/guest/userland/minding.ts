@@ -18,24 +18,41 @@ import { processes } from "./system";
 
 const SIGHUP: i32 = 1;
 const SIGKILL: i32 = 9;
+const SIGTERM: i32 = 15;
+const BLOCK: i32 = 0;
+const UNBLOCK: i32 = 1;
 const IGNORED: i32 = 1;
 const TIMED_OUT: i32 = 124;
+
+/** Not by a process group of their own, which would take them from the terminal. */
+function killFamily(pid: i32, signal: i32): void {
+  const rows = processes();
+  const family: i32[] = [pid];
+  for (let at = 0; at < family.length; at++) {
+    const parent = family[at].toString();
+    for (let i = 0; i < rows.length; i++) if (rows[i].parent == parent) family.push(rows[i].pid);
+  }
+  // The watcher is ended once the first of them is.
+  dvos.sigprocmask(BLOCK, 1 << (SIGTERM - 1));
+  for (let i = 0; i < family.length; i++) dvos.kill(family[i], signal);
+  dvos.sigprocmask(UNBLOCK, 1 << (SIGTERM - 1));
+}
 
 /** Ends the process when its time is over; the watcher is a child of its own, and is ended when it is not needed. */
 function watch(pid: i32, after: i64, signal: i32, killAfter: i64): i32 {
   const watcher = fork();
   if (watcher != 0) return watcher;
   sleep(after);
-  dvos.kill(pid, signal);
+  killFamily(pid, signal);
   if (killAfter >= 0) {
     sleep(killAfter);
-    dvos.kill(pid, SIGKILL);
+    killFamily(pid, SIGKILL);
   }
   proc_exit(0);
   return 0;
 }
 
-export const timeout = new Command("timeout", "[-k DURATION] [-s SIGNAL] DURATION COMMAND [WORD...]", "runs a command, and ends it when it takes too long", `
+export const timeout = new Command("timeout", "[-k DURATION] [-s SIGNAL] DURATION COMMAND [WORD...]", "runs a command, and ends it and its children when it takes too long", `
   -k, --kill-after DURATION  sends KILL so long after the first signal
   -s, --signal SIGNAL  instead of TERM
 `, (given: Given): i32 => {
@@ -59,7 +76,7 @@ export const timeout = new Command("timeout", "[-k DURATION] [-s SIGNAL] DURATIO
   const code = ending === null ? 126 : ending.code;
   if (watcher <= 0) return code;
   const isOver = elapsed() - start >= after;
-  dvos.kill(watcher, SIGKILL);
+  dvos.kill(watcher, isOver ? SIGTERM : SIGKILL);
   wait(watcher);
   return isOver && code != 128 + SIGKILL ? TIMED_OUT : code;
 }, `

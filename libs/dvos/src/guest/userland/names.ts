@@ -15,7 +15,7 @@ const LINKS_MOST: i32 = 40;
 const ELOOP: i32 = 32;
 
 /** The path without links, `.` and `..`. Only its last part may be missing; null, with `errno`, when more is. */
-function resolved(path: string): string | null {
+export function resolved(path: string): string | null {
   const parts = normalizeParts(path.startsWith("/") ? path : join(normalize("."), path));
   let real = "/";
   let links = 0;
@@ -78,7 +78,8 @@ const LETTERS: string = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ012
 const TRIES: i32 = 100;
 const scratch: usize = memory.data(16);
 
-function withRandom(template: string, count: i32): string {
+/** The template with letters that nobody knows before in place of its last `count`. */
+export function withRandom(template: string, count: i32): string {
   let name = template.substring(0, template.length - count);
   for (let i = 0; i < count; i++) {
     random_get(scratch, 1);

@@ -11,7 +11,6 @@ import { poll_oneoff, sock_shutdown, STDIN, STDOUT } from "dvos/wasi";
 const STREAM: i32 = 6;
 const SHUT_WRITE: i32 = 2;
 const BLOCK: i32 = 65536;
-const block: usize = memory.data(65536, 8);
 const scratch: usize = memory.data(16, 8);
 /** Two subscriptions of 48 bytes, and room for two events of 32. */
 const polled: usize = memory.data(96, 8);
@@ -53,6 +52,7 @@ function readable(one: i32, other: i32): i32 {
 
 /** Standard input to the connection, and what comes from it to standard output, until both have ended. */
 function converse(fd: i32): i32 {
+  const block = heap.alloc(BLOCK);
   let which = 0;
   for (let ended = 0; ended != 3; ) {
     which = ended == 0 ? readable(fd, STDIN) : 3 - ended;
@@ -74,8 +74,10 @@ function converse(fd: i32): i32 {
   return 0;
 }
 
-export const nc = new Command("nc", "HOST PORT", "speaks with a program that listens, or listens itself", `
+export const nc = new Command("nc", "[-z] HOST PORT | -l PORT", "speaks with a program that listens, or listens itself", `
   -l, --listen        waits for a connection: nc -l PORT
+  -z  only tells by its exit code whether anybody listens
+  -N  tells the other side when the input has ended, as it does anyway
 `, (given: Given): i32 => {
   const listens = given.has("l");
   const words = given.operands;
@@ -83,7 +85,7 @@ export const nc = new Command("nc", "HOST PORT", "speaks with a program that lis
   if (port < 0) return misused(listens ? "a port is needed, from 1 to 65535" : "a host and its port are needed");
   if (!listens) {
     const fd = connectTo(words[0], port);
-    return fd < 0 ? 1 : converse(fd);
+    return fd < 0 ? 1 : given.has("z") ? 0 : converse(fd);
   }
   const listener = fromStatus(dvos.socket(STREAM, 0));
   if (listener < 0 || fromStatus(dvos.bind(listener, 0, port)) < 0 || fromStatus(dvos.listen(listener, 1)) < 0)

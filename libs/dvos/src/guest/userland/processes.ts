@@ -9,7 +9,8 @@ import { out, warn } from "dvos/output";
 import { exec, findProgram, nodeIndex, run, spawn, Streams, wait } from "dvos/processes";
 import { parseWhole } from "dvos/text";
 import { elapsed, SECOND } from "dvos/time";
-import { closeInput, openInput } from "./inputs";
+import { STDIN } from "dvos/wasi";
+import { closeInput } from "./inputs";
 import { fixed } from "./small";
 import { signalName, signalNames, signalNumber } from "./signals";
 
@@ -85,6 +86,8 @@ export function without(variables: string[], name: string): string[] {
 /** Words as xargs reads them: parted by blanks and lines, with quotes. */
 class Words {
   private isEnded: bool = false;
+  /** Whether the last word was the last of its line. */
+  endsLine: bool = true;
 
   constructor(private input: Input, private separator: i32) {}
 
@@ -106,6 +109,7 @@ class Words {
         continue;
       }
       if (quote == 0 && (byte == 32 || byte == 10 || byte == 9)) {
+        this.endsLine = byte == 10;
         if (isStarted) break;
         continue;
       }
@@ -161,9 +165,14 @@ export const xargs = new Command("xargs", "[-0rt] [-n COUNT] [-P COUNT] [-I TEXT
   const placeholder = given.value("I");
   const most = placeholder !== null ? 1 : given.has("n") ? wholeNumber(given.text("n", ""), "number") : given.has("L") ? wholeNumber(given.text("L", ""), "number") : i32.MAX_VALUE;
   if (most < 1) return 1;
-  const input = openInput("-")!;
+  // The commands must not read what is meant as their words.
+  const input = new Input(dvos.dup(STDIN, 0));
+  dvos.cloexec(input.fd, 1);
+  const nothing = open("/dev/null", READ);
+  dvos.dup2(nothing, STDIN);
+  close(nothing);
   const delimiter = given.value("d");
-  const separator = given.has("0") ? 0 : delimiter !== null ? (delimiter == "\\n" ? 10 : delimiter.charCodeAt(0)) : placeholder !== null || given.has("L") ? 10 : -1;
+  const separator = given.has("0") ? 0 : delimiter !== null ? (delimiter == "\\n" ? 10 : delimiter.charCodeAt(0)) : placeholder !== null ? 10 : -1;
   const source = new Words(input, separator);
   const atOnce = wholeNumber(given.text("P", "1"), "number");
   if (atOnce < 0) return 1;
@@ -171,13 +180,18 @@ export const xargs = new Command("xargs", "[-0rt] [-n COUNT] [-P COUNT] [-I TEXT
   let hasRun = false;
   let next = source.next();
   while (next !== null || (!hasRun && !given.has("r") && placeholder === null)) {
+    if (placeholder !== null && next! == "") {
+      next = source.next();
+      continue;
+    }
     let words = command.slice(0);
     let size = 0;
     if (placeholder !== null) {
       for (let i = 0; i < words.length; i++) words[i] = words[i].replaceAll(placeholder, next!);
       next = source.next();
     } else {
-      for (let count = 0; next !== null && count < most && size + next.length < WORDS_BYTES_MOST; count++) {
+      for (let count = 0; next !== null && count < most && size + next.length < WORDS_BYTES_MOST; ) {
+        if (source.endsLine || !given.has("L")) count++;
         words.push(next);
         size += next.length + 1;
         next = source.next();
@@ -204,40 +218,52 @@ function childrenCpu(): i64 {
   return load<i64>(times, 8);
 }
 
+export class Stopwatch {
+  private cpu: i64 = childrenCpu();
+  private start: i64 = elapsed();
+
+  report(): void {
+    warn("real " + fixed(<f64>(elapsed() - this.start) / <f64>SECOND, 3));
+    warn("user " + fixed(<f64>(childrenCpu() - this.cpu) / <f64>SECOND, 3));
+  }
+}
+
 export const time = new Command("time", "COMMAND [WORD...]", "tells how long a command takes, and how much CPU on all nodes", `
   -p  as POSIX has it, which is how it is anyway
 `, (given: Given): i32 => {
   if (given.operands.length == 0) return missingOperand();
-  const before = childrenCpu();
-  const start = elapsed();
+  const stopwatch = new Stopwatch();
   const code = run(given.operands);
-  warn("real " + fixed(<f64>(elapsed() - start) / <f64>SECOND, 3));
-  warn("user " + fixed(<f64>(childrenCpu() - before) / 1e9, 3));
+  stopwatch.report();
   if (code == 127) complain(given.operands[0] + ": " + reason());
   return code;
 });
 
-export const flock = new Command("flock", "[-nsx] FILE COMMAND [WORD...]", "runs a command while it has a lock on a file", `
+export const flock = new Command("flock", "[-nsx] (FILE COMMAND [WORD...] | FILE -c SCRIPT | DESCRIPTOR)", "runs a command while it has a lock on a file", `
   -s, --shared  others may have a shared lock, too
   -x, --exclusive  alone, as it is anyway
   -n, --nonblock  ends with 1 when it cannot have the lock at once
 `, (given: Given): i32 => {
-  if (given.operands.length < 2) return missingOperand();
+  const isOpen = given.operands.length == 1 && parseWhole(given.operands[0]) >= 0;
+  if (given.operands.length < 2 && !isOpen) return missingOperand();
   const path = given.operands[0];
-  let fd = open(path, READ);
+  let fd = isOpen ? <i32>parseWhole(path) : open(path, READ);
   if (fd < 0) fd = open(path, WRITE | CREATE);
   if (fd < 0) return complainOf(path);
   if (fromStatus(dvos.flock(fd, (given.has("s") ? 1 : 2) | (given.has("n") ? 4 : 0))) < 0) {
     if (!given.has("n")) complain(path + ": " + reason());
     return 1;
   }
+  if (isOpen) return 0;
   const words = given.operands.slice(1);
+  if (words[0] == "-c") words.unshift("sh");
   const code = run(words);
   if (code == 127) complain(words[0] + ": " + reason());
   close(fd);
   return code;
 }, `
 The lock counts for all processes of the DRVM, on whichever nodes they are, that ask for one: flock /tmp/lock sh -c 'echo one >> /home/log'
+The lock of a DESCRIPTOR lasts until that is closed: ( flock 9; ... ) 9> /tmp/lock
 `);
 
 export const which = new Command("which", "NAME...", "tells where a command is", "", (given: Given): i32 => {

@@ -1,10 +1,11 @@
 // sed: edits lines by a script (sed-script.ts).
 import { Command, complain, complainOf, Given } from "dvos/command";
-import { close, open, REPLACE, rename } from "dvos/files";
+import { close, open, READ } from "dvos/files";
 import { Input } from "dvos/input";
 import { out, Output } from "dvos/output";
 import { Regex } from "dvos/regex";
 import { closeInput, openInput, orStandardInput } from "./inputs";
+import { Replacement } from "./replacement";
 import {
   Address, AS_IT_IS, Instruction, LAST, LINE, LOWER, LOWER_ONE, MORE, MULTIPLE, NO_ADDRESS, PATTERN, Script, STEP, UPPER, UPPER_ONE,
 } from "./sed-script";
@@ -222,7 +223,7 @@ class Editor {
   }
 
   private appendFile(name: string): void {
-    const fd = open(name, 1);
+    const fd = open(name, READ);
     if (fd < 0) return;
     const input = new Input(fd);
     for (let line = input.line(); line !== null; line = input.line()) this.appended.push(input.isWhole ? line + "\n" : line);
@@ -314,18 +315,20 @@ function visible(text: string): string {
 }
 
 /** Edits the file into a new one that then takes its place, so that it is never half there. */
-function editInPlace(editor: Editor, name: string): bool {
-  const part = name + ".sed-new";
-  const fd = open(part, REPLACE);
-  if (fd < 0) {
-    editor.code = 4;
-    complainOf(part);
+function editInPlace(editor: Editor, name: string, suffix: string): bool {
+  const replacement = Replacement.of(name);
+  if (replacement === null) {
+    editor.code = complainOf(name) + 3;
     return true;
   }
-  editor.to = new Output(fd);
+  const formerCode = editor.code;
+  editor.code = 0;
+  editor.to = replacement.output;
   const goesOn = editor.edit([name]);
-  close(fd);
-  if (!rename(part, name)) editor.code = complainOf(name) + 3;
+  // A code without a `q` says that the file could not be read.
+  if (editor.code != 0 && goesOn) replacement.abandon();
+  else if (!replacement.commit(suffix)) editor.code = complainOf(name) + 3;
+  if (editor.code == 0) editor.code = formerCode;
   return goesOn;
 }
 
@@ -335,7 +338,7 @@ export const sed = new Command("sed", "[-n] [-E] [-i] (SCRIPT | -e SCRIPT | -f F
   -f, --file FILE  reads the script from FILE
   -E, --regexp-extended  patterns are extended ones
   -r  the same
-  -i, --in-place  writes the result back to each file
+  -i, --in-place [SUFFIX]  writes the result back to each file; -i.bak keeps the former one
   -s, --separate  line numbers begin anew with each file
 `, (given: Given): i32 => {
   const script = new Script(given.has("E") || given.has("r"));
@@ -369,7 +372,7 @@ export const sed = new Command("sed", "[-n] [-E] [-i] (SCRIPT | -e SCRIPT | -f F
   if (!given.has("i") && !given.has("s")) editor.edit(names);
   else {
     for (let i = 0; i < names.length; i++) {
-      if (!(given.has("i") ? editInPlace(editor, names[i]) : editor.edit([names[i]]))) break;
+      if (!(given.has("i") ? editInPlace(editor, names[i], given.text("i", "")) : editor.edit([names[i]]))) break;
     }
   }
   return editor.code;

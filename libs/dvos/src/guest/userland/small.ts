@@ -6,6 +6,7 @@ import { baseName, folderName, workingDirectory } from "dvos/paths";
 import { localZone, Moment, now, parseMoment, SECOND, sleep as wait, Zone } from "dvos/time";
 import { status } from "dvos/files";
 import { hasTooMany } from "./inputs";
+import { resolved } from "./names";
 import { unescape } from "./escapes";
 import { isDigit, joined } from "dvos/text";
 
@@ -41,11 +42,13 @@ export const echo = new Command("echo", "[-n] [-e] [TEXT...]", "prints its argum
 -n leaves out the end of the line, -e reads escapes as in \\n, \\t and \\033.
 `).raw();
 
-export const pwd = new Command("pwd", "", "prints the working directory", `
+export const pwd = new Command("pwd", "[-L | -P]", "prints the working directory", `
   -L  as it was reached, through links
-  -P  the same
+  -P  without links
 `, (given: Given): i32 => {
-  out.line(workingDirectory());
+  const path = given.has("P") ? resolved(workingDirectory()) : workingDirectory();
+  if (path === null) return complainOf(workingDirectory());
+  out.line(path);
   return 0;
 });
 

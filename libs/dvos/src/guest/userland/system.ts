@@ -85,16 +85,53 @@ function putProcesses(rows: Row[], most: i32, users: AccountFile | null = null):
   }
 }
 
-export const ps = new Command("ps", "[-ef] [-p PID]", "lists the processes of the DRVM, on all nodes", `
-  -e  all of them, as it does anyway
+const COLUMNS: string[] = ["pid", "ppid", "user", "node", "state", "nice", "time", "rss", "comm", "args"];
+
+/** `wanted`: names of COLUMNS, each perhaps with `=HEADING`. @returns false after a complaint */
+function putColumns(rows: Row[], wanted: string[]): bool {
+  const users = new AccountFile("/etc/passwd");
+  const cells: string[][] = [];
+  for (let i = 0; i < rows.length; i++) {
+    const row = rows[i];
+    cells.push([
+      row.pid.toString(), row.parent, users.nameOf(row.user), row.node, row.state.charAt(0).toUpperCase(), row.nice,
+      cpuTime(row.cpu), (row.memory / 1024).toString(), row.name, row.command,
+    ]);
+  }
+  const lines = new Array<string>(rows.length + 1).fill("");
+  for (let k = 0; k < wanted.length; k++) {
+    const parts = wanted[k].split("=");
+    const column = COLUMNS.indexOf(parts[0]);
+    if (column < 0) {
+      misused("there is no column '" + parts[0] + "'");
+      return false;
+    }
+    const heading = parts.length > 1 ? parts[1] : parts[0].toUpperCase();
+    let width = heading.length;
+    for (let i = 0; i < rows.length; i++) width = max(width, cells[i][column].length);
+    for (let i = 0; i < lines.length; i++) lines[i] += (i == 0 ? heading : cells[i - 1][column]).padEnd(width + 1);
+  }
+  for (let i = lines[0].trim() == "" ? 1 : 0; i < lines.length; i++) out.line(lines[i].trimEnd());
+  return true;
+}
+
+export const ps = new Command("ps", "[-ef] [-p PID,...] [-u USER] [-o COLUMN,...]", "lists the processes of the DRVM, on all nodes", `
+  -e, -A  all of them, as it does anyway
   -f  with the users whose they are
-  -p PID  only this one
+  -p PID,...  only these
+  -u USER  only those of this user
+  -o COLUMN,...  only these, of pid ppid user node state nice time rss comm args; COLUMN= has no heading
 `, (given: Given): i32 => {
+  const user = given.has("u") ? new AccountFile("/etc/passwd").numberOf(given.text("u", "")) : -1;
+  if (given.has("u") && user < 0) return misused("user " + given.text("u", "") + " does not exist");
   const rows = processes();
-  const only = given.value("p");
+  const pids = given.has("p") ? given.text("p", "").split(",") : null;
   const kept: Row[] = [];
-  for (let i = 0; i < rows.length; i++) if (only === null || rows[i].pid.toString() == only) kept.push(rows[i]);
-  putProcesses(kept, i32.MAX_VALUE, given.has("f") ? new AccountFile("/etc/passwd") : null);
+  for (let i = 0; i < rows.length; i++) {
+    if ((pids === null || pids.includes(rows[i].pid.toString())) && (user < 0 || rows[i].user == user)) kept.push(rows[i]);
+  }
+  if (!given.has("o")) putProcesses(kept, i32.MAX_VALUE, given.has("f") ? new AccountFile("/etc/passwd") : null);
+  else if (!putColumns(kept, given.all("o").join(",").split(","))) return 1;
   return kept.length > 0 ? 0 : 1;
 });
 
@@ -289,10 +326,10 @@ class Checked {
   files: i64 = 0;
   bytes: i64 = 0;
   damaged: i32 = 0;
+  buffer: usize = heap.alloc(CHECKED_BYTES);
 }
 
 const CHECKED_BYTES: i32 = 65536;
-const checkedBytes: usize = memory.data(65536);
 
 function checkTree(path: string, found: Checked): void {
   // What is in these is on no disk.
@@ -306,8 +343,8 @@ function checkTree(path: string, found: Checked): void {
     if (entries !== null) for (let i = 0; i < entries.length; i++) checkTree(join(path, entries[i].name), found);
   } else if (entry.kind == REGULAR) {
     const fd = open(path, READ);
-    let count = fd < 0 ? -1 : readSome(fd, checkedBytes, CHECKED_BYTES);
-    for (; count > 0; count = readSome(fd, checkedBytes, CHECKED_BYTES)) found.bytes += count;
+    let count = fd < 0 ? -1 : readSome(fd, found.buffer, CHECKED_BYTES);
+    for (; count > 0; count = readSome(fd, found.buffer, CHECKED_BYTES)) found.bytes += count;
     if (count < 0) {
       complain("'" + path + "' is damaged: " + reason());
       found.damaged++;

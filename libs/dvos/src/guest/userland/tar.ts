@@ -6,11 +6,12 @@ import {
   Status, status, statusOf, symbolicLink,
 } from "dvos/files";
 import { Input } from "dvos/input";
-import { out, Output, warn } from "dvos/output";
+import { out, Output, warnings } from "dvos/output";
 import { folderName, join, normalize, setWorkingDirectory } from "dvos/paths";
+import { Pipe, spawn, Streams, wait } from "dvos/processes";
 import { decodeText, toBytes } from "dvos/text";
 import { localZone, Moment, SECOND } from "dvos/time";
-import { STDIN, STDOUT } from "dvos/wasi";
+import { STDERR, STDIN, STDOUT } from "dvos/wasi";
 import { modeText } from "./modes";
 
 const BLOCK: i32 = 512;
@@ -75,7 +76,7 @@ function sumOfHeader(): i64 {
 // --- writing ---
 
 class Writer {
-  constructor(private to: Output, private tells: bool, private archive: Status | null) {}
+  constructor(private to: Output, private listing: Output | null, private archive: Status | null) {}
 
   private putHeader(name: string, kind: string, size: i64, mode: i32, uid: i32, gid: i32, modified: i64, target: string): void {
     memory.fill(start, 0, BLOCK);
@@ -129,8 +130,7 @@ class Writer {
       failed(path);
       return;
     }
-    if (this.tells && this.to.fd == STDOUT) warn(name);
-    else if (this.tells) out.line(name);
+    if (this.listing !== null) this.listing!.line(name);
     const led = kind == "2" ? readLink(path) : null;
     const target = led === null ? "" : led;
     this.putRecord("linkpath", target);
@@ -334,12 +334,32 @@ function makeLinks(links: Member[]): void {
   }
 }
 
-export const tar = new Command("tar", "-c|-t|-x [-v] [-f ARCHIVE] [-C DIRECTORY] [FILE...]", "puts files into an archive, and takes them out of it", `
+/** Puts gzip between tar and the archive. @returns the descriptor to use in its place, or -1 */
+function throughGzip(archive: i32, writes: bool): i32 {
+  const pipe = new Pipe();
+  if (!pipe.open()) return -1;
+  const streams = new Streams();
+  streams.set(STDIN, writes ? pipe.reader : archive);
+  streams.set(STDOUT, writes ? archive : pipe.writer);
+  streams.set(STDERR, STDERR);
+  if (spawn("/bin/gzip", ["gzip", writes ? "-c" : "-dc"], [], streams, 0) < 0) return -1;
+  close(writes ? pipe.reader : pipe.writer);
+  return writes ? pipe.writer : pipe.reader;
+}
+
+function awaitGzip(pipe: i32): void {
+  close(pipe);
+  const ending = wait(-1);
+  if (ending === null || ending.code != 0) code = 2;
+}
+
+export const tar = new Command("tar", "-c|-t|-x [-vz] [-f ARCHIVE] [-C DIRECTORY] [FILE...]", "puts files into an archive, and takes them out of it", `
   -c, --create  makes an archive of the files, with all that is in directories
   -t, --list  lists what is in an archive
   -x, --extract  takes files out of an archive: all of them, or those that are named
   -f, --file ARCHIVE  the archive, instead of standard input or output
   -C, --directory DIRECTORY  does it in DIRECTORY
+  -z, --gzip  the archive is compressed; one that is read and named .gz or .tgz is taken to be
   -v, --verbose  tells of each file
 `, (given: Given): i32 => {
   // The first word may be without its dash, as it has always been.
@@ -353,7 +373,9 @@ export const tar = new Command("tar", "-c|-t|-x [-v] [-f ARCHIVE] [-C DIRECTORY]
   if (<i32>writes + <i32>options.has("t") + <i32>options.has("x") != 1) return misused("one of -c, -t and -x is needed");
   if (writes && options.operands.length == 0) return misused("there is nothing to put into the archive");
   const name = options.text("f", "-");
-  const fd = name == "-" ? (writes ? STDOUT : STDIN) : open(name, writes ? REPLACE : READ);
+  const archive = name == "-" ? (writes ? STDOUT : STDIN) : open(name, writes ? REPLACE : READ);
+  const isCompressed = options.has("z") || (!writes && (name.endsWith(".gz") || name.endsWith(".tgz")));
+  const fd = archive >= 0 && isCompressed ? throughGzip(archive, writes) : archive;
   if (fd < 0) {
     complainOf(name);
     return 2;
@@ -367,12 +389,15 @@ export const tar = new Command("tar", "-c|-t|-x [-v] [-f ARCHIVE] [-C DIRECTORY]
     setWorkingDirectory(folder);
   }
   if (writes) {
-    const writer = new Writer(new Output(fd), options.has("v"), statusOf(fd));
+    const writer = new Writer(new Output(fd), !options.has("v") ? null : archive == STDOUT ? warnings : out, statusOf(archive));
     for (let i = 0; i < options.operands.length; i++) writer.add(options.operands[i]);
     writer.end();
+    warnings.flush();
+    if (isCompressed) awaitGzip(fd);
     return code;
   }
-  const reader = new Reader(new Input(fd));
+  const input = new Input(fd);
+  const reader = new Reader(input);
   const links: Member[] = [];
   for (let member = reader.next(); member !== null; member = reader.next()) {
     const isMeant = isWanted(member.name, options.operands);
@@ -381,8 +406,13 @@ export const tar = new Command("tar", "-c|-t|-x [-v] [-f ARCHIVE] [-C DIRECTORY]
     else reader.pass(member.size, null);
   }
   makeLinks(links);
+  if (isCompressed) {
+    // Its checksum comes last.
+    while (input.fill()) input.take(input.size);
+    awaitGzip(fd);
+  }
   return code;
 }, `
 The first options may stand without a dash: tar cf work.tar work; tar tf work.tar; on node2 tar xf work.tar -C /tmp
-Archives are those of any other tar, and compressed by a pipe: zcat a.tgz | tar xf -
+Archives are those of any other tar.
 `).raw().misusedAs(2);

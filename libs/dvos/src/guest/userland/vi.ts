@@ -1,15 +1,17 @@
 // vi: a small editor for the whole screen, with the commands that people's fingers know.
 import { Command, Given, misused } from "dvos/command";
 import { reason } from "dvos/errors";
-import { close, open, READ, REPLACE, rename, status } from "dvos/files";
+import { close, open, READ, status } from "dvos/files";
 import { Input } from "dvos/input";
-import { out, Output } from "dvos/output";
+import { out } from "dvos/output";
 import { Regex } from "dvos/regex";
 import {
   DELETE, DOWN, END, endKeys, ESCAPE, HOME, Keys, LEFT, NO_MORE, PAGE_DOWN, PAGE_UP, RIGHT, startKeys, terminalColumns, terminalRows, UP,
 } from "dvos/terminal";
 import { isDigit, isSpace, isWordUnit, parseWhole } from "dvos/text";
 import { STDOUT } from "dvos/wasi";
+import { resolved } from "./names";
+import { Replacement } from "./replacement";
 
 const UNDO_MOST: i32 = 200;
 const TAB_WIDTH: i32 = 8;
@@ -73,23 +75,15 @@ class Editor {
     this.message = "\"" + this.name + "\" " + this.lines.length.toString() + " lines";
   }
 
-  /** Into a new file that then takes the place of the old one: a full disk loses nothing. */
   private save(name: string): bool {
     if (name == "") {
       this.message = "No file name";
       return false;
     }
-    const part = name + ".vi-new";
-    const fd = open(part, REPLACE);
-    if (fd < 0) {
-      this.message = "Cannot write " + part + ": " + reason();
-      return false;
-    }
-    const file = new Output(fd);
-    for (let i = 0; i < this.lines.length; i++) file.line(this.lines[i]);
-    file.flush();
-    close(fd);
-    if (!rename(part, name)) {
+    const path = resolved(name);
+    const file: Replacement | null = path === null ? null : Replacement.of(path);
+    if (file !== null) for (let i = 0; i < this.lines.length; i++) file.output.line(this.lines[i]);
+    if (file === null || !file.commit()) {
       this.message = "Cannot write " + name + ": " + reason();
       return false;
     }

@@ -3,9 +3,9 @@ import * as dvos from "dvos/calls";
 import { ENOENT, errno, reason } from "dvos/errors";
 import { currentUmask, close, isDirectory, MAY_RUN, mayAccess, open, READ, REGULAR } from "dvos/files";
 import { Input } from "dvos/input";
-import { out } from "dvos/output";
+import { out, warnings } from "dvos/output";
 import { normalize, setWorkingDirectory } from "dvos/paths";
-import { exec, findProgram, wait } from "dvos/processes";
+import { exec, findProgram } from "dvos/processes";
 import { isDigit, joined, parseWhole } from "dvos/text";
 import { modeText, parseMode } from "../modes";
 import { quote } from "../printf";
@@ -18,6 +18,7 @@ import { ulimit } from "./limits";
 import { isName } from "./parser";
 import { BREAK, CONTINUE, GO_ON, RETURN } from "./state";
 import { namedDescriptor } from "./streams";
+import { hasCaught } from "./traps";
 
 function say(shell: Interpreter, words: string[], message: string): i32 {
   shell.complain(words[0] + ": " + message);
@@ -27,7 +28,7 @@ function say(shell: Interpreter, words: string[], message: string): i32 {
 function number(shell: Interpreter, words: string[], otherwise: i32): i32 {
   if (words.length < 2) return otherwise;
   const value = parseWhole(words[1]);
-  if (value >= 0) return <i32>value & 255;
+  if (value >= 0) return <i32>min<i64>(value, i32.MAX_VALUE);
   say(shell, words, "Illegal number: " + words[1]);
   return 2;
 }
@@ -54,8 +55,8 @@ function cd(shell: Interpreter, words: string[]): i32 {
 function leave(how: i32, shell: Interpreter, words: string[]): i32 {
   const levels = words.length < 2 ? 1 : parseWhole(words[1]);
   if (levels < 1) return say(shell, words, "Illegal number: " + words[1]);
-  shell.leaving = how;
-  shell.levels = <i32>levels;
+  shell.levels = <i32>min<i64>(levels, shell.loops);
+  if (shell.levels > 0) shell.leaving = how;
   return 0;
 }
 
@@ -66,27 +67,9 @@ function set(shell: Interpreter, words: string[]): i32 {
     for (let i = 0; i < names.length; i++) if (state.get(names[i]) !== null) out.line(names[i] + "=" + quote(state.text(names[i])));
     return 0;
   }
-  let at = 1;
-  for (; at < words.length; at++) {
-    const word = words[at];
-    if (word == "--") {
-      state.arguments = words.slice(at + 1);
-      return 0;
-    }
-    if (word.length < 2 || (word.charAt(0) != "-" && word.charAt(0) != "+")) break;
-    if (word == "-o" || word == "+o") {
-      const long = at + 1 < words.length ? words[++at] : "";
-      const letter = long == "errexit" ? "e" : long == "nounset" ? "u" : long == "xtrace" ? "x" : long == "noglob" ? "f" : long == "allexport" ? "a" : "";
-      if (letter == "") return say(shell, words, "Illegal option -o " + long);
-      state.setOption(letter, word == "-o");
-      continue;
-    }
-    for (let i = 1; i < word.length; i++) {
-      if (!"aefnuxvCmb".includes(word.charAt(i))) return say(shell, words, "Illegal option " + word);
-      state.setOption(word.charAt(i), word.charAt(0) == "-");
-    }
-  }
-  if (at < words.length) state.arguments = words.slice(at);
+  const rest = words.slice(1);
+  if (state.takeOptions(rest, "bmv") === null) return shell.complainAndFail("set: " + state.error);
+  if (rest.length > 0) state.arguments = rest[0] == "--" ? rest.slice(1) : rest;
   return 0;
 }
 
@@ -167,11 +150,16 @@ function read(shell: Interpreter, words: string[]): i32 {
   let isRaw = false;
   let fd = 0;
   while (at < words.length && words[at].startsWith("-")) {
-    const option = words[at++];
-    if (option == "-r") isRaw = true;
-    else if (option == "-p" && at < words.length) {
-      out.put(words[at++]);
+    let option = words[at++];
+    if (option.startsWith("-r")) {
+      isRaw = true;
+      option = "-" + option.substring(2);
+    }
+    if (option == "-") continue;
+    if (option == "-p" && at < words.length) {
       out.flush();
+      warnings.put(words[at++]);
+      warnings.flush();
     } else if (option == "-u" && at < words.length) fd = namedDescriptor(<i32>parseWhole(words[at++]));
     else return say(shell, words, "Illegal option " + option);
   }
@@ -244,6 +232,7 @@ function become(shell: Interpreter, words: string[]): i32 {
 }
 
 function trap(shell: Interpreter, words: string[]): i32 {
+  if (words.length > 1 && words[1] == "--") words.splice(1, 1);
   if (words.length == 1) {
     if (shell.exitTrap != "") out.line("trap -- " + quote(shell.exitTrap) + " EXIT");
     shell.traps.print();
@@ -263,29 +252,39 @@ function trap(shell: Interpreter, words: string[]): i32 {
 }
 
 function waitFor(shell: Interpreter, words: string[]): i32 {
+  const jobs = shell.jobs;
+  if (words.length == 2 && words[1] == "-n") return jobs.collect(null);
   let code = 0;
   if (words.length == 1) {
-    while (shell.jobs.all.length > 0) code = shell.jobs.waitFor(shell.jobs.all[0], shell);
-    return 0;
+    const all = jobs.all.slice(0);
+    for (let i = 0; i < all.length; i++) code = jobs.collect(all[i]);
+    return hasCaught() ? code : 0;
   }
   for (let i = 1; i < words.length; i++) {
-    const job = shell.jobs.find(words[i]);
-    if (job !== null) code = shell.jobs.waitFor(job, shell);
-    else {
-      const ending = wait(<i32>parseWhole(words[i]));
-      code = ending === null ? 127 : ending.code;
-    }
+    const job = words[i].startsWith("%") ? jobs.find(words[i]) : jobs.ofProcess(<i32>parseWhole(words[i]));
+    code = job === null ? 127 : jobs.collect(job);
   }
   return code;
+}
+
+function history(shell: Interpreter, words: string[]): i32 {
+  const lines = shell.history;
+  for (let i = max(0, lines.length - number(shell, words, lines.length)); i < lines.length; i++) out.line((i + 1).toString().padStart(5) + "  " + lines[i]);
+  return 0;
 }
 
 function jobs(shell: Interpreter, words: string[]): i32 {
   shell.jobs.look();
   const all = shell.jobs.all;
+  if (words.includes("-p")) {
+    for (let i = 0; i < all.length; i++) if (all[i].pids.length > 0) out.line(all[i].pids[0].toString());
+    return 0;
+  }
   for (let i = 0; i < all.length; i++) {
     const job = all[i];
     const state = job.pids.length == 0 ? "Done" : job.isStopped ? "Stopped" : "Running";
-    out.line("[" + job.number.toString() + "]  " + state.padEnd(8) + " " + job.text);
+    const pid = words.includes("-l") ? job.lastPid.toString() + " " : "";
+    out.line("[" + job.number.toString() + "]  " + pid + state.padEnd(8) + " " + job.text);
   }
   for (let i = all.length - 1; i >= 0; i--) if (all[i].pids.length == 0) all.splice(i, 1);
   return 0;
@@ -311,8 +310,9 @@ function kill(shell: Interpreter, words: string[]): i32 {
   for (let i = 1; i < words.length; i++) {
     if (!words[i].startsWith("%")) continue;
     const job = shell.jobs.find(words[i]);
-    if (job === null) return say(shell, words, words[i] + ": no such job");
+    if (job === null || job.pids.length == 0) return say(shell, words, words[i] + ": no such job");
     words[i] = job.group > 0 ? "-" + job.group.toString() : job.pids[0].toString();
+    if (job.group == 0) for (let k = 1; k < job.pids.length; k++) words.push(job.pids[k].toString());
   }
   return commandOf("kill")!.run(words);
 }
@@ -437,17 +437,18 @@ const all: Builtin[] = [
   new Builtin("fg", "[JOB]", "brings a job to the foreground", (shell: Interpreter, words: string[]): i32 => resume(shell, words, true)),
   new Builtin("getopts", "LETTERS NAME [WORD...]", "reads the options of a script", getopts),
   new Builtin("hash", "[-r]", "does nothing: commands are looked for each time", (shell: Interpreter, words: string[]): i32 => 0),
-  new Builtin("jobs", "", "lists the jobs", jobs),
+  new Builtin("history", "[COUNT]", "lists the lines that were typed", history),
+  new Builtin("jobs", "[-l | -p]", "lists the jobs, with their pids, or those alone", jobs),
   new Builtin("kill", "[-SIGNAL] PID|%JOB...", "sends a signal", kill),
   new Builtin("local", "NAME[=VALUE]...", "makes variables of a function", local),
   new Builtin("read", "[-r] [-p TEXT] [NAME...]", "reads a line into variables", read),
   new Builtin("readonly", "[NAME[=VALUE]...]", "keeps variables from being changed", (shell: Interpreter, words: string[]): i32 => declare(shell, words, false, true)).special(),
   new Builtin("return", "[CODE]", "ends a function", (shell: Interpreter, words: string[]): i32 => {
-    shell.state.code = number(shell, words, shell.state.code);
+    shell.state.code = number(shell, words, shell.state.code) & 255;
     shell.leaving = RETURN;
     return shell.state.code;
   }).special(),
-  new Builtin("set", "[-aefux] [--] [WORD...]", "sets options and arguments", set).special(),
+  new Builtin("set", "[-aCefnux] [-o OPTION] [--] [WORD...]", "sets options and arguments", set).special(),
   new Builtin("shift", "[COUNT]", "drops the first arguments", shift).special(),
   new Builtin("trap", "[COMMAND SIGNAL...]", "runs a command on a signal, or at the end", trap).special(),
   new Builtin("type", "NAME...", "tells what a name means", type),
@@ -455,7 +456,7 @@ const all: Builtin[] = [
   new Builtin("umask", "[-S] [MODE]", "tells or sets what new files are not allowed", umask),
   new Builtin("unalias", "[-a] NAME...", "forgets short names", unalias),
   new Builtin("unset", "[-f] NAME...", "forgets variables or functions", unset).special(),
-  new Builtin("wait", "[PID | JOB...]", "waits for background jobs", waitFor),
+  new Builtin("wait", "[-n | PID... | JOB...]", "waits for background jobs, or with -n for the next that ends", waitFor),
 ];
 
 for (let i = 0; i < all.length; i++) builtins.push(all[i]);

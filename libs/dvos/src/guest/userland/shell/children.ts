@@ -1,34 +1,25 @@
 // What the shell has other processes do: programs, parts of pipelines, subshells, command substitution.
 import { setpgid } from "dvos/calls";
-import { ENOENT, ENOEXEC, errno, reason } from "dvos/errors";
+import { EINTR, ENOENT, errno, reason } from "dvos/errors";
 import { close } from "dvos/files";
 import { Input } from "dvos/input";
 import { out } from "dvos/output";
 import { findProgram, FOREGROUND, fork, nodeIndex, onNode, OWN_GROUP, Pipe, spawn, wait } from "dvos/processes";
-import { commandOf } from "../registry";
+import { joined } from "dvos/text";
 import { builtinOf } from "./builtin";
 import { giveTerminal } from "./foreground";
 import { Interpreter, isOwn } from "./interpreter";
 import { Job } from "./jobs";
 import { Parser } from "./parser";
+import { PIPEFAIL } from "./state";
 import { Plan } from "./streams";
 import { Node, SIMPLE } from "./syntax";
 
-function scriptWords(path: string, words: string[]): string[] {
-  const all: string[] = ["sh", path];
-  return all.concat(words.slice(1));
-}
-
-/** Variables for a program, with the assignments before its name. */
-function environmentFor(shell: Interpreter, node: Node): string[] {
-  const all = shell.state.environment();
-  for (let i = 0; i < node.assignments.length; i++) {
-    const text = node.assignments[i];
-    const start = text.substring(0, text.indexOf("=") + 1);
-    for (let k = all.length - 1; k >= 0; k--) if (all[k].startsWith(start)) all.splice(k, 1);
-    all.push(start + shell.expansion().single(text.substring(start.length)));
-  }
-  return all;
+/** Where the command's own errors would go. */
+function complainBy(plan: Plan, shell: Interpreter, message: string): void {
+  plan.enter();
+  shell.complain(message);
+  plan.leave();
 }
 
 /** Starts a program as part of the job. @returns 0, or the exit code when there is none */
@@ -44,21 +35,21 @@ export function startProgram(shell: Interpreter, node: Node, words: string[], pl
     words = words.slice(2);
   }
   const name = words[0];
+  shell.state.enterFor(node.assignments);
+  const isAssigned = shell.assign(node);
+  const variables = shell.state.environment();
   const path = findProgram(name, shell.state.get("PATH"));
+  shell.state.leave();
+  if (!isAssigned) return 2;
   if (path === null) {
-    shell.complain(name + ": " + (name.includes("/") ? reason() : "not found"));
+    complainBy(plan, shell, name + ": " + (name.includes("/") ? reason() : "not found"));
     return 127;
   }
-  const variables = environmentFor(shell, node);
-  let pid = spawn(path, words, variables, plan.forProgram(), flags);
-  if (pid < 0 && errno == ENOEXEC) {
-    // A script: a shell of its own reads it.
-    const reader = findProgram("sh", "/bin");
-    if (reader !== null) pid = spawn(reader, scriptWords(path, words), variables, plan.forProgram(), flags);
-  }
+  const pid = spawn(path, words, variables, plan.forProgram(), flags);
   if (pid < 0) {
-    shell.complain(name + ": " + reason());
-    return errno == ENOENT ? 127 : 126;
+    const isMissing = errno == ENOENT;
+    complainBy(plan, shell, name + ": " + (isMissing ? "the interpreter in its #! line is not there; the shell is /bin/sh" : reason()));
+    return isMissing ? 127 : 126;
   }
   joinJob(shell, job, pid);
   return 0;
@@ -73,21 +64,33 @@ function joinJob(shell: Interpreter, job: Job, pid: i32): void {
 }
 
 /** Whether it is a program's, so that no copy of the shell is needed. */
-function isProgram(shell: Interpreter, node: Node, words: string[]): bool {
-  if (node.kind != SIMPLE || words.length == 0) return false;
+function isProgram(shell: Interpreter, words: string[]): bool {
+  if (words.length == 0) return false;
   const name = words[0];
   return !shell.state.functions.has(name) && builtinOf(name) === null && !isOwn(name);
 }
 
+/** Command substitutions among them read the part's input. */
+function wordsOfPart(shell: Interpreter, node: Node, input: i32): string[] | null {
+  const plan = new Plan();
+  if (input != 0 && node.words.some((word) => word.includes("$(") || word.includes("`"))) plan.add(0, input);
+  plan.enter();
+  const words = shell.wordsOf(node);
+  plan.leave();
+  return words;
+}
+
 /** Starts a part of a pipeline, or what runs in the background, with descriptors as in `plan`. */
 export function startPart(shell: Interpreter, node: Node, plan: Plan, job: Job, unneeded: i32): i32 {
-  if (node.kind == SIMPLE && !node.isBackground) {
+  if (!job.isForeground && !shell.isInteractive && plan.lookUp(0) == 0) plan.readNothing();
+  let words: string[] | null = null;
+  if (node.kind == SIMPLE && isProgram(shell, node.words)) {
     shell.line = node.line;
-    const words = shell.wordsOf(node);
+    words = wordsOfPart(shell, node, plan.lookUp(0));
     if (words === null) return shell.state.code;
-    if (isProgram(shell, node, words)) {
+    if (isProgram(shell, words)) {
       shell.trace(words);
-      if (!plan.read(node.redirections, shell.expansion(), false)) return shell.refuse(plan);
+      if (!plan.read(node.redirections, shell.expansion())) return shell.refuse(plan);
       return startProgram(shell, node, words, plan, job);
     }
   }
@@ -101,8 +104,8 @@ export function startPart(shell: Interpreter, node: Node, plan: Plan, job: Job, 
     if (unneeded >= 0) close(unneeded);
     plan.enter();
     plan.stay();
-    node.isBackground = false;
-    shell.exit(shell.run(node));
+    // Words are expanded once: a substitution may do more than print.
+    shell.exit(words === null ? shell.run(node) : shell.runExpanded(node, words));
   }
   joinJob(shell, job, pid);
   // The child takes the terminal itself, but perhaps only after the next part has begun.
@@ -112,6 +115,7 @@ export function startPart(shell: Interpreter, node: Node, plan: Plan, job: Job, 
 
 export function startPipeline(shell: Interpreter, node: Node, isForeground: bool): Job {
   const job = new Job(node.text, isForeground);
+  if (shell.state.has(PIPEFAIL)) job.codes = new Map();
   let input = -1;
   for (let i = 0; i < node.parts.length; i++) {
     const isLast = i == node.parts.length - 1;
@@ -127,6 +131,7 @@ export function startPipeline(shell: Interpreter, node: Node, isForeground: bool
     }
     job.code = startPart(shell, node.parts[i], plan, job, pipe.reader);
     job.lastPid = job.code == 0 ? job.pids[job.pids.length - 1] : 0;
+    if (job.codes !== null) job.codes!.set(job.lastPid, job.code);
     plan.close();
     if (input >= 0) close(input);
     if (!isLast) close(pipe.writer);
@@ -148,6 +153,13 @@ export function runSubshell(shell: Interpreter, node: Node): i32 {
   return shell.jobs.waitFor(job, shell);
 }
 
+/** Such a command needs no process of its own; and `jobs` would find no jobs in one. */
+function onlyPrints(shell: Interpreter, node: Node): bool {
+  if (node.kind != SIMPLE || node.redirections.length + node.assignments.length > 0 || node.words.length == 0) return false;
+  const name = node.words[0];
+  return (isOwn(name) || name == "jobs") && !shell.state.functions.has(name);
+}
+
 /** What the script prints. */
 export function outputOf(shell: Interpreter, script: string): string {
   const parser = new Parser(script);
@@ -155,12 +167,11 @@ export function outputOf(shell: Interpreter, script: string): string {
   const first = parser.nextLine();
   if (first !== null && first.parts.length == 1 && parser.nextLine() === null && parser.error == "") {
     const only = first.parts[0];
-    // What only prints needs no process of its own.
-    if (only.kind == SIMPLE && only.redirections.length == 0 && only.assignments.length == 0 && only.words.length > 0 && isOwn(only.words[0]) && !shell.state.functions.has(only.words[0])) {
+    if (onlyPrints(shell, only)) {
       const words = shell.wordsOf(only);
       if (words === null) return "";
       out.startCapture();
-      shell.substitutedCode = commandOf(words[0])!.run(words);
+      shell.substitutedCode = shell.runWords(words);
       shell.state.code = shell.substitutedCode;
       return out.endCapture();
     }
@@ -181,13 +192,16 @@ export function outputOf(shell: Interpreter, script: string): string {
     close(pipe.writer);
     shell.exit(shell.runText(script));
   }
+  if (pid < 0) shell.complainAndFail("cannot fork: " + reason());
   close(pipe.writer);
-  let output = "";
+  const lines: string[] = [];
   const input = new Input(pipe.reader);
-  for (let line = input.line(); line !== null; line = input.line()) output += input.isWhole ? line + "\n" : line;
+  input.outlastsSignals = true;
+  for (let line = input.line(); line !== null; line = input.line()) lines.push(line);
   close(pipe.reader);
-  const ending = pid > 0 ? wait(pid) : null;
+  let ending = pid > 0 ? wait(pid) : null;
+  while (pid > 0 && ending === null && errno == EINTR) ending = wait(pid);
   shell.substitutedCode = ending === null ? 126 : ending.code;
   shell.state.code = shell.substitutedCode;
-  return output;
+  return joined(lines, "\n");
 }

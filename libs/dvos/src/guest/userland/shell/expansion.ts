@@ -11,6 +11,9 @@ import { Arithmetic } from "./arithmetic";
 import { arithmeticEnd, isName, Parser } from "./parser";
 import { State } from "./state";
 
+/** Their arguments are expanded as assignments are: `export X=$Y` is one word, whatever Y has. */
+const DECLARING: string[] = ["export", "local", "readonly"];
+
 /** Of patterns: * ? [ ] \\ ! ^ - */
 function isSpecial(unit: i32): bool {
   return unit == 42 || unit == 63 || (unit >= 91 && unit <= 94) || unit == 33 || unit == 45;
@@ -27,14 +30,20 @@ export class Expansion {
   private isQuoted: bool = false;
 
   /** `substitute` runs a command and gives back what it prints. */
-  constructor(private state: State, private substitute: (script: string) => string) {}
+  constructor(readonly state: State, private substitute: (script: string) => string) {}
 
   // --- what others ask for ---
 
   /** The words of a command, of `for`, and the like. */
   words(raw: string[]): string[] {
     this.fields = [];
+    const declares = raw.length > 0 && DECLARING.includes(raw[0]);
     for (let i = 0; i < raw.length; i++) {
+      const equals = declares ? raw[i].indexOf("=") : -1;
+      if (equals > 0 && isName(raw[i].substring(0, equals))) {
+        this.fields.push(raw[i].substring(0, equals + 1) + this.single(raw[i].substring(equals + 1)));
+        continue;
+      }
       this.begin(true);
       this.walk(raw[i], false);
       this.endField();
@@ -137,7 +146,7 @@ export class Expansion {
     if (this.error == "") this.error = message;
   }
 
-  private walk(raw: string, isAssignment: bool): void {
+  private walk(raw: string, isAssignment: bool, isValue: bool = false): void {
     let at = this.tilde(raw, 0);
     while (at < raw.length && this.error == "") {
       const unit = raw.charCodeAt(at);
@@ -161,7 +170,8 @@ export class Expansion {
         at += 2;
       } else if (unit == 36 || unit == 96) at = this.dollar(raw, at);
       else {
-        this.add(raw.charAt(at));
+        if (isValue) this.addValue(raw.charAt(at));
+        else this.add(raw.charAt(at));
         at++;
         if (isAssignment && unit == 58) at = this.tilde(raw, at);
       }
@@ -349,10 +359,10 @@ export class Expansion {
   /** A word within `${x-word}`: quoted as what is around it. */
   private inner(raw: string): void {
     if (this.isQuoted) {
-      this.walkQuoted(raw, 0, -1);
+      for (let at = 0; at < raw.length && this.error == ""; ) at = this.walkQuoted(raw, at, 34);
       return;
     }
-    this.walk(raw, false);
+    this.walk(raw, false, true);
   }
 
   private slice(value: string, raw: string): void {

@@ -3,12 +3,11 @@ import { Command } from "dvos/command";
 import { setpgid } from "dvos/calls";
 import { close } from "dvos/files";
 import { out, warn } from "dvos/output";
-import { elapsed, SECOND } from "dvos/time";
 import { proc_exit } from "dvos/wasi";
 import { matchesPattern } from "../patterns";
 import { quote } from "../printf";
 import { commandOf } from "../registry";
-import { fixed } from "../small";
+import { Stopwatch } from "../processes";
 import { Builtin, builtinOf } from "./builtin";
 import { outputOf, runSubshell, startPart, startPipeline, startProgram } from "./children";
 import { Expansion } from "./expansion";
@@ -27,14 +26,30 @@ export function isOwn(name: string): bool {
   return OWN.includes(name);
 }
 
+/** A full disk fails the command, not the shell. */
+function runRedirected(command: Command, words: string[]): i32 {
+  const endsOnError = out.endsOnError;
+  out.endsOnError = false;
+  const code = command.run(words);
+  out.flush();
+  const hasFailed = out.error != 0;
+  out.error = 0;
+  out.endsOnError = endsOnError;
+  return hasFailed ? 1 : code;
+}
+
 const CALLS_MAX: i32 = 500;
 
 export class Interpreter {
   jobs: Jobs = new Jobs();
+  /** The lines of a session, oldest first. */
+  history: string[] = [];
   isInteractive: bool = false;
   /** What ends the commands that are being run, and how many loops of them. */
   leaving: i32 = GO_ON;
   levels: i32 = 0;
+  /** How many loops are being run. */
+  loops: i32 = 0;
   exitTrap: string = "";
   traps: Traps = new Traps();
   /** Where `getopts` is: the word, and the letter in it. */
@@ -62,7 +77,7 @@ export class Interpreter {
     parser.aliases = this.state.aliases;
     let code = 0;
     for (let line = parser.nextLine(); line !== null; line = parser.nextLine()) {
-      code = this.run(line);
+      if (!this.state.has("n") || this.isInteractive) code = this.run(line);
       if (this.leaving != GO_ON) return this.state.code;
     }
     if (parser.error != "") {
@@ -133,13 +148,15 @@ export class Interpreter {
       this.state.functions.set(node.name, node.parts[0]);
       return 0;
     }
-    if (kind == SUBSHELL && node.redirections.length == 0) return this.checked(runSubshell(this, node));
     const plan = new Plan();
-    if (!plan.read(node.redirections, this.expansion(), false)) return this.checked(this.refuse(plan));
+    if (!plan.read(node.redirections, this.expansion())) return this.checked(this.refuse(plan));
     plan.enter();
+    const isLoop = kind == WHILE || kind == FOR;
+    if (isLoop) this.loops++;
     const code = kind == SUBSHELL ? runSubshell(this, node) : this.compound(node);
+    if (isLoop) this.loops--;
     plan.leave();
-    return code;
+    return kind == SUBSHELL ? this.checked(code) : code;
   }
 
   /** Ends the shell under -e when a command has failed that nobody asks about. */
@@ -232,7 +249,7 @@ export class Interpreter {
 
   // --- simple commands ---
 
-  private assign(node: Node): bool {
+  assign(node: Node): bool {
     for (let i = 0; i < node.assignments.length; i++) {
       const text = node.assignments[i];
       const equals = text.indexOf("=");
@@ -267,11 +284,13 @@ export class Interpreter {
     this.substitutedCode = 0;
     this.line = node.line;
     const words = this.wordsOf(node);
-    if (words === null) return this.state.code;
+    return words === null ? this.state.code : this.runExpanded(node, words);
+  }
+
+  runExpanded(node: Node, words: string[]): i32 {
     if (words.length > 0) this.trace(words);
     const plan = new Plan();
-    const keepsFiles = words.length == 1 && words[0] == "exec";
-    if (!plan.read(node.redirections, this.expansion(), keepsFiles)) return this.refuse(plan);
+    if (!plan.read(node.redirections, this.expansion())) return this.refuse(plan);
     if (words.length == 0) {
       plan.close();
       return this.assign(node) ? this.substitutedCode : this.state.code;
@@ -289,16 +308,13 @@ export class Interpreter {
 
   /** What the shell does itself. Assignments before it hold as long as it runs; before special builtins they stay. */
   private inside(node: Node, plan: Plan, words: string[], builtin: Builtin | null, command: Command | null): i32 {
-    const staysSet = builtin !== null && builtin.isSpecial;
-    if (node.assignments.length > 0 && !staysSet) {
-      this.state.enter();
-      for (let i = 0; i < node.assignments.length; i++) this.state.makeLocal(node.assignments[i].substring(0, node.assignments[i].indexOf("=")));
-    }
+    const staysSet = builtin !== null && builtin.isSpecial && words[0] != "exec";
+    if (node.assignments.length > 0 && !staysSet) this.state.enterFor(node.assignments);
     let code = this.state.code;
     if (this.assign(node)) {
       plan.enter();
       if (builtin !== null) code = builtin.body(this, words);
-      else if (command !== null) code = command.run(words);
+      else if (command !== null) code = node.redirections.length > 0 ? runRedirected(command, words) : command.run(words);
       else code = this.call(words);
       if (builtin !== null && words[0] == "exec" && words.length == 1) plan.stay();
       else plan.leave();
@@ -344,6 +360,7 @@ export class Interpreter {
       heedTerminal();
     }
     this.isInteractive = false;
+    out.endsOnError = true;
     this.exitTrap = "";
     this.traps.reset();
     this.jobs = new Jobs();
@@ -351,14 +368,14 @@ export class Interpreter {
   }
 
   private pipeline(node: Node): i32 {
-    const startedAt = elapsed();
+    const stopwatch = node.isTimed ? new Stopwatch() : null;
     if (node.isNegated) this.conditions++;
     let code = node.parts.length == 1 ? this.run(node.parts[0]) : this.jobs.waitFor(startPipeline(this, node, true), this);
     if (node.isNegated) {
       this.conditions--;
       code = code == 0 ? 1 : 0;
     } else if (node.parts.length > 1) this.checked(code);
-    if (node.isTimed) warn("real " + fixed(<f64>(elapsed() - startedAt) / <f64>SECOND, 3) + " s");
+    if (stopwatch !== null) stopwatch.report();
     return code;
   }
 
@@ -366,7 +383,11 @@ export class Interpreter {
     node.isBackground = false;
     let job = new Job(node.text, false);
     if (node.kind == PIPELINE && !node.isNegated && !node.isTimed && node.parts.length > 1) job = startPipeline(this, node, false);
-    else job.code = startPart(this, node, new Plan(), job, -1);
+    else {
+      const plan = new Plan();
+      job.code = startPart(this, node, plan, job, -1);
+      plan.close();
+    }
     node.isBackground = true;
     if (job.pids.length == 0) return job.code;
     this.state.lastBackground = job.pids[job.pids.length - 1];

@@ -282,6 +282,7 @@ export class Parser {
   private pipeline(): Node {
     const pipeline = new Node(PIPELINE);
     pipeline.isTimed = this.takesWord("time");
+    if (pipeline.isTimed) this.takesWord("-p");
     while (this.takesWord("!")) pipeline.isNegated = !pipeline.isNegated;
     do {
       if (pipeline.parts.length > 0) this.skipLines();

@@ -1,7 +1,9 @@
 // A session at a terminal: prompt, history, jobs.
 import { getpgid, getpid, nodeName, setpgid } from "dvos/calls";
 import { APPEND, close, CREATE, open, READ, REPLACE, WRITE } from "dvos/files";
-import { Output, out, warn } from "dvos/output";
+import { out, warn, writeAll } from "dvos/output";
+import { ALSO_STOPPED } from "dvos/processes";
+import { toBytes } from "dvos/text";
 import { Completion } from "./completion";
 import { takeTerminal } from "./foreground";
 import { Interpreter } from "./interpreter";
@@ -25,11 +27,15 @@ class History {
 
   private shorten(): void {
     this.lines = this.lines.slice(this.lines.length - HISTORY_MOST / 2);
-    const fd = open(this.path, REPLACE);
+    this.write(this.lines.join("\n"), REPLACE);
+  }
+
+  /** As far as there is room: on a full disk the shell is needed most. */
+  private write(text: string, mode: i32): void {
+    const fd = this.path == "" ? -1 : open(this.path, mode);
     if (fd < 0) return;
-    const file = new Output(fd);
-    for (let i = 0; i < this.lines.length; i++) file.line(this.lines[i]);
-    file.flush();
+    const bytes = toBytes(text + "\n");
+    writeAll(fd, changetype<usize>(bytes), bytes.length - 1);
     close(fd);
   }
 
@@ -38,12 +44,7 @@ class History {
     const line = text.trimEnd().replaceAll("\n", "; ");
     if (line == "" || line.startsWith(" ") || (this.lines.length > 0 && this.lines[this.lines.length - 1] == line)) return;
     this.lines.push(line);
-    const fd = this.path == "" ? -1 : open(this.path, WRITE | CREATE | APPEND);
-    if (fd < 0) return;
-    const file = new Output(fd);
-    file.line(line);
-    file.flush();
-    close(fd);
+    this.write(line, WRITE | CREATE | APPEND);
   }
 }
 
@@ -81,6 +82,7 @@ function runFile(shell: Interpreter, path: string): void {
 export function runSession(shell: Interpreter, isLogin: bool): i32 {
   const state = shell.state;
   shell.isInteractive = true;
+  shell.jobs.changes = ALSO_STOPPED;
   // A group of its own, which the terminal is given to between two commands.
   if (getpgid(0) != getpid()) setpgid(0, 0);
   outliveTerminal();
@@ -92,6 +94,7 @@ export function runSession(shell: Interpreter, isLogin: bool): i32 {
   }
   shell.leaving = GO_ON;
   const history = new History(home == "" ? "" : home + "/.sh_history");
+  shell.history = history.lines;
   const editor = new LineEditor(history.lines, new Completion(state));
   let text = "";
   for (;;) {
@@ -113,8 +116,11 @@ export function runSession(shell: Interpreter, isLogin: bool): i32 {
     while (parser.nextLine() !== null) {}
     if (parser.isIncomplete) continue;
     history.add(text);
+    out.endsOnError = false;
     shell.runText(text);
     out.flush();
+    out.endsOnError = true;
+    out.error = 0;
     if (shell.leaving == ABORT) warn("");
     shell.leaving = GO_ON;
     text = "";

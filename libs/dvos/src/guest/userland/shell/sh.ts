@@ -31,22 +31,18 @@ function runLines(shell: Interpreter): i32 {
   return text == "" ? code : shell.runText(text);
 }
 
-export const sh = new Command("sh", "[-aefilux] [-c COMMAND | FILE] [WORD...]", "runs commands, from the terminal, a script or its argument", "", (given: Given): i32 => {
+export const sh = new Command("sh", "[-aCefilnux] [-o OPTION] [-c COMMAND | FILE] [WORD...]", "runs commands, from the terminal, a script or its argument", "", (given: Given): i32 => {
   const words = given.operands;
-  let letters = "";
-  while (words.length > 0 && words[0].length > 1 && (words[0].charAt(0) == "-" || words[0].charAt(0) == "+")) {
-    const option = words.shift();
-    if (option == "--") break;
-    letters += option.substring(1);
-  }
-  for (let i = 0; i < letters.length; i++) {
-    if ("acefilsux".includes(letters.charAt(i))) continue;
-    complain("Illegal option -" + letters.charAt(i));
+  const state = new State(environment());
+  const letters = state.takeOptions(words, "cils");
+  if (letters === null) {
+    complain(state.error);
     return 2;
   }
-  const state = new State(environment());
+  if (words.length > 0 && words[0] == "--") words.shift();
   state.pid = getpid();
-  for (let i = 0; i < letters.length; i++) if ("aefux".includes(letters.charAt(i))) state.setOption(letters.charAt(i), true);
+  state.set("IFS", " \t\n");
+  state.set("OPTIND", "1");
   if (state.get("PATH") === null) state.set("PATH", "/bin");
   if (state.get("PWD") === null) state.set("PWD", "/");
   state.mark("PWD", true, false);
@@ -81,4 +77,5 @@ Quotes, $NAME, \${NAME:-WORD} and its like, $(( )), $(COMMAND), * ? [ ], | && ||
 if while until for case, functions, and the builtins that help lists. \`on NODE COMMAND\` runs a command on
 that node: cat data | on node2 sort | on node3 uniq -c
 -c COMMAND  runs it   -e  ends at the first failure   -u  unset variables are errors   -x  prints commands
+-n  only checks the syntax   -C  > replaces no file   -o pipefail  a pipeline fails when any part does
 `).raw();

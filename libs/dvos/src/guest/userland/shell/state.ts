@@ -9,6 +9,11 @@ export const RETURN: i32 = 3;
 /** Back to the prompt. */
 export const ABORT: i32 = 4;
 
+/** The letter under which `set -o pipefail` is kept. */
+export const PIPEFAIL: string = "P";
+const OPTION_NAMES: string[] = ["allexport", "errexit", "noglob", "noexec", "nounset", "xtrace", "noclobber", "pipefail"];
+const OPTION_LETTERS: string = "aefnuxC" + PIPEFAIL;
+
 class Variable {
   isExported: bool = false;
   isReadOnly: bool = false;
@@ -52,8 +57,32 @@ export class State {
     return this.options.includes(option);
   }
 
-  setOption(option: string, isOn: bool): void {
+  private setOption(option: string, isOn: bool): void {
     this.options = this.options.replaceAll(option, "") + (isOn ? option : "");
+  }
+
+  /**
+   * Takes the options of `set` and `sh` from the beginning of `words`, up to a `--`.
+   * @param others more letters that are allowed
+   * @returns those of them that were given; null: see `error`
+   */
+  takeOptions(words: string[], others: string): string | null {
+    let given = "";
+    while (words.length > 0 && words[0].length > 1 && words[0] != "--" && "-+".includes(words[0].charAt(0))) {
+      const word = words.shift();
+      for (let i = 1; i < word.length; i++) {
+        const letter = word.charAt(i);
+        const name = letter == "o" && words.length > 0 ? words.shift() : "";
+        const at = letter == "o" ? OPTION_NAMES.indexOf(name) : OPTION_LETTERS.indexOf(letter);
+        if (at >= 0) this.setOption(OPTION_LETTERS.charAt(at), word.startsWith("-"));
+        else if (others.includes(letter)) given += letter;
+        else {
+          this.error = "Illegal option -" + (letter + " " + name).trimEnd();
+          return null;
+        }
+      }
+    }
+    return given;
   }
 
   /** Null when it is not set. */
@@ -142,6 +171,18 @@ export class State {
     this.locals[this.locals.length - 1].push(new Saved(name, former));
     this.variables.delete(name);
     if (former !== null && former.isExported) this.mark(name, true, false);
+  }
+
+  /** Until `leave`, `NAME=value` before a command sets a variable that is its alone, and exported. */
+  enterFor(assignments: string[]): void {
+    this.enter();
+    for (let i = 0; i < assignments.length; i++) {
+      const name = assignments[i].substring(0, assignments[i].indexOf("="));
+      const value = this.get(name);
+      this.makeLocal(name);
+      if (value !== null) this.set(name, value);
+      this.mark(name, true, false);
+    }
   }
 
   private restore(name: string, variable: Variable | null): void {

@@ -1,12 +1,13 @@
 // Where the descriptors of a command lead. One plan serves both for programs, which are started with it, and for what the
 // shell does itself, which puts its own descriptors there and back.
-import { dup, dup2 } from "dvos/calls";
-import { reason } from "dvos/errors";
-import { APPEND, close, CREATE, open, READ, REPLACE, WRITE } from "dvos/files";
+import { dup, dup2, umask } from "dvos/calls";
+import { reason, succeeded } from "dvos/errors";
+import { APPEND, close, CREATE, EXCLUSIVE, open, READ, REGULAR, removeFile, REPLACE, seek, status, WRITE } from "dvos/files";
 import { out, writeAll } from "dvos/output";
 import { Pipe, Streams } from "dvos/processes";
 import { isDigit, toBytes } from "dvos/text";
 import { fd_prestat_get } from "dvos/wasi";
+import { withRandom } from "../names";
 import { Expansion } from "./expansion";
 import { unquoted } from "./parser";
 import { Redirection } from "./syntax";
@@ -28,6 +29,28 @@ export function adoptStreams(): void {
   for (let fd = GIVEN; fd < named.length && fd_prestat_get(fd, prestat) == 0; fd++) if (load<u8>(prestat) != 0) named[fd] = fd;
 }
 
+function isDevice(path: string): bool {
+  const found = status(path);
+  return found !== null && found.kind != REGULAR;
+}
+
+/** Closes a descriptor. One that the shell was started with leaves no gap: a program looks for its directories up to the first. */
+function release(fd: i32): void {
+  if (fd == CLOSED) return;
+  if (fd < KEPT_FROM) install(fd, open("/dev/null", READ));
+  else close(fd);
+}
+
+/** Moves a descriptor to another number. */
+function install(to: i32, fd: i32): void {
+  if (fd != CLOSED) dup2(fd, to);
+  close(fd == CLOSED ? to : fd);
+}
+
+function copyOf(fd: i32): i32 {
+  return fd == CLOSED ? CLOSED : max(dup(fd, KEPT_FROM), CLOSED);
+}
+
 export class Plan {
   error: string = "";
   private own: i32[] = [];
@@ -40,20 +63,28 @@ export class Plan {
     this.here.push(here);
   }
 
-  private lookUp(fd: i32): i32 {
+  /** What a script runs in the background must not take the script's input. */
+  readNothing(): void {
+    const fd = open("/dev/null", READ);
+    if (fd < 0) return;
+    this.opened.push(fd);
+    this.add(0, fd);
+  }
+
+  lookUp(fd: i32): i32 {
     const at = this.own.lastIndexOf(fd);
     if (at >= 0) return this.here[at];
     return fd < GIVEN ? fd : fd < named.length ? named[fd] : CLOSED;
   }
 
   /** Opens what the redirections name. @returns whether that succeeded */
-  read(redirections: Redirection[], expansion: Expansion, keepsFiles: bool): bool {
-    for (let i = 0; i < redirections.length && this.error == ""; i++) this.redirect(redirections[i], expansion, keepsFiles);
+  read(redirections: Redirection[], expansion: Expansion): bool {
+    for (let i = 0; i < redirections.length && this.error == ""; i++) this.redirect(redirections[i], expansion);
     if (this.error == "" && expansion.error != "") this.error = expansion.error;
     return this.error == "";
   }
 
-  private redirect(redirection: Redirection, expansion: Expansion, keepsFiles: bool): void {
+  private redirect(redirection: Redirection, expansion: Expansion): void {
     const operator = redirection.operator;
     if (operator.startsWith("<<")) {
       const isPlain = unquoted(redirection.target) != redirection.target;
@@ -69,12 +100,12 @@ export class Plan {
       return;
     }
     const mode = operator == "<" ? READ : operator == ">>" ? WRITE | CREATE | APPEND : operator == "<>" ? READ | WRITE | CREATE : REPLACE;
-    const fd = open(target, mode);
+    const fd = open(target, operator == ">" && expansion.state.has("C") && !isDevice(target) ? mode | EXCLUSIVE : mode);
     if (fd < 0) {
       this.error = (operator == "<" ? "cannot open " : "cannot create ") + target + ": " + reason();
       return;
     }
-    if (!keepsFiles || redirection.fd < GIVEN) this.opened.push(fd);
+    this.opened.push(fd);
     this.add(redirection.fd, fd);
   }
 
@@ -87,17 +118,14 @@ export class Plan {
       this.opened.push(pipe.reader);
       return pipe.reader;
     }
-    const path = "/tmp/.sh-" + changetype<usize>(this).toString() + "-" + bytes.length.toString();
-    const fd = open(path, REPLACE);
-    if (fd < 0) {
-      this.error = "cannot create " + path + ": " + reason();
-      return CLOSED;
-    }
-    writeAll(fd, changetype<usize>(bytes), bytes.length - 1);
-    close(fd);
-    const reader = open(path, READ);
-    this.opened.push(reader);
-    return reader;
+    const path = withRandom("/tmp/.sh-XXXXXXXXXX", 10);
+    const mask = umask(0o077);
+    const fd = open(path, READ | WRITE | CREATE | EXCLUSIVE);
+    umask(mask);
+    if (fd >= 0) this.opened.push(fd);
+    const isWritten = fd >= 0 && removeFile(path) && succeeded(writeAll(fd, changetype<usize>(bytes), bytes.length - 1));
+    if (!isWritten || seek(fd, 0, 0) < 0) this.error = "cannot keep a here-document in /tmp: " + reason();
+    return fd;
   }
 
   /** For a program to be started: the three standard ones always, and of the others those that are open. */
@@ -119,22 +147,19 @@ export class Plan {
   enter(): void {
     if (this.own.length == 0) return;
     out.flush();
+    // Copies first, since 1 may become what 2 was, and 2 what 1 was.
     const targets: i32[] = [];
-    for (let own = 0; own < GIVEN; own++) {
-      this.saved.push(this.own.includes(own) ? dup(own, KEPT_FROM) : CLOSED);
-      const here = this.lookUp(own);
-      // Copies first, since 1 may become what 2 was, and 2 what 1 was.
-      targets.push(this.own.includes(own) && here != CLOSED ? dup(here, KEPT_FROM) : CLOSED);
+    for (let own = 0; own < named.length; own++) {
+      const isChanged = this.own.includes(own);
+      this.saved.push(!isChanged ? CLOSED : own < GIVEN ? copyOf(own) : named[own]);
+      targets.push(isChanged ? copyOf(this.lookUp(own)) : CLOSED);
     }
-    for (let own = 0; own < GIVEN; own++) {
-      if (!this.own.includes(own)) continue;
-      if (targets[own] == CLOSED) close(own);
-      else {
-        dup2(targets[own], own);
-        close(targets[own]);
-      }
-    }
-    for (let i = 0; i < this.own.length; i++) if (this.own[i] >= GIVEN && this.own[i] < named.length) named[this.own[i]] = this.here[i];
+    for (let own = 0; own < named.length; own++) if (this.own.includes(own)) this.put(own, targets[own]);
+  }
+
+  private put(own: i32, fd: i32): void {
+    if (own < GIVEN) install(own, fd);
+    else named[own] = fd;
   }
 
   /** Puts them back. */
@@ -142,20 +167,16 @@ export class Plan {
     if (this.saved.length > 0) out.flush();
     for (let own = 0; own < this.saved.length; own++) {
       if (!this.own.includes(own)) continue;
-      if (this.saved[own] == CLOSED) close(own);
-      else {
-        dup2(this.saved[own], own);
-        close(this.saved[own]);
-      }
+      if (own >= GIVEN) release(named[own]);
+      this.put(own, this.saved[own]);
     }
-    for (let i = 0; i < this.own.length; i++) if (this.own[i] >= GIVEN && this.own[i] < named.length) named[this.own[i]] = CLOSED;
     this.saved.length = 0;
     this.close();
   }
 
   /** After `exec` without a command: they stay as they are. */
   stay(): void {
-    for (let i = 0; i < this.saved.length; i++) if (this.saved[i] != CLOSED) close(this.saved[i]);
+    for (let i = 0; i < this.saved.length; i++) release(this.saved[i]);
     this.saved.length = 0;
     this.close();
   }

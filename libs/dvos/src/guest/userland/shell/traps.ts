@@ -22,9 +22,13 @@ export function hasCaught(): bool {
 }
 
 /** The lowest signal that has come since, or 0. */
+export function lowestCaught(): i32 {
+  return caught == 0 ? 0 : ctz(caught) + 1;
+}
+
+/** The same, which is then forgotten. */
 export function nextCaught(): i32 {
-  if (caught == 0) return 0;
-  const signal = ctz(caught) + 1;
+  const signal = lowestCaught();
   caught &= caught - 1;
   return signal;
 }
