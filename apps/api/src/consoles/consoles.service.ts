@@ -41,7 +41,7 @@ export class ConsolesService {
     const { result } = await this.home.call(
       found,
       'console.open',
-      { ...request, user: actor.name, avoid },
+      { ...request, user: await this.#personOf(actor), avoid },
       { timeoutMs: OPEN_TIMEOUT_MS },
     );
     const { console, pid, command } = result;
@@ -90,6 +90,13 @@ export class ConsolesService {
     }
     requirePermission(actor, 'process:write');
     return { drvm: await this.home.find(actor, row.drvm_id), console: row.console };
+  }
+
+  /** Who has made a token finds the same home directory by it as in the portal. */
+  async #personOf({ userId, name }: Actor): Promise<string> {
+    if (userId === null) return name;
+    const { user } = this.database.unrestricted;
+    return (await user.findUnique({ where: { id: userId }, select: { name: true } }))?.name ?? name;
   }
 
   #record(
