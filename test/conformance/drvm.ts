@@ -2,20 +2,21 @@ import { randomUUID } from 'node:crypto';
 import { mkdtemp, readFile, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import type {
-  ContainerEvent,
-  ContainerMethod,
-  ContainerMethods,
-  ContainerPeer,
-  ContainerSpec,
-  DvosKind,
-  ExitStatus,
-  GivenDevice,
-  NetworkGrants,
-  ResourceAmounts,
-  RpcContext,
+import {
+  type ContainerEvent,
+  type ContainerMethod,
+  type ContainerMethods,
+  type ContainerPeer,
+  type ContainerSpec,
+  containerName,
+  type DvosKind,
+  type ExitStatus,
+  type GivenDevice,
+  type NetworkGrants,
+  type ResourceAmounts,
+  type RpcContext,
 } from '@drvs/contracts';
-import { containerName, createTransport } from '@drvs/drvmm-core';
+import { createTransport } from '@drvs/drvmm-core';
 import { createContainer, type DvosContainer } from '@drvs/dvos';
 import { instrument } from '@drvs/dvos/loader';
 import type { z } from 'zod';

@@ -1,7 +1,7 @@
 import { createServer as createTcpServer, type Server, type Socket, connect as tcpConnect } from 'node:net';
 import { crc32 } from 'node:zlib';
-import { withBody } from '@drvs/contracts';
-import { containerName, createTransport, type Transport } from '@drvs/drvmm-core';
+import { containerName, withBody } from '@drvs/contracts';
+import { createTransport, type Transport } from '@drvs/drvmm-core';
 import { afterEach, beforeAll, describe, expect, it } from '@jest/globals';
 import { makeAuthority, type TestAuthority } from './ipc-certificates.js';
 

@@ -97,6 +97,6 @@ export {
 export { SyncService, type SyncServiceEffect, type SyncServiceEvent } from './sync/sync-service.js';
 export { SyncSession, type SyncSessionOptions } from './sync/sync-session.js';
 export { type GateUser, SendGate } from './transport/send-gate.js';
-export { containerName, createTransport, LEFT_DRVM } from './transport/tls-transport.js';
+export { createTransport, LEFT_DRVM } from './transport/tls-transport.js';
 export { TokenBucket } from './transport/token-bucket.js';
 export type { Transport, TransportEvents, TransportOptions } from './transport/transport.js';

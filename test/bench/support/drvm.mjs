@@ -6,7 +6,7 @@ import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { containerName } from '@drvs/drvmm-core';
+import { containerName } from '@drvs/contracts';
 import * as x509 from '@peculiar/x509';
 import { freePort } from './ports.mjs';
 

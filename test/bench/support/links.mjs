@@ -1,7 +1,8 @@
 // Connections under mutual TLS 1.3: our transport, and bare sockets for its peers.
 import { once } from 'node:events';
 import { connect, createServer } from 'node:tls';
-import { containerName, createTransport } from '@drvs/drvmm-core';
+import { containerName } from '@drvs/contracts';
+import { createTransport } from '@drvs/drvmm-core';
 
 const DRVM = 'bench';
 const HOST = '127.0.0.1';

@@ -1,4 +1,4 @@
-import { DrvsError, type KnownNode, NODE_DOWN_AFTER_MS } from '@drvs/contracts';
+import { agentName, DrvsError, type KnownNode, NODE_DOWN_AFTER_MS } from '@drvs/contracts';
 import { Injectable } from '@nestjs/common';
 import { SecretBox } from '../config/secret-box.js';
 import { Database } from '../database/database.js';
@@ -50,11 +50,11 @@ export class ClusterMembers {
       return tx.clusterMember.upsert({ where: { nodeId }, create: { nodeId, ...update }, update });
     });
     // An agent of a version without numbers does not renew either.
-    const [name, validMs] = number === null ? [nodeName] : [`${nodeName}:${number}`, CERTIFICATE_VALID_MS];
+    const validMs = number === null ? undefined : CERTIFICATE_VALID_MS;
     const certificate =
       certificateRequest === null
         ? null
-        : await signAs(authority, `drvs:cluster:${name}`, certificateRequest, validMs);
+        : await signAs(authority, agentName(nodeName, number), certificateRequest, validMs);
     const others = await clusterMember.findMany({
       where: {
         nodeId: { not: nodeId },

@@ -1,6 +1,6 @@
 import 'reflect-metadata';
 import { webcrypto } from 'node:crypto';
-import { DrvsError } from '@drvs/contracts';
+import { containerName, DrvsError } from '@drvs/contracts';
 import * as x509 from '@peculiar/x509';
 
 /**
@@ -23,9 +23,6 @@ const CLOCK_SKEW_MS = 60 * 60 * 1000;
 const VALIDITY_MS = 10 * 365 * 24 * 60 * 60 * 1000;
 
 x509.cryptoProvider.set(webcrypto);
-
-/** The name that a container's certificate bears, and that its peers check. */
-export const memberName = (drvmId: string, index: number): string => `drvs:${drvmId}:${index}`;
 
 const validity = (now: Date, validMs = VALIDITY_MS) => ({
   notBefore: new Date(now.getTime() - CLOCK_SKEW_MS),
@@ -61,7 +58,7 @@ export function signMember(
   index: number,
   certificateRequest: string,
 ): Promise<string> {
-  return signAs(authority, memberName(drvmId, index), certificateRequest);
+  return signAs(authority, containerName(drvmId, index), certificateRequest);
 }
 
 /** As `signMember`, for whoever is to bear this name. */

@@ -1,5 +1,5 @@
-import type { X509Certificate } from 'node:crypto';
 import { connect, createServer, type Server, type TLSSocket } from 'node:tls';
+import { agentNumberOf } from '@drvs/contracts';
 import { MEMBERSHIP_FRAME_BYTES } from '@drvs/drvmm-core/membership';
 
 /** A frame of SWIM is sent as `u16 length | frame`, one of the roster as `u16 ROSTER_MARK | u32 length | frame`; big endian. */
@@ -25,12 +25,6 @@ export interface MemberIdentity {
 }
 
 export type MemberProtocol = 'swim' | 'roster';
-
-/** The number in `drvs:cluster:NAME:NUMBER`; null for an agent of a version without the roster. */
-export function numberOf({ subject }: X509Certificate): number | null {
-  const found = /^CN=drvs:cluster:[^:]+:(\d+)$/.exec(subject);
-  return found && Number(found[1]);
-}
 
 /**
  * Carries frames between agents, each at most once: mutual TLS 1.3 under the authority of the cluster. Each side sends over
@@ -147,7 +141,7 @@ export class MemberLinks {
       socket.destroy();
       return;
     }
-    const from = numberOf(certificate);
+    const from = agentNumberOf(certificate);
     let held: Buffer = Buffer.alloc(0);
     socket.on('data', (piece: Buffer) => {
       held = held.length === 0 ? piece : Buffer.concat([held, piece]);

@@ -1,7 +1,14 @@
 import { createPrivateKey, randomUUID, X509Certificate } from 'node:crypto';
 import { rmSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { type ContainerLoad, type Heartbeat, KNOWN_NODES_TOLD, type KnownNode } from '@drvs/contracts';
+import {
+  agentName,
+  agentNumberOf,
+  type ContainerLoad,
+  type Heartbeat,
+  KNOWN_NODES_TOLD,
+  type KnownNode,
+} from '@drvs/contracts';
 import {
   DEFAULT_SWIM_TIMING,
   LoadBoard,
@@ -15,7 +22,7 @@ import { z } from 'zod';
 import type { Log } from '../log.js';
 import { certificateRequest, newKey } from '../supervisor/certificate-request.js';
 import type { PortHolder } from '../supervisor/ports.js';
-import { type MemberIdentity, MemberLinks, numberOf } from './member-links.js';
+import { type MemberIdentity, MemberLinks } from './member-links.js';
 import { RosterKeeper } from './roster-keeper.js';
 
 const Kept = z.object({
@@ -51,7 +58,7 @@ interface Running {
 }
 
 const numberIn = ({ certificate }: Kept): number | null =>
-  certificate === null ? null : numberOf(new X509Certificate(certificate));
+  certificate === null ? null : agentNumberOf(new X509Certificate(certificate));
 
 /**
  * This agent among the agents of the cluster: each probes another one every second, over connections of their own, and tells
@@ -119,7 +126,7 @@ export class Membership {
     this.#keep({ ...kept, nextKey });
     return {
       address,
-      certificateRequest: await certificateRequest(nextKey, `drvs:cluster:${nodeName}`),
+      certificateRequest: await certificateRequest(nextKey, agentName(nodeName, null)),
       needsNumber,
     };
   }

@@ -7,6 +7,7 @@ import {
   type ContainerMethod,
   type ContainerSpec,
   type ContainerState,
+  containerName,
   DrvsError,
   pemBlocks,
   type RpcContext,
@@ -197,7 +198,7 @@ export class ContainerSupervisor {
       const next = present === newestKey(ring) ? present + newKey() : ring;
       this.store.setKey(next);
       this.store.handTo(this.#uid(place));
-      return certificateRequest(newestKey(next), `drvs:${this.drvmId}:${place.index}`);
+      return certificateRequest(newestKey(next), containerName(this.drvmId, place.index));
     });
   }
 

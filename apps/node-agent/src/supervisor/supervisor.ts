@@ -1,6 +1,6 @@
 import { existsSync, mkdirSync, readdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
-import { type ContainerSpec, type ContainerState, DrvsError } from '@drvs/contracts';
+import { type ContainerSpec, type ContainerState, containerName, DrvsError } from '@drvs/contracts';
 import { userFor } from '../namespaces/privileges.js';
 import { certificateRequest, newKey } from './certificate-request.js';
 import { ContainerSupervisor, type SupervisorSettings } from './container-supervisor.js';
@@ -109,7 +109,7 @@ export class Supervisor {
     store.setPlace({ index, port, host: this.host, uid });
     if (!container) this.#open(drvmId);
     return {
-      certificateRequest: await certificateRequest(newestKey(key), `drvs:${drvmId}:${index}`),
+      certificateRequest: await certificateRequest(newestKey(key), containerName(drvmId, index)),
       host: this.host,
       port,
     };

@@ -8,7 +8,7 @@ import {
 } from 'node:net';
 import { performance } from 'node:perf_hooks';
 import { connect, createServer, type Server, type TLSSocket } from 'node:tls';
-import { type ContainerPeer, DrvsError, type FramePipe, RpcPeer } from '@drvs/contracts';
+import { type ContainerPeer, containerName, DrvsError, type FramePipe, RpcPeer } from '@drvs/contracts';
 import { Landing } from './landing.js';
 import { LinkSession } from './link-session.js';
 import { type GateUser, type SendCounters, SendGate } from './send-gate.js';
@@ -36,11 +36,6 @@ export const ROTATION_GRACE_MS = 30_000;
 
 /** Said to a peer that was taken out of the DRVM. */
 export const LEFT_DRVM = 'left the DRVM';
-
-/** The name in a container's certificate. */
-export function containerName(drvmId: string, index: number): string {
-  return `drvs:${drvmId}:${index}`;
-}
 
 /** In Linux's abstract namespace: no file to clean up, and gone with its process. Anybody may take such a name; TLS says who did. */
 const unixSocketName = (drvmId: string, index: number, port: number): string =>
