@@ -171,20 +171,26 @@ describe('telemetry', () => {
       method: 'POST',
       headers: { authorization: `Bearer ${api.bootstrap.token}`, 'content-type': 'application/json' },
       body: JSON.stringify({
-        query: `{ clusterAt(at: "${new Date().toISOString()}") {
-          state used { cpu memoryMiB diskGiB networkMbps } slices { drvm cpu usedCpu usedMemoryMiB }
-        } }`,
+        query: `{ clusterAt(at: "${new Date().toISOString()}", words: "FISI") {
+          drvms used { cpu }
+          nodes { state used { cpu memoryMiB diskGiB networkMbps } slices { drvm cpu usedCpu usedMemoryMiB } }
+        } none: clusterAt(at: "${new Date().toISOString()}", words: "quimica") { all found } }`,
       }),
     });
     expect(await answer.json()).toEqual({
       data: {
-        clusterAt: [
-          {
-            state: 'up',
-            used: { cpu: 1.5005, memoryMiB: 1_000, diskGiB: 8, networkMbps: 0 },
-            slices: [{ drvm: 'fisica', cpu: 2, usedCpu: 1.5005, usedMemoryMiB: 1_000 }],
-          },
-        ],
+        none: { all: 1, found: 0 },
+        clusterAt: {
+          drvms: 1,
+          used: { cpu: 1.5005 },
+          nodes: [
+            {
+              state: 'up',
+              used: { cpu: 1.5005, memoryMiB: 1_000, diskGiB: 8, networkMbps: 0 },
+              slices: [{ drvm: 'fisica', cpu: 2, usedCpu: 1.5005, usedMemoryMiB: 1_000 }],
+            },
+          ],
+        },
       },
     });
   });

@@ -131,9 +131,11 @@ describe('the portal, in a real browser on the real stack', () => {
     await page.getByText('live', { exact: true }).waitFor();
     const moment = await eventually('the past is known', async () => {
       const at = new Date().toISOString();
-      const query = `{clusterAt(at:"${at}"){state slices{drvm state}}}`;
-      const { data } = await stack.graphql<{ clusterAt: { state: string; slices: object[] }[] }>(query);
-      return data?.clusterAt.every(({ state, slices }) => state === 'up' && slices.length === 1) && at;
+      const query = `{clusterAt(at:"${at}"){nodes{state slices{drvm state}}}}`;
+      const { data } = await stack.graphql<{ clusterAt: { nodes: { state: string; slices: object[] }[] } }>(
+        query,
+      );
+      return data?.clusterAt.nodes.every(({ state, slices }) => state === 'up' && slices.length === 1) && at;
     });
     await page.goto(`${stack.url}/?at=${moment}`);
     await page.getByRole('status').getByText('as it was').waitFor();

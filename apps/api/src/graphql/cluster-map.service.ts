@@ -3,8 +3,9 @@ import { Injectable } from '@nestjs/common';
 import type { Actor } from '../auth/actor.js';
 import { Database } from '../database/database.js';
 import { NodesService } from '../nodes/nodes.service.js';
+import { ClusterPast } from './cluster-past.service.js';
 import { nodeObject } from './graph-reads.service.js';
-import type { Amounts, ClusterMap } from './object-types.js';
+import type { Amounts, ClusterMap, Node } from './object-types.js';
 
 const CLASSES = ['cpu', 'memoryMiB', 'diskGiB', 'networkMbps'] as const;
 /** Names in the order of a person: node2 before node10. */
@@ -24,31 +25,26 @@ export class ClusterMaps {
   constructor(
     private readonly database: Database,
     private readonly nodes: NodesService,
+    private readonly past: ClusterPast,
   ) {}
 
-  async look(actor: Actor, { words, after, first }: MapSearch): Promise<ClusterMap> {
-    const wanted = words.trim().toLowerCase();
-    const [all, { drvms, serving }] = await Promise.all([this.nodes.sums(actor), this.#drvms(actor, wanted)]);
-    const found = all
-      .filter(({ id, name }) => name.toLowerCase().includes(wanted) || serving.has(id))
-      .sort((a, b) => compare(a.name, b.name));
-    // A page that nothing is left on is the last one that has something.
-    const begin = Math.min(after, Math.max(0, Math.floor((found.length - 1) / first) * first));
-    const ids = found.slice(begin, begin + first).map(({ id }) => id);
+  async look(actor: Actor, search: MapSearch): Promise<ClusterMap> {
+    const [all, { drvms, serving }] = await Promise.all([
+      this.nodes.sums(actor),
+      this.#drvms(actor, wordsOf(search)),
+    ]);
+    const map = mapOf(all, search, ({ id }) => serving.has(id));
+    const ids = map.nodes.map(({ id }) => id);
     const shown = ids.length === 0 ? [] : await this.nodes.all(actor, nodeObject, ids);
-    const up = all.filter(({ state }) => state === 'up');
-    return {
-      all: all.length,
-      up: up.length,
-      drvms,
-      found: found.length,
-      after: begin,
-      names: found.map(({ name }) => name),
-      capacity: sumOf(up, 'capacity'),
-      allocated: sumOf(up, 'allocated'),
-      used: sumOf(up, 'used'),
-      nodes: shown.sort((a, b) => compare(a.name, b.name)),
-    };
+    return { ...map, drvms, nodes: shown.sort((a, b) => compare(a.name, b.name)) };
+  }
+
+  /** As it was, as far as it was measured. */
+  async lookBack(actor: Actor, at: Date, search: MapSearch): Promise<ClusterMap> {
+    const all = await this.past.at(actor, at);
+    const wanted = wordsOf(search);
+    const drvms = new Set(all.flatMap(({ slices }) => slices.map(({ drvmId }) => drvmId))).size;
+    return { ...mapOf(all, search, ({ slices }) => slices.some(({ drvm }) => drvm.includes(wanted))), drvms };
   }
 
   /** How many there are on nodes, and on which nodes those of this name are. */
@@ -66,7 +62,36 @@ export class ClusterMaps {
   }
 }
 
-function sumOf(nodes: readonly NodeView[], kind: 'capacity' | 'allocated' | 'used'): Amounts {
+const wordsOf = ({ words }: MapSearch): string => words.trim().toLowerCase();
+
+/** @param serves whether a node has a DRVM that is searched for */
+function mapOf<N extends NodeView | Node>(
+  all: readonly N[],
+  search: MapSearch,
+  serves: (node: N) => boolean,
+) {
+  const { after, first } = search;
+  const wanted = wordsOf(search);
+  const found = all
+    .filter((node) => node.name.toLowerCase().includes(wanted) || serves(node))
+    .sort((a, b) => compare(a.name, b.name));
+  // A page that nothing is left on is the last one that has something.
+  const begin = Math.min(after, Math.max(0, Math.floor((found.length - 1) / first) * first));
+  const up = all.filter(({ state }) => state === 'up');
+  return {
+    all: all.length,
+    up: up.length,
+    found: found.length,
+    after: begin,
+    names: found.map(({ name }) => name),
+    capacity: sumOf(up, 'capacity'),
+    allocated: sumOf(up, 'allocated'),
+    used: sumOf(up, 'used'),
+    nodes: found.slice(begin, begin + first),
+  };
+}
+
+function sumOf(nodes: readonly (NodeView | Node)[], kind: 'capacity' | 'allocated' | 'used'): Amounts {
   const sum = { cpu: 0, memoryMiB: 0, diskGiB: 0, networkMbps: 0 };
   for (const node of nodes) for (const name of CLASSES) sum[name] += node[kind]?.[name] ?? 0;
   return sum;

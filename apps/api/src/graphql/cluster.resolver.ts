@@ -7,7 +7,6 @@ import { EventStream } from '../event-stream/event-stream.service.js';
 import { EventsService } from '../events/events.service.js';
 import { decodeCursor, encodeCursor } from '../http/paging.js';
 import { ClusterMaps, type MapSearch } from './cluster-map.service.js';
-import { ClusterPast } from './cluster-past.service.js';
 import {
   type Connection,
   ConnectionArgs,
@@ -40,6 +39,12 @@ class ClusterMapArgs {
   })
   first?: number;
 }
+
+@ArgsType()
+class ClusterAtArgs extends ClusterMapArgs {
+  @Field(() => String, { description: 'ISO 8601' }) at!: string;
+}
+
 const MapSearchOf = foundPage({ wordsLength: 100, first: NODES_SHOWN, firstMax: NODES_SHOWN_MAX });
 
 /** Nodes, and what happens. */
@@ -48,7 +53,6 @@ export class ClusterResolver {
   constructor(
     private readonly reads: GraphReads,
     private readonly maps: ClusterMaps,
-    private readonly past: ClusterPast,
     private readonly events: EventsService,
     private readonly stream: EventStream,
   ) {}
@@ -72,11 +76,11 @@ export class ClusterResolver {
     return this.maps.look(actor, MapSearchOf.parse(search));
   }
 
-  @Query(() => [Node], {
-    description: 'The nodes as they were at a time of the past, as far as it was measured',
+  @Query(() => ClusterMap, {
+    description: 'The map as it was at a time of the past, as far as it was measured',
   })
-  clusterAt(@Reader() actor: Actor, @Args('at', { description: 'ISO 8601' }) at: string): Promise<Node[]> {
-    return this.past.at(actor, new Date(at));
+  clusterAt(@Reader() actor: Actor, @Args() { at, ...search }: ClusterAtArgs): Promise<ClusterMap> {
+    return this.maps.lookBack(actor, new Date(at), MapSearchOf.parse(search));
   }
 
   @Query(() => EventConnection, { name: 'events', description: 'The newest first' })

@@ -95,9 +95,9 @@ export const NodeNamesQuery = graphql(`
 `);
 
 export const ClusterAtQuery = graphql(`
-  query ClusterAt($at: String!) {
-    clusterAt(at: $at) {
-      ...ClusterFields
+  query ClusterAt($at: String!, $words: String, $after: Int) {
+    clusterAt(at: $at, words: $words, after: $after) {
+      ...ClusterMapFields
     }
   }
 `);

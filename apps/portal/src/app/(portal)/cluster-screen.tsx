@@ -5,8 +5,7 @@ import { IconPlus } from '@tabler/icons-react';
 import dynamic from 'next/dynamic';
 import { useTranslations } from 'next-intl';
 import { useDeferredValue, useState } from 'react';
-import type { ClusterFieldsFragment, ClusterMapFieldsFragment } from '@/gen/graphql';
-import { METRICS, type Metric } from '@/parts/amounts';
+import { METRICS } from '@/parts/amounts';
 import { Awaited } from '@/parts/awaited';
 import { Empty } from '@/parts/empty';
 import { LiveBadge } from '@/parts/live-badge';
@@ -19,7 +18,6 @@ import { useViewer } from '@/session/session';
 import { useKiosk } from '@/shell/kiosk';
 import { KioskButton } from '@/shell/kiosk-button';
 import { ClusterMap } from './cluster-map';
-import { drvmsOf } from './drvms-of';
 import { FirstSteps } from './first-steps';
 import { PastBadge } from './past-badge';
 import { type Past, TimeSlider } from './time-slider';
@@ -87,7 +85,7 @@ export function ClusterScreen({ areStepsAside }: { areStepsAside: boolean }) {
         )}
       </Stack>
     );
-  const seen = past === null ? map : mapOf(past.nodes, search);
+  const seen = past?.map ?? map;
   const isKnown = past === null || seen.up > 0;
   return (
     <Stack gap="lg">
@@ -133,7 +131,7 @@ export function ClusterScreen({ areStepsAside }: { areStepsAside: boolean }) {
           />
         </Group>
       </Group>
-      <TimeSlider onPast={setPast} />
+      <TimeSlider words={words} after={after} onPast={setPast} />
       {seen.all > NODES_SHOWN && (
         <TextInput
           label={t('find')}
@@ -167,35 +165,4 @@ export function ClusterScreen({ areStepsAside }: { areStepsAside: boolean }) {
       )}
     </Stack>
   );
-}
-
-/** The map of nodes that are all here, as the API makes that of the present. */
-function mapOf(
-  nodes: ClusterFieldsFragment[],
-  { words, after }: { words: string; after: number },
-): ClusterMapFieldsFragment {
-  const up = nodes.filter(({ state }) => state === 'up');
-  const found = nodes.filter(({ name, slices }) =>
-    [name, ...slices.map(({ drvm }) => drvm)].some((each) => each.includes(words.trim().toLowerCase())),
-  );
-  const sums = (kind: 'capacity' | 'allocated' | 'used') => {
-    const sum = (metric: Metric | 'networkMbps') => up.reduce((total, node) => total + node[kind][metric], 0);
-    return {
-      cpu: sum('cpu'),
-      memoryMiB: sum('memoryMiB'),
-      diskGiB: sum('diskGiB'),
-      networkMbps: sum('networkMbps'),
-    };
-  };
-  return {
-    all: nodes.length,
-    up: up.length,
-    drvms: drvmsOf(nodes).length,
-    found: found.length,
-    after,
-    capacity: sums('capacity'),
-    allocated: sums('allocated'),
-    used: sums('used'),
-    nodes: found.slice(after, after + NODES_SHOWN),
-  };
 }

@@ -4,9 +4,8 @@ import { IconPlayerTrackNext } from '@tabler/icons-react';
 import { useTranslations } from 'next-intl';
 import { type CSSProperties, useEffect, useEffectEvent, useRef, useState } from 'react';
 import { type CombinedError, useClient } from 'urql';
-import type { ClusterFieldsFragment } from '@/gen/graphql';
+import type { ClusterMapFieldsFragment } from '@/gen/graphql';
 import { ClusterAtQuery } from '@/graphql/cluster';
-import { byName } from '@/parts/by-name';
 import { Refusal } from '@/parts/refusal';
 import { useAddress } from '@/parts/use-address';
 import { useMomentWords } from './past-badge';
@@ -22,7 +21,7 @@ const RESTED_MS = 200;
 /** The cluster as it was. */
 export interface Past {
   at: Date;
-  nodes: ClusterFieldsFragment[];
+  map: ClusterMapFieldsFragment;
 }
 
 /** The last whole step: moments are round, so that the same one is asked for once. */
@@ -38,7 +37,15 @@ function momentOf(text: string | null): Date | null {
  * Goes through the last day. What is on the map changes when the answer is there, together with the time that stands
  * beside it: until then it is what it says that it is.
  */
-export function TimeSlider({ onPast }: { onPast: (past: Past | null) => void }) {
+export function TimeSlider({
+  words,
+  after,
+  onPast,
+}: {
+  words: string;
+  after: number;
+  onPast: (past: Past | null) => void;
+}) {
   const t = useTranslations('past');
   const moment = useMomentWords();
   const client = useClient();
@@ -58,18 +65,18 @@ export function TimeSlider({ onPast }: { onPast: (past: Past | null) => void }) 
         setError(undefined);
         return onPast(null);
       }
-      const asked = { at: at.toISOString() };
+      const asked = { at: at.toISOString(), words, after };
       const { data, error } = await client.query(ClusterAtQuery, asked, { requestPolicy: 'cache-first' });
       if (!isWanted) return;
       setError(error);
-      if (data) onPast({ at, nodes: [...data.clusterAt].sort((a, b) => byName(a.name, b.name)) });
+      if (data) onPast({ at, map: data.clusterAt });
     };
     const timer = setTimeout(show, at === null ? 0 : RESTED_MS);
     return () => {
       isWanted = false;
       clearTimeout(timer);
     };
-  }, [at, client, onPast]);
+  }, [at, words, after, client, onPast]);
 
   const steps = at === null ? 0 : Math.max(-DAY_STEPS, (at.getTime() - latest()) / STEP_MS - 1);
   return (
