@@ -48,6 +48,22 @@ describe('a console of a DRVM over two nodes', () => {
     expect(await drvm.call('console.list', {})).toEqual([]);
   }, 60_000);
 
+  test('keeps the output and exit code of a command that is over before anybody attaches', async () => {
+    for (const code of [1, 2]) {
+      const command = ['/bin/sh', '-c', `echo ${code}; exit ${code}`];
+      const { pid } = await drvm.call('console.open', { command, user: 'ana' });
+      await drvm.call('process.wait', { pid });
+    }
+    let shown = '';
+    const onChunk = (_params: unknown, bytes: Uint8Array) => (shown += Buffer.from(bytes));
+    for (const { console } of await drvm.call('console.list', {})) {
+      const { exit } = await drvm.call('console.attach', { console, offset: 0 }, { onChunk });
+      shown += `[${exit?.exitCode}]`;
+    }
+    expect(shown).toBe('1\r\n[1]2\r\n[2]');
+    expect(await drvm.call('console.list', {})).toEqual([]);
+  });
+
   test('ends what runs in it with ^C, and with it when it is hung up', async () => {
     const open = () => drvm.call('console.open', { command: ['/bin/relay'], user: 'ana' });
     const [interrupted, closed] = [await open(), await open()];

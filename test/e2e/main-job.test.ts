@@ -83,6 +83,8 @@ describe('a cluster of three nodes, as ./drvs up makes it', () => {
     typed.stdin!.end('hello\nworld');
     expect(await new Promise((resolve) => typed.on('close', resolve))).toBe(0);
     expect(shown).toBe('hello\nworld');
+    const short = await stack.drvs('console', 'aula', '/bin/printenv', 'HOME');
+    expect(short).toMatchObject({ code: 0, stdout: '/home/admin\n' });
     const refused = await stack.drvs('console', 'aula', '/bin/nothing');
     expect(refused).toMatchObject({ code: 1, stdout: '' });
     expect(refused.stderr).toContain('/bin/nothing does not exist');

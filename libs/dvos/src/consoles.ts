@@ -14,6 +14,8 @@ import type { VfsControl } from './servers/vfs/control.js';
 const LOGIN_SHELL = ['/bin/sh', '-l'];
 /** What it shows, handed over at a time. */
 const CHUNK_BYTES = 32 * 1024;
+/** For so long after its opening, a console that has ended unseen waits for its first viewer. */
+const AWAITS_VIEWER_MS = 30_000;
 
 export interface ConsolesOptions {
   readonly table: ProcessTable;
@@ -41,6 +43,8 @@ export interface ConsoleProgram {
 /** Consoles as users see them: terminals with a session of processes in each. */
 export class Consoles {
   readonly #o: ConsolesOptions;
+  /** The latest console of each number: a short command is over before who opened it can attach. */
+  readonly #opened = new Map<number, { terminal: Terminal; until: number; isSeen: boolean }>();
 
   constructor(options: ConsolesOptions) {
     this.#o = options;
@@ -48,8 +52,7 @@ export class Consoles {
   }
 
   list(): ConsoleRow[] {
-    return this.#o.terminals
-      .all()
+    return [...this.#o.terminals.all(), ...this.#endedUnseen()]
       .filter(({ session }) => session !== 0)
       .map((terminal) => this.#row(terminal));
   }
@@ -58,7 +61,10 @@ export class Consoles {
     const { terminals, vfs, start } = this.#o;
     const [program, ...args] = command.length === 0 ? LOGIN_SHELL : command;
     const home = homeOf(user, vfs);
-    const terminal = terminals.open(command.join(' ') || 'sh', rows, columns);
+    const reserved = this.#endedUnseen().map(({ number }) => number);
+    const terminal = terminals.open(command.join(' ') || 'sh', rows, columns, reserved);
+    const opened = { terminal, until: Number.POSITIVE_INFINITY, isSeen: false };
+    this.#opened.set(terminal.number, opened);
     if (!echo) terminal.line.configure(plain(), false);
     try {
       const environment = {
@@ -75,8 +81,10 @@ export class Consoles {
         { program: program!, args, env: { ...environment, ...env }, node, avoid, restart },
         terminal,
       );
+      opened.until = performance.now() + AWAITS_VIEWER_MS;
       return this.#row(terminal);
     } catch (error) {
+      this.#opened.delete(terminal.number);
       terminals.close(terminal);
       throw error;
     }
@@ -93,7 +101,9 @@ export class Consoles {
     context: RpcContext,
   ): Promise<{ lost: number; exit: ExitStatus | null }> {
     const { terminals, table, leaving } = this.#o;
-    const terminal = terminals.find(console);
+    const terminal = this.#find(console);
+    const opened = this.#opened.get(console);
+    if (opened !== undefined) opened.isSeen = true;
     const { session } = terminal;
     let next = offset ?? terminal.screen.lastScreen(rows ?? terminal.rows);
     let lost = 0;
@@ -133,8 +143,8 @@ export class Consoles {
   }
 
   input(console: number, bytes: Uint8Array): { taken: number } {
-    const { terminals } = this.#o;
-    return { taken: terminals.input(terminals.find(console), bytes) };
+    const terminal = this.#find(console);
+    return { taken: terminal.isHungUp ? bytes.length : this.#o.terminals.input(terminal, bytes) };
   }
 
   resize({
@@ -147,14 +157,29 @@ export class Consoles {
     columns: number;
   }): Record<string, never> {
     const { terminals } = this.#o;
-    terminals.resize(terminals.find(console), rows, columns);
+    terminals.resize(this.#find(console), rows, columns);
     return {};
   }
 
   close(console: number): Record<string, never> {
     const { terminals } = this.#o;
-    terminals.close(terminals.find(console));
+    terminals.close(this.#find(console));
+    this.#opened.delete(console);
     return {};
+  }
+
+  #endedUnseen(): Terminal[] {
+    const now = performance.now();
+    return [...this.#opened.values()]
+      .filter(({ terminal, until, isSeen }) => terminal.isHungUp && !isSeen && now < until)
+      .map(({ terminal }) => terminal)
+      .filter(({ session }) => this.#o.table.byPid(session) !== undefined);
+  }
+
+  /** @throws DrvsError NotFound */
+  #find(console: number): Terminal {
+    const opened = this.#opened.get(console);
+    return opened && performance.now() < opened.until ? opened.terminal : this.#o.terminals.find(console);
   }
 
   #row({ number, session, name, rows, columns, viewers }: Terminal): ConsoleRow {

@@ -20,7 +20,7 @@ const RECONNECT_PAUSE_MS = 500;
  */
 export class ConsoleLink {
   #socket: WebSocket | null = null;
-  #offset: number | null = null;
+  #offset: number | null;
   #typed: Buffer[] = [];
 
   constructor(
@@ -29,7 +29,11 @@ export class ConsoleLink {
     private readonly path: string,
     private readonly screen: ConsoleScreen,
     private readonly onBreak: (reason: string | null) => void,
-  ) {}
+    /** Of the first byte to show; null: the last screen. */
+    offset: number | null,
+  ) {
+    this.#offset = offset;
+  }
 
   type(bytes: Buffer): void {
     if (this.#socket === null) this.#typed.push(bytes);

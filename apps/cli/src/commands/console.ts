@@ -35,7 +35,9 @@ export function registerConsole(program: Command, shell: Shell): void {
         return;
       }
       const number = options.attach ?? (await open(shell, consoles, command, options.node)).console;
-      throw new Exit(await attach(shell, `${consoles}/${number}`, `drvs console ${drvm} --attach ${number}`));
+      const again = `drvs console ${drvm} --attach ${number}`;
+      const offset = options.attach === undefined ? 0 : null;
+      throw new Exit(await attach(shell, `${consoles}/${number}`, again, offset));
     });
 }
 
@@ -77,7 +79,7 @@ async function open(
 }
 
 /** Joins this terminal to that one. @returns the exit code of what runs there, 0 when it is left. */
-async function attach(shell: Shell, path: string, again: string): Promise<number> {
+async function attach(shell: Shell, path: string, again: string, offset: number | null): Promise<number> {
   const { stdin, stdout } = shell;
   const isTerminal = stdin.isTTY === true;
   const leaving = new AbortController();
@@ -102,6 +104,7 @@ async function attach(shell: Shell, path: string, again: string): Promise<number
       }
       isBroken = reason !== null;
     },
+    offset,
   );
   const keys = new EscapeKeys();
   let last = NEWLINE;

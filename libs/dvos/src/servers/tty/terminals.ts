@@ -35,10 +35,13 @@ export class Terminals {
     this.#users = users;
   }
 
-  /** @throws DrvsError InsufficientResources when there are as many as there may be. */
-  open(name: string, rows = ROWS, columns = COLUMNS): Terminal {
+  /**
+   * @param reserved numbers that it must not get
+   * @throws DrvsError InsufficientResources when there are as many as there may be.
+   */
+  open(name: string, rows = ROWS, columns = COLUMNS, reserved: readonly number[] = []): Terminal {
     let number = 1;
-    while (this.#terminals.has(number)) number++;
+    while (this.#terminals.has(number) || reserved.includes(number)) number++;
     if (number > TERMINALS_MOST) {
       throw new DrvsError('InsufficientResources', `the DRVM has ${TERMINALS_MOST} consoles open`, {
         hint: 'Attach to one of them, or end what runs there: `drvs console DRVM --list` shows them.',
