@@ -53,7 +53,10 @@ describe('the users of a DRVM over two nodes', () => {
     await run(`echo 'ana - memory 32768' > /etc/limits.conf`);
     const large = async () =>
       (await drvm.call('process.list', {})).filter(({ memoryBytes }) => memoryBytes >= 320 * 65_536);
-    await as('ana', 'on node1 large & on node2 large &');
+    await as('ana', 'on node1 large &');
+    await drvm.until(async () => (await large()).length === 1);
+    // The node that SCHED prefers refuses the second.
+    await as('ana', 'large &');
     await drvm.until(async () => (await large()).length === 2);
     expect(await as('ana', 'on node2 large')).toMatch(/Resource temporarily unavailable/);
     const { pid } = (await large()).find(({ node }) => node === 'node1')!;

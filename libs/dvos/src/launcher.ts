@@ -112,7 +112,7 @@ export class Launcher {
   /** All nodes as they were a moment ago at most; as they are, where one had no room for `bytes` then. */
   async lookAround(bytes: number): Promise<NodesSeen> {
     const isFull = this.#seen.some(
-      ({ counters }) => counters.memoryBytes + bytes > counters.memoryLimitBytes,
+      ({ counters }) => counters.memoryBytes + bytes + OVERHEAD_BYTES > counters.memoryLimitBytes,
     );
     if (isFull || performance.now() - this.#seenAt > COUNTERS_FRESH_MS) {
       // One look for all who spawn at the same time.
@@ -134,7 +134,7 @@ export class Launcher {
     parent: ProcessEntry | null = null,
     terms = parent?.terms,
   ): number {
-    const candidates = this.#eligible(seen, parent).map(({ node, counters }): PlacementCandidate => {
+    const candidates = this.eligible(seen, parent).map(({ node, counters }): PlacementCandidate => {
       const states = new Map(counters.processes.map(({ endpoint, state }) => [endpoint, state]));
       const load = this.#o.table
         .aliveOn(node.index)
@@ -154,7 +154,7 @@ export class Launcher {
   }
 
   /** A child goes where its parent may be, and to a node that is being drained only when all of them are. */
-  #eligible(seen: NodesSeen, parent: ProcessEntry | null): NodesSeen {
+  eligible(seen: NodesSeen, parent: ProcessEntry | null): NodesSeen {
     if (parent === null) return seen;
     const { nodes } = parent.terms;
     const allowed = nodes === null ? seen : seen.filter(({ node }) => nodes.includes(node.index));

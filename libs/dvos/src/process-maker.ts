@@ -128,28 +128,43 @@ export class ProcessMaker implements ProcessOrigins {
 
   spawn(parent: ProcessEntry, request: SpawnRequest): Promise<number> {
     return this.#makeChild(parent, async () => {
-      const { launcher, vfs, tty } = this.#o;
-      const { directory, path, env, files } = request;
+      const { launcher, vfs, signals } = this.#o;
+      const { directory, path, env } = request;
       const program = vfs.programFor(parent.endpoint, directory, path);
       if (typeof program === 'number') return program;
       const args = argumentsFor(program, request.args);
       const { bytes } = await launcher.prepare(program);
       if (bytes > mostOf(parent.terms, 'memory')) return ENOMEM;
       if (!this.#mayBegin(parent, request.index)) return EBUSY;
-      const seen = await launcher.lookAround(bytes);
-      return this.#o.signals.afterGroupSignals(parent, () => {
-        const index = request.index ?? launcher.place(seen, bytes, args[0] ?? 'a program', parent);
-        return this.#begin({ program, args, env, index, parent }, (entry) => {
-          entry.isPlaced = request.index !== null;
-          if (request.foundsGroup) entry.pgid = entry.pid;
-          else if (request.isForeground)
-            entry.pgid = tty.terminals.ofSession(entry.sid)?.foreground ?? entry.pgid;
-          const status = vfs.inherit(parent.endpoint, entry.endpoint, files);
-          if (status !== OK) throw new Refusal(status);
-          if (request.isForeground) tty.terminals.bringForward(entry.sid, entry.pgid);
-        });
-      });
+      let seen = await launcher.lookAround(bytes);
+      for (;;) {
+        let asked: number | null = null;
+        try {
+          return await signals.afterGroupSignals(parent, () => {
+            const index = request.index ?? launcher.place(seen, bytes, args[0] ?? 'a program', parent);
+            return this.#begin({ program, args, env, index, parent }, (entry) => {
+              this.#equipChild(entry, parent, request);
+              asked = index;
+            });
+          });
+        } catch (error) {
+          if (!isShortage(error) || asked === null || request.index !== null) throw error;
+          // Counters are a moment old, and say nothing of users' quotas: where one node refuses, another may not.
+          seen = launcher.eligible(seen, parent).filter(({ node }) => node.index !== asked);
+          if (seen.length === 0) throw error;
+        }
+      }
     });
+  }
+
+  #equipChild(entry: ProcessEntry, parent: ProcessEntry, request: SpawnRequest): void {
+    const { vfs, tty } = this.#o;
+    entry.isPlaced = request.index !== null;
+    if (request.foundsGroup) entry.pgid = entry.pid;
+    else if (request.isForeground) entry.pgid = tty.terminals.ofSession(entry.sid)?.foreground ?? entry.pgid;
+    const status = vfs.inherit(parent.endpoint, entry.endpoint, request.files);
+    if (status !== OK) throw new Refusal(status);
+    if (request.isForeground) tty.terminals.bringForward(entry.sid, entry.pgid);
   }
 
   /** @returns the child's pid, or a status; a family that has run out of memory or processes is named to its user. */
@@ -159,7 +174,7 @@ export class ProcessMaker implements ProcessOrigins {
         const child = await make();
         return typeof child === 'number' ? child : child.pid;
       } catch (error) {
-        if (error instanceof DrvsError && error.code === 'InsufficientResources')
+        if (isShortage(error))
           this.#o.complaints.about(parent.origin, parent.command, `may start no more: ${error.message}`);
         throw error;
       }
@@ -290,6 +305,9 @@ export class ProcessMaker implements ProcessOrigins {
     table.remove(entry);
   }
 }
+
+const isShortage = (error: unknown): error is DrvsError =>
+  error instanceof DrvsError && error.code === 'InsufficientResources';
 
 /** What the call of a guest answers, thrown where there is no other way out. */
 class Refusal extends Error {
