@@ -387,7 +387,8 @@ export class HostFileStore implements FileStore {
         this.#syncs = [];
         const began = performance.now();
         const status = this.#syncQuickly(round) ?? (await this.#syncRound(round));
-        this.#syncMs += (performance.now() - began - this.#syncMs) / 8;
+        // One hiccup does not make a disk slow; three in a row do.
+        this.#syncMs += (Math.min(performance.now() - began, 4 * QUICK_SYNC_MS) - this.#syncMs) / 8;
         if (this.#isClosed) return;
         for (const { done } of round) done(status);
       }

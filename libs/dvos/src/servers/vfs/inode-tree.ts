@@ -188,7 +188,9 @@ export class InodeTree {
     inode.size = size;
   }
 
-  markDirty(inode: Inode): void {
+  /** @param isSlight `fsync` need not wait for the journal on account of it */
+  markDirty(inode: Inode, isSlight = false): void {
+    if (!isSlight) inode.revision++;
     if (inode.isDirty || inode.ram) return;
     inode.isDirty = true;
     this.#dirty.add(inode);

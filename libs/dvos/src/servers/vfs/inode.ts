@@ -120,6 +120,9 @@ export class Inode {
   modifiedMs: number;
   modifiedNanos = 0;
   changedMs: number;
+  /** Counts the changes of attributes that `fsync` must make durable, and says up to which one it has. */
+  revision = 1;
+  syncedRevision = 0;
   /** Of directories. */
   readonly entries: Entries | null;
   /** Of directories: `..`. The root is its own parent. */

@@ -57,7 +57,7 @@ function syncFile(vfs: VfsState, process: ProcessFiles, request: Message, right:
   if (typeof descriptor === 'number') return descriptor;
   if (descriptor.filp.inode.ram) return OK;
   if (isDisk(descriptor.filp)) return flushDisk(vfs, descriptor.filp, request);
-  return vfs.replySynced(process, descriptor.filp.inode.content, OK, right === RIGHT.FD_DATASYNC);
+  return vfs.replySynced(process, descriptor.filp.inode, OK, right === RIGHT.FD_DATASYNC);
 }
 
 /** Advice is about speed only; taking note of it is enough. */

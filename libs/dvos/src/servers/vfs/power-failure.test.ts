@@ -1,16 +1,17 @@
 import { describe, expect, it } from '@jest/globals';
 import fc from 'fast-check';
 import { DirectSystem } from '../../wasi/testing/direct-guest.js';
+import type { ProcessFiles } from './filedes.js';
 import { HostFileStore } from './host-store.js';
 import { VfsServer } from './main.js';
 import { ENOSPC, OK } from './status.js';
 import { FailingHost } from './testing/failing-host.js';
 
-function open(host: FailingHost) {
+function open(host: FailingHost, port = new DirectSystem().port) {
   const store = new HostFileStore({ dataFolder: '/data', host });
   const devices = { terminal: { write: () => 0, at: () => undefined }, random: () => {} };
-  const server = new VfsServer({ port: new DirectSystem().port, store, devices, limitBytes: 2 ** 30 });
-  return { vfs: server.control, store, tree: server.state.tree };
+  const server = new VfsServer({ port, store, devices, limitBytes: 2 ** 30 });
+  return { vfs: server.control, store, state: server.state, tree: server.state.tree };
 }
 
 type Step =
@@ -283,6 +284,43 @@ describe('files when the power fails', () => {
       again.store.close();
     }
   });
+
+  it.each([
+    ['its time to 10 ms, without the journal', { at: 1_009, mode: 0o644, size: 100 }, 1_001],
+    ['a time in the next tick', { at: 1_010, mode: 0o644, size: 100 }, 1_010],
+    ['a new mode', { at: 1_002, mode: 0o600, size: 100 }, 1_002],
+    ['a new size', { at: 1_002, mode: 0o644, size: 200 }, 1_002],
+  ])(
+    'after two fsyncs in a row: a file has its bytes and %s',
+    async (_what, { at, mode, size }, modifiedMs) => {
+      const host = new FailingHost();
+      let now = 1_001;
+      let reply = () => {};
+      const { vfs, store, state, tree } = open(host, {
+        ...new DirectSystem().port,
+        now: () => now,
+        reply: () => reply(),
+      });
+      vfs.writeFile('/table', new Uint8Array(100));
+      const { inode } = tree.root.entries!.get('table')!;
+      const fsync = () =>
+        new Promise<void>((resolve) => {
+          reply = resolve;
+          state.replySynced({} as ProcessFiles, inode, OK);
+        });
+      await fsync();
+      now = at;
+      if (mode !== inode.mode) vfs.chmod('/table', mode);
+      vfs.writeFile('/table', Uint8Array.of(7), { offset: size - 1 });
+      await fsync();
+      store.abandon();
+      host.restart(() => false);
+      const again = open(host);
+      expect(again.vfs.readWhole('/table', size).at(-1)).toBe(7);
+      expect(again.tree.get(inode.number)).toMatchObject({ mode, size, modifiedMs });
+      again.store.close();
+    },
+  );
 
   it('and a disk that is full loses nothing: files can be removed, and then it goes on', () => {
     const host = new FailingHost();

@@ -154,7 +154,7 @@ function synced(vfs: VfsState, process: ProcessFiles, filp: Filp, count: number)
     vfs.answer.words[MEDIUM] = MEDIUM_DISK;
     return count;
   }
-  return vfs.replySynced(process, filp.inode.content, count, !(filp.flags & FD_SYNC));
+  return vfs.replySynced(process, filp.inode, count, !(filp.flags & FD_SYNC));
 }
 
 /** Reads into the riding buffer. @returns bytes, or a negative status. */
@@ -204,15 +204,22 @@ export function writeAt(vfs: VfsState, inode: Inode, position: number, bytes: Ui
   return data.length;
 }
 
+/**
+ * `fsync` makes the time of a write durable to a tick of 10 ms, as a Unix with a clock of 100 Hz does. To the millisecond,
+ * nearly each one would wait for the journal as well as for the data.
+ */
+const tickOf = (ms: number): number => Math.floor(ms / 10);
+
 /** The content is new as of now. */
 export function changed(vfs: VfsState, inode: Inode): void {
   const now = vfs.now();
   vfs.lessor?.changed(inode.number);
+  const isSlight = tickOf(inode.modifiedMs) === tickOf(now) && tickOf(inode.changedMs) === tickOf(now);
   inode.programHash = null;
   inode.modifiedMs = now;
   inode.modifiedNanos = 0;
   inode.changedMs = now;
-  vfs.tree.markDirty(inode);
+  vfs.tree.markDirty(inode, isSlight);
 }
 
 /** WASI's format, written here so that a listing is copied once. The last entry is cut where the room ends. */

@@ -112,16 +112,14 @@ export class VfsState {
   }
 
   /**
-   * Replies `result` when the file (without `content`: everything) is durable, with `isDataOnly` but for its times: a disk
+   * Replies `result` when the file (without `inode`: everything) is durable, with `isDataOnly` but for its times: a disk
    * takes milliseconds for that, and the others are served meanwhile. @returns SUSPENDED, for the call to return.
    */
-  replySynced(
-    { endpoint }: ProcessFiles,
-    content: number | null,
-    result: number,
-    isDataOnly = false,
-  ): number {
-    this.store.syncLater(content, isDataOnly, (status) => {
+  replySynced({ endpoint }: ProcessFiles, inode: Inode | null, result: number, isDataOnly = false): number {
+    const revision = inode?.revision ?? 0;
+    const skipsTimes = isDataOnly || inode?.syncedRevision === revision;
+    this.store.syncLater(inode?.content ?? null, skipsTimes, (status) => {
+      if (inode !== null && !skipsTimes && status === OK) inode.syncedRevision = revision;
       this.#late.clear();
       this.#late.type = status === OK ? result : status;
       this.#late.words[MEDIUM] = MEDIUM_DISK;
