@@ -1,9 +1,10 @@
 // Files of a DRVM against those of the host below it, in turn: reading what is cached, making and removing files, and
 // writes of 4 KiB at random places that are each synced, with the DRVM's files on two nodes. And reading on a third node,
 // from its client cache.
-import { closeSync, fdatasyncSync, openSync, readSync, unlinkSync, writeSync } from 'node:fs';
+import { closeSync, fsyncSync, openSync, readSync, unlinkSync, writeSync } from 'node:fs';
 import { join } from 'node:path';
 import { startAlone } from './support/alone.mjs';
+import { startBareCopy } from './support/bare-tls.mjs';
 import { startDrvm } from './support/drvm.mjs';
 import { Report } from './support/report.mjs';
 import { wat } from './support/wat.mjs';
@@ -12,7 +13,7 @@ const ROUNDS = 5;
 const PART_BYTES = 65_536;
 const FILE_PARTS = 64;
 const READS = 16_384;
-const SYNCS = 1000;
+const SYNCS = 4000;
 const FILES = 20_000;
 const PAGE_BYTES = 4096;
 const GIB = 2 ** 30;
@@ -25,7 +26,7 @@ const program = (length, body) =>
   (import "wasi_snapshot_preview1" "fd_pread" (func $read (param i32 i32 i32 i64 i32) (result i32)))
   (import "wasi_snapshot_preview1" "fd_read" (func $next (param i32 i32 i32 i32) (result i32)))
   (import "wasi_snapshot_preview1" "fd_pwrite" (func $write (param i32 i32 i32 i64 i32) (result i32)))
-  (import "wasi_snapshot_preview1" "fd_datasync" (func $sync (param i32) (result i32)))
+  (import "wasi_snapshot_preview1" "fd_sync" (func $sync (param i32) (result i32)))
   (import "wasi_snapshot_preview1" "fd_close" (func $close (param i32) (result i32)))
   (import "wasi_snapshot_preview1" "path_unlink_file" (func $unlink (param i32 i32 i32) (result i32)))
   (memory (export "memory") 2) (data (i32.const 200) "f")
@@ -89,7 +90,7 @@ const bytes = Buffer.alloc(PART_BYTES);
 const path = join(alone.folder, 'peer');
 const file = openSync(path, 'w+');
 for (let i = 0; i < FILE_PARTS; i++) writeSync(file, bytes, 0, PART_BYTES, i * PART_BYTES);
-fdatasyncSync(file);
+fsyncSync(file);
 
 /** One round is not counted: programs are prepared in it. */
 async function compare(name, unit, count, run, peer, wanted = null) {
@@ -129,11 +130,12 @@ try {
       }
     },
   );
+  const hostSync = (i) => {
+    writeSync(file, bytes, 0, PAGE_BYTES, placeOf(i) * PAGE_BYTES);
+    fsyncSync(file);
+  };
   const hostSyncs = () => {
-    for (let i = 0; i < SYNCS; i++) {
-      writeSync(file, bytes, 0, PAGE_BYTES, placeOf(i) * PAGE_BYTES);
-      fdatasyncSync(file);
-    }
+    for (let i = 0; i < SYNCS; i++) hostSync(i);
   };
   await compare('files.fsync', '1/s', SYNCS, () => alone.run('/sync'), hostSyncs);
   const drvm = await startDrvm({ nodes: 3, replicas: 2, lostAfterMs: 10_000 });
@@ -151,6 +153,18 @@ try {
     while ((await drvm.call('container.status', {})).followers.indexes.length === 0)
       await new Promise((resolve) => setTimeout(resolve, 50));
     await compare('files.fsync.replicas', '1/s', SYNCS, () => run('/sync'), hostSyncs, { least: 0.5 });
+    // What Node leaves of the host's rate: each page is sent to another process, which only confirms it.
+    const bare = await startBareCopy(drvm.identities[0]);
+    const copiedSyncs = async () => {
+      const began = performance.now();
+      for (let i = 0; i < SYNCS; i++) {
+        const confirmed = bare.send(bytes.subarray(0, PAGE_BYTES));
+        hostSync(i);
+        await confirmed;
+      }
+      return (performance.now() - began) / 1000;
+    };
+    await compare('files.fsync.bare-copy', '1/s', SYNCS, copiedSyncs, hostSyncs).finally(bare.stop);
     const scans = [];
     for (let round = 0; round <= ROUNDS; round++)
       scans.push((READS * PART_BYTES) / GIB / (await run('/scan', 'node3')));

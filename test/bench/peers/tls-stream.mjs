@@ -1,12 +1,12 @@
-// One end of a bare TLS stream, for test/bench/support/bare-tls.mjs. `listen` reads all that comes, `send` writes so many blocks of 64 KiB and
+// One end of a bare TLS stream, for test/bench/support/bare-tls.mjs. `listen` reads all that comes (and `confirms` each piece), `send` writes so many blocks of 64 KiB and
 // tells how long it took until the other side had them.
 import { connect, createServer } from 'node:tls';
 
-process.on('message', ({ key, certificate, port, blocks }) => {
+process.on('message', ({ key, certificate, port, blocks, confirms }) => {
   const identity = { key, cert: certificate, ca: certificate, rejectUnauthorized: false };
   if (blocks === undefined) {
     const server = createServer(identity, (socket) => {
-      socket.on('data', () => {});
+      socket.on('data', () => confirms && socket.write('!'));
       socket.on('end', () => socket.end());
     });
     server.listen(0, '127.0.0.1', () => process.send({ port: server.address().port }));
