@@ -403,7 +403,7 @@ export class MolContainer implements DvosContainer {
   #succeed(epoch: number, storage: Storage, household: Household): void {
     const journal = new ProcessJournal(this.#record.folderOf(epoch));
     const { table, places } = household;
-    journal.catchUp(table.entries, { lastPid: table.lastPid, lastGeneration: table.firstGeneration });
+    journal.catchUp(table.entries, { lastPid: table.lastPid, lastGeneration: table.generation });
     const seat = this.#seatOf(journal, storage, household);
     this.#ipc.pauseServers();
     this.#moves.succeed(

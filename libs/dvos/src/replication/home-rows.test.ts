@@ -28,6 +28,10 @@ test('a follower has every row of the table, though home looks at no ended proce
       table.end(child, endingOfExit(made), now);
       between();
       table.taken(child);
+      const stillborn = table.add(fields, shell)!;
+      shell.terms = { ...shell.terms, nice: made % 19 };
+      between();
+      table.remove(stillborn);
     }
     send();
   };

@@ -13,6 +13,8 @@ import { Slot } from './protocol.js';
 /** Like Linux's pid_max on 64 bits; pids go round. */
 const PID_MOST = 4_194_303;
 
+const generationAfter = (generation: number): number => (generation >= MAX_GENERATION ? 1 : generation + 1);
+
 /** Where the ledger goes on after a restart, so that no pid or endpoint of a former life is given again soon. */
 export interface LedgerStart {
   readonly lastPid: number;
@@ -22,12 +24,10 @@ export interface LedgerStart {
 const Counters = z.object({
   lastPid: z.int().min(0),
   lastSlot: z.int().min(FIRST_USER_SLOT - 1),
-  firstGeneration: z.int().min(1),
+  generation: z.int().min(1),
 });
 
 export const LedgerSnapshot = Counters.extend({
-  /** Base64 of u16 per slot, as far as slots were used. */
-  generations: z.string(),
   /** Free slots, by the index of the node that owns them. */
   donated: z.array(z.tuple([z.int(), z.array(Slot)])).default([]),
 });
@@ -35,35 +35,30 @@ export type LedgerSnapshot = z.infer<typeof LedgerSnapshot>;
 
 /** Who has each slot of a DRVM: a process, a node to which it was donated, or else home. */
 export class SlotLedger {
-  private readonly generations = new Uint16Array(MAX_SLOTS);
   /** Numbers of the slots that are not home's to give. */
   private readonly takenSlots = new Set<number>();
   private readonly byNode = new Map<number, Slot[]>();
   private readonly donatedPids = new Set<number>();
   readonly #hasRow: (pid: number) => boolean;
-  private firstGeneration: number;
+  /** Slots are given in turn, and each lap has a generation of its own. */
+  private generation: number;
   private lastPid: number;
   private lastSlot = FIRST_USER_SLOT - 1;
 
   /** @param hasRow whether a pid still names a process, though that may have ended and left its slot */
   constructor({ lastPid, lastGeneration }: LedgerStart, hasRow: (pid: number) => boolean) {
     this.lastPid = lastPid;
-    this.firstGeneration = lastGeneration >= MAX_GENERATION ? 1 : lastGeneration + 1;
+    this.generation = generationAfter(lastGeneration);
     this.#hasRow = hasRow;
   }
 
   /** `isDamaged`: a table that cannot be read is taken for empty. */
   snapshot(isDamaged = false): LedgerSnapshot {
-    const generations = () => {
-      const used = this.generations.findLastIndex((generation) => generation !== 0) + 1;
-      return Buffer.from(this.generations.buffer, 0, used * 2).toString('base64');
-    };
     const donated = () => [...this.byNode].map(([index, slots]): [number, Slot[]] => [index, [...slots]]);
     return {
       lastPid: this.lastPid,
       lastSlot: this.lastSlot,
-      firstGeneration: this.firstGeneration,
-      generations: packOne(generations, isDamaged) ?? '',
+      generation: this.generation,
       donated: packOne(donated, isDamaged) ?? [],
     };
   }
@@ -72,8 +67,7 @@ export class SlotLedger {
   restore(snapshot: LedgerSnapshot, living: Iterable<Endpoint>): void {
     this.lastPid = snapshot.lastPid;
     this.lastSlot = snapshot.lastSlot;
-    this.firstGeneration = snapshot.firstGeneration;
-    Buffer.from(this.generations.buffer).write(snapshot.generations, 'base64');
+    this.generation = snapshot.generation;
     for (const endpoint of living) this.takenSlots.add(slotOf(endpoint));
     for (const [index, slots] of snapshot.donated) this.#give(index, slots);
   }
@@ -81,16 +75,13 @@ export class SlotLedger {
   /** PM calls it within messages, so that RS sees the failure. @throws Error when it is damaged */
   check(): void {
     const hasTables =
-      this.generations instanceof Uint16Array &&
-      this.byNode instanceof Map &&
-      this.takenSlots instanceof Set &&
-      this.donatedPids instanceof Set;
+      this.byNode instanceof Map && this.takenSlots instanceof Set && this.donatedPids instanceof Set;
     if (!hasTables || !Counters.safeParse(this).success) throw new Error('the ledger of slots is damaged');
   }
 
   /** What the next life of home is to start from. */
   get mark(): LedgerStart {
-    return { lastPid: this.lastPid, lastGeneration: this.firstGeneration };
+    return { lastPid: this.lastPid, lastGeneration: this.generation };
   }
 
   /** Slots of processes, and those that nodes own. */
@@ -161,13 +152,11 @@ export class SlotLedger {
 
   #nextEndpoint(): Endpoint {
     do {
-      this.lastSlot = this.lastSlot + 1 >= MAX_SLOTS ? FIRST_USER_SLOT : this.lastSlot + 1;
+      if (++this.lastSlot < MAX_SLOTS) continue;
+      this.lastSlot = FIRST_USER_SLOT;
+      this.generation = generationAfter(this.generation);
     } while (this.takenSlots.has(this.lastSlot));
-    const slot = this.lastSlot;
-    const before = this.generations[slot];
-    const generation = before === 0 ? this.firstGeneration : before >= MAX_GENERATION ? 1 : before + 1;
-    this.generations[slot] = generation;
-    this.takenSlots.add(slot);
-    return makeEndpoint(slot, generation);
+    this.takenSlots.add(this.lastSlot);
+    return makeEndpoint(this.lastSlot, this.generation);
   }
 }

@@ -44,6 +44,8 @@ describe('process table', () => {
       table.remove(entry);
     }
     expect(seen.size).toBe(130_000);
+    // Followers are sent it with each birth.
+    expect(JSON.stringify(table.snapshot()).length).toBeLessThan(200);
   });
 
   test('an ended process is found by its pid, not by its endpoint, and not among the living', () => {

@@ -47,7 +47,7 @@ function mendedLedger(table: unknown, journal: LedgerStart): LedgerSnapshot {
   return LedgerSnapshot.extend({
     lastPid: shape.lastPid.catch(fresh.lastPid),
     lastSlot: shape.lastSlot.catch(fresh.lastSlot),
-    firstGeneration: shape.firstGeneration.catch(fresh.firstGeneration),
+    generation: shape.generation.catch(fresh.generation),
     donated: shape.donated.catch([]),
   }).parse(table);
 }

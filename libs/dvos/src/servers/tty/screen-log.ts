@@ -9,12 +9,20 @@ export class ScreenLog {
   readonly #ring = Buffer.alloc(SCREEN_LOG_BYTES);
   #end = 0;
   #start = 0;
+  #packed: string | null = null;
 
   get end(): number {
     return this.#end;
   }
 
+  /** All that is kept, in base64. Home asks with each batch to its followers. */
+  pack(): string {
+    this.#packed ??= this.read(0, SCREEN_LOG_BYTES).bytes.toString('base64');
+    return this.#packed;
+  }
+
   append(bytes: Uint8Array): void {
+    this.#packed = null;
     // Of more than all that is kept, only the last counts.
     const kept = bytes.subarray(Math.max(0, bytes.length - SCREEN_LOG_BYTES));
     let at = (this.#end + bytes.length - kept.length) % SCREEN_LOG_BYTES;

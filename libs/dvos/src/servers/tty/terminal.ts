@@ -3,7 +3,7 @@ import { z } from 'zod';
 import { SIGCONT, SIGHUP, SIGTTIN, SIGTTOU, SIGWINCH } from '../../kernel/signals.js';
 import type { OpenTerminal } from '../vfs/terminal-files.js';
 import { LineDiscipline } from './line-discipline.js';
-import { SCREEN_LOG_BYTES, ScreenLog } from './screen-log.js';
+import { ScreenLog } from './screen-log.js';
 import { packTermios, sane, type Termios, TOSTOP, unpackTermios } from './termios.js';
 
 const ROWS_MOST = 1000;
@@ -192,7 +192,7 @@ export class Terminal implements OpenTerminal {
       isStopped: line.isStopped,
       ...line.pack(),
       end: screen.end,
-      screen: screen.read(0, SCREEN_LOG_BYTES).bytes.toString('base64'),
+      screen: screen.pack(),
     };
   }
 
