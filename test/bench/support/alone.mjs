@@ -2,41 +2,17 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { instrument } from '@drvs/dvos/loader';
-import { MolContainer } from '../dist/main.js';
+import { MolContainer, nobody, specAlone } from '../dist/main.js';
 import { wat } from './wat.mjs';
-
-/** A DRVM of one node has no peers to speak to. */
-const transport = {
-  events: {},
-  port: 0,
-  async start() {},
-  setPeers() {},
-  setSendLimit() {},
-  sendIpc: () => false,
-  control: () => undefined,
-  isUp: () => false,
-  async close() {},
-};
 
 /** A DRVM of one node, in this process. */
 export async function startAlone({ memoryMiB = 512, cpuMilli = 1000 } = {}) {
   const folder = mkdtempSync(join(tmpdir(), 'drvs-alone-'));
   const container = new MolContainer({
-    spec: {
-      drvmId: 'bench',
-      drvmName: 'bench',
-      dvos: 'mol',
-      generation: 1,
-      index: 0,
-      home: 0,
-      limits: { cpuMilli, memoryMiB, diskGiB: 4, networkMbps: 0 },
-      peers: [{ index: 0, nodeId: 'node1', nodeName: 'node1', host: '127.0.0.1', port: 1 }],
-      authorityCertificate: '',
-      certificate: '',
-    },
+    spec: specAlone('bench', { cpuMilli, memoryMiB, diskGiB: 4 }),
     incarnation: 'bench',
     dataFolder: join(folder, 'drvm'),
-    transport,
+    transport: nobody(),
     instrument: async (_sha256, bytes) => instrument(bytes).module,
     emit: () => {},
   });
