@@ -142,8 +142,10 @@ describe('in one process', () => {
         }
         nodes[1]!.before = () => undefined;
         expect((await ended(operation.id)).state).toBe(ends);
-        const drvm = await database.unrestricted.drvm.findFirst();
-        expect(drvm?.state ?? null).toBe(leaves);
+        const drvm = () => database.unrestricted.drvm.findFirst();
+        expect((await drvm())?.wantedState ?? null).toBe(leaves);
+        // Its state follows the heartbeats, of which one from before the end may still be on its way.
+        await until('it is seen as it is', async () => ((await drvm())?.state ?? null) === leaves);
         if (leaves === null) {
           await until(
             'no container is left',

@@ -115,10 +115,17 @@ export class AgentPeer {
       headers: { authorization: `Bearer ${credential}` },
     });
     await new Promise<void>((resolve, reject) => {
-      socket.once('open', resolve);
+      socket.once('open', () => {
+        // In this turn: a call of the API may have come with its answer to the upgrade.
+        this.#attach(socket);
+        resolve();
+      });
       socket.once('unexpected-response', (_, response) => reject(new Error(`HTTP ${response.statusCode}`)));
       socket.once('error', reject);
     });
+  }
+
+  #attach(socket: WebSocket): void {
     socket.on('error', () => undefined);
     const peer = new RpcPeer(websocketPipe(socket), 'the API');
     for (const method of Object.keys(AgentMethods) as AgentMethod[]) {
