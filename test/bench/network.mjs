@@ -1,11 +1,13 @@
-// A connection and a pipe between programs on two nodes, written to in blocks of 64 KiB, against a bare TLS socket between two Node processes.
-import { startBareTls } from './support/bare-tls.mjs';
+// A connection and a pipe between programs on two nodes, written to in blocks of 64 KiB, and one byte to and fro through two pipes:
+// all against a bare TLS socket between two Node processes.
+import { startBareCopy, startBareTls } from './support/bare-tls.mjs';
 import { startDrvm } from './support/drvm.mjs';
 import { Report } from './support/report.mjs';
 import { wat } from './support/wat.mjs';
 
 const RUNS = 5;
 const BLOCKS = 4_096;
+const TURNS = 10_000;
 const GOAL = 0.6;
 const PORT = 7000;
 const LOOPBACK = 0x7f000001;
@@ -42,12 +44,13 @@ const reader = program(`
   (drop (call $bind (local.get $fd) (i32.const 0) (i32.const ${PORT})))
   (drop (call $listen (local.get $fd) (i32.const 1)))
   (call $drain (call $accept (local.get $fd) (i32.const 0) (i32.const 0)))`);
-/** Writes all blocks to $fd, waits by `finish` until the other side has read them, and prints when it began and ended. */
-const timedWrites = (finish) => `
+/** Writes `count` times to $fd, each followed by `then`, waits by `finish` until the other side has read them, and prints when it began and ended. */
+const timedWrites = (finish, count = BLOCKS, then = '') => `
   (drop (call $clock (i32.const 1) (i64.const 0) (i32.const 16)))
-  (local.set $left (i32.const ${BLOCKS}))
+  (local.set $left (i32.const ${count}))
   (loop $next
     (if (call $write (local.get $fd) (i32.const 0) (i32.const 1) (i32.const 8)) (then (call $exit (i32.const 4))))
+    ${then}
     (br_if $next (local.tee $left (i32.sub (local.get $left) (i32.const 1)))))
   ${finish}
   (drop (call $clock (i32.const 1) (i64.const 0) (i32.const 24)))
@@ -63,9 +66,22 @@ const piper = program(`
     (then (drop (call $close (local.get $fd))) (call $drain (i32.load (i32.const 40))) (return)))
   (drop (call $close (i32.load (i32.const 40))))
   ${timedWrites('(drop (call $close (local.get $fd))) (drop (call $wait (i32.const -1) (i32.const 0) (i32.const 0)))')}`);
+/** The vector is of one byte; the pipe to the child on node3 is at 40, that from it at 48. */
+const transfer = (call, at) =>
+  `(if (call $${call} (i32.load (i32.const ${at})) (i32.const 0) (i32.const 1) (i32.const 8)) (then (call $exit (i32.const 5))))`;
+const close = (...places) => places.map((at) => `(drop (call $close (i32.load (i32.const ${at}))))`).join('');
+const talker = program(`
+  (i32.store (i32.const 4) (i32.const 1))
+  (drop (call $pipe (i32.const 40) (i32.const 0)))
+  (drop (call $pipe (i32.const 48) (i32.const 0)))
+  (if (i32.eqz (call $forkOn (i32.const 2))) (then ${close(44, 48)}
+    (loop $echo ${transfer('read', 40)} (if (i32.eqz (i32.load (i32.const 8))) (then (return))) ${transfer('write', 52)} (br $echo))))
+  ${close(40, 52)}
+  (local.set $fd (i32.load (i32.const 44)))
+  ${timedWrites('', TURNS, transfer('read', 48))}`);
 
 const drvm = await startDrvm({ nodes: 3 });
-for (const [name, body] of Object.entries({ reader, writer, piper }))
+for (const [name, body] of Object.entries({ reader, writer, piper, talker }))
   await drvm.call('file.write', { path: `/${name}`, mode: 0o755 }, { body });
 
 async function streamMs() {
@@ -90,21 +106,35 @@ async function writerMs(program) {
 }
 
 const bare = await startBareTls(drvm.identities[0]);
+const echo = await startBareCopy(drvm.identities[0]);
+
+async function echoMs() {
+  const byte = Buffer.alloc(1);
+  const began = performance.now();
+  for (let turn = 0; turn < TURNS; turn++) await echo.send(byte);
+  return performance.now() - began;
+}
+
+const bulk = { unit: 'MiB/s', amount: BLOCKS / 16, peerMs: () => bare.send(BLOCKS) };
+const ROWS = {
+  stream: { ...bulk, oursMs: streamMs },
+  pipe: { ...bulk, oursMs: () => writerMs('/piper') },
+  turns: { unit: '1/s', amount: TURNS, peerMs: echoMs, oursMs: () => writerMs('/talker') },
+};
 const report = new Report();
-const rateOf = (ms) => (BLOCKS / 16 / ms) * 1000;
 try {
-  for (const [name, oursMs] of Object.entries({ stream: streamMs, pipe: () => writerMs('/piper') })) {
+  for (const [name, { unit, amount, oursMs, peerMs }] of Object.entries(ROWS)) {
     await oursMs();
-    await bare.send(BLOCKS);
+    await peerMs();
     const ours = [];
     const peers = [];
     for (let run = 0; run < RUNS; run++) {
-      ours.push(rateOf(await oursMs()));
-      peers.push(rateOf(await bare.send(BLOCKS)));
+      ours.push((amount / (await oursMs())) * 1000);
+      peers.push((amount / (await peerMs())) * 1000);
     }
     const row = report.add({
       name: `network.${name}`,
-      unit: 'MiB/s',
+      unit,
       ours,
       peer: 'bare TLS',
       peers,
@@ -114,6 +144,7 @@ try {
   }
 } finally {
   bare.stop();
+  echo.stop();
   await drvm.stop();
 }
 report.end();

@@ -10,6 +10,8 @@ import type { VfsState } from './state.js';
 
 /** Most pipes never carry so much, and are not worth a connection. */
 export const DIRECT_AFTER_BYTES = 1_048_576;
+/** A read that empties the pipe counts as so much at least: a long dialogue of few bytes gains by a connection, too. */
+export const READ_COST_BYTES = 1024;
 /** Each begins with up to a pipe's content beyond the room that connections have. */
 const DIRECT_ENDS_MOST = 512;
 

@@ -11,7 +11,7 @@ import {
   RIGHT,
 } from '../../calls.js';
 import { copyBytes } from '../../first-bytes.js';
-import { connectIfBusy } from './direct-pipe.js';
+import { connectIfBusy, READ_COST_BYTES } from './direct-pipe.js';
 import { type Descriptor, Filp } from './filedes.js';
 import { Inode } from './inode.js';
 import { PIPE_BUF_BYTES, PIPE_MAX_BYTES, PIPES_MAX, PIPES_MAX_BYTES } from './limits.js';
@@ -161,7 +161,7 @@ export function readPipe(vfs: VfsState, descriptor: Descriptor, length: number, 
   if (count > 0) {
     pipe.reader = request.source;
     pipe.readingEnd = filp;
-    pipe.carriedBytes += count;
+    pipe.carriedBytes += pipe.length === 0 ? Math.max(count, READ_COST_BYTES) : count;
     vfs.ride = vfs.riding.of(count);
     vfs.answer.words[READ_IS_ALL] = 1;
     vfs.waiting.changed(pipe);
