@@ -311,6 +311,9 @@ describe('usage', () => {
     const meter = api.app.get(UsageMeter, { strict: false });
     await sql(`DELETE FROM usage_counter`);
     await sql(`DELETE FROM usage_measured`);
+    // Seconds apart, as heartbeats are: each writing finds the ledger's time only to the delay of an answer.
+    const before = performance.now();
+    let beats = 0;
     const take = (incarnation: string | undefined, sentBytes: number, receivedAt?: number) => {
       const counted = {
         incarnation,
@@ -320,10 +323,9 @@ describe('usage', () => {
       meter.take(
         nodeId,
         [{ ...container(0), ...(incarnation === undefined ? {} : counted) }],
-        receivedAt ?? performance.now(),
+        receivedAt ?? before + ++beats * 5_000,
       );
     };
-    const before = performance.now();
     take('first', 1_000);
     // Two processes between two writings: what the first one did last is not lost.
     take('first', 1_500);
