@@ -29,6 +29,7 @@ import {
 import { BETWEEN_TASKS } from '../inet/protocol.js';
 import type { DriverRecord } from '../kernel/systask.js';
 import { BATCH_MESSAGES } from '../replication/batch-channel.js';
+import { FailureRate, reasonOf } from '../servers/rs/rs.js';
 import { DeviceFiles } from './device-files.js';
 import { openHostDisk } from './host-disk.js';
 
@@ -75,8 +76,7 @@ export class DeviceTask {
   readonly #ipc: IpcKernel;
   #files!: DeviceFiles;
   #disks!: DiskBackEnd;
-  /** When they failed, of late. */
-  #failures: number[] = [];
+  readonly #failures: FailureRate;
   /** How often all drivers have begun anew: their former devices are others. */
   #renewals = 0;
   /** Devices given up alone count too. */
@@ -101,6 +101,7 @@ export class DeviceTask {
   constructor(host: DriverHost) {
     this.#host = host;
     this.#ipc = host.ipc;
+    this.#failures = new FailureRate(host.failuresMost, FAILURES_WITHIN_MS);
     this.#begin();
     this.#watch = setInterval(() => this.#lookForHangs(), host.patienceMs / LOOKS).unref();
     this.#ipc.bind(
@@ -190,16 +191,14 @@ export class DeviceTask {
   #tell(who: string, what: string, error: unknown): void {
     const { nodeName } = this.#given;
     console.error(`${who} of ${nodeName} ${what}:`, error);
-    this.#lastFailure = error instanceof Error ? error.message : String(error);
+    this.#lastFailure = reasonOf(error);
     this.#host.say(`${who} of ${nodeName} ${what}: ${this.#lastFailure}`);
   }
 
   #beginAnew(error: unknown): void {
-    const now = performance.now();
-    this.#failures = [...this.#failures.filter((at) => now - at < FAILURES_WITHIN_MS), now];
     this.#renewals++;
     this.#restarts++;
-    const isHopeless = this.#failures.length > this.#host.failuresMost;
+    const isHopeless = !this.#failures.admits();
     const what = isHopeless
       ? 'fail too often: its devices are gone until the DRVM is given others'
       : 'were started again';

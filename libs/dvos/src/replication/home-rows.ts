@@ -39,14 +39,17 @@ export class HomeRows {
   /** As `update`, in a time that does not grow with the number of processes that have ended. */
   follow(home: Pick<Home, 'table' | 'household'>): Change[] {
     const { table } = home;
-    const changed: Change[] = table === this.#table ? [] : this.update(home.household());
-    if (table === this.#table) {
-      this.#compare(home.household(false, this.#history), changed);
-      for (const pid of this.#history) if (!table.byPid(pid)) this.#put(`entry ${pid}`, null, changed);
-    }
+    const changed = table === this.#table ? this.#catchUp(home) : this.update(home.household());
     this.#history.clear();
     this.#table = table;
     table.onHistory = this.#noteHistory;
+    return changed;
+  }
+
+  #catchUp(home: Pick<Home, 'table' | 'household'>): Change[] {
+    const changed: Change[] = [];
+    this.#compare(home.household(false, this.#history), changed);
+    for (const pid of this.#history) if (!home.table.byPid(pid)) this.#put(`entry ${pid}`, null, changed);
     return changed;
   }
 

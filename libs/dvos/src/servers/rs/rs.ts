@@ -37,14 +37,22 @@ export const SUPERVISION: Supervision = { beatMs: 1_000, failuresMost: 50 };
 export class FailureRate {
   #times: number[] = [];
 
-  constructor(private readonly most: number) {}
+  constructor(
+    private readonly most: number,
+    private readonly withinMs = FAILURES_WITHIN_MS,
+  ) {}
 
-  /** One more. @throws Error when they are more than `failuresMost` */
-  count(): void {
+  /** One more. @returns whether they are still no more than `most` */
+  admits(): boolean {
     const now = performance.now();
-    this.#times = [...this.#times.filter((at) => now - at < FAILURES_WITHIN_MS), now];
-    if (this.#times.length > this.most)
-      throw new Error(`servers have failed ${this.most} times within ${FAILURES_WITHIN_MS / 1_000} s`);
+    this.#times = [...this.#times.filter((at) => now - at < this.withinMs), now];
+    return this.#times.length <= this.most;
+  }
+
+  /** The same, of servers. @throws Error when they are more */
+  count(): void {
+    if (!this.admits())
+      throw new Error(`servers have failed ${this.most} times within ${this.withinMs / 1_000} s`);
   }
 }
 
