@@ -1,21 +1,23 @@
-// All tests, as CI runs them: build, check, then Jest over every package and test/, and the simulator. Its last line is `N passed, N failed`.
+// All tests, as CI runs them: build, check, then Jest over every package and test/, and the simulator. Its last line is `N passed, N failed`,
+// followed by `, N skipped` if any were.
 //
 //   ./drvs test                    everything
 //   ./drvs test -- PATH…           only these test files (nothing else is checked)
 //   --no-check                     without types, lint and the rest of scripts/check.mjs
 //   --json FILE                    Jest's results, too
 import { spawn } from 'node:child_process';
-import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
+import { glob, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { availableParallelism, tmpdir } from 'node:os';
 import { dirname, join, relative } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';
+import { installLine, installRequirements } from './test-setup.mjs';
 
 const root = join(dirname(fileURLToPath(import.meta.url)), '..');
 /** More workers than this only wait for each other's databases. */
 const WORKERS_MAX = 8;
-/** So many files that fail among the others are run once more by themselves; more of them are no accident. */
-const SECOND_LOOKS_MAX = 2;
+/** Behind UTC, as many sites are: code that assumes UTC fails here. TEST_TZ names another zone. */
+process.env.TZ = process.env.TEST_TZ ?? 'America/Argentina/Buenos_Aires';
 /** Of the simulator of the protocols. */
 const SEEDS = 200;
 /**
@@ -23,9 +25,9 @@ const SEEDS = 200;
  * more workers than processors; with twice as many, all of them take longer, and some too long.
  */
 const RUNS = [
-  { name: 'packages', workersPerProcessor: 0.5, pattern: '/(apps|libs)/|/test/(api|sim)/' },
+  { name: 'packages', workersPerProcessor: 0.5, pattern: /^(apps|libs|test\/(api|portal|sim))\// },
   // These start whole DRVMs or clusters.
-  { name: 'whole', workersPerProcessor: 1, pattern: '/test/(conformance|e2e|chaos)/' },
+  { name: 'whole', workersPerProcessor: 1, pattern: /^test\/(chaos|compatibility|conformance|e2e)\// },
 ];
 
 let parsed;
@@ -73,7 +75,11 @@ function sum(results) {
   const broken = results.testResults.filter(
     (file) => file.status === 'failed' && file.assertionResults.length === 0,
   );
-  return { passed: results.numPassedTests, failed: results.numFailedTests + broken.length };
+  return {
+    passed: results.numPassedTests,
+    failed: results.numFailedTests + broken.length,
+    skipped: results.numPendingTests,
+  };
 }
 
 async function jest(name, args, folder) {
@@ -86,7 +92,6 @@ async function jest(name, args, folder) {
       join(root, 'node_modules/jest/bin/jest.js'),
       '--json',
       `--outputFile=${output}`,
-      '--passWithNoTests',
       ...args,
     ],
     // For the workers and the processes that tests start, too.
@@ -105,28 +110,16 @@ async function jest(name, args, folder) {
 }
 
 /**
- * A file that failed while others took the machine's time is run once more by itself, so that the report tells a fault
- * of the code from a test that cannot bear a busy machine. The latter is named loudly: it is a fault too, of the test
- * or of something that it found, and is to be mended (docs/developing.md).
+ * Every file that is named like a test, relative to the root.
+ * @returns {Promise<string[]>}
  */
-async function secondLook(first, folder) {
-  const files = (first.results?.testResults ?? [])
-    .filter(({ status }) => status === 'failed')
-    .map(({ name }) => name);
-  if (files.length === 0 || files.length > SECOND_LOOKS_MAX || interrupted) return first;
-  console.log(`\n${files.length} of the files failed; once more, by themselves:`);
-  // What a test that fails leaves open must not keep the whole from its end.
-  const alone = ['--runInBand', '--forceExit', '--runTestsByPath'];
-  const second = await jest(`${first.name}-again`, [...alone, ...files], folder);
-  if (second.results === null || second.failed > 0) return first;
-  for (const file of files) unsteady.push(relative(root, file));
-  const again = new Map(second.results.testResults.map((result) => [result.name, result]));
-  const testResults = first.results.testResults.map((result) => again.get(result.name) ?? result);
-  const passed = testResults
-    .flatMap(({ assertionResults }) => assertionResults)
-    .filter(({ status }) => status === 'passed').length;
-  return { ...first, passed, failed: 0, results: { ...first.results, testResults } };
-}
+const testFiles = () =>
+  Array.fromAsync(
+    glob('**/*.{test,spec}.{js,jsx,cjs,mjs,ts,tsx,cts,mts}', {
+      cwd: root,
+      exclude: ['**/node_modules', '**/dist'],
+    }),
+  );
 
 /** The protocols in virtual time: it takes all processors, and would take them from the tests. Counts as one test. */
 async function simulate() {
@@ -136,38 +129,54 @@ async function simulate() {
   else failed++;
 }
 
-const unsteady = [];
+const missing = installRequirements();
 const folder = await mkdtemp(join(tmpdir(), 'drvs-test-'));
 let passed = 0;
 let failed = 0;
+let skipped = 0;
 try {
   let isBuilt = true;
   if (paths.length === 0) {
     isBuilt = (await run(process.execPath, ['scripts/build.mjs', '--all'])) === 0;
-    if (!isBuilt) failed++;
     if (isBuilt && !options['no-check'] && !interrupted) {
       if ((await run(process.execPath, ['scripts/check.mjs'])) !== 0) failed++;
     }
   } else isBuilt = (await run(process.execPath, ['scripts/build.mjs', '--quiet'])) === 0;
+  if (!isBuilt) failed++;
   if (isBuilt && !interrupted) {
-    const first = await (paths.length > 0
+    const files = paths.length > 0 ? [] : await testFiles();
+    const groups = await (paths.length > 0
       ? Promise.all([jest('paths', [`--maxWorkers=${workersFor(1)}`, ...paths], folder)])
       : Promise.all(
           RUNS.map(({ name, workersPerProcessor, pattern }) =>
             jest(
               name,
-              [`--maxWorkers=${workersFor(workersPerProcessor)}`, '--testPathPatterns', pattern],
+              [
+                `--maxWorkers=${workersFor(workersPerProcessor)}`,
+                '--runTestsByPath',
+                ...files.filter((file) => pattern.test(file)),
+              ],
               folder,
             ),
           ),
         ));
     if (paths.length === 0) await simulate();
     const all = [];
-    for (const result of first) {
-      const counts = await secondLook(result, folder);
+    for (const counts of groups) {
+      skipped += counts.skipped ?? 0;
       passed += counts.passed;
       failed += counts.failed;
       all.push(...(counts.results?.testResults ?? []));
+    }
+    const ran = new Set(all.map(({ name }) => relative(root, name)));
+    for (const file of files.filter((file) => !interrupted && !ran.has(file))) {
+      console.log(`FAILED ${file}: not run; see RUNS in scripts/test.mjs and testMatch in jest.config.mjs`);
+      failed++;
+    }
+    for (const { name, assertionResults } of all) {
+      for (const { status, fullName } of assertionResults.filter(({ status }) => status !== 'passed')) {
+        console.log(`${status === 'failed' ? 'FAILED' : 'skipped'} ${relative(root, name)}: ${fullName}`);
+      }
     }
     if (options.json) await writeFile(options.json, JSON.stringify(all, null, 2));
   }
@@ -178,8 +187,12 @@ if (interrupted) {
   console.error('interrupted');
   process.exit(130);
 }
-for (const file of unsteady) {
-  console.log(`UNSTEADY ${file}: failed among the others and passed by itself; mend it`);
+if (missing.length > 0) {
+  console.log(`Tests that need ${missing.join(', ')} are skipped. To run them:\n  ${installLine(missing)}`);
+  if (process.env.CI) {
+    console.log('FAILED: in CI no test may be skipped for a missing program');
+    failed += missing.length;
+  }
 }
-console.log(`${passed} passed, ${failed} failed`);
+console.log(`${passed} passed, ${failed} failed${skipped > 0 ? `, ${skipped} skipped` : ''}`);
 process.exit(failed === 0 ? 0 : 1);

@@ -1,6 +1,7 @@
 import { readFile } from 'node:fs/promises';
 import type { AllocationView, DrvmView, NodeDetailView, OperationView, ProcessRow } from '@drvs/contracts';
-import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
+import { afterAll, beforeAll, expect, it } from '@jest/globals';
+import { describeWith } from '../support/requirements.js';
 import { eventually, type Stack, startStack } from '../support/stack.js';
 
 const ENDED = ['succeeded', 'failed', 'cancelled', 'compensated'];
@@ -9,7 +10,7 @@ const ENDED = ['succeeded', 'failed', 'cancelled', 'compensated'];
  * Any process is killed at any instant. Afterwards each operation is done or rolled back, resources are neither lost
  * nor double, and another DRVM (the witness) never noticed.
  */
-describe('kill -9 in the middle of a creation and of a migration', () => {
+describeWith('ps')('kill -9 in the middle of a creation and of a migration', () => {
   let stack: Stack;
   let witness: { pid: number };
   let witnessContainers: Map<string, number>;

@@ -2,15 +2,16 @@ import { mkdtemp, readFile, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
+import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import { type ProcessDrvm, startDrvm } from '../bench/support/drvm.mjs';
 import { cCompiler, compileC } from '../support/c-program.js';
+import { describeWith } from '../support/requirements.js';
 
 /** Of writing and reading, before and after each disturbance. */
 const ROUNDS = 15;
 const compiler = await cCompiler();
 
-(compiler === null ? describe.skip : describe)('what a process has heard of, it reads', () => {
+describeWith('clang')('what a process has heard of, it reads', () => {
   let drvm: ProcessDrvm;
 
   beforeAll(async () => {

@@ -3,6 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, afterEach, beforeAll, describe, expect, test } from '@jest/globals';
 import { cCompiler, compileC } from '../support/c-program.js';
+import { testWith } from '../support/requirements.js';
 import { Drvm, guestPath } from './drvm.js';
 import { assemble, underNode, walker } from './programs.js';
 
@@ -246,12 +247,11 @@ describe('processes of a DRVM over three nodes', () => {
     expect(await drvm.call('process.wait', { pid })).toMatchObject({ exitCode: 0 });
   });
 
-  test.each([
+  testWith('clang').each([
     ['what a shell does', 'processes'],
     ['what clients and servers do, moving in the middle of it', 'sockets'],
   ])('a C program does on every node %s, with dvos.h', async (_what, name) => {
     const compiler = await cCompiler();
-    if (compiler === null) return;
     const folder = await mkdtemp(join(tmpdir(), 'drvs-dvos-'));
     const target = join(folder, `${name}.wasm`);
     await compileC(compiler, join(import.meta.dirname, 'dvos', `${name}.c`), target);

@@ -4,8 +4,8 @@ import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { MigrationMode } from '@drvs/contracts';
-import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
-import { cCompiler } from '../support/c-program.js';
+import { afterAll, beforeAll, expect, test } from '@jest/globals';
+import { describeWith } from '../support/requirements.js';
 import { Drvm } from './drvm.js';
 
 const run = promisify(execFile);
@@ -17,7 +17,7 @@ const NODES = ['node1', 'node2'];
  * peace, and once while each of their processes is moved from node to node all the time, in each of the modes. One
  * of the nodes has several vCPUs.
  */
-describe('programs from elsewhere', () => {
+describeWith('clang', 'debian-sources')('programs from elsewhere', () => {
   let drvm: Drvm | null = null;
   let moves = 0;
   /** Of a program's sources. */
@@ -25,7 +25,6 @@ describe('programs from elsewhere', () => {
     join(FOLDER, 'sources', readdirSync(join(FOLDER, 'sources')).find((each) => each.startsWith(name))!);
 
   beforeAll(async () => {
-    if ((await cCompiler()) === null) return;
     await run(join(import.meta.dirname, 'upstream/build.sh'), [FOLDER]);
     drvm = await Drvm.start({ nodes: NODES.length, lostAfterMs: 30_000 });
     await drvm.limit(1, { cpuMilli: 2000 });
@@ -70,11 +69,7 @@ describe('programs from elsewhere', () => {
     return `${stdout}${stderr}exit ${exit?.exitCode}`;
   }
 
-  const passes = (name: string, check: () => Promise<void>): void =>
-    test(name, async () => {
-      if (drvm === null) return console.warn('no C compiler for wasm32-wasi here: nothing was checked');
-      await check();
-    }, 120_000);
+  const passes = (name: string, check: () => Promise<void>): void => test(name, check, 120_000);
 
   for (const [how, isMoved] of [
     ['in peace', false],

@@ -1,8 +1,9 @@
 import { mkdtemp, readFile, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
+import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import { cCompiler, compileC, moduleOfC } from '../support/c-program.js';
+import { describeWith } from '../support/requirements.js';
 import { Drvm } from './drvm.js';
 
 const SDK = join(import.meta.dirname, '../../libs/dvos/sdk');
@@ -14,14 +15,13 @@ const ROUNDS = { descriptors: 5, paths: 100 };
  * WASI preview 1 to the letter: C programs on the bare system calls, each of which checks a few hundred answers and
  * prints those that are wrong. They run at home, on another node, and while they are moved about.
  */
-describe('the system calls of WASI preview 1', () => {
+describeWith('clang')('the system calls of WASI preview 1', () => {
   let compiler: string | null;
   let folder: string;
   let drvm: Drvm;
 
   beforeAll(async () => {
     compiler = await cCompiler();
-    if (compiler === null) return;
     folder = await mkdtemp(join(tmpdir(), 'drvs-wasi-'));
     drvm = await Drvm.start({ nodes: 2 });
     for (const name of [...PROGRAMS, 'startup']) {
@@ -51,7 +51,6 @@ describe('the system calls of WASI preview 1', () => {
   }
 
   test('a program that opens no files begins with its three streams and nothing else', async () => {
-    if (compiler === null) return console.warn('no C compiler for wasm32-wasi here: nothing was checked');
     await passes(drvm.call('process.start', { program: '/bin/startup', node: 'node2' }));
   }, 60_000);
 
@@ -62,20 +61,17 @@ describe('the system calls of WASI preview 1', () => {
       ['node1', '/run'],
     ] as const) {
       test(`${program}: every answer is right on ${node} in ${path}`, async () => {
-        if (compiler === null) return console.warn('no C compiler for wasm32-wasi here: nothing was checked');
         await passes(start(program, node, path));
       }, 60_000);
     }
 
     test(`${program}: every answer is right after a move before each check`, async () => {
-      if (compiler === null) return console.warn('no C compiler for wasm32-wasi here: nothing was checked');
       const source = join(import.meta.dirname, 'wasi', `${program}.c`);
       await drvm.upload('/bin/restless', await moduleOfC(compiler, ['-DRESTLESS', `-I${SDK}`, source]));
       await passes(start('restless', 'node1', '/tmp'));
     }, 120_000);
 
     test(`${program}: every answer is right while the program is moved about`, async () => {
-      if (compiler === null) return console.warn('no C compiler for wasm32-wasi here: nothing was checked');
       const { pid } = await start(program, 'node1', '/tmp', String(ROUNDS[program]));
       const output = drvm.outputOf(pid);
       let moves = 0;

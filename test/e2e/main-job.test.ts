@@ -6,6 +6,7 @@ import type { DrvmLimitsView, DrvmView, MigrationResult, NodeView, ProcessRow } 
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { cCompiler, compileC } from '../support/c-program.js';
 import { runUnderNodeWasi } from '../support/node-wasi.js';
+import { testWith } from '../support/requirements.js';
 import { eventually, ROOT, type Stack, startStack, words } from '../support/stack.js';
 
 /** About 8 s of computing for a machine like CI's, plain. */
@@ -91,46 +92,46 @@ describe('a cluster of three nodes, as ./drvs up makes it', () => {
     expect(await stack.json('console', 'aula', '--list')).toEqual([]);
   }, 30_000);
 
-  it('runs a C program of somebody else, and the same bytes come out while it is migrated five times', async () => {
-    const compiler = await cCompiler();
-    if (compiler === null) {
-      console.warn('skipped: this machine has no C compiler for WASI (apt install clang wasi-libc)');
-      return;
-    }
-    const program = join(folder, 'survey.wasm');
-    await compileC(compiler, join(ROOT, 'test/e2e/programs/survey.c'), program);
-    const plain = await runUnderNodeWasi(program, [ROUNDS]);
+  testWith('clang')(
+    'runs a C program of somebody else, and the same bytes come out while it is migrated five times',
+    async () => {
+      const compiler = await cCompiler();
+      const program = join(folder, 'survey.wasm');
+      await compileC(compiler, join(ROOT, 'test/e2e/programs/survey.c'), program);
+      const plain = await runUnderNodeWasi(program, [ROUNDS]);
 
-    await stack.json(
-      ...words('drvm create fondo --tenant demo --cpu 1.2 --memory 768Mi --disk 3Gi --nodes 3'),
-    );
-    const run = stack.spawn(['run', 'fondo', program, ROUNDS]);
-    const output = Promise.all([text(run.stdout!), text(run.stderr!)]);
-    const ended = new Promise<number | null>((resolve) => run.on('close', resolve));
-    const { pid } = await eventually('the program runs', async () =>
-      (await processes('fondo')).find((row) => row.state !== 'starting'),
-    );
+      await stack.json(
+        ...words('drvm create fondo --tenant demo --cpu 1.2 --memory 768Mi --disk 3Gi --nodes 3'),
+      );
+      const run = stack.spawn(['run', 'fondo', program, ROUNDS]);
+      const output = Promise.all([text(run.stdout!), text(run.stderr!)]);
+      const ended = new Promise<number | null>((resolve) => run.on('close', resolve));
+      const { pid } = await eventually('the program runs', async () =>
+        (await processes('fondo')).find((row) => row.state !== 'starting'),
+      );
 
-    const moves: MigrationResult[] = [];
-    for (let move = 0; move < 5; move++) {
-      const here = (await processes('fondo')).find((row) => row.pid === pid)?.node;
-      const to = ['node1', 'node2', 'node3'].filter((name) => name !== here)[move % 2]!;
-      moves.push(await stack.json<MigrationResult>('migrate', 'fondo', String(pid), '--to', to));
-    }
-    expect(moves).toHaveLength(5);
-    for (const move of moves) {
-      expect(move.pid).toBe(pid);
-      expect(move.from).not.toBe(move.to);
-      expect(move.bytes).toBeGreaterThan(0);
-      expect(move.pauseMs).toBeGreaterThan(0);
-    }
+      const moves: MigrationResult[] = [];
+      for (let move = 0; move < 5; move++) {
+        const here = (await processes('fondo')).find((row) => row.pid === pid)?.node;
+        const to = ['node1', 'node2', 'node3'].filter((name) => name !== here)[move % 2]!;
+        moves.push(await stack.json<MigrationResult>('migrate', 'fondo', String(pid), '--to', to));
+      }
+      expect(moves).toHaveLength(5);
+      for (const move of moves) {
+        expect(move.pid).toBe(pid);
+        expect(move.from).not.toBe(move.to);
+        expect(move.bytes).toBeGreaterThan(0);
+        expect(move.pauseMs).toBeGreaterThan(0);
+      }
 
-    const [stdout, stderr] = await output;
-    expect(stdout).toBe(plain.stdout.toString());
-    expect(stderr).toBe(plain.stderr.toString());
-    expect(await ended).toBe(plain.code);
-    expect((await stack.drvs('drvm', 'delete', 'fondo', '--yes')).code).toBe(0);
-  }, 400_000);
+      const [stdout, stderr] = await output;
+      expect(stdout).toBe(plain.stdout.toString());
+      expect(stderr).toBe(plain.stderr.toString());
+      expect(await ended).toBe(plain.code);
+      expect((await stack.drvs('drvm', 'delete', 'fondo', '--yes')).code).toBe(0);
+    },
+    400_000,
+  );
 
   it('shows processes of every node in one ps, and kill reaches them anywhere', async () => {
     const started: { pid: number; node: string }[] = [];

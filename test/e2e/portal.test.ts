@@ -2,12 +2,13 @@ import { readdir, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { gzipSync } from 'node:zlib';
 import type { DrvmView, ProcessRow } from '@drvs/contracts';
-import { afterAll, afterEach, beforeAll, describe, expect, it } from '@jest/globals';
+import { afterAll, afterEach, beforeAll, expect, it } from '@jest/globals';
 import type { Browser, Page } from 'playwright-core';
 import { type ProcessSearch, processPage } from '../../apps/api/src/processes/process-page.js';
 import { lighthouse } from '../bench/support/lighthouse.mjs';
 import { axeViolations, keepScreenshot, launchBrowser, signIn } from '../support/browser.js';
 import { startIdentityProvider } from '../support/identity-provider.js';
+import { describeWith } from '../support/requirements.js';
 import { eventually, ROOT, type Stack, startStack } from '../support/stack.js';
 
 /**
@@ -32,7 +33,7 @@ interface Person {
   password: string;
 }
 
-describe('the portal, in a real browser on the real stack', () => {
+describeWith('chromium')('the portal, in a real browser on the real stack', () => {
   let stack: Stack;
   let browser: Browser;
   let supra: Person;

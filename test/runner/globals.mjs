@@ -1,5 +1,7 @@
 // What `import … from '@jest/globals'` gives a test file: Jest's functions, with a limit to how long each test and hook may
 // take. Every file has its own copy of this module, hence its own limit.
+import { isInSkippedBlock } from './skipped-blocks.mjs';
+
 const { describe, expect } = globalThis;
 const SECOND_MS = 1000;
 /** A test waits for what it wants to see: this only ends what hangs, on a machine that does much else, too. */
@@ -22,13 +24,19 @@ function limited(run, ownLimitMs) {
 }
 
 const limitedTest = (define) => (name, run, ms) => define(name, limited(run, ms));
-const limitedHook = (define) => (run, ms) => define(limited(run, ms));
+const limitedHook = (define) => (run, ms) => {
+  if (!isInSkippedBlock()) define(limited(run, ms));
+};
+const currentTest = () => (isInSkippedBlock() ? globalThis.test.skip : globalThis.test);
 
-const test = Object.assign(limitedTest(globalThis.test), {
-  each: (table) => limitedTest(globalThis.test.each(table)),
-  only: limitedTest(globalThis.test.only),
-  skip: globalThis.test.skip,
-});
+const test = Object.assign(
+  limitedTest((name, run) => currentTest()(name, run)),
+  {
+    each: (table) => limitedTest(currentTest().each(table)),
+    only: limitedTest(globalThis.test.only),
+    skip: globalThis.test.skip,
+  },
+);
 const jest = {
   ...globalThis.jest,
   setTimeout(ms) {

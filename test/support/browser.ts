@@ -1,3 +1,4 @@
+import { spawnSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { mkdir } from 'node:fs/promises';
 import { createRequire } from 'node:module';
@@ -5,8 +6,10 @@ import { join } from 'node:path';
 import { type Browser, type BrowserContext, chromium, type Page } from 'playwright-core';
 import { ROOT } from './stack.js';
 
-/** Debian's Chromium, headless; TEST_CHROMIUM names another. */
-const CHROMIUM = process.env.TEST_CHROMIUM ?? '/usr/bin/chromium';
+/** The Chromium on PATH, headless; TEST_CHROMIUM names another. */
+const CHROMIUM =
+  process.env.TEST_CHROMIUM ??
+  spawnSync('/bin/sh', ['-c', 'command -v chromium'], { encoding: 'utf8' }).stdout.trim();
 const AXE = readFileSync(createRequire(import.meta.url).resolve('axe-core/axe.min.js'), 'utf8');
 const ARTIFACTS = join(ROOT, 'test/artifacts');
 

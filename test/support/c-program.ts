@@ -1,9 +1,9 @@
 import { execFile } from 'node:child_process';
-import { existsSync } from 'node:fs';
 import { mkdtemp, readFile, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
+import { isInstalled } from './installed-programs.js';
 
 const run = promisify(execFile);
 const COMPILERS = ['clang-14', 'clang-16', 'clang-19', 'clang'];
@@ -24,7 +24,7 @@ async function findCompiler(): Promise<string | null> {
 
 /** The C compiler that makes WASI modules here, or null: DRVS itself needs none. */
 export async function cCompiler(): Promise<string | null> {
-  return existsSync('/usr/include/wasm32-wasi/stdio.h') ? findCompiler() : null;
+  return isInstalled('clang') ? findCompiler() : null;
 }
 
 /** Compiles as its author would, with no option of ours. */

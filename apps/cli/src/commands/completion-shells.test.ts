@@ -4,6 +4,7 @@ import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
+import { testWith } from '../../../../test/support/requirements.js';
 import { buildCommandLine } from '../testing/command-line.js';
 import { HttpPeer, json } from '../testing/http-peer.js';
 
@@ -33,7 +34,7 @@ afterAll(async () => {
 });
 
 /** @returns the lines that the shell prints, without empty ones; null where it is not installed */
-function shell(name: string, args: string[], script: string): Promise<string[] | null> {
+function shell(name: string, args: string[], script: string): Promise<string[]> {
   const { NODE_OPTIONS: _, ...inherited } = process.env;
   return new Promise((resolve, reject) => {
     execFile(
@@ -53,8 +54,7 @@ function shell(name: string, args: string[], script: string): Promise<string[] |
         timeout: TIMEOUT_MS,
       },
       (error, stdout, stderr) => {
-        if ((error as NodeJS.ErrnoException | null)?.code === 'ENOENT') resolve(null);
-        else if (error) reject(new Error(`${error.message}\n${stdout}\n${stderr}`));
+        if (error) reject(new Error(`${error.message}\n${stdout}\n${stderr}`));
         else resolve(stdout.split('\n').filter((line) => line !== ''));
       },
     );
@@ -62,7 +62,7 @@ function shell(name: string, args: string[], script: string): Promise<string[] |
 }
 
 /** What each shell says may stand at the end of the line. */
-const SHELLS: Record<string, (line: string) => Promise<string[] | null>> = {
+const SHELLS: Record<string, (line: string) => Promise<string[]>> = {
   bash: (line) =>
     shell(
       'bash',
@@ -84,16 +84,15 @@ const SHELLS: Record<string, (line: string) => Promise<string[] | null>> = {
 };
 
 describe.each(Object.keys(SHELLS))('%s', (name) => {
-  const complete = async (line: string): Promise<string[] | null> => {
+  const complete = async (line: string): Promise<string[]> => {
     const found = await SHELLS[name]!(line);
-    return found?.map((each) => each.split('\t')[0] ?? '').sort() ?? null;
+    return found.map((each) => each.split('\t')[0] ?? '').sort();
   };
 
-  test(
+  (name === 'bash' ? test : testWith(name))(
     'completes commands, options, choices and names of what there is',
     async () => {
       const found = await complete('drvs node sh');
-      if (found === null) return; // Not installed here.
       expect(found).toEqual(['show']);
       expect(await complete('drvs node show ')).toEqual(['node1', 'node2']);
       expect(await complete('drvs kill aula ')).toEqual(['12', '7']);
