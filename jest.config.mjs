@@ -3,6 +3,6 @@ export default {
   runner: 'jest-light-runner/child-process',
   setupFiles: ['<rootDir>/test/runner/setup.mjs'],
   testMatch: ['<rootDir>/{apps,libs}/**/src/**/*.test.ts', '<rootDir>/test/**/*.test.ts'],
-  modulePathIgnorePatterns: ['/dist/', '/.next/'],
+  modulePathIgnorePatterns: ['/dist/', '/.next/', '<rootDir>/.cache/'],
   transform: {},
 };

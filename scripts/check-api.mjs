@@ -1,7 +1,7 @@
 // Does the API still keep what the last release promised? Compares apps/api/openapi.json and apps/api/schema.graphql with
-// the documents of that release in docs/api/baseline. What breaks is refused unless the version says so.
+// the documents of that release in docs/api/baseline. Any break fails.
 //
-//   node scripts/check-api.mjs             compare; exit 1 and a list where something broke without a new version
+//   node scripts/check-api.mjs             compare; exit 1 and a list where something broke
 //   node scripts/check-api.mjs --release   these documents are the release's: keep them as the new baseline
 import { copyFile, readFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
@@ -23,7 +23,6 @@ if (process.argv[2] === '--release') {
 
 const before = JSON.parse(await read(baseline('openapi.json')));
 const after = JSON.parse(await read(published('openapi.json')));
-const { version } = JSON.parse(await read(join(root, 'apps/api/package.json')));
 const broken = [
   ...breakingChanges(before, after).map((text) => `REST     ${text}`),
   ...findBreakingChanges(
@@ -33,24 +32,8 @@ const broken = [
 ];
 const released = before.info.version;
 if (broken.length === 0) process.exit(0);
-if (mayBreak(released, version)) {
-  console.error(
-    `${version} breaks what ${released} promised, as its version says:\n  ${broken.join('\n  ')}`,
-  );
-  process.exit(0);
-}
 console.error(
   `The API breaks what version ${released} promised (docs/api/baseline):\n\n  ${broken.join('\n  ')}\n\n` +
-    'Programs and scripts of users count on it. Keep what there was and add beside it. If it has to break, say so: ' +
-    `raise the version in apps/api/package.json (now ${version}) to the next ${released.startsWith('0.') ? 'minor' : 'major'} ` +
-    'one, tell in CHANGELOG.md what changes for users, print the documents again (`npm run reference`), and with the ' +
-    'release keep them as the new baseline: `node scripts/check-api.mjs --release`.',
+    'Programs and scripts of users count on it. Keep what there was and add beside it.',
 );
 process.exit(1);
-
-/** Before 1.0 a new minor version may break, from then on a new major one (semver.org, 4 and 8). */
-function mayBreak(from, to) {
-  const [major, minor] = from.split('.').map(Number);
-  const [newMajor, newMinor] = to.split('.').map(Number);
-  return newMajor > major || (major === 0 && newMajor === 0 && newMinor > minor);
-}

@@ -46,6 +46,6 @@ export function installLine(names) {
     ...(packages.length > 0 ? [`sudo apt-get install ${packages.join(' ')}`] : []),
     ...names
       .filter((name) => !REQUIREMENTS[name].debian)
-      .map((name) => `micromamba ${condaArguments(name).join(' ')}`),
+      .map((name) => REQUIREMENTS[name].command ?? `micromamba ${condaArguments(name).join(' ')}`),
   ].join(' && ');
 }

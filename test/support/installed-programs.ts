@@ -3,8 +3,7 @@ import { spawnSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { delimiter, join } from 'node:path';
 
-export const REQUIREMENTS: Record<string, { check: string; debian?: string[]; conda?: string[] }> =
-  JSON.parse(readFileSync(join(import.meta.dirname, 'requirements.json'), 'utf8'));
+export const REQUIREMENTS = JSON.parse(readFileSync(join(import.meta.dirname, 'requirements.json'), 'utf8'));
 
 /** The conda environment that holds a fetched requirement. */
 export const environmentOf = (name: string): string =>

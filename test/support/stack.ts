@@ -7,7 +7,6 @@ import { freePort } from './ports.js';
 
 /** The whole of DRVS as `./drvs up` starts it, on a port and in a data folder of its own, driven as a user would. */
 export const ROOT = join(dirname(fileURLToPath(import.meta.url)), '../..');
-const DRVS = join(ROOT, 'drvs');
 const UP_TIMEOUT_MS = 240_000;
 
 export interface CommandResult {
@@ -49,6 +48,8 @@ export interface Stack {
     token?: string,
   ): Promise<{ data: T | null; errors?: { message: string; extensions?: { code?: string } }[] }>;
   parts(): Promise<StatusPart[]>;
+  /** Later commands are those of another checkout, as after an upgrade. */
+  switchTo(checkout: string): void;
   stop(): Promise<void>;
 }
 
@@ -69,7 +70,11 @@ function collect(child: ChildProcess, input?: string): Promise<CommandResult> {
 }
 
 /** @param args more for `./drvs up`, for instance `--no-demo` */
-export async function startStack(...args: string[]): Promise<Stack> {
+export const startStack = (...args: string[]): Promise<Stack> => startStackFrom(ROOT, args);
+
+/** A stack of the version of DRVS that is in `checkout`. */
+export async function startStackFrom(checkout: string, args: string[]): Promise<Stack> {
+  let command = join(checkout, 'drvs');
   const folder = await mkdtemp(join(tmpdir(), 'drvs-stack-'));
   const data = join(folder, 'data');
   const port = await freePort();
@@ -83,7 +88,7 @@ export async function startStack(...args: string[]): Promise<Stack> {
     if (!process.env[`TEST_STACK_${name}`]) delete environment[name];
   }
   const start = (words: string[], env: Record<string, string> = {}): ChildProcess =>
-    spawn(DRVS, words, { cwd: folder, env: { ...environment, ...env }, stdio: ['pipe', 'pipe', 'pipe'] });
+    spawn(command, words, { cwd: folder, env: { ...environment, ...env }, stdio: ['pipe', 'pipe', 'pipe'] });
   const drvs = (...words: string[]) => collect(start(words));
   const down = async () => {
     await collect(start(['down', '--data', data, '--purge', '--yes']));
@@ -160,6 +165,9 @@ export async function startStack(...args: string[]): Promise<Stack> {
     async parts() {
       const { stdout } = await drvs('status', '--data', data, '--json');
       return (JSON.parse(stdout) as { parts: StatusPart[] }).parts;
+    },
+    switchTo(other) {
+      command = join(other, 'drvs');
     },
     stop: down,
   };

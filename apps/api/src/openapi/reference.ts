@@ -57,7 +57,7 @@ function indexPage(
     '- The description of REST: [openapi.json](../../apps/api/openapi.json), served at `/api/v1/openapi.json`\n' +
       '- The schema of GraphQL: [schema.graphql](../../apps/api/schema.graphql), by type in [graphql.md](graphql.md)\n' +
       '- [Errors](errors.md), the same for both\n' +
-      '- What the last release promised: [baseline](baseline); CI refuses what breaks it without a new version',
+      '- What the last release promised: [baseline](baseline); CI refuses what breaks it',
     '## Routes of REST',
     table(['route', 'what it does'], rows),
   );
