@@ -27,6 +27,8 @@ const SETTINGS = {
   synchronous_commit: 'off',
   max_connections: '200',
   shared_buffers: '32MB',
+  // Not UTC, not a whole number of hours, and with daylight saving time.
+  timezone: 'America/St_Johns',
 };
 /** A PostgreSQL server of this test file's own, or the one that TEST_DATABASE_URL names. */
 export interface TestPostgres {

@@ -9,6 +9,7 @@ import { ActorStatements, ANSWER_WITHIN_MS, type Statement } from './actor-state
 import { Gathered } from './gathered.js';
 import { type Moment, SNAPSHOT_COLUMN } from './moment.js';
 import { CONNECTION_WAIT_MS, openPool } from './pool.js';
+import { BIND_ACTOR, requireBound } from './row-security.js';
 import { isRetryable } from './sql-state.js';
 
 export type Transaction = Prisma.TransactionClient;
@@ -72,15 +73,14 @@ export class Database implements OnApplicationShutdown {
       max: SYSTEM_CHANGES_MAX,
       application_name: 'drvs-changes',
       // Whoever changes something waits for the disk after the commit, with others.
-      options: '-c synchronous_commit=off',
+      session: { synchronous_commit: 'off' },
     });
     this.#flusher = openPool({ connectionString, max: 1, application_name: 'drvs-flush' });
   }
 
   as<T>(actor: Actor, work: (tx: Transaction) => Promise<T>): Promise<T> {
     return this.#transaction(async (tx) => {
-      await tx.$executeRaw`SELECT set_config('role', 'drvs_app', true), set_config('app.role', ${actor.role}, true),
-        set_config('app.tenant', ${actor.tenantId ?? ''}, true)`;
+      requireBound(await tx.$queryRawUnsafe(BIND_ACTOR, actor.role, actor.tenantId ?? '', true));
       return work(tx);
     });
   }

@@ -4,6 +4,8 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { DrvsError } from '@drvs/contracts';
 import pg from 'pg';
+import { requireSessionPooling } from './pooler-check.js';
+import { configureSession } from './session-settings.js';
 
 /** Both apps/api/src/database and apps/api/dist/database are four folders below the root. */
 const MIGRATIONS_FOLDER = fileURLToPath(new URL('../../../../prisma/migrations', import.meta.url));
@@ -37,6 +39,7 @@ async function migrationsIn(folder: string): Promise<{ name: string; sql: string
 export async function migrate(databaseUrl: string, folder = MIGRATIONS_FOLDER): Promise<string[]> {
   const wanted = await migrationsIn(folder);
   const client = new pg.Client({ connectionString: databaseUrl, connectionTimeoutMillis: 10_000 });
+  client.on('error', () => undefined);
   await client.connect().catch((cause: unknown) => {
     const { message, code } = cause as { message: string; code?: string };
     const { host, pathname } = new URL(databaseUrl);
@@ -56,6 +59,8 @@ export async function migrate(databaseUrl: string, folder = MIGRATIONS_FOLDER): 
         hint: 'DRVS needs PostgreSQL 15 or newer: name such a server in DATABASE_URL.',
       });
     }
+    await requireSessionPooling(client, databaseUrl);
+    await configureSession(client, { statement_timeout: '0', lock_timeout: '0' });
     await client.query('SELECT pg_advisory_lock($1)', [MIGRATION_LOCK]);
     await client.query(`CREATE TABLE IF NOT EXISTS "_prisma_migrations" (
       "id" VARCHAR(36) PRIMARY KEY NOT NULL, "checksum" VARCHAR(64) NOT NULL, "finished_at" TIMESTAMPTZ,
@@ -71,6 +76,8 @@ export async function migrate(databaseUrl: string, folder = MIGRATIONS_FOLDER): 
       await apply(client, migration);
       done.push(migration.name);
     }
+    // A pooler may keep the session, and its locks, after we disconnect.
+    await client.query('SELECT pg_advisory_unlock($1)', [MIGRATION_LOCK]);
     return done;
   } finally {
     await client.end();

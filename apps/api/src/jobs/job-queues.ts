@@ -1,7 +1,6 @@
-import { type BackendFactory, createPostgresBackend, type Job, Queue, Worker } from 'bullmq';
+import { type BackendFactory, type Job, Queue, Worker } from 'bullmq';
 import { Redis } from 'ioredis';
-import type pg from 'pg';
-import { openPool } from '../database/pool.js';
+import { openPostgresJobs } from './postgres-jobs.js';
 
 /**
  * BullMQ on the backend that the installation has: Redis through ioredis when REDIS_URL is given, else PostgreSQL
@@ -21,15 +20,17 @@ export const LOCK_MS = 8_000;
 const STALLED_CHECK_MS = 3_000;
 /** A job is taken up again as often as it must: operations have deadlines of their own. */
 const MAX_TIMES_STALLED = 1_000;
-/**
- * PostgreSQL connections at most. Each worker keeps one for LISTEN (one worker for operations, one per connected
- * node), the rest serve short queries; a larger cluster should give REDIS_URL.
- */
-const MAX_POSTGRES_CONNECTIONS = 60;
 /** Ended jobs are kept this long (seconds) and this many at most, for whoever waits for their outcome. */
 const KEEP_ENDED = { age: 600, count: 2_000 };
 
-type Connection = BorrowedPool | Redis;
+/** The connections that all queues and workers of this process share. */
+interface Connections {
+  /** Without it, BullMQ uses Redis. */
+  factory?: BackendFactory;
+  queue?: Redis;
+  worker?: Redis;
+  close(): Promise<void>;
+}
 
 export interface WorkerShape {
   concurrency: number;
@@ -43,72 +44,22 @@ export class JobQueues {
 
   private constructor(
     readonly kind: 'postgresql' | 'redis',
-    private readonly connect: (use: 'queue' | 'worker') => Connection,
-    private readonly disconnect: () => Promise<void>,
+    private readonly connections: Connections,
     private readonly onError: (error: Error) => void,
   ) {}
 
   /** Makes or updates what the backend needs in the database. */
   static async open(backend: JobBackend, onError: (error: Error) => void): Promise<JobQueues> {
     return backend.redisUrl === null
-      ? JobQueues.#onPostgres(backend.databaseUrl, onError)
-      : JobQueues.#onRedis(backend.redisUrl, onError);
-  }
-
-  static async #onPostgres(connectionString: string, onError: (error: Error) => void): Promise<JobQueues> {
-    const migrator = new Queue(
-      'operations',
-      { connection: { connectionString, migrate: true, max: 1 } },
-      createPostgresBackend,
-    );
-    migrator.on('error', onError);
-    await migrator.waitUntilReady();
-    await migrator.close();
-    const pool = openPool(
-      {
-        connectionString,
-        max: MAX_POSTGRES_CONNECTIONS,
-        keepAlive: true,
-        // Jobs that a breakdown of the server takes with it are added again: nobody need wait for the disk.
-        options: '-c search_path=bullmq -c synchronous_commit=off',
-        application_name: 'drvs-jobs',
-      },
-      onError,
-    );
-    return new JobQueues(
-      'postgresql',
-      () => borrowed(pool),
-      () => pool.end(),
-      onError,
-    );
-  }
-
-  static async #onRedis(url: string, onError: (error: Error) => void): Promise<JobQueues> {
-    const connections: Redis[] = [];
-    const connect = (use: 'queue' | 'worker') => {
-      // BullMQ's workers wait for Redis without end; a queue that somebody waits for should rather fail.
-      const redis = new Redis(url, { maxRetriesPerRequest: use === 'worker' ? null : 3 });
-      redis.on('error', onError);
-      connections.push(redis);
-      return redis;
-    };
-    const shared = connect('queue');
-    await shared.ping();
-    return new JobQueues(
-      'redis',
-      (use) => (use === 'queue' ? shared : connect(use)),
-      async () => {
-        for (const redis of connections) redis.disconnect();
-      },
-      onError,
-    );
+      ? new JobQueues('postgresql', await openPostgresJobs(backend.databaseUrl, onError), onError)
+      : new JobQueues('redis', await openRedis(backend.redisUrl, onError), onError);
   }
 
   queue(name: string): Queue {
     const known = this.#queues.get(name);
     if (known) return known;
-    const options = { connection: this.connect('queue') };
-    const queue = this.#construct((factory) => new Queue(name, options as never, factory as never));
+    const options = { connection: this.connections.queue ?? {} };
+    const queue = new Queue(name, options as never, this.connections.factory as never);
     queue.on('error', this.onError);
     this.#queues.set(name, queue);
     return queue;
@@ -117,7 +68,7 @@ export class JobQueues {
   worker(name: string, processor: (job: Job) => Promise<unknown>, shape: WorkerShape): Worker {
     const keep = shape.removeWhenEnded ? { count: 0 } : KEEP_ENDED;
     const options = {
-      connection: this.connect('worker'),
+      connection: this.connections.worker ?? {},
       concurrency: shape.concurrency,
       lockDuration: LOCK_MS,
       stalledInterval: STALLED_CHECK_MS,
@@ -125,9 +76,7 @@ export class JobQueues {
       removeOnComplete: keep,
       removeOnFail: keep,
     };
-    const worker = this.#construct(
-      (factory) => new Worker(name, processor, options as never, factory as never),
-    );
+    const worker = new Worker(name, processor, options as never, this.connections.factory as never);
     worker.on('error', this.onError);
     this.#workers.add(worker);
     return worker;
@@ -143,28 +92,24 @@ export class JobQueues {
     await Promise.all([...this.#workers].map((worker) => this.closeWorker(worker)));
     await Promise.all([...this.#queues.values()].map((queue) => queue.close()));
     this.#queues.clear();
-    await this.disconnect();
-  }
-
-  #construct<T>(make: (factory: BackendFactory | undefined) => T): T {
-    return make(
-      this.kind === 'postgresql' ? (createPostgresBackend as unknown as BackendFactory) : undefined,
-    );
+    await this.connections.close();
   }
 }
 
-type BorrowedPool = Pick<pg.Pool, 'connect' | 'query' | 'end' | 'options'> & { on(): void };
-
-/**
- * The pool as one worker sees it. BullMQ listens to the errors of its pool and never stops listening: with workers
- * that come and go with their agents, a shared pool would gather listeners without end.
- */
-function borrowed(pool: pg.Pool): BorrowedPool {
-  return {
-    connect: pool.connect.bind(pool),
-    query: pool.query.bind(pool),
-    options: pool.options,
-    end: async () => undefined,
-    on: () => undefined,
+/** Each worker also opens a blocking connection of its own, which BullMQ closes with the worker. */
+async function openRedis(url: string, onError: (error: Error) => void): Promise<Connections> {
+  // BullMQ's workers wait for Redis without end; a queue that somebody waits for should rather fail.
+  const queue = new Redis(url, { maxRetriesPerRequest: 3 }).on('error', onError);
+  const worker = new Redis(url, { maxRetriesPerRequest: null }).on('error', onError);
+  const close = async (): Promise<void> => {
+    queue.disconnect();
+    worker.disconnect();
   };
+  try {
+    await Promise.all([queue.ping(), worker.ping()]);
+  } catch (error) {
+    await close();
+    throw error;
+  }
+  return { queue, worker, close };
 }

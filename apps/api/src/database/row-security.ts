@@ -1,0 +1,15 @@
+import { DrvsError } from '@drvs/contracts';
+
+/** Takes on an actor's role ($1) and tenant ($2) for the transaction or the session ($3), then asks if that binds us. */
+export const BIND_ACTOR = `WITH actor AS MATERIALIZED (
+    SELECT set_config('role', 'drvs_app', $3), set_config('app.role', $1, $3), set_config('app.tenant', $2, $3)
+  )
+  SELECT row_security_active('drvm') AS "isBound" FROM actor`;
+
+/** @throws DrvsError Internal unless the result of BIND_ACTOR says that row-level security applies */
+export function requireBound(rows: readonly { isBound: boolean }[]): void {
+  if (rows[0]?.isBound) return;
+  throw new DrvsError('Internal', 'row-level security does not apply to the database role drvs_app', {
+    hint: 'As a PostgreSQL superuser: ALTER ROLE drvs_app NOSUPERUSER NOBYPASSRLS; it must not own the tables either. Then restart the API.',
+  });
+}
