@@ -1,3 +1,4 @@
+import { validateInput } from './http/valid-input.js';
 import 'reflect-metadata';
 import cookie from '@fastify/cookie';
 import { NestFactory } from '@nestjs/core';
@@ -57,6 +58,7 @@ export async function createApp(config: Config): Promise<NestFastifyApplication>
   acceptDeadlines(fastify);
   sendSecurityHeaders(fastify);
   sendETags(fastify);
+  validateInput(fastify);
   await fastify.register(cookie);
   fastify.setErrorHandler((error, _request, reply) => {
     sendProblem(reply, error, (message, cause) => logger.error(message, cause, 'Problem'));

@@ -1,11 +1,12 @@
-import type { Page } from '@drvs/contracts';
-import { Injectable } from '@nestjs/common';
+import { DrvsError, type Page } from '@drvs/contracts';
+import { Injectable, Logger } from '@nestjs/common';
 import { z } from 'zod';
 import { type Actor, actorLabel } from '../auth/actor.js';
 import { requirePermission } from '../auth/permissions.js';
 import { Database, type Transaction } from '../database/database.js';
 import type { AuditEntry, Prisma } from '../gen/client.js';
 import { decodeCursor, type PageQuery, pageOf } from '../http/paging.js';
+import { auditDetails, storableText } from './audit-details.js';
 
 export interface AuditView {
   id: string;
@@ -27,11 +28,15 @@ export interface AuditVerification {
   firstBroken: string | null;
 }
 
+const MAX_OBJECT_LENGTH = 512;
+const APPEND = { name: 'audit-append', text: 'SELECT audit_append($1, $2, $3, $4::uuid, $5::jsonb)' };
 const DIGITS = z.string().regex(/^\d{1,18}$/);
 
 /** Who did what: a chain of hashes made by the database itself. */
 @Injectable()
 export class AuditService {
+  readonly #logger = new Logger('Audit');
+
   constructor(private readonly database: Database) {}
 
   /**
@@ -46,8 +51,46 @@ export class AuditService {
     tenantId: string | null,
     details: Prisma.InputJsonObject,
   ): Promise<void> {
-    await tx.$queryRaw`SELECT audit_append(${actorLabel(actor)}, ${action}, ${object}, ${tenantId}::uuid,
-      ${JSON.stringify(details)}::jsonb)`;
+    await tx.$queryRawUnsafe(APPEND.text, ...valuesOf(actor, action, object, tenantId, details));
+  }
+
+  /** Adds an entry by itself. It is on disk when this resolves. */
+  async record(
+    actor: Actor,
+    action: string,
+    object: string,
+    tenantId: string | null,
+    details: Prisma.InputJsonObject,
+  ): Promise<void> {
+    await this.database.systemChange(APPEND, valuesOf(actor, action, object, tenantId, details));
+  }
+
+  /**
+   * Audits an action outside the database, which no transaction can roll back. `ACTION.requested` is on disk before
+   * `act` runs; `ACTION` or `ACTION.failed` follows.
+   * @param outcome what the result adds to the details
+   */
+  async around<T>(
+    actor: Actor,
+    action: string,
+    object: string,
+    tenantId: string | null,
+    details: Prisma.InputJsonObject,
+    act: () => Promise<T>,
+    outcome: (result: T) => Prisma.InputJsonObject = () => ({}),
+  ): Promise<T> {
+    await this.record(actor, `${action}.requested`, object, tenantId, details);
+    // The caller must learn what really happened, or it would repeat an action that succeeded.
+    const conclude = (name: string, more: Prisma.InputJsonObject): Promise<void> =>
+      this.record(actor, name, object, tenantId, { ...details, ...more }).catch((error: unknown) =>
+        this.#logger.error(`${name} of ${object} was not recorded: ${DrvsError.from(error).message}`),
+      );
+    const result = await act().catch(async (error: unknown) => {
+      await conclude(`${action}.failed`, { error: DrvsError.from(error).code });
+      throw error;
+    });
+    await conclude(action, outcome(result));
+    return result;
   }
 
   /** The newest first. */
@@ -89,6 +132,17 @@ export class AuditService {
       firstBroken: broken === null ? null : String(broken),
     };
   }
+}
+
+function valuesOf(
+  actor: Actor,
+  action: string,
+  object: string,
+  tenantId: string | null,
+  details: Prisma.InputJsonObject,
+): unknown[] {
+  const stored = JSON.stringify(auditDetails(actor, details));
+  return [actorLabel(actor), action, storableText(object, MAX_OBJECT_LENGTH), tenantId, stored];
 }
 
 function viewOf(row: AuditEntry): AuditView {

@@ -6,6 +6,10 @@ export interface Actor {
   readonly userId: string | null;
   readonly tokenId: string | null;
   readonly name: string;
+  /** Of a token: the name of the user who owns it. */
+  readonly owner?: string | null;
+  /** Of a session: the user's generation when the request was authenticated. */
+  readonly userGeneration?: number;
   readonly role: Role;
   /** Null: the whole cluster. */
   readonly tenantId: string | null;

@@ -2,7 +2,8 @@ import { type CanActivate, type ExecutionContext, Injectable } from '@nestjs/com
 import { Reflector } from '@nestjs/core';
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import { RateLimits } from '../rate-limits/rate-limits.js';
-import { type Authenticated, AuthService, CSRF_HEADER, SESSION_COOKIE } from './auth.service.js';
+import { AuthService, CSRF_HEADER, SESSION_COOKIE } from './auth.service.js';
+import { CredentialWatch } from './credential-watch.js';
 import { notSignedIn, READS } from './current-actor.js';
 import { IS_PUBLIC } from './public.js';
 
@@ -13,6 +14,7 @@ export class AuthGuard implements CanActivate {
     private readonly auth: AuthService,
     private readonly reflector: Reflector,
     private readonly limits: RateLimits,
+    private readonly credentials: CredentialWatch,
   ) {}
 
   /** @throws DrvsError NotAuthenticated, NotAllowed without a session's CSRF token, TooManyRequests */
@@ -25,29 +27,26 @@ export class AuthGuard implements CanActivate {
   }
 
   async #admit(request: FastifyRequest, reply: FastifyReply): Promise<true> {
-    const { actor } = await authenticateRequest(this.auth, request);
-    const charged = this.limits.charge(actor, reply);
+    const { authorization, [CSRF_HEADER]: csrf } = request.headers;
+    const credentials = { authorization, sessionCookie: request.cookies?.[SESSION_COOKIE] };
+    const authenticated = await this.auth.authenticate(credentials);
+    if (!authenticated) throw notSignedIn();
+    request.authenticated = authenticated;
+    request.actor = authenticated.actor;
+    if (!READS.has(request.method))
+      this.auth.requireCsrf(authenticated, Array.isArray(csrf) ? csrf[0] : csrf);
+    const charged = this.limits.charge(authenticated.actor, reply);
     if (charged) await charged;
+    if (!reply.raw.destroyed) {
+      const unwatch = this.credentials.watch(credentials, authenticated, () => endStream(request, reply));
+      reply.raw.on('close', unwatch);
+    }
     return true;
   }
 }
 
-/** Sets `request.actor`. @throws DrvsError NotAuthenticated, or NotAllowed without a session's CSRF token. */
-export async function authenticateRequest(
-  auth: AuthService,
-  request: FastifyRequest,
-): Promise<Authenticated> {
-  const { authorization } = request.headers;
-  const authenticated = await auth.authenticate({
-    authorization,
-    sessionCookie: request.cookies?.[SESSION_COOKIE],
-  });
-  if (!authenticated) throw notSignedIn();
-  request.authenticated = authenticated;
-  request.actor = authenticated.actor;
-  if (!READS.has(request.method)) {
-    const header = request.headers[CSRF_HEADER];
-    auth.requireCsrf(authenticated, Array.isArray(header) ? header[0] : header);
-  }
-  return authenticated;
+/** A change that has arrived whole still gets its response: it may be the very one that revoked the credential. */
+function endStream(request: FastifyRequest, reply: FastifyReply): void {
+  if (request.onRevoked) request.onRevoked();
+  else if (READS.has(request.method) || !request.raw.complete || reply.raw.headersSent) reply.raw.destroy();
 }

@@ -3,6 +3,7 @@ import { APP_GUARD } from '@nestjs/core';
 import { AuthController } from './auth.controller.js';
 import { AuthGuard } from './auth.guard.js';
 import { AuthService, LOGIN_THROTTLE } from './auth.service.js';
+import { CredentialWatch } from './credential-watch.js';
 import { LoginThrottle } from './login-throttle.js';
 
 @Global()
@@ -10,9 +11,10 @@ import { LoginThrottle } from './login-throttle.js';
   controllers: [AuthController],
   providers: [
     AuthService,
+    CredentialWatch,
     { provide: LOGIN_THROTTLE, useFactory: () => new LoginThrottle() },
     { provide: APP_GUARD, useClass: AuthGuard },
   ],
-  exports: [AuthService],
+  exports: [AuthService, CredentialWatch],
 })
 export class AuthModule {}

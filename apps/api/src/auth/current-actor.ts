@@ -9,6 +9,8 @@ declare module 'fastify' {
     /** Set by the guard (REST) or by whoever calls AuthService.authenticate. */
     actor?: Actor;
     authenticated?: Authenticated;
+    /** Ends the response when its credential is revoked. Without it the connection is cut. */
+    onRevoked?: () => void;
   }
 }
 

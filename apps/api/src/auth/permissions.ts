@@ -51,13 +51,16 @@ const PERMISSIONS = {
 export type Permission = keyof typeof PERMISSIONS;
 
 export function mayDo(actor: Actor, permission: Permission): boolean {
-  return (PERMISSIONS[permission] as readonly Role[]).includes(actor.role);
+  const roles: readonly Role[] = PERMISSIONS[permission];
+  // What a department's administrator may not do concerns the whole cluster, so its auditor may not either.
+  return roles.includes(actor.role) && (seesWholeCluster(actor) || roles.includes('tenant-admin'));
 }
 
 /** @throws DrvsError NotAllowed. What belongs to another tenant is not judged here: it is not found. */
 export function requirePermission(actor: Actor, permission: Permission): void {
   if (mayDo(actor, permission)) return;
-  throw new DrvsError('NotAllowed', `the role ${actor.role} does not include ${permission}`, {
+  const scope = actor.role === 'auditor' && !seesWholeCluster(actor) ? ' of a department' : '';
+  throw new DrvsError('NotAllowed', `the role ${actor.role}${scope} does not include ${permission}`, {
     hint: `Ask ${actor.tenantId === null ? 'a supra-administrator' : 'the administrator of your department'}.`,
     details: { permission, role: actor.role },
   });

@@ -1,7 +1,8 @@
 import { ConsoleFirst, ConsoleSize, DrvsError } from '@drvs/contracts';
 import type { WebSocket } from 'ws';
 import type { DrvmRow } from '../drvms/drvm-view.js';
-import { toProblem } from '../http/problem.filter.js';
+import { toDrvsError, toProblem } from '../http/problem.filter.js';
+import { parseJsonMessage } from '../http/valid-input.js';
 import type { HomeService } from '../processes/home.service.js';
 
 /** What is typed and not taken yet; the WebSocket is not read while there is more. */
@@ -37,11 +38,12 @@ export class ConsoleSession {
       this.#isAlive = true;
     });
     socket.on('message', (data: Buffer, isBinary: boolean) => {
+      if (this.#stop.signal.aborted) return;
       try {
         if (isBinary) this.#type(data);
         else this.#control(data.toString('utf8'));
       } catch (error) {
-        this.end(DrvsError.from(error), POLICY_VIOLATION);
+        this.end(toDrvsError(error), POLICY_VIOLATION);
       }
     });
     socket.on('error', () => socket.terminate());
@@ -54,6 +56,8 @@ export class ConsoleSession {
   /** Says why, and closes. */
   end(error: DrvsError, code = INTERNAL_ERROR): void {
     if (this.#stop.signal.aborted) return;
+    // At once: a client that ignores the close frame could otherwise go on typing.
+    this.#stop.abort();
     this.#say({ problem: toProblem(error) });
     this.socket.close(code, error.code);
   }
@@ -69,7 +73,7 @@ export class ConsoleSession {
   }
 
   #control(text: string): void {
-    const message: unknown = JSON.parse(text);
+    const message = parseJsonMessage(text);
     if (this.#isAttached) {
       const params = { console: this.console, ...ConsoleSize.parse(message) };
       this.home.call(this.drvm, 'console.resize', params).catch((error) => this.end(DrvsError.from(error)));

@@ -8,7 +8,8 @@ import { WebSocketServer } from 'ws';
 import { AgentsService } from '../agents/agents.service.js';
 import { refuseUpgrade } from '../agents/upgrade-router.js';
 import { AuthService, type Credentials, SESSION_COOKIE } from '../auth/auth.service.js';
-import { mayDo } from '../auth/permissions.js';
+import { CredentialWatch, SESSION_ENDED_CODE } from '../auth/credential-watch.js';
+import { requireOneself } from '../auth/current-actor.js';
 import { isOwnOrigin } from '../http/own-origin.js';
 import { toProblem } from '../http/problem.filter.js';
 import { HomeService } from '../processes/home.service.js';
@@ -17,10 +18,6 @@ import { ConsolesService } from './consoles.service.js';
 
 const CONSOLE_PATH = '/api/v1/console';
 const MESSAGE_BYTES_MOST = 1024 * 1024;
-/** The rights of who is attached are looked at again this often. */
-const RECHECK_MS = 5_000;
-/** The WebSocket closes with this code when they are gone. */
-const SESSION_ENDED_CODE = 4401;
 
 /** The WebSockets of consoles: each needs the credentials of its user and a ticket, and comes from no other origin. */
 @Injectable()
@@ -37,6 +34,7 @@ export class ConsoleSockets implements OnModuleInit, BeforeApplicationShutdown {
     private readonly auth: AuthService,
     private readonly home: HomeService,
     private readonly consoles: ConsolesService,
+    private readonly credentials: CredentialWatch,
   ) {}
 
   onModuleInit(): void {
@@ -64,24 +62,16 @@ export class ConsoleSockets implements OnModuleInit, BeforeApplicationShutdown {
     const credentials = this.#credentialsOf(request);
     const authenticated = await this.auth.authenticate(credentials);
     if (authenticated === null) throw new DrvsError('NotAuthenticated', 'you are not signed in');
+    requireOneself(authenticated);
     const ticket = new URL(request.url ?? '', 'http://localhost').searchParams.get('ticket') ?? '';
     const { drvm, console } = await this.consoles.admit(authenticated.actor, ticket);
     this.#server.handleUpgrade(request, socket, head, (websocket) => {
       const session = new ConsoleSession(websocket, this.home, drvm, console);
-      const recheck = setInterval(() => void this.#recheck(credentials, drvm.tenantId, session), RECHECK_MS);
-      websocket.once('close', () => clearInterval(recheck));
+      const unwatch = this.credentials.watch(credentials, authenticated, () =>
+        session.end(new DrvsError('NotAuthenticated', 'the session has ended'), SESSION_ENDED_CODE),
+      );
+      websocket.once('close', unwatch);
     });
-  }
-
-  async #recheck(credentials: Credentials, tenantId: string, session: ConsoleSession): Promise<void> {
-    const now = await this.auth.authenticate(credentials).catch((error: unknown) => {
-      // Only what says so ends the session: the database may just be away.
-      return DrvsError.from(error).code === 'NotAuthenticated' ? null : undefined;
-    });
-    if (now === undefined) return;
-    const isOf = now !== null && (now.actor.tenantId === null || now.actor.tenantId === tenantId);
-    if (isOf && now.viewUntil === null && mayDo(now.actor, 'process:write')) return;
-    session.end(new DrvsError('NotAuthenticated', 'the session has ended'), SESSION_ENDED_CODE);
   }
 
   #credentialsOf({ headers }: IncomingMessage): Credentials {

@@ -38,22 +38,25 @@ export class ConsolesService {
     const found = await this.home.find(actor, drvm);
     const avoid = closedNodes(found);
     if (request.node !== null) requireOpen(avoid, request.node, 'node');
-    const { result } = await this.home.call(
-      found,
+    const params = { ...request, user: await this.#personOf(actor), avoid };
+    const { result } = await this.audit.around(
+      actor,
       'console.open',
-      { ...request, user: await this.#personOf(actor), avoid },
-      { timeoutMs: OPEN_TIMEOUT_MS },
+      `drvm/${found.name}`,
+      found.tenantId,
+      { command: request.command },
+      () => this.home.call(found, 'console.open', params, { timeoutMs: OPEN_TIMEOUT_MS }),
+      ({ result: { console, pid, command } }) => ({ console, pid, command }),
     );
-    const { console, pid, command } = result;
-    await this.#record(actor, 'console.open', found, { console, pid, command });
     return result;
   }
 
   async close(actor: Actor, drvm: string, console: number): Promise<void> {
     requirePermission(actor, 'process:write');
     const found = await this.home.find(actor, drvm);
-    await this.home.call(found, 'console.close', { console });
-    await this.#record(actor, 'console.close', found, { console });
+    await this.audit.around(actor, 'console.close', `drvm/${found.name}`, found.tenantId, { console }, () =>
+      this.home.call(found, 'console.close', { console }),
+    );
   }
 
   /** @throws DrvsError NotFound when there is no such console */
@@ -72,8 +75,8 @@ export class ConsolesService {
       await tx.$executeRaw`DELETE FROM console_ticket WHERE expires_at < now()`;
       await tx.$executeRaw`INSERT INTO console_ticket (hash, drvm_id, console, actor, expires_at)
         VALUES (${sha256(ticket)}, ${found.id}::uuid, ${console}, ${actorLabel(actor)}, ${expiresAt})`;
+      await this.audit.append(tx, actor, 'console.attach', `drvm/${found.name}`, found.tenantId, { console });
     });
-    await this.#record(actor, 'console.attach', found, { console });
     return { ticket, expiresAt: expiresAt.toISOString() };
   }
 
@@ -97,16 +100,5 @@ export class ConsolesService {
     if (userId === null) return name;
     const { user } = this.database.unrestricted;
     return (await user.findUnique({ where: { id: userId }, select: { name: true } }))?.name ?? name;
-  }
-
-  #record(
-    actor: Actor,
-    action: string,
-    { name, tenantId }: DrvmRow,
-    details: Record<string, string | number>,
-  ): Promise<void> {
-    return this.database.system((tx) =>
-      this.audit.append(tx, actor, action, `drvm/${name}`, tenantId, details),
-    );
   }
 }

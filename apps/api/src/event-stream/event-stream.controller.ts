@@ -4,8 +4,6 @@ import { ApiTags } from '@nestjs/swagger';
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import { z } from 'zod';
 import type { Actor } from '../auth/actor.js';
-import { authenticateRequest } from '../auth/auth.guard.js';
-import { AuthService } from '../auth/auth.service.js';
 import { CurrentActor } from '../auth/current-actor.js';
 import { EventsService } from '../events/events.service.js';
 import { hangUpSignal } from '../http/hang-up.js';
@@ -34,8 +32,6 @@ const EventAnswer = z.object({
 const EventPage = z.object({ items: z.array(EventAnswer), nextCursor: z.string().nullable() });
 /** A comment is sent this often, so that neither end nor what is between takes the silence for an end. */
 const COMMENT_EVERY_MS = 15_000;
-/** The rights of whoever listens are looked at again this often. */
-const RECHECK_MS = 5_000;
 
 @ApiTags('events')
 @Controller('api/v1/events')
@@ -43,7 +39,6 @@ export class EventStreamController {
   constructor(
     private readonly events: EventsService,
     private readonly stream: EventStream,
-    private readonly auth: AuthService,
   ) {}
 
   @Get()
@@ -109,9 +104,7 @@ export class EventStreamController {
     const comment = (text: string): boolean => reply.raw.write(`: ${text}\n\n`);
     comment('connected');
     const comments = setInterval(() => comment('alive'), COMMENT_EVERY_MS);
-    const recheck = setInterval(() => {
-      authenticateRequest(this.auth, request).catch(() => end.abort());
-    }, RECHECK_MS);
+    request.onRevoked = () => end.abort();
     try {
       for await (const event of this.stream.follow(actor, since, signal)) {
         await answer.write(`id: ${event.id}\nevent: ${event.kind}\ndata: ${JSON.stringify(event)}\n\n`);
@@ -120,7 +113,6 @@ export class EventStreamController {
       if (!signal.aborted) request.log.warn({ err: error }, 'a stream of events broke off');
     } finally {
       clearInterval(comments);
-      clearInterval(recheck);
       answer.end();
     }
   }

@@ -1,5 +1,6 @@
 import { DrvsError, type Page } from '@drvs/contracts';
 import { z } from 'zod';
+import { requireValidInput } from './valid-input.js';
 
 export const MAX_PAGE = 500;
 export const DEFAULT_PAGE = 100;
@@ -19,7 +20,9 @@ export function encodeCursor(key: string): string {
 export function decodeCursor(cursor: string | undefined, key: z.ZodType<string> = z.string()): string | null {
   if (cursor === undefined || cursor === '') return null;
   try {
-    return z.tuple([key]).parse(JSON.parse(Buffer.from(cursor, 'base64url').toString('utf8')))[0];
+    const decoded: unknown = JSON.parse(Buffer.from(cursor, 'base64url').toString('utf8'));
+    requireValidInput(decoded);
+    return z.tuple([key]).parse(decoded)[0];
   } catch {
     throw new DrvsError('InvalidInput', 'the cursor is not one that this list has given', {
       field: 'cursor',
