@@ -73,7 +73,7 @@ function collect(child: ChildProcess, input?: string): Promise<CommandResult> {
 export const startStack = (...args: string[]): Promise<Stack> => startStackFrom(ROOT, args);
 
 /** A stack of the version of DRVS that is in `checkout`. */
-export async function startStackFrom(checkout: string, args: string[]): Promise<Stack> {
+export async function startStackFrom(checkout: string, args: string[], variables = {}): Promise<Stack> {
   let command = join(checkout, 'drvs');
   const folder = await mkdtemp(join(tmpdir(), 'drvs-stack-'));
   const data = join(folder, 'data');
@@ -81,6 +81,7 @@ export async function startStackFrom(checkout: string, args: string[]): Promise<
   // The user's own settings are neither read nor written.
   const environment: NodeJS.ProcessEnv = {
     ...process.env,
+    ...variables,
     HOME: folder,
     XDG_CONFIG_HOME: join(folder, 'config'),
   };
