@@ -5,6 +5,7 @@ import {
   ContainerSpec,
   DiskCounters,
   HomePlace,
+  Quorum,
   Refused,
 } from './container-control.js';
 import { NodeCheck } from './node-check.js';
@@ -66,6 +67,9 @@ export const ContainerState = z.object({
   home: HomePlace.nullish(),
   /** Said by the home of a DRVM that keeps several: the containers that could take its place now. */
   inStep: z.array(z.int()).nullish(),
+  quorum: Quorum.optional(),
+  /** Why the primary's latest attempt to make a replica failed. */
+  replicaError: z.string().optional(),
 });
 export type ContainerState = z.infer<typeof ContainerState>;
 

@@ -20,6 +20,8 @@ export const ContainerPeer = z.object({
   port: z.int().min(1).max(65_535),
   /** Its node is being drained: no process begins there that could begin elsewhere. */
   isClosed: z.boolean().optional(),
+  /** It is about to leave the DRVM: other containers take over its replica and its vote first. */
+  isRetiring: z.boolean().optional(),
 });
 export type ContainerPeer = z.infer<typeof ContainerPeer>;
 
@@ -48,6 +50,15 @@ export const Replication = z.object({
   founders: z.array(z.int().min(0).max(1023)).min(3).max(5),
 });
 export type Replication = z.infer<typeof Replication>;
+
+/** The consensus group of a replicated DRVM as its primary sees it, by container index. */
+export const Quorum = z.object({
+  /** Empty while the group has no leader. */
+  voters: z.array(z.int()),
+  /** The primary and the containers that respond to it. */
+  reachable: z.array(z.int()),
+});
+export type Quorum = z.infer<typeof Quorum>;
 
 /** `mol`: processes, files, consoles. `batch`: a job queue and shared objects, for thousands of short programs. */
 export const DvosKind = z.enum(['mol', 'batch']);
@@ -310,6 +321,7 @@ export const ContainerMethods = {
           detail: z.string(),
           /** The latest one to come into step: what had to be sent to it, of all that home keeps. */
           copied: z.object({ sentBytes: z.number(), usedBytes: z.number() }).nullable().default(null),
+          quorum: Quorum.optional(),
         })
         .optional(),
     }),

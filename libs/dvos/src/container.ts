@@ -312,6 +312,7 @@ export class MolContainer implements DvosContainer {
         earlyWrites,
         caching: this.#caching,
         peers: () => this.#spec.peers,
+        isAlive: async (peer) => transport.isAlive?.(peer) ?? false,
         control: (peer) => transport.control(peer),
         incarnationOf: (peer) => this.#incarnationOf(peer),
         seat: () => this.#seat,

@@ -562,7 +562,7 @@ export class Home implements PmActions {
     journal.ended(entry.pid, ending, now);
     this.#signals.release(entry);
     // Of what users have started: a shell's commands are told to the shell, thousands in a second.
-    if (entry.origin === entry.pid) {
+    if (entry.origin === entry.pid || isLost(ending)) {
       const data = endData(entry.command, ending);
       this.#say('process.exited', entry.pid, entry.index, endText(entry.command, ending), data);
     } else if (isFault(ending))
@@ -602,7 +602,7 @@ export class Home implements PmActions {
       this.#o.tty.terminals.ofSession(entry.pid)?.reset(`${reason}; this is a new shell`);
       await this.origins.beginAgain(entry);
       const text = `${entry.command} begins again on ${this.#o.nodes.nameOf(entry.index)}: ${reason}`;
-      this.#say('process.restarted', entry.pid, entry.index, text, { command: entry.command });
+      this.#say('process.restarted', entry.pid, entry.index, text, { command: entry.command, lost: reason });
     } catch (error) {
       const { message } = DrvsError.from(error);
       this.#end(entry, endingOfSignal(SIGKILL, `${reason}, and it could not begin again: ${message}`));
@@ -798,9 +798,15 @@ export type Household = Omit<HomeState, keyof StorageHandover>;
 const endText = (command: string, { signal, exitCode, reason }: Ending): string =>
   `${command} ended: ${signal ?? `exit code ${exitCode}`}${reason ? `, ${reason}` : ''}`;
 
-const endData = (command: string, { signal, exitCode }: Ending) => ({
+/** Whether the process was ended by the failure of a container, and not by itself or a user. */
+const isLost = ({ reason }: Ending): boolean =>
+  reason !== null &&
+  (reason.startsWith(NODE_LOST) || [FORMER_LIFE.reason, JUST_STARTING, DAMAGED].includes(reason));
+
+const endData = (command: string, ending: Ending) => ({
   command,
-  ending: signal ?? String(exitCode),
+  ending: ending.signal ?? String(ending.exitCode),
+  ...(isLost(ending) && { lost: ending.reason! }),
 });
 
 const JUST_STARTING = 'it was only just starting when the home of the DRVM was lost';

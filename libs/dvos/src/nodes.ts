@@ -13,6 +13,7 @@ export class Nodes {
   readonly #byIndex = new Map<number, DrvmNode>();
   /** They are being drained. */
   readonly #closed = new Set<number>();
+  #retiring: readonly number[] = [];
 
   constructor(
     private readonly portOf: (index: number, name: string) => SystaskPort,
@@ -24,6 +25,7 @@ export class Nodes {
     const wanted = new Set(peers.map(({ index }) => index));
     for (const index of this.#byIndex.keys()) if (!wanted.has(index)) this.#byIndex.delete(index);
     this.#closed.clear();
+    this.#retiring = peers.filter(({ isRetiring }) => isRetiring).map(({ index }) => index);
     for (const { index, nodeName, isClosed } of peers) {
       if (isClosed) this.#closed.add(index);
       if (this.#byIndex.get(index)?.name === nodeName) continue;
@@ -86,6 +88,11 @@ export class Nodes {
   /** Whether the node takes new processes. */
   isOpen(index: number): boolean {
     return !this.#closed.has(index);
+  }
+
+  /** Whether the node is about to leave the DRVM. */
+  isRetiring(index: number): boolean {
+    return this.#retiring.includes(index);
   }
 
   up(): DrvmNode[] {

@@ -51,6 +51,8 @@ const START_TIMEOUT_MS = 100_000;
 const STATUS_EVERY_MS = 2_000;
 /** Without an answer for this long while its process lives, a container is taken for hung and killed. */
 const HUNG_AFTER_MS = 45_000;
+/** The limit instead for one that is running, or waiting for a CPU or the disk: its host may only be overloaded. */
+const BUSY_HUNG_AFTER_MS = 300_000;
 const POLL_MS = 20;
 const POLL_SLOW_MS = 250;
 /** After its grace a container gets this long to write its files and exit. */
@@ -258,6 +260,8 @@ export class ContainerSupervisor {
       isolation: running?.isolation ?? '',
       home: running?.status?.home ?? null,
       inStep: running?.status?.followers?.indexes ?? null,
+      quorum: running?.status?.followers?.quorum,
+      replicaError: running?.status?.followers?.detail,
     };
   }
 
@@ -714,6 +718,7 @@ export class ContainerSupervisor {
     const place = this.store.place() as Place;
     const memoryKills = this.#group()?.usage().memoryKills ?? 0;
     let answeredAt = performance.now();
+    let busyAt = answeredAt;
     let wake: () => void = () => {};
     this.#note(running.status as ContainerStatus);
     await this.#handOver(running, place);
@@ -748,7 +753,10 @@ export class ContainerSupervisor {
         await this.#handOver(running, place);
       } catch (error) {
         const silentMs = performance.now() - answeredAt;
-        if (silentMs > HUNG_AFTER_MS) {
+        const stat = readStat(running.process.pid);
+        if (stat?.state === 'R' || stat?.state === 'D') busyAt = performance.now();
+        const idleMs = Math.min(silentMs, performance.now() - busyAt);
+        if (idleMs > HUNG_AFTER_MS || silentMs > BUSY_HUNG_AFTER_MS) {
           await this.#kill(running);
           return `it did not answer for ${Math.round(silentMs / 1_000)} s (${(error as Error).message}) and was killed`;
         }

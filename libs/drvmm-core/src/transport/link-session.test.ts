@@ -120,3 +120,52 @@ describe('two releases on one link', () => {
     expect([...first!, ...second!].some((line) => line.startsWith('version'))).toBe(false);
   });
 });
+
+describe('a peer that says nothing', () => {
+  /** When the connection is dropped and when the session is lost, if the peer is seen alive for so long. */
+  function silence(aliveForMs: number) {
+    const wires: Buffer[][] = [[], []];
+    const at: { droppedMs?: number; lostMs?: number } = {};
+    let nowMs = 0;
+    const sessions = [0, 1].map(
+      (index) =>
+        new LinkSession({
+          index,
+          peerIndex: 1 - index,
+          incarnation: 'run',
+          lostAfterMs: 6_000,
+          slowLostAfterMs: 60_000,
+          newSessionId: () => `session of ${index}`,
+          port: {
+            write: (bytes) => wires[index]!.push(bytes) > 0,
+            disconnect() {
+              at.droppedMs ??= nowMs;
+            },
+            lost() {
+              at.lostMs = nowMs;
+            },
+            room: () => Number.POSITIVE_INFINITY,
+            ipc: () => true,
+            ...{ garbage() {}, wantsFlush() {}, up() {}, renew() {}, control() {}, drained() {} },
+          },
+        }),
+    );
+    for (const session of sessions) session.connected(0);
+    for (const index of [0, 1, 0])
+      for (const bytes of wires[index]!.splice(0)) sessions[1 - index]!.receive(bytes, 0);
+    for (const session = sessions[0]!; nowMs < 100_000; nowMs += 500) {
+      session.tick(nowMs);
+      if (session.isOverdue && nowMs <= aliveForMs) session.seenAlive(nowMs);
+    }
+    return at;
+  }
+
+  it('is lost at the short limit if it is dead, and at the long one if it is alive', () => {
+    expect(silence(0)).toEqual({ droppedMs: 3_500, lostMs: 6_500 });
+    expect(silence(100_000)).toEqual({ droppedMs: 24_500, lostMs: 60_500 });
+  });
+
+  it('is lost soon after it dies while it is waited for', () => {
+    expect(silence(10_000)).toEqual({ droppedMs: 13_500, lostMs: 16_500 });
+  });
+});

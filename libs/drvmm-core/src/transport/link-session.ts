@@ -26,6 +26,8 @@ const CONTROL_WINDOW_BYTES = 2 * 1024 * 1024;
 const LOAD_FRAMES = 8;
 /** Frames of a tick are written in pieces of about this size. */
 const WRITE_BYTES = 256 * 1024;
+/** The connection to a peer that is alive but silent is replaced after this many times `lostAfterMs`. */
+const SLOW_REDIAL_FACTOR = 4;
 
 /**
  * Versions of what containers say to each other, so that two releases of one DRVM can live together while it is upgraded:
@@ -62,6 +64,8 @@ export interface LinkSessionOptions {
   readonly peerIndex: number;
   readonly incarnation: string;
   readonly lostAfterMs: number;
+  /** The limit instead, while the shell keeps calling `seenAlive`. Default `lostAfterMs`. */
+  readonly slowLostAfterMs?: number;
   /** Versions of the protocol that this side understands. Default LINK_VERSIONS. */
   readonly speaks?: readonly [least: number, most: number];
   /** Random, never given twice. */
@@ -135,6 +139,7 @@ export class LinkSession {
   readonly #ownRooms = new WeakSet<ArrayBufferLike>();
   #assembled = 0;
   #lastHeardMs = 0;
+  #seenAliveMs = Number.NEGATIVE_INFINITY;
   #connectedMs = 0;
   #lastWrittenMs = 0;
   #nowMs = 0;
@@ -163,6 +168,11 @@ export class LinkSession {
     return this.#connection !== Connection.None;
   }
 
+  /** The peer has missed its pings: the shell should find out whether its process still exists. */
+  get isOverdue(): boolean {
+    return this.#isUp && this.#nowMs - this.#lastHeardMs > this.#options.lostAfterMs / 4;
+  }
+
   // ── events of the shell ──────────────────────────────────────────────────────────────────────────────────────
 
   /** A connection whose other end has proved to be the peer. An earlier one must be gone. */
@@ -183,6 +193,11 @@ export class LinkSession {
       speaks: [...this.#speaks],
     };
     this.#writeAlone(LinkKind.Hello, Buffer.from(JSON.stringify(hello)));
+  }
+
+  /** The peer's process exists and is reachable, although it may say nothing. */
+  seenAlive(nowMs: number): void {
+    this.#seenAliveMs = nowMs;
   }
 
   disconnected(nowMs: number): void {
@@ -217,15 +232,18 @@ export class LinkSession {
     this.#nowMs = nowMs;
     this.#lastHeardMs += stalledMs;
     this.#connectedMs += stalledMs;
-    const { lostAfterMs } = this.#options;
+    this.#seenAliveMs = Math.min(nowMs, this.#seenAliveMs + stalledMs);
+    const { lostAfterMs, slowLostAfterMs = lostAfterMs } = this.#options;
+    const unseenMs = nowMs - this.#seenAliveMs;
     const silentMs = nowMs - this.#lastHeardMs;
-    if (this.#isUp && silentMs > lostAfterMs) {
+    if (this.#isUp && silentMs > (unseenMs > lostAfterMs ? lostAfterMs : slowLostAfterMs)) {
       this.lose(`not heard of for ${Math.round(silentMs)} ms`);
       return;
     }
     if (this.#connection === Connection.None) return;
     const deafMs = nowMs - Math.max(this.#lastHeardMs, this.#connectedMs);
-    if (deafMs > lostAfterMs / 2) {
+    // A slow peer keeps its connection for longer: a new handshake would cost it CPU that it does not have.
+    if (deafMs > (unseenMs > lostAfterMs / 2 ? lostAfterMs / 2 : lostAfterMs * SLOW_REDIAL_FACTOR)) {
       // A dead connection says nothing; a new one may get through.
       this.#port.disconnect(`silent for ${Math.round(deafMs)} ms`);
       return;

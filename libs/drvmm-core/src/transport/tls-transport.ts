@@ -9,6 +9,7 @@ import {
 import { performance } from 'node:perf_hooks';
 import { connect, createServer, type Server, type TLSSocket } from 'node:tls';
 import { type ContainerPeer, containerName, DrvsError, type FramePipe, RpcPeer } from '@drvs/contracts';
+import { acceptsConnections } from './accepts-connections.js';
 import { Landing } from './landing.js';
 import { LinkSession } from './link-session.js';
 import { type GateUser, type SendCounters, SendGate } from './send-gate.js';
@@ -21,13 +22,16 @@ import type {
 } from './transport.js';
 
 const DEFAULT_LOST_AFTER_MS = 6_000;
+const DEFAULT_SLOW_LOST_AFTER_MS = 60_000;
 /** Between attempts to reach a peer: this, doubled each time up to the second. */
 const FIRST_RETRY_MS = 50;
 const LAST_RETRY_MS = 1_000;
-/** A peer that dials, and whose connection is gone, is looked for at its port so often. */
+/** A peer that dials, and whose connection is gone, is looked for at its port after this, doubled up to LAST_RETRY_MS. */
 const KNOCK_MS = 50;
-/** A connection that has not proved who it is by then is closed. */
-const HANDSHAKE_MS = 5_000;
+/** An attempt that has not reached the peer's host by then is given up. */
+const CONNECT_MS = 5_000;
+/** A connection that has not proved who it is by then is closed. A container that is short of CPU needs many seconds. */
+const HANDSHAKE_MS = 30_000;
 /** Connections at a time, known or not: one per container of a DRVM and some that are on their way. */
 const MAX_CONNECTIONS = 4_096;
 
@@ -59,6 +63,8 @@ class Peer {
   retryMs = FIRST_RETRY_MS;
   retryTimer: NodeJS.Timeout | null = null;
   isFlushDue = false;
+  /** When it was last checked whether its process exists. */
+  checkedMs = Number.NEGATIVE_INFINITY;
   /** A second connection is being made, to take the place of the present one. */
   isRenewing = false;
   /** Of the identity that the present connection was made under. */
@@ -104,6 +110,7 @@ class TlsTransport implements Transport {
   events: TransportEvents = { ipc: () => true, peerUp() {}, peerLost() {}, control() {} };
   readonly #options: TransportOptions;
   readonly #lostAfterMs: number;
+  readonly #slowLostAfterMs: number;
   #identity: TransportIdentity;
   #generation = 0;
   #rotatedMs = Number.NEGATIVE_INFINITY;
@@ -132,6 +139,7 @@ class TlsTransport implements Transport {
     const { key, certificate, authority } = options;
     this.#identity = { key, certificate, authority };
     this.#lostAfterMs = options.lostAfterMs ?? DEFAULT_LOST_AFTER_MS;
+    this.#slowLostAfterMs = options.slowLostAfterMs ?? options.lostAfterMs ?? DEFAULT_SLOW_LOST_AFTER_MS;
   }
 
   get sent(): SendCounters {
@@ -191,7 +199,8 @@ class TlsTransport implements Transport {
           }),
         );
       });
-      server.listen(listen.port, listen.host, () => {
+      // The backlog holds the checks of all peers (`isAlive`) while this process gets no CPU.
+      server.listen(listen.port, listen.host, MAX_CONNECTIONS, () => {
         server.removeAllListeners('error');
         server.on('error', (error) => console.error(`transport: ${error.message}`));
         resolve();
@@ -243,6 +252,11 @@ class TlsTransport implements Transport {
     return this.#peers.get(peer)?.session.isUp ?? false;
   }
 
+  async isAlive(peer: number): Promise<boolean> {
+    const address = this.#peers.get(peer)?.address ?? null;
+    return address !== null && this.#slowLostAfterMs > this.#lostAfterMs && acceptsConnections(address);
+  }
+
   async close(): Promise<void> {
     if (this.#isClosed) return;
     this.#isClosed = true;
@@ -262,6 +276,7 @@ class TlsTransport implements Transport {
       peerIndex: index,
       incarnation: this.#options.incarnation,
       lostAfterMs: this.#lostAfterMs,
+      slowLostAfterMs: this.#slowLostAfterMs,
       newSessionId: () => randomBytes(12).toString('hex'),
       port: {
         write: (bytes) => {
@@ -388,7 +403,11 @@ class TlsTransport implements Transport {
     });
     socket.setNoDelay(true);
     this.#unproved.add(socket);
-    const giveUp = setTimeout(() => socket.destroy(), HANDSHAKE_MS);
+    const beganMs = performance.now();
+    const giveUp = setInterval(() => {
+      const isSlowPeer = !socket.connecting && peer.session.isUp;
+      if (!isSlowPeer || performance.now() - beganMs >= HANDSHAKE_MS) socket.destroy();
+    }, CONNECT_MS);
     peer.retryTimer = giveUp;
     const retry = () => {
       clearTimeout(giveUp);
@@ -419,16 +438,16 @@ class TlsTransport implements Transport {
   }
 
   /** Asks whether the process of a peer that dials is still there. */
-  #knock(peer: Peer): void {
+  #knock(peer: Peer, afterMs = KNOCK_MS): void {
     setTimeout(() => {
       const isMissed = peer.socket === null && peer.session.isUp && this.#peers.get(peer.index) === peer;
       if (this.#isClosed || !isMissed || peer.address === null) return;
       const socket = connectPlain(peer.address);
-      socket.setTimeout(HANDSHAKE_MS, () => socket.destroy());
+      socket.setTimeout(CONNECT_MS, () => socket.destroy());
       socket.on('error', (error) => this.#refused(peer, error));
       socket.on('connect', () => socket.destroy());
-      socket.on('close', () => this.#knock(peer));
-    }, KNOCK_MS).unref();
+      socket.on('close', () => this.#knock(peer, Math.min(LAST_RETRY_MS, 2 * afterMs)));
+    }, afterMs).unref();
   }
 
   #dialLater(peer: Peer): void {
@@ -501,12 +520,19 @@ class TlsTransport implements Transport {
     peer.session.flush();
   }
 
+  async #checkAlive(peer: Peer, nowMs: number): Promise<void> {
+    if (nowMs - peer.checkedMs < this.#lostAfterMs / 4) return;
+    peer.checkedMs = nowMs;
+    if (await this.isAlive(peer.index)) peer.session.seenAlive(performance.now());
+  }
+
   #tick(everyMs: number): void {
     const nowMs = performance.now();
     const stalledMs = Math.max(0, nowMs - this.#lastTickMs - 2 * everyMs);
     this.#lastTickMs = nowMs;
     for (const peer of [...this.#peers.values()]) {
       peer.session.tick(nowMs, stalledMs);
+      if (peer.session.isOverdue) void this.#checkAlive(peer, nowMs);
       if (peer.socket === null || peer.generation === this.#generation) continue;
       if (nowMs - this.#rotatedMs > ROTATION_GRACE_MS) this.#detach(peer, 'its certificates were replaced');
       else this.#renewSoon(peer);

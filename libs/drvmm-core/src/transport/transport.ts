@@ -20,6 +20,11 @@ export interface TransportOptions extends TransportIdentity {
   readonly listen: { readonly host: string; readonly port: number };
   /** A peer that is not heard for this long is lost. Default 6,000. */
   readonly lostAfterMs?: number;
+  /**
+   * The limit instead of `lostAfterMs` while the peer's port accepts connections: it is slow, not dead. Default 60,000, or
+   * `lostAfterMs` if that is given.
+   */
+  readonly slowLostAfterMs?: number;
   /** Peers on this host that say so too are reached over a Unix socket, under the same TLS. Linux only. */
   readonly prefersUnixSocket?: boolean;
 }
@@ -65,6 +70,8 @@ export interface Transport {
   /** The control lane; undefined while the peer is not up. Closed when its session is lost. */
   control(peer: number): RpcPeer | undefined;
   isUp(peer: number): boolean;
+  /** Whether a peer that does not respond is only slow, and is waited for (`slowLostAfterMs`). */
+  isAlive?(peer: number): Promise<boolean>;
   /**
    * Another key and certificate for this container, another authority, or both; at once for new connections. Those that are
    * open are replaced one by one, in the sessions that there are: nothing is lost and nobody is told. What still goes on

@@ -36,6 +36,8 @@ export class CharterGroup {
   readonly #host: GroupHost;
   readonly #node: ConsensusNode;
   #isClosed = false;
+  #votersOfPeers: number[] = [];
+  #isAskingPeers = false;
 
   private constructor(host: GroupHost, node: ConsensusNode) {
     this.#host = host;
@@ -76,9 +78,36 @@ export class CharterGroup {
     const { nodes } = this.#host;
     const up = new Set(nodes.up().map(({ index }) => index));
     void this.#node.keepVoters(
-      nodes.all().map(({ index }) => index),
+      nodes.all().flatMap(({ index }) => (nodes.isRetiring(index) ? [] : [index])),
       up,
     );
+  }
+
+  /** The voters by this container's own log; null if it is not a member, or knows no leader. */
+  get ownVoters(): number[] | null {
+    const { leader, voters } = this.#node;
+    return leader !== null && voters.includes(this.#host.index) ? voters : null;
+  }
+
+  /** Empty while no leader is known. */
+  get voters(): number[] {
+    return this.ownVoters ?? this.#votersOfPeers;
+  }
+
+  /** A container without a vote learns the voters from those that have one. */
+  async refreshVoters(): Promise<void> {
+    if (this.ownVoters !== null) this.#votersOfPeers = [];
+    if (this.ownVoters !== null || this.#isAskingPeers) return;
+    this.#isAskingPeers = true;
+    let voters: unknown = null;
+    for (const { index } of this.#host.nodes.responsive()) {
+      const options = { timeoutMs: ASK_TIMEOUT_MS };
+      voters ??= await callReplica(this.#host.control(index), 'replica.voters', {}, options).catch(
+        () => null,
+      );
+    }
+    this.#votersOfPeers = Array.isArray(voters) ? voters : [];
+    this.#isAskingPeers = false;
   }
 
   /** For another container: the charter after the command, or who leads. */
@@ -98,7 +127,9 @@ export class CharterGroup {
     let { leader } = this.#node;
     for (let attempt = 0; !this.#isClosed; attempt++) {
       const all = nodes.all();
-      const at = leader ?? this.#node.leader ?? all[attempt % all.length]?.index ?? index;
+      // A container that has lost its vote is not told of later leaders.
+      const known = attempt % 2 === 0 ? this.#node.leader : null;
+      const at = leader ?? known ?? all[(attempt >> 1) % all.length]?.index ?? index;
       try {
         const answer = (
           at === index

@@ -14,6 +14,8 @@ export const ReplicaMethods = {
   'replica.hears': z.object({ index: z.int(), life: z.string() }),
   /** From a follower: nobody hears that container in that life, so the session with it is to end now. */
   'replica.unheard': z.object({ index: z.int(), life: z.string() }),
+  /** Answer: the indexes of the group's voters, or null if this container knows no leader. */
+  'replica.voters': z.object({}),
   'replica.ping': z.object({}),
   /** From a follower: it wants to answer reads. Answer: `Granted`. */
   'replica.lease': z.object({}),

@@ -29,6 +29,8 @@ export interface ProbesHost {
   watched(): readonly Address[];
   /** Resolves when the container has answered over its link. */
   ping(index: number): Promise<unknown>;
+  /** Whether a container that answers no probes is only slow, and worth waiting for. */
+  isSlow?(index: number): Promise<boolean>;
   fellSilent(index: number): void;
 }
 
@@ -81,6 +83,9 @@ export class Probes {
         () => this.#silence.heard(index),
         () => undefined,
       );
+      void this.#host.isSlow?.(index).then((isSlow) => {
+        if (isSlow) this.#silence.seenAlive(index);
+      });
     }
     for (const index of silent) this.#host.fellSilent(index);
   }

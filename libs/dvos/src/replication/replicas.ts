@@ -67,6 +67,8 @@ export interface ReplicasHost extends GroupHost {
   /** All containers of the DRVM, this one too. */
   peers(): readonly ContainerPeer[];
   incarnationOf(peer: number): string | null;
+  /** Whether the process of a peer that does not respond still exists. */
+  isAlive(peer: number): Promise<boolean>;
   seat(): HomeSeat | null;
   openStorage(folder: string, portOf: (endpoint: Endpoint) => ServerPort, handover: StorageHandover): Storage;
   portOf(endpoint: Endpoint): ServerPort;
@@ -176,12 +178,17 @@ export class Replicas {
       indexes: this.#succession.inStep.map(({ index }) => index),
       detail: this.#trouble,
       copied: this.#copied,
+      quorum: {
+        voters: this.#group?.voters ?? [],
+        reachable: this.#host.nodes.responsive().map(({ index }) => index),
+      },
     };
   }
 
-  /** Followers that there should be. */
+  /** Followers that there should be. One that is retiring stays in sync beside its replacement. */
   get #wanted(): number {
-    return Math.max(this.#settings?.replicas ?? 1, this.#instances) - 1;
+    const retiring = this.#succession.followers.filter(({ index }) => this.#host.nodes.isRetiring(index));
+    return Math.max(this.#settings?.replicas ?? 1, this.#instances) - 1 + retiring.length;
   }
 
   /** How many batches each of `followers` has still to take. */
@@ -215,6 +222,8 @@ export class Replicas {
           .filter((peer) => peer.index !== index && incarnationOf(peer.index) !== null)
           .filter((peer) => [index, peer.index].includes(moves.place.index)),
       ping: (peer) => this.#call(peer, 'replica.ping', {}),
+      // A failover ends the primary's processes. Dropping a slow replica loses nothing.
+      isSlow: async (peer) => peer === moves.place.index && this.#host.isAlive(peer),
       fellSilent: (peer) => this.#fellSilent(peer),
     });
     this.#ticker = setInterval(() => this.#tick(), TICK_MS);
@@ -416,6 +425,7 @@ export class Replicas {
     this.#group?.keepVoters();
     const seat = this.#host.seat();
     if (seat === null) return;
+    void this.#group?.refreshVoters();
     this.#strikeOffStalled();
     // What programs write to terminals goes to followers now and then, not with each byte.
     if (seat.storage.tty.terminals.all().length > 0) {
@@ -437,9 +447,12 @@ export class Replicas {
     const now = performance.now();
     const isFull = followers.length >= this.#wanted || (followers.length > 0 && now < this.#onlyUntil);
     if (isFull || this.#isRecruiting || this.#isDismissing) return;
+    // A copy ends with a barrier over all links: all system calls would wait for a node that is stalled.
+    if (this.#host.nodes.up().some(({ index }) => this.isSilent(index))) return;
     const taken = new Set([this.#self, ...followers].map(({ index }) => index));
     const to = this.#host.nodes
       .responsive()
+      .filter(({ index }) => !this.#host.nodes.isRetiring(index))
       .find(({ index }) => !taken.has(index) && (this.#refusedUntil.get(index) ?? 0) < now)?.index;
     if (to === undefined) return;
     this.#isRecruiting = true;
@@ -655,6 +668,7 @@ export class Replicas {
       this.#endSession(member);
       return {};
     });
+    handle('replica.voters', () => this.#group?.ownVoters ?? null);
     handle('replica.ping', () => ({}));
   }
 

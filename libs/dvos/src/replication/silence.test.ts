@@ -1,5 +1,5 @@
 import { expect, it } from '@jest/globals';
-import { DOUBTED_AFTER, SILENT_AFTER, Silence } from './silence.js';
+import { DOUBTED_AFTER, SILENT_AFTER, Silence, SLOW_SILENT_AFTER } from './silence.js';
 
 const rounds = (silence: Silence, count: number, watched = [1, 2]) =>
   Array.from({ length: count }, () => silence.round(watched));
@@ -24,4 +24,16 @@ it('holds nothing against a node that was not watched in between', () => {
   rounds(silence, 1, [2]);
   rounds(silence, SILENT_AFTER);
   expect(silence.has(1)).toBe(false);
+});
+
+it('waits for a node that is alive but silent, up to a limit that starts again when it is heard', () => {
+  const silence = new Silence();
+  for (let stalls = 0; stalls < 2; stalls++) {
+    silence.heard(1);
+    let count = 0;
+    for (; !silence.has(1) && count < 2 * SLOW_SILENT_AFTER; count++)
+      for (const node of silence.round([1]).doubted) silence.seenAlive(node);
+    expect(count).toBeGreaterThan(SLOW_SILENT_AFTER - SILENT_AFTER);
+    expect(count).toBeLessThanOrEqual(SLOW_SILENT_AFTER);
+  }
 });

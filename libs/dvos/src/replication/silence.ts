@@ -2,6 +2,8 @@
 export const DOUBTED_AFTER = 4;
 /** Unanswered probes in a row after which it is silent. */
 export const SILENT_AFTER = 10;
+/** The same for a node whose process is known to exist: it is short of CPU, or hung. */
+export const SLOW_SILENT_AFTER = 200;
 
 /**
  * Decides which nodes have fallen silent. It counts rounds of probes, not time, so that a stall of this container is not held
@@ -10,12 +12,25 @@ export const SILENT_AFTER = 10;
 export class Silence {
   /** Rounds since each node was heard, by its index. */
   readonly #missed = new Map<number, number>();
+  /** Rounds since then that were not counted, because the node was alive. */
+  readonly #excused = new Map<number, number>();
 
   has(node: number): boolean {
     return (this.#missed.get(node) ?? 0) >= SILENT_AFTER;
   }
 
   heard(node: number): void {
+    this.#missed.set(node, 0);
+    this.#excused.delete(node);
+  }
+
+  /** The node's process exists: the count starts again, up to SLOW_SILENT_AFTER rounds in all. */
+  seenAlive(node: number): void {
+    const missed = this.#missed.get(node);
+    if (missed === undefined) return;
+    const excused = (this.#excused.get(node) ?? 0) + missed;
+    if (excused + SILENT_AFTER > SLOW_SILENT_AFTER) return;
+    this.#excused.set(node, excused);
     this.#missed.set(node, 0);
   }
 
