@@ -10,6 +10,7 @@ import {
 } from './container-control.js';
 import { NodeCheck } from './node-check.js';
 import { NodeInventory } from './resources.js';
+import { StorageStatus } from './storage.js';
 import { ContainerLoad } from './tuning.js';
 
 /**
@@ -67,6 +68,7 @@ export const ContainerState = z.object({
   home: HomePlace.nullish(),
   /** Said by the home of a DRVM that keeps several: the containers that could take its place now. */
   inStep: z.array(z.int()).nullish(),
+  storage: StorageStatus.optional(),
   quorum: Quorum.optional(),
   /** Why the primary's latest attempt to make a replica failed. */
   replicaError: z.string().optional(),

@@ -1,5 +1,6 @@
 import { z } from 'zod';
 import { ResourceAmounts } from './resources.js';
+import { StorageSpec, StorageStatus, StorageVersion } from './storage.js';
 import { Tuning } from './tuning.js';
 
 /**
@@ -104,6 +105,8 @@ export const ContainerSpec = z.object({
   homeEpoch: z.int().min(0).optional(),
   /** Without it there is one home, and what is there is lost with it. It never changes. */
   replication: Replication.optional(),
+  /** Without it the DRVM is new, and its home may create empty storage. */
+  storage: StorageSpec.optional(),
   limits: ResourceAmounts,
   tuning: Tuning.optional(),
   /** Of this node. */
@@ -287,6 +290,9 @@ export const ContainerMethods = {
       state: z.enum(['starting', 'running', 'degraded', 'stopping']),
       /** Why it is not `running`. */
       detail: z.string(),
+      /** It serves although it is degraded: a file is damaged, or the disk is full. */
+      isReady: z.boolean().optional(),
+      storage: StorageStatus.optional(),
       incarnation: z.string(),
       osPid: z.int(),
       processes: z.int(),
@@ -464,6 +470,11 @@ export const ContainerEvent = z.object({
     'system.restarted',
     'server.restarted',
     'home.moved',
+    'storage.closed',
+    'storage.damaged',
+    'storage.lost',
+    'storage.recovered',
+    'storage.repaired',
     'device.plugged',
     'device.unplugged',
   ]),
@@ -473,8 +484,11 @@ export const ContainerEvent = z.object({
   text: z.string(),
   /** Of `home.moved`, when the former home was lost and will answer nothing more: the epoch of the new one. */
   takeoverEpoch: z.int().optional(),
+  /** Of `storage.closed`, which is for the API alone: no heartbeat tells the last version of a DRVM that stops. */
+  storageVersion: StorageVersion.optional(),
   /** What of `EVENT_DATA` its kind has besides the pid. */
   data: z.record(z.string(), z.union([z.string(), z.number()])).optional(),
   at: z.string(),
 });
 export type ContainerEvent = z.infer<typeof ContainerEvent>;
+export * from './storage.js';

@@ -11,6 +11,8 @@ export const ERROR_CODES = {
   StateConflict: { status: 409, title: 'Not possible in the present state' },
   MigrationUnderWay: { status: 409, title: 'The process is already migrating' },
   OperationUnderWay: { status: 409, title: 'Another operation on this object is under way' },
+  StorageLost: { status: 409, title: 'No node has a current copy of the files' },
+  StorageDamaged: { status: 409, title: 'A file is damaged on disk' },
   StaleGeneration: { status: 412, title: 'The object has changed since you read it' },
   PayloadTooLarge: { status: 413, title: 'The request is too large' },
   InsufficientResources: { status: 422, title: 'The free resources do not suffice' },

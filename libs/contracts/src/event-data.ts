@@ -106,6 +106,10 @@ export const EVENT_DATA = {
   'server.restarted': [],
   'slice.moved': ['from', 'why'],
   'slice.rebuilt': ['from', 'why'],
+  'storage.damaged': ['path'],
+  'storage.lost': [],
+  'storage.recovered': [],
+  'storage.repaired': ['path'],
   'system.restarted': [],
   'webhook.failed': ['url'],
 } as const satisfies Record<string, readonly string[]>;

@@ -7,6 +7,9 @@ export interface SliceReport {
   node: string;
   index: number;
   condition: SliceCondition;
+  /** The cause, as the node reports it. */
+  detail?: string;
+  isStorageLost?: boolean;
 }
 
 export interface DrvmCondition {
@@ -18,12 +21,17 @@ export interface DrvmCondition {
 const WORDS: Record<SliceCondition, string> = {
   starting: 'is starting',
   running: 'runs',
-  degraded: 'does not reach all its peers',
+  degraded: 'is degraded',
   stopped: 'is stopped',
   failed: 'has failed',
   absent: 'is missing',
   lost: 'is on a node that is down',
 };
+
+function describe({ node, condition, detail }: SliceReport): string {
+  const hasCause = detail && ['starting', 'degraded', 'failed'].includes(condition);
+  return `the container on ${node} ${WORDS[condition]}${hasCause ? `: ${detail}` : ''}`;
+}
 
 /**
  * What state a DRVM is in, from what is wanted of it and what its containers are. It is `running` only when every
@@ -33,13 +41,15 @@ export function drvmCondition(wanted: 'running' | 'stopped', slices: readonly Sl
   const off = slices.filter(({ condition }) =>
     wanted === 'running' ? condition !== 'running' : condition !== 'stopped' && condition !== 'absent',
   );
-  const detail = off.map(({ node, condition }) => `the container on ${node} ${WORDS[condition]}`).join('; ');
+  const detail = off.map(describe).join('; ');
   if (wanted === 'stopped') {
     // A node that is down and comes back is told to stop then; until then nothing of the DRVM can be used.
     const up = off.some(({ condition }) => condition !== 'lost' && condition !== 'failed');
     return { state: up ? 'degraded' : 'stopped', detail };
   }
   if (off.length === 0) return { state: 'running', detail: '' };
+  const lost = off.find(({ condition, isStorageLost }) => condition === 'degraded' && isStorageLost);
+  if (lost) return { state: 'failed', detail: lost.detail ?? detail };
   const alive = slices.some(({ condition }) => ['running', 'degraded', 'starting'].includes(condition));
   return { state: alive ? 'degraded' : 'failed', detail };
 }

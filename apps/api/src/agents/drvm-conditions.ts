@@ -37,7 +37,9 @@ export class DrvmConditions {
     if (!drvm || drvm.operations.length > 0 || drvm.sliceChanges.length > 0 || drvm.state === 'creating')
       return;
     const downSince = Date.now() - NODE_DOWN_AFTER_MS;
-    const slices = drvm.slices.map(({ node, index, containerState }) => ({
+    const slices = drvm.slices.map(({ node, index, containerState, containerDetail, isStorageLost }) => ({
+      detail: containerDetail,
+      isStorageLost,
       node: node.name,
       index,
       condition:

@@ -9,6 +9,7 @@ import { HeartbeatEnergy } from '../power/heartbeat-energy.js';
 import { DrvmConditions } from './drvm-conditions.js';
 import { applyInventory } from './enrolment.service.js';
 import { HeartbeatBatch } from './heartbeat-batch.js';
+import { recordStorageVersions } from './storage-versions.js';
 
 interface CpuReading {
   cpuMs: number;
@@ -19,6 +20,7 @@ interface CpuReading {
 }
 
 const MEASURED_LEAST_MS = 500;
+const MAX_DETAIL_LENGTH = 1_000;
 
 interface Beat {
   used: Record<string, number>;
@@ -49,22 +51,24 @@ const CONTAINERS = {
     ), reports AS (
       SELECT * FROM jsonb_to_recordset($2::jsonb)
         AS r (node_id uuid, drvm_id uuid, state text, isolation text, used_cpu_milli int, used_memory_mib int,
-          processes int, applied_generation bigint)
+          processes int, applied_generation bigint, detail text, is_storage_lost boolean)
     ), seen AS (
       SELECT s.id, s.drvm_id, s.container_state AS was, coalesce(r.state, 'absent') AS state,
         coalesce(r.isolation, s.isolation) AS isolation, coalesce(r.used_cpu_milli, 0) AS used_cpu_milli,
         coalesce(r.used_memory_mib, 0) AS used_memory_mib, coalesce(r.processes, 0) AS processes,
-        coalesce(r.applied_generation, 0) AS applied_generation, b.received_at
+        coalesce(r.applied_generation, 0) AS applied_generation, b.received_at,
+        coalesce(r.detail, '') AS detail, coalesce(r.is_storage_lost, false) AS is_storage_lost
       FROM slice s JOIN beats b ON b.node_id = s.node_id
         LEFT JOIN reports r ON r.drvm_id = s.drvm_id AND r.node_id = s.node_id
       WHERE s.reported_at <= b.received_at
     ), written AS (
       UPDATE slice SET container_state = seen.state, isolation = seen.isolation,
         used_cpu_milli = seen.used_cpu_milli, used_memory_mib = seen.used_memory_mib, processes = seen.processes,
-        applied_generation = seen.applied_generation, reported_at = seen.received_at
+        applied_generation = seen.applied_generation, reported_at = seen.received_at,
+        container_detail = seen.detail, is_storage_lost = seen.is_storage_lost
       FROM seen WHERE slice.id = seen.id AND slice.reported_at <= seen.received_at
-        AND (slice.container_state, slice.isolation, slice.used_cpu_milli, slice.used_memory_mib, slice.processes, slice.applied_generation)
-          IS DISTINCT FROM (seen.state, seen.isolation, seen.used_cpu_milli, seen.used_memory_mib, seen.processes, seen.applied_generation)
+        AND (slice.container_state, slice.isolation, slice.used_cpu_milli, slice.used_memory_mib, slice.processes, slice.applied_generation, slice.container_detail)
+          IS DISTINCT FROM (seen.state, seen.isolation, seen.used_cpu_milli, seen.used_memory_mib, seen.processes, seen.applied_generation, seen.detail)
     )
     SELECT DISTINCT seen.drvm_id::text FROM seen JOIN drvm d ON d.id = seen.drvm_id
     WHERE seen.was <> seen.state
@@ -151,6 +155,9 @@ export class NodeReports {
         used_memory_mib: Math.round(container.residentBytes / 1_048_576),
         processes: container.processes,
         applied_generation: container.generation,
+        // It may quote a log; PostgreSQL refuses NUL and lone surrogates.
+        detail: container.detail.slice(0, MAX_DETAIL_LENGTH).replace(/[\p{Cc}\p{Cs}]/gu, ' '),
+        is_storage_lost: container.storage?.isLost,
       })),
     );
     // Ages are taken when a connection is there: the wait for one is a part of them.
@@ -169,6 +176,14 @@ export class NodeReports {
       client.release();
     }
     await this.#writeHomes(beats);
+    await recordStorageVersions(
+      this.database,
+      beats.flatMap(([nodeId, { containers }]) =>
+        containers.flatMap(({ drvmId, storage }) =>
+          storage?.version ? [{ nodeId, drvmId, version: storage.version }] : [],
+        ),
+      ),
+    );
     await this.conditions.refresh(changed.map(({ drvm_id }) => drvm_id));
   }
 
@@ -238,6 +253,10 @@ export class NodeReports {
       },
     });
     if (!slice) return;
+    if (event.storageVersion !== undefined)
+      return recordStorageVersions(this.database, [
+        { nodeId, drvmId: event.drvmId, version: event.storageVersion },
+      ]);
     if (event.takeoverEpoch !== undefined) {
       const { drvmId: id, takeoverEpoch: homeEpoch } = event;
       await this.database.unrestricted.drvm.updateMany({

@@ -15,6 +15,7 @@ import { NewDrvms } from './drvm-batch.js';
 import { NewDrvm } from './drvm-request.js';
 import { type CreatedDrvm, DrvmQuery, DrvmsService } from './drvms.service.js';
 import { QueueService } from './queue.service.js';
+import { StartDrvm } from './start-request.js';
 
 @ApiTags('drvms')
 @Controller('api/v1/drvms')
@@ -77,6 +78,8 @@ export class DrvmsController {
   @HttpCode(202)
   @Endpoint({
     summary: 'Start its containers',
+    description: 'The operation fails with `StorageLost` when no node has a current copy of its files.',
+    body: StartDrvm,
     status: 202,
     answer: OperationAnswer,
     ifMatch: true,
@@ -86,8 +89,9 @@ export class DrvmsController {
     @CurrentActor() actor: Actor,
     @Param('drvm') reference: string,
     @IfMatch() generation: number | null,
+    @Body(new ZodPipe(StartDrvm)) request: StartDrvm,
   ): Promise<OperationView> {
-    return this.drvms.start(actor, reference, generation);
+    return this.drvms.start(actor, reference, generation, request);
   }
 
   @Post(':drvm/stop')

@@ -58,6 +58,7 @@ import { type DrvmRow, drvmViewOf, findDrvm, WITH_SLICES } from './drvm-view.js'
 import { type Affinities, devicesAsked, NO_AFFINITIES } from './placement-terms.js';
 import { resolveAffinities, writeDevices, writeLease } from './placement-writes.js';
 import { requireQuota } from './quota.js';
+import { resetParams, type StartDrvm } from './start-request.js';
 
 export const DrvmQuery = PageQuery.extend({ tenant: z.string().max(100).optional() });
 
@@ -319,8 +320,13 @@ export class DrvmsService {
     });
   }
 
-  async start(actor: Actor, reference: string, generation: number | null): Promise<OperationView> {
-    return this.#command(actor, reference, generation, 'drvm.start');
+  async start(
+    actor: Actor,
+    reference: string,
+    generation: number | null,
+    request: StartDrvm = {},
+  ): Promise<OperationView> {
+    return this.#command(actor, reference, generation, 'drvm.start', request);
   }
 
   async stop(actor: Actor, reference: string, generation: number | null): Promise<OperationView> {
@@ -337,6 +343,7 @@ export class DrvmsService {
     reference: string,
     generation: number | null,
     kind: 'drvm.start' | 'drvm.stop' | 'drvm.delete',
+    request: StartDrvm = {},
   ): Promise<OperationView> {
     requirePermission(actor, 'drvm:write');
     const { id } = await this.resolve(actor, reference);
@@ -366,7 +373,7 @@ export class DrvmsService {
         subject: `drvm/${drvm.name}`,
         tenantId: drvm.tenantId,
         drvmId: drvm.id,
-        params: { wantedBefore: drvm.wantedState },
+        params: { wantedBefore: drvm.wantedState, ...resetParams(request, drvm) },
         actor,
       });
       const verb = { 'drvm.start': 'starts', 'drvm.stop': 'stops', 'drvm.delete': 'deletes' }[kind];
@@ -378,6 +385,7 @@ export class DrvmsService {
       });
       await this.audit.append(tx, actor, kind, `drvm/${drvm.name}`, drvm.tenantId, {
         operation: operation.id,
+        ...request,
       });
       return operation.id;
     });

@@ -108,8 +108,21 @@ export class DrvmsResolver {
   }
 
   @Mutation(() => Operation)
-  async startDrvm(@Changer() actor: Actor, @Args('id', { type: () => ID }) id: string): Promise<Operation> {
-    return operationObject(await this.drvms.start(actor, id, null));
+  async startDrvm(
+    @Changer() actor: Actor,
+    @Args('id', { type: () => ID }) id: string,
+    @Args('fresh', { type: () => Boolean, nullable: true, description: 'Start empty if its storage is lost' })
+    fresh?: boolean,
+    @Args('acceptStale', {
+      type: () => Boolean,
+      nullable: true,
+      description: 'Start from an outdated copy if its storage is lost',
+    })
+    acceptStale?: boolean,
+  ): Promise<Operation> {
+    return operationObject(
+      await this.drvms.start(actor, id, null, { fresh: fresh === true, acceptStale: acceptStale === true }),
+    );
   }
 
   @Mutation(() => Operation)

@@ -8,6 +8,8 @@ import {
   type MigrationMode,
   MigrationResult,
   type OperationKind,
+  StorageReset,
+  storageLostHint,
 } from '@drvs/contracts';
 import { Injectable, Logger } from '@nestjs/common';
 import { AgentLinks } from '../agents/agent-links.js';
@@ -283,6 +285,7 @@ export class StepPerformer {
     options: NodeJobOptions,
   ): Promise<StepOutcome> {
     const spec = await this.#specification(context.drvmId, slice.index);
+    if (spec.storage && context.params.reset) spec.storage.reset = StorageReset.parse(context.params.reset);
     const answer = await this.#run(slice, 'drvm.start', { operationId: context.operationId, spec }, options);
     const state = AgentMethods['drvm.start'].result.parse(answer);
     return {
@@ -324,10 +327,18 @@ export class StepPerformer {
         {},
         { timeoutMs: STATUS_TIMEOUT_MS, signal },
       );
-      if (result.state !== 'running') return `${slice.nodeName}: ${result.detail || result.state}`;
+      if (result.storage?.isLost) {
+        const { name } = await this.#drvm(drvmId);
+        throw new DrvsError('StorageLost', `${name} cannot start: ${result.detail}`, {
+          hint: storageLostHint(name),
+        });
+      }
+      if (result.state !== 'running' && !result.isReady)
+        return `${slice.nodeName}: ${result.detail || result.state}`;
       this.links.get(slice.nodeId)?.sawRunning(drvmId);
       return null;
     } catch (error) {
+      if (DrvsError.from(error).code === 'StorageLost') throw error;
       signal.throwIfAborted();
       return `${slice.nodeName}: ${(error as Error).message}`;
     }

@@ -5,7 +5,9 @@ import {
   DvosKind,
   type GivenDevice,
   type ResourceAmounts,
+  StorageVersion,
   type Tuning,
+  UNVERSIONED,
 } from '@drvs/contracts';
 import type { Prisma } from '../gen/client.js';
 
@@ -40,6 +42,9 @@ export function specOf(drvm: SpecifiedDrvm, index: number, limits?: ResourceAmou
     home: drvm.homeIndex,
     homeEpoch: drvm.homeEpoch,
     ...(drvm.replicas > 1 ? { replication: { replicas: drvm.replicas, founders: FOUNDERS } } : {}),
+    ...(drvm.state === 'creating' && drvm.storageVersion === null
+      ? {}
+      : { storage: { version: StorageVersion.parse(drvm.storageVersion ?? UNVERSIONED) } }),
     limits: limits ?? heldOf(own),
     tuning: tuningOf(drvm),
     devices: drvm.devices

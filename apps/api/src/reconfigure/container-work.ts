@@ -6,6 +6,7 @@ import {
   DrvsError,
   type ProcessRow,
   type ResourceAmounts,
+  storageLostHint,
 } from '@drvs/contracts';
 import { Injectable } from '@nestjs/common';
 import type { ContainerParams, ContainerResult } from '../agents/agent-link.js';
@@ -136,7 +137,9 @@ export class ContainerWork {
       const { drvm, slice } = await this.#slice(drvmId, sliceId);
       const status = await this.call(slice.nodeId, drvmId, 'container.status', {}, soon(options));
       const { state, detail } = status;
-      if (state === 'running') break;
+      if (state === 'running' || status.isReady) break;
+      if (status.storage?.isLost)
+        throw new DrvsError('StorageLost', detail, { hint: storageLostHint(drvm.name) });
       if (state === 'degraded' && (await this.#missesOnlyWhoIsDown(drvm, status))) break;
       if (Date.now() >= until) {
         throw new DrvsError('Timeout', `the container on ${slice.node.name} is ${state}: ${detail}`, {

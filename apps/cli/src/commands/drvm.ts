@@ -55,19 +55,27 @@ export function registerDrvm(program: Command, shell: Shell): void {
     ['start', 'runs'],
     ['stop', 'is stopped'],
   ] as const) {
-    drvm
+    const command = drvm
       .command(action)
       .description(
         action === 'start' ? 'start a stopped DRVM' : 'end its processes and stop it; its files stay',
       )
       .argument('<drvm>')
       .addOption(noWait())
-      .action(async (name: string, options: { wait: boolean }) => {
+      .action(async (name: string, options: { wait: boolean; fresh?: boolean; acceptStale?: boolean }) => {
         const client = await shell.client();
-        const operation = await client.post<OperationView>(`${drvmPath(name)}/${action}`);
+        const { fresh, acceptStale } = options;
+        const operation = await client.post<OperationView>(
+          `${drvmPath(name)}/${action}`,
+          fresh || acceptStale ? { fresh, acceptStale } : undefined,
+        );
         if ((await shell.ended(operation, options.wait)) === null) return;
         shell.answer(await client.get<DrvmView>(drvmPath(name)), () => `${name} ${done}\n`);
       });
+    if (action === 'stop') continue;
+    command
+      .option('--fresh', 'if its storage is lost, start empty; what remains is kept aside')
+      .option('--accept-stale', 'if its storage is lost, start from the newest outdated copy');
   }
 
   drvm

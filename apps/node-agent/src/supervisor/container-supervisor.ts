@@ -259,6 +259,11 @@ export class ContainerSupervisor {
       pressure: running ? (this.#group()?.pressure() ?? null) : null,
       isolation: running?.isolation ?? '',
       home: running?.status?.home ?? null,
+      // The other containers only repeat what home has told them.
+      storage:
+        running?.status?.home.index === this.#spec?.index || running?.status?.storage?.isLost
+          ? running?.status?.storage
+          : undefined,
       inStep: running?.status?.followers?.indexes ?? null,
       quorum: running?.status?.followers?.quorum,
       replicaError: running?.status?.followers?.detail,
@@ -776,9 +781,25 @@ export class ContainerSupervisor {
       (this.#spec as ContainerSpec).limits.cpuMilli,
       performance.now(),
     );
+    this.#keepStorage(status);
     this.#count(status);
     const isUp = status.state === 'running';
     this.#become(isUp ? 'running' : 'degraded', isUp ? '' : status.detail || status.state);
+  }
+
+  /** A spec that allows empty storage (of a new DRVM, or of a fresh start) must not outlive the start that it was for. */
+  #keepStorage({ storage }: ContainerStatus): void {
+    const spec = this.#spec as ContainerSpec;
+    const version = storage?.version;
+    if (!version || this.#isUpdating) return;
+    if (spec.storage && version[0] < (spec.storage.reset?.lineage ?? Number.POSITIVE_INFINITY)) return;
+    const kept = { ...spec, storage: { version } };
+    try {
+      this.store.setSpec(kept);
+      this.#spec = kept;
+    } catch (error) {
+      this.settings.log.warn({ drvm: this.drvmId, err: error }, 'storage version not saved yet');
+    }
   }
 
   #count({ incarnation, disk, network, refused }: ContainerStatus): void {
