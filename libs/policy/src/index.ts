@@ -52,5 +52,6 @@ export type {
   SliceRecord,
 } from './snapshot/cluster-snapshot.js';
 export { Ledger } from './snapshot/ledger.js';
+export { minNodesFor } from './snapshot/replication.js';
 export { planUndo } from './undo/undo.js';
 export { type SupposedDrvm, suppose } from './what-if/what-if.js';

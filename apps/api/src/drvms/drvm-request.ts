@@ -2,6 +2,7 @@ import { randomUUID } from 'node:crypto';
 import { DrvsError, DvosKind, MIN_SLICE_CPU_MILLI, MIN_SLICE_MEMORY_MIB } from '@drvs/contracts';
 import {
   MAX_SLICES,
+  minNodesFor,
   type NodeSnapshot,
   type PlacementPlan,
   type PlacementRequest,
@@ -16,8 +17,6 @@ import { Name } from '../tenants/tenants.service.js';
 import { NO_AFFINITIES, PLACEMENT_TERMS, placementRules } from './placement-terms.js';
 
 const REPLICAS_MOST = 5;
-/** Whether a node is lost or only cut off two cannot tell: the third has the casting vote. */
-const REPLICATED_NODES_LEAST = 3;
 
 export const NewDrvm = z.strictObject({
   name: Name,
@@ -60,10 +59,14 @@ export function tenantAsked({ tenantId }: Actor, { tenant }: Pick<NewDrvm, 'tena
 export function placementRequestOf(input: NewDrvm, affinities = NO_AFFINITIES): PlacementRequest {
   const total = fromAmounts(input);
   const nodes = nodesFor(input);
+  const { replicas } = input;
+  // Disk is given in whole GiB, and a slice without any cannot hold a replica.
+  if (replicas > 1 && total.diskGiB < replicas) total.diskGiB = minNodesFor(replicas);
   return {
     ...placementRules(input, total, affinities),
     total,
     nodes,
+    replicas,
     exclusive: input.exclusive,
     policy: input.policy ?? (nodes === null ? 'pack' : 'spread'),
   };
@@ -72,7 +75,7 @@ export function placementRequestOf(input: NewDrvm, affinities = NO_AFFINITIES): 
 /** @throws DrvsError InvalidInput when they are too few for what is to be kept on them */
 function nodesFor({ nodes, replicas }: NewDrvm): NonNullable<NewDrvm['nodes']> | null {
   if (replicas === 1) return nodes ?? null;
-  const least = Math.max(replicas, REPLICATED_NODES_LEAST);
+  const least = minNodesFor(replicas);
   if (nodes === undefined) return least;
   if ((typeof nodes === 'number' ? nodes : nodes.length) >= least) return nodes;
   throw new DrvsError('InvalidInput', `a DRVM that keeps ${replicas} replicas needs ${least} nodes`, {

@@ -42,7 +42,7 @@ export type LiveNode = Pick<
 };
 export type LiveDrvm = Pick<
   Drvm,
-  'id' | 'name' | 'tenantId' | 'state' | 'generation' | 'homeIndex' | 'request'
+  'id' | 'name' | 'tenantId' | 'state' | 'generation' | 'homeIndex' | 'request' | 'replicas' | 'dvos'
 > & {
   affinities: Pick<DrvmAffinity, 'otherId' | 'kind'>[];
   devices: { nodeId: string }[];
@@ -100,6 +100,11 @@ export function liveSnapshot(state: LiveState): ClusterSnapshot {
   const byId = new Map(drvms.map((drvm) => [drvm.id, drvm]));
   const demands = new Map(drvms.map((drvm) => [drvm.id, demandsOf(drvm)]));
   const forbidden = new Set([...demands.values()].flatMap(({ forbid }) => forbid));
+  const impaired = new Set(
+    nodes.flatMap((node) =>
+      powerStateOf(node, atMs) === 'up' ? [] : node.slices.map(({ drvmId }) => drvmId),
+    ),
+  );
   const taints = new Set(nodes.flatMap((node) => node.taints));
   return {
     id: createHash('sha256')
@@ -125,6 +130,7 @@ export function liveSnapshot(state: LiveState): ClusterSnapshot {
         tolerates: [...taints].filter((taint) => isTolerated(taint, tolerate)),
         avoids: of('apart'),
         replicasApart: 'node',
+        replicas: drvm.replicas,
       };
     }),
     slices: nodes.flatMap(({ slices }) =>
@@ -134,6 +140,7 @@ export function liveSnapshot(state: LiveState): ClusterSnapshot {
           byId.get(slice.drvmId),
           inside.get(`${slice.drvmId}/${slice.nodeId}`) ?? [],
           state,
+          impaired.has(slice.drvmId),
         ),
       ),
     ),
@@ -147,6 +154,7 @@ function sliceRecord(
   drvm: LiveDrvm | undefined,
   inside: readonly { cpuMilli: number; imageBytes: number }[],
   { processes, movedAtMs, busy }: LiveState,
+  hasNodeDown: boolean,
 ): SliceRecord {
   const { drvmId, nodeId, cpuMilli, memoryMiB, diskGiB, networkMbps } = slice;
   const guaranteed = { cpuMilli, memoryMiB, diskGiB, networkMbps };
@@ -163,14 +171,7 @@ function sliceRecord(
       : Math.min(slice.usedMemoryMiB, held.memoryMiB),
   };
   const isHome = drvm?.homeIndex === slice.index;
-  const hasDevice = drvm?.devices.some((device) => device.nodeId === nodeId) ?? false;
-  const stays = busy.has(drvmId)
-    ? ('busy' as const)
-    : hasDevice
-      ? ('pinned-process' as const)
-      : isHome && drvm?.state === 'stopped'
-        ? ('stopped-home' as const)
-        : null;
+  const stays = busy.has(drvmId) ? 'busy' : whyItStays(slice, drvm, hasNodeDown);
   return {
     drvmId,
     nodeId,
@@ -182,9 +183,21 @@ function sliceRecord(
     idleSinceMs: slice.idleSince?.getTime() ?? null,
     movedAtMs: movedAtMs.get(`${drvmId}@${nodeId}`) ?? null,
     ...(stays === null ? {} : { stays }),
-    // Files lie with the home, and go with it.
-    ...(isHome ? { isHome, stateBytes: Math.max(MIB, diskGiB * GIB) } : {}),
+    ...(isHome ? { isHome } : {}),
+    // The primary and each replica take all files along.
+    ...(isHome || slice.isInStep ? { stateBytes: Math.max(MIB, diskGiB * GIB) } : {}),
   };
+}
+
+function whyItStays(
+  { nodeId, index }: Slice,
+  drvm: LiveDrvm | undefined,
+  hasNodeDown: boolean,
+): NonNullable<SliceRecord['stays']> | null {
+  if (drvm === undefined) return null;
+  if (drvm.devices.some((device) => device.nodeId === nodeId)) return 'pinned-process';
+  if (drvm.dvos === 'batch' && drvm.homeIndex === index) return 'batch-primary';
+  return drvm.replicas > 1 && hasNodeDown ? 'replica-down' : null;
 }
 
 const CEILING = {

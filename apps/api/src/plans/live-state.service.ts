@@ -12,7 +12,7 @@ import type { LiveDrvm, LiveNode, LiveState } from './live-snapshot.js';
 import { type MeasuredProcess, measuredLoad } from './measured-load.js';
 
 /** A DRVM that does not answer within this is left out, and the plan says so. */
-const LIST_TIMEOUT_MS = 5_000;
+const LIST_TIMEOUT_MS = 20_000;
 /** In these it runs, or should. */
 const ASKED_IN: ReadonlySet<LiveDrvm['state']> = new Set(['running', 'degraded', 'failed']);
 /** DRVMs asked at once. */
@@ -48,7 +48,7 @@ export class LiveStates {
     const running = drvms.filter(({ state }) => ASKED_IN.has(state));
     const before = await this.#look(running);
     await delay(this.config.measureMs);
-    const after = await this.#look(running);
+    const after = await this.#look(running.filter(({ id }) => !(before.get(id) instanceof DrvsError)));
     const processes = new Map<string, MeasuredProcess[]>();
     const silent = new Map<string, string>();
     for (const { id } of running) {
@@ -126,6 +126,8 @@ function readDrvms(tx: Transaction): Promise<LiveDrvm[]> {
       state: true,
       generation: true,
       homeIndex: true,
+      replicas: true,
+      dvos: true,
       request: true,
       affinities: { select: { otherId: true, kind: true } },
       devices: { select: { nodeId: true } },

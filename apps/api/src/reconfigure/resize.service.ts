@@ -142,6 +142,7 @@ export class ResizeService {
       total: totalsOf(input),
       ceiling: totalsOf(input.ceiling ?? {}),
       nodes: nodesOf(input, nodes),
+      replicas: drvm.replicas,
     };
     requireKnownDisk(drvm, request.total.diskGiB, use);
     const plan = planFor(actor, () => planResize(request, slicesOf(drvm, use), nodes));
@@ -196,6 +197,7 @@ async function resizeNodes(tx: Transaction, drvm: DrvmRow): Promise<ResizeNode[]
   const terms = Terms.safeParse(drvm.request);
   const request: PlacementRequest = {
     total: NO_RESOURCES,
+    replicas: drvm.replicas,
     nodes: null,
     exclusive: drvm.slices.some(({ exclusive }) => exclusive),
     policy: 'spread',

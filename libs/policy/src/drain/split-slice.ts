@@ -20,7 +20,8 @@ export interface SlicePart {
  * most of it. Null when there is no such way. A machine that spans nodes may span one more.
  */
 export function partsFor(ledger: Ledger, slice: number): SlicePart[] | null {
-  if (ledger.partsLeft < PARTS_MAX) return null;
+  // A replica needs the whole disk of its slice.
+  if (ledger.partsLeft < PARTS_MAX || ledger.isReplicated(slice)) return null;
   const floor = ledger.sliceFloor.subarray(slice * CLASS_COUNT, (slice + 1) * CLASS_COUNT);
   const least = RESOURCE_CLASSES.map((name) => MIN_SLICE[name]);
   const roomOf = (node: number): number[] =>

@@ -9,7 +9,7 @@ import {
   type PlacementRequest,
   type PlannedSlice,
 } from './placement-request.js';
-import { ceilingOf, splitStepped } from './split.js';
+import { ceilingOf, isPackedClass, splitStepped } from './split.js';
 
 /**
  * Candidates: sets of slices over several nodes, the best first.
@@ -574,7 +574,7 @@ class NodeTable {
 
   /** The slices of a good set; null when steps or devices do not come out even on it. */
   slicesOf(members: Int32Array): PlannedSlice[] | null {
-    const { total, policy, exclusive, devices = [] } = this.request;
+    const { total, exclusive, devices = [] } = this.request;
     const isNamed = this.request.nodes !== null && typeof this.request.nodes !== 'number';
     const chosen = [...members].map((at) => this.nodes[at] as NodeSnapshot);
     if (!isNamed) chosen.sort((a, b) => b.free.memoryMiB - a.free.memoryMiB || compareNames(a.name, b.name));
@@ -585,7 +585,7 @@ class NodeTable {
         chosen.map((node) => Math.max(0, node.free[name])),
         MIN_SLICE[name],
         chosen.map((node) => node.step[name]),
-        policy === 'pack',
+        isPackedClass(this.request, name),
       );
       if (parts === null) return null;
       for (const [place, part] of parts.entries()) (amounts[place] as ResourceAmounts)[name] = part;

@@ -12,7 +12,9 @@ import {
  */
 export function reject(node: NodeSnapshot, request: PlacementRequest, isEver = false): RejectedNode | null {
   return (
-    (isEver ? null : rejectNow(node, request)) ?? brokenTerms(node, request) ?? rejectByRoom(node, isEver)
+    (isEver ? null : rejectNow(node, request)) ??
+    brokenTerms(node, request) ??
+    rejectByRoom(node, request, isEver)
   );
 }
 
@@ -64,7 +66,11 @@ export function brokenTerms(
   return null;
 }
 
-function rejectByRoom(node: NodeSnapshot, isEver: boolean): RejectedNode | null {
+function rejectByRoom(
+  node: NodeSnapshot,
+  { replicas = 1 }: PlacementRequest,
+  isEver: boolean,
+): RejectedNode | null {
   const free = isEver ? (node.capacity ?? node.free) : node.free;
   if (free.cpuMilli < MIN_SLICE.cpuMilli) {
     return because(
@@ -80,6 +86,7 @@ function rejectByRoom(node: NodeSnapshot, isEver: boolean): RejectedNode | null 
       `${Math.max(0, free.memoryMiB)} MiB are free, a slice needs ${MIN_SLICE.memoryMiB}`,
     );
   }
+  if (replicas > 1 && free.diskGiB < 1) return because(node, 'disk', 'it has no disk free for a replica');
   return null;
 }
 

@@ -3,6 +3,8 @@ import { MIN_SLICE_CPU_MILLI, MIN_SLICE_MEMORY_MIB, type ResourceAmounts } from 
 export type PlacementPolicy = 'spread' | 'pack';
 
 export interface PlacementRequest {
+  /** Copies of its files; default 1. With more, every node needs free disk, and disk is split evenly under any policy. */
+  replicas?: number;
   total: ResourceAmounts;
   /** How many nodes, or which ones by name; null leaves the number to the policy. */
   nodes: number | readonly string[] | null;
@@ -115,6 +117,7 @@ export const REJECTION_RULES = [
   'not-empty',
   'cpu',
   'memory',
+  'disk',
   'not-named',
   'not-needed',
 ] as const;

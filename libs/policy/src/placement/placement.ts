@@ -12,7 +12,7 @@ import {
   type RejectedNode,
 } from './placement-request.js';
 import { refuse } from './refusal.js';
-import { ceilingOf, splitEvenly, splitPacked } from './split.js';
+import { ceilingOf, isPackedClass, splitEvenly, splitPacked } from './split.js';
 
 /**
  * Placement of a new DRVM: a pure function from a request and a snapshot of the ledger to slices on nodes.
@@ -193,10 +193,10 @@ function fewestNodes(eligible: readonly NodeSnapshot[], total: ResourceAmounts):
 }
 
 function slicesOn(chosen: NodeSnapshot[], request: PlacementRequest): PlannedSlice[] {
-  const { total, exclusive, policy } = request;
-  const split = policy === 'pack' ? splitPacked : splitEvenly;
+  const { total, exclusive } = request;
   const shares = chosen.map(() => ({ cpuMilli: 0, memoryMiB: 0, diskGiB: 0, networkMbps: 0 }));
   for (const name of RESOURCE_CLASSES) {
+    const split = isPackedClass(request, name) ? splitPacked : splitEvenly;
     const parts = split(
       total[name],
       chosen.map((node) => Math.max(0, node.free[name])),

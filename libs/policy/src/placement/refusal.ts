@@ -75,6 +75,7 @@ const RULES: Record<RejectionRule, { words: string; change: string }> = {
   'not-empty': { words: 'not empty, so not to be had exclusively', change: 'ask without --exclusive' },
   cpu: { words: 'too little CPU free for a slice', change: 'free some CPU there' },
   memory: { words: 'too little memory free for a slice', change: 'free some memory there' },
+  disk: { words: 'no disk free for a replica', change: 'free disk there' },
   'not-named': { words: 'not asked for', change: 'name it' },
   'not-needed': { words: 'not needed', change: 'nothing' },
 };

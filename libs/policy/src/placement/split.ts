@@ -1,4 +1,4 @@
-import { RESOURCE_CLASSES, type ResourceAmounts } from '@drvs/contracts';
+import { RESOURCE_CLASSES, type ResourceAmounts, type ResourceClass } from '@drvs/contracts';
 import type { PlacementRequest } from './placement-request.js';
 
 /**
@@ -49,6 +49,10 @@ function openPlaces(parts: readonly number[], free: readonly number[]): number[]
   for (const [place, part] of parts.entries()) if (part < (free[place] as number)) open.push(place);
   return open;
 }
+
+/** Whether a class fills one node after another. Any slice of a replicated DRVM may have to hold all its files. */
+export const isPackedClass = ({ policy, replicas = 1 }: PlacementRequest, name: ResourceClass): boolean =>
+  policy === 'pack' && (name !== 'diskGiB' || replicas === 1);
 
 /** A slice's part of the ceiling, as its part of what is guaranteed. */
 export function ceilingOf(

@@ -7,6 +7,7 @@ import type {
   ProcessRecord,
   SliceRecord,
 } from '../snapshot/cluster-snapshot.js';
+import { minNodesFor } from '../snapshot/replication.js';
 import type { PlanStep } from './plan.js';
 
 const MIB = 1 << 20;
@@ -125,6 +126,16 @@ export class ClusterState {
     return this.#on(nodeId).get(drvmId);
   }
 
+  /** Whether a DRVM has enough other nodes for its replicas and its quorum. */
+  hasQuorumWithout(drvmId: string, nodeId: string): boolean {
+    const { replicas = 1 } = this.#drvm(drvmId);
+    if (replicas === 1) return true;
+    const others = [...this.nodes.values()].filter(
+      ({ id, state }) => id !== nodeId && state === 'up' && this.#on(id).has(drvmId),
+    );
+    return others.length >= minNodesFor(replicas);
+  }
+
   freeOn(nodeId: string): ResourceAmounts {
     let free = capacityOf(this.#node(nodeId));
     for (const { held } of this.#on(nodeId).values()) free = subtractAmounts(free, held);
@@ -187,6 +198,8 @@ export class ClusterState {
     const present = this.#on(to).get(drvm);
     if ((present !== undefined) !== step.merges)
       throw conflict(`whether ${drvm} has a slice on ${to} has changed`);
+    if (isAll && step.merges && !this.hasQuorumWithout(drvm, from))
+      throw conflict(`${drvm} would have too few nodes to fail over`);
     const arrived: SliceRecord = {
       drvmId: drvm,
       nodeId: to,

@@ -45,6 +45,9 @@ export type RejectionRule =
   | 'no-longer-so'
   | 'busy'
   | 'stopped-home'
+  | 'batch-primary'
+  | 'quorum'
+  | 'replica-down'
   | 'home-lost';
 
 const RULE_WORDS: Record<RejectionRule, string> = {
@@ -74,6 +77,9 @@ const RULE_WORDS: Record<RejectionRule, string> = {
   'no-longer-so': 'the cluster is no longer as it was left',
   busy: 'its DRVM is being changed, or does not answer',
   'stopped-home': 'its DRVM is stopped, and its files are there',
+  'batch-primary': 'the queue and files of a batch DRVM cannot move',
+  quorum: 'its replicated DRVM would have too few nodes to fail over',
+  'replica-down': 'another node of its replicated DRVM is down',
   'home-lost': 'the servers and files of its DRVM were there',
 };
 
@@ -102,6 +108,10 @@ const ADVICE: Partial<Record<RejectionRule, string>> = {
   'not-up': 'open or start a node',
   'stopped-home': 'start the DRVM (`drvs drvm start`), or delete it',
   'home-lost': 'bring the node back, or restore a snapshot of the DRVM (`drvs drvm restore`)',
+  'batch-primary': 'restore a backup of it on other nodes (`drvs backup`), or delete it',
+  quorum:
+    'add or open a node that the DRVM is not on, or accept the risk (`drvs node drain NODE --allow-unprotected`)',
+  'replica-down': 'bring that node back, or replace it (`drvs plan evacuate NODE`)',
   busy: 'wait for the operation to end (`drvs op list`), or look at the DRVM (`drvs drvm show`)',
 };
 

@@ -8,6 +8,7 @@ import {
 } from '@drvs/contracts';
 import { MAX_SLICES, type RejectedNode, type RejectionRule } from '../placement/placement-request.js';
 import { describeAmounts, mapAmounts } from '../snapshot/amounts.js';
+import { minNodesFor } from '../snapshot/replication.js';
 import { distribute } from './distribute.js';
 
 /** A slice as it is, with what of its guarantee cannot be taken from it because it is in use. */
@@ -39,6 +40,8 @@ export interface ResizeRequest {
   ceiling: Partial<ResourceAmounts>;
   /** How many nodes, or ids of nodes to come and to go. */
   nodes: number | { add: readonly string[]; remove: readonly string[] } | null;
+  /** Copies that the DRVM keeps of its files; default 1. */
+  replicas?: number;
 }
 
 export interface ResizedSlice {
@@ -83,11 +86,13 @@ export function planResize(
   const { comes, goes, rejected } = chooseNodes(request, slices, nodes, byId);
   const stays = slices.filter(({ nodeId }) => !goes.includes(nodeId));
   const parts = [...stays.map(({ nodeId }) => nodeId), ...comes];
+  if (goes.length > comes.length) requireQuorum(request, parts.filter((id) => !isDown(byId.get(id))).length);
   const guaranteed = parts.map(() => ({ ...LEAST }));
   for (const name of RESOURCE_CLASSES) {
     const amounts = distributeClass(name, request, slices, stays, comes, byId);
     for (const [index, amount] of amounts.entries()) guaranteed[index]![name] = amount;
   }
+  requireReplicaDisks(request, slices, guaranteed);
   const ceilings = ceilingsOf(request, slices, stays, guaranteed, parts, byId);
   const after = parts.map((_, index) => ({ guaranteed: guaranteed[index]!, ceiling: ceilings[index]! }));
   return {
@@ -153,10 +158,11 @@ function chooseNodes(
   }
   requireCount(wish);
   if (wish <= slices.length) {
-    // The home goes last, and of the others those from which the least has to move.
+    // The home goes last, and of the others those that are down, then those from which the least has to move.
     const order = [...slices].sort(
       (a, b) =>
         Number(a.isHome) - Number(b.isHome) ||
+        Number(isDown(byId.get(b.nodeId))) - Number(isDown(byId.get(a.nodeId))) ||
         a.processes - b.processes ||
         a.guaranteed.cpuMilli - b.guaranteed.cpuMilli ||
         (a.node < b.node ? 1 : -1),
@@ -226,10 +232,11 @@ function distributeClass(
   ];
   const least = shares.reduce((sum, share) => sum + share.least, 0);
   const most = shares.reduce((sum, share) => sum + share.most, 0);
-  const parts = distribute(
-    total,
-    shares.every(({ weight }) => weight === 0) ? shares.map((share) => ({ ...share, weight: 1 })) : shares,
-  );
+  // Any slice of a replicated DRVM may have to hold all its files.
+  const isReplicaDisk =
+    name === 'diskGiB' && (request.replicas ?? 1) > 1 && (asked !== undefined || request.nodes !== null);
+  const isEven = isReplicaDisk || shares.every(({ weight }) => weight === 0);
+  const parts = distribute(total, isEven ? shares.map((share) => ({ ...share, weight: 1 })) : shares);
   if (parts !== null) return parts;
   const words = describeAmounts({ ...NOTHING, [name]: total });
   const fits = describeAmounts({ ...NOTHING, [name]: total < least ? least : most });
@@ -351,6 +358,41 @@ function describeChange(before: Terms, after: Terms): string {
   ]
     .filter(Boolean)
     .join('; ');
+}
+
+const isDown = (node: ResizeNode | undefined): boolean => node?.closed?.rule === 'not-up';
+
+function requireQuorum({ replicas = 1 }: ResizeRequest, count: number): void {
+  const needed = minNodesFor(replicas);
+  if (replicas === 1 || count >= needed) return;
+  throw new DrvsError(
+    'InvalidInput',
+    `a DRVM with ${replicas} replicas needs ${needed} nodes that are up to fail over, and it would have ${count}`,
+    {
+      field: 'nodes',
+      hint: 'Add a node for each that goes: nodes=+NEW,-OLD.',
+      details: { fits: { nodes: needed } },
+    },
+  );
+}
+
+/** A DRVM that has too few disks already may still be changed in other ways. */
+function requireReplicaDisks(
+  { replicas = 1 }: ResizeRequest,
+  before: readonly ResizableSlice[],
+  after: readonly ResourceAmounts[],
+): void {
+  const count = after.filter(({ diskGiB }) => diskGiB > 0).length;
+  const countBefore = before.filter(({ guaranteed }) => guaranteed.diskGiB > 0).length;
+  if (replicas === 1 || count >= Math.min(replicas, countBefore)) return;
+  throw new DrvsError(
+    'InvalidInput',
+    `${replicas} replicas need disk on ${replicas} nodes, and ${count} would have any`,
+    {
+      field: 'diskGiB',
+      hint: `Ask for at least ${after.length} GiB, on nodes that have disk free.`,
+    },
+  );
 }
 
 function requireCount(count: number): void {

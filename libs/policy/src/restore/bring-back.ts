@@ -42,6 +42,8 @@ export function bringBack(
   if (unsuited !== null) return unsuited;
   const here = [...state.processesOf(drvm)].filter(({ nodeId }) => nodeId === away);
   const isWhole = !departure.merges && amountsFit(slice.guaranteed, departure.guaranteed);
+  if (isWhole && state.findSlice(drvm, home) && !state.hasQuorumWithout(drvm, away))
+    return { rule: 'quorum', words: '' };
   const part = isWhole
     ? { guaranteed: slice.guaranteed, ceiling: slice.ceiling, held: slice.held, processes: here }
     : partOf(slice, departure, here, state.findSlice(drvm, home) === undefined);

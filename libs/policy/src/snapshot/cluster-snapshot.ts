@@ -71,6 +71,8 @@ export interface DrvmRecord {
   avoids: string[];
   /** What two replicas of a group may not share. */
   replicasApart: 'node' | 'domain';
+  /** Copies of its files; default 1. No plan takes it below `minNodesFor(replicas)` nodes that are up. */
+  replicas?: number;
 }
 
 /** What a DRVM has on a node; at most one per DRVM and node. In every class guaranteed <= held <= ceiling. */
@@ -89,10 +91,10 @@ export interface SliceRecord {
   idleSinceMs: number | null;
   movedAtMs: number | null;
   /**
-   * Why it cannot move for now, whatever is in it: it has a device of its node, its DRVM is busy or silent, or stopped
-   * with its files there.
+   * Why it cannot move for now, whatever is in it: it has a device of its node, its DRVM is busy or silent, it holds
+   * files that cannot be moved, or its DRVM is replicated and has another node down.
    */
-  stays?: 'pinned-process' | 'busy' | 'stopped-home';
+  stays?: 'pinned-process' | 'busy' | 'stopped-home' | 'batch-primary' | 'replica-down';
   /** The servers and files of its DRVM are in it: they are lost with its node. */
   isHome?: boolean;
   /** Bytes that go with it besides its processes, where they are more than SLICE_STATE_BYTES: the files of a home. */

@@ -1,6 +1,7 @@
 import { DrvsError, type ResourceAmounts } from '@drvs/contracts';
 import { CLASS_COUNT, CPU, capacityOf, floorOf, MEMORY } from './amounts.js';
 import type { ClusterSnapshot, DrvmRecord, NodeRecord, SliceRecord } from './cluster-snapshot.js';
+import { minNodesFor } from './replication.js';
 import { strainOf } from './strain.js';
 
 const MIB = 1 << 20;
@@ -57,6 +58,8 @@ export class Ledger {
   readonly #groupApart: Uint8Array;
   /** Replicas by group and place (node, or domain beyond the nodes). */
   readonly #replicasAt = new Map<number, number>();
+  /** The slices of each replicated DRVM. They are never cut into parts. */
+  readonly #replicatedSlices = new Map<number, number[]>();
   readonly #eligible = new Map<string, Uint8Array>();
   readonly #eligibleOf: (Uint8Array | undefined)[];
 
@@ -125,6 +128,8 @@ export class Ledger {
       this.sliceNode[slice] = node;
       this.sliceDrvm[slice] = drvm;
       sliceAt.set(drvm * n + node, slice);
+      if ((drvms[drvm].replicas ?? 1) > 1)
+        this.#replicatedSlices.set(drvm, [...(this.#replicatedSlices.get(drvm) ?? []), slice]);
       write(this.sliceGuaranteed, slice, record.guaranteed);
       write(this.sliceCeiling, slice, record.ceiling);
       write(this.sliceHeld, slice, record.held);
@@ -297,8 +302,24 @@ export class Ledger {
     });
   }
 
-  /** Whether all processes of a slice may come to a node without meeting a replica of their groups. */
+  isReplicated(slice: number): boolean {
+    return this.#replicatedSlices.has(this.sliceDrvm[slice]);
+  }
+
+  /** False if the slice would merge with another on the node, and leave a replicated DRVM on too few nodes. */
+  keepsQuorum(slice: number, node: number): boolean {
+    const drvm = this.sliceDrvm[slice];
+    const siblings = this.#replicatedSlices.get(drvm);
+    if (siblings === undefined) return true;
+    const others = new Set(siblings.filter((other) => other !== slice).map((other) => this.sliceNode[other]));
+    if (!others.has(node)) return true;
+    const live = [...others].filter((other) => this.nodes[other].state === 'up');
+    return live.length >= minNodesFor(this.drvms[drvm].replicas);
+  }
+
+  /** Whether a slice may come to a node: its DRVM keeps its quorum, and none of its processes meets a replica of its group. */
   keepsReplicasApart(slice: number, node: number): boolean {
+    if (!this.keepsQuorum(slice, node)) return false;
     for (const process of this.processesIn[slice]) {
       if (!this.mayReplicaMove(process, this.sliceNode[slice], node)) return false;
     }

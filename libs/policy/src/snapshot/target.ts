@@ -87,6 +87,7 @@ function firstRule(
   }
   if (ledger.isOpen[node] === 0 || wish.except?.[node] === 1) return 'not-up';
   if (ledger.isKeptOut(slice, node)) return 'exclusive';
+  if (!ledger.keepsQuorum(slice, node)) return 'quorum';
   if (!ledger.fits(slice, node, wish.room === 'free' ? ledger.free : ledger.floorFree)) return 'no-room';
   if (!ledger.keepsReplicasApart(slice, node)) return 'replicas-together';
   return 'would-be-hot';
