@@ -22,6 +22,8 @@ export const ERROR_CODES = {
   ProgramTooLarge: { status: 422, title: 'The program asks for more memory than there is' },
   TooManyRequests: { status: 429, title: 'Too many requests' },
   Internal: { status: 500, title: 'DRVS failed' },
+  NodeNotEmpty: { status: 409, title: 'The node is not empty' },
+  ProcessesLost: { status: 502, title: 'Processes were lost during the operation' },
   MigrationFailed: { status: 502, title: 'The process stays where it was' },
   PowerFailed: { status: 502, title: 'The node was not switched as asked' },
   NodeUnreachable: { status: 503, title: 'A node does not answer' },

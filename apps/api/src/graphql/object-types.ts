@@ -171,6 +171,16 @@ export class OperationError {
   @Field(() => String, { nullable: true }) hint?: string;
 }
 
+@ObjectType({ description: 'A process that was ended by the failure of its container' })
+class LostProcess {
+  @Field() drvm!: string;
+  @Field(() => Int) pid!: number;
+  @Field() command!: string;
+  @Field() node!: string;
+  @Field() reason!: string;
+  @Field() isRestarted!: boolean;
+}
+
 @ObjectType()
 export class Operation {
   @Field(() => ID) id!: string;
@@ -189,8 +199,20 @@ export class Operation {
     description: 'Nodes on which somebody works: it waits for continueOperation',
   })
   awaits?: string[];
+  @Field(() => [LostProcess], { nullable: true }) lostProcesses?: LostProcess[];
   @Field() createdAt!: string;
   @Field(() => String, { nullable: true }) endedAt!: string | null;
+}
+
+@ObjectType({ description: 'Whether a DRVM survives the loss of any one of its nodes now' })
+class Protection {
+  @Field() isProtected!: boolean;
+  @Field(() => String, {
+    nullable: true,
+    description: 'not-replicated, too-few-nodes, no-primary, no-replica or no-quorum',
+  })
+  reason!: string | null;
+  @Field() detail!: string;
 }
 
 @ObjectType()
@@ -205,6 +227,7 @@ export class Drvm {
   @Field() createdAt!: string;
   @Field(() => Int) generation!: number;
   @Field(() => Int, { description: 'On so many nodes it keeps its home' }) replicas!: number;
+  @Field(() => Protection, { nullable: true }) protection?: Protection;
   @Field(() => [Slice]) slices!: Slice[];
 }
 
