@@ -275,7 +275,7 @@ export class MolContainer implements DvosContainer {
         this.#replicas.batches.receive(message, data) || this.#inet.take(message, data),
       say: (text) => this.#o.emit(this.#event('server.restarted', null, spec.index, text)),
     });
-    this.#programs = new Programs(options.dataFolder, options.instrument);
+    this.#programs = new Programs(options.dataFolder, options.instrument, this.#kernel.memory);
     this.#moves = new HomeMoves(
       {
         index: spec.index,

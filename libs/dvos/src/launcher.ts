@@ -46,6 +46,8 @@ export class Launcher {
   readonly #o: LauncherOptions;
   /** By the program's hash. */
   readonly #needs = new Map<string, ProgramNeeds>();
+  /** Programs on their way to a node, by hash: each is sent once, however many processes wait for it. */
+  readonly #sending = new WeakMap<SystaskPort, Map<string, Promise<void>>>();
   #seen: NodesSeen = [];
   #seenAt = Number.NEGATIVE_INFINITY;
   #looking: Promise<void> | null = null;
@@ -58,7 +60,7 @@ export class Launcher {
   async prepare(program: ProgramFile): Promise<ProgramNeeds> {
     const known = this.#needs.get(program.hash);
     if (known !== undefined) return known;
-    const instrumented = await this.#o.programs.instrumented(program.hash, program.read());
+    const instrumented = await this.#o.programs.instrumented(program.hash, () => program.read());
     const { memory, imports } = readMeta(instrumented);
     const needs = {
       bytes: memory.initialPages * PAGE_BYTES,
@@ -205,11 +207,18 @@ export class Launcher {
   }
 
   /** Sends the program to a node that may not have it; without its file, from what is kept of it. */
-  async provide(systask: SystaskPort, hash: string, program: ProgramFile | null): Promise<void> {
+  provide(systask: SystaskPort, hash: string, program: ProgramFile | null): Promise<void> {
+    const sending = this.#sending.get(systask) ?? new Map<string, Promise<void>>();
+    const sent = sending.get(hash) ?? this.#send(systask, hash, program).finally(() => sending.delete(hash));
+    this.#sending.set(systask, sending.set(hash, sent));
+    return sent;
+  }
+
+  async #send(systask: SystaskPort, hash: string, program: ProgramFile | null): Promise<void> {
     if ((await systask('systask.hasProgram', { hash })).has) return;
     const body = await this.#o.programs.instrumented(hash, null).catch((error: unknown) => {
       if (program === null) throw error;
-      return this.#o.programs.instrumented(hash, program.read());
+      return this.#o.programs.instrumented(hash, () => program.read());
     });
     await systask('systask.program', { hash }, { body, timeoutMs: PROGRAM_TIMEOUT_MS });
   }

@@ -1,10 +1,19 @@
 import { mkdir, readdir, readFile, rename, rm, stat, utimes, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { DrvsError } from '@drvs/contracts';
+import { giveMemoryBack } from './kernel/give-memory-back.js';
+import type { LoadingMemory } from './kernel/modules.js';
 import { LOADER_VERSION } from './loader/meta.js';
 
 /** Instrumented programs kept on disk; the longest unused go first. */
 const DISK_BYTES_MOST = 512 * 1024 * 1024;
+/** Programs that are being instrumented fit in the DVOS's own part of a slice up to this, in all. */
+const UNCHARGED_BYTES = 8 * 1024 * 1024;
+/** The program, the request that carries it, and the response. */
+const COPIES = 3;
+
+/** A program, or a function that reads it when it is needed. */
+type Source = Uint8Array | (() => Uint8Array) | null;
 
 export type Instrument = (sha256: string, module: Uint8Array) => Promise<Uint8Array>;
 
@@ -15,10 +24,13 @@ export type Instrument = (sha256: string, module: Uint8Array) => Promise<Uint8Ar
 export class Programs {
   readonly #folder: string;
   readonly #underWay = new Map<string, Promise<Uint8Array>>();
+  readonly #instrumenting = new Set<Promise<unknown>>();
+  #heldBytes = 0;
 
   constructor(
     dataFolder: string,
     private readonly instrument: Instrument,
+    private readonly memory?: LoadingMemory,
   ) {
     this.#folder = join(dataFolder, 'modules', LOADER_VERSION);
   }
@@ -32,7 +44,7 @@ export class Programs {
   }
 
   /** The instrumented program. `program` is asked for only when it has not been instrumented before. */
-  instrumented(hash: string, program: Uint8Array | null): Promise<Uint8Array> {
+  instrumented(hash: string, program: Source): Promise<Uint8Array> {
     let making = this.#underWay.get(hash);
     if (making === undefined) {
       making = this.#make(hash, program).finally(() => this.#underWay.delete(hash));
@@ -46,7 +58,7 @@ export class Programs {
     await this.#write(hash, instrumented);
   }
 
-  async #make(hash: string, program: Uint8Array | null): Promise<Uint8Array> {
+  async #make(hash: string, program: Source): Promise<Uint8Array> {
     const path = join(this.#folder, `${hash}.wasm`);
     try {
       const bytes = await readFile(path);
@@ -65,9 +77,37 @@ export class Programs {
         },
       );
     }
-    const bytes = await this.instrument(hash, program);
+    const bytes = await this.#instrumentInTurn(hash, typeof program === 'function' ? program : () => program);
     await this.#write(hash, bytes);
     return bytes;
+  }
+
+  async #instrumentInTurn(hash: string, read: () => Uint8Array): Promise<Uint8Array> {
+    for (;;) {
+      const run = this.#tryInstrument(hash, read());
+      if (run !== null) return run;
+      giveMemoryBack();
+      await Promise.allSettled(this.#instrumenting);
+    }
+  }
+
+  /** @returns null when it has to wait for the memory that other programs hold while they are instrumented */
+  #tryInstrument(hash: string, program: Uint8Array): Promise<Uint8Array> | null {
+    const { length } = program;
+    const bytes = COPIES * Math.min(length, this.#heldBytes + length - UNCHARGED_BYTES);
+    if (this.#heldBytes > 0 && this.memory && bytes > this.memory.freeBytes) return null;
+    const reservation = this.memory?.borrow("loading the program on the DRVM's primary node", bytes);
+    // Hashing the file has left a copy of it.
+    if (bytes > 0) giveMemoryBack();
+    this.#heldBytes += length;
+    const run = this.instrument(hash, program).finally(() => {
+      this.#instrumenting.delete(run);
+      this.#heldBytes -= length;
+      reservation?.[Symbol.dispose]();
+      if (bytes > 0) setImmediate(giveMemoryBack);
+    });
+    this.#instrumenting.add(run);
+    return run;
   }
 
   async #write(hash: string, bytes: Uint8Array): Promise<void> {

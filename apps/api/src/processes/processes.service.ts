@@ -36,7 +36,7 @@ export interface OutputEnd {
 
 const PieceHeader = z.object({ stream: z.enum(['stdout', 'stderr']), offset: z.number() });
 /** Starting a program may instrument it first, which takes long for a large one. */
-const START_TIMEOUT_MS = 180_000;
+const START_TIMEOUT_MS = 600_000;
 /** How a process ended that is no longer listed is known at once. */
 const ENDED_WITHIN_MS = 2_000;
 

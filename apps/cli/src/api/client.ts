@@ -30,6 +30,8 @@ export interface RequestOptions {
   idempotencyKey?: string;
   /** 0 for no second try. */
   retryMs?: number;
+  /** How long the response may take to begin; a minute by default. */
+  silenceMs?: number;
 }
 
 export interface Answer<T> {
@@ -131,6 +133,7 @@ export class ApiClient {
         headers,
         body: options.bytes ? options.bytes() : json,
         signal: options.signal,
+        silenceMs: options.silenceMs,
       });
       if (response.statusCode! >= 400) throw await problemOf(response, this.url);
       return response;

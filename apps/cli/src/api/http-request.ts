@@ -12,6 +12,7 @@ export interface HttpRequest {
   headers: Record<string, string>;
   body?: string | Buffer | Readable;
   signal?: AbortSignal;
+  silenceMs?: number;
 }
 
 /** The connections to one address, kept open between requests. */
@@ -19,7 +20,10 @@ export class HttpConnections {
   #agent: Agent | null = null;
 
   /** The answer, its body unread. @throws the system's error when nobody answers, ETIMEDOUT when it takes too long */
-  async request(url: URL, { method, headers, body, signal }: HttpRequest): Promise<IncomingMessage> {
+  async request(
+    url: URL,
+    { method, headers, body, signal, silenceMs }: HttpRequest,
+  ): Promise<IncomingMessage> {
     const isSecure = url.protocol === 'https:';
     const http = isSecure ? await import('node:https') : await import('node:http');
     this.#agent ??= new http.Agent({ keepAlive: true });
@@ -34,7 +38,7 @@ export class HttpConnections {
         const timer = setTimeout(() => giveUp('no connection in time'), CONNECT_TIMEOUT_MS);
         socket.once('connect', () => clearTimeout(timer)).once('close', () => clearTimeout(timer));
       });
-      request.setTimeout(SILENCE_MAX_MS, () => giveUp('no answer in time'));
+      request.setTimeout(silenceMs ?? SILENCE_MAX_MS, () => giveUp('no answer in time'));
       request.on('response', (response) => {
         request.setTimeout(0);
         resolve(response);

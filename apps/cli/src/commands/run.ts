@@ -6,6 +6,7 @@ import type { Command } from 'commander';
 import { type ApiClient, FOLLOW_RETRY_MS } from '../api/client.js';
 import { drvmPath } from '../api/drvm-path.js';
 import { followOutput } from '../api/output-stream.js';
+import { startProcess } from '../api/start-process.js';
 import { assertWebAssembly, readLocalFile, statInside, upload } from '../api/upload.js';
 import { EXIT_INTERRUPTED, Exit, Failure, usage } from '../failure.js';
 import type { InterruptSignal } from '../interrupts.js';
@@ -82,21 +83,17 @@ async function run(
       options.stdin === undefined ? null : await resolveStdin(shell, client, drvm, options.stdin);
     abort.signal.throwIfAborted();
     const key = randomUUID();
-    started = await client.post<Started>(
-      `${drvm}/processes`,
-      {
-        program: path,
-        name: options.name ?? basename(file),
-        args,
-        env: options.env,
-        directories: options.dir.length > 0 ? options.dir : undefined,
-        stdinPath,
-        node: options.node ?? null,
-        restart: options.restart === true ? true : undefined,
-        requestKey: key,
-      },
-      { idempotencyKey: key },
-    );
+    started = await startProcess(shell, client, drvm, {
+      program: path,
+      name: options.name ?? basename(file),
+      args,
+      env: options.env,
+      directories: options.dir.length > 0 ? options.dir : undefined,
+      stdinPath,
+      node: options.node ?? null,
+      restart: options.restart === true ? true : undefined,
+      requestKey: key,
+    });
   }
   const process = `${drvm}/processes/${started.pid}`;
   if (abort.signal.aborted) {

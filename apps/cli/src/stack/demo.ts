@@ -5,6 +5,7 @@ import {
   DrvsError,
   MIN_SLICE_CPU_MILLI,
   MIN_SLICE_MEMORY_MIB,
+  type NodeView,
   type OperationView,
   type ProcessRow,
 } from '@drvs/contracts';
@@ -18,7 +19,9 @@ export const DEMO_DRVM = 'aula';
 const DEMO_PROGRAM = 'primes';
 /** Of each node: small enough for a laptop, and two slices of the smallest size are left for the visitor. */
 const CPU_MILLI_EACH = Math.max(200, MIN_SLICE_CPU_MILLI);
-const MEMORY_MIB_EACH = Math.max(256, MIN_SLICE_MEMORY_MIB);
+/** A quarter of the node, up to what interpreters such as Ruby and CPython need side by side. */
+const memoryMiBOf = ({ capacity }: NodeView): number =>
+  Math.max(256, MIN_SLICE_MEMORY_MIB, Math.min(1_024, Math.floor(capacity.memoryMiB / 4)));
 const DISK_GIB_EACH = 1;
 
 const DRVM_PATH = `/drvms/${encodeURIComponent(`${DEMO_TENANT}~${DEMO_DRVM}`)}`;
@@ -34,12 +37,13 @@ export async function makeDemo(
   await client.post('/tenants', { name: DEMO_TENANT, quota: {} }).catch(unlessItExists);
   let drvm = await find(client);
   if (drvm === null) {
+    const memoryMiBEach = Math.min(...(await client.list<NodeView>('/nodes')).map(memoryMiBOf));
     const { operation } = await client.post<{ operation: OperationView }>('/drvms', {
       name: DEMO_DRVM,
       tenant: DEMO_TENANT,
       dvos: 'mol',
       cpu: (CPU_MILLI_EACH * nodes) / 1000,
-      memoryMiB: MEMORY_MIB_EACH * nodes,
+      memoryMiB: memoryMiBEach * nodes,
       diskGiB: DISK_GIB_EACH * nodes,
       nodes,
       policy: 'spread',

@@ -34,7 +34,7 @@ import {
 } from './machine-state.js';
 import { Machines } from './machines.js';
 import { MemoryLedger } from './memory-ledger.js';
-import type { CompiledModule, Modules } from './modules.js';
+import { type CompiledModule, isCheapToCompile, type Modules } from './modules.js';
 import { type Alarm, GuestProcess, type ProcessHost, type ProcessIdentity, Wait } from './process.js';
 import type { Processor } from './processor.js';
 import { Scheduler } from './scheduler.js';
@@ -116,6 +116,7 @@ export class Kernel implements ProcessHost {
     this.streams = options.streams;
     this.answerHere = options.answerHere ?? (() => null);
     this.memory = new MemoryLedger(options.memoryLimitBytes, this.modules);
+    this.modules.memory = this.memory;
     this.modules.onForgotten = (module) => this.machines.forget(module);
     this.#onEnded = options.onEnded;
     this.#onLimited = options.onLimited;
@@ -462,7 +463,11 @@ export class Kernel implements ProcessHost {
 
   /** The same by post-copy: the process runs when its record has come. @throws DrvsError as `expect` */
   expectRecordFirst(id: number, outline: ProcessOutline): Promise<void> {
-    this.expect(id, outline, { isShared: true });
+    const module = this.modules.get(outline.programHash);
+    // Running early takes a second compilation, with page checks. A large program waits for its memory instead.
+    const isShared = module !== undefined && isCheapToCompile(module);
+    this.expect(id, outline, { isShared });
+    if (!isShared) return Promise.resolve();
     const { process } = this.#arriving(id);
     if (!process.isShared)
       throw new DrvsError('MigrationFailed', 'the target has no room for a shared memory');

@@ -1,5 +1,5 @@
 import { DrvsError } from '@drvs/contracts';
-import { type ProcessTerms, reserveOf } from '../process-terms.js';
+import { DEFAULT_TERMS, type ProcessTerms, reserveOf } from '../process-terms.js';
 import type { Modules } from './modules.js';
 
 /** So much code of running programs fits beside the DVOS in its part of the node's memory; more takes the place of guests. */
@@ -22,9 +22,22 @@ export class MemoryLedger {
   readonly #byUid = new Map<number, number>();
 
   constructor(
-    public limitBytes: number,
-    private readonly modules: Pick<Modules, 'codeBytes'>,
+    private limit: number,
+    private readonly modules: Pick<Modules, 'codeBytes' | 'evictIdle'>,
   ) {}
+
+  get limitBytes(): number {
+    return this.limit;
+  }
+
+  set limitBytes(bytes: number) {
+    this.limit = bytes;
+    this.modules.evictIdle();
+  }
+
+  get freeBytes(): number {
+    return Math.max(0, this.limit - this.usedBytes);
+  }
 
   get usedBytes(): number {
     return this.#bytes + Math.max(0, this.modules.codeBytes - CODE_BYTES_FREE);
@@ -34,7 +47,14 @@ export class MemoryLedger {
   reserve(bytes: number): boolean {
     if (this.usedBytes + bytes > this.limitBytes) return false;
     this.#bytes += bytes;
+    this.modules.evictIdle();
     return true;
+  }
+
+  /** Reserves until the result is disposed; nothing unless `bytes` is positive. @throws DrvsError as `refusal` */
+  borrow(what: string, bytes: number): Disposable {
+    if (bytes > 0 && !this.reserve(bytes)) throw this.refusal(what, bytes, DEFAULT_TERMS);
+    return { [Symbol.dispose]: () => this.release(Math.max(0, bytes)) };
   }
 
   release(bytes: number): void {
@@ -63,6 +83,7 @@ export class MemoryLedger {
     account.chargedUid = account.terms.quota?.uid;
     account.chargedBytes = bytes;
     this.#addTo(account.chargedUid, bytes);
+    this.modules.evictIdle();
   }
 
   /** Which limit a process on these terms meets first, as the end of a sentence. */
@@ -84,7 +105,7 @@ export class MemoryLedger {
       return new DrvsError('InsufficientResources', `${needs}, and ${this.shortage(terms)}`, {
         hint: 'End other programs of the user on that node, or raise "memory" in /etc/limits.conf and log in again.',
       });
-    const free = mib(Math.max(0, this.limitBytes - this.usedBytes));
+    const free = mib(this.freeBytes);
     return new DrvsError('InsufficientResources', `${needs}; ${free} of ${limit} are free there`, {
       hint: 'End other programs of the DRVM on that node, or choose another node.',
     });

@@ -1,5 +1,6 @@
 import { DrvsError } from '@drvs/contracts';
 import { BinaryWriter } from './binary.js';
+import { type CompileCost, estimateCompileCost } from './compile-cost.js';
 import { DRVS_MODULE, knownImport, SAFEPOINT } from './imports.js';
 import { instanceBytes } from './instance-bytes.js';
 import { UnsupportedInstruction } from './instructions.js';
@@ -13,6 +14,10 @@ import { refusal, unsupported, validate } from './validate.js';
  * it be (about 10,000 calls) can be unwound. Only the pages that were written take memory.
  */
 const STACK_BYTES = 256 * 1024;
+const MIB = 1024 * 1024;
+/** Well below the sizes at which V8 aborts however much memory there is. Ruby's interpreter loop needs a quarter. */
+const MAX_BASELINE_MIB = 512;
+const MAX_RESIDENT_MIB = 1024;
 
 export interface Instrumented {
   module: Uint8Array;
@@ -50,6 +55,7 @@ export function instrument(module: Uint8Array): Instrumented {
     imports: imports.map(({ module: from, name, kind }) => ({ module: from, name, kind })),
     hasStartSection: parsed.start !== undefined,
     stackBytes: STACK_BYTES,
+    cost: checkedCost(code, parsed.importedFunctions.length),
   };
   if (parsed.start !== undefined) notes.push('The start function is run at the head of _start.');
   if (imports.some(({ module: from }) => from === 'wasi_unstable'))
@@ -73,6 +79,21 @@ function transform(bytes: Uint8Array): Uint8Array {
       'Its code is too deeply nested or uses a feature beyond WebAssembly 2.0; compile with -Os and without extensions.',
     );
   }
+}
+
+function checkedCost(code: Uint8Array, importedFunctions: number): CompileCost {
+  const cost = estimateCompileCost(code);
+  const check = (what: string, bytes: number, limitMiB: number): void => {
+    if (bytes <= limitMiB * MIB) return;
+    throw unsupported(
+      `Compiling ${what} would need about ${Math.ceil(bytes / MIB)} MiB; the limit is ${limitMiB} MiB`,
+      'Split functions that have very many local variables and branches, or compile with optimization (-Os).',
+    );
+  };
+  for (const { index, baselineBytes } of cost.expensive)
+    check(`function ${importedFunctions + index}`, baselineBytes, MAX_BASELINE_MIB);
+  check('the program', cost.residentBytes, MAX_RESIDENT_MIB);
+  return cost;
 }
 
 function withMeta(code: Uint8Array, meta: ModuleMeta): Uint8Array {

@@ -3,6 +3,7 @@
 // module on standard output. A refusal is an ErrorBody as JSON on standard error, with exit code 1.
 import { readFileSync, writeSync } from 'node:fs';
 import { DrvsError } from '@drvs/contracts';
+import { compressIfLarge } from './compression.js';
 import { instrument } from './instrument.js';
 
 function writeAll(fd: number, bytes: Uint8Array): void {
@@ -19,7 +20,7 @@ function writeAll(fd: number, bytes: Uint8Array): void {
 
 try {
   const { module } = instrument(readFileSync(0));
-  writeAll(1, module);
+  writeAll(1, compressIfLarge(module));
 } catch (thrown) {
   writeAll(2, new TextEncoder().encode(`${JSON.stringify(DrvsError.from(thrown).toBody())}\n`));
   process.exitCode = 1;

@@ -1,11 +1,14 @@
 import { DrvsError } from '@drvs/contracts';
+import type { CompileCost } from './compile-cost.js';
 import type { ImportKind, ImportModule, ValueType } from './imports.js';
 
 /**
  * Names the transformation that the loader makes: part of every cache key, and checked when an image is restored,
- * because an unwound stack fits only the module whose code wrote it. Raise it with each change of the output.
+ * because an unwound stack fits only the module whose code wrote it. Raise it with each change of the code.
  */
 export const LOADER_VERSION = 'drvs-loader-6';
+/** Marks the compressed form, so that a container that cannot decompress refuses it. */
+export const COMPRESSED_VERSION = `${LOADER_VERSION}+zstd`;
 
 /** The custom section of an instrumented module that holds its `ModuleMeta` as JSON. */
 export const META_SECTION = 'drvs.meta';
@@ -30,6 +33,10 @@ export interface ModuleMeta {
   hasStartSection: boolean;
   /** Bytes that a slot of `drvs.stack_memory` should have, its 8-byte header included. */
   stackBytes: number;
+  /** Missing in modules that an earlier release cached. */
+  cost?: CompileCost;
+  /** Only in the compressed form (compression.ts). */
+  compressed?: { dataBytes: number; moduleBytes: number };
 }
 
 /** Bytes of the asyncify header at the start of a stack slot: i32 position, i32 end (Binaryen `Asyncify.cpp`). */
@@ -50,7 +57,7 @@ export function readMeta(module: Uint8Array): ModuleMeta {
       },
     );
   const meta = JSON.parse(text) as ModuleMeta;
-  if (meta.loaderVersion !== LOADER_VERSION)
+  if (meta.loaderVersion !== LOADER_VERSION && meta.loaderVersion !== COMPRESSED_VERSION)
     throw new DrvsError(
       'UnsupportedModule',
       `The module was instrumented by ${meta.loaderVersion}, this is ${LOADER_VERSION}`,
