@@ -1,4 +1,5 @@
 export * from './agent-channel.js';
+export * from './backups.js';
 export * from './certificate-names.js';
 export * from './container-control.js';
 export * from './errors.js';

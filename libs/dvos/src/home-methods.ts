@@ -1,5 +1,6 @@
 import type { ContainerMethod, ContainerMethods, RpcContext } from '@drvs/contracts';
 import type { z } from 'zod';
+import { isArchiveMethod } from './backup/archives.js';
 import { performOnFiles } from './file-methods.js';
 import type { HomeMoves, HomeSeat } from './home-move/home-moves.js';
 
@@ -13,6 +14,7 @@ export function performAtHome(
 ): unknown {
   const p = <M extends ContainerMethod>(_method: M) =>
     params as z.output<(typeof ContainerMethods)[M]['params']>;
+  if (isArchiveMethod(method)) return storage.archives.perform(storage.vfs, method, params, context.body);
   switch (method) {
     case 'home.move':
       return moves.move(p(method).to, p(method).requestKey);

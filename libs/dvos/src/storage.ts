@@ -2,6 +2,7 @@ import { randomFillSync } from 'node:crypto';
 import { type DiskCounters, DrvsError } from '@drvs/contracts';
 import { DS, type Endpoint, OK, TTY, VFS } from '@drvs/drvmm-core';
 import { z } from 'zod';
+import { Archives } from './backup/archives.js';
 import { type DsControl, DsHandover, DsServer } from './servers/ds/ds.js';
 import type { Server, ServerPort } from './servers/server.js';
 import { HostOutputStore } from './servers/tty/host-output-store.js';
@@ -40,6 +41,7 @@ export interface Storage {
   readonly vfs: VfsControl;
   readonly tty: TtyControl;
   readonly ds: DsControl;
+  readonly archives: Archives;
   readonly servers: readonly Server[];
   /** Writes all to the host's files, so that a copy of them is whole. @throws DrvsError when the host does not take it. */
   flush(): void;
@@ -82,8 +84,10 @@ export function openStorage({
     onLimited,
   });
   const ds = new DsServer(port(DS), (endpoint) => vfs.control.credentialsOf(endpoint), handover?.ds);
+  const archives = new Archives(vfs.state, dataFolder);
   return {
     vfs: vfs.control,
+    archives,
     tty: tty.control,
     ds: ds.control,
     servers: [vfs, tty, ds],
@@ -102,10 +106,12 @@ export function openStorage({
     deferSyncs: () => fileStore.deferSyncs(),
     catchUp: () => fileStore.catchUp(),
     close() {
+      archives.close();
       outputStore.close();
       fileStore.close();
     },
     abandon() {
+      archives.close();
       outputStore.abandon();
       fileStore.abandon();
     },

@@ -21,6 +21,7 @@ import {
   makeEndpoint,
 } from '@drvs/drvmm-core';
 import { z } from 'zod';
+import { isArchiveMethod } from '../backup/archives.js';
 import {
   type ContainerOptions,
   type ContainerStatus,
@@ -225,6 +226,8 @@ export class BatchContainer implements DvosContainer {
   #perform(method: ContainerMethod, params: unknown, context: RpcContext): unknown {
     const p = <M extends ContainerMethod>(_method: M) =>
       params as z.output<(typeof ContainerMethods)[M]['params']>;
+    if (isArchiveMethod(method))
+      return this.#storage!.archives.perform(this.#storage!.vfs, method, params, context.body);
     if (method.startsWith('file.')) return performOnFiles(this.#storage!.vfs, method, params, context.body);
     switch (method) {
       case 'process.start':
@@ -293,7 +296,7 @@ export class BatchContainer implements DvosContainer {
 
   /** Soon, once for all that have come meanwhile. */
   #dispatch(): void {
-    if (!this.#isHome || this.#isDispatchDue || this.#state !== 'running') return;
+    if (!this.#isHome || this.#isDispatchDue || this.#state !== 'running' || this.#spec.storageOnly) return;
     this.#isDispatchDue = true;
     setImmediate(() => {
       this.#isDispatchDue = false;

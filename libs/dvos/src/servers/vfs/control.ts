@@ -1,5 +1,6 @@
 import { DrvsError, type FileStat } from '@drvs/contracts';
 import { type DeviceMoveProgress, type Endpoint, type Message, statusName } from '@drvs/drvmm-core';
+import { type ImportStep, importStep } from '../../backup/tree-import.js';
 import {
   FILE_BLOCK_DEVICE,
   FILE_CHARACTER_DEVICE,
@@ -565,6 +566,11 @@ export class VfsControl {
     if (!hasSnapshots(this.#vfs, this.#vfs.lookup.parent)) emptyDirectory(this.#vfs, inode);
     this.#findToChange(path, KEEP_LAST);
     this.#check(removeDirectory(this.#vfs), path, 'removed');
+  }
+
+  /** One step of a restore from a backup. */
+  importArchive(step: ImportStep): void {
+    importStep(this.#vfs, step);
   }
 
   // --- look-ups ---

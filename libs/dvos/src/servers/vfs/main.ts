@@ -112,7 +112,7 @@ export class VfsServer implements Server {
       records: () => tree.records(),
     });
     if (handover !== undefined) unpackVfs(this.state, handover);
-    tree.onFreed = (content) => store.discard(content);
+    tree.onFreed = (content) => (this.state.exporting ?? store).discard(content);
     this.control.makeSystemFiles();
     this.control.mountAll();
     if (handover === undefined) this.control.clearAttached();

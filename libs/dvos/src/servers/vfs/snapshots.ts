@@ -9,9 +9,9 @@ import { INODE_COST_BYTES, INODE_MAX } from './limits.js';
 import type { VfsState } from './state.js';
 import { EEXIST, EINVAL, ENOSPC, OK } from './status.js';
 
-const SNAPSHOTS = '.snapshots';
+export const SNAPSHOTS = '.snapshots';
 /** Begins the name of one that is not whole yet: a crash leaves it, and the next start removes it. */
-const UNFINISHED = '.new-';
+export const UNFINISHED = '.new-';
 /**
  * All files go back to one. Until this name is there nothing has changed; then the present files go, and from the second name on, those that come
  * take their places. The next start goes on where a crash has stopped that.
@@ -19,7 +19,7 @@ const UNFINISHED = '.new-';
 const RETURNING = '.back-';
 const RETURNED = '.came-';
 /** Not in a snapshot: they are of the present moment, or snapshots themselves. */
-const LEFT_OUT: ReadonlySet<string> = new Set([SNAPSHOTS, 'dev', 'proc', 'run']);
+export const LEFT_OUT: ReadonlySet<string> = new Set([SNAPSHOTS, 'dev', 'proc', 'run']);
 
 const directoryOf = ({ tree }: VfsState): Inode | undefined => tree.root.entries!.get(SNAPSHOTS)?.inode;
 
@@ -55,6 +55,12 @@ export function returnTo(vfs: VfsState, top: Inode, name: string): number {
   rename(vfs, name, RETURNING + name);
   finishReturn(vfs, name);
   return OK;
+}
+
+/** The unfinished snapshot of this name, which is complete and durable, becomes the files. */
+export function replaceFilesWith(vfs: VfsState, name: string): void {
+  rename(vfs, UNFINISHED + name, RETURNING + name);
+  finishReturn(vfs, name);
 }
 
 function finishReturn(vfs: VfsState, name: string): void {

@@ -67,6 +67,8 @@ export class VfsState {
   /** Room for what rides. */
   readonly buffer = new Uint8Array(MAX_RIDING_BYTES);
   readonly riding = new FirstBytes(this.buffer);
+  /** Stands in front of the store while a backup reads the files. */
+  exporting: (ContentStore & Pick<FileStore, 'discard'>) | null = null;
 
   constructor(
     readonly port: ServerPort,
@@ -97,7 +99,7 @@ export class VfsState {
   }
 
   storeOf(inode: Inode): ContentStore {
-    return inode.ram ?? this.store;
+    return inode.ram ?? this.exporting ?? this.store;
   }
 
   /** Bytes by which the file system of the inode may still grow. */

@@ -1,0 +1,83 @@
+import { z } from 'zod';
+
+/** A batch of an archive holds at most this many bytes of data and names, and this many pieces. */
+export const ARCHIVE_BATCH_BYTES = 512 * 1024;
+export const ARCHIVE_BATCH_PIECES = 256;
+/** Four times PATH_MAX: a program can nest deeper than any one path that it could name. */
+export const MAX_ARCHIVE_PATH_LENGTH = 16_384;
+
+const Count = z.int().min(0);
+
+/** One name of a DRVM's file tree. A directory comes before its content, a file before its hard links. */
+export const ArchiveEntry = z.object({
+  /** Relative to the root, which is the empty path. */
+  path: z.string().max(MAX_ARCHIVE_PATH_LENGTH),
+  kind: z.enum(['file', 'directory', 'symlink', 'link']),
+  /** The text of a symbolic link, or the path of the file that a hard link names. */
+  target: z.string().max(MAX_ARCHIVE_PATH_LENGTH),
+  size: Count,
+  mode: Count.max(0o7777),
+  uid: z.uint32(),
+  gid: z.uint32(),
+  modifiedMs: Count,
+  /** Nanoseconds beyond `modifiedMs`. */
+  modifiedNanos: Count.max(999_999),
+});
+export type ArchiveEntry = z.infer<typeof ArchiveEntry>;
+
+/** A range of an entry's data. The bytes of a batch's pieces follow one another in its body. */
+const ArchivePiece = z.object({ entry: ArchiveEntry, offset: Count, length: Count });
+export type ArchivePiece = z.infer<typeof ArchivePiece>;
+
+export interface ArchiveBatch {
+  pieces: ArchivePiece[];
+  body: Uint8Array;
+}
+
+const ArchiveTotals = z.object({ files: Count, bytes: Count });
+export type ArchiveTotals = z.infer<typeof ArchiveTotals>;
+
+const Session = z.object({ session: z.uuid() });
+const Pieces = z.array(ArchivePiece).max(ARCHIVE_BATCH_PIECES);
+
+/** The container methods that export and import a DRVM's files. */
+export const ArchiveMethods = {
+  /** Freezes the tree for this session, and ends any earlier export. */
+  'archive.beginExport': { params: Session, result: ArchiveTotals },
+  /** The next batch, numbered from 0; without pieces at the end. */
+  'archive.read': { params: Session.extend({ sequence: Count }), result: z.object({ pieces: Pieces }) },
+  'archive.endExport': { params: Session, result: z.object({}) },
+  'archive.beginImport': { params: Session.extend(ArchiveTotals.shape), result: z.object({}) },
+  'archive.write': { params: Session.extend({ pieces: Pieces }), result: z.object({}) },
+  /** Replaces all files with those that were written, atomically and durably. */
+  'archive.commitImport': { params: Session, result: z.object({}) },
+} as const;
+
+export const BackupView = z.object({
+  id: z.uuid(),
+  kind: z.enum(['drvm', 'control-plane']),
+  tenant: z.string().nullable(),
+  drvm: z.string().nullable(),
+  drvmId: z.uuid().nullable(),
+  createdAt: z.iso.datetime(),
+  files: Count,
+  bytes: Count.meta({ description: 'Before deduplication and compression' }),
+  isScheduled: z.boolean().meta({ description: 'Retention removes only scheduled backups' }),
+  isForeign: z.boolean().meta({ description: 'Made by another cluster' }),
+  state: z.enum(['unverified', 'verified', 'damaged']),
+  verifiedAt: z.iso.datetime().nullable(),
+  damage: z.string().nullable(),
+  resticSnapshot: z.string(),
+});
+export type BackupView = z.infer<typeof BackupView>;
+
+export const BackupRepositoryView = z.object({
+  location: z.string(),
+  passwordFile: z.string().nullable().meta({ description: 'Null when the password was set by hand' }),
+  backups: Count,
+  nextRunAt: z.iso.datetime().nullable(),
+});
+export type BackupRepositoryView = z.infer<typeof BackupRepositoryView>;
+
+export const SnapshotView = z.object({ name: z.string() });
+export type SnapshotView = z.infer<typeof SnapshotView>;
