@@ -45,7 +45,7 @@ export async function createApp(config: Config): Promise<NestFastifyApplication>
   const adapter = new ApiAdapter({
     bodyLimit: MAX_JSON_BODY_BYTES,
     genReqId: newRequestId,
-    trustProxy: config.trustProxy,
+    trustProxy: config.trustProxy && ((_address: string, hop: number) => hop < config.proxyCount),
     routerOptions: { maxParamLength: 512 },
   });
   const app = await NestFactory.create<NestFastifyApplication>(AppModule.with(config, secretBox), adapter, {

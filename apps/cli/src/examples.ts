@@ -88,7 +88,7 @@ const EXAMPLES: Readonly<Record<string, readonly string[]>> = {
   'op list': ['drvs op list --drvm aula --state failed'],
   top: ['drvs top aula'],
   events: ['drvs events --follow', 'drvs events --since 120 --json'],
-  audit: ['drvs audit --verify'],
+  audit: ['drvs audit --verify', 'drvs audit --archive 365d'],
   completion: ['drvs completion bash'],
   'sim day': ['drvs sim day --nodes 100 --hours 2 --json'],
 };

@@ -2,6 +2,7 @@ import { readFileSync } from 'node:fs';
 import { Command } from 'commander';
 import { registerAlert } from './commands/alert.js';
 import { registerAllocation } from './commands/allocation.js';
+import { registerAudit } from './commands/audit.js';
 import { registerBatch } from './commands/batch.js';
 import { registerCompletion } from './commands/completion.js';
 import { registerConsole } from './commands/console.js';
@@ -89,6 +90,7 @@ export function buildProgram(shell: Shell): Command {
   registerSetting(program, shell);
   registerEnergy(program, shell);
   registerEvent(program, shell);
+  registerAudit(program, shell);
   registerSim(program, shell);
   registerProtocols(program, shell);
   registerCompletion(program, shell);

@@ -150,6 +150,8 @@ export interface UserView {
 
 export interface TokenView {
   id: string;
+  /** The token with which it was created, and with which it ends. */
+  parentId: string | null;
   name: string;
   tenant: string | null;
   role: Role;
@@ -539,3 +541,4 @@ export interface PlannerSettingsView {
   updatedBy: string | null;
   updatedAt: string | null;
 }
+export * from './audit-archive.js';

@@ -1,6 +1,7 @@
-import type { Page } from '@drvs/contracts';
-import { Controller, Get, Query } from '@nestjs/common';
+import { AuditArchiveView, type Page } from '@drvs/contracts';
+import { Body, Controller, Get, HttpCode, Post, Query } from '@nestjs/common';
 import { ApiTags } from '@nestjs/swagger';
+import type { z } from 'zod';
 import type { Actor } from '../auth/actor.js';
 import { CurrentActor } from '../auth/current-actor.js';
 import { PageQuery } from '../http/paging.js';
@@ -8,11 +9,15 @@ import { ZodPipe } from '../http/zod.pipe.js';
 import { AuditAnswer, AuditVerificationAnswer, pageAnswer } from '../openapi/answers.js';
 import { Endpoint } from '../openapi/endpoint.js';
 import { AuditService, type AuditVerification, type AuditView } from './audit.service.js';
+import { ArchiveRequest, AuditArchive } from './audit-archive.js';
 
 @ApiTags('audit')
 @Controller('api/v1/audit')
 export class AuditController {
-  constructor(private readonly audit: AuditService) {}
+  constructor(
+    private readonly audit: AuditService,
+    private readonly archives: AuditArchive,
+  ) {}
 
   @Get()
   @Endpoint({ summary: 'Who did what, the newest first', query: PageQuery, answer: pageAnswer(AuditAnswer) })
@@ -21,6 +26,22 @@ export class AuditController {
     @Query(new ZodPipe(PageQuery)) page: PageQuery,
   ): Promise<Page<AuditView>> {
     return this.audit.list(actor, page);
+  }
+
+  @Post('archives')
+  @HttpCode(200)
+  @Endpoint({
+    summary: "Move the entries before a time to a file on the API's host; repeat while hasMore",
+    body: ArchiveRequest,
+    answer: AuditArchiveView,
+    problems: ['StateConflict'],
+    idempotent: true,
+  })
+  archive(
+    @CurrentActor() actor: Actor,
+    @Body(new ZodPipe(ArchiveRequest)) request: z.infer<typeof ArchiveRequest>,
+  ): Promise<AuditArchiveView> {
+    return this.archives.create(actor, request);
   }
 
   @Get('verify')

@@ -6,12 +6,14 @@ import { requirePermission } from '../auth/permissions.js';
 import { Database, type Transaction } from '../database/database.js';
 import type { AuditEntry, Prisma } from '../gen/client.js';
 import { decodeCursor, type PageQuery, pageOf } from '../http/paging.js';
-import { auditDetails, storableText } from './audit-details.js';
+import { auditDetails, storableText, type ViaToken } from './audit-details.js';
 
 export interface AuditView {
   id: string;
   at: string;
   actor: string;
+  tokenId: string | null;
+  tokenOwner: string | null;
   action: string;
   object: string;
   tenant: string | null;
@@ -26,6 +28,9 @@ export interface AuditVerification {
   headHash: string | null;
   /** The first entry that does not fit the one before it. */
   firstBroken: string | null;
+  /** Entries that moved to archive files, and the hash of the last of them. */
+  archived: number;
+  archivedHash: string | null;
 }
 
 const MAX_OBJECT_LENGTH = 512;
@@ -111,16 +116,16 @@ export class AuditService {
   async verify(actor: Actor): Promise<AuditVerification> {
     requirePermission(actor, 'audit:read');
     const [row] = await this.database.unrestricted.$queryRaw<
-      { entries: bigint; head: string | null; broken: bigint | null }[]
+      { entries: bigint; head: string | null; broken: bigint | null; archived: bigint; anchor: string }[]
     >`
-      WITH chain AS (
+      WITH anchor AS (SELECT * FROM audit_checkpoint()), chain AS (
         SELECT id, hash, previous_hash,
-          row_number() OVER (ORDER BY id) AS place,
-          lag(hash, 1, repeat('0', 64)) OVER (ORDER BY id) AS before,
+          last_id + row_number() OVER (ORDER BY id) AS place,
+          lag(hash, 1, last_hash) OVER (ORDER BY id) AS before,
           audit_hash(previous_hash, id, at, actor, action, object, tenant_id, tenant, details) AS computed
-        FROM audit_entry
+        FROM audit_entry, anchor
       )
-      SELECT count(*) AS entries,
+      SELECT count(*) AS entries, (SELECT last_id FROM anchor) AS archived, (SELECT last_hash FROM anchor) AS anchor,
         (SELECT hash FROM chain ORDER BY id DESC LIMIT 1) AS head,
         min(id) FILTER (WHERE id <> place OR previous_hash <> before OR hash <> computed) AS broken
       FROM chain`;
@@ -130,6 +135,8 @@ export class AuditService {
       entries: Number(row?.entries ?? 0),
       headHash: row?.head ?? null,
       firstBroken: broken === null ? null : String(broken),
+      archived: Number(row?.archived ?? 0),
+      archivedHash: row?.archived ? row.anchor : null,
     };
   }
 }
@@ -146,6 +153,8 @@ function valuesOf(
 }
 
 function viewOf(row: AuditEntry): AuditView {
-  const { id, at, actor, action, object, tenant, details, hash } = row;
-  return { id: String(id), at: at.toISOString(), actor, action, object, tenant, details, hash };
+  const { id, at, actor, action, object, tenant, hash } = row;
+  const { viaToken, ...details } = row.details as { viaToken?: ViaToken };
+  const token = { tokenId: viaToken?.id ?? null, tokenOwner: viaToken?.owner ?? null };
+  return { id: String(id), at: at.toISOString(), actor, ...token, action, object, tenant, details, hash };
 }

@@ -13,7 +13,7 @@ import { Public } from './public.js';
 
 const Reference = z.string().min(1).max(100);
 const ViewAs = z.union([z.strictObject({ tenant: Reference }), z.strictObject({ user: Reference })]);
-const Login = z.object({
+export const Login = z.object({
   name: z.string().min(1).max(200),
   password: z.string().min(1).max(MAX_PASSWORD_LENGTH),
 });

@@ -7,7 +7,9 @@ import { Database } from '../database/database.js';
 import { Gathered } from '../database/gathered.js';
 import { type Moment, SNAPSHOT_COLUMN } from '../database/moment.js';
 import type { Tenant, User } from '../gen/client.js';
+import { clientNetwork } from '../http/client-network.js';
 import { byReference } from '../http/reference.js';
+import { lockIssuer } from '../tokens/token-lineage.js';
 import type { Actor } from './actor.js';
 import { LoginThrottle } from './login-throttle.js';
 import { verifyPassword } from './password.js';
@@ -69,6 +71,9 @@ export interface SignedIn {
 /** Whose eyes: a department's, which are those of an auditor, or a person's. */
 export type ViewedAs = { tenant: string; user?: undefined } | { user: string; tenant?: undefined };
 
+/** No user can have this name. */
+const ANONYMOUS: Actor = { userId: null, tokenId: null, name: '(anonymous)', role: 'member', tenantId: null };
+
 export const LOGIN_THROTTLE = Symbol('LoginThrottle');
 
 interface TokenRow {
@@ -78,6 +83,7 @@ interface TokenRow {
   tenantId: string | null;
   role: string;
   createdById: string | null;
+  owner: string | null;
   expiresAt: Date | null;
   revokedAt: Date | null;
   lastUsedAt: Date | null;
@@ -90,6 +96,7 @@ interface SessionRow {
   userId: string;
   userName: string;
   userRole: string;
+  userGeneration: number;
   userTenantId: string | null;
   viewAsTenantId: string | null;
   viewedName: string | null;
@@ -101,7 +108,8 @@ interface SessionRow {
 const TOKENS = {
   name: 'auth-tokens',
   text: `SELECT id, hash, name, tenant_id AS "tenantId", role, created_by_id AS "createdById", expires_at AS "expiresAt",
-      revoked_at AS "revokedAt", last_used_at AS "lastUsedAt", ${SNAPSHOT_COLUMN}
+      revoked_at AS "revokedAt", last_used_at AS "lastUsedAt",
+      (SELECT u.name FROM app_user u WHERE u.id = created_by_id) AS owner, ${SNAPSHOT_COLUMN}
     FROM api_token WHERE id = ANY($1)`,
 };
 const SESSIONS = {
@@ -109,7 +117,7 @@ const SESSIONS = {
   text: `SELECT s.hash, s.csrf_token AS "csrfToken", s.expires_at AS "expiresAt", u.id AS "userId", u.name AS "userName",
       u.role AS "userRole", u.tenant_id AS "userTenantId", s.view_as_tenant_id AS "viewAsTenantId",
       v.name AS "viewedName", v.role AS "viewedRole", v.tenant_id AS "viewedTenantId",
-      s.view_until AS "viewUntil", ${SNAPSHOT_COLUMN}
+      s.view_until AS "viewUntil", u.generation AS "userGeneration", ${SNAPSHOT_COLUMN}
     FROM session s JOIN app_user u ON u.id = s.user_id LEFT JOIN app_user v ON v.id = s.view_as_user_id WHERE s.hash = ANY($1)`,
 };
 
@@ -146,20 +154,28 @@ export class AuthService {
   }
 
   async login(name: string, password: string, address: string): Promise<SignedIn> {
-    this.throttle.check(name, address);
     const user = await this.database.unrestricted.user.findUnique({
       where: { name },
       include: { tenant: true },
     });
-    const isRight = await verifyPassword(user?.passwordHash ?? null, password);
+    const passwordHash = user?.passwordHash ?? null;
+    // Counted per password, so that a reset unlocks the account in every API process.
+    const account = sha256(`${name}/${passwordHash}`);
+    const isRight = await this.throttle.attempt(account, clientNetwork(address), () =>
+      verifyPassword(passwordHash, password),
+    );
     if (!user || !isRight) {
-      this.throttle.failed(name, address);
+      const reason = user ? 'wrong password' : 'unknown user';
+      await this.recordFailedLogin(name, user?.tenantId ?? null, { address, reason });
       throw new DrvsError('NotAuthenticated', 'the name or the password is wrong', {
         hint: 'An administrator can set a new password.',
       });
     }
-    this.throttle.succeeded(name, address);
     return this.signIn(user, { address });
+  }
+
+  recordFailedLogin(name: string, tenantId: string | null, details: Record<string, string>): Promise<void> {
+    return this.audit.record(ANONYMOUS, 'auth.login.failed', `user/${name}`, tenantId, details);
   }
 
   /** A session for a person whose identity is proven. @param how goes to the audit */
@@ -170,6 +186,7 @@ export class AuthService {
     const role = roleOf(user.role);
     const actor: Actor = { userId: user.id, tokenId: null, name: user.name, role, tenantId: user.tenantId };
     await this.database.system(async (tx) => {
+      await lockIssuer(tx, { ...actor, userGeneration: user.generation });
       await tx.session.create({ data: { hash: sha256(cookie), userId: user.id, csrfToken, expiresAt } });
       const surplus = await tx.session.findMany({
         where: { userId: user.id },
@@ -303,7 +320,7 @@ export class AuthService {
     }
     const { createdById: userId, tenantId, name } = row;
     return {
-      actor: { userId, tokenId: row.id, name, role: roleOf(row.role), tenantId },
+      actor: { userId, tokenId: row.id, name, owner: row.owner, role: roleOf(row.role), tenantId },
       csrfToken: null,
       sessionHash: null,
       viewUntil: null,
@@ -328,7 +345,14 @@ export class AuthService {
       await this.database.unrestricted.session.updateMany({ where: { hash }, data: { expiresAt } });
     }
     const { userId, userName: name, userRole, userTenantId: tenantId, viewAsTenantId, viewedRole } = session;
-    const actor: Actor = { userId, tokenId: null, name, role: roleOf(userRole), tenantId };
+    const actor: Actor = {
+      userId,
+      tokenId: null,
+      name,
+      role: roleOf(userRole),
+      tenantId,
+      userGeneration: session.userGeneration,
+    };
     // Whoever is no supra-administrator any more sees as itself.
     const isViewing =
       (viewAsTenantId !== null || viewedRole !== null) &&

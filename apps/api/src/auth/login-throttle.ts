@@ -1,60 +1,98 @@
+import { setTimeout as sleep } from 'node:timers/promises';
 import { DrvsError } from '@drvs/contracts';
 
+/** From one address. */
 export const MAX_FAILURES_PER_ACCOUNT = 8;
-const MAX_FAILURES_PER_ADDRESS = 40;
+/** This many failures of one account, or from one address, look like guessing. */
+const SUSPICIOUS_FAILURES = 40;
 export const FAILURE_WINDOW_MS = 5 * 60_000;
+const PAUSE_AFTER_FAILURE_MS = 500;
+/** A lecture hall that signs in at once. */
+const MAX_QUEUED_PER_ADDRESS = 256;
 /** Keys remembered at most; the oldest go first. An attacker who fills it from many addresses still meets argon2. */
-const MAX_KEYS = 20_000;
+const MAX_KEYS = 60_000;
 
 /**
- * Counts failed sign-ins by account-and-address and by address over a sliding window. Not by account alone: then
- * anybody could lock anybody out. Pure but for the clock it is given.
+ * Limits password guessing over a sliding window. Only an account-and-address pair is ever locked: a locked account
+ * would let anybody shut its owner out, and a locked address shuts out everyone behind a NAT.
+ * - Attempts from one address run in turn, so parallel attempts count like sequential ones.
+ * - An address with many failures pauses after each further one.
+ * - An account with many failures allows each address only one.
  */
 export class LoginThrottle {
   readonly #failures = new Map<string, number[]>();
+  readonly #queues = new Map<string, { length: number; last: Promise<unknown> }>();
 
-  constructor(private readonly now: () => number = Date.now) {}
+  constructor(
+    private readonly now: () => number = Date.now,
+    private readonly pause: (ms: number) => Promise<void> = sleep,
+  ) {}
+
+  /** @returns what `verify` says. @throws DrvsError TooManyRequests, without calling it */
+  async attempt(name: string, address: string, verify: () => Promise<boolean>): Promise<boolean> {
+    this.check(name, address);
+    const queue = this.#queues.get(address) ?? { length: 0, last: Promise.resolve() };
+    if (queue.length >= MAX_QUEUED_PER_ADDRESS) throw tooMany('too many sign-ins at once from here', 5_000);
+    this.#queues.set(address, queue);
+    const run = (): Promise<boolean> => this.#run(name, address, verify);
+    const turn = queue.last.then(run, run);
+    queue.last = turn;
+    queue.length++;
+    try {
+      return await turn;
+    } finally {
+      if (--queue.length === 0) this.#queues.delete(address);
+    }
+  }
 
   /** @throws DrvsError TooManyRequests with `retryAfterSeconds`. */
   check(name: string, address: string): void {
-    const wait = Math.max(
-      this.#waitMs(`account:${name}@${address}`, MAX_FAILURES_PER_ACCOUNT),
-      this.#waitMs(`address:${address}`, MAX_FAILURES_PER_ADDRESS),
+    const pair = `pair:${name}@${address}`;
+    const waitMs = Math.max(
+      this.#waitMs(pair, MAX_FAILURES_PER_ACCOUNT),
+      Math.min(this.#waitMs(pair, 1), this.#waitMs(`account:${name}`, SUSPICIOUS_FAILURES)),
     );
-    if (wait <= 0) return;
-    const retryAfterSeconds = Math.ceil(wait / 1000);
-    throw new DrvsError('TooManyRequests', 'too many failed sign-ins from here', {
-      hint: `Wait ${retryAfterSeconds} s and try again; an administrator can set a new password.`,
-      details: { retryAfterSeconds },
-    });
+    if (waitMs > 0) throw tooMany('too many failed sign-ins to this account from here', waitMs);
   }
 
   failed(name: string, address: string): void {
-    for (const key of [`account:${name}@${address}`, `address:${address}`]) {
-      const recent = this.#recent(key);
-      recent.push(this.now());
+    for (const key of [`pair:${name}@${address}`, `account:${name}`, `address:${address}`]) {
+      const latest = [...(this.#failures.get(key) ?? []), this.now()].slice(-SUSPICIOUS_FAILURES);
       this.#failures.delete(key);
-      this.#failures.set(key, recent);
+      this.#failures.set(key, latest);
     }
-    while (this.#failures.size > MAX_KEYS) {
-      const oldest = this.#failures.keys().next().value;
-      if (oldest === undefined) break;
+    for (const oldest of this.#failures.keys()) {
+      if (this.#failures.size <= MAX_KEYS) break;
       this.#failures.delete(oldest);
     }
   }
 
   succeeded(name: string, address: string): void {
-    this.#failures.delete(`account:${name}@${address}`);
+    this.#failures.delete(`pair:${name}@${address}`);
   }
 
-  #recent(key: string): number[] {
-    const since = this.now() - FAILURE_WINDOW_MS;
-    return (this.#failures.get(key) ?? []).filter((at) => at > since);
+  async #run(name: string, address: string, verify: () => Promise<boolean>): Promise<boolean> {
+    this.check(name, address);
+    if (await verify()) {
+      this.succeeded(name, address);
+      return true;
+    }
+    if (this.#waitMs(`address:${address}`, SUSPICIOUS_FAILURES) > 0) await this.pause(PAUSE_AFTER_FAILURE_MS);
+    this.failed(name, address);
+    return false;
   }
 
+  /** Until fewer than `limit` failures are in the window. */
   #waitMs(key: string, limit: number): number {
-    const recent = this.#recent(key);
-    const first = recent.at(-limit);
+    const first = this.#failures.get(key)?.at(-limit);
     return first === undefined ? 0 : first + FAILURE_WINDOW_MS - this.now();
   }
+}
+
+function tooMany(message: string, waitMs: number): DrvsError {
+  const retryAfterSeconds = Math.ceil(waitMs / 1000);
+  return new DrvsError('TooManyRequests', message, {
+    hint: `Wait ${retryAfterSeconds} s and try again; an administrator can set a new password.`,
+    details: { retryAfterSeconds },
+  });
 }

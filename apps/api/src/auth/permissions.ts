@@ -45,6 +45,7 @@ const PERMISSIONS = {
   'alert:write': ['supra-admin', 'tenant-admin'],
   'usage:read': ['supra-admin', 'tenant-admin', 'auditor'],
   'telemetry:read': ['supra-admin', 'tenant-admin', 'member', 'auditor'],
+  'audit:archive': ['supra-admin'],
   'audit:read': ['supra-admin', 'tenant-admin', 'auditor'],
 } as const satisfies Record<string, readonly Role[]>;
 

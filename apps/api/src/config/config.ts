@@ -33,8 +33,11 @@ const Environment = z.object({
   DRVS_DATABASE_POOL: z.coerce.number().int().min(2).max(500).default(20),
   /** How long the use of CPU by processes is measured before a plan. */
   DRVS_MEASURE_MS: z.coerce.number().int().min(10).max(60_000).default(1_000),
-  /** `true` behind a reverse proxy that sets X-Forwarded-For and X-Forwarded-Proto. */
-  DRVS_TRUST_PROXY: z.enum(['true', 'false']).default('false'),
+  /** `true` behind a reverse proxy that sets X-Forwarded-For and X-Forwarded-Proto; behind several, their number. */
+  DRVS_TRUST_PROXY: z
+    .string()
+    .regex(/^(true|false|[1-9])$/, 'true, false or the number of proxies')
+    .default('false'),
   /** Where the supervisor of a stack on this machine takes orders to stop and start its agents. */
   DRVS_LOCAL_POWER: z.string().max(107).optional(),
   LOG_LEVEL: z.enum(['fatal', 'error', 'warn', 'info', 'debug', 'trace', 'silent']).default('info'),
@@ -55,6 +58,8 @@ export interface Config {
   databasePool: number;
   measureMs: number;
   trustProxy: boolean;
+  /** Entries of X-Forwarded-For before those of the proxies are the client's own claim. */
+  proxyCount: number;
   localPowerSocket: string | null;
   logLevel: string;
   version: string;
@@ -91,7 +96,8 @@ export function readConfig(environment: Record<string, string | undefined>): Con
     bootstrapNodes: env.DRVS_BOOTSTRAP_NODES,
     databasePool: env.DRVS_DATABASE_POOL,
     measureMs: env.DRVS_MEASURE_MS,
-    trustProxy: env.DRVS_TRUST_PROXY === 'true',
+    trustProxy: env.DRVS_TRUST_PROXY !== 'false',
+    proxyCount: Number(env.DRVS_TRUST_PROXY) || 1,
     localPowerSocket: env.DRVS_LOCAL_POWER ?? null,
     logLevel: env.LOG_LEVEL,
     version: manifest.version,

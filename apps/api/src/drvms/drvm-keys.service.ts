@@ -44,6 +44,7 @@ export class DrvmKeys {
   async rotate(actor: Actor, reference: string): Promise<RotatedKeys> {
     requirePermission(actor, 'node:write');
     const { id, name, tenantId } = await this.database.as(actor, (tx) => findDrvm(tx, reference));
+    await this.audit.record(actor, 'drvm.rotate-keys.requested', `drvm/${name}`, tenantId, {});
     let drvm: SpecifiedDrvm = await this.database.unrestricted.drvm.findUniqueOrThrow({
       where: { id },
       include: WITH_SPEC,

@@ -17,6 +17,7 @@ import { Injectable } from '@nestjs/common';
 import { z } from 'zod';
 import { fromAmounts, sumAmounts } from '../allocations/amounts.js';
 import { AuditService } from '../audit/audit.service.js';
+import { auditDetails } from '../audit/audit-details.js';
 import { type Actor, actorLabel } from '../auth/actor.js';
 import { requirePermission, seesWholeCluster } from '../auth/permissions.js';
 import { Database, type Transaction } from '../database/database.js';
@@ -211,7 +212,11 @@ export class DrvmsService {
       label: actorLabel(actor),
       action: 'drvm.create' as const,
       object: `drvm/${input.name}`,
-      details: { ...request.total, nodes: slices.map(({ node }) => node), exclusive: request.exclusive },
+      details: auditDetails(actor, {
+        ...request.total,
+        nodes: slices.map(({ node }) => node),
+        exclusive: request.exclusive,
+      }),
     });
     const isAlone = input.devices === undefined && input.lease === undefined && !isBound(affinities);
     if (planned && isAlone && input.candidate === undefined) {
@@ -303,7 +308,7 @@ export class DrvmsService {
       label: actorLabel(actor),
       action: 'drvm.create-many' as const,
       object: `tenant/${tenant.name}`,
-      details: { drvms: members.map(({ input }) => input.name), total: { ...total } },
+      details: auditDetails(actor, { drvms: members.map(({ input }) => input.name), total: { ...total } }),
     };
     if (!underLock) {
       const seen = await clusterSnapshot(this.database.unrestricted, undefined, Date.now(), [], []);

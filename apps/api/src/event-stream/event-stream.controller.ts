@@ -11,6 +11,7 @@ import { decodeCursor, PageQuery, pageOf } from '../http/paging.js';
 import { StreamedAnswer } from '../http/streamed-answer.js';
 import { ZodPipe } from '../http/zod.pipe.js';
 import { Endpoint } from '../openapi/endpoint.js';
+import { RateLimits } from '../rate-limits/rate-limits.js';
 import { EventStream } from './event-stream.service.js';
 
 const EventNumber = z.string().regex(/^\d{1,18}$/, 'the id of an event');
@@ -39,6 +40,7 @@ export class EventStreamController {
   constructor(
     private readonly events: EventsService,
     private readonly stream: EventStream,
+    private readonly limits: RateLimits,
   ) {}
 
   @Get()
@@ -69,7 +71,8 @@ export class EventStreamController {
         field: 'Last-Event-ID',
       });
     }
-    await this.#serve(actor, lastEventId ?? query.since ?? null, request, reply);
+    const freeSlot = this.limits.subscriptions.take(actor);
+    await this.#serve(actor, lastEventId ?? query.since ?? null, request, reply).finally(freeSlot);
   }
 
   async #page(

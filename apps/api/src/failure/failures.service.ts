@@ -77,14 +77,12 @@ export class FailuresService {
     const record = before ? recordOf(before) : { ...WELL, sinceMs: now, lookedAtMs: now };
     if (['fenced', 'evacuating', 'evacuated'].includes(record.phase)) return viewOf(before, node.name);
     const step = fenceAsked(record, node.name, actorLabel(actor), confirmed, now);
-    if (!(await this.watch.write(node, before, step))) {
+    await this.audit.around(actor, 'node.fence', `node/${node.name}`, null, { confirmed }, async () => {
+      if (await this.watch.write(node, before, step)) return;
       throw new DrvsError('StaleGeneration', `something about ${node.name} changed at this moment`, {
         hint: 'Ask again.',
       });
-    }
-    await this.database.system((tx) =>
-      this.audit.append(tx, actor, 'node.fence', `node/${node.name}`, null, { confirmed }),
-    );
+    });
     for (const action of step.actions) this.watch.begin(action, node.id);
     return this.show(actor, node.id);
   }
@@ -105,6 +103,7 @@ export class FailuresService {
     }
     const by = actorLabel(actor);
     if (before && isHeldOut) {
+      await this.audit.record(actor, 'node.release.requested', `node/${node.name}`, null, {});
       await this.watch.write(node, before, releasedBy(recordOf(before), node.name, by, Date.now()));
     }
     await this.database.system(async (tx) => {

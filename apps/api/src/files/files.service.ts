@@ -5,7 +5,6 @@ import { Injectable } from '@nestjs/common';
 import { AuditService } from '../audit/audit.service.js';
 import type { Actor } from '../auth/actor.js';
 import { requirePermission } from '../auth/permissions.js';
-import { Database } from '../database/database.js';
 import type { DrvmRow } from '../drvms/drvm-view.js';
 import { HomeService } from '../processes/home.service.js';
 
@@ -27,7 +26,6 @@ export interface UploadRequest {
 export class FilesService {
   constructor(
     private readonly home: HomeService,
-    private readonly database: Database,
     private readonly audit: AuditService,
   ) {}
 
@@ -50,6 +48,7 @@ export class FilesService {
     signal: AbortSignal,
   ): Promise<AsyncGenerator<Uint8Array>> {
     const found = await this.#readable(actor, drvm);
+    await this.audit.record(actor, 'file.read', `drvm/${found.name}`, found.tenantId, { path });
     const fetch = (offset: number) =>
       this.home.call(found, 'file.read', { path, offset, length: PIECE_BYTES }, { signal });
     const first = await fetch(0);
@@ -81,45 +80,50 @@ export class FilesService {
     const limit = diskBytes(found);
     requireFits(announcedBytes ?? 0, limit, found.name);
     const draft = posix.join(posix.dirname(path), `.${posix.basename(path).slice(0, 100)}.${randomUUID()}`);
-    try {
-      let size = 0;
-      for await (const piece of inPieces(source)) {
-        signal.throwIfAborted();
-        requireFits(size + piece.length, limit, found.name);
-        await this.home.call(
-          found,
-          'file.write',
-          { path: draft, offset: size, parents: parents && size === 0, mode },
-          { body: piece, signal },
-        );
-        size += piece.length;
+    await this.#audited(actor, found, 'file.write', { path }, async () => {
+      try {
+        let size = 0;
+        for await (const piece of inPieces(source)) {
+          signal.throwIfAborted();
+          requireFits(size + piece.length, limit, found.name);
+          await this.home.call(
+            found,
+            'file.write',
+            { path: draft, offset: size, parents: parents && size === 0, mode },
+            { body: piece, signal },
+          );
+          size += piece.length;
+        }
+        await this.home.call(found, 'file.rename', { from: draft, to: path }, { signal });
+      } catch (error) {
+        await this.home.call(found, 'file.remove', { path: draft }).catch(() => undefined);
+        throw error;
       }
-      await this.home.call(found, 'file.rename', { from: draft, to: path }, { signal });
-    } catch (error) {
-      await this.home.call(found, 'file.remove', { path: draft }).catch(() => undefined);
-      throw error;
-    }
-    await this.#record(actor, found, 'file.write', { path });
+    });
     return (await this.home.call(found, 'file.stat', { path })).result;
   }
 
   async makeDirectory(actor: Actor, drvm: string, path: string, parents: boolean): Promise<FileStat> {
     const found = await this.#writable(actor, drvm);
-    await this.home.call(found, 'file.makeDirectory', { path, parents });
+    await this.#audited(actor, found, 'file.mkdir', { path }, () =>
+      this.home.call(found, 'file.makeDirectory', { path, parents }),
+    );
     return (await this.home.call(found, 'file.stat', { path })).result;
   }
 
   async rename(actor: Actor, drvm: string, from: string, to: string): Promise<FileStat> {
     const found = await this.#writable(actor, drvm);
-    await this.home.call(found, 'file.rename', { from, to });
-    await this.#record(actor, found, 'file.rename', { from, to });
+    await this.#audited(actor, found, 'file.rename', { from, to }, () =>
+      this.home.call(found, 'file.rename', { from, to }),
+    );
     return (await this.home.call(found, 'file.stat', { path: to })).result;
   }
 
   async remove(actor: Actor, drvm: string, path: string, recursive: boolean): Promise<void> {
     const found = await this.#writable(actor, drvm);
-    await this.home.call(found, 'file.remove', { path, recursive });
-    await this.#record(actor, found, 'file.remove', { path });
+    await this.#audited(actor, found, 'file.remove', { path }, () =>
+      this.home.call(found, 'file.remove', { path, recursive }),
+    );
   }
 
   #readable(actor: Actor, drvm: string): Promise<DrvmRow> {
@@ -132,15 +136,14 @@ export class FilesService {
     return this.home.find(actor, drvm);
   }
 
-  #record(
+  #audited(
     actor: Actor,
     { name, tenantId }: DrvmRow,
     action: string,
     details: Record<string, string>,
-  ): Promise<void> {
-    return this.database.system((tx) =>
-      this.audit.append(tx, actor, action, `drvm/${name}`, tenantId, details),
-    );
+    act: () => Promise<unknown>,
+  ): Promise<unknown> {
+    return this.audit.around(actor, action, `drvm/${name}`, tenantId, details, act);
   }
 }
 

@@ -42,6 +42,7 @@ export class FirstStart implements OnApplicationBootstrap {
           id: token.id,
           hash: token.hash,
           name: 'first start',
+          isBootstrap: true,
           role: 'supra-admin',
           createdById: user.id,
         },

@@ -1,9 +1,10 @@
-import { Args, Field, ID, ObjectType, Query, Resolver } from '@nestjs/graphql';
+import { Args, Field, ID, Int, Mutation, ObjectType, Query, Resolver } from '@nestjs/graphql';
 import { AuditService } from '../audit/audit.service.js';
+import { ArchiveRequest, AuditArchive } from '../audit/audit-archive.js';
 import type { Actor } from '../auth/actor.js';
 import { encodeCursor } from '../http/paging.js';
 import { type Connection, ConnectionArgs, connection, connectionOf, pageQuery } from './connections.js';
-import { Reader } from './session.js';
+import { Changer, Reader } from './session.js';
 
 @ObjectType()
 export class AuditEntry {
@@ -11,6 +12,8 @@ export class AuditEntry {
   @Field() at!: string;
   @Field({ description: 'user/NAME or token/NAME: who really did it, also while seeing as a department' })
   actor!: string;
+  @Field(() => ID, { nullable: true }) tokenId!: string | null;
+  @Field(() => String, { nullable: true }) tokenOwner!: string | null;
   @Field() action!: string;
   @Field() object!: string;
   @Field(() => String, { nullable: true }) tenant!: string | null;
@@ -18,12 +21,34 @@ export class AuditEntry {
   @Field({ description: 'Of this entry and the one before it' }) hash!: string;
 }
 
+@ObjectType()
+class AuditArchiveFile {
+  @Field(() => Int) entries!: number;
+  @Field(() => ID) lastId!: string;
+  @Field() lastHash!: string;
+  @Field() host!: string;
+  @Field(() => String, { nullable: true, description: 'Null when no entry was old enough' }) file!:
+    | string
+    | null;
+  @Field({ description: 'The file is full: repeat the mutation for the rest' }) hasMore!: boolean;
+}
+
 const AuditConnection = connectionOf(AuditEntry);
 
 /** Who did what. */
 @Resolver()
 export class AuditResolver {
-  constructor(private readonly audit: AuditService) {}
+  constructor(
+    private readonly audit: AuditService,
+    private readonly archives: AuditArchive,
+  ) {}
+
+  @Mutation(() => AuditArchiveFile, {
+    description: "Moves the entries before a time to a file on the API's host",
+  })
+  archiveAudit(@Changer() actor: Actor, @Args('before') before: string): Promise<AuditArchiveFile> {
+    return this.archives.create(actor, ArchiveRequest.parse({ before }));
+  }
 
   @Query(() => AuditConnection, { name: 'audit', description: 'Who did what, the newest first' })
   async auditList(@Reader() actor: Actor, @Args() args: ConnectionArgs): Promise<Connection<AuditEntry>> {

@@ -4,7 +4,7 @@ import { type ExecutionResult, GraphQLError } from 'graphql';
 import { toDrvsError } from '../http/problem.filter.js';
 
 /** A document can be wrong in very many places; the first ones tell enough. */
-const FAULTS_MAX = 10;
+export const FAULTS_MAX = 10;
 
 /**
  * Errors as GraphQL answers them: the message, and in `extensions` the same code, hint and field as REST. What the

@@ -5,9 +5,10 @@ import { GraphQLModule } from '@nestjs/graphql';
 import { MercuriusDriver, type MercuriusDriverConfig } from '@nestjs/mercurius';
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import { type DocumentNode, type ExecutionResult, type GraphQLSchema, validate } from 'graphql';
-import type { WebSocket } from 'ws';
+import type { WebSocket, WebSocketServer } from 'ws';
 import { AlertsModule } from '../alerts/alerts.module.js';
 import { AuthService } from '../auth/auth.service.js';
+import { CredentialWatch } from '../auth/credential-watch.js';
 import { ConsolesModule } from '../consoles/consoles.module.js';
 import { DrvmsModule } from '../drvms/drvms.module.js';
 import { EnergyModule } from '../energy/energy.module.js';
@@ -15,6 +16,7 @@ import { EventStreamModule } from '../event-stream/event-stream.module.js';
 import { FailureModule } from '../failure/failure.module.js';
 import { FilesModule } from '../files/files.module.js';
 import { isOwnOrigin } from '../http/own-origin.js';
+import { requireValidInput } from '../http/valid-input.js';
 import { LeasesModule } from '../leases/leases.module.js';
 import { NodesModule } from '../nodes/nodes.module.js';
 import { OperationsModule } from '../operations/operations.module.js';
@@ -35,16 +37,20 @@ import { UsersModule } from '../users/users.module.js';
 import { WebhooksModule } from '../webhooks/webhooks.module.js';
 import { ClusterMaps } from './cluster-map.service.js';
 import { ClusterPast } from './cluster-past.service.js';
-import { formatErrors } from './errors.js';
+import {
+  MAX_ANONYMOUS_LENGTH,
+  MAX_TOKENS,
+  requireCheapToValidate,
+  requireShortSource,
+} from './document-limits.js';
+import { FAULTS_MAX, formatErrors } from './errors.js';
 import { GraphReads } from './graph-reads.service.js';
-import { MAX_BATCH, MAX_DEPTH, requireWithinLimits } from './query-limits.js';
+import { MAX_BATCH, requireWithinLimits } from './query-limits.js';
 import { RESOLVERS } from './resolvers.js';
 import { type GraphqlContext, GraphqlSession } from './session.js';
+import { SocketGate } from './socket-gate.js';
 
 const KEEP_ALIVE_MS = 15_000;
-/** A WebSocket on which nobody has said who they are by then is closed. */
-const INTRODUCE_WITHIN_MS = 10_000;
-const NOT_INTRODUCED_CODE = 4408;
 
 /**
  * GraphQL over the same services as REST. A browser shows its session cookie (and for mutations the CSRF token); a
@@ -55,7 +61,7 @@ const NOT_INTRODUCED_CODE = 4408;
   imports: [
     GraphQLModule.forRootAsync<MercuriusDriverConfig>({
       driver: MercuriusDriver,
-      inject: [AuthService, RateLimits],
+      inject: [AuthService, RateLimits, CredentialWatch],
       useFactory: configuration,
     }),
     ConsolesModule,
@@ -87,8 +93,14 @@ const NOT_INTRODUCED_CODE = 4408;
 })
 export class GraphqlModule {}
 
-function configuration(auth: AuthService, limits: RateLimits): MercuriusDriverConfig {
+function configuration(
+  auth: AuthService,
+  limits: RateLimits,
+  credentialWatch: CredentialWatch,
+): MercuriusDriverConfig {
   const logger = new Logger('GraphQL');
+  const gates = new WeakMap<WebSocket, SocketGate>();
+  const addGate = (socket: WebSocket): void => void gates.set(socket, new SocketGate(socket, limits));
   return {
     autoSchemaFile: true,
     sortSchema: true,
@@ -97,18 +109,25 @@ function configuration(auth: AuthService, limits: RateLimits): MercuriusDriverCo
     ide: false,
     jit: 1,
     allowBatchedQueries: true,
-    // Introspection goes deeper, so the depth is judged with the other limits; this is for what skips them.
-    queryDepth: 2 * MAX_DEPTH,
+    graphql: { parseOptions: { maxTokens: MAX_TOKENS }, validateOptions: { maxErrors: FAULTS_MAX } },
     errorFormatter: (execution: ExecutionResult) =>
       formatErrors(execution, (message, cause) => logger.error(message, cause)),
     context: async (request: FastifyRequest, reply: FastifyReply): Promise<GraphqlContext> => {
       const session = new GraphqlSession(request, auth);
       await session.authenticate();
-      if (session.authenticated) await limits.charge(session.authenticated.actor, reply);
-      return { session, reply };
+      const queries = Array.isArray(request.body) ? Math.min(request.body.length, MAX_BATCH) || 1 : 1;
+      for (let query = 0; query < queries; query++) {
+        if (session.authenticated) await limits.charge(session.authenticated.actor, reply);
+        else limits.chargeAnonymous(request.ip, reply);
+      }
+      return { session, reply, limits, credentialWatch };
     },
     additionalRouteOptions: {
       preHandler: async (request: FastifyRequest) => {
+        // Mercurius keeps its WebSocket server in a plugin of its own, which only its route can reach.
+        const { websocketServer } = request.server as { websocketServer?: WebSocketServer };
+        if (websocketServer?.listenerCount('connection', addGate) === 0)
+          websocketServer.on('connection', addGate);
         if (!Array.isArray(request.body) || request.body.length <= MAX_BATCH) return;
         throw new DrvsError(
           'InvalidInput',
@@ -117,6 +136,12 @@ function configuration(auth: AuthService, limits: RateLimits): MercuriusDriverCo
       },
     },
     hooks: {
+      preParsing: async (_schema: GraphQLSchema, source: string, { session }: GraphqlContext) => {
+        requireShortSource(source);
+        if (source.length > MAX_ANONYMOUS_LENGTH) session.requireAuthenticated();
+      },
+      preValidation: async (_schema: GraphQLSchema, document: DocumentNode) =>
+        requireCheapToValidate(document),
       preExecution: async (
         _schema: GraphQLSchema,
         document: DocumentNode,
@@ -124,15 +149,13 @@ function configuration(auth: AuthService, limits: RateLimits): MercuriusDriverCo
         variables: object,
       ) => {
         const { session } = context as GraphqlContext;
+        // Those of a GET request were still one string at the edge.
+        requireValidInput(variables, ['variables']);
         requireWithinLimits(document, variables as Record<string, unknown>, session.authenticated !== null);
       },
-      preSubscriptionExecution: async (schema: GraphQLSchema, document: DocumentNode, context: object) => {
-        const { session, _connectionInit } = context as GraphqlContext;
-        await session.authenticate(authorizationOf(_connectionInit) ?? session.request.headers.authorization);
-        session.requireAuthenticated();
-        const [fault] = validate(schema, document);
+      preSubscriptionExecution: async (schema: GraphQLSchema, document: DocumentNode) => {
+        const [fault] = validate(schema, document, undefined, { maxErrors: 1 });
         if (fault) throw fault;
-        requireWithinLimits(document, {}, true);
       },
     },
     subscription: {
@@ -143,19 +166,9 @@ function configuration(auth: AuthService, limits: RateLimits): MercuriusDriverCo
       ) => (isOwnOrigin(req.headers) ? next(true) : next(false, 403, 'Forbidden')),
       context: (socket: WebSocket, request: FastifyRequest): GraphqlContext => {
         const session = new GraphqlSession(request, auth, socket);
-        const introduction = setTimeout(() => {
-          if (session.authenticated === null) socket.close(NOT_INTRODUCED_CODE, 'not signed in');
-        }, INTRODUCE_WITHIN_MS);
-        socket.once('close', () => clearTimeout(introduction));
-        return { session };
+        gates.get(socket)!.session = session;
+        return { session, limits, credentialWatch };
       },
     },
   } as unknown as MercuriusDriverConfig;
-}
-
-function authorizationOf(payload: unknown): string | undefined {
-  if (typeof payload !== 'object' || payload === null) return undefined;
-  const { authorization, Authorization, headers } = payload as Record<string, unknown>;
-  const found = authorization ?? Authorization;
-  return typeof found === 'string' ? found : authorizationOf(headers);
 }

@@ -1,13 +1,9 @@
 import { DrvsError } from '@drvs/contracts';
 import { Logger } from '@nestjs/common';
 import type { Actor } from '../auth/actor.js';
+import { SESSION_ENDED_CODE } from '../auth/credential-watch.js';
 import { formatThrown } from './errors.js';
-import type { GraphqlContext, GraphqlSession } from './session.js';
-
-/** While a subscription is open, the rights of whoever opened it are looked at again this often. */
-export const RECHECK_MS = 5_000;
-/** The WebSocket closes with this code when they are gone: not to be connected again as it was. */
-export const SESSION_ENDED_CODE = 4401;
+import type { GraphqlContext } from './session.js';
 
 const logger = new Logger('Subscriptions');
 
@@ -16,14 +12,28 @@ const logger = new Logger('Subscriptions');
  * signal aborts.
  */
 export function live<T>(
-  { session }: GraphqlContext,
+  { session, id, limits, credentialWatch }: GraphqlContext,
   work: (actor: Actor, signal: AbortSignal) => AsyncGenerator<T>,
 ): AsyncIterableIterator<T> {
-  const { actor } = session.requireAuthenticated();
+  const authenticated = session.requireAuthenticated();
   const stop = new AbortController();
-  const recheck = setInterval(() => void endWhenSessionEnded(session, actor, stop), RECHECK_MS);
-  stop.signal.addEventListener('abort', () => clearInterval(recheck), { once: true });
-  const generator = work(actor, stop.signal);
+  const generator = work(authenticated.actor, stop.signal);
+  let freeSlot: () => void;
+  try {
+    freeSlot = limits.subscriptions.take(authenticated.actor);
+  } catch (error) {
+    throw formatThrown(error, (message, cause) => logger.error(message, cause));
+  }
+  session.subscriptions.add(id);
+  const unwatch = credentialWatch.watch(session.credentials, authenticated, () => {
+    stop.abort(new DrvsError('NotAuthenticated', 'the session has ended'));
+    session.socket?.close(SESSION_ENDED_CODE, 'the session has ended');
+  });
+  stop.signal.addEventListener('abort', () => {
+    unwatch();
+    freeSlot();
+    session.subscriptions.delete(id);
+  });
   const ended: IteratorResult<T> = { done: true, value: undefined };
   return {
     async next() {
@@ -52,16 +62,4 @@ export function live<T>(
       return this;
     },
   };
-}
-
-async function endWhenSessionEnded(
-  session: GraphqlSession,
-  actor: Actor,
-  stop: AbortController,
-): Promise<void> {
-  await session.reauthenticate();
-  const now = session.authenticated?.actor;
-  if (now?.role === actor.role && now.tenantId === actor.tenantId) return;
-  stop.abort(new DrvsError('NotAuthenticated', 'the session has ended'));
-  session.socket?.close(SESSION_ENDED_CODE, 'the session has ended');
 }

@@ -23,6 +23,10 @@ class UserChangeInput {
   @Field(() => String, { nullable: true }) tenant?: string;
   @Field(() => String, { nullable: true }) password?: string;
   @Field(() => String, { nullable: true, description: 'To set your own password' }) currentPassword?: string;
+  @Field(() => String, { nullable: true, description: 'Replaces a forgotten currentPassword' })
+  recoveryCode?: string;
+  @Field(() => Boolean, { nullable: true, description: 'Do not revoke tokens for a new password' })
+  keepTokens?: boolean;
 }
 
 /** Departments and their people. */
@@ -58,7 +62,7 @@ export class PeopleResolver {
   }
 
   @Mutation(() => User, {
-    description: 'A new password ends the sessions of the user; a new role or department the tokens, too',
+    description: 'A new password, role or department ends the sessions and tokens of the user',
   })
   changeUser(
     @Changer() actor: Actor,

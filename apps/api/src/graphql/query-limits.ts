@@ -6,6 +6,7 @@ import {
   Kind,
   type OperationDefinitionNode,
   type SelectionSetNode,
+  valueFromASTUntyped,
 } from 'graphql';
 import { DEFAULT_PAGE, MAX_PAGE } from '../http/paging.js';
 
@@ -76,6 +77,10 @@ function judge(
   variables: Readonly<Record<string, unknown>>,
   mayIntrospect: boolean,
 ): void {
+  const values = { ...variables };
+  for (const { variable, defaultValue } of operation.variableDefinitions ?? []) {
+    if (defaultValue) values[variable.name.value] ??= valueFromASTUntyped(defaultValue);
+  }
   const measure: Measure = { aliases: 0, cost: 0 };
   const walk = (
     set: SelectionSetNode,
@@ -108,7 +113,7 @@ function judge(
       requireBelow('depth', depth, introspects ? MAX_INTROSPECTION_DEPTH : MAX_DEPTH);
       requireBelow('number of aliases', measure.aliases, MAX_ALIASES);
       if (selection.selectionSet) {
-        const length = introspects ? 1 : lengthOf(selection, isRoot, variables);
+        const length = introspects ? 1 : lengthOf(selection, isRoot, values);
         walk(selection.selectionSet, depth + 1, times * length, false, introspects);
       }
     }
@@ -123,14 +128,14 @@ function lengthOf(field: FieldNode, isRoot: boolean, variables: Readonly<Record<
     first?.kind === Kind.INT
       ? Number(first.value)
       : first?.kind === Kind.VARIABLE
-        ? Number(variables[first.name.value])
+        ? Number(variables[first.name.value] ?? Number.NaN)
         : Number.NaN;
   if (Number.isFinite(asked)) return Math.min(Math.max(asked, 1), MAX_PAGE);
   if (isRoot && CONNECTIONS.has(name)) return DEFAULT_PAGE;
   return LIST_LENGTHS[name] ?? (name === 'operations' ? 20 : 1);
 }
 
-function requireBelow(what: string, value: number, limit: number): void {
+export function requireBelow(what: string, value: number, limit: number): void {
   if (value <= limit) return;
   throw new DrvsError('InvalidInput', `the ${what} of the query is above ${limit}`, {
     hint: 'Ask for less at once: fewer levels, shorter lists (first: …), several requests.',

@@ -24,6 +24,11 @@ import { Changer, Reader } from './session.js';
 @ObjectType()
 class Token {
   @Field(() => ID) id!: string;
+  @Field(() => ID, {
+    nullable: true,
+    description: 'The token with which it was created, and with which it ends',
+  })
+  parentId!: string | null;
   @Field() name!: string;
   @Field(() => String, { nullable: true }) tenant!: string | null;
   @Field() role!: string;

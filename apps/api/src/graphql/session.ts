@@ -11,13 +11,17 @@ import {
   CSRF_HEADER,
   SESSION_COOKIE,
 } from '../auth/auth.service.js';
+import type { CredentialWatch } from '../auth/credential-watch.js';
 import { requireActor, requireOneself } from '../auth/current-actor.js';
+import type { RateLimits } from '../rate-limits/rate-limits.js';
 
 /** Whoever is behind one request, or one WebSocket. */
 export class GraphqlSession {
   authenticated: Authenticated | null = null;
   #refusal: unknown = null;
-  #credentials: Credentials = {};
+  credentials: Credentials = {};
+  /** The ids of a WebSocket's open subscriptions. */
+  readonly subscriptions = new Set<unknown>();
 
   constructor(
     readonly request: FastifyRequest,
@@ -28,14 +32,9 @@ export class GraphqlSession {
 
   /** Credentials that do not hold are told when something is asked that needs them: one can still sign in anew. */
   async authenticate(authorization = this.request.headers.authorization): Promise<void> {
-    this.#credentials = { authorization, sessionCookie: this.request.cookies?.[SESSION_COOKIE] };
-    await this.reauthenticate();
-  }
-
-  /** With the credentials that were shown. */
-  async reauthenticate(): Promise<void> {
+    this.credentials = { authorization, sessionCookie: this.request.cookies?.[SESSION_COOKIE] };
     try {
-      this.authenticated = await this.auth.authenticate(this.#credentials);
+      this.authenticated = await this.auth.authenticate(this.credentials);
       this.#refusal = null;
     } catch (error) {
       this.authenticated = null;
@@ -65,8 +64,10 @@ export class GraphqlSession {
 export interface GraphqlContext {
   session: GraphqlSession;
   reply?: FastifyReply;
-  /** The payload of graphql-transport-ws's connection_init. */
-  _connectionInit?: unknown;
+  limits: RateLimits;
+  credentialWatch: CredentialWatch;
+  /** Of a subscription, as its client chose it. */
+  id?: unknown;
 }
 
 export const contextOf = (context: ExecutionContext): GraphqlContext =>

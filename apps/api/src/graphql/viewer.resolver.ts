@@ -1,6 +1,6 @@
 import { DrvsError } from '@drvs/contracts';
 import { Args, Context, Mutation, Query, Resolver } from '@nestjs/graphql';
-import { setSessionCookie } from '../auth/auth.controller.js';
+import { Login, setSessionCookie } from '../auth/auth.controller.js';
 import { AuthService, SESSION_COOKIE } from '../auth/auth.service.js';
 import { cookiePath } from '../http/base-path.js';
 import { SingleSignOn } from '../single-sign-on/single-sign-on.service.js';
@@ -34,6 +34,7 @@ export class ViewerResolver {
     @Context() { session, reply }: GraphqlContext,
   ): Promise<Viewer> {
     if (!reply) throw new DrvsError('InvalidInput', 'signing in takes a request of its own, not a WebSocket');
+    Login.parse({ name, password });
     const { viewer, csrfToken, cookie } = await this.auth.login(name, password, session.request.ip);
     setSessionCookie(session.request, reply, cookie);
     return { ...viewer, csrfToken };

@@ -10,6 +10,7 @@ import { recordEvent } from '../events/record-event.js';
 import { requireGeneration } from '../http/etag.js';
 import { decodeCursor, type PageQuery, pageOf } from '../http/paging.js';
 import { byReference } from '../http/reference.js';
+import { earliest, lockIssuer } from '../tokens/token-lineage.js';
 import { loseSlices, requireLost } from './lost-node.js';
 import { NodeReads } from './node-reads.js';
 import { labelsOf, type NodeRow, nodeDetailViewOf, WITH_LEDGER } from './node-view.js';
@@ -98,14 +99,15 @@ export class NodesService {
   ): Promise<{ token: string; expiresAt: string }> {
     requirePermission(actor, 'node:write');
     const { token, hash } = newEnrolmentToken();
-    const expiresAt = new Date(Date.now() + expiresIn * 1000);
-    await this.database.as(actor, async (tx) => {
-      await tx.enrolmentToken.create({ data: { hash, expiresAt, createdBy: actorLabel(actor) } });
+    return this.database.as(actor, async (tx) => {
+      const expiresAt = earliest(new Date(Date.now() + expiresIn * 1000), await lockIssuer(tx, actor));
+      const issuer = { createdBy: actorLabel(actor), createdById: actor.userId, parentId: actor.tokenId };
+      await tx.enrolmentToken.create({ data: { hash, expiresAt, ...issuer } });
       await this.audit.append(tx, actor, 'node.enrolment-token', 'node', null, {
         expiresAt: expiresAt.toISOString(),
       });
+      return { token, expiresAt: expiresAt.toISOString() };
     });
-    return { token, expiresAt: expiresAt.toISOString() };
   }
 
   async change(

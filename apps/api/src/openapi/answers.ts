@@ -167,6 +167,7 @@ export const UserAnswer = z.object({
 
 export const TokenAnswer = z.object({
   id,
+  parentId: id.nullable(),
   name: z.string(),
   tenant: z.string().nullable(),
   role: RoleAnswer,
@@ -446,6 +447,8 @@ export const AuditAnswer = z.object({
   id,
   at: time,
   actor: z.string(),
+  tokenId: z.string().nullable(),
+  tokenOwner: z.string().nullable(),
   action: z.string(),
   object: z.string(),
   tenant: z.string().nullable(),
@@ -457,6 +460,8 @@ export const AuditVerificationAnswer = z.object({
   entries: z.int(),
   headHash: z.string().nullable(),
   firstBroken: z.string().nullable(),
+  archived: z.int(),
+  archivedHash: z.string().nullable(),
 });
 
 export function pageAnswer(item: z.ZodType) {

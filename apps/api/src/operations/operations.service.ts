@@ -7,6 +7,7 @@ import {
 } from '@drvs/contracts';
 import { Injectable, Logger } from '@nestjs/common';
 import { z } from 'zod';
+import { AuditService } from '../audit/audit.service.js';
 import { type Actor, actorLabel } from '../auth/actor.js';
 import { requirePermission } from '../auth/permissions.js';
 import { Database, type Transaction } from '../database/database.js';
@@ -61,6 +62,7 @@ export class OperationsService {
     private readonly database: Database,
     private readonly queue: OperationQueue,
     private readonly notices: LedgerSession,
+    private readonly audit: AuditService,
   ) {}
 
   /**
@@ -212,6 +214,7 @@ export class OperationsService {
     const before = await this.show(actor, id);
     this.#requireMayChange(actor, before);
     if (hasEnded(before.state)) throw conflict(before, 'It has ended: there is nothing to cancel.');
+    await this.database.as(actor, (tx) => this.#record(tx, actor, 'operation.cancel', id));
     const now = new Date();
     const count =
       WAY_BACK[before.kind] !== 'none'
@@ -273,15 +276,23 @@ export class OperationsService {
         where: { operationId: id, state: { in: ['failed', 'running', 'skipped'] } },
         data: { state: 'pending', error: null, endedAt: null },
       });
+      await this.#record(tx, actor, 'operation.retry', id);
       this.database.afterCommit(tx, () => this.#admit());
     });
     return this.show(actor, id);
   }
 
+  async #record(tx: Transaction, actor: Actor, action: string, id: string): Promise<void> {
+    const { kind, subject, tenantId } = await tx.operation.findUniqueOrThrow({ where: { id } });
+    await this.audit.append(tx, actor, action, `operation/${id}`, tenantId, { kind, subject });
+  }
+
   #requireMayChange(actor: Actor, { kind, requestedBy }: OperationView): void {
     requirePermission(actor, 'operation:write');
     if (actor.role === 'supra-admin' || actor.role === 'tenant-admin') return;
-    if (actor.role === 'member' && (kind === 'process.migrate' || requestedBy === actorLabel(actor))) return;
+    // A token can be given any name, so the label counts only for what members may start themselves.
+    const isOwnPlan = kind === 'plan.apply' && requestedBy === actorLabel(actor);
+    if (actor.role === 'member' && (kind === 'process.migrate' || isOwnPlan)) return;
     throw new DrvsError('NotAllowed', `The role ${actor.role} may not change this operation`, {
       hint: 'Ask an administrator of the department.',
     });

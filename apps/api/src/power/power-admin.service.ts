@@ -107,6 +107,7 @@ export class PowerAdmin {
     const { id, name } = await this.#find(actor, reference, 'power:write');
     const { driver } = await this.power.driver(id);
     if (driver.name === 'none') throw noDriverError(name);
+    await this.audit.record(actor, 'node.power-test', `node/${name}`, null, { driver: driver.name });
     const began = performance.now();
     const reading = await driver.status(AbortSignal.timeout(CALL_WITHIN_MS));
     return {

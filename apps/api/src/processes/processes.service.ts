@@ -77,16 +77,16 @@ export class ProcessesService {
     const found = await this.home.find(actor, drvm);
     const closed = closedNodes(found);
     if (request.node !== null) requireOpen(closed, request.node, 'node');
-    const { result } = await this.home.call(
-      found,
+    const params = { ...request, avoid: [...request.avoid, ...closed] };
+    const { result } = await this.audit.around(
+      actor,
       'process.start',
-      { ...request, avoid: [...request.avoid, ...closed] },
-      { timeoutMs: START_TIMEOUT_MS },
+      `drvm/${found.name}`,
+      found.tenantId,
+      { program: request.program },
+      () => this.home.call(found, 'process.start', params, { timeoutMs: START_TIMEOUT_MS }),
+      (reply) => reply.result,
     );
-    await this.#record(actor, 'process.start', found.name, found.tenantId, {
-      program: request.program,
-      ...result,
-    });
     return result;
   }
 
@@ -98,8 +98,15 @@ export class ProcessesService {
   ): Promise<{ pid: number; signal: string }> {
     requirePermission(actor, 'process:write');
     const found = await this.home.find(actor, drvm);
-    const { result } = await this.home.call(found, 'process.kill', { pid, signal });
-    await this.#record(actor, 'process.kill', found.name, found.tenantId, result);
+    const { result } = await this.audit.around(
+      actor,
+      'process.kill',
+      `drvm/${found.name}`,
+      found.tenantId,
+      { pid, signal },
+      () => this.home.call(found, 'process.kill', { pid, signal }),
+      (reply) => reply.result,
+    );
     return result;
   }
 
@@ -215,18 +222,6 @@ export class ProcessesService {
       onChunk: (params, bytes) => take({ ...PieceHeader.parse(params), bytes }),
     });
     return result;
-  }
-
-  #record(
-    actor: Actor,
-    action: string,
-    drvmName: string,
-    tenantId: string,
-    details: Record<string, string | number>,
-  ): Promise<void> {
-    return this.database.system((tx) =>
-      this.audit.append(tx, actor, action, `drvm/${drvmName}`, tenantId, details),
-    );
   }
 }
 

@@ -1,11 +1,15 @@
 import { DrvsError } from '@drvs/contracts';
 import { Injectable } from '@nestjs/common';
 import type { Actor } from '../auth/actor.js';
+import { clientNetwork } from '../http/client-network.js';
 import type { Rate } from '../settings/settings.js';
 import { SettingsService } from '../settings/settings.service.js';
+import { SubscriptionSlots } from './subscription-slots.js';
 import { TokenBuckets } from './token-buckets.js';
 
 const FRESH_MS = 2_000;
+/** Lets a lecture hall behind one address open the sign-in page at once. */
+const ANONYMOUS_RATE: Rate = { perSecond: 50, burst: 2_000 };
 
 /** As they are set. */
 interface Rates {
@@ -21,7 +25,7 @@ interface Told {
 }
 
 interface Limit {
-  kind: 'token' | 'tenant';
+  kind: 'token' | 'tenant' | 'address';
   key: string;
   rate: Rate;
 }
@@ -34,6 +38,7 @@ interface Limit {
  */
 @Injectable()
 export class RateLimits {
+  readonly subscriptions = new SubscriptionSlots();
   readonly #buckets = new TokenBuckets();
   readonly #policies = new WeakMap<Rate, string>();
   #rates: Rates | null = null;
@@ -46,6 +51,11 @@ export class RateLimits {
     if (this.#rates !== null && performance.now() <= this.#freshUntil)
       return this.#charge(limitsOf(actor, this.#rates), reply);
     return this.#read().then((rates) => this.#charge(limitsOf(actor, rates), reply));
+  }
+
+  /** For a request without valid credentials. @throws DrvsError TooManyRequests */
+  chargeAnonymous(address: string, reply: Told | undefined): void {
+    this.#charge([{ kind: 'address', key: `a/${clientNetwork(address)}`, rate: ANONYMOUS_RATE }], reply);
   }
 
   #charge(limits: readonly Limit[], reply: Told | undefined): void {
@@ -96,9 +106,13 @@ function limitsOf(actor: Actor, { token, tenant, cluster }: Rates): Limit[] {
 
 function tooMany({ kind, rate }: Limit, seconds: number): DrvsError {
   const retryAfterSeconds = Math.max(1, Math.ceil(seconds));
-  const whose = kind === 'token' ? 'this token or user' : 'this department';
+  const whose = { token: 'this token or user', tenant: 'this department', address: 'this address' }[kind];
+  const remedy =
+    kind === 'address'
+      ? 'signed-in users have a limit of their own'
+      : 'a supra-administrator can set another limit (`drvs setting list`)';
   return new DrvsError('TooManyRequests', `${whose} may send ${rate.perSecond} requests a second`, {
-    hint: `Wait ${retryAfterSeconds} s and try again; a supra-administrator can set another limit (\`drvs setting list\`).`,
+    hint: `Wait ${retryAfterSeconds} s and try again; ${remedy}.`,
     details: { retryAfterSeconds },
   });
 }

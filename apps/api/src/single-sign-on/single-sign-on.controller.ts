@@ -11,12 +11,20 @@ import { Endpoint } from '../openapi/endpoint.js';
 import { BEGUN_FOR_MS, SingleSignOn } from './single-sign-on.service.js';
 
 const BEGUN_COOKIE = 'drvs_sign_in';
+const HERE = 'http://here.invalid';
+/** As a browser reads it, percent-encoded; empty when it leads to another site. */
+function resolved(path: string): string {
+  const url = URL.parse(path, HERE);
+  return url?.origin === HERE ? `${url.pathname}${url.search}${url.hash}` : '';
+}
 /** Only a path of this site may be the page to return to. */
 const Next = z.object({
   next: z
     .string()
     .max(2_000)
     .regex(/^\/(?![/\\])/, 'a path of this site')
+    // Browsers drop tabs and line breaks from a URL and resolve dot segments.
+    .refine((path) => /^\/(?!\/)/.test(resolved(path)), 'a path of this site')
     .default('/'),
 });
 
@@ -42,7 +50,7 @@ export class SingleSignOnController {
     @Res() reply: FastifyReply,
   ): Promise<void> {
     try {
-      const { url, begun } = await this.singleSignOn.begin(`${addressOf(request)}/callback`, next);
+      const { url, begun } = await this.singleSignOn.begin(`${addressOf(request)}/callback`, resolved(next));
       const kept = {
         path: cookiePath(request.raw),
         httpOnly: true,

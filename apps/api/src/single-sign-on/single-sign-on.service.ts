@@ -89,7 +89,13 @@ export class SingleSignOn {
         hint: 'A supra-administrator names another claim in the setting signIn.provider.',
       });
     const person = { subject: `${iss}|${sub}`, name: name.toLowerCase() };
-    const user = await this.database.system((tx) => knownPerson(tx, person, provider.newcomersTo));
+    const user = await this.database
+      .system((tx) => knownPerson(tx, person, provider.newcomersTo))
+      .catch(async (error: unknown) => {
+        if (error instanceof DrvsError)
+          await this.auth.recordFailedLogin(person.name, null, { address, by: iss, reason: error.message });
+        throw error;
+      });
     return { ...(await this.auth.signIn(user, { address, by: iss })), next };
   }
 

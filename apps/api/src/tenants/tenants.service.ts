@@ -11,6 +11,7 @@ import { Injectable } from '@nestjs/common';
 import { z } from 'zod';
 import { cpuToMilli, toAmounts } from '../allocations/amounts.js';
 import { AuditService } from '../audit/audit.service.js';
+import { auditDetails } from '../audit/audit-details.js';
 import { type Actor, actorLabel } from '../auth/actor.js';
 import { requirePermission } from '../auth/permissions.js';
 import { Database, type Transaction } from '../database/database.js';
@@ -147,7 +148,7 @@ export class TenantsService {
         columns.quotaNetworkMbps,
       ].flatMap((value) => [value !== undefined, value ?? null]),
       actorLabel(actor),
-      JSON.stringify({ quota }),
+      JSON.stringify(auditDetails(actor, { quota })),
     ]);
     if (!row) throw noTenant(reference);
     requireGeneration(`the tenant ${row.name}`, generation, row.generationBefore);

@@ -43,7 +43,7 @@ export class TokensController {
 
   @Delete(':id')
   @HttpCode(204)
-  @Endpoint({ summary: 'Revoke it', status: 204, idempotent: true })
+  @Endpoint({ summary: 'Revoke it, and every token created with it', status: 204, idempotent: true })
   revoke(@CurrentActor() actor: Actor, @Param('id') id: string): Promise<void> {
     return this.tokens.revoke(actor, id);
   }

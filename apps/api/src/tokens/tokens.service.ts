@@ -7,9 +7,10 @@ import { roleOf } from '../auth/auth.service.js';
 import { mayDo, requireGrantable, requirePermission } from '../auth/permissions.js';
 import { newApiToken } from '../auth/secrets.js';
 import { Database, type Transaction } from '../database/database.js';
-import type { ApiToken, Tenant } from '../gen/client.js';
+import type { ApiToken, Prisma, Tenant } from '../gen/client.js';
 import { decodeCursor, type PageQuery, pageOf } from '../http/paging.js';
 import { findTenant } from '../tenants/tenants.service.js';
+import { earliest, lineageOf, lockCredentials, lockIssuer, revokeLineage } from './token-lineage.js';
 
 const MAX_TOKEN_DAYS = 3650;
 const MAX_TOKENS_PER_MAKER = 200;
@@ -20,7 +21,7 @@ export const NewToken = z.strictObject({
   /** By name or id; without it the actor's own. */
   tenant: z.string().max(100).nullable().optional(),
   role: z.enum(ROLES),
-  /** Without it the token does not expire. */
+  /** Without it the token does not expire. It never outlives the token that creates it. */
   expiresInDays: z.number().positive().max(MAX_TOKEN_DAYS).nullable().optional(),
 });
 
@@ -34,9 +35,13 @@ export class TokensService {
 
   async list(actor: Actor, { limit, cursor }: PageQuery): Promise<Page<TokenView>> {
     const after = decodeCursor(cursor);
-    const rows = await this.database.as(actor, (tx) =>
+    const rows = await this.database.as(actor, async (tx) =>
       tx.apiToken.findMany({
-        where: { revokedAt: null, ...ownOnly(actor), ...(after === null ? {} : { id: { gt: after } }) },
+        where: {
+          revokedAt: null,
+          AND: await visibleTo(tx, actor),
+          ...(after === null ? {} : { id: { gt: after } }),
+        },
         orderBy: { id: 'asc' },
         take: limit + 1,
         include: { tenant: true },
@@ -48,7 +53,7 @@ export class TokensService {
   /** Administrators make tokens for their tenant; everybody may make one with the own role for the own use. */
   async create(actor: Actor, input: z.infer<typeof NewToken>): Promise<NewTokenView> {
     const { id, token, hash } = newApiToken();
-    const expiresAt = input.expiresInDays ? new Date(Date.now() + input.expiresInDays * DAY_MS) : null;
+    const wanted = input.expiresInDays ? new Date(Date.now() + input.expiresInDays * DAY_MS) : null;
     return this.database.as(actor, async (tx) => {
       const tenantId = await tenantOf(tx, actor, input);
       if (!mayDo(actor, 'token:write') && (input.role !== actor.role || tenantId !== actor.tenantId)) {
@@ -56,7 +61,11 @@ export class TokensService {
       }
       if (mayDo(actor, 'token:write')) requireGrantable(actor, input.role, tenantId);
       else if (actor.role === 'auditor') requirePermission(actor, 'token:write');
-      const made = await tx.apiToken.count({ where: { createdById: actor.userId, revokedAt: null } });
+      const expiresAt = earliest(wanted, await lockIssuer(tx, actor));
+      // Per role and department: a token that was handed out cannot use up its owner's allowance.
+      const made = await tx.apiToken.count({
+        where: { createdById: actor.userId, role: input.role, tenantId, revokedAt: null },
+      });
       if (actor.userId !== null && made >= MAX_TOKENS_PER_MAKER) {
         throw new DrvsError('StateConflict', `${actor.name} has ${made} tokens already`, {
           hint: 'Revoke those that are not used: `drvs token list`, `drvs token revoke ID`.',
@@ -71,6 +80,7 @@ export class TokensService {
           tenantId,
           expiresAt,
           createdById: actor.userId,
+          parentId: actor.tokenId,
         },
       });
       await this.audit.append(tx, actor, 'token.create', `token/${id}`, tenantId, {
@@ -84,20 +94,27 @@ export class TokensService {
 
   async revoke(actor: Actor, id: string): Promise<void> {
     await this.database.as(actor, async (tx) => {
-      const row = await tx.apiToken.findFirst({ where: { id, revokedAt: null, ...ownOnly(actor) } });
+      const row = await tx.apiToken.findFirst({
+        where: { id, revokedAt: null, AND: await visibleTo(tx, actor) },
+      });
       if (!row)
         throw new DrvsError('NotFound', `there is no token ${id}`, { hint: 'See `drvs token list`.' });
       if (actor.role === 'auditor') requirePermission(actor, 'token:write');
-      await tx.apiToken.update({ where: { id }, data: { revokedAt: new Date() } });
-      await this.audit.append(tx, actor, 'token.revoke', `token/${id}`, row.tenantId, { name: row.name });
+      await lockCredentials(tx, row.createdById);
+      const descendants = await revokeLineage(tx, id);
+      await this.audit.append(tx, actor, 'token.revoke', `token/${id}`, row.tenantId, {
+        name: row.name,
+        descendants,
+      });
     });
   }
 }
 
-/** Who does not administer tokens sees those made by the same user. */
-function ownOnly(actor: Actor): { createdById?: string; id?: string } {
+/** Without the right to administer tokens, a user sees their own, and a token sees itself and its descendants. */
+async function visibleTo(tx: Transaction, actor: Actor): Promise<Prisma.ApiTokenWhereInput> {
   if (mayDo(actor, 'token:read')) return {};
-  return actor.userId === null ? { id: actor.tokenId ?? '' } : { createdById: actor.userId };
+  if (actor.tokenId === null) return { createdById: actor.userId };
+  return { id: { in: await lineageOf(tx, actor.tokenId) } };
 }
 
 async function tenantOf(
@@ -112,6 +129,7 @@ async function tenantOf(
 function viewOf(row: ApiToken & { tenant: Tenant | null }): TokenView {
   return {
     id: row.id,
+    parentId: row.parentId,
     name: row.name,
     tenant: row.tenant?.name ?? null,
     role: roleOf(row.role),

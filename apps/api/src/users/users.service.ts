@@ -4,8 +4,8 @@ import { z } from 'zod';
 import { AuditService } from '../audit/audit.service.js';
 import type { Actor } from '../auth/actor.js';
 import { roleOf } from '../auth/auth.service.js';
-import { hashPassword, MAX_PASSWORD_LENGTH, MIN_PASSWORD_LENGTH, verifyPassword } from '../auth/password.js';
-import { mayDo, requireGrantable, requirePermission } from '../auth/permissions.js';
+import { hashPassword, MAX_PASSWORD_LENGTH, MIN_PASSWORD_LENGTH } from '../auth/password.js';
+import { requireGrantable, requirePermission } from '../auth/permissions.js';
 import { newPassword } from '../auth/secrets.js';
 import { Database, type Transaction } from '../database/database.js';
 import { sqlState, UNIQUE_VIOLATION } from '../database/sql-state.js';
@@ -14,6 +14,8 @@ import { requireGeneration } from '../http/etag.js';
 import { decodeCursor, type PageQuery, pageOf } from '../http/paging.js';
 import { byReference } from '../http/reference.js';
 import { findTenant } from '../tenants/tenants.service.js';
+import { lockCredentials, revokeTokensOf } from '../tokens/token-lineage.js';
+import { AccountProof } from './account-proof.js';
 
 const Password = z.string().min(MIN_PASSWORD_LENGTH).max(MAX_PASSWORD_LENGTH);
 export const UserName = z
@@ -37,6 +39,15 @@ export const UserChange = z.strictObject({
   password: Password.optional(),
   /** To set one's own password. */
   currentPassword: z.string().max(MAX_PASSWORD_LENGTH).optional(),
+  recoveryCode: z
+    .string()
+    .max(64)
+    .optional()
+    .describe('Replaces a forgotten currentPassword; `drvs user password --secret-file` computes it.'),
+  keepTokens: z
+    .boolean()
+    .optional()
+    .describe("A new password revokes the user's tokens unless this is true."),
 });
 
 type UserRow = User & { tenant: Tenant | null };
@@ -47,6 +58,7 @@ export class UsersService {
   constructor(
     private readonly database: Database,
     private readonly audit: AuditService,
+    private readonly proof: AccountProof,
   ) {}
 
   async list(actor: Actor, { limit, cursor }: PageQuery): Promise<Page<UserView>> {
@@ -64,9 +76,8 @@ export class UsersService {
   }
 
   async show(actor: Actor, reference: string): Promise<UserView> {
-    if (!mayDo(actor, 'user:read') && reference !== actor.userId && reference !== actor.name) {
-      requirePermission(actor, 'user:read');
-    }
+    const ownName = actor.tokenId === null ? actor.name : actor.owner;
+    if (reference !== actor.userId && reference !== ownName) requirePermission(actor, 'user:read');
     return this.database.as(actor, async (tx) => viewOf(await findUser(tx, reference)));
   }
 
@@ -94,32 +105,29 @@ export class UsersService {
     }
   }
 
-  /** A new password ends the user's sessions; a new role or tenant ends the tokens made under the old one too. */
+  /** A new password, role or tenant ends the user's sessions and tokens. */
   async change(
     actor: Actor,
     reference: string,
     change: z.infer<typeof UserChange>,
     generation: number | null,
   ): Promise<UserView> {
-    const passwordHash = change.password === undefined ? undefined : await hashPassword(change.password);
     const before = await this.database.as(actor, (tx) => findUser(tx, reference));
-    const isOwn = before.id === actor.userId && actor.tokenId === null;
+    const isOwn = before.id === actor.userId;
     const changesRole = change.role !== undefined || change.tenant !== undefined;
-    if (changesRole || !isOwn) requirePermission(actor, 'user:write');
-    // Whoever sits down at a browser left open must not be able to take the account over.
-    if (
-      isOwn &&
-      passwordHash !== undefined &&
-      !(await verifyPassword(before.passwordHash, change.currentPassword ?? ''))
-    ) {
-      throw new DrvsError('NotAllowed', 'the current password is missing or wrong', {
-        field: 'currentPassword',
-      });
-    }
+    if (changesRole || !isOwn || actor.tokenId !== null) requirePermission(actor, 'user:write');
+    if (isOwn && change.password !== undefined) await this.proof.require(actor, before, change);
+    const passwordHash = change.password === undefined ? undefined : await hashPassword(change.password);
     return this.database.system(async (tx) => {
+      await lockCredentials(tx, before.id);
       await tx.$queryRaw`SELECT 1 FROM app_user WHERE id = ${before.id}::uuid FOR UPDATE`;
       const row = await findUser(tx, before.id);
       requireGeneration(`the user ${row.name}`, generation, row.generation);
+      // The right to set the password was judged by `before`.
+      if (passwordHash !== undefined)
+        requireGeneration(`the user ${row.name}`, before.generation, row.generation);
+      const revokesTokens = changesRole || (passwordHash !== undefined && !change.keepTokens);
+      const revokedTokens = revokesTokens ? await revokeTokensOf(tx, row.id) : 0;
       const role = change.role ?? roleOf(row.role);
       const tenantId = changesRole
         ? await this.#tenantId(tx, actor, change.tenant === undefined ? row.tenantId : change.tenant, role)
@@ -140,6 +148,7 @@ export class UsersService {
       await this.audit.append(tx, actor, 'user.change', `user/${row.name}`, tenantId, {
         role,
         password: passwordHash === undefined ? 'kept' : 'changed',
+        revokedTokens,
       });
       return viewOf(after);
     });
@@ -149,11 +158,13 @@ export class UsersService {
     requirePermission(actor, 'user:write');
     const { id } = await this.database.as(actor, (tx) => findUser(tx, reference));
     await this.database.system(async (tx) => {
+      await lockCredentials(tx, id);
       await tx.$queryRaw`SELECT 1 FROM app_user WHERE id = ${id}::uuid FOR UPDATE`;
       const row = await findUser(tx, id);
       requireGeneration(`the user ${row.name}`, generation, row.generation);
       if (actor.role !== 'supra-admin') requireGrantable(actor, roleOf(row.role), row.tenantId);
       if (row.role === 'supra-admin') await requireAnotherSupraAdmin(tx, row.id);
+      await revokeTokensOf(tx, row.id);
       await tx.user.delete({ where: { id: row.id } });
       await this.audit.append(tx, actor, 'user.delete', `user/${row.name}`, row.tenantId, {});
     });

@@ -175,6 +175,7 @@ export class WebhooksService {
   async test(actor: Actor, id: string): Promise<WebhookTestView> {
     requirePermission(actor, 'webhook:write');
     const row = await this.database.as(actor, (tx) => find(tx, id));
+    await this.audit.record(actor, 'webhook.test', `webhook/${id}`, row.tenantId, {});
     const at = Date.now();
     const event = {
       id: '0',

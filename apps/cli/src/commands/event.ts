@@ -2,28 +2,11 @@ import { linesIn, serverSentEvents } from '@drvs/client';
 import type { EventView } from '@drvs/contracts';
 import type { Command } from 'commander';
 import { FOLLOW_RETRY_MS, isPassing, sleep } from '../api/client.js';
-import { Exit, Failure } from '../failure.js';
-import { renderTable } from '../output/table.js';
+import { Failure } from '../failure.js';
 import type { Shell } from '../shell.js';
 
 const LISTED = 100;
 const RECONNECT_PAUSE_MS = 500;
-
-interface AuditView {
-  id: string;
-  at: string;
-  actor: string;
-  action: string;
-  object: string;
-  tenant: string | null;
-}
-
-interface AuditVerification {
-  intact: boolean;
-  entries: number;
-  headHash: string | null;
-  firstBroken: string | null;
-}
 
 export function registerEvent(program: Command, shell: Shell): void {
   program
@@ -73,30 +56,6 @@ export function registerEvent(program: Command, shell: Shell): void {
         }
         await sleep(RECONNECT_PAUSE_MS);
       }
-    });
-
-  program
-    .command('audit')
-    .description('who did what')
-    .option('--verify', 'check the chain of hashes over all entries: was anything changed or left out?')
-    .action(async (options: { verify?: boolean }) => {
-      const client = await shell.client();
-      if (options.verify) {
-        const result = await client.get<AuditVerification>('/audit/verify', { retryMs: FOLLOW_RETRY_MS });
-        shell.answer(result, () =>
-          result.intact
-            ? `${result.entries} entries, the chain is whole; newest hash ${result.headHash}\n`
-            : `the chain is broken at entry ${result.firstBroken}\n`,
-        );
-        throw new Exit(result.intact ? 0 : 1);
-      }
-      const entries = await client.list<AuditView>('/audit', {}, LISTED);
-      shell.answer(entries, () =>
-        renderTable(
-          ['AT', 'WHO', 'DID', 'TO', 'DEPARTMENT'],
-          entries.map(({ at, actor, action, object, tenant }) => [at, actor, action, object, tenant ?? '-']),
-        ),
-      );
     });
 }
 

@@ -114,7 +114,9 @@ function renderUp(result: UpResult): string {
     ...(result.password
       ? [`  password         ${result.password}   (shown this once; keep it)`]
       : result.user
-        ? [`  password         was shown at the first start; a new one: ./drvs user password ${result.user}`]
+        ? [
+            `  password         was shown at the first start; a new one: ./drvs user password ${result.user} --secret-file ${dataFolder(result.data).apiSecretFile}`,
+          ]
         : []),
     `  data and logs    ${result.data}`,
     '',

@@ -44,6 +44,7 @@ export function registerToken(program: Command, shell: Shell): void {
           DEPARTMENT: ({ tenant }) => tenant ?? '-',
           EXPIRES: ({ expiresAt }) => expiresAt ?? 'never',
           USED: ({ lastUsedAt }) => formatAgo(lastUsedAt, Date.now()),
+          PARENT: ({ parentId }) => parentId ?? '-',
         },
         'no tokens',
       );
@@ -51,7 +52,7 @@ export function registerToken(program: Command, shell: Shell): void {
 
   token
     .command('revoke')
-    .description('make a token worthless, at once')
+    .description('revoke a token and every token created with it')
     .argument('<id>')
     .action(async (id: string) => {
       await (await shell.client()).delete(`/tokens/${encodeURIComponent(id)}`);

@@ -1,8 +1,21 @@
-import { randomBytes } from 'node:crypto';
+import { createHmac, randomBytes } from 'node:crypto';
+import { readFile } from 'node:fs/promises';
 import { DrvsError, ROLES, type UserView } from '@drvs/contracts';
 import { type Command, Option } from 'commander';
+import { credentials } from '../config-file.js';
+import { usage } from '../failure.js';
 import { formatAgo } from '../quantities.js';
 import type { Shell } from '../shell.js';
+import { dataFolder } from '../stack/data-folder.js';
+import { adminToken } from '../stack/parts.js';
+import { defaultData, isCheckout, repositoryRoot } from '../stack/repository.js';
+
+interface PasswordOptions {
+  passwordStdin?: boolean;
+  currentPasswordFile?: string;
+  secretFile?: string;
+  keepTokens?: boolean;
+}
 
 export function registerUser(program: Command, shell: Shell): void {
   const user = program.command('user').description('people who sign in');
@@ -50,11 +63,14 @@ export function registerUser(program: Command, shell: Shell): void {
     .description('give a user a new password, random unless it is read from standard input')
     .argument('<name>')
     .option('--password-stdin', 'read the password from standard input')
-    .action(async (name: string, options: { passwordStdin?: boolean }) => {
+    .option('--current-password-file <file>', 'your current password, to change your own without a terminal')
+    .option('--secret-file <file>', "the API's secret file, in place of a forgotten current password")
+    .option('--keep-tokens', "do not revoke the user's API tokens")
+    .action(async (name: string, options: PasswordOptions) => {
       const password = options.passwordStdin
         ? await passwordFromStdin()
         : randomBytes(15).toString('base64url');
-      const view = await change(name, password);
+      const view = await change(name, password, options);
       if (options.passwordStdin) shell.answer(view, () => `the password of ${name} is changed\n`);
       else {
         if (!shell.isJson) shell.note(`the new password of ${name}; it is not shown again:`);
@@ -62,17 +78,34 @@ export function registerUser(program: Command, shell: Shell): void {
       }
     });
 
-  /** Your own needs the one that you have now: it is asked for. */
-  async function change(name: string, password: string): Promise<UserView> {
+  async function change(name: string, password: string, options: PasswordOptions): Promise<UserView> {
     const client = await shell.client();
+    const body = { password, keepTokens: options.keepTokens };
     try {
-      return await client.patch<UserView>(path(name), { password });
+      return await client.patch<UserView>(path(name), body);
     } catch (error) {
-      if (!(error instanceof DrvsError && error.field === 'currentPassword' && shell.stdin.isTTY))
-        throw error;
-      const currentPassword = await shell.askSecret(`present password of ${name}: `);
-      return client.patch<UserView>(path(name), { password, currentPassword });
+      const isOwn = error instanceof DrvsError && error.field === 'currentPassword';
+      const proof = isOwn ? await accountProof(name, options) : null;
+      if (proof === null) throw error;
+      return client.patch<UserView>(path(name), { ...body, ...proof });
     }
+  }
+
+  /** Changing your own password takes the current one, or access to the API's secret file. */
+  async function accountProof(name: string, options: PasswordOptions): Promise<object | null> {
+    if (options.currentPasswordFile !== undefined) {
+      const text = new TextDecoder().decode(await readSecret(options.currentPasswordFile));
+      return { currentPassword: text.replace(/\r?\n$/, '') };
+    }
+    const secretFile = options.secretFile ?? (await localSecretFile(shell));
+    if (secretFile !== null) {
+      const { id, generation } = await (await shell.client()).get<UserView>(path(name));
+      const hmac = createHmac('sha256', await readSecret(secretFile));
+      return { recoveryCode: hmac.update(`password-recovery/${id}/${generation}`).digest('hex') };
+    }
+    return shell.stdin.isTTY
+      ? { currentPassword: await shell.askSecret(`current password of ${name}: `) }
+      : null;
   }
 
   user
@@ -86,4 +119,18 @@ export function registerUser(program: Command, shell: Shell): void {
       await (await shell.client()).delete(path(name));
       shell.answer({ name }, () => `${name} removed\n`);
     });
+}
+
+function readSecret(file: string): Promise<Buffer> {
+  return readFile(file).catch((error: Error) => {
+    throw usage(`${file} cannot be read: ${error.message}`, 'Check the path and its permissions.');
+  });
+}
+
+/** The secret file of this checkout's stack, if the CLI is signed in with that stack's own token. */
+async function localSecretFile(shell: Shell): Promise<string | null> {
+  const { token } = await credentials(shell.env);
+  if (token === null || !isCheckout()) return null;
+  const folder = dataFolder(defaultData(repositoryRoot()));
+  return token === (await adminToken(folder)) ? folder.apiSecretFile : null;
 }

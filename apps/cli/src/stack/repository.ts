@@ -6,10 +6,12 @@ import { Failure } from '../failure.js';
 /** The checkout that this command line runs from: <root>/apps/cli/{src,dist}/stack/repository. */
 const here = join(dirname(fileURLToPath(import.meta.url)), '../../../..');
 
+export const isCheckout = (): boolean =>
+  existsSync(join(here, 'scripts/build.mjs')) && existsSync(join(here, 'apps/api/package.json'));
+
 /** @throws Failure NotACheckout where only the command line is installed */
 export function repositoryRoot(): string {
-  if (existsSync(join(here, 'scripts/build.mjs')) && existsSync(join(here, 'apps/api/package.json')))
-    return here;
+  if (isCheckout()) return here;
   throw new Failure('NotACheckout', 'this command needs a checkout of the DRVS repository', {
     hint: 'Run ./drvs from the root of the repository. An installed drvs works with a DRVS elsewhere: `drvs login URL`.',
   });

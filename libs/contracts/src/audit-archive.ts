@@ -1,0 +1,30 @@
+import { z } from 'zod';
+
+/** One line of an audit archive: all that the entry's hash covers. */
+export const ArchivedAuditEntry = z.strictObject({
+  id: z.string().regex(/^[1-9]\d{0,17}$/),
+  at: z.iso.datetime({ precision: 6 }),
+  actor: z.string(),
+  action: z.string(),
+  object: z.string(),
+  tenantId: z.string().nullable(),
+  tenant: z.string().nullable(),
+  /** JSON, exactly as it was hashed. */
+  details: z.string(),
+  previousHash: z.string(),
+  hash: z.string(),
+});
+export type ArchivedAuditEntry = z.infer<typeof ArchivedAuditEntry>;
+
+export const AuditArchiveView = z.object({
+  entries: z.int(),
+  /** The last entry archived so far. */
+  lastId: z.string(),
+  lastHash: z.string(),
+  host: z.string(),
+  /** On `host`; null when no entry was old enough. */
+  file: z.string().nullable(),
+  /** The file is full: repeat the request for the rest. */
+  hasMore: z.boolean(),
+});
+export type AuditArchiveView = z.infer<typeof AuditArchiveView>;
