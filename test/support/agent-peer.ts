@@ -201,6 +201,7 @@ export class AgentPeer {
     const drvmId = (raw as { drvmId?: string }).drvmId;
     // As an agent of a version that knows nothing of the others.
     if (
+      method === 'drvm.describe' ||
       method === 'cluster.prepare' ||
       method === 'cluster.join' ||
       method === 'cluster.found' ||

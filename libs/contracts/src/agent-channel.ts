@@ -9,6 +9,7 @@ import {
   Refused,
 } from './container-control.js';
 import { NodeCheck } from './node-check.js';
+import { StoredCopy } from './quarantine.js';
 import { NodeInventory } from './resources.js';
 import { StorageStatus } from './storage.js';
 import { ContainerLoad } from './tuning.js';
@@ -50,6 +51,8 @@ export const ContainerState = z.object({
   guestMemoryBytes: z.number(),
   processes: z.int(),
   restarts: z.int(),
+  /** The address on which it listens for its peers. */
+  host: z.string().max(255).optional(),
   /** Of the process whose counters these are: with another one they begin anew. */
   incarnation: z.string().max(100).optional(),
   /** When they were read, by a clock of the agent that never goes back. Milliseconds. */
@@ -211,6 +214,11 @@ export const AgentMethods = {
       seeds: z.array(z.string().max(128)).max(16),
     }),
     result: z.object({}),
+  },
+  /** What this node stores of the DRVM; null: nothing. */
+  'drvm.describe': {
+    params: z.object({ drvmId: z.string() }),
+    result: z.object({ copy: StoredCopy.nullable() }),
   },
   'drvm.list': { params: z.object({}), result: z.array(ContainerState) },
   /** Hands a call on to a container; chunks and bodies pass both ways. */

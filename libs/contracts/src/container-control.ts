@@ -109,6 +109,18 @@ export const ContainerSpec = z.object({
   storage: StorageSpec.optional(),
   limits: ResourceAmounts,
   tuning: Tuning.optional(),
+  /** Not for the container: what adoption needs to record the DRVM again in a database that has lost it. */
+  definition: z
+    .object({
+      tenant: z.string(),
+      request: z.unknown(),
+      nextSliceIndex: z.int(),
+      guaranteed: ResourceAmounts,
+      ceiling: ResourceAmounts,
+      exclusive: z.boolean(),
+      deviceKeys: z.array(z.string()),
+    })
+    .optional(),
   /** Of this node. */
   devices: z.array(GivenDevice).max(DEVICES_PER_CONTAINER).optional(),
   /** Without it, programs speak with those of their own DRVM alone. */

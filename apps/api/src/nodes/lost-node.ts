@@ -22,7 +22,7 @@ export function requireLost(
   const details = { drvms: holders };
   if (!force) {
     throw new DrvsError('StateConflict', held, {
-      hint: 'Move them off with `drvs node drain`, or delete these DRVMs; if the node is lost for good, remove it with --force.',
+      hint: 'Move them off with `drvs node drain`, or delete these DRVMs; if the node is lost for good, use `drvs node remove NODE --force`.',
       details,
     });
   }

@@ -129,13 +129,22 @@ export function registerNode(program: Command, shell: Shell): void {
   node
     .command('remove')
     .alias('rm')
-    .description('forget a node that holds nothing of any DRVM')
+    .description('forget a node that holds nothing of any DRVM, or that is lost')
     .argument('<node>')
     .option('--drain', 'move everything off it first')
+    .option(
+      '--force',
+      'it is down for good: its DRVMs lose their slices there; nothing on its disk is erased',
+    )
     .option('-y, --yes', 'do not ask')
-    .action(async (name: string, options: { yes?: boolean; drain?: boolean }) => {
+    .action(async (name: string, options: { yes?: boolean; drain?: boolean; force?: boolean }) => {
+      if (options.drain && options.force)
+        throw usage(
+          '--drain and --force exclude each other',
+          'Drain a node that is up; force one that is lost.',
+        );
       await shell.confirm(
-        `Remove node ${name}? Its agent needs a new enrolment token to come back.`,
+        `Remove node ${name}${options.force ? ' with the slices on it' : ''}? Its agent needs a new enrolment token to come back.`,
         options.yes,
       );
       if (options.drain) {
@@ -143,7 +152,8 @@ export function registerNode(program: Command, shell: Shell): void {
         shell.answer(outcomeOf(await shell.follow(operation)), renderDrained);
         return;
       }
-      await (await shell.client()).delete(path(name));
+      const query = options.force ? `?force=true&confirm=${encodeURIComponent(name)}` : '';
+      await (await shell.client()).delete(path(name) + query);
       shell.answer({ name }, () => `${name} removed\n`);
     });
 }

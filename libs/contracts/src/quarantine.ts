@@ -1,0 +1,43 @@
+import { z } from 'zod';
+import { ContainerSpec, HomePlace } from './container-control.js';
+
+/** What a node stores of one DRVM, as its agent reads it from disk. */
+export const StoredCopy = z.object({
+  /** Null when it was never started there, or the file is lost. */
+  spec: ContainerSpec.nullable(),
+  index: z.int().nullable(),
+  wanted: z.enum(['running', 'stopped']),
+  /** The newest primary that this copy knows of. */
+  home: HomePlace.nullable(),
+  /** It holds a file system of the DRVM, current or not. */
+  hasFiles: z.boolean(),
+  folder: z.string().max(4096),
+});
+export type StoredCopy = z.infer<typeof StoredCopy>;
+
+export const QuarantinedCopy = z.object({
+  drvmId: z.string(),
+  name: z.string().nullable(),
+  tenant: z.string().nullable(),
+  node: z.string(),
+  reason: z
+    .enum(['unknown', 'newer', 'detached', 'superseded'])
+    .describe(
+      'unknown: the database has no such DRVM; newer: the node has a later configuration than the database; ' +
+        'detached: the DRVM has no such slice; superseded: the slice was removed, but the primary is not known to be intact',
+    ),
+  role: z.enum(['primary', 'replica', 'compute', 'unknown']).describe('A compute copy holds no files'),
+  state: z.string().describe('Of its container'),
+  folder: z.string().nullable().describe('On the node'),
+  since: z.string(),
+});
+export type QuarantinedCopy = z.infer<typeof QuarantinedCopy>;
+
+export const AdoptedDrvm = z.object({
+  drvmId: z.string(),
+  name: z.string(),
+  tenant: z.string(),
+  nodes: z.array(z.string()),
+  warnings: z.array(z.string()).describe('What could not be restored'),
+});
+export type AdoptedDrvm = z.infer<typeof AdoptedDrvm>;
