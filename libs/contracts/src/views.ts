@@ -194,8 +194,29 @@ export interface DrvmView {
   }[];
   /** On so many nodes it keeps its home, once all are in step; 1: what is there is lost with its node. */
   replicas: number;
+  protection?: Protection;
   createdAt: string;
   generation: number;
+}
+
+/** Whether a DRVM survives the loss of any one of its nodes now. */
+export interface Protection {
+  isProtected: boolean;
+  /** Null when it is protected. */
+  reason: 'not-replicated' | 'too-few-nodes' | 'no-primary' | 'no-replica' | 'no-quorum' | null;
+  /** The cause and the remedy; empty when it is protected. */
+  detail: string;
+}
+
+/** A process that was ended by the failure of its container. */
+export interface LostProcess {
+  drvm: string;
+  pid: number;
+  command: string;
+  node: string;
+  reason: string;
+  /** It was started again from its beginning (`--restart`). */
+  isRestarted: boolean;
 }
 
 /** What binds the nodes that a DRVM may be on, and which of it its present slices break. */
@@ -248,6 +269,8 @@ export interface OperationView {
   deadlineAt?: string | null;
   /** Nodes on which somebody works, and of whom it waits to be told that the work is done (`continue`). */
   awaits?: string[];
+  /** Of the DRVMs that it changed, while it ran; the first 1,000. With any, it does not end as succeeded. */
+  lostProcesses?: LostProcess[];
   createdAt: string;
   endedAt: string | null;
 }

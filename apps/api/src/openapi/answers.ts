@@ -207,6 +207,13 @@ export const DrvmAnswer = z.object({
     }),
   ),
   replicas: z.int(),
+  protection: z
+    .object({
+      isProtected: z.boolean(),
+      reason: z.enum(['not-replicated', 'too-few-nodes', 'no-primary', 'no-replica', 'no-quorum']).nullable(),
+      detail: z.string(),
+    })
+    .optional(),
   createdAt: time,
   generation: z.int(),
 }) satisfies z.ZodType<DrvmView>;
@@ -245,6 +252,9 @@ export const OperationAnswer = z.object({
   requestedBy: z.string(),
   deadlineAt: time.nullable().optional(),
   awaits: z.array(z.string()).optional(),
+  lostProcesses: z
+    .array(z.object({ drvm: z.string(), pid: z.int(), command: z.string(), node: z.string(), reason: z.string(), isRestarted: z.boolean() }))
+    .optional(),
   createdAt: time,
   endedAt: time.nullable(),
 }) satisfies z.ZodType<OperationView>;
