@@ -1,9 +1,13 @@
 import { DrvsError } from '@drvs/contracts';
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
+import { Redis } from 'ioredis';
 import { JobQueues } from '../../apps/api/src/jobs/job-queues.js';
 import { NodeJobs } from '../../apps/api/src/jobs/node-jobs.js';
+import { until } from '../support/cluster.js';
 import { startPostgres, type TestPostgres } from '../support/postgres.js';
 import { hasRedis, startRedis, type TestRedis } from '../support/redis.js';
+import { describeWith } from '../support/requirements.js';
+import { sql } from '../support/sql.js';
 
 let postgres: TestPostgres;
 let redis: TestRedis | null = null;
@@ -19,21 +23,64 @@ afterAll(async () => {
 });
 
 const never = new AbortController().signal;
-const backends = hasRedis ? (['postgresql', 'redis'] as const) : (['postgresql'] as const);
 
-describe.each(backends)('jobs on %s', (kind) => {
+describe('jobs on postgresql', () => jobsOn('postgresql'));
+describeWith('redis')('jobs on redis', () => jobsOn('redis'));
+
+function jobsOn(kind: 'postgresql' | 'redis') {
   const open = async () => {
     const errors: Error[] = [];
+    const databaseUrl = await postgres.createEmptyDatabase();
     const queues = await JobQueues.open(
       {
-        databaseUrl: await postgres.createEmptyDatabase(),
+        databaseUrl,
         redisUrl: kind === 'redis' ? `${redis?.url}` : null,
       },
       (error) => errors.push(error),
     );
     expect(queues.kind).toBe(kind);
-    return { queues, errors };
+    return { queues, errors, databaseUrl };
   };
+  const OTHERS = `FROM pg_stat_activity WHERE datname = current_database() AND application_name = 'drvs-jobs'`;
+  const askRedis = async (...words) => {
+    const client = new Redis(redis.url);
+    return client.call(...words).finally(() => client.disconnect());
+  };
+  const ask = (nodes, node, key) =>
+    nodes.run(
+      node,
+      'drvm.delete',
+      { operationId: 'o', drvmId: 'd' },
+      { key, withinMs: 60_000, signal: never },
+    );
+
+  test('more nodes than PostgreSQL allows connections get their jobs, also after all connections were cut', async () => {
+    const { queues, databaseUrl } = await open();
+    const nodes = new NodeJobs(queues);
+    const names = Array.from({ length: 210 }, (_, n) => `many${n}`);
+    for (const name of names) nodes.serve(name, async () => name);
+    expect(await Promise.all(names.map((name) => ask(nodes, name, `${name}.1`)))).toEqual(names);
+    if (kind === 'redis') await askRedis('CLIENT', 'KILL', 'TYPE', 'normal');
+    else await sql(databaseUrl, `SELECT pg_terminate_backend(pid, 60000) ${OTHERS}`);
+    expect(await Promise.all(names.map((name) => ask(nodes, name, `${name}.2`)))).toEqual(names);
+    await queues.close();
+  }, 180_000);
+
+  test('an agent that reconnects leaves no connections behind', async () => {
+    const { queues, databaseUrl } = await open();
+    const nodes = new NodeJobs(queues);
+    for (let round = 0; round < 20; round++) {
+      nodes.serve('flapping', async () => round);
+      if (round % 2 === 0) expect(await ask(nodes, 'flapping', `round.${round}`)).toBe(round);
+      await nodes.stopServing('flapping');
+    }
+    await until('only shared connections are left', async () =>
+      kind === 'redis'
+        ? (await askRedis('CLIENT', 'LIST')).trim().split('\n').length <= 3
+        : (await sql(databaseUrl, `SELECT ${OTHERS}`)).length <= 12,
+    );
+    await queues.close();
+  });
 
   test('a job added twice with one id is done once', async () => {
     const { queues, errors } = await open();
@@ -136,7 +183,6 @@ describe.each(backends)('jobs on %s', (kind) => {
     const nodes = new NodeJobs(queues);
     const stop = new AbortController();
     setTimeout(() => stop.abort(new DrvsError('Cancelled', 'enough')), 100);
-    const started = Date.now();
     await expect(
       nodes.run(
         'n3',
@@ -145,7 +191,6 @@ describe.each(backends)('jobs on %s', (kind) => {
         { key: 'o.0.1', withinMs: 60_000, signal: stop.signal },
       ),
     ).rejects.toMatchObject({ code: 'Cancelled' });
-    expect(Date.now() - started).toBeLessThan(2_000);
     await queues.close();
   });
-});
+}

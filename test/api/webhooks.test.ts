@@ -11,6 +11,7 @@ import type {
 import { afterAll, afterEach, beforeAll, describe, expect, jest, test } from '@jest/globals';
 import pg from 'pg';
 import { Database } from '../../apps/api/src/database/database.js';
+import { MAX_ATTEMPTS } from '../../apps/api/src/webhooks/retry.js';
 import { type ApiClient, startApi, type TestApi } from '../support/api.js';
 import { ApiProcess, buildAll } from '../support/api-process.js';
 import { TestCluster, until } from '../support/cluster.js';
@@ -121,7 +122,7 @@ describe('a webhook', () => {
     await until('it failed', async () => (await show(id)).failures > 0, PATIENT_MS);
     await database.unrestricted.webhookDelivery.updateMany({
       where: { webhookId: id },
-      data: { attempts: 14 },
+      data: { attempts: MAX_ATTEMPTS - 1 },
     });
     await hurry(id);
     const dead = await until(
@@ -129,7 +130,7 @@ describe('a webhook', () => {
       async () => (await deliveries(id)).find(({ state }) => state === 'dead'),
       PATIENT_MS,
     );
-    expect(dead).toMatchObject({ kind: 'drvm.created', attempts: 15, status: 503 });
+    expect(dead).toMatchObject({ kind: 'drvm.created', attempts: MAX_ATTEMPTS, status: 503 });
     const told = await until(
       'told',
       () => database.unrestricted.event.findFirst({ where: { kind: 'webhook.failed', tenantId: physics } }),

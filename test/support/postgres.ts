@@ -90,6 +90,14 @@ interface Server {
   stop(): Promise<void>;
 }
 
+/** A server that knows nothing of DRVS: its only role is the superuser `drvs`. */
+export async function startServerWithoutRoles(): Promise<Server> {
+  const server = await startServer();
+  await admin(server.url, `DROP DATABASE "${TEMPLATE}"`);
+  await admin(server.url, 'DROP ROLE drvs_app');
+  return server;
+}
+
 async function startServer(): Promise<Server> {
   const program = await preparePostgres();
   const folder = await mkdtemp(join(tmpdir(), 'drvs-postgres-'));

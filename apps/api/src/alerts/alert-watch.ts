@@ -25,7 +25,7 @@ export class AlertWatch extends RecurringService {
   readonly #logger = new Logger('Alerts');
   protected readonly rounds = new Recurring(
     LOOK_EVERY_MS,
-    () => this.session.alone(LOCK, () => this.look(Date.now())),
+    () => this.session.alone(LOCK, (held) => this.look(Date.now(), held)),
     ({ message }) => this.#logger.warn(`alerts were not judged: ${message}`),
   );
 
@@ -54,7 +54,7 @@ export class AlertWatch extends RecurringService {
   }
 
   /** @param now milliseconds since 1970 */
-  async look(now: number): Promise<void> {
+  async look(now: number, held?: AbortSignal): Promise<void> {
     const rules = await this.database.unrestricted.alertRule.findMany({
       where: { enabled: true },
       include: { tenant: { select: { name: true } } },
@@ -64,6 +64,7 @@ export class AlertWatch extends RecurringService {
       await this.database.system(async (tx) => {
         const measurements = await measure(tx, metric);
         for (const rule of watching) await this.#judge(tx, rule, measurements, now);
+        held?.throwIfAborted();
       });
     }
     await this.#closeDisabled(now);

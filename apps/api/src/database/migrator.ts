@@ -4,7 +4,9 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { DrvsError } from '@drvs/contracts';
 import pg from 'pg';
+import { repairAccess, requireOwnership } from './access-repair.js';
 import { requireSessionPooling } from './pooler-check.js';
+import { skipIdsAfterRestore } from './restored-ids.js';
 import { configureSession } from './session-settings.js';
 
 /** Both apps/api/src/database and apps/api/dist/database are four folders below the root. */
@@ -62,6 +64,7 @@ export async function migrate(databaseUrl: string, folder = MIGRATIONS_FOLDER): 
     await requireSessionPooling(client, databaseUrl);
     await configureSession(client, { statement_timeout: '0', lock_timeout: '0' });
     await client.query('SELECT pg_advisory_lock($1)', [MIGRATION_LOCK]);
+    await requireOwnership(client);
     await client.query(`CREATE TABLE IF NOT EXISTS "_prisma_migrations" (
       "id" VARCHAR(36) PRIMARY KEY NOT NULL, "checksum" VARCHAR(64) NOT NULL, "finished_at" TIMESTAMPTZ,
       "migration_name" VARCHAR(255) NOT NULL, "logs" TEXT, "rolled_back_at" TIMESTAMPTZ,
@@ -71,11 +74,22 @@ export async function migrate(databaseUrl: string, folder = MIGRATIONS_FOLDER): 
     );
     const applied = new Map(rows.map((row) => [row.migration_name, row]));
     for (const row of rows) refuseForeign(row, wanted);
+    // Before the new migrations too: they name the role and may alter its policies.
+    await repairAccess(
+      client,
+      wanted.filter(({ name }) => applied.has(name)).map(({ sql }) => sql),
+    );
     const done: string[] = [];
     for (const migration of wanted.filter(({ name }) => !applied.has(name))) {
       await apply(client, migration);
       done.push(migration.name);
     }
+    if (done.length > 0)
+      await repairAccess(
+        client,
+        wanted.map(({ sql }) => sql),
+      );
+    if (folder === MIGRATIONS_FOLDER) await skipIdsAfterRestore(client);
     // A pooler may keep the session, and its locks, after we disconnect.
     await client.query('SELECT pg_advisory_unlock($1)', [MIGRATION_LOCK]);
     return done;

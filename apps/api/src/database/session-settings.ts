@@ -6,6 +6,8 @@ export type SessionSettings = Readonly<Record<string, string>>;
 const REQUIRED: SessionSettings = {
   // Prisma's adapter writes timestamps without an offset and discards the offset of those it reads.
   TimeZone: 'UTC',
+  // Prisma names this schema in its statements; ours must find the same tables.
+  search_path: 'public',
   DateStyle: 'ISO, MDY',
   IntervalStyle: 'postgres',
   client_encoding: 'UTF8',
@@ -21,10 +23,8 @@ const REQUIRED: SessionSettings = {
   idle_session_timeout: '0',
 };
 
-/** `"$user"` is resolved now because it would change with the role. Stricter commit levels than `on` are kept. */
-const SITE_DEFAULTS = `SELECT
-  (SELECT coalesce(string_agg(quote_ident(name), ','), '') FROM unnest(current_schemas(false)) AS name) AS search_path,
-  replace(current_setting('synchronous_commit'), 'off', 'on') AS synchronous_commit`;
+/** What was acknowledged is on disk. Levels other than `off` are the site's choice. */
+const DURABLE = `SELECT replace(current_setting('synchronous_commit'), 'off', 'on') AS synchronous_commit`;
 const APPLY = 'SELECT set_config(key, value, false) FROM json_each_text($1)';
 
 const direct = new WeakSet<pg.ClientBase>();
@@ -49,6 +49,6 @@ export async function configureSession(client: pg.ClientBase, settings: SessionS
   // A pooler may hand over a server connection in the state that its last client left.
   if (await isBehindPooler(client)) await client.query('DISCARD ALL');
   else direct.add(client);
-  const { rows } = await client.query<SessionSettings>(SITE_DEFAULTS);
+  const { rows } = await client.query<SessionSettings>(DURABLE);
   await client.query(APPLY, [JSON.stringify({ ...rows[0], ...REQUIRED, ...settings })]);
 }

@@ -193,10 +193,10 @@ export class QueueService extends RecurringService {
     const some = await this.database.unrestricted.waitingRequest.count({
       where: { state: 'waiting', OR: [{ notBefore: null }, { notBefore: { lte: now } }] },
     });
-    if (some > 0) await this.session.alone('queue', () => this.#letIn());
+    if (some > 0) await this.session.alone('queue', (held) => this.#letIn(held));
   }
 
-  async #letIn(): Promise<void> {
+  async #letIn(held: AbortSignal): Promise<void> {
     const ledger = await this.#ledgerStamp();
     const hasChanged = ledger !== this.#ledgerSeen;
     const now = Date.now();
@@ -209,6 +209,7 @@ export class QueueService extends RecurringService {
     for (const row of await this.#inOrder(due)) {
       const turn = turnOf(row);
       if (looks >= LOOKS_PER_PASS || !isDue(turn, now, hasChanged)) continue;
+      held.throwIfAborted();
       looks++;
       const wasLetIn = await this.#tryOne(row);
       if (wasLetIn) for (const { id } of refused) letInAfter.set(id, (letInAfter.get(id) ?? 0) + 1);

@@ -48,7 +48,11 @@ export class EnergySampler extends RecurringService {
   }
 
   async #round(signal: AbortSignal): Promise<void> {
-    if (!(await this.session.lead(LOCK))) return;
+    if (!(await this.session.lead(LOCK))) {
+      // Another process counts this time.
+      this.#sampledAt = null;
+      return;
+    }
     const now = performance.now();
     const passedMs = this.#sampledAt === null ? 0 : Math.min(COUNTS_AT_MOST_MS, now - this.#sampledAt);
     this.#sampledAt = now;

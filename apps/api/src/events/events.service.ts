@@ -4,6 +4,7 @@ import type { Actor } from '../auth/actor.js';
 import { requirePermission } from '../auth/permissions.js';
 import { Database } from '../database/database.js';
 import type { Prisma } from '../gen/client.js';
+import { eventHorizon } from './event-horizon.js';
 
 interface EventRow {
   id: bigint;
@@ -27,11 +28,12 @@ export class EventsService {
    */
   async since(actor: Actor, after: string | null, limit: number): Promise<EventView[]> {
     requirePermission(actor, 'event:read');
+    const horizon = await eventHorizon(this.database);
     const rows = await this.database.as(
       actor,
       (tx) => tx.$queryRaw<EventRow[]>`
         SELECT id, at, kind, tenant, drvm, node, text, data FROM event
-        WHERE id > ${BigInt(after ?? 0)} AND written_by < event_settled()
+        WHERE id > ${BigInt(after ?? 0)} AND id <= ${horizon}
         ORDER BY id LIMIT ${limit}`,
     );
     return rows.map(viewOf);

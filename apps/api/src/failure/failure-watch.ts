@@ -94,7 +94,12 @@ export class FailureWatch extends RecurringService {
   }
 
   async #look(): Promise<void> {
-    if (!(await this.session.lead(LOCK))) return;
+    if (!(await this.session.lead(LOCK))) {
+      // They would be stale by the time this process leads again.
+      this.#findings.clear();
+      return;
+    }
+    const held = this.session.whileHeld(LOCK);
     const now = Date.now();
     if (!this.#wasHereBefore(now)) return;
     const silentSince = new Date(now - NODE_DOWN_AFTER_MS);
@@ -109,6 +114,7 @@ export class FailureWatch extends RecurringService {
     const { mode } = await this.settings.kept();
     const isApiAlone = await this.#isApiAlone(silentSince);
     for (const node of nodes) {
+      held.throwIfAborted();
       await this.#step(node, isApiAlone, mode).catch((error: unknown) => this.#warn(error));
     }
   }

@@ -12,22 +12,30 @@ import {
 import pg from 'pg';
 import { CONFIG, type Config } from '../config/config.js';
 import { Gathered } from '../database/gathered.js';
+import { configureSession } from '../database/session-settings.js';
 
 const CHANNELS = ['drvs_operation', 'drvs_event', 'drvs_job', 'drvs_frame', 'drvs_takeover'] as const;
 export type LedgerChannel = (typeof CHANNELS)[number];
 const RECONNECT_MS = 1_000;
+const PING_EVERY_MS = 2_000;
+/** A connection that does not respond for this long counts as lost. */
+const RESPONSE_TIMEOUT_MS = 15_000;
+/** The server frees the locks of a process that is frozen or cut off; later than that process gives them up itself. */
+const SERVER_TIMEOUT_MS = 30_000;
 const eachOf = (call: string): string =>
   `SELECT name, ${call}(hashtext('drvs.session'), hashtext(name)) AS done FROM unnest($1::text[]) AS name`;
 const TRY_LOCKS = eachOf('pg_try_advisory_lock');
 const UNLOCKS = eachOf('pg_advisory_unlock');
 const TELL = 'SELECT pg_notify($1, $2)';
+const lockLost = (): Error => new Error('the lock was lost with the connection to the database');
 
 /**
  * One long connection to PostgreSQL, for what lives as long as this process:
  * - Notices: what any API process changed in the ledger is told (LISTEN), so that waiting requests and subscriptions
  *   wake at once. A notice is only a hint to look: while the connection is away none come, so whoever waits also looks
  *   by itself now and then.
- * - Locks: advisory locks of this session. PostgreSQL frees them when the process dies, however it dies.
+ * - Locks: advisory locks of this session. PostgreSQL frees them when the process dies, however it dies. They also
+ *   end with the connection, and the work done under them is told to stop.
  */
 @Injectable()
 export class LedgerSession implements OnModuleInit, BeforeApplicationShutdown, OnApplicationShutdown {
@@ -35,7 +43,10 @@ export class LedgerSession implements OnModuleInit, BeforeApplicationShutdown, O
   readonly #emitter = new EventEmitter().setMaxListeners(0);
   readonly #stop = new AbortController();
   readonly #closing = new AbortController();
-  readonly #locks = new Set<string>();
+  /** Each aborts when the lock is lost. */
+  readonly #locks = new Map<string, AbortController>();
+  /** Names with work under way in `alone`, which may outlast a lost lock. */
+  readonly #working = new Set<string>();
   readonly #asking = new Set<string>();
   /** Who takes up a hundred operations asks once for all their locks. */
   readonly #taking = new Gathered<null, boolean>((_, names) => this.#ask(TRY_LOCKS, names));
@@ -66,9 +77,7 @@ export class LedgerSession implements OnModuleInit, BeforeApplicationShutdown, O
 
   /** Tells all API processes, this one too; nobody while the connection is away. */
   async tell(channel: LedgerChannel, id: string): Promise<void> {
-    const told = this.#last.then(() => this.#client?.query(TELL, [channel, id]));
-    this.#last = told.catch(() => undefined);
-    await told;
+    await this.#query(TELL, [channel, id]);
   }
 
   /** Calls the listener with each notice of a channel. */
@@ -102,17 +111,19 @@ export class LedgerSession implements OnModuleInit, BeforeApplicationShutdown, O
     }
   }
 
-  /**
-   * Takes a lock of this session; false when somebody holds it, in this process or in another. Locks are taken anew
-   * when the connection was lost; in that moment another process may get one of them.
-   */
+  /** Takes a lock of this session; false when somebody holds it, here or elsewhere, or there is no connection. */
   async tryLock(name: string): Promise<boolean> {
     // PostgreSQL gives a session the lock that it holds a second time.
     if (this.#locks.has(name) || this.#asking.has(name)) return false;
     this.#asking.add(name);
     try {
+      const client = this.#client;
       const isTaken = (await this.#taking.load('', null, name)) ?? false;
-      if (isTaken) this.#locks.add(name);
+      if (client !== this.#client) {
+        if (isTaken) await this.#freeing.load('', null, name);
+        return false;
+      }
+      if (isTaken) this.#locks.set(name, new AbortController());
       return isTaken;
     } finally {
       this.#asking.delete(name);
@@ -121,15 +132,32 @@ export class LedgerSession implements OnModuleInit, BeforeApplicationShutdown, O
 
   /** Whether this process has the lock, or gets it now: whoever asks first has it until it unlocks, or ends. */
   async lead(name: string): Promise<boolean> {
+    // The server may have ended the session without this process having heard of it.
+    if (this.#locks.has(name)) await this.#ping();
     return this.#locks.has(name) || this.tryLock(name);
   }
 
-  /** Does the work while nobody else does it under this name; false, and nothing is done, when somebody does. */
-  async alone(name: string, work: () => Promise<void>): Promise<boolean> {
-    if (!(await this.tryLock(name))) return false;
+  /** Aborts when the lock that this process holds now is lost, or with `stop`. Already aborted if it is not held. */
+  whileHeld(name: string, stop?: AbortSignal): AbortSignal {
+    const lost = this.#locks.get(name)?.signal ?? AbortSignal.abort(lockLost());
+    return stop ? AbortSignal.any([lost, stop]) : lost;
+  }
+
+  /**
+   * Does the work while nobody else does it under this name; false, and nothing is done, when somebody does.
+   * @param work must end when its signal aborts: the lock is lost, or `stop` has aborted
+   */
+  async alone(
+    name: string,
+    work: (signal: AbortSignal) => Promise<void>,
+    stop?: AbortSignal,
+  ): Promise<boolean> {
+    if (this.#working.has(name) || !(await this.tryLock(name))) return false;
+    this.#working.add(name);
     try {
-      await work();
+      await work(this.whileHeld(name, stop));
     } finally {
+      this.#working.delete(name);
       await this.unlock(name);
     }
     return true;
@@ -140,36 +168,70 @@ export class LedgerSession implements OnModuleInit, BeforeApplicationShutdown, O
     await this.#freeing.load('', null, name);
   }
 
-  /** One statement after another: a connection does one at a time. Nothing without a connection. */
-  #ask(text: string, names: readonly string[]): Promise<ReadonlyMap<string, boolean>> {
-    const answer = this.#last.then(async () => {
-      const found = await this.#client?.query<{ name: string; done: boolean }>(text, [names]);
-      return new Map(found?.rows.map(({ name, done }) => [name, done]));
+  async #ask(text: string, names: readonly string[]): Promise<ReadonlyMap<string, boolean>> {
+    const rows = await this.#query<{ name: string; done: boolean }>(text, [names]);
+    return new Map(rows.map(({ name, done }) => [name, done]));
+  }
+
+  async #ping(): Promise<void> {
+    await this.#query('SELECT 1', []);
+  }
+
+  /** One statement at a time. No rows without a connection; a failure leaves the locks in doubt, so it ends the session. */
+  #query<Row extends pg.QueryResultRow>(text: string, values: unknown[]): Promise<Row[]> {
+    const rows = this.#last.then(async () => {
+      const client = this.#client;
+      if (!client) return [];
+      try {
+        return (await client.query<Row>(text, values)).rows;
+      } catch (error) {
+        if (!this.#stop.signal.aborted) this.#logger.warn((error as Error).message);
+        this.#drop(client);
+        return [];
+      }
     });
-    this.#last = answer.catch(() => undefined);
-    return answer;
+    this.#last = rows;
+    return rows;
+  }
+
+  #drop(client: pg.Client): void {
+    client.connection.stream.destroy();
+    if (client !== this.#client) return;
+    this.#client = null;
+    const lost = [...this.#locks.values()];
+    this.#locks.clear();
+    for (const lock of lost) lock.abort(lockLost());
   }
 
   async #connect(): Promise<pg.Client> {
     const client = new pg.Client({
       connectionString: this.config.databaseUrl,
       application_name: 'drvs-session',
-      keepAlive: true,
+      connectionTimeoutMillis: RESPONSE_TIMEOUT_MS,
+      query_timeout: RESPONSE_TIMEOUT_MS,
     });
-    client.on('error', () => undefined);
+    client.on('error', () => this.#drop(client));
     client.on('notification', ({ channel, payload }) => {
       this.#emitter.emit(channel, payload);
       this.#emitter.emit(`${channel}/${payload}`);
     });
-    await client.connect();
-    for (const channel of CHANNELS) await client.query(`LISTEN ${channel}`);
-    await client.query(TRY_LOCKS, [[...this.#locks]]);
+    try {
+      await client.connect();
+      await configureSession(client, { idle_session_timeout: String(SERVER_TIMEOUT_MS) });
+      for (const channel of CHANNELS) await client.query(`LISTEN ${channel}`);
+    } catch (error) {
+      this.#drop(client);
+      throw error;
+    }
     return client;
   }
 
   async #superviseConnection(first: pg.Client): Promise<void> {
     for (let client: pg.Client = first; ; ) {
+      const pings = setInterval(() => void this.#ping(), PING_EVERY_MS).unref();
       await new Promise<void>((resolve) => client.once('end', resolve));
+      clearInterval(pings);
+      this.#drop(client);
       for (;;) {
         if (this.#stop.signal.aborted) return;
         this.#logger.warn('the session with the database was lost; connecting again');

@@ -64,7 +64,7 @@ export class LeaseLoop extends RecurringService {
   /** @param now the database's time, but in tests */
   async look(now?: Date): Promise<void> {
     if ((await this.database.unrestricted.lease.count()) === 0) return;
-    await this.session.alone('leases', async () => {
+    await this.session.alone('leases', async (held) => {
       const { nowMs, isSure } = await this.#readClock(now);
       const leases = await this.database.unrestricted.lease.findMany({
         include: WITH_DRVM,
@@ -73,6 +73,7 @@ export class LeaseLoop extends RecurringService {
       });
       for (const lease of leases) {
         for (const effect of lookAtLease(factsOf(lease), drvmFactsOf(lease), nowMs, isSure)) {
+          held.throwIfAborted();
           await this.#carryOut(lease, effect, nowMs).catch((error: unknown) =>
             this.#failed(lease, effect, error),
           );

@@ -6,14 +6,11 @@ import { Recurring } from '../jobs/recurring.js';
 import { RecurringService } from '../jobs/recurring-service.js';
 import type { Smtp } from '../settings/settings.js';
 import { SettingsService } from '../settings/settings.service.js';
+import { MAX_ATTEMPTS, pauseMs } from '../webhooks/retry.js';
 
 const LOOK_EVERY_MS = 2_000;
 const BATCH = 20;
 const LOCK = 'mail';
-/** About a day of attempts. */
-const MAX_ATTEMPTS = 12;
-const FIRST_PAUSE_SECONDS = 5;
-const LONGEST_PAUSE_SECONDS = 3 * 3_600;
 const SMTP_TIMEOUT_MS = 20_000;
 
 interface MailRow {
@@ -48,13 +45,15 @@ export class MailDispatcher extends RecurringService {
   async #sendAlone(signal: AbortSignal): Promise<void> {
     const smtp = await this.settings.get('mail.smtp');
     if (smtp === null) return;
+    await this.session.alone(LOCK, (held) => this.#sendDue(smtp, held), signal);
+  }
+
+  /** Read under the lock: what was due before it may have been sent by another process since. */
+  async #sendDue(smtp: Smtp, signal: AbortSignal): Promise<void> {
     const mails = await this.database.unrestricted.$queryRaw<MailRow[]>`
       SELECT id, recipients, subject, body, attempts FROM mail_outbox
       WHERE state = 'pending' AND (retry_at IS NULL OR retry_at <= now()) ORDER BY id LIMIT ${BATCH}`;
-    if (mails.length === 0) return;
-    await this.session.alone(LOCK, async () => {
-      for (const mail of mails) if (!signal.aborted) await this.#send(smtp, mail);
-    });
+    for (const mail of mails) if (!signal.aborted) await this.#send(smtp, mail);
   }
 
   async #send(smtp: Smtp, mail: MailRow): Promise<void> {
@@ -86,11 +85,11 @@ export class MailDispatcher extends RecurringService {
     } catch (error) {
       const message = (error as Error).message.slice(0, 500);
       const isDead = mail.attempts + 1 >= MAX_ATTEMPTS;
-      const pause = Math.min(LONGEST_PAUSE_SECONDS, FIRST_PAUSE_SECONDS * 2 ** mail.attempts);
+      const pause = pauseMs(mail.attempts + 1, Math.random()) / 1_000;
       await unrestricted.$executeRaw`
         UPDATE mail_outbox SET attempts = attempts + 1, error = ${message},
           state = ${isDead ? 'dead' : 'pending'}, ended_at = CASE WHEN ${isDead} THEN now() END,
-          retry_at = now() + make_interval(secs => ${pause}::float8 * (0.5 + random() / 2))
+          retry_at = now() + make_interval(secs => ${pause}::float8)
         WHERE id = ${mail.id}`;
       this.#logger.warn(`mail ${mail.id} ${isDead ? 'is given up' : 'is sent again later'}: ${message}`);
     } finally {

@@ -113,8 +113,10 @@ export class OperationQueue extends RecurringService {
   }
 
   async #walkAlone(operationId: string): Promise<void> {
-    const isWalked = await this.session.alone(`operation/${operationId}`, () =>
-      this.runner.run(operationId, this.rounds.signal),
+    const isWalked = await this.session.alone(
+      `operation/${operationId}`,
+      (signal) => this.runner.run(operationId, signal),
+      this.rounds.signal,
     );
     // Else another process walks it. Should that one die, the next sweep sees the lock free.
     if (isWalked && !this.rounds.signal.aborted) await this.admit();

@@ -47,7 +47,7 @@ export class PlannerLoop extends RecurringService {
 
   /** One look and, where it is time for it, one plan of each kind. @param force asks each planner now */
   async round(nowMs = Date.now(), force = false, signal?: AbortSignal): Promise<void> {
-    await this.session.alone('planner', () => this.#roundAlone(nowMs, force, signal));
+    await this.session.alone('planner', (held) => this.#roundAlone(nowMs, force, held), signal);
   }
 
   async #roundAlone(nowMs: number, force: boolean, signal?: AbortSignal): Promise<void> {

@@ -211,7 +211,7 @@ export class PowerService {
 
   /** Takes the next step of a node, if nobody else is at it. */
   async look(nodeId: string, signal: AbortSignal): Promise<void> {
-    await this.session.alone(`power/${nodeId}`, () => this.#lookAlone(nodeId, signal));
+    await this.session.alone(`power/${nodeId}`, (held) => this.#lookAlone(nodeId, held), signal);
   }
 
   async #lookAlone(nodeId: string, signal: AbortSignal): Promise<void> {

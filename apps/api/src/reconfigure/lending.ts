@@ -74,8 +74,9 @@ export class Lending extends RecurringService {
     await this.session.unlock(LOCK);
   }
 
-  async #look(signal: AbortSignal): Promise<void> {
+  async #look(stop: AbortSignal): Promise<void> {
     if (!(await this.session.lead(LOCK))) return;
+    const signal = this.session.whileHeld(LOCK, stop);
     const now = Date.now();
     if (now - this.#orphansAt >= ORPHANS_EVERY_MS) {
       this.#orphansAt = now;

@@ -1,10 +1,11 @@
-/** After so many attempts a delivery is given up: about a day of them. */
-export const MAX_ATTEMPTS = 15;
+/** After so many attempts a webhook delivery or a mail is given up: their pauses add up to 24 to 26 hours. */
+export const MAX_ATTEMPTS = 22;
 const FIRST_PAUSE_MS = 1_000;
 const LONGEST_PAUSE_MS = 3 * 3_600_000;
+const MAX_JITTER_MS = 5 * 60_000;
 
 /**
- * Time until the next attempt: doubled with each that failed, and of that between a half and the whole, so that those
+ * Time until the next attempt: doubled with each that failed, less a random part of up to half, so that those
  * who failed together do not come back together.
  *
  * @param failures 1 after the first failed attempt
@@ -12,5 +13,5 @@ const LONGEST_PAUSE_MS = 3 * 3_600_000;
  */
 export function pauseMs(failures: number, random: number): number {
   const whole = Math.min(LONGEST_PAUSE_MS, FIRST_PAUSE_MS * 2 ** Math.min(failures - 1, 30));
-  return Math.round(whole / 2 + (whole / 2) * random);
+  return Math.round(whole - Math.min(whole / 2, MAX_JITTER_MS) * (1 - random));
 }

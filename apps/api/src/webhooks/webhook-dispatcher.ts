@@ -7,6 +7,7 @@ import {
 } from '@nestjs/common';
 import { SecretBox } from '../config/secret-box.js';
 import { Database, type Transaction } from '../database/database.js';
+import { eventHorizon } from '../events/event-horizon.js';
 import { recordEvent } from '../events/record-event.js';
 import { LedgerSession } from '../jobs/ledger-session.js';
 import { SettingsService } from '../settings/settings.service.js';
@@ -101,7 +102,7 @@ export class WebhookDispatcher implements OnApplicationBootstrap, BeforeApplicat
       SELECT w.id::text FROM webhook w
       WHERE w.enabled AND (w.retry_at IS NULL OR w.retry_at <= now()) AND NOT w.id = ANY(${busy}::uuid[])
         AND EXISTS (SELECT FROM webhook_delivery d
-          WHERE d.webhook_id = w.id AND d.state = 'pending' AND d.written_by < event_settled())
+          WHERE d.webhook_id = w.id AND d.state = 'pending')
       ORDER BY w.retry_at NULLS FIRST LIMIT ${room}`;
   }
 
@@ -115,13 +116,14 @@ export class WebhookDispatcher implements OnApplicationBootstrap, BeforeApplicat
   }
 
   async #serveAlone(id: string): Promise<void> {
-    await this.session.alone(`webhook/${id}`, async () => {
-      while (!this.#stop.signal.aborted && (await this.#batch(id)));
-    });
+    const deliver = async (signal: AbortSignal): Promise<void> => {
+      while (!signal.aborted && (await this.#batch(id, signal)));
+    };
+    await this.session.alone(`webhook/${id}`, deliver, this.#stop.signal);
   }
 
   /** False when there is nothing more to do now. */
-  async #batch(id: string): Promise<boolean> {
+  async #batch(id: string, signal: AbortSignal): Promise<boolean> {
     const row = await this.database.unrestricted.webhook.findUnique({
       where: { id },
       include: { tenant: { select: { name: true } } },
@@ -130,18 +132,21 @@ export class WebhookDispatcher implements OnApplicationBootstrap, BeforeApplicat
     const hook: Hook = { ...row, tenantName: row.tenant?.name ?? null };
     const secret = this.secrets.open(hook.secret, webhookSecretContext(hook.id)).toString('utf8');
     const allowPrivate = await this.settings.get('webhooks.allowPrivateAddresses');
+    const horizon = await eventHorizon(this.database);
     const batch = await this.database.unrestricted.$queryRaw<DeliveryRow[]>`
       SELECT id, kind, event, attempts FROM webhook_delivery
-      WHERE webhook_id = ${id}::uuid AND state = 'pending' AND written_by < event_settled()
+      WHERE webhook_id = ${id}::uuid AND state = 'pending' AND event_id <= ${horizon}
       ORDER BY event_id LIMIT ${BATCH}`;
     let delivered: Delivered[] = [];
     try {
       for (const delivery of batch) {
-        if (this.#stop.signal.aborted) return false;
-        const outcome = await this.#post(hook, delivery, secret, allowPrivate);
+        if (signal.aborted) return false;
+        const outcome = await this.#post(hook, delivery, secret, allowPrivate, signal);
         if (!outcome.isDelivered) {
+          // First, or noting them would cancel the pause that this failure sets.
+          await this.#noteDelivered(hook, delivered.splice(0));
           // Whether it arrived is not known: it goes out again.
-          if (this.#stop.signal.aborted || !(await this.#failed(hook, delivery, outcome))) return false;
+          if (signal.aborted || !(await this.#failed(hook, delivery, outcome))) return false;
           continue;
         }
         delivered.push({ id: delivery.id, status: outcome.status });
@@ -155,13 +160,19 @@ export class WebhookDispatcher implements OnApplicationBootstrap, BeforeApplicat
     return batch.length === BATCH;
   }
 
-  #post(hook: Hook, delivery: DeliveryRow, secret: string, allowPrivate: boolean): Promise<PostOutcome> {
+  #post(
+    hook: Hook,
+    delivery: DeliveryRow,
+    secret: string,
+    allowPrivate: boolean,
+    signal: AbortSignal,
+  ): Promise<PostOutcome> {
     const body = deliveryBody(hook.id, delivery.event);
     return post(new URL(hook.url), {
       body,
       headers: deliveryHeaders(secret, String(delivery.id), Date.now(), body),
       allowPrivate,
-      signal: this.#stop.signal,
+      signal,
     });
   }
 

@@ -28,6 +28,14 @@ describe('the signature of a delivery', () => {
 });
 
 describe('the pause after a failed attempt', () => {
+  test.each([0, 0.5, 1])('adds up to a day before the last attempt (random: %d)', (random) => {
+    let hours = 0;
+    for (let failures = 1; failures < MAX_ATTEMPTS; failures++)
+      hours += pauseMs(failures, random) / 3_600_000;
+    expect(hours).toBeGreaterThanOrEqual(24);
+    expect(hours).toBeLessThan(26);
+  });
+
   test('doubles up to three hours, and varies by half', () => {
     expect([1, 2, 3].map((failures) => pauseMs(failures, 0))).toEqual([500, 1_000, 2_000]);
     expect(pauseMs(2, 0.999_999)).toBe(2_000);
