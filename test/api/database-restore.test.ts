@@ -9,18 +9,18 @@ import { SYSTEM } from '../../apps/api/src/auth/actor.js';
 import { migrate } from '../../apps/api/src/database/migrator.js';
 import { EventsService } from '../../apps/api/src/events/events.service.js';
 import { preparePostgres } from '../../apps/cli/src/stack/postgres.js';
-import { startApi } from '../support/api.js';
+import { startApi, type TestApi } from '../support/api.js';
 import { TestCluster, until } from '../support/cluster.js';
-import { startPostgres, startServerWithoutRoles } from '../support/postgres.js';
+import { startPostgres, startServerWithoutRoles, type TestPostgres } from '../support/postgres.js';
 import { sql } from '../support/sql.js';
 import { WebhookReceiver } from '../support/webhook-receiver.js';
 
-let postgres;
-let source;
-let folder;
-let files;
-let api;
-let receiver;
+let postgres: TestPostgres;
+let source: string;
+let folder: string;
+let files: object;
+let api: TestApi;
+let receiver: WebhookReceiver;
 const cleanUps = [];
 
 beforeAll(async () => {

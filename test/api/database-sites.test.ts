@@ -8,11 +8,11 @@ import { addNode, startApi } from '../support/api.js';
 import { TestCluster } from '../support/cluster.js';
 import { runningDrvm } from '../support/guests.js';
 import { startPgBouncer } from '../support/pgbouncer.js';
-import { startPostgres } from '../support/postgres.js';
+import { startPostgres, type TestPostgres } from '../support/postgres.js';
 import { describeWith } from '../support/requirements.js';
 import { setDefaults, sql } from '../support/sql.js';
 
-let postgres;
+let postgres: TestPostgres;
 const running = [];
 const keep = (thing) => {
   running.unshift(thing);

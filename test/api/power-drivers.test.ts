@@ -8,8 +8,9 @@ import { CommandSettings, ownCommand } from '../../apps/api/src/power/drivers/ow
 import { RedfishSettings, redfish } from '../../apps/api/src/power/drivers/redfish.js';
 import { WakeOnLanSettings, wakeOnLan } from '../../apps/api/src/power/drivers/wake-on-lan.js';
 import { until } from '../support/cluster.js';
-import { IpmiSimulator, whyNoIpmi } from '../support/ipmi-simulator.js';
+import { IpmiSimulator } from '../support/ipmi-simulator.js';
 import { RedfishService } from '../support/redfish-service.js';
+import { describeWith } from '../support/requirements.js';
 
 const signal = AbortSignal.timeout(600_000);
 
@@ -123,13 +124,30 @@ esac
   });
 });
 
-describe('IPMI over LAN', () => {
-  const reason = whyNoIpmi();
-  const run = reason === null ? test : test.skip;
+test('an IPMI command that is refused in the present state succeeds when that state is the wanted one', async () => {
+  const folder = await mkdtemp(join(tmpdir(), 'drvs-ipmitool-'));
+  const program = join(folder, 'ipmitool');
+  const script = `#!/bin/sh
+case "$*" in
+  *status) [ -e "$0.on" ] && echo 'Chassis Power is on' || echo 'Chassis Power is off' ;;
+  *'power on') : > "$0.on" ;;
+  *) echo 'Command not supported in present state' >&2; exit 1 ;;
+esac
+`;
+  await writeFile(program, script, { mode: 0o700 });
+  const driver = ipmi(IpmiSettings.parse({ host: '127.0.0.1', user: 'x', program }), 'x');
+  await driver.off('at-once', signal);
+  await driver.off('gently', signal);
+  await driver.cycle(signal);
+  expect((await driver.status(signal)).power).toBe('on');
+  await expect(driver.off('at-once', signal)).rejects.toThrow('present state');
+  await rm(folder, { recursive: true });
+});
+
+describeWith('ipmi')('IPMI over LAN', () => {
   let controller: IpmiSimulator;
   beforeAll(async () => {
-    if (reason === null) controller = await IpmiSimulator.start();
-    else console.warn(`IPMI is not tested: ${reason}`);
+    controller = await IpmiSimulator.start();
   });
   afterAll(() => controller?.stop());
   const driver = (password: string = IpmiSimulator.password) =>
@@ -144,49 +162,41 @@ describe('IPMI over LAN', () => {
       password,
     );
 
-  run(
-    'switches a controller that speaks RMCP+ on, softly off, hard off, and through a cycle',
-    async () => {
-      await until('it answers', async () => (await driver().status(signal)).power === 'off', 60_000);
-      await driver().on(signal);
-      expect(await controller.isOn()).toBe(true);
-      expect(await driver().status(signal)).toMatchObject({ power: 'on', watts: null });
-      await driver().off('gently', signal);
-      expect((await driver().status(signal)).power).toBe('off');
-      await driver().on(signal);
-      await driver().off('at-once', signal);
-      expect(await controller.isOn()).toBe(false);
-      await driver().on(signal);
-      await driver().cycle(signal);
-      await until('it is on again', () => controller.isOn(), 60_000);
-      expect(await controller.asked()).toEqual([
-        'power 1',
-        'shutdown 1',
-        'power 1',
-        'power 0',
-        'power 1',
-        'power 0',
-        'power 1',
-      ]);
-    },
-    120_000,
-  );
+  test('switches a controller that speaks RMCP+ on, softly off, hard off, and through a cycle', async () => {
+    await until('it answers', async () => (await driver().status(signal)).power === 'off', 60_000);
+    await driver().on(signal);
+    expect(await controller.isOn()).toBe(true);
+    expect(await driver().status(signal)).toMatchObject({ power: 'on', watts: null });
+    await driver().off('gently', signal);
+    expect((await driver().status(signal)).power).toBe('off');
+    await driver().on(signal);
+    await driver().off('at-once', signal);
+    expect(await controller.isOn()).toBe(false);
+    await driver().on(signal);
+    await driver().cycle(signal);
+    await until('it is on again', () => controller.isOn(), 60_000);
+    expect(await controller.asked()).toEqual([
+      'power 1',
+      'shutdown 1',
+      'power 1',
+      'power 0',
+      'power 1',
+      'power 0',
+      'power 1',
+    ]);
+  }, 120_000);
 
-  run(
-    'says what is wrong with a password, and with a program that is missing',
-    async () => {
-      await expect(driver('wrong').on(signal)).rejects.toMatchObject({ code: 'PowerFailed' });
-      expect((await driver('wrong').status(signal)).power).toBe('unknown');
-      const missing = ipmi(
-        IpmiSettings.parse({ host: '127.0.0.1', user: 'x', program: '/no/such/ipmitool' }),
-        'x',
-      );
-      await expect(missing.on(signal)).rejects.toMatchObject({
-        hint: expect.stringContaining('Install ipmitool'),
-      });
-    },
-    120_000,
-  );
+  test('says what is wrong with a password, and with a program that is missing', async () => {
+    await expect(driver('wrong').on(signal)).rejects.toMatchObject({ code: 'PowerFailed' });
+    expect((await driver('wrong').status(signal)).power).toBe('unknown');
+    const missing = ipmi(
+      IpmiSettings.parse({ host: '127.0.0.1', user: 'x', program: '/no/such/ipmitool' }),
+      'x',
+    );
+    await expect(missing.on(signal)).rejects.toMatchObject({
+      hint: expect.stringContaining('Install ipmitool'),
+    });
+  }, 120_000);
 });
 
 describe('Redfish', () => {
@@ -213,9 +223,9 @@ describe('Redfish', () => {
     expect(await driver().status(signal)).toEqual({ power: 'on', watts: 123, detail: 'PowerState is On' });
     await driver().off('gently', signal);
     await driver().on(signal);
-    await driver().off('at-once', signal);
     await driver().cycle(signal);
-    expect(service.resets).toEqual(['On', 'GracefulShutdown', 'On', 'ForceOff', 'PowerCycle']);
+    await driver().off('at-once', signal);
+    expect(service.resets).toEqual(['On', 'GracefulShutdown', 'On', 'PowerCycle', 'ForceOff']);
     expect(service.sessions.size).toBe(0);
   });
 
@@ -225,9 +235,38 @@ describe('Redfish', () => {
     await driver().on(signal);
     await driver().off('gently', signal);
     expect(service.resets).toEqual(['ForceOn', 'PushPowerButton']);
+    // A second press would switch it on again.
+    await driver().off('gently', signal);
+    expect(service.power).toBe('Off');
+    service.power = 'On';
     await expect(driver().cycle(signal)).rejects.toThrow('it allows ForceOn, ForceOff, PushPowerButton');
     service.faults.add('no-reset');
-    await expect(driver().on(signal)).rejects.toThrow('the system has no action Reset');
+    await expect(driver().cycle(signal)).rejects.toThrow('the system has no action Reset');
+  });
+
+  describe.each(['iDRAC 9', 'iDRAC 10', 'iLO'])('as %s responds', (vendor) => {
+    beforeEach(() => {
+      service.vendor = vendor;
+    });
+
+    test('each command works from either power state', async () => {
+      for (const how of ['at-once', 'gently']) {
+        for (const _ of [1, 2]) await driver().on(signal);
+        for (const _ of [1, 2]) await driver().off(how, signal);
+      }
+      for (const _ of [1, 2]) await driver().cycle(signal);
+      expect(service.resets).toEqual(['On', 'ForceOff', 'On', 'GracefulShutdown', 'On', 'PowerCycle']);
+    });
+
+    test('a refusal counts as success only when the system has gone off meanwhile', async () => {
+      service.power = 'On';
+      service.faults.add('refuses-reset');
+      await expect(driver().off('at-once', signal)).rejects.toThrow('Power is On');
+      service.beforeReset = () => {
+        service.power = 'Off';
+      };
+      await expect(driver().off('at-once', signal)).resolves.toBeUndefined();
+    });
   });
 
   test('tries what it would where the service does not say what it allows', async () => {
@@ -248,7 +287,8 @@ describe('Redfish', () => {
   });
 
   test('reads the system again when it has changed since, waits when it is busy, and tells what is forbidden', async () => {
-    let changes = 1;
+    service.faults.add('needs-etag');
+    let changes = 2;
     service.beforeReset = () => {
       if (changes-- > 0) service.revision++;
     };

@@ -1,14 +1,8 @@
-import { type ChildProcess, spawn, spawnSync } from 'node:child_process';
+import { type ChildProcess, spawn } from 'node:child_process';
 import { createSocket } from 'node:dgram';
 import { chmod, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-
-/** Why it cannot run here; null when it can. */
-export function whyNoIpmi(): string | null {
-  const missing = ['ipmi_sim', 'ipmitool'].filter((name) => spawnSync('which', [name]).status !== 0);
-  return missing.length === 0 ? null : `${missing.join(' and ')} missing (Debian: openipmi, ipmitool)`;
-}
 
 /** OpenIPMI's simulator of a management controller (ipmi_sim(1), ipmi_lan(5)), with a chassis that is a file. */
 export class IpmiSimulator {

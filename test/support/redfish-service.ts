@@ -5,7 +5,15 @@ import type { AddressInfo } from 'node:net';
 import { createAuthority } from '../../apps/api/src/operations/authority.js';
 
 type Json = Record<string, unknown>;
-type Faults = 'no-allowable-values' | 'action-info' | 'busy' | 'no-reset' | 'forbidden' | 'no-token';
+type Faults =
+  | 'no-allowable-values'
+  | 'action-info'
+  | 'busy'
+  | 'no-reset'
+  | 'forbidden'
+  | 'no-token'
+  | 'needs-etag'
+  | 'refuses-reset';
 
 /**
  * A Redfish service as DMTF publishes it (DSP0266, schemas ServiceRoot.v1, SessionService.v1, ComputerSystem.v1, Chassis.v1,
@@ -16,6 +24,8 @@ export class RedfishService {
   static readonly password = 'pässwörd';
 
   power: 'On' | 'Off' = 'Off';
+  /** Whose refusals it imitates. */
+  vendor: 'iDRAC 9' | 'iDRAC 10' | 'iLO' | null = null;
   watts = 123;
   allowable = ['On', 'ForceOff', 'GracefulShutdown', 'PowerCycle'];
   systems = ['1'];
@@ -190,7 +200,11 @@ export class RedfishService {
     }
     this.beforeReset();
     const match = request.headers['if-match'];
-    if (match !== undefined && match !== this.#etag()) {
+    if (match === undefined && this.faults.has('needs-etag')) {
+      this.#send(response, 428, error('PreconditionRequired', 'A precondition is required.'));
+      return;
+    }
+    if (match !== undefined && (match !== this.#etag() || this.vendor === 'iDRAC 10')) {
       this.#send(response, 412, error('PreconditionFailed', 'The ETag did not match.'));
       return;
     }
@@ -202,8 +216,19 @@ export class RedfishService {
       );
       return;
     }
+    const isPointless = ResetType !== 'PushPowerButton' && ResetType.endsWith('On') === (this.power === 'On');
+    if (this.vendor !== null && (isPointless || this.faults.has('refuses-reset'))) {
+      const info = {
+        MessageId: 'iLO.2.14.InvalidOperationForSystemState',
+        MessageArgs: [`Power is ${this.power}`],
+      };
+      if (this.vendor === 'iLO') this.#send(response, 400, { error: { '@Message.ExtendedInfo': [info] } });
+      else this.#send(response, 409, error('GeneralError', `Power is ${this.power}.`));
+      return;
+    }
     this.resets.push(ResetType);
-    this.power = ResetType === 'ForceOff' || ResetType === 'GracefulShutdown' ? 'Off' : 'On';
+    if (ResetType === 'PushPowerButton') this.power = this.power === 'On' ? 'Off' : 'On';
+    else this.power = ResetType === 'ForceOff' || ResetType === 'GracefulShutdown' ? 'Off' : 'On';
     response.writeHead(204).end();
   }
 

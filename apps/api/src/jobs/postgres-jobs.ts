@@ -31,7 +31,8 @@ export async function openPostgresJobs(
   await runMigrations(client).finally(() => client.release(true));
   const listener = new SharedListener(new PostgresConnection(pool as never).on('error', onError));
   return {
-    factory: (name, options) => new PostgresQueueBackend(new QueueConnection(pool, listener), name, options),
+    factory: (name, options) =>
+      new PostgresQueueBackend(new QueueConnection(pool, listener), name, options as never),
     async close() {
       await listener.connection.close();
       await pool.end();

@@ -43,6 +43,12 @@ export function ipmi(settings: IpmiSettings, password: string | undefined): Powe
   const power = async (word: 'on' | 'off' | 'soft' | 'cycle', signal: AbortSignal): Promise<void> => {
     const outcome = await chassis(['chassis', 'power', word], signal);
     if (outcome.code === 0) return;
+    // Completion code D5h: some controllers refuse a command that the power state makes pointless.
+    if (/present state/i.test(outcome.stderr)) {
+      const state = powerOf(await chassis(['chassis', 'power', 'status'], signal));
+      if (word === 'cycle' && state === 'off') return power('on', signal);
+      if (state === (word === 'soft' ? 'off' : word)) return;
+    }
     throw driverFailed('ipmi', `power ${word} at ${host}:${port}: ${wordsOf(outcome)}`, hintFor(outcome));
   };
   return {
@@ -51,7 +57,7 @@ export function ipmi(settings: IpmiSettings, password: string | undefined): Powe
     async status(signal) {
       const outcome = await chassis(['chassis', 'power', 'status'], signal);
       if (outcome.code !== 0) return unread(`${wordsOf(outcome)} (${hintFor(outcome)})`);
-      const said = /power is (on|off)/i.exec(outcome.stdout)?.[1]?.toLowerCase();
+      const said = powerOf(outcome);
       if (said !== 'on' && said !== 'off')
         return unread(`the controller said: ${outcome.stdout.trim().slice(0, 200)}`);
       return { power: said, watts: await watts(chassis, signal), detail: `chassis power is ${said}` };
@@ -72,6 +78,9 @@ async function watts(
   const read = /instantaneous power reading:\s*(\d+)\s*watts/i.exec(stdout)?.[1];
   return read === undefined ? null : Number(read);
 }
+
+const powerOf = ({ stdout }: ProgramOutcome): string | undefined =>
+  /power is (on|off)/i.exec(stdout)?.[1]?.toLowerCase();
 
 const wordsOf = ({ failure, stderr, stdout, code }: ProgramOutcome): string =>
   failure ?? ((stderr.trim() || stdout.trim()).split('\n').at(-1)?.slice(0, 300) || `exit code ${code}`);

@@ -28,6 +28,8 @@ export const RedfishSecret = z.strictObject({ password: z.string().min(1).max(25
 
 /** Where every service begins (DSP0266, 6.2). */
 const ROOT = '/redfish/v1/';
+/** Without an ETag, with one, and with a newer one. */
+const RESET_TRIES = 3;
 const BUSY_TRIES = 3;
 const BUSY_WAIT_MAX_S = 10;
 
@@ -49,6 +51,16 @@ const RESETS: Readonly<Record<'on' | 'gently' | 'at-once' | 'cycle', readonly Re
   cycle: ['PowerCycle', 'ForceRestart'],
 };
 
+type Wish = keyof typeof RESETS;
+
+/** The power states in which there is nothing left to ask for. */
+const REACHED: Readonly<Record<Wish, readonly unknown[]>> = {
+  on: ['On', 'PoweringOn'],
+  gently: ['Off', 'PoweringOff'],
+  'at-once': ['Off'],
+  cycle: [],
+};
+
 /** Redfish over HTTPS (DMTF DSP0266): reads a ComputerSystem and resets it as the service itself says that it can be. */
 export function redfish(settings: RedfishSettings, password: string | undefined): PowerDriver {
   const endpoint: RedfishEndpoint = {
@@ -66,7 +78,7 @@ export function redfish(settings: RedfishSettings, password: string | undefined)
       await service.close();
     }
   };
-  const reset = (wish: keyof typeof RESETS, signal: AbortSignal): Promise<void> =>
+  const reset = (wish: Wish, signal: AbortSignal): Promise<void> =>
     within(signal, (service) => service.reset(wish));
   return {
     name: 'redfish',
@@ -139,37 +151,50 @@ class Service {
     return { power, watts: await this.#watts(body), detail: `PowerState is ${said || 'not told'}` };
   }
 
-  async reset(wish: keyof typeof RESETS): Promise<void> {
-    for (let isFirst = true; ; isFirst = false) {
-      const { body, headers } = await this.#system();
-      const action = (body.Actions as Resource | undefined)?.['#ComputerSystem.Reset'] as
-        | Resource
-        | undefined;
-      const target = samePlace(action?.target);
-      if (!action || target === null) {
-        throw driverFailed(
-          'redfish',
-          'the system has no action Reset',
-          'Is the right system named (setting system)?',
-        );
-      }
-      const allowed = await this.#allowed(action);
-      const type = RESETS[wish].find((candidate) => allowed === null || allowed.includes(candidate));
-      if (type === undefined) {
-        throw driverFailed(
-          'redfish',
-          `the system cannot be reset as ${RESETS[wish].join(' or ')}; it allows ${allowed?.join(', ')}`,
-          'Use another driver for this node.',
-        );
-      }
-      const etag = headers.etag;
-      const condition: Record<string, string> = typeof etag === 'string' ? { 'if-match': etag } : {};
+  /**
+   * Controllers refuse a reset to the state that the system is in (iDRAC with 409, iLO with 400), and the power button
+   * would toggle it. So the power state decides, before the request and after a refusal; never the status alone.
+   */
+  async reset(asked: Wish): Promise<void> {
+    let system = await this.#system();
+    let condition: Record<string, string> = {};
+    const wish = asked === 'cycle' && system.body.PowerState === 'Off' ? 'on' : asked;
+    if (REACHED[wish].includes(system.body.PowerState)) return;
+    const { target, type } = await this.#resetAction(system.body, wish);
+    for (let attempt = 1; ; attempt++) {
       const answer = await this.#send('POST', target, { ResetType: type }, condition);
-      // It has changed since it was read: once more with what it is now.
-      if (answer.status === 412 && isFirst) continue;
       if (answer.status >= 200 && answer.status < 300) return;
-      throw refused(answer, `Reset ${type}`);
+      const refusal = refused(answer, `Reset ${type}`);
+      system = await this.#system().catch(() => Promise.reject(refusal));
+      if (REACHED[wish].includes(system.body.PowerState)) return;
+      // iDRAC 10 refuses any If-Match on an action: only a service that asks for a precondition gets one.
+      const etag = system.headers.etag ?? system.body['@odata.etag'];
+      if (![412, 428].includes(answer.status) || typeof etag !== 'string' || attempt >= RESET_TRIES)
+        throw refusal;
+      condition = { 'if-match': etag };
     }
+  }
+
+  async #resetAction(system: Resource, wish: Wish): Promise<{ target: string; type: ResetType }> {
+    const action = (system.Actions as Resource | undefined)?.['#ComputerSystem.Reset'] as
+      | Resource
+      | undefined;
+    const target = samePlace(action?.target);
+    if (!action || target === null) {
+      throw driverFailed(
+        'redfish',
+        'the system has no action Reset',
+        'Is the right system named (setting system)?',
+      );
+    }
+    const allowed = await this.#allowed(action);
+    const type = RESETS[wish].find((candidate) => allowed === null || allowed.includes(candidate));
+    if (type !== undefined) return { target, type };
+    throw driverFailed(
+      'redfish',
+      `the system cannot be reset as ${RESETS[wish].join(' or ')}; it allows ${allowed?.join(', ')}`,
+      'Use another driver for this node.',
+    );
   }
 
   async #system(): Promise<RedfishAnswer> {
@@ -272,7 +297,9 @@ function samePlace(value: unknown): string | null {
 function refused({ status, body }: RedfishAnswer, what: string): Error {
   const error = body.error as Resource | undefined;
   const more = (error?.['@Message.ExtendedInfo'] ?? []) as Resource[];
-  const said = String(more[0]?.Message ?? error?.message ?? '').slice(0, 300);
+  // iLO sends a message's id and arguments without its text.
+  const id = [more[0]?.MessageId ?? more[0]?.MessageID ?? [], more[0]?.MessageArgs ?? []].flat().join(' ');
+  const said = String(more[0]?.Message ?? (id || error?.message) ?? '').slice(0, 300);
   const hint =
     status === 401
       ? 'Look at the user and the password.'

@@ -1,4 +1,5 @@
 import { isNumber, type TraceFormat, type TraceJob } from './trace-format.js';
+import type { TraceRow } from './trace-row.js';
 
 /** Machines of the trace: 96 cores; their memory is not told, taken for 4 GiB a core. */
 const MACHINE_CORES = 96;
@@ -8,9 +9,27 @@ const INSTANCES_MAX = 100_000;
 const SAMPLE_MS = 600_000;
 const SAMPLES_MAX = 9 * 144;
 
+/** An empty field is an incomplete record; a line that ends early is malformed. */
+function requireColumn(row: TraceRow, index: number, name: string): void {
+  if (row.fields.length <= index) throw row.fault(name, 'is missing');
+}
+
+/** Null for an empty field and for -1, the trace's mark of an invalid value. */
+function measured(row: TraceRow, index: number, name: string): number | null {
+  return Number(row.fields[index]) === -1 ? null : row.numberOrNull(index, name);
+}
+
+/** In a percentage, 101 marks an invalid value too. In hundredths of a core it is an ordinary one. */
+function percent(row: TraceRow, index: number, name: string): number | null {
+  const value = measured(row, index, name);
+  if (value === null || value === 101) return null;
+  if (value > 100) throw row.fault(name, `is ${value} %`);
+  return value;
+}
+
 /**
  * `batch_instance.csv` of Alibaba's cluster-trace-v2018: instance, task, job, type, status, start and end in seconds,
- * machine, sequence number, their total, CPU average and maximum (1 = a core), memory average and maximum (percent).
+ * machine, sequence number, their total, CPU average and maximum (100 = a core), memory average and maximum (percent).
  */
 export const alibabaBatchInstance: TraceFormat = {
   name: 'alibaba-batch-instance',
@@ -19,11 +38,12 @@ export const alibabaBatchInstance: TraceFormat = {
   parser: () => ({
     open: 0,
     row(row): TraceJob | null {
-      const fromMs = row.number(5, 'start_time') * 1000;
-      const untilMs = row.number(6, 'end_time') * 1000;
-      const average = row.numberOrNull(10, 'cpu_avg');
-      const most = row.numberOrNull(11, 'cpu_max');
-      const memory = row.numberOrNull(13, 'mem_max') ?? row.numberOrNull(12, 'mem_avg');
+      requireColumn(row, 6, 'end_time');
+      const fromMs = (measured(row, 5, 'start_time') ?? 0) * 1000;
+      const untilMs = (measured(row, 6, 'end_time') ?? 0) * 1000;
+      const average = measured(row, 10, 'cpu_avg');
+      const most = measured(row, 11, 'cpu_max');
+      const memory = percent(row, 13, 'mem_max') ?? percent(row, 12, 'mem_avg');
       // What had not begun or not ended has a time of 0.
       if (
         fromMs === 0 ||
@@ -34,12 +54,11 @@ export const alibabaBatchInstance: TraceFormat = {
         most === 0
       )
         return null;
-      if (memory > 100) throw row.fault('mem_max', `is ${memory} %`);
       return {
         name: `${row.text(2, 'job_name')}/${row.text(0, 'instance_name')}`,
         fromMs,
         untilMs,
-        cpuMilli: most * 1000,
+        cpuMilli: most * 10,
         memoryMiB: (memory / 100) * MACHINE_MEMORY_MIB,
         level: Math.min(1, average / most),
       };
@@ -55,19 +74,19 @@ export const alibabaBatchInstance: TraceFormat = {
 export const alibabaBatchTask: TraceFormat = {
   name: 'alibaba-batch-task',
   about: "batch_task.csv of Alibaba's cluster-trace-v2018",
-  matches: (fields) => fields.length === 9 && isNumber(fields[1]) && !isNumber(fields[2]),
+  matches: (fields) => fields.length === 9 && isNumber(fields[1]) && fields[2] !== '' && !isNumber(fields[2]),
   parser: () => ({
     open: 0,
     row(row): TraceJob | null {
-      const instances = row.number(1, 'instance_num');
+      requireColumn(row, 6, 'end_time');
+      const instances = measured(row, 1, 'instance_num') ?? 0;
       if (instances > INSTANCES_MAX) throw row.fault('instance_num', `is above ${INSTANCES_MAX}`);
-      const fromMs = row.number(5, 'start_time') * 1000;
-      const untilMs = row.number(6, 'end_time') * 1000;
-      const cpu = row.numberOrNull(7, 'plan_cpu');
-      const memory = row.numberOrNull(8, 'plan_mem');
+      const fromMs = (measured(row, 5, 'start_time') ?? 0) * 1000;
+      const untilMs = (measured(row, 6, 'end_time') ?? 0) * 1000;
+      const cpu = measured(row, 7, 'plan_cpu');
+      const memory = percent(row, 8, 'plan_mem');
       if (fromMs === 0 || untilMs <= fromMs || instances === 0 || cpu === null || memory === null)
         return null;
-      if (memory > 100) throw row.fault('plan_mem', `is ${memory} %`);
       return {
         name: `${row.text(2, 'job_name')}/${row.text(0, 'task_name')}`,
         fromMs,
@@ -88,7 +107,8 @@ export const alibabaBatchTask: TraceFormat = {
 export const alibabaMachineUsage: TraceFormat = {
   name: 'alibaba-machine-usage',
   about: "machine_usage.csv of Alibaba's cluster-trace-v2018",
-  matches: (fields) => fields.length === 9 && isNumber(fields[1]) && isNumber(fields[2]),
+  matches: (fields) =>
+    fields.length === 9 && isNumber(fields[1]) && (fields[2] === '' || isNumber(fields[2])),
   parser() {
     const machines = new Map<
       string,
@@ -101,7 +121,7 @@ export const alibabaMachineUsage: TraceFormat = {
       row(row): null {
         const name = row.text(0, 'machine_id');
         const slot = Math.floor((row.number(1, 'time_stamp') * 1000) / SAMPLE_MS);
-        const cpu = row.numberOrNull(2, 'cpu_util_percent');
+        const cpu = measured(row, 2, 'cpu_util_percent');
         if (slot >= SAMPLES_MAX) throw row.fault('time_stamp', 'is after the nine days of the trace');
         // Values out of 0 to 100 mark what could not be measured.
         if (cpu === null || cpu > 100) return null;
@@ -117,7 +137,8 @@ export const alibabaMachineUsage: TraceFormat = {
         machine.counts[slot]++;
         machine.first = Math.min(machine.first, slot);
         machine.last = Math.max(machine.last, slot);
-        machine.memory = Math.max(machine.memory, row.numberOrNull(3, 'mem_util_percent') ?? 0);
+        const memory = measured(row, 3, 'mem_util_percent') ?? 0;
+        if (memory <= 100) machine.memory = Math.max(machine.memory, memory);
         return null;
       },
       *end() {
@@ -134,7 +155,7 @@ export const alibabaMachineUsage: TraceFormat = {
             fromMs: first * SAMPLE_MS,
             untilMs: (last + 1) * SAMPLE_MS,
             cpuMilli: most * MACHINE_CORES * 1000,
-            memoryMiB: (Math.min(100, memory) / 100) * MACHINE_MEMORY_MIB,
+            memoryMiB: (memory / 100) * MACHINE_MEMORY_MIB,
             level: null,
             samples: { everyMs: SAMPLE_MS, levels: levels.map((level) => level / most) },
           };

@@ -49,6 +49,27 @@ describe('a trace', () => {
     expect(unused).toBe(3);
   });
 
+  it('of instances by Alibaba counts 100 as one core, and leaves out values marked invalid', () => {
+    const uses = ['50,100,0.5,1', '101,101,25,101', '-1,-1,1,1', '50,100,-1,101', '50,100,101.0,-1.0'];
+    const { jobs, unused } = read(uses.map((use, n) => `i_${n},M1,j_1,1,Terminated,10,70,m_1,1,1,${use}`));
+    expect(jobs).toMatchObject([
+      { cpuMilli: 1_000, level: 0.5 },
+      { cpuMilli: 1_010, memoryMiB: 98_304 },
+    ]);
+    expect(unused).toBe(3);
+  });
+
+  it("of Alibaba's tasks and machines leaves out values marked invalid, and refuses other odd ones", () => {
+    const tasks = (...plans) => read(plans.map((plan, n) => `M${n},2,j_1,1,Terminated,10,70,${plan}`));
+    expect(tasks('50,-1', '-1,1', '50,101', '50,1').jobs).toMatchObject([
+      { name: 'j_1/M3', cpuMilli: 1_000 },
+    ]);
+    expect(() => tasks('50,250')).toThrow('plan_mem is 250 %');
+    expect(() => tasks('-2,1')).toThrow('plan_cpu');
+    const machine = read([',', '-1,10', '50,101', '50,-1', '50,25'].map((use) => `m_1,0,${use},,,1,1,-1`));
+    expect(machine.jobs).toMatchObject([{ cpuMilli: 48_000, memoryMiB: 98_304 }]);
+  });
+
   it('of machines by Alibaba is what each used, in means of ten minutes', () => {
     const { jobs } = read([
       'm_1,0,50,30,,,1,1,5',
