@@ -7,6 +7,8 @@ export const AuditQuery = graphql(`
         id
         at
         actor
+        tokenId
+        tokenOwner
         action
         object
         tenant

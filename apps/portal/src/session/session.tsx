@@ -26,10 +26,12 @@ export function useViewer(): Me['me'] {
   return viewer;
 }
 
+export type Rights = Pick<Me['me'], 'role' | 'tenant'>;
+
 /** Supra-administrators and tenant administrators may create and delete DRVMs. */
 export const mayManageDrvms = (role: string): boolean => role === 'supra-admin' || role === 'tenant-admin';
 /** How nodes are switched and what the planners go by is for those who answer for the whole cluster. */
-export const seesPower = (role: string): boolean => role === 'supra-admin' || role === 'auditor';
+export const seesPower = ({ tenant }: Rights): boolean => !tenant;
 /** What was used is accounted to departments; members see only what they have now. */
 export const seesUsage = (role: string): boolean => role !== 'member';
 /** Who did what is for those who answer for a department, or look after it. */

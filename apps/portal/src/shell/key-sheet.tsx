@@ -10,7 +10,7 @@ import { placesFor } from './places';
 export function KeySheet({ onClose }: { onClose: () => void }) {
   const t = useTranslations('palette');
   const tShell = useTranslations('shell');
-  const { role } = useViewer();
+  const viewer = useViewer();
   return (
     <Dialog onClose={onClose} title={t('keys')}>
       <Table>
@@ -21,7 +21,7 @@ export function KeySheet({ onClose }: { onClose: () => void }) {
             </td>
             <td>{t('open')}</td>
           </tr>
-          {placesFor(role).map(({ key, letter }) => (
+          {placesFor(viewer).map(({ key, letter }) => (
             <tr key={key}>
               <td>
                 <Kbd>g</Kbd> <Kbd>{letter}</Kbd>

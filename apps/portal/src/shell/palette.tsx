@@ -20,7 +20,7 @@ export function Palette({ store }: { store: Parameters<typeof Spotlight>[0]['sto
   const [{ data }] = useQuery({ query: PaletteQuery, requestPolicy: 'cache-and-network' });
   const state = (word: string) => (tStates.has(word) ? tStates(word) : word);
 
-  const places: SpotlightActionData[] = placesFor(viewer.role).map(({ href, key, icon: Icon }) => ({
+  const places: SpotlightActionData[] = placesFor(viewer).map(({ href, key, icon: Icon }) => ({
     id: `place-${key}`,
     label: tShell(key),
     leftSection: <Icon size={18} aria-hidden />,

@@ -10,7 +10,7 @@ import {
   IconSettings,
   IconUsersGroup,
 } from '@tabler/icons-react';
-import { seesPower, seesUsage } from '@/session/session';
+import { type Rights, seesPower, seesUsage } from '@/session/session';
 
 /** The screens of the portal, in the order of the navigation; `key` with the letter goes there (`g` first). */
 const PLACES = [
@@ -18,7 +18,13 @@ const PLACES = [
   { href: '/drvms', key: 'drvms', letter: 'd', icon: IconServer2 },
   { href: '/plans', key: 'plans', letter: 'p', icon: IconRoute },
   { href: '/energy', key: 'energy', letter: 'e', icon: IconBolt },
-  { href: '/usage', key: 'usage', letter: 'u', icon: IconReportAnalytics, isFor: seesUsage },
+  {
+    href: '/usage',
+    key: 'usage',
+    letter: 'u',
+    icon: IconReportAnalytics,
+    isFor: ({ role }: Rights) => seesUsage(role),
+  },
   { href: '/alerts', key: 'alerts', letter: 'l', icon: IconBell },
   { href: '/operations', key: 'operations', letter: 'o', icon: IconListCheck },
   { href: '/activity', key: 'activity', letter: 'a', icon: IconActivity },
@@ -27,5 +33,5 @@ const PLACES = [
 ] as const;
 
 /** Those of a role: what would only be refused is not offered. */
-export const placesFor = (role: string): (typeof PLACES)[number][] =>
-  PLACES.filter((place) => !('isFor' in place) || place.isFor(role));
+export const placesFor = (viewer: Rights): (typeof PLACES)[number][] =>
+  PLACES.filter((place) => !('isFor' in place) || place.isFor(viewer));

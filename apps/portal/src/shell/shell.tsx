@@ -109,7 +109,7 @@ export function Shell({ children }: { children: ReactNode }) {
         </Group>
       </AppShell.Header>
       <AppShell.Navbar p="xs" aria-label={t('navigation')}>
-        {placesFor(viewer.role).map(({ href, key, icon: Icon }) => (
+        {placesFor(viewer).map(({ href, key, icon: Icon }) => (
           <NavLink
             key={href}
             component={Link}

@@ -28,7 +28,7 @@ function isWriting(target: EventTarget | null): boolean {
 export function Shortcuts() {
   const t = useTranslations('palette');
   const router = useRouter();
-  const { role } = useViewer();
+  const viewer = useViewer();
   const [wanted, setWanted] = useState(0);
   const [isSheetOpen, sheet] = useDisclosure();
   const goneSince = useRef(0);
@@ -46,13 +46,13 @@ export function Shortcuts() {
         goneSince.current = event.timeStamp;
         return;
       }
-      const place = placesFor(role).find(({ letter }) => letter === event.key);
+      const place = placesFor(viewer).find(({ letter }) => letter === event.key);
       if (place && event.timeStamp - goneSince.current < SEQUENCE_MS) router.push(place.href);
       goneSince.current = 0;
     };
     window.addEventListener('keydown', onKey);
     return () => window.removeEventListener('keydown', onKey);
-  }, [role, router, sheet]);
+  }, [viewer, router, sheet]);
 
   return (
     <>

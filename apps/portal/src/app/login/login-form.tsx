@@ -21,10 +21,7 @@ import { IdentityProviderQuery, LoginMutation } from '@/graphql/session';
 import { said } from '@/parts/errors';
 import { Logo } from '@/shell/logo';
 import { Preferences } from '@/shell/preferences';
-
-/** Only a path of this site may be the page to return to. */
-const safePath = (path: string | null): string =>
-  path?.startsWith('/') && !path.startsWith('//') && !path.startsWith('/\\') ? path : '/';
+import { safePath } from './safe-path';
 
 export function LoginForm() {
   const t = useTranslations('login');

@@ -8,7 +8,8 @@ import { useMoment } from '@/parts/use-moment';
 import { LogList } from './log-list';
 
 const COLORS: readonly [RegExp, string][] = [
-  [/delete|remove|revoke|fence|kill/, 'red'],
+  [/\.requested$/, 'gray'],
+  [/failed|delete|remove|revoke|fence|kill/, 'red'],
   [/view-as/, 'violet'],
   [/create|enrol|start/, 'teal'],
 ];
@@ -38,22 +39,31 @@ export function AuditLog() {
     <LogList
       query={AuditQuery}
       heads={[t('at'), t('who'), t('action'), t('object'), t('details')]}
-      columns={({ at, actor, action, object, tenant, details }) => ({
+      columns={({ at, actor, action, object, tenant, details, tokenId, tokenOwner }) => ({
         at,
         actor,
         action,
         object,
         department: tenant,
         details,
+        tokenId,
+        tokenOwner,
       })}
       file="drvs-audit.csv"
       hints={{ filter: t('auditFilterHint'), none: t('auditNoneHint') }}
-      row={({ id, at, actor, action, object, tenant, details }) => (
+      row={({ id, at, actor, action, object, tenant, details, tokenId, tokenOwner }) => (
         <tr key={id}>
           <td className="numeric" style={{ whiteSpace: 'nowrap' }}>
             {moment(at)}
           </td>
-          <td>{actor}</td>
+          <td>
+            {actor}
+            {tokenId && (
+              <Text size="xs" c="dimmed">
+                {tokenOwner ? `${tokenOwner} · ${tokenId}` : tokenId}
+              </Text>
+            )}
+          </td>
           <td>
             <Tag color={colorOf(action)}>{action}</Tag>
           </td>

@@ -78,10 +78,10 @@ export function EnergyScreen() {
         {gramsCO2PerKWh > 0 &&
           t('co2', { used: kilograms(month.kWh), saved: kilograms(month.savedKWh), grams: gramsCO2PerKWh })}
       </Text>
-      {seesPower(viewer.role) && <Recommendations />}
+      {seesPower(viewer) && <Recommendations />}
       <ByNode nodes={data.energy.nodes} />
       <ByDepartment report={data.energy} />
-      {seesPower(viewer.role) && <PlannerPanel />}
+      {seesPower(viewer) && <PlannerPanel />}
     </Stack>
   );
 }

@@ -222,7 +222,7 @@ export function PlansScreen() {
           ))}
         </ListTable>
       )}
-      {seesPower(viewer.role) && <SchedulesPanel nodes={nodes} />}
+      {seesPower(viewer) && <SchedulesPanel nodes={nodes} />}
     </Stack>
   );
 }

@@ -43,7 +43,7 @@ export function NodeScreen({ name }: { name: string }) {
   const { data, error, refresh } = useAsked({ query: NodeQuery, variables: { name } });
   const { map, updatedAt } = useClusterMap({ words: name });
   const viewer = useViewer();
-  const maySeePower = seesPower(viewer.role);
+  const maySeePower = seesPower(viewer);
   const powered = useAsked(
     { query: NodePowerQuery, variables: { node: name }, pause: !maySeePower },
     REFRESH_MS,
