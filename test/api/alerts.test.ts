@@ -88,6 +88,7 @@ describe('alerts', () => {
       'node-down',
       'operation-failed',
       'power-failed',
+      'quarantined-data',
       'quota-nearly-used',
     ]);
     const [{ name }] = (await rules()) as [AlertRuleView];

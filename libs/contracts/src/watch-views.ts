@@ -83,6 +83,7 @@ export const ALERT_METRICS = [
   'node.cpu',
   'node.memory',
   'node.disk',
+  'node.quarantine',
   'tenant.quota',
   'drvm.cpu',
   'drvm.memory',

@@ -28,6 +28,14 @@ export const DEFAULT_RULES: readonly DefaultRule[] = [
     severity: 'warning',
   },
   {
+    name: 'quarantined-data',
+    metric: 'node.quarantine',
+    threshold: 0,
+    clearThreshold: 0,
+    forSeconds: 0,
+    severity: 'critical',
+  },
+  {
     name: 'quota-nearly-used',
     metric: 'tenant.quota',
     threshold: 90,

@@ -17,6 +17,7 @@ export const METRIC_MEANING: Readonly<Record<AlertMetric, string>> = {
   'node.cpu': 'per cent of its vCPUs in use',
   'node.memory': 'per cent of its memory in use',
   'node.disk': 'per cent of its disk in use',
+  'node.quarantine': 'quarantined copies of DRVMs on the node',
   'tenant.quota': 'per cent of the quota that is given, of the class of which the most is',
   'drvm.cpu': 'per cent of its guaranteed vCPUs in use',
   'drvm.memory': 'per cent of its guaranteed memory in use',
@@ -33,6 +34,8 @@ const SQL: Readonly<Record<AlertMetric, string>> = {
   'node.cpu': ofNode('cpuMilli'),
   'node.memory': ofNode('memoryMiB'),
   'node.disk': ofNode('diskGiB'),
+  'node.quarantine': `SELECT 'node/' || n.name AS subject, NULL::text AS tenant_id, count(*)::float8 AS value
+    FROM quarantined_copy q JOIN node n ON n.id = q.node_id GROUP BY n.name`,
   'tenant.quota': `SELECT 'tenant/' || t.name AS subject, t.id::text AS tenant_id, greatest(
       100.0 * coalesce(sum(s.cpu_milli), 0) / nullif(t.quota_cpu_milli, 0),
       100.0 * coalesce(sum(s.memory_mib), 0) / nullif(t.quota_memory_mib, 0),
