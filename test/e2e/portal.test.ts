@@ -835,6 +835,17 @@ describeWith('chromium')('the portal, in a real browser on the real stack', () =
     await said.waitFor({ state: 'detached' });
   }, 60_000);
 
+  it('stays on the site after a sign-in whose return path names another host', async () => {
+    await using context = await browser.newContext();
+    const page = await context.newPage();
+    await page.goto(`${stack.url}/login?next=/%09/localhost:${new URL(stack.url).port}/drvms`);
+    await page.locator('input[autocomplete=username]').fill(member.name);
+    await page.locator('input[autocomplete=current-password]').fill(member.password);
+    await page.locator('button[type=submit]').click();
+    await page.waitForURL((url) => !url.search.includes('localhost'));
+    expect(page.url()).toBe(`${stack.url}/`);
+  });
+
   it('shows the supra-administrator what a department sees, and lets nothing be changed', async () => {
     const page = await open(supra, '/departments');
     await page.getByRole('button', { name: 'See as quimica' }).click();
@@ -845,9 +856,15 @@ describeWith('chromium')('the portal, in a real browser on the real stack', () =
     expect(await page.getByRole('button', { name: /Create|Add|Ask/ }).count()).toBe(0);
     await keepScreenshot(page, 'view-as-light-en');
     expect(await axeViolations(page)).toEqual([]);
+    expect(await page.getByRole('link', { name: 'Settings' }).count()).toBe(0);
     // The department is told who looked.
     await page.goto(`${stack.url}/activity?view=audit`);
     await page.getByRole('row', { name: /user\/supra auth\.view-as tenant\/quimica/ }).waitFor();
+    await page
+      .getByText(/^admin · [0-9a-f]{16}$/)
+      .first()
+      .waitFor();
+    await keepScreenshot(page, 'audit-light-en');
     await page.getByRole('button', { name: 'Be yourself again' }).click();
     await page.getByRole('button', { name: 'Create a department' }).waitFor();
 

@@ -30,9 +30,26 @@ export function websocketPipe(socket: WebSocket): FramePipe {
       return;
     }
     const bytes = Array.isArray(data) ? Buffer.concat(data) : new Uint8Array(data);
+    replaceInvalidText(Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length));
     pipe.onFrame?.(bytes);
   });
   socket.on('close', (code, reason) => gone(reason.toString() || `the connection was closed (${code})`));
   socket.on('error', (error) => gone(error.message));
   return pipe;
+}
+
+/** An escaped backslash and a surrogate pair are matched only to be skipped. */
+const ESCAPES = /\\\\|\\ud[89ab]..\\ud[c-f]..|\\u(0000|d[89a-f]..)/gi;
+
+/**
+ * Agents pass on text from guests and firmware. PostgreSQL rejects NUL and unpaired surrogates, and heartbeats are
+ * written in batches, so one such character would lose the reports of many nodes. Each becomes U+FFFD, in place.
+ */
+function replaceInvalidText(frame: Buffer): void {
+  if (frame.length < 4) return;
+  const header = frame.subarray(4, 4 + frame.readUInt32BE(0));
+  if (!header.includes('\\u')) return;
+  for (const match of header.toString('latin1').matchAll(ESCAPES)) {
+    if (match[1]) header.write('\\ufffd', match.index, 'latin1');
+  }
 }

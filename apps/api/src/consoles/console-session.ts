@@ -2,7 +2,7 @@ import { ConsoleFirst, ConsoleSize, DrvsError } from '@drvs/contracts';
 import type { WebSocket } from 'ws';
 import type { DrvmRow } from '../drvms/drvm-view.js';
 import { toDrvsError, toProblem } from '../http/problem.filter.js';
-import { parseJsonMessage } from '../http/valid-input.js';
+import { parseJson } from '../http/valid-input.js';
 import type { HomeService } from '../processes/home.service.js';
 
 /** What is typed and not taken yet; the WebSocket is not read while there is more. */
@@ -73,7 +73,7 @@ export class ConsoleSession {
   }
 
   #control(text: string): void {
-    const message = parseJsonMessage(text);
+    const message = parseJson(text, 'message');
     if (this.#isAttached) {
       const params = { console: this.console, ...ConsoleSize.parse(message) };
       this.home.call(this.drvm, 'console.resize', params).catch((error) => this.end(DrvsError.from(error)));

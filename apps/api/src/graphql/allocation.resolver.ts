@@ -5,6 +5,7 @@ import { CandidateQuery, CandidatesService, HypotheticalDrvm } from '../drvms/ca
 import { DrvmRulesChange } from '../drvms/drvm-rules.js';
 import { DrvmRules } from '../drvms/drvm-rules.service.js';
 import { QueueService } from '../drvms/queue.service.js';
+import { parseJson } from '../http/valid-input.js';
 import { LeaseExtension, LeaseTerms } from '../leases/lease-request.js';
 import { LeasesService } from '../leases/leases.service.js';
 import { Import, NewTemplate } from '../templates/template-request.js';
@@ -197,7 +198,9 @@ export class AllocationResolver {
     @Args('tenant', { type: () => ID, nullable: true }) tenant?: string,
     @Args('description', { type: () => String, nullable: true }) description?: string,
   ): Promise<Template> {
-    const template = NewTemplate.parse(withoutNulls({ name, tenant, description, body: parsed(body) }));
+    const template = NewTemplate.parse(
+      withoutNulls({ name, tenant, description, body: parseJson(body, 'body') }),
+    );
     return templateObject(await this.templates.create(actor, template));
   }
 
@@ -224,12 +227,4 @@ export class AllocationResolver {
 
 function templateObject({ body, ...view }: TemplateView): Template {
   return { ...view, body: JSON.stringify(body) };
-}
-
-function parsed(body: string): unknown {
-  try {
-    return JSON.parse(body);
-  } catch {
-    throw new DrvsError('InvalidInput', 'the body is not JSON', { field: 'body' });
-  }
 }

@@ -1,9 +1,10 @@
-import { DrvsError, type NodePowerView } from '@drvs/contracts';
+import { type NodePowerView } from '@drvs/contracts';
 import { Args, Int, Mutation, Query, Resolver } from '@nestjs/graphql';
 import type { z } from 'zod';
 import type { Actor } from '../auth/actor.js';
 import { EnergyService } from '../energy/energy.service.js';
 import { fromZod } from '../http/problem.filter.js';
+import { parseJson } from '../http/valid-input.js';
 import { PowerAdmin } from '../power/power-admin.service.js';
 import { PowerChange, PowerSwitch } from '../power/power-requests.js';
 import { operationObject } from './graph-reads.service.js';
@@ -98,10 +99,5 @@ function parsed<T extends z.ZodType>(schema: T, value: unknown): z.infer<T> {
 }
 
 function json(text: string | null | undefined, field: string): unknown {
-  if (text == null) return undefined;
-  try {
-    return JSON.parse(text);
-  } catch {
-    throw new DrvsError('InvalidInput', `${field} is not JSON`, { field });
-  }
+  return text == null ? undefined : parseJson(text, field);
 }

@@ -1,4 +1,4 @@
-import { DrvsError, type SettingView } from '@drvs/contracts';
+import { type SettingView } from '@drvs/contracts';
 import { Args, ID, Int, Mutation, Query, Resolver } from '@nestjs/graphql';
 import { z } from 'zod';
 import {
@@ -10,6 +10,7 @@ import {
 } from '../alerts/alerts.service.js';
 import type { Actor } from '../auth/actor.js';
 import { encodeCursor } from '../http/paging.js';
+import { parseJson } from '../http/valid-input.js';
 import { OperationLogs } from '../operations/operation-logs.js';
 import { SettingsService } from '../settings/settings.service.js';
 import { TelemetryQuery, TelemetryService } from '../telemetry/telemetry.service.js';
@@ -189,7 +190,7 @@ export class WatchResolver {
     @Args('key') key: string,
     @Args('value') value: string,
   ): Promise<Setting> {
-    return settingObject(await this.settings.set(actor, key, fromJson(value)));
+    return settingObject(await this.settings.set(actor, key, parseJson(value, 'value')));
   }
 
   @Mutation(() => Setting, { description: 'Back to what holds without it' })
@@ -202,11 +203,3 @@ const settingObject = ({ value, ...view }: SettingView): Setting => ({
   ...view,
   value: JSON.stringify(value),
 });
-
-function fromJson(text: string): unknown {
-  try {
-    return JSON.parse(text);
-  } catch (cause) {
-    throw new DrvsError('InvalidInput', 'the value is not JSON', { field: 'value', cause });
-  }
-}

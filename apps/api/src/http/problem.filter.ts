@@ -12,6 +12,9 @@ import {
   violates,
 } from '../database/sql-state.js';
 
+/** SQLSTATEs of a number or time out of range, and of a character that PostgreSQL rejects. */
+const UNSTORABLE_VALUE: ReadonlySet<string> = new Set(['22003', '22008', '22009', '22021', '22P05']);
+
 /** Any thrown value as the error that the user is told; what the system did wrong is told without its insides. */
 export function toDrvsError(thrown: unknown): DrvsError {
   if (thrown instanceof DrvsError) return thrown;
@@ -37,6 +40,12 @@ export function toDrvsError(thrown: unknown): DrvsError {
     });
   }
   const state = sqlState(thrown);
+  if (state !== null && UNSTORABLE_VALUE.has(state)) {
+    return new DrvsError('InvalidInput', 'a number, time or text is outside what the database can hold', {
+      hint: 'Check the values of the request against /api/v1/openapi.json.',
+      cause: thrown,
+    });
+  }
   if (state === UNIQUE_VIOLATION) {
     return new DrvsError('AlreadyExists', 'something of this name exists already', {
       hint: 'Choose another name.',

@@ -41,16 +41,20 @@ export function requireValidInput(value: unknown, path: (string | number)[] = []
   }
 }
 
-/** The same checks for a WebSocket message. @throws DrvsError InvalidInput */
-export function parseJsonMessage(text: string): unknown {
-  let message: unknown;
+/** The same checks for JSON in a WebSocket message or a GraphQL argument. @throws DrvsError InvalidInput */
+export function parseJson(text: string, field: string): unknown {
+  let value: unknown;
   try {
-    message = JSON.parse(text);
+    value = JSON.parse(text);
   } catch (cause) {
-    throw new DrvsError('InvalidInput', 'the message is not JSON', { hint: 'Send one JSON object.', cause });
+    throw new DrvsError('InvalidInput', `the ${field} is not JSON`, {
+      field,
+      hint: 'Send one JSON value.',
+      cause,
+    });
   }
-  requireValidInput(message);
-  return message;
+  requireValidInput(value, [field]);
+  return value;
 }
 
 function requireValidText(text: string, path: readonly (string | number)[]): void {
