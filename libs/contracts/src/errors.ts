@@ -25,6 +25,8 @@ export const ERROR_CODES = {
   NodeNotEmpty: { status: 409, title: 'The node is not empty' },
   ProcessesLost: { status: 502, title: 'Processes were lost during the operation' },
   MigrationFailed: { status: 502, title: 'The process stays where it was' },
+  BackupFailed: { status: 502, title: 'The backup could not be written or read' },
+  BackupDamaged: { status: 409, title: 'The backup is damaged' },
   PowerFailed: { status: 502, title: 'The node was not switched as asked' },
   NodeUnreachable: { status: 503, title: 'A node does not answer' },
   ContainerUnreachable: { status: 503, title: 'The DRVM does not answer on this node' },

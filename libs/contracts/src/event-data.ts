@@ -5,6 +5,8 @@
 export const EVENT_DATA = {
   'alert.raised': ['rule', 'subject', 'metric', 'value', 'threshold'],
   'alert.resolved': ['rule', 'subject', 'metric', 'value', 'threshold'],
+  'backup.created': ['backup', 'subject'],
+  'backup.restored': ['backup'],
   'device.attached': ['by', 'device'],
   'device.detached': ['by', 'device'],
   'device.plugged': [],

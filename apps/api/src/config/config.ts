@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs';
 import { homedir } from 'node:os';
-import { join } from 'node:path';
+import { join, resolve } from 'node:path';
 import { DrvsError } from '@drvs/contracts';
 import { z } from 'zod';
 
@@ -40,6 +40,11 @@ const Environment = z.object({
     .default('false'),
   /** Where the supervisor of a stack on this machine takes orders to stop and start its agents. */
   DRVS_LOCAL_POWER: z.string().max(107).optional(),
+  /** The backup repository, until another is set; `backups` in the data folder by default. */
+  DRVS_BACKUP_FOLDER: z.string().optional(),
+  DRVS_RESTIC: z.string().default('restic'),
+  /** The folder of pg_dump and psql, when they are not in PATH. */
+  DRVS_POSTGRES_BIN: z.string().optional(),
   LOG_LEVEL: z.enum(['fatal', 'error', 'warn', 'info', 'debug', 'trace', 'silent']).default('info'),
 });
 
@@ -61,6 +66,9 @@ export interface Config {
   /** Entries of X-Forwarded-For before those of the proxies are the client's own claim. */
   proxyCount: number;
   localPowerSocket: string | null;
+  backupFolder: string;
+  restic: string;
+  postgresBin: string | null;
   logLevel: string;
   version: string;
 }
@@ -99,6 +107,9 @@ export function readConfig(environment: Record<string, string | undefined>): Con
     trustProxy: env.DRVS_TRUST_PROXY !== 'false',
     proxyCount: Number(env.DRVS_TRUST_PROXY) || 1,
     localPowerSocket: env.DRVS_LOCAL_POWER ?? null,
+    backupFolder: resolve(env.DRVS_BACKUP_FOLDER ?? join(env.DRVS_DATA, 'backups')),
+    restic: env.DRVS_RESTIC,
+    postgresBin: env.DRVS_POSTGRES_BIN ?? null,
     logLevel: env.LOG_LEVEL,
     version: manifest.version,
   };

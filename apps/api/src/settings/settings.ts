@@ -1,4 +1,5 @@
 import { z } from 'zod';
+import { BackupSchedule, RepositorySetting, withoutCredentials } from '../backups/backup-settings.js';
 
 /** A token bucket: so many requests a second on average, so many at once. */
 const Rate = z.strictObject({
@@ -110,6 +111,17 @@ export const SETTINGS = {
     about: 'the identity provider (OpenID Connect) that people may sign in by; null: passwords alone',
     withoutSecrets: (provider) =>
       provider && { ...provider, ...(provider.clientSecret === undefined ? {} : { clientSecret: '(set)' }) },
+  }),
+  'backup.repository': setting({
+    schema: RepositorySetting.nullable(),
+    default: null,
+    about: 'the restic repository of backups, a folder or S3; null: the default folder',
+    withoutSecrets: withoutCredentials,
+  }),
+  'backup.schedule': setting({
+    schema: BackupSchedule.nullable(),
+    default: null,
+    about: 'when everything is backed up, and how many backups are kept; null: no scheduled backups',
   }),
   'usage.keptDays': setting({
     schema: days(3650),
