@@ -331,7 +331,7 @@ describe('a node that is drained', () => {
     ]);
     const { id } = await rest<OperationView>('POST', 'nodes/node2/drain');
     const done = await ended(id);
-    expect(done.state).toBe('succeeded');
+    expect(done).toMatchObject({ state: 'failed', error: { code: 'NodeNotEmpty' } });
     expect(outcomeOf(done).stays.map(({ what }) => what)).toEqual(['grande@node2']);
     expect(Object.keys((await given()).chica!)).not.toContain('node2');
     expect(await given()).toMatchObject({ grande: { node2: 3 } });

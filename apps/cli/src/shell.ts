@@ -156,6 +156,16 @@ export class Shell {
     operation: OperationView,
     onAwaited?: (view: OperationView) => Promise<void>,
   ): Promise<OperationView> {
+    const ended = await this.awaitEnd(operation, onAwaited);
+    assertSucceeded(ended);
+    return ended;
+  }
+
+  /** As `follow`, however it ends. */
+  async awaitEnd(
+    operation: OperationView,
+    onAwaited?: (view: OperationView) => Promise<void>,
+  ): Promise<OperationView> {
     const client = await this.client();
     const progress = this.progress();
     using _ = this.interrupts.take((_signal, _count) => {
@@ -172,7 +182,7 @@ export class Shell {
     };
     show(operation);
     try {
-      const ended = await client.wait(operation.id, {
+      return await client.wait(operation.id, {
         onProgress: async (view) => {
           if (!onAwaited || !view.awaits?.length) return show(view);
           progress.clear();
@@ -180,8 +190,6 @@ export class Shell {
         },
         pollSeconds: this.stderr.isTTY || onAwaited ? 1 : 20,
       });
-      assertSucceeded(ended);
-      return ended;
     } finally {
       progress.clear();
     }

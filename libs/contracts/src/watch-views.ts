@@ -88,6 +88,7 @@ export const ALERT_METRICS = [
   'drvm.cpu',
   'drvm.memory',
   'drvm.degraded',
+  'drvm.unprotected',
   'operation.failed',
   'power.failed',
   'webhook.dead',

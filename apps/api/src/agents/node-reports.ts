@@ -5,10 +5,12 @@ import { Database } from '../database/database.js';
 import { aboutDrvm } from '../events/about-drvm.js';
 import { type NewEvent, recordEvent } from '../events/record-event.js';
 import type { Prisma } from '../gen/client.js';
+import { recordLostProcess } from '../operations/lost-processes.js';
 import { HeartbeatEnergy } from '../power/heartbeat-energy.js';
 import { DrvmConditions } from './drvm-conditions.js';
 import { applyInventory } from './enrolment.service.js';
 import { HeartbeatBatch } from './heartbeat-batch.js';
+import { recordReplicaReports } from './replica-reports.js';
 import { recordStorageVersions } from './storage-versions.js';
 
 interface CpuReading {
@@ -176,6 +178,7 @@ export class NodeReports {
       client.release();
     }
     await this.#writeHomes(beats);
+    await recordReplicaReports(this.database, beats);
     await recordStorageVersions(
       this.database,
       beats.flatMap(([nodeId, { containers }]) =>
@@ -257,6 +260,7 @@ export class NodeReports {
       return recordStorageVersions(this.database, [
         { nodeId, drvmId: event.drvmId, version: event.storageVersion },
       ]);
+    await recordLostProcess(this.database.unrestricted, slice.drvm.name, event);
     if (event.takeoverEpoch !== undefined) {
       const { drvmId: id, takeoverEpoch: homeEpoch } = event;
       await this.database.unrestricted.drvm.updateMany({

@@ -41,10 +41,15 @@ export class AlertWatch extends RecurringService {
     super.onApplicationBootstrap();
   }
 
+  /** An upgrade adds the rules that are new; one whose name a user's rule has taken gets a suffix. */
   async #addDefaults(): Promise<void> {
+    const present = await this.database.unrestricted.alertRule.findMany({ where: { tenantId: null } });
+    const isSuffixed = (name: string): boolean =>
+      present.some((rule) => rule.name === (rule.isDefault ? `${name}-default` : name));
     await this.database.unrestricted.alertRule.createMany({
       data: DEFAULT_RULES.map((rule) => ({
         ...rule,
+        name: isSuffixed(rule.name) ? `${rule.name}-default` : rule.name,
         comparison: 'above',
         isDefault: true,
         createdBy: 'system',

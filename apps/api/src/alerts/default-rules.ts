@@ -44,6 +44,15 @@ export const DEFAULT_RULES: readonly DefaultRule[] = [
     severity: 'info',
   },
   {
+    name: 'drvm-unprotected',
+    metric: 'drvm.unprotected',
+    threshold: 0,
+    clearThreshold: 0,
+    // A start or a failover takes some seconds to bring a replica into sync.
+    forSeconds: 15,
+    severity: 'warning',
+  },
+  {
     name: 'operation-failed',
     metric: 'operation.failed',
     threshold: 0,

@@ -1,5 +1,7 @@
 import type { AlertMetric } from '@drvs/contracts';
 import type { Transaction } from '../database/database.js';
+import { WITH_SLICES } from '../drvms/drvm-view.js';
+import { protectionOf } from '../drvms/protection.js';
 
 /** One value of a metric. */
 export interface Measurement {
@@ -22,12 +24,13 @@ export const METRIC_MEANING: Readonly<Record<AlertMetric, string>> = {
   'drvm.cpu': 'per cent of its guaranteed vCPUs in use',
   'drvm.memory': 'per cent of its guaranteed memory in use',
   'drvm.degraded': '1 while it is degraded or has failed, else 0',
+  'drvm.unprotected': '1 while a DRVM with replicas would not survive the loss of one node, else 0',
   'operation.failed': 'operations that failed within 15 minutes',
   'power.failed': 'times within 15 minutes that a node was not switched as it should',
   'webhook.dead': 'deliveries given up and not sent again',
 };
 
-const SQL: Readonly<Record<AlertMetric, string>> = {
+const SQL: Readonly<Record<Exclude<AlertMetric, 'drvm.unprotected'>, string>> = {
   'node.down': `SELECT 'node/' || name AS subject, NULL::text AS tenant_id,
     greatest(0, extract(epoch FROM now() - last_seen_at))::float8 AS value
     FROM node WHERE last_seen_at IS NOT NULL AND wanted_state <> 'off'`,
@@ -58,10 +61,23 @@ const SQL: Readonly<Record<AlertMetric, string>> = {
 };
 
 export async function measure(tx: Transaction, metric: AlertMetric): Promise<Measurement[]> {
+  if (metric === 'drvm.unprotected') return measureProtection(tx);
   const rows = await tx.$queryRawUnsafe<
     { subject: string; tenant_id: string | null; value: number | null }[]
   >(SQL[metric]);
   return rows.map(({ subject, tenant_id, value }) => ({ subject, tenantId: tenant_id, value: value ?? 0 }));
+}
+
+async function measureProtection(tx: Transaction): Promise<Measurement[]> {
+  const drvms = await tx.drvm.findMany({
+    where: { replicas: { gt: 1 }, state: { not: 'creating' } },
+    include: WITH_SLICES,
+  });
+  return drvms.map((drvm) => ({
+    subject: `drvm/${drvm.tenant.name}/${drvm.name}`,
+    tenantId: drvm.tenantId,
+    value: protectionOf(drvm, Date.now()).isProtected ? 0 : 1,
+  }));
 }
 
 function ofNode(name: 'cpuMilli' | 'memoryMiB' | 'diskGiB'): string {

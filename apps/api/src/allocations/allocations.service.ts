@@ -30,7 +30,7 @@ export class AllocationsService {
         orderBy: { id: 'asc' },
         take: query.limit + 1,
         include: {
-          drvm: { select: { name: true } },
+          drvm: { select: { name: true, replicas: true } },
           tenant: { select: { name: true } },
           node: { select: { name: true } },
         },

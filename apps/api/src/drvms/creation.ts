@@ -158,7 +158,7 @@ export class Creation {
       const row = { id, name, dvos, replicas, detail, state: 'creating' as const, createdAt, generation: 1 };
       return {
         operation: acceptedView(operation, createdAt),
-        drvm: drvmViewOf({ ...row, tenant: this.tenant, slices }),
+        drvm: drvmViewOf({ ...row, homeEpoch: 0, replicaReport: null, tenant: this.tenant, slices }),
       };
     });
   }

@@ -7,7 +7,10 @@ import { Gathered } from '../database/gathered.js';
 import { DRVM_FIELDS, type DrvmViewRow, drvmViewOf, SLICE_FIELDS } from './drvm-view.js';
 
 type DrvmColumns = Omit<DrvmViewRow, 'tenant' | 'slices'> & { tenantName: string };
-type SliceColumns = Omit<DrvmViewRow['slices'][number], 'node'> & { nodeName: string };
+type SliceColumns = Omit<DrvmViewRow['slices'][number], 'node'> & {
+  nodeName: string;
+  nodeSeenAt: Date | null;
+};
 /** One for each slice; of a DRVM without any, one whose columns of a slice are null. */
 type Found = DrvmColumns & (SliceColumns | { drvmId: null });
 
@@ -15,7 +18,7 @@ type Found = DrvmColumns & (SliceColumns | { drvmId: null });
 const DRVMS = {
   name: 'drvms-by-id',
   text: `SELECT ${columnsOf('drvm', 'd', DRVM_FIELDS)}, t.name AS "tenantName",
-      ${columnsOf('slice', 's', SLICE_FIELDS)}, n.name AS "nodeName"
+      ${columnsOf('slice', 's', SLICE_FIELDS)}, n.name AS "nodeName", n.last_seen_at AS "nodeSeenAt"
     FROM drvm d JOIN tenant t ON t.id = d.tenant_id
       LEFT JOIN (slice s JOIN node n ON n.id = s.node_id) ON s.drvm_id = d.id
     WHERE d.id = ANY($1::uuid[]) ORDER BY d.id, s.slice_index`,
@@ -45,7 +48,8 @@ function viewsOf(found: readonly Found[]): Map<string, DrvmView> {
       row = { ...one, tenant: { name: one.tenantName }, slices: [] };
       rows.set(one.id, row);
     }
-    if (one.drvmId !== null) row.slices.push({ ...one, node: { name: one.nodeName } });
+    if (one.drvmId !== null)
+      row.slices.push({ ...one, node: { name: one.nodeName, lastSeenAt: one.nodeSeenAt } });
   }
   return new Map([...rows].map(([id, row]) => [id, drvmViewOf(row)]));
 }

@@ -2,6 +2,7 @@ import { type DrvmView, DrvsError } from '@drvs/contracts';
 import type { Transaction } from '../database/database.js';
 import type { Drvm, Node, Slice, Tenant } from '../gen/client.js';
 import { isId } from '../http/reference.js';
+import { protectionOf } from './protection.js';
 
 export const WITH_SLICES = {
   tenant: true,
@@ -27,6 +28,8 @@ export const DRVM_FIELDS = [
   'createdAt',
   'generation',
   'replicas',
+  'homeEpoch',
+  'replicaReport',
 ] as const;
 export const SLICE_FIELDS = [
   'drvmId',
@@ -43,7 +46,9 @@ export const SLICE_FIELDS = [
 ] as const;
 export type DrvmViewRow = Pick<Drvm, (typeof DRVM_FIELDS)[number]> & {
   tenant: Pick<Tenant, 'name'>;
-  slices: (Pick<Slice, (typeof SLICE_FIELDS)[number]> & { node: Pick<Node, 'name'> })[];
+  slices: (Pick<Slice, (typeof SLICE_FIELDS)[number]> & {
+    node: Pick<Node, 'name'> & Partial<Pick<Node, 'lastSeenAt'>>;
+  })[];
 };
 
 export function drvmViewOf(row: DrvmViewRow): DrvmView {
@@ -68,6 +73,7 @@ export function drvmViewOf(row: DrvmViewRow): DrvmView {
       heldCpu: slice.heldCpuMilli / 1000,
     })),
     replicas: row.replicas,
+    protection: protectionOf(row, Date.now()),
     createdAt: row.createdAt.toISOString(),
     generation: row.generation,
   };

@@ -5,6 +5,7 @@ import { requirePermission } from '../auth/permissions.js';
 import { Database } from '../database/database.js';
 import { type DrvmRow, WITH_SLICES } from '../drvms/drvm-view.js';
 import { DrvmsService } from '../drvms/drvms.service.js';
+import { protectionOf } from '../drvms/protection.js';
 import { decodeCursor, type PageQuery, pageOf } from '../http/paging.js';
 import { type NodeRow, nodeDetailViewOf } from '../nodes/node-view.js';
 import { findNode, NodesService } from '../nodes/nodes.service.js';
@@ -105,6 +106,7 @@ export function drvmObject(row: DrvmRow): Drvm {
     createdAt: row.createdAt.toISOString(),
     generation: row.generation,
     replicas: row.replicas,
+    protection: protectionOf(row, Date.now()),
     slices: row.slices.map((slice) => sliceObject(slice, slice.node.name, row.name, row.tenant.name)),
   };
 }

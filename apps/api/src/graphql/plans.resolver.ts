@@ -91,8 +91,14 @@ export class PlansResolver {
   @Mutation(() => Operation, {
     description: 'Closes it to what is new and moves everything on it elsewhere',
   })
-  async drainNode(@Changer() actor: Actor, @Args('name') name: string): Promise<Operation> {
-    return operationObject(await this.plans.drain(actor, name));
+  async drainNode(
+    @Changer() actor: Actor,
+    @Args('name') name: string,
+    @Args('allowUnprotected', { type: () => Boolean, nullable: true }) allowUnprotected?: boolean,
+  ): Promise<Operation> {
+    return operationObject(
+      await this.plans.drain(actor, name, false, undefined, allowUnprotected ?? undefined),
+    );
   }
 
   @Mutation(() => Operation, { description: 'Drains it, and removes it for good once it is empty' })
@@ -133,9 +139,16 @@ export class PlansResolver {
     @Args('work', { type: () => String, nullable: true }) work?: string,
     @Args('withinSeconds', { type: () => Int, nullable: true }) withinSeconds?: number,
     @Args('mode', { type: () => String, nullable: true }) mode?: string,
+    @Args('allowUnprotected', { type: () => Boolean, nullable: true }) allowUnprotected?: boolean,
   ): Promise<Operation> {
     const kind = work ?? (withinSeconds == null ? undefined : 'wait');
-    const given = { nodes, atOnce, mode, work: kind && withoutNulls({ kind, withinSeconds }) };
+    const given = {
+      nodes,
+      atOnce,
+      mode,
+      allowUnprotected,
+      work: kind && withoutNulls({ kind, withinSeconds }),
+    };
     const request = MaintenanceRequest.parse(withoutNulls(given));
     return operationObject(await this.maintenance.begin(actor, request));
   }

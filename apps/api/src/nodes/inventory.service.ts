@@ -217,7 +217,9 @@ export class InventoryService {
           taints: true,
           wantedState: true,
           lastSeenAt: true,
-          slices: { select: { isHome: true, processes: true } },
+          slices: {
+            select: { isHome: true, processes: true, drvm: { select: { name: true, replicas: true } } },
+          },
         },
       }),
     );

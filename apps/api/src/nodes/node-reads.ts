@@ -17,7 +17,7 @@ const NODES = {
         'allocationRatio', allocation_ratio, 'step', step)), '[]') AS rows
       FROM inventory WHERE node_id = n.id) i
     CROSS JOIN LATERAL (
-      SELECT count(*) FILTER (WHERE is_home OR processes > 0)::int AS occupied,
+      SELECT count(*) FILTER (WHERE is_home OR processes > 0 OR d.replicas > 1)::int AS occupied,
         min(d.name) FILTER (WHERE exclusive) AS "exclusiveTo",
         json_build_object('cpuMilli', coalesce(sum(cpu_milli), 0), 'memoryMiB', coalesce(sum(memory_mib), 0),
           'diskGiB', coalesce(sum(disk_gib), 0), 'networkMbps', coalesce(sum(network_mbps), 0)) AS given,

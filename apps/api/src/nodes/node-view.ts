@@ -17,7 +17,7 @@ import { placeOf, probationOf, traitsOf } from './node-rules.js';
 export const WITH_LEDGER = {
   inventories: true,
   slices: {
-    include: { drvm: { select: { name: true } }, tenant: { select: { name: true } } },
+    include: { drvm: { select: { name: true, replicas: true } }, tenant: { select: { name: true } } },
     orderBy: { drvmId: 'asc' as const },
   },
 } as const;
@@ -49,16 +49,21 @@ export type NodeSummary = Pick<Node, (typeof NODE_FIELDS)[number]> & {
   usedByGiven: Pick<ResourceAmounts, 'cpuMilli' | 'memoryMiB'>;
 };
 
-export type SliceRow = Slice & { drvm: { name: string }; tenant: { name: string } };
+export type SliceRow = Slice & { drvm: { name: string; replicas: number }; tenant: { name: string } };
 export type NodeRow = Node & { inventories: Inventory[]; slices: SliceRow[] };
 
 /**
  * What a drain has to bring away: a slice with programs in it, or one that is a DRVM's home (its servers and files are
- * there). As a Prisma condition and as a predicate.
+ * there), or one of a replicated DRVM (a replica or a vote). As a Prisma condition and as a predicate.
  */
-export const OCCUPYING = { OR: [{ isHome: true }, { processes: { gt: 0 } }] };
-export const occupies = ({ isHome, processes }: Pick<Slice, 'isHome' | 'processes'>): boolean =>
-  isHome || processes > 0;
+export const OCCUPYING = {
+  OR: [{ isHome: true }, { processes: { gt: 0 } }, { drvm: { replicas: { gt: 1 } } }],
+};
+export const occupies = ({
+  isHome,
+  processes,
+  drvm,
+}: Pick<SliceRow, 'isHome' | 'processes' | 'drvm'>): boolean => isHome || processes > 0 || drvm.replicas > 1;
 
 /**
  * What a node is, from what is wanted of it and from when its agent was heard last. It is drained when nothing of any

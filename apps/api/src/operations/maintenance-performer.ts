@@ -28,7 +28,7 @@ const WAY_BACK_MS = 1_200_000;
 const SWITCH_MS = 3_600_000;
 
 type Begin = () => Promise<{ id: string }>;
-type Child = Pick<Operation, 'id' | 'state' | 'result' | 'error'>;
+type Child = Pick<Operation, 'id' | 'state' | 'result' | 'error' | 'lostProcesses'>;
 
 /**
  * Carries out `node.maintain`. Each drain and restore is an operation of its own, with its plan; it bears the step that
@@ -140,11 +140,13 @@ export class MaintenancePerformer {
   ): Promise<StepOutcome> {
     const cause = causeOf(context, position);
     const until = Date.now() + options.withinMs;
-    const begin = () => this.plans.planner.drain(actorOf(context), node.id, false, cause);
+    const begin = () =>
+      this.plans.planner.drain(actorOf(context), node.id, false, cause, workOf(context).allowUnprotected);
     for (let id = await this.#childOf(cause, context.operationId); ; id = null) {
       id ??= await this.#begin(begin, until, context, options.signal);
       const child = await this.#ended(id, options.signal);
-      if (child.state !== 'succeeded') throw notDone(`${node.name} could not be drained`, child);
+      if (child.state !== 'succeeded' && !hasOnlyLeftSlices(child))
+        throw notDone(`${node.name} could not be drained`, child);
       const { stays } = outcomeIn(child);
       if (stays.length === 0) return { output: childOutput(child) };
       const isPassing = stays.every(({ rule }) => rule === 'busy');
@@ -422,7 +424,7 @@ export class MaintenancePerformer {
       changed.catch(() => undefined);
       const child = await this.database.unrestricted.operation.findUnique({
         where: { id },
-        select: { id: true, state: true, result: true, error: true },
+        select: { id: true, state: true, result: true, error: true, lostProcesses: true },
       });
       if (!child) throw new DrvsError('NotFound', `The operation ${id} is no more`);
       if (hasEnded(child.state)) return child;
@@ -500,6 +502,9 @@ const closedBy = (row: OperationStep | undefined, { nodes = [] }: PlannedStep): 
 };
 
 const outcomeIn = ({ result }: Pick<Child, 'result'>): PlanOutcome => result as unknown as PlanOutcome;
+
+const hasOnlyLeftSlices = ({ error, lostProcesses }: Child): boolean =>
+  (error as { code?: string } | null)?.code === 'NodeNotEmpty' && (lostProcesses as unknown[]).length === 0;
 
 const childOutput = (child: Child): Prisma.InputJsonObject => ({
   operation: child.id,

@@ -23,6 +23,7 @@ export const MaintenanceWork = z.object({
   atOnce: z.int().min(1),
   work: NodeWork,
   mode: z.enum(RESTORE_MODES),
+  allowUnprotected: z.boolean().optional(),
   /** In whose name the nodes are drained and restored. */
   by: z.object({ userId: z.string().nullable(), tokenId: z.string().nullable(), name: z.string() }),
 });

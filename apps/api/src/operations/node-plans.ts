@@ -5,7 +5,13 @@ import type { Actor } from '../auth/actor.js';
 
 /** @param cause written into the operation that carries the plan out, so that whoever began it finds it again */
 export interface NodePlanner {
-  drain(actor: Actor, node: string, remove: boolean, cause: string): Promise<OperationView>;
+  drain(
+    actor: Actor,
+    node: string,
+    remove: boolean,
+    cause: string,
+    allowUnprotected?: boolean,
+  ): Promise<OperationView>;
   restore(
     actor: Actor,
     node: string,

@@ -9,6 +9,7 @@ import { LedgerSession } from '../jobs/ledger-session.js';
 import { PASSING_ERRORS } from '../jobs/passing-errors.js';
 import { changesOf } from '../reconfigure/resize-work.js';
 import { deadlinePassed } from './deadline.js';
+import { lossOf } from './lost-processes.js';
 import { maintenanceOf } from './maintenance-work.js';
 import { type LogLine, logLine, MAX_LOG_LINES } from './operation-logs.js';
 import { type PlannedStep, phasesOf, planOperation, type StepAction } from './operation-plan.js';
@@ -131,9 +132,12 @@ export class OperationRunner {
           data: { state: 'compensated' },
         });
       }
+      const loss = await lossOf(tx, run.row.id);
       const ended = await this.#become(tx, run.row.id, state, {
         endedAt: new Date(),
-        error: errorColumn(error),
+        error: errorColumn(
+          loss ? new DrvsError(error.code, `${error.message}; ${loss.message}`, error) : error,
+        ),
         ...(closing === null ? {} : { result: closing.result }),
       });
       if (!ended) return;
@@ -446,7 +450,6 @@ class OperationRun {
     this.#outputs[position] = outcome.output ?? null;
     const isLast = position === this.plan.length - 1;
     this.note(position, 'info', outcome.skipped === undefined ? 'done' : `nothing to do: ${outcome.skipped}`);
-    if (isLast) this.note(null, 'info', 'ended: succeeded');
     const lines = this.#takeLines();
     await this.database.system(async (tx) => {
       await tx.operationStep.update({
@@ -460,24 +463,41 @@ class OperationRun {
       });
       await this.#writeLines(tx, lines);
       await outcome.settle?.(tx);
-      if (isLast) {
-        await tx.operation.updateMany({
-          where: { id: this.row.id, state: { in: statesBefore('succeeded') } },
-          data: {
-            state: 'succeeded',
-            progress: 1,
-            endedAt: new Date(),
-            result: (outcome.result ?? Prisma.DbNull) as Prisma.InputJsonValue,
-          },
-        });
-        if (outcome.event) await recordEvent(tx, { ...this.about, ...outcome.event });
-      } else {
+      if (isLast) await this.#finish(tx, outcome);
+      else {
         const progress = progressOf(this.#states);
         await tx.operation.updateMany({
           where: { id: this.row.id, progress: { lt: progress } },
           data: { progress },
         });
       }
+    });
+  }
+
+  /** All steps are done, and stay done. That is a success only if no process was lost meanwhile. */
+  async #finish(tx: Transaction, { result, event }: StepOutcome): Promise<void> {
+    const { id, kind, subject } = this.row;
+    const loss = await lossOf(tx, id);
+    const state = loss ? 'failed' : 'succeeded';
+    if (loss) this.note(null, 'error', `${loss.message} (${loss.code})`);
+    await this.noteIn(tx, null, loss ? 'error' : 'info', `ended: ${state}`);
+    await tx.operation.updateMany({
+      where: { id, state: { in: statesBefore(state) } },
+      data: {
+        state,
+        progress: 1,
+        endedAt: new Date(),
+        result: (result ?? Prisma.DbNull) as Prisma.InputJsonValue,
+        ...(loss && { error: errorColumn(loss) }),
+      },
+    });
+    if (event) await recordEvent(tx, { ...this.about, ...event });
+    if (!loss) return;
+    await recordEvent(tx, {
+      ...this.about,
+      kind: 'operation.failed',
+      text: `${kind} of ${subject}: ${loss.message}`,
+      data: { operation: kind, subject, code: loss.code },
     });
   }
 

@@ -40,6 +40,7 @@ export function operationView(row: OperationWithSteps): OperationView {
     requestedBy: row.requestedBy,
     deadlineAt: iso(row.deadlineAt),
     awaits: awaitedOf(row).map(({ name }) => name),
+    lostProcesses: row.lostProcesses as unknown as OperationView['lostProcesses'],
     createdAt: row.createdAt.toISOString(),
     endedAt: iso(row.endedAt),
   };
@@ -60,6 +61,7 @@ export function acceptedView({ operation, steps }: OperationRows, createdAt: Dat
     requestedBy,
     deadlineAt,
     awaits: [],
+    lostProcesses: [],
     createdAt: createdAt.toISOString(),
     endedAt: null,
   };

@@ -257,6 +257,8 @@ export class OperationsService {
   async retry(actor: Actor, id: string): Promise<OperationView> {
     const before = await this.show(actor, id);
     this.#requireMayChange(actor, before);
+    if (before.error?.code === 'ProcessesLost')
+      throw conflict(before, 'All its steps are done. Start the processes that were lost again.');
     await this.database.as(actor, async (tx) => {
       const { count } = await tx.operation.updateMany({
         where: { id, state: 'failed' },

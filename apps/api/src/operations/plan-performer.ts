@@ -76,6 +76,7 @@ export class PlanPerformer {
   async close({ operationId, params, requestedBy }: OperationContext): Promise<OperationClosing> {
     const work = PlanWork.parse(params);
     const outcome = outcomeOf(work, await this.#steps(operationId, work));
+    if (work.kind === 'drain' && outcome.notDone.length === 0) outcome.stays = await this.#left(work);
     return {
       result: outcome as unknown as Prisma.InputJsonObject,
       settle: async (tx) => {
@@ -228,8 +229,14 @@ export class PlanPerformer {
       );
     }
     const outcome = outcomeOf(work, rows);
-    if (work.kind === 'drain' && work.nodeId !== null) {
-      outcome.stays = [...outcome.stays, ...(await this.#left(work.nodeId, outcome))];
+    if (work.kind === 'drain') {
+      outcome.stays = await this.#left(work);
+      if (outcome.stays.length > 0) {
+        const told = outcome.stays.map(({ what, reason }) => `${what} (${reason})`).join(', ');
+        throw new DrvsError('NodeNotEmpty', `${work.node} is not empty: ${told}`, {
+          hint: `It stays closed. See what to change with \`drvs plan drain ${work.node}\`, or open it with \`drvs node restore ${work.node}\`.`,
+        });
+      }
     }
     return {
       result: outcome as unknown as Prisma.InputJsonObject,
@@ -249,23 +256,24 @@ export class PlanPerformer {
     };
   }
 
-  /** What is on a drained node though the plan knew nothing that keeps it there: it came, or was changed, meanwhile. */
-  async #left(nodeId: string, { node, stays }: PlanOutcome): Promise<PlanOutcome['stays']> {
+  /** What is still on a drained node: with the plan's reason, or because it came, or was changed, meanwhile. */
+  async #left({ node, nodeId, rejected }: PlanWork): Promise<PlanOutcome['stays']> {
+    if (nodeId === null) return [];
     const slices = await this.database.unrestricted.slice.findMany({
       where: { nodeId },
       select: { drvm: { select: { name: true } } },
       orderBy: { drvm: { name: 'asc' } },
     });
-    // A DRVM, a slice of it (`name@node`) or a process (`name/pid`).
-    const known = new Set(stays.map(({ what }) => what.split(/[@/]/, 1)[0]));
-    return slices
-      .filter(({ drvm }) => !known.has(drvm.name))
-      .map(({ drvm }) => ({
-        what: `${drvm.name}@${node}`,
-        reason: 'it was changed while the node was being drained; drain the node again',
-        rule: 'busy',
-        when: 'not-now' as const,
-      }));
+    // Of many rejections by one rule, a plan names the first and counts the rest.
+    const unnamed = rejected.find(({ what }) => /^\d+ more$/.test(what)) ?? {
+      reason: 'it was changed while the node was being drained; drain the node again',
+      rule: 'busy',
+      when: 'not-now' as const,
+    };
+    return slices.map(({ drvm }) => {
+      const what = `${drvm.name}@${node}`;
+      return rejected.find((rejection) => rejection.what === what) ?? { ...unnamed, what };
+    });
   }
 
   /** Of the nodes that a consolidation closed, those that it did not switch off in the end. */

@@ -274,7 +274,11 @@ export class StepPerformer {
         for (const { sliceId, certificate } of signed) {
           await tx.slice.update({ where: { id: sliceId }, data: { certificate } });
         }
-        await tx.drvm.update({ where: { id: context.drvmId }, data: { generation: { increment: 1 } } });
+        // The containers start anew: what the former primary reported holds no longer.
+        await tx.drvm.update({
+          where: { id: context.drvmId },
+          data: { generation: { increment: 1 }, replicaReport: {} },
+        });
       },
     };
   }

@@ -19,7 +19,7 @@ import {
   planWake,
   type RestoreMode,
 } from '@drvs/policy';
-import { fromAmounts, toAmounts } from '../allocations/amounts.js';
+import { fromAmounts, sumAmounts, toAmounts } from '../allocations/amounts.js';
 import { liveSnapshot } from './live-snapshot.js';
 import type { Observation } from './live-state.service.js';
 
@@ -37,7 +37,7 @@ export type PlanWish =
   | { kind: 'reallocate'; lendsCpu: boolean }
   | { kind: 'consolidate'; forecastCpuMilli: number | null }
   | { kind: 'power'; forecastCpuMilli: number | null; waiting: ResourceAmounts[][] }
-  | { kind: 'drain'; nodeId: string; remove: boolean }
+  | { kind: 'drain'; nodeId: string; remove: boolean; allowUnprotected?: boolean }
   | { kind: 'restore'; nodeId: string; mode: RestoreMode; departures: Departure[] }
   | { kind: 'evacuate'; nodeId: string }
   | { kind: 'undo'; done: ClusterPlanStep[] };
@@ -60,7 +60,7 @@ export function clusterPlan(
   const phases = phasesOfSteps(snapshot, plan.steps, LIMITS);
   const steps = plan.steps.map(
     (step, place): ClusterPlanStep => ({
-      ...stepOf(seen, step),
+      ...stepOf(seen, step, plan.steps.slice(0, place)),
       why: step.why,
       phase: phases[place]!,
     }),
@@ -117,7 +117,7 @@ function planFor(input: PlanInput, wish: PlanWish, seen: Observation, seesAll: b
     case 'power':
       return planWake({ ...input, forecastCpuMilli: wish.forecastCpuMilli, waiting: wish.waiting });
     case 'drain':
-      return planDrain(input, wish.nodeId);
+      return planDrain(input, wish.nodeId, wish);
     case 'restore':
       return planRestore(input, wish.nodeId, wish.departures, wish.mode);
     case 'evacuate':
@@ -135,7 +135,7 @@ function rejectionOf({ what, reason, rule, when }: Plan['rejected'][number]): Pl
   return { what, reason, rule, when, ...(advice === null ? {} : { advice }) };
 }
 
-function stepOf(seen: Observation, step: PlanStep): ClusterPlanStep {
+function stepOf(seen: Observation, step: PlanStep, earlier: readonly PlanStep[]): ClusterPlanStep {
   const { reason } = step;
   switch (step.action) {
     case 'cordon':
@@ -167,10 +167,14 @@ function stepOf(seen: Observation, step: PlanStep): ClusterPlanStep {
     case 'rebuild-slice': {
       const { action, drvm, from, to, pids, merges, bytes, pauseMs, seconds } = step;
       const slice = seen.nodes.find(({ id }) => id === from)?.slices.find(({ drvmId }) => drvmId === drvm);
+      // The last of several parts is all that is left of the slice.
+      const parts = [...earlier, step].flatMap((other) =>
+        'guaranteed' in other && other.drvm === drvm && other.from === from ? [other.guaranteed] : [],
+      );
       const isWhole =
         slice !== undefined &&
         (['cpuMilli', 'memoryMiB', 'diskGiB', 'networkMbps'] as const).every(
-          (name) => slice[name] === step.guaranteed[name],
+          (name) => slice[name] === sumAmounts(parts)[name],
         );
       return {
         action,

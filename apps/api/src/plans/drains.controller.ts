@@ -8,11 +8,14 @@ import { CurrentActor } from '../auth/current-actor.js';
 import { ZodPipe } from '../http/zod.pipe.js';
 import { NodeDetailAnswer, OperationAnswer } from '../openapi/answers.js';
 import { Endpoint } from '../openapi/endpoint.js';
+import { AllowUnprotected } from './plan-request.js';
 import { PlansService } from './plans.service.js';
 
 /** Without a mode the node is opened at once, and what left it stays where it is. */
 const RestoreRequest = z.strictObject({ mode: z.enum(RESTORE_MODES).optional() });
 type RestoreRequest = z.infer<typeof RestoreRequest>;
+
+const DrainRequest = z.strictObject({ allowUnprotected: AllowUnprotected });
 
 const OK = 200;
 const ACCEPTED = 202;
@@ -26,13 +29,18 @@ export class DrainsController {
   @HttpCode(202)
   @Endpoint({
     summary: 'Close a node to what is new, and move everything on it elsewhere',
+    body: DrainRequest,
     answer: OperationAnswer,
     status: 202,
     idempotent: true,
     problems: ['StaleGeneration'],
   })
-  drain(@CurrentActor() actor: Actor, @Param('node') reference: string): Promise<OperationView> {
-    return this.plans.drain(actor, reference);
+  drain(
+    @CurrentActor() actor: Actor,
+    @Param('node') reference: string,
+    @Body(new ZodPipe(DrainRequest.optional())) request?: z.infer<typeof DrainRequest>,
+  ): Promise<OperationView> {
+    return this.plans.drain(actor, reference, false, undefined, request?.allowUnprotected);
   }
 
   @Post(':node/retire')

@@ -10,6 +10,7 @@ import {
 } from '@drvs/policy';
 import { z } from 'zod';
 import { eachClass, sumAmounts } from '../allocations/amounts.js';
+import { isReplicated } from '../drvms/protection.js';
 import type { Drvm, DrvmAffinity, Inventory, Node, NodeFailure, NodePower, Slice } from '../gen/client.js';
 import { isThroughProbation, placeOf, traitsOf } from '../nodes/node-rules.js';
 import { ledgerOf, nodeState } from '../nodes/node-view.js';
@@ -130,7 +131,7 @@ export function liveSnapshot(state: LiveState): ClusterSnapshot {
         tolerates: [...taints].filter((taint) => isTolerated(taint, tolerate)),
         avoids: of('apart'),
         replicasApart: 'node',
-        replicas: drvm.replicas,
+        replicas: isReplicated(drvm) ? drvm.replicas : 1,
       };
     }),
     slices: nodes.flatMap(({ slices }) =>
@@ -183,7 +184,8 @@ function sliceRecord(
     idleSinceMs: slice.idleSince?.getTime() ?? null,
     movedAtMs: movedAtMs.get(`${drvmId}@${nodeId}`) ?? null,
     ...(stays === null ? {} : { stays }),
-    ...(isHome ? { isHome } : {}),
+    // A replica of a stopped DRVM takes over as soon as an evacuation starts its containers.
+    ...(isHome && !(drvm.state === 'stopped' && isReplicated(drvm)) ? { isHome } : {}),
     // The primary and each replica take all files along.
     ...(isHome || slice.isInStep ? { stateBytes: Math.max(MIB, diskGiB * GIB) } : {}),
   };
@@ -197,7 +199,7 @@ function whyItStays(
   if (drvm === undefined) return null;
   if (drvm.devices.some((device) => device.nodeId === nodeId)) return 'pinned-process';
   if (drvm.dvos === 'batch' && drvm.homeIndex === index) return 'batch-primary';
-  return drvm.replicas > 1 && hasNodeDown ? 'replica-down' : null;
+  return isReplicated(drvm) && hasNodeDown ? 'replica-down' : null;
 }
 
 const CEILING = {

@@ -1,6 +1,7 @@
 import { RESTORE_MODES } from '@drvs/contracts';
 import { z } from 'zod';
 import { NodeWork } from '../operations/maintenance-work.js';
+import { AllowUnprotected } from './plan-request.js';
 
 const NODES_MAX = 100;
 /** Out of use at the same time: as many steps as an operation does side by side. */
@@ -17,6 +18,7 @@ export const MaintenanceRequest = z
     /** What is done to each node that is empty; by default somebody is waited for, a day at most. */
     work: NodeWork.default({ kind: 'wait', withinSeconds: 86_400 }),
     mode: z.enum(RESTORE_MODES).default('return'),
+    allowUnprotected: AllowUnprotected,
   })
   .refine(({ nodes }) => new Set(nodes).size === nodes.length, {
     path: ['nodes'],

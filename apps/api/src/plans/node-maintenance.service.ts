@@ -38,7 +38,10 @@ export class NodeMaintenance implements OnModuleInit {
    * @throws DrvsError StateConflict for a node that is not up, or that is to be switched and has no driver;
    * OperationUnderWay when one of them is being maintained already
    */
-  async begin(actor: Actor, { nodes, atOnce, work, mode }: MaintenanceRequest): Promise<OperationView> {
+  async begin(
+    actor: Actor,
+    { nodes, atOnce, work, mode, allowUnprotected }: MaintenanceRequest,
+  ): Promise<OperationView> {
     requirePermission(actor, 'node:write');
     const found = await this.database.as(actor, async (tx) => {
       const rows = [];
@@ -65,6 +68,7 @@ export class NodeMaintenance implements OnModuleInit {
       atOnce,
       work,
       mode,
+      allowUnprotected,
       by: { userId, tokenId, name },
     };
     const names = maintenance.nodes.map((node) => node.name);

@@ -4,6 +4,11 @@ import { z } from 'zod';
 /** By name or id. */
 const Reference = z.string().min(1).max(100);
 
+export const AllowUnprotected = z.boolean().optional().meta({
+  description:
+    'A replicated DRVM with no other node to go to is merged onto those that it has, and cannot fail over until the node is restored.',
+});
+
 export const PlanRequest = z.discriminatedUnion('kind', [
   /** Load goes from where it waits to where it does not: processes within their DRVM, slices between nodes. */
   z.strictObject({ kind: z.literal('balance') }),
@@ -14,7 +19,12 @@ export const PlanRequest = z.discriminatedUnion('kind', [
   /** Nodes are switched on before they are missed. */
   z.strictObject({ kind: z.literal('power') }),
   /** A node is emptied; with `remove` it is removed for good then. */
-  z.strictObject({ kind: z.literal('drain'), node: Reference, remove: z.boolean().default(false) }),
+  z.strictObject({
+    kind: z.literal('drain'),
+    node: Reference,
+    remove: z.boolean().default(false),
+    allowUnprotected: AllowUnprotected,
+  }),
   z.strictObject({
     kind: z.literal('restore'),
     node: Reference,

@@ -276,7 +276,13 @@ export class PlansService {
    * @param remove the node is removed for good once it is empty
    * @param cause the step of another operation that wants it
    */
-  async drain(actor: Actor, reference: string, remove = false, cause?: string): Promise<OperationView> {
+  async drain(
+    actor: Actor,
+    reference: string,
+    remove = false,
+    cause?: string,
+    allowUnprotected?: boolean,
+  ): Promise<OperationView> {
     requirePermission(actor, 'node:write');
     const node = await this.database.as(actor, async (tx) =>
       nodeDetailViewOf(await findNode(tx, reference), actor),
@@ -295,11 +301,14 @@ export class PlansService {
     }
     const isClosed = await this.database.system(async (tx) => {
       const closed = await cordon(tx, node.id, actorLabel(actor));
-      await this.audit.append(tx, actor, 'node.drain', `node/${node.name}`, null, { remove });
+      await this.audit.append(tx, actor, 'node.drain', `node/${node.name}`, null, {
+        remove,
+        ...(allowUnprotected && { allowUnprotected }),
+      });
       return closed;
     });
     try {
-      return await this.#planned(actor, { kind: 'drain', node: node.id, remove }, cause);
+      return await this.#planned(actor, { kind: 'drain', node: node.id, remove, allowUnprotected }, cause);
     } catch (error) {
       // Nothing was begun: it takes work again, as before.
       if (isClosed) await this.database.system((tx) => uncordon(tx, node.id, actorLabel(actor)));
@@ -367,7 +376,12 @@ export class PlansService {
           waiting: await waitingSlices(this.database.unrestricted),
         };
       case 'drain':
-        return { kind: 'drain', nodeId: node!.id, remove: request.remove };
+        return {
+          kind: 'drain',
+          nodeId: node!.id,
+          remove: request.remove,
+          allowUnprotected: request.allowUnprotected,
+        };
       case 'evacuate':
         return { kind: 'evacuate', nodeId: node!.id };
       case 'restore': {

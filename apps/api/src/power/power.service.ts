@@ -44,7 +44,7 @@ export type PoweredNode = Prisma.NodeGetPayload<{ include: typeof withPower }>;
 
 const withPower = {
   power: true,
-  slices: { include: { drvm: { select: { name: true, homeIndex: true } } } },
+  slices: { include: { drvm: { select: { name: true, homeIndex: true, replicas: true } } } },
 } satisfies Prisma.NodeInclude;
 
 const WAIT_LOOK_MS = 500;

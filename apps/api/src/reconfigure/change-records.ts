@@ -76,7 +76,15 @@ export class ChangeRecords {
 
   /** A slice on its way out is no peer any more. */
   async setLeaving(sliceId: string, leaving: boolean): Promise<void> {
-    await this.database.unrestricted.slice.updateMany({ where: { id: sliceId }, data: { leaving } });
+    await this.database.unrestricted.slice.updateMany({
+      where: { id: sliceId },
+      data: { leaving, retiring: false },
+    });
+  }
+
+  /** A retiring slice is still a peer, but gets no replica and no vote. */
+  async setRetiring(sliceId: string, retiring: boolean): Promise<void> {
+    await this.database.unrestricted.slice.updateMany({ where: { id: sliceId }, data: { retiring } });
   }
 
   async note(change: SliceChange, stage: string, details?: object): Promise<void> {

@@ -16,7 +16,10 @@ const NAME_MOST = 64;
 const FOUNDERS = [0, 1, 2];
 
 export const WITH_SPEC = {
-  slices: { include: { node: { select: { name: true, wantedState: true } } }, orderBy: { index: 'asc' } },
+  slices: {
+    include: { node: { select: { name: true, wantedState: true, lastSeenAt: true } } },
+    orderBy: { index: 'asc' },
+  },
   devices: { include: { device: true }, orderBy: { id: 'asc' } },
   ports: { orderBy: { port: 'asc' } },
 } satisfies Prisma.DrvmInclude;
@@ -65,6 +68,7 @@ export function specOf(drvm: SpecifiedDrvm, index: number, limits?: ResourceAmou
         host: peer.host!,
         port: peer.port!,
         ...(peer.node.wantedState === 'active' ? {} : { isClosed: true }),
+        ...(peer.retiring ? { isRetiring: true } : {}),
       })),
     authorityCertificate: drvm.authorityCertificate,
     certificate: own.certificate,

@@ -34,6 +34,7 @@ const JOIN_MS = 20_000;
 const AGAIN_MS = 200;
 /** A question that a container answers at once is asked again after so long. */
 const ANSWER_MS = 15_000;
+const STOP_GRACE_MS = 5_000;
 
 /**
  * What is done to the containers of single slices, by whichever API process holds the channel of the node. Everything
@@ -128,6 +129,40 @@ export class ContainerWork {
     await this.unlessDown(nodeId, options, (own) =>
       this.jobs.nodes.run(nodeId, 'drvm.delete', { operationId, drvmId }, this.#own(own)),
     );
+  }
+
+  /** Stops all containers of the DRVM at once; a node that is down stops its own when it is back. */
+  async stopAll(drvmId: string, options: SliceChangeOptions): Promise<void> {
+    const params = { operationId: options.operationId, drvmId, graceMs: STOP_GRACE_MS };
+    const slices = (await this.drvm(drvmId)).slices.filter(
+      ({ leaving, certificate }) => !leaving && certificate !== null,
+    );
+    await allOf(
+      slices.map(({ nodeId }) =>
+        this.unlessDown(nodeId, options, (own) =>
+          this.jobs.nodes.run(nodeId, 'drvm.stop', params, this.#own(own)),
+        ),
+      ),
+    );
+    await this.database.unrestricted.slice.updateMany({
+      where: { id: { in: slices.map(({ id }) => id) } },
+      data: { containerState: 'stopped', usedCpuMilli: 0, usedMemoryMiB: 0, processes: 0 },
+    });
+  }
+
+  /** The status of the container that the database has as primary. If that knows of a later one, the database is corrected. */
+  async primaryStatus(
+    drvmId: string,
+    options: SliceChangeOptions,
+  ): Promise<ContainerResult<'container.status'>> {
+    const { nodeId } = homeSliceOf(await this.drvm(drvmId));
+    const status = await this.call(nodeId, drvmId, 'container.status', {}, soon(options));
+    const { index: homeIndex, epoch: homeEpoch } = status.home;
+    await this.database.unrestricted.drvm.updateMany({
+      where: { id: drvmId, homeEpoch: { lt: homeEpoch }, slices: { some: { index: homeIndex } } },
+      data: { homeIndex, homeEpoch },
+    });
+    return status;
   }
 
   /** Waits until the container of a slice reaches its peers, all but those on nodes that are down. */

@@ -11,13 +11,16 @@ import { z } from 'zod';
 import type { Transaction } from '../database/database.js';
 import { CAPACITY_EXCEEDED, EXCLUSIVITY_VIOLATED, sqlState } from '../database/sql-state.js';
 import { homeSliceOf } from '../drvms/home-slice.js';
+import { isReplicated } from '../drvms/protection.js';
 import type { SliceChange } from '../gen/client.js';
 import { eachAtMost } from '../jobs/each-at-most.js';
 import { PASSING_ERRORS } from '../jobs/passing-errors.js';
-import { ChangeRecords } from './change-records.js';
+import { ChangeRecords, type SliceChangeKind } from './change-records.js';
 import { type SliceTerms, type SpecifiedDrvm, termColumns, termsOf, WITH_SPEC } from './container-spec.js';
 import { ContainerWork, type SliceChangeOptions } from './container-work.js';
 import { spreadProcesses } from './process-moves.js';
+import { ReplicaHandover } from './replica-handover.js';
+import { StoppedContainers } from './stopped-containers.js';
 
 export interface SliceMove {
   processes: number;
@@ -95,6 +98,10 @@ const Details = z.object({
   after: Terms.optional(),
   keepsLedger: z.boolean().optional(),
   moved: Moved.optional(),
+  /** Of a stopped DRVM: the slices whose containers run for the length of the change. */
+  starts: z.array(z.string()).optional(),
+  /** Of a replicated DRVM: its in-sync replicas when the change began. */
+  hadReplicas: z.int().optional(),
 });
 type Details = z.infer<typeof Details>;
 
@@ -119,15 +126,23 @@ const NOTHING_MOVED: SliceMove = { processes: 0, bytes: 0, pauseMs: 0, home: fal
  * ```
  *
  * Up to `leaving` it can be given back; once its peers know that a slice leaves, it only goes on.
+ *
+ * A slice of a replicated DRVM retires while it is `draining` (ReplicaHandover). A stopped DRVM takes the same steps where its
+ * files or its quorum are concerned (StoppedContainers).
  */
 @Injectable()
 export class SliceChanges {
   readonly #logger = new Logger('SliceChanges');
+  readonly #handover: ReplicaHandover;
+  readonly #stopped: StoppedContainers;
 
   constructor(
     private readonly records: ChangeRecords,
     private readonly work: ContainerWork,
-  ) {}
+  ) {
+    this.#handover = new ReplicaHandover(work);
+    this.#stopped = new StoppedContainers(work);
+  }
 
   /**
    * Changes what a slice is guaranteed, its ceiling, or what it holds of it now.
@@ -180,12 +195,16 @@ export class SliceChanges {
             throw new DrvsError('StateConflict', `${drvm.name} is on ${taken.node.name} already`);
           }
           const sliceId = taken?.id ?? (await insertSlice(tx, drvm, nodeId, { guaranteed, ceiling }));
-          return { sliceId, nodeId };
+          return { sliceId, nodeId, ...needsOf(drvm, 'add') };
         }),
     });
     if (record.outcome === 'done') return;
     await this.#through(record, options, async (own) => {
-      if (await this.#runs(drvmId)) await this.#join(record, own);
+      if (await this.#hasContainers(record, own)) {
+        await this.#join(record, own);
+        await this.#handover.settle(drvmId, own);
+      }
+      await this.#stopAgain(record, own);
       await this.records.end(record, 'done', null, async () => undefined);
     });
   }
@@ -206,9 +225,8 @@ export class SliceChanges {
             hint: 'Bring it to another node first, or delete it.',
           });
         }
-        requireMovableHome(drvm, slice.index);
         const heirId = heirNodeId && sliceOn(drvm, heirNodeId).id;
-        return { sliceId: slice.id, nodeId, heirId, keepsLedger };
+        return { sliceId: slice.id, nodeId, heirId, keepsLedger, ...needsOf(drvm, 'remove', slice.index) };
       },
     });
     if (record.outcome === 'done') return Moved.parse(record.result);
@@ -223,7 +241,7 @@ export class SliceChanges {
     const record = await this.#beginExchange('move', change, options);
     if (record.outcome === 'done') return Moved.parse(record.result);
     return this.#through(record, options, async (own) => {
-      if (await this.#runs(change.drvmId)) await this.#join(record, own);
+      if (await this.#hasContainers(record, own)) await this.#join(record, own);
       return this.#leave(record, own);
     });
   }
@@ -236,7 +254,7 @@ export class SliceChanges {
     const record = await this.#beginExchange('rebuild', change, options);
     if (record.outcome === 'done') return;
     await this.#through(record, options, async (own) => {
-      if (await this.#runs(change.drvmId)) await this.#join(record, own);
+      if (await this.#hasContainers(record, own)) await this.#join(record, own);
       return this.#leave(record, own);
     });
   }
@@ -284,17 +302,22 @@ export class SliceChanges {
               hint: 'Move its processes there, then take the node out of it.',
             });
           }
-          if (kind === 'rebuild' && source.index === drvm.homeIndex) {
+          if (kind === 'rebuild' && source.index === drvm.homeIndex && !isReplicated(drvm)) {
             throw new DrvsError(
               'StateConflict',
               `the home of ${drvm.name}, with its files, was on ${source.node.name}, which is lost`,
               { hint: 'Bring the node back, or restore a snapshot of the DRVM.' },
             );
           }
-          if (kind === 'move') requireMovableHome(drvm, source.index);
           const terms = termsOf(source);
           const sliceId = await insertSlice(tx, drvm, to, terms, source.exclusive);
-          return { sliceId, nodeId: to, sourceId: source.id, sourceNodeId: from };
+          return {
+            sliceId,
+            nodeId: to,
+            sourceId: source.id,
+            sourceNodeId: from,
+            ...needsOf(drvm, kind, source.index),
+          };
         }),
     });
   }
@@ -316,15 +339,20 @@ export class SliceChanges {
     const { drvmId } = record;
     const details = Details.parse(record.details);
     const goes = { id: details.sourceId ?? details.sliceId, nodeId: details.sourceNodeId ?? details.nodeId };
-    const runs = await this.#runs(drvmId);
+    const runs = record.stage !== 'deleting' && (await this.#hasContainers(record, options));
     if (runs && record.kind !== 'rebuild' && record.stage !== 'leaving' && record.stage !== 'deleting')
       await this.#drain(record, goes.id, options);
+    // Without a quorum the lost voter cannot be replaced, and only its return can bring one back.
+    if (runs && record.kind === 'rebuild' && record.stage === 'draining')
+      await this.#handover.requireReplaced(drvmId, 0, options);
     if (record.stage !== 'deleting') {
       await this.records.note(record, 'leaving');
       await this.records.setLeaving(goes.id, true);
       if (runs) await this.#announceLeaving(record, goes.id, options);
+      if (runs) await this.#handover.settle(drvmId, options);
       await this.records.note(record, 'deleting');
     }
+    await this.#stopAgain(record, options);
     await this.work.delete(drvmId, goes.nodeId, options);
     const result = Details.parse(record.details).moved ?? NOTHING_MOVED;
     await this.records.end(record, 'done', result, async (tx) => {
@@ -345,8 +373,10 @@ export class SliceChanges {
         await this.work.announce(record.drvmId, options);
         return;
       } catch (error) {
-        if (DrvsError.from(error).code !== 'StateConflict' || round >= DRAIN_ROUNDS) throw error;
+        const isInUse = ['StateConflict', 'OperationUnderWay'].includes(DrvsError.from(error).code);
+        if (!isInUse || round >= DRAIN_ROUNDS) throw error;
         await this.records.setLeaving(sliceId, false);
+        await delay(DRAIN_PAUSE_MS, undefined, { signal: options.signal });
         await this.#drain(record, sliceId, options);
         await this.records.setLeaving(sliceId, true);
       }
@@ -356,6 +386,7 @@ export class SliceChanges {
   async #drain(record: SliceChange, sliceId: string, options: SliceChangeOptions): Promise<void> {
     const { drvmId } = record;
     if (record.stage === 'taken') await this.records.note(record, 'draining');
+    await this.#setRetiring(record, sliceId, true, options);
     const moved: SliceMove = { ...NOTHING_MOVED, ...Details.parse(record.details).moved };
     for (let round = 1; ; round++) {
       const drvm = await this.work.drvm(drvmId);
@@ -394,6 +425,18 @@ export class SliceChanges {
       if (settled.length < leaving.length) await delay(DRAIN_PAUSE_MS, undefined, { signal: options.signal });
     }
     await this.#moveHome(record, sliceId, moved, options);
+    await this.#handover.requireReplaced(drvmId, Details.parse(record.details).hadReplicas ?? 0, options);
+  }
+
+  async #setRetiring(
+    record: SliceChange,
+    sliceId: string,
+    retiring: boolean,
+    options: SliceChangeOptions,
+  ): Promise<void> {
+    if (Details.parse(record.details).hadReplicas === undefined) return;
+    await this.records.setRetiring(sliceId, retiring);
+    await this.work.announce(record.drvmId, options);
   }
 
   async #migrate(
@@ -486,7 +529,7 @@ export class SliceChanges {
 
   async #giveBack(record: SliceChange, options: SliceChangeOptions): Promise<void> {
     const { drvmId, kind } = record;
-    const { sliceId, nodeId, sourceId, sourceNodeId, before } = Details.parse(record.details);
+    const { sliceId, nodeId, sourceId, before, starts } = Details.parse(record.details);
     const runs = await this.#runs(drvmId);
     if (kind === 'resize') {
       if (runs && before) {
@@ -504,15 +547,23 @@ export class SliceChanges {
       });
       return;
     }
+    const isEmptying =
+      record.stage === 'draining' && kind !== 'rebuild' && (await this.#hasContainers(record, options));
+    if (isEmptying) await this.#setRetiring(record, sourceId ?? sliceId, false, options);
     if (kind === 'remove') {
+      await this.#stopAgain(record, options);
       // What has gone to other nodes may stay there: the slice is as usable as before.
       await this.records.end(record, 'given-back', null, async () => undefined);
       return;
     }
-    if (runs && sourceNodeId !== undefined && sourceId !== undefined && record.stage === 'draining')
+    if (isEmptying) {
+      await this.#setRetiring(record, sliceId, true, options);
       await this.#bringBack(record, options);
+    }
     await this.records.setLeaving(sliceId, true);
-    if (runs && record.stage !== 'taken') await this.work.announce(drvmId, options);
+    if ((runs || starts) && record.stage !== 'taken') await this.work.announce(drvmId, options);
+    if (isEmptying) await this.#handover.settle(drvmId, options);
+    await this.#stopAgain(record, options);
     await this.work.delete(drvmId, nodeId, options);
     await this.records.end(record, 'given-back', null, async (tx) => {
       await tx.slice.deleteMany({ where: { id: sliceId } });
@@ -523,6 +574,8 @@ export class SliceChanges {
   async #bringBack(record: SliceChange, options: SliceChangeOptions): Promise<void> {
     const { sliceId, sourceId } = Details.parse(record.details);
     for (let round = 0; round < DRAIN_ROUNDS; round++) {
+      // The files may have moved although the response was lost.
+      await this.work.primaryStatus(record.drvmId, options);
       const drvm = await this.work.drvm(record.drvmId);
       const from = drvm.slices.find(({ id }) => id === sliceId)?.node.name;
       const to = drvm.slices.find(({ id }) => id === sourceId)?.node.name;
@@ -545,6 +598,22 @@ export class SliceChanges {
     throw new DrvsError('MigrationUnderWay', 'processes are still on their way', {
       hint: 'It is tried again by itself.',
     });
+  }
+
+  /** Whether the change works on containers, and not in the ledger alone. Starts those of a stopped DRVM that it needs. */
+  async #hasContainers(record: SliceChange, options: SliceChangeOptions): Promise<boolean> {
+    const { starts, sliceId } = Details.parse(record.details);
+    if (starts === undefined) return this.#runs(record.drvmId);
+    await this.#stopped.start(
+      record.drvmId,
+      record.stage === 'taken' ? starts : [...starts, sliceId],
+      options,
+    );
+    return true;
+  }
+
+  async #stopAgain(record: SliceChange, options: SliceChangeOptions): Promise<void> {
+    if (Details.parse(record.details).starts) await this.work.stopAll(record.drvmId, options);
   }
 
   async #runs(drvmId: string): Promise<boolean> {
@@ -571,12 +640,28 @@ function sliceOn(drvm: SpecifiedDrvm, nodeId: string): SpecifiedDrvm['slices'][n
   });
 }
 
-/** The files of a DRVM that is stopped are on its home node, and nobody is there to send them. */
-function requireMovableHome(drvm: SpecifiedDrvm, index: number): void {
-  if (index !== drvm.homeIndex || drvm.wantedState === 'running') return;
-  throw new DrvsError('StateConflict', `${drvm.name} is stopped, and its files are on the node to be left`, {
-    hint: `Start it first (\`drvs drvm start ${drvm.name}\`): its files move as it runs.`,
-  });
+/**
+ * What a change of a DRVM's nodes needs besides the ledger.
+ * @param goes the index of the slice that leaves
+ */
+function needsOf(
+  drvm: SpecifiedDrvm,
+  kind: SliceChangeKind,
+  goes?: number,
+): Pick<Details, 'starts' | 'hadReplicas'> {
+  const movesFiles = goes === drvm.homeIndex;
+  if (movesFiles && drvm.dvos === 'batch') {
+    throw new DrvsError('StateConflict', `the queue and files of the batch DRVM ${drvm.name} cannot move`, {
+      hint: 'Restore a backup of it on other nodes (`drvs backup`).',
+    });
+  }
+  const hadReplicas = isReplicated(drvm) ? drvm.slices.filter(({ isInStep }) => isInStep).length : undefined;
+  if (drvm.wantedState === 'running' || !(movesFiles || isReplicated(drvm))) return { hadReplicas };
+  // A slice that came while the DRVM was stopped has no container yet, and may be the one to take the files.
+  const needed = drvm.slices.filter(
+    ({ certificate }) => certificate !== null || (movesFiles && kind === 'remove'),
+  );
+  return { hadReplicas, starts: needed.map(({ id }) => id) };
 }
 
 /** @returns the id of the new slice */

@@ -5,7 +5,7 @@ import { usage } from '../failure.js';
 import { renderDrained, renderRestored } from '../output/plan-text.js';
 import { parseDurationSeconds } from '../quantities.js';
 import type { Shell } from '../shell.js';
-import { restoreMode } from './plan.js';
+import { restoreMode, unprotectedOption } from './plan.js';
 
 /** Nodes that the API takes out of use at the same time. */
 const AT_ONCE_MAX = 16;
@@ -19,6 +19,7 @@ interface MaintainOptions {
   yes?: boolean;
   wait?: boolean;
   mode: string;
+  allowUnprotected?: boolean;
 }
 
 export function registerMaintain(node: Command, shell: Shell): void {
@@ -46,6 +47,7 @@ export function registerMaintain(node: Command, shell: Shell): void {
       "do not wait; print the operation's id. It is told of the work by `drvs op continue`",
     )
     .addOption(restoreMode())
+    .addOption(unprotectedOption())
     .action(async (nodes: string[], options: MaintainOptions) => {
       requireSense(nodes, options, shell.stdin.isTTY === true);
       const atOnce = options.rolling ? 1 : (options.parallel ?? nodes.length);
@@ -60,6 +62,7 @@ export function registerMaintain(node: Command, shell: Shell): void {
         atOnce,
         work: workOf(options),
         mode: options.mode,
+        allowUnprotected: options.allowUnprotected,
       });
       if (options.wait === false) return shell.answer(operation, ({ id }) => `${id}\n`);
       const ended = await shell.follow(operation, (view) => work(shell, view, options));

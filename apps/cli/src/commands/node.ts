@@ -9,7 +9,7 @@ import type { Shell } from '../shell.js';
 import { registerFailure } from './failure.js';
 import { registerMaintain } from './maintain.js';
 import { noWait } from './no-wait.js';
-import { outcomeOf, restoreMode } from './plan.js';
+import { followPlan, outcomeOf, restoreMode, unprotectedOption } from './plan.js';
 import { registerPower } from './power.js';
 
 const of = (used: string, total: string): string => `${used}/${total}`;
@@ -105,10 +105,15 @@ export function registerNode(program: Command, shell: Shell): void {
     .description('close a node to what is new, and move everything on it elsewhere')
     .argument('<node>')
     .addOption(noWait())
-    .action(async (name: string, options: { wait: boolean }) => {
-      const operation = await (await shell.client()).post<OperationView>(`${path(name)}/drain`);
-      const ended = await shell.ended(operation, options.wait);
-      if (ended) shell.answer(outcomeOf(ended), renderDrained);
+    .addOption(unprotectedOption())
+    .action(async (name: string, { wait, allowUnprotected }: { wait: boolean; allowUnprotected?: true }) => {
+      const client = await shell.client();
+      const operation = await client.post<OperationView>(
+        `${path(name)}/drain`,
+        allowUnprotected && { allowUnprotected },
+      );
+      if (!wait) return shell.answer(operation, ({ id }) => `${id}\n`);
+      await followPlan(shell, operation, (outcome) => shell.answer(outcome, renderDrained));
     });
 
   node

@@ -124,6 +124,10 @@ function render(view: OperationView): string {
       ['Waits for', view.awaits?.length ? `the work on ${view.awaits.join(', ')}` : null],
       ['Error', view.error && `${view.error.message} (${view.error.code})`],
       ['Hint', view.error?.hint],
+      ...(view.lostProcesses ?? []).map(
+        ({ drvm, pid, command, reason, isRestarted }) =>
+          [isRestarted ? 'Restarted' : 'Lost', `${drvm}/${pid} ${command}: ${reason}`] as const,
+      ),
       ['Result', view.result == null ? null : JSON.stringify(view.result)],
     ]) +
     (view.steps.length === 0

@@ -137,7 +137,8 @@ test('--apply carries out the very plan that was shown, and --json gives the pla
 });
 
 test('a drain says what moved, what was not needed and what stays; a restore opens the node', async () => {
-  const { stdout } = await run('node', 'drain', 'node2');
+  const { code, stdout } = await run('node', 'drain', 'node2');
+  expect(code).toBe(1);
   expect(stdout.split('\n')).toEqual([
     'node2 takes nothing new',
     'labo moved from node2 to node1: 2 processes, 4 MiB, longest pause 6.0 ms, its servers and files too',

@@ -1,8 +1,9 @@
 import { type ClusterPlanView, type OperationView, type PlanOutcome, RESTORE_MODES } from '@drvs/contracts';
 import { type Command, Option } from 'commander';
+import { Failure } from '../failure.js';
 import { renderMoves, renderPlan } from '../output/plan-text.js';
 import { formatAgo } from '../quantities.js';
-import type { Shell } from '../shell.js';
+import { assertSucceeded, type Shell } from '../shell.js';
 import { noWait } from './no-wait.js';
 import { registerWhatIf } from './what-if.js';
 
@@ -27,16 +28,17 @@ export function registerPlan(program: Command, shell: Shell): void {
     if (!shell.isJson) shell.out(renderPlan(made));
     if (made.steps.length === 0) {
       if (shell.isJson) shell.answer(made, () => '');
-      return;
+      return requireEmptied(made, made.rejected);
     }
     const client = await shell.client();
     const operation = await client.post<OperationView>(`${path(made.id)}/apply`);
     if (!options.wait) return shell.answer({ ...made, operation: operation.id }, () => `${operation.id}\n`);
-    const result = outcomeOf(await shell.follow(operation));
-    shell.answer({ ...made, operation: operation.id, result }, () => `\n${renderMoves(result)}`);
+    await followPlan(shell, operation, (result) =>
+      shell.answer({ ...made, operation: operation.id, result }, () => `\n${renderMoves(result)}`),
+    );
   };
   const make = async (
-    request: { kind: string; node?: string; mode?: string },
+    request: { kind: string; node?: string; mode?: string; allowUnprotected?: boolean },
     options: MakeOptions,
   ): Promise<void> => {
     const made = await (await shell.client()).post<ClusterPlanView>('/plans', request);
@@ -45,6 +47,7 @@ export function registerPlan(program: Command, shell: Shell): void {
       kind,
       ...(node === undefined ? [] : [node]),
       ...(mode === undefined ? [] : ['--mode', mode]),
+      ...(request.allowUnprotected ? ['--allow-unprotected'] : []),
     ];
     await carryOut(made, `drvs plan ${words.join(' ')}`, options);
   };
@@ -69,7 +72,10 @@ export function registerPlan(program: Command, shell: Shell): void {
     .argument('<node>')
     .addOption(apply)
     .addOption(noWait())
-    .action((node: string, options: MakeOptions) => make({ kind: 'drain', node }, options));
+    .addOption(unprotectedOption())
+    .action((node: string, { allowUnprotected, ...options }: MakeOptions & { allowUnprotected?: boolean }) =>
+      make({ kind: 'drain', node, allowUnprotected }, options),
+    );
 
   plan
     .command('restore')
@@ -144,6 +150,36 @@ export function registerPlan(program: Command, shell: Shell): void {
 
 /** The result of an operation `plan.apply` that succeeded. */
 export const outcomeOf = ({ result }: OperationView): PlanOutcome => result as PlanOutcome;
+
+/** Waits for a plan and prints what it did, also when it then fails. */
+export async function followPlan(
+  shell: Shell,
+  operation: OperationView,
+  print: (outcome: PlanOutcome) => void,
+): Promise<void> {
+  const ended = await shell.awaitEnd(operation);
+  const outcome = outcomeOf(ended);
+  if (ended.result !== null) print(outcome);
+  assertSucceeded(ended);
+  requireEmptied(outcome, outcome.stays);
+}
+
+function requireEmptied(
+  { kind, node }: Pick<PlanOutcome, 'kind' | 'node'>,
+  stays: PlanOutcome['stays'],
+): void {
+  const left = stays.filter(({ what, rule }) => what.endsWith(`@${node}`) || rule === 'not-fenced');
+  if ((kind !== 'drain' && kind !== 'evacuate') || left.length === 0) return;
+  throw new Failure('NodeNotEmpty', `${node} is not empty`, {
+    hint: `See what to change with \`drvs plan ${kind} ${node}\`.`,
+  });
+}
+
+export const unprotectedOption = (): Option =>
+  new Option(
+    '--allow-unprotected',
+    'merge a replicated DRVM that has no other node to go to; it cannot fail over until the node is restored',
+  );
 
 export const restoreMode = (): Option =>
   new Option('--mode <mode>', 'what left the node comes back, stays where it went, or load is balanced anew')

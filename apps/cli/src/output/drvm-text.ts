@@ -46,7 +46,8 @@ export function renderDrvm(view: DrvmView): string {
 }
 
 /** Whether the DRVM survives the loss of its home now. */
-function protection({ replicas, nodes }: DrvmView): string {
+function protection({ replicas, nodes, protection: verdict }: DrvmView): string {
+  if (verdict?.isProtected === false) return `no: ${verdict.detail}`;
   const inStep = nodes.filter(({ isInStep }) => isInStep).length;
   if (inStep === 0) return 'no: no other node is in step with its home yet';
   return inStep + 1 < replicas ? `yes, by ${inStep} of ${replicas - 1} nodes` : 'yes';

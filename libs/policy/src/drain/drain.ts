@@ -9,9 +9,26 @@ import { moveAllAnyway, moveAnyway, PARTS_PER_PLAN_MAX } from './move-anyway.js'
 /**
  * Empties a node for maintenance: it gets nothing new, and everything on it goes elsewhere, the largest first
  * (see `moveAnyway` for where to). What cannot move is named with the reason and stays where it is, running.
+ * With `allowUnprotected`, a replicated DRVM that would otherwise stay gives up the node, as long as it keeps two.
  * @throws DrvsError NotFound, or StateConflict when the node is not up
  */
-export function planDrain(input: PlanInput, nodeId: string): Plan {
+export function planDrain(
+  input: PlanInput,
+  nodeId: string,
+  { allowUnprotected = false }: { allowUnprotected?: boolean } = {},
+): Plan {
+  const plan = drain(input, nodeId);
+  if (!allowUnprotected) return plan;
+  const { snapshot } = input;
+  const moved = new Set(plan.steps.flatMap((step) => (step.action === 'move-slice' ? [step.drvm] : [])));
+  const slicesOf = Map.groupBy(snapshot.slices, ({ drvmId }) => drvmId);
+  const drvms = snapshot.drvms.map((drvm) =>
+    !moved.has(drvm.id) && (slicesOf.get(drvm.id)?.length ?? 0) > 2 ? { ...drvm, replicas: 1 } : drvm,
+  );
+  return drain({ ...input, snapshot: { ...snapshot, drvms } }, nodeId);
+}
+
+function drain(input: PlanInput, nodeId: string): Plan {
   const { snapshot, policy, seed } = input;
   const { node, cordon, because } = drainableNode(snapshot, nodeId);
   const { name } = snapshot.nodes[node];

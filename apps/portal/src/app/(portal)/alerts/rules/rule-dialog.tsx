@@ -13,6 +13,7 @@ const OF_DEPARTMENTS = [
   'drvm.cpu',
   'drvm.memory',
   'drvm.degraded',
+  'drvm.unprotected',
   'tenant.quota',
   'operation.failed',
   'webhook.dead',

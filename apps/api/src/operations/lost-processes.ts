@@ -1,0 +1,55 @@
+import { type ContainerEvent, DrvsError, type LostProcess } from '@drvs/contracts';
+import type { Transaction } from '../database/database.js';
+
+const MAX_RECORDED = 1_000;
+const MAX_COMMAND_LENGTH = 200;
+/** In the error message; `drvs op show` lists all. */
+const MAX_NAMED = 10;
+
+/**
+ * If the event tells of a lost process, adds it to every running operation that is changing its DRVM. What an evacuation
+ * finds lost on the failed node is not its doing, nor is what a stopped DRVM had lost before its files are moved.
+ */
+export async function recordLostProcess(
+  tx: Pick<Transaction, '$executeRaw'>,
+  drvm: string,
+  { kind, drvmId, pid, node, data }: ContainerEvent,
+): Promise<void> {
+  if (pid === null || data?.lost === undefined) return;
+  const command = String(data.command)
+    .slice(0, MAX_COMMAND_LENGTH)
+    .replace(/[\p{Cc}\p{Cs}]/gu, ' ');
+  const lost: LostProcess = {
+    drvm,
+    pid,
+    command,
+    node,
+    reason: String(data.lost),
+    isRestarted: kind === 'process.restarted',
+  };
+  await tx.$executeRaw`
+    UPDATE operation SET lost_processes = lost_processes || ${JSON.stringify([lost])}::jsonb
+    WHERE state = 'running' AND jsonb_array_length(lost_processes) < ${MAX_RECORDED}
+      AND EXISTS (SELECT FROM drvm WHERE id = ${drvmId}::uuid AND wanted_state = 'running')
+      AND ((drvm_id = ${drvmId}::uuid AND kind IN ('drvm.resize', 'drvm.reconfigure', 'process.migrate'))
+        OR (kind = 'plan.apply' AND params @> ${JSON.stringify({ work: [{ drvmId }] })}::jsonb
+          AND NOT params @> ${JSON.stringify({ kind: 'evacuate', node })}::jsonb))`;
+}
+
+/** The error of an operation that has lost processes; null if it has lost none. Locks its row: no loss is added unseen. */
+export async function lossOf(tx: Transaction, operationId: string): Promise<DrvsError | null> {
+  const [row] = await tx.$queryRaw<{ lost: LostProcess[] }[]>`
+    SELECT lost_processes AS lost FROM operation WHERE id = ${operationId}::uuid FOR NO KEY UPDATE`;
+  const lost = row?.lost ?? [];
+  if (lost.length === 0) return null;
+  const count =
+    lost.length === 1
+      ? '1 process was'
+      : `${lost.length}${lost.length < MAX_RECORDED ? '' : ' or more'} processes were`;
+  const named = lost.slice(0, MAX_NAMED).map(({ drvm, pid, node }) => `${drvm}/${pid} on ${node}`);
+  return new DrvsError(
+    'ProcessesLost',
+    `${count} lost during the operation: ${named.join(', ')}${lost.length > MAX_NAMED ? ', …' : ''}`,
+    { hint: `All its steps are done. \`drvs op show ${operationId}\` lists the processes to start again.` },
+  );
+}

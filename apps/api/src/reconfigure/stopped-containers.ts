@@ -1,0 +1,59 @@
+import { DrvsError } from '@drvs/contracts';
+import type { ContainerWork, SliceChangeOptions } from './container-work.js';
+
+/** Times that a container is waited for (`awaitRunning`) before its DRVM is taken to be unable to start. */
+const MAX_WAITS = 5;
+
+/**
+ * Runs the containers of a stopped DRVM for the length of one change, so that its files and votes move, and are verified, as
+ * those of a running one. The DRVM stays `stopped` in the database: nobody can start a program in it, and should the change be
+ * abandoned, reconciliation stops the containers.
+ */
+export class StoppedContainers {
+  constructor(private readonly work: ContainerWork) {}
+
+  /** Starts the containers of these slices, except those that run already and those on nodes that are down. */
+  async start(drvmId: string, sliceIds: readonly string[], options: SliceChangeOptions): Promise<void> {
+    const { name, slices } = await this.work.drvm(drvmId);
+    const wanted = slices.filter(({ id, leaving }) => sliceIds.includes(id) && !leaving);
+    for (const { id, nodeId } of wanted) {
+      await this.work.unlessDown(nodeId, options, async (own) => {
+        if (!(await this.#isUp(drvmId, nodeId, own))) await this.work.start(drvmId, id, own);
+      });
+    }
+    await this.work.announce(drvmId, options);
+    for (const { id, nodeId } of wanted)
+      await this.work.unlessDown(nodeId, options, (own) => this.#awaitRunning(drvmId, name, id, own));
+    await this.work.primaryStatus(drvmId, options);
+  }
+
+  async #isUp(drvmId: string, nodeId: string, options: SliceChangeOptions): Promise<boolean> {
+    try {
+      return (await this.work.call(nodeId, drvmId, 'container.status', {}, options)).state !== 'starting';
+    } catch (error) {
+      if (['ContainerUnreachable', 'NotFound'].includes(DrvsError.from(error).code)) return false;
+      throw error;
+    }
+  }
+
+  async #awaitRunning(
+    drvmId: string,
+    name: string,
+    sliceId: string,
+    options: SliceChangeOptions,
+  ): Promise<void> {
+    for (let waits = 1; ; waits++) {
+      try {
+        return await this.work.awaitRunning(drvmId, sliceId, options);
+      } catch (error) {
+        const { code, message, hint } = DrvsError.from(error);
+        if (code !== 'Timeout') throw error;
+        if (waits === MAX_WAITS)
+          throw new DrvsError('StateConflict', `the files of ${name} cannot be opened: ${message}`, {
+            hint,
+            cause: error,
+          });
+      }
+    }
+  }
+}

@@ -1,0 +1,220 @@
+import { readdir, readFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { setTimeout as delay } from 'node:timers/promises';
+import type { AlertView, DrvmView, NodeView, OperationView, PlanOutcome, ProcessRow } from '@drvs/contracts';
+import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
+import { eventually, type Stack, startStack, words } from '../support/stack.js';
+
+const LIMIT_MS = 300_000;
+/** Longer than the 6 s after which a dead peer is given up. */
+const STALL_MS = 8_000;
+
+let stack: Stack;
+beforeAll(async () => {
+  stack = await startStack('--no-demo', '--no-portal', '--nodes', '4');
+  await stack.rest('POST', 'tenants', { name: 'fisica' });
+}, LIMIT_MS);
+afterAll(() => stack?.stop(), LIMIT_MS);
+
+const drvs = <T>(line: string) => stack.json<T>(...words(line));
+const show = async (name: string) => (await stack.rest<DrvmView>('GET', `drvms/${name}`)).body;
+const nodesOf = async (name: string) => (await show(name)).nodes.map(({ node }) => node).sort();
+const primaryOf = async (name: string) => (await show(name)).nodes.find(({ isHome }) => isHome)!.node;
+const open = (node: string) => stack.rest('POST', `nodes/${node}/restore`, {});
+const untilProtected = (name: string) =>
+  eventually(`${name} is protected`, async () => (await show(name)).protection!.isProtected, 120_000);
+const sleeper = async (name: string, node: string) =>
+  (await drvs<{ pid: number }>(`run ${name} --detach --node ${node} /bin/sleep 3000`)).pid;
+const living = async (name: string) =>
+  (await stack.list<ProcessRow>(`drvms/${name}/processes`))
+    .filter(({ state }) => state !== 'zombie')
+    .map(({ pid }) => pid);
+
+async function sh(name: string, script: string) {
+  const { code, stdout, stderr } = await stack.drvs('run', name, '/bin/sh', '-c', script);
+  expect({ code, stderr }).toMatchObject({ code: 0 });
+  return stdout;
+}
+
+async function create(name: string, nodes: string[], more = '') {
+  const size = `--cpu ${nodes.length / 5} --memory ${nodes.length * 256}Mi`;
+  await drvs(`drvm create ${name} --tenant fisica ${size} --nodes ${nodes.join()}${more}`);
+  await sh(name, 'echo old > /kept && mkdir -p /.snapshots/monday && echo new > /kept && sync');
+}
+const expectFiles = async (name: string) =>
+  expect(await sh(name, 'cat /kept /.snapshots/monday/kept')).toBe('new\nold\n');
+
+const folderOf = (node: string) => join(stack.data, 'nodes', node, 'drvms');
+async function containerOf(name: string, node: string): Promise<number> {
+  const runtime = await readFile(join(folderOf(node), (await show(name)).id, 'runtime.json'), 'utf8');
+  return JSON.parse(runtime).process.pid;
+}
+
+async function stall(pids: number[]) {
+  for (const pid of pids) process.kill(pid, 'SIGSTOP');
+  await delay(STALL_MS);
+  for (const pid of pids) process.kill(pid, 'SIGCONT');
+}
+
+/** The primary's node loses its container and cannot start another: the others alone must fail over. */
+async function expectFailover(name: string) {
+  await untilProtected(name);
+  const primary = await primaryOf(name);
+  const agent = (await stack.parts()).find((part) => part.name.endsWith(primary))!.pid!;
+  process.kill(agent, 'SIGSTOP');
+  try {
+    process.kill(await containerOf(name, primary), 'SIGKILL');
+    await eventually('another node is primary', async () => (await primaryOf(name)) !== primary, 120_000);
+    await expectFiles(name);
+    expect((await show(name)).protection).toMatchObject({ isProtected: false });
+  } finally {
+    process.kill(agent, 'SIGCONT');
+  }
+  await untilProtected(name);
+}
+
+describe('a replicated DRVM', () => {
+  let pid: number;
+  beforeAll(async () => {
+    await create('lab', ['node1', 'node2', 'node3'], ' --replicas 2');
+    pid = await sleeper('lab', 'node1');
+    await untilProtected('lab');
+  }, LIMIT_MS);
+  afterAll(() => drvs('drvm delete lab --yes'), LIMIT_MS);
+
+  it(
+    'keeps its primary and its processes through a stall',
+    async () => {
+      await stall([await containerOf('lab', 'node1')]);
+      expect(await living('lab')).toEqual([pid]);
+      expect(await primaryOf('lab')).toBe('node1');
+    },
+    LIMIT_MS,
+  );
+
+  it(
+    'is not drained, resized or switched off below three nodes',
+    async () => {
+      await drvs('node cordon node4');
+      const { code, stdout, stderr } = await stack.drvs(...words('node drain node3 --json'));
+      expect([code, JSON.parse(stderr).code]).toEqual([1, 'NodeNotEmpty']);
+      expect(JSON.parse(stdout).stays).toMatchObject([{ what: 'lab@node3', rule: 'quorum' }]);
+      expect((await stack.rest<NodeView>('GET', 'nodes/node3')).body.state).toBe('draining');
+      for (const [line, cause] of [
+        ['plan drain node3 --apply', 'not empty'],
+        ['node power off node3', 'not empty'],
+        ['drvm resize lab nodes=2', 'needs 3 nodes'],
+      ])
+        expect(await stack.drvs(...words(line!))).toMatchObject({
+          code: 1,
+          stderr: expect.stringContaining(cause!),
+        });
+      expect(await nodesOf('lab')).toEqual(['node1', 'node2', 'node3']);
+    },
+    LIMIT_MS,
+  );
+
+  it(
+    'is shown and alerted as unprotected when a drain is allowed to merge it, until the node is restored',
+    async () => {
+      await drvs('alert change drvm-unprotected --for 1s');
+      await drvs('node drain node3 --allow-unprotected');
+      expect((await stack.drvs(...words('drvm show lab'))).stdout).toMatch(
+        /Protected +no: failover needs three/,
+      );
+      const { data } = await stack.graphql('{ drvm(name: "lab") { protection { isProtected reason } } }');
+      expect(data).toEqual({ drvm: { protection: { isProtected: false, reason: 'too-few-nodes' } } });
+      await eventually('the alert fires', async () =>
+        (await stack.list<AlertView>('alerts?state=firing')).some(({ rule }) => rule === 'drvm-unprotected'),
+      );
+      await drvs('node restore node3');
+      await open('node4');
+      await untilProtected('lab');
+    },
+    LIMIT_MS,
+  );
+
+  it(
+    'fails over after a drain and a resize have replaced all the nodes that it began with',
+    async () => {
+      await drvs('node drain node1');
+      expect((await show('lab')).protection).toMatchObject({ isProtected: true });
+      await open('node1');
+      await drvs('drvm resize lab nodes=+node1,-node2');
+      expect(await nodesOf('lab')).toEqual(['node1', 'node3', 'node4']);
+      expect(await living('lab')).toEqual([pid]);
+      await expectFailover('lab');
+    },
+    LIMIT_MS,
+  );
+
+  it(
+    'moves with its files, snapshots and replica while it is stopped, and stays stopped',
+    async () => {
+      await drvs('drvm stop lab');
+      const primary = await primaryOf('lab');
+      await drvs(`node drain ${primary}`);
+      const view = await show('lab');
+      expect(view).toMatchObject({ state: 'stopped', protection: { isProtected: true } });
+      expect(await readdir(folderOf(primary))).not.toContain(view.id);
+      await open(primary);
+      await drvs('drvm start lab');
+      await expectFailover('lab');
+    },
+    LIMIT_MS,
+  );
+});
+
+describe('a DRVM without replicas', () => {
+  beforeAll(() => create('aula', ['node1']), LIMIT_MS);
+
+  it(
+    'takes its files along when it is drained or resized while stopped',
+    async () => {
+      await drvs('drvm stop aula');
+      const [{ to, home }] = (await drvs<PlanOutcome>('node drain node1')).slices;
+      expect(home).toBe(true);
+      await open('node1');
+      await drvs(`drvm resize aula nodes=+node1,-${to}`);
+      expect(await show('aula')).toMatchObject({
+        state: 'stopped',
+        nodes: [{ node: 'node1', state: 'stopped' }],
+      });
+      await expect(containerOf('aula', 'node1')).rejects.toMatchObject({ code: 'ENOENT' });
+      await drvs('drvm resize aula nodes=+node2,+node3 cpu=0.6 memory=768Mi disk=3Gi');
+      await drvs('drvm start aula');
+      await expectFiles('aula');
+    },
+    LIMIT_MS,
+  );
+
+  it(
+    'loses nothing to a node that stalls during a drain, and fails the drain for one that crashes',
+    async () => {
+      const [slow, doomed] = [await sleeper('aula', 'node2'), await sleeper('aula', 'node3')];
+      const [stalling, crashing] = [await containerOf('aula', 'node2'), await containerOf('aula', 'node3')];
+      const { body: plan } = await stack.rest<{ id: string }>('POST', 'plans', {
+        kind: 'drain',
+        node: 'node2',
+      });
+      process.kill(stalling, 'SIGSTOP');
+      const { id } = (await stack.rest<OperationView>('POST', `plans/${plan.id}/apply`)).body;
+      const operation = async () => (await stack.rest<OperationView>('GET', `operations/${id}`)).body;
+      await eventually('the drain runs', async () => (await operation()).state === 'running');
+      process.kill(crashing, 'SIGKILL');
+      await stall([stalling]);
+      expect(await stack.drvs('op', 'wait', id)).toMatchObject({
+        code: 1,
+        stderr: expect.stringContaining(`1 process was lost during the operation: aula/${doomed} on node3`),
+      });
+      expect(await operation()).toMatchObject({
+        state: 'failed',
+        error: { code: 'ProcessesLost' },
+        lostProcesses: [{ drvm: 'aula', pid: doomed, node: 'node3', command: '/bin/sleep 3000' }],
+      });
+      expect(await living('aula')).toEqual([slow]);
+      expect(await nodesOf('aula')).not.toContain('node2');
+    },
+    LIMIT_MS,
+  );
+});
