@@ -17,6 +17,7 @@ import { LeaseLoop } from '../../apps/api/src/leases/lease-loop.js';
 import { AgentPeer } from '../support/agent-peer.js';
 import { addNode, startApi, type TestApi } from '../support/api.js';
 import { TestCluster, until } from '../support/cluster.js';
+import { exclusively } from '../support/exclusive-database.js';
 import { startPostgres, type TestPostgres } from '../support/postgres.js';
 
 let postgres: TestPostgres;
@@ -48,7 +49,7 @@ type Placed = { waiting: WaitingView } & { operation: OperationView; drvm: DrvmV
 
 /** As if it had been deleted. */
 async function free(name: string): Promise<void> {
-  await db().drvm.deleteMany({ where: { name } });
+  await exclusively(api.app.get(Database), (tx) => tx.drvm.deleteMany({ where: { name } }));
 }
 
 const queue = async () => (await api.admin.get<{ items: WaitingView[] }>('/queue')).expect(200).items;

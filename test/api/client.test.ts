@@ -10,7 +10,7 @@ import { CreateTenantDocument, MeDocument, NodesDocument } from '@drvs/client/gr
 import { DrvsError } from '@drvs/contracts';
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
 import { startApi, type TestApi } from '../support/api.js';
-import { TestCluster } from '../support/cluster.js';
+import { TestCluster, until } from '../support/cluster.js';
 import { startPostgres, type TestPostgres } from '../support/postgres.js';
 
 let postgres: TestPostgres;
@@ -70,9 +70,8 @@ describe('the typed client, on the real API', () => {
     const abort = new AbortController();
     const seen: string[] = [];
     const followed = (async () => {
-      for await (const { kind, drvm } of drvs.events({ since: '0', signal: abort.signal })) {
+      for await (const { kind } of drvs.events({ since: '0', signal: abort.signal })) {
         seen.push(kind);
-        if (drvm === 'aula' && kind === 'drvm.running') return;
       }
     })();
     const { data } = await drvs.rest.POST('/api/v1/drvms', {
@@ -89,7 +88,7 @@ describe('the typed client, on the real API', () => {
       params: { path: { drvm: 'aula' } },
     });
     expect(drvm?.nodes).toHaveLength(2);
-    await Promise.race([followed, new Promise((resolve) => setTimeout(resolve, 2_000))]);
+    await until('the events have come', () => seen.includes('node.up') && seen.includes('drvm.create'));
     abort.abort();
     await followed;
     expect(seen).toContain('node.up');

@@ -16,6 +16,7 @@ import { ApiProcess, buildAll } from '../support/api-process.js';
 import { until } from '../support/cluster.js';
 import { startPostgres, type TestPostgres } from '../support/postgres.js';
 import { hasRedis, startRedis, type TestRedis } from '../support/redis.js';
+import { testWith } from '../support/requirements.js';
 
 /** Until another process takes up what a killed one had begun: its lock must run out first. */
 const TAKEN_UP_WITHIN_MS = 60_000;
@@ -107,7 +108,6 @@ async function allocated(): Promise<number[]> {
   return items.map((node) => (node as NodeView & { allocated: { cpu: number } }).allocated.cpu);
 }
 
-const backends = hasRedis ? (['postgresql', 'redis'] as const) : (['postgresql'] as const);
 /** Where the agent of node2 stands, by DRVM, when the API is killed. */
 const STANDS_IN: Record<string, AgentMethod> = {
   preparing: 'drvm.prepare',
@@ -116,69 +116,69 @@ const STANDS_IN: Record<string, AgentMethod> = {
   deleted: 'drvm.delete',
 };
 
-test.each(backends)(
-  'what agents were doing when the API was killed is done once, and to its end (jobs on %s)',
-  async (backend) => {
-    api = await ApiProcess.on(await postgres.createDatabase(), folder, {
-      DRVS_BOOTSTRAP_NODES: '2',
-      ...(backend === 'redis' ? { REDIS_URL: `${redis?.url}` } : {}),
-    });
-    await clusterOfTwo();
-    const ids = new Map<string, string>();
-    const nameOf = (id: string | undefined) =>
-      until('the name is known', () => [...ids].find(([, drvmId]) => drvmId === id)?.[0]);
-    const begin = async (name: string) => {
-      const { operation, drvm } = await create(name);
-      ids.set(name, drvm.id);
-      return operation.id;
-    };
-    await ended(await begin('deleted'));
+const KILLED = 'what agents were doing when the API was killed is done once, and to its end';
+test(`${KILLED} (jobs on postgresql)`, () => killWhileWorking('postgresql'), 240_000);
+testWith('redis')(`${KILLED} (jobs on redis)`, () => killWhileWorking('redis'), 240_000);
 
-    const standing = new Set<string>();
-    let goOn = (): void => undefined;
-    const isStartedAgain = new Promise<void>((resolve) => {
-      goOn = resolve;
-    });
-    const [first, second] = agents as [AgentPeer, AgentPeer];
-    first.before = async (method, drvmId) => {
-      if (method === 'drvm.start' && (await nameOf(drvmId)) === 'undone')
-        throw new DrvsError('InsufficientResources', 'no memory left');
-    };
-    second.before = async (method, drvmId) => {
-      if (!Object.values(STANDS_IN).includes(method)) return;
-      const name = await nameOf(drvmId);
-      if (STANDS_IN[name] !== method) return;
-      standing.add(name);
-      await isStartedAgain;
-    };
-    const begun = {
-      preparing: await begin('preparing'),
-      starting: await begin('starting'),
-      undone: await begin('undone'),
-      deleted: (await call<OperationView>('DELETE', 'drvms/deleted')).id,
-    };
-    await until('each stands', () => standing.size === Object.keys(STANDS_IN).length, TAKEN_UP_WITHIN_MS);
-    await api.kill();
-    await api.start();
-    goOn();
+async function killWhileWorking(backend: 'postgresql' | 'redis') {
+  api = await ApiProcess.on(await postgres.createDatabase(), folder, {
+    DRVS_BOOTSTRAP_NODES: '2',
+    ...(backend === 'redis' ? { REDIS_URL: `${redis?.url}` } : {}),
+  });
+  await clusterOfTwo();
+  const ids = new Map<string, string>();
+  const nameOf = (id: string | undefined) =>
+    until('the name is known', () => [...ids].find(([, drvmId]) => drvmId === id)?.[0]);
+  const begin = async (name: string) => {
+    const { operation, drvm } = await create(name);
+    ids.set(name, drvm.id);
+    return operation.id;
+  };
+  await ended(await begin('deleted'));
 
-    const [preparing, starting, undone, deleted] = await Promise.all(Object.values(begun).map(ended));
-    for (const operation of [preparing, starting, deleted])
-      expect(operation).toMatchObject({ state: 'succeeded', progress: 1, error: null });
-    for (const operation of [preparing, starting])
-      expect(operation!.steps.every(({ state }) => state === 'succeeded')).toBe(true);
-    expect(undone).toMatchObject({ state: 'compensated', error: { code: 'InsufficientResources' } });
-    const { items } = await call<{ items: DrvmView[] }>('GET', 'drvms');
-    expect(items.map(({ name, state }) => [name, state]).sort()).toEqual([
-      ['preparing', 'running'],
-      ['starting', 'running'],
-    ]);
-    expect(await allocated()).toEqual([1, 1]);
-    for (const { containers } of agents)
-      expect([...containers.keys()].sort()).toEqual(items.map(({ id }) => id).sort());
-  },
-  240_000,
-);
+  const standing = new Set<string>();
+  let goOn = (): void => undefined;
+  const isStartedAgain = new Promise<void>((resolve) => {
+    goOn = resolve;
+  });
+  const [first, second] = agents as [AgentPeer, AgentPeer];
+  first.before = async (method, drvmId) => {
+    if (method === 'drvm.start' && (await nameOf(drvmId)) === 'undone')
+      throw new DrvsError('InsufficientResources', 'no memory left');
+  };
+  second.before = async (method, drvmId) => {
+    if (!Object.values(STANDS_IN).includes(method)) return;
+    const name = await nameOf(drvmId);
+    if (STANDS_IN[name] !== method) return;
+    standing.add(name);
+    await isStartedAgain;
+  };
+  const begun = {
+    preparing: await begin('preparing'),
+    starting: await begin('starting'),
+    undone: await begin('undone'),
+    deleted: (await call<OperationView>('DELETE', 'drvms/deleted')).id,
+  };
+  await until('each stands', () => standing.size === Object.keys(STANDS_IN).length, TAKEN_UP_WITHIN_MS);
+  await api.kill();
+  await api.start();
+  goOn();
+
+  const [preparing, starting, undone, deleted] = await Promise.all(Object.values(begun).map(ended));
+  for (const operation of [preparing, starting, deleted])
+    expect(operation).toMatchObject({ state: 'succeeded', progress: 1, error: null });
+  for (const operation of [preparing, starting])
+    expect(operation!.steps.every(({ state }) => state === 'succeeded')).toBe(true);
+  expect(undone).toMatchObject({ state: 'compensated', error: { code: 'InsufficientResources' } });
+  const { items } = await call<{ items: DrvmView[] }>('GET', 'drvms');
+  expect(items.map(({ name, state }) => [name, state]).sort()).toEqual([
+    ['preparing', 'running'],
+    ['starting', 'running'],
+  ]);
+  expect(await allocated()).toEqual([1, 1]);
+  for (const { containers } of agents)
+    expect([...containers.keys()].sort()).toEqual(items.map(({ id }) => id).sort());
+}
 
 describe('after a restart of the API', () => {
   test('silence counts from then on: nobody is told to be down for not having been heard meanwhile', async () => {

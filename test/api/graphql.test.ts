@@ -386,8 +386,11 @@ describe('subscriptions', () => {
     const arriving = collect(admin, 'subscription{events{kind text}}', (v) =>
       JSON.stringify(v).includes('a test'),
     );
-    await new Promise((resolve) => setTimeout(resolve, 1_000));
-    await cluster.database.unrestricted.event.create({ data: { kind: 'test', text: 'a test' } });
+    // The protocol does not say when a subscription has begun, and it gets only what happens after that.
+    await until('an event has arrived', async () => {
+      await cluster.database.unrestricted.event.create({ data: { kind: 'test', text: 'a test' } });
+      return Promise.race([arriving, false]);
+    });
     expect(await arriving).toContainEqual({ events: { kind: 'test', text: 'a test' } });
   });
 

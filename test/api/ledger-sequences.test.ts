@@ -14,6 +14,7 @@ import { DrvmsService } from '../../apps/api/src/drvms/drvms.service.js';
 import { InventoryService } from '../../apps/api/src/nodes/inventory.service.js';
 import { SliceChanges } from '../../apps/api/src/reconfigure/slice-changes.js';
 import { addNode, startApi, type TestApi } from '../support/api.js';
+import { exclusively } from '../support/exclusive-database.js';
 import { amounts, LedgerModel, outcomeOf } from '../support/ledger-model.js';
 import { startPostgres, type TestPostgres } from '../support/postgres.js';
 
@@ -60,9 +61,8 @@ afterAll(async () => {
 });
 beforeEach(reset);
 
-/** Tried again when it meets the runner, which looks at operations of the sequence before. */
 async function reset(): Promise<void> {
-  await database.system(async (tx) => {
+  await exclusively(database, async (tx) => {
     await tx.operation.deleteMany();
     await tx.drvm.deleteMany();
     for (const name of RESOURCE_CLASSES)

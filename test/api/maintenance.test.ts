@@ -7,6 +7,7 @@ import type { Database } from '../../apps/api/src/database/database.js';
 import type { AgentPeer } from '../support/agent-peer.js';
 import { startApi, type TestApi } from '../support/api.js';
 import { TestCluster, until } from '../support/cluster.js';
+import { exclusively } from '../support/exclusive-database.js';
 import { Guests, runningDrvm } from '../support/guests.js';
 import { Machine } from '../support/machine.js';
 import { startPostgres, type TestPostgres } from '../support/postgres.js';
@@ -182,7 +183,7 @@ describe('the maintenance of a list of nodes', () => {
       { node: 'node1', state: 'untouched' },
     ]);
     await ended((await rest<OperationView>('DELETE', `drvms/${large}`)).id);
-    await database.unrestricted.drvm.deleteMany({ where: { name: { in: ['llena', 'ocupa'] } } });
+    await exclusively(database, (tx) => tx.drvm.deleteMany({ where: { name: { in: ['llena', 'ocupa'] } } }));
     await rest('POST', `operations/${id}/retry`);
     expect(await ended(id)).toMatchObject({ state: 'succeeded', error: null });
     for (const name of ['node1', 'node2']) expect(await stateOf(name)).toBe('up');
@@ -317,11 +318,7 @@ describe('the maintenance of a list of nodes', () => {
     });
     await rest('POST', `operations/${id}/cancel`);
     await ended(id);
-    nodes[2]!.disconnect();
-    await database.unrestricted.node.update({
-      where: { name: 'node3' },
-      data: { lastSeenAt: new Date(Date.now() - 600_000) },
-    });
+    await cluster.lose(nodes[2]!);
     await expect(maintain({ nodes: ['node3'] })).rejects.toMatchObject({
       code: 'StateConflict',
       message: expect.stringContaining('node3 is down'),

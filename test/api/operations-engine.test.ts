@@ -56,11 +56,7 @@ describe('in one process', () => {
     cluster.stop();
     for (const key of ['atOnce', 'atOncePerTenant', 'atOncePerNode'])
       await api.admin.delete(`/settings/operations.${key}`);
-    const { operation, drvm, node, enrolmentToken } = database.unrestricted;
-    await operation.deleteMany();
-    await drvm.deleteMany();
-    await enrolmentToken.deleteMany();
-    await node.deleteMany();
+    await cluster.empty('operation', 'drvm', 'enrolmentToken', 'node');
   });
   afterAll(() => api?.stop());
 
@@ -312,7 +308,7 @@ describe('in one process', () => {
       const held = hold('drvm.prepare');
       const { operation } = await create();
       await held.reached;
-      const first = await logs(operation.id);
+      const first = await logs(operation.id, '?waitSeconds=30');
       expect(first.items[0]).toMatchObject({ step: null, level: 'info' });
       expect(first.items[0]?.text).toContain('drvm.create of drvm/fisica, asked for by token/');
       expect(first.ended).toBe(false);

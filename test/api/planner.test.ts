@@ -15,7 +15,7 @@ import { ScheduleClock } from '../../apps/api/src/schedules/schedule-clock.js';
 import { SchedulesService } from '../../apps/api/src/schedules/schedules.service.js';
 import type { AgentPeer } from '../support/agent-peer.js';
 import type { TestApi } from '../support/api.js';
-import { type StartedCluster, startCluster, type TestCluster, until } from '../support/cluster.js';
+import { type StartedCluster, startCluster, type TestCluster } from '../support/cluster.js';
 import { Guests, runningDrvm } from '../support/guests.js';
 import { Machine } from '../support/machine.js';
 
@@ -269,14 +269,7 @@ describe('what was on a node that is lost', () => {
     });
     expect(home.nodeId).not.toBe(lost.nodeId);
     await expect(plan({ kind: 'evacuate', node: 'node3' })).rejects.toMatchObject({ code: 'StateConflict' });
-    lost.disconnect();
-    await until('it is down', async () => {
-      await database.unrestricted.node.update({
-        where: { id: lost.nodeId },
-        data: { lastSeenAt: new Date(0) },
-      });
-      return (await stateOf('node3')) === 'down';
-    });
+    await cluster.lose(lost);
     const unproven = await plan({ kind: 'evacuate', node: 'node3' });
     expect(unproven.steps).toEqual([]);
     expect(unproven.rejected).toContainEqual(expect.objectContaining({ rule: 'not-fenced' }));

@@ -33,12 +33,8 @@ beforeAll(async () => {
 
 afterEach(async () => {
   cluster.stop();
-  const { operation, drvm, node, enrolmentToken, tenant } = database.unrestricted;
-  await operation.deleteMany();
-  await drvm.deleteMany();
-  await enrolmentToken.deleteMany();
-  await node.deleteMany();
-  await tenant.updateMany({ data: { quotaCpuMilli: null, quotaMemoryMiB: null } });
+  await cluster.empty('operation', 'drvm', 'enrolmentToken', 'node');
+  await database.unrestricted.tenant.updateMany({ data: { quotaCpuMilli: null, quotaMemoryMiB: null } });
 });
 
 afterAll(async () => {
@@ -556,11 +552,7 @@ describe('a slice that moves', () => {
   test('leaves a node that is lost, with what the ledger had of it', async () => {
     const [one, two, three] = await nodes('node1', 'node2', 'node3');
     const drvm = await create();
-    two!.disconnect();
-    await database.unrestricted.node.update({
-      where: { id: two!.nodeId },
-      data: { lastSeenAt: new Date(0) },
-    });
+    await cluster.lose(two!);
     // The lost one is among the peers until the new one has come up, and is never reached.
     three!.unreachable.add(two!.nodeId);
     const changes = api.app.get(SliceChanges, { strict: false });

@@ -1,6 +1,7 @@
 import type { TelemetryView, UsageView } from '@drvs/contracts';
 import { afterAll, beforeAll, describe, expect, jest, test } from '@jest/globals';
 import { Database } from '../../apps/api/src/database/database.js';
+import { EnergySampler } from '../../apps/api/src/energy/energy-sampler.js';
 import { RESOLUTIONS } from '../../apps/api/src/telemetry/resolutions.js';
 import { TelemetryIngest } from '../../apps/api/src/telemetry/telemetry-ingest.js';
 import { TelemetryRollup } from '../../apps/api/src/telemetry/telemetry-rollup.js';
@@ -40,8 +41,9 @@ beforeAll(async () => {
     },
   });
   member = await api.clientFor('member', 'physics');
-  // What is used is written when a test says so.
-  await api.app.get(UsageMeter, { strict: false }).stop();
+  // Their tables are written only when a test says so.
+  for (const service of [UsageMeter, TelemetryIngest, TelemetryRollup, EnergySampler])
+    await api.app.get(service, { strict: false }).stop();
 });
 afterAll(async () => {
   await api?.stop();
@@ -124,15 +126,18 @@ describe('telemetry', () => {
       `SELECT id FROM telemetry_subject WHERE node_id = $1 AND drvm_id IS NULL`,
       [nodeId],
     );
+    await sql(`TRUNCATE telemetry_1s`);
+    // Fixed once: the clock may pass a five-minute boundary during the test.
+    const end = new Date(Math.floor((Date.now() - 20_000) / 300_000) * 300_000);
     // Ten minutes of seconds, of which every second minute is hot; the last whole five minutes are looked at.
     await sql(
       `SELECT telemetry_cut('telemetry_1s', now() - interval '12 minutes', interval '5 minutes', 3, 'epoch', false)`,
     );
     await sql(
       `INSERT INTO telemetry_1s SELECT t, $1, CASE WHEN extract(minute FROM t)::int % 2 = 0 THEN 4000 ELSE 2000 END, 10, 1, 1, 1, 1
-       FROM generate_series(date_bin('5 minutes', now(), 'epoch') - interval '10 minutes',
-         date_bin('5 minutes', now(), 'epoch') - interval '1 second', interval '1 second') AS t`,
-      [subject!.id],
+       FROM generate_series($2::timestamptz - interval '10 minutes',
+         $2::timestamptz - interval '1 second', interval '1 second') AS t`,
+      [subject!.id, end],
     );
     await sql(`TRUNCATE telemetry_10s, telemetry_5min, telemetry_1h`);
     await sql(`DELETE FROM telemetry_progress`);
@@ -141,8 +146,8 @@ describe('telemetry', () => {
       await rollup.run();
       const found = await sql<{ samples: number; cpu: number; cpu_max: number }>(
         `SELECT samples, cpu, cpu_max FROM telemetry_5min WHERE subject = $1
-         AND at = date_bin('5 minutes', now() - interval '20 seconds', 'epoch') - interval '5 minutes'`,
-        [subject!.id],
+         AND at = $2::timestamptz - interval '5 minutes'`,
+        [subject!.id, end],
       );
       return found.length > 0 ? found : undefined;
     });
@@ -312,7 +317,8 @@ describe('usage', () => {
     await sql(`DELETE FROM usage_counter`);
     await sql(`DELETE FROM usage_measured`);
     // Seconds apart, as heartbeats are: each writing finds the ledger's time only to the delay of an answer.
-    const before = performance.now();
+    // All in the past: a reading that falls into the next hour is not reported yet.
+    const before = performance.now() - 60_000;
     let beats = 0;
     const take = (incarnation: string | undefined, sentBytes: number, receivedAt?: number) => {
       const counted = {

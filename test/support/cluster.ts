@@ -5,6 +5,7 @@ import { Database } from '../../apps/api/src/database/database.js';
 import { AgentPeer } from './agent-peer.js';
 import { startApi, type TestApi } from './api.js';
 import { DocumentedAnswers } from './documented-answers.js';
+import { exclusively } from './exclusive-database.js';
 import { startPostgres } from './postgres.js';
 
 /** Reads until what it waits for is there. */
@@ -20,6 +21,16 @@ export async function until<T>(
     await new Promise((resolve) => setTimeout(resolve, 50));
   }
 }
+
+/** Heartbeats are written in batches: one that was sent before a node was lost may be written after. */
+const STAYS_LOST = `DO $do$ BEGIN
+  CREATE OR REPLACE FUNCTION stays_lost() RETURNS trigger LANGUAGE plpgsql SECURITY DEFINER AS $$ BEGIN
+    IF NOT EXISTS (SELECT FROM agent_channel WHERE node_id = OLD.id) THEN NEW.last_seen_at := OLD.last_seen_at; END IF;
+    RETURN NEW;
+  END $$;
+  CREATE OR REPLACE TRIGGER stays_lost BEFORE UPDATE OF last_seen_at ON node FOR EACH ROW
+    WHEN (OLD.last_seen_at = 'epoch') EXECUTE FUNCTION stays_lost();
+END $do$`;
 
 type Table =
   | 'demandHour'
@@ -160,8 +171,24 @@ export class TestCluster {
 
   /** Nothing is left in these tables, nor in what goes with them. */
   async empty(...tables: readonly Table[]): Promise<void> {
-    for (const table of tables)
-      await (this.database.unrestricted[table].deleteMany as (args: object) => Promise<unknown>)({});
+    await exclusively(this.database, async (tx) => {
+      for (const table of tables) await (tx[table].deleteMany as (args: object) => Promise<unknown>)({});
+    });
+  }
+
+  /** Disconnects the agent, and makes its node one that has not been heard for long, until it connects again. */
+  async lose(agent: AgentPeer): Promise<void> {
+    agent.disconnect();
+    await until(`the channel of ${agent.name} is closed`, async () => {
+      const open = await this.database.pool.query('SELECT FROM agent_channel WHERE node_id = $1', [
+        agent.nodeId,
+      ]);
+      return open.rowCount === 0;
+    });
+    await exclusively(this.database, async (tx) => {
+      await tx.$executeRawUnsafe(STAYS_LOST);
+      await tx.node.update({ where: { id: agent.nodeId }, data: { lastSeenAt: new Date(0) } });
+    });
   }
 
   /** All agents end. */

@@ -1,13 +1,14 @@
-import { type ChildProcess, spawn, spawnSync } from 'node:child_process';
+import { type ChildProcess, spawn } from 'node:child_process';
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { Redis } from 'ioredis';
+import { isInstalled } from './installed-programs.js';
 import { freePort } from './ports.js';
 
 /** Debian's `redis-server`; where it is not installed, what needs it is not tested. */
-export const hasRedis = spawnSync('redis-server', ['--version']).status === 0;
+export const hasRedis = isInstalled('redis');
 
 export interface TestRedis {
   url: string;
