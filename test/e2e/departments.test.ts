@@ -204,7 +204,7 @@ describe('three departments on six nodes', () => {
   it('drains and restores each node in turn under load, and loses no process', async () => {
     for (const [position, node] of NODES.entries()) {
       await run(NAMES[position % NAMES.length]!);
-      let outcome = await stack.json<PlanOutcome>('node', 'drain', node);
+      let outcome: PlanOutcome = JSON.parse((await stack.drvs('node', 'drain', node, '--json')).stdout);
       // What the automatic planner had under way may have come to the node as it was closed: the answer says so.
       if (outcome.stays.some(({ rule }) => rule === 'busy'))
         outcome = await stack.json<PlanOutcome>('node', 'drain', node);

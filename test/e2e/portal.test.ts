@@ -1070,6 +1070,9 @@ describeWith('chromium')('the portal, in a real browser on the real stack', () =
     const home = await protectedHome();
     const [near, far] = nodes.filter((name) => name !== home);
     const { console } = await create<{ console: number }>('drvms/taller/consoles', { node: near });
+    const overview = await open(member, '/drvms/taller');
+    await overview.getByText('Protected: it survives the loss of any one node.').waitFor();
+    await overview.close();
     const page = await open(member, '/drvms/taller/console');
     await page.getByRole('tab', { name: new RegExp(`${console}`) }).click();
     await page.locator('[role=status][data-state=live]').waitFor();
@@ -1107,7 +1110,7 @@ describeWith('chromium')('the portal, in a real browser on the real stack', () =
     await topShows('RW');
     await keepScreenshot(page, 'pipeline-before');
 
-    // A node without power closes no connection: it only falls silent.
+    // A node that hangs closes no connection: it only falls silent.
     await signal(home, 'SIGSTOP');
     try {
       await topShows('Z');

@@ -37,12 +37,12 @@ export class AlertWatch extends RecurringService {
   }
 
   override async onApplicationBootstrap(): Promise<void> {
-    await this.#addDefaults();
+    await this.addDefaults();
     super.onApplicationBootstrap();
   }
 
   /** An upgrade adds the rules that are new; one whose name a user's rule has taken gets a suffix. */
-  async #addDefaults(): Promise<void> {
+  async addDefaults(): Promise<void> {
     const present = await this.database.unrestricted.alertRule.findMany({ where: { tenantId: null } });
     const isSuffixed = (name: string): boolean =>
       present.some((rule) => rule.name === (rule.isDefault ? `${name}-default` : name));

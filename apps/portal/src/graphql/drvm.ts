@@ -39,6 +39,10 @@ export const DrvmQuery = graphql(`
       createdAt
       generation
       replicas
+      protection {
+        reason
+        detail
+      }
       slices {
         id
         node

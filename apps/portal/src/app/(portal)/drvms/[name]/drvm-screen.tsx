@@ -46,6 +46,7 @@ import { FoundDrvm } from './found-drvm';
 import { OutputPanel } from './output-panel';
 import { PROCESSES_SHOWN, WHOLE_LIST } from './process-search';
 import { ProcessesPanel, type ShownProcesses } from './processes-panel';
+import { ProtectionLine } from './protection-line';
 import { SliceCard } from './slice-card';
 
 const REFRESH_MS = 2_000;
@@ -161,6 +162,7 @@ function Screen({ drvm }: { drvm: NonNullable<DrvmDetailQuery['drvm']> }) {
             {t('summary', { department: drvm.tenant, dvos: drvm.dvos, nodes: drvm.slices.length })}
           </Text>
           {drvm.detail && <Text size="sm">{phrase(drvm.detail)}</Text>}
+          {drvm.protection && <ProtectionLine protection={drvm.protection} />}
         </div>
         <Group>
           <LiveBadge updatedAt={updatedAt} />

@@ -1,0 +1,20 @@
+import type { Protection } from '@drvs/contracts';
+import { Group, Text } from '@mantine/core';
+import { IconShieldCheck, IconShieldExclamation } from '@tabler/icons-react';
+import { useTranslations } from 'next-intl';
+
+/** Whether a replicated DRVM survives the loss of any one node now. */
+export function ProtectionLine({ protection }: { protection: { reason?: string | null; detail: string } }) {
+  const t = useTranslations('drvm.protection');
+  const reason = protection.reason as Protection['reason'];
+  if (reason === 'not-replicated') return null;
+  const Icon = reason ? IconShieldExclamation : IconShieldCheck;
+  return (
+    <Group gap={6} wrap="nowrap">
+      <Icon size={16} color={`var(--mantine-color-${reason ? 'orange' : 'teal'}-text)`} aria-hidden />
+      <Text size="sm" fw={reason ? 600 : undefined} title={protection.detail}>
+        {t(reason ?? 'yes')}
+      </Text>
+    </Group>
+  );
+}
