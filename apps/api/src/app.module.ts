@@ -5,6 +5,7 @@ import { AllocationsModule } from './allocations/allocations.module.js';
 import { ApiProcessesModule } from './api-processes/api-processes.module.js';
 import { AuditModule } from './audit/audit.module.js';
 import { AuthModule } from './auth/auth.module.js';
+import { BackupsModule } from './backups/backups.module.js';
 import type { Config } from './config/config.js';
 import { ConfigModule } from './config/config.module.js';
 import type { SecretBox } from './config/secret-box.js';
@@ -79,6 +80,7 @@ export class AppModule {
         ProcessesModule,
         ConsolesModule,
         FilesModule,
+        BackupsModule,
         PlansModule,
         EnergyModule,
         PowerModule,

@@ -22,6 +22,12 @@ export const OPERATION_KINDS = [
   'node.power-off',
   'node.power-on',
   'node.maintain',
+  'backup.create',
+  'backup.verify',
+  'backup.prune',
+  'drvm.backup',
+  'drvm.restore',
+  'drvm.import',
 ] as const;
 export type OperationKind = (typeof OPERATION_KINDS)[number];
 

@@ -92,6 +92,7 @@ export const ALERT_METRICS = [
   'operation.failed',
   'power.failed',
   'webhook.dead',
+  'backup.failed',
 ] as const;
 export type AlertMetric = (typeof ALERT_METRICS)[number];
 export const ALERT_SEVERITIES = ['info', 'warning', 'critical'] as const;

@@ -61,6 +61,14 @@ export const DEFAULT_RULES: readonly DefaultRule[] = [
     severity: 'warning',
   },
   {
+    name: 'backup-failed',
+    metric: 'backup.failed',
+    threshold: 0,
+    clearThreshold: 0,
+    forSeconds: 0,
+    severity: 'critical',
+  },
+  {
     name: 'power-failed',
     metric: 'power.failed',
     threshold: 0,

@@ -27,6 +27,7 @@ export const METRIC_MEANING: Readonly<Record<AlertMetric, string>> = {
   'drvm.unprotected': '1 while a DRVM with replicas would not survive the loss of one node, else 0',
   'operation.failed': 'operations that failed within 15 minutes',
   'power.failed': 'times within 15 minutes that a node was not switched as it should',
+  'backup.failed': '1 while the latest backup or prune has failed, plus the backups found damaged',
   'webhook.dead': 'deliveries given up and not sent again',
 };
 
@@ -56,6 +57,17 @@ const SQL: Readonly<Record<Exclude<AlertMetric, 'drvm.unprotected'>, string>> = 
     WHERE o.ended_at > now() - interval '${WINDOW}' AND o.state IN ('failed', 'compensated') GROUP BY o.tenant_id, t.name`,
   'power.failed': `SELECT 'node/' || coalesce(node, '-') AS subject, NULL::text AS tenant_id, count(*)::float8 AS value
     FROM event WHERE kind IN ('node.power-failed', 'node.quarantined') AND at > now() - interval '${WINDOW}' GROUP BY node`,
+  'backup.failed': `SELECT subject, tenant_id::text, count(*)::float8 AS value FROM (
+      SELECT coalesce('drvm/' || t.name || '/' || d.name, latest.subject) AS subject, d.tenant_id FROM (
+        SELECT DISTINCT ON (drvm_id, subject) drvm_id, subject, state FROM operation
+        WHERE kind IN ('backup.create', 'drvm.backup', 'backup.prune') AND state IN ('succeeded', 'failed', 'compensated')
+          AND (drvm_id IS NOT NULL OR subject IN ('control-plane', 'backups'))
+        ORDER BY drvm_id, subject, ended_at DESC) latest
+      LEFT JOIN drvm d ON d.id = latest.drvm_id LEFT JOIN tenant t ON t.id = d.tenant_id WHERE latest.state <> 'succeeded'
+      UNION ALL
+      SELECT coalesce('drvm/' || b.tenant || '/' || b.drvm, 'control-plane'), t.id
+      FROM backup b LEFT JOIN tenant t ON t.id = b.tenant_id WHERE b.damage IS NOT NULL AND NOT b.is_foreign
+    ) faults GROUP BY subject, tenant_id`,
   'webhook.dead': `SELECT 'webhook/' || webhook_id AS subject, tenant_id::text AS tenant_id, count(*)::float8 AS value
     FROM webhook_delivery WHERE state = 'dead' GROUP BY webhook_id, tenant_id`,
 };

@@ -1,7 +1,13 @@
 import { z } from 'zod';
 import { dueTimes } from '../schedules/due-times.js';
 
-const Text = z.string().min(1).max(1_000);
+/** What is shown in place of a secret; saved back, it would replace the only copy of the password. */
+const HIDDEN = '(set)';
+const Text = z
+  .string()
+  .min(1)
+  .max(1_000)
+  .refine((text) => text !== HIDDEN, 'give the secret itself');
 
 export const RepositorySetting = z
   .strictObject({
@@ -26,8 +32,8 @@ export type RepositorySetting = z.infer<typeof RepositorySetting>;
 export const withoutCredentials = (setting: RepositorySetting | null): unknown =>
   setting && {
     ...setting,
-    ...(setting.password && { password: '(set)' }),
-    ...(setting.secretAccessKey && { secretAccessKey: '(set)' }),
+    ...(setting.password && { password: HIDDEN }),
+    ...(setting.secretAccessKey && { secretAccessKey: HIDDEN }),
   };
 
 const keep = z.int().min(0).max(1_000);

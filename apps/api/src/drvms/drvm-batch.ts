@@ -1,6 +1,7 @@
 import { DrvsError, type ResourceAmounts } from '@drvs/contracts';
 import type { NodeSnapshot, PlacementPlan, PlacementRequest } from '@drvs/policy';
 import { z } from 'zod';
+import type { BackupWork } from '../backups/backup-work.js';
 import { NewDrvm } from './drvm-request.js';
 
 /** DRVMs created together at most: about half a second of the ledger. */
@@ -31,6 +32,8 @@ export type NewDrvms = z.infer<typeof NewDrvms>;
 export interface BatchMember {
   input: NewDrvm;
   request: PlacementRequest;
+  /** It gets the files of a backup. */
+  restore?: BackupWork;
 }
 
 export type PlacedMember = BatchMember & { plan: PlacementPlan };

@@ -20,6 +20,8 @@ import { AuditService } from '../audit/audit.service.js';
 import { auditDetails } from '../audit/audit-details.js';
 import { type Actor, actorLabel } from '../auth/actor.js';
 import { requirePermission, seesWholeCluster } from '../auth/permissions.js';
+import type { BackupWork } from '../backups/backup-work.js';
+import { refuseUnfinishedRestore } from '../backups/drvm-restore.js';
 import { Database, type Transaction } from '../database/database.js';
 import {
   CAPACITY_EXCEEDED,
@@ -173,7 +175,7 @@ export class DrvmsService {
    * the last free resources: a plan that was overtaken is made again from what is left, at last under the lock of the
    * whole ledger, so that whoever is refused is refused for a reason that was true at that moment.
    */
-  async create(actor: Actor, input: NewDrvm): Promise<Created> {
+  async create(actor: Actor, input: NewDrvm, restore?: BackupWork): Promise<Created> {
     requirePermission(actor, 'drvm:write');
     const tenant = await this.#tenantFor(actor, input);
     const affinities = await resolveAffinities(this.database, actor, input);
@@ -183,7 +185,7 @@ export class DrvmsService {
       // A candidate is what was chosen: when it is overtaken no other one takes its place.
       const isLast = attempt >= OPTIMISTIC_PLANS || input.candidate !== undefined;
       try {
-        return await this.#tryCreate(actor, tenant, { input, request }, affinities, isLast);
+        return await this.#tryCreate(actor, tenant, { input, request, restore }, affinities, isLast);
       } catch (error) {
         if (!isOvertaken(error)) throw error;
         if (isLast) throw input.candidate === undefined ? error : candidateOvertaken(error);
@@ -216,6 +218,7 @@ export class DrvmsService {
         ...request.total,
         nodes: slices.map(({ node }) => node),
         exclusive: request.exclusive,
+        backup: member.restore?.backup,
       }),
     });
     const isAlone = input.devices === undefined && input.lease === undefined && !isBound(affinities);
@@ -242,13 +245,14 @@ export class DrvmsService {
   }
 
   #creation(actor: Actor, tenant: CreationTenant, placed: readonly PlacedMember[]): Creation {
+    const restore = placed[0]?.restore;
     return new Creation(tenant, placed, (drvm, slices) =>
       this.operations.rowsOf({
-        kind: 'drvm.create',
+        kind: restore ? 'drvm.import' : 'drvm.create',
         subject: `drvm/${drvm.name}`,
         tenantId: tenant.id,
         drvmId: drvm.id,
-        params: {},
+        params: restore ?? {},
         actor,
         slices,
       }),
@@ -357,6 +361,7 @@ export class DrvmsService {
       const drvm = await findDrvm(tx, id);
       requireGeneration(`the DRVM ${drvm.name}`, generation, drvm.generation);
       await requireNothingUnderWay(tx, drvm.id, null);
+      if (kind === 'drvm.start' && !request.fresh) refuseUnfinishedRestore(drvm);
       if (kind === 'drvm.start') await refuseWhenLeaseEnded(tx, drvm);
       if (kind === 'drvm.start' && drvm.state === 'running') {
         throw new DrvsError('StateConflict', `${drvm.name} is running already`, {
@@ -370,7 +375,11 @@ export class DrvmsService {
       }
       await tx.drvm.update({
         where: { id },
-        data: { wantedState: kind === 'drvm.start' ? 'running' : 'stopped', generation: { increment: 1 } },
+        data: {
+          wantedState: kind === 'drvm.start' ? 'running' : 'stopped',
+          generation: { increment: 1 },
+          ...(request.fresh && { awaitsRestore: false }),
+        },
         select: { id: true },
       });
       const operation = await this.operations.start(tx, {

@@ -28,6 +28,11 @@ export type StepAction =
   | 'switch'
   | 'remove-node'
   | 'conclude'
+  | 'backup-store'
+  | 'backup-verify'
+  | 'backup-load'
+  | 'backup-finish'
+  | 'backup-prune'
   | 'switch-off'
   | 'switch-on'
   | 'maintain-close'
@@ -65,6 +70,10 @@ type Phase = { action: StepAction; name: string; perNode: boolean };
 const once = (action: StepAction, name: string): Phase => ({ action, name, perNode: false });
 const onEachNode = (action: StepAction, name: string): Phase => ({ action, name, perNode: true });
 
+const VERIFY = once('backup-verify', 'verify the backup');
+const BACK_UP = [once('backup-store', 'write the backup'), VERIFY];
+const RESTORE = [once('backup-load', 'restore the files'), once('backup-finish', 'restart or stop the DRVM')];
+
 const PHASES: Readonly<
   Record<
     Exclude<OperationKind, 'plan.apply' | 'drvm.resize' | 'drvm.reconfigure' | 'node.maintain'>,
@@ -92,6 +101,12 @@ const PHASES: Readonly<
     onEachNode('delete', 'delete the container on'),
     once('release', 'give the resources back'),
   ],
+  'backup.create': BACK_UP,
+  'backup.verify': [VERIFY],
+  'backup.prune': [once('backup-prune', 'remove backups and free their space')],
+  'drvm.backup': BACK_UP,
+  'drvm.restore': [VERIFY, ...RESTORE],
+  'drvm.import': RESTORE,
   'process.migrate': [once('migrate', 'migrate the process')],
   'node.power-off': [once('switch-off', 'switch the node off')],
   'node.power-on': [once('switch-on', 'switch the node on and wait until it has joined')],

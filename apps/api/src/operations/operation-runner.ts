@@ -307,7 +307,7 @@ class OperationRun {
   }
 
   async forward(): Promise<void> {
-    if (!this.row.drvm && this.kind !== 'plan.apply' && !this.kind.startsWith('node.')) {
+    if (!this.row.drvm && /^(drvm|process)\./.test(this.kind)) {
       throw new DrvsError('NotFound', `${this.row.subject} is no more`, {
         hint: 'It was deleted meanwhile.',
       });

@@ -1,5 +1,6 @@
 import { Module } from '@nestjs/common';
 import { LinksModule } from '../agents/links.module.js';
+import { BackupCoreModule } from '../backups/backup-core.module.js';
 import { PowerCoreModule } from '../power/power-core.module.js';
 import { SliceChangesModule } from '../reconfigure/slice-changes.module.js';
 import { MaintenancePerformer } from './maintenance-performer.js';
@@ -15,7 +16,7 @@ import { PlanSlices } from './plan-slices.js';
 import { StepPerformer } from './step-performer.js';
 
 @Module({
-  imports: [LinksModule, PowerCoreModule, SliceChangesModule],
+  imports: [BackupCoreModule, LinksModule, PowerCoreModule, SliceChangesModule],
   controllers: [OperationsController],
   providers: [
     OperationsService,

@@ -86,4 +86,10 @@ export const WAY_BACK: Readonly<Record<OperationKind, WayBack>> = {
   'node.power-off': 'by-steps',
   'node.power-on': 'by-steps',
   'node.maintain': 'when-cancelled',
+  'backup.create': 'whole',
+  'backup.verify': 'whole',
+  'backup.prune': 'whole',
+  'drvm.backup': 'whole',
+  'drvm.restore': 'whole',
+  'drvm.import': 'whole',
 };

@@ -13,6 +13,8 @@ import {
 } from '@drvs/contracts';
 import { Injectable, Logger } from '@nestjs/common';
 import { AgentLinks } from '../agents/agent-links.js';
+import { BackupExecutor } from '../backups/backup-executor.js';
+import { isBackupWork } from '../backups/backup-work.js';
 import { SecretBox } from '../config/secret-box.js';
 import { Database, type Transaction } from '../database/database.js';
 import { homeSliceOf } from '../drvms/home-slice.js';
@@ -94,6 +96,12 @@ const DEADLINE_MS: Readonly<Record<StepAction, number>> = {
   'maintain-restore': 21_600_000,
   'maintain-check': 900_000,
   'maintain-conclude': 30_000,
+  // How long a locked repository is waited for; the transfer itself has no limit.
+  'backup-store': 7_200_000,
+  'backup-verify': 7_200_000,
+  'backup-load': 7_200_000,
+  'backup-finish': 30_000,
+  'backup-prune': 7_200_000,
 };
 /** Guests get this long to end on SIGTERM. */
 const STOP_GRACE_MS = 5_000;
@@ -122,6 +130,7 @@ export class StepPerformer {
     private readonly resizes: ResizePerformer,
     private readonly power: PowerPerformer,
     private readonly maintenance: MaintenancePerformer,
+    private readonly backups: BackupExecutor,
   ) {}
 
   deadlineMs(action: StepAction): number {
@@ -175,6 +184,12 @@ export class StepPerformer {
       case 'remove-node':
       case 'conclude':
         return this.plans.perform(step, context, options);
+      case 'backup-store':
+      case 'backup-verify':
+      case 'backup-load':
+      case 'backup-finish':
+      case 'backup-prune':
+        return this.backups.perform(step.action, context, options.signal, this);
       case 'switch-off':
       case 'switch-on':
         return this.power.perform(step, context, options);
@@ -200,7 +215,8 @@ export class StepPerformer {
     if (context.kind === 'node.maintain') return this.maintenance.undo(context, signal);
     if (context.kind === 'drvm.resize' || context.kind === 'drvm.reconfigure')
       return this.resizes.undo(context, signal);
-    const creation = context.kind === 'drvm.create';
+    const creation = context.kind === 'drvm.create' || context.kind === 'drvm.import';
+    if (!creation && isBackupWork(context.kind)) return this.backups.undo(context, signal, this);
     if (!creation && context.params.wantedBefore !== 'stopped') return null;
     await Promise.all(
       context.slices.map(async (slice) => {
@@ -289,6 +305,7 @@ export class StepPerformer {
     options: NodeJobOptions,
   ): Promise<StepOutcome> {
     const spec = await this.#specification(context.drvmId, slice.index);
+    if (context.params.storageOnly) spec.storageOnly = true;
     if (spec.storage && context.params.reset) spec.storage.reset = StorageReset.parse(context.params.reset);
     const answer = await this.#run(slice, 'drvm.start', { operationId: context.operationId, spec }, options);
     const state = AgentMethods['drvm.start'].result.parse(answer);

@@ -1,15 +1,11 @@
-import type { FileStat } from '@drvs/contracts';
+import type { SnapshotView } from '@drvs/contracts';
 import type { Command } from 'commander';
 import { drvmPath } from '../api/drvm-path.js';
 import { Failure } from '../failure.js';
 import type { Shell } from '../shell.js';
 
-/** Each snapshot is a directory in it (docs/dvos/files.md). */
-const FOLDER = '/.snapshots';
-
-interface SnapshotView {
-  name: string;
-}
+const pathOf = (drvm: string, snapshot?: string): string =>
+  `${drvmPath(drvm)}/snapshots${snapshot === undefined ? '' : `/${encodeURIComponent(snapshot)}`}`;
 
 /** All files of a DRVM as they were at one moment. */
 export function registerSnapshots(drvm: Command, shell: Shell): void {
@@ -20,11 +16,7 @@ export function registerSnapshots(drvm: Command, shell: Shell): void {
     .option('--name <name>', 'what to call it; the time when left out')
     .action(async (name: string, options: { name?: string }) => {
       const client = await shell.client();
-      const snapshot = options.name ?? new Date().toISOString().slice(0, 19).replaceAll(':', '-');
-      const directories = `${drvmPath(name)}/files/directories`;
-      await client.post(directories, { path: FOLDER, parents: true });
-      await client.post(directories, { path: `${FOLDER}/${snapshot}` });
-      shell.answer<SnapshotView>({ name: snapshot }, () => `${snapshot}\n`);
+      shell.answer(await client.post<SnapshotView>(pathOf(name), options), (made) => `${made.name}\n`);
     });
 
   drvm
@@ -56,17 +48,23 @@ export function registerSnapshots(drvm: Command, shell: Shell): void {
         options.yes,
       );
       const client = await shell.client();
-      await client.post(`${drvmPath(name)}/files/rename`, { from: `${FOLDER}/${snapshot}`, to: '/' });
+      await client.post(`${pathOf(name, snapshot)}/restore`);
       shell.answer<SnapshotView>({ name: snapshot }, () => `the files of ${name} are those of ${snapshot}\n`);
+    });
+
+  drvm
+    .command('delete-snapshot')
+    .description('delete a snapshot and free its space')
+    .argument('<drvm>')
+    .argument('<snapshot>')
+    .option('-y, --yes', 'do not ask')
+    .action(async (name: string, snapshot: string, options: { yes?: boolean }) => {
+      await shell.confirm(`Delete the snapshot ${snapshot} of ${name}?`, options.yes);
+      await (await shell.client()).delete(pathOf(name, snapshot));
+      shell.answer<SnapshotView>({ name: snapshot }, () => `${snapshot} is deleted\n`);
     });
 }
 
 async function list(shell: Shell, drvm: string): Promise<SnapshotView[]> {
-  const client = await shell.client();
-  const look = (path: string) =>
-    client.get<{ items: FileStat[] }>(`${drvmPath(drvm)}/files?list=true&path=${encodeURIComponent(path)}`);
-  const { items: top } = await look('/');
-  if (!top.some(({ path }) => path === FOLDER)) return [];
-  const { items } = await look(FOLDER);
-  return items.map(({ path }) => ({ name: path.slice(FOLDER.length + 1) }));
+  return (await shell.client()).list(pathOf(drvm));
 }

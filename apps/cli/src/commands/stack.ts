@@ -1,3 +1,4 @@
+import { existsSync } from 'node:fs';
 import { type Command, InvalidArgumentError } from 'commander';
 import { EXIT_INTERRUPTED, Exit, Failure } from '../failure.js';
 import { renderTable } from '../output/table.js';
@@ -37,6 +38,8 @@ export function registerStack(program: Command, shell: Shell): void {
     .option('--demo', 'with a department, its DRVM and a program computing in it (the default)', true)
     .option('--no-demo', 'without them')
     .option('--no-portal', 'without the web portal')
+    .option('--restore <repository>', 'take the database and the secret from a backup repository')
+    .option('--backup <id>', 'with --restore: this backup of the control plane, not the newest')
     .action(
       async (options: {
         nodes?: number;
@@ -45,6 +48,8 @@ export function registerStack(program: Command, shell: Shell): void {
         detach?: boolean;
         demo: boolean;
         portal: boolean;
+        restore?: string;
+        backup?: string;
       }) => {
         const root = repositoryRoot();
         const folder = folderOf(options);
@@ -76,6 +81,8 @@ export function registerStack(program: Command, shell: Shell): void {
       });
       const ran = await stopStack(root, folder, (text) => shell.note(text));
       if (options.purge) await purge(folder);
+      if (options.purge && existsSync(folder.backups))
+        shell.note(`the backups in ${folder.backups} are kept`);
       shell.answer({ stopped: ran, purged: options.purge === true, data: folder.root }, () =>
         [ran ? 'stopped' : 'nothing ran', options.purge ? `, ${folder.root} removed` : '', '\n'].join(''),
       );

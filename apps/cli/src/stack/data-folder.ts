@@ -60,6 +60,8 @@ export interface DataFolder {
   adminTokenFile: string;
   postgres: string;
   api: string;
+  /** The default backup repository: beside the data, so that it outlives it. */
+  backups: string;
   log: string;
   node(name: string): string;
   logOf(part: string): string;
@@ -80,6 +82,7 @@ export function dataFolder(path: string): DataFolder {
     adminTokenFile: join(secrets, 'admin-token'),
     postgres: join(root, 'postgres'),
     api: join(root, 'api'),
+    backups: `${root}-backups`,
     log: join(root, 'log'),
     node: (name) => join(root, 'nodes', name),
     logOf: (part) => join(root, 'log', `${part}.log`),

@@ -1,6 +1,6 @@
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { rm } from 'node:fs/promises';
-import { dirname } from 'node:path';
+import { dirname, join } from 'node:path';
 import { Failure } from '../failure.js';
 import { type DataFolder, readStack, type StackFile } from './data-folder.js';
 import { partsOf, STACK_MARK } from './parts.js';
@@ -18,6 +18,8 @@ import { stopOrder, stopPart } from './supervisor.js';
 /** All parts one after another take less; then the supervisor itself is stuck. */
 const SUPERVISOR_STOP_MS = 180_000;
 const LEFTOVER_GRACE_MS = 5_000;
+/** A backup repository inside the data folder is looked for this many levels down. */
+const REPOSITORY_DEPTH = 4;
 
 /** Stops all that runs of the stack. @returns whether anything ran */
 export async function stopStack(
@@ -131,11 +133,26 @@ function markedProcesses(root: string): ProcessIdentity[] {
 /** What `down --purge` may remove. @throws Failure when the folder is not a stack's */
 export async function assertPurgeable(folder: DataFolder): Promise<void> {
   if (!existsSync(folder.root)) return;
+  const repository = repositoryBelow(folder.root, REPOSITORY_DEPTH);
+  if (repository !== undefined) {
+    throw new Failure('StateConflict', `${repository} is a backup repository: nothing is removed`, {
+      hint: 'Move it out of the data folder, or delete it yourself.',
+    });
+  }
   const entries = readdirSync(folder.root);
   if (entries.length === 0 || existsSync(folder.stackFile) || existsSync(folder.secrets)) return;
   throw new Failure('NotADataFolder', `${folder.root} is not the data folder of a DRVS: nothing is removed`, {
     hint: 'Name the folder that was given to `up`: --data DIR.',
   });
+}
+
+function repositoryBelow(path: string, depth: number): string | undefined {
+  if (['config', 'keys', 'snapshots'].every((name) => existsSync(join(path, name)))) return path;
+  if (depth === 0 || !existsSync(path)) return undefined;
+  return readdirSync(path, { withFileTypes: true })
+    .filter((entry) => entry.isDirectory())
+    .map(({ name }) => repositoryBelow(join(path, name), depth - 1))
+    .find(Boolean);
 }
 
 export async function purge(folder: DataFolder): Promise<void> {

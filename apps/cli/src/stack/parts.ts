@@ -3,6 +3,7 @@ import { existsSync, readdirSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { NodeView } from '@drvs/contracts';
+import { backupPrograms } from './backup-programs.js';
 import { type DataFolder, type StackFile, writeDurably } from './data-folder.js';
 import { localPowerSocket } from './local-power.js';
 import {
@@ -149,6 +150,8 @@ function apiPart(settings: StackSettings): Part {
               ? urlOf(stack.portalPort)
               : settings.env.PORTAL_URL || undefined,
           DRVS_DATA: folder.api,
+          DRVS_BACKUP_FOLDER: folder.backups,
+          ...(await backupPrograms(settings.env, settings.postgres)),
           DRVS_SECRET_FILE: folder.apiSecretFile,
           DRVS_BOOTSTRAP_FILE: folder.bootstrapFile,
           DRVS_LOCAL_POWER: localPowerSocket(folder),

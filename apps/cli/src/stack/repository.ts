@@ -20,6 +20,7 @@ export function repositoryRoot(): string {
 export const programs = (root: string) => ({
   build: join(root, 'scripts/build.mjs'),
   api: join(root, 'apps/api/dist/main.js'),
+  restore: join(root, 'apps/api/dist/restore.js'),
   agent: join(root, 'apps/node-agent/dist/main.js'),
   portal: join(root, 'apps/portal/.next/standalone/apps/portal/server.js'),
   supervisor: join(root, 'apps/cli/dist/supervisor.js'),

@@ -13,6 +13,7 @@ import { writeConfig } from '../config-file.js';
 import { EXIT_INTERRUPTED, Exit, Failure, usage } from '../failure.js';
 import type { Progress } from '../output/progress.js';
 import type { Shell } from '../shell.js';
+import { ensureRestic } from './backup-programs.js';
 import {
   assertWhole,
   DATA_FORMAT,
@@ -33,6 +34,7 @@ import { freePort, holderOf, portNear, whyNotFree } from './ports.js';
 import { clusterFolder, findPostmaster, initialise, isInitialised, preparePostgres } from './postgres.js';
 import { endProcess, isAlive, type ProcessIdentity } from './process-identity.js';
 import { programs } from './repository.js';
+import { restoreControlPlane } from './restore.js';
 import { isSupervised, liveProcessOf, type RunFile, readRunFile } from './run-file.js';
 import { NODES_MAX, shareOf } from './shares.js';
 import { type StackStatus, statusOf } from './status.js';
@@ -43,6 +45,9 @@ export interface UpOptions {
   data: string;
   demo: boolean;
   portal: boolean;
+  /** A backup repository to take the control plane from, and which of its backups. */
+  restore?: string;
+  backup?: string;
 }
 
 export interface UpResult extends StackStatus {
@@ -66,6 +71,8 @@ const DRVMS_POLL_MS = 250;
 
 export async function up(shell: Shell, root: string, options: UpOptions): Promise<UpResult> {
   const folder = dataFolder(options.data);
+  if (options.backup !== undefined && options.restore === undefined)
+    throw usage('--backup goes with --restore');
   const lock = await waitForLock(shell, folder);
   try {
     return await upLocked(shell, root, folder, options);
@@ -101,7 +108,8 @@ async function upLocked(
   }
 
   const found = await readStack(folder);
-  if (found) await assertWhole(folder, found);
+  const isDatabaseGone = found?.database.kind === 'embedded' && !existsSync(found.database.folder);
+  if (found && !(isDatabaseGone && options.restore !== undefined)) await assertWhole(folder, found);
   await assertSetting(folder, found, options, shell.env.DATABASE_URL || null);
   const port = options.port ?? found?.port ?? DEFAULT_PORT;
   await assertPortFree(port, found, run);
@@ -127,7 +135,9 @@ async function upLocked(
       await initialise(program, wanted, folder.databasePasswordFile);
     }
   }
-  if (shell.env.DRVS_TOKEN && stack.database.kind === 'external')
+  await ensureRestic(shell.env, (text) => shell.note(text));
+  if (options.restore !== undefined) stack = await restoreStack(shell, root, stack, options.restore, options);
+  else if (shell.env.DRVS_TOKEN && stack.database.kind === 'external')
     await setAdminToken(folder, shell.env.DRVS_TOKEN);
 
   using _ = shell.interrupts.take((_signal, count) => {
@@ -140,6 +150,43 @@ async function upLocked(
   return finish(shell, root, folder, stack, options);
 }
 
+/** @returns the stack, with the nodes of the backup unless it has nodes with data already */
+async function restoreStack(
+  shell: Shell,
+  root: string,
+  stack: StackFile,
+  repository: string,
+  options: UpOptions,
+): Promise<StackFile> {
+  const folder = dataFolder(options.data);
+  const postgres = stack.database.kind === 'embedded' ? await preparePostgres(stack.database.folder) : null;
+  shell.note(`restoring the control plane from ${repository}`);
+  const settings = { root, folder, stack, postgres, hasPortal: false, env: shell.env };
+  const { backup, createdAt, nodes: names } = await restoreControlPlane(settings, repository, options.backup);
+  shell.note(
+    `restored the backup ${backup} of ${createdAt}; for the files of DRVMs, run \`drvs backup restore --lost\``,
+  );
+  const count = Math.min(
+    NODES_MAX,
+    Math.max(0, ...names.map((name) => Number(/^node(\d+)$/.exec(name)?.[1] ?? 0))),
+  );
+  const keepsNodes =
+    count === 0 ||
+    options.nodes !== undefined ||
+    stack.nodes.some(({ name }) => existsSync(folder.node(name)));
+  const { nodes } = keepsNodes
+    ? stack
+    : await newStack(folder, { ...options, nodes: count }, stack.port, false);
+  // As if it had been made: a restored cluster gets no new demonstration.
+  const restored = {
+    ...stack,
+    nodes,
+    demo: options.demo ? { drvm: DEMO_DRVM, tenant: DEMO_TENANT } : stack.demo,
+  };
+  await writeStack(folder, restored);
+  return restored;
+}
+
 async function joinRunning(
   shell: Shell,
   folder: DataFolder,
@@ -147,6 +194,11 @@ async function joinRunning(
   options: UpOptions,
 ): Promise<UpResult> {
   const found = await readStack(folder);
+  if (options.restore !== undefined) {
+    throw new Failure('StateConflict', `a DRVS runs in ${folder.root}; nothing was restored`, {
+      hint: 'Restore into a new data folder: --data DIR.',
+    });
+  }
   if (options.port !== undefined && found !== null && options.port !== found.port) {
     throw new Failure('StateConflict', `it runs already, at ${run.url}`, {
       hint: `To have it on port ${options.port}: ./drvs down, then ./drvs up --port ${options.port}.`,
@@ -442,7 +494,8 @@ async function finish(
       );
       await writeStack(folder, { ...stack, demo: { drvm: DEMO_DRVM, tenant: DEMO_TENANT } });
       await waitForDrvms(shell, client, progress);
-    } else if (stack.demo !== null) await keepDemo(client, programs(root).demo);
+    } else if (stack.demo !== null && options.restore === undefined)
+      await keepDemo(client, programs(root).demo);
   } catch (error) {
     if (error instanceof Exit) throw error;
     progress.clear();

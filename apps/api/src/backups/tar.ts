@@ -1,0 +1,130 @@
+/** Between archive batches and POSIX tar, so that `restic dump | tar x` recovers files without DRVS. */
+import { once } from 'node:events';
+import type { Readable, Writable } from 'node:stream';
+import {
+  ARCHIVE_BATCH_BYTES,
+  ARCHIVE_BATCH_PIECES,
+  type ArchiveBatch,
+  ArchiveEntry,
+  type ArchivePiece,
+} from '@drvs/contracts';
+import { extract, type Header, pack } from 'tar-stream';
+
+/** Keeps tar-stream from taking mode 0 for "not given"; it is masked away. */
+const MODE_IS_GIVEN = 0o100000;
+/** Smaller chunks, headers above all, are joined: each write to restic is a system call. */
+const MIN_CHUNK_BYTES = 64 * 1024;
+
+export async function* toTar(batches: AsyncIterable<ArchiveBatch>): AsyncGenerator<Uint8Array> {
+  const tar = pack();
+  const fill = async (): Promise<void> => {
+    let sink!: Writable;
+    let written!: Promise<Error | null | undefined>;
+    for await (const { pieces, body } of batches) {
+      let at = 0;
+      for (const { entry, offset, length } of pieces) {
+        if (offset === 0) {
+          written = new Promise((resolve) => {
+            sink = tar.entry(headerOf(entry), resolve).on('error', resolve) as unknown as Writable;
+          });
+        }
+        const hasRoom = length === 0 || sink.write(body.subarray(at, at + length));
+        at += length;
+        if (offset + length < entry.size) {
+          if (sink.destroyed) return;
+          if (!hasRoom) await once(sink, 'drain');
+          continue;
+        }
+        if (entry.kind === 'file') sink.end();
+        const error = await written;
+        if (error) throw error;
+      }
+    }
+    tar.finalize();
+  };
+  fill().catch((error: Error) => tar.destroy(error));
+  let small: Uint8Array[] = [];
+  let bytes = 0;
+  for await (const chunk of tar as AsyncIterable<Uint8Array>) {
+    small.push(chunk);
+    bytes += chunk.length;
+    if (bytes < MIN_CHUNK_BYTES) continue;
+    yield small.length === 1 ? chunk : Buffer.concat(small);
+    small = [];
+    bytes = 0;
+  }
+  yield Buffer.concat(small);
+}
+
+/** @throws Error when the stream is not a tar archive of files, directories and links */
+export async function* fromTar(data: Readable): AsyncGenerator<ArchiveBatch> {
+  const tar = extract();
+  data.on('error', (error) => tar.destroy(error)).pipe(tar as unknown as Writable);
+  let pieces: ArchivePiece[] = [];
+  let chunks: Uint8Array[] = [];
+  let bytes = 0;
+  const add = (entry: ArchiveEntry, offset: number, chunk: Uint8Array): boolean => {
+    pieces.push({ entry, offset, length: chunk.length });
+    chunks.push(chunk);
+    bytes += chunk.length + entry.path.length + entry.target.length;
+    return bytes >= ARCHIVE_BATCH_BYTES || pieces.length === ARCHIVE_BATCH_PIECES;
+  };
+  const take = (): ArchiveBatch => {
+    const batch = { pieces, body: Buffer.concat(chunks) };
+    [pieces, chunks, bytes] = [[], [], 0];
+    return batch;
+  };
+  for await (const source of tar) {
+    const entry = entryOf(source.header);
+    if (entry.size === 0) {
+      source.resume();
+      if (add(entry, 0, new Uint8Array(0))) yield take();
+      continue;
+    }
+    let offset = 0;
+    for await (const chunk of source as AsyncIterable<Uint8Array>) {
+      if (add(entry, offset, chunk)) yield take();
+      offset += chunk.length;
+    }
+  }
+  if (pieces.length > 0) yield take();
+}
+
+function headerOf({
+  path,
+  kind,
+  target,
+  size,
+  mode,
+  uid,
+  gid,
+  modifiedMs,
+  modifiedNanos,
+}: ArchiveEntry): Partial<Header> & { name: string } {
+  const nanos = String((modifiedMs % 1_000) * 1_000_000 + modifiedNanos).padStart(9, '0');
+  return {
+    name: `./${path}`,
+    type: kind,
+    linkname: kind === 'link' ? `./${target}` : target,
+    size,
+    mode: mode | MODE_IS_GIVEN,
+    mtime: new Date(modifiedMs),
+    pax: { uid, gid, mtime: `${Math.floor(modifiedMs / 1_000)}.${nanos}` },
+  };
+}
+
+function entryOf({ name, type, linkname, size, mode, pax }: Header): ArchiveEntry {
+  const { uid, gid, mtime = '' } = (pax ?? {}) as Record<string, string>;
+  const [seconds = Number.NaN, nanos = 0] = mtime.split('.').map(Number);
+  return ArchiveEntry.parse({
+    path: name.slice('./'.length),
+    kind: type,
+    target: (linkname ?? '').slice(type === 'link' ? './'.length : 0),
+    size: type === 'file' ? size : 0,
+    mode,
+    uid: Number(uid),
+    gid: Number(gid),
+    modifiedMs: seconds * 1_000 + Math.floor(nanos / 1_000_000),
+    modifiedNanos: nanos % 1_000_000,
+  });
+}

@@ -1,0 +1,104 @@
+import { readFile } from 'node:fs/promises';
+import type { BackupRepositoryView, SettingView } from '@drvs/contracts';
+import { type Command, InvalidArgumentError } from 'commander';
+import { Failure, usage } from '../failure.js';
+import type { Shell } from '../shell.js';
+
+const REPOSITORY = '/backups/repository';
+const SCHEDULE = 'backup.schedule';
+
+type Schedule = Record<string, string | number>;
+
+export function parseWholeNumber(text: string): number {
+  if (!/^\d{1,4}$/.test(text)) throw new InvalidArgumentError('It is not a whole number.');
+  return Number(text);
+}
+
+/** Where backups go, and when they are made. */
+export function registerBackupSettings(backup: Command, shell: Shell): void {
+  const repository = backup.command('repository').description('where backups are stored');
+  const show = (view: BackupRepositoryView): void =>
+    shell.facts(view, [
+      ['Location', view.location],
+      [
+        'Password',
+        view.passwordFile === null
+          ? 'set by hand: keep a copy outside the cluster'
+          : `in ${view.passwordFile}`,
+      ],
+      ['Backups', String(view.backups)],
+      ['Next run', view.nextRunAt ?? 'not scheduled'],
+    ]);
+
+  repository
+    .command('show')
+    .description('show the repository')
+    .action(async () => show(await (await shell.client()).get(REPOSITORY)));
+
+  repository
+    .command('set')
+    .description(
+      'use another repository, new or existing; S3 keys come from AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY',
+    )
+    .argument('<location>', 'an absolute path on the API host, or s3:https://HOST/BUCKET[/PREFIX]')
+    .option(
+      '--password-file <file>',
+      'its password (or RESTIC_PASSWORD); without one, a folder keeps a generated password',
+    )
+    .action(
+      async (
+        location: string,
+        { passwordFile = shell.env.RESTIC_PASSWORD_FILE }: { passwordFile?: string },
+      ) => {
+        const { env } = shell;
+        const password = passwordFile ? await readPassword(passwordFile) : env.RESTIC_PASSWORD || undefined;
+        const keys = location.startsWith('s3:') && {
+          accessKeyId: env.AWS_ACCESS_KEY_ID,
+          secretAccessKey: env.AWS_SECRET_ACCESS_KEY,
+          region: env.AWS_DEFAULT_REGION || undefined,
+        };
+        show(await (await shell.client()).put(REPOSITORY, { location, password, ...keys }));
+      },
+    );
+
+  repository
+    .command('scan')
+    .description('read the list of backups from the repository again')
+    .action(async () => show(await (await shell.client()).post(`${REPOSITORY}/scan`)));
+
+  backup
+    .command('schedule')
+    .description('show or change when everything is backed up, and the retention')
+    .argument('[cron]', 'five fields, @daily or the like; or "off"')
+    .option('--time-zone <zone>', 'of the cron expression and of days (UTC)')
+    .option('--keep-last <count>', 'keep this many of the newest backups (3)', parseWholeNumber)
+    .option('--keep-daily <count>', 'and the last one of this many days (7)', parseWholeNumber)
+    .option('--keep-weekly <count>', 'and of this many weeks (4)', parseWholeNumber)
+    .option('--keep-monthly <count>', 'and of this many months (6)', parseWholeNumber)
+    .action(async (cron: string | undefined, options: Schedule) => {
+      const client = await shell.client();
+      let setting = (await client.list<SettingView>('/settings')).find(({ key }) => key === SCHEDULE);
+      if (cron !== undefined || Object.keys(options).length > 0) {
+        if (cron === undefined && !setting?.value)
+          throw usage('there is no schedule yet', 'For instance: drvs backup schedule @daily');
+        const value =
+          cron === 'off' ? null : { ...(setting?.value as Schedule), ...options, ...(cron && { cron }) };
+        setting = await client.put<SettingView>(`/settings/${SCHEDULE}`, { value });
+      }
+      shell.answer((setting?.value ?? null) as Schedule | null, (now) =>
+        now === null
+          ? 'no scheduled backups\n'
+          : `${now.cron} (${now.timeZone}); keeps the last ${now.keepLast}, ${now.keepDaily} daily, ${now.keepWeekly} weekly, ${now.keepMonthly} monthly\n`,
+      );
+    });
+}
+
+async function readPassword(path: string): Promise<string> {
+  try {
+    return (await readFile(path, 'utf8')).trim();
+  } catch (cause) {
+    throw new Failure('InvalidInput', `the password file cannot be read: ${(cause as Error).message}`, {
+      cause,
+    });
+  }
+}

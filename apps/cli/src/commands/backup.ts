@@ -1,0 +1,295 @@
+import type { BackupView, DrvmView, OperationView } from '@drvs/contracts';
+import type { Command } from 'commander';
+import { bodyOf, Exit, Failure, usage } from '../failure.js';
+import { formatBytes, parseCpu, parseDiskGiB, parseMemoryMiB } from '../quantities.js';
+import type { Shell } from '../shell.js';
+import { parseWholeNumber, registerBackupSettings } from './backup-settings.js';
+import { noWait } from './no-wait.js';
+import { parseNodes } from './placement-options.js';
+
+const ID = /^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$/i;
+const WHICH = 'the id of a backup, or the name of a DRVM for its newest one';
+
+interface RestoreOptions {
+  as?: string;
+  into?: string;
+  lost?: boolean;
+  tenant?: string;
+  cpu?: number;
+  memory?: number;
+  disk?: number;
+  nodes?: number | string[];
+  replicas?: number;
+  yes?: boolean;
+  wait: boolean;
+}
+
+export function registerBackup(program: Command, shell: Shell): void {
+  const backup = program.command('backup').description('backups of DRVMs and of the control plane');
+  registerCreate(backup, shell);
+
+  backup
+    .command('list')
+    .description('list backups, the newest first')
+    .argument('[drvm]')
+    .action(async (drvm?: string) => {
+      showBackups(shell, await (await shell.client()).list<BackupView>('/backups', { drvm }));
+    });
+
+  backup
+    .command('verify')
+    .description('read backups in full and check their hashes; exit 1 if one is damaged')
+    .argument('[backup]', `${WHICH}; all when left out`)
+    .addOption(noWait())
+    .action(async (which: string | undefined, { wait }: { wait: boolean }) => {
+      const client = await shell.client();
+      const start = ({ id }: BackupView) => client.post<OperationView>(`/backups/${id}/verify`);
+      if (which !== undefined) {
+        const found = await findBackup(shell, which);
+        if (await shell.ended(await start(found), wait))
+          shell.answer(await findBackup(shell, found.id), ({ id }) => `${id} is intact\n`);
+        return;
+      }
+      requireWait(wait);
+      const all = await client.list<BackupView>('/backups');
+      const { failed } = await forEach(shell, all, subjectOf, async (each) =>
+        shell.follow(await start(each)),
+      );
+      showBackups(shell, await client.list<BackupView>('/backups'));
+      if (failed) throw new Exit(1);
+    });
+
+  registerRestore(backup, shell);
+
+  backup
+    .command('delete')
+    .description('delete a backup and free its space')
+    .argument('<id>')
+    .option('-y, --yes', 'do not ask')
+    .addOption(noWait())
+    .action(async (id: string, { yes, wait }: { yes?: boolean; wait: boolean }) => {
+      await shell.confirm(`Delete the backup ${id}?`, yes);
+      const client = await shell.client();
+      const ended = await shell.ended(await client.delete(`/backups/${encodeURIComponent(id)}`), wait);
+      if (ended) shell.answer(ended.result, () => `${id} is deleted\n`);
+    });
+
+  backup
+    .command('prune')
+    .description('apply the retention of the schedule now')
+    .addOption(noWait())
+    .action(async ({ wait }: { wait: boolean }) => {
+      const ended = await shell.ended(await (await shell.client()).post('/backups/prune'), wait);
+      if (ended)
+        shell.answer(ended.result as { removed: string[] }, ({ removed }) => `${removed.length} removed\n`);
+    });
+
+  registerBackupSettings(backup, shell);
+}
+
+function registerCreate(backup: Command, shell: Shell): void {
+  backup
+    .command('create')
+    .description('back up a DRVM, running or stopped, or the control plane')
+    .argument('[drvm]')
+    .option('--control-plane', 'the database and the secret: users, departments, nodes, definitions of DRVMs')
+    .option('--all', 'every DRVM that you see and, for a supra-administrator, the control plane')
+    .option('--verify', 'read it back afterwards')
+    .addOption(noWait())
+    .action(
+      async (
+        drvm: string | undefined,
+        {
+          all,
+          controlPlane,
+          verify,
+          wait,
+        }: { all?: boolean; controlPlane?: boolean; verify?: boolean; wait: boolean },
+      ) => {
+        if ([drvm, all, controlPlane].filter(Boolean).length !== 1)
+          throw usage('name one DRVM, --control-plane or --all', 'For instance: drvs backup create aula');
+        const client = await shell.client();
+        const start = (id?: string) =>
+          client.post<OperationView>('/backups', { drvm: id, controlPlane: id === undefined, verify });
+        if (!all) {
+          const ended = await shell.ended(await start(drvm), wait);
+          if (ended) shell.answer(await findBackup(shell, ended.id), ({ id }) => `${id}\n`);
+          return;
+        }
+        requireWait(wait);
+        const subjects: { id?: string; name: string }[] = await client.list<DrvmView>('/drvms');
+        if ((await client.get<{ role: string }>('/auth/me')).role === 'supra-admin')
+          subjects.push({ name: 'control plane' });
+        const { done, failed } = await forEach(
+          shell,
+          subjects,
+          ({ name }) => name,
+          async ({ id }) => findBackup(shell, (await followWhenFree(shell, () => start(id))).id),
+        );
+        showBackups(shell, done);
+        if (failed) throw new Exit(1);
+      },
+    );
+}
+
+function registerRestore(backup: Command, shell: Shell): void {
+  backup
+    .command('restore')
+    .description('restore a DRVM in place, which ends its programs, or as a new DRVM')
+    .argument('[backup]', WHICH)
+    .option('--as <name>', 'as a new DRVM of this name')
+    .option('--into <drvm>', 'replace the files of this DRVM instead of the original')
+    .option('--lost', 'every DRVM whose storage is lost, from its newest backup; others are left alone')
+    .option('--tenant <tenant>', 'the department of the new DRVM')
+    .option('--cpu <vcpus>', 'of the new DRVM', parseCpu)
+    .option('--memory <size>', 'of the new DRVM', parseMemoryMiB)
+    .option('--disk <size>', 'of the new DRVM', parseDiskGiB)
+    .option('--nodes <nodes>', 'of the new DRVM: how many, or which', parseNodes)
+    .option('--replicas <nodes>', 'of the new DRVM', parseWholeNumber)
+    .option('-y, --yes', 'do not ask')
+    .addOption(noWait())
+    .action(async (which: string | undefined, { lost, yes, wait, ...options }: RestoreOptions) => {
+      if (lost && which === undefined && Object.keys(options).length === 0) {
+        requireWait(wait);
+        return restoreLost(shell);
+      }
+      if (which === undefined)
+        throw usage('name a backup or a DRVM, or give --lost alone', 'See `drvs backup list`.');
+      const { as: name, memory: memoryMiB, disk: diskGiB, ...rest } = options;
+      const { id, drvm, createdAt } = await findBackup(shell, which);
+      if (name === undefined && drvm !== null)
+        await shell.confirm(
+          `Restore ${rest.into ?? drvm} to ${createdAt}? Its programs end, and what was written since is lost.`,
+          yes,
+        );
+      const body = { ...rest, name, memoryMiB, diskGiB, ifLost: lost };
+      const ended = await shell.ended(
+        await (await shell.client()).post(`/backups/${id}/restore`, body),
+        wait,
+      );
+      if (ended) shell.answer({ ...(ended.result as Restored), createdAt }, describeRestored);
+    });
+}
+
+interface Restored {
+  drvm: string;
+  backup: string;
+  createdAt: string;
+  isRestored: boolean;
+}
+
+const describeRestored = ({ drvm, backup, createdAt, isRestored }: Restored): string =>
+  isRestored
+    ? `${drvm} is restored from ${backup} of ${createdAt}\n`
+    : `${drvm} has its files and is unchanged\n`;
+
+async function restoreLost(shell: Shell): Promise<void> {
+  const client = await shell.client();
+  const drvms = await client.list<DrvmView>('/drvms');
+  const backups = await client.list<BackupView>('/backups', { kind: 'drvm' });
+  const suspects = drvms.filter(({ state }) => state !== 'running');
+  const { done, failed } = await forEach(
+    shell,
+    suspects,
+    ({ name }) => name,
+    async (drvm) => {
+      const newest = backups.find(({ drvmId, state }) => drvmId === drvm.id && state !== 'damaged');
+      if (newest === undefined) throw new Failure('NotFound', `it is ${drvm.state} and has no intact backup`);
+      const { result } = await followWhenFree(shell, () =>
+        client.post(`/backups/${newest.id}/restore`, { ifLost: true }),
+      );
+      return { ...(result as Restored), createdAt: newest.createdAt };
+    },
+  );
+  shell.answer(done, () => done.map(describeRestored).join('') || 'nothing was restored\n');
+  const unknown = backups.filter(
+    ({ drvmId, isForeign }) => !isForeign && !drvms.some(({ id }) => id === drvmId),
+  );
+  for (const name of new Set(unknown.map(subjectOf)))
+    shell.note(
+      `${name} has a backup, but was deleted or is newer than the database: drvs backup restore ${name}`,
+    );
+  if (failed) throw new Exit(1);
+}
+
+/** By name it is the newest, also when that is damaged: going back further is the user's decision. */
+async function findBackup(shell: Shell, which: string): Promise<BackupView> {
+  const client = await shell.client();
+  const found = await client.list<BackupView>('/backups', { drvm: which });
+  if (found.length === 0 && ID.test(which)) return client.get(`/backups/${which}`);
+  if (found.length === 0)
+    throw new Failure('NotFound', `there is no backup of ${which}`, { hint: 'See `drvs backup list`.' });
+  const own = found.some(({ isForeign }) => !isForeign) ? found.filter(({ isForeign }) => !isForeign) : found;
+  const names = [...new Set(own.map(subjectOf))];
+  if (names.length === 1) return own[0]!;
+  throw new Failure('InvalidInput', `several departments have backups of ${which}`, {
+    hint: `Name one: ${names.join(', ')}.`,
+  });
+}
+
+/** Waits for the operations that are in the way, such as the restart that the cluster tries by itself. */
+async function followWhenFree(shell: Shell, start: () => Promise<OperationView>): Promise<OperationView> {
+  for (let awaited: unknown; ; ) {
+    try {
+      return await shell.follow(await start());
+    } catch (error) {
+      const { code, details } = bodyOf(error);
+      if (
+        code !== 'OperationUnderWay' ||
+        typeof details?.operation !== 'string' ||
+        details.operation === awaited
+      )
+        throw error;
+      awaited = details.operation;
+      await (await shell.client()).wait(details.operation, {});
+    }
+  }
+}
+
+/** One after another. A failure is reported, and does not keep the rest from being done. */
+async function forEach<T, R>(
+  shell: Shell,
+  items: readonly T[],
+  nameOf: (item: T) => string,
+  work: (item: T) => Promise<R>,
+): Promise<{ done: R[]; failed: boolean }> {
+  const done: R[] = [];
+  for (const item of items) {
+    try {
+      done.push(await work(item));
+    } catch (error) {
+      const { code, message, hint } = bodyOf(error);
+      const text = `${nameOf(item)}: ${message}`;
+      shell.note(
+        shell.isJson
+          ? JSON.stringify({ code, message: text, hint })
+          : `error: ${text}${hint ? `\nhint:  ${hint}` : ''}`,
+      );
+    }
+  }
+  return { done, failed: done.length < items.length };
+}
+
+function requireWait(wait: boolean): void {
+  if (!wait) throw usage('--no-wait is for a single backup');
+}
+
+const subjectOf = ({ tenant, drvm }: BackupView): string =>
+  drvm === null ? 'control plane' : `${tenant}~${drvm}`;
+
+function showBackups(shell: Shell, backups: readonly BackupView[]): void {
+  shell.table(
+    backups,
+    {
+      ID: ({ id }) => id,
+      OF: subjectOf,
+      CREATED: ({ createdAt }) => `${createdAt.slice(0, 19)}Z`,
+      FILES: ({ files }) => String(files),
+      SIZE: ({ bytes }) => formatBytes(bytes),
+      STATE: ({ state }) => state,
+      ORIGIN: ({ isForeign, isScheduled }) =>
+        isForeign ? 'other cluster' : isScheduled ? 'schedule' : 'manual',
+    },
+    'no backups; make one with `drvs backup create DRVM`',
+  );
+}

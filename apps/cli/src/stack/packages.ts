@@ -1,0 +1,125 @@
+/** Installs programs that the machine lacks into a folder of ours, without root and without changing the system. */
+import { execFile } from 'node:child_process';
+import { existsSync } from 'node:fs';
+import { chmod, mkdir, readdir, rename, rm, writeFile } from 'node:fs/promises';
+import { homedir } from 'node:os';
+import { basename, delimiter, dirname, join } from 'node:path';
+import { promisify } from 'node:util';
+import { takeLock } from './lock.js';
+
+const execute = promisify(execFile);
+const OTHER_INSTALL_POLL_MS = 200;
+const INSTALL_WITHIN_MS = 10 * 60_000;
+/** Written last: an installation without it was stopped in the middle. */
+const STAMP = '.complete';
+
+export const isComplete = (target: string): boolean => existsSync(join(target, STAMP));
+
+/** Where programs are installed that the machine did not have: one place for all checkouts. */
+export function programsFolder(): string {
+  if (process.getuid?.() === 0) return '/var/lib/drvs/programs';
+  return join(process.env.XDG_DATA_HOME || join(homedir(), '.local/share'), 'drvs/programs');
+}
+
+/** What it writes can be read by all, whatever we keep to ourselves. */
+const run = (command: string, args: readonly string[]) =>
+  execute('/bin/sh', ['-c', 'umask 022; exec "$@"', 'sh', command, ...args], {
+    maxBuffer: 16 << 20,
+    timeout: INSTALL_WITHIN_MS,
+  });
+
+export const searched = (): string[] => (process.env.PATH ?? '').split(delimiter);
+
+/** The first of these commands that there is. */
+export const commandOf = (...names: string[]): string | undefined =>
+  names.flatMap((name) => searched().map((folder) => join(folder, name))).find((path) => existsSync(path));
+
+export const reasonOf = (error: unknown): string => {
+  const { stderr, message } = error as Error & { stderr?: string };
+  return (stderr?.trim() || message).split('\n').at(-1)!.trim();
+};
+
+/** Does `install` once, however many ask for it at a time, and again when it was stopped in the middle. */
+async function once(target: string, install: () => Promise<void>): Promise<void> {
+  const stamp = join(target, STAMP);
+  while (!existsSync(stamp)) {
+    const lock = await takeLock('install', target);
+    if (lock === null) {
+      await new Promise((resolve) => setTimeout(resolve, OTHER_INSTALL_POLL_MS));
+      continue;
+    }
+    try {
+      if (existsSync(stamp)) return;
+      await rm(target, { recursive: true, force: true });
+      await mkdir(dirname(target), { recursive: true });
+      await install();
+      // The server runs as a user of its own when we are root.
+      for (const path of [target, dirname(target), dirname(dirname(target))]) {
+        if (process.getuid?.() === 0) await chmod(path, 0o755);
+      }
+      await writeFile(stamp, '');
+    } catch (error) {
+      await rm(target, { recursive: true, force: true });
+      throw error;
+    } finally {
+      await lock.release();
+    }
+  }
+}
+
+/** Null without a program that installs packages of conda. */
+export async function fromCondaForge(
+  target: string,
+  name: string,
+  title: string,
+  say: (text: string) => void,
+): Promise<string | null> {
+  // Its programs know their folder: it cannot be made elsewhere and moved.
+  const installer = commandOf('micromamba', 'mamba', 'conda');
+  if (installer === undefined) return null;
+  await once(target, async () => {
+    say(`installing ${title} from conda-forge (${basename(installer)})`);
+    const packages = ['--override-channels', '-c', 'conda-forge', name];
+    await run(installer, ['create', '--yes', '--quiet', '-p', target, ...packages]);
+  });
+  return target;
+}
+
+/**
+ * Fetches the packages that an installation would, with lists and an archive of our own, and unpacks them. Null where
+ * there is no apt.
+ */
+export async function fromDebian(
+  target: string,
+  name: string,
+  title: string,
+  say: (text: string) => void,
+): Promise<string | null> {
+  if (commandOf('apt-get') === undefined) return null;
+  await once(target, async () => {
+    say(`fetching ${title} from the packages of this system`);
+    const part = `${target}.part`;
+    const archive = join(part, 'archive');
+    await rm(part, { recursive: true, force: true });
+    await mkdir(join(part, 'lists/partial'), { recursive: true });
+    await mkdir(join(archive, 'partial'), { recursive: true });
+    const settings = [
+      `Dir::State::lists=${join(part, 'lists')}`,
+      `Dir::Cache=${part}`,
+      `Dir::Cache::archives=${archive}`,
+      'Debug::NoLocking=1',
+      ...(process.getuid?.() === 0 ? ['APT::Sandbox::User=root'] : []),
+    ].flatMap((setting) => ['-o', setting]);
+    try {
+      await run('apt-get', [...settings, '-qq', 'update']);
+      const only = ['--no-install-recommends', '--download-only'];
+      await run('apt-get', [...settings, '-qq', '-y', ...only, 'install', name]);
+      const files = (await readdir(archive)).filter((name) => name.endsWith('.deb'));
+      for (const file of files) await run('dpkg-deb', ['-x', join(archive, file), join(part, 'root')]);
+      await rename(join(part, 'root'), target);
+    } finally {
+      await rm(part, { recursive: true, force: true });
+    }
+  });
+  return target;
+}
