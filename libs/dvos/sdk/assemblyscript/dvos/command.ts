@@ -1,7 +1,7 @@
 // A command: its name, its options and its manual in one place. Options are read by the same lines that --help prints.
 import { programArguments } from "./environment";
 import { reason } from "./errors";
-import { out, warn } from "./output";
+import { out, warn, warnings } from "./output";
 import { baseName } from "./paths";
 import { isDigit, parseWhole } from "./text";
 import { proc_exit } from "./wasi";
@@ -16,6 +16,7 @@ export class Command {
   isRaw: bool = false;
   /** Exit code for a wrong use. */
   misuse: i32 = 1;
+  private maxOperands: i32 = i32.MAX_VALUE;
 
   constructor(
     public name: string,
@@ -31,6 +32,12 @@ export class Command {
 
   raw(): Command {
     this.isRaw = true;
+    return this;
+  }
+
+  /** Refuses more operands than `count`. */
+  takingAtMost(count: i32): Command {
+    this.maxOperands = count;
     return this;
   }
 
@@ -62,6 +69,7 @@ export class Command {
       hintAtHelp();
       return this.misuse;
     }
+    if (given.operands.length > this.maxOperands) return misused("extra operand '" + given.operands[this.maxOperands] + "'");
     return given.asksHelp ? 0 : this.body(given);
   }
 
@@ -135,6 +143,12 @@ export class Given {
   text(key: string, otherwise: string): string {
     const at = this.keys.lastIndexOf(key);
     return at < 0 ? otherwise : this.values[at];
+  }
+
+  /** Of one-letter options that override one another, the one given last; "" when none was. */
+  lastOf(letters: string): string {
+    for (let i = this.keys.length - 1; i >= 0; i--) if (this.keys[i].length == 1 && letters.includes(this.keys[i])) return this.keys[i];
+    return "";
   }
 
   all(key: string): string[] {
@@ -283,6 +297,7 @@ export function runCommand(command: Command): void {
 
 export function finish(code: i32): void {
   out.flush();
+  warnings.flush();
   if (code != 0) proc_exit(code);
 }
 

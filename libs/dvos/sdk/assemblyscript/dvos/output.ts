@@ -1,6 +1,6 @@
 // Buffered output. What was put is written when the buffer is full, before the program waits for anything, and at its end.
 import { EPIPE, reason } from "./errors";
-import { decodeText, encodeText } from "./text";
+import { characterEnd, decodeText, encodeText } from "./text";
 import { fd_write, proc_exit, STDERR, STDOUT } from "./wasi";
 
 const BUFFER: i32 = 32768;
@@ -35,7 +35,7 @@ export class Output {
   put(text: string): void {
     const most = text.length * 3;
     if (most > BUFFER) {
-      const half = text.length >> 1;
+      const half = characterEnd(text, text.length >> 1);
       this.put(text.substring(0, half));
       this.put(text.substring(half));
       return;

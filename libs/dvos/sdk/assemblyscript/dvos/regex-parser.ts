@@ -1,5 +1,5 @@
 // Reads regular expressions into trees. regex.ts matches them.
-import { isDigit } from "./text";
+import { characterEnd, isDigit } from "./text";
 
 export const EMPTY: i32 = 0;
 export const UNIT: i32 = 1;
@@ -34,6 +34,8 @@ export class UnitSet {
   isNegated: bool = false;
   /** Pairs: first and last. */
   ranges: i32[] = [];
+  private hasUpper: bool = false;
+  private hasLower: bool = false;
 
   add(first: i32, last: i32): void {
     this.ranges.push(first);
@@ -44,7 +46,7 @@ export class UnitSet {
     for (let i = 0; i < this.ranges.length; i += 2) {
       if (unit >= unchecked(this.ranges[i]) && unit <= unchecked(this.ranges[i + 1])) return true;
     }
-    return false;
+    return (this.hasUpper && lower(unit) != unit) || (this.hasLower && upper(unit) != unit);
   }
 
   matches(unit: i32, ignoresCase: bool): bool {
@@ -59,8 +61,8 @@ export class UnitSet {
     else if (name == "alnum") {
       this.letters();
       this.add(48, 57);
-    } else if (name == "upper") this.add(65, 90);
-    else if (name == "lower") this.add(97, 122);
+    } else if (name == "upper") this.hasUpper = true;
+    else if (name == "lower") this.hasLower = true;
     else if (name == "space") {
       this.add(9, 13);
       this.add(32, 32);
@@ -75,9 +77,11 @@ export class UnitSet {
     } else if (name == "cntrl") {
       this.add(0, 31);
       this.add(127, 127);
-    } else if (name == "print") this.add(32, 126);
-    else if (name == "graph") this.add(33, 126);
-    else if (name == "xdigit") {
+    } else if (name == "print" || name == "graph") {
+      this.add(name == "print" ? 32 : 33, 126);
+      this.add(0xa0, 0xd7ff);
+      this.add(0xe000, 0x10ffff);
+    } else if (name == "xdigit") {
       this.add(48, 57);
       this.add(65, 70);
       this.add(97, 102);
@@ -85,7 +89,7 @@ export class UnitSet {
     return true;
   }
 
-  /** Also those of Latin, Greek and Cyrillic. */
+  /** Also those of Latin, Greek, Cyrillic and CJK. */
   private letters(): void {
     this.add(65, 90);
     this.add(97, 122);
@@ -93,17 +97,30 @@ export class UnitSet {
     this.add(0xd8, 0xf6);
     this.add(0xf8, 0x24f);
     this.add(0x370, 0x52f);
+    this.add(0x1e00, 0x1fbc);
+    this.add(0x3041, 0xd7a3);
   }
+}
+
+let alphanumeric: UnitSet | null = null;
+
+/** Whether a letter, a digit or `_` is there. */
+export function isWordAt(text: string, at: i32): bool {
+  if (alphanumeric === null) {
+    alphanumeric = new UnitSet();
+    alphanumeric!.addClass("alnum");
+  }
+  return text.charCodeAt(at) == 95 || alphanumeric!.matches(text.charCodeAt(at), false);
 }
 
 export function lower(unit: i32): i32 {
   if (unit < 128) return unit >= 65 && unit <= 90 ? unit + 32 : unit;
-  return String.fromCharCode(unit).toLowerCase().charCodeAt(0);
+  return String.fromCodePoint(unit).toLowerCase().codePointAt(0);
 }
 
 export function upper(unit: i32): i32 {
   if (unit < 128) return unit >= 97 && unit <= 122 ? unit - 32 : unit;
-  return String.fromCharCode(unit).toUpperCase().charCodeAt(0);
+  return String.fromCodePoint(unit).toUpperCase().codePointAt(0);
 }
 
 export class RegexParser {
@@ -127,7 +144,7 @@ export class RegexParser {
 
   private unit(ahead: i32 = 0): i32 {
     const at = this.at + ahead;
-    return at < this.pattern.length ? this.pattern.charCodeAt(at) : -1;
+    return at < this.pattern.length ? this.pattern.codePointAt(at) : -1;
   }
 
   /** Whether the operator comes next: with a backslash in basic expressions, without in extended ones. */
@@ -197,6 +214,8 @@ export class RegexParser {
         if (least > REPEAT_MAX || most > REPEAT_MAX) this.error = "Regular expression too big";
         else if (most != NO_LIMIT && most < least) this.error = "Invalid content of \\{\\}";
       } else break;
+      // A group that may be left out is an alternative, too.
+      if (item.kind == GROUP) this.hasEither = true;
       const repeat = new Tree(REPEAT);
       repeat.left = item;
       repeat.value = least;
@@ -231,7 +250,7 @@ export class RegexParser {
   private atom(isFirst: bool): Tree {
     const unit = this.unit();
     if (this.isNext(40)) return this.group();
-    this.at++;
+    this.at = characterEnd(this.pattern, this.at);
     if (unit == 46) return this.leaf(ANY);
     if (unit == 91) return this.bracket();
     if (unit == 94 && (this.isExtended || isFirst)) return this.leaf(START);
@@ -266,6 +285,8 @@ export class RegexParser {
     }
     if (unit == 110) return this.leaf(UNIT, 10);
     if (unit == 116) return this.leaf(UNIT, 9);
+    if (unit == 96) return this.leaf(START);
+    if (unit == 39) return this.leaf(END);
     if (unit == 98) return this.leaf(WORD_EDGE);
     if (unit == 66) return this.leaf(NO_WORD_EDGE);
     if (unit == 60) return this.leaf(WORD_START);
@@ -282,6 +303,9 @@ export class RegexParser {
   }
 
   private bracket(): Tree {
+    if (this.unit() == 58 && new UnitSet().addClass(this.pattern.substring(this.at + 1, this.pattern.indexOf(":]", this.at)))) {
+      this.error = "character class syntax is [[:space:]], not [:space:]";
+    }
     const set = new UnitSet();
     if (this.unit() == 94) {
       set.isNegated = true;
@@ -293,7 +317,7 @@ export class RegexParser {
         this.error = "Unmatched [, [^, [:, [., or [=";
         break;
       }
-      this.at++;
+      this.at = characterEnd(this.pattern, this.at);
       if (unit == 93 && !isFirst) break;
       const kind = this.unit();
       if (unit == 91 && (kind == 58 || kind == 46 || kind == 61)) {
@@ -309,7 +333,8 @@ export class RegexParser {
           continue;
         }
         unit = name.charCodeAt(0);
-      } else if (unit == 92 && (kind == 110 || kind == 116)) {
+      } else if (unit == 92 && kind == 92) this.at++;
+      else if (unit == 92 && (kind == 110 || kind == 116)) {
         // As sed and grep read them.
         this.at++;
         unit = kind == 110 ? 10 : 9;
@@ -317,7 +342,7 @@ export class RegexParser {
       let last = unit;
       if (this.unit() == 45 && this.unit(1) != 93 && this.unit(1) >= 0) {
         last = this.unit(1);
-        this.at += 2;
+        this.at = characterEnd(this.pattern, this.at + 1);
         if (last < unit) this.error = "Invalid range end";
       }
       set.add(unit, last);

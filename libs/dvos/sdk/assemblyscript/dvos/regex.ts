@@ -5,9 +5,9 @@
 // The matcher tries paths in order of preference and never the same instruction at the same place twice, so the time is
 // bounded by the pattern's length times the line's. Only back references (\1) cannot be matched so: those may take long.
 import {
-  BACK, EITHER, EMPTY, END, GROUP, lower, NO_LIMIT, NO_WORD_EDGE, RegexParser, REPEAT, SEQUENCE, SET, START, Tree, UNIT, UnitSet, WORD_EDGE, WORD_START,
+  BACK, EITHER, EMPTY, END, GROUP, isWordAt, lower, NO_LIMIT, NO_WORD_EDGE, RegexParser, REPEAT, SEQUENCE, SET, START, Tree, UNIT, UnitSet, WORD_EDGE, WORD_START,
 } from "./regex-parser";
-import { isWordUnit } from "./text";
+import { characterEnd } from "./text";
 
 /** Only instructions: go on at `a`, or else at `b`; remember the place in slot `a`; fail where nothing was read since. */
 const SPLIT: i32 = 15;
@@ -62,7 +62,7 @@ export class Regex {
         this.literal = "";
         return;
       }
-      this.literal += String.fromCharCode(this.first[i]);
+      this.literal += String.fromCodePoint(this.first[i]);
     }
   }
 
@@ -135,9 +135,9 @@ export class Regex {
     }
     const isAnchored = this.kinds[0] == START;
     const only = this.kinds[0] == UNIT && !this.ignoresCase ? this.first[0] : -1;
-    for (let start = from; start <= text.length; start++) {
+    for (let start = from; start <= text.length; start = characterEnd(text, start)) {
       if (isAnchored && start > 0) return false;
-      if (only >= 0 && (start == text.length || text.charCodeAt(start) != only)) continue;
+      if (only >= 0 && (start == text.length || text.codePointAt(start) != only)) continue;
       if (this.matchAt(text, start, from)) return true;
     }
     return false;
@@ -147,10 +147,6 @@ export class Regex {
   textOf(text: string, number: i32): string {
     if (number > this.groups || this.places[2 * number] < 0) return "";
     return text.substring(this.places[2 * number], this.places[2 * number + 1]);
-  }
-
-  private isWordAt(text: string, at: i32): bool {
-    return at >= 0 && at < text.length && isWordUnit(text.charCodeAt(at));
   }
 
   /** Alternatives are waiting on the stack as (instruction, place); (-1 - slot, value) gives a slot its value back. */
@@ -209,13 +205,14 @@ export class Regex {
           if (places[value] == at) break;
         } else if (kind <= SET) {
           if (at >= text.length) break;
-          const unit = <i32>text.charCodeAt(at);
+          const unit = text.codePointAt(at);
           if (kind == UNIT && (this.ignoresCase ? lower(unit) : unit) != value) break;
           if (kind == SET && !this.sets[value].matches(unit, this.ignoresCase)) break;
-          at++;
+          at += unit > 0xffff ? 2 : 1;
         } else if (kind == BACK) {
           const group = this.textOf(text, value);
-          if (places[2 * value + 1] < 0 || text.substring(at, at + group.length) != group) break;
+          const again = text.substring(at, at + group.length);
+          if (places[2 * value + 1] < 0 || (this.ignoresCase ? again.toLowerCase() != group.toLowerCase() : again != group)) break;
           at += group.length;
         } else if (!this.holds(text, at, kind)) break;
         step++;
@@ -229,8 +226,8 @@ export class Regex {
   private holds(text: string, at: i32, kind: i32): bool {
     if (kind == START) return at == 0;
     if (kind == END) return at == text.length;
-    const before = this.isWordAt(text, at - 1);
-    const after = this.isWordAt(text, at);
+    const before = isWordAt(text, at - 1);
+    const after = isWordAt(text, at);
     if (kind == WORD_EDGE) return before != after;
     if (kind == NO_WORD_EDGE) return before == after;
     return kind == WORD_START ? !before && after : before && !after;

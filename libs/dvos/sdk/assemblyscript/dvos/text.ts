@@ -119,6 +119,41 @@ function copyUnits(text: string, target: usize): usize {
   return target + bytes;
 }
 
+/** Where the character at `at` ends: one beyond U+FFFF has two units. */
+export function characterEnd(text: string, at: i32): i32 {
+  return at + ((text.charCodeAt(at) & 0xfc00) == 0xd800 && at + 1 < text.length ? 2 : 1);
+}
+
+export function characterCount(text: string): i32 {
+  let count = 0;
+  for (let at = 0; at < text.length; at = characterEnd(text, at)) count++;
+  return count;
+}
+
+export function charactersOf(text: string): string[] {
+  const characters: string[] = [];
+  for (let at = 0; at < text.length; at = characterEnd(text, at)) characters.push(text.substring(at, characterEnd(text, at)));
+  return characters;
+}
+
+/** As `substring`, counted in characters. */
+export function characterSlice(text: string, from: i32, to: i32): string {
+  let start = 0;
+  for (let i = 0; i < from && start < text.length; i++) start = characterEnd(text, start);
+  let end = start;
+  for (let i = from; i < to && end < text.length; i++) end = characterEnd(text, end);
+  return text.substring(start, end);
+}
+
+/** The same bytes with one unit for each. */
+export function asByteUnits(text: string): string {
+  const bytes = toBytes(text);
+  if (bytes.length - 1 == text.length) return text;
+  const units = new Array<i32>(bytes.length - 1);
+  for (let i = 0; i < units.length; i++) units[i] = bytes[i] < 0x80 ? <i32>bytes[i] : <i32>ESCAPED | bytes[i];
+  return String.fromCharCodes(units);
+}
+
 export function isDigit(code: i32): bool {
   return code >= 48 && code <= 57;
 }
@@ -139,11 +174,11 @@ export function isSpace(code: i32): bool {
 /** A whole number with its sign, or `i64.MIN_VALUE` when the text is none. */
 export function parseWhole(text: string): i64 {
   let at = text.startsWith("-") || text.startsWith("+") ? 1 : 0;
-  if (at == text.length || text.length - at > 19) return i64.MIN_VALUE;
+  if (at == text.length) return i64.MIN_VALUE;
   let value: i64 = 0;
   for (; at < text.length; at++) {
     const code = text.charCodeAt(at);
-    if (!isDigit(code)) return i64.MIN_VALUE;
+    if (!isDigit(code) || value > (i64.MAX_VALUE - (code - 48)) / 10) return i64.MIN_VALUE;
     value = value * 10 + (code - 48);
   }
   return text.startsWith("-") ? -value : value;

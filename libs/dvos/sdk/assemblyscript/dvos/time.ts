@@ -1,11 +1,16 @@
-// Clocks, and the calendar. The zone is UTC, or what TZ says as in `ART3` or `CET-1`: hours west of Greenwich.
+// Clocks, and the calendar. The zone is UTC, or what TZ says (zones.ts).
 import { variable } from "./environment";
 import { out } from "./output";
-import { isDigit } from "./text";
+import { Regex } from "./regex";
+import { isDigit, parseWhole } from "./text";
 import { clock_time_get, poll_oneoff } from "./wasi";
+import { clockSeconds, DAY, dayNumber, Zone } from "./zones";
+
+export { dayNumber, Zone };
 
 export const SECOND: i64 = 1000000000;
-const DAY: i64 = 86400;
+/** Nanoseconds in 64 bits reach from 1678 to 2262. */
+const MAX_SECONDS: i64 = i64.MAX_VALUE / SECOND - 1;
 const scratch: usize = memory.data(8, 8);
 const subscription: usize = memory.data(48, 8);
 const event: usize = memory.data(32, 8);
@@ -36,36 +41,6 @@ export function sleep(nanoseconds: i64): void {
 const DAYS: string[] = ["Sunday", "Monday", "Tuesday", "Wednesday", "Thursday", "Friday", "Saturday"];
 const MONTHS: string[] = ["January", "February", "March", "April", "May", "June", "July", "August", "September", "October", "November", "December"];
 
-/** Days since 1970 of a day of the Gregorian calendar (Hinnant's days_from_civil). */
-export function dayNumber(year: i64, month: i64, day: i64): i64 {
-  const y = month <= 2 ? year - 1 : year;
-  const era = (y >= 0 ? y : y - 399) / 400;
-  const ofEra = y - era * 400;
-  const ofYear = (153 * (month + (month > 2 ? -3 : 9)) + 2) / 5 + day - 1;
-  return era * 146097 + ofEra * 365 + ofEra / 4 - ofEra / 100 + ofYear - 719468;
-}
-
-export class Zone {
-  name: string = "UTC";
-  /** Seconds east of Greenwich. */
-  offset: i64 = 0;
-
-  constructor(text: string | null) {
-    if (text !== null) this.read(text);
-  }
-
-  private read(text: string): void {
-    let at = 0;
-    while (at < text.length && !isDigit(text.charCodeAt(at)) && text.charAt(at) != "+" && text.charAt(at) != "-") at++;
-    if (at == 0 || at == text.length) return;
-    this.name = text.substring(0, at);
-    const isEast = text.charAt(at) == "-";
-    const parts = text.substring(isEast || text.charAt(at) == "+" ? at + 1 : at).split(":");
-    const seconds = I64.parseInt(parts[0]) * 3600 + (parts.length > 1 ? I64.parseInt(parts[1]) * 60 : 0);
-    this.offset = isEast ? seconds : -seconds;
-  }
-}
-
 export function localZone(): Zone {
   return new Zone(variable("TZ"));
 }
@@ -81,6 +56,7 @@ export class Moment {
   weekday: i32 = 0;
   yearDay: i32 = 0;
   nanosecond: i32 = 0;
+  private epochSeconds: i64 = 0;
 
   constructor(public nanoseconds: i64, public zone: Zone) {
     let seconds = nanoseconds / SECOND;
@@ -90,7 +66,8 @@ export class Moment {
       seconds--;
     }
     this.nanosecond = <i32>rest;
-    seconds += zone.offset;
+    this.epochSeconds = seconds;
+    seconds += zone.at(seconds).offset;
     let days = seconds / DAY;
     let ofDay = <i32>(seconds % DAY);
     if (ofDay < 0) {
@@ -121,13 +98,25 @@ export class Moment {
         text += pattern.charAt(i);
         continue;
       }
-      i++;
-      const isBare = pattern.charAt(i) == "-" && i + 1 < pattern.length;
-      if (isBare) i++;
-      const field = this.field(pattern.charAt(i));
-      text += isBare ? bare(field) : field;
+      const start = i++;
+      let flags = "";
+      while (i + 1 < pattern.length && "-_0^#+".includes(pattern.charAt(i))) flags += pattern.charAt(i++);
+      let width = 0;
+      while (isDigit(pattern.charCodeAt(i))) width = width * 10 + pattern.charCodeAt(i++) - 48;
+      if (pattern.charAt(i) == "E" || pattern.charAt(i) == "O") i++;
+      let letter = pattern.charAt(i);
+      while (letter.endsWith(":") && i + 1 < pattern.length) letter += pattern.charAt(++i);
+      const field = this.field(letter);
+      if (field == "") text += pattern.substring(start, i + 1);
+      else if (letter == "N") text += width == 0 ? field : field.padEnd(width, "0").substring(0, width);
+      else text += styled(field, flags, width, "ekl".includes(letter) || !isDigit(field.charCodeAt(0)));
     }
     return text;
+  }
+
+  /** Of the same week, which belongs to that day's year (ISO 8601). */
+  private thursday(): Moment {
+    return new Moment((dayNumber(this.year, this.month, this.day) + 3 - (this.weekday + 6) % 7) * DAY * SECOND, new Zone(null));
   }
 
   private field(letter: string): string {
@@ -152,9 +141,15 @@ export class Moment {
     if (letter == "B") return MONTHS[this.month - 1];
     if (letter == "u") return (this.weekday == 0 ? 7 : this.weekday).toString();
     if (letter == "w") return this.weekday.toString();
-    if (letter == "s") return (this.nanoseconds / SECOND).toString();
-    if (letter == "Z") return this.zone.name;
-    if (letter == "z") return this.offset();
+    if (letter == "s") return this.epochSeconds.toString();
+    if (letter == "Z") return this.zone.at(this.epochSeconds).name;
+    if (letter.endsWith("z")) return this.offset(letter.length - 1);
+    if (letter == "P") return this.hour < 12 ? "am" : "pm";
+    if (letter == "q") return ((this.month + 2) / 3).toString();
+    if (letter == "U") return two((this.yearDay + 6 - this.weekday) / 7);
+    if (letter == "W") return two((this.yearDay + 6 - (this.weekday + 6) % 7) / 7);
+    if (letter == "V") return two((this.thursday().yearDay + 6) / 7);
+    if (letter == "G" || letter == "g") return this.thursday().field(letter == "G" ? "Y" : "y");
     if (letter == "F") return this.format("%Y-%m-%d");
     if (letter == "T" || letter == "X") return this.format("%H:%M:%S");
     if (letter == "R") return this.format("%H:%M");
@@ -164,13 +159,24 @@ export class Moment {
     if (letter == "n") return "\n";
     if (letter == "t") return "\t";
     if (letter == "%") return "%";
-    return "%" + letter;
+    return "";
   }
 
-  private offset(): string {
-    const minutes = <i32>(abs(this.zone.offset) / 60);
-    return (this.zone.offset < 0 ? "-" : "+") + two(minutes / 60) + two(minutes % 60);
+  private offset(colons: i32): string {
+    const offset = <i32>this.zone.at(this.epochSeconds).offset;
+    const seconds = abs(offset);
+    const hours = (offset < 0 ? "-" : "+") + two(seconds / 3600);
+    if (colons == 3 && seconds % 3600 == 0) return hours;
+    return hours + (colons > 0 ? ":" : "") + two(seconds / 60 % 60) + (colons == 2 ? ":" + two(seconds % 60) : "");
   }
+}
+
+function styled(field: string, flags: string, width: i32, padsWithBlanks: bool): string {
+  if (flags.includes("#")) field = field == field.toUpperCase() ? field.toLowerCase() : field.toUpperCase();
+  if (flags.includes("^")) field = field.toUpperCase();
+  if (flags.includes("-")) return bare(field);
+  const padding = flags.includes("_") || (padsWithBlanks && !flags.includes("0")) ? " " : "0";
+  return bare(field).padStart(width > 0 ? width : field.length, padding);
 }
 
 function two(value: i32): string {
@@ -183,27 +189,32 @@ function bare(field: string): string {
   return field.substring(at);
 }
 
-/** Nanoseconds since 1970 of `2026-03-14`, with `15:09`, `15:09:26`, a `Z` or an offset; `@SECONDS`; or -1. */
+/** Nanoseconds of `.25`; 0 of "". */
+function fractionOf(text: string): i64 {
+  return parseWhole(text.substring(1, 10).padEnd(9, "0"));
+}
+
+/** Nanoseconds since 1970 of `2026-03-14`, with `15:09`, `15:09:26.5`, a `Z` or an offset; `@SECONDS`; or -1. */
 export function parseMoment(text: string, zone: Zone): i64 {
   if (text == "now") return now();
-  if (text.startsWith("@")) return I64.parseInt(text.substring(1)) * SECOND;
-  const halves = text.replace("T", " ").split(" ");
-  const date = halves[0].split("-");
-  if (date.length != 3 || halves.length > 2) return -1;
-  let offset = zone.offset;
-  let seconds: i64 = 0;
-  if (halves.length == 2) {
-    let clockText = halves[1];
-    if (clockText.endsWith("Z")) {
-      offset = 0;
-      clockText = clockText.substring(0, clockText.length - 1);
-    }
-    const clock = clockText.split(":");
-    if (clock.length < 2 || clock.length > 3) return -1;
-    seconds = I64.parseInt(clock[0]) * 3600 + I64.parseInt(clock[1]) * 60 + (clock.length == 3 ? I64.parseInt(clock[2]) : 0);
+  const epoch = new Regex("^@([-+]?[0-9]{1,18})([.][0-9]+)?$", true);
+  if (epoch.matches(text)) {
+    const whole = parseWhole(epoch.textOf(text, 1));
+    return abs(whole) > MAX_SECONDS ? -1 : whole * SECOND + (text.startsWith("@-") ? -1 : 1) * fractionOf(epoch.textOf(text, 2));
   }
-  const month = I64.parseInt(date[1]);
-  const day = I64.parseInt(date[2]);
-  if (month < 1 || month > 12 || day < 1 || day > 31) return -1;
-  return (dayNumber(I64.parseInt(date[0]), month, day) * DAY + seconds - offset) * SECOND;
+  const clock = "[T ](([01]?[0-9]|2[0-3]):[0-5]?[0-9](:[0-5]?[0-9])?)([.,][0-9]+)?";
+  const form = new Regex("^([0-9]{4})-([0-9]{1,2})-([0-9]{1,2})(" + clock + " ?(Z|UTC|GMT|([-+][0-2][0-9]):?([0-5][0-9])?)?)?$", true);
+  if (!form.matches(text)) return -1;
+  const year = parseWhole(form.textOf(text, 1));
+  const month = parseWhole(form.textOf(text, 2));
+  const day = dayNumber(year, month, parseWhole(form.textOf(text, 3)));
+  if (month < 1 || month > 12 || day < dayNumber(year, month, 1) || day >= dayNumber(year, month + 1, 1)) return -1;
+  const local = day * DAY + clockSeconds(form.textOf(text, 5));
+  let offset = clockSeconds(form.textOf(text, 10) + ":" + form.textOf(text, 11));
+  if (form.textOf(text, 9) == "") {
+    offset = zone.at(local - zone.at(local).offset).offset;
+    // The hour that clocks skip in spring.
+    if (zone.at(local - offset).offset != offset) return -1;
+  }
+  return abs(local - offset) > MAX_SECONDS ? -1 : (local - offset) * SECOND + fractionOf(form.textOf(text, 8));
 }

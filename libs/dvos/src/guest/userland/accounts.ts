@@ -57,6 +57,8 @@ function identify(given: Given): i32 {
   const uid = user === null ? (given.has("r") ? dvos.getuid() : dvos.geteuid()) : users.numberOf(name);
   const gids = groupNumbers(user, groups);
   const byName = given.has("n");
+  const choices = <i32>given.has("u") + <i32>given.has("g") + <i32>given.has("G");
+  if (choices > 1 || (choices == 0 && given.lastOf("nr") != "")) return misused("exactly one of -u, -g and -G is needed here");
   if (given.has("u")) out.line(byName ? users.nameOf(uid) : uid.toString());
   else if (given.has("g")) out.line(byName ? groups.nameOf(gids[0]) : gids[0].toString());
   else {
@@ -78,17 +80,17 @@ export const id = new Command("id", "[-Ggnru] [USER]", "tells who one is, or who
   -G, --groups  only the numbers of all groups
   -n, --name  names instead of numbers
   -r, --real  the real user, not the effective one
-`, identify);
+`, identify).takingAtMost(1);
 
 export const whoami = new Command("whoami", "", "prints one's name", "", (given: Given): i32 => {
   out.line(new AccountFile(PASSWD).nameOf(dvos.geteuid()));
   return 0;
-});
+}).takingAtMost(0);
 
 export const groups = new Command("groups", "[USER]", "prints the names of one's groups, or of a user's", "", (given: Given): i32 => {
   given.keys = ["G", "n"];
   return identify(given);
-});
+}).takingAtMost(1);
 
 export const su = new Command("su", "[-] [USER] [-c COMMAND]", "works as another user", "", (given: Given): i32 => {
   const words = given.operands;
@@ -167,7 +169,7 @@ export const passwd = new Command("passwd", "[-d] [USER]", "changes a password",
 }, `
 Of a password the DRVM keeps a salted hash by scrypt in /etc/shadow, which only root reads. Who administers the DRVM from outside, or the hosts
 of its nodes, reads all files without any password.
-`);
+`).takingAtMost(1);
 
 /** Nobody else changes the accounts until this program ends. */
 function lockAccounts(): bool {

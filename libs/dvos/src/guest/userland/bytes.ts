@@ -1,8 +1,16 @@
 // cmp, od, hexdump: files byte by byte.
-import { Command, complain, Given, missingOperand, wholeNumber } from "dvos/command";
+import { Command, complain, complainOf, Given, missingOperand, misused } from "dvos/command";
+import { REGULAR, statusOf } from "dvos/files";
 import { Input } from "dvos/input";
 import { out } from "dvos/output";
+import { Regex } from "dvos/regex";
 import { closeInput, hasTooMany, openInput, orStandardInput } from "./inputs";
+import { parseInteger } from "./numbers";
+
+function sizeOf(input: Input): i64 {
+  const found = statusOf(input.fd);
+  return found !== null && found.kind == REGULAR ? found.size : i64.MAX_VALUE;
+}
 
 export const cmp = new Command("cmp", "[-ls] FILE [FILE]", "tells where two files first differ", `
   -s, --quiet  prints nothing: the exit code tells
@@ -18,11 +26,14 @@ export const cmp = new Command("cmp", "[-ls] FILE [FILE]", "tells where two file
   const first = openInput(names[0]);
   const second = openInput(names[1]);
   if (first === null || second === null) return 2;
+  if (first == second) return 0;
+  const width = min(sizeOf(first), sizeOf(second)).toString().length;
   let code = 0;
   let lines: i64 = 1;
   for (let at: i64 = 1; ; at++) {
     const a = first.byte();
     const b = second.byte();
+    if (first.hasFailed || second.hasFailed) return complainOf(names[first.hasFailed ? 0 : 1]) + 1;
     if (a < 0 && b < 0) return code;
     if (a < 0 || b < 0) {
       const place = at == 1 ? " which is empty" : " after byte " + (at - 1).toString() + (given.has("l") ? "" : ", in line " + lines.toString());
@@ -36,7 +47,7 @@ export const cmp = new Command("cmp", "[-ls] FILE [FILE]", "tells where two file
         out.line(names[0] + " " + names[1] + " differ: byte " + at.toString() + ", line " + lines.toString());
         return code;
       }
-      out.line(at.toString() + " " + a.toString(8).padStart(3) + " " + b.toString(8).padStart(3));
+      out.line(at.toString().padStart(width) + " " + a.toString(8).padStart(3) + " " + b.toString(8).padStart(3));
     }
     if (a == 10) lines++;
   }
@@ -53,6 +64,8 @@ class Rows {
   offset: i64 = 0;
   private input: Input | null = null;
   private name: string = "";
+  private previous: StaticArray<u8> | null = null;
+  private isRepeating: bool = false;
 
   constructor(private names: string[], private left: i64) {}
 
@@ -88,6 +101,15 @@ class Rows {
     return this.count > 0;
   }
 
+  /** Whether the row is the same as the one before. A `*` is printed for each run of such rows. */
+  skipsRepeat(): bool {
+    const isSame = this.previous !== null && this.count == ROW && memory.compare(changetype<usize>(this.previous), changetype<usize>(this.bytes), ROW) == 0;
+    if (isSame && !this.isRepeating) out.line("*");
+    this.isRepeating = isSame;
+    if (!isSame) this.previous = this.bytes.slice<StaticArray<u8>>();
+    return isSame;
+  }
+
   /** `size` bytes at `at` as one number, the lowest first. */
   value(at: i32, size: i32): u64 {
     let value: u64 = 0;
@@ -102,20 +124,54 @@ function characterText(byte: i32): string {
   return byte >= 32 && byte < 127 ? String.fromCharCode(byte) : byte.toString(8).padStart(3, "0");
 }
 
-function putRow(rows: Rows, kind: string, size: i32): void {
-  for (let at = 0; at < rows.count; at += size) {
-    const value = rows.value(at, size);
-    if (kind == "c") out.put(characterText(<i32>value).padStart(4));
-    else if (kind == "x") out.put(" " + value.toString(16).padStart(size * 2, "0"));
-    else if (kind == "o") out.put(" " + value.toString(8).padStart((size * 8 + 2) / 3, "0"));
-    else {
-      const shift = <u64>(64 - size * 8);
-      const text = kind == "u" ? value.toString() : ((<i64>(value << shift)) >> <i64>shift).toString();
-      const width = kind == "u" ? (size == 1 ? 3 : size == 2 ? 5 : size == 4 ? 10 : 20) : (size == 1 ? 4 : size == 2 ? 6 : size == 4 ? 11 : 20);
-      out.put(" " + text.padStart(width));
-    }
+/** One of od's formats. */
+class Format {
+  constructor(private kind: string, private size: i32) {}
+
+  private text(value: u64): string {
+    if (this.kind == "c") return characterText(<i32>value);
+    if (this.kind == "x") return value.toString(16).padStart(this.size * 2, "0");
+    if (this.kind == "o") return value.toString(8).padStart((this.size * 8 + 2) / 3, "0");
+    const shift = <u64>(64 - this.size * 8);
+    return this.kind == "u" ? value.toString() : ((<i64>(value << shift)) >> <i64>shift).toString();
   }
-  out.byte(10);
+
+  /** Of a whole row. */
+  get width(): i32 {
+    const longest = (this.kind == "d" ? <u64>1 << 63 : u64.MAX_VALUE) >> (64 - this.size * 8);
+    return (this.text(longest).length + 1) * ROW / this.size;
+  }
+
+  /** Spread over `width`, so that rows in several formats line up. */
+  put(rows: Rows, width: i32): void {
+    for (let at = 0; at < rows.count; at += this.size) {
+      out.put(this.text(rows.value(at, this.size)).padStart(width * (ROW - at) / ROW - width * (ROW - at - this.size) / ROW));
+    }
+    out.byte(10);
+  }
+}
+
+/** Empty after a complaint. */
+function formatsOf(given: Given): Format[] {
+  const formats: Format[] = [];
+  for (let i = 0; i < given.keys.length; i++) {
+    const which = "tcbxd".indexOf(given.keys[i]);
+    if (which < 0) continue;
+    const name = [given.values[i], "c", "o1", "x2", "u2"][which];
+    if (!new Regex("^(c|[duox][1248]?)$", true).matches(name)) {
+      complain("invalid type string '" + name + "'");
+      return [];
+    }
+    formats.push(new Format(name.charAt(0), name.length > 1 ? name.charCodeAt(1) - 48 : name == "c" ? 1 : 4));
+  }
+  return formats.length > 0 ? formats : [new Format("o", 2)];
+}
+
+/** Negative after a complaint. */
+function byteCount(text: string, what: string): i64 {
+  const count = parseInteger(text);
+  if (count < 0) complain("invalid " + what + ": '" + text + "'");
+  return count;
 }
 
 function address(offset: i64, base: string): string {
@@ -133,40 +189,50 @@ export const od = new Command("od", "[-A BASE] [-t FORMAT] [-j COUNT] [-N COUNT]
   -d  the same as -t u2
   -j, --skip-bytes COUNT  leaves out the first COUNT bytes
   -N, --read-bytes COUNT  no more than COUNT bytes
-  -v  every row: none is ever left out
+  -v  every row, instead of a * for repeated ones
 `, (given: Given): i32 => {
-  const format = given.text("t", given.has("c") ? "c" : given.has("b") ? "o1" : given.has("x") ? "x2" : given.has("d") ? "u2" : "o2");
-  const kind = format.charAt(0);
-  let size = format.length > 1 ? <i32>wholeNumber(format.substring(1), "type string") : kind == "c" ? 1 : 4;
-  if (!"cduox".includes(kind) || format == "" || (size != 1 && size != 2 && size != 4 && size != 8)) {
-    complain("invalid type string '" + format + "'");
-    return 1;
-  }
-  const skipped = wholeNumber(given.text("j", "0"), "-j argument");
-  const most = given.has("N") ? wholeNumber(given.text("N", ""), "-N argument") : i64.MAX_VALUE;
+  const formats = formatsOf(given);
+  if (formats.length == 0) return 1;
+  const width = formats.reduce<i32>((widest, format) => max(widest, format.width), 0);
+  const skipped = byteCount(given.text("j", "0"), "-j argument");
+  const most = given.has("N") ? byteCount(given.text("N", ""), "-N argument") : i64.MAX_VALUE;
   if (skipped < 0 || most < 0) return 1;
   const rows = new Rows(orStandardInput(given.operands), most);
   rows.skip(skipped);
-  const base = given.text("A", "o");
+  if (rows.offset < skipped) return misused("cannot skip past the end of the input");
+  const base = given.text("A", "o").charAt(0);
+  if (base == "" || !"doxn".includes(base)) return misused("invalid address radix '" + base + "'");
   while (rows.next()) {
-    out.put(address(rows.offset, base));
-    putRow(rows, kind, size);
+    if (!given.has("v") && rows.skipsRepeat()) continue;
+    const start = address(rows.offset, base);
+    for (let i = 0; i < formats.length; i++) {
+      out.put(i == 0 ? start : " ".repeat(start.length));
+      formats[i].put(rows, width);
+    }
   }
   if (base != "n") out.line(address(rows.offset, base));
   return rows.code;
 });
 
-export const hexdump = new Command("hexdump", "[-C] [-n COUNT] [-s COUNT] [FILE...]", "prints the bytes of files in hexadecimal, with their characters", `
-  -C, --canonical  as it does anyway
+export const hexdump = new Command("hexdump", "[-Cv] [-n COUNT] [-s COUNT] [FILE...]", "prints the bytes of files in hexadecimal", `
+  -C, --canonical  single bytes and their characters, instead of 16-bit words
+  -v, --no-squeezing  every row, instead of a * for repeated ones
   -n, --length COUNT  no more than COUNT bytes
   -s, --skip COUNT  leaves out the first COUNT bytes
 `, (given: Given): i32 => {
-  const skipped = wholeNumber(given.text("s", "0"), "offset");
-  const most = given.has("n") ? wholeNumber(given.text("n", ""), "length") : i64.MAX_VALUE;
+  const skipped = byteCount(given.text("s", "0"), "offset");
+  const most = given.has("n") ? byteCount(given.text("n", ""), "length") : i64.MAX_VALUE;
   if (skipped < 0 || most < 0) return 1;
   const rows = new Rows(orStandardInput(given.operands), most);
   rows.skip(skipped);
   while (rows.next()) {
+    if (!given.has("v") && rows.skipsRepeat()) continue;
+    if (!given.has("C")) {
+      out.put(rows.offset.toString(16).padStart(7, "0"));
+      for (let i = 0; i < ROW; i += 2) out.put(i < rows.count ? " " + rows.value(i, 2).toString(16).padStart(4, "0") : "     ");
+      out.byte(10);
+      continue;
+    }
     out.put(rows.offset.toString(16).padStart(8, "0") + " ");
     let characters = "";
     for (let i = 0; i < ROW; i++) {
@@ -177,6 +243,6 @@ export const hexdump = new Command("hexdump", "[-C] [-n COUNT] [-s COUNT] [FILE.
     }
     out.line(" |" + characters + "|");
   }
-  if (rows.offset > 0) out.line(rows.offset.toString(16).padStart(8, "0"));
+  if (rows.offset > 0) out.line(rows.offset.toString(16).padStart(given.has("C") ? 8 : 7, "0"));
   return rows.code;
 });

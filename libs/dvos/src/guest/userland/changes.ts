@@ -1,22 +1,29 @@
 // cp, mv, rm, mkdir, rmdir, ln, touch: what changes the tree of files.
-import { Command, complain, Given, missingOperand, misused } from "dvos/command";
+import { Command, complain, Given, missingOperand, misused, self } from "dvos/command";
 import { EEXIST, EISDIR, ENOENT, errno, EXDEV, reason } from "dvos/errors";
 import {
-  changeMode, changeOwner, close, currentUmask, CREATE, isDirectory, LINK, link, list, makeDirectories, makeDirectory, open, ownershipOf, READ, readLink,
+  changeMode, changeOwner, close, currentUmask, CREATE, DIRECTORY, isDirectory, LINK, link, list, makeDirectories, makeDirectory, open, ownershipOf, READ, readLink,
   removeDirectory, removeFile, removeTree, rename, REPLACE, setTimes, status, symbolicLink, WRITE,
 } from "dvos/files";
 import { Input } from "dvos/input";
 import { out, Output, warn } from "dvos/output";
 import { baseName, folderName, join } from "dvos/paths";
-import { localZone, now, parseMoment } from "dvos/time";
+import { now, parseMoment } from "dvos/time";
 import { STDIN } from "dvos/wasi";
+import { HardLinks } from "./hard-links";
 import { parseMode } from "./modes";
+import { requiredZone } from "./zone";
 
 /** Whether the person at the terminal says yes. */
 function agrees(question: string): bool {
   warn(question);
   const answer = new Input(STDIN, 1).line();
   return answer !== null && (answer.startsWith("y") || answer.startsWith("Y") || answer.startsWith("s") || answer.startsWith("S"));
+}
+
+/** Whether `option`, -n or -i, keeps a file from being overwritten. */
+function isKept(path: string, option: string): bool {
+  return option == "n" || (option == "i" && !agrees(self + ": overwrite '" + path + "'?"));
 }
 
 /** Calls `act` for each source with where it goes: into the last operand, or onto it. */
@@ -36,8 +43,24 @@ function eachInto(given: Given, act: (from: string, to: string, given: Given) =>
     return 1;
   }
   let code = 0;
-  for (let i = 0; i < names.length; i++) code |= act(names[i], isInto ? join(target, baseName(names[i])) : target, given);
+  const sources = new Map<string, string>();
+  for (let i = 0; i < names.length; i++) {
+    const name = baseName(names[i]);
+    const to = isInto && name != ".." ? join(target, name) : target;
+    if (sources.has(to) && sources.get(to) != names[i] && !isDirectory(to) && given.lastOf("in") == "") {
+      complain("will not overwrite just-created '" + to + "' with '" + names[i] + "'");
+      code = 1;
+    } else if (act(names[i], to, given) == 0) sources.set(to, names[i]);
+    else code = 1;
+  }
   return code;
+}
+
+/** Whether `to` is the only name of the file that `from` leads to, so that replacing it would lose the file. */
+function leadsTo(from: string, to: string): bool {
+  const source = status(from);
+  const target = status(to, false);
+  return source !== null && target !== null && source.isSameAs(target) && target.links == 1;
 }
 
 /** A copy may be used as its source may, but for what the umask takes. */
@@ -87,6 +110,8 @@ function copyBytes(from: string, to: string, given: Given): i32 {
   return 1;
 }
 
+const copied = new HardLinks();
+
 function copy(from: string, to: string, given: Given): i32 {
   const isDeep = given.has("r") || given.has("R") || given.has("a");
   const found = status(from, !isDeep);
@@ -95,7 +120,7 @@ function copy(from: string, to: string, given: Given): i32 {
     return 1;
   }
   const there = status(to);
-  if (there !== null && there.isSameAs(found)) {
+  if (there !== null && (there.isSameAs(found) || leadsTo(from, to))) {
     complain("'" + from + "' and '" + to + "' are the same file");
     return 1;
   }
@@ -111,6 +136,7 @@ function copy(from: string, to: string, given: Given): i32 {
     }
     // It has yet to be filled.
     if (there === null) copyMode(from, to, 0o700);
+    if (there === null && given.has("v")) out.line("'" + from + "' -> '" + to + "'");
     const made = status(to)!;
     const entries = list(from);
     if (entries === null) {
@@ -128,7 +154,10 @@ function copy(from: string, to: string, given: Given): i32 {
     }
   } else if (found.kind == LINK) {
     const target = readLink(from);
-    if (there !== null) removeFile(to);
+    if (status(to, false) !== null) {
+      if (isKept(to, given.lastOf("in"))) return 0;
+      removeFile(to);
+    }
     if (target === null || !symbolicLink(target, to)) {
       complain("cannot create symbolic link '" + to + "': " + reason());
       return 1;
@@ -138,10 +167,12 @@ function copy(from: string, to: string, given: Given): i32 {
       complain("cannot overwrite directory '" + to + "' with non-directory");
       return 1;
     }
-    if (there !== null && (given.has("n") || (given.has("i") && !agrees("cp: overwrite '" + to + "'?")))) return 0;
-    code = copyBytes(from, to, given);
+    if (there !== null && isKept(to, given.lastOf("in"))) return 0;
+    const first = given.has("a") ? copied.earlierName(found, to) : null;
+    if (first === null || !link(first, to)) code = copyBytes(from, to, given);
   }
-  if (given.has("v")) out.line("'" + from + "' -> '" + to + "'");
+  if (found.isDirectory && there === null) copyMode(from, to);
+  if (given.has("v") && !found.isDirectory) out.line("'" + from + "' -> '" + to + "'");
   if (code == 0 && (given.has("p") || given.has("a")) && found.kind != LINK) {
     copyOwnership(from, to);
     setTimes(to, found.accessed, found.modified);
@@ -177,7 +208,7 @@ export const mv = new Command("mv", "[-finv] SOURCE... TARGET", "moves or rename
   }
   const there = status(to, false);
   if (there !== null) {
-    if (there.isSameAs(found)) {
+    if (there.isSameAs(found) || leadsTo(from, to)) {
       complain("'" + from + "' and '" + to + "' are the same file");
       return 1;
     }
@@ -185,7 +216,7 @@ export const mv = new Command("mv", "[-finv] SOURCE... TARGET", "moves or rename
       complain("cannot overwrite directory '" + to + "' with non-directory");
       return 1;
     }
-    if (given.has("n") || (given.has("i") && !agrees("mv: overwrite '" + to + "'?"))) return 0;
+    if (isKept(to, given.lastOf("fin"))) return 0;
   }
   if (given.has("v")) out.line("renamed '" + from + "' -> '" + to + "'");
   if (rename(from, to)) return 0;
@@ -202,6 +233,27 @@ export const mv = new Command("mv", "[-finv] SOURCE... TARGET", "moves or rename
 
 function failedToRemove(path: string): void {
   complain("cannot remove '" + path + "': " + reason());
+}
+
+/** @returns false after a complaint */
+function remove(path: string, isFolder: bool, given: Given): bool {
+  const asks = given.lastOf("fi") == "i";
+  if (isFolder && given.lastOf("rRd") == "") {
+    complain("cannot remove '" + path + "': " + reason(EISDIR));
+    return false;
+  }
+  const entries = isFolder && given.lastOf("rR") != "" ? list(path) : null;
+  if (entries !== null && entries.length > 0) {
+    if (asks && !agrees("rm: descend into directory '" + path + "'?")) return true;
+    let isEmptied = true;
+    for (let i = 0; i < entries.length; i++) if (!remove(join(path, entries[i].name), entries[i].kind == DIRECTORY, given)) isEmptied = false;
+    if (!isEmptied) return false;
+  }
+  if (asks && !agrees("rm: remove '" + path + "'?")) return true;
+  const isGone = isFolder ? removeDirectory(path) : removeFile(path);
+  if (!isGone) failedToRemove(path);
+  else if (given.has("v")) out.line("removed " + (isFolder ? "directory " : "") + "'" + path + "'");
+  return isGone;
 }
 
 export const rm = new Command("rm", "[-dfirv] FILE...", "removes files", `
@@ -235,18 +287,7 @@ export const rm = new Command("rm", "[-dfirv] FILE...", "removes files", `
       code = 1;
       continue;
     }
-    if (given.has("i") && !agrees("rm: remove '" + path + "'?")) continue;
-    let isGone = false;
-    if (isDeep) isGone = removeTree(path, failedToRemove);
-    else {
-      if (found.isDirectory && !given.has("d")) complain("cannot remove '" + path + "': " + reason(EISDIR));
-      else {
-        isGone = found.isDirectory ? removeDirectory(path) : removeFile(path);
-        if (!isGone) failedToRemove(path);
-      }
-    }
-    if (!isGone) code = 1;
-    else if (given.has("v")) out.line("removed " + (found.isDirectory ? "directory " : "") + "'" + path + "'");
+    if (!remove(path, found.isDirectory, given)) code = 1;
   }
   return code;
 });
@@ -263,8 +304,10 @@ export const mkdir = new Command("mkdir", "[-pv] [-m MODE] DIRECTORY...", "makes
   for (let i = 0; i < given.operands.length; i++) {
     const path = given.operands[i];
     if (given.has("p") && isDirectory(path)) continue;
+    const missing = [path];
+    while (given.has("v") && status(folderName(missing[0])) === null && folderName(missing[0]) != missing[0]) missing.unshift(folderName(missing[0]));
     if ((given.has("p") ? makeDirectories(path) : makeDirectory(path)) && (!given.has("m") || changeMode(path, mode))) {
-      if (given.has("v")) out.line("mkdir: created directory '" + path + "'");
+      if (given.has("v")) missing.forEach((made) => out.line("mkdir: created directory '" + made + "'"));
       continue;
     }
     complain("cannot create directory '" + path + "': " + reason());
@@ -279,7 +322,7 @@ export const rmdir = new Command("rmdir", "[-p] DIRECTORY...", "removes empty di
   if (given.operands.length == 0) return missingOperand();
   let code = 0;
   for (let i = 0; i < given.operands.length; i++) {
-    for (let path = given.operands[i]; path != "." && path != "/"; path = folderName(path)) {
+    for (let path = given.operands[i]; path == given.operands[i] || (path != "." && path != "/"); path = folderName(path)) {
       if (!removeDirectory(path)) {
         complain("failed to remove '" + path + "': " + reason());
         code = 1;
@@ -306,9 +349,13 @@ export const ln = new Command("ln", "[-fsv] TARGET... [NAME]", "gives files furt
     if (given.keys.length > given.values.length) given.values.push("");
   }
   return eachInto(given, (from: string, to: string, given: Given): i32 => {
-    if (given.has("f") && status(to, false) !== null) removeFile(to);
+    if (given.has("f") && leadsTo(from, to)) {
+      complain("'" + from + "' and '" + to + "' are the same file");
+      return 1;
+    }
+    if (given.has("f") && (given.has("s") || status(from, false) !== null)) removeFile(to);
     if (given.has("s") ? symbolicLink(from, to) : link(from, to)) {
-      if (given.has("v")) out.line("'" + to + "' -> '" + from + "'");
+      if (given.has("v")) out.line("'" + to + (given.has("s") ? "' -> '" : "' => '") + from + "'");
       return 0;
     }
     if (!given.has("s") && errno != EEXIST) complain("failed to access '" + from + "': " + reason());
@@ -329,14 +376,15 @@ export const touch = new Command("touch", "[-acm] [-d TIME | -r FILE] FILE...", 
   const told = given.value("d");
   const other = given.value("r");
   if (told !== null) {
-    accessed = parseMoment(told, localZone());
+    accessed = parseMoment(told, requiredZone());
+    if (accessed < -1) return misused("times before 1970 are not supported");
     if (accessed == -1) {
       complain("invalid date format '" + told + "'");
       return 1;
     }
   }
   let modified = accessed;
-  if (other !== null) {
+  if (other !== null && told === null) {
     const found = status(other);
     if (found === null) {
       complain("failed to get attributes of '" + other + "': " + reason());

@@ -1,8 +1,10 @@
 // tac, nl, paste, comm, fold, split: the lines of files in another arrangement.
-import { Command, complain, complainOf, Given, missingOperand, wholeNumber } from "dvos/command";
-import { close, open, REPLACE } from "dvos/files";
+import { Command, complain, complainOf, Given, missingOperand, misused, wholeNumber } from "dvos/command";
+import { close, open, REPLACE, status, statusOf } from "dvos/files";
 import { Input } from "dvos/input";
 import { out, Output } from "dvos/output";
+import { Regex } from "dvos/regex";
+import { characterEnd } from "dvos/text";
 import { unescape } from "./escapes";
 import { closeInput, hasTooMany, Inputs, openInput, orStandardInput } from "./inputs";
 
@@ -10,25 +12,34 @@ export const tac = new Command("tac", "[FILE...]", "prints files with the last l
   const inputs = new Inputs(orStandardInput(given.operands));
   for (let input = inputs.next(); input !== null; input = inputs.next()) {
     const lines: string[] = [];
-    for (let line = input.line(); line !== null; line = input.line()) lines.push(line);
-    for (let i = lines.length - 1; i >= 0; i--) out.line(lines[i]);
+    for (let line = input.line(); line !== null; line = input.line()) lines.push(input.isWhole ? line + "\n" : line);
+    for (let i = lines.length - 1; i >= 0; i--) out.put(lines[i]);
   }
   return inputs.code;
 });
 
-export const nl = new Command("nl", "[-b a|t] [-w WIDTH] [-s TEXT] [FILE...]", "numbers the lines of files", `
-  -b, --body-numbering STYLE  a: all lines; t: those that are not empty, as it does anyway
+export const nl = new Command("nl", "[-b STYLE] [-w WIDTH] [-s TEXT] [FILE...]", "numbers the lines of files", `
+  -b, --body-numbering STYLE  a: all lines; t: those that are not empty, as it does anyway; n: none; pPATTERN: those that match
   -w, --number-width WIDTH  of the numbers, instead of 6
   -s, --number-separator TEXT  behind the numbers, instead of a tab
 `, (given: Given): i32 => {
   const width = <i32>wholeNumber(given.text("w", "6"), "line number field width");
   if (width < 0) return 1;
+  const style = given.text("b", "t");
+  const numbered = new Regex(style == "t" ? "." : style.substring(1), false);
+  if (numbered.error != "" || !(["a", "t", "n"].includes(style) || style.startsWith("p"))) return misused("invalid body numbering style: '" + style + "'");
+  let isInBody = true;
   const separator = given.text("s", "\t");
   let number = 0;
   const inputs = new Inputs(orStandardInput(given.operands));
   for (let input = inputs.next(); input !== null; input = inputs.next()) {
     for (let line = input.line(); line !== null; line = input.line()) {
-      if (line == "" && given.text("b", "t") != "a") out.line(" ".repeat(width + separator.length));
+      // These lines begin a footer, a body and a header.
+      if (line == "\\:" || line == "\\:\\:" || line == "\\:\\:\\:") {
+        isInBody = line.length == 4;
+        number = 0;
+        out.byte(10);
+      } else if (!isInBody || style == "n" || !numbered.matches(line)) out.line(" ".repeat(width + separator.length) + line);
       else out.line((++number).toString().padStart(width) + separator + line);
     }
   }
@@ -53,7 +64,7 @@ export const paste = new Command("paste", "[-s] [-d LIST] [FILE...]", "joins the
       for (let line = inputs[i].line(); line !== null; line = inputs[i].line()) out.put((count++ == 0 ? "" : partOf(list, count - 2)) + line);
       out.byte(10);
     }
-    return 0;
+    return closeAll(inputs, names);
   }
   for (let isOver = false; !isOver;) {
     let row = "";
@@ -65,11 +76,17 @@ export const paste = new Command("paste", "[-s] [-d LIST] [FILE...]", "joins the
     }
     if (!isOver) out.line(row);
   }
-  return 0;
+  return closeAll(inputs, names);
 });
 
+function closeAll(inputs: Input[], names: string[]): i32 {
+  let code = 0;
+  for (let i = 0; i < inputs.length; i++) code |= closeInput(inputs[i], names[i]);
+  return code;
+}
+
 function partOf(list: string, index: i32): string {
-  return list == "" ? "" : list.charAt(index % list.length);
+  return list == "" ? "" : list.charAt(index % list.length).replace("\0", "");
 }
 
 export const comm = new Command("comm", "[-123] FILE FILE", "compares two sorted files line by line", `
@@ -86,16 +103,36 @@ export const comm = new Command("comm", "[-123] FILE FILE", "compares two sorted
   const beforeBoth = beforeSecond + (given.has("2") ? "" : "\t");
   let a = first.line();
   let b = second.line();
+  let isPaired = true;
+  let isSorted = true;
   while (a !== null || b !== null) {
     const order = a === null ? 1 : b === null ? -1 : a < b ? -1 : a > b ? 1 : 0;
     if (order < 0 && !given.has("1")) out.line(a!);
     if (order > 0 && !given.has("2")) out.line(beforeSecond + b!);
     if (order == 0 && !given.has("3")) out.line(beforeBoth + a!);
+    const printed = order <= 0 ? a! : b!;
+    if (order != 0) isPaired = false;
     if (order <= 0) a = first.line();
     if (order >= 0) b = second.line();
+    if ((a !== null && a < printed) || (b !== null && b < printed)) isSorted = false;
+  }
+  if (!isSorted && !isPaired) {
+    complain("input is not in sorted order");
+    return 1;
   }
   return closeInput(first, given.operands[0]) | closeInput(second, given.operands[1]);
 });
+
+/** The end of what fits in so many columns; one character at least. */
+function fittingEnd(line: string, from: i32, width: i32): i32 {
+  let column = 0;
+  for (let at = from; at < line.length; at = characterEnd(line, at)) {
+    const unit = line.charCodeAt(at);
+    column = unit == 9 ? (column | 7) + 1 : unit == 8 ? max(column - 1, 0) : unit == 13 ? 0 : column + 1;
+    if (column > width && at > from) return at;
+  }
+  return line.length;
+}
 
 export const fold = new Command("fold", "[-s] [-w WIDTH] [FILE...]", "breaks long lines", `
   -w, --width WIDTH  instead of 80
@@ -107,13 +144,13 @@ export const fold = new Command("fold", "[-s] [-w WIDTH] [FILE...]", "breaks lon
   for (let input = inputs.next(); input !== null; input = inputs.next()) {
     for (let line = input.line(); line !== null; line = input.line()) {
       let from = 0;
-      while (line.length - from > width) {
-        const blank = given.has("s") ? line.lastIndexOf(" ", from + width - 1) : -1;
-        const end = blank >= from ? blank + 1 : from + width;
+      for (let end = fittingEnd(line, 0, width); end < line.length; end = fittingEnd(line, from, width)) {
+        const blank = given.has("s") ? max(line.lastIndexOf(" ", end - 1), line.lastIndexOf("\t", end - 1)) : -1;
+        if (blank >= from) end = blank + 1;
         out.line(line.substring(from, end));
         from = end;
       }
-      out.line(line.substring(from));
+      out.put(line.substring(from) + (input.isWhole ? "\n" : ""));
     }
   }
   return inputs.code;
@@ -131,6 +168,7 @@ export const split = new Command("split", "[-l COUNT | -b SIZE] [FILE [PREFIX]]"
   if (hasTooMany(given.operands, 2)) return 1;
   const name = given.operands.length > 0 ? given.operands[0] : "-";
   const prefix = given.operands.length > 1 ? given.operands[1] : "x";
+  if (given.has("b") && given.has("l")) return misused("cannot split in more than one way");
   const size = given.text("b", given.text("l", "1000"));
   const unit = given.has("b") ? "kmg".indexOf(size.charAt(size.length - 1).toLowerCase()) + 1 : 0;
   const most = wholeNumber(unit > 0 ? size.substring(0, size.length - 1) : size, "size") << (10 * unit);
@@ -143,6 +181,8 @@ export const split = new Command("split", "[-l COUNT | -b SIZE] [FILE [PREFIX]]"
       return 1;
     }
     const path = prefix + suffixOf(number);
+    const there = status(path);
+    if (there !== null && name != "-" && there.isSameAs(statusOf(input.fd)!)) return misused("'" + path + "' would overwrite the input");
     const fd = open(path, REPLACE);
     if (fd < 0) return complainOf(path);
     const to = new Output(fd);

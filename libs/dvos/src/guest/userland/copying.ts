@@ -21,11 +21,15 @@ function pass(input: Input, most: i64, to: Output): void {
 
 let lineNumber = 0;
 
-function passNumbered(input: Input, skipsEmpty: bool): void {
+/** The previous file ended within a line. */
+let isInLine = false;
+
+function passNumbered(input: Input, skipsEmpty: bool, to: Output): void {
   for (let line = input.line(); line !== null; line = input.line()) {
-    if (!skipsEmpty || line != "") out.put((++lineNumber).toString().padStart(6) + "\t");
-    out.put(line);
-    if (input.isWhole) out.byte(10);
+    if (!isInLine && (!skipsEmpty || line != "")) to.put((++lineNumber).toString().padStart(6) + "\t");
+    to.put(line);
+    if (input.isWhole) to.byte(10);
+    isInLine = !input.isWhole;
   }
 }
 
@@ -56,7 +60,7 @@ export const cat = new Command("cat", "[-n] [-o FILE] [FILE...]", "copies files,
     if (feedsItself(input.fd, written)) {
       complain(inputs.name + ": input file is output file");
       inputs.code = 1;
-    } else if (given.has("n") || given.has("b")) passNumbered(input, given.has("b"));
+    } else if (given.has("n") || given.has("b")) passNumbered(input, given.has("b"), to);
     else {
       while (input.fill()) {
         to.bytes(input.pointer, input.size);
@@ -105,7 +109,7 @@ function amount(text: string, what: string): i64 {
 }
 
 function putHeading(given: Given, inputs: Inputs): void {
-  if (given.has("q") || (inputs.names.length < 2 && !given.has("v"))) return;
+  if (given.lastOf("qv") == "q" || (inputs.names.length < 2 && !given.has("v"))) return;
   const name = inputs.name == "-" ? "standard input" : inputs.name;
   out.line((inputs.at > 0 ? "\n" : "") + "==> " + name + " <==");
 }
@@ -120,7 +124,7 @@ function headLines(input: Input, count: i64): void {
 }
 
 /** All lines but the last `count`. */
-function headButLast(input: Input, count: i32): void {
+function headButLast(input: Input, count: i64): void {
   const held: string[] = [];
   for (let line = input.line(); line !== null; line = input.line()) {
     held.push(input.isWhole ? line + "\n" : line);
@@ -130,43 +134,51 @@ function headButLast(input: Input, count: i32): void {
 
 export const head = new Command("head", "[-n COUNT | -c COUNT] [FILE...]", "prints the beginning of files", `
   -n, -NUMBER, --lines COUNT  prints COUNT lines instead of 10; -COUNT: all but the last COUNT
-  -c, --bytes COUNT  prints COUNT bytes
+  -c, --bytes COUNT  prints COUNT bytes; -COUNT: all but the last COUNT
   -q, --quiet  never prints the files' names
   -v, --verbose  always prints the files' names
 `, (given: Given): i32 => {
-  const bytes = given.value("c");
+  const bytes = given.lastOf("nc") == "c" ? given.value("c") : null;
   const text = bytes !== null ? bytes : given.text("n", "10");
   const count = amount(text, bytes !== null ? "bytes" : "lines");
   if (count < 0) return 1;
   const inputs = new Inputs(orStandardInput(given.operands));
   for (let input = inputs.next(); input !== null; input = inputs.next()) {
     putHeading(given, inputs);
-    if (bytes !== null) pass(input, count, out);
-    else if (text.startsWith("-")) headButLast(input, <i32>count);
+    if (bytes !== null && text.startsWith("-")) lastBytes(input, count, out);
+    else if (bytes !== null) pass(input, count, out);
+    else if (text.startsWith("-")) headButLast(input, count);
     else headLines(input, count);
   }
   return inputs.code;
 });
 
 /** The last lines, read from the start: for what cannot be sought in. */
-function tailLines(input: Input, count: i32): void {
-  const kept = new Array<string>(max(count, 1));
-  let seen = 0;
+function tailLines(input: Input, count: i64): void {
+  const kept: string[] = [];
+  let seen: i64 = 0;
   for (let line = input.line(); line !== null; line = input.line()) {
-    if (count > 0) kept[seen % count] = input.isWhole ? line + "\n" : line;
+    if (count > 0) kept[<i32>(seen % count)] = input.isWhole ? line + "\n" : line;
     seen++;
   }
-  for (let i = max(0, seen - count); i < seen; i++) out.put(kept[i % count]);
+  for (let i = max<i64>(0, seen - count); i < seen; i++) out.put(kept[<i32>(i % count)]);
 }
 
-function tailBytes(input: Input, count: i32): void {
-  const kept = new StaticArray<u8>(max(count, 1));
-  let seen: i64 = 0;
+/** The last `count` bytes. Those before them go to `earlier`. */
+function lastBytes(input: Input, count: i64, earlier: Output | null): u8[] {
+  const ring: u8[] = [];
+  let oldest = 0;
   for (let byte = input.byte(); byte >= 0; byte = input.byte()) {
-    if (count > 0) kept[<i32>(seen % count)] = <u8>byte;
-    seen++;
+    if (ring.length < count) {
+      ring.push(<u8>byte);
+      continue;
+    }
+    if (earlier !== null) earlier.byte(count == 0 ? byte : ring[oldest]);
+    if (count == 0) continue;
+    ring[oldest] = <u8>byte;
+    oldest = (oldest + 1) % ring.length;
   }
-  for (let i = max<i64>(0, seen - count); i < seen; i++) out.byte(kept[<i32>(i % count)]);
+  return ring.slice(oldest).concat(ring.slice(0, oldest));
 }
 
 /** Skips to a place near the end that surely has the lines, so that a long file is not read. */
@@ -212,7 +224,7 @@ export const tail = new Command("tail", "[-f] [-n COUNT | -c COUNT] [FILE...]", 
   -q, --quiet  never prints the files' names
   -v, --verbose  always prints the files' names
 `, (given: Given): i32 => {
-  const bytes = given.value("c");
+  const bytes = given.lastOf("nc") == "c" ? given.value("c") : null;
   const text = bytes !== null ? bytes : given.text("n", "10");
   const count = amount(text, bytes !== null ? "bytes" : "lines");
   if (count < 0) return 1;
@@ -225,8 +237,8 @@ export const tail = new Command("tail", "[-f] [-n COUNT | -c COUNT] [FILE...]", 
       pass(input, -1, out);
     } else {
       skipAhead(input, bytes !== null, count);
-      if (bytes !== null) tailBytes(input, <i32>count);
-      else tailLines(input, <i32>count);
+      if (bytes !== null) lastBytes(input, count, null).forEach((byte) => out.byte(byte));
+      else tailLines(input, count);
     }
     if (given.has("f") && inputs.at == inputs.names.length - 1) follow(input, inputs.name);
   }

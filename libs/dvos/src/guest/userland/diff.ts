@@ -3,8 +3,9 @@ import { Command, complain, Given, missingOperand, wholeNumber } from "dvos/comm
 import { isDirectory, status } from "dvos/files";
 import { out } from "dvos/output";
 import { baseName, join } from "dvos/paths";
-import { localZone, Moment } from "dvos/time";
+import { Moment } from "dvos/time";
 import { closeInput, openInput } from "./inputs";
+import { requiredZone } from "./zone";
 
 const TROUBLE: i32 = 2;
 
@@ -132,7 +133,7 @@ function putUnified(changes: Change[], a: Text, b: Text, context: i32): void {
 
 function heading(mark: string, name: string): string {
   const found = status(name);
-  return mark + " " + name + (found === null ? "" : "\t" + new Moment(found.modified, localZone()).format("%Y-%m-%d %H:%M:%S.%N %z"));
+  return mark + " " + name + (found === null ? "" : "\t" + new Moment(found.modified, requiredZone()).format("%Y-%m-%d %H:%M:%S.%N %z"));
 }
 
 export const diff = new Command("diff", "[-qu] [-U COUNT] FILE FILE", "prints the lines in which two files differ", `
@@ -172,8 +173,8 @@ function comparable(text: Text, given: Given): string[] {
   for (let i = 0; i < text.lines.length; i++) {
     let line = text.lines[i];
     if (given.has("i")) line = line.toLowerCase();
-    if (given.has("w")) line = line.replaceAll(" ", "").replaceAll("\t", "");
-    lines.push(i == text.lines.length - 1 && !text.isWhole ? line + "\n" : line);
+    if (given.has("w")) line = line.replaceAll(" ", "").replaceAll("\t", "").replaceAll("\r", "");
+    lines.push(i == text.lines.length - 1 && !text.isWhole && !given.has("w") ? line + "\n" : line);
   }
   return lines;
 }

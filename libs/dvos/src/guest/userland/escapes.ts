@@ -1,5 +1,5 @@
 // Backslash escapes, as echo -e, printf and tr read them.
-import { isDigit } from "dvos/text";
+import { decodeText, isDigit, toBytes } from "dvos/text";
 
 function hexValue(code: i32): i32 {
   if (isDigit(code)) return code - 48;
@@ -68,4 +68,58 @@ export function unescape(text: string): string {
   let result = "";
   while (reader.next()) result += String.fromCharCode(reader.unit);
   return result;
+}
+
+/** Whether a `\c` ends the text. */
+export function hasStop(text: string): bool {
+  const reader = new Unescaper(text);
+  while (reader.next()) {}
+  return reader.isStopped;
+}
+
+/** Reads the escapes of sed and awk that stand for one character: `\r`, `\x41`; in sed `\o101`, `\d65` and `\cA`, in awk `\101`. */
+export class CharacterEscape {
+  private constructor(readonly character: string, readonly end: i32) {}
+
+  /** `at` is behind the backslash. Null for any other escape. */
+  static read(text: string, at: i32, isAwk: bool = false): CharacterEscape | null {
+    if (at >= text.length) return null;
+    const letter = text.charAt(at);
+    if ("afnrtv".includes(letter)) return new CharacterEscape(unescape("\\" + letter), at + 1);
+    if (!isAwk && letter == "c" && at + 1 < text.length) return new CharacterEscape(String.fromCharCode(text.charCodeAt(at + 1) & 31), at + 2);
+    const base = letter == "x" ? 16 : isAwk || letter == "o" ? 8 : letter == "d" ? 10 : 0;
+    const start = isAwk && base == 8 ? at : at + 1;
+    let end = start;
+    let value = 0;
+    while (end - start < (base == 16 ? 2 : 3) && <u32>hexValue(text.charCodeAt(end)) < <u32>base) value = value * base + hexValue(text.charCodeAt(end++));
+    return end == start ? null : new CharacterEscape(String.fromCharCode(value < 128 ? value : 0xdc00 | (value & 255)), end);
+  }
+}
+
+/** A regular expression of sed or awk as POSIX writes it. In awk a backslash also quotes within brackets. */
+export function posixPattern(pattern: string, isAwk: bool): string {
+  if (!pattern.includes("\\")) return pattern;
+  let result = "";
+  // Where the members of the open bracket expression begin.
+  let members = -1;
+  for (let at = 0; at < pattern.length; ) {
+    const start = at;
+    const letter = pattern.charAt(at++);
+    const escape = letter == "\\" ? CharacterEscape.read(pattern, at, isAwk) : null;
+    if (escape !== null || (letter == "\\" && isAwk && members >= 0)) {
+      const character = escape !== null ? escape.character : pattern.charAt(at);
+      at = escape !== null ? escape.end : at + 1;
+      if (members >= 0) result += "[]^-\\".includes(character) ? "[." + character + ".]" : character;
+      else result += "\\.*[^$+?(){|".includes(character) ? "[[." + character + ".]]" : character;
+      continue;
+    }
+    if (letter == "\\" && (members < 0 || pattern.charAt(at) == "\\")) at++;
+    else if (letter == "[" && members < 0) members = pattern.charAt(at) == "^" ? at + 1 : at;
+    else if (letter == "[" && pattern.charAt(at) == ":") at = max(at, pattern.indexOf(":]", at) + 2);
+    else if (letter == "]" && start > members) members = -1;
+    result += pattern.substring(start, at);
+  }
+  // Escaped bytes may spell a character, as those of a byte order mark do.
+  const bytes = toBytes(result);
+  return decodeText(changetype<usize>(bytes), bytes.length - 1);
 }

@@ -13,6 +13,15 @@ function isTrue(value: string): bool {
   return value != "" && parseWhole(value) != 0;
 }
 
+function isTooLarge(value: string): bool {
+  return parseWhole(value) == NO_NUMBER && new Regex("^-?[0-9]+$", true).matches(value);
+}
+
+function overflows(a: i64, operator: string, b: i64): bool {
+  if (operator == "*") return a != 0 && abs(b) > i64.MAX_VALUE / abs(a);
+  return operator == ((a < 0) == (b < 0) ? "+" : "-") && abs(b) > i64.MAX_VALUE - abs(a);
+}
+
 class Expression {
   error: string = "";
 
@@ -53,11 +62,13 @@ class Expression {
     const a = parseWhole(left);
     const b = parseWhole(right);
     const areNumbers = a != NO_NUMBER && b != NO_NUMBER;
+    if (isTooLarge(left) || isTooLarge(right)) return this.fail("integer is too large");
     if (OPERATORS[COMPARING].includes(operator)) {
       const order = (areNumbers ? a == b : left == right) ? "=" : (areNumbers ? a < b : left < right) ? "<" : ">";
       return (operator == "!=" ? order != "=" : operator.includes(order)) ? "1" : "0";
     }
     if (!areNumbers) return this.fail("non-integer argument");
+    if (overflows(a, operator, b)) return this.fail("result is too large");
     if (operator == "+") return (a + b).toString();
     if (operator == "-") return (a - b).toString();
     if (operator == "*") return (a * b).toString();

@@ -2,7 +2,7 @@
 import { Command, complain, Given, missingOperand, misused } from "dvos/command";
 import { Input } from "dvos/input";
 import { out } from "dvos/output";
-import { isDigit, parseWhole } from "dvos/text";
+import { asByteUnits, characterEnd, charactersOf, isDigit, joined, parseWhole } from "dvos/text";
 import { STDIN } from "dvos/wasi";
 import { closeInput, Inputs, orStandardInput } from "./inputs";
 import { Unescaper } from "./escapes";
@@ -21,8 +21,8 @@ function ranges(text: string): i32[] {
       misused(first == 0 ? "fields and positions are numbered from 1" : "invalid range '" + parts[i] + "'");
       return [];
     }
-    found.push(<i32>first);
-    found.push(<i32>last);
+    found.push(<i32>min<i64>(first, LAST));
+    found.push(<i32>min<i64>(last, LAST));
   }
   return found;
 }
@@ -39,16 +39,27 @@ function cutFields(line: string, wanted: i32[], complement: bool, delimiter: str
   return kept.join(joint);
 }
 
-function cutCharacters(line: string, wanted: i32[], complement: bool): string {
-  let kept = "";
-  for (let i = 0; i < line.length; i++) if (isIn(wanted, i + 1) != complement) kept += line.charAt(i);
-  return kept;
+/** Whether one range has both the position and the one before it. */
+function continuesRange(ranges: i32[], position: i32): bool {
+  for (let i = 0; i < ranges.length; i += 2) if (position > ranges[i] && position <= ranges[i + 1]) return true;
+  return false;
+}
+
+function cutCharacters(line: string, wanted: i32[], complement: bool, joint: string): string {
+  const characters = charactersOf(line);
+  const kept: string[] = [];
+  for (let i = 0; i < characters.length; i++) {
+    if (isIn(wanted, i + 1) == complement) continue;
+    if (kept.length > 0 && (complement ? isIn(wanted, i) : !continuesRange(wanted, i + 1))) kept.push(joint);
+    kept.push(characters[i]);
+  }
+  return joined(kept, "");
 }
 
 export const cut = new Command("cut", "(-f LIST [-d CHARACTER] | -c LIST) [FILE...]", "prints parts of each line", `
   -f, --fields LIST  these fields, as in 1,3-5,7-
   -c, --characters LIST  these characters
-  -b, --bytes LIST  the same as -c
+  -b, --bytes LIST  these bytes
   -d, --delimiter CHARACTER  parts the fields, instead of a tab
   -s, --only-delimited  leaves out lines that have no delimiter
   --complement  all but these
@@ -59,6 +70,9 @@ export const cut = new Command("cut", "(-f LIST [-d CHARACTER] | -c LIST) [FILE.
   if (fields === null && characters === null) {
     return misused("you must specify a list of bytes, characters, or fields");
   }
+  if (given.all("f").length + given.all("c").length + given.all("b").length > 1) return misused("only one list may be specified");
+  if (fields === null && given.lastOf("ds") != "") return misused("-d and -s apply only to fields");
+  if (given.text("d", "") == "\n") return misused("a newline as the delimiter is not supported; sed -n selects lines");
   const wanted = ranges(fields !== null ? fields : characters!);
   if (wanted.length == 0) return 1;
   const delimiter = given.text("d", "\t");
@@ -66,18 +80,32 @@ export const cut = new Command("cut", "(-f LIST [-d CHARACTER] | -c LIST) [FILE.
     complain("the delimiter must be a single character");
     return 1;
   }
-  const joint = given.text("output-delimiter", delimiter);
+  const joint = given.text("output-delimiter", fields === null ? "" : delimiter);
   const complement = given.has("complement");
   const inputs = new Inputs(orStandardInput(given.operands));
   for (let input = inputs.next(); input !== null; input = inputs.next()) {
     for (let line = input.line(); line !== null; line = input.line()) {
-      if (fields === null) out.line(cutCharacters(line, wanted, complement));
+      if (fields === null) out.line(cutCharacters(given.has("b") ? asByteUnits(line) : line, wanted, complement, joint));
       else if (line.includes(delimiter)) out.line(cutFields(line, wanted, complement, delimiter, joint));
       else if (!given.has("s")) out.line(line);
     }
   }
   return inputs.code;
 });
+
+/** How text.ts holds the bytes from 128 on. */
+const FIRST_RAW_BYTE: i32 = 0xdc80;
+
+function isRawByte(unit: i32): bool {
+  return unit >= FIRST_RAW_BYTE && unit < FIRST_RAW_BYTE + 128;
+}
+
+/** The place of a character among those that are not in the set, up to `most`. */
+function placeOutside(set: i32[], unit: i32, most: i32): i32 {
+  let place = 0;
+  for (let other = 0; other < unit && place < most; other++) if (!set.includes(other)) place++;
+  return place;
+}
 
 function addRange(to: i32[], first: i32, last: i32): void {
   for (let unit = first; unit <= last; unit++) to.push(unit);
@@ -123,8 +151,11 @@ function characters(text: string, wanted: i32): i32[] | null {
   const escaped: bool[] = [];
   const reader = new Unescaper(text);
   while (reader.next()) {
-    plain.push(reader.unit);
-    escaped.push(reader.wasEscaped);
+    // A backslash before any other character quotes it.
+    const isQuoting = reader.unit == 92 && !reader.wasEscaped && reader.next();
+    const isPair = (reader.unit & 0xfc00) == 0xd800;
+    plain.push(isPair ? text.codePointAt(reader.at++ - 1) : reader.unit);
+    escaped.push(isQuoting || reader.wasEscaped);
   }
   for (let i = 0; i < plain.length; i++) {
     if (plain[i] == 91 && !escaped[i] && i + 1 < plain.length) {
@@ -141,10 +172,15 @@ function characters(text: string, wanted: i32): i32[] | null {
           continue;
         }
       }
+      if (i + 4 < plain.length && plain[i + 1] == 61 && plain[i + 3] == 61 && plain[i + 4] == 93) {
+        found.push(plain[i + 2]);
+        i += 4;
+        continue;
+      }
       if (i + 3 < plain.length && plain[i + 2] == 42) {
         let end = i + 3;
         let count = 0;
-        while (end < plain.length && isDigit(plain[end])) count = count * 10 + plain[end++] - 48;
+        while (end < plain.length && isDigit(plain[end])) count = count * (plain[i + 3] == 48 ? 8 : 10) + plain[end++] - 48;
         if (end < plain.length && plain[end] == 93) {
           if (count == 0) count = wanted - found.length - (plain.length - end - 1);
           for (let k = 0; k < count; k++) found.push(plain[i + 1]);
@@ -158,7 +194,10 @@ function characters(text: string, wanted: i32): i32[] | null {
         complain("range-endpoints of '" + text + "' are in reverse collating sequence order");
         return null;
       }
-      addRange(found, plain[i], plain[i + 2]);
+      if (plain[i] < 128 && isRawByte(plain[i + 2])) {
+        addRange(found, plain[i], 127);
+        addRange(found, FIRST_RAW_BYTE, plain[i + 2]);
+      } else addRange(found, plain[i], plain[i + 2]);
       i += 2;
     } else found.push(plain[i]);
   }
@@ -176,7 +215,7 @@ export const tr = new Command("tr", "[-cds] SET [SET]", "replaces or deletes cha
   const squeezes = given.has("s");
   const sets = given.operands;
   if (sets.length == 0) return missingOperand();
-  if (sets.length == 1 && !deletes && !squeezes) return missingOperand(sets[0]);
+  if (sets.length == 1 && deletes == squeezes) return missingOperand(sets[0]);
   if (sets.length > 2 || (sets.length == 2 && deletes && !squeezes)) {
     return misused("extra operand '" + sets[sets.length == 2 ? 1 : 2] + "'");
   }
@@ -193,16 +232,18 @@ export const tr = new Command("tr", "[-cds] SET [SET]", "replaces or deletes cha
   const translates = second !== null && !deletes;
   const input = new Input(STDIN);
   let last = -1;
-  for (let line = input.line(); line !== null; line = input.line()) {
+  const isByBytes = first.some((unit) => isRawByte(unit));
+  for (let text = input.line(); text !== null; text = input.line()) {
+    const line = isByBytes ? asByteUnits(text) : text;
     const length = input.isWhole ? line.length + 1 : line.length;
-    for (let i = 0; i < length; i++) {
-      let unit: i32 = i < line.length ? line.charCodeAt(i) : 10;
+    for (let i = 0; i < length; i = characterEnd(line, i)) {
+      let unit: i32 = i < line.length ? line.codePointAt(i) : 10;
       // The last of equal ones in the first set counts.
       const at = first.lastIndexOf(unit);
       const isMeant = (at >= 0) != complement;
       if (isMeant && deletes) continue;
       if (isMeant && translates) {
-        const place = complement ? second!.length - 1 : min(at, second!.length - 1);
+        const place = complement ? placeOutside(first, unit, second!.length - 1) : min(at, second!.length - 1);
         if (!(given.has("t") && at >= second!.length)) unit = second![place];
       }
       if (squeezes && unit == last) {
@@ -211,7 +252,7 @@ export const tr = new Command("tr", "[-cds] SET [SET]", "replaces or deletes cha
       }
       last = unit;
       if (unit < 128) out.byte(unit);
-      else out.put(String.fromCharCode(unit));
+      else out.put(String.fromCodePoint(unit));
     }
   }
   return closeInput(input, "-");

@@ -1,7 +1,7 @@
 // find: files in a tree, by what is asked of them.
-import { Command, complain, Given, wholeNumber } from "dvos/command";
+import { Command, complain, Given, misused, wholeNumber } from "dvos/command";
 import { reason } from "dvos/errors";
-import { DIRECTORY, LINK, list, REGULAR, removeDirectory, removeFile, status, Status } from "dvos/files";
+import { DIRECTORY, list, REGULAR, removeDirectory, removeFile, status, Status } from "dvos/files";
 import { out } from "dvos/output";
 import { baseName, join } from "dvos/paths";
 import { run } from "dvos/processes";
@@ -16,6 +16,8 @@ class Found {
   constructor(public path: string, public status: Status, public depth: i32) {}
 }
 
+/** By the file types of WASI. */
+const TYPE_LETTERS: string = "pbcdfssl";
 const PATHS_BYTES_MOST: i32 = 50000;
 
 /** The command of an `-exec`: for each file, or with a `+` for many at a time. */
@@ -75,7 +77,7 @@ class Term {
     if (name == "-name") return matchesPattern(baseName(found.path), this.text);
     if (name == "-iname") return matchesPattern(baseName(found.path).toLowerCase(), this.text.toLowerCase());
     if (name == "-path") return matchesPattern(found.path, this.text);
-    if (name == "-type") return about.kind == (this.text == "d" ? DIRECTORY : this.text == "l" ? LINK : this.text == "c" ? 2 : REGULAR);
+    if (name == "-type") return this.text.includes(TYPE_LETTERS.charAt(about.kind));
     if (name == "-empty") {
       if (about.kind != DIRECTORY) return about.kind == REGULAR && about.size == 0;
       const entries = list(found.path);
@@ -83,7 +85,7 @@ class Term {
     }
     if (name == "-size") return this.compares(this.text == "c" ? about.size : (about.size + this.unit - 1) / this.unit);
     if (name == "-mtime") return this.compares((now() - about.modified) / SECOND / 86400);
-    if (name == "-mmin") return this.compares((now() - about.modified) / SECOND / 60);
+    if (name == "-mmin") return this.compares((now() - about.modified) / SECOND / 60 + (this.sign < 0 ? 0 : 1));
     if (name == "-newer") return about.modified > this.number;
     if (name == "-exec") return this.execution!.take(found.path);
     if (name == "-prune") found.isPruned = true;
@@ -92,6 +94,7 @@ class Term {
       out.put(found.path);
       out.byte(0);
     } else if (name == "-delete") {
+      if (found.path == ".") return true;
       if (about.isDirectory ? removeDirectory(found.path) : removeFile(found.path)) return true;
       complain("cannot delete '" + found.path + "': " + reason());
       code = 1;
@@ -101,7 +104,7 @@ class Term {
   }
 
   private get unit(): i64 {
-    return this.text == "k" ? 1024 : this.text == "M" ? 1048576 : this.text == "G" ? 1073741824 : 512;
+    return this.text == "w" ? 2 : this.text == "k" ? 1024 : this.text == "M" ? 1048576 : this.text == "G" ? 1073741824 : 512;
   }
 }
 
@@ -199,8 +202,11 @@ class Expression {
     if (this.at >= this.words.length) return this.fail("missing argument to '" + name + "'");
     term.text = this.words[this.at++];
     if (WITH_NUMBER.includes(name)) return this.numbered(term);
+    if (name == "-type" && term.text.split(",").some((letter) => letter.length != 1 || !TYPE_LETTERS.includes(letter))) {
+      return this.fail("unknown argument to -type: " + term.text);
+    }
     if (name == "-newer") {
-      const other = status(term.text);
+      const other = status(term.text, false);
       if (other === null) return this.fail("'" + term.text + "': " + reason());
       term.number = other.modified;
     } else if (name == "-maxdepth" || name == "-mindepth") {
@@ -223,7 +229,7 @@ class Expression {
       text = text.substring(0, text.length - 1);
     }
     term.number = parseWhole(text);
-    if (term.number < 0) return this.fail("invalid argument to '" + term.name + "'");
+    if (term.number < 0 || !(term.name == "-size" ? "bcwkMG" : "").includes(term.text)) return this.fail("invalid argument to '" + term.name + "'");
     return term;
   }
 }
@@ -269,6 +275,7 @@ export const find = new Command("find", "[PATH...] [EXPRESSION]", "finds files i
     return 1;
   }
   if (expression.isBroken) return 1;
+  if (words.includes("-delete") && words.includes("-prune") && !words.includes("-depth")) return misused("-delete implies -depth, with which -prune protects nothing");
   for (let i = 0; i < paths.length; i++) walk(paths[i], 0, term);
   for (let i = 0; i < executions.length; i++) executions[i].finish();
   return code;

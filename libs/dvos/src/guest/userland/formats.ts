@@ -1,38 +1,18 @@
 // Text by a format with `%`, as printf and awk make it.
 import { isDigit } from "dvos/text";
-import { fixed } from "./small";
+import { exponential, fixed } from "./decimal";
 
 const WHOLE: string = "diouxX";
 const REAL: string = "eEfFgG";
 
-function exponential(value: f64, digits: i32): string {
-  if (value == 0) return fixed(0, digits) + "e+00";
-  let power = 0;
-  let rest = abs(value);
-  while (rest >= 10) {
-    rest /= 10;
-    power++;
-  }
-  while (rest < 1) {
-    rest *= 10;
-    power--;
-  }
-  let text = fixed(rest, digits);
-  if (text.startsWith("10")) {
-    text = fixed(rest / 10, digits);
-    power++;
-  }
-  return (value < 0 ? "-" : "") + text + "e" + (power < 0 ? "-" : "+") + abs(power).toString().padStart(2, "0");
-}
-
 /** As `%g`: as many digits as are needed, but no more than `digits`. */
-export function general(value: f64, digits: i32): string {
+export function general(value: f64, digits: i32, keepsZeros: bool = false): string {
   if (!isFinite(value)) return fixed(value, 0);
   const precision = max(digits, 1);
   const power = <i32>I64.parseInt(exponential(value, precision - 1).split("e")[1].replace("+", ""));
   let text = power < -4 || power >= precision ? exponential(value, precision - 1) : fixed(value, precision - 1 - power);
   const parts = text.split("e");
-  if (parts[0].includes(".")) {
+  if (!keepsZeros && parts[0].includes(".")) {
     let end = parts[0].length;
     while (parts[0].charAt(end - 1) == "0") end--;
     if (parts[0].charAt(end - 1) == ".") end--;
@@ -43,6 +23,7 @@ export function general(value: f64, digits: i32): string {
 
 /** With a letter of `diouxX`. */
 export function wholeText(value: i64, letter: string, flags: string, precision: i32): string {
+  if (value == 0 && precision == 0) return "";
   const least = max(precision, 0);
   if (letter == "d" || letter == "i") {
     const digits = (value < 0 ? value.toString().substring(1) : value.toString()).padStart(least, "0");
@@ -50,7 +31,7 @@ export function wholeText(value: i64, letter: string, flags: string, precision: 
   }
   const base = letter == "u" ? 10 : letter == "o" ? 8 : 16;
   let text = (<u64>value).toString(base).padStart(least, "0");
-  if (flags.includes("#") && base != 10) text = (base == 8 ? "0" : "0x") + text;
+  if (flags.includes("#") && base != 10 && value != 0) text = (base == 8 ? "0" : "0x") + text;
   return letter == "X" ? text.toUpperCase() : text;
 }
 
@@ -58,9 +39,10 @@ export function wholeText(value: i64, letter: string, flags: string, precision: 
 export function realText(value: f64, letter: string, flags: string, precision: i32): string {
   const digits = precision < 0 ? 6 : precision;
   const kind = letter.toLowerCase();
-  let text = kind == "f" || !isFinite(value) ? fixed(value, digits) : kind == "e" ? exponential(value, digits) : general(value, digits);
+  let text = kind == "f" || !isFinite(value) ? fixed(value, digits) : kind == "e" ? exponential(value, digits) : general(value, digits, flags.includes("#"));
+  if (flags.includes("#") && isFinite(value) && !text.includes(".")) text = text.includes("e") ? text.replace("e", ".e") : text + ".";
   if (letter != kind) text = text.toUpperCase();
-  return value >= 0 && flags.includes("+") ? "+" + text : text;
+  return text.startsWith("-") ? text : (flags.includes("+") ? "+" : flags.includes(" ") ? " " : "") + text;
 }
 
 /** Goes through a format; where the values come from is its heirs' matter. */
@@ -122,6 +104,7 @@ export abstract class Formatter {
       this.at++;
       precision = this.number();
     }
+    while (this.upcoming == "l") this.at++;
     const letter = this.upcoming;
     this.at++;
     if (letter == "%") {
@@ -136,8 +119,8 @@ export abstract class Formatter {
     }
     const text = this.converted(letter, flags, precision);
     if (flags.includes("-")) this.text += text.padEnd(width);
-    else if (flags.includes("0") && isNumber && text.length < width) {
-      const sign = "+- ".includes(text.charAt(0)) ? text.charAt(0) : "";
+    else if (flags.includes("0") && isNumber && text.length < width && (precision < 0 || REAL.includes(letter))) {
+      const sign = text.toLowerCase().startsWith("0x") ? text.substring(0, 2) : "+- ".includes(text.charAt(0)) ? text.charAt(0) : "";
       this.text += sign + text.substring(sign.length).padStart(width - sign.length, "0");
     } else this.text += text.padStart(width);
   }

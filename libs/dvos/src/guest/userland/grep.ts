@@ -1,11 +1,12 @@
 // grep: lines that match a pattern.
-import { Command, complain, Given, wholeNumber } from "dvos/command";
+import { Command, complain, Given, misused, wholeNumber } from "dvos/command";
+import { reason } from "dvos/errors";
 import { DIRECTORY, Entry, isDirectory, LINK, list, REGULAR } from "dvos/files";
 import { Input } from "dvos/input";
 import { out } from "dvos/output";
-import { join } from "dvos/paths";
+import { baseName, join } from "dvos/paths";
 import { Regex } from "dvos/regex";
-import { isWordUnit } from "dvos/text";
+import { isWordAt } from "dvos/regex-parser";
 import { closeInput, Inputs, openInput, orStandardInput } from "./inputs";
 import { matchesPattern } from "./patterns";
 
@@ -18,16 +19,24 @@ class Search {
   putsNames: bool = false;
   hasFound: bool = false;
   hasFailed: bool = false;
+  hasPrinted: bool = false;
   before: i32 = 0;
   after: i32 = 0;
   most: i64 = i64.MAX_VALUE;
 
   constructor(public given: Given) {}
 
+  /** Also tries shorter matches at the same place, which `places` then tells. */
   private isWordMatch(pattern: Regex, line: string): bool {
     const first = pattern.places[0];
-    const end = pattern.places[1];
-    return !(first > 0 && isWordUnit(line.charCodeAt(first - 1))) && !(end < line.length && isWordUnit(line.charCodeAt(end)));
+    if (isWordAt(line, first - 1)) return false;
+    for (let end = pattern.places[1]; isWordAt(line, end); end = pattern.places[1]) {
+      if (end == first || !pattern.matches(line.substring(0, end - 1), first) || pattern.places[0] != first) {
+        pattern.places[0] = first;
+        return false;
+      }
+    }
+    return true;
   }
 
   /** The first match of any pattern from `from` on. */
@@ -103,7 +112,8 @@ class Search {
         if (!given.has("v")) this.putParts(name, number, line);
         continue;
       }
-      if ((this.before > 0 || this.after > 0) && lastPut > 0 && number - held.length > lastPut + 1) out.line("--");
+      if (given.lastOf("ABC") != "" && (lastPut > 0 ? number - held.length > lastPut + 1 : this.hasPrinted)) out.line("--");
+      this.hasPrinted = true;
       for (let i = 0; i < held.length; i++) {
         this.start(name, number - held.length + i, "-");
         out.line(held[i]);
@@ -116,7 +126,7 @@ class Search {
     }
     if (count > 0) this.hasFound = true;
     if (isQuiet) return;
-    if (given.has("l")) {
+    if (given.lastOf("lL") == "l") {
       if (count > 0) out.line(name);
     } else if (given.has("L")) {
       if (count == 0) out.line(name);
@@ -126,9 +136,10 @@ class Search {
   search(path: string): void {
     if (path != "-" && isDirectory(path)) {
       if (isRecursive(this.given)) this.searchTree(path);
-      else complain(path + ": Is a directory");
+      else this.fail(path + ": Is a directory");
       return;
     }
+    if (path != "-" && !isIncluded(baseName(path), this.given)) return;
     const input = openInput(path, this.given.has("s"));
     if (input === null) {
       this.hasFailed = true;
@@ -138,10 +149,15 @@ class Search {
     if (closeInput(input, path) != 0) this.hasFailed = true;
   }
 
+  private fail(message: string): void {
+    if (!this.given.has("s")) complain(message);
+    this.hasFailed = true;
+  }
+
   private searchTree(path: string): void {
     const entries = list(path);
     if (entries === null) {
-      this.hasFailed = true;
+      this.fail(path + ": " + reason());
       return;
     }
     for (let i = 0; i < entries.length; i++) {
@@ -156,9 +172,11 @@ function matchesAny(name: string, patterns: string[]): bool {
 }
 
 function isSearched(entry: Entry, given: Given): bool {
-  if (entry.kind == DIRECTORY) return true;
-  if (entry.kind != REGULAR && !(entry.kind == LINK && given.has("R"))) return false;
-  return (!given.has("include") || matchesAny(entry.name, given.all("include"))) && !matchesAny(entry.name, given.all("exclude"));
+  return entry.kind == DIRECTORY || entry.kind == REGULAR || (entry.kind == LINK && given.has("R"));
+}
+
+function isIncluded(name: string, given: Given): bool {
+  return (!given.has("include") || matchesAny(name, given.all("include"))) && !matchesAny(name, given.all("exclude"));
 }
 
 function isRecursive(given: Given): bool {
@@ -200,6 +218,7 @@ export const grep = new Command("grep", "[-E | -F] [OPTION...] PATTERN [FILE...]
   -B, --before-context COUNT  with COUNT lines before each
   -C, -NUMBER, --context COUNT  with COUNT lines before and after each
 `, (given: Given): i32 => {
+  if (<i32>given.has("E") + <i32>given.has("F") + <i32>given.has("G") > 1) return misused("conflicting matchers specified");
   let texts = given.all("e");
   const files = new Inputs(given.all("f"));
   for (let input = files.next(); input !== null; input = files.next()) {
@@ -233,7 +252,7 @@ export const grep = new Command("grep", "[-E | -F] [OPTION...] PATTERN [FILE...]
   if (search.before < 0 || search.after < 0 || search.most < 0) return TROUBLE;
   const descends = isRecursive(given);
   const names = given.operands.length == 0 && descends ? ["."] : orStandardInput(given.operands);
-  search.putsNames = given.has("H") || (!given.has("h") && (names.length > 1 || descends));
+  search.putsNames = given.lastOf("hH") == "H" || (!given.has("h") && (names.length > 1 || (descends && isDirectory(names[0]))));
   for (let i = 0; i < names.length; i++) search.search(names[i]);
   if (search.hasFound && given.has("q")) return FOUND;
   return search.hasFailed ? TROUBLE : search.hasFound ? FOUND : NOTHING;

@@ -5,9 +5,15 @@ import { close, open, READ, statusOf } from "dvos/files";
 import { Input } from "dvos/input";
 import { STDIN } from "dvos/wasi";
 
+/** One buffer for every `-`, so that they take turns at its lines. */
+let standardInput: Input | null = null;
+
 /** @returns null after a complaint */
 export function openInput(name: string, silently: bool = false): Input | null {
-  if (name == "-") return new Input(STDIN);
+  if (name == "-") {
+    if (standardInput === null) standardInput = new Input(STDIN);
+    return standardInput;
+  }
   const fd = open(name, READ);
   if (fd < 0) {
     if (!silently) complainOf(name);

@@ -119,10 +119,7 @@ class Pager {
   }
 }
 
-export const less = new Command("less", "[FILE]", "shows text a screen at a time", `
-Space and b turn the page, j and k or the arrows move by a line, g and G go to the start and the end.
-/TEXT looks for a text, n and N for the next and the former place. q quits.
-`, (given: Given): i32 => {
+export const less = new Command("less", "[FILE]", "shows text a screen at a time", "", (given: Given): i32 => {
   if (hasTooMany(given.operands, 1)) return 1;
   const name = orStandardInput(given.operands)[0];
   if (name == "-" && isTerminal(STDIN)) return missingOperand();
@@ -143,4 +140,7 @@ Space and b turn the page, j and k or the arrows move by a line, g and G go to t
   out.flush();
   endKeys();
   return closeInput(input, name);
-});
+}, `
+Space and b turn the page, j and k or the arrows move by a line, g and G go to the start and the end.
+/TEXT looks for a text, n and N for the next and the former place. q quits.
+`);

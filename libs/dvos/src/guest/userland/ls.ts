@@ -1,15 +1,18 @@
 // ls: what is in directories.
 import { AccountFile } from "dvos/accounts";
-import { Command, complain, Given } from "dvos/command";
+import { Command, complain, Given, misused } from "dvos/command";
 import { reason } from "dvos/errors";
 import { DIRECTORY, LINK, list, ownershipOf, readLink, REGULAR, status, Status } from "dvos/files";
 import { out } from "dvos/output";
 import { join } from "dvos/paths";
 import { isTerminal, terminalColumns } from "dvos/terminal";
-import { localZone, Moment, now, SECOND, Zone } from "dvos/time";
+import { Moment, now, SECOND } from "dvos/time";
 import { STDOUT } from "dvos/wasi";
 import { modeText } from "./modes";
+import { requiredZone } from "./zone";
 
+/** Between nodes. A file that is further in the future is listed with its year. */
+const MAX_CLOCK_SKEW: i64 = 60 * SECOND;
 const HALF_A_YEAR: i64 = 15778476 * SECOND;
 
 class Item {
@@ -30,13 +33,17 @@ class Item {
 }
 
 let given: Given | null = null;
-let zone: Zone | null = null;
 let isColoured = false;
 let columns = 80;
 let code = 0;
 
 function is(option: string): bool {
   return given!.has(option);
+}
+
+function isLong(): bool {
+  const format = given!.lastOf("lnC");
+  return format == "l" || format == "n";
 }
 
 export function humanSize(bytes: i64): string {
@@ -55,22 +62,29 @@ export function humanSize(bytes: i64): string {
 
 function compare(a: Item, b: Item): i32 {
   let order: i64 = 0;
-  if (is("S")) order = b.size - a.size;
+  if (given!.lastOf("St") == "S") order = b.size - a.size;
   else if (is("t")) order = b.modified - a.modified;
   if (order == 0) order = a.name < b.name ? -1 : a.name > b.name ? 1 : 0;
   if (is("r")) order = -order;
   return order < 0 ? -1 : order > 0 ? 1 : 0;
 }
 
+function markOf(item: Item): string {
+  if (item.kind == DIRECTORY) return is("F") || is("p") ? "/" : "";
+  if (!is("F")) return "";
+  if (item.kind == LINK) return isLong() ? "" : "@";
+  const ownership = ownershipOf(item.path);
+  return item.kind == REGULAR && ownership !== null && (ownership.mode & 0o111) != 0 ? "*" : "";
+}
+
 function coloured(item: Item): string {
   let name = item.name;
-  const end = is("F") || is("p") ? (item.kind == DIRECTORY ? "/" : item.kind == LINK && is("F") ? "@" : "") : "";
   if (isColoured) {
     if (item.kind == DIRECTORY) name = "\x1b[1;34m" + name + "\x1b[0m";
     else if (item.kind == LINK) name = "\x1b[1;36m" + name + "\x1b[0m";
     else if (item.kind != REGULAR) name = "\x1b[1;33m" + name + "\x1b[0m";
   }
-  return name + end;
+  return name + markOf(item);
 }
 
 /** Names of users and groups, read when the first is asked for. */
@@ -108,8 +122,8 @@ function putLong(items: Item[]): void {
     const item = items[i];
     const found = item.found;
     if (found === null) continue;
-    const isRecent = abs(now() - found.modified) < HALF_A_YEAR;
-    const time = new Moment(found.modified, zone!).format(isRecent ? "%b %e %H:%M" : "%b %e  %Y");
+    const isRecent = now() - found.modified < HALF_A_YEAR && found.modified - now() < MAX_CLOCK_SKEW;
+    const time = new Moment(found.modified, requiredZone()).format(isRecent ? "%b %e %H:%M" : "%b %e  %Y");
     if (is("i")) out.put(found.inode.toString() + " ");
     out.put(modes[i] + " " + found.links.toString().padStart(linksWidth) + " ");
     out.put(userNames[i].padEnd(userWidth) + " " + groupNames[i].padEnd(groupWidth) + " ");
@@ -137,7 +151,7 @@ function putColumns(items: Item[]): void {
     for (let i = row; i < items.length; i += rows) {
       out.put(coloured(items[i]));
       if (i + rows >= items.length) break;
-      const mark = (is("F") || is("p")) && (items[i].kind == DIRECTORY || (items[i].kind == LINK && is("F"))) ? 1 : 0;
+      const mark = markOf(items[i]).length;
       out.put(" ".repeat(widths[i / rows] - items[i].name.length - mark + 2));
     }
     out.byte(10);
@@ -145,15 +159,15 @@ function putColumns(items: Item[]): void {
 }
 
 function put(items: Item[]): void {
-  if (is("l")) putLong(items);
-  else if (items.length > 0 && !is("1") && (is("C") || isTerminal(STDOUT))) putColumns(items);
+  if (isLong()) putLong(items);
+  else if (items.length > 0 && !is("i") && given!.lastOf("1C") != "1" && (is("C") || isTerminal(STDOUT))) putColumns(items);
   else for (let i = 0; i < items.length; i++) out.line((is("i") && items[i].found !== null ? items[i].found!.inode.toString() + " " : "") + coloured(items[i]));
 }
 
 function itemOf(name: string, path: string, kind: i32): Item {
   const item = new Item(name, path, kind);
-  if (is("l") || is("t") || is("S") || is("i")) item.found = status(path, false);
-  if (kind == LINK && is("l")) {
+  if (isLong() || is("t") || is("S") || is("i")) item.found = status(path, false);
+  if (kind == LINK && isLong()) {
     const target = readLink(path);
     if (target !== null) item.target = target;
   }
@@ -168,7 +182,7 @@ function putDirectory(path: string): void {
     return;
   }
   const items: Item[] = [];
-  if (is("a")) {
+  if (given!.lastOf("aA") == "a") {
     items.push(itemOf(".", path, DIRECTORY));
     items.push(itemOf("..", join(path, ".."), DIRECTORY));
   }
@@ -177,7 +191,7 @@ function putDirectory(path: string): void {
     items.push(itemOf(entries[i].name, join(path, entries[i].name), entries[i].kind));
   }
   items.sort(compare);
-  if (is("l")) {
+  if (isLong()) {
     let blocks: i64 = 0;
     for (let i = 0; i < items.length; i++) blocks += (items[i].size + 4095) / 4096 * 4;
     out.line("total " + (is("h") ? humanSize(blocks * 1024) : blocks.toString()));
@@ -195,31 +209,33 @@ export const ls = new Command("ls", "[-aAdFhilnrRSt1] [FILE...]", "lists what is
   -a, --all  also names that begin with a dot
   -A, --almost-all  the same, but not . and ..
   -d, --directory  directories themselves, not what is in them
-  -F, --classify  with / behind directories and @ behind links
+  -F, --classify  with / behind directories, * behind programs and @ behind links
   -p  with / behind directories
   -h, --human-readable  sizes with K, M, G
   -i, --inode  with the files' numbers
   -l  a line for each, with mode, links, owner, group, size and time
-  -n, --numeric-uid-gid  with -l, owners and groups by their numbers
+  -n, --numeric-uid-gid  as -l, with owners and groups by their numbers
   -r, --reverse  in reverse order
   -R, --recursive  also what is in the directories found
   -S  the largest first
   -t  the newest first
   -C  in columns
   -1  one on each line
-  --color WHEN  always, never, or auto: on a terminal
+  --color [WHEN]  always, never, or auto: on a terminal
 `, (g: Given): i32 => {
   given = g;
-  zone = localZone();
   code = 0;
-  const when = g.text("color", "auto");
+  const choices = ["always", "never", "auto"];
+  let when = g.text("color", "auto");
+  if (when == "") when = g.operands.length > 0 && choices.includes(g.operands[0]) ? g.operands.shift() : "always";
+  if (!choices.includes(when) && when != "no" && when != "none") return misused("invalid argument '" + when + "' for --color");
   isColoured = when == "always" || (when == "auto" && isTerminal(STDOUT));
   columns = terminalColumns(STDOUT);
   const names = g.operands.length == 0 ? ["."] : g.operands;
   const files: Item[] = [];
   const directories: Item[] = [];
   for (let i = 0; i < names.length; i++) {
-    let found = status(names[i], !g.has("l") && !g.has("d"));
+    let found = status(names[i], !isLong() && !g.has("d") && !g.has("F"));
     if (found === null) found = status(names[i], false);
     if (found === null) {
       complain("cannot access '" + names[i] + "': " + reason());

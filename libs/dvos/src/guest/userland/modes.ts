@@ -1,8 +1,8 @@
 // Modes of files in letters; chmod, chown, chgrp.
 import { AccountFile } from "dvos/accounts";
-import { Command, complain, Given, misused } from "dvos/command";
+import { Command, complain, complainOf, Given, misused } from "dvos/command";
 import { reason } from "dvos/errors";
-import { changeMode, changeOwner, DIRECTORY, isDirectory, LINK, list, ownershipOf } from "dvos/files";
+import { changeMode, changeOwner, currentUmask, DIRECTORY, isDirectory, LINK, list, ownershipOf, status } from "dvos/files";
 import { join } from "dvos/paths";
 import { isDigit } from "dvos/text";
 
@@ -19,8 +19,8 @@ export function modeText(kind: i32, mode: i32): string {
   return text;
 }
 
-/** `755`, or `u+x,go-w` applied to what the file has; -1 when it is neither. */
-export function parseMode(text: string, former: i32, isFolder: bool): i32 {
+/** `755`, or `u+x,go-w` applied to what the file has; -1 when it is neither. `mask` limits `+x` and its like. */
+export function parseMode(text: string, former: i32, isFolder: bool, mask: i32 = 0): i32 {
   if (isDigit(text.charCodeAt(0))) {
     let mode = 0;
     for (let i = 0; i < text.length; i++) {
@@ -28,7 +28,7 @@ export function parseMode(text: string, former: i32, isFolder: bool): i32 {
       if (digit < 0 || digit > 7) return -1;
       mode = mode * 8 + digit;
     }
-    return mode > 0o7777 ? -1 : mode;
+    return mode > 0o7777 ? -1 : isFolder && text.length < 5 ? mode | (former & 0o6000) : mode;
   }
   let mode = former;
   const parts = text.split(",");
@@ -38,8 +38,9 @@ export function parseMode(text: string, former: i32, isFolder: bool): i32 {
     let who = 0;
     for (; at < part.length && "ugoa".includes(part.charAt(at)); at++) {
       const letter = part.charAt(at);
-      who |= letter == "u" ? 0o4700 : letter == "g" ? 0o2070 : letter == "o" ? 0o007 : 0o7777;
+      who |= letter == "u" ? 0o4700 : letter == "g" ? 0o2070 : letter == "o" ? 0o1007 : 0o7777;
     }
+    const allowed = who == 0 ? ~mask : who;
     if (who == 0) who = 0o7777;
     const operator = part.charAt(at++);
     if (operator != "+" && operator != "-" && operator != "=") return -1;
@@ -48,14 +49,14 @@ export function parseMode(text: string, former: i32, isFolder: bool): i32 {
       const letter = part.charAt(at);
       if (letter == "r") what |= 0o444;
       else if (letter == "w") what |= 0o222;
-      else if (letter == "x" || (letter == "X" && (isFolder || (former & 0o111) != 0))) what |= 0o111;
+      else if (letter == "x" || (letter == "X" && (isFolder || (mode & 0o111) != 0))) what |= 0o111;
       else if (letter == "s") what |= 0o6000;
       else if (letter == "t") what |= 0o1000;
       else if (letter != "X") return -1;
     }
     // What a directory is marked with goes only when it is named.
     if (operator == "=") mode &= ~(isFolder ? who & 0o777 : who);
-    mode = operator == "-" ? mode & ~(what & who) : mode | (what & who);
+    mode = operator == "-" ? mode & ~(what & allowed) : mode | (what & allowed);
   }
   return mode;
 }
@@ -67,12 +68,13 @@ function change(path: string, text: string, isDeep: bool): i32 {
     return 1;
   }
   const isFolder = isDirectory(path);
-  if (!changeMode(path, parseMode(text, former.mode, isFolder))) {
+  if (!changeMode(path, parseMode(text, former.mode, isFolder, currentUmask()))) {
     complain("changing permissions of '" + path + "': " + reason());
     return 1;
   }
   let code = 0;
   const entries = isDeep && isFolder ? list(path) : null;
+  if (isDeep && isFolder && entries === null) return complainOf(path);
   if (entries !== null) for (let i = 0; i < entries.length; i++) if (entries[i].kind != LINK) code |= change(join(path, entries[i].name), text, true);
   return code;
 }
@@ -95,7 +97,10 @@ g+s has the files that are made in a directory be of its group, +t lets only the
 /** Gives a file, with `isDeep` also all that is in it. A user or a group of -1 stays. */
 function give(path: string, uid: i32, gid: i32, isDeep: bool, follows: bool): i32 {
   let code = 0;
-  const entries = isDeep && isDirectory(path) ? list(path) : null;
+  const found = status(path, false);
+  const descends = found !== null && found.isDirectory && isDeep;
+  const entries = descends ? list(path) : null;
+  if (descends && entries === null) code = complainOf(path);
   // Whoever gives a directory away may not look into it any more.
   if (entries !== null) for (let i = 0; i < entries.length; i++) code |= give(join(path, entries[i].name), uid, gid, entries[i].kind == DIRECTORY, false);
   if (changeOwner(path, uid, gid, follows)) return code;
@@ -119,7 +124,7 @@ function giveAll(given: Given, owner: string, group: string | null): i32 {
     if (gid < 0) return misused("invalid group: '" + group + "'");
   }
   let code = 0;
-  for (let i = 1; i < given.operands.length; i++) code |= give(given.operands[i], uid, gid, given.has("R"), !given.has("h"));
+  for (let i = 1; i < given.operands.length; i++) code |= give(given.operands[i], uid, gid, given.has("R"), !given.has("h") && !given.has("R"));
   return code;
 }
 

@@ -1,21 +1,24 @@
 // readlink, realpath, mktemp, stat: what there is about names of files.
 import { Command, complain, complainOf, Given, missingOperand, misused } from "dvos/command";
 import { AccountFile } from "dvos/accounts";
-import { EEXIST, errno, reason, succeeded } from "dvos/errors";
-import { close, CREATE, DIRECTORY, EXCLUSIVE, LINK, makeDirectory, open, ownershipOf, readLink, status, WRITE } from "dvos/files";
+import { EEXIST, ENOENT, errno, reason, succeeded } from "dvos/errors";
+import { close, CREATE, DIRECTORY, EXCLUSIVE, LINK, makeDirectory, open, ownershipOf, readLink, REGULAR, status, WRITE } from "dvos/files";
 import { umask } from "dvos/calls";
 import { variable } from "dvos/environment";
 import { out } from "dvos/output";
 import { folderName, join, normalize } from "dvos/paths";
-import { localZone, Moment, SECOND } from "dvos/time";
+import { Regex } from "dvos/regex";
+import { Moment, SECOND } from "dvos/time";
 import { random_get } from "dvos/wasi";
 import { modeText } from "./modes";
+import { requiredZone } from "./zone";
 
 const LINKS_MOST: i32 = 40;
 const ELOOP: i32 = 32;
 
 /** The path without links, `.` and `..`. Only its last part may be missing; null, with `errno`, when more is. */
 export function resolved(path: string): string | null {
+  if (path == "" && !succeeded(ENOENT)) return null;
   const parts = normalizeParts(path.startsWith("/") ? path : join(normalize("."), path));
   let real = "/";
   let links = 0;
@@ -57,7 +60,7 @@ export const readlink = new Command("readlink", "[-fn] LINK...", "tells where li
   for (let i = 0; i < given.operands.length; i++) {
     const path = given.has("f") ? resolved(given.operands[i]) : readLink(given.operands[i]);
     if (path === null) code = 1;
-    else if (given.has("n")) out.put(path);
+    else if (given.has("n") && given.operands.length == 1) out.put(path);
     else out.line(path);
   }
   return code;
@@ -114,13 +117,17 @@ export const mktemp = new Command("mktemp", "[-d] [-p DIRECTORY] [TEMPLATE]", "m
   return 1;
 }, `
 The X's at the end of the TEMPLATE become letters that nobody knows before. Only its owner may use what it makes.
-`);
+`).takingAtMost(1);
+
+/** By the file types of WASI. */
+const TYPE_NAMES: string[] = ["fifo", "block special file", "character special file", "directory", "regular file", "socket", "socket", "symbolic link"];
 
 export const stat = new Command("stat", "[-L] [-c FORMAT] FILE...", "tells what is known of files", `
-  -c, --format FORMAT  only that: %n name, %s size, %a mode, %A mode in letters, %U %G user and group, %u %g their numbers, %Y %y time, %i inode, %h links, %F kind
+  -c, --format FORMAT  only that: %n name, %s size, %a mode, %A mode in letters, %U %G user and group, %u %g their numbers, %X %Y %Z and %x %y %z times, %i inode, %h links, %F kind
   -L, --dereference  of what links lead to
 `, (given: Given): i32 => {
   if (given.operands.length == 0) return missingOperand();
+  if (!new Regex("^([^%]|%[%nsaAugUGXYZxyzihF])*%?$", true).matches(given.text("c", ""))) return misused("unsupported directive in '" + given.text("c", "") + "'");
   let code = 0;
   for (let i = 0; i < given.operands.length; i++) {
     const line = described(given.operands[i], given.text("c", "%n: %F, %s bytes, %A (%a) %U:%G, inode %i, links %h, changed %y"), given.has("L"));
@@ -140,6 +147,7 @@ function described(path: string, format: string, follows: bool): string | null {
   let text = "";
   for (let at = 0; at < format.length; at++) {
     const letter = format.charAt(at) == "%" && at + 1 < format.length ? format.charAt(++at) : "";
+    const time = "xX".includes(letter) ? about.accessed : "zZ".includes(letter) ? about.changed : about.modified;
     if (letter == "") text += format.charAt(at);
     else if (letter == "n") text += path;
     else if (letter == "s") text += about.size.toString();
@@ -149,12 +157,12 @@ function described(path: string, format: string, follows: bool): string | null {
     else if (letter == "g") text += owned.gid.toString();
     else if (letter == "U") text += new AccountFile("/etc/passwd").nameOf(owned.uid);
     else if (letter == "G") text += new AccountFile("/etc/group").nameOf(owned.gid);
-    else if (letter == "Y") text += (about.modified / SECOND).toString();
-    else if (letter == "y") text += new Moment(about.modified, localZone()).format("%Y-%m-%d %H:%M:%S");
+    else if ("XYZ".includes(letter)) text += (time / SECOND).toString();
+    else if ("xyz".includes(letter)) text += new Moment(time, requiredZone()).format("%Y-%m-%d %H:%M:%S.%N %z");
     else if (letter == "i") text += about.inode.toString();
     else if (letter == "h") text += about.links.toString();
-    else if (letter == "F") text += about.kind == DIRECTORY ? "directory" : about.kind == LINK ? "symbolic link" : about.kind == 4 ? "regular file" : "special file";
-    else text += letter == "%" ? "%" : "%" + letter;
+    else if (letter == "F") text += about.kind == REGULAR && about.size == 0 ? "regular empty file" : TYPE_NAMES[about.kind];
+    else text += "%";
   }
   return text;
 }

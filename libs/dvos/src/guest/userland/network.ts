@@ -2,7 +2,7 @@
 import { Command, complain, complainOf, Given, misused } from "dvos/command";
 import * as dvos from "dvos/calls";
 import { EACCES, errno, fromStatus, reason } from "dvos/errors";
-import { close, open, REPLACE } from "dvos/files";
+import { close, open, REPLACE, status } from "dvos/files";
 import { Input, readSome } from "dvos/input";
 import { out, warn, writeAll } from "dvos/output";
 import { isDigit, parseWhole, toBytes } from "dvos/text";
@@ -202,7 +202,8 @@ export const wget = new Command("wget", "URL", "fetches a file by HTTP", `
       complain(url + ": " + answer.phrase);
       return 8;
     }
-    const path = given.text("O", address.fileName);
+    let path = given.text("O", address.fileName);
+    for (let copy = 1; !given.has("O") && status(path) !== null; copy++) path = address.fileName + "." + copy.toString();
     const code = save(input, answer, path);
     if (code == 0 && path != "-" && !given.has("q")) warn("'" + path + "' saved");
     return code;

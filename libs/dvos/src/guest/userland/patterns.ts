@@ -1,5 +1,7 @@
 // Patterns of the shell: * ? [abc] [!a-z] and a backslash before what stands for itself.
 
+import { UnitSet } from "dvos/regex-parser";
+
 /** The end of the bracket expression at `at`, behind its `]`; or -1 when it has none. */
 function bracketEnd(pattern: string, at: i32): i32 {
   let end = at + 1;
@@ -8,7 +10,7 @@ function bracketEnd(pattern: string, at: i32): i32 {
   while (end < pattern.length && pattern.charAt(end) != "]") {
     const isClass = pattern.charAt(end) == "[" && pattern.charAt(end + 1) == ":";
     const close = isClass ? pattern.indexOf(":]", end + 2) : -1;
-    end = close < 0 ? end + 1 : close + 2;
+    end = close >= 0 ? close + 2 : pattern.charAt(end) == "\\" ? end + 2 : end + 1;
   }
   return end < pattern.length ? end + 1 : -1;
 }
@@ -24,17 +26,8 @@ export function isPattern(text: string): bool {
 }
 
 function isInClass(unit: i32, name: string): bool {
-  const isUpper = unit >= 65 && unit <= 90;
-  const isLower = unit >= 97 && unit <= 122;
-  const isDigit = unit >= 48 && unit <= 57;
-  if (name == "upper") return isUpper;
-  if (name == "lower") return isLower;
-  if (name == "digit") return isDigit;
-  if (name == "alpha") return isUpper || isLower || unit >= 0xc0;
-  if (name == "alnum") return isUpper || isLower || isDigit || unit >= 0xc0;
-  if (name == "space") return unit == 32 || (unit >= 9 && unit <= 13);
-  if (name == "punct") return unit > 32 && unit < 127 && !isUpper && !isLower && !isDigit;
-  return false;
+  const set = new UnitSet();
+  return set.addClass(name) && set.matches(unit, false);
 }
 
 function isInBrackets(unit: i32, pattern: string, at: i32, end: i32): bool {

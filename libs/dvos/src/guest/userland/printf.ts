@@ -1,9 +1,10 @@
 // printf: text by a format.
-import { Command, complain, Given, missingOperand } from "dvos/command";
+import { Command, complain, Given, missingOperand, misused } from "dvos/command";
 import { out } from "dvos/output";
-import { isDigit, parseWhole } from "dvos/text";
-import { Unescaper, unescape } from "./escapes";
+import { isDigit } from "dvos/text";
+import { hasStop, unescape, Unescaper } from "./escapes";
 import { Formatter, isRealLetter, isWholeLetter, realText, wholeText } from "./formats";
+import { isNumber, leadingReal, parseInteger } from "./numbers";
 
 let code = 0;
 
@@ -11,22 +12,19 @@ let code = 0;
 function whole(text: string): i64 {
   if (text == "") return 0;
   if (text.charAt(0) == "'" || text.charAt(0) == "\"") return text.length > 1 ? text.codePointAt(1) : 0;
-  const digits = text.startsWith("-") || text.startsWith("+") ? text.substring(1) : text;
-  let value = parseWhole(text);
-  if (digits.startsWith("0x") || digits.startsWith("0X")) value = I64.parseInt(digits.substring(2), 16);
-  else if (digits.startsWith("0") && digits.length > 1) value = I64.parseInt(digits, 8);
+  const value = parseInteger(text.trimStart());
   if (value == i64.MIN_VALUE) {
     complain("'" + text + "': expected a numeric value");
     code = 1;
     return 0;
   }
-  return digits.startsWith("0") && text.startsWith("-") ? -value : value;
+  return value;
 }
 
 function real(text: string): f64 {
   if (text == "") return 0;
-  const value = F64.parseFloat(text);
-  if (!isNaN(value)) return value;
+  const value = leadingReal(text);
+  if (isNumber(text) || abs(value) == Infinity || parseInteger(text) != i64.MIN_VALUE) return value;
   complain("'" + text + "': expected a numeric value");
   code = 1;
   return 0;
@@ -62,7 +60,7 @@ class WordFormatter extends Formatter {
     if (isRealLetter(letter)) return realText(real(word), letter, flags, precision);
     if (letter == "c") return word.charAt(0);
     const text = letter == "q" ? quote(word) : letter == "b" ? unescape(word) : word;
-    if (letter == "b" && word.includes("\\c")) this.isStopped = true;
+    if (letter == "b" && hasStop(word)) this.isStopped = true;
     return precision >= 0 ? text.substring(0, precision) : text;
   }
 }
@@ -79,6 +77,8 @@ export function quote(word: string): string {
 
 export const printf = new Command("printf", "FORMAT [ARGUMENT...]", "prints arguments by a format", "", (given: Given): i32 => {
   code = 0;
+  if (given.operands.length > 0 && given.operands[0] == "--") given.operands.shift();
+  else if (given.operands.length > 1 && given.operands[0] == "-v") return misused("there is no option -v; use NAME=$(printf ...)");
   if (given.operands.length == 0) return missingOperand();
   const format = new WordFormatter(given.operands[0], given.operands.slice(1));
   const count = given.operands.length - 1;

@@ -7,16 +7,18 @@ import { close, CREATE, open, READ, WRITE } from "dvos/files";
 import { Input } from "dvos/input";
 import { out, warn } from "dvos/output";
 import { exec, findProgram, nodeIndex, run, spawn, Streams, wait } from "dvos/processes";
-import { parseWhole } from "dvos/text";
+import { asByteUnits, parseWhole } from "dvos/text";
 import { elapsed, SECOND } from "dvos/time";
 import { STDIN } from "dvos/wasi";
+import { fixed } from "./decimal";
+import { unescape } from "./escapes";
 import { closeInput } from "./inputs";
-import { fixed } from "./small";
 import { signalName, signalNames, signalNumber } from "./signals";
 
 /** Goes on as the command. @returns its exit code when that fails */
 export function become(words: string[], variables: string[]): i32 {
-  const path = findProgram(words[0], variable("PATH"));
+  const own = variables.filter((each) => each.startsWith("PATH="));
+  const path = findProgram(words[0], own.length > 0 ? own[0].substring(5) : variable("PATH"));
   if (path !== null) exec(path, words, variables);
   complain("'" + words[0] + "': " + reason(path === null ? ENOENT : errno));
   return errno == ENOENT ? 127 : 126;
@@ -26,8 +28,13 @@ export const kill = new Command("kill", "[-SIGNAL | -s SIGNAL] PID... | -l", "se
   const words = given.operands;
   let signal = 15;
   if (words.length > 0 && words[0] == "-l") {
-    if (words.length > 1) out.line(signalName(<i32>parseWhole(words[1]) & 127));
-    else out.line(signalNames().join(" "));
+    if (words.length == 1) out.line(signalNames().join(" "));
+    for (let i = 1; i < words.length; i++) {
+      const status = parseWhole(words[i]);
+      const number = signalNumber(status > 128 ? (status - 128).toString() : words[i]);
+      if (number < 0) return misused("'" + words[i] + "': invalid signal");
+      out.line(status < 0 ? number.toString() : signalName(number));
+    }
     return 0;
   }
   if (words.length > 0 && words[0].startsWith("-") && words[0] != "--") {
@@ -41,7 +48,7 @@ export const kill = new Command("kill", "[-SIGNAL | -s SIGNAL] PID... | -l", "se
   let code = 0;
   for (let i = 0; i < words.length; i++) {
     const pid = parseWhole(words[i]);
-    if (pid == i64.MIN_VALUE) {
+    if (pid != <i32>pid) {
       complain("'" + words[i] + "': arguments must be process or job IDs");
       code = 1;
     } else if (fromStatus(dvos.kill(<i32>pid, signal)) < 0) {
@@ -62,13 +69,13 @@ export const env = new Command("env", "[-i] [-u NAME] [NAME=VALUE]... [COMMAND [
   let variables: string[] = [];
   if (!given.has("i")) variables = environment();
   const unset = given.all("u");
+  for (let i = 0; i < unset.length; i++) variables = without(variables, unset[i]);
   const words = given.operands;
   while (words.length > 0 && words[0].indexOf("=") > 0) {
     const name = words[0].substring(0, words[0].indexOf("="));
     variables = without(variables, name);
     variables.push(words.shift());
   }
-  for (let i = 0; i < unset.length; i++) variables = without(variables, unset[i]);
   if (words.length > 0) return become(words, variables);
   for (let i = 0; i < variables.length; i++) {
     out.put(variables[i]);
@@ -88,8 +95,9 @@ class Words {
   private isEnded: bool = false;
   /** Whether the last word was the last of its line. */
   endsLine: bool = true;
+  hasOpenQuote: bool = false;
 
-  constructor(private input: Input, private separator: i32) {}
+  constructor(private input: Input, private separator: i32, private keepsBlanks: bool) {}
 
   next(): string | null {
     if (this.isEnded) return null;
@@ -99,6 +107,12 @@ class Words {
     let quote = 0;
     for (;;) {
       let byte = this.input.byte();
+      if (quote != 0 && (byte < 0 || byte == 10)) {
+        complain("unmatched quote; quotes are special unless -0 or -d is given");
+        this.hasOpenQuote = true;
+        this.isEnded = true;
+        return null;
+      }
       if (byte < 0) {
         this.isEnded = true;
         break;
@@ -108,12 +122,13 @@ class Words {
         isStarted = true;
         continue;
       }
-      if (quote == 0 && (byte == 32 || byte == 10 || byte == 9)) {
+      if (quote == 0 && (byte == 10 || ((byte == 32 || byte == 9) && !(this.keepsBlanks && isStarted)))) {
         this.endsLine = byte == 10;
         if (isStarted) break;
         continue;
       }
       if (quote == 0 && byte == 92) byte = this.input.byte();
+      if (byte < 0) continue;
       isStarted = true;
       word += String.fromCharCode(byte < 128 ? byte : 0xdc00 | byte);
     }
@@ -133,6 +148,7 @@ class Crew {
   /** @returns 0, or 126 or 127 when it cannot be started */
   start(words: string[]): i32 {
     if (this.running >= this.most) this.waitForOne();
+    if (this.isAborted) return 0;
     const path = findProgram(words[0], variable("PATH"));
     if (path === null) return 127;
     if (spawn(path, words, environment(), new Streams(), 0) < 0) return errno == ENOENT ? 127 : 126;
@@ -143,7 +159,13 @@ class Crew {
   private waitForOne(): void {
     const ending = wait(-1);
     this.running--;
-    if (ending === null || ending.code != 0) this.code = 123;
+    if (ending !== null && (ending.code == 255 || ending.signal != 0)) this.code = ending.signal != 0 ? 125 : 124;
+    else if (ending === null || ending.code != 0) this.code = max(this.code, 123);
+  }
+
+  /** A command has exited with 255 or was killed: no other is started. */
+  get isAborted(): bool {
+    return this.code > 123;
   }
 
   finish(): void {
@@ -172,18 +194,16 @@ export const xargs = new Command("xargs", "[-0rt] [-n COUNT] [-P COUNT] [-I TEXT
   dvos.dup2(nothing, STDIN);
   close(nothing);
   const delimiter = given.value("d");
-  const separator = given.has("0") ? 0 : delimiter !== null ? (delimiter == "\\n" ? 10 : delimiter.charCodeAt(0)) : placeholder !== null ? 10 : -1;
-  const source = new Words(input, separator);
+  if (delimiter !== null && asByteUnits(unescape(delimiter)).length != 1) return misused("the delimiter must be one byte: '" + delimiter + "'");
+  const separator = given.has("0") ? 0 : delimiter !== null ? unescape(delimiter).charCodeAt(0) & 255 : -1;
+  const source = new Words(input, separator, placeholder !== null);
   const atOnce = wholeNumber(given.text("P", "1"), "number");
   if (atOnce < 0) return 1;
   const crew = new Crew(atOnce == 0 ? i32.MAX_VALUE : <i32>atOnce);
   let hasRun = false;
   let next = source.next();
   while (next !== null || (!hasRun && !given.has("r") && placeholder === null)) {
-    if (placeholder !== null && next! == "") {
-      next = source.next();
-      continue;
-    }
+    if (next !== null && next.length >= WORDS_BYTES_MOST) return misused("argument line too long");
     let words = command.slice(0);
     let size = 0;
     if (placeholder !== null) {
@@ -200,15 +220,16 @@ export const xargs = new Command("xargs", "[-0rt] [-n COUNT] [-P COUNT] [-I TEXT
     if (given.has("t")) warn(words.join(" "));
     hasRun = true;
     const result = crew.start(words);
+    if (crew.isAborted) break;
     if (result != 0) {
       complain(words[0] + ": " + reason());
       crew.finish();
       return result;
     }
   }
-  closeInput(input, "-");
+  const hasFailed = closeInput(input, "-") != 0 || source.hasOpenQuote;
   crew.finish();
-  return crew.code;
+  return hasFailed ? 1 : crew.code;
 });
 
 /** Nanoseconds of CPU that the children have used which were waited for. */
@@ -250,7 +271,7 @@ export const flock = new Command("flock", "[-nsx] (FILE COMMAND [WORD...] | FILE
   let fd = isOpen ? <i32>parseWhole(path) : open(path, READ);
   if (fd < 0) fd = open(path, WRITE | CREATE);
   if (fd < 0) return complainOf(path);
-  if (fromStatus(dvos.flock(fd, (given.has("s") ? 1 : 2) | (given.has("n") ? 4 : 0))) < 0) {
+  if (fromStatus(dvos.flock(fd, (given.lastOf("sx") == "s" ? 1 : 2) | (given.has("n") ? 4 : 0))) < 0) {
     if (!given.has("n")) complain(path + ": " + reason());
     return 1;
   }
@@ -267,7 +288,7 @@ The lock of a DESCRIPTOR lasts until that is closed: ( flock 9; ... ) 9> /tmp/lo
 `);
 
 export const which = new Command("which", "NAME...", "tells where a command is", "", (given: Given): i32 => {
-  let code = 0;
+  let code = given.operands.length == 0 ? 1 : 0;
   for (let i = 0; i < given.operands.length; i++) {
     const path = findProgram(given.operands[i], variable("PATH"));
     if (path === null) code = 1;

@@ -24,8 +24,12 @@ function digestOf(input: Input): string {
 function check(list: Input, name: string, isQuiet: bool): i32 {
   let wrong = 0;
   let lines = 0;
+  let malformed = 0;
   for (let line = list.line(); line !== null; line = list.line()) {
-    if (line.length < DIGITS + 3 || line.charCodeAt(DIGITS) != 0x20) continue;
+    if (line.length < DIGITS + 3 || line.charCodeAt(DIGITS) != 0x20) {
+      if (line != "" && !line.startsWith("#")) malformed++;
+      continue;
+    }
     lines++;
     const file = line.substring(DIGITS + 2);
     const input = openInput(file);
@@ -38,6 +42,7 @@ function check(list: Input, name: string, isQuiet: bool): i32 {
     wrong++;
     out.line(file + (isRead ? ": FAILED" : ": FAILED open or read"));
   }
+  if (lines > 0 && malformed > 0) complain("WARNING: improperly formatted lines: " + malformed.toString());
   if (lines == 0) complain(name + ": no list of digests");
   else if (wrong > 0) complain("WARNING: " + wrong.toString() + " of " + lines.toString() + " files are not as listed");
   return wrong > 0 || lines == 0 ? 1 : 0;

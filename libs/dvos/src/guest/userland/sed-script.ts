@@ -1,9 +1,10 @@
 // The script of sed: read once into commands.
 import { open, REPLACE } from "dvos/files";
-import { Output } from "dvos/output";
+import { out, Output } from "dvos/output";
 import { reason } from "dvos/errors";
 import { Regex } from "dvos/regex";
 import { isDigit, isSpace } from "dvos/text";
+import { CharacterEscape, posixPattern } from "./escapes";
 
 export const NO_ADDRESS: i32 = 0;
 export const LINE: i32 = 1;
@@ -14,6 +15,9 @@ export const STEP: i32 = 4;
 /** `,+N` and `,~N`, behind a first address. */
 export const MORE: i32 = 5;
 export const MULTIPLE: i32 = 6;
+
+/** At which `l` breaks lines. */
+const LIST_WIDTH: i32 = 70;
 
 export class Address {
   kind: i32 = NO_ADDRESS;
@@ -155,7 +159,7 @@ export class Script {
 
   private regex(pattern: string, ignoresCase: bool): Regex | null {
     if (pattern == "") return null;
-    const regex = new Regex(pattern, this.isExtended, ignoresCase);
+    const regex = new Regex(posixPattern(pattern, false), this.isExtended, ignoresCase);
     if (regex.error != "") this.error = regex.error;
     return regex;
   }
@@ -203,6 +207,7 @@ export class Script {
       this.address(second, true);
       this.skipBlanks();
     }
+    if (first.kind == LINE && first.line == 0 && second.kind != PATTERN) this.error = "invalid usage of line address 0";
     let isNegated = false;
     while (this.here == "!") {
       isNegated = true;
@@ -249,7 +254,7 @@ export class Script {
       if (letter == "w") instruction.file = this.fileFor(instruction.text);
     } else if ("qQl".includes(letter)) {
       this.skipBlanks();
-      instruction.which = <i32>this.number();
+      instruction.which = letter == "l" && !isDigit(this.text.charCodeAt(this.at)) ? LIST_WIDTH : <i32>this.number();
       this.end();
     } else if ("dDpPnNgGhHx=".includes(letter)) this.end();
     else this.error = "unknown command: `" + letter + "'";
@@ -272,24 +277,23 @@ export class Script {
     this.skipBlanks();
     if (this.here == "\\") {
       this.at++;
-      this.skipBlanks();
       if (this.here == "\n") this.at++;
     }
     let text = "";
     while (this.at < this.text.length && this.here != "\n") {
-      if (this.here == "\\" && this.at + 1 < this.text.length) this.at++;
+      if (this.here == "\\" && this.at + 1 < this.text.length) text += this.text.charAt(this.at++);
       text += this.here;
       this.at++;
     }
     if (text == "") this.error = "expected \\ after `a', `c' or `i'";
-    instruction.text = text;
+    instruction.text = plain(text);
   }
 
   private transliteration(instruction: Instruction): void {
     const delimiter = this.here;
     this.at++;
-    const from = plain(this.delimited(delimiter, true));
-    const to = plain(this.delimited(delimiter, true));
+    const from = plain(this.delimited(delimiter, false));
+    const to = plain(this.delimited(delimiter, false));
     if (from.length != to.length) this.error = "strings for `y' command are different lengths";
     instruction.text = from + to;
     this.end();
@@ -347,7 +351,11 @@ export class Script {
         if (isDigit(next.charCodeAt(0)) || change >= 0) {
           to.add(plain, change >= 0 ? UPPER - change : next.charCodeAt(0) - 48);
           plain = "";
-        } else plain += next == "n" ? "\n" : next == "t" ? "\t" : next;
+        } else {
+          const escape = CharacterEscape.read(text, i);
+          plain += escape === null ? next : escape.character;
+          if (escape !== null) i = escape.end - 1;
+        }
       }
     }
     if (plain != "") to.add(plain, -1);
@@ -355,7 +363,8 @@ export class Script {
 
   private fileFor(name: string): Output | null {
     for (let i = 0; i < this.files.length; i++) if (this.files[i].name == name) return this.files[i].output;
-    const fd = name == "/dev/stdout" ? 1 : open(name, REPLACE);
+    if (name == "/dev/stdout") return out;
+    const fd = open(name, REPLACE);
     if (fd < 0) {
       this.error = "couldn't open file " + name + ": " + reason();
       return null;
@@ -367,5 +376,11 @@ export class Script {
 }
 
 function plain(text: string): string {
-  return text.replaceAll("\\\\", "\0").replaceAll("\\n", "\n").replaceAll("\\t", "\t").replaceAll("\0", "\\");
+  let result = "";
+  for (let at = 0; at < text.length; ) {
+    const escape = text.charAt(at) == "\\" ? CharacterEscape.read(text, ++at) : null;
+    result += escape === null ? text.charAt(at) : escape.character;
+    at = escape === null ? at + 1 : escape.end;
+  }
+  return result;
 }

@@ -1,9 +1,10 @@
 // sed: edits lines by a script (sed-script.ts).
-import { Command, complain, complainOf, Given } from "dvos/command";
+import { Command, complain, complainOf, finish, Given, misused } from "dvos/command";
 import { close, open, READ } from "dvos/files";
 import { Input } from "dvos/input";
 import { out, Output } from "dvos/output";
 import { Regex } from "dvos/regex";
+import { asByteUnits, characterEnd } from "dvos/text";
 import { closeInput, openInput, orStandardInput } from "./inputs";
 import { Replacement } from "./replacement";
 import {
@@ -38,6 +39,11 @@ class Editor {
   edit(names: string[]): bool {
     this.names = names;
     this.number = 0;
+    if (this.to != out) this.owesEnd = false;
+    this.script.instructions.forEach((instruction) => {
+      instruction.isInRange = false;
+      instruction.end = 0;
+    });
     this.readAhead();
     let mode = GO_ON;
     while (mode != QUIT) {
@@ -108,7 +114,11 @@ class Editor {
 
   private matches(regex: Regex | null): bool {
     if (regex !== null) this.lastRegex = regex;
-    return this.lastRegex !== null && this.lastRegex!.matches(this.pattern);
+    if (this.lastRegex === null) {
+      complain("no previous regular expression");
+      finish(1);
+    }
+    return this.lastRegex!.matches(this.pattern);
   }
 
   private isAt(address: Address): bool {
@@ -130,13 +140,15 @@ class Editor {
     if (!instruction.isInRange) {
       // With 0,/x/ the range may end at the first line.
       const fromZero = first.kind == LINE && first.line == 0 && this.number == 1;
-      if (!fromZero && !this.isAt(first)) return false;
+      // An earlier command may have skipped the line at which the range begins.
+      const isLate = first.kind == LINE && instruction.end == 0 && this.number > first.line && (second.kind != LINE || this.number <= second.line);
+      if (!fromZero && !isLate && !this.isAt(first)) return false;
       instruction.isInRange = true;
       if (second.kind == LINE) instruction.end = second.line;
       else if (second.kind == MORE) instruction.end = this.number + second.line;
       else if (second.kind == MULTIPLE) instruction.end = second.line == 0 ? this.number : (this.number + second.line - 1) / second.line * second.line;
       else instruction.end = i64.MAX_VALUE;
-      if (this.number >= instruction.end || (fromZero && this.isAt(second))) instruction.isInRange = false;
+      if (this.number >= instruction.end || ((fromZero || second.kind == LAST) && this.isAt(second))) instruction.isInRange = false;
       return true;
     }
     if (second.kind == PATTERN || second.kind == LAST) instruction.isInRange = !this.isAt(second);
@@ -161,7 +173,7 @@ class Editor {
       if (letter == "{") continue;
       if (letter == "b" || (letter == "t" && this.hasReplaced) || (letter == "T" && !this.hasReplaced)) {
         at = instruction.target - 1;
-        this.hasReplaced = false;
+        if (letter != "b") this.hasReplaced = false;
       } else if (letter == "t" || letter == "T") this.hasReplaced = false;
       else if (letter == "d") {
         this.putAppended();
@@ -176,7 +188,7 @@ class Editor {
         if (this.ahead === null) {
           // As GNU sed: what is there is printed, too.
           this.endCycle();
-          return QUIT;
+          return GO_ON;
         }
         if (letter == "n") this.endCycle();
         else this.putAppended();
@@ -185,10 +197,11 @@ class Editor {
         if (letter == "N") this.pattern = former + "\n" + this.pattern;
       } else if (letter == "q" || letter == "Q") {
         if (letter == "q") this.endCycle();
-        this.code = instruction.which;
+        if (this.code == 0) this.code = instruction.which;
         return QUIT;
       } else if (letter == "c") {
         if (instruction.second.kind == NO_ADDRESS || !instruction.isInRange || instruction.isNegated) this.put(instruction.text, true);
+        this.putAppended();
         return GO_ON;
       } else this.apply(instruction);
     }
@@ -219,7 +232,7 @@ class Editor {
       instruction.file!.line(this.pattern);
       instruction.file!.flush();
     } else if (letter == "y") this.transliterate(instruction.text);
-    else if (letter == "l") this.put(visible(this.pattern) + "$", true);
+    else if (letter == "l") this.put(visible(asByteUnits(this.pattern), instruction.which) + "$", true);
   }
 
   private appendFile(name: string): void {
@@ -264,7 +277,7 @@ class Editor {
         }
       }
       lastEnd = end;
-      from = end == start ? end + 1 : end;
+      from = end == start ? characterEnd(text, end) : end;
     }
     if (!hasReplaced) return;
     this.pattern = result + text.substring(copied);
@@ -302,14 +315,21 @@ function replace(instruction: Instruction, regex: Regex, text: string): string {
   return result;
 }
 
-function visible(text: string): string {
+function visible(text: string, width: i32): string {
+  let column = 0;
   let result = "";
   for (let i = 0; i < text.length; i++) {
     const code = text.charCodeAt(i);
     const named = "\\\x07\x08\x0c\n\r\t\x0b".indexOf(text.charAt(i));
-    if (named >= 0) result += "\\" + "\\abfnrtv".charAt(named);
-    else if (code < 32 || code == 127) result += "\\" + code.toString(8).padStart(3, "0");
-    else result += text.charAt(i);
+    let shown = text.charAt(i);
+    if (named >= 0) shown = "\\" + "\\abfnrtv".charAt(named);
+    else if (code < 32 || code >= 127) shown = "\\" + (code & 255).toString(8).padStart(3, "0");
+    if (width > 0 && column + shown.length >= width) {
+      result += "\\\n";
+      column = 0;
+    }
+    result += shown;
+    column += shown.length;
   }
   return result;
 }
@@ -342,32 +362,35 @@ export const sed = new Command("sed", "[-n] [-E] [-i] (SCRIPT | -e SCRIPT | -f F
   -s, --separate  line numbers begin anew with each file
 `, (given: Given): i32 => {
   const script = new Script(given.has("E") || given.has("r"));
-  let isTold = false;
-  for (let i = 0; i < given.keys.length && script.error == ""; i++) {
-    if (given.keys[i] == "e") script.read(given.values[i]);
+  const parts: string[] = [];
+  for (let i = 0; i < given.keys.length; i++) {
+    if (given.keys[i] == "e") parts.push(given.values[i]);
     else if (given.keys[i] == "f") {
       const input = openInput(given.values[i]);
       if (input === null) return 1;
       let text = "";
       for (let line = input.line(); line !== null; line = input.line()) text += line + "\n";
       closeInput(input, given.values[i]);
-      script.read(text);
-    } else continue;
-    isTold = true;
+      parts.push(text);
+    }
   }
-  if (!isTold) {
+  if (parts.length == 0) {
     if (given.operands.length == 0) {
       complain("a script is missing; see sed --help");
       return 1;
     }
-    script.read(given.operands.shift());
+    parts.push(given.operands.shift());
   }
+  const text = parts.join("\n");
+  script.read(text);
   script.finish();
   if (script.error != "") {
     complain("-e expression #1: " + script.error);
     return 1;
   }
-  const editor = new Editor(script, given.has("n"));
+  if (given.has("i") && given.operands.length == 0) return misused("no input files");
+  if (given.text("i", "").includes("*")) return misused("a * in the suffix of -i is not supported");
+  const editor = new Editor(script, given.has("n") || text.startsWith("#n\n"));
   const names = orStandardInput(given.operands);
   if (!given.has("i") && !given.has("s")) editor.edit(names);
   else {

@@ -3,12 +3,15 @@ import { Command, complain, complainOf, Given, missingOperand, misused } from "d
 import { environment, variable } from "dvos/environment";
 import { out } from "dvos/output";
 import { baseName, folderName, workingDirectory } from "dvos/paths";
-import { localZone, Moment, now, parseMoment, SECOND, sleep as wait, Zone } from "dvos/time";
+import { Moment, now, parseMoment, SECOND, sleep as wait, Zone } from "dvos/time";
 import { status } from "dvos/files";
+import { fixed } from "./decimal";
 import { hasTooMany } from "./inputs";
 import { resolved } from "./names";
-import { unescape } from "./escapes";
-import { isDigit, joined } from "dvos/text";
+import { hasStop, unescape } from "./escapes";
+import { joined, parseWhole } from "dvos/text";
+import { isNumber } from "./numbers";
+import { requiredZone } from "./zone";
 
 export const yes = new Command("yes", "[TEXT...]", "prints a line again and again, until it is stopped", "", (given: Given): i32 => {
   const line = given.operands.length == 0 ? "y" : given.operands.join(" ");
@@ -36,7 +39,7 @@ export const echo = new Command("echo", "[-n] [-e] [TEXT...]", "prints its argum
   }
   const text = joined(words.slice(at), " ");
   out.put(resolves ? unescape(text) : text);
-  if (endsLine && !(resolves && text.includes("\\c"))) out.byte(10);
+  if (endsLine && !(resolves && hasStop(text))) out.byte(10);
   return 0;
 }, `
 -n leaves out the end of the line, -e reads escapes as in \\n, \\t and \\033.
@@ -46,7 +49,7 @@ export const pwd = new Command("pwd", "[-L | -P]", "prints the working directory
   -L  as it was reached, through links
   -P  without links
 `, (given: Given): i32 => {
-  const path = given.has("P") ? resolved(workingDirectory()) : workingDirectory();
+  const path = given.lastOf("LP") == "P" ? resolved(workingDirectory()) : workingDirectory();
   if (path === null) return complainOf(workingDirectory());
   out.line(path);
   return 0;
@@ -76,34 +79,25 @@ export const dirname = new Command("dirname", "PATH...", "prints paths without t
 });
 
 function decimals(text: string): i32 {
-  const point = text.indexOf(".");
-  return point < 0 ? 0 : text.length - point - 1;
+  const parts = text.toLowerCase().split("e");
+  const point = parts[0].indexOf(".");
+  return max(0, (point < 0 ? 0 : parts[0].length - point - 1) - (parts.length > 1 ? I32.parseInt(parts[1]) : 0));
 }
 
-/** With so many digits behind the point. */
-export function fixed(value: f64, digits: i32): string {
-  if (isNaN(value)) return "nan";
-  if (!isFinite(value)) return value < 0 ? "-inf" : "inf";
-  const isNegative = value < 0;
-  if (isNegative) value = -value;
-  let scale: f64 = 1;
-  for (let i = 0; i < digits; i++) scale *= 10;
-  // Halves go to the even digit, as in C.
-  const scaled = nearest(value * scale);
-  if (scaled >= 9e18) return (isNegative ? "-" : "") + value.toString();
-  const whole = (<i64>scaled).toString().padStart(digits + 1, "0");
-  const text = digits == 0 ? whole : whole.substring(0, whole.length - digits) + "." + whole.substring(whole.length - digits);
-  return isNegative ? "-" + text : text;
+/** The number times ten to the power of `digits`, rounded down or up; `i64.MIN_VALUE` when that needs more than 18 digits. */
+function scaled(text: string, digits: i32, roundsUp: bool = false): i64 {
+  const parts = (text.toLowerCase().includes("e") ? fixed(F64.parseFloat(text), decimals(text)) : text).split(".");
+  const fraction = (parts.length > 1 ? parts[1] : "").padEnd(digits, "0");
+  const value = parseWhole(parts[0] + fraction.substring(0, digits) + "0");
+  if (value == i64.MIN_VALUE) return value;
+  const isCut = fraction.substring(digits).replaceAll("0", "") != "";
+  return value / 10 + (isCut && roundsUp != text.startsWith("-") ? (roundsUp ? 1 : -1) : 0);
 }
 
-function isNumber(text: string): bool {
-  let digits = 0;
-  for (let i = 0; i < text.length; i++) {
-    const code = text.charCodeAt(i);
-    if (isDigit(code)) digits++;
-    else if (!(code == 46 || ((code == 45 || code == 43) && i == 0) || ((code | 32) == 101 && digits > 0))) return false;
-  }
-  return digits > 0;
+function unscaled(value: i64, digits: i32): string {
+  if (digits == 0) return value.toString();
+  const text = abs(value).toString().padStart(digits + 1, "0");
+  return (value < 0 ? "-" : "") + text.slice(0, -digits) + "." + text.slice(-digits);
 }
 
 export const seq = new Command("seq", "[-w] [-s TEXT] [FIRST [STEP]] LAST", "prints numbers in order", "", (given: Given): i32 => {
@@ -127,25 +121,25 @@ export const seq = new Command("seq", "[-w] [-s TEXT] [FIRST [STEP]] LAST", "pri
   const firstText = words.length > 1 ? words[0] : "1";
   const stepText = words.length > 2 ? words[1] : "1";
   const lastText = words[words.length - 1];
-  const first = F64.parseFloat(firstText);
-  const step = F64.parseFloat(stepText);
-  const last = F64.parseFloat(lastText);
+  const digits = max(decimals(firstText), decimals(stepText));
+  const first = scaled(firstText, digits);
+  const step = scaled(stepText, digits);
+  const last = scaled(lastText, digits, step < 0);
+  if (min(first, min(step, last)) == i64.MIN_VALUE) return misused("a number has too many digits");
   if (step == 0) {
     return misused("invalid Zero increment value: '" + stepText + "'");
   }
-  const digits = max(decimals(firstText), decimals(stepText));
-  const width = isWide ? max(fixed(first, digits).length, fixed(last, digits).length) : 0;
-  for (let i: i64 = 0; ; i++) {
-    const value = first + <f64>i * step;
-    // Half a digit more than the last, against what the steps lose.
-    const slack = abs(step) * 1e-9;
-    if (step > 0 ? value > last + slack : value < last - slack) {
-      if (i > 0) out.byte(10);
+  let width = isWide ? max(unscaled(first, digits).length, unscaled(last, digits).length) : 0;
+  if (isWide && firstText.startsWith("0")) width = max(width, firstText.length);
+  if (isWide && lastText.startsWith("0") && !lastText.includes(".")) width = max(width, lastText.length);
+  for (let value = first; ; value += step) {
+    if (step > 0 ? value > last : value < last) {
+      if (value != first) out.byte(10);
       return 0;
     }
-    if (i > 0) out.put(separator);
-    const text = fixed(value, digits);
-    out.put(text.startsWith("-") ? "-" + text.substring(1).padStart(width - 1, "0") : text.padStart(width, "0"));
+    if (value != first) out.put(separator);
+    const text = unscaled(value, digits);
+    out.put(text.startsWith("-") ? "-" + text.substring(1).padStart(max(width - 1, 0), "0") : text.padStart(width, "0"));
   }
   return 0;
 }, `
@@ -179,10 +173,12 @@ export const date = new Command("date", "[-u] [-d TIME] [+FORMAT]", "prints the 
   -I, --iso-8601  only the date, as in 2026-03-14
 `, (given: Given): i32 => {
   if (hasTooMany(given.operands, 1)) return 1;
-  const zone = given.has("u") ? new Zone(null) : localZone();
+  const zone = given.has("u") ? new Zone(null) : requiredZone();
   let at = now();
   const told = given.value("d");
   const file = given.value("r");
+  if (told !== null && file !== null) return misused("-d and -r exclude each other");
+  if (given.has("I") && given.operands.length > 0) return misused("multiple output formats specified");
   if (told !== null) at = parseMoment(told, zone);
   if (told !== null && at == -1) {
     complain("invalid date '" + told + "'");

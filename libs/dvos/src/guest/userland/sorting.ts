@@ -1,9 +1,11 @@
 // sort, uniq: lines in order, and lines that are the same.
-import { Command, complain, complainOf, Given, wholeNumber } from "dvos/command";
+import { Command, complain, complainOf, Given, misused, wholeNumber } from "dvos/command";
 import { close, open, REPLACE } from "dvos/files";
 import { out, Output } from "dvos/output";
+import { Regex } from "dvos/regex";
 import { isDigit, isSpace } from "dvos/text";
 import { closeInput, hasTooMany, openInput, orStandardInput } from "./inputs";
+import { compareBy, compareTexts } from "./orderings";
 
 /** One `-k START[.UNIT][LETTERS][,END[.UNIT][LETTERS]]`; without `-k` the whole line. */
 class Key {
@@ -12,15 +14,20 @@ class Key {
   lastField: i32 = 0;
   lastUnit: i32 = 0;
   letters: string = "";
+  /** A `b` counts only for the end that it is written at. */
+  skipsAtStart: bool = false;
+  skipsAtEnd: bool = false;
 
   constructor(text: string) {
     if (text != "") {
       const ends = text.split(",");
       const start = this.numbers(ends[0]);
+      this.skipsAtStart = ends[0].includes("b");
       this.field = start[0];
       this.unit = max(start[1], 1);
       if (ends.length > 1) {
         const end = this.numbers(ends[1]);
+        this.skipsAtEnd = ends[1].includes("b");
         this.lastField = end[0];
         this.lastUnit = end[1];
       }
@@ -39,19 +46,17 @@ class Key {
     return found;
   }
 
-  isPlain(): bool {
-    return this.field == 1 && this.unit == 1 && this.lastField == 0;
+  private startOf(line: string, field: i32, skips: bool): i32 {
+    const start = fieldStart(line, field);
+    return skips || (ignoresBlanks && this.letters == "") ? skipBlanks(line, start) : start;
   }
 
   of(line: string): string {
-    if (this.isPlain()) return line;
-    let start = fieldStart(line, this.field);
-    if (this.letters.includes("b") || (this.unit > 1 && separator == "" && ignoresBlanks)) start = skipBlanks(line, start);
-    start = min(start + this.unit - 1, line.length);
+    const start = min(this.startOf(line, this.field, this.skipsAtStart) + this.unit - 1, line.length);
     if (this.lastField == 0) return line.substring(start);
     const end = this.lastUnit == 0
       ? fieldEnd(line, this.lastField)
-      : min(fieldStart(line, this.lastField) + this.lastUnit, line.length);
+      : min(this.startOf(line, this.lastField, this.skipsAtEnd) + this.lastUnit, line.length);
     return end <= start ? "" : line.substring(start, end);
   }
 }
@@ -85,51 +90,6 @@ function fieldStart(line: string, field: i32): i32 {
   if (field <= 1) return 0;
   const end = fieldEnd(line, field - 1);
   return separator != "" ? min(end + 1, line.length) : end;
-}
-
-function numberOf(text: string): f64 {
-  let at = 0;
-  while (at < text.length && isSpace(text.charCodeAt(at))) at++;
-  const start = at;
-  if (at < text.length && text.charCodeAt(at) == 45) at++;
-  while (at < text.length && (isDigit(text.charCodeAt(at)) || text.charCodeAt(at) == 46)) at++;
-  const value = F64.parseFloat(text.substring(start, at));
-  return isNaN(value) ? 0 : value;
-}
-
-/** With its K, M, G or T. */
-function sizeOf(text: string): f64 {
-  const trimmed = text.trim();
-  let at = 0;
-  while (at < trimmed.length && (isDigit(trimmed.charCodeAt(at)) || trimmed.charCodeAt(at) == 46 || trimmed.charCodeAt(at) == 45)) at++;
-  const unit = at < trimmed.length ? "KMGTPE".indexOf(trimmed.charAt(at).toUpperCase()) + 1 : 0;
-  let value = numberOf(trimmed);
-  for (let i = 0; i < unit; i++) value *= 1024;
-  return value;
-}
-
-function compareTexts(a: string, b: string): i32 {
-  return a < b ? -1 : a > b ? 1 : 0;
-}
-
-function compareBy(a: string, b: string, how: string): i32 {
-  let order = 0;
-  if (how.includes("n") || how.includes("g") || how.includes("h")) {
-    const x = how.includes("h") ? sizeOf(a) : numberOf(a);
-    const y = how.includes("h") ? sizeOf(b) : numberOf(b);
-    order = x < y ? -1 : x > y ? 1 : 0;
-  } else {
-    if (how.includes("b")) {
-      a = a.substring(skipBlanks(a, 0));
-      b = b.substring(skipBlanks(b, 0));
-    }
-    if (how.includes("f")) {
-      a = a.toUpperCase();
-      b = b.toUpperCase();
-    }
-    order = compareTexts(a, b);
-  }
-  return how.includes("r") ? -order : order;
 }
 
 function compareKeys(a: string, b: string): i32 {
@@ -183,13 +143,13 @@ function check(lines: string[], name: string): i32 {
 export const sort = new Command("sort", "[-nru] [-k KEY] [-t CHARACTER] [FILE...]", "sorts lines", `
   -n, --numeric-sort  compares numbers
   -h, --human-numeric-sort  compares numbers with K, M, G behind them
-  -g, --general-numeric-sort  compares numbers
+  -g, --general-numeric-sort  compares numbers that may have an exponent
   -r, --reverse  the greatest first
   -u, --unique  prints only the first of equal lines
   -f, --ignore-case  a and A are the same
   -b, --ignore-leading-blanks  does not look at blanks in front
   -s, --stable  leaves lines with equal keys as they were
-  -k, --key KEY  compares from field START on: START[.CHARACTER][nrfbh][,END[.CHARACTER]]
+  -k, --key KEY  compares from field START on: START[.CHARACTER][bfghnr][,END[.CHARACTER]]
   -t, --field-separator CHARACTER  parts fields; otherwise blanks do
   -c, --check  only tells whether the lines are in order
   -o, --output FILE  writes to FILE, which may be one of those read
@@ -198,6 +158,10 @@ export const sort = new Command("sort", "[-nru] [-k KEY] [-t CHARACTER] [FILE...
   keys = [];
   for (let i = 0; i < given.keys.length; i++) if (given.values[i] == "" && given.keys[i] != "c") letters += given.keys[i];
   separator = given.text("t", "");
+  if (separator == "\\0") separator = "\0";
+  if (given.has("t") && separator.length != 1) return misused("the separator must be one character: '" + separator + "'");
+  if (<i32>given.has("n") + <i32>given.has("g") + <i32>given.has("h") > 1) return misused("-n, -g and -h exclude each other");
+  if (given.has("c") && (given.has("o") || given.operands.length > 1)) return misused("-c checks one file and writes none");
   ignoresBlanks = letters.includes("b");
   const wanted = given.all("k");
   for (let i = 0; i < wanted.length; i++) {
@@ -205,6 +169,9 @@ export const sort = new Command("sort", "[-nru] [-k KEY] [-t CHARACTER] [FILE...
     if (key.field == 0) {
       complain("field number is zero: invalid field specification '" + wanted[i] + "'");
       return 2;
+    }
+    if (!new Regex("^[0-9]+([.][1-9][0-9]*)?[bfghnr]*(,[1-9][0-9]*([.][0-9]+)?[bfghnr]*)?$", true).matches(wanted[i])) {
+      return misused("invalid key '" + wanted[i] + "'; its options are b, f, g, h, n and r");
     }
     keys.push(key);
   }

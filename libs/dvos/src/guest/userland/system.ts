@@ -8,9 +8,13 @@ import { Input, readSome } from "dvos/input";
 import { out } from "dvos/output";
 import { join } from "dvos/paths";
 import { isTerminal } from "dvos/terminal";
-import { localZone, Moment, now, SECOND, sleep } from "dvos/time";
+import { isDigit } from "dvos/text";
+import { Moment, now, SECOND, sleep } from "dvos/time";
 import { STDOUT } from "dvos/wasi";
+import { HardLinks } from "./hard-links";
 import { humanSize } from "./ls";
+import { resolved } from "./names";
+import { requiredZone } from "./zone";
 
 export function linesOf(path: string): string[] {
   const lines: string[] = [];
@@ -125,12 +129,21 @@ export const ps = new Command("ps", "[-ef] [-p PID,...] [-u USER] [-o COLUMN,...
   const user = given.has("u") ? new AccountFile("/etc/passwd").numberOf(given.text("u", "")) : -1;
   if (given.has("u") && user < 0) return misused("user " + given.text("u", "") + " does not exist");
   const rows = processes();
-  const pids = given.has("p") ? given.text("p", "").split(",") : null;
+  if (rows.length == 0) return complainOf("/proc/processes");
+  const named = given.all("p");
+  let showsUsers = given.has("f");
+  for (let i = 0; i < given.operands.length; i++) {
+    const word = given.operands[i];
+    if (isDigit(word.charCodeAt(0))) named.push(word);
+    else if (word.split("").some((letter) => !"auxw".includes(letter))) return misused("unsupported option '" + word + "'");
+    else if (word.includes("u")) showsUsers = true;
+  }
+  const pids = named.length > 0 ? named.join(",").replaceAll(" ", ",").split(",") : null;
   const kept: Row[] = [];
   for (let i = 0; i < rows.length; i++) {
     if ((pids === null || pids.includes(rows[i].pid.toString())) && (user < 0 || rows[i].user == user)) kept.push(rows[i]);
   }
-  if (!given.has("o")) putProcesses(kept, i32.MAX_VALUE, given.has("f") ? new AccountFile("/etc/passwd") : null);
+  if (!given.has("o")) putProcesses(kept, i32.MAX_VALUE, showsUsers ? new AccountFile("/etc/passwd") : null);
   else if (!putColumns(kept, given.all("o").join(",").split(","))) return 1;
   return kept.length > 0 ? 0 : 1;
 });
@@ -154,14 +167,14 @@ export const top = new Command("top", "[-b] [-n COUNT] [-d SECONDS]", "shows the
     }
     rows.sort((a, b) => <i32>(b.used - a.used));
     if (!given.has("b") && isTerminal(STDOUT)) out.put("\x1b[H\x1b[2J");
-    out.line(new Moment(now(), localZone()).format("%H:%M:%S") + "  " + rows.length.toString() + " processes on " + dvos.node_count().toString() + " nodes");
+    out.line(new Moment(now(), requiredZone()).format("%H:%M:%S") + "  " + rows.length.toString() + " processes on " + dvos.node_count().toString() + " nodes");
     putNodes();
     out.byte(10);
-    putProcesses(rows, 20);
+    putProcesses(rows, given.has("b") ? rows.length : 20);
     out.flush();
   }
   return 0;
-});
+}).takingAtMost(0);
 
 function putNodes(): void {
   const lines = linesOf("/proc/nodes");
@@ -181,7 +194,7 @@ function putNodes(): void {
 export const nodes = new Command("nodes", "", "lists the nodes of the DRVM, with what they have and use", "", (given: Given): i32 => {
   putNodes();
   return 0;
-});
+}).takingAtMost(0);
 
 function memoryInfo(name: string): i64 {
   const lines = linesOf("/proc/meminfo");
@@ -200,6 +213,7 @@ export const free = new Command("free", "[-bkmh]", "shows the memory of all node
   -h, --human  with K, M, G
 `, (given: Given): i32 => {
   const total = memoryInfo("MemTotal");
+  if (total == 0) return complainOf("/proc/meminfo");
   const left = memoryInfo("MemFree");
   const values: i64[] = [total, total - left, left];
   out.line("               total        used        free");
@@ -210,7 +224,7 @@ export const free = new Command("free", "[-bkmh]", "shows the memory of all node
   }
   out.byte(10);
   return 0;
-});
+}).takingAtMost(0);
 
 export const uptime = new Command("uptime", "", "tells how long the DRVM has been running", "", (given: Given): i32 => {
   const lines = linesOf("/proc/uptime");
@@ -218,9 +232,9 @@ export const uptime = new Command("uptime", "", "tells how long the DRVM has bee
   const seconds = <i64>F64.parseFloat(lines[0].split(" ")[0]);
   const days = seconds / 86400;
   const clock = (seconds / 3600 % 24).toString() + ":" + (seconds / 60 % 60).toString().padStart(2, "0");
-  out.line(new Moment(now(), localZone()).format(" %H:%M:%S") + " up " + (days > 0 ? days.toString() + " days, " : "") + clock + ", " + dvos.node_count().toString() + " nodes");
+  out.line(new Moment(now(), requiredZone()).format(" %H:%M:%S") + " up " + (days > 0 ? days.toString() + " days, " : "") + clock + ", " + dvos.node_count().toString() + " nodes");
   return 0;
-});
+}).takingAtMost(0);
 
 export const uname = new Command("uname", "[-amnrs]", "tells what system this is", `
   -a, --all  all of it
@@ -237,21 +251,28 @@ export const uname = new Command("uname", "[-amnrs]", "tells what system this is
   if (all || given.has("m")) parts.push("wasm32");
   out.line(parts.join(" "));
   return 0;
-});
+}).takingAtMost(0);
 
 export const hostname = new Command("hostname", "", "prints the name of the node", "", (given: Given): i32 => {
   out.line(dvos.nodeName());
   return 0;
-});
+}).takingAtMost(0);
 
-export const df = new Command("df", "[-ahikm]", "shows how much room the disk of the DRVM has", `
+export const df = new Command("df", "[-hikm] [FILE...]", "shows how much room the disk of the DRVM has", `
   -h, --human-readable  with K, M, G
   -k  in KiB, as it does anyway
   -m  in MiB
   -i, --inodes  files instead of bytes
 `, (given: Given): i32 => {
-  const lines = linesOf("/proc/statvfs");
-  if (lines.length == 0) return complainOf("/proc/statvfs");
+  const mounted = linesOf("/proc/statvfs");
+  if (mounted.length == 0) return complainOf("/proc/statvfs");
+  const lines = given.operands.length == 0 ? mounted : new Array<string>();
+  for (let i = 0; i < given.operands.length; i++) {
+    const path = resolved(given.operands[i]);
+    if (path === null || status(path) === null) return complainOf(given.operands[i]);
+    lines.push(mounted[0]);
+    for (let k = 1; k < mounted.length; k++) if ((path + "/").startsWith(mounted[k].split(" ")[0] + "/")) lines[i] = mounted[k];
+  }
   const files = given.has("i");
   const unit: i64 = files ? 1 : given.has("m") ? 1048576 : 1024;
   out.line("Filesystem " + (files ? "    Inodes      IUsed      IFree IUse%" : given.has("h") ? "      Size       Used      Avail  Use%" : given.has("m") ? " 1M-blocks       Used  Available  Use%" : " 1K-blocks       Used  Available  Use%") + " Mounted on");
@@ -320,7 +341,7 @@ export const mount = new Command("mount", "", "lists the file systems, and where
   return 0;
 }, `
 All of the DRVM's nodes have the same files. Devices of their hosts are in /dev/host.
-`);
+`).takingAtMost(0);
 
 class Checked {
   files: i64 = 0;
@@ -340,7 +361,8 @@ function checkTree(path: string, found: Checked): void {
     found.damaged++;
   } else if (entry.isDirectory) {
     const entries = list(path);
-    if (entries !== null) for (let i = 0; i < entries.length; i++) checkTree(join(path, entries[i].name), found);
+    if (entries === null) found.damaged += complainOf(path);
+    else for (let i = 0; i < entries.length; i++) checkTree(join(path, entries[i].name), found);
   } else if (entry.kind == REGULAR) {
     const fd = open(path, READ);
     let count = fd < 0 ? -1 : readSome(fd, found.buffer, CHECKED_BYTES);
@@ -365,20 +387,27 @@ Names and sizes were checked when the DRVM started. The bytes of files that nobo
 every read from the disk is compared: a program that reads a damaged file gets an error, never other bytes than were written.
 `);
 
+const counted = new HardLinks();
+let usageCode = 0;
+
 function usageOf(path: string, given: Given, depth: i32, most: i32): i64 {
   const found = status(path, false);
   if (found === null) {
     complain("cannot access '" + path + "': " + reason());
+    usageCode = 1;
     return 0;
   }
+  if (counted.earlierName(found, path) !== null) return 0;
   // In blocks, as they lie on the disk.
-  let bytes = found.isDirectory ? 4096 : (found.size + 4095) / 4096 * 4096;
+  let bytes = found.isDirectory ? 4096 : given.has("b") ? found.size : (found.size + 4095) / 4096 * 4096;
   if (found.isDirectory) {
     const entries = list(path);
-    if (entries !== null) for (let i = 0; i < entries.length; i++) bytes += usageOf(join(path, entries[i].name), given, depth + 1, most);
+    if (entries === null) usageCode = complainOf(path);
+    else for (let i = 0; i < entries.length; i++) bytes += usageOf(join(path, entries[i].name), given, depth + 1, most);
   }
   if (depth == 0 || (depth <= most && (found.isDirectory || given.has("a")))) {
-    out.line((given.has("h") ? humanSize(bytes) : (bytes / (given.has("b") ? 1 : 1024)).toString()) + "\t" + path);
+    const unit = given.lastOf("bhk");
+    out.line((unit == "h" ? humanSize(bytes) : (unit == "b" ? bytes : (bytes + 1023) / 1024).toString()) + "\t" + path);
   }
   return bytes;
 }
@@ -387,7 +416,7 @@ export const du = new Command("du", "[-abhs] [-d DEPTH] [FILE...]", "tells how m
   -s, --summarize  only the sum of each argument
   -a, --all  files, too
   -h, --human-readable  with K, M, G
-  -b, --bytes  in bytes
+  -b, --bytes  the sizes of files in bytes, not the blocks that they take
   -k  in KiB, as it does anyway
   -d, --max-depth DEPTH  no deeper than DEPTH
 `, (given: Given): i32 => {
@@ -395,5 +424,5 @@ export const du = new Command("du", "[-abhs] [-d DEPTH] [FILE...]", "tells how m
   if (most < 0) return 1;
   const names = given.operands.length > 0 ? given.operands : ["."];
   for (let i = 0; i < names.length; i++) usageOf(names[i], given, 0, most);
-  return 0;
+  return usageCode;
 });

@@ -10,9 +10,11 @@ import { out, Output, warnings } from "dvos/output";
 import { folderName, join, normalize, setWorkingDirectory } from "dvos/paths";
 import { Pipe, spawn, Streams, wait } from "dvos/processes";
 import { decodeText, toBytes } from "dvos/text";
-import { localZone, Moment, SECOND } from "dvos/time";
+import { Moment, SECOND } from "dvos/time";
 import { STDERR, STDIN, STDOUT } from "dvos/wasi";
+import { HardLinks } from "./hard-links";
 import { modeText } from "./modes";
+import { requiredZone } from "./zone";
 
 const BLOCK: i32 = 512;
 const NAME_MOST: i32 = 100;
@@ -37,6 +39,11 @@ let code = 0;
 function failed(path: string): void {
   complain(path + ": " + reason());
   code = 2;
+}
+
+function relative(path: string): string {
+  while (path.startsWith("/")) path = path.substring(1);
+  return path == "" ? "." : path;
 }
 
 function putText(at: i32, text: string, most: i32): void {
@@ -76,6 +83,8 @@ function sumOfHeader(): i64 {
 // --- writing ---
 
 class Writer {
+  private stored: HardLinks = new HardLinks();
+
   constructor(private to: Output, private listing: Output | null, private archive: Status | null) {}
 
   private putHeader(name: string, kind: string, size: i64, mode: i32, uid: i32, gid: i32, modified: i64, target: string): void {
@@ -117,12 +126,14 @@ class Writer {
       return;
     }
     if (this.archive !== null && about.isSameAs(this.archive!)) return;
-    let name = path;
-    while (name.startsWith("/")) name = name.substring(1);
+    const lastUp = ("/" + path + "/").lastIndexOf("/../");
+    let name = relative(lastUp < 0 ? path : path.substring(lastUp + 3));
     if (about.isDirectory && !name.endsWith("/")) name += "/";
-    const kind = about.kind == DIRECTORY ? "5" : about.kind == LINK ? "2" : "0";
+    const first = this.stored.earlierName(about, name);
+    const kind = about.kind == DIRECTORY ? "5" : about.kind == LINK ? "2" : first !== null ? "1" : "0";
     if (kind == "0" && about.kind != REGULAR) {
       complain(path + ": left out: neither a file nor a directory nor a link");
+      code = max(code, 1);
       return;
     }
     const fd = kind == "0" ? open(path, READ) : -1;
@@ -131,7 +142,7 @@ class Writer {
       return;
     }
     if (this.listing !== null) this.listing!.line(name);
-    const led = kind == "2" ? readLink(path) : null;
+    const led = kind == "2" ? readLink(path) : first;
     const target = led === null ? "" : led;
     this.putRecord("linkpath", target);
     this.putRecord("path", name);
@@ -189,7 +200,7 @@ class Member {
 
   get line(): string {
     const kind = this.kind == "5" ? DIRECTORY : this.kind == "2" ? LINK : REGULAR;
-    const changed = new Moment(this.modified * SECOND, localZone()).format("%Y-%m-%d %H:%M");
+    const changed = new Moment(this.modified * SECOND, requiredZone()).format("%Y-%m-%d %H:%M");
     const owner = (this.uid.toString() + "/" + this.gid.toString()).padEnd(10);
     return modeText(kind, this.mode) + " " + owner + this.size.toString().padStart(10) + " " + changed + " " + this.name + (this.target == "" ? "" : " -> " + this.target);
   }
@@ -285,8 +296,8 @@ function isWanted(name: string, wanted: string[]): bool {
   return wanted.length == 0;
 }
 
-function extract(reader: Reader, member: Member, links: Member[]): void {
-  const path = member.name.startsWith("/") ? member.name.substring(1) : member.name;
+function extract(reader: Reader, member: Member, links: Member[], folders: Member[]): void {
+  const path = relative(member.name);
   const isKnown = "0125".includes(member.kind);
   if (!isKnown || path.split("/").includes("..")) {
     complain(path + ": left out: " + (isKnown ? "it leads out of the directory" : "neither a file nor a directory nor a link"));
@@ -296,7 +307,8 @@ function extract(reader: Reader, member: Member, links: Member[]): void {
   }
   member.name = path;
   if (member.kind == "5") {
-    if (!makeDirectories(path)) failed(path);
+    if (makeDirectories(path)) folders.push(member);
+    else failed(path);
   } else {
     const folder = folderName(path);
     if (!isDirectory(folder) && !makeDirectories(folder)) {
@@ -319,7 +331,12 @@ function extract(reader: Reader, member: Member, links: Member[]): void {
     reader.pass(member.size, to);
     to.flush();
     close(fd);
+    restoreAttributes(member);
   }
+}
+
+function restoreAttributes(member: Member): void {
+  const path = member.name;
   changeOwner(path, member.uid, member.gid);
   changeMode(path, member.mode);
   setTimes(path, -1, member.modified * SECOND);
@@ -364,14 +381,20 @@ export const tar = new Command("tar", "-c|-t|-x [-vz] [-f ARCHIVE] [-C DIRECTORY
 `, (given: Given): i32 => {
   // The first word may be without its dash, as it has always been.
   const words = given.operands;
-  if (words.length > 0 && !words[0].startsWith("-")) words[0] = "-" + words[0];
   const options = new Given(given.command);
   const all: string[] = ["tar"];
+  const letters = words.length > 0 && !words[0].startsWith("-") ? words.shift() : "";
+  for (let i = 0; i < letters.length; i++) {
+    all.push("-" + letters.charAt(i));
+    if ("fC".includes(letters.charAt(i)) && words.length > 0) all.push(words.shift());
+  }
   if (!options.read(all.concat(words))) return 2;
   code = 0;
   const writes = options.has("c");
   if (<i32>writes + <i32>options.has("t") + <i32>options.has("x") != 1) return misused("one of -c, -t and -x is needed");
   if (writes && options.operands.length == 0) return misused("there is nothing to put into the archive");
+  const folderAt = words.indexOf("-C");
+  if (options.all("C").length > 1 || (writes && folderAt > words.lastIndexOf(options.operands[0]))) return misused("-C is supported once, before the files");
   const name = options.text("f", "-");
   const archive = name == "-" ? (writes ? STDOUT : STDIN) : open(name, writes ? REPLACE : READ);
   const isCompressed = options.has("z") || (!writes && (name.endsWith(".gz") || name.endsWith(".tgz")));
@@ -399,13 +422,19 @@ export const tar = new Command("tar", "-c|-t|-x [-vz] [-f ARCHIVE] [-C DIRECTORY
   const input = new Input(fd);
   const reader = new Reader(input);
   const links: Member[] = [];
+  const folders: Member[] = [];
+  const missing = options.operands.slice(0);
   for (let member = reader.next(); member !== null; member = reader.next()) {
     const isMeant = isWanted(member.name, options.operands);
+    for (let i = missing.length - 1; i >= 0; i--) if (isWanted(member.name, [missing[i]])) missing.splice(i, 1);
     if (isMeant && (options.has("t") || options.has("v"))) out.line(options.has("t") && options.has("v") ? member.line : member.name);
-    if (isMeant && options.has("x")) extract(reader, member, links);
+    if (isMeant && options.has("x")) extract(reader, member, links, folders);
     else reader.pass(member.size, null);
   }
   makeLinks(links);
+  // Last, since filling a directory changes its time and needs the right to write.
+  while (folders.length > 0) restoreAttributes(folders.pop());
+  missing.forEach((name) => broken(name + ": Not found in archive"));
   if (isCompressed) {
     // Its checksum comes last.
     while (input.fill()) input.take(input.size);

@@ -125,6 +125,11 @@ class Condition {
 
 function judge(words: string[]): i32 {
   if (words.length == 0) return FALSE;
+  // By POSIX, this `!` applies to all three words, also `! A -o B`.
+  if (words.length == 4 && words[0] == "!") {
+    const inner = judge(words.slice(1));
+    return inner == TROUBLE ? TROUBLE : inner == TRUE ? FALSE : TRUE;
+  }
   const condition = new Condition(words);
   const value = condition.either();
   if (!condition.isBroken && condition.at < words.length) {

@@ -4,9 +4,10 @@ import { FILE_DIRECTORY, FILE_REGULAR } from '../../calls.js';
 import type { Credentials } from '../../credentials.js';
 import { noIo, type ProcessIo } from '../../process-io.js';
 import type { ServiceRow } from '../rs/rs.js';
-import { Inode } from './inode.js';
+import { Entries, type Entry, Inode } from './inode.js';
 import { INODE_MAX, RAM_MAX_BYTES } from './limits.js';
 import { OK } from './status.js';
+import { zoneTable } from './time-zones.js';
 
 export interface ProcProcess {
   readonly pid: number;
@@ -134,12 +135,34 @@ class ProcessDirectory extends Inode {
   }
 }
 
+const ZONE_PREFIX = 'zone:';
+
+/** Besides its listed names, /proc has one for each time zone: `zone:Europe:Madrid`. */
+class RootEntries extends Entries {
+  override get(name: string): Entry | undefined {
+    const table = name.startsWith(ZONE_PREFIX)
+      ? zoneTable(name.slice(ZONE_PREFIX.length).replaceAll(':', '/'))
+      : null;
+    if (table === null) return super.get(name);
+    return {
+      name,
+      inode: new TextInode(FIRST_VIRTUAL + FILES_PER_PROCESS - 1, table, 0),
+      cookie: 0,
+      isGone: false,
+    };
+  }
+}
+
+class ProcRoot extends Inode {
+  override readonly entries = new RootEntries();
+}
+
 /**
  * The tree below /proc. It is made anew from one look at the whole DRVM when somebody uses it and the last look is old;
  * names that stay keep their places in listings.
  */
 export class ProcFs {
-  readonly root = new Inode(FIRST_VIRTUAL, FILE_DIRECTORY, 0o555, 0, '', 0);
+  readonly root: Inode = new ProcRoot(FIRST_VIRTUAL, FILE_DIRECTORY, 0o555, 0, '', 0);
   /** Asked for a view, which comes by `show`; home sets it. */
   whenAsked: () => void = () => {};
   #shownAt = Number.NEGATIVE_INFINITY;

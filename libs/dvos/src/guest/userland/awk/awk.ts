@@ -1,5 +1,5 @@
 // awk: programs over lines and their fields.
-import { Command, complainOf, Given, missingOperand } from "dvos/command";
+import { Command, complainOf, Given, missingOperand, misused } from "dvos/command";
 import { READ, open } from "dvos/files";
 import { readAll } from "../shell/builtins";
 import { STDIN } from "dvos/wasi";
@@ -29,10 +29,12 @@ export const awk = new Command("awk", "[-F SEPARATOR] [-v NAME=VALUE] [-f FILE |
   const separator = given.value("F");
   if (separator !== null) machine.setGlobal(FS, ofText(unescaped(separator)));
   const assigned = given.all("v");
-  for (let i = 0; i < assigned.length; i++) machine.assignText(assigned[i]);
+  for (let i = 0; i < assigned.length; i++) {
+    if (!machine.assignText(assigned[i])) return misused("-v needs NAME=VALUE, not '" + assigned[i] + "'");
+  }
   return machine.run();
 }, `
 A PROGRAM is a list of PATTERN { ACTION }: awk -F, '$3 > 10 { sum += $3 } END { print sum }' data.csv
 The language is that of POSIX, with functions, arrays, getline, and pipes to and from commands. Operands of the form NAME=VALUE are assigned when
-their turn comes. RS is one character, or empty for paragraphs.
+their turn comes. RS is one character, a regular expression (the input is then read whole), or empty for paragraphs.
 `).misusedAs(2);

@@ -1,6 +1,7 @@
 // The functions that awk has.
 import { Regex } from "dvos/regex";
 import { run } from "dvos/processes";
+import { characterCount, characterSlice } from "dvos/text";
 import { now, SECOND } from "dvos/time";
 import { Machine } from "./machine";
 import { byRegex, split } from "./records";
@@ -17,6 +18,7 @@ LEAST.set("sub", 2);
 LEAST.set("gsub", 2);
 LEAST.set("match", 2);
 LEAST.set("atan2", 2);
+const ONE_OPTIONAL: string[] = ["length", "srand", "fflush", "substr", "split", "sub", "gsub"];
 const NONE_NEEDED: string[] = ["length", "rand", "srand", "fflush"];
 
 let seed: f64 = 0;
@@ -55,7 +57,7 @@ function replacement(pattern: string, match: string): string {
 function substitute(machine: Machine, node: Node): i32 {
   const regex = machine.regexFrom(node.parts[0]);
   const pattern = machine.textFrom(node.parts[1]);
-  const place = node.parts.length > 2 ? node.parts[2] : null;
+  const place = node.parts.length > 2 ? machine.pinned(node.parts[2]) : null;
   const text = place === null ? machine.record.whole : machine.textFrom(place);
   let result = "";
   let count = 0;
@@ -83,11 +85,11 @@ function substitute(machine: Machine, node: Node): i32 {
 
 function piece(machine: Machine, node: Node): string {
   const text = machine.textFrom(node.parts[0]);
-  const start = nearest(machine.numberFrom(node.parts[1]));
-  const end = node.parts.length > 2 ? start + nearest(machine.numberFrom(node.parts[2])) : Infinity;
+  const start = trunc(machine.numberFrom(node.parts[1]));
+  const end = node.parts.length > 2 ? start + trunc(machine.numberFrom(node.parts[2])) : Infinity;
   const from = max(start, 1);
   const to = min(end, <f64>text.length + 1);
-  return to > from ? text.substring(<i32>from - 1, <i32>to - 1) : "";
+  return to > from ? characterSlice(text, <i32>from - 1, <i32>to - 1) : "";
 }
 
 function splitInto(machine: Machine, node: Node): i32 {
@@ -103,20 +105,25 @@ function splitInto(machine: Machine, node: Node): i32 {
   return parts.length;
 }
 
+/** In characters from 1 on; 0 for an index of -1. */
+function positionOf(text: string, index: i32): i32 {
+  return index < 0 ? 0 : characterCount(text.substring(0, index)) + 1;
+}
+
 function find(machine: Machine, node: Node): i32 {
   const text = machine.textFrom(node.parts[0]);
   const regex: Regex = machine.regexFrom(node.parts[1]);
   const isFound = regex.matches(text);
-  machine.setGlobal(RSTART, ofNumber(isFound ? regex.places[0] + 1 : 0));
-  machine.setGlobal(RLENGTH, ofNumber(isFound ? regex.places[1] - regex.places[0] : -1));
-  return isFound ? regex.places[0] + 1 : 0;
+  machine.setGlobal(RSTART, ofNumber(positionOf(text, isFound ? regex.places[0] : -1)));
+  machine.setGlobal(RLENGTH, ofNumber(isFound ? characterCount(regex.textOf(text, 0)) : -1));
+  return positionOf(text, isFound ? regex.places[0] : -1);
 }
 
 function length(machine: Machine, node: Node): i32 {
-  if (node.parts.length == 0) return machine.record.whole.length;
+  if (node.parts.length == 0) return characterCount(machine.record.whole);
   const measured = node.parts[0];
   const text = machine.textFrom(measured);
-  return text == "" && measured.kind == VARIABLE ? machine.elementsOf(measured).size : text.length;
+  return text == "" && measured.kind == VARIABLE ? machine.elementsOf(measured).size : characterCount(text);
 }
 
 function numeric(name: string, x: f64): f64 {
@@ -130,10 +137,15 @@ function numeric(name: string, x: f64): f64 {
 export function callBuiltin(machine: Machine, node: Node): Value {
   const name = node.text;
   const parts = node.parts;
-  if (parts.length < (LEAST.has(name) ? LEAST.get(name) : NONE_NEEDED.includes(name) ? 0 : 1)) fail(node.line, "not enough arguments for " + name);
+  const least = LEAST.has(name) ? LEAST.get(name) : NONE_NEEDED.includes(name) ? 0 : 1;
+  if (parts.length < least) fail(node.line, "not enough arguments for " + name);
+  if (name != "sprintf" && parts.length > least + <i32>ONE_OPTIONAL.includes(name)) fail(node.line, "too many arguments for " + name);
   if (name == "length") return ofNumber(length(machine, node));
   if (name == "substr") return ofText(piece(machine, node));
-  if (name == "index") return ofNumber(machine.textFrom(parts[0]).indexOf(machine.textFrom(parts[1])) + 1);
+  if (name == "index") {
+    const text = machine.textFrom(parts[0]);
+    return ofNumber(positionOf(text, text.indexOf(machine.textFrom(parts[1]))));
+  }
   if (name == "split") return ofNumber(splitInto(machine, node));
   if (name == "sub" || name == "gsub") return ofNumber(substitute(machine, node));
   if (name == "match") return ofNumber(find(machine, node));

@@ -1,6 +1,6 @@
 // Reads an awk program into words.
 import { isDigit, isLetter, isWordUnit } from "dvos/text";
-import { Unescaper } from "../escapes";
+import { CharacterEscape } from "../escapes";
 import { fail } from "./syntax";
 
 export const NAME: i32 = 0;
@@ -137,9 +137,17 @@ class Lexer {
 /** A backslash before anything else stays: it is for regular expressions. */
 export function unescaped(text: string): string {
   if (!text.includes("\\")) return text;
-  const reader = new Unescaper(text.replaceAll("\\\"", "\"").replaceAll("\\/", "/").replaceAll("\\\n", ""));
   let result = "";
-  while (reader.next()) result += String.fromCharCode(reader.unit);
+  for (let at = 0; at < text.length; ) {
+    const letter = text.charAt(at++);
+    const escape = letter == "\\" ? CharacterEscape.read(text, at, true) : null;
+    if (escape !== null) {
+      result += escape.character;
+      at = escape.end;
+    } else if (letter == "\\" && at < text.length && "\\\"/be\n".includes(text.charAt(at))) {
+      result += "\\\"/\b\x1b".charAt("\\\"/be\n".indexOf(text.charAt(at++)));
+    } else result += letter;
+  }
   return result;
 }
 

@@ -1,7 +1,7 @@
 // Runs an awk program over its input.
 import { environment } from "dvos/environment";
 import { Input } from "dvos/input";
-import { out, Output } from "dvos/output";
+import { out, Output, warnings } from "dvos/output";
 import { Regex } from "dvos/regex";
 import { closeInput, openInput } from "../inputs";
 import { callBuiltin } from "./functions";
@@ -77,7 +77,7 @@ export class Machine {
     if (!rule.isWithin && first !== null && !this.evaluate(first).isTrue) return;
     if (last !== null) rule.isWithin = !this.evaluate(last).isTrue;
     if (rule.body !== null) this.execute(rule.body!);
-    else this.print(out, this.record.whole);
+    else if (this.leaving == GO_ON) this.print(out, this.record.whole);
   }
 
   // --- input ---
@@ -181,6 +181,19 @@ export class Machine {
     return key;
   }
 
+  /** The same place with its subscript evaluated, for what reads and then assigns it: `a[i++] += 1` counts once. */
+  pinned(place: Node): Node {
+    if (place.kind == VARIABLE) return place;
+    if (place.kind != FIELD && place.kind != ELEMENT) fail(place.line, "a variable or a field is needed");
+    const index = new Node(CONSTANT, place.line);
+    index.value = place.kind == FIELD ? this.evaluate(place.left!) : ofText(this.key(place.parts));
+    const pinned = new Node(place.kind, place.line);
+    pinned.slot = place.slot;
+    pinned.left = index;
+    pinned.parts.push(index);
+    return pinned;
+  }
+
   assign(place: Node, value: Value): void {
     if (place.kind == FIELD) this.record.setField(this.fieldNumber(place), value);
     else if (place.kind == ELEMENT) this.cell(place.slot).elements.set(this.key(place.parts), value);
@@ -218,9 +231,10 @@ export class Machine {
       case REGEX: return ofTruth(node.regex!.matches(this.record.whole));
       case ASSIGNMENT: return this.assignment(node);
       case INCREMENT: {
-        const former = this.numberFrom(node.left!);
+        const place = this.pinned(node.left!);
+        const former = this.numberFrom(place);
         const value = ofNumber(former + node.operator);
-        this.assign(node.left!, value);
+        this.assign(place, value);
         return node.isOther ? ofNumber(former) : value;
       }
       case ARITHMETIC: return ofNumber(this.calculate(node, this.numberFrom(node.left!), this.numberFrom(node.right!)));
@@ -254,8 +268,11 @@ export class Machine {
 
   private assignment(node: Node): Value {
     let value = this.evaluate(node.right!);
-    if (node.operator != 0) value = ofNumber(this.calculate(node, this.numberFrom(node.left!), value.asNumber));
-    this.assign(node.left!, value);
+    // A function may have ended the program, or gone to the next record.
+    if (this.leaving != GO_ON) return value;
+    const place = node.operator == 0 ? node.left! : this.pinned(node.left!);
+    if (node.operator != 0) value = ofNumber(this.calculate(node, this.numberFrom(place), value.asNumber));
+    this.assign(place, value);
     return value;
   }
 
@@ -308,6 +325,7 @@ export class Machine {
   // --- statements ---
 
   private execute(node: Node): void {
+    if (this.leaving != GO_ON) return;
     switch (node.kind) {
       case BLOCK: {
         for (let i = 0; i < node.parts.length && this.leaving == GO_ON; i++) this.execute(node.parts[i]);
@@ -362,7 +380,7 @@ export class Machine {
       }
       default: break;
     }
-    this.leaving = node.kind;
+    if (this.leaving == GO_ON) this.leaving = node.kind;
   }
 
   private loop(node: Node): void {
@@ -396,9 +414,11 @@ export class Machine {
     else {
       for (let i = 0; i < node.parts.length; i++) text += (i > 0 ? this.textOf(OFS) : "") + this.evaluate(node.parts[i]).asText(this.textOf(OFMT));
     }
+    if (this.leaving != GO_ON) return;
     const to = node.left === null ? out : targetOf(node.text, this.textFrom(node.left!));
     if (node.kind == PRINT) this.print(to, text);
     else to.put(text);
+    if (to == warnings) to.flush();
   }
 
   /** `sprintf`. */

@@ -1,5 +1,6 @@
 // Reads the words of an awk program into a tree, by the grammar of POSIX: each method reads what binds as strongly as it says, or more.
 import { Regex } from "dvos/regex";
+import { posixPattern } from "../escapes";
 import { CALLED, END, EXPRESSION, FUNCTION, NAME, NUMBER, SIGN, Token, tokensOf } from "./lexer";
 import {
   AND, ARITHMETIC, ASSIGNMENT, BLOCK, BREAK, BUILTIN, CALL, CHOICE, COMPARISON, CONCATENATION, CONSTANT, CONTINUE, DELETE, DO, ELEMENT, EQUAL, EXIT,
@@ -15,7 +16,7 @@ const PLUS: i32 = 43;
 const MINUS: i32 = 45;
 
 export function regexOf(pattern: string, line: i32): Regex {
-  const regex = new Regex(pattern, true);
+  const regex = new Regex(posixPattern(pattern, true), true);
   if (regex.error != "") fail(line, regex.error + ": /" + pattern + "/");
   return regex;
 }

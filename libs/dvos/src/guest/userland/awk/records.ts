@@ -1,7 +1,7 @@
 // Records, and the fields that they are split into when somebody asks for them.
 import { Input } from "dvos/input";
 import { Regex } from "dvos/regex";
-import { isSpace } from "dvos/text";
+import { charactersOf, isSpace, joined } from "dvos/text";
 import { regexOf } from "./parser";
 import { CONVFMT, FS, OFS, RS } from "./syntax";
 import { nothing, ofInput, Value } from "./value";
@@ -61,6 +61,7 @@ export function byRegex(text: string, regex: Regex): string[] {
 export function split(text: string, separator: string): string[] {
   if (text == "") return [];
   if (separator == " ") return byBlanks(text);
+  if (separator == "") return charactersOf(text);
   return separator.length < 2 ? text.split(separator) : byRegex(text, dynamicRegex(separator));
 }
 
@@ -70,6 +71,9 @@ export class Record {
   private fields: Value[] = [];
   private isSplit: bool = true;
   private isJoined: bool = true;
+  /** FS as it was when the record was set, and OFS as it was when a field was. */
+  private separator: string = " ";
+  private joint: string = " ";
 
   constructor(private globals: Cell[]) {}
 
@@ -79,13 +83,14 @@ export class Record {
 
   set(text: string): void {
     this.text = text;
+    this.separator = this.textOf(FS);
     this.isSplit = false;
     this.isJoined = true;
   }
 
   private split(): void {
     if (this.isSplit) return;
-    let separator = this.textOf(FS);
+    let separator = this.separator;
     // In paragraphs the end of a line parts fields, too.
     if (separator != " " && this.textOf(RS) == "") separator = (separator.length > 1 ? separator : separator == "^" ? "\\^" : "[" + separator + "]") + "|\n";
     const parts = split(this.text, separator);
@@ -98,7 +103,7 @@ export class Record {
     if (!this.isJoined) {
       const parts = new Array<string>(this.fields.length);
       for (let i = 0; i < parts.length; i++) parts[i] = this.fields[i].asText(this.textOf(CONVFMT));
-      this.text = parts.join(this.textOf(OFS));
+      this.text = joined(parts, this.joint);
       this.isJoined = true;
     }
     return this.text;
@@ -111,15 +116,16 @@ export class Record {
 
   set count(count: i32) {
     this.split();
-    while (this.fields.length < count) this.fields.push(nothing);
+    while (this.fields.length < count) this.fields.push(ofInput(""));
     this.fields.length = count;
+    this.joint = this.textOf(OFS);
     this.isJoined = false;
   }
 
   field(number: i32): Value {
     if (number == 0) return ofInput(this.whole);
     this.split();
-    return number <= this.fields.length ? this.fields[number - 1] : nothing;
+    return number <= this.fields.length ? this.fields[number - 1] : ofInput("");
   }
 
   setField(number: i32, value: Value): void {
@@ -130,12 +136,30 @@ export class Record {
     this.split();
     if (number > this.fields.length) this.count = number;
     this.fields[number - 1] = value;
+    this.joint = this.textOf(OFS);
     this.isJoined = false;
   }
 }
 
-/** The next record as `RS` says: up to its first character, or when it is empty a paragraph. Null at the end. */
+/** Of inputs that were split by a regular expression: the records that are left, the next one last. */
+const pending: Map<Input, string[]> = new Map();
+
+function nextByRegex(input: Input, separator: string): string | null {
+  if (!pending.has(input)) {
+    const lines: string[] = [];
+    for (let line = input.line(); line !== null; line = input.line()) lines.push(input.isWhole ? line + "\n" : line);
+    const records = byRegex(joined(lines, ""), dynamicRegex(separator));
+    if (records[records.length - 1] == "") records.pop();
+    pending.set(input, records.reverse());
+  }
+  if (pending.get(input).length > 0) return pending.get(input).pop();
+  pending.delete(input);
+  return null;
+}
+
+/** The next record as `RS` says: up to that character or regular expression, or when it is empty a paragraph. Null at the end. */
 export function nextRecord(input: Input, separator: string): string | null {
+  if (separator.length > 1 || separator.charCodeAt(0) > 127) return nextByRegex(input, separator);
   if (separator != "") return input.line(separator.charCodeAt(0) & 255);
   let line = input.line();
   while (line !== null && line == "") line = input.line();

@@ -79,7 +79,7 @@ function endOf(pid: i32): i32 {
 
 /** @returns the exit code of a command, 0 for a file, -1 for what is not open */
 export function close(name: string): i32 {
-  let code = -1;
+  let code = name == "/dev/stdout" || name == "/dev/stderr" ? 0 : -1;
   if (targets.has(name)) {
     const target = targets.get(name);
     target.output.flush();

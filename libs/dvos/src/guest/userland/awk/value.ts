@@ -1,6 +1,7 @@
 // Values of awk: a number, a text, or what was read and may be taken for either.
-import { isDigit, isSpace } from "dvos/text";
+import { characterSlice, isSpace } from "dvos/text";
 import { Formatter, general, isRealLetter, isWholeLetter, realText, wholeText } from "../formats";
+import { numberEnd } from "../numbers";
 import { fail } from "./syntax";
 
 const NUMBER: i32 = 0;
@@ -52,32 +53,6 @@ export function ofTruth(isTrue: bool): Value {
   return ofNumber(isTrue ? 1 : 0);
 }
 
-/** Where the number ends that the text begins with, behind blanks; 0 when there is none. */
-function numberEnd(text: string): i32 {
-  const length = text.length;
-  let at = 0;
-  while (at < length && isSpace(text.charCodeAt(at))) at++;
-  if (at < length && (text.charCodeAt(at) == 45 || text.charCodeAt(at) == 43)) at++;
-  const start = at;
-  while (at < length && isDigit(text.charCodeAt(at))) at++;
-  let digits = at - start;
-  if (at < length && text.charCodeAt(at) == 46) {
-    const point = at++;
-    while (at < length && isDigit(text.charCodeAt(at))) at++;
-    digits += at - point - 1;
-  }
-  if (digits == 0) return 0;
-  if (at + 1 < length && (text.charCodeAt(at) | 32) == 101) {
-    let power = at + 1;
-    if (text.charCodeAt(power) == 45 || text.charCodeAt(power) == 43) power++;
-    if (power < length && isDigit(text.charCodeAt(power))) {
-      at = power;
-      while (at < length && isDigit(text.charCodeAt(at))) at++;
-    }
-  }
-  return at;
-}
-
 function leadingNumber(text: string): f64 {
   const end = numberEnd(text);
   return end == 0 ? 0 : F64.parseFloat(text.substring(0, end).trim());
@@ -97,7 +72,8 @@ class ValueFormatter extends Formatter {
   }
 
   private value(): Value {
-    return this.taken < this.values.length ? this.values[this.taken++] : nothing;
+    if (this.taken == this.values.length) fail(0, "not enough arguments for the format");
+    return this.values[this.taken++];
   }
 
   protected literal(text: string): string {
@@ -110,11 +86,12 @@ class ValueFormatter extends Formatter {
 
   protected converted(letter: string, flags: string, precision: i32): string {
     const value = this.value();
+    if ("di".includes(letter) && !(abs(value.asNumber) < 9e18)) return realText(value.asNumber, "f", flags, 0);
     if (isWholeLetter(letter)) return wholeText(<i64>value.asNumber, letter, flags, precision);
     if (isRealLetter(letter)) return realText(value.asNumber, letter, flags, precision);
     const text = value.asText(this.numbers);
-    if (letter == "c") return value.isNumeric ? String.fromCodePoint(<i32>value.asNumber) : text.charAt(0);
-    return precision >= 0 ? text.substring(0, precision) : text;
+    if (letter == "c") return value.isNumeric ? String.fromCodePoint(<i32>value.asNumber) : characterSlice(text, 0, 1);
+    return precision >= 0 ? characterSlice(text, 0, precision) : text;
   }
 }
 

@@ -63,7 +63,7 @@ export class Arithmetic {
         this.at += operator.length;
         let value = this.assignment();
         if (operator != "=") value = this.apply(operator.substring(0, operator.length - 1), this.valueOf(name), value);
-        if (this.isIdle == 0 && this.error == "") this.state.set(name, value.toString());
+        if (this.isIdle == 0 && this.error == "" && !this.state.set(name, value.toString())) this.fail(this.state.error);
         this.depth--;
         return value;
       }
@@ -209,6 +209,7 @@ export class Arithmetic {
       const unit = text.charCodeAt(i);
       const digit = isDigit(unit) ? unit - 48 : unit - 87;
       if (digit < 0 || digit >= base) return this.fail("`" + text + "' is not a number");
+      if (base == 10 && value > (i64.MAX_VALUE - digit) / 10) return this.fail("`" + text + "' is too large");
       value = value * base + digit;
     }
     return value;

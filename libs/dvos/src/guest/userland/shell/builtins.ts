@@ -4,10 +4,11 @@ import { ENOENT, errno, reason } from "dvos/errors";
 import { currentUmask, close, isDirectory, MAY_RUN, mayAccess, open, READ, REGULAR } from "dvos/files";
 import { Input } from "dvos/input";
 import { out, warnings } from "dvos/output";
-import { normalize, setWorkingDirectory } from "dvos/paths";
+import { join, normalize, setWorkingDirectory } from "dvos/paths";
 import { exec, findProgram } from "dvos/processes";
 import { isDigit, joined, parseWhole } from "dvos/text";
 import { modeText, parseMode } from "../modes";
+import { resolved } from "../names";
 import { quote } from "../printf";
 import { commandOf } from "../registry";
 import { signalNumber } from "../signals";
@@ -25,12 +26,16 @@ function say(shell: Interpreter, words: string[], message: string): i32 {
   return 1;
 }
 
+/** Of a special builtin, whose errors end a script. */
+function fatal(shell: Interpreter, words: string[], message: string): i32 {
+  return shell.complainAndFail(words[0] + ": " + message);
+}
+
 function number(shell: Interpreter, words: string[], otherwise: i32): i32 {
   if (words.length < 2) return otherwise;
   const value = parseWhole(words[1]);
   if (value >= 0) return <i32>min<i64>(value, i32.MAX_VALUE);
-  say(shell, words, "Illegal number: " + words[1]);
-  return 2;
+  return fatal(shell, words, "Illegal number: " + words[1]);
 }
 
 function cd(shell: Interpreter, words: string[]): i32 {
@@ -41,20 +46,24 @@ function cd(shell: Interpreter, words: string[]): i32 {
   if (target == "") return say(shell, words, "HOME not set");
   const isBack = target == "-";
   if (isBack) target = state.text("OLDPWD");
-  const path = normalize(target);
+  const bases = target.startsWith("/") || target.startsWith(".") ? new Array<string>() : state.text("CDPATH").split(":");
+  while (bases.length > 0 && !isDirectory(join(bases[0], target))) bases.shift();
+  const base = bases.length > 0 ? bases[0] : "";
+  const physical = words.lastIndexOf("-P") > words.lastIndexOf("-L") ? resolved(join(base, target)) : null;
+  const path = physical !== null ? physical : normalize(join(base, target));
   if (!isDirectory(path)) return say(shell, words, target + ": " + reason(errno == ENOENT || errno == 0 ? ENOENT : 54));
   if (!mayAccess(path, MAY_RUN)) return say(shell, words, target + ": " + reason());
   state.set("OLDPWD", state.text("PWD", "/"));
   state.set("PWD", path);
   state.mark("PWD", true, false);
   setWorkingDirectory(path);
-  if (isBack) out.line(path);
+  if (isBack || base != "") out.line(path);
   return 0;
 }
 
 function leave(how: i32, shell: Interpreter, words: string[]): i32 {
   const levels = words.length < 2 ? 1 : parseWhole(words[1]);
-  if (levels < 1) return say(shell, words, "Illegal number: " + words[1]);
+  if (levels < 1) return fatal(shell, words, "Illegal number: " + words[1]);
   shell.levels = <i32>min<i64>(levels, shell.loops);
   if (shell.levels > 0) shell.leaving = how;
   return 0;
@@ -69,7 +78,7 @@ function set(shell: Interpreter, words: string[]): i32 {
   }
   const rest = words.slice(1);
   if (state.takeOptions(rest, "bmv") === null) return shell.complainAndFail("set: " + state.error);
-  if (rest.length > 0) state.arguments = rest[0] == "--" ? rest.slice(1) : rest;
+  if (rest.length > 0) state.arguments = rest[0] == "--" || rest[0] == "-" ? rest.slice(1) : rest;
   return 0;
 }
 
@@ -87,18 +96,19 @@ function declare(shell: Interpreter, words: string[], isExported: bool, isReadOn
   for (let i = 1; i < words.length; i++) {
     const equals = words[i].indexOf("=");
     const name = equals < 0 ? words[i] : words[i].substring(0, equals);
-    if (!isName(name)) return say(shell, words, name + ": bad variable name");
-    if (equals >= 0 && !state.set(name, words[i].substring(equals + 1))) return say(shell, words, state.error);
+    if (!isName(name)) return fatal(shell, words, name + ": bad variable name");
+    if (equals >= 0 && !state.set(name, words[i].substring(equals + 1))) return fatal(shell, words, state.error);
     state.mark(name, isExported, isReadOnly);
   }
   return 0;
 }
 
 function unset(shell: Interpreter, words: string[]): i32 {
+  if (words.length > 1 && words[1].startsWith("-") && !["-f", "-v", "--"].includes(words[1])) return fatal(shell, words, "Illegal option " + words[1]);
   const ofFunctions = words.length > 1 && words[1] == "-f";
   for (let i = words.length > 1 && words[1].startsWith("-") ? 2 : 1; i < words.length; i++) {
     if (ofFunctions) shell.state.functions.delete(words[i]);
-    else if (!shell.state.unset(words[i])) return say(shell, words, shell.state.error);
+    else if (!shell.state.unset(words[i])) return fatal(shell, words, shell.state.error);
   }
   return 0;
 }
@@ -108,16 +118,16 @@ function local(shell: Interpreter, words: string[]): i32 {
   for (let i = 1; i < words.length; i++) {
     const equals = words[i].indexOf("=");
     const name = equals < 0 ? words[i] : words[i].substring(0, equals);
-    if (!isName(name)) return say(shell, words, name + ": bad variable name");
+    if (!isName(name)) return fatal(shell, words, name + ": bad variable name");
     shell.state.makeLocal(name);
-    if (equals >= 0) shell.state.set(name, words[i].substring(equals + 1));
+    if (equals >= 0 && !shell.state.set(name, words[i].substring(equals + 1))) return fatal(shell, words, shell.state.error);
   }
   return 0;
 }
 
 function shift(shell: Interpreter, words: string[]): i32 {
   const count = number(shell, words, 1);
-  if (count > shell.state.arguments.length) return say(shell, words, "can't shift that many");
+  if (count > shell.state.arguments.length) return fatal(shell, words, "can't shift that many");
   shell.state.arguments = shell.state.arguments.slice(count);
   return 0;
 }
@@ -188,11 +198,15 @@ function read(shell: Interpreter, words: string[]): i32 {
     if (isLast) {
       let end = value.length;
       while (end > 0 && separators.includes(value.charAt(end - 1)) && " \t".includes(value.charAt(end - 1))) end--;
-      value = value.substring(0, end);
+      // A single field loses the separator that ends it.
+      let first = 0;
+      while (first < end && !separators.includes(value.charAt(first))) first++;
+      value = value.substring(0, first == end - 1 && (isRaw || !line.endsWith("\\" + value.charAt(first))) ? first : end);
     } else {
       while (from < line.length && " \t".includes(line.charAt(from)) && separators.includes(line.charAt(from))) from++;
       if (from < line.length && separators.includes(line.charAt(from)) && !" \t".includes(line.charAt(from))) from++;
     }
+    if (!isName(names[i])) return say(shell, words, names[i] + ": bad variable name");
     if (!state.set(names[i], value)) return say(shell, words, state.error);
   }
   return isEnded ? 0 : 1;
@@ -238,8 +252,9 @@ function trap(shell: Interpreter, words: string[]): i32 {
     shell.traps.print();
     return 0;
   }
-  const resets = words.length == 2 || words[1] == "-";
-  for (let i = words.length == 2 ? 1 : 2; i < words.length; i++) {
+  const hasCommand = words.length > 2 && parseWhole(words[1]) < 0;
+  const resets = !hasCommand || words[1] == "-";
+  for (let i = hasCommand ? 2 : 1; i < words.length; i++) {
     if (words[i] == "EXIT" || words[i] == "0") {
       shell.exitTrap = resets ? "" : words[1];
       continue;
@@ -274,6 +289,7 @@ function history(shell: Interpreter, words: string[]): i32 {
 }
 
 function jobs(shell: Interpreter, words: string[]): i32 {
+  if (words.slice(1).some((word) => word != "-l" && word != "-p")) return say(shell, words, "usage: jobs [-l | -p]");
   shell.jobs.look();
   const all = shell.jobs.all;
   if (words.includes("-p")) {
@@ -348,6 +364,11 @@ function meaning(shell: Interpreter, name: string, isShort: bool): string {
   if (builtinOf(name) !== null || isOwn(name)) return isShort ? name : name + " is a shell builtin";
   const path = findProgram(name, state.get("PATH"));
   return path === null ? "" : isShort ? path : name + " is " + path;
+}
+
+function hash(shell: Interpreter, words: string[]): i32 {
+  for (let i = 1; i < words.length; i++) if (words[i] != "-r" && meaning(shell, words[i], true) == "") return say(shell, words, words[i] + ": not found");
+  return 0;
 }
 
 function type(shell: Interpreter, words: string[]): i32 {
@@ -436,7 +457,7 @@ const all: Builtin[] = [
   new Builtin("export", "[NAME[=VALUE]...]", "gives variables to programs", (shell: Interpreter, words: string[]): i32 => declare(shell, words, true, false)).special(),
   new Builtin("fg", "[JOB]", "brings a job to the foreground", (shell: Interpreter, words: string[]): i32 => resume(shell, words, true)),
   new Builtin("getopts", "LETTERS NAME [WORD...]", "reads the options of a script", getopts),
-  new Builtin("hash", "[-r]", "does nothing: commands are looked for each time", (shell: Interpreter, words: string[]): i32 => 0),
+  new Builtin("hash", "[-r] [NAME...]", "checks that commands exist; they are looked for each time", hash),
   new Builtin("history", "[COUNT]", "lists the lines that were typed", history),
   new Builtin("jobs", "[-l | -p]", "lists the jobs, with their pids, or those alone", jobs),
   new Builtin("kill", "[-SIGNAL] PID|%JOB...", "sends a signal", kill),

@@ -70,6 +70,17 @@ function isProgram(shell: Interpreter, words: string[]): bool {
   return !shell.state.functions.has(name) && builtinOf(name) === null && !isOwn(name);
 }
 
+/** Whether expanding its words may assign a variable or fail, which must stay within a subshell. */
+function mayAffectShell(shell: Interpreter, node: Node): bool {
+  for (let i = 0; i < node.words.length; i++) {
+    const word = node.words[i];
+    if (shell.state.has("u") && word.includes("$")) return true;
+    if (!word.includes("${") && !word.includes("$((")) continue;
+    if (word.includes("=") || word.includes("?") || word.includes("++") || word.includes("--")) return true;
+  }
+  return false;
+}
+
 /** Command substitutions among them read the part's input. */
 function wordsOfPart(shell: Interpreter, node: Node, input: i32): string[] | null {
   const plan = new Plan();
@@ -84,7 +95,7 @@ function wordsOfPart(shell: Interpreter, node: Node, input: i32): string[] | nul
 export function startPart(shell: Interpreter, node: Node, plan: Plan, job: Job, unneeded: i32): i32 {
   if (!job.isForeground && !shell.isInteractive && plan.lookUp(0) == 0) plan.readNothing();
   let words: string[] | null = null;
-  if (node.kind == SIMPLE && isProgram(shell, node.words)) {
+  if (node.kind == SIMPLE && isProgram(shell, node.words) && !mayAffectShell(shell, node)) {
     shell.line = node.line;
     words = wordsOfPart(shell, node, plan.lookUp(0));
     if (words === null) return shell.state.code;
@@ -157,7 +168,7 @@ export function runSubshell(shell: Interpreter, node: Node): i32 {
 function onlyPrints(shell: Interpreter, node: Node): bool {
   if (node.kind != SIMPLE || node.redirections.length + node.assignments.length > 0 || node.words.length == 0) return false;
   const name = node.words[0];
-  return (isOwn(name) || name == "jobs") && !shell.state.functions.has(name);
+  return (isOwn(name) || name == "jobs") && !mayAffectShell(shell, node) && !shell.state.functions.has(name);
 }
 
 /** What the script prints. */
@@ -172,7 +183,6 @@ export function outputOf(shell: Interpreter, script: string): string {
       if (words === null) return "";
       out.startCapture();
       shell.substitutedCode = shell.runWords(words);
-      shell.state.code = shell.substitutedCode;
       return out.endCapture();
     }
   }
@@ -202,6 +212,5 @@ export function outputOf(shell: Interpreter, script: string): string {
   let ending = pid > 0 ? wait(pid) : null;
   while (pid > 0 && ending === null && errno == EINTR) ending = wait(pid);
   shell.substitutedCode = ending === null ? 126 : ending.code;
-  shell.state.code = shell.substitutedCode;
   return joined(lines, "\n");
 }

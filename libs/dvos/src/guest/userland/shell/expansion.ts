@@ -3,6 +3,7 @@
 //   tilde, parameters, commands, arithmetic ──▶ fields (IFS) ──▶ names of files ──▶ without quotes
 //
 // All of it happens in one walk. What was quoted is remembered by a second text in which it is escaped, the pattern.
+import { AccountFile } from "dvos/accounts";
 import { isDirectory, list, status } from "dvos/files";
 import { join } from "dvos/paths";
 import { isDigit, isWordUnit } from "dvos/text";
@@ -201,17 +202,17 @@ export class Expansion {
     return at;
   }
 
-  /** `~` or `~/` at the start of a word or of a part of PATH. */
+  /** `~` or `~USER` at the start of a word or of a part of PATH. */
   private tilde(raw: string, at: i32): i32 {
     if (raw.charAt(at) != "~") return at;
-    const next = at + 1 < raw.length ? raw.charAt(at + 1) : "/";
-    if (next != "/" && next != ":") return at;
-    const home = this.state.get("HOME");
+    let end = at + 1;
+    while (end < raw.length && !"/:".includes(raw.charAt(end))) end++;
+    const home = end == at + 1 ? this.state.get("HOME") : homeOf(raw.substring(at + 1, end));
     if (home === null) return at;
     this.isQuoted = true;
     this.add(home);
     this.isQuoted = false;
-    return at + 1;
+    return end;
   }
 
   /** What begins with `$` or a backquote. @returns the place behind it */
@@ -220,7 +221,7 @@ export class Expansion {
       let end = at + 1;
       let script = "";
       while (end < raw.length && raw.charCodeAt(end) != 96) {
-        if (raw.charCodeAt(end) == 92 && "\\`$".includes(raw.charAt(end + 1))) end++;
+        if (raw.charCodeAt(end) == 92 && (this.isQuoted ? "\\`$\"" : "\\`$").includes(raw.charAt(end + 1))) end++;
         script += raw.charAt(end++);
       }
       this.addOutput(script);
@@ -254,7 +255,7 @@ export class Expansion {
   }
 
   private addOutput(script: string): void {
-    const output = this.substitute(script);
+    const output = this.substitute(script).replaceAll("\0", "");
     let end = output.length;
     while (end > 0 && output.charCodeAt(end - 1) == 10) end--;
     this.addValue(output.substring(0, end));
@@ -302,7 +303,11 @@ export class Expansion {
     }
     const value = this.valueOf(name);
     if (value !== null) this.addValue(value);
-    else if (this.state.has("u") && name != "@" && name != "*") this.fail(name + ": parameter not set");
+    this.requireSet(name, value);
+  }
+
+  private requireSet(name: string, value: string | null): void {
+    if (value === null && this.state.has("u") && name != "@" && name != "*") this.fail(name + ": parameter not set");
   }
 
   /** What is between the braces of `${…}`. */
@@ -310,6 +315,7 @@ export class Expansion {
     if (text.length > 1 && text.charAt(0) == "#" && (isName(text.substring(1)) || text.length == 2 || isDigit(text.charCodeAt(1)))) {
       const name = text.substring(1);
       const value = this.valueOf(name);
+      this.requireSet(name, value);
       this.add(name == "@" || name == "*" ? this.state.arguments.length.toString() : (value === null ? 0 : value.length).toString());
       return;
     }
@@ -324,12 +330,14 @@ export class Expansion {
     }
     let operator = text.charAt(end);
     let value = this.valueOf(name);
+    if ("#%/".includes(operator)) this.requireSet(name, value);
     let rest = text.substring(end + 1);
     if (operator == ":" && "-=?+".includes(rest.charAt(0)) && rest != "") {
       operator = rest.charAt(0);
       rest = rest.substring(1);
       if (value !== null && value == "") value = null;
     } else if (operator == ":") {
+      if (name == "@" || name == "*") this.fail("${" + text + "}: bad substitution");
       this.slice(value === null ? "" : value, rest);
       return;
     }
@@ -399,6 +407,7 @@ export class Expansion {
   private replaced(value: string, rest: string): void {
     const isGlobal = rest.startsWith("/");
     if (isGlobal) rest = rest.substring(1);
+    if (!isGlobal && (rest.startsWith("#") || rest.startsWith("%"))) this.fail("${NAME/" + rest + "}: anchors are not supported; use ${NAME#PATTERN} or ${NAME%PATTERN}");
     let slash = 0;
     while (slash < rest.length && rest.charAt(slash) != "/") slash += rest.charAt(slash) == "\\" ? 2 : 1;
     const pattern = new Expansion(this.state, this.substitute).asPattern(rest.substring(0, slash));
@@ -418,6 +427,11 @@ export class Expansion {
     }
     this.addValue(result + value.substring(at));
   }
+}
+
+function homeOf(user: string): string | null {
+  const row = new AccountFile("/etc/passwd").named(user);
+  return row !== null && row.length > 5 ? row[5] : null;
 }
 
 /** The place of the parenthesis that ends the command which begins at `from`. */

@@ -116,6 +116,10 @@ export class Interpreter {
   // --- commands ---
 
   run(node: Node): i32 {
+    // The engine's stack limits recursion, so what only wraps one command gets no frames.
+    while ((node.kind == LIST || node.kind == GROUP) && node.parts.length == 1 && node.redirections.length == 0 && !node.isBackground && this.leaving == GO_ON) {
+      node = node.parts[0];
+    }
     const code = this.runNode(node);
     this.state.code = code;
     if (hasCaught()) this.runTraps();
@@ -198,8 +202,8 @@ export class Interpreter {
     }
     if (node.kind == WHILE) {
       let code = 0;
-      while (this.leaving == GO_ON && this.condition(parts[0]) != node.isNegated && this.leaving == GO_ON) {
-        code = this.run(parts[1]);
+      while (this.condition(parts[0]) != node.isNegated || this.leaving != GO_ON) {
+        if (this.leaving == GO_ON) code = this.run(parts[1]);
         if (this.endsLoop()) break;
       }
       return this.leaving == GO_ON ? code : this.state.code;
@@ -290,7 +294,10 @@ export class Interpreter {
   runExpanded(node: Node, words: string[]): i32 {
     if (words.length > 0) this.trace(words);
     const plan = new Plan();
-    if (!plan.read(node.redirections, this.expansion())) return this.refuse(plan);
+    if (!plan.read(node.redirections, this.expansion())) {
+      const code = this.refuse(plan);
+      return words.length > 0 && words[0] == "exec" ? this.failed(2) : code;
+    }
     if (words.length == 0) {
       plan.close();
       return this.assign(node) ? this.substitutedCode : this.state.code;

@@ -1,6 +1,6 @@
 // sh: the shell.
 import { Command, complain, Given } from "dvos/command";
-import { getpid } from "dvos/calls";
+import { getpid, getppid } from "dvos/calls";
 import { environment } from "dvos/environment";
 import { reason } from "dvos/errors";
 import { open, READ } from "dvos/files";
@@ -43,6 +43,7 @@ export const sh = new Command("sh", "[-aCefilnux] [-o OPTION] [-c COMMAND | FILE
   state.pid = getpid();
   state.set("IFS", " \t\n");
   state.set("OPTIND", "1");
+  state.set("PPID", getppid().toString());
   if (state.get("PATH") === null) state.set("PATH", "/bin");
   if (state.get("PWD") === null) state.set("PWD", "/");
   state.mark("PWD", true, false);

@@ -170,7 +170,9 @@ export class State {
     const former = this.variables.has(name) ? this.variables.get(name) : null;
     this.locals[this.locals.length - 1].push(new Saved(name, former));
     this.variables.delete(name);
-    if (former !== null && former.isExported) this.mark(name, true, false);
+    if (former === null) return;
+    this.variables.set(name, new Variable(former.value));
+    this.mark(name, former.isExported, former.isReadOnly);
   }
 
   /** Until `leave`, `NAME=value` before a command sets a variable that is its alone, and exported. */
@@ -178,9 +180,7 @@ export class State {
     this.enter();
     for (let i = 0; i < assignments.length; i++) {
       const name = assignments[i].substring(0, assignments[i].indexOf("="));
-      const value = this.get(name);
       this.makeLocal(name);
-      if (value !== null) this.set(name, value);
       this.mark(name, true, false);
     }
   }

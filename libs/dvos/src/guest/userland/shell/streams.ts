@@ -86,6 +86,10 @@ export class Plan {
 
   private redirect(redirection: Redirection, expansion: Expansion): void {
     const operator = redirection.operator;
+    if (redirection.fd >= named.length) {
+      this.error = redirection.fd.toString() + ": descriptors go up to 9";
+      return;
+    }
     if (operator.startsWith("<<")) {
       const isPlain = unquoted(redirection.target) != redirection.target;
       this.add(redirection.fd, this.document(isPlain ? redirection.text : expansion.document(redirection.text)));
