@@ -266,6 +266,24 @@ describeWith('chromium')('the portal, in a real browser on the real stack', () =
     await page.getByText('exit code 0').waitFor();
   }, 60_000);
 
+  it('shows progress while a program loads', async () => {
+    const page = await open(member, '/drvms/aula');
+    const loaded = Promise.withResolvers<void>();
+    await page.route('**/graphql', async (route) => {
+      if (route.request().postData()?.includes('runProgram')) await loaded.promise;
+      await route.continue();
+    });
+    await page.getByRole('button', { name: 'Run a program' }).click();
+    const dialog = page.getByRole('dialog');
+    await dialog.getByLabel('Program').fill('/bin/hello');
+    await dialog.getByRole('button', { name: 'Run a program' }).click();
+    expect(await dialog.getByRole('timer').textContent()).toMatch(/Loading the program: \d+ s/);
+    await keepScreenshot(page, 'run-loading');
+    loaded.resolve();
+    await page.getByText('exit code 0').waitFor();
+    await page.unrouteAll({ behavior: 'wait' });
+  }, 60_000);
+
   it('takes files in, shows them, gives them out, and runs a program that came so', async () => {
     const page = await open(member, '/drvms/aula');
     await page.getByRole('link', { name: 'Files' }).click();

@@ -52,6 +52,13 @@ const PONG_WITHIN_MS = 5_000;
 /** What has no answer by then has none: the page says so, and what was typed can be sent again. */
 const ANSWER_WITHIN_MS = 60_000;
 
+export const fetchWithin =
+  (timeoutMs: number): typeof fetch =>
+  (input, init) => {
+    const signals = [AbortSignal.timeout(timeoutMs), ...(init?.signal ? [init.signal] : [])];
+    return fetch(input, { ...init, signal: AbortSignal.any(signals) });
+  };
+
 type Request = Parameters<Socket['subscribe']>[0];
 type Sink = Parameters<Socket['subscribe']>[1];
 
@@ -137,10 +144,7 @@ export function connect(known: SSRExchange): Client {
   return new Client({
     url: `${BASE_PATH}/graphql`,
     preferGetMethod: false,
-    fetch: (input, init) => {
-      const signals = [AbortSignal.timeout(ANSWER_WITHIN_MS), ...(init?.signal ? [init.signal] : [])];
-      return fetch(input, { ...init, signal: AbortSignal.any(signals) });
-    },
+    fetch: fetchWithin(ANSWER_WITHIN_MS),
     requestPolicy: 'cache-and-network',
     fetchOptions: () => ({ credentials: 'same-origin', headers: csrfHeaders() }),
     exchanges: [

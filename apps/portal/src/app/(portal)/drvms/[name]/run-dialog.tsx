@@ -1,12 +1,32 @@
 'use client';
-import { Button, Select, Stack, TextInput } from '@mantine/core';
+import { Button, Select, Stack, Text, TextInput } from '@mantine/core';
 import { useTranslations } from 'next-intl';
-import { type FormEvent, useRef, useState } from 'react';
+import { type FormEvent, useEffect, useRef, useState } from 'react';
 import { useMutation } from 'urql';
+import { fetchWithin } from '@/graphql/connection';
 import { RunProgramMutation } from '@/graphql/drvm';
 import { Dialog } from '@/parts/dialog';
 import { Refusal } from '@/parts/refusal';
 import { splitWords } from './split-words';
+
+/** Longer than the API waits for a program to load, so that the API's error arrives first. */
+const MAX_LOAD_MS = 660_000;
+
+function LoadProgress() {
+  const t = useTranslations('run');
+  const [seconds, setSeconds] = useState(0);
+  useEffect(() => {
+    const startedAt = performance.now();
+    const timer = setInterval(() => setSeconds(Math.round((performance.now() - startedAt) / 1_000)), 1_000);
+    return () => clearInterval(timer);
+  }, []);
+  if (seconds === 0) return null;
+  return (
+    <Text size="sm" role="timer">
+      {t('loading', { seconds })}
+    </Text>
+  );
+}
 
 /** Starts a program that is in the DRVM's files; what it prints appears below. */
 export function RunDialog({
@@ -34,7 +54,10 @@ export function RunDialog({
     const text = JSON.stringify([program, words, node]);
     if (asked.current.text !== text) asked.current = { text, requestKey: crypto.randomUUID() };
     const { requestKey } = asked.current;
-    const { data } = await run({ drvm, input: { program, args: splitWords(words), node, requestKey } });
+    const { data } = await run(
+      { drvm, input: { program, args: splitWords(words), node, requestKey } },
+      { fetch: fetchWithin(MAX_LOAD_MS) },
+    );
     if (!data) return;
     onStarted(data.runProgram.pid);
     onClose();
@@ -65,6 +88,7 @@ export function RunDialog({
             onChange={setNode}
             clearable
           />
+          {fetching && <LoadProgress />}
           <Refusal error={error} />
           <Button type="submit" loading={fetching}>
             {t('run')}
