@@ -20,12 +20,16 @@ ARG DRVS_BASE_PATH
 RUN node scripts/build.mjs --all && npm prune --omit=dev --ignore-scripts && rm -rf .cache apps/portal/.next/cache
 
 FROM node:24-bookworm-slim
+# For backups. pg_dump must not be older than the server in docker-compose.yml, so it comes from PostgreSQL's own packages.
+RUN apt-get update && apt-get install -y --no-install-recommends ca-certificates gnupg postgresql-common restic \
+  && /usr/share/postgresql-common/pgdg/apt.postgresql.org.sh -y \
+  && apt-get install -y --no-install-recommends postgresql-client-18 && rm -rf /var/lib/apt/lists/*
 ENV NODE_ENV=production NEXT_TELEMETRY_DISABLED=1
 WORKDIR /drvs
 COPY --from=build /drvs /drvs
 # API and portal run as this user; an agent is started as root, to make control groups and namespaces, and starts
 # its containers as users of their own.
-RUN mkdir -p /data && chown node:node /data
+RUN mkdir -p /data /backups && chown node:node /data /backups
 USER node
 VOLUME /data
 EXPOSE 3000 3001

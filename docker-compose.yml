@@ -58,6 +58,7 @@ services:
       PORTAL_URL: http://portal:3001
       DRVS_DATA: /data
       DRVS_SECRET_FILE: /data/secret
+      DRVS_BACKUP_FOLDER: /backups
       DRVS_BOOTSTRAP_FILE: /data/bootstrap.json
       # "true" when a reverse proxy with TLS stands in front and sets X-Forwarded-For and X-Forwarded-Proto.
       DRVS_TRUST_PROXY: ${DRVS_TRUST_PROXY:-false}
@@ -67,6 +68,8 @@ services:
       - "${DRVS_PORT:-3000}:3000"
     volumes:
       - api:/data
+      # Better a folder on another disk, owned by uid 1000: `down --volumes` deletes the volume.
+      - ${DRVS_BACKUPS:-backups}:/backups
     depends_on:
       postgres: { condition: service_healthy }
       redis: { condition: service_healthy }
@@ -117,4 +120,5 @@ volumes:
   postgres:
   redis:
   api:
+  backups:
   node1:
