@@ -26,6 +26,14 @@ const PCI_CLASSES: Record<string, string> = {
   ff: 'unassigned',
 };
 
+/**
+ * Display controllers that only drive a console, by PCI vendor or vendor:device. Of BMCs: ASPEED, Matrox (iDRAC, iLO, XCC),
+ * Huawei iBMC, XGI, Silicon Motion, ATI ES1000 and Rage XL. Of hypervisors: QEMU, Cirrus, QXL, virtio, VMware, VirtualBox,
+ * Hyper-V, Amazon EC2.
+ */
+const CONSOLE_DISPLAY =
+  /^(1a03|102b|19e5|18ca|126f|1002:515e|1002:4752|1234|1013|1b36|1af4|15ad|80ee|1414|1d0f)\b/;
+
 /** A character device, FIFO, disk, image of one, or folder that the host's administrator names. */
 export interface DeclaredDevice {
   name: string;
@@ -108,7 +116,8 @@ function pciDevices(sys: string): Device[] {
     return {
       id: `pci:${address}`,
       // Display controllers, and processing accelerators, are what programs mean by a GPU.
-      kind: family === 'display' || family === 'accelerator' ? 'gpu' : 'pci',
+      kind:
+        (family === 'display' && !CONSOLE_DISPLAY.test(identity)) || family === 'accelerator' ? 'gpu' : 'pci',
       name: `${family} ${identity}`,
       path: null,
       sizeBytes: null,

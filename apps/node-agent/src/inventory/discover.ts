@@ -4,6 +4,7 @@ import { DrvsError, MIN_SLICE_MEMORY_MIB, type NodeInventory, type ResourceAmoun
 import type { AgentConfig } from '../config.js';
 import { type DeclaredDevice, discoverDevices } from './devices.js';
 import { discoverInterfaces } from './interfaces.js';
+import { networkCapacity } from './network-capacity.js';
 import { listNames, readText } from './sysfs.js';
 
 const MIB = 1_048_576;
@@ -28,8 +29,7 @@ export interface HostFacts extends Omit<NodeInventory, 'offered' | 'enforcement'
 export function discoverHost(dataFolder: string, declared: readonly DeclaredDevice[] = []): HostFacts {
   const interfaces = discoverInterfaces();
   const notes: string[] = [];
-  const speeds = interfaces.filter(({ name, state }) => name !== 'lo' && state === 'up');
-  const known = speeds.reduce((sum, { speedMbps }) => sum + (speedMbps ?? 0), 0);
+  const known = networkCapacity();
   if (known === 0)
     notes.push(`No network interface says its speed; ${ASSUMED_NETWORK_MBPS} Mbit/s are assumed.`);
   const disk = statfsSync(dataFolder);
@@ -49,7 +49,7 @@ export function discoverHost(dataFolder: string, declared: readonly DeclaredDevi
       diskGiB: Math.floor((disk.blocks * disk.bsize) / GIB),
       networkMbps: known || ASSUMED_NETWORK_MBPS,
     },
-    diskFreeGiB: Math.floor((disk.bavail * disk.bsize) / GIB),
+    diskFreeGiB: (disk.bavail * disk.bsize) / GIB,
     interfaces,
     devices: discoverDevices(declared),
     traits: hostTraits(),
@@ -87,14 +87,17 @@ function hostTraits(): string[] {
 /**
  * The share that this agent offers: what is said, and for the rest the whole host less RESERVE.
  *
+ * @param heldBytes on disk by DRVMs: the ledger subtracts their slices, so this counts as offered.
  * @throws DrvsError when more is said than the host has.
  */
-export function offeredShare(facts: HostFacts, offer: AgentConfig['offer']): ResourceAmounts {
+export function offeredShare(facts: HostFacts, offer: AgentConfig['offer'], heldBytes = 0): ResourceAmounts {
   const { host } = facts;
   const share: ResourceAmounts = {
     cpuMilli: offer.cpu === undefined ? host.cpuMilli - RESERVE.cpuMilli : Math.round(offer.cpu * 1_000),
     memoryMiB: offer.memoryMiB ?? Math.max(0, host.memoryMiB - RESERVE.memoryMiB(host.memoryMiB)),
-    diskGiB: offer.diskGiB ?? Math.max(0, facts.diskFreeGiB - RESERVE.diskGiB(host.diskGiB)),
+    diskGiB:
+      offer.diskGiB ??
+      Math.max(0, Math.floor(facts.diskFreeGiB + heldBytes / GIB) - RESERVE.diskGiB(host.diskGiB)),
     networkMbps: offer.networkMbps ?? host.networkMbps,
   };
   const tooMuch = (['cpuMilli', 'memoryMiB', 'diskGiB'] as const).find((name) => share[name] > host[name]);

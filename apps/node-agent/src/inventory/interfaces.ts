@@ -8,7 +8,7 @@ export function discoverInterfaces(): NetworkInterface[] {
   const addresses = networkInterfaces();
   let names: string[];
   try {
-    names = readdirSync('/sys/class/net');
+    names = readdirSync('/sys/class/net').filter((name) => name !== 'bonding_masters');
   } catch {
     names = Object.keys(addresses);
   }
@@ -28,12 +28,12 @@ export function discoverInterfaces(): NetworkInterface[] {
   });
 }
 
-/** Received and sent bytes of all interfaces but the loopback, since boot. */
-export function networkBytes(procNetDev: string): number {
+/** Received and sent bytes of these interfaces since boot; without any, of all but the loopback. */
+export function networkBytes(procNetDev: string, names: readonly string[] = []): number {
   let bytes = 0;
   for (const line of procNetDev.split('\n')) {
     const match = /^\s*([^:\s]+):\s*(.*)$/.exec(line);
-    if (!match || match[1] === 'lo') continue;
+    if (!match || match[1] === 'lo' || (names.length > 0 && !names.includes(match[1] as string))) continue;
     const fields = (match[2] as string).trim().split(/\s+/).map(Number);
     bytes += (fields[0] ?? 0) + (fields[8] ?? 0);
   }

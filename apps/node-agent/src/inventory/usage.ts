@@ -2,6 +2,7 @@ import { readFileSync } from 'node:fs';
 import { loadavg } from 'node:os';
 import type { ContainerState, Heartbeat } from '@drvs/contracts';
 import { networkBytes } from './interfaces.js';
+import { physicalInterfaces } from './network-capacity.js';
 import { hostPressure } from './pressure.js';
 
 const GIB = 1_073_741_824;
@@ -15,15 +16,16 @@ interface Sample {
 
 /**
  * What the DRVMs of this node use, measured between two heartbeats: CPU, memory and disk of their containers.
- * The network figure is the host's (all interfaces but the loopback), as containers share the host's network.
+ * The network figure is the host's (its physical interfaces), as containers share the host's network.
  */
 export class UsageMeter {
+  readonly #interfaces = physicalInterfaces();
   #last: Sample | null = null;
 
   measure(nowMs: number, containers: readonly ContainerState[], diskBytes: number): Heartbeat {
     const sample: Sample = {
       atMs: nowMs,
-      networkBytes: networkBytes(readFileSync('/proc/net/dev', 'utf8')),
+      networkBytes: networkBytes(readFileSync('/proc/net/dev', 'utf8'), this.#interfaces),
       cpuMs: new Map(containers.map((container) => [container.drvmId, container.cpuMs])),
     };
     const last = this.#last;
