@@ -1,7 +1,7 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
-import { join } from 'node:path';
+import { basename, dirname, join } from 'node:path';
 import { CgroupTree, type Controller, type ControllerPlace } from './cgroup-tree.js';
 
 /**
@@ -46,7 +46,10 @@ export function parseOwnCgroups(text: string): Map<string, string> {
   return paths;
 }
 
-const WANTED: readonly Controller[] = ['cpu', 'cpuacct', 'memory', 'pids'];
+/** Memory first: version 2 refuses it to a group with processes, where it would accept `cpu` and make the group threaded. */
+const WANTED: readonly Controller[] = ['memory', 'cpu', 'cpuacct', 'pids'];
+/** The group of the agent itself, beside those of its containers (version 2). */
+export const AGENT_LEAF = 'drvs-agent';
 /** Large enough for the probe, small enough to be refused nowhere. */
 const PROBE_LIMITS = { cpuMilli: 100, memoryMiB: 64, pids: 16 };
 
@@ -89,7 +92,9 @@ function* candidates(
       const available = readWords(join(mount.path, 'cgroup.controllers'));
       if (!available.includes(controller)) continue;
       yield { controller, version: 2, base: join(mount.path, 'drvs', scope) };
-      yield { controller, version: 2, base: join(mount.path, own.get('') ?? '/', 'drvs', scope) };
+      const group = own.get('') ?? '/';
+      const delegated = basename(group) === AGENT_LEAF ? dirname(group) : group;
+      yield { controller, version: 2, base: join(mount.path, delegated, 'drvs', scope) };
     }
     if (mount.version === 1 && mount.controllers.includes(controller)) {
       yield { controller, version: 1, base: join(mount.path, 'drvs', scope) };
@@ -150,18 +155,26 @@ async function tryPlace(place: ControllerPlace): Promise<void> {
 function delegate({ controller, base }: ControllerPlace): void {
   const drvs = join(base, '..');
   const top = join(drvs, '..');
-  const enable = () => writeFileSync(join(top, 'cgroup.subtree_control'), `+${controller}`);
-  try {
-    enable();
-  } catch (error) {
-    if ((error as NodeJS.ErrnoException).code !== 'EBUSY') throw error;
-    const leaf = join(top, 'drvs-agent');
-    mkdirSync(leaf, { recursive: true });
-    writeFileSync(join(leaf, 'cgroup.procs'), String(process.pid));
-    enable();
-  }
+  vacate(top);
+  writeFileSync(join(top, 'cgroup.subtree_control'), `+${controller}`);
   mkdirSync(drvs, { recursive: true });
   writeFileSync(join(drvs, 'cgroup.subtree_control'), `+${controller}`);
   mkdirSync(base, { recursive: true });
   writeFileSync(join(base, 'cgroup.subtree_control'), `+${controller}`);
+}
+
+/** Moves the group's processes, the agent and any shell that started it, into the agent's leaf. */
+function vacate(group: string): void {
+  const type = readWords(join(group, 'cgroup.type')).join(' ');
+  // The root has no type, and may hold processes.
+  if (type === '') return;
+  if (type === 'domain threaded') writeFileSync(join(group, 'cgroup.subtree_control'), '-cpu -pids');
+  mkdirSync(join(group, AGENT_LEAF), { recursive: true });
+  for (const pid of readWords(join(group, 'cgroup.procs'))) {
+    try {
+      writeFileSync(join(group, AGENT_LEAF, 'cgroup.procs'), pid);
+    } catch (error) {
+      if ((error as NodeJS.ErrnoException).code !== 'ESRCH') throw error;
+    }
+  }
 }

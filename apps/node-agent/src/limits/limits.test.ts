@@ -1,25 +1,19 @@
 import { spawn } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import { existsSync } from 'node:fs';
-import { afterAll, beforeAll, expect, test } from '@jest/globals';
+import { afterAll, expect, test } from '@jest/globals';
 import { joinAndBecome } from '../supervisor/launch.js';
-import { type CgroupFindings, detectCgroups } from './detect.js';
+import { detectCgroups } from './detect.js';
 
-/** Against the host's real control groups; where it has none that can be used, each test says so and passes. */
+/** Against the host's real control groups; where it has none that can be used, the tests are skipped. */
 
-let findings: CgroupFindings;
-beforeAll(async () => {
-  findings = await detectCgroups(`test-${randomBytes(4).toString('hex')}`);
-});
+const findings = await detectCgroups(`test-${randomBytes(4).toString('hex')}`);
 afterAll(async () => {
   if (!findings.tree.isEmpty) await findings.tree.group().remove();
 });
 
-function isUsable(controller: 'cpu' | 'memory'): boolean {
-  if (findings.tree.versionOf(controller) !== null) return true;
-  console.log(`skipped: ${findings.notes.join(' ')}`);
-  return false;
-}
+const testOf = (controller: 'cpu' | 'memory') =>
+  findings.tree.versionOf(controller) === null ? test.skip : test;
 
 async function runIn(
   name: string,
@@ -40,8 +34,7 @@ async function runIn(
   return { signal, cpuMs: cpuMs ?? Number.NaN, kills: memoryKills };
 }
 
-test('a CPU quota holds a process that would take a whole CPU', async () => {
-  if (!isUsable('cpu')) return;
+testOf('cpu')('a CPU quota holds a process that would take a whole CPU', async () => {
   const wallMs = 2_000;
   const { cpuMs } = await runIn(
     'cpu',
@@ -53,24 +46,21 @@ test('a CPU quota holds a process that would take a whole CPU', async () => {
   expect(cpuMs).toBeLessThan(650);
 });
 
-test('a memory limit ends the process that goes over it, and the group says so', async () => {
-  if (!isUsable('memory')) return;
+testOf('memory')('a memory limit ends the process that goes over it, and the group says so', async () => {
   const script = 'const kept = []; for (let i = 0; i < 512; i++) kept.push(Buffer.alloc(1048576, 1));';
   const { signal, kills } = await runIn('memory', { memoryMiB: 100 }, script);
   expect(signal).toBe('SIGKILL');
   expect(kills).toBeGreaterThan(0);
 });
 
-test('limits can be raised and lowered again', () => {
-  if (!isUsable('cpu')) return;
+testOf('cpu')('limits can be raised and lowered again', () => {
   const group = findings.tree.group('changing');
   group.create();
   for (const cpuMilli of [50, 2_000, 100]) group.set({ cpuMilli, memoryMiB: cpuMilli, pids: 10 });
   return group.remove();
 });
 
-test('removing a group ends what runs in it', async () => {
-  if (!isUsable('cpu')) return;
+testOf('cpu')('removing a group ends what runs in it', async () => {
   const group = findings.tree.group('doomed');
   group.create();
   const [file, ...args] = joinAndBecome(group, ['sleep', '60']);
