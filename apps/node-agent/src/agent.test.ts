@@ -275,7 +275,10 @@ test('a DRVM whose files are damaged keeps no other from running, and can be del
   world.spawn();
   await world.api.connected();
   await until('the other runs', async () => (await world.state('quimica')).state === 'running');
-  expect((await world.api.call('drvm.list', {})).result.map(({ drvmId }) => drvmId)).toEqual(['quimica']);
+  expect((await world.api.call('drvm.list', {})).result.map(({ drvmId }) => drvmId)).toEqual([
+    'fisica',
+    'quimica',
+  ]);
   expect(findContainers(world.folder('fisica'))).not.toEqual([]);
   await world.api.call('drvm.delete', { drvmId: 'fisica' });
   expect(existsSync(world.folder('fisica'))).toBe(false);

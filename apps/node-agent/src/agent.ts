@@ -24,6 +24,7 @@ import { checkNode } from './inventory/check.js';
 import { discoverHost, offeredShare } from './inventory/discover.js';
 import { UsageMeter } from './inventory/usage.js';
 import { type CgroupFindings, detectCgroups } from './limits/detect.js';
+import { enterContainerScope } from './limits/systemd-scope.js';
 import { InstrumentService } from './loader/instrument-service.js';
 import { ModuleCache } from './loader/module-cache.js';
 import type { Log } from './log.js';
@@ -31,6 +32,7 @@ import { detectPrivileges, type Privileges } from './namespaces/privileges.js';
 import { requireCommand, shutDownHost } from './power/shutdown.js';
 import { witness } from './power/witness.js';
 import { DeviceAccess } from './supervisor/device-access.js';
+import { diskBytes } from './supervisor/drvm-store.js';
 import { PortHolder } from './supervisor/ports.js';
 import { StartGate } from './supervisor/start-gate.js';
 import { Supervisor } from './supervisor/supervisor.js';
@@ -63,6 +65,7 @@ export class Agent {
   #channel: Channel | null = null;
   #inventory: NodeInventory;
   #beats = 0;
+  #isTokenSpent = false;
 
   private constructor(
     private readonly config: AgentConfig,
@@ -80,8 +83,14 @@ export class Agent {
   }
 
   static async open(config: AgentConfig, data: DataFolder, log: Log): Promise<Agent> {
-    const offered = offeredShare(discoverHost(data.path), config.offer);
+    const heldBytes =
+      config.offer.diskGiB === undefined && config.command !== 'stop-containers'
+        ? await diskBytes(data.drvms)
+        : 0;
+    const offered = offeredShare(discoverHost(data.path), config.offer, heldBytes);
+    const scopeNotes = await enterContainerScope(data.scope(config.nodeName));
     const cgroups = await detectCgroups(data.scope(config.nodeName));
+    cgroups.notes.push(...scopeNotes);
     mkdirSync(data.drvms, { recursive: true, mode: 0o711 });
     const containerMain = programBeside('container.js');
     const loaderMain = programBeside('loader.js');
@@ -137,6 +146,7 @@ export class Agent {
       apiUrl: this.config.apiUrl,
       credential: credential.credential,
       log: this.log,
+      renewCredential: () => this.#enrolAgain(),
       onConnected: (peer) => this.#serve(peer),
     });
     await Promise.all([
@@ -206,7 +216,7 @@ export class Agent {
 
   /** The kept credential, or a new one for the token. Null when the agent ends before it has one. */
   async #credential(): Promise<Credential | null> {
-    const { nodeName, enrolToken, apiUrl } = this.config;
+    const { nodeName, enrolToken } = this.config;
     const kept = this.data.credential();
     if (kept) {
       if (kept.nodeName === nodeName) return kept;
@@ -224,12 +234,31 @@ export class Agent {
         hint: 'Make a one-time token with `drvs node enroll-token` and start the agent with DRVS_ENROL_TOKEN.',
       });
     }
+    return this.#enrol(enrolToken);
+  }
+
+  /** For a node that was removed, or that a restored database does not know. */
+  async #enrolAgain(): Promise<string | undefined> {
+    const { enrolToken } = this.config;
+    if (enrolToken === undefined || this.#isTokenSpent) return undefined;
+    try {
+      return (await this.#enrol(enrolToken))?.credential;
+    } catch (error) {
+      this.#isTokenSpent = DrvsError.from(error).code === 'NotAuthenticated';
+      this.log.warn({ reason: reasonOf(error) }, 'cannot enrol again');
+      return undefined;
+    }
+  }
+
+  async #enrol(enrolToken: string): Promise<Credential | null> {
+    const { nodeName, apiUrl } = this.config;
     const policy = new ReconnectPolicy();
     while (!this.#abort.signal.aborted) {
       try {
         const answer = await enrol(apiUrl, enrolToken, nodeName, this.#inventory, this.#abort.signal);
         const credential = { ...answer, nodeName };
         this.data.setCredential(credential);
+        this.#isTokenSpent = true;
         this.log.info({ nodeId: answer.nodeId }, 'enrolled');
         return credential;
       } catch (error) {
@@ -271,6 +300,7 @@ export class Agent {
       return {};
     });
     serve('node.check', () => checkNode(this.data.path));
+    serve('drvm.describe', ({ drvmId }) => ({ copy: supervisor.describe(drvmId) }));
     serve('drvm.list', () => supervisor.list());
     serve('container.call', ({ drvmId, method, params }, context) =>
       supervisor.get(drvmId).call(method, params, context),

@@ -88,7 +88,7 @@ const flagOf = (name: string): string =>
     .toLowerCase()
     .replaceAll('_', '-');
 
-const USAGE = `drvs agent [run | stop-containers] [--FLAG VALUE …]
+const USAGE = `node apps/node-agent/dist/main.js [run | stop-containers] [--FLAG VALUE …]
 
   run               look after this node (the default)
   stop-containers   stop the containers that an agent left running; the next agent starts them again

@@ -1,10 +1,11 @@
 import { createHash } from 'node:crypto';
-import { chmodSync, mkdirSync, readFileSync, realpathSync } from 'node:fs';
+import { chmodSync, existsSync, mkdirSync, readFileSync, realpathSync } from 'node:fs';
 import { createServer, type Server } from 'node:net';
 import { join } from 'node:path';
 import { DrvsError } from '@drvs/contracts';
-import { readJson, writeDurably } from '@drvs/drvmm-core/storage';
+import { writeDurably } from '@drvs/drvmm-core/storage';
 import { z } from 'zod';
+import { StateFile } from './state-file.js';
 
 /** What enrolment gave; kept with mode 0600. */
 export const Credential = z.object({ nodeId: z.string(), nodeName: z.string(), credential: z.string() });
@@ -75,11 +76,13 @@ export class DataFolder {
   }
 
   credential(): Credential | null {
-    return readJson(join(this.path, 'credential.json'), Credential);
+    const path = join(this.path, 'credential.json');
+    // An operator removes the file to enrol the node again.
+    return existsSync(path) ? StateFile.json(path, Credential).read() : null;
   }
 
   setCredential(credential: Credential): void {
-    writeDurably(join(this.path, 'credential.json'), JSON.stringify(credential));
+    StateFile.json(join(this.path, 'credential.json'), Credential).write(JSON.stringify(credential));
   }
 
   async close(): Promise<void> {

@@ -252,3 +252,5 @@ export const AgentEvents = {
   heartbeat: Heartbeat,
   'container.event': ContainerEvent,
 } as const;
+
+export * from './quarantine.js';

@@ -16,6 +16,8 @@ export interface ChannelSettings {
   apiUrl: string;
   credential: string;
   log: Log;
+  /** Asked when the API refuses the credential. */
+  renewCredential?(): Promise<string | undefined>;
   /** Sets the handlers of a new connection and says what the API must know first. */
   onConnected(peer: RpcPeer): void;
 }
@@ -64,13 +66,17 @@ export class Channel {
         reason = (error as Error).message;
       }
       if (aborted.aborted) return;
+      const renewed = wasRefused ? await this.settings.renewCredential?.() : undefined;
+      if (renewed !== undefined) {
+        this.settings.credential = renewed;
+        continue;
+      }
       const delayMs = Math.round(this.#policy.next(wasRefused));
       if (wasRefused) {
         log.error(
           { reason, apiUrl, retryMs: delayMs },
-          'the API does not accept this node: its credential is revoked or the node was removed. ' +
-            'Containers go on running. To enrol the node anew, remove credential.json from its data folder ' +
-            'and start the agent with a new DRVS_ENROL_TOKEN.',
+          'the API does not accept this node: its credential is revoked or the node was removed, or the database is older than it. ' +
+            'Containers go on running. Restart the agent with a new DRVS_ENROL_TOKEN (`drvs node enroll-token`).',
         );
       } else log.warn({ reason, apiUrl, retryMs: delayMs }, 'not connected to the API');
       await sleep(delayMs, undefined, { signal: aborted }).catch(() => {});

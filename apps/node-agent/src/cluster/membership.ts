@@ -17,9 +17,9 @@ import {
   Swim,
   type SwimEvent,
 } from '@drvs/drvmm-core/membership';
-import { readJson, writeDurably } from '@drvs/drvmm-core/storage';
 import { z } from 'zod';
 import type { Log } from '../log.js';
+import { StateFile } from '../state-file.js';
 import { certificateRequest, newKey } from '../supervisor/certificate-request.js';
 import type { PortHolder } from '../supervisor/ports.js';
 import { type MemberIdentity, MemberLinks } from './member-links.js';
@@ -212,11 +212,11 @@ export class Membership {
   }
 
   #kept(): Kept | null {
-    return readJson(this.options.file, Kept);
+    return StateFile.json(this.options.file, Kept).read();
   }
 
   #keep(kept: Kept): void {
-    writeDurably(this.options.file, JSON.stringify(kept));
+    StateFile.json(this.options.file, Kept).write(JSON.stringify(kept));
   }
 
   #addressOf = ({ port }: Kept): string => `${this.options.host}:${port}`;

@@ -1,8 +1,8 @@
 import { accessSync, chmodSync, chownSync, constants, realpathSync, statSync } from 'node:fs';
 import type { GivenDevice } from '@drvs/contracts';
-import { readJson, writeDurably } from '@drvs/drvmm-core/storage';
 import { z } from 'zod';
 import type { Log } from '../log.js';
+import { StateFile } from '../state-file.js';
 
 /** A device's file as it was before a container's user got it. */
 const HeldFile = z.object({
@@ -104,11 +104,11 @@ export class DeviceAccess {
   }
 
   #held(): HeldFile[] {
-    return readJson(this.record, z.array(HeldFile)) ?? [];
+    return StateFile.json(this.record, z.array(HeldFile)).read() ?? [];
   }
 
   #keep(files: readonly HeldFile[]): void {
-    writeDurably(this.record, JSON.stringify(files));
+    StateFile.json(this.record, z.array(HeldFile)).write(JSON.stringify(files));
   }
 }
 

@@ -9,6 +9,7 @@ import { join } from 'node:path';
  *         spec.json       the newest ContainerSpec
  *         wanted.json     whether the container is to run
  *         runtime.json    the process that runs it now
+ *         *.copy          a checksummed copy of each of the above (state-file.ts)
  *         container.log   what the container wrote to its standard error
  *         run/            control.sock; the container's own
  *         data/           the container's files; its own

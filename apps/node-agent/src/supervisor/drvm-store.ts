@@ -1,18 +1,10 @@
-import {
-  chmodSync,
-  chownSync,
-  existsSync,
-  mkdirSync,
-  readdirSync,
-  readFileSync,
-  rmSync,
-  statSync,
-} from 'node:fs';
+import { createPrivateKey } from 'node:crypto';
+import { chmodSync, chownSync, existsSync, mkdirSync, readdirSync, rmSync, statSync } from 'node:fs';
 import { lstat, readdir, rename, rm } from 'node:fs/promises';
 import { join } from 'node:path';
-import { ContainerSpec, DrvsError } from '@drvs/contracts';
-import { readJson, writeDurably } from '@drvs/drvmm-core/storage';
+import { ContainerSpec, DrvsError, pemBlocks } from '@drvs/contracts';
 import { z } from 'zod';
+import { StateFile } from '../state-file.js';
 import { type DrvmFolder, drvmFolder } from './drvm-folder.js';
 import type { ProcessIdentity } from './host-processes.js';
 
@@ -63,12 +55,27 @@ export function checkDrvmId(drvmId: string): string {
 /** The files of one DRVM on this node (see drvm-folder.ts). */
 export class DrvmStore {
   readonly folder: DrvmFolder;
+  readonly #place: StateFile<Place>;
+  readonly #key: StateFile<string>;
+  readonly #spec: StateFile<ContainerSpec>;
+  readonly #wanted: StateFile<{ state: Wanted }>;
+  readonly #runtime: StateFile<Runtime>;
 
   constructor(
     root: string,
     readonly drvmId: string,
   ) {
     this.folder = drvmFolder(root);
+    this.#place = StateFile.json(this.folder.place, Place);
+    this.#key = new StateFile(this.folder.key, checkKeyRing);
+    this.#spec = StateFile.json(this.folder.spec, ContainerSpec);
+    this.#wanted = StateFile.json(this.folder.wanted, Wanted);
+    this.#runtime = StateFile.json(this.folder.runtime, Runtime);
+  }
+
+  /** Repairs the files that a container starts from. @returns false when one is lost: the API has to provide it again */
+  repair(): boolean {
+    return [this.place(), this.key(), this.spec()].every((value) => value !== null);
   }
 
   get exists(): boolean {
@@ -81,49 +88,49 @@ export class DrvmStore {
   }
 
   place(): Place | null {
-    return readJson(this.folder.place, Place);
+    return this.#place.read();
   }
 
   setPlace(place: Place): void {
-    writeDurably(this.folder.place, JSON.stringify(place));
+    this.#place.write(JSON.stringify(place));
   }
 
   key(): string | null {
-    return existsSync(this.folder.key) ? readFileSync(this.folder.key, 'utf8') : null;
+    return this.#key.read();
   }
 
   setKey(pem: string): void {
-    writeDurably(this.folder.key, pem);
+    this.#key.write(pem);
   }
 
   spec(): ContainerSpec | null {
-    return readJson(this.folder.spec, ContainerSpec);
+    return this.#spec.read();
   }
 
   setSpec(spec: ContainerSpec): void {
-    writeDurably(this.folder.spec, JSON.stringify(spec));
+    this.#spec.write(JSON.stringify(spec));
   }
 
   wanted(): Wanted {
-    return readJson(this.folder.wanted, Wanted)?.state ?? 'stopped';
+    return this.#wanted.read()?.state ?? 'stopped';
   }
 
   setWanted(state: Wanted): void {
-    writeDurably(this.folder.wanted, JSON.stringify({ state }));
+    this.#wanted.write(JSON.stringify({ state }));
   }
 
   /** Null when there is none, also when it was written before the host's last boot. */
   runtime(boot: string): Runtime | null {
-    const runtime = readJson(this.folder.runtime, Runtime);
+    const runtime = this.#runtime.read();
     return runtime?.boot === boot ? runtime : null;
   }
 
   setRuntime(runtime: Runtime): void {
-    writeDurably(this.folder.runtime, JSON.stringify(runtime));
+    this.#runtime.write(JSON.stringify(runtime));
   }
 
   clearRuntime(): void {
-    rmSync(this.folder.runtime, { force: true });
+    this.#runtime.remove();
     rmSync(this.folder.socket, { force: true });
   }
 
@@ -133,6 +140,7 @@ export class DrvmStore {
    */
   handTo(uid: number | null): void {
     const { folder } = this;
+    this.repair();
     const isRoot = process.getuid?.() === 0;
     for (const path of [folder.run, folder.data]) mkdirSync(path, { recursive: true, mode: 0o700 });
     if (!isRoot) return;
@@ -151,6 +159,11 @@ export class DrvmStore {
     await rename(this.folder.root, doomed);
     await rm(doomed, { recursive: true, force: true });
   }
+}
+
+function checkKeyRing(ring: string): string {
+  for (const key of pemBlocks(ring)) createPrivateKey(key);
+  return ring;
 }
 
 /** Ends the name of a folder whose removal has begun. */
@@ -173,11 +186,12 @@ export async function diskBytes(root: string): Promise<number> {
   for (let path = waiting.pop(); path !== undefined; path = waiting.pop()) {
     try {
       const stat = await lstat(path);
-      bytes += stat.blocks * 512;
+      // Snapshots share files by hard links.
+      bytes += (stat.blocks * 512) / (stat.isFile() ? Math.max(1, stat.nlink) : 1);
       if (stat.isDirectory()) for (const name of await readdir(path)) waiting.push(join(path, name));
     } catch {
       // It was removed while we looked.
     }
   }
-  return bytes;
+  return Math.round(bytes);
 }

@@ -1,15 +1,24 @@
 import { existsSync, mkdirSync, readdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
-import { type ContainerSpec, type ContainerState, containerName, DrvsError } from '@drvs/contracts';
+import {
+  type ContainerSpec,
+  type ContainerState,
+  containerName,
+  DrvsError,
+  type StoredCopy,
+} from '@drvs/contracts';
 import { userFor } from '../namespaces/privileges.js';
 import { certificateRequest, newKey } from './certificate-request.js';
 import { ContainerSupervisor, type SupervisorSettings } from './container-supervisor.js';
 import { checkDrvmId, DOOMED, DrvmStore, diskBytes } from './drvm-store.js';
 import { findContainers, signal } from './host-processes.js';
 import { newestKey } from './key-ring.js';
+import { describeStored } from './stored-copy.js';
 
 /** DRVMs on one node at most: each is a process, a port and a folder. */
 const DRVMS_MAX = 4_096;
+/** For a container that has to start again at another address. */
+const READDRESS_GRACE_MS = 5_000;
 
 /** All DRVMs of this node. Each call may be made twice with the effect of once. */
 export class Supervisor {
@@ -28,7 +37,7 @@ export class Supervisor {
     private readonly settings: SupervisorSettings,
   ) {}
 
-  /** Takes up what runs, starts what should run (unless `resumes` is false), and removes what nobody owns. */
+  /** Takes up what runs, starts what should run (unless `resumes` is false), and finishes removals that were cut short. */
   async open({ resumes = true } = {}): Promise<void> {
     mkdirSync(this.root, { recursive: true, mode: 0o711 });
     for (const entry of readdirSync(this.root, { withFileTypes: true })) {
@@ -37,7 +46,39 @@ export class Supervisor {
       else if (entry.isDirectory()) this.#open(entry.name);
     }
     await this.#removeOrphanGroups();
-    if (resumes) for (const container of this.#containers.values()) container.resume();
+    if (!resumes) return;
+    await Promise.all(
+      [...this.#containers.values()].map((container) =>
+        this.#resume(container).catch((error: unknown) =>
+          this.settings.log.error({ drvm: container.drvmId, err: error }, 'DRVM cannot be resumed'),
+        ),
+      ),
+    );
+  }
+
+  /** The API learns of a new address from the next report, and tells the peers. */
+  async #resume(container: ContainerSupervisor): Promise<void> {
+    const { store, drvmId, spec } = container;
+    const { host } = this;
+    const place = store.place();
+    if (place?.host !== host) await container.park(READDRESS_GRACE_MS);
+    if (!place || !spec || !store.repair()) {
+      this.settings.log.warn(
+        { drvm: drvmId },
+        'state files are missing or damaged; waiting for the API to provide them',
+      );
+      return;
+    }
+    if (place.host !== host) {
+      this.settings.log.info({ drvm: drvmId, from: place.host, to: host }, 'the address has changed');
+      store.setSpec({
+        ...spec,
+        peers: spec.peers.map((peer) => (peer.index === spec.index ? { ...peer, host } : peer)),
+      });
+      store.setPlace({ ...place, host });
+      this.#open(drvmId);
+    }
+    this.get(drvmId).resume();
   }
 
   #open(drvmId: string): void {
@@ -148,7 +189,18 @@ export class Supervisor {
   }
 
   list(): ContainerState[] {
-    return [...this.#containers.values()].map((container) => container.report());
+    return [...this.#containers.values()].map((container) => {
+      const report = { ...container.report(), host: this.host };
+      const isRetrying = report.state === 'starting' || report.state === 'failed';
+      // Trying again cannot help; the API prepares a stopped container anew.
+      return isRetrying && !container.store.repair()
+        ? { ...report, state: 'stopped', detail: 'its state files are lost' }
+        : report;
+    });
+  }
+
+  describe(drvmId: string): StoredCopy | null {
+    return describeStored(new DrvmStore(join(this.root, checkDrvmId(drvmId)), drvmId));
   }
 
   /** @throws DrvsError NotFound. */
