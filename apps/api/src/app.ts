@@ -6,7 +6,6 @@ import { FastifyAdapter, type NestFastifyApplication } from '@nestjs/platform-fa
 import type { FastifyInstance } from 'fastify';
 import { AppModule } from './app.module.js';
 import type { Config } from './config/config.js';
-import { SecretBox } from './config/secret-box.js';
 import { Database } from './database/database.js';
 import { migrate } from './database/migrator.js';
 import { logAccess, newRequestId } from './http/access-log.js';
@@ -22,6 +21,7 @@ import { MetricsService } from './metrics/metrics.service.js';
 import { serveOpenApi } from './openapi/document.js';
 import { acceptDeadlines } from './operations/deadline.js';
 import { RateLimits } from './rate-limits/rate-limits.js';
+import { openSecret } from './secret/installation-secret.js';
 
 /** JSON bodies; files have a limit and a parser of their own. */
 const MAX_JSON_BODY_BYTES = 1024 * 1024;
@@ -41,7 +41,7 @@ export async function createApp(config: Config): Promise<NestFastifyApplication>
   const logger = new PinoLogger(config.logLevel);
   const migrations = await migrate(config.databaseUrl);
   if (migrations.length > 0) logger.log(`migrations applied: ${migrations.join(', ')}`, 'Migrator');
-  const secretBox = await SecretBox.fromFile(config.secretFile);
+  const secretBox = await openSecret(config, (text) => logger.warn(text, 'Secret'));
   const adapter = new ApiAdapter({
     bodyLimit: MAX_JSON_BODY_BYTES,
     genReqId: newRequestId,

@@ -2,7 +2,9 @@ import type { Server } from 'node:http';
 import { DrvsError } from '@drvs/contracts';
 import { createApp } from './app.js';
 import { type Config, readConfig } from './config/config.js';
+import { migrate } from './database/migrator.js';
 import { PinoLogger } from './http/log.js';
+import { rekey } from './secret/installation-secret.js';
 
 /** Requests under way get this long to end; then their connections are cut. */
 const DRAIN_MS = 2_000;
@@ -11,6 +13,11 @@ const STOP_WITHIN_MS = 12_000;
 
 async function main(): Promise<void> {
   const config = readConfig(process.env);
+  if (process.argv[2] === 'rekey') {
+    await migrate(config.databaseUrl);
+    process.stdout.write(`${JSON.stringify(await rekey(config))}\n`);
+    return;
+  }
   const { pino: log } = new PinoLogger(config.logLevel);
   const app = await createApp(config);
   let isStopping = false;

@@ -19,9 +19,11 @@ import { registerPlan } from './commands/plan.js';
 import { registerPolicy } from './commands/policy.js';
 import { registerProcess } from './commands/process.js';
 import { registerProtocols } from './commands/protocols.js';
+import { registerQuarantine } from './commands/quarantine.js';
 import { registerQuota } from './commands/quota.js';
 import { registerRun, separateProgram } from './commands/run.js';
 import { registerSchedule } from './commands/schedule.js';
+import { registerSecret } from './commands/secret.js';
 import { registerSetting } from './commands/setting.js';
 import { registerSim } from './commands/sim.js';
 import { registerStack } from './commands/stack.js';
@@ -64,6 +66,7 @@ export function buildProgram(shell: Shell): Command {
   registerStack(program, shell);
   registerLogin(program, shell);
   registerNode(program, shell);
+  registerQuarantine(program, shell);
   registerTenant(program, shell);
   registerQuota(program, shell);
   registerUser(program, shell);
@@ -87,6 +90,7 @@ export function buildProgram(shell: Shell): Command {
   registerUsage(program, shell);
   registerAlert(program, shell);
   registerWebhook(program, shell);
+  registerSecret(program, shell);
   registerSetting(program, shell);
   registerEnergy(program, shell);
   registerEvent(program, shell);

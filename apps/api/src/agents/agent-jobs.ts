@@ -1,6 +1,7 @@
 import { type AgentJob, AgentJobs, DrvsError } from '@drvs/contracts';
 import { Injectable } from '@nestjs/common';
 import { Database } from '../database/database.js';
+import { CopyVerdicts } from '../quarantine/copy-verdicts.js';
 import { AgentLinks } from './agent-links.js';
 
 /** Longer than an agent needs when all is well; the operation's own deadline is the one that the user sees. */
@@ -26,6 +27,7 @@ export class AgentJobProcessor {
   constructor(
     private readonly database: Database,
     private readonly links: AgentLinks,
+    private readonly verdicts: CopyVerdicts,
   ) {}
 
   async perform(nodeId: string, name: AgentJob, data: unknown, signal: AbortSignal): Promise<unknown> {
@@ -55,8 +57,11 @@ export class AgentJobProcessor {
         const { drvmId, graceMs } = AgentJobs[name].parse(data);
         return (await link.call(name, { drvmId, graceMs }, options)).result;
       }
-      case 'drvm.delete':
-        return (await link.call(name, { drvmId: AgentJobs[name].parse(data).drvmId }, options)).result;
+      case 'drvm.delete': {
+        const { drvmId } = AgentJobs[name].parse(data);
+        if (!(await this.verdicts.mayErase(link, drvmId))) return {};
+        return (await link.call(name, { drvmId }, options)).result;
+      }
     }
   }
 

@@ -33,11 +33,7 @@ export class AgentCalls {
   constructor(
     readonly nodeId: string,
     readonly nodeName: string,
-    private readonly send: (
-      method: AgentMethod,
-      params: unknown,
-      options: RpcCallOptions,
-    ) => Promise<RpcReply>,
+    readonly send: (method: AgentMethod, params: unknown, options: RpcCallOptions) => Promise<RpcReply>,
   ) {}
 
   async call<M extends AgentMethod>(
@@ -64,6 +60,14 @@ export class AgentCalls {
   }
 }
 
+const CHANGES_CONTAINER: ReadonlySet<AgentMethod> = new Set([
+  'drvm.prepare',
+  'drvm.rekey',
+  'drvm.start',
+  'drvm.update',
+  'drvm.stop',
+]);
+
 /** One agent that is connected to this process. */
 export class AgentLink extends AgentCalls {
   readonly #seenRunning = new Map<string, number>();
@@ -72,8 +76,13 @@ export class AgentLink extends AgentCalls {
     nodeId: string,
     nodeName: string,
     readonly peer: RpcPeer,
+    /** Throws when the container of this DRVM must not be changed. */
+    guard?: (drvmId: string) => Promise<void>,
   ) {
-    super(nodeId, nodeName, (method, params, options) => peer.call(method, params, options));
+    super(nodeId, nodeName, async (method, params, options) => {
+      if (CHANGES_CONTAINER.has(method)) await guard?.((params as { drvmId: string }).drvmId);
+      return peer.call(method, params, options);
+    });
   }
 
   /** A container has said itself that it runs. */

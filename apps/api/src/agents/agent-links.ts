@@ -1,3 +1,4 @@
+import type { AgentMethod } from '@drvs/contracts';
 import {
   AgentMethods,
   type ContainerMethod,
@@ -94,7 +95,7 @@ export class AgentLinks {
   async #answer(asked: unknown, context: RpcContext): Promise<unknown> {
     const { nodeId, method, params } = Relayed.parse(asked);
     const link = this.require(nodeId);
-    const { result, body } = await link.peer.call(method, params, {
+    const { result, body } = await link.send(method as AgentMethod, params, {
       body: context.body,
       signal: context.signal,
       timeoutMs: Number.POSITIVE_INFINITY,

@@ -1,6 +1,7 @@
 import { Module } from '@nestjs/common';
 import { OperationsModule } from '../operations/operations.module.js';
 import { PowerCoreModule } from '../power/power-core.module.js';
+import { QuarantineModule } from '../quarantine/quarantine.module.js';
 import { TelemetryModule } from '../telemetry/telemetry.module.js';
 import { UsageModule } from '../usage/usage.module.js';
 import { AgentJobProcessor } from './agent-jobs.js';
@@ -17,7 +18,7 @@ import { NodeWatch } from './node-watch.js';
 import { Reconciliation } from './reconciliation.js';
 
 @Module({
-  imports: [LinksModule, TelemetryModule, UsageModule, OperationsModule, PowerCoreModule],
+  imports: [LinksModule, TelemetryModule, UsageModule, OperationsModule, PowerCoreModule, QuarantineModule],
   controllers: [EnrolmentController],
   providers: [
     AgentsService,

@@ -26,7 +26,9 @@ import { ApiProcesses } from '../api-processes/api-processes.js';
 import { sha256 } from '../auth/secrets.js';
 import { Database } from '../database/database.js';
 import { toProblem } from '../http/problem.filter.js';
+import { isId } from '../http/reference.js';
 import { JobsService } from '../jobs/jobs.service.js';
+import { requireNotQuarantined } from '../quarantine/quarantine-guard.js';
 import { TelemetryIngest } from '../telemetry/telemetry-ingest.js';
 import { UsageMeter } from '../usage/usage-meter.js';
 import { AgentJobProcessor } from './agent-jobs.js';
@@ -157,7 +159,10 @@ export class AgentsService implements OnApplicationBootstrap, BeforeApplicationS
 
   #connected(node: { id: string; name: string }, websocket: WebSocket): void {
     const peer = new RpcPeer(websocketPipe(websocket), `the agent of ${node.name}`);
-    const link = new AgentLink(node.id, node.name, peer);
+    const link: AgentLink = new AgentLink(node.id, node.name, peer, async (drvmId) => {
+      await this.reconciliation.untilReviewed(link);
+      await requireNotQuarantined(this.database.unrestricted, drvmId, node.id);
+    });
     const connectedAt = performance.now();
     const renewal = setInterval(() => this.#supervise(this.members.welcome(link)), WELCOME_EVERY_MS).unref();
     const silence = setTimeout(() => {
@@ -167,7 +172,7 @@ export class AgentsService implements OnApplicationBootstrap, BeforeApplicationS
     // What arrives counts, not what is worked off: that may take long while a whole cluster connects.
     websocket.on('message', () => silence.refresh());
     this.#onEvent(link, 'heartbeat', async (heartbeat, receivedAt) => {
-      const containers = link.upToDate(heartbeat.containers);
+      const containers = link.upToDate(ofDrvms(heartbeat.containers));
       this.telemetry.take(node.id, heartbeat, containers);
       this.usage.take(node.id, containers, receivedAt);
       const isKnown = await this.reports.heartbeat(node.id, { ...heartbeat, containers }, receivedAt);
@@ -202,7 +207,7 @@ export class AgentsService implements OnApplicationBootstrap, BeforeApplicationS
     this.#supervise(this.burnIn.checkIfPending(link));
     this.#supervise(this.members.welcome(link));
     const { result } = await link.call('drvm.list', {});
-    await this.#report(link, result);
+    await this.#report(link, ofDrvms(result));
   }
 
   async #report(link: AgentLink, containers: readonly ContainerState[]): Promise<void> {
@@ -251,3 +256,7 @@ export class AgentsService implements OnApplicationBootstrap, BeforeApplicationS
     else this.#logger.warn(message);
   }
 }
+
+/** A folder that an operator has made beside those of the DRVMs is not ours. */
+const ofDrvms = (containers: readonly ContainerState[]): ContainerState[] =>
+  containers.filter(({ drvmId }) => isId(drvmId));

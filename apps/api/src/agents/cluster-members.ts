@@ -5,7 +5,7 @@ import { Database } from '../database/database.js';
 import { type Authority, createAuthority, signAs } from '../operations/authority.js';
 import type { AgentLink } from './agent-link.js';
 
-const SEALED_FOR = 'cluster/authority';
+export const CLUSTER_AUTHORITY_CONTEXT = 'cluster/authority';
 /** Addresses that an agent is given to find the others through. */
 const SEEDS = 16;
 const DAY_MS = 86_400_000;
@@ -83,11 +83,14 @@ export class ClusterMembers {
       const { certificate, privateKey } = await createAuthority('cluster');
       // Another API process may be as far at the same time: the first one counts.
       await clusterAuthority.createMany({
-        data: [{ certificate, key: this.secrets.seal(privateKey, SEALED_FOR) }],
+        data: [{ certificate, key: this.secrets.seal(privateKey, CLUSTER_AUTHORITY_CONTEXT) }],
         skipDuplicates: true,
       });
       kept = await clusterAuthority.findUniqueOrThrow({ where: { id: 1 } });
     }
-    return { certificate: kept.certificate, privateKey: this.secrets.open(kept.key, SEALED_FOR) };
+    return {
+      certificate: kept.certificate,
+      privateKey: this.secrets.open(kept.key, CLUSTER_AUTHORITY_CONTEXT),
+    };
   }
 }

@@ -7,13 +7,14 @@ import type { DrvmState, DrvmWantedState } from '../gen/client.js';
 export interface ExpectedSlice {
   index: number;
   specGeneration: bigint;
+  host: string | null;
   certificate: string | null;
   drvm: {
     id: string;
     name: string;
     state: DrvmState;
     wantedState: DrvmWantedState;
-    /** An operation or a change of a slice is under way: it knows what it does. */
+    /** An operation or a change of a slice is under way, or it awaits adoption. */
     isBusy: boolean;
   };
 }
@@ -22,6 +23,7 @@ interface Row {
   node_id: string;
   slice_index: number;
   spec_generation: string;
+  host: string | null;
   certificate: string | null;
   id: string;
   name: string;
@@ -36,9 +38,10 @@ export const IS_BUSY = `EXISTS (SELECT FROM operation o WHERE o.drvm_id = d.id A
 
 const SLICES = {
   name: 'expected-slices',
-  text: `SELECT s.node_id::text, s.slice_index, s.spec_generation::text, s.certificate, d.id::text, d.name, d.state::text,
+  text: `SELECT s.node_id::text, s.slice_index, s.spec_generation::text, s.host, s.certificate, d.id::text, d.name, d.state::text,
       d.wanted_state::text,
-      ${IS_BUSY} AS is_busy
+      ${IS_BUSY}
+        OR EXISTS (SELECT FROM quarantined_copy q WHERE q.drvm_id = d.id AND q.reason = 'newer') AS is_busy
     FROM slice s JOIN drvm d ON d.id = s.drvm_id WHERE s.node_id = ANY($1::uuid[])`,
 };
 
@@ -61,6 +64,7 @@ export class NodeSlices {
 const expectedOf = (row: Row): ExpectedSlice => ({
   index: row.slice_index,
   specGeneration: BigInt(row.spec_generation),
+  host: row.host,
   certificate: row.certificate,
   drvm: {
     id: row.id,

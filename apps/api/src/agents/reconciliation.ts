@@ -1,9 +1,10 @@
-import { type ContainerState, NODE_DOWN_AFTER_MS } from '@drvs/contracts';
+import { type ContainerState, DrvsError, NODE_DOWN_AFTER_MS } from '@drvs/contracts';
 import { Injectable, Logger } from '@nestjs/common';
 import { SYSTEM } from '../auth/actor.js';
 import { Database } from '../database/database.js';
 import { violates } from '../database/sql-state.js';
 import { OperationsService } from '../operations/operations.service.js';
+import { CopyReview } from '../quarantine/copy-review.js';
 import { specOf, WITH_SPEC } from '../reconfigure/container-spec.js';
 import type { AgentLink } from './agent-link.js';
 import { NodeSlices } from './node-slices.js';
@@ -17,7 +18,8 @@ const UPDATE_TIMEOUT_MS = 10_000;
 
 /**
  * Brings together what a node holds and what the ledger says that it should hold, at each report of the node:
- * - a container of a DRVM that has no slice here is deleted: it was deleted, or given up, while the node was away;
+ * - a folder whose deletion is recorded is erased, and one that the ledger cannot account for is quarantined (CopyReview);
+ * - the peers of a container that has another address are told;
  * - a container that should be stopped is stopped;
  * - a container that runs under an older specification than it should gets the newer one as it runs;
  * - a container that should run and is missing or stopped is brought back by a start of its DRVM. One that failed is
@@ -29,23 +31,43 @@ export class Reconciliation {
   readonly #logger = new Logger('Reconciliation');
   readonly #underWay = new Set<string>();
   readonly #notBefore = new Map<string, number>();
+  readonly #firstReviews = new WeakMap<AgentLink, PromiseWithResolvers<void>>();
   readonly #missed = new Map<string, number>();
 
   constructor(
     private readonly database: Database,
     private readonly operations: OperationsService,
     private readonly slices: NodeSlices,
+    private readonly copies: CopyReview,
   ) {}
+
+  /** Until its first report is reviewed, a node may hold later specs than the ledger: nothing may overwrite them. */
+  async untilReviewed(link: AgentLink): Promise<void> {
+    await this.#firstReview(link).promise;
+    if (link.peer.isClosed)
+      throw new DrvsError('NodeUnreachable', `The agent of ${link.nodeName} has disconnected`);
+  }
+
+  #firstReview(link: AgentLink): PromiseWithResolvers<void> {
+    const known = this.#firstReviews.get(link);
+    if (known) return known;
+    const review = Promise.withResolvers<void>();
+    this.#firstReviews.set(link, review);
+    if (link.peer.isClosed) review.resolve();
+    else link.peer.onClosed(() => review.resolve());
+    return review;
+  }
 
   async compare(link: AgentLink, containers: readonly ContainerState[]): Promise<void> {
     const slices = await this.slices.of(link.nodeId);
     const held = new Map(containers.map((container) => [container.drvmId, container]));
-    for (const drvmId of held.keys()) {
-      if (!slices.some(({ drvm }) => drvm.id === drvmId)) await this.#deleteUnknown(link, drvmId);
-    }
-    for (const { drvm, index, specGeneration, certificate } of slices) {
-      if (drvm.isBusy || drvm.state === 'creating') continue;
+    const quarantined = await this.copies.review(link, containers, slices);
+    this.#firstReview(link).resolve();
+    for (const { drvm, index, specGeneration, certificate, host } of slices) {
+      if (drvm.isBusy || drvm.state === 'creating' || quarantined.includes(drvm.id)) continue;
       const container = held.get(drvm.id);
+      if (container?.host && host !== null && container.host !== host)
+        await this.#readdress(drvm.id, index, container.host);
       const state = container?.state ?? 'absent';
       const key = `${link.nodeId}/${drvm.id}`;
       const isMissing =
@@ -63,7 +85,7 @@ export class Reconciliation {
       } else if (
         container &&
         certificate !== null &&
-        (state === 'running' || state === 'degraded') &&
+        state !== 'stopped' &&
         container.generation < Number(specGeneration)
       ) {
         await this.#once(`${key}/update`, () => this.#update(link, drvm.id, index));
@@ -86,19 +108,10 @@ export class Reconciliation {
     }
   }
 
-  /** Looked at again after the report was made: the DRVM may have come into being meanwhile. */
-  async #deleteUnknown(link: AgentLink, drvmId: string): Promise<void> {
-    const isKnown = await this.database.unrestricted.slice.findUnique({
-      where: { drvmId_nodeId: { drvmId, nodeId: link.nodeId } },
-      select: { id: true },
-    });
-    if (isKnown) return;
-    await this.#once(`${link.nodeId}/${drvmId}/delete`, async () => {
-      this.#logger.log(
-        `${link.nodeName} holds a container of a DRVM that is no more (${drvmId}); deleting it`,
-      );
-      await link.call('drvm.delete', { drvmId }, { timeoutMs: 60_000 });
-    });
+  async #readdress(drvmId: string, index: number, host: string): Promise<void> {
+    await this.database.unrestricted.$executeRaw`UPDATE slice
+      SET host = CASE WHEN slice_index = ${index} THEN ${host} ELSE host END, spec_generation = nextval('slice_spec_generation')
+      WHERE drvm_id = ${drvmId}::uuid`;
   }
 
   async #startAgain(drvmId: string, name: string, nodeName: string): Promise<void> {

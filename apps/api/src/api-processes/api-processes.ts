@@ -6,7 +6,7 @@ import { Recurring } from '../jobs/recurring.js';
 
 const SEEN_EVERY_MS = 2_000;
 /** A process that has not said for so long that it lives does not. */
-const GONE_AFTER_MS = 10_000;
+export const GONE_AFTER_MS = 10_000;
 /** When for so long no process has lived, nobody has heard the agents. */
 const NOBODY_AFTER_MS = 3 * SEEN_EVERY_MS;
 /** After a time in which nobody heard them, agents have so long to connect again until their silence is their own. */

@@ -1,5 +1,5 @@
 import { createCipheriv, createDecipheriv, randomBytes } from 'node:crypto';
-import { link, mkdir, readFile, rm, stat, writeFile } from 'node:fs/promises';
+import { link, mkdir, open, readFile, rm, stat, writeFile } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { DrvsError } from '@drvs/contracts';
 
@@ -42,7 +42,7 @@ export class SecretBox {
         'Internal',
         `a sealed value of ${context} does not open with this installation's secret`,
         {
-          hint: 'The secret file was replaced, or the database comes from another installation: restore the secret file.',
+          hint: 'The secret file was replaced, or the database comes from another installation: restore the secret file, or run `drvs secret rekey`.',
           cause,
         },
       );
@@ -57,11 +57,13 @@ export class SecretBox {
     } catch {
       // Written aside and linked: another process starting at the same moment sees a whole file or none.
       const draft = `${path}.${randomBytes(6).toString('hex')}`;
-      await writeFile(draft, randomBytes(SECRET_BYTES), { mode: 0o600, flag: 'wx' });
+      await writeFile(draft, randomBytes(SECRET_BYTES), { mode: 0o600, flag: 'wx', flush: true });
       await link(draft, path).catch((error: NodeJS.ErrnoException) => {
         if (error.code !== 'EEXIST') throw error;
       });
       await rm(draft);
+      await using folder = await open(dirname(path));
+      await folder.sync();
     }
     const key = await readFile(path);
     if (key.length !== SECRET_BYTES) {

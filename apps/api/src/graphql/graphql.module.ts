@@ -23,6 +23,7 @@ import { OperationsModule } from '../operations/operations.module.js';
 import { PlansModule } from '../plans/plans.module.js';
 import { PowerModule } from '../power/power.module.js';
 import { ProcessesModule } from '../processes/processes.module.js';
+import { QuarantineModule } from '../quarantine/quarantine.module.js';
 import { QuotaRequestsModule } from '../quota-requests/quota-requests.module.js';
 import { RateLimits } from '../rate-limits/rate-limits.js';
 import { ReconfigureModule } from '../reconfigure/reconfigure.module.js';
@@ -75,6 +76,7 @@ const KEEP_ALIVE_MS = 15_000;
     EnergyModule,
     PowerModule,
     FailureModule,
+    QuarantineModule,
     ProcessesModule,
     QuotaRequestsModule,
     ReconfigureModule,

@@ -10,6 +10,7 @@ import { PeopleResolver } from './people.resolver.js';
 import { PlansResolver } from './plans.resolver.js';
 import { PowerResolver } from './power.resolver.js';
 import { ProcessesResolver } from './processes.resolver.js';
+import { QuarantineResolver } from './quarantine.resolver.js';
 import { QuotaRequestsResolver } from './quota-requests.resolver.js';
 import { ReconfigureResolver } from './reconfigure.resolver.js';
 import { SchedulesResolver } from './schedules.resolver.js';
@@ -35,6 +36,7 @@ export const RESOLVERS = [
   WhatIfResolver,
   PowerResolver,
   FailuresResolver,
+  QuarantineResolver,
   SchedulesResolver,
   WatchResolver,
   AuditResolver,

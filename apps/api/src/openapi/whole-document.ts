@@ -69,6 +69,7 @@ const TAGS: Readonly<Record<string, string>> = {
   'quota-requests': 'Departments that ask for more, and the answers',
   power: 'How nodes are switched off and on',
   energy: 'What nodes draw, for whom, and what was saved',
+  quarantine: 'Copies of DRVMs that the database cannot account for',
   failures: 'Nodes that fell silent, and what was done',
   operations: 'Work that takes time',
   events: 'What happened',

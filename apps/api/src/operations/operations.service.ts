@@ -16,6 +16,7 @@ import { type DrvmWantedState, type Operation, Prisma } from '../gen/client.js';
 import { decodeCursor, type PageQuery, pageOf } from '../http/paging.js';
 import { isId } from '../http/reference.js';
 import { LedgerSession } from '../jobs/ledger-session.js';
+import { requireNotQuarantined } from '../quarantine/quarantine-guard.js';
 import { changesOf } from '../reconfigure/resize-work.js';
 import { requestedDeadline } from './deadline.js';
 import { maintenanceOf } from './maintenance-work.js';
@@ -74,6 +75,7 @@ export class OperationsService {
    */
   async start(tx: Transaction, request: OperationRequest): Promise<Operation> {
     const { kind, subject, tenantId, drvmId, params, actor } = request;
+    if (drvmId !== null) await requireNotQuarantined(tx, drvmId);
     const drvm =
       drvmId === null
         ? null

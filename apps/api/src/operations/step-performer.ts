@@ -24,6 +24,7 @@ import { JobsService } from '../jobs/jobs.service.js';
 import type { AgentJobData, NodeJobOptions } from '../jobs/node-jobs.js';
 import { unlessDown, whileUp } from '../nodes/while-up.js';
 import { PowerPerformer } from '../power/power-performer.js';
+import { recordDeletion, recordFailedCreation } from '../quarantine/tombstones.js';
 import { specOf, WITH_SPEC } from '../reconfigure/container-spec.js';
 import { ResizePerformer } from '../reconfigure/resize-performer.js';
 import { createAuthority, signMember } from './authority.js';
@@ -218,6 +219,7 @@ export class StepPerformer {
     const creation = context.kind === 'drvm.create' || context.kind === 'drvm.import';
     if (!creation && isBackupWork(context.kind)) return this.backups.undo(context, signal, this);
     if (!creation && context.params.wantedBefore !== 'stopped') return null;
+    if (creation) await recordFailedCreation(this.database.unrestricted, context.drvmId);
     await Promise.all(
       context.slices.map(async (slice) => {
         const key = `${context.operationId}.undo.${slice.index}.${Date.now()}`;
@@ -410,6 +412,7 @@ export class StepPerformer {
     slice: PlannedSlice,
     options: NodeJobOptions,
   ): Promise<StepOutcome> {
+    await recordDeletion(this.database.unrestricted, context.drvmId);
     return this.#unlessDown(slice, options, LEFT_BEHIND, (o) =>
       this.#run(slice, 'drvm.delete', ids(context), o),
     );

@@ -3,6 +3,7 @@ import { Injectable } from '@nestjs/common';
 import { Database, type Transaction } from '../database/database.js';
 import { violates } from '../database/sql-state.js';
 import { Prisma, type SliceChange } from '../gen/client.js';
+import { requireNotQuarantined } from '../quarantine/quarantine-guard.js';
 
 export type SliceChangeKind = 'resize' | 'add' | 'remove' | 'move' | 'rebuild';
 
@@ -41,6 +42,7 @@ export class ChangeRecords {
           where: { operationId, fingerprint, OR: [{ outcome: null }, { outcome: 'done' }] },
         });
         if (known) return known;
+        await requireNotQuarantined(tx, drvmId);
         await requireNothingUnderWay(tx, drvmId, operationId);
         const details = await take(tx);
         return tx.sliceChange.create({

@@ -16,6 +16,7 @@ const NAME_MOST = 64;
 const FOUNDERS = [0, 1, 2];
 
 export const WITH_SPEC = {
+  tenant: { select: { name: true } },
   slices: {
     include: { node: { select: { name: true, wantedState: true, lastSeenAt: true } } },
     orderBy: { index: 'asc' },
@@ -50,6 +51,15 @@ export function specOf(drvm: SpecifiedDrvm, index: number, limits?: ResourceAmou
       : { storage: { version: StorageVersion.parse(drvm.storageVersion ?? UNVERSIONED) } }),
     limits: limits ?? heldOf(own),
     tuning: tuningOf(drvm),
+    definition: {
+      tenant: drvm.tenant.name,
+      request: drvm.request,
+      nextSliceIndex: drvm.nextSliceIndex,
+      guaranteed: guaranteedOf(own),
+      ceiling: ceilingOf(own),
+      exclusive: own.exclusive,
+      deviceKeys: drvm.devices.flatMap(({ nodeId, device }) => (nodeId === own.nodeId ? [device.key] : [])),
+    },
     devices: drvm.devices
       .flatMap(({ nodeId, device }) => (nodeId === own.nodeId ? givenOf(device) : []))
       .slice(0, DEVICES_PER_CONTAINER),

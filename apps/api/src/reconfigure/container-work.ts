@@ -19,6 +19,7 @@ import type { NodeJobOptions } from '../jobs/node-jobs.js';
 import { isDown, unlessDown } from '../nodes/while-up.js';
 import { signMember } from '../operations/authority.js';
 import { openAuthority } from '../operations/sealed-authority.js';
+import { recordSliceRemoval } from '../quarantine/tombstones.js';
 import { type SpecifiedDrvm, specOf, WITH_SPEC } from './container-spec.js';
 
 export interface SliceChangeOptions extends NodeJobOptions {
@@ -126,6 +127,7 @@ export class ContainerWork {
   /** Removes the container of a DRVM from a node; one that is down removes it when it is back. */
   async delete(drvmId: string, nodeId: string, options: SliceChangeOptions): Promise<void> {
     const { operationId } = options;
+    await recordSliceRemoval(this.database.unrestricted, drvmId, nodeId);
     await this.unlessDown(nodeId, options, (own) =>
       this.jobs.nodes.run(nodeId, 'drvm.delete', { operationId, drvmId }, this.#own(own)),
     );

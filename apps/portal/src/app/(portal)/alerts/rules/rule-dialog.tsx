@@ -18,7 +18,7 @@ const OF_DEPARTMENTS = [
   'operation.failed',
   'webhook.dead',
 ];
-const OF_NODES = ['node.down', 'node.cpu', 'node.memory', 'node.disk', 'power.failed'];
+const OF_NODES = ['node.down', 'node.cpu', 'node.memory', 'node.disk', 'node.quarantine', 'power.failed'];
 const SEVERITIES = ['info', 'warning', 'critical'] as const;
 const MINUTE_S = 60;
 

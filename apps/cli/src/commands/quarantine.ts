@@ -1,0 +1,110 @@
+import type { AdoptedDrvm, QuarantinedCopy } from '@drvs/contracts';
+import type { Command } from 'commander';
+import { bodyOf, Exit, type FailureBody, usage } from '../failure.js';
+import { formatAgo } from '../quantities.js';
+import type { Shell } from '../shell.js';
+
+interface AdoptOptions {
+  tenant?: string;
+  name?: string;
+  partial?: boolean;
+}
+
+const path = (drvm: string): string => `/quarantine/${encodeURIComponent(drvm)}`;
+
+export function registerQuarantine(program: Command, shell: Shell): void {
+  const quarantine = program
+    .command('quarantine')
+    .description('copies of DRVMs on nodes that the database cannot account for');
+
+  quarantine
+    .command('list')
+    .alias('ls')
+    .description('the quarantined copies, and why')
+    .action(async () => {
+      shell.table(
+        await (await shell.client()).get<QuarantinedCopy[]>('/quarantine'),
+        {
+          DRVM: ({ name }) => name ?? '-',
+          TENANT: ({ tenant }) => tenant ?? '-',
+          NODE: ({ node }) => node,
+          ROLE: ({ role }) => role,
+          STATE: ({ state }) => state,
+          REASON: ({ reason }) => reason,
+          SINCE: ({ since }) => formatAgo(since, Date.now()),
+          ID: ({ drvmId }) => drvmId,
+        },
+        'nothing is quarantined',
+      );
+    });
+
+  quarantine
+    .command('adopt')
+    .description('record a quarantined DRVM as its nodes have it; its processes keep running')
+    .argument('[drvm]', 'name or id')
+    .option('--all', 'every quarantined DRVM')
+    .option('--tenant <tenant>', 'instead of its former tenant')
+    .option('--name <name>', 'instead of its former name')
+    .option('--partial', 'leave out its slices on nodes that are not connected')
+    .action(
+      async (drvm: string | undefined, { all = false, ...options }: AdoptOptions & { all?: boolean }) => {
+        if (all === (drvm !== undefined))
+          throw usage('name one DRVM, or use --all', 'See `drvs quarantine list`.');
+        if (all && (options.name ?? options.tenant) !== undefined)
+          throw usage('--name and --tenant are for one DRVM');
+        if (drvm === undefined) return adoptAll(shell, options);
+        shell.answer(
+          await (await shell.client()).post<AdoptedDrvm>(`${path(drvm)}/adopt`, options),
+          renderAdopted,
+        );
+      },
+    );
+
+  quarantine
+    .command('purge')
+    .description('erase the quarantined copies of a DRVM for good')
+    .argument('<drvm>', 'name or id')
+    .option('--node <node>', 'only the copy on this node')
+    .option('-y, --yes', 'do not ask')
+    .action(async (drvm: string, { node, yes }: { node?: string; yes?: boolean }) => {
+      await shell.confirm(
+        `Erase what is quarantined of ${drvm} on ${node ?? 'all nodes'}? It may be the only copy of its files.`,
+        yes,
+      );
+      const erased = await (await shell.client()).post<QuarantinedCopy[]>(`${path(drvm)}/purge`, { node });
+      shell.answer(erased, () => `${drvm} erased on ${erased.map((copy) => copy.node).join(', ')}\n`);
+    });
+}
+
+/** In rounds: adopting a DRVM that has moved frees the resources that another one needs. */
+async function adoptAll(shell: Shell, options: AdoptOptions): Promise<void> {
+  const client = await shell.client();
+  const waiting = new Map(
+    (await client.get<QuarantinedCopy[]>('/quarantine')).map(({ drvmId, name }) => [drvmId, name]),
+  );
+  const adopted: AdoptedDrvm[] = [];
+  let failed: (FailureBody & { drvmId: string; name: string | null })[] = [];
+  for (let before = -1; before < adopted.length; ) {
+    before = adopted.length;
+    failed = [];
+    for (const [drvmId, name] of waiting) {
+      try {
+        adopted.push(await client.post<AdoptedDrvm>(`${path(drvmId)}/adopt`, options));
+        waiting.delete(drvmId);
+      } catch (error) {
+        failed.push({ drvmId, name, ...bodyOf(error) });
+      }
+    }
+  }
+  const refusals = failed.map(
+    ({ drvmId, name, message, hint = '' }) => `${name ?? drvmId} not adopted: ${message}\n  ${hint}\n`,
+  );
+  shell.answer(
+    { adopted, failed },
+    () => [...adopted.map(renderAdopted), ...refusals].join('') || 'nothing is quarantined\n',
+  );
+  if (failed.length > 0) throw new Exit(1);
+}
+
+const renderAdopted = ({ name, tenant, nodes, warnings }: AdoptedDrvm): string =>
+  `${name} (${tenant}) adopted on ${nodes.join(', ')}\n${warnings.map((warning) => `  warning: ${warning}\n`).join('')}`;

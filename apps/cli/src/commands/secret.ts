@@ -1,0 +1,42 @@
+import type { Command } from 'commander';
+import type { Shell } from '../shell.js';
+import { dataFolder } from '../stack/data-folder.js';
+import { type Rekeyed, rekeyStack, rekeyWith } from '../stack/rekey.js';
+import { defaultData, repositoryRoot } from '../stack/repository.js';
+
+export function registerSecret(program: Command, shell: Shell): void {
+  program
+    .command('secret')
+    .description('the secret that seals keys and passwords in the database')
+    .command('rekey')
+    .description(
+      'replace a lost secret, on the API’s host while the API is stopped; DRVMs and their files are kept',
+    )
+    .option(
+      '--data <dir>',
+      'the data folder of `up`; else DATABASE_URL and DRVS_SECRET_FILE, else .drvs in the repository',
+    )
+    .option('-y, --yes', 'do not ask')
+    .action(async ({ data, yes }: { data?: string; yes?: boolean }) => {
+      const root = repositoryRoot();
+      const { env } = shell;
+      await shell.confirm(
+        'Give up the lost secret? Webhooks and the passwords for power drivers, mail, sign-in and backups must be entered again.',
+        yes,
+      );
+      const isStack = data !== undefined || !env.DATABASE_URL || !(env.DRVS_SECRET_FILE || env.DRVS_DATA);
+      shell.answer(
+        await (isStack
+          ? rekeyStack(shell, root, dataFolder(data ?? defaultData(root)))
+          : rekeyWith(root, env)),
+        renderRekeyed,
+      );
+    });
+}
+
+function renderRekeyed({ secretFile, isNewSecret, replaced, actions }: Rekeyed): string {
+  const secret = isNewSecret
+    ? `new secret in ${secretFile}: back it up, and copy it to every API host`
+    : `${secretFile} is the secret of this database, and stays`;
+  return `${[secret, `${replaced} sealed values replaced`, ...actions].join('\n')}\n`;
+}
