@@ -120,7 +120,7 @@ describe('a replicated DRVM', () => {
       await drvs('alert change drvm-unprotected --for 1s');
       await drvs('node drain node3 --allow-unprotected');
       expect((await stack.drvs(...words('drvm show lab'))).stdout).toMatch(
-        /Protected +no: failover needs three/,
+        /Protected: +no: failover needs three/,
       );
       const { data } = await stack.graphql('{ drvm(name: "lab") { protection { isProtected reason } } }');
       expect(data).toEqual({ drvm: { protection: { isProtected: false, reason: 'too-few-nodes' } } });
