@@ -1,5 +1,7 @@
 export * from './agent-channel.js';
 export * from './backups.js';
+export * from './attachment.js';
+export * from './file-tree.js';
 export * from './certificate-names.js';
 export * from './container-control.js';
 export * from './errors.js';

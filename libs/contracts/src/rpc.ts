@@ -328,10 +328,13 @@ export class RpcPeer {
           request.unacknowledged += chunkBody.length + 64;
           this.#send({ t: 'str', id, p: chunkParams }, chunkBody);
           while (request.unacknowledged >= WINDOW_BYTES) {
+            let wake = (): void => {};
             await new Promise<void>((resolve) => {
-              request.wake = resolve;
-              request.abort.signal.addEventListener('abort', () => resolve(), { once: true });
+              wake = resolve;
+              request.wake = wake;
+              request.abort.signal.addEventListener('abort', wake);
             });
+            request.abort.signal.removeEventListener('abort', wake);
             request.abort.signal.throwIfAborted();
           }
         },

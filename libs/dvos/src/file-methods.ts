@@ -1,5 +1,6 @@
 import { type ContainerMethod, type ContainerMethods, withBody } from '@drvs/contracts';
 import type { z } from 'zod';
+import { readTree, writeTree } from './file-tree.js';
 import type { VfsControl } from './servers/vfs/control.js';
 
 /** The methods about files. @returns undefined when it is none of them */
@@ -21,6 +22,13 @@ export function performOnFiles(
       const { bytes, size, eof } = vfs.readFile(path, offset, length);
       return withBody({ size, eof }, bytes);
     }
+    case 'file.readTree': {
+      const { page, contents } = readTree(vfs, p(method).path, p(method).after);
+      return withBody(page, contents);
+    }
+    case 'file.writeTree':
+      writeTree(vfs, p(method).path, p(method).entries, body);
+      return {};
     case 'file.stat':
       return vfs.stat(p(method).path);
     case 'file.list':

@@ -11,6 +11,7 @@ export const OWN_METHODS: ReadonlySet<ContainerMethod> = new Set([
 /** These wait for processes, and may take for ever: home does not wait for them when it moves, they are asked again. */
 export const WAITING_METHODS: ReadonlySet<ContainerMethod> = new Set([
   'process.wait',
+  'process.awaitInputRoom',
   'process.output',
   'console.attach',
   'home.move',
@@ -20,6 +21,10 @@ const REPEATABLE_METHODS: ReadonlySet<ContainerMethod> = new Set([
   'process.wait',
   'process.output',
   'console.attach',
+  'process.acknowledge',
+  'process.input',
+  'process.awaitInputRoom',
+  'process.detach',
   'console.list',
   'console.resize',
   'process.list',
@@ -30,6 +35,8 @@ const REPEATABLE_METHODS: ReadonlySet<ContainerMethod> = new Set([
   'file.stat',
   'file.list',
   'file.write',
+  'file.readTree',
+  'file.writeTree',
 ]);
 
 /** There is no link to home: the call was not made. */
@@ -75,6 +82,8 @@ export class AskedCall {
   /** What was lost before the last asking is no longer in its answer. */
   answer(answer: unknown): unknown {
     if (!STREAMING_METHODS.has(this.context.method as ContainerMethod)) return answer;
-    return { ...(answer as object), lost: this.#lost };
+    const { nextOffset } = answer as { nextOffset?: number };
+    const lostAtEnd = nextOffset === undefined ? 0 : nextOffset - (this.params as { offset: number }).offset;
+    return { ...(answer as object), lost: this.#lost + lostAtEnd };
   }
 }

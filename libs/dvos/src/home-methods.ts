@@ -27,7 +27,17 @@ export function performAtHome(
     case 'process.wait':
       return home.wait(p(method).pid, context.signal);
     case 'process.output':
-      return home.output(p(method), context);
+      return home.streams.output(p(method), context);
+    case 'process.acknowledge':
+      home.streams.acknowledge(p(method));
+      return {};
+    case 'process.input':
+      return home.streams.input(p(method), context.body);
+    case 'process.awaitInputRoom':
+      return home.streams.awaitInputRoom(p(method).pid, context.signal).then(() => ({}));
+    case 'process.detach':
+      home.streams.detach(p(method).pid);
+      return {};
     case 'process.migrate':
       return home.migrateTo(p(method));
     case 'console.open':

@@ -5,7 +5,6 @@ import {
   type MigrationMode,
   type MigrationResult,
   type ProcessRow,
-  type RpcContext,
   StartProcess,
 } from '@drvs/contracts';
 import { EAGAIN, EBUSY, EIO, type IpcKernel, OK } from '@drvs/drvmm-core';
@@ -23,6 +22,8 @@ import type { Nodes } from './nodes.js';
 import { type Copies, lookAtAll } from './proc-view.js';
 import type { FormerProcess, ProcessJournal } from './process-journal.js';
 import { ProcessMaker } from './process-maker.js';
+import { ProcessStreams } from './process-streams.js';
+import { TemporaryFiles } from './temporary-files.js';
 import { DEFAULT_TERMS, mostOf, type ProcessTerms } from './process-terms.js';
 import type { Programs } from './programs.js';
 import type { DsControl } from './servers/ds/ds.js';
@@ -41,8 +42,6 @@ import { StorageHandover } from './storage.js';
 const REQUEST_KEYS_MOST = 10_000;
 /** A node that does not tell its counters within this is shown as it was last seen. */
 const COUNTERS_TIMEOUT_MS = 2_000;
-/** Output handed over at a time. */
-const OUTPUT_CHUNK_BYTES = 64 * 1024;
 /** While guests are asked to end, looked at so often. */
 const STOP_POLL_MS = 20;
 
@@ -77,6 +76,8 @@ export class Home implements PmActions {
   readonly accounts: Accounts;
   readonly consoles: Consoles;
   readonly sched: Sched;
+  readonly streams: ProcessStreams;
+  readonly #temporaryFiles: TemporaryFiles;
   readonly #o: HomeOptions;
   readonly #migrations: Migrations;
   readonly #starts = new Map<string, Promise<{ pid: number; node: string }>>();
@@ -119,6 +120,15 @@ export class Home implements PmActions {
       move: (entry, to) => this.#migrations.move(entry, to, `fork:${entry.endpoint}`, 'stop-and-copy'),
       atRest: (entry, work) => this.#atRest(entry, work),
     });
+    this.streams = new ProcessStreams({
+      table,
+      vfs,
+      tty,
+      leaving: this.#leaving.signal,
+      settled: options.settled,
+      known: (pid) => this.#known(pid),
+    });
+    this.#temporaryFiles = new TemporaryFiles(vfs, () => this.origins.births.values());
     this.accounts = new Accounts(vfs);
     this.sched = new Sched({
       supervisor: options.schedSupervisor,
@@ -335,6 +345,9 @@ export class Home implements PmActions {
 
   async #start(params: StartProcess): Promise<{ pid: number; node: string }> {
     const entry = await this.origins.start(params);
+    if (params.attach) this.streams.expectClient(entry.pid);
+    this.#temporaryFiles.release(params.temporaryFiles);
+    this.#temporaryFiles.sweep(Date.now());
     this.#sayStarted(entry);
     return { pid: entry.pid, node: this.#o.nodes.nameOf(entry.index) };
   }
@@ -418,55 +431,6 @@ export class Home implements PmActions {
       this.#leaving.signal.throwIfAborted();
     }
     return { ...entry.ending! };
-  }
-
-  /**
-   * The output kept from `offset` on, in chunks; with `follow` until the process has ended and all is sent. The
-   * caller's window paces the reading, so a slow reader costs no memory here.
-   */
-  async output(
-    { pid, offset, follow }: { pid: number; offset: number; follow: boolean },
-    context: RpcContext,
-  ): Promise<{ nextOffset: number; lost: number; exit: ExitStatus | null }> {
-    const entry = this.#known(pid);
-    const { tty } = this.#o;
-    let next = offset;
-    let lost = 0;
-    let wake: () => void = () => {};
-    const onAbort = () => wake();
-    context.signal.addEventListener('abort', onAbort);
-    this.#leaving.signal.addEventListener('abort', onAbort);
-    const stopListening = tty.onOutput((writer) => {
-      if (writer === pid) wake();
-    });
-    const stopWaiting = this.#onEnd(entry, onAbort);
-    try {
-      for (;;) {
-        this.#leaving.signal.throwIfAborted();
-        // Asked before reading: what an ended process has written is there before its end is known.
-        const hasEnded = entry.ending !== null;
-        const fresh = new Promise<void>((resolve) => {
-          wake = resolve;
-        });
-        const chunks = tty.read(pid, next, OUTPUT_CHUNK_BYTES);
-        for (const { stream, offset: at, bytes } of chunks) {
-          if (at > next) lost += at - next;
-          next = at + bytes.length;
-          await context.chunk({ stream, offset: at }, bytes);
-        }
-        if (chunks.length > 0) continue;
-        if (!follow || hasEnded)
-          return { nextOffset: next, lost, exit: entry.ending ? { ...entry.ending } : null };
-        context.signal.throwIfAborted();
-        await fresh;
-        context.signal.throwIfAborted();
-      }
-    } finally {
-      stopListening();
-      stopWaiting();
-      context.signal.removeEventListener('abort', onAbort);
-      this.#leaving.signal.removeEventListener('abort', onAbort);
-    }
   }
 
   /** Calls `listener` when the process ends. @returns what takes the wish back. */
@@ -556,7 +520,9 @@ export class Home implements PmActions {
     vfs.detach(entry.endpoint);
     ds.detach(entry.endpoint);
     ipc.forgetLocation(entry.endpoint);
+    const birth = this.origins.births.get(entry.pid);
     this.origins.births.delete(entry.pid);
+    if (birth) this.#temporaryFiles.release(birth.temporaryFiles);
     tty.close(entry.pid);
     for (const forgotten of this.table.end(entry, ending, now)) tty.remove(forgotten.pid);
     journal.ended(entry.pid, ending, now);
@@ -567,6 +533,7 @@ export class Home implements PmActions {
       this.#say('process.exited', entry.pid, entry.index, endText(entry.command, ending), data);
     } else if (isFault(ending))
       this.#o.complaints.about(entry.pid, entry.command, `was ended by ${ending.signal}: ${ending.reason}`);
+    this.streams.ended(entry);
     const waiters = this.#endWaiters.get(entry.pid);
     this.#endWaiters.delete(entry.pid);
     if (waiters) for (const wake of waiters) wake();

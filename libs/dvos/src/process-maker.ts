@@ -94,10 +94,10 @@ export class ProcessMaker implements ProcessOrigins {
       tty.open(pid);
       const { stdinPath, directories = defaultDirectories(usesDirectories) } = params;
       const ttyId = terminal === null ? pid : FIRST_TERMINAL_LINE + terminal.id;
-      vfs.attach(endpoint, { stdinPath, directories, ttyId });
+      vfs.attach(endpoint, { stdinPath, directories, ttyId, client: params.attach });
       terminal?.take(pid);
     });
-    if (params.restart) this.births.set(entry.pid, params);
+    if (params.restart && entry.ending === null) this.births.set(entry.pid, params);
     return entry;
   }
 
@@ -121,7 +121,7 @@ export class ProcessMaker implements ProcessOrigins {
     const terminal = this.#o.tty.terminals.ofSession(pid);
     const ttyId = terminal === undefined ? pid : FIRST_TERMINAL_LINE + terminal.id;
     const { stdinPath, directories = defaultDirectories(usesDirectories) } = params;
-    vfs.attach(endpoint, { stdinPath, directories, ttyId });
+    vfs.attach(endpoint, { stdinPath, directories, ttyId, client: params.attach });
     await launcher.launch(entry, { endpoint, pid, args, env, programHash: program.hash, terms }, program);
     this.#begun(entry);
   }
@@ -298,6 +298,7 @@ export class ProcessMaker implements ProcessOrigins {
     const { table, journal, vfs, tty } = this.#o;
     const { pid, endpoint } = entry;
     vfs.detach(endpoint);
+    if (vfs.attachments.has(pid)) vfs.fromClient(pid, { kind: 'remove' });
     tty.remove(pid);
     this.#o.signals.release(entry);
     if (entry.ending !== null) return;

@@ -37,6 +37,7 @@ import { Programs } from '../programs.js';
 import { argumentsFor } from '../servers/vfs/program-file.js';
 import { openStorage, type Storage } from '../storage.js';
 import { answeringPort, bindServer } from './answering-server.js';
+import { TemporaryFiles } from '../temporary-files.js';
 import { JobJournal } from './job-journal.js';
 import { type Job, JobQueue, QUEUED_MOST } from './job-queue.js';
 import { type JobResult, JobRunner, type JobToRun } from './job-runner.js';
@@ -67,7 +68,7 @@ const Peer = {
   }),
   'job.signal': z.object({ id: z.int(), signal: z.int() }),
 };
-const Ran = z.object({ ending: EndingShape, cpuMs: z.number(), stdoutBytes: z.int() });
+const Ran = z.object({ ending: EndingShape, cpuMs: z.number(), stdoutBytes: z.int(), writtenBytes: z.int().optional() });
 
 /**
  * DVOS `batch`: a job queue and a shared object store, and nothing else. Programs are those of `mol`; they get standard input,
@@ -86,6 +87,9 @@ export class BatchContainer implements DvosContainer {
   #queue = new JobQueue();
   #storage: Storage | null = null;
   #journal: JobJournal | null = null;
+  #temporaryFiles: TemporaryFiles | null = null;
+  /** Several jobs may share a temporary file; the last one to end removes it. */
+  readonly #temporaryPaths = new Set<string>();
   readonly #waiters = new Map<number, Set<() => void>>();
   /** Nodes that had no room for a job lately: they get none until one of theirs has ended. */
   readonly #full = new Set<number>();
@@ -165,6 +169,8 @@ export class BatchContainer implements DvosContainer {
     const { journal, queue } = JobJournal.open(dataFolder);
     this.#journal = journal;
     this.#queue = queue;
+    this.#temporaryFiles = new TemporaryFiles(storage.vfs, () => queue.present());
+    for (const job of queue.present()) for (const path of job.temporaryFiles ?? []) this.#temporaryPaths.add(path);
   }
 
   status(): ContainerStatus {
@@ -240,6 +246,9 @@ export class BatchContainer implements DvosContainer {
         return this.#wait(p(method).pid, context.signal);
       case 'process.output':
         return this.#output(p(method), context);
+      case 'process.acknowledge':
+      case 'process.detach':
+        return {};
       case 'console.list':
         return [];
       default:
@@ -257,7 +266,7 @@ export class BatchContainer implements DvosContainer {
 
   /** The same key twice submits once. */
   #submit(params: StartProcess): { pid: number; node: string } {
-    const { program, name, args, env, stdinPath, node, avoid, requestKey } = params;
+    const { program, name, args, env, stdinPath, node, avoid, requestKey, temporaryFiles } = params;
     const { vfs } = this.#storage!;
     if (this.#state === 'stopping')
       throw new DrvsError('StateConflict', 'the DRVM is stopping; no job is taken');
@@ -274,6 +283,7 @@ export class BatchContainer implements DvosContainer {
       program,
       args: [...argumentsFor(file, [name ?? program, ...args])],
       env: Object.entries(env).map(([key, value]) => `${key}=${value}`),
+      temporaryFiles,
       stdinPath,
       node: node === null ? null : indexOf(node),
       avoid: this.#spec.peers.filter(({ nodeName }) => avoid.includes(nodeName)).map(({ index }) => index),
@@ -285,6 +295,8 @@ export class BatchContainer implements DvosContainer {
       });
     }
     this.#journal!.queued(job);
+    for (const path of temporaryFiles ?? []) this.#temporaryPaths.add(path);
+    this.#temporaryFiles!.sweep(Date.now());
     if (requestKey !== undefined) this.#byKey.set(requestKey, job.id);
     for (const oldest of this.#byKey.keys()) {
       if (this.#byKey.size <= REQUEST_KEYS_MOST) break;
@@ -358,9 +370,9 @@ export class BatchContainer implements DvosContainer {
       await rpc.call('job.program', { hash: job.hash }, { body: await program(), timeoutMs: NO_TIMEOUT_MS });
       return ask();
     });
-    const { ending, cpuMs, stdoutBytes } = Ran.parse(answer.result);
+    const { stdoutBytes, ...result } = Ran.parse(answer.result);
     const output = Buffer.from(answer.body);
-    return { ending, cpuMs, stdout: output.subarray(0, stdoutBytes), stderr: output.subarray(stdoutBytes) };
+    return { ...result, stdout: output.subarray(0, stdoutBytes), stderr: output.subarray(stdoutBytes) };
   }
 
   /** It could not be begun, or its node was lost with it. */
@@ -377,7 +389,7 @@ export class BatchContainer implements DvosContainer {
     this.#end(job, { ending, cpuMs: 0, stdout: NO_BYTES, stderr: NO_BYTES });
   }
 
-  #end(job: Job, { ending, cpuMs, stdout, stderr }: JobResult): void {
+  #end(job: Job, { ending, cpuMs, stdout, stderr, writtenBytes }: JobResult): void {
     // What a stop has ended is begun again.
     if (job.ending !== null || this.#state === 'stopping') return;
     const { vfs } = this.#storage!;
@@ -396,8 +408,10 @@ export class BatchContainer implements DvosContainer {
         );
       }
     }
-    for (const forgotten of this.#queue.end(job, ending, cpuMs)) this.#removeOutput(forgotten.id);
+    for (const forgotten of this.#queue.end(job, ending, cpuMs, writtenBytes)) this.#removeOutput(forgotten.id);
     this.#journal!.ended(job);
+    const temporary = [job.program, job.stdinPath ?? ''].filter((path) => this.#temporaryPaths.has(path));
+    if (temporary.length > 0) for (const path of this.#temporaryFiles!.release(temporary)) this.#temporaryPaths.delete(path);
     for (const wake of this.#waiters.get(job.id) ?? []) wake();
     this.#waiters.delete(job.id);
   }
@@ -479,7 +493,7 @@ export class BatchContainer implements DvosContainer {
     context: RpcContext,
   ): Promise<{ nextOffset: number; lost: number; exit: ExitStatus | null }> {
     if (follow) await this.#wait(pid, context.signal);
-    const { ending } = this.#known(pid);
+    const { ending, writtenBytes = 0 } = this.#known(pid);
     let at = 0;
     for (const [suffix, stream] of [
       ['out', 'stdout'],
@@ -490,7 +504,8 @@ export class BatchContainer implements DvosContainer {
         await context.chunk({ stream, offset: at + from }, bytes.subarray(from, from + CHUNK_BYTES));
       at += bytes.length;
     }
-    return { nextOffset: Math.max(at, offset), lost: 0, exit: ending && { ...ending } };
+    const nextOffset = Math.max(at, offset, writtenBytes);
+    return { nextOffset, lost: nextOffset - Math.max(at, offset), exit: ending && { ...ending } };
   }
 
   #kept(path: string): Uint8Array {
@@ -510,11 +525,11 @@ export class BatchContainer implements DvosContainer {
     });
     rpc.handle('job.run', async (params, { body }) => {
       const job = Peer['job.run'].parse(params);
-      const { ending, cpuMs, stdout, stderr } = await this.#runner.run(
+      const { ending, cpuMs, stdout, stderr, writtenBytes } = await this.#runner.run(
         { ...job, endpoint: job.endpoint as Endpoint },
         body.slice(),
       );
-      const result = { ending: { ...ending }, cpuMs, stdoutBytes: stdout.length };
+      const result = { ending: { ...ending }, cpuMs, stdoutBytes: stdout.length, writtenBytes };
       return withBody(result, Buffer.concat([stdout, stderr]));
     });
     rpc.handle('job.signal', (params) => {

@@ -5,7 +5,13 @@ import { type Job, JobQueue, type JobRequest } from './job-queue.js';
 
 type Line =
   | { readonly t: 'queued'; readonly id: number; readonly at: number; readonly request: JobRequest }
-  | { readonly t: 'ended'; readonly id: number; readonly ending: Ending; readonly cpuMs: number };
+  | {
+      readonly t: 'ended';
+      readonly id: number;
+      readonly ending: Ending;
+      readonly cpuMs: number;
+      readonly writtenBytes?: number;
+    };
 
 /**
  * The jobs of a DRVM in `jobs.jsonl`, so that those that wait or run when its home goes are begun again with it, and those that
@@ -25,7 +31,7 @@ export class JobJournal {
       if (line.t === 'queued') queue.add(line.request, line.at, line.id);
       else {
         const job = queue.find(line.id);
-        if (job !== undefined) queue.end(job, line.ending, line.cpuMs);
+        if (job !== undefined) queue.end(job, line.ending, line.cpuMs, line.writtenBytes);
       }
     }
     // Written anew with what is remembered: else it would grow for ever.
@@ -50,13 +56,23 @@ export class JobJournal {
   }
 }
 
-function queuedLine({ id, queuedAt: at, program, args, env, stdinPath, node, avoid }: Job): string {
-  const request: JobRequest = { program, args, env, stdinPath, node, avoid };
+function queuedLine({
+  id,
+  queuedAt: at,
+  program,
+  args,
+  env,
+  stdinPath,
+  node,
+  avoid,
+  temporaryFiles,
+}: Job): string {
+  const request: JobRequest = { program, args, env, stdinPath, node, avoid, temporaryFiles };
   return `${JSON.stringify({ t: 'queued', id, at, request } satisfies Line)}\n`;
 }
 
-const endedLine = ({ id, ending, cpuMs }: Job): string =>
-  `${JSON.stringify({ t: 'ended', id, ending: { ...ending! }, cpuMs } satisfies Line)}\n`;
+const endedLine = ({ id, ending, cpuMs, writtenBytes }: Job): string =>
+  `${JSON.stringify({ t: 'ended', id, ending: { ...ending! }, cpuMs, writtenBytes } satisfies Line)}\n`;
 
 function* readLines(path: string): Generator<Line> {
   let text = '';

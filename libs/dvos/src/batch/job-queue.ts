@@ -11,6 +11,8 @@ export interface JobRequest {
   /** The only node where it may run; null: any. */
   readonly node: number | null;
   readonly avoid: readonly number[];
+  /** Removed when no job needs them any more. */
+  readonly temporaryFiles?: readonly string[];
 }
 
 export interface Job extends JobRequest {
@@ -23,6 +25,8 @@ export interface Job extends JobRequest {
   readonly queuedAt: number;
   ending: Ending | null;
   cpuMs: number;
+  /** All of its output, kept or not. */
+  writtenBytes?: number;
 }
 
 /** Where jobs could run now. */
@@ -110,13 +114,14 @@ export class JobQueue {
   }
 
   /** @returns jobs that are forgotten for it */
-  end(job: Job, ending: Ending, cpuMs: number): Job[] {
+  end(job: Job, ending: Ending, cpuMs: number, writtenBytes?: number): Job[] {
     if (job.ending !== null) return [];
     this.#queued.delete(job);
     this.#running.get(job.index)?.delete(job);
     job.state = 'ended';
     job.ending = ending;
     job.cpuMs = cpuMs;
+    job.writtenBytes = writtenBytes;
     this.#ended.add(job.id);
     const forgotten: Job[] = [];
     for (const id of this.#ended) {

@@ -23,6 +23,7 @@ export interface JobResult {
   readonly cpuMs: number;
   readonly stdout: Buffer;
   readonly stderr: Buffer;
+  readonly writtenBytes?: number;
 }
 
 /** Runs jobs on this node: a kernel, and their three streams. */
@@ -61,7 +62,13 @@ export class JobRunner {
     const { promise, resolve } = Promise.withResolvers<JobResult>();
     this.#ended.set(endpoint, (ending, cpuMs) => {
       this.#forget(endpoint);
-      resolve({ ending, cpuMs, stdout: streams.output(0), stderr: streams.output(1) });
+      resolve({
+        ending,
+        cpuMs,
+        stdout: streams.output(0),
+        stderr: streams.output(1),
+        writtenBytes: streams.writtenBytes,
+      });
     });
     try {
       this.kernel.start({ endpoint, pid: id, args, env, programHash: hash }, module);

@@ -15,7 +15,7 @@ import {
   FD,
   FDSTAT_KIND,
   FDSTAT_RIGHTS,
-  FILE_CHARACTER_DEVICE,
+  FILE_PIPE,
   LENGTH,
   RIGHTS_DEVICE,
   STAT_KIND_MODE,
@@ -34,6 +34,8 @@ const OUTPUT_BYTES_MOST = 1_048_576;
 
 /** What a job reads, and what it has written. */
 export class JobStreams {
+  /** Including what was not kept. */
+  writtenBytes = 0;
   #position = 0;
   #room = OUTPUT_BYTES_MOST;
   readonly #written: [Uint8Array[], Uint8Array[]] = [[], []];
@@ -46,8 +48,9 @@ export class JobStreams {
     return bytes;
   }
 
-  /** Beyond the limit, output is lost: the job need not know. */
+  /** Beyond the limit, output is lost: readers are told, the job is not. */
   write(stream: 0 | 1, bytes: Uint8Array): void {
+    this.writtenBytes += bytes.length;
     const kept = bytes.slice(0, this.#room);
     this.#room -= kept.length;
     if (kept.length > 0) this.#written[stream].push(kept);
@@ -103,11 +106,11 @@ export class StreamsServer implements Server {
       case VFS_CLOSE:
         return undefined;
       case VFS_FDSTAT:
-        answer.words[FDSTAT_KIND] = FILE_CHARACTER_DEVICE;
+        answer.words[FDSTAT_KIND] = FILE_PIPE;
         answer.words[FDSTAT_RIGHTS] = RIGHTS_DEVICE;
         return undefined;
       case VFS_FSTAT:
-        answer.words[STAT_KIND_MODE] = FILE_CHARACTER_DEVICE << 16;
+        answer.words[STAT_KIND_MODE] = FILE_PIPE << 16;
         return undefined;
       case VFS_LSEEK:
         answer.type = ESPIPE;

@@ -27,6 +27,8 @@ const READS: ReadonlySet<string> = new Set([
   'programFor',
   'stat',
   'list',
+  'entry',
+  'names',
   'sync',
   'pids',
   'read',

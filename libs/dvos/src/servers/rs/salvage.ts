@@ -97,6 +97,7 @@ export function salvage({ home, storage, journal }: HomeSeat): { state: HomeStat
   vfs.files = files.map((file, place) =>
     isFile[place] ? file : { inode: 0, device: 0, flags: 0, minor: 0, position: 0 },
   );
+  vfs.attachments = sound(VfsHandover.shape.attachments.unwrap().element, vfs.attachments);
   vfs.sockets = MendedSockets.parse(vfs.sockets);
   const places = sound(HomeState.shape.places.element, household.places);
   const state = HomeState.parse({ ...household, table, places, vfs, ds: store });

@@ -1,7 +1,7 @@
 /**
  * TTY's logs on the host: in the container's data folder `tty/<line>.<offset of its first byte>`, at most two files
  * ("segments") for each line. When the newer is full, the older goes and a new one begins, so between one and two
- * segments of output are kept.
+ * segments of output are kept, and more while an attached client has not acknowledged them.
  *
  *   record   u8 0xA1 stdout | 0xA2 stderr, u32 length, u32 CRC-32C of length and bytes, bytes
  *
@@ -56,12 +56,19 @@ interface Segment {
 class Line {
   segments: Segment[] = [];
   isFinished = false;
+  retainedFrom: number | null = null;
   pendingStream: StreamName = 'stdout';
   /** Grown to PENDING_MAX_BYTES only by those who write. */
   pending = Buffer.alloc(0);
   pendingBytes = 0;
 
   constructor(readonly number: number) {}
+
+  get mayDropOldest(): boolean {
+    return (
+      this.segments.length > 1 && this.segments[0]!.end <= (this.retainedFrom ?? Number.POSITIVE_INFINITY)
+    );
+  }
 
   get length(): number {
     return this.segments.reduce((sum, { length }) => sum + length, 0);
@@ -121,7 +128,11 @@ export class HostOutputStore implements OutputStore {
     const line = this.#lines.get(number);
     if (!line) return;
     for (let done = 0; done < bytes.length; ) {
-      if (line.pendingBytes > 0 && line.pendingStream !== stream) this.#flushLine(line);
+      if (line.pendingBytes > 0 && line.pendingStream !== stream) {
+        this.#flushLine(line);
+        // What the host refused must not become part of the other stream.
+        if (line.pendingBytes > 0) this.#lose(line, line.pendingBytes);
+      }
       const count = Math.min(bytes.length - done, PENDING_MAX_BYTES - line.pendingBytes);
       const needed = line.pendingBytes + count;
       if (needed > line.pending.length) {
@@ -172,6 +183,11 @@ export class HostOutputStore implements OutputStore {
       start: line.segments[0]?.start ?? 0,
       end: (line.segments.at(-1)?.end ?? 0) + line.pendingBytes,
     };
+  }
+
+  retain(number: number, offset: number | null): void {
+    const line = this.#lines.get(number);
+    if (line) line.retainedFrom = offset;
   }
 
   finish(number: number): void {
@@ -234,7 +250,7 @@ export class HostOutputStore implements OutputStore {
         const start = segment?.end ?? 0;
         segment = this.#segment(line.number, start);
         line.segments.push(segment);
-        if (line.segments.length > 2) this.#removeSegment(line.segments.shift()!);
+        while (line.segments.length > 2 && line.mayDropOldest) this.#removeSegment(line.segments.shift()!);
       }
       const fd = this.#descriptor(segment);
       for (let done = 0; done < record.length; ) {
@@ -242,7 +258,8 @@ export class HostOutputStore implements OutputStore {
       }
     } catch (error) {
       this.#trouble(`writing ${segment?.path ?? this.#folder}`, error);
-      this.#lose(line, count);
+      if (count < PENDING_MAX_BYTES) this.#unwritten.add(line);
+      else this.#lose(line, count);
       return;
     }
     if (this.#isTroubled) {
@@ -263,10 +280,6 @@ export class HostOutputStore implements OutputStore {
    * in a new segment after them.
    */
   #lose(line: Line, count: number): void {
-    if (count < PENDING_MAX_BYTES) {
-      this.#unwritten.add(line);
-      return;
-    }
     const end = (line.segments.at(-1)?.end ?? 0) + count;
     for (const segment of line.segments) this.#removeSegment(segment);
     line.segments = [];
@@ -305,12 +318,13 @@ export class HostOutputStore implements OutputStore {
   #makeRoom(): void {
     for (const line of this.#lines.values()) {
       if (this.#totalBytes <= TOTAL_MAX_BYTES && this.#lines.size <= this.#linesMax) return;
-      if (line.isFinished) this.remove(line.number);
+      if (line.isFinished && line.retainedFrom === null) this.remove(line.number);
     }
     // Only running processes are left: the longest log loses its older half.
     while (this.#totalBytes > TOTAL_MAX_BYTES) {
-      const longest = [...this.#lines.values()].reduce((a, b) => (a.length >= b.length ? a : b));
-      if (longest.segments.length < 2) return;
+      const candidates = [...this.#lines.values()].filter((line) => line.mayDropOldest);
+      if (candidates.length === 0) return;
+      const longest = candidates.reduce((a, b) => (a.length >= b.length ? a : b));
       this.#removeSegment(longest.segments.shift()!);
     }
   }
@@ -347,7 +361,7 @@ export class HostOutputStore implements OutputStore {
     }
   }
 
-  /** What earlier containers left; all of their processes have ended. */
+  /** What earlier containers left; nothing is dropped before it is known which lines are still in use. */
   #load(): void {
     const found: Segment[] = [];
     for (const name of readdirSync(this.#folder)) {
@@ -362,7 +376,6 @@ export class HostOutputStore implements OutputStore {
       for (const segment of line.segments) this.#scan(segment);
       this.#lines.set(number, line);
     }
-    this.#makeRoom();
   }
 
   /** Walks a segment's records, cuts off what is not whole, and makes the index. */

@@ -95,6 +95,10 @@ export class TtyServer implements Server, TerminalDriver {
     return this.#terminals.byId(id);
   }
 
+  retain(line: number, offset: number | null): void {
+    this.store.retain(line, offset);
+  }
+
   /** Called by VFS for descriptors on a line, and by `onMessage`. */
   write(minor: number, bytes: Uint8Array): number {
     const line = minor >>> 1;

@@ -21,6 +21,8 @@ export interface OutputStore {
   read(line: number, offset: number, maxBytes: number): OutputPiece[];
   /** Offsets of the first byte kept and after the last; null when there is no such log. */
   extent(line: number): { start: number; end: number } | null;
+  /** Output from `offset` on is not dropped to make room; null lifts that. */
+  retain(line: number, offset: number | null): void;
   /** Nothing more will come: its file need not stay open. */
   finish(line: number): void;
   /** More will come of one that was found finished at the start: its process has moved here with its home. */

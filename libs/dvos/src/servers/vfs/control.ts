@@ -1,4 +1,4 @@
-import { DrvsError, type FileStat } from '@drvs/contracts';
+import { DrvsError, type FileStat, type Attach, type TreeEntry } from '@drvs/contracts';
 import { type DeviceMoveProgress, type Endpoint, type Message, statusName } from '@drvs/drvmm-core';
 import { type ImportStep, importStep } from '../../backup/tree-import.js';
 import {
@@ -19,10 +19,12 @@ import {
   DEVICE_FULL,
   DEVICE_NULL,
   DEVICE_RANDOM,
+  DEVICE_REDIRECTED,
   DEVICE_TTY,
   DEVICE_ZERO,
   FIRST_TERMINAL_DEVICE,
 } from './device-numbers.js';
+import type { AttachmentsView, ClientEvent } from './attachments.js';
 import { type Descriptor, Filp, ProcessFiles } from './filedes.js';
 import { anonymousDevice, packVfs, type VfsHandover } from './handover.js';
 import { ImportedInode } from './host-folders.js';
@@ -32,7 +34,7 @@ import { OPEN_MAX, PREOPEN_MAX, RAM_MAX_BYTES } from './limits.js';
 import { move, removeDirectory, removeFile, resize } from './link.js';
 import { decodePath, FOLLOW, KEEP_LAST, UNCONFINED } from './path.js';
 import type { ProcView } from './procfs.js';
-import { TextInode } from './procfs.js';
+import { isVirtual, TextInode } from './procfs.js';
 import { type ProgramFile, programFor, programIn, SCRIPTS_MOST, scriptOf } from './program-file.js';
 import { isPosition, readContent, writeAt } from './read-write.js';
 import { answerRead } from './reads.js';
@@ -52,6 +54,8 @@ export interface AttachOptions {
    * comes, too.
    */
   ttyId: number;
+  /** The client that is attached to the line, if any. */
+  client?: Attach;
 }
 
 /** One `readFile` at most; more is read in several calls. */
@@ -97,7 +101,7 @@ export class VfsControl {
    * Gives a new process its descriptors: 0 the file at `stdinPath` or nothing, 1 and 2 its TTY line, then the
    * directories. @throws NotFound or InvalidInput when one of the paths is not there or not a directory.
    */
-  attach(endpoint: Endpoint, { stdinPath, directories, ttyId }: AttachOptions): void {
+  attach(endpoint: Endpoint, { stdinPath, directories, ttyId, client }: AttachOptions): void {
     if (directories.length > PREOPEN_MAX) {
       throw new DrvsError(
         'InvalidInput',
@@ -120,12 +124,17 @@ export class VfsControl {
       const filp = new Filp(terminal, 0, ttyId * 2);
       for (const _stream of ['input', 'output', 'error']) install(filp, RIGHTS_DEVICE);
     } else {
+      const onLine = (stream: Attach['terminals'][number]): Filp => {
+        const device = client?.terminals.includes(stream) === false ? DEVICE_REDIRECTED : DEVICE_TTY;
+        return new Filp(anonymousDevice(device), 0, ttyId * 2 + (stream === 'stdout' ? 0 : 1));
+      };
+      if (client) this.#vfs.attachments.open(ttyId, client.stdin);
       install(
-        new Filp(stdin ?? anonymousDevice(DEVICE_NULL), 0),
+        client && !stdin ? onLine('stdin') : new Filp(stdin ?? anonymousDevice(DEVICE_NULL), 0),
         (stdin && stdin.kind === FILE_REGULAR ? RIGHTS_FILE : RIGHTS_DEVICE) & ~writable,
       );
-      for (const stream of [0, 1]) {
-        install(new Filp(anonymousDevice(DEVICE_TTY), 0, ttyId * 2 + stream), RIGHTS_DEVICE & ~RIGHT.FD_READ);
+      for (const stream of ['stdout', 'stderr'] as const) {
+        install(onLine(stream), RIGHTS_DEVICE & ~RIGHT.FD_READ);
       }
     }
     for (const { inode, as } of opened) {
@@ -209,6 +218,15 @@ export class VfsControl {
   }
 
   // --- terminals ---
+
+  get attachments(): AttachmentsView {
+    return this.#vfs.attachments;
+  }
+
+  /** What the client attached to a line has done. */
+  fromClient(line: number, event: ClientEvent): void {
+    this.#vfs.attachments.apply(line, event);
+  }
 
   /** Who waits for a terminal, for instance, may go on. */
   ready(awaited: object): void {
@@ -510,6 +528,39 @@ export class VfsControl {
       .sort((a, b) => (a.path < b.path ? -1 : 1));
   }
 
+  /** As lstat(2); null when the directory has no such name. */
+  entry(path: string): Omit<TreeEntry, 'path' | 'inline'> | null {
+    this.#find(path, KEEP_LAST);
+    const { inode } = this.#vfs.lookup;
+    if (!inode) return null;
+    const kind = KIND_NAMES[inode.kind] ?? 'device';
+    return {
+      kind: kind === 'device' || isVirtual(inode) ? 'special' : kind,
+      mode: inode.mode & MODE_MASK,
+      modifiedMs: inode.modifiedMs + inode.modifiedNanos / 1e6,
+      size: kind === 'file' ? inode.size : 0,
+      target: inode.target || undefined,
+    };
+  }
+
+  names(path: string): string[] {
+    const inode = this.#directory(path);
+    if (inode instanceof ImportedInode) throw isOfHost(path);
+    return Array.from(inode.entries!.values(), ({ name }) => name);
+  }
+
+  /** Does not follow a link. The time is kept to the microsecond. */
+  setAttributes(path: string, mode: number, modifiedMs: number): void {
+    this.#findToChange(path, KEEP_LAST);
+    const { inode } = this.#vfs.lookup;
+    if (!inode) throw notFound(path);
+    inode.mode = mode & MODE_MASK;
+    inode.modifiedMs = Math.floor(modifiedMs);
+    inode.modifiedNanos = Math.min(999, Math.round((modifiedMs % 1) * 1000)) * 1000;
+    inode.changedMs = this.#vfs.now();
+    this.#vfs.tree.markDirty(inode);
+  }
+
   /** With `parents`, the directories on the way are made and an existing one is right. */
   makeDirectory(path: string, parents = false): void {
     this.#findToChange(path, FOLLOW, parents);
@@ -706,6 +757,7 @@ function describe(path: string, inode: Inode): FileStat {
     size: inode.size,
     mode: inode.mode,
     modifiedAt: new Date(inode.modifiedMs).toISOString(),
+    ...(inode.kind === FILE_SYMLINK ? { target: inode.target } : {}),
   };
 }
 

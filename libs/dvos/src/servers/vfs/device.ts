@@ -10,6 +10,8 @@ const encoder = new TextEncoder();
 export interface TerminalDriver {
   /** To a log. `minor` is line * 2 + (0 stdout, 1 stderr). @returns bytes taken, or a negative status. */
   write(minor: number, bytes: Uint8Array): number;
+  /** As `OutputStore.retain`. */
+  retain?(line: number, offset: number | null): void;
   /** undefined: it is no more. */
   at(id: number): OpenTerminal | undefined;
 }

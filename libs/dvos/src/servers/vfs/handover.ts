@@ -4,6 +4,7 @@ import { FILE_CHARACTER_DEVICE } from '../../calls.js';
 import { Credentials } from '../../credentials.js';
 import { packEach } from '../server.js';
 import { isAttached } from './attached-devices.js';
+import { AttachmentsHandover } from './attachments.js';
 import { type Descriptor, Filp, ProcessFiles } from './filedes.js';
 import { describeImported, FoldersHandover, ImportedFile, ImportedInode } from './host-folders.js';
 import { Inode } from './inode.js';
@@ -94,6 +95,7 @@ export const VfsHandover = z.object({
     z.object({ inode: z.int(), nextCookie: z.int(), cookies: z.array(z.tuple([z.string(), z.int()])) }),
   ),
   ram: RamHandover.optional(),
+  attachments: AttachmentsHandover.optional(),
   attached: DevicesHandover.optional(),
   folders: FoldersHandover.optional(),
 });
@@ -170,6 +172,7 @@ export function packVfs(vfs: VfsState, isDamaged = false): VfsHandover {
           ],
     ),
     ram: packRam(vfs.tree),
+    attachments: vfs.attachments.handover(),
     attached: vfs.attached.handover(),
     folders: vfs.folders.handover(),
   };
@@ -206,6 +209,7 @@ function describeOrphan(inode: Inode): VfsHandover['orphans'][number] {
 export function unpackVfs(vfs: VfsState, handover: VfsHandover): void {
   const { tree } = vfs;
   tree.reserve(handover.nextInode);
+  vfs.attachments.restore(handover.attachments ?? []);
   if (handover.attached !== undefined) vfs.attached.restore(handover.attached);
   if (handover.folders !== undefined) vfs.folders.restore(handover.folders);
   for (const orphan of handover.orphans) {

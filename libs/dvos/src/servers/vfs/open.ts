@@ -31,6 +31,7 @@ import {
 } from '../../calls.js';
 import { mayAccess, READ, WRITE } from './access.js';
 import { isAttached } from './attached-devices.js';
+import { DEVICE_NULL } from './device-numbers.js';
 import { Filp } from './filedes.js';
 import { type Inode, isStream } from './inode.js';
 import { offerLease } from './lease.js';
@@ -79,7 +80,8 @@ function rightsFor(vfs: VfsState, inode: Inode): number {
     case FILE_DIRECTORY:
       return RIGHTS_DIRECTORY;
     case FILE_CHARACTER_DEVICE:
-      return RIGHTS_DEVICE;
+      // WASI's `isatty` is true of a character device without these two rights.
+      return inode.device === DEVICE_NULL ? RIGHTS_DEVICE | RIGHT.FD_SEEK | RIGHT.FD_TELL : RIGHTS_DEVICE;
     case FILE_BLOCK_DEVICE:
       return RIGHTS_DISK;
     default:

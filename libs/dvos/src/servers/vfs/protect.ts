@@ -27,6 +27,7 @@ import { tellStream } from './socket-calls.js';
 import { SocketInode } from './socket-table.js';
 import type { VfsCall, VfsState } from './state.js';
 import { EACCES, EINVAL, ENOENT, ENOTCAPABLE, EPERM, OK } from './status.js';
+import { visibleKind } from './terminal-files.js';
 
 const MODE_MASK = 0o7777;
 
@@ -112,7 +113,7 @@ export const fdstat: VfsCall = (vfs, process, { words }) => {
   const descriptor = process.find(words[FD]!, 0);
   if (typeof descriptor === 'number') return descriptor;
   const answer = vfs.answer.words;
-  answer[FDSTAT_KIND] = descriptor.filp.inode.kind;
+  answer[FDSTAT_KIND] = visibleKind(descriptor.filp.inode);
   answer[FDSTAT_FLAGS] = descriptor.filp.flags;
   answer[FDSTAT_RIGHTS] = descriptor.rights;
   answer[FDSTAT_INHERITING] = descriptor.inheriting;

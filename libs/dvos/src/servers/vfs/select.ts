@@ -23,7 +23,7 @@ import { readinessOf, readinessOfEnd } from './socket-calls.js';
 import { SocketInode } from './socket-table.js';
 import type { VfsCall } from './state.js';
 import { EINVAL, OK } from './status.js';
-import { isLine, terminalOf } from './terminal-files.js';
+import { inputOf, isLine, terminalOf } from './terminal-files.js';
 
 export const select: VfsCall = (vfs, process, request, data) => {
   const count = data.length / 8;
@@ -55,7 +55,12 @@ export const select: VfsCall = (vfs, process, request, data) => {
       [status, state, bytes] = readinessOf(descriptor.filp.inode.socket, kind);
     } else if (kind === POLL_READ && isLine(descriptor.filp.inode.device)) {
       const terminal = terminalOf(vfs, descriptor.filp, isRevived);
-      if (typeof terminal === 'number' || terminal?.isHungUp) state = POLL_HUNG_UP;
+      const input = inputOf(vfs, descriptor.filp);
+      if (input !== undefined) {
+        awaited.add(input);
+        bytes = vfs.attachments.readable(input);
+        if (bytes !== SUSPENDED && bytes <= 0) [bytes, state] = [0, POLL_HUNG_UP];
+      } else if (typeof terminal === 'number' || terminal?.isHungUp) state = POLL_HUNG_UP;
       else if (terminal !== null) {
         awaited.add(terminal);
         bytes = terminal.readable();

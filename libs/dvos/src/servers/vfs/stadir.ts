@@ -31,6 +31,7 @@ import type { Inode } from './inode.js';
 import { FOLLOW } from './path.js';
 import type { VfsCall, VfsState } from './state.js';
 import { EACCES, EBADF, EINVAL, ENOENT, ENOTDIR, EPERM, OK } from './status.js';
+import { visibleKind } from './terminal-files.js';
 
 /** What a directory and a device say of their size. */
 const DIRECTORY_BYTES = 4096;
@@ -55,7 +56,7 @@ function describe({ words, doubles }: Message, inode: Inode): number {
   doubles[STAT_ACCESS] = inode.accessMs;
   doubles[STAT_MODIFIED] = inode.modifiedMs;
   doubles[STAT_CHANGED] = inode.changedMs;
-  words[STAT_KIND_MODE] = (inode.kind << 16) | inode.mode;
+  words[STAT_KIND_MODE] = (visibleKind(inode) << 16) | inode.mode;
   words[STAT_LINKS] = inode.links;
   words[STAT_ACCESS_NANOS] = inode.accessNanos;
   words[STAT_MODIFIED_NANOS] = inode.modifiedNanos;

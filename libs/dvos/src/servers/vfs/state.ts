@@ -4,6 +4,7 @@ import { FirstBytes } from '../../first-bytes.js';
 import type { ServerPort } from '../server.js';
 import { mayName, SET_GROUP } from './access.js';
 import { type AttachedDevices, isAttached } from './attached-devices.js';
+import { Attachments } from './attachments.js';
 import type { DeviceDrivers } from './device.js';
 import type { Descriptor, Filp, ProcessFiles } from './filedes.js';
 import { type HostFolders, ImportedInode } from './host-folders.js';
@@ -58,6 +59,7 @@ export class VfsState {
   /** Who has parts of a file locked. */
   readonly rangeLocks = new Map<Inode, Set<LockHolder>>();
   readonly sockets: SocketTable;
+  readonly attachments: Attachments;
   /** The reply under construction. */
   readonly answer = new Message();
   /** That of a call which was suspended. */
@@ -84,6 +86,7 @@ export class VfsState {
     readonly placeOf?: (process: Endpoint) => number | undefined,
   ) {
     this.proc = new ProcFs(() => port.now());
+    this.attachments = new Attachments(devices.terminal, waiting);
     this.sockets = new SocketTable(port, waiting);
   }
 

@@ -3,6 +3,7 @@ import { EAGAIN, ENOTTY, ENXIO, type Endpoint, type Message, SUSPENDED } from '@
 import {
   FD,
   FD_NONBLOCK,
+  FILE_PIPE,
   IOCTL_COLUMNS,
   IOCTL_REQUEST,
   IOCTL_VALUE,
@@ -15,7 +16,8 @@ import {
   TTY_SET_GROUP,
   TTY_SET_SIZE,
 } from '../../calls.js';
-import { DEVICE_TTY, FIRST_TERMINAL_DEVICE } from './device-numbers.js';
+import type { Attachment } from './attachments.js';
+import { DEVICE_REDIRECTED, DEVICE_TTY, FIRST_TERMINAL_DEVICE } from './device-numbers.js';
 import type { Filp, ProcessFiles } from './filedes.js';
 import type { Inode } from './inode.js';
 import type { VfsCall, VfsState } from './state.js';
@@ -45,7 +47,17 @@ export interface OpenTerminal {
 
 /** Whether a device is the terminal or log of whoever opens it, or a terminal by its number. */
 export function isLine(device: number): boolean {
-  return device === DEVICE_TTY || device >= FIRST_TERMINAL_DEVICE;
+  return device === DEVICE_TTY || device === DEVICE_REDIRECTED || device >= FIRST_TERMINAL_DEVICE;
+}
+
+/** The file type that programs see. WASI's `isatty` takes a character device for a terminal. */
+export function visibleKind({ kind, device }: Inode): number {
+  return device === DEVICE_REDIRECTED ? FILE_PIPE : kind;
+}
+
+/** The attachment that a read of this line consumes. Standard input has the odd minor, which /dev/tty never has. */
+export function inputOf(vfs: VfsState, { minor }: Filp): Attachment | undefined {
+  return minor & 1 ? vfs.attachments.get(minor >>> 1) : undefined;
 }
 
 /** Of an open file on such a device: line * 2 + stream. */
@@ -65,13 +77,15 @@ export function terminalOf(vfs: VfsState, { minor }: Filp, isRevived = false): O
 
 export function readLine(vfs: VfsState, filp: Filp, length: number, request: Message): number {
   const terminal = terminalOf(vfs, filp);
-  // A log has nothing to be read; of a terminal that is gone, the end has come.
-  if (terminal === null || typeof terminal === 'number') return 0;
+  const source = terminal ?? inputOf(vfs, filp);
+  // A log without a client has nothing to be read; of a terminal that is gone, the end has come.
+  if (source === undefined || typeof source === 'number') return 0;
   const target = vfs.buffer.subarray(0, length);
-  const count = terminal.read(target, request.source);
+  const count =
+    'unread' in source ? vfs.attachments.read(source, target) : source.read(target, request.source);
   if (count === SUSPENDED) {
     if (filp.flags & FD_NONBLOCK) return EAGAIN;
-    vfs.waiting.add(terminal, request, NO_BYTES);
+    vfs.waiting.add(source, request, NO_BYTES);
     return SUSPENDED;
   }
   vfs.answer.words[READ_IS_ALL] = 1;
@@ -81,13 +95,22 @@ export function readLine(vfs: VfsState, filp: Filp, length: number, request: Mes
 
 export function writeLine(vfs: VfsState, filp: Filp, request: Message, data: Uint8Array): number {
   const terminal = terminalOf(vfs, filp);
-  if (terminal === null) return vfs.devices.terminal.write(filp.minor, data);
+  if (terminal === null) return writeLog(vfs, filp, request, data);
   if (typeof terminal === 'number') return EIO;
   const count = terminal.write(data, request.source);
   if (count !== SUSPENDED) return count;
   if (filp.flags & FD_NONBLOCK) return EAGAIN;
   vfs.waiting.add(terminal, request, data);
   return SUSPENDED;
+}
+
+/** Blocks even a non-blocking descriptor, as a file does: few programs retry standard output after EAGAIN. */
+function writeLog(vfs: VfsState, { minor }: Filp, request: Message, data: Uint8Array): number {
+  const attachment = vfs.attachments.get(minor >>> 1);
+  if (attachment === undefined) return vfs.devices.terminal.write(minor, data);
+  const count = vfs.attachments.write(attachment, minor, data);
+  if (count === SUSPENDED) vfs.waiting.add(attachment, request, data);
+  return count;
 }
 
 export const ioctl: VfsCall = (vfs, process, { words }, data) => {
