@@ -35,7 +35,10 @@ const Position = Process.extend({ offset: z.int().min(0) });
 /** All are served by the primary, and are idempotent. */
 export const AttachmentMethods = {
   /** The client has consumed the output before `offset`. `close`: it wants no more, and writes fail with EPIPE. */
-  'process.acknowledge': { params: Position.extend({ close: z.boolean().default(false) }), result: z.object({}) },
+  'process.acknowledge': {
+    params: Position.extend({ close: z.boolean().default(false) }),
+    result: z.object({}),
+  },
   /** The body is standard input from `offset` on; as much is accepted as fits. `end`: end of file follows it. */
   'process.input': { params: Position.extend({ end: z.boolean().default(false) }), result: InputStatus },
   /** Returns when more input fits, or after some seconds. */

@@ -1,4 +1,7 @@
 import { z } from 'zod';
+import { Attach, AttachmentMethods } from './attachment.js';
+import { ArchiveMethods } from './backups.js';
+import { FileTreeMethods } from './file-tree.js';
 import { ResourceAmounts } from './resources.js';
 import { StorageSpec, StorageStatus, StorageVersion } from './storage.js';
 import { Tuning } from './tuning.js';
@@ -107,6 +110,7 @@ export const ContainerSpec = z.object({
   replication: Replication.optional(),
   /** Without it the DRVM is new, and its home may create empty storage. */
   storage: StorageSpec.optional(),
+  storageOnly: z.boolean().optional(),
   limits: ResourceAmounts,
   tuning: Tuning.optional(),
   /** Not for the container: what adoption needs to record the DRVM again in a database that has lost it. */
@@ -178,6 +182,10 @@ export const StartProcess = z.object({
   avoid: z.array(z.string()).max(1024).default([]),
   /** When its node is lost it begins again on another, from its beginning, under the same pid. */
   restart: z.boolean().default(false),
+  attach: Attach.optional(),
+  temporaryFiles: z.array(z.string().max(4096)).max(2).optional().meta({
+    description: 'Of `program` and `stdinPath`, those to remove once the process no longer needs them.',
+  }),
   /** Its caller's key: starting twice with the same key starts once. */
   requestKey: z.string().max(200).optional(),
 });
@@ -270,6 +278,8 @@ export const FileStat = z.object({
   size: z.number(),
   mode: z.int(),
   modifiedAt: z.string(),
+  /** Of a symbolic link. */
+  target: z.string().optional(),
 });
 export type FileStat = z.infer<typeof FileStat>;
 
@@ -368,9 +378,16 @@ export const ContainerMethods = {
    * With follow it goes on until the process has ended and all is sent. `lost`: bytes before the kept part.
    */
   'process.output': {
-    params: z.object({ pid: z.int(), offset: z.number().default(0), follow: z.boolean().default(false) }),
+    params: z.object({
+      pid: z.int(),
+      offset: z.number().default(0),
+      follow: z.boolean().default(false),
+      /** The reader is the client that started the process with `attach`. */
+      attached: z.boolean().optional(),
+    }),
     result: z.object({ nextOffset: z.number(), lost: z.number(), exit: ExitStatus.nullable() }),
   },
+  ...AttachmentMethods,
   /** (home) A terminal, and a process whose standard streams it is. */
   'console.open': { params: OpenConsole, result: ConsoleRow },
   /** (home) */
@@ -445,12 +462,14 @@ export const ContainerMethods = {
     params: z.object({ from: z.string().max(200), to: z.string().max(200) }),
     result: z.object({ copiedBytes: z.number(), sizeBytes: z.number(), isDone: z.boolean() }),
   },
+  ...FileTreeMethods,
   'file.stat': { params: z.object({ path: z.string() }), result: FileStat },
   'file.list': { params: z.object({ path: z.string() }), result: z.array(FileStat) },
   'file.makeDirectory': {
     params: z.object({ path: z.string(), parents: z.boolean().default(false) }),
     result: z.object({}),
   },
+  ...ArchiveMethods,
   'file.rename': { params: z.object({ from: z.string(), to: z.string() }), result: z.object({}) },
   'file.remove': {
     params: z.object({ path: z.string(), recursive: z.boolean().default(false) }),

@@ -23,7 +23,6 @@ import { type Copies, lookAtAll } from './proc-view.js';
 import type { FormerProcess, ProcessJournal } from './process-journal.js';
 import { ProcessMaker } from './process-maker.js';
 import { ProcessStreams } from './process-streams.js';
-import { TemporaryFiles } from './temporary-files.js';
 import { DEFAULT_TERMS, mostOf, type ProcessTerms } from './process-terms.js';
 import type { Programs } from './programs.js';
 import type { DsControl } from './servers/ds/ds.js';
@@ -37,6 +36,7 @@ import { TerminalsSnapshot } from './servers/tty/terminals.js';
 import type { VfsControl } from './servers/vfs/control.js';
 import { SignalDelivery } from './signal-delivery.js';
 import { StorageHandover } from './storage.js';
+import { TemporaryFiles } from './temporary-files.js';
 
 /** Answers to starts kept by their callers' keys. */
 const REQUEST_KEYS_MOST = 10_000;

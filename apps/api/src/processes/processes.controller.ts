@@ -18,6 +18,7 @@ import { ZodPipe } from '../http/zod.pipe.js';
 import { OperationAnswer } from '../openapi/answers.js';
 import { Endpoint } from '../openapi/endpoint.js';
 import { THROUGH_CONTAINER } from '../openapi/problems.js';
+import { AttachmentService } from './attachment.service.js';
 import { ProcessesService } from './processes.service.js';
 
 /** A request may wait this long at most; a client that wants to wait longer asks again. */
@@ -25,6 +26,8 @@ export const MAX_WAIT_SECONDS = 300;
 const NDJSON = 'application/x-ndjson';
 /** Without any output for this long the head of the answer is sent, so that the client knows it is being served. */
 const HEAD_AFTER_MS = 300;
+/** An empty line this often keeps proxies from closing an attached stream, and lets TCP notice a dead client. */
+const KEEP_ALIVE_MS = 15_000;
 
 const Pid = z.coerce.number().int().min(0);
 const Kill = z.object({ signal: z.string().max(20).default('SIGTERM') });
@@ -42,6 +45,7 @@ const Wait = z.object({ timeoutSeconds: z.coerce.number().min(0).max(MAX_WAIT_SE
 const OutputQuery = z.object({
   offset: z.coerce.number().int().min(0).default(0),
   follow: z.stringbool().default(false),
+  attached: z.stringbool().optional(),
 });
 const ProcessList = z.object({ items: z.array(ProcessRow), nextCursor: z.null() });
 const OutputLine = z.union([
@@ -52,7 +56,10 @@ const OutputLine = z.union([
 @ApiTags('processes')
 @Controller('api/v1/drvms/:drvm/processes')
 export class ProcessesController {
-  constructor(private readonly processes: ProcessesService) {}
+  constructor(
+    private readonly processes: ProcessesService,
+    private readonly attachments: AttachmentService,
+  ) {}
 
   @Get()
   @Endpoint({
@@ -178,7 +185,7 @@ export class ProcessesController {
     summary: 'What a process wrote',
     description:
       'Lines of JSON: `{stream, offset, base64}` for each piece, at the end `{exit, nextOffset, lost}`. With `follow` ' +
-      'it ends when the process has.',
+      'it ends when the process has. The client that started it with `attach` sets `attached`, and skips empty lines.',
     query: OutputQuery,
     media: { type: NDJSON, schema: OutputLine },
     problems: THROUGH_CONTAINER,
@@ -187,22 +194,27 @@ export class ProcessesController {
     @CurrentActor() actor: Actor,
     @Param('drvm') drvm: string,
     @Param('pid', new ZodPipe(Pid)) pid: number,
-    @Query(new ZodPipe(OutputQuery)) { offset, follow }: z.infer<typeof OutputQuery>,
+    @Query(new ZodPipe(OutputQuery)) { offset, follow, attached }: z.infer<typeof OutputQuery>,
     @Res() reply: FastifyReply,
   ): Promise<void> {
     const signal = hangUpSignal(reply);
     const lines = new StreamedAnswer(reply, { 'content-type': NDJSON }, signal);
     const write = (line: object): Promise<void> => lines.write(`${JSON.stringify(line)}\n`);
     const headTimer = setTimeout(() => lines.begin(), HEAD_AFTER_MS);
-    try {
-      const end = await this.processes.output(
+    const keepAlive = attached ? setInterval(() => reply.raw.write('\n'), KEEP_ALIVE_MS) : undefined;
+    const read = () =>
+      this.processes.output(
         actor,
         drvm,
-        { pid, offset, follow },
+        { pid, offset, follow, attached },
         ({ stream, offset: at, bytes }) =>
           write({ stream, offset: at, base64: Buffer.from(bytes).toString('base64') }),
         signal,
       );
+    try {
+      const end = await (attached && follow
+        ? this.attachments.whileReading(actor, drvm, pid, signal, read)
+        : read());
       await write({ exit: end.exit, nextOffset: end.nextOffset, lost: end.lost });
       lines.end();
     } catch (error) {
@@ -210,6 +222,7 @@ export class ProcessesController {
       lines.breakOff();
     } finally {
       clearTimeout(headTimer);
+      clearInterval(keepAlive);
     }
   }
 }

@@ -15,6 +15,7 @@ import { requirePermission } from '../auth/permissions.js';
 import { Database } from '../database/database.js';
 import type { DrvmRow } from '../drvms/drvm-view.js';
 import { OperationsService } from '../operations/operations.service.js';
+import { checkStart } from './check-start.js';
 import { HomeService } from './home.service.js';
 import { previewMigration } from './migration-preview.js';
 import { closedNodes, requireOpen } from './open-nodes.js';
@@ -75,6 +76,7 @@ export class ProcessesService {
   async start(actor: Actor, drvm: string, request: StartProcess): Promise<{ pid: number; node: string }> {
     requirePermission(actor, 'process:write');
     const found = await this.home.find(actor, drvm);
+    checkStart(request, found.dvos);
     const closed = closedNodes(found);
     if (request.node !== null) requireOpen(closed, request.node, 'node');
     const params = { ...request, avoid: [...request.avoid, ...closed] };
@@ -210,7 +212,7 @@ export class ProcessesService {
   async output(
     actor: Actor,
     drvm: string,
-    request: { pid: number; offset: number; follow: boolean },
+    request: { pid: number; offset: number; follow: boolean; attached?: boolean },
     take: (piece: OutputPiece) => void | Promise<void>,
     signal: AbortSignal,
   ): Promise<OutputEnd> {

@@ -9,7 +9,7 @@ import { type ApiClient, FOLLOW_RETRY_MS, isNodeAway, isPassing, sleep } from '.
 
 export interface OutputSink {
   /** Resolves when there is room for more. */
-  write(stream: 'stdout' | 'stderr', bytes: Buffer): Promise<void>;
+  write(stream: 'stdout' | 'stderr', bytes: Buffer, nextOffset: number): Promise<void>;
 }
 
 export interface OutputEnd {
@@ -29,6 +29,19 @@ const RECONNECT_PAUSE_MS = 200;
 /** A node that is away this long takes the processes with it; until then its output may go on. */
 const AWAY_MS = 60_000;
 
+/** A connection that lasted this long was working, even if the process printed nothing. */
+const HEALTHY_AFTER_MS = 30_000;
+
+/** The same request may succeed in a moment. */
+export function isTransient(error: unknown): boolean {
+  const { code = '' } = error as { code?: string };
+  return (
+    isPassing(error) ||
+    isNodeAway(error) ||
+    ['ApiUnreachable', 'Timeout', 'TooManyRequests', 'Internal'].includes(code)
+  );
+}
+
 export async function followOutput(
   client: ApiClient,
   path: string,
@@ -36,21 +49,30 @@ export async function followOutput(
   {
     offset = 0,
     follow,
+    attached,
     signal,
     onBreak,
-  }: { offset?: number; follow: boolean; signal?: AbortSignal; onBreak?: (reason: string) => void },
+  }: {
+    offset?: number;
+    follow: boolean;
+    attached?: boolean;
+    signal?: AbortSignal;
+    onBreak?: (reason: string) => void;
+  },
 ): Promise<OutputEnd> {
   let next = offset;
   let lost = 0;
   let lastByteAt = performance.now();
   for (;;) {
+    let openedAt = Number.POSITIVE_INFINITY;
     try {
       const response = await client.open('GET', path, {
-        query: { offset: next, follow },
+        query: { offset: next, follow, attached },
         signal,
         headers: { accept: 'application/x-ndjson' },
         retryMs: follow ? FOLLOW_RETRY_MS : undefined,
       });
+      openedAt = performance.now();
       for await (const line of linesOf(response)) {
         lastByteAt = performance.now();
         const value = parseLine(line);
@@ -60,25 +82,26 @@ export async function followOutput(
           // Sent again after a break: only what is new. Beyond what was expected: the part between is no longer kept.
           const known = Math.max(0, next - value.offset);
           if (value.offset > next) lost += value.offset - next;
-          if (known < bytes.length) await sink.write(value.stream, bytes.subarray(known));
+          if (known < bytes.length)
+            await sink.write(value.stream, bytes.subarray(known), value.offset + bytes.length);
           next = Math.max(next, value.offset + bytes.length);
         } else {
           if (value.exit === null && follow) break;
           return {
             exit: value.exit,
             nextOffset: Math.max(next, value.nextOffset),
-            lost: Math.max(lost, value.lost),
+            lost: Math.max(lost + Math.max(0, value.nextOffset - next), value.lost),
           };
         }
       }
-      if (!follow) return { exit: null, nextOffset: next, lost };
       onBreak?.('the stream ended before the process did');
     } catch (error) {
       signal?.throwIfAborted();
-      if (!isPassing(error) && !(follow && isNodeAway(error) && performance.now() - lastByteAt < AWAY_MS))
+      if (!isPassing(error) && !(follow && isTransient(error) && performance.now() - lastByteAt < AWAY_MS))
         throw error;
       onBreak?.((error as Error).message);
     }
+    if (performance.now() - openedAt > HEALTHY_AFTER_MS) lastByteAt = performance.now();
     if (performance.now() - lastByteAt > FOLLOW_RETRY_MS) {
       throw new Failure('ApiUnreachable', 'the output could not be followed any longer', {
         hint: 'The process goes on. When the API is back: `drvs logs DRVM PID --follow`.',

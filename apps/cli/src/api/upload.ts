@@ -1,14 +1,11 @@
 /** Files of this machine, put where a program inside the DRVM can open them. */
-import { createHash, randomUUID } from 'node:crypto';
-import { createReadStream } from 'node:fs';
-import { open, stat } from 'node:fs/promises';
-import { Readable } from 'node:stream';
-import { DrvsError, type FileStat } from '@drvs/contracts';
+import { randomBytes } from 'node:crypto';
+import { access, constants, open, stat } from 'node:fs/promises';
+import type { Readable } from 'node:stream';
+import { DrvsError, type FileStat, UPLOAD_FOLDER, UPLOAD_MODE } from '@drvs/contracts';
 import { Failure } from '../failure.js';
 import type { ApiClient } from './client.js';
 
-/** Uploaded programs and inputs, named by their content: the second run finds the first one's. */
-const UPLOAD_FOLDER = '/tmp/run';
 /** A first look keeps a text or a picture from travelling to the DRVM only to be refused there. */
 const WASM_MAGIC = Buffer.from([0, 0x61, 0x73, 0x6d]);
 
@@ -27,30 +24,17 @@ async function exists(client: ApiClient, drvm: string): Promise<boolean> {
   return true;
 }
 
-export interface LocalFile {
-  path: string;
-  size: number;
-  sha256: string;
-}
-
-export async function readLocalFile(path: string): Promise<LocalFile | null> {
-  const info = await stat(path).catch((error: NodeJS.ErrnoException) => {
-    if (error.code === 'ENOENT' || error.code === 'ENOTDIR') return null;
-    throw new Failure('FileUnreadable', `${path} cannot be read (${error.code})`);
-  });
-  if (info === null) return null;
+/** @throws Failure when something is there that cannot be uploaded */
+export async function isLocalFile(path: string): Promise<boolean> {
+  const info = await access(path, constants.R_OK)
+    .then(() => stat(path))
+    .catch((error: NodeJS.ErrnoException) => {
+      if (error.code === 'ENOENT' || error.code === 'ENOTDIR') return null;
+      throw new Failure('FileUnreadable', `${path} cannot be read (${error.code})`);
+    });
+  if (info === null) return false;
   if (!info.isFile()) throw new Failure('NotAFile', `${path} is not a file`);
-  const hash = createHash('sha256');
-  let size = 0;
-  try {
-    for await (const chunk of createReadStream(path)) {
-      hash.update(chunk as Buffer);
-      size += (chunk as Buffer).length;
-    }
-  } catch (error) {
-    throw new Failure('FileUnreadable', `${path} cannot be read: ${(error as Error).message}`);
-  }
-  return { path, size, sha256: hash.digest('hex') };
+  return true;
 }
 
 /** @throws DrvsError NotWebAssembly with what the file looks like instead */
@@ -74,29 +58,34 @@ export async function assertWebAssembly(path: string): Promise<void> {
   }
 }
 
-/** Puts the file under its hash (unless it is there already) and returns its path inside. */
-export async function upload(
-  client: ApiClient,
-  drvm: string,
-  content: { size: number; sha256: string; bytes: () => Readable | Buffer },
-  extension: string,
-  signal?: AbortSignal,
-): Promise<string> {
-  const path = `${UPLOAD_FOLDER}/${content.sha256}${extension}`;
-  const there = await statInside(client, drvm, path);
-  if (there?.kind === 'file' && there.size === content.size) return path;
-  // Renamed when whole: a run beside this one never starts half a program.
-  const part = `${path}.${randomUUID()}.part`;
-  try {
-    await client.send('PUT', `${drvm}/files/content`, {
-      query: { path: part, parents: true },
-      bytes: content.bytes,
-      signal,
-    });
-    await client.post(`${drvm}/files/rename`, { from: part, to: path }, { signal });
-  } catch (error) {
-    await client.delete(`${drvm}/files`, { query: { path: part }, retryMs: 0 }).catch(() => undefined);
-    throw error;
+/** The files uploaded for one command. They are removed on disposal, unless a process has taken them over. */
+export class Uploads implements AsyncDisposable {
+  paths: string[] = [];
+
+  constructor(
+    readonly client: ApiClient,
+    readonly drvm: string,
+    private readonly signal?: AbortSignal,
+  ) {}
+
+  /** @returns its path in the DRVM, which no other command shares */
+  async add(bytes: () => Readable | Buffer, extension: string): Promise<string> {
+    const path = `${UPLOAD_FOLDER}/${randomBytes(32).toString('hex')}${extension}`;
+    this.paths.push(path);
+    const query = { path, parents: true, mode: UPLOAD_MODE.toString(8) };
+    await this.client.send('PUT', `${this.drvm}/files/content`, { query, bytes, signal: this.signal });
+    return path;
   }
-  return path;
+
+  /** From now on the DRVM removes them. */
+  handOver(): void {
+    this.paths = [];
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    // What cannot be removed now, the DRVM removes later.
+    await Promise.allSettled(
+      this.paths.map((path) => this.client.delete(`${this.drvm}/files`, { query: { path }, retryMs: 0 })),
+    );
+  }
 }

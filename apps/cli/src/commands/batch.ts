@@ -4,10 +4,12 @@ import type { ExitStatus, ProcessRow } from '@drvs/contracts';
 import { type Command, InvalidArgumentError } from 'commander';
 import { drvmPath } from '../api/drvm-path.js';
 import { followOutput } from '../api/output-stream.js';
+import { Uploads } from '../api/upload.js';
+import { assertComplete, sinkOf } from '../attach/output-sink.js';
 import { Exit, Failure, usage } from '../failure.js';
 import { formatMs } from '../quantities.js';
 import type { Shell } from '../shell.js';
-import { collectEnv, resolveProgram, resolveStdin, sinkOf } from './run.js';
+import { collectEnv, resolveProgram, resolveStdin } from './run.js';
 
 /** Submissions under way at a time. */
 const PARALLEL = 16;
@@ -52,9 +54,10 @@ export function registerBatch(program: Command, shell: Shell): void {
         throw usage('standard input cannot be both the jobs and what they read', 'Leave out --stdin -.');
       const client = await shell.client();
       const drvm = drvmPath(drvmName);
-      const path = await resolveProgram(client, drvm, file, new AbortController().signal);
+      await using uploads = new Uploads(client, drvm);
+      const path = await resolveProgram(uploads, file);
       const stdinPath =
-        options.stdin === undefined ? null : await resolveStdin(shell, client, drvm, options.stdin);
+        options.stdin === undefined ? null : await resolveStdin(shell, uploads, options.stdin);
       const lines = options.each
         ? (await shell.readStdin(EACH_BYTES_MOST))
             .toString()
@@ -62,6 +65,8 @@ export function registerBatch(program: Command, shell: Shell): void {
             .filter((line) => line.trim() !== '')
         : [''];
       const jobs: number[] = [];
+      const uploaded = uploads.paths;
+      const last = lines.length - 1;
       const submit = async (line: string, at: number): Promise<void> => {
         const key = randomUUID();
         const more = line.split(/\s+/).filter((word) => word !== '');
@@ -71,6 +76,7 @@ export function registerBatch(program: Command, shell: Shell): void {
           args: [...args, ...more],
           env: options.env,
           stdinPath,
+          temporaryFiles: at === last ? uploaded : undefined,
         };
         const { pid } = await client.post<{ pid: number }>(
           `${drvm}/processes`,
@@ -78,9 +84,14 @@ export function registerBatch(program: Command, shell: Shell): void {
           { idempotencyKey: key },
         );
         jobs[at] = pid;
+        uploads.handOver();
       };
-      for (let at = 0; at < lines.length; at += PARALLEL)
-        await Promise.all(lines.slice(at, at + PARALLEL).map((line, offset) => submit(line, at + offset)));
+      for (let at = 0; at < last; at += PARALLEL)
+        await Promise.all(
+          lines.slice(at, Math.min(last, at + PARALLEL)).map((line, offset) => submit(line, at + offset)),
+        );
+      // After all others, or the uploads could be removed before the rest is queued.
+      if (last >= 0) await submit(lines[last]!, last);
       shell.answer({ jobs }, () => jobs.map((job) => `${job}\n`).join(''));
     });
 
@@ -101,8 +112,10 @@ export function registerBatch(program: Command, shell: Shell): void {
     .argument('<job>', 'its number', parseJob)
     .action(async (drvm: string, job: number) => {
       const path = `${drvmPath(drvm)}/processes/${job}/output`;
-      const { exit } = await followOutput(await shell.client(), path, sinkOf(shell), { follow: true });
-      throw new Exit(exitCodeOf(shell, job, exit));
+      const end = await followOutput(await shell.client(), path, sinkOf(shell), { follow: true });
+      const exitCode = exitCodeOf(shell, job, end.exit);
+      assertComplete(end, exitCode);
+      throw new Exit(exitCode);
     });
 }
 

@@ -8,11 +8,11 @@ import {
 import { type Command, InvalidArgumentError, Option } from 'commander';
 import { drvmPath } from '../api/drvm-path.js';
 import { followOutput } from '../api/output-stream.js';
+import { assertComplete, sinkOf } from '../attach/output-sink.js';
 import { Exit } from '../failure.js';
 import { formatBytes, formatMs } from '../quantities.js';
 import type { Shell } from '../shell.js';
 import { noWait } from './no-wait.js';
-import { sinkOf } from './run.js';
 
 function parsePid(text: string): number {
   const pid = Number(text);
@@ -99,11 +99,11 @@ export function registerProcess(program: Command, shell: Shell): void {
       const end = await followOutput(client, `${path(drvm, pid)}/output`, sink, {
         follow: options.follow === true,
       });
-      if (end.lost > 0 && !shell.isJson) shell.note(`drvs: the first ${end.lost} bytes are no longer kept`);
       if (shell.isJson) {
         const { text } = sink as ReturnType<typeof collecting>;
         shell.answer({ pid, stdout: text('stdout'), stderr: text('stderr'), ...end }, () => '');
       }
+      assertComplete(end);
       throw new Exit(0);
     });
 }

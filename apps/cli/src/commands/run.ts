@@ -1,20 +1,17 @@
-import { createHash, randomUUID } from 'node:crypto';
+import { randomUUID } from 'node:crypto';
 import { createReadStream } from 'node:fs';
 import { basename } from 'node:path';
-import type { ExitStatus } from '@drvs/contracts';
+import type { Attach, DrvmView } from '@drvs/contracts';
 import type { Command } from 'commander';
-import { type ApiClient, FOLLOW_RETRY_MS } from '../api/client.js';
 import { drvmPath } from '../api/drvm-path.js';
-import { followOutput } from '../api/output-stream.js';
 import { startProcess } from '../api/start-process.js';
-import { assertWebAssembly, readLocalFile, statInside, upload } from '../api/upload.js';
+import { assertWebAssembly, isLocalFile, statInside, Uploads } from '../api/upload.js';
+import { attach } from '../attach/attach.js';
 import { EXIT_INTERRUPTED, Exit, Failure, usage } from '../failure.js';
-import type { InterruptSignal } from '../interrupts.js';
 import type { Shell } from '../shell.js';
 
 /** Standard input that is read here before it is sent. */
 const STDIN_BYTES_MAX = 256 * 1024 * 1024;
-const EXIT_BROKEN_PIPE = 141;
 
 interface RunOptions {
   node?: string;
@@ -22,6 +19,8 @@ interface RunOptions {
   env: Record<string, string>;
   dir: { path: string; as: string }[];
   stdin?: string;
+  interactive?: boolean;
+  tty?: boolean;
   name?: string;
   restart?: boolean;
 }
@@ -57,6 +56,8 @@ export function registerRun(program: Command, shell: Shell): void {
       '--stdin <file>',
       'its standard input: a file here or inside the DRVM, or - for this standard input',
     )
+    .option('-i, --interactive', 'stream this standard input to it; the same as --stdin -')
+    .option('-t, --tty', 'have it treat its output as a terminal (line-buffered) even when redirected')
     .option('--name <name>', 'its argv[0]')
     .option('--restart', 'should its node be lost, begin again on another, from the beginning')
     .action(async (drvm: string, file: string, args: string[], options: RunOptions) => {
@@ -71,16 +72,27 @@ async function run(
   args: string[],
   options: RunOptions,
 ): Promise<void> {
+  const stdin = options.stdin ?? (options.interactive ? '-' : undefined);
+  if (options.interactive && stdin !== '-')
+    throw usage('-i and --stdin FILE both give standard input', 'Leave one of them out.');
   const client = await shell.client();
   const drvm = drvmPath(drvmName);
+  // What may be run again, or after this command has ended, needs its input as a file.
+  const isStreamed =
+    stdin === '-' &&
+    !options.detach &&
+    !options.restart &&
+    (await client.get<DrvmView>(drvm)).dvos !== 'batch';
   const abort = new AbortController();
   let started: Started;
   {
     // Nothing runs yet: ^C takes back what is under way.
-    using _ = shell.interrupts.take(() => abort.abort(new Exit(EXIT_INTERRUPTED)));
-    const path = await resolveProgram(client, drvm, file, abort.signal);
-    const stdinPath =
-      options.stdin === undefined ? null : await resolveStdin(shell, client, drvm, options.stdin);
+    using _ = shell.interrupts.take((_signal, count) =>
+      count === 1 ? abort.abort(new Exit(EXIT_INTERRUPTED)) : shell.exit(EXIT_INTERRUPTED),
+    );
+    await using uploads = new Uploads(client, drvm, abort.signal);
+    const path = await resolveProgram(uploads, file);
+    const stdinPath = stdin === undefined || isStreamed ? null : await resolveStdin(shell, uploads, stdin);
     abort.signal.throwIfAborted();
     const key = randomUUID();
     started = await startProcess(shell, client, drvm, {
@@ -92,8 +104,11 @@ async function run(
       stdinPath,
       node: options.node ?? null,
       restart: options.restart === true ? true : undefined,
+      attach: options.detach ? undefined : attachmentOf(shell, isStreamed, options.tty === true),
+      temporaryFiles: uploads.paths,
       requestKey: key,
     });
+    uploads.handOver();
   }
   const process = `${drvm}/processes/${started.pid}`;
   if (abort.signal.aborted) {
@@ -105,114 +120,38 @@ async function run(
     shell.answer({ pid: started.pid, node: started.node }, ({ pid }) => `${pid}\n`);
     return;
   }
-  const exit = await attach(shell, client, process, started.pid, drvmName);
-  throw new Exit(exit.exitCode);
+  throw new Exit(await attach(shell, drvmName, started.pid, isStreamed ? shell.stdin : null));
 }
 
-/** Copies the output here until the process has ended; signals are passed on to it. */
-async function attach(
-  shell: Shell,
-  client: ApiClient,
-  path: string,
-  pid: number,
-  drvmName: string,
-): Promise<ExitStatus> {
-  let hasEnded = false;
-  const kill = (signal: string): void => {
-    client.post(`${path}/kill`, { signal }, { retryMs: FOLLOW_RETRY_MS }).catch((error: unknown) => {
-      // The process may end, and this command with it, before the answer to the signal is here.
-      if (!hasEnded) shell.note(`drvs: ${signal} was not delivered: ${(error as Error).message}`);
-    });
-  };
-  using _ = shell.interrupts.take((signal: InterruptSignal, count) => {
-    if (count === 1) {
-      kill(signal);
-      if (signal === 'SIGINT' && shell.stderr.isTTY) {
-        shell.note(`\ndrvs: SIGINT sent to process ${pid}; ^C again kills it`);
-      }
-    } else if (count === 2) {
-      kill('SIGKILL');
-      if (shell.stderr.isTTY) shell.note(`\ndrvs: process ${pid} killed; ^C again leaves without waiting`);
-    } else shell.exit(EXIT_INTERRUPTED);
-  });
-  let isBroken = false;
-  const onBrokenPipe = (): void => {
-    if (isBroken) return;
-    isBroken = true;
-    client
-      .post(`${path}/kill`, { signal: 'SIGPIPE' })
-      .catch(() => client.post(`${path}/kill`, { signal: 'SIGTERM' }))
-      .catch(() => undefined)
-      .finally(() => shell.exit(EXIT_BROKEN_PIPE));
-  };
-  shell.stdout.removeAllListeners('error').on('error', onBrokenPipe);
-
-  let isTold = false;
-  const end = await followOutput(client, `${path}/output`, sinkOf(shell), {
-    follow: true,
-    onBreak: (reason) => {
-      if (!isTold && shell.stderr.isTTY)
-        shell.note(`drvs: connection lost (${reason}); process ${pid} goes on, reconnecting`);
-      isTold = true;
-    },
-  });
-  hasEnded = true;
-  if (end.lost > 0)
-    shell.note(`drvs: ${end.lost} bytes of its output were no longer kept when they were asked for`);
-  if (end.exit === null) {
-    throw new Failure('StillRunning', `process ${pid} has not ended, but its output has`, {
-      hint: `See \`drvs ps ${drvmName}\`.`,
-    });
-  }
-  if (end.exit.reason) shell.note(`drvs: process ${pid} was ended: ${end.exit.reason}`);
-  return end.exit;
-}
-
-export function sinkOf(shell: Shell): { write(stream: 'stdout' | 'stderr', bytes: Buffer): Promise<void> } {
-  return {
-    write: (stream, bytes) =>
-      new Promise((resolve) => {
-        if (shell[stream].write(bytes)) resolve();
-        else shell[stream].once('drain', resolve);
-      }),
-  };
+function attachmentOf(shell: Shell, isStreamed: boolean, forcesTerminal: boolean): Attach {
+  const outputs = (['stdout', 'stderr'] as const).filter((stream) => forcesTerminal || shell[stream].isTTY);
+  return { stdin: isStreamed, terminals: isStreamed && shell.stdin.isTTY ? ['stdin', ...outputs] : outputs };
 }
 
 /** A path inside wins when it is absolute and there; everything else is a file of this machine. */
-export async function resolveProgram(
-  client: ApiClient,
-  drvm: string,
-  file: string,
-  signal: AbortSignal,
-): Promise<string> {
+export async function resolveProgram(uploads: Uploads, file: string): Promise<string> {
+  const { client, drvm } = uploads;
   if (file.startsWith('/') && (await statInside(client, drvm, file))?.kind === 'file') return file;
-  const local = await readLocalFile(file);
-  if (local === null) {
+  if (!(await isLocalFile(file))) {
     if (!file.startsWith('/')) await client.get(drvm); // An unknown DRVM is the more useful thing to hear of.
     throw new Failure('NotFound', `there is no program ${file}, neither here nor inside the DRVM`, {
       hint: 'Give a .wasm file of this machine, or the absolute path of one inside the DRVM (`drvs cp` puts it there).',
     });
   }
   await assertWebAssembly(file);
-  return upload(client, drvm, { ...local, bytes: () => createReadStream(file) }, '.wasm', signal);
+  return uploads.add(() => createReadStream(file), '.wasm');
 }
 
-export async function resolveStdin(
-  shell: Shell,
-  client: ApiClient,
-  drvm: string,
-  file: string,
-): Promise<string> {
+export async function resolveStdin(shell: Shell, uploads: Uploads, file: string): Promise<string> {
+  const { client, drvm } = uploads;
   if (file === '-') {
     const bytes = await shell.readStdin(STDIN_BYTES_MAX);
-    const sha256 = createHash('sha256').update(bytes).digest('hex');
-    return upload(client, drvm, { size: bytes.length, sha256, bytes: () => bytes }, '.stdin');
+    return uploads.add(() => bytes, '.stdin');
   }
   if (file.startsWith('/') && (await statInside(client, drvm, file))?.kind === 'file') return file;
-  const local = await readLocalFile(file);
-  if (local === null)
+  if (!(await isLocalFile(file)))
     throw new Failure('NotFound', `there is no file ${file}, neither here nor inside the DRVM`);
-  return upload(client, drvm, { ...local, bytes: () => createReadStream(file) }, '.stdin');
+  return uploads.add(() => createReadStream(file), '.stdin');
 }
 
 export const collectEnv =

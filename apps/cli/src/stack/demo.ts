@@ -10,7 +10,7 @@ import {
   type ProcessRow,
 } from '@drvs/contracts';
 import type { ApiClient } from '../api/client.js';
-import { readLocalFile, upload } from '../api/upload.js';
+import { Uploads } from '../api/upload.js';
 import { Failure } from '../failure.js';
 import { assertSucceeded } from '../shell.js';
 
@@ -69,10 +69,10 @@ export async function keepDemo(client: ApiClient, program: string): Promise<void
 }
 
 async function startProgram(client: ApiClient, program: string): Promise<{ pid: number; node: string }> {
-  const local = existsSync(program) ? await readLocalFile(program) : null;
-  if (local === null) throw new Failure('NotFound', `the demonstration program ${program} is not built`);
-  const path = await upload(client, DRVM_PATH, { ...local, bytes: () => createReadStream(program) }, '.wasm');
-  return client.post(`${DRVM_PATH}/processes`, { program: path, name: DEMO_PROGRAM });
+  if (!existsSync(program))
+    throw new Failure('NotFound', `the demonstration program ${program} is not built`);
+  const path = await new Uploads(client, DRVM_PATH).add(() => createReadStream(program), '.wasm');
+  return client.post(`${DRVM_PATH}/processes`, { program: path, temporaryFiles: [path], name: DEMO_PROGRAM });
 }
 
 async function find(client: ApiClient): Promise<DrvmView | null> {

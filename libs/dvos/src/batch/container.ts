@@ -36,8 +36,8 @@ import { heedBranchHints } from '../loader/engine.js';
 import { Programs } from '../programs.js';
 import { argumentsFor } from '../servers/vfs/program-file.js';
 import { openStorage, type Storage } from '../storage.js';
-import { answeringPort, bindServer } from './answering-server.js';
 import { TemporaryFiles } from '../temporary-files.js';
+import { answeringPort, bindServer } from './answering-server.js';
 import { JobJournal } from './job-journal.js';
 import { type Job, JobQueue, QUEUED_MOST } from './job-queue.js';
 import { type JobResult, JobRunner, type JobToRun } from './job-runner.js';
@@ -68,7 +68,12 @@ const Peer = {
   }),
   'job.signal': z.object({ id: z.int(), signal: z.int() }),
 };
-const Ran = z.object({ ending: EndingShape, cpuMs: z.number(), stdoutBytes: z.int(), writtenBytes: z.int().optional() });
+const Ran = z.object({
+  ending: EndingShape,
+  cpuMs: z.number(),
+  stdoutBytes: z.int(),
+  writtenBytes: z.int().optional(),
+});
 
 /**
  * DVOS `batch`: a job queue and a shared object store, and nothing else. Programs are those of `mol`; they get standard input,
@@ -170,7 +175,8 @@ export class BatchContainer implements DvosContainer {
     this.#journal = journal;
     this.#queue = queue;
     this.#temporaryFiles = new TemporaryFiles(storage.vfs, () => queue.present());
-    for (const job of queue.present()) for (const path of job.temporaryFiles ?? []) this.#temporaryPaths.add(path);
+    for (const job of queue.present())
+      for (const path of job.temporaryFiles ?? []) this.#temporaryPaths.add(path);
   }
 
   status(): ContainerStatus {
@@ -408,10 +414,12 @@ export class BatchContainer implements DvosContainer {
         );
       }
     }
-    for (const forgotten of this.#queue.end(job, ending, cpuMs, writtenBytes)) this.#removeOutput(forgotten.id);
+    for (const forgotten of this.#queue.end(job, ending, cpuMs, writtenBytes))
+      this.#removeOutput(forgotten.id);
     this.#journal!.ended(job);
     const temporary = [job.program, job.stdinPath ?? ''].filter((path) => this.#temporaryPaths.has(path));
-    if (temporary.length > 0) for (const path of this.#temporaryFiles!.release(temporary)) this.#temporaryPaths.delete(path);
+    if (temporary.length > 0)
+      for (const path of this.#temporaryFiles!.release(temporary)) this.#temporaryPaths.delete(path);
     for (const wake of this.#waiters.get(job.id) ?? []) wake();
     this.#waiters.delete(job.id);
   }

@@ -71,7 +71,9 @@ export class Attachments {
   open(line: number, hasInput: boolean): void {
     if (this.#byLine.has(line)) return;
     const inputState = hasInput ? 'open' : 'ended';
-    this.restore([{ line, written: 0, acknowledged: 0, isOutputClosed: false, received: 0, inputState, unread: '' }]);
+    this.restore([
+      { line, written: 0, acknowledged: 0, isOutputClosed: false, received: 0, inputState, unread: '' },
+    ]);
   }
 
   apply(line: number, event: ClientEvent): void {

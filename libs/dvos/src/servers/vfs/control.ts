@@ -1,4 +1,4 @@
-import { DrvsError, type FileStat, type Attach, type TreeEntry } from '@drvs/contracts';
+import { type Attach, DrvsError, type FileStat, type TreeEntry } from '@drvs/contracts';
 import { type DeviceMoveProgress, type Endpoint, type Message, statusName } from '@drvs/drvmm-core';
 import { type ImportStep, importStep } from '../../backup/tree-import.js';
 import {
@@ -14,6 +14,7 @@ import {
 } from '../../calls.js';
 import { type Credentials, ROOT } from '../../credentials.js';
 import { isAttached } from './attached-devices.js';
+import type { AttachmentsView, ClientEvent } from './attachments.js';
 import {
   DEVICE_CLOCK,
   DEVICE_FULL,
@@ -24,7 +25,6 @@ import {
   DEVICE_ZERO,
   FIRST_TERMINAL_DEVICE,
 } from './device-numbers.js';
-import type { AttachmentsView, ClientEvent } from './attachments.js';
 import { type Descriptor, Filp, ProcessFiles } from './filedes.js';
 import { anonymousDevice, packVfs, type VfsHandover } from './handover.js';
 import { ImportedInode } from './host-folders.js';

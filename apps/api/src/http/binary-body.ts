@@ -1,0 +1,27 @@
+import { DrvsError } from '@drvs/contracts';
+import type { FastifyRequest } from 'fastify';
+
+export const OCTET_STREAM = 'application/octet-stream';
+
+/** The whole body of a request. @throws DrvsError InvalidInput, PayloadTooLarge */
+export async function binaryBody({ headers, raw }: FastifyRequest, maxBytes: number): Promise<Uint8Array> {
+  const type = headers['content-type']?.split(';', 1)[0]?.trim();
+  if (type !== OCTET_STREAM) {
+    throw new DrvsError('InvalidInput', `The content type is ${type ?? 'missing'}`, {
+      hint: `Send the bytes as they are, with Content-Type: ${OCTET_STREAM}.`,
+      field: 'Content-Type',
+    });
+  }
+  const chunks: Buffer[] = [];
+  let size = 0;
+  for await (const chunk of raw.iterator({ destroyOnReturn: false }) as AsyncIterable<Buffer>) {
+    size += chunk.length;
+    if (size > maxBytes) break;
+    chunks.push(chunk);
+  }
+  if (size <= maxBytes) return Buffer.concat(chunks);
+  raw.resume();
+  throw new DrvsError('PayloadTooLarge', `The body is larger than ${maxBytes} bytes`, {
+    hint: 'Split it over several requests.',
+  });
+}

@@ -1,0 +1,87 @@
+/** The requests that an attached client makes besides following the output. All can be repeated. */
+import { type Readable, Writable } from 'node:stream';
+import { pipeline } from 'node:stream/promises';
+import { DrvsError, type InputStatus, MAX_INPUT_BYTES } from '@drvs/contracts';
+import { type ApiClient, FOLLOW_RETRY_MS, sleep } from '../api/client.js';
+import { isTransient } from '../api/output-stream.js';
+import { Failure } from '../failure.js';
+
+const RETRY_PAUSE_MS = 500;
+const NO_BYTES = Buffer.alloc(0);
+
+export class AttachedProcess {
+  #inputOffset = 0;
+
+  constructor(
+    private readonly client: ApiClient,
+    private readonly path: string,
+    private readonly signal: AbortSignal,
+  ) {}
+
+  async acknowledge(offset: number): Promise<void> {
+    const { client, path, signal } = this;
+    try {
+      await this.#retrying(() => client.post(`${path}/acknowledge`, { offset }, { signal }));
+    } catch (error) {
+      // An older DRVS has no flow control; what it drops is reported at the end.
+      if (DrvsError.from(error).code !== 'NotFound') throw error;
+    }
+  }
+
+  /** An older DRVS ignores `attach` and gives the process empty input, which must not pass for a success. */
+  async assertTakesInput(): Promise<void> {
+    await this.#send(NO_BYTES, false).catch((cause: unknown) => {
+      if (DrvsError.from(cause).code !== 'NotFound') throw cause;
+      throw new Failure('StateConflict', 'this DRVM cannot stream standard input', {
+        hint: 'If DRVS was upgraded while it ran, stop and start the DRVM. Or use --stdin FILE.',
+        cause,
+      });
+    });
+  }
+
+  /** Sends input as it comes; what arrives during a request goes with the next one. */
+  sendInput(input: Readable): Promise<void> {
+    const target = new Writable({
+      highWaterMark: MAX_INPUT_BYTES,
+      writev: (chunks, done) => {
+        const bytes = Buffer.concat(chunks.map(({ chunk }) => chunk as Buffer));
+        // Once the process has ended, nothing more is read.
+        this.#send(bytes, false).then((isOpen) => isOpen && done(), done);
+      },
+      final: (done) => void this.#send(NO_BYTES, true).then(() => done(), done),
+    });
+    return pipeline(input, target, { signal: this.signal });
+  }
+
+  /** @returns whether the process takes more */
+  async #send(bytes: Buffer, end: boolean): Promise<boolean> {
+    const { client, path, signal } = this;
+    const start = this.#inputOffset;
+    do {
+      const offset = this.#inputOffset;
+      const piece = bytes.subarray(offset - start).subarray(0, MAX_INPUT_BYTES);
+      const { value } = await this.#retrying(() =>
+        client.send<InputStatus>('PUT', `${path}/input`, {
+          query: { offset, end },
+          bytes: () => piece,
+          signal,
+        }),
+      );
+      if (value.closed) return false;
+      this.#inputOffset = value.nextOffset;
+    } while (this.#inputOffset < start + bytes.length);
+    return true;
+  }
+
+  async #retrying<T>(request: () => Promise<T>): Promise<T> {
+    const deadline = performance.now() + FOLLOW_RETRY_MS;
+    for (;;) {
+      try {
+        return await request();
+      } catch (error) {
+        if (!isTransient(error) || performance.now() > deadline) throw error;
+        await sleep(RETRY_PAUSE_MS, this.signal);
+      }
+    }
+  }
+}

@@ -1,0 +1,146 @@
+/** From this machine into a DRVM. Local files are read synchronously, which is several times faster for small ones. */
+import { isUtf8 } from 'node:buffer';
+import {
+  accessSync,
+  constants,
+  createReadStream,
+  existsSync,
+  lstatSync,
+  readdirSync,
+  readFileSync,
+  readlinkSync,
+  type Stats,
+  statSync,
+} from 'node:fs';
+import { posix } from 'node:path';
+import { Readable } from 'node:stream';
+import {
+  encodeFrame,
+  type FileStat,
+  TREE_BATCH_BYTES,
+  TreeBatchBuilder,
+  type TreeEntry,
+} from '@drvs/contracts';
+import { statInside } from '../api/upload.js';
+import { Failure } from '../failure.js';
+import { copiedMode, nameOf, type Transfer } from './transfer.js';
+
+export async function copyIn(transfer: Transfer, source: string, target: string): Promise<void> {
+  const { client, drvm, signal } = transfer;
+  const stats = statSource(source);
+  if (stats.isDirectory()) transfer.assertRecursive(source);
+  const existing = await statInside(client, drvm, target);
+  if (existing?.kind === 'device')
+    throw new Failure('NotAFile', `${target} is a device and cannot be replaced`);
+  const isInto = existing?.kind === 'directory' || (target.endsWith('/') && nameOf(source) !== null);
+  const root = isInto ? target : posix.dirname(target);
+  const name = isInto ? nameOf(source) : posix.basename(target);
+  if (existing === null && stats.isDirectory())
+    await client.post(`${drvm}/files/directories`, { path: root, parents: true }, { signal });
+  const upload = new TreeUpload(transfer, root);
+  if (name === null) await upload.addContents(source, '');
+  else await upload.add(source, name, stats);
+  await upload.flush();
+}
+
+/** A link that is named on the command line is followed, unless it dangles. */
+function statSource(path: string): Stats {
+  try {
+    return existsSync(path) ? statSync(path) : lstatSync(path);
+  } catch (error) {
+    throw new Failure('NotFound', `${path} cannot be read (${(error as NodeJS.ErrnoException).code})`);
+  }
+}
+
+class TreeUpload {
+  #batch = new TreeBatchBuilder();
+
+  constructor(
+    private readonly transfer: Transfer,
+    private readonly root: string,
+  ) {}
+
+  async add(local: string, path: string, stats: Stats): Promise<void> {
+    const kind = stats.isDirectory() ? 'directory' : stats.isSymbolicLink() ? 'symlink' : 'file';
+    const entry = {
+      path,
+      kind,
+      mode: copiedMode(stats.mode, kind),
+      modifiedMs: Math.max(0, stats.mtimeMs),
+      size: 0,
+    } as const;
+    if (kind === 'directory') {
+      await this.#push(entry);
+      await this.addContents(local, `${path}/`);
+      // Again, because filling the directory has changed its time.
+      await this.#push(entry);
+    } else if (kind === 'symlink') {
+      const target = this.#reading(local, () => textOf(readlinkSync(local, 'buffer')));
+      if (target === null) return;
+      await this.#push({ ...entry, target });
+      this.transfer.counts.links++;
+    } else if (stats.isFile() && stats.size <= TREE_BATCH_BYTES) {
+      const content = this.#reading(local, () => readFileSync(local));
+      if (content === null) return;
+      await this.#push(entry, content);
+      this.transfer.copied(content.length);
+    } else if (this.#reading(local, () => accessSync(local, constants.R_OK)) !== null) {
+      await this.#stream(local, entry, stats);
+    }
+  }
+
+  async addContents(directory: string, prefix: string): Promise<void> {
+    for (const name of this.#reading(directory, () => readdirSync(directory, 'buffer')) ?? []) {
+      // Not path.join: it would resolve `link/..` differently from the system.
+      const local = `${directory}/${name}`;
+      const stats = this.#reading(local, () => lstatSync(`${directory}/${textOf(name)}`));
+      if (stats === null) continue;
+      if (stats.isFile() || stats.isDirectory() || stats.isSymbolicLink())
+        await this.add(local, prefix + name, stats);
+      else this.transfer.skipSpecial(local);
+    }
+  }
+
+  async flush(): Promise<void> {
+    const { entries, contents } = this.#batch;
+    if (entries.length === 0) return;
+    this.#batch = new TreeBatchBuilder();
+    const { client, drvm, signal } = this.transfer;
+    const body = Buffer.concat([encodeFrame({ entries }), ...contents]);
+    await client.send('PUT', `${drvm}/files/tree`, { query: { path: this.root }, bytes: () => body, signal });
+  }
+
+  async #push(entry: Omit<TreeEntry, 'inline'>, content?: Buffer): Promise<void> {
+    this.#batch.add(entry, content);
+    if (this.#batch.isFull) await this.flush();
+  }
+
+  async #stream(local: string, entry: Omit<TreeEntry, 'inline'>, stats: Stats): Promise<void> {
+    // After this, the directories above the file exist and are not links.
+    await this.flush();
+    const { client, drvm, signal } = this.transfer;
+    const { value } = await client.send<FileStat>('PUT', `${drvm}/files/content`, {
+      query: { path: posix.join(this.root, entry.path), mode: entry.mode.toString(8) },
+      bytes: () => Readable.from(this.transfer.withProgress(createReadStream(local), local, stats.size)),
+      // A pipe cannot be read a second time.
+      retryMs: stats.isFile() ? undefined : 0,
+      signal,
+    });
+    await this.#push(entry);
+    this.transfer.copied(value.size);
+  }
+
+  #reading<T>(local: string, read: () => T): T | null {
+    try {
+      return read();
+    } catch (error) {
+      this.transfer.failed(local, (error as Error).message);
+      return null;
+    }
+  }
+}
+
+function textOf(name: Buffer): string {
+  if (!isUtf8(name)) throw new Error('names in a DRVM must be UTF-8');
+  return name.toString();
+}

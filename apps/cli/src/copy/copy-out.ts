@@ -1,0 +1,168 @@
+/** From a DRVM to this machine. Nothing is written through a link below the target, whatever the DRVM sends. */
+import { randomUUID } from 'node:crypto';
+import {
+  chmodSync,
+  createWriteStream,
+  lstatSync,
+  lutimesSync,
+  mkdirSync,
+  renameSync,
+  rmSync,
+  statSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs';
+import { posix } from 'node:path';
+import { buffer } from 'node:stream/consumers';
+import { pipeline } from 'node:stream/promises';
+import {
+  DrvsError,
+  decodeFrame,
+  type FileStat,
+  splitContents,
+  type TreeEntry,
+  TreePage,
+} from '@drvs/contracts';
+import { isNodeAway } from '../api/client.js';
+import { sinkOf } from '../attach/output-sink.js';
+import { Failure, usage } from '../failure.js';
+import { copiedMode, nameOf, type Transfer } from './transfer.js';
+
+type Attributes = Omit<TreeEntry, 'path' | 'inline'>;
+
+/** @param typed the source as the user wrote it, whose last component decides the name */
+export async function copyOut(
+  transfer: Transfer,
+  source: FileStat,
+  typed: string,
+  target: string,
+): Promise<void> {
+  const { path, kind } = source;
+  if (kind === 'device') throw new Failure('NotAFile', `${path} is a device, not a file`);
+  if (target === '-') {
+    if (kind === 'directory') throw usage('a directory does not fit into standard output');
+    const sink = sinkOf(transfer.shell);
+    for await (const chunk of download(transfer, path, source.size)) await sink.write('stdout', chunk);
+    return;
+  }
+  const attributes = { ...source, kind, modifiedMs: Date.parse(source.modifiedAt) };
+  const existing = statSync(target, { throwIfNoEntry: false });
+  const name = existing?.isDirectory() ? nameOf(typed) : null;
+  const local = name === null ? target : `${target}/${name}`;
+  if (kind === 'directory') {
+    transfer.assertRecursive(path);
+    const isMerged = existing?.isDirectory() === true && name === null;
+    if (existing === undefined) mkdirSync(local, { recursive: true });
+    else if (!isMerged) ensureDirectory(local);
+    await copyTree(transfer, path, local);
+    if (!isMerged) setAttributes(local, attributes);
+  } else if (existing?.isCharacterDevice() || existing?.isFIFO() || /^\/dev\/(std|fd\/)/.test(target)) {
+    const device = createWriteStream(target, { flags: 'a' });
+    await pipeline(download(transfer, path, source.size), device);
+    transfer.copied(device.bytesWritten);
+  } else {
+    const directory = local.endsWith('/') ? local : posix.dirname(local);
+    if (!statSync(directory, { throwIfNoEntry: false }))
+      throw new Failure('NotFound', `there is no directory ${directory} here`);
+    await replace(transfer, path, local, attributes, null);
+  }
+}
+
+async function copyTree(transfer: Transfer, source: string, target: string): Promise<void> {
+  /** Those known to be real directories here. */
+  const directories = new Map<string, TreeEntry>();
+  for await (const [entry, content] of entriesBelow(transfer, source)) {
+    const inside = posix.join(source, entry.path);
+    const local = `${target}/${entry.path}`;
+    const parent = posix.dirname(entry.path);
+    try {
+      if (parent !== '.' && !directories.has(parent)) transfer.failed(inside, 'its directory was not copied');
+      else if (entry.kind === 'special') transfer.skipSpecial(inside);
+      else if (entry.kind !== 'directory') await replace(transfer, inside, local, entry, content);
+      else {
+        ensureDirectory(local);
+        directories.set(entry.path, entry);
+      }
+    } catch (error) {
+      if (endsCopy(error)) throw error;
+      transfer.failed(inside, (error as Error).message);
+    }
+  }
+  // Last and deepest first: filling a directory changes its time, and its mode may forbid that.
+  for (const entry of [...directories.values()].reverse()) setAttributes(`${target}/${entry.path}`, entry);
+}
+
+/** The next entry would fail in the same way. */
+function endsCopy(error: unknown): boolean {
+  const { code = '' } = error as NodeJS.ErrnoException;
+  return (
+    isNodeAway(error) || ['ENOSPC', 'EDQUOT', 'EROFS', 'ApiUnreachable', 'NotAuthenticated'].includes(code)
+  );
+}
+
+async function* entriesBelow(
+  { client, drvm, signal }: Transfer,
+  path: string,
+): AsyncGenerator<[TreeEntry, Uint8Array | null]> {
+  let after: string | null = null;
+  do {
+    const response = await client.open('GET', `${drvm}/files/tree`, { query: { path, after }, signal });
+    const { header, body } = decodeFrame(await buffer(response));
+    const page = TreePage.safeParse(header).data;
+    const entries = page && splitContents(page.entries, body);
+    if (!page || !entries) throw new Failure('NotDrvs', `the listing of ${path} is malformed`);
+    yield* entries;
+    after = page.next;
+  } while (after !== null);
+}
+
+async function* download(transfer: Transfer, path: string, size: number): AsyncGenerator<Buffer> {
+  const { client, drvm, signal } = transfer;
+  const response = await client.open('GET', `${drvm}/files/content`, { query: { path }, signal });
+  yield* transfer.withProgress(response, path, size);
+}
+
+/** Writes a file or link beside its place and renames it, so that it appears whole and follows no link. */
+async function replace(
+  transfer: Transfer,
+  inside: string,
+  local: string,
+  entry: Attributes,
+  content: Uint8Array | null,
+): Promise<void> {
+  const draft = `${posix.dirname(local)}/.${randomUUID()}.part`;
+  let bytes = content?.length ?? 0;
+  try {
+    if (entry.kind === 'symlink') symlinkSync(entry.target ?? '', draft);
+    else if (content !== null) writeFileSync(draft, content, { flag: 'wx', mode: 0o600 });
+    else {
+      writeFileSync(draft, '', { flag: 'wx', mode: 0o600 });
+      const file = createWriteStream(draft, { flags: 'r+' });
+      await pipeline(download(transfer, inside, entry.size), file);
+      bytes = file.bytesWritten;
+    }
+    setAttributes(draft, entry);
+    renameSync(draft, local);
+  } catch (error) {
+    rmSync(draft, { force: true });
+    throw error;
+  }
+  if (entry.kind === 'symlink') transfer.counts.links++;
+  else transfer.copied(bytes);
+}
+
+function ensureDirectory(path: string): void {
+  const existing = lstatSync(path, { throwIfNoEntry: false });
+  if (existing === undefined) mkdirSync(path, 0o700);
+  else if (!existing.isDirectory()) {
+    throw new DrvsError('AlreadyExists', `${path} exists here and is not a directory`, {
+      hint: 'Remove it, or copy to another place.',
+    });
+  } else if ((existing.mode & 0o700) !== 0o700) chmodSync(path, existing.mode | 0o700);
+}
+
+function setAttributes(path: string, { kind, mode, modifiedMs }: Attributes): void {
+  if (kind !== 'symlink') chmodSync(path, copiedMode(mode, kind));
+  // The time is truncated to microseconds; half of one makes up for the error of a double.
+  lutimesSync(path, new Date(), modifiedMs / 1000 + 5e-7);
+}
