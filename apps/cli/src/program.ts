@@ -3,6 +3,7 @@ import { Command } from 'commander';
 import { registerAlert } from './commands/alert.js';
 import { registerAllocation } from './commands/allocation.js';
 import { registerAudit } from './commands/audit.js';
+import { registerBackup } from './commands/backup.js';
 import { registerBatch } from './commands/batch.js';
 import { registerCompletion } from './commands/completion.js';
 import { registerConsole } from './commands/console.js';
@@ -72,6 +73,7 @@ export function buildProgram(shell: Shell): Command {
   registerUser(program, shell);
   registerToken(program, shell);
   registerDrvm(program, shell);
+  registerBackup(program, shell);
   registerLoan(program, shell);
   registerAllocation(program, shell);
   registerInventory(program, shell);

@@ -290,7 +290,7 @@ async function tellDrvms(
     const text =
       kind === 'node.lost'
         ? `${drvm.name} has lost what it had on ${node.name}${isHome ? ', where its servers and files are' : ''}`
-        : `the home of ${drvm.name} was on ${node.name}: its files are there. Wait until the node is back, or restore a snapshot elsewhere`;
+        : `the home of ${drvm.name} was on ${node.name}: its files are there. Wait until the node is back, or restore a backup on other nodes: drvs backup restore ${drvm.name} --as NAME`;
     await recordEvent(tx, {
       kind: isHome ? 'drvm.home-lost' : 'drvm.slice-lost',
       nodeId: node.id,

@@ -9,6 +9,7 @@ import type { WebSocket, WebSocketServer } from 'ws';
 import { AlertsModule } from '../alerts/alerts.module.js';
 import { AuthService } from '../auth/auth.service.js';
 import { CredentialWatch } from '../auth/credential-watch.js';
+import { BackupsModule } from '../backups/backups.module.js';
 import { ConsolesModule } from '../consoles/consoles.module.js';
 import { DrvmsModule } from '../drvms/drvms.module.js';
 import { EnergyModule } from '../energy/energy.module.js';
@@ -65,6 +66,7 @@ const KEEP_ALIVE_MS = 15_000;
       inject: [AuthService, RateLimits, CredentialWatch],
       useFactory: configuration,
     }),
+    BackupsModule,
     ConsolesModule,
     DrvmsModule,
     EventStreamModule,

@@ -1,5 +1,6 @@
 import { AllocationResolver } from './allocation.resolver.js';
 import { AuditResolver } from './audit.resolver.js';
+import { BackupsResolver } from './backups.resolver.js';
 import { ClusterResolver } from './cluster.resolver.js';
 import { ConsolesResolver } from './consoles.resolver.js';
 import { DrvmBatchResolver } from './drvm-batch.resolver.js';
@@ -40,4 +41,5 @@ export const RESOLVERS = [
   SchedulesResolver,
   WatchResolver,
   AuditResolver,
+  BackupsResolver,
 ];

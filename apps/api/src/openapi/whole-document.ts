@@ -66,6 +66,7 @@ const TAGS: Readonly<Record<string, string>> = {
   files: 'The files of a DRVM',
   allocations: 'Who holds what on which node',
   plans: 'What to move where, and why',
+  backups: 'Backups and snapshots',
   'quota-requests': 'Departments that ask for more, and the answers',
   power: 'How nodes are switched off and on',
   energy: 'What nodes draw, for whom, and what was saved',
