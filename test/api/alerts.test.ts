@@ -3,6 +3,7 @@ import { afterAll, beforeAll, describe, expect, jest, test } from '@jest/globals
 import { SMTPServer } from 'smtp-server';
 import { AlertWatch } from '../../apps/api/src/alerts/alert-watch.js';
 import { Database } from '../../apps/api/src/database/database.js';
+import { MailDispatcher } from '../../apps/api/src/mail/mail-dispatcher.js';
 import { type ApiClient, addNode, startApi, type TestApi } from '../support/api.js';
 import { until } from '../support/cluster.js';
 import { startPostgres, type TestPostgres } from '../support/postgres.js';
@@ -85,6 +86,7 @@ describe('alerts', () => {
   test('every installation watches over nodes, disks, quotas, operations and power', async () => {
     expect((await rules()).map(({ name }) => name).sort()).toEqual([
       'disk-full',
+      'drvm-unprotected',
       'node-down',
       'operation-failed',
       'power-failed',
@@ -164,6 +166,25 @@ describe('alerts', () => {
       .items.filter(({ key }) => key === 'mail.smtp');
     expect(smtpSetting?.value.password).toBe('(set)');
     expect(JSON.stringify(await database.unrestricted.setting.findMany())).not.toContain('"word"');
+  });
+
+  test('mail is given up only after a day of attempts', async () => {
+    refusesMail = true;
+    const query = async (text) => (await database.pool.query(text)).rows[0];
+    await query(
+      `INSERT INTO mail_outbox (recipients, subject, body) VALUES ('{a@example.org}', 'never', 'x')`,
+    );
+    let hours = 0;
+    await until('it is given up', async () => {
+      await api.app.get(MailDispatcher, { strict: false }).now();
+      const skipped = await query(`UPDATE mail_outbox m SET retry_at = NULL FROM mail_outbox was
+        WHERE was.id = m.id AND m.subject = 'never' AND m.state = 'pending' AND m.retry_at = was.retry_at
+        RETURNING extract(epoch FROM was.retry_at - now())::float8 / 3600 AS hours`);
+      hours += skipped?.hours ?? 0;
+      return query(`SELECT FROM mail_outbox WHERE subject = 'never' AND state = 'dead'`);
+    });
+    refusesMail = false;
+    expect(hours).toBeGreaterThan(24);
   });
 
   test('a silenced alert goes on without a word', async () => {

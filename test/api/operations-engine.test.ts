@@ -208,6 +208,23 @@ describe('in one process', () => {
     });
   });
 
+  test('an operation whose lock is lost with the connection stops, and is resumed under a new lock', async () => {
+    const held = hold('drvm.start');
+    const { operation } = await create();
+    await held.reached;
+    await database.pool.query(`SELECT pg_terminate_backend(pid) FROM pg_stat_activity
+      WHERE datname = current_database() AND application_name = 'drvs-session'`);
+    await until('it is resumed', async () => {
+      const { items } = (await api.admin.get<OperationLogPage>(`/operations/${operation.id}/logs`)).expect(
+        200,
+      );
+      return items.some(({ text }) => text === 'taken up again where it was left');
+    });
+    held.release();
+    expect((await ended(operation.id)).state).toBe('succeeded');
+    expect(await facts()).toEqual({ unequal: 0, open: 0, halves: 0 });
+  });
+
   describe('a deadline', () => {
     test('ends a creation that takes too long, says so, and undoes it', async () => {
       const held = hold('drvm.start');

@@ -376,14 +376,7 @@ describe('a node that is drained', () => {
       });
       await expect(rest('POST', `nodes/nowhere/${what}`)).rejects.toMatchObject({ code: 'NotFound' });
     }
-    nodes[2]!.disconnect();
-    await until('its last heartbeat is worked off', async () => {
-      await database.unrestricted.node.update({
-        where: { id: nodes[2]!.nodeId },
-        data: { lastSeenAt: new Date(0) },
-      });
-      return (await stateOf('node3')) === 'down';
-    });
+    await cluster.lose(nodes[2]!);
     await expect(rest('POST', 'nodes/node3/drain')).rejects.toMatchObject({ code: 'StateConflict' });
     await expect(rest('POST', 'nodes/node3/restore', { mode: 'return' })).rejects.toMatchObject({
       code: 'StateConflict',
