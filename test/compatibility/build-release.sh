@@ -1,0 +1,20 @@
+#!/usr/bin/env bash
+# build-release.sh COMMIT FOLDER: builds that commit without the portal. Run it at the root of the repository.
+set -euo pipefail
+commit=$1 folder=$2
+mkdir -p "$(dirname "$folder")"
+exec 9>"$folder.lock"
+flock 9
+[ -e "$folder/.complete" ] && exit
+
+rm -rf "$folder"
+mkdir "$folder"
+git archive "$commit" | tar -x -C "$folder"
+# Hard links save an install. Where they do not match the release's lock file, its ./drvs installs its own packages.
+shopt -s nullglob
+cp -al --parents node_modules {apps,libs}/*/node_modules "$folder"
+cd "$folder"
+rm -f node_modules/.drvs-lock
+DRVS_SKIP_INSTALL='' ./drvs --version
+node scripts/build.mjs --all --no-portal --quiet
+touch .complete

@@ -1,0 +1,110 @@
+// With RECORD_RELEASE=1 the script runs on the release, and json-output.jsonl is written from its results.
+import { readFileSync } from 'node:fs';
+import { copyFile, mkdtemp, rm, writeFile } from 'node:fs/promises';
+import { connect } from 'node:net';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { json } from 'node:stream/consumers';
+import { afterAll, expect, test } from '@jest/globals';
+import { leavesOf } from '../../apps/cli/src/command-tree.js';
+import { dataFolder } from '../../apps/cli/src/stack/data-folder.js';
+import { localPowerSocket } from '../../apps/cli/src/stack/local-power.js';
+import { testWith } from '../support/requirements.js';
+import { eventually, ROOT, type Stack, startStackFrom, words } from '../support/stack.js';
+import { WebhookReceiver } from '../support/webhook-receiver.js';
+import { commandLineOf } from './interfaces.js';
+import { breaksOf, shapeOf } from './json-shape.js';
+import { RELEASE, RELEASE_BUILD_TIMEOUT_MS, releaseCheckout } from './release.js';
+
+const RECORDED = join(import.meta.dirname, 'json-output.jsonl');
+const linesOf = (path) => readFileSync(path, 'utf8').match(/^[^#\n].*/gm);
+const SCRIPT = linesOf(join(import.meta.dirname, 'commands.txt')).map(
+  (line) => /^(?:(?<name>\w+) = )?(?<until>until )?(?<command>.*)/.exec(line).groups,
+);
+
+const receiver = new WebhookReceiver();
+let disks: string;
+let stack: Stack;
+afterAll(async () => {
+  await receiver.stop();
+  await stack?.stop();
+  if (disks) await rm(disks, { recursive: true });
+});
+
+async function start(checkout) {
+  await receiver.start();
+  disks = await mkdtemp(join(tmpdir(), 'drvs-disks-'));
+  for (const name of ['one', 'two']) await writeFile(join(disks, name), Buffer.alloc(1 << 20));
+  stack = await startStackFrom(checkout, ['--no-demo', '--no-portal'], {
+    TZ: 'UTC',
+    DRVS_DEVICES: `one=${disks}/one two=${disks}/two`,
+  });
+  await writeFile(join(stack.data, '../drvms.csv'), 'name\nlab-1\n');
+  await copyFile(join(checkout, 'libs/dvos/dist/guest/hello.wasm'), join(stack.data, '../hello.wasm'));
+}
+
+async function switchNode(node, power) {
+  const socket = connect(localPowerSocket(dataFolder(stack.data)));
+  socket.write(`${JSON.stringify({ do: power, node })}\n`);
+  expect(await json(socket)).not.toHaveProperty('error');
+}
+
+/** @returns each command with the shape of its result */
+async function runScript() {
+  const variables = { stack, receiver };
+  const shapes = [];
+  for (const { name, until, command } of SCRIPT) {
+    const [verb, node] = words(command);
+    if (verb === 'plug' || verb === 'unplug') {
+      await switchNode(node, verb === 'plug' ? 'on' : 'off');
+      continue;
+    }
+    const line = command.replaceAll(/\$([\w.]+)/g, (_, path) =>
+      path.split('.').reduce((value, field) => value[field], variables),
+    );
+    const run = async () => {
+      const { code, stdout, stderr } = await stack.drvs('--json', ...words(line));
+      if (code !== 0) throw new Error(`drvs ${line} exited with ${code}: ${stderr}`);
+      return JSON.parse(line.startsWith('op logs') ? stdout.split('\n')[0] : stdout);
+    };
+    const result = await (until
+      ? eventually(line, () => run().then((value) => value.length !== 0 && value), 90_000)
+      : run());
+    if (name) variables[name] = result;
+    shapes.push([command, shapeOf(result)]);
+  }
+  return shapes;
+}
+
+test('a field that is removed or changes its type is a break, and one that is added is none', () => {
+  const released = shapeOf({ pid: 1, nodes: [{ name: 'a', cpu: 1 }], steps: [] });
+  expect(breaksOf(released, shapeOf({ pid: 2, nodes: [], steps: [1], more: true }))).toEqual([]);
+  expect(breaksOf(released, shapeOf({ pid: '2', nodes: [{ name: 'a' }], steps: {} }))).toEqual([
+    '.pid has another type',
+    '.nodes.[].cpu is gone',
+    '.steps.[] is gone',
+  ]);
+});
+
+testWith('release')(
+  `the script has every command of ${RELEASE} that prints JSON`,
+  async () => {
+    const released = leavesOf(await commandLineOf(await releaseCheckout())).map(({ path }) => path);
+    const isUsed = (path) => SCRIPT.some(({ command }) => `${command} `.startsWith(`${path} `));
+    // `node accept` needs a host that fails its burn-in, and prints what `node cordon` does. The others print text.
+    expect(released.filter((path) => !isUsed(path))).toEqual(['node accept', 'batch get', 'completion']);
+  },
+  RELEASE_BUILD_TIMEOUT_MS,
+);
+
+test(`the script runs, and gets every --json field that ${RELEASE} printed`, async () => {
+  await start(process.env.RECORD_RELEASE ? await releaseCheckout() : ROOT);
+  const current = await runScript();
+  if (process.env.RECORD_RELEASE)
+    await writeFile(RECORDED, current.map((entry) => `${JSON.stringify(entry)}\n`).join(''));
+  const released = linesOf(RECORDED).map((line) => JSON.parse(line));
+  expect(current.map(([command]) => command)).toEqual(released.map(([command]) => command));
+  expect(
+    released.flatMap(([command, shape], index) => breaksOf(shape, current[index][1], `${command}: `)),
+  ).toEqual([]);
+}, 900_000);
