@@ -7,8 +7,9 @@ import type { Browser, Page } from 'playwright-core';
 import { type ProcessSearch, processPage } from '../../apps/api/src/processes/process-page.js';
 import { lighthouse } from '../bench/support/lighthouse.mjs';
 import { axeViolations, keepScreenshot, launchBrowser, signIn } from '../support/browser.js';
+import { cCompiler, compileC } from '../support/c-program.js';
 import { startIdentityProvider } from '../support/identity-provider.js';
-import { describeWith } from '../support/requirements.js';
+import { describeWith, testWith } from '../support/requirements.js';
 import { eventually, ROOT, type Stack, startStack } from '../support/stack.js';
 
 /**
@@ -336,6 +337,37 @@ describeWith('chromium')('the portal, in a real browser on the real stack', () =
     await dialog.getByRole('button', { name: 'Delete' }).click();
     await page.getByRole('button', { name: 'día 1', exact: true }).waitFor({ state: 'detached' });
   }, 90_000);
+
+  it('keeps the output of a program that has ended, also after a reload', async () => {
+    const page = await open(member, '/drvms/aula');
+    await page.getByRole('button', { name: 'Run a program' }).click();
+    await page.getByRole('dialog').getByLabel('Program').fill('/bin/hello');
+    await page.getByRole('dialog').getByRole('button', { name: 'Run a program' }).click();
+    for (const _load of [1, 2]) {
+      await page.getByText('exit code 0').waitFor();
+      await page.getByRole('button', { name: /hello/, pressed: true }).waitFor();
+      expect((await page.getByTestId('output').textContent())!.match(/Hello/g)).toHaveLength(1);
+      await page.reload();
+    }
+  }, 90_000);
+
+  testWith('clang')(
+    'shows the output of a program that ended earlier, with colours and overwritten lines',
+    async () => {
+      const program = join(stack.data, '../colours.wasm');
+      await compileC((await cCompiler())!, join(ROOT, 'test/e2e/programs/colours.c'), program);
+      expect(await stack.drvs('run', 'aula', program)).toMatchObject({ code: 0 });
+      expect((await stack.drvs('ps', 'aula', '--ended')).stdout).toMatch(/exit 0 .* colours/);
+      const page = await open(member, '/drvms/aula');
+      await page.getByRole('button', { name: /colours/ }).click();
+      await page.getByText('exit code 0').waitFor();
+      expect(await page.getByTestId('output').textContent()).toBe('año π ROJO\n100%\nok\n');
+      expect(await page.getByText('ROJO').getAttribute('style')).toContain('rgb(255, 107, 107)');
+      expect(await axeViolations(page)).toEqual([]);
+      await keepScreenshot(page, 'ended-output');
+    },
+    90_000,
+  );
 
   it('says that the API is away, keeps what was typed, and goes on when it is back', async () => {
     const page = await open(member, '/drvms/aula');

@@ -364,6 +364,8 @@ export const ContainerMethods = {
   'container.stop': { params: z.object({ graceMs: z.number() }), result: z.object({}) },
   /** (home) */
   'process.list': { params: z.object({}), result: z.array(ProcessRow) },
+  /** (home) The programs that users started and that ended last, newest first. */
+  'process.listEnded': { params: z.object({ limit: z.int().min(1) }), result: z.array(ProcessRow) },
   /** (home) Starts a program that is in the file system. */
   'process.start': { params: StartProcess, result: z.object({ pid: z.int(), node: z.string() }) },
   /** (home) `signal` is a name (SIGTERM or TERM) or a number. */

@@ -28,6 +28,7 @@ const REPEATABLE_METHODS: ReadonlySet<ContainerMethod> = new Set([
   'console.list',
   'console.resize',
   'process.list',
+  'process.listEnded',
   'process.migrate',
   'home.move',
   'device.move',

@@ -20,6 +20,8 @@ export function performAtHome(
       return moves.move(p(method).to, p(method).requestKey);
     case 'process.list':
       return home.list();
+    case 'process.listEnded':
+      return home.listEnded(p(method).limit);
     case 'process.start':
       return home.start(p(method));
     case 'process.kill':

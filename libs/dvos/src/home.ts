@@ -392,7 +392,18 @@ export class Home implements PmActions {
         }
       }),
     );
-    return [...this.table.present()].map((entry) => {
+    return this.#rowsOf([...this.table.present()], states);
+  }
+
+  /** Those whose output is still kept. */
+  listEnded(limit: number): ProcessRow[] {
+    const logs = new Set(this.#o.tty.pids());
+    const ended = this.table.history().filter(({ pid }) => logs.has(pid));
+    return this.#rowsOf(ended.slice(-limit).reverse(), new Map());
+  }
+
+  #rowsOf(entries: readonly ProcessEntry[], states: ReadonlyMap<number, Counters>): ProcessRow[] {
+    return entries.map((entry) => {
       const seen = states.get(entry.endpoint);
       if (seen) {
         entry.cpuMs = seen.cpuMs;

@@ -489,6 +489,8 @@ export class Output {
 export class OutputChunk {
   @Field() stream!: string;
   @Field(() => Float) offset!: number;
+  @Field(() => Float, { description: 'Where to resume; a later offset in the next chunk means lost output' })
+  nextOffset!: number;
   @Field() text!: string;
   @Field(() => Int, { nullable: true, description: 'Set in the last chunk, when the process has ended' })
   exitCode!: number | null;

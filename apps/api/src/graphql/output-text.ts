@@ -41,7 +41,7 @@ export async function textOf(
     };
   } catch (error) {
     if (!isCut) throw error;
-    return { text, nextOffset: next, lost: 0, exitCode: null, signal: null };
+    return { text, nextOffset: next, lost: next - offset - bytes, exitCode: null, signal: null };
   }
 }
 
@@ -68,6 +68,7 @@ export async function* outputChunks(
         gate.give({
           stream,
           offset: at,
+          nextOffset: at + bytes.length,
           text: decoders[stream].decode(bytes, { stream: true }),
           exitCode: null,
           signal: null,
@@ -78,7 +79,8 @@ export async function* outputChunks(
       gate.give({
         stream: 'stdout',
         offset: nextOffset,
-        text: '',
+        nextOffset,
+        text: decoders.stdout.decode() + decoders.stderr.decode(),
         exitCode: exit?.exitCode ?? null,
         signal: exit?.signal ?? null,
       }),

@@ -74,6 +74,11 @@ export class ProcessesResolver {
     return textOf(this.processes, actor, drvm, pid, offset);
   }
 
+  @Query(() => [Process], { description: 'The last 20 programs that have ended, newest first' })
+  endedProcesses(@Reader() actor: Actor, @Args('drvm', { type: () => ID }) drvm: string): Promise<Process[]> {
+    return this.processes.listEnded(actor, drvm);
+  }
+
   @Query(() => MigrationPreview, { description: 'What speaks against it is told; nothing moves' })
   migrationPreview(
     @Reader() actor: Actor,

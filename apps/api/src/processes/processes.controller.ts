@@ -47,6 +47,7 @@ const OutputQuery = z.object({
   follow: z.stringbool().default(false),
   attached: z.stringbool().optional(),
 });
+const ListQuery = z.object({ ended: z.stringbool().default(false) });
 const ProcessList = z.object({ items: z.array(ProcessRow), nextCursor: z.null() });
 const OutputLine = z.union([
   z.object({ stream: z.string(), offset: z.int(), base64: z.string() }),
@@ -64,13 +65,17 @@ export class ProcessesController {
   @Get()
   @Endpoint({
     summary: 'The processes of a DRVM, on all its nodes',
+    description: 'With `ended`, the last 20 programs that have ended instead, newest first.',
+    query: ListQuery,
     answer: ProcessList,
     problems: THROUGH_CONTAINER,
   })
   async list(
     @CurrentActor() actor: Actor,
     @Param('drvm') drvm: string,
+    @Query(new ZodPipe(ListQuery)) { ended }: z.infer<typeof ListQuery>,
   ): Promise<z.infer<typeof ProcessList>> {
+    if (ended) return { items: await this.processes.listEnded(actor, drvm), nextCursor: null };
     return { items: await this.processes.list(actor, drvm), nextCursor: null };
   }
 

@@ -40,6 +40,7 @@ const PieceHeader = z.object({ stream: z.enum(['stdout', 'stderr']), offset: z.n
 const START_TIMEOUT_MS = 600_000;
 /** How a process ended that is no longer listed is known at once. */
 const ENDED_WITHIN_MS = 2_000;
+const MAX_ENDED_LISTED = 20;
 
 /** The processes of a DRVM; it itself knows them, so nothing of this is in the ledger but the migrations. */
 @Injectable()
@@ -54,6 +55,12 @@ export class ProcessesService {
   async list(actor: Actor, drvm: string): Promise<ProcessRow[]> {
     requirePermission(actor, 'process:read');
     return this.#list(await this.home.find(actor, drvm));
+  }
+
+  async listEnded(actor: Actor, drvm: string): Promise<ProcessRow[]> {
+    requirePermission(actor, 'process:read');
+    const found = await this.home.find(actor, drvm);
+    return (await this.home.call(found, 'process.listEnded', { limit: MAX_ENDED_LISTED })).result;
   }
 
   async show(actor: Actor, drvm: string, pid: number): Promise<ProcessRow> {

@@ -28,9 +28,10 @@ export function registerProcess(program: Command, shell: Shell): void {
     .command('ps')
     .description('the processes of a DRVM, on all its nodes')
     .argument('<drvm>')
-    .action(async (drvm: string) => {
-      const rows = await (await shell.client()).list<ProcessRow>(`${drvmPath(drvm)}/processes`);
-      shell.table(rows, PROCESS_COLUMNS, 'no processes');
+    .option('--ended', 'the last 20 programs that have ended instead; `drvs logs` shows their output')
+    .action(async (drvm: string, { ended }: { ended?: boolean }) => {
+      const rows = await (await shell.client()).list<ProcessRow>(`${drvmPath(drvm)}/processes`, { ended });
+      shell.table(rows, ended ? ENDED_COLUMNS : PROCESS_COLUMNS, 'no processes');
     });
 
   program
@@ -116,6 +117,11 @@ const PROCESS_COLUMNS: Readonly<Record<string, (row: ProcessRow) => string>> = {
   TIME: ({ cpuMs }) => formatMs(cpuMs),
   MEMORY: ({ memoryBytes }) => formatBytes(memoryBytes),
   COMMAND: ({ command }) => command,
+};
+
+const ENDED_COLUMNS: typeof PROCESS_COLUMNS = {
+  ...PROCESS_COLUMNS,
+  STATE: ({ signal, exitCode }) => signal ?? `exit ${exitCode}`,
 };
 
 function renderPreview({ to, bytes, pauseMs, checks }: MigrationPreview): string {

@@ -100,11 +100,21 @@ export const ProcessesSubscription = graphql(`
   }
 `);
 
+export const EndedProcessesQuery = graphql(`
+  query EndedProcesses($drvm: ID!) {
+    endedProcesses(drvm: $drvm) {
+      pid
+      command
+    }
+  }
+`);
+
 export const OutputSubscription = graphql(`
   subscription Output($drvm: ID!, $pid: Int!, $offset: Float) {
     output(drvm: $drvm, pid: $pid, offset: $offset) {
       stream
       offset
+      nextOffset
       text
       exitCode
       signal

@@ -245,7 +245,11 @@ export class BatchContainer implements DvosContainer {
       case 'process.start':
         return this.#submit(p(method));
       case 'process.list':
-        return this.#list();
+        return this.#rowsOf([...this.#queue.present()]);
+      case 'process.listEnded': {
+        const ended = [...this.#queue.all()].filter(({ ending }) => ending !== null);
+        return this.#rowsOf(ended.slice(-p(method).limit).reverse());
+      }
       case 'process.kill':
         return this.#kill(p(method).pid, p(method).signal);
       case 'process.wait':
@@ -434,19 +438,19 @@ export class BatchContainer implements DvosContainer {
     }
   }
 
-  #list(): ProcessRow[] {
-    return [...this.#queue.present()].map((job) => ({
+  #rowsOf(jobs: readonly Job[]): ProcessRow[] {
+    return jobs.map((job) => ({
       pid: job.id,
       ppid: 0,
       node: job.index < 0 ? '' : this.#nameOf(job.index),
-      state: job.state === 'queued' ? 'starting' : 'running',
+      state: ({ queued: 'starting', running: 'running', ended: 'zombie' } as const)[job.state],
       cpuMs: Math.round(job.cpuMs),
       memoryBytes: 0,
       command: job.args.join(' '),
       endpoint: 0,
       startedAt: new Date(job.queuedAt).toISOString(),
-      exitCode: null,
-      signal: null,
+      exitCode: job.ending?.exitCode ?? null,
+      signal: job.ending?.signal ?? null,
     }));
   }
 

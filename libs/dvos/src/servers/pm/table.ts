@@ -277,6 +277,11 @@ export class ProcessTable {
     yield* this.#zombies();
   }
 
+  /** Retired rows, in the order of their ends. */
+  history(): ProcessEntry[] {
+    return Array.from(this.#ended, (pid) => this.#byPid.get(pid)!);
+  }
+
   aliveOn(index: number): ProcessEntry[] {
     return [...this.alive()].filter((entry) => entry.index === index);
   }

@@ -30,6 +30,7 @@ import { type CombinedError, useMutation, useSubscription } from 'urql';
 import type { DrvmDetailQuery, ProcessFieldsFragment as Process } from '@/gen/graphql';
 import {
   DeleteDrvmMutation,
+  EndedProcessesQuery,
   ProcessesSubscription,
   StartDrvmMutation,
   StopDrvmMutation,
@@ -40,8 +41,11 @@ import { Menu, MenuItem } from '@/parts/menu';
 import { notifyFailure } from '@/parts/notify';
 import { OperationProgress } from '@/parts/operation-progress';
 import { StateBadge } from '@/parts/state-badge';
+import { useAddress } from '@/parts/use-address';
+import { useAsked } from '@/parts/use-asked';
 import { useWords } from '@/parts/use-words';
 import { mayManageDrvms, mayRunPrograms, useViewer } from '@/session/session';
+import { EndedPrograms } from './ended-programs';
 import { FoundDrvm } from './found-drvm';
 import { OutputPanel } from './output-panel';
 import { PROCESSES_SHOWN, WHOLE_LIST } from './process-search';
@@ -84,7 +88,19 @@ function Screen({ drvm }: { drvm: NonNullable<DrvmDetailQuery['drvm']> }) {
   const viewer = useViewer();
   const { phrase } = useWords();
   const [updatedAt, setUpdatedAt] = useState<Date | null>(null);
-  const [chosenPid, setChosenPid] = useState<number | null>(null);
+  const linkedPid = useAddress().written('pid') ?? '';
+  const [chosenPid, setChosenPid] = useState(/^\d{1,9}$/.test(linkedPid) ? Number(linkedPid) : null);
+  const choose = (pid: number): void => {
+    setChosenPid(pid);
+    // For a reload; the router would fetch the page again.
+    const address = new URL(location.href);
+    address.searchParams.set('pid', String(pid));
+    history.replaceState(null, '', address);
+  };
+  const isUp = drvm.state === 'running' || drvm.state === 'degraded';
+  const ended =
+    useAsked({ query: EndedProcessesQuery, variables: { drvm: drvm.id }, pause: !isUp }, REFRESH_MS).data
+      ?.endedProcesses ?? [];
   const [marked, setMarked] = useState<readonly Process[]>([]);
   const [migrating, setMigrating] = useState<{ processes: readonly Process[]; to: string | null } | null>(
     null,
@@ -115,7 +131,9 @@ function Screen({ drvm }: { drvm: NonNullable<DrvmDetailQuery['drvm']> }) {
     setUpdatedAt(new Date());
   }, [data]);
   const known = [...(page?.processes ?? []), ...(page?.chosen ? [page.chosen] : [])];
-  const shownPid = chosenPid ?? known[0]?.pid ?? null;
+  // The program shown by default stays when it ends; only another choice replaces its output.
+  if (chosenPid === null && known[0]) setChosenPid(known[0].pid);
+  const shownPid = chosenPid ?? (page && ended[0]?.pid) ?? null;
   const migrate = (pid: number, to: string | null) =>
     setMigrating({ processes: known.filter((process) => process.pid === pid).slice(0, 1), to });
   const mark = (process: Process, isMarked: boolean) =>
@@ -268,11 +286,12 @@ function Screen({ drvm }: { drvm: NonNullable<DrvmDetailQuery['drvm']> }) {
           chosenPid={shownPid}
           mayChange={mayRun}
           marked={marked}
-          onChoose={setChosenPid}
+          onChoose={choose}
           onMark={mark}
           onMigrate={(pid) => migrate(pid, null)}
           onDragged={setDraggedFrom}
         />
+        <EndedPrograms programs={ended} chosenPid={shownPid} onChoose={choose} />
       </Paper>
       <HistoryPanel subject={{ drvm: drvm.id }} operations={drvm.operations} />
       {shownPid !== null && (
@@ -280,7 +299,7 @@ function Screen({ drvm }: { drvm: NonNullable<DrvmDetailQuery['drvm']> }) {
           key={`${drvm.id}/${shownPid}`}
           drvm={drvm.id}
           pid={shownPid}
-          command={known.find((process) => process.pid === shownPid)?.command ?? ''}
+          command={[...known, ...ended].find((process) => process.pid === shownPid)?.command ?? ''}
         />
       )}
       {migrating !== null && (
@@ -300,7 +319,7 @@ function Screen({ drvm }: { drvm: NonNullable<DrvmDetailQuery['drvm']> }) {
         <RunDialog
           drvm={drvm.id}
           nodes={drvm.slices.map((slice) => slice.node)}
-          onStarted={setChosenPid}
+          onStarted={choose}
           onClose={() => setRunning(false)}
         />
       )}

@@ -1,62 +1,19 @@
 'use client';
 import { Group, Paper, Switch, Text, Title } from '@mantine/core';
 import { useTranslations } from 'next-intl';
-import { useEffect, useRef, useState } from 'react';
-import { useClient } from 'urql';
-import { OutputSubscription } from '@/graphql/drvm';
+import { useEffect, useMemo, useRef, useState } from 'react';
+import { Refusal } from '@/parts/refusal';
+import { styledOutput } from '@/parts/styled-output';
 import { Tag } from '@/parts/tag';
+import { useOutput } from './use-output';
 
-/** Characters kept on the page; the DRVM keeps more, `drvs logs` shows it. */
-const KEPT_CHARACTERS = 64 * 1024;
-const RETRY_MS = 2_000;
-
-interface Shown {
-  text: string;
-  exitCode: number | null;
-  signal: string | null;
-}
-
-/** What a program prints, as it prints it. A cut connection takes up again at the next byte. */
+/** What a program prints, while it runs and after it has ended. */
 export function OutputPanel({ drvm, pid, command }: { drvm: string; pid: number; command: string }) {
   const t = useTranslations('output');
-  const client = useClient();
-  const [shown, setShown] = useState<Shown>({ text: '', exitCode: null, signal: null });
+  const shown = useOutput(drvm, pid);
+  const runs = useMemo(() => styledOutput(shown.text), [shown.text]);
   const [isFollowing, setFollowing] = useState(true);
   const panel = useRef<HTMLPreElement>(null);
-
-  useEffect(() => {
-    let timer: ReturnType<typeof setTimeout>;
-    let subscription: { unsubscribe(): void } | null = null;
-    let hasEnded = false;
-    let text = '';
-    let next = 0;
-    const follow = () => {
-      const known = text;
-      let last = -1;
-      subscription = client
-        .subscription(OutputSubscription, { drvm, pid, offset: next })
-        .subscribe(({ data, error, hasNext }) => {
-          if (data) {
-            const { text: piece, offset, exitCode, signal } = data.output;
-            // Over a new connection all comes again that came since this subscription began.
-            text = ((offset <= last ? known : text) + piece).slice(-KEPT_CHARACTERS);
-            last = offset;
-            next = offset + new TextEncoder().encode(piece).length;
-            hasEnded = exitCode !== null && exitCode !== undefined;
-            setShown({ text, exitCode: exitCode ?? null, signal: signal ?? null });
-          }
-          if ((error || hasNext === false) && !hasEnded) {
-            clearTimeout(timer);
-            timer = setTimeout(follow, RETRY_MS);
-          }
-        });
-    };
-    follow();
-    return () => {
-      clearTimeout(timer);
-      subscription?.unsubscribe();
-    };
-  }, [client, drvm, pid]);
 
   // biome-ignore lint/correctness/useExhaustiveDependencies: new text is what moves the view
   useEffect(() => {
@@ -88,6 +45,12 @@ export function OutputPanel({ drvm, pid, command }: { drvm: string; pid: number;
           onChange={(event) => setFollowing(event.currentTarget.checked)}
         />
       </Group>
+      <Refusal error={shown.error} />
+      {shown.isPartial && (
+        <Text size="sm" c="dimmed" mb="xs">
+          {t('partial')}
+        </Text>
+      )}
       <pre
         className="output"
         ref={panel}
@@ -97,7 +60,16 @@ export function OutputPanel({ drvm, pid, command }: { drvm: string; pid: number;
         aria-label={t('title', { pid })}
         data-testid="output"
       >
-        {shown.text === '' ? t('nothingYet') : shown.text}
+        {shown.text === '' &&
+          !shown.error &&
+          !shown.isPartial &&
+          t(shown.exitCode === null ? 'nothingYet' : 'nothing')}
+        {runs.map(({ text, style }, index) => (
+          // biome-ignore lint/suspicious/noArrayIndexKey: runs of text have no identity or state
+          <span key={index} style={style}>
+            {text}
+          </span>
+        ))}
       </pre>
     </Paper>
   );

@@ -1,0 +1,293 @@
+import { execFileSync, spawn } from 'node:child_process';
+import { createHash, randomBytes } from 'node:crypto';
+import { once } from 'node:events';
+import { mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { buffer, text } from 'node:stream/consumers';
+import { encodeFrame, OUTPUT_WINDOW_BYTES } from '@drvs/contracts';
+import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
+import { guestPath } from '../conformance/drvm.js';
+import { cCompiler, compileC } from '../support/c-program.js';
+import { testWith } from '../support/requirements.js';
+import { eventually, ROOT, type Stack, startStack, words } from '../support/stack.js';
+
+const LONG_MS = 180_000;
+const CLI = join(ROOT, 'apps/cli/dist/main.js');
+const folder = mkdtempSync(join(tmpdir(), 'drvs-io-'));
+let stack: Stack;
+
+const options = () => ({
+  cwd: folder,
+  env: { PATH: process.env.PATH, DRVS_URL: stack.url, DRVS_TOKEN: stack.token },
+});
+const start = (line: string) => spawn(process.execPath, [CLI, ...words(line)], options());
+const sha256 = (bytes: Buffer) => createHash('sha256').update(bytes).digest('hex');
+
+async function sh(script: string) {
+  const child = spawn(
+    'bash',
+    ['-eo', 'pipefail', '-c', `drvs() { "$0" "${CLI}" "$@"; }; exec </dev/null; ${script}`, process.execPath],
+    options(),
+  );
+  const [stdout, stderr, [code]] = await Promise.all([
+    text(child.stdout),
+    text(child.stderr),
+    once(child, 'exit'),
+  ]);
+  return { stdout, stderr, code };
+}
+
+async function output(script: string) {
+  const { stdout, stderr, code } = await sh(script);
+  expect({ code, stderr: code === 0 ? '' : stderr + stdout }).toEqual({ code: 0, stderr: '' });
+  return stdout.trim();
+}
+
+const failure = (pattern: RegExp) => ({ code: 1, stderr: expect.stringMatching(pattern) });
+const namesIn = async (path: string, drvm = 'lab') =>
+  (await stack.list<{ path: string }>(`drvms/${drvm}/files?list=true&path=${path}`)).map((each) =>
+    each.path.split('/').at(-1),
+  );
+const processNamed = async (name: string) =>
+  (await stack.list<{ pid: number; command: string }>('drvms/lab/processes')).find(({ command }) =>
+    command.startsWith(name),
+  );
+
+async function blocked(name: string) {
+  const { pid } = await eventually(`${name} runs`, () => processNamed(name));
+  await eventually(
+    'its window is full',
+    async () => (await stack.printed('lab', pid)).length >= OUTPUT_WINDOW_BYTES / 2,
+  );
+  return pid;
+}
+
+beforeAll(async () => {
+  stack = await startStack('--no-demo', '--no-portal', '--nodes', '2');
+  await stack.rest('POST', 'tenants', { name: 'physics', quota: {} });
+  await output('drvs drvm create lab --tenant physics --cpu 1.2 --memory 640Mi --disk 2Gi --nodes 2');
+  await output(
+    'drvs drvm create jobs --tenant physics --dvos batch --cpu 0.3 --memory 256Mi --disk 1Gi --nodes 1',
+  );
+}, 300_000);
+
+afterAll(async () => {
+  await stack?.stop();
+  execFileSync('chmod', ['-R', 'u+rwX', folder]);
+  rmSync(folder, { recursive: true });
+}, LONG_MS);
+
+describe('drvs run, attached', () => {
+  test(
+    'delivers 100 MB',
+    async () => {
+      expect(await output('drvs run lab /bin/head -c 100000000 /dev/zero | wc -c')).toBe('100000000');
+    },
+    LONG_MS,
+  );
+
+  test(
+    'is exact in both directions with a stalled reader, a migration and a killed API',
+    async () => {
+      const input = randomBytes(20_000_000);
+      const child = start('run lab -i --node node1 /bin/cat');
+      const exit = once(child, 'exit');
+      child.stdin.end(input);
+      const pid = await blocked('cat');
+      await output(`drvs migrate lab ${pid} --to node2`);
+      process.kill((await stack.parts()).find(({ name }) => name === 'api')!.pid!, 'SIGKILL');
+      const [received, stderr] = await Promise.all([buffer(child.stdout), text(child.stderr)]);
+      expect([stderr, received.length, sha256(received)]).toEqual(['', input.length, sha256(input)]);
+      expect(await exit).toEqual([0, null]);
+      await eventually(
+        'both agents are back',
+        async () => (await stack.rest('GET', 'drvms/jobs/processes')).status === 200,
+      );
+    },
+    LONG_MS,
+  );
+
+  let abandoned: number;
+  test('--stdin - delivers a line before the input has ended', async () => {
+    const child = start('run lab --stdin - /bin/cat');
+    for (const line of ['one\n', 'two\n']) {
+      child.stdin.write(line);
+      expect(String(await once(child.stdout, 'data'))).toBe(line);
+    }
+    abandoned = (await processNamed('cat'))!.pid;
+    child.kill('SIGKILL');
+  });
+
+  test('ends with a program that leaves its input unread', async () => {
+    expect(await output('drvs run lab -i /bin/head -n 2 < <(yes)')).toBe('y\ny');
+  });
+
+  test('keeps the order of two streams that share a pipe', async () => {
+    const script = 'for n in $(seq 200); do echo o$n; echo e$n >&2; done';
+    expect(await output(`drvs run lab -e PATH=/bin /bin/sh -c '${script}' 2>&1 | cat`)).toBe(
+      await output(`(${script}) 2>&1`),
+    );
+  });
+
+  test('a closed pipe ends the children of the program too', async () => {
+    expect(await sh("drvs run lab /bin/sh -c '/bin/yes; true' | head -n 1")).toEqual({
+      code: 141,
+      stdout: 'y\n',
+      stderr: '',
+    });
+    await eventually(
+      'yes has ended',
+      async () => !(await processNamed('/bin/yes')) && !(await processNamed('yes')),
+    );
+  });
+
+  test('fails when its output cannot be written', async () => {
+    expect(await sh('drvs run lab /bin/hello > /dev/full')).toMatchObject(failure(/ENOSPC.*OutputLost/));
+  });
+
+  testWith('clang')(
+    'a redirected stream is not a terminal',
+    async () => {
+      for (const name of ['terminals', 'lines'])
+        await compileC(
+          (await cCompiler())!,
+          join(ROOT, `test/e2e/programs/${name}.c`),
+          join(folder, `${name}.wasm`),
+        );
+      expect(await output('drvs run lab terminals.wasm; drvs run lab -t terminals.wasm')).toBe('000\n011');
+      expect(await output('drvs run lab --node node2 lines.wasm 20000 | wc -l')).toBe('20000');
+    },
+    LONG_MS,
+  );
+
+  test(
+    'logs and batch jobs fail when output is missing',
+    async () => {
+      const pid = await output('drvs run lab -d /bin/head -c 10000000 /dev/zero');
+      await stack.rest('GET', `drvms/lab/processes/${pid}/wait`);
+      expect(await sh(`drvs logs lab ${pid} | wc -c`)).toMatchObject(
+        failure(/of 10000000 bytes.*OutputLost/),
+      );
+      const job = `head -c 1048600 /dev/zero | drvs run jobs -i ${guestPath('cat')} | wc -c`;
+      expect(await sh(job)).toMatchObject(failure(/24 of 1048600 bytes/));
+    },
+    LONG_MS,
+  );
+
+  test(
+    'leaves no uploads behind',
+    async () => {
+      const cat = guestPath('cat');
+      await output('echo hello > input');
+      expect(
+        await output(`drvs run lab --stdin input ${cat} & drvs run lab --restart -i ${cat} < input; wait $!`),
+      ).toBe('hello\nhello');
+      expect(await output(`drvs logs lab -f $(drvs run lab -d --stdin input ${cat})`)).toBe('hello');
+      expect(await sh(`drvs run lab --node nowhere ${cat}`)).toMatchObject(failure(/nowhere/));
+      expect(await namesIn('/tmp/run')).toEqual([]);
+      for (const job of (await output(`seq 20 | drvs batch submit jobs --each ${guestPath('hello')}`)).split(
+        '\n',
+      ))
+        expect((await stack.rest('GET', `drvms/jobs/processes/${job}/wait`)).body).toMatchObject({
+          exitCode: 0,
+        });
+      expect(await namesIn('/tmp/run', 'jobs')).toEqual([]);
+    },
+    LONG_MS,
+  );
+
+  test(
+    'the program of a killed client gets an error, not an end of file',
+    async () => {
+      const { body } = await stack.rest('GET', `drvms/lab/processes/${abandoned}/wait?timeoutSeconds=120`);
+      expect(body).toMatchObject({ exitCode: 1 });
+    },
+    LONG_MS,
+  );
+});
+
+describe('drvs cp', () => {
+  test(
+    'a tree comes back with its contents, links, modes and times, also over an earlier copy',
+    async () => {
+      await output(`mkdir -p tree/{empty,locked,many/a,many/a.b} back; cd tree
+      for n in $(seq 600); do echo $n > many/a/$n; done
+      head -c 3000000 /dev/urandom > locked/large
+      touch zero 'año %41 +#?' $'new\\nline' 'back\\slash' ${'n'.repeat(255)} many/a.b/x
+      ln -s nowhere dangling; ln -s . loop; ln -s /etc absolute; ln -s zero link
+      chmod 751 zero; chmod 400 locked/large; chmod 555 locked; chmod 1777 empty
+      find . -exec touch -h -d '2001-02-03 04:05:06.123456' {} +; touch -d '2002-01-01 00:00:00.123' .`);
+      const listing = (path: string) => output(`find ${path} -printf '%P %y %m %T@ %l\\n' | sort`);
+      for (const _round of [1, 2]) {
+        await output(
+          'drvs cp -r tree lab:/home; drvs cp -r lab:/home/tree back; diff -r --no-dereference tree back/tree',
+        );
+        expect(await listing('back/tree')).toBe(await listing('tree'));
+      }
+      expect(
+        await output('drvs cp tree/dangling lab:/tmp/; drvs cp lab:/tmp/dangling .; readlink dangling'),
+      ).toBe('nowhere');
+    },
+    LONG_MS,
+  );
+
+  test.each(['..', '../', '../.', '../sub/..'].entries().toArray())(
+    'case %i: %s copies contents, and only into the target',
+    async (n, source) => {
+      await stack.rest('POST', 'drvms/lab/files/directories', { path: `/dots${n}/in`, parents: true });
+      await output(
+        `mkdir -p dots/sub out${n}/in; touch dots/file; (cd dots/sub; drvs cp -r ${source} lab:/dots${n}/in/)`,
+      );
+      expect([await namesIn(`/dots${n}`), await namesIn(`/dots${n}/in`)]).toEqual([['in'], ['file', 'sub']]);
+      await output(`drvs cp -r lab:/dots${n}/in/sub/${source} out${n}/in`);
+      expect(await output(`cd out${n}; find * | sort`)).toBe('in\nin/file\nin/sub');
+    },
+  );
+
+  test('writes through no link that is in the target', async () => {
+    await output(`mkdir -p links plain/sub outside; echo kept > outside/file; echo new | tee plain/file > plain/sub/new
+      ln -s ../outside links/sub; ln -s ../outside/file links/file
+      for name in links plain outside; do drvs cp -r $name lab:/; done`);
+    expect(await sh('drvs cp -r plain/. lab:/links')).toMatchObject(failure(/links\/sub is a symlink/));
+    expect(await sh('drvs cp -r lab:/plain/. links')).toMatchObject(failure(/links\/sub exists here/));
+    expect(await namesIn('/outside')).toEqual(['file']);
+    expect(await output('cat outside/* links/file; drvs cp lab:/outside/file -')).toBe('kept\nnew\nkept');
+  });
+
+  test('copies what it can, and fails for the rest', async () => {
+    const result = await sh(
+      "mkdir odd; touch odd/good odd/$'a\\xf1o'; mkfifo odd/pipe; drvs cp -r odd lab:/",
+    );
+    expect(result).toMatchObject(failure(/must be UTF-8.*pipe is a special file.*CopyIncomplete/s));
+    expect(await namesIn('/odd')).toEqual(['good']);
+  });
+
+  test('reads from a pipe and writes to one', async () => {
+    expect(
+      await output(
+        'drvs cp <(echo piped) lab:/piped; mkfifo fifo; drvs cp lab:/piped fifo & cat fifo; wait $!',
+      ),
+    ).toBe('piped');
+  });
+
+  const file = { path: 'x', kind: 'file', mode: 0o644, modifiedMs: 0, inline: true };
+  test.each([
+    [
+      'a path that leaves the directory',
+      encodeFrame({ entries: [{ ...file, path: '../x' }] }),
+      'InvalidInput',
+    ],
+    ['missing content', encodeFrame({ entries: [{ ...file, size: 9 }] }), 'InvalidInput'],
+    ['garbage', Buffer.from('garbage'), 'InvalidInput'],
+    ['an oversized batch', Buffer.alloc(4_000_000), 'PayloadTooLarge'],
+  ])('the API refuses %s', async (_name, body, code) => {
+    const headers = { authorization: `Bearer ${stack.token}`, 'content-type': 'application/octet-stream' };
+    const response = await fetch(`${stack.url}/api/v1/drvms/lab/files/tree?path=/tmp`, {
+      method: 'PUT',
+      headers,
+      body,
+    });
+    expect(await response.json()).toMatchObject({ code });
+  });
+});
