@@ -1,0 +1,24 @@
+import { mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { expect, test } from '@jest/globals';
+import { HostOutputStore, SEGMENT_BYTES } from './host-output-store.js';
+
+test('unacknowledged output outlasts rotation and newer logs', () => {
+  const dataFolder = mkdtempSync(join(tmpdir(), 'drvs-logs-'));
+  const store = new HostOutputStore({ dataFolder, linesMax: 1 });
+  try {
+    store.create(1);
+    store.retain(1, 0);
+    store.append(1, 'stdout', new Uint8Array(3 * SEGMENT_BYTES));
+    store.finish(1);
+    store.create(2);
+    expect(store.extent(1)).toEqual({ start: 0, end: 3 * SEGMENT_BYTES });
+    store.retain(1, null);
+    store.create(3);
+    expect(store.extent(1)).toBeNull();
+  } finally {
+    store.close();
+    rmSync(dataFolder, { recursive: true });
+  }
+});
