@@ -1,5 +1,6 @@
 export * from './agent-channel.js';
 export * from './attachment.js';
+export * from './audit-archive.js';
 export * from './backups.js';
 export * from './certificate-names.js';
 export * from './container-control.js';

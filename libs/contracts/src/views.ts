@@ -564,4 +564,3 @@ export interface PlannerSettingsView {
   updatedBy: string | null;
   updatedAt: string | null;
 }
-export * from './audit-archive.js';

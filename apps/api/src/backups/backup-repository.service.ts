@@ -1,5 +1,6 @@
 import { type BackupRepositoryView, DrvsError } from '@drvs/contracts';
 import { Injectable } from '@nestjs/common';
+import { AuditService } from '../audit/audit.service.js';
 import type { Actor } from '../auth/actor.js';
 import { requirePermission } from '../auth/permissions.js';
 import { Database } from '../database/database.js';
@@ -18,6 +19,7 @@ export class BackupRepositoryService {
     private readonly database: Database,
     private readonly catalog: BackupCatalog,
     private readonly settings: SettingsService,
+    private readonly audit: AuditService,
   ) {}
 
   async show(actor: Actor): Promise<BackupRepositoryView> {
@@ -39,6 +41,7 @@ export class BackupRepositoryService {
         hint: `Wait for it (\`drvs op wait ${busy.id}\`), or cancel it (\`drvs op cancel ${busy.id}\`).`,
       });
     }
+    await this.audit.record(actor, 'setting.set.requested', 'setting/backup.repository', null, {});
     const signal = requestTimeout();
     await this.catalog.create(await this.catalog.repository(signal, setting), signal);
     await this.settings.set(actor, 'backup.repository', setting);

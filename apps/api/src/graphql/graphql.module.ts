@@ -53,6 +53,8 @@ import { type GraphqlContext, GraphqlSession } from './session.js';
 import { SocketGate } from './socket-gate.js';
 
 const KEEP_ALIVE_MS = 15_000;
+/** Compiling a larger query blocks the event loop for longer than it ever saves. */
+const MAX_COMPILED_FIELDS = 300;
 
 /**
  * GraphQL over the same services as REST. A browser shows its session cookie (and for mutations the CSRF token); a
@@ -155,7 +157,10 @@ function configuration(
         const { session } = context as GraphqlContext;
         // Those of a GET request were still one string at the edge.
         requireValidInput(variables, ['variables']);
-        requireWithinLimits(document, variables as Record<string, unknown>, session.authenticated !== null);
+        const isSignedIn = session.authenticated !== null;
+        const fields = requireWithinLimits(document, variables as Record<string, unknown>, isSignedIn);
+        // Mercurius does not compile a document that a hook returns.
+        return isSignedIn && fields <= MAX_COMPILED_FIELDS ? undefined : { document };
       },
       preSubscriptionExecution: async (schema: GraphQLSchema, document: DocumentNode) => {
         const [fault] = validate(schema, document, undefined, { maxErrors: 1 });

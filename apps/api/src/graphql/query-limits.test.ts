@@ -33,6 +33,8 @@ describe('the limits of a query', () => {
     const query = 'query($n:Int){drvms(first:$n){nodes{operations(first:500){id kind state steps{name}}}}}';
     expect(judge(query, { n: 1 })).not.toThrow();
     expect(judge(query, { n: 500 })).toThrow(/cost/);
+    const withDefault = 'query($n:Int=500){drvms(first:$n){nodes{operations(first:$n){id}}}}';
+    expect(judge(withDefault)).toThrow(/cost/);
   });
 
   test('stop at once at fragments that double each other', () => {

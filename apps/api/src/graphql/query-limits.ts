@@ -51,24 +51,26 @@ const CONNECTIONS: ReadonlySet<string> = new Set([
 interface Measure {
   aliases: number;
   cost: number;
+  fields: number;
 }
 
 /**
  * @param mayIntrospect whether `__schema` and `__type` are answered
+ * @returns how many fields it has with its fragments expanded
  * @throws DrvsError InvalidInput
  */
 export function requireWithinLimits(
   document: DocumentNode,
   variables: Readonly<Record<string, unknown>>,
   mayIntrospect: boolean,
-): void {
+): number {
   const fragments = new Map<string, FragmentDefinitionNode>();
   for (const definition of document.definitions) {
     if (definition.kind === Kind.FRAGMENT_DEFINITION) fragments.set(definition.name.value, definition);
   }
-  for (const definition of document.definitions) {
-    if (definition.kind === Kind.OPERATION_DEFINITION) judge(definition, fragments, variables, mayIntrospect);
-  }
+  return document.definitions
+    .filter((definition) => definition.kind === Kind.OPERATION_DEFINITION)
+    .reduce((fields, operation) => fields + judge(operation, fragments, variables, mayIntrospect), 0);
 }
 
 function judge(
@@ -76,12 +78,12 @@ function judge(
   fragments: ReadonlyMap<string, FragmentDefinitionNode>,
   variables: Readonly<Record<string, unknown>>,
   mayIntrospect: boolean,
-): void {
+): number {
   const values = { ...variables };
   for (const { variable, defaultValue } of operation.variableDefinitions ?? []) {
     if (defaultValue) values[variable.name.value] ??= valueFromASTUntyped(defaultValue);
   }
-  const measure: Measure = { aliases: 0, cost: 0 };
+  const measure: Measure = { aliases: 0, cost: 0, fields: 0 };
   const walk = (
     set: SelectionSetNode,
     depth: number,
@@ -102,6 +104,7 @@ function judge(
         walk(selection.selectionSet, depth, times, isRoot, isIntrospection);
         continue;
       }
+      measure.fields++;
       const name = selection.name.value;
       const introspects = isIntrospection || name === '__schema' || name === '__type';
       if (introspects && !mayIntrospect) {
@@ -119,6 +122,7 @@ function judge(
     }
   };
   walk(operation.selectionSet, 1, 1, true, false);
+  return measure.fields;
 }
 
 function lengthOf(field: FieldNode, isRoot: boolean, variables: Readonly<Record<string, unknown>>): number {
