@@ -252,5 +252,3 @@ export const AgentEvents = {
   heartbeat: Heartbeat,
   'container.event': ContainerEvent,
 } as const;
-
-export * from './quarantine.js';

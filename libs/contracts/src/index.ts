@@ -13,6 +13,7 @@ export * from './local-power.js';
 export * from './migration-preview.js';
 export * from './node-check.js';
 export * from './power-views.js';
+export * from './quarantine.js';
 export * from './resources.js';
 export * from './rpc.js';
 export * from './tuning.js';

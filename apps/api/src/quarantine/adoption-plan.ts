@@ -39,7 +39,10 @@ export function planAdoption(
   const latest = newestFirst.find(({ reason }) => !recorded || reason === 'newer')?.spec ?? null;
   const homes = newestFirst.flatMap(({ home }) => home ?? []);
   if (recorded) homes.push({ index: recorded.homeIndex, epoch: recorded.homeEpoch });
-  const [home] = homes.sort((a, b) => b.epoch - a.epoch);
+  // A primary outside the latest spec was started from the restored database, in ignorance of the real one.
+  const [home] = homes
+    .filter(({ index }) => latest?.peers.some((peer) => peer.index === index) ?? true)
+    .sort((a, b) => b.epoch - a.epoch);
   const slices =
     latest?.peers.map(({ index, nodeName }) => ({ index, node: nodeName })) ??
     recorded?.slices.map(({ index, node }) => ({ index, node: node.name })) ??

@@ -2,7 +2,7 @@ import { X509Certificate } from 'node:crypto';
 import { type ContainerSpec, pemBlocks } from '@drvs/contracts';
 import type { SecretBox } from '../config/secret-box.js';
 import type { Transaction } from '../database/database.js';
-import type { Prisma } from '../gen/client.js';
+import { Prisma } from '../gen/client.js';
 import { replacementAuthority } from '../operations/sealed-authority.js';
 import { type SpecifiedDrvm, termColumns } from '../reconfigure/container-spec.js';
 import type { AdoptionPlan, Candidate } from './adoption-plan.js';
@@ -12,6 +12,8 @@ export interface Adoption extends AdoptionPlan {
   name: string;
   tenantId: string;
   recorded: SpecifiedDrvm | null;
+  /** Copies that are no part of the DRVM and hold no files. */
+  leftovers: { nodeId: string; sliceIndex: number }[];
   /** Missing slices whose nodes are connected but empty: they are created anew. */
   wiped: { index: number; nodeId: string }[];
 }
@@ -34,6 +36,9 @@ export async function writeAdoption(
   await tx.slice.deleteMany({ where: { drvmId, index: { in: adopted.map(({ spec }) => spec.index) } } });
   await tx.drvmTombstone.deleteMany({
     where: { drvmId, OR: [{ nodeId: null }, { nodeId: { in: nodeIds } }] },
+  });
+  await tx.drvmTombstone.createMany({
+    data: adoption.leftovers.map((leftover) => ({ drvmId, ...leftover })),
   });
   for (const member of adopted) {
     const { spec, nodeId, wanted } = member;
@@ -89,6 +94,7 @@ async function writeDrvm(tx: Transaction, secrets: SecretBox, adoption: Adoption
     generation: (recorded?.generation ?? 0) + 1,
     ...(latest && {
       dvos: latest.dvos,
+      storageVersion: latest.storage?.version ?? Prisma.DbNull,
       wantedState: primary.wanted,
       state: primary.wanted,
       detail: '',

@@ -1,3 +1,4 @@
+import { setTimeout as delay } from 'node:timers/promises';
 import { type AdoptedDrvm, DrvsError } from '@drvs/contracts';
 import { Injectable } from '@nestjs/common';
 import { z } from 'zod';
@@ -16,6 +17,9 @@ import { type Adoption, writeAdoption } from './adoption-writes.js';
 import { CopyVerdicts } from './copy-verdicts.js';
 import { findQuarantined } from './quarantine.service.js';
 import { AGENT_CALL, describeCopy } from './stored-copy.js';
+
+const START_WAIT_MS = 30_000;
+const POLL_MS = 250;
 
 export const AdoptionRequest = z.strictObject({
   tenant: z
@@ -43,8 +47,9 @@ export class AdoptionService {
     requirePermission(actor, 'node:write');
     const rows = await findQuarantined(this.database.unrestricted, reference);
     const { drvmId } = rows[0]!;
+    await this.#untilNotStarting(drvmId);
     const recorded = await this.#drvm(drvmId);
-    const { copies, empty } = await this.#survey(
+    const { copies, empty, fileless } = await this.#survey(
       drvmId,
       [...rows, ...(recorded?.slices ?? [])].map(({ node }) => node.name),
     );
@@ -64,7 +69,10 @@ export class AdoptionService {
     }
     const name = request.name ?? recorded?.name ?? plan.primary.spec.drvmName;
     const tenant = await this.#tenant(name, request.tenant, recorded, plan.latest?.definition?.tenant);
-    const adoption = { ...plan, drvmId, name, tenantId: tenant.id, recorded, wiped };
+    const leftovers = fileless.filter(
+      ({ nodeId }) => ![...plan.members, ...wiped].some((kept) => kept.nodeId === nodeId),
+    );
+    const adoption = { ...plan, drvmId, name, tenantId: tenant.id, recorded, wiped, leftovers };
     const warnings = await this.database
       .system((tx) => this.#write(tx, actor, adoption))
       .catch((error: unknown) => {
@@ -86,13 +94,25 @@ export class AdoptionService {
     return { drvmId, name, tenant: tenant.name, nodes: drvm.slices.map(({ node }) => node.name), warnings };
   }
 
+  /** Before the node with its files had reported, reconciliation may have begun to start the DRVM where it once was. */
+  async #untilNotStarting(drvmId: string): Promise<void> {
+    for (let waitedMs = 0; waitedMs < START_WAIT_MS; waitedMs += POLL_MS) {
+      const starts = await this.database.unrestricted.operation.count({
+        where: { drvmId, kind: 'drvm.start', state: { in: ['queued', 'running'] } },
+      });
+      if (starts === 0) return;
+      await delay(POLL_MS);
+    }
+  }
+
   /** Asks these nodes, and all that their specs name. `empty`: ids, by name, of those that responded without a usable copy. */
   async #survey(
     drvmId: string,
     nodes: readonly string[],
-  ): Promise<{ copies: Candidate[]; empty: Map<string, string> }> {
+  ): Promise<{ copies: Candidate[]; empty: Map<string, string>; fileless: Adoption['leftovers'] }> {
     const copies: Candidate[] = [];
     const empty = new Map<string, string>();
+    const fileless: Adoption['leftovers'] = [];
     const names = new Set(nodes);
     for (const node of names) {
       const row = await this.database.unrestricted.node.findUnique({
@@ -102,6 +122,8 @@ export class AdoptionService {
       const agent = row && (await this.links.reach(row.id, node).catch(() => null));
       const copy = agent ? await describeCopy(agent, drvmId) : undefined;
       if (!row || copy === undefined) continue;
+      if (copy && !copy.hasFiles && copy.index !== null)
+        fileless.push({ nodeId: row.id, sliceIndex: copy.index });
       if (!copy?.spec) {
         empty.set(node, row.id);
         continue;
@@ -117,7 +139,7 @@ export class AdoptionService {
       copies.push({ ...copy, spec, node, nodeId: row.id, reason: verdict === 'current' ? null : verdict });
       for (const { nodeName } of spec.peers) names.add(nodeName);
     }
-    return { copies, empty };
+    return { copies, empty, fileless };
   }
 
   async #tenant(
