@@ -98,6 +98,19 @@ describe('alerts', () => {
     expect(off.hint).toContain('--off');
   });
 
+  test('an upgrade adds a new default rule once, beside a rule of a user that has its name', async () => {
+    const { alertRule } = database.unrestricted;
+    await alertRule.deleteMany({ where: { name: 'drvm-unprotected' } });
+    const own = { name: 'drvm-unprotected', metric: 'drvm.degraded', threshold: 0 };
+    (await api.admin.post('/alert-rules', own)).expect(201);
+    await watch.addDefaults();
+    (await api.admin.delete('/alert-rules/drvm-unprotected')).expect(204);
+    await watch.addDefaults();
+    expect((await rules()).filter(({ metric }) => metric === 'drvm.unprotected')).toMatchObject([
+      { name: 'drvm-unprotected-default', enabled: true },
+    ]);
+  });
+
   test('a rule fires after its wait, tells by mail and webhook once, and is resolved past its second threshold', async () => {
     const hook = (
       await api.admin.post<NewWebhookView>('/webhooks', { url: receiver.url, events: ['no.such'] })
