@@ -30,6 +30,7 @@ export function registerBackup(program: Command, shell: Shell): void {
 
   backup
     .command('list')
+    .alias('ls')
     .description('list backups, the newest first')
     .argument('[drvm]')
     .action(async (drvm?: string) => {
