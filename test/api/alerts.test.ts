@@ -85,6 +85,7 @@ const events = (kind: string) =>
 describe('alerts', () => {
   test('every installation watches over nodes, disks, quotas, operations and power', async () => {
     expect((await rules()).map(({ name }) => name).sort()).toEqual([
+      'backup-failed',
       'disk-full',
       'drvm-unprotected',
       'node-down',

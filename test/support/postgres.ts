@@ -219,3 +219,6 @@ const processOptions = (program: PostgresProgram) => ({
   cwd: '/',
   env: { ...program.env, LC_ALL: 'C', PATH: process.env.PATH },
 });
+
+/** The folder of the server's own `pg_dump` and `psql`. */
+export const postgresBin = async (): Promise<string> => (await preparePostgres()).bin;

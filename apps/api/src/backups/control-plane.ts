@@ -1,6 +1,6 @@
-/** The archive of the control plane: a dump of the database, and the secret that opens what is sealed in it. */
-import { createReadStream } from 'node:fs';
-import { mkdir, readFile, rm, stat } from 'node:fs/promises';
+/** The archive of the control plane: a dump of the database, the secret that opens what is sealed in it, and the archived audit log. */
+import { createReadStream, existsSync } from 'node:fs';
+import { mkdir, readdir, readFile, rm, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { ARCHIVE_BATCH_BYTES, type ArchiveBatch, type ArchiveEntry, DrvsError } from '@drvs/contracts';
 import type { Config } from '../config/config.js';
@@ -10,6 +10,8 @@ import type { ArchiveSource } from './stored-backup.js';
 
 export const DUMP_NAME = 'database.sql';
 export const SECRET_NAME = 'secret';
+/** In the data folder and in the archive. */
+export const AUDIT_FOLDER = 'audit-archive';
 /** Jobs and frames belong to the processes that ran then; the API makes the queue's schema again. */
 const DUMP_OPTIONS = [
   '--no-owner',
@@ -39,12 +41,25 @@ export function exportControlPlane<T>(
     const secret = await readSecretInUse(config.secretFile, secrets);
     const dump = join(folder, DUMP_NAME);
     await runPostgresClient(config, 'pg_dump', [...DUMP_OPTIONS, `--file=${dump}`], signal);
-    const { size } = await stat(dump);
+    const files = [{ name: DUMP_NAME, path: dump, size: (await stat(dump)).size }];
+    const audit = join(config.dataFolder, AUDIT_FOLDER);
+    for (const name of existsSync(audit) ? await readdir(audit) : []) {
+      const path = join(audit, name);
+      const found = await stat(path);
+      if (found.isFile() && found.size > 0)
+        files.push({ name: `${AUDIT_FOLDER}/${name}`, path, size: found.size });
+    }
     async function* batches(): AsyncGenerator<ArchiveBatch> {
       yield* batchesOf(SECRET_NAME, secret.length, [secret]);
-      yield* batchesOf(DUMP_NAME, size, createReadStream(dump, { highWaterMark: ARCHIVE_BATCH_BYTES }));
+      for (const { name, path, size } of files)
+        yield* batchesOf(
+          name,
+          size,
+          createReadStream(path, { end: size - 1, highWaterMark: ARCHIVE_BATCH_BYTES }),
+        );
     }
-    return use({ totals: { files: 2, bytes: secret.length + size }, batches: batches() });
+    const bytes = files.reduce((sum, { size }) => sum + size, secret.length);
+    return use({ totals: { files: files.length + 1, bytes }, batches: batches() });
   });
 }
 

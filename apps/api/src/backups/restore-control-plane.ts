@@ -1,4 +1,4 @@
-import { appendFile, mkdir, open, readFile, rename, writeFile } from 'node:fs/promises';
+import { appendFile, cp, mkdir, open, readFile, rename, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { DrvsError } from '@drvs/contracts';
 import pg from 'pg';
@@ -6,7 +6,7 @@ import { newApiToken } from '../auth/secrets.js';
 import type { Config } from '../config/config.js';
 import { SecretBox } from '../config/secret-box.js';
 import type { RepositorySetting } from './backup-settings.js';
-import { DUMP_NAME, SECRET_NAME, withScratchFolder } from './control-plane.js';
+import { AUDIT_FOLDER, DUMP_NAME, SECRET_NAME, withScratchFolder } from './control-plane.js';
 import { runPostgresClient } from './postgres-client.js';
 import { Restic } from './restic.js';
 import { type Manifest, manifestsIn, readBackup } from './stored-backup.js';
@@ -49,7 +49,12 @@ export async function restoreControlPlane(
   const manifest = choose(manifestsIn(await restic.snapshots()), backupId);
   const { token, ...tokenRow } = newApiToken();
   await withScratchFolder(config, async (folder) => {
+    await mkdir(join(folder, AUDIT_FOLDER), { mode: 0o700 });
     await unpack(restic, manifest, folder);
+    await cp(join(folder, AUDIT_FOLDER), join(config.dataFolder, AUDIT_FOLDER), {
+      recursive: true,
+      force: false,
+    });
     const secret = await readFile(join(folder, SECRET_NAME));
     const dump = join(folder, DUMP_NAME);
     await commentOut(dump, NEWER_SETTING);
@@ -94,7 +99,7 @@ function unpack(restic: Restic, manifest: Manifest, folder: string): Promise<voi
   return readBackup(restic, manifest, async ({ pieces, body }) => {
     let at = 0;
     for (const { entry, length } of pieces) {
-      if (entry.path === DUMP_NAME || entry.path === SECRET_NAME)
+      if (entry.path === DUMP_NAME || entry.path === SECRET_NAME || dirname(entry.path) === AUDIT_FOLDER)
         await appendFile(join(folder, entry.path), body.subarray(at, at + length));
       at += length;
     }

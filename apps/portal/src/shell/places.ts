@@ -1,5 +1,6 @@
 import {
   IconActivity,
+  IconArchive,
   IconBell,
   IconBolt,
   IconLayoutGrid,
@@ -16,6 +17,7 @@ import { type Rights, seesPower, seesUsage } from '@/session/session';
 const PLACES = [
   { href: '/', key: 'cluster', letter: 'c', icon: IconLayoutGrid },
   { href: '/drvms', key: 'drvms', letter: 'd', icon: IconServer2 },
+  { href: '/backups', key: 'backups', letter: 'b', icon: IconArchive },
   { href: '/plans', key: 'plans', letter: 'p', icon: IconRoute },
   { href: '/energy', key: 'energy', letter: 'e', icon: IconBolt },
   {

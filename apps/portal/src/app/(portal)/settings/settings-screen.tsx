@@ -32,6 +32,8 @@ export function SettingsScreen() {
   const mayChange = viewer.role === 'supra-admin';
   if (!data) return <Awaited error={error} onRetry={refresh} height={420} />;
   const groups = Map.groupBy(data.settings, ({ key }) => key.split('.')[0]!);
+  // They are set on the screen of backups.
+  groups.delete('backup');
   const about = ({ key, about }: Row) => (t.has(`names.${key}`) ? t(`names.${key}`) : about);
   return (
     <Stack gap="lg">

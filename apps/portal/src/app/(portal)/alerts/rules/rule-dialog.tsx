@@ -17,6 +17,7 @@ const OF_DEPARTMENTS = [
   'tenant.quota',
   'operation.failed',
   'webhook.dead',
+  'backup.failed',
 ];
 const OF_NODES = ['node.down', 'node.cpu', 'node.memory', 'node.disk', 'node.quarantine', 'power.failed'];
 const SEVERITIES = ['info', 'warning', 'critical'] as const;

@@ -14,6 +14,7 @@ import {
 import { useDebouncedValue } from '@mantine/hooks';
 import {
   IconAdjustmentsHorizontal,
+  IconArchive,
   IconArrowsMaximize,
   IconChevronDown,
   IconFolder,
@@ -245,6 +246,14 @@ function Screen({ drvm }: { drvm: NonNullable<DrvmDetailQuery['drvm']> }) {
               leftSection={<IconHistory size={16} aria-hidden />}
             >
               {t('events')}
+            </Button>
+            <Button
+              variant="light"
+              component={Link}
+              href={`/drvms/${encodeURIComponent(drvm.name)}/backups?id=${drvm.id}`}
+              leftSection={<IconArchive size={16} aria-hidden />}
+            >
+              {t('backups')}
             </Button>
             {drvm.state !== 'stopped' && (
               <Button

@@ -1,0 +1,25 @@
+'use client';
+import { Stack } from '@mantine/core';
+import { useTranslations } from 'next-intl';
+import { ScreenHead } from '@/parts/screen-head';
+import { BackupsPanel } from '../../../backups/backups-panel';
+import { FoundDrvm, WayBelowDrvm } from '../found-drvm';
+import { SnapshotsPanel } from './snapshots-panel';
+
+const REFRESH_MS = 5_000;
+
+export function DrvmBackupsScreen({ name, id }: { name: string; id: string | null }) {
+  const t = useTranslations('backups');
+  return (
+    <FoundDrvm name={name} id={id} everyMs={REFRESH_MS}>
+      {(drvm) => (
+        <Stack>
+          <WayBelowDrvm drvm={drvm.id} name={drvm.name} here={t('title')} />
+          <ScreenHead title={t('titleOf', { name: drvm.name })} what={t('whatOf')} />
+          <BackupsPanel drvm={drvm.id} />
+          <SnapshotsPanel drvm={drvm.id} isUp={drvm.state === 'running' || drvm.state === 'degraded'} />
+        </Stack>
+      )}
+    </FoundDrvm>
+  );
+}

@@ -1,0 +1,93 @@
+'use client';
+import { Text } from '@mantine/core';
+import { IconRestore, IconTrash } from '@tabler/icons-react';
+import { useTranslations } from 'next-intl';
+import { useState } from 'react';
+import { useMutation } from 'urql';
+import {
+  CreateSnapshotMutation,
+  DeleteSnapshotMutation,
+  RestoreSnapshotMutation,
+  SnapshotsQuery,
+} from '@/graphql/backups';
+import { Awaited } from '@/parts/awaited';
+import { ConfirmDialog } from '@/parts/lazy-confirm';
+import { ListHead } from '@/parts/list-head';
+import { ListTable } from '@/parts/list-table';
+import { MenuItem } from '@/parts/menu';
+import { notifyDone, notifyFailure } from '@/parts/notify';
+import { RowMenu } from '@/parts/row-menu';
+import { useAsked } from '@/parts/use-asked';
+import { mayRunPrograms, useViewer } from '@/session/session';
+
+export function SnapshotsPanel({ drvm, isUp }: { drvm: string; isUp: boolean }) {
+  const t = useTranslations('backups');
+  const mayChange = mayRunPrograms(useViewer().role);
+  const { data, error, refresh } = useAsked({ query: SnapshotsQuery, variables: { drvm }, pause: !isUp });
+  const [asked, setAsked] = useState<{ name: string; action: 'restore' | 'delete' }>();
+  const [, create] = useMutation(CreateSnapshotMutation);
+  const [, restore] = useMutation(RestoreSnapshotMutation);
+  const [, remove] = useMutation(DeleteSnapshotMutation);
+  const take = async () => {
+    const result = await create({ drvm });
+    if (result.error) notifyFailure(t('failed'), result.error);
+    refresh();
+  };
+  return (
+    <>
+      <ListHead
+        title={t('snapshots.title')}
+        create={t('snapshots.create')}
+        onCreate={mayChange && isUp && take}
+      />
+      {!isUp || data?.snapshots.length === 0 ? (
+        <Text size="sm" c="dimmed">
+          {t(isUp ? 'snapshots.none' : 'snapshots.notRunning')}
+        </Text>
+      ) : !data ? (
+        <Awaited error={error} onRetry={refresh} height={80} />
+      ) : (
+        <ListTable label={t('snapshots.title')} heads={[t('fields.name'), mayChange ? t('actions') : null]}>
+          {data.snapshots.map(({ name }) => (
+            <tr key={name}>
+              <th scope="row">{name}</th>
+              {mayChange && (
+                <td>
+                  <RowMenu label={t('actionsOf', { name })}>
+                    <MenuItem
+                      icon={<IconRestore size={16} aria-hidden />}
+                      onClick={() => setAsked({ name, action: 'restore' })}
+                    >
+                      {t('snapshots.restore')}
+                    </MenuItem>
+                    <MenuItem
+                      isDanger
+                      icon={<IconTrash size={16} aria-hidden />}
+                      onClick={() => setAsked({ name, action: 'delete' })}
+                    >
+                      {t('snapshots.delete')}
+                    </MenuItem>
+                  </RowMenu>
+                </td>
+              )}
+            </tr>
+          ))}
+        </ListTable>
+      )}
+      {asked && (
+        <ConfirmDialog
+          title={t(`snapshots.${asked.action}`)}
+          what={t(`snapshots.${asked.action}What`, { name: asked.name })}
+          does={t(`snapshots.${asked.action}`)}
+          act={() => (asked.action === 'delete' ? remove : restore)({ drvm, name: asked.name })}
+          onClose={() => setAsked(undefined)}
+          onDone={() => {
+            if (asked.action === 'restore') notifyDone(t('snapshots.restored', { name: asked.name }));
+            setAsked(undefined);
+            refresh();
+          }}
+        />
+      )}
+    </>
+  );
+}

@@ -1,0 +1,105 @@
+// `drvs backup` against restic alone on the same files, and the memory of both at a tenth of the size.
+// BENCH_BACKUP_MIB sets the size (1000), BENCH_ROUNDS the rounds (3).
+import { execFile } from 'node:child_process';
+import { randomBytes } from 'node:crypto';
+import { readFileSync } from 'node:fs';
+import { mkdir, rm, writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { promisify } from 'node:util';
+import { Report } from './support/report.mjs';
+import { startStack } from './support/stack.mjs';
+
+const MIB = Number(process.env.BENCH_BACKUP_MIB ?? 1_000);
+const ROUNDS = Number(process.env.BENCH_ROUNDS ?? 3);
+const SAMPLE_MS = 100;
+const password = 'benchmark';
+
+const stack = await startStack(1);
+const files = join(stack.folder, 'files');
+const repository = join(stack.folder, 'repository');
+const env = { PATH: process.env.PATH, RESTIC_REPOSITORY: repository, RESTIC_PASSWORD: password };
+const restic = (...args) => promisify(execFile)('restic', ['--no-cache', '--quiet', ...args], { env });
+
+/** A tenth of the data: one large random file, and 200 of 8 KiB. */
+async function addTenth(index) {
+  const folder = join(files, `part${index}`);
+  await mkdir(folder, { recursive: true });
+  await writeFile(join(folder, 'large'), randomBytes(Math.round((MIB / 10) * 2 ** 20) - 200 * 8_192));
+  for (let i = 0; i < 200; i++) await writeFile(join(folder, `small${i}`), randomBytes(8_192));
+  await stack.drvs('cp', '--recursive', folder, `bench:/home/part${index}`);
+}
+
+async function backUp() {
+  let operation = await stack.rest('POST', '/backups', { drvm: 'bench' });
+  while (['queued', 'running'].includes(operation.state))
+    operation = await stack.rest('GET', `/operations/${operation.id}/wait`);
+  if (operation.state !== 'succeeded') throw new Error(JSON.stringify(operation.error));
+}
+
+/** Of a process and its descendants; 0 for one that has just ended. */
+function residentMiB(pid) {
+  try {
+    const own = Number(/VmRSS:\s*(\d+)/.exec(readFileSync(`/proc/${pid}/status`, 'utf8'))[1]) / 1024;
+    const children = readFileSync(`/proc/${pid}/task/${pid}/children`, 'utf8').split(' ').filter(Boolean);
+    return children.reduce((sum, child) => sum + residentMiB(child), own);
+  } catch {
+    return 0;
+  }
+}
+
+/** Each run writes to an empty repository, so that nothing is deduplicated. */
+async function measure(pids, run) {
+  await rm(repository, { recursive: true, force: true });
+  await stack.rest('PUT', '/backups/repository', { location: repository, password });
+  let peakMiB = 0;
+  const sampler = setInterval(() => {
+    peakMiB = Math.max(
+      peakMiB,
+      pids.reduce((sum, pid) => sum + residentMiB(pid), 0),
+    );
+  }, SAMPLE_MS);
+  const begun = performance.now();
+  await run().finally(() => clearInterval(sampler));
+  return { seconds: (performance.now() - begun) / 1_000, peakMiB };
+}
+
+try {
+  await stack.drvs('tenant', 'create', 'bench');
+  await stack.drvs(
+    ...`drvm create bench --tenant bench --cpu 1 --memory 512Mi --disk ${Math.ceil(MIB / 1_000) + 1}Gi`.split(
+      ' ',
+    ),
+  );
+  const { parts } = await stack.json('status', '--data', join(stack.folder, 'data'));
+  const pids = parts.filter(({ name }) => ['api', 'node1'].includes(name)).map(({ pid }) => pid);
+  const [small, ours, alone] = [[], [], []];
+  await addTenth(0);
+  for (let round = 0; round < ROUNDS; round++) small.push(await measure(pids, backUp));
+  for (let index = 1; index < 10; index++) await addTenth(index);
+  for (let round = 0; round < ROUNDS; round++) {
+    ours.push(await measure(pids, backUp));
+    alone.push(await measure(pids, () => restic('backup', files)));
+  }
+  const rates = (runs) => runs.map(({ seconds }) => MIB / seconds);
+  const peaks = (runs) => runs.map(({ peakMiB }) => peakMiB);
+  const report = new Report();
+  report.add({
+    name: `backup of ${MIB} MiB in 2,010 files`,
+    unit: 'MiB/s',
+    ours: rates(ours),
+    peer: 'restic alone',
+    peers: rates(alone),
+    wanted: { least: 0.5 },
+  });
+  report.add({
+    name: 'peak memory of API, restic, agent and container',
+    unit: 'MiB',
+    ours: peaks(ours),
+    peer: 'a tenth of the data',
+    peers: peaks(small),
+    wanted: { most: 1.25 },
+  });
+  report.end();
+} finally {
+  await stack.stop();
+}

@@ -1,0 +1,234 @@
+import { randomBytes } from 'node:crypto';
+import { chmod, readdir, readFile, rename, rm, stat, writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { afterAll, beforeAll, expect, it } from '@jest/globals';
+import pg from 'pg';
+import { databaseUrl } from '../../apps/cli/src/stack/postgres.js';
+import { describeFiles, operate, putFile, succeed } from '../support/drvm-files.js';
+import { describeWith, testWith } from '../support/requirements.js';
+import { startSeaweedFs } from '../support/seaweedfs.js';
+import { eventually, type Stack, startStack, words } from '../support/stack.js';
+
+const SLOW_MS = 300_000;
+
+describeWith('restic')('Backups', () => {
+  let stack: Stack;
+  let files: object[];
+  let backup: string;
+  let repository: string;
+  const tokenOf = async (tenant: string, role: string) =>
+    (await stack.rest('POST', 'tokens', { name: `${tenant}-${role}`, tenant, role })).body.token;
+  const stateOf = async (path: string) => (await stack.rest('GET', path)).body.state;
+  const isAlerted = async () =>
+    (await stack.list('alerts')).some(({ rule, state }) => rule === 'backup-failed' && state === 'firing');
+
+  async function sql(text: string) {
+    const { database } = JSON.parse(await readFile(join(stack.data, 'stack.json'), 'utf8'));
+    const client = new pg.Client(
+      await databaseUrl(join(stack.data, 'secrets/database-password'), database.port),
+    );
+    await client.connect();
+    await client.query(text).finally(() => client.end());
+  }
+
+  /** Flips one bit in the largest pack file; a second call flips it back. */
+  async function flipBit() {
+    const paths = (await readdir(join(repository, 'data'), { recursive: true })).map((name) =>
+      join(repository, 'data', name),
+    );
+    const sizes = await Promise.all(paths.map(async (path) => (await stat(path)).size));
+    const path = paths[sizes.indexOf(Math.max(...sizes))];
+    const bytes = await readFile(path);
+    bytes[bytes.length >> 1] ^= 1;
+    await chmod(path, 0o600);
+    await writeFile(path, bytes);
+  }
+
+  beforeAll(async () => {
+    stack = await startStack(...words('--no-demo --no-portal --nodes 1'));
+    repository = `${stack.data}-backups`;
+    for (const name of ['fisica', 'quimica']) await stack.rest('POST', 'tenants', { name });
+    await succeed(stack, 'drvms', { name: 'aula', tenant: 'fisica', cpu: 0.8, memoryMiB: 256 });
+    await putFile(stack, 'aula', '/home/ana/data.bin', randomBytes(2_000_003));
+    files = await describeFiles(stack, 'aula');
+    backup = (await stack.json(...words('backup create aula'))).id;
+  }, SLOW_MS);
+  afterAll(() => stack?.stop(), SLOW_MS);
+
+  it(
+    'are seen and used by their own department only',
+    async () => {
+      const [own, other, member] = [
+        await tokenOf('fisica', 'tenant-admin'),
+        await tokenOf('quimica', 'tenant-admin'),
+        await tokenOf('fisica', 'member'),
+      ];
+      const seen = async (token: string) =>
+        (await stack.graphql('{ backups { nodes { id } } }', {}, token)).data.backups.nodes;
+      expect(await seen(own)).toEqual([{ id: backup }]);
+      expect(await seen(other)).toEqual([]);
+      for (const [token, method, path, body, status] of [
+        [other, 'GET', `backups/${backup}`, undefined, 404],
+        [other, 'POST', `backups/${backup}/restore`, { name: 'mine', tenant: 'quimica' }, 404],
+        [other, 'DELETE', `backups/${backup}`, undefined, 404],
+        [other, 'POST', 'backups', { drvm: 'aula' }, 404],
+        [other, 'GET', 'drvms/aula/snapshots', undefined, 404],
+        [own, 'POST', `backups/${backup}/restore`, { name: 'theirs', tenant: 'quimica' }, 404],
+        [own, 'POST', 'backups', { controlPlane: true }, 403],
+        [own, 'GET', 'backups/repository', undefined, 403],
+        [own, 'POST', 'backups', {}, 400],
+        [own, 'POST', 'drvms/aula/snapshots', { name: '../x' }, 400],
+        [member, 'POST', `backups/${backup}/restore`, {}, 403],
+      ])
+        expect([method, path, (await stack.rest(method, path, body, token)).status]).toEqual([
+          method,
+          path,
+          status,
+        ]);
+    },
+    SLOW_MS,
+  );
+
+  it(
+    'are restored in place, and snapshots stay',
+    async () => {
+      await putFile(stack, 'aula', '/home/later', 'written after the backup');
+      const later = await describeFiles(stack, 'aula');
+      await stack.rest('POST', 'drvms/aula/snapshots', { name: 'lunes 1' });
+      await stack.json(...words('backup restore aula'));
+      expect(await describeFiles(stack, 'aula')).toEqual(files);
+      await stack.json(...words('drvm restore aula'), 'lunes 1');
+      expect(await describeFiles(stack, 'aula')).toEqual(later);
+      await stack.json(...words('drvm delete-snapshot aula'), 'lunes 1');
+      expect(await stack.list('drvms/aula/snapshots')).toEqual([]);
+    },
+    SLOW_MS,
+  );
+
+  it(
+    'change nothing when they are damaged, and raise an alert',
+    async () => {
+      const present = await describeFiles(stack, 'aula');
+      const { pid } = (
+        await stack.rest('POST', 'drvms/aula/processes', { program: '/bin/sleep', args: ['1000'] })
+      ).body;
+      await flipBit();
+      expect((await operate(stack, 'POST', `backups/${backup}/restore`, {})).error.code).toBe(
+        'BackupDamaged',
+      );
+      expect(await stateOf(`backups/${backup}`)).toBe('damaged');
+      expect(await describeFiles(stack, 'aula')).toEqual(present);
+      expect(await stack.list('drvms/aula/processes')).toMatchObject([{ pid, exitCode: null }]);
+      expect((await operate(stack, 'POST', `backups/${backup}/restore`, { name: 'half' })).state).toBe(
+        'compensated',
+      );
+      expect(await stack.list('drvms')).toHaveLength(1);
+      await eventually('the alert', isAlerted, 120_000);
+      await flipBit();
+      expect(await stack.json(...words('backup verify aula'))).toMatchObject({ state: 'verified' });
+    },
+    SLOW_MS,
+  );
+
+  it(
+    'are not written to a new repository when the disk of the old one is away',
+    async () => {
+      await rename(repository, `${repository}.away`);
+      const { error } = await operate(stack, 'POST', 'backups', { drvm: 'aula' });
+      await rename(`${repository}.away`, repository);
+      expect(error.message).toMatch(/is missing; it held 1 backups/);
+    },
+    SLOW_MS,
+  );
+
+  it(
+    'are not made of lost storage, and bring it back',
+    async () => {
+      const { result } = await succeed(stack, 'drvms/aula/stop');
+      await rm(join(stack.data, 'nodes/node1/drvms', result.drvmId, 'data'), { recursive: true });
+      expect((await operate(stack, 'POST', 'backups', { drvm: 'aula' })).error.code).toBe('StorageLost');
+      await succeed(stack, `backups/${backup}/restore`);
+      expect(await stateOf('drvms/aula')).toBe('stopped');
+      await eventually('the alert of the failed backup', isAlerted, 120_000);
+      await succeed(stack, 'drvms/aula/start');
+      expect(await describeFiles(stack, 'aula')).toEqual(files);
+    },
+    SLOW_MS,
+  );
+
+  it(
+    'are made, verified and pruned on schedule, which clears the alert',
+    async () => {
+      await stack.json(
+        ...words('backup schedule @yearly --keep-last 1 --keep-daily 0 --keep-weekly 0 --keep-monthly 0'),
+      );
+      await eventually(
+        'the next run is known',
+        async () => (await stack.rest('GET', 'backups/repository')).body.nextRunAt,
+      );
+      const prunes = () => stack.list('operations?kind=backup.prune&state=succeeded');
+      for (const run of [1, 2]) {
+        await sql('UPDATE backup_state SET next_run_at = now()');
+        await eventually(`run ${run}`, async () => (await prunes()).length === run, 120_000);
+      }
+      expect((await prunes()).map(({ result }) => result.removed.length)).toEqual([2, 0]);
+      expect(await stack.list('backups')).toMatchObject([
+        { drvm: 'aula', isScheduled: true, state: 'verified' },
+        { kind: 'control-plane', isScheduled: true, state: 'verified' },
+        { id: backup },
+      ]);
+      await eventually('the alert ends', async () => !(await isAlerted()), 120_000);
+    },
+    SLOW_MS,
+  );
+
+  it(
+    'keep `down --purge` from a data folder that holds them',
+    async () => {
+      const inside = join(stack.data, 'api/mine');
+      await rename(repository, inside);
+      const refused = await stack.drvs('down', '--purge', '--yes', '--data', stack.data);
+      await rename(inside, repository);
+      expect(refused).toMatchObject({ code: 1, stderr: expect.stringContaining('is a backup repository') });
+    },
+    SLOW_MS,
+  );
+
+  testWith('seaweedfs')(
+    'go to S3, and from there to another cluster',
+    async () => {
+      const { url, stop, ...keys } = await startSeaweedFs();
+      let other: Stack | undefined;
+      try {
+        const setting = { location: `s3:${url}/backups/campus`, password: 'correct horse', ...keys };
+        expect(await stack.rest('PUT', 'backups/repository', setting)).toMatchObject({
+          status: 200,
+          body: { backups: 0 },
+        });
+        const { id } = await succeed(stack, 'backups', { drvm: 'aula' });
+        const shown = JSON.stringify([await stack.rest('GET', 'settings'), await stack.rest('GET', 'audit')]);
+        expect(shown).toContain(setting.location);
+        for (const secret of [setting.password, keys.secretAccessKey]) expect(shown).not.toContain(secret);
+
+        other = await startStack(...words('--no-demo --no-portal --nodes 1'));
+        await other.rest('POST', 'tenants', { name: 'historia' });
+        expect(
+          (await other.rest('PUT', 'backups/repository', { ...setting, password: 'wrong' })).body.detail,
+        ).toMatch(/wrong password/);
+        await other.rest('PUT', 'backups/repository', setting);
+        expect(await other.list('backups')).toMatchObject([{ id, isForeign: true }]);
+        await other.json(...words('backup restore aula --as copia --tenant historia'));
+        expect(await other.list('drvms')).toMatchObject([
+          { name: 'copia', state: 'running', nodes: [{ cpu: 0.8, memoryMiB: 256 }] },
+        ]);
+        expect(await describeFiles(other, 'copia')).toEqual(files);
+        expect((await operate(stack, 'DELETE', `backups/${id}`)).result).toEqual({ removed: [id] });
+        expect((await other.rest('POST', 'backups/repository/scan')).body.backups).toBe(0);
+      } finally {
+        await other?.stop();
+        await stop();
+      }
+    },
+    SLOW_MS,
+  );
+});
