@@ -74,7 +74,9 @@ export class BackupStep {
         return await attempt();
       } catch (thrown) {
         const { code, message, hint, details } = DrvsError.from(thrown);
-        if (!PASSING_ERRORS.has(code) || details?.isLocked) throw thrown;
+        // The read that met the damage has started its repair from a replica.
+        const isRepairable = code === 'StorageDamaged' && (await this.drvm()).replicas > 1;
+        if (!(PASSING_ERRORS.has(code) || isRepairable) || details?.isLocked) throw thrown;
         if (delays.length === 0) throw new DrvsError('BackupFailed', message, { hint, cause: thrown });
         this.context.log(`${message}; trying again`);
         await delay(delays.shift(), undefined, { signal: this.signal });
