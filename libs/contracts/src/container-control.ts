@@ -524,4 +524,3 @@ export const ContainerEvent = z.object({
   at: z.string(),
 });
 export type ContainerEvent = z.infer<typeof ContainerEvent>;
-export * from './storage.js';

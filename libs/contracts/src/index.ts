@@ -16,6 +16,7 @@ export * from './power-views.js';
 export * from './quarantine.js';
 export * from './resources.js';
 export * from './rpc.js';
+export * from './storage.js';
 export * from './tuning.js';
 export * from './views.js';
 export * from './watch-views.js';

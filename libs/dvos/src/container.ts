@@ -1,5 +1,4 @@
-import { existsSync, mkdirSync } from 'node:fs';
-import { join } from 'node:path';
+import { mkdirSync } from 'node:fs';
 import {
   type ContainerEvent,
   type ContainerMethod,
@@ -12,7 +11,7 @@ import {
   type RpcPeer,
   withBody,
 } from '@drvs/contracts';
-import { type Endpoint, IpcKernel, LEFT_DRVM, PM } from '@drvs/drvmm-core';
+import { type Endpoint, IpcKernel, LEFT_DRVM, PM, VFS } from '@drvs/drvmm-core';
 import type { z } from 'zod';
 import { installAccounts } from './accounts.js';
 import { FileCaching } from './cache/file-caching.js';
@@ -21,6 +20,9 @@ import { checkUse } from './container-use.js';
 import { ROOT_UID } from './credentials.js';
 import { DEVICE_PATIENCE_MS, DeviceTask, DRIVER_FAILURES_MOST } from './devices/device-task.js';
 import { DiskGate } from './disk-gate.js';
+import { ColdStart, type ColdStartHost } from './durability/cold-start.js';
+import { Scrubber } from './durability/scrubber.js';
+import { Versions } from './durability/versions.js';
 import {
   type ContainerOptions,
   type ContainerStatus,
@@ -85,6 +87,8 @@ export interface MolContainerOptions extends ContainerOptions {
   readonly onHomeStep?: (step: HomeStep) => void;
   /** Puts something between a server and its messages: tests, which make servers fail. */
   readonly dress?: (server: Server, port: ServerPort) => Server;
+  /** The least time between two scrubs. */
+  readonly scrubRestMs?: number;
   /** How RS looks after the servers, and for how long a device may not answer. */
   readonly supervision?: Supervision & { readonly patienceMs?: number };
 }
@@ -121,6 +125,9 @@ export class MolContainer implements DvosContainer {
   readonly #record: HomeRecord;
   readonly #replicas: Replicas;
   readonly #caching: FileCaching;
+  readonly #versions: Versions;
+  readonly #scrubber: Scrubber;
+  readonly #coldStart: ColdStart;
   /** Of the sessions with the peers that are up. */
   readonly #incarnations = new Map<number, string>();
   /** Ends of processes that came while home, which is here, was frozen or damaged. */
@@ -276,6 +283,10 @@ export class MolContainer implements DvosContainer {
       say: (text) => this.#o.emit(this.#event('server.restarted', null, spec.index, text)),
     });
     this.#programs = new Programs(options.dataFolder, options.instrument, this.#kernel.memory);
+    const storageHost = this.#storageHost();
+    this.#versions = new Versions(storageHost, (stamp) => this.#replicas.replicate(stamp));
+    this.#scrubber = new Scrubber(storageHost, options.scrubRestMs);
+    this.#coldStart = new ColdStart(storageHost, this.#versions);
     this.#moves = new HomeMoves(
       {
         index: spec.index,
@@ -294,6 +305,7 @@ export class MolContainer implements DvosContainer {
         hand: (to) => this.#replicas.hand(to),
         follow: (...copy) => this.#replicas.follow(...copy),
         unfollow: () => this.#replicas.unfollow(),
+        scrub: () => this.#scrubber.scrub(),
         thawed: () => this.#giveHeldEnds(),
         onStep: (step) => options.onHomeStep?.(step),
         restart: (reason) => this.#restart(reason),
@@ -319,17 +331,36 @@ export class MolContainer implements DvosContainer {
         openStorage: (...parts) => this.#openStorage(...parts),
         portOf: (endpoint) => this.#portOf(endpoint),
         succeed: (epoch, storage, household) => this.#succeed(epoch, storage, household),
-        resume: (epoch) => this.#resume(epoch),
-        serves: (place) => {
-          this.#moves.learn(place);
-          this.#ipc.setHome(this.#homeIndex);
-          this.#homeChanged();
-        },
+        versions: this.#versions,
         giveUp: () => this.#givenUp('node lost: the DRVM has no home'),
         restart: (reason) => this.#restart(reason),
       },
       spec.replication,
     );
+  }
+
+  #storageHost(): ColdStartHost {
+    const { dataFolder, transport, emit } = this.#o;
+    return {
+      dataFolder,
+      emit,
+      record: this.#record,
+      spec: () => this.#spec,
+      control: (peer) => (this.#replicas.isSilent(peer) ? undefined : transport.control(peer)),
+      incarnationOf: (peer) => this.#incarnationOf(peer),
+      primary: () => this.#seat?.storage ?? null,
+      replica: () => this.#replicas.storage,
+      isPacking: () => this.#moves.isPacking,
+      isReceiving: () => this.#moves.isReceiving,
+      askGroup: (command) => this.#replicas.askGroup(command),
+      endProcesses: () => this.#givenUp(HOME_RESTARTED),
+      resume: () => this.#resume(),
+      serves: ({ index }) => {
+        this.#ipc.setHome(index);
+        this.#homeChanged();
+      },
+      restart: (reason) => this.#restart(reason),
+    };
   }
 
   /** Of the session with the peer now, or of this process; null: there is none. */
@@ -346,13 +377,16 @@ export class MolContainer implements DvosContainer {
     const { dataFolder, transport } = this.#o;
     mkdirSync(dataFolder, { recursive: true, mode: 0o700 });
     const isHome = this.#homeIndex === this.#spec.index;
-    const mustAsk = await this.#replicas.open(isHome && existsSync(join(this.#record.homeFolder, 'vfs')));
-    const isClaimant = mustAsk && (isHome || this.#moves.isUndecided);
+    await this.#replicas.open();
+    await this.#programs.open();
+    const isClaimant = isHome
+      ? !this.#coldStart.mayOpenAlone()
+      : this.#replicas.isOn && this.#moves.isUndecided;
     if (isClaimant) this.#ipc.setHome(NOBODY);
     else if (isHome) {
-      await this.#programs.open();
       this.#seat = this.#openSeat(this.#record.homeFolder);
-      this.#record.dropFormer(true);
+      this.#versions.opened(this.#seat.storage.files);
+      this.#record.dropFormer();
       this.#replicas.serve();
     }
     transport.events = {
@@ -367,7 +401,7 @@ export class MolContainer implements DvosContainer {
     this.#state = 'running';
     this.#beating = setInterval(() => this.#beat(), (this.#o.supervision ?? SUPERVISION).beatMs).unref();
     this.#setGiven();
-    if (isClaimant) this.#replicas.claim().catch((error: unknown) => this.#claimFailed(error));
+    void this.#coldStart.run(isClaimant);
     this.#sayRestarted();
   }
 
@@ -382,20 +416,13 @@ export class MolContainer implements DvosContainer {
     this.#o.emit(this.#event('system.restarted', null, this.#spec.index, 'the home container was restarted'));
   }
 
-  #claimFailed(error: unknown): void {
-    if (this.#state !== 'stopping') this.#restart(`home cannot go on: ${DrvsError.from(error).message}`);
-  }
-
-  /** The others agree that this container, which was home in its former life, is home again. */
-  async #resume(epoch: number): Promise<void> {
-    await this.#programs.open();
-    const { index } = this.#spec;
-    // What was taken over in the moment of the crash is kept under the epoch before.
-    this.#record.learn({ index, epoch: epoch - 1 });
-    this.#record.learn({ index, epoch });
+  /** This container was elected at a cold start: its record names it, and its copy. */
+  #resume(): void {
+    const { index, epoch } = this.#record.place;
+    this.#isHomeMissed = true;
     const seat = this.#openSeat(this.#record.homeFolder);
     this.#ipc.pauseServers();
-    this.#record.dropFormer(true);
+    this.#record.dropFormer();
     this.#moves.succeed(epoch, seat, [], new Map(this.#incarnations).set(index, this.#o.incarnation));
     this.#sayRestarted();
   }
@@ -422,6 +449,10 @@ export class MolContainer implements DvosContainer {
     const journal = new ProcessJournal(folder);
     const storage = this.#openStorage(folder, (endpoint) => this.#portOf(endpoint), former);
     if (former === undefined) {
+      const known = new Set(journal.former.map(({ pid }) => pid));
+      // A replica has the output of processes that its journal does not know.
+      for (const pid of storage.tty.pids())
+        if (pid > journal.lastPid && !known.has(pid)) journal.lastPid = Math.max(journal.lastPid, pid);
       installSystemPrograms(storage.vfs);
       installAccounts(storage.vfs);
     }
@@ -434,7 +465,7 @@ export class MolContainer implements DvosContainer {
     port: (endpoint: Endpoint) => ServerPort,
     handover?: StorageHandover,
   ): Storage {
-    return openStorage({
+    const storage = openStorage({
       dataFolder,
       diskBytes: this.#spec.limits.diskGiB * GIB,
       port,
@@ -455,7 +486,14 @@ export class MolContainer implements DvosContainer {
       onTrouble: (trouble) => {
         this.#trouble = trouble;
       },
+      awaitsRepair: (message, data) => {
+        const repair = this.#seat === null ? null : this.#scrubber.takeRepair();
+        void repair?.then(() => this.#ipc.resumePostponed());
+        return repair !== null && this.#ipc.postpone(VFS, message, data);
+      },
     });
+    this.#trouble = null;
+    return this.#scrubber.watch(storage);
   }
 
   #seatOf(journal: ProcessJournal, opened: Storage, former?: Household): HomeSeat {
@@ -474,6 +512,7 @@ export class MolContainer implements DvosContainer {
       complaints: this.#complaints,
       schedSupervisor: this.#schedSupervisor,
       services: () => this.#rs.rows(),
+      repairing: (read) => this.#scrubber.retrying(read),
       settled: () => this.#replicas.settled(),
       copies: () => {
         const { followers, lags } = this.#replicas;
@@ -491,6 +530,7 @@ export class MolContainer implements DvosContainer {
 
   #takeSeat(seat: HomeSeat, incarnations: ReadonlyMap<number, string | null>): void {
     this.#seat = seat;
+    this.#versions.opened(seat.storage.files);
     this.#replicas.serve();
     this.#replicas.hasHome();
     this.#homeIncarnation = this.#o.incarnation;
@@ -581,6 +621,7 @@ export class MolContainer implements DvosContainer {
     this.#nodes.setPeers(spec.peers);
     this.#o.transport.setPeers(spec.peers);
     this.#moves.learn(placeIn(spec));
+    this.#versions.check();
     this.#setGiven();
     if (isShrinking) giveMemoryBack();
   }
@@ -613,15 +654,20 @@ export class MolContainer implements DvosContainer {
     const problems = links
       .filter(({ state }) => state === 'down')
       .map(({ index }) => `no link to ${this.#nodes.nameOf(index)}`);
-    const claims = this.#replicas.isClaiming ? 'it asks the other nodes whether it is still home' : null;
-    for (const trouble of [this.#trouble, this.#moves.trouble, claims, ...this.#inet.troubles])
+    for (const trouble of [this.#moves.trouble, this.#coldStart.trouble, ...this.#inet.troubles])
       if (trouble !== null) problems.push(trouble);
+    const isReady = this.#state === 'running' && problems.length === 0;
+    const hasFiles = this.#seat !== null || this.#replicas.storage !== null;
+    for (const trouble of [this.#trouble, this.#scrubber.trouble])
+      if (hasFiles && trouble !== null) problems.push(trouble);
     const { user, system } = process.cpuUsage();
     return {
       drvmId: this.#spec.drvmId,
       index: this.#spec.index,
       state: this.#state === 'running' && problems.length > 0 ? 'degraded' : this.#state,
       detail: problems.join('; '),
+      isReady,
+      storage: { version: this.#versions.committed, isLost: this.#coldStart.isLost },
       incarnation,
       osPid: process.pid,
       processes: this.#kernel.size,
@@ -654,9 +700,13 @@ export class MolContainer implements DvosContainer {
     this.#diskGate.setRate(0);
     clearInterval(this.#beating);
     this.#moves.close();
+    this.#coldStart.close();
+    const lingering = this.#replicas.stopping(graceMs);
     await this.#moves.passGate();
     if (this.#seat !== null) await this.#seat.home.stopAll(graceMs);
     else await this.#endGuests(graceMs);
+    await Promise.all([lingering, this.#versions.close()]);
+    this.#scrubber.close();
     this.#forks.clear();
     this.#kernel.close();
     this.#devices.close();
@@ -693,6 +743,7 @@ export class MolContainer implements DvosContainer {
     const asked = new AskedCall(method, parsed, context);
     for (let attempt = 1; ; attempt++) {
       await this.#moves.passGate();
+      this.#coldStart.requireStorage();
       const { epoch } = this.#moves.place;
       try {
         const answer =
@@ -754,7 +805,10 @@ export class MolContainer implements DvosContainer {
     }
     const { home } = this.#seat!;
     const work = async () => {
-      const answer = await performAtHome(this.#seat!, this.#moves, method, params, context);
+      const answer = await this.#scrubber.retrying(() =>
+        performAtHome(this.#seat!, this.#moves, method, params, context),
+      );
+      await this.#versions.fence();
       await this.#replicas.settled();
       return answer;
     };
@@ -779,6 +833,7 @@ export class MolContainer implements DvosContainer {
     this.#replicas.serveMethods(peer, rpc);
     this.#moves.serve(peer, rpc);
     this.#caching.serve(rpc);
+    for (const part of [this.#versions, this.#scrubber, this.#coldStart]) part.serve(rpc);
   }
 
   /** Answers when what `work` has done survives the loss of this container. @throws DrvsError when home is elsewhere */
@@ -920,6 +975,7 @@ export class MolContainer implements DvosContainer {
       former.journal.close();
       this.#seat = this.#openSeat(this.#record.homeFolder, state);
       const { home, storage } = this.#seat;
+      this.#versions.opened(storage.files);
       storage.vfs.setLimit(this.#spec.limits.diskGiB * GIB);
       home.endStrays();
       if (!isQuiet) void home.recover(state);

@@ -52,6 +52,8 @@ export interface HomeOptions {
   readonly programs: Programs;
   readonly journal: ProcessJournal;
   readonly vfs: VfsControl;
+  /** Reads again once damage that the read has met is repaired. */
+  repairing<T>(read: () => T): Promise<T>;
   readonly tty: TtyControl;
   readonly ds: DsControl;
   readonly emit: (event: ContainerEvent) => void;
@@ -116,6 +118,7 @@ export class Home implements PmActions {
       vfs,
       tty,
       complaints: options.complaints,
+      repairing: options.repairing,
       signals: this.#signals,
       move: (entry, to) => this.#migrations.move(entry, to, `fork:${entry.endpoint}`, 'stop-and-copy'),
       atRest: (entry, work) => this.#atRest(entry, work),

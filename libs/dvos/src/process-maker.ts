@@ -38,6 +38,8 @@ export interface ProcessMakerOptions {
   readonly table: ProcessTable;
   readonly journal: ProcessJournal;
   readonly vfs: VfsControl;
+  /** Reads again once damage that the read has met is repaired. */
+  repairing<T>(read: () => T): Promise<T>;
   readonly tty: TtyControl;
   readonly complaints: Complaints;
   readonly signals: SignalDelivery;
@@ -130,7 +132,7 @@ export class ProcessMaker implements ProcessOrigins {
     return this.#makeChild(parent, async () => {
       const { launcher, vfs, signals } = this.#o;
       const { directory, path, env } = request;
-      const program = vfs.programFor(parent.endpoint, directory, path);
+      const program = await this.#o.repairing(() => vfs.programFor(parent.endpoint, directory, path));
       if (typeof program === 'number') return program;
       const args = argumentsFor(program, request.args);
       const { bytes } = await launcher.prepare(program);
@@ -190,7 +192,7 @@ export class ProcessMaker implements ProcessOrigins {
     return statusOf(async () => {
       const { launcher, vfs } = this.#o;
       const { endpoint, pid } = entry;
-      const program = vfs.programFor(endpoint, directory, path);
+      const program = await this.#o.repairing(() => vfs.programFor(endpoint, directory, path));
       if (typeof program === 'number') return program;
       const args = argumentsFor(program, asked);
       if ((await launcher.prepare(program)).bytes > mostOf(entry.terms, 'memory')) return ENOMEM;

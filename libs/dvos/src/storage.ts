@@ -8,11 +8,12 @@ import type { Server, ServerPort } from './servers/server.js';
 import { HostOutputStore } from './servers/tty/host-output-store.js';
 import { type TtyControl, TtyServer } from './servers/tty/main.js';
 import type { VfsControl } from './servers/vfs/control.js';
+import { findPath } from './servers/vfs/damage.js';
 import { VfsHandover } from './servers/vfs/handover.js';
 import { type FileChanges, HostFileStore } from './servers/vfs/host-store.js';
 import { type VfsOptions, VfsServer } from './servers/vfs/main.js';
 
-export interface StorageOptions extends Pick<VfsOptions, 'lessor' | 'placeOf'> {
+export interface StorageOptions extends Pick<VfsOptions, 'lessor' | 'placeOf' | 'awaitsRepair'> {
   readonly dataFolder: string;
   /** What the DRVM's files may occupy. */
   readonly diskBytes: number;
@@ -42,6 +43,10 @@ export interface Storage {
   readonly tty: TtyControl;
   readonly ds: DsControl;
   readonly archives: Archives;
+  /** Where VFS keeps its files on the host. */
+  readonly files: HostFileStore;
+  /** The name of a file that has this data. */
+  pathOf(content: number): string;
   readonly servers: readonly Server[];
   /** Writes all to the host's files, so that a copy of them is whole. @throws DrvsError when the host does not take it. */
   flush(): void;
@@ -63,6 +68,7 @@ export function openStorage({
   port,
   handover,
   lessor,
+  awaitsRepair,
   placeOf,
   onDevice,
   onLimited,
@@ -79,6 +85,7 @@ export function openStorage({
     limitBytes: diskBytes,
     handover: handover?.vfs,
     lessor,
+    awaitsRepair,
     placeOf,
     onDevice,
     onLimited,
@@ -90,6 +97,10 @@ export function openStorage({
     archives,
     tty: tty.control,
     ds: ds.control,
+    files: fileStore,
+    pathOf: (content) =>
+      findPath(vfs.state.tree.root, (file) => fileStore.chainOf(file.content).includes(content)) ??
+      'a removed file',
     servers: [vfs, tty, ds],
     flush() {
       outputStore.flush();

@@ -1,4 +1,10 @@
-import type { ContainerEvent, ContainerMethod, ContainerMethods, GivenDevice } from '@drvs/contracts';
+import type {
+  ContainerEvent,
+  ContainerMethod,
+  ContainerMethods,
+  ContainerSpec,
+  GivenDevice,
+} from '@drvs/contracts';
 import type { z } from 'zod';
 
 /** A DRVM whose containers are OS processes of their own, run from the built files. */
@@ -15,7 +21,9 @@ export interface ProcessDrvm {
       onBody?: (body: Buffer) => void;
     },
   ): Promise<z.output<(typeof ContainerMethods)[M]['result']>>;
-  startContainer(index: number): Promise<void>;
+  startContainer(index: number, storage?: ContainerSpec['storage']): Promise<void>;
+  /** A container's data folder. */
+  folderOf(index: number): string;
   /** SIGKILL; resolves when the OS process is gone. */
   kill(index: number): Promise<void>;
   /** It kills itself (SIGKILL) when it has taken this step of a move of home. */
@@ -30,6 +38,7 @@ export function startDrvm(options?: {
   nodes?: number;
   memoryMiB?: number;
   lostAfterMs?: number;
+  scrubRestMs?: number;
   /** Copies of home, home with them; more than 1 needs three nodes. */
   replicas?: number;
   /** That each of the nodes has given to it. */

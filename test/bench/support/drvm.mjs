@@ -66,6 +66,7 @@ export async function startDrvm({
   lostAfterMs = 1500,
   replicas = 1,
   devices = [],
+  scrubRestMs,
 } = {}) {
   const drvmId = randomUUID();
   const authority = await makeAuthority();
@@ -82,7 +83,7 @@ export async function startDrvm({
   const containers = [];
   let nextId = 1;
 
-  const startContainer = async (index) => {
+  const startContainer = async (index, storage) => {
     const child = fork(script, {
       // As the agent starts them.
       execArgv: [...process.execArgv, '--max-semi-space-size=1'],
@@ -95,6 +96,7 @@ export async function startDrvm({
       drvmId,
       drvmName: 'fisica',
       dvos: 'mol',
+      storage,
       generation: 1,
       index,
       home: 0,
@@ -127,6 +129,7 @@ export async function startDrvm({
         dataFolder: join(folder, String(index)),
         identity: identities[index],
         authority: authority.pem,
+        scrubRestMs,
         lostAfterMs,
       });
     });
@@ -156,6 +159,7 @@ export async function startDrvm({
     /** Key and certificate of each container. */
     identities,
     startContainer,
+    folderOf: (index) => join(folder, String(index)),
     kill(index) {
       const { child } = containers[index];
       return new Promise((resolve) => {

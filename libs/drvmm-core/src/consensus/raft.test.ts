@@ -2,7 +2,7 @@ import { expect, test } from '@jest/globals';
 import { emptyState } from './log-entry.js';
 import { DEFAULT_RAFT_TIMING, Raft, type RaftEvent } from './raft.js';
 
-test('a leader serves a quorum first, the rest soon after, and replaces a follower that stalls', () => {
+test('a leader serves a quorum first, the rest soon after, and replaces a follower that stalls or refills one that lost its log', () => {
   const ids = [1, 2, 3];
   const replicas = ids.map(
     (id) =>
@@ -36,4 +36,14 @@ test('a leader serves a quorum first, the rest soon after, and replaces a follow
   expect(tick()).toEqual({ commit: 3, logs: [3, 2, 3] });
   expect(propose()).toEqual({ commit: 4, logs: [4, 2, 4] });
   expect(nowMs - electedMs).toBeLessThan(DEFAULT_RAFT_TIMING.heartbeatMs);
+  replicas[2] = new Raft({
+    id: 3,
+    state: emptyState(ids),
+    timing: DEFAULT_RAFT_TIMING,
+    random: () => 0,
+    nowMs,
+  });
+  propose();
+  for (let ticks = 0; ticks < 4; ticks++) tick();
+  expect(tick()).toEqual({ commit: 5, logs: [5, 2, 5] });
 });

@@ -169,6 +169,8 @@ interface Progress {
   state: 'probe' | 'replicate' | 'snapshot';
   next: number;
   match: number;
+  /** The leader's round when `match` last grew. */
+  matchRound: number;
   /** Newest heartbeat round that it answered. */
   round: number;
   /** Newest round that it was sent. */
@@ -899,6 +901,7 @@ export class Raft {
     progress.isPaused = false;
     if (match > progress.match) {
       progress.match = match;
+      progress.matchRound = this.#round;
       while (progress.inflight.length > 0 && progress.inflight[0]!.last <= match) {
         progress.inflightBytes -= progress.inflight.shift()!.bytes;
       }
@@ -913,6 +916,8 @@ export class Raft {
   }
 
   #receiveRejected(progress: Progress, message: RaftMessage & { kind: 'rejected' }): void {
+    // No late message: it lacks what it had confirmed before this round began, so it has lost its log.
+    if (message.previousIndex <= progress.match && message.round > progress.matchRound) progress.match = 0;
     if (progress.state === 'snapshot' || message.previousIndex <= progress.match) return;
     if (progress.state === 'probe' && message.previousIndex !== progress.next - 1) return;
     const [index] = this.#lastNotAfter(Math.min(message.hintIndex, this.#log.lastIndex), message.hintTerm);
@@ -1130,6 +1135,7 @@ export class Raft {
         match: 0,
         round: 0,
         sentRound: 0,
+        matchRound: 0,
         isPaused: false,
         inflight: [],
         inflightBytes: 0,

@@ -27,6 +27,17 @@ export const CharterCommand = z.discriminatedUnion('kind', [
   z.object({ kind: z.literal('takeOver'), by: Member, epoch: Epoch }),
   /** The container that was home begins a new life with the files that it has, and no follower took over. */
   z.object({ kind: z.literal('resume'), home: Member, epoch: Epoch }),
+  /**
+   * No container serves, and this one has the newest copy on its disk. `seen` is the epoch that it read before it
+   * compared the copies. If home has not answered (`isHomeSilent`), only an in-sync replica may replace it.
+   */
+  z.object({
+    kind: z.literal('recover'),
+    home: Member,
+    seen: z.int(),
+    epoch: Epoch,
+    isHomeSilent: z.boolean(),
+  }),
   /** Home goes to another container, which has it all. */
   z.object({ kind: z.literal('hand'), home: Member, to: Member }),
 ]);
@@ -40,7 +51,9 @@ export const isSameMember = (a: Member, b: Member): boolean => a.index === b.ind
  */
 export function amend(charter: Charter | null, command: CharterCommand): Charter | null {
   if (charter === null) {
-    return command.kind === 'found' ? { epoch: command.epoch, home: command.home, followers: [] } : null;
+    return command.kind === 'found' || command.kind === 'recover'
+      ? { epoch: command.epoch, home: command.home, followers: [] }
+      : null;
   }
   const { epoch, home, followers } = charter;
   switch (command.kind) {
@@ -59,11 +72,20 @@ export function amend(charter: Charter | null, command: CharterCommand): Charter
       return command.epoch === epoch && command.home.index === home.index && command.home.life !== home.life
         ? { epoch: epoch + 1, home: command.home, followers: [] }
         : charter;
+    case 'recover':
+      return mayRecover(charter, command)
+        ? { epoch: command.epoch, home: command.home, followers: [] }
+        : charter;
     case 'hand':
       return isSameMember(command.home, home)
         ? { epoch: epoch + 1, home: command.to, followers: [] }
         : charter;
   }
+}
+
+function mayRecover({ epoch, followers }: Charter, command: CharterCommand & { kind: 'recover' }): boolean {
+  if (epoch > command.seen || epoch >= command.epoch) return false;
+  return !command.isHomeSilent || followers.some(({ index }) => index === command.home.index);
 }
 
 /** The charter as consensus keeps it. Commands and answers are JSON; an answer is the charter after the command. */

@@ -73,8 +73,19 @@ export class TreeExport {
       const entry = this.#entry(this.#index);
       // Whole pages are read past the page cache, which stays the guests'.
       const length = Math.min(entry.size - this.#offset, room - (room % PAGE_BYTES));
-      pieces.push({ entry, offset: this.#offset, length });
-      this.#advance(entry, body.subarray(filled, filled + length));
+      const offset = this.#offset;
+      if (!this.#advance(entry, body.subarray(filled, filled + length))) {
+        // Damage fails only the first piece of a batch, so that the call can be repeated after a repair.
+        if (pieces.length > 0) break;
+        throw new DrvsError(
+          'StorageDamaged',
+          `/${entry.path} is damaged on the disk, so no backup was made`,
+          {
+            hint: 'Replace or remove the file, or restore an earlier backup: `drvs backup list`.',
+          },
+        );
+      }
+      pieces.push({ entry, offset, length });
       filled += length;
       room -= length + entry.path.length + entry.target.length;
     }
@@ -86,18 +97,16 @@ export class TreeExport {
     this.#data.close();
   }
 
-  #advance({ path, size }: ArchiveEntry, target: Uint8Array): void {
+  /** @returns false when the file is damaged */
+  #advance({ size }: ArchiveEntry, target: Uint8Array): boolean {
     const content = this.#field(this.#index, 'content');
-    if (target.length > 0 && this.#data.readFrozen(content, this.#offset, target) !== OK) {
-      throw new DrvsError('StateConflict', `/${path} is damaged on the disk, so no backup was made`, {
-        hint: 'Replace or remove the file, or restore an earlier backup: `drvs backup list`.',
-      });
-    }
+    if (target.length > 0 && this.#data.readFrozen(content, this.#offset, target) !== OK) return false;
     this.#offset += target.length;
-    if (this.#offset < size) return;
+    if (this.#offset < size) return true;
     this.#data.release(content);
     this.#index++;
     this.#offset = 0;
+    return true;
   }
 
   #walk(root: Inode): void {

@@ -22,6 +22,9 @@ import {
 } from '@drvs/drvmm-core';
 import { z } from 'zod';
 import { isArchiveMethod } from '../backup/archives.js';
+import { ColdStart, type ColdStartHost } from '../durability/cold-start.js';
+import { Scrubber } from '../durability/scrubber.js';
+import { Versions } from '../durability/versions.js';
 import {
   type ContainerOptions,
   type ContainerStatus,
@@ -30,6 +33,7 @@ import {
   parseParameters,
 } from '../dvos-container.js';
 import { performOnFiles } from '../file-methods.js';
+import { HomeRecord } from '../home-move/home-record.js';
 import { type Ending, EndingShape, endingOfSignal } from '../kernel/ending.js';
 import { SIGKILL, SIGTERM, signalNamed } from '../kernel/signals.js';
 import { heedBranchHints } from '../loader/engine.js';
@@ -87,6 +91,11 @@ export class BatchContainer implements DvosContainer {
   readonly #ipc: IpcKernel;
   readonly #runner: JobRunner;
   readonly #programs: Programs;
+  readonly #versions: Versions;
+  readonly #scrubber: Scrubber;
+  readonly #coldStart: ColdStart;
+  /** Why files cannot be stored at present, if they cannot. */
+  #trouble: string | null = null;
   #spec: ContainerSpec;
   #state: 'starting' | 'running' | 'stopping' = 'starting';
   #queue = new JobQueue();
@@ -129,6 +138,35 @@ export class BatchContainer implements DvosContainer {
     );
     this.#runner.kernel.scheduler.cpuMilli = spec.limits.cpuMilli;
     this.#programs = new Programs(options.dataFolder, options.instrument);
+    const host = this.#storageHost();
+    this.#versions = new Versions(host);
+    this.#scrubber = new Scrubber(host);
+    this.#coldStart = new ColdStart(host, this.#versions);
+  }
+
+  /** There is one copy, in home's data folder, and it never moves. */
+  #storageHost(): ColdStartHost {
+    const { dataFolder, transport, emit } = this.#o;
+    return {
+      dataFolder,
+      emit,
+      record: new HomeRecord(dataFolder, { index: this.#spec.home, epoch: 0 }),
+      spec: () => this.#spec,
+      control: (peer) => transport.control(peer),
+      incarnationOf: () => null,
+      primary: () => this.#storage,
+      replica: () => null,
+      isPacking: () => false,
+      isReceiving: () => false,
+      askGroup: async () => null,
+      endProcesses: () => {},
+      resume: () => {
+        this.#openHome(dataFolder);
+        this.#dispatch();
+      },
+      serves: () => {},
+      restart: (reason) => this.#o.restart?.(reason),
+    };
   }
 
   get #isHome(): boolean {
@@ -138,7 +176,8 @@ export class BatchContainer implements DvosContainer {
   async start(): Promise<void> {
     const { dataFolder, transport } = this.#o;
     mkdirSync(dataFolder, { recursive: true, mode: 0o700 });
-    if (this.#isHome) await this.#openHome(dataFolder);
+    await this.#programs.open();
+    if (this.#isHome && this.#coldStart.mayOpenAlone()) this.#openHome(dataFolder);
     transport.events = {
       ipc: (peer, frame) => this.#ipc.deliver(peer, frame),
       peerUp: (peer, _incarnation, version) => {
@@ -156,19 +195,22 @@ export class BatchContainer implements DvosContainer {
     transport.setPeers(this.#spec.peers);
     await transport.start();
     this.#state = 'running';
+    if (this.#isHome && this.#storage === null) void this.#coldStart.run(true);
     this.#dispatch();
   }
 
-  async #openHome(dataFolder: string): Promise<void> {
-    await this.#programs.open();
+  #openHome(dataFolder: string): void {
     const port = (endpoint: Endpoint) => answeringPort(this.#ipc, endpoint);
     const storage = openStorage({
       dataFolder,
       diskBytes: this.#spec.limits.diskGiB * GIB,
       port,
-      onTrouble: () => {},
+      onTrouble: (trouble) => {
+        this.#trouble = trouble;
+      },
     });
-    this.#storage = storage;
+    this.#storage = this.#scrubber.watch(storage);
+    this.#versions.opened(storage.files);
     storage.vfs.makeDirectory(OUTPUT_FOLDER, true);
     bindServer(this.#ipc, new ObjectServer(port(DS), storage.vfs));
     const { journal, queue } = JobJournal.open(dataFolder);
@@ -188,12 +230,18 @@ export class BatchContainer implements DvosContainer {
     const silent = links
       .filter(({ state }) => state === 'down')
       .map(({ index }) => `no link to ${this.#nameOf(index)}`);
+    const blocking = [...silent, this.#coldStart.trouble].filter((problem) => problem !== null);
+    const problems = [...blocking, this.#trouble, this.#scrubber.trouble].filter(
+      (problem) => problem !== null,
+    );
     const { user, system } = process.cpuUsage();
     return {
       drvmId: this.#spec.drvmId,
       index: this.#spec.index,
-      state: this.#state === 'running' && silent.length > 0 ? 'degraded' : this.#state,
-      detail: silent.join('; '),
+      state: this.#state === 'running' && problems.length > 0 ? 'degraded' : this.#state,
+      detail: problems.join('; '),
+      isReady: this.#state === 'running' && blocking.length === 0,
+      storage: { version: this.#versions.committed, isLost: this.#coldStart.isLost },
       incarnation,
       osPid: process.pid,
       processes: kernel.size,
@@ -236,6 +284,12 @@ export class BatchContainer implements DvosContainer {
   }
 
   #perform(method: ContainerMethod, params: unknown, context: RpcContext): unknown {
+    this.#coldStart.requireStorage();
+    if (this.#storage === null)
+      throw new DrvsError(
+        'ContainerUnreachable',
+        `the DRVM has not opened its files: ${this.#coldStart.trouble}`,
+      );
     const p = <M extends ContainerMethod>(_method: M) =>
       params as z.output<(typeof ContainerMethods)[M]['params']>;
     if (isArchiveMethod(method))
@@ -531,6 +585,7 @@ export class BatchContainer implements DvosContainer {
   // ---- peers
 
   #serve(rpc: RpcPeer): void {
+    for (const part of [this.#versions, this.#coldStart]) part.serve(rpc);
     rpc.handle('job.program', async (params, { body }) => {
       await this.#runner.kernel.modules.add(Peer['job.program'].parse(params).hash, body.slice());
       return {};
@@ -568,6 +623,7 @@ export class BatchContainer implements DvosContainer {
     this.#spec = spec;
     this.#runner.kernel.memoryLimitBytes = guestMemoryBytes(spec);
     this.#runner.kernel.scheduler.cpuMilli = spec.limits.cpuMilli;
+    this.#versions.check();
     this.#storage?.vfs.setLimit(spec.limits.diskGiB * GIB);
     this.#o.transport.setPeers(spec.peers);
     this.#dispatch();
@@ -585,6 +641,9 @@ export class BatchContainer implements DvosContainer {
     this.#journal?.close();
     this.#journal = null;
     kernel.close();
+    this.#coldStart.close();
+    this.#scrubber.close();
+    await this.#versions.close();
     await this.#o.transport.close();
     this.#storage?.close();
   }

@@ -1,16 +1,7 @@
 import { hash } from 'node:crypto';
-import {
-  closeSync,
-  existsSync,
-  ftruncateSync,
-  mkdirSync,
-  openSync,
-  readdirSync,
-  rmSync,
-  writeSync,
-} from 'node:fs';
+import { closeSync, existsSync, ftruncateSync, mkdirSync, openSync, rmSync, writeSync } from 'node:fs';
 import { open } from 'node:fs/promises';
-import { dirname, join, relative } from 'node:path';
+import { dirname, join } from 'node:path';
 import { HomeState } from '../home.js';
 import { BLOCK_BYTES, DIGEST_BYTES } from './folder-copy.js';
 
@@ -18,47 +9,47 @@ import { BLOCK_BYTES, DIGEST_BYTES } from './folder-copy.js';
 const OPEN_FILES_MOST = 64;
 /** Threads of the host that syncing may keep busy: libuv has four. */
 const SYNCS_AT_ONCE = 3;
+const HOLE = Buffer.alloc(BLOCK_BYTES);
 
 /** The folder of a home that is on its way here. Writes are synchronous, so that they keep the order of their calls. */
 export class ArrivingFolder {
   /** Least recently used first. */
   readonly #open = new Map<string, number>();
+  #isClosed = false;
   #unsynced = new Set<string>();
   /** Folders with new names. */
   #newIn = new Set<string>(['']);
 
-  /** Of an earlier home, and not spoken of yet. They go at the first `sync`. */
-  readonly #former: Set<string>;
-
-  /** Begins with what is in the folder, which has to be there. */
-  constructor(readonly path: string) {
-    const found = readdirSync(path, { recursive: true, withFileTypes: true });
-    this.#former = new Set(
-      found
-        .filter((entry) => !entry.isDirectory())
-        .map(({ parentPath, name }) => relative(path, join(parentPath, name))),
-    );
-  }
+  /**
+   * @param path an empty folder
+   * @param former an earlier copy, from which blocks that are still right are taken. It is only read.
+   */
+  constructor(
+    readonly path: string,
+    private readonly former: string | null = null,
+  ) {}
 
   get hasFormer(): boolean {
-    return this.#former.size > 0;
+    return this.former !== null;
   }
 
-  /** The file is that long now. @returns which of these blocks are not there as they should be (HomeMethods). */
+  /** The file is that long now. @returns which of these blocks have to be sent (HomeMethods). */
   async offer(path: string, size: number, offset: number, digests: Uint8Array): Promise<number[]> {
     ftruncateSync(this.#file(path), size);
     const missing: number[] = [];
-    const buffer = Buffer.allocUnsafe(BLOCK_BYTES);
-    const file = await open(join(this.path, path), 'r');
+    // What cannot be read there is sent.
+    const file = this.former === null ? null : await open(join(this.former, path), 'r').catch(() => null);
     try {
       for (let i = 0; i * DIGEST_BYTES < digests.length; i++) {
         const at = offset + i * BLOCK_BYTES;
-        const { bytesRead } = await file.read(buffer, 0, Math.min(BLOCK_BYTES, size - at), at);
-        const found = hash('sha256', buffer.subarray(0, bytesRead), 'buffer');
-        if (!found.equals(digests.subarray(i * DIGEST_BYTES, (i + 1) * DIGEST_BYTES))) missing.push(i);
+        const block = Buffer.alloc(Math.min(BLOCK_BYTES, size - at));
+        await file?.read(block, 0, block.length, at).catch(() => null);
+        const digest = digests.subarray(i * DIGEST_BYTES, (i + 1) * DIGEST_BYTES);
+        if (!hash('sha256', block, 'buffer').equals(digest)) missing.push(i);
+        else if (!block.equals(HOLE)) this.part(path, at, block);
       }
     } finally {
-      await file.close();
+      await file?.close();
     }
     return missing;
   }
@@ -83,11 +74,6 @@ export class ArrivingFolder {
 
   /** All that has come, names too, is on the disk when this returns. */
   async sync(): Promise<void> {
-    for (const path of this.#former) {
-      this.removed(path);
-      this.#newIn.add(dirname(path));
-    }
-    this.#former.clear();
     const paths = [...this.#unsynced, ...this.#newIn];
     this.#unsynced = new Set();
     this.#newIn = new Set();
@@ -100,13 +86,14 @@ export class ArrivingFolder {
 
   /** Lets go of the files. */
   close(): void {
+    this.#isClosed = true;
     for (const file of this.#open.values()) closeSync(file);
     this.#open.clear();
   }
 
   #file(path: string): number {
+    if (this.#isClosed) throw new Error('the copy was called off');
     this.#unsynced.add(path);
-    this.#former.delete(path);
     const known = this.#open.get(path);
     if (known !== undefined) {
       this.#open.delete(path);

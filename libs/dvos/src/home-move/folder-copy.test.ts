@@ -22,7 +22,8 @@ function filesIn(folder: string): Map<string, string> {
   const files = new Map<string, string>();
   for (const entry of readdirSync(folder, { recursive: true, withFileTypes: true })) {
     const path = join(entry.parentPath, entry.name);
-    if (entry.isFile()) files.set(path.slice(folder.length), readFileSync(path).toString('base64'));
+    if (entry.isFile() && !path.includes('/vfs/sums/'))
+      files.set(path.slice(folder.length), readFileSync(path).toString('base64'));
   }
   return files;
 }
@@ -36,9 +37,8 @@ function home(name: string, former?: string) {
   const devices = { terminal: { write: () => 0, at: () => undefined }, random: () => {} };
   const vfs = new VfsServer({ port: new DirectSystem().port, store, devices, limitBytes: 2 ** 30 });
   const target = join(base, `${name}-arrived`);
-  if (former === undefined) mkdirSync(target);
-  else cpSync(former, target, { recursive: true });
-  const arriving = new ArrivingFolder(target);
+  mkdirSync(target);
+  const arriving = new ArrivingFolder(target, former);
   const copy = new FolderCopy(
     folder,
     {
@@ -47,6 +47,7 @@ function home(name: string, former?: string) {
       cut: async (path, size) => arriving.cut(path, size),
       removed: async (path) => arriving.removed(path),
     },
+    store.seals,
     arriving.hasFormer,
   );
   store.noteChanges(copy);

@@ -1,8 +1,9 @@
 import { hash } from 'node:crypto';
 import type { Stats } from 'node:fs';
 import { type FileHandle, open, readdir, stat } from 'node:fs/promises';
-import { join } from 'node:path';
+import { basename, join } from 'node:path';
 import type { FileChanges } from '../servers/vfs/host-store.js';
+import type { Seals } from '../servers/vfs/seals.js';
 
 /** Bytes of a file that are read, sent and noted as changed together. */
 export const BLOCK_BYTES = 64 * 1024;
@@ -40,6 +41,8 @@ interface Copied {
  *
  * A target that has files of an earlier time is offered each file first, by the digests of its blocks, and is sent those
  * that differ: what it has need not be right, or whole.
+ *
+ * Each file's checksums go with it, as they were computed when it was written: damage is still recognized at the target.
  */
 export class FolderCopy implements FileChanges {
   readonly #copied = new Map<string, Copied>();
@@ -52,6 +55,7 @@ export class FolderCopy implements FileChanges {
   constructor(
     private readonly folder: string,
     private readonly target: CopyTarget,
+    private readonly seals: Pick<Seals, 'contents' | 'of'>,
     /** The target has files already. */
     private readonly hasFiles = false,
   ) {}
@@ -96,13 +100,25 @@ export class FolderCopy implements FileChanges {
     this.#touched = new Set();
     const isOffered = this.#isFirst && this.hasFiles;
     const paths = this.#isFirst ? await this.#list('vfs/data', 2) : [...touched];
+    // By the store's list: a file of data that is missing is damage too.
+    const contents = new Set([...(this.#isFirst ? this.seals.contents() : []), ...paths.map(contentOf)]);
     this.#isFirst = false;
     const others = ['vfs/metadata', 'processes.jsonl', ...(await this.#list('tty', 1))];
     await this.#forgetOthers(new Set(others));
     // Data before the journal that counts on it, as the store itself writes them.
     if (isOffered) for (const some of [paths, others]) await this.#offerAll(some);
     else for (const path of [...paths, ...others]) await this.#file(path);
+    for (const content of contents) await this.#sendSums(content);
     return this.bytes - before;
+  }
+
+  async #sendSums(content: number): Promise<void> {
+    const path = `vfs/sums/${content.toString(16)}`;
+    const bytes = this.seals.of(content).encode();
+    const partBytes = PART_BLOCKS * BLOCK_BYTES;
+    await this.target.cut(path, bytes.length);
+    for (let at = 0; at < bytes.length; at += partBytes)
+      await this.target.part(path, at, bytes.subarray(at, at + partBytes));
   }
 
   async #list(folder: string, depth: number): Promise<string[]> {
@@ -217,5 +233,7 @@ async function read(file: FileHandle, from: number, to: number): Promise<Buffer>
   }
   return buffer.subarray(0, done);
 }
+
+const contentOf = (path: string): number => Number.parseInt(basename(path), 16);
 
 const identityOf = ({ ino, birthtimeMs }: Stats): string => `${ino}:${birthtimeMs}`;

@@ -5,7 +5,11 @@ import { z } from 'zod';
 const Move = z.object({ move: z.string().min(1).max(64) });
 const KeptPath = z
   .string()
-  .regex(/^(vfs\/metadata|vfs\/data\/[0-9a-f]{2}\/[0-9a-f]{2,14}|tty\/\d{1,10}\.\d{1,16}|processes\.jsonl)$/);
+  .regex(
+    /^(vfs\/metadata|vfs\/data\/[0-9a-f]{2}\/[0-9a-f]{2,14}|vfs\/sums\/[0-9a-f]{1,14}|tty\/\d{1,10}\.\d{1,16}|processes\.jsonl)$/,
+  );
+/** `isServing`: the speaker has the files open as home. An earlier release does not say. */
+const Known = HomePlace.extend({ isServing: z.boolean().default(true) });
 const Offset = z.number().int().min(0);
 
 /**
@@ -22,7 +26,7 @@ const Offset = z.number().int().min(0);
  */
 export const HomeMethods = {
   /** Each to each when a session begins, and from the new home to all: who is home. The answer says the same. */
-  'home.known': { params: HomePlace, result: HomePlace },
+  'home.known': { params: Known, result: Known },
   'home.receive': {
     params: Move.extend({ epoch: z.int().min(1), usedBytes: z.number(), linked: z.array(z.int()) }),
     /** `hasFiles`: some are there from an earlier home; `home.offer` says which parts of them are right. */

@@ -84,6 +84,8 @@ export interface HomeHost {
   follow(from: number, epoch: number, folder: string, state: HomeState, batches: number): void;
   /** The copy that is here is needed no more. */
   unfollow(): void;
+  /** Verifies the files, and repairs what other copies still have. */
+  scrub(): Promise<void>;
   /** The freeze is over, whichever way it went. */
   thawed(): void;
   /** Told of each step as it has been taken, before the next one. */
@@ -135,6 +137,8 @@ export class HomeMoves {
   #lastResult: HomeMoveResult | null = null;
   #reconciling: NodeJS.Timeout | null = null;
   #isClosed = false;
+  /** The last round of a copy is under way. */
+  isPacking = false;
 
   constructor(
     private readonly host: HomeHost,
@@ -154,6 +158,14 @@ export class HomeMoves {
 
   get isFrozen(): boolean {
     return this.#gate !== null;
+  }
+
+  get isReceiving(): boolean {
+    return this.#arrival !== null;
+  }
+
+  get #known(): HomeParams<'home.known'> {
+    return { ...this.place, isServing: this.host.seat() !== null };
   }
 
   /** Why the container is not as it should be, if it is not. */
@@ -196,7 +208,7 @@ export class HomeMoves {
       );
     handle('home.known', (place) => {
       this.#heard(peer, place);
-      return this.place;
+      return this.#known;
     });
     handle('home.receive', (params) => this.#receive(peer, params));
     handle('home.offer', async ({ move, path, size, offset }, body) => ({
@@ -229,14 +241,16 @@ export class HomeMoves {
     handle('home.activate', (params) => this.#activated(peer, params));
     handle('home.callOff', ({ move }) => {
       const arrival = this.#arrival;
-      if (arrival?.move === move && arrival.from === peer) this.#callOff(arrival);
+      if (arrival?.move !== move || arrival.from !== peer) return {};
+      this.#callOff(arrival);
+      this.record.dropFormer();
       return {};
     });
     this.#tell(peer, rpc);
   }
 
   #tell(peer: number, rpc: RpcPeer): void {
-    callHome(rpc, 'home.known', this.place).then(
+    callHome(rpc, 'home.known', this.#known).then(
       (place) => this.#heard(peer, place),
       // The session is over: the next one begins with it again.
       () => undefined,
@@ -250,11 +264,16 @@ export class HomeMoves {
     }
   }
 
-  #heard(peer: number, place: HomePlace): void {
+  #heard(peer: number, { isServing, ...place }: HomeParams<'home.known'>): void {
     this.#decide(peer, place);
     this.learn(place);
     // Said by home itself: it has taken over, and what it took over is not needed here any more.
-    if (place.index === peer && place.epoch === this.place.epoch && place.index !== this.host.index)
+    if (
+      isServing &&
+      place.index === peer &&
+      place.epoch === this.place.epoch &&
+      place.index !== this.host.index
+    )
       this.record.dropFormer();
   }
 
@@ -287,6 +306,8 @@ export class HomeMoves {
     host.unfollow();
     // A copy that was kept for this epoch is not the home that has it.
     if (place.index !== host.index) record.drop(place.epoch);
+    // With replicas, the cold start that follows decides whether this container's copy is current.
+    if (place.index === host.index && record.keepsFormer && this.#arrival === null) return;
     if (host.seat() !== null || place.index === host.index) {
       host.restart(`the DRVM’s home is ${host.nodes.nameOf(place.index)} now: this container starts anew`);
       return;
@@ -442,7 +463,8 @@ export class HomeMoves {
       .filter((index) => index !== to && index !== host.index);
     const { usedBytes } = seat.storage.vfs.usage();
     const { hasFiles } = await callHome(rpc, 'home.receive', { move, epoch, usedBytes, linked });
-    const copy = new FolderCopy(record.homeFolder, sending, hasFiles);
+    await host.scrub();
+    const copy = new FolderCopy(record.homeFolder, sending, seat.storage.files.seals, hasFiles);
     host.onStep('received');
     seat.storage.noteChanges(copy);
     for (let sent = Number.POSITIVE_INFINITY; rounds < ROUNDS_MOST && sent > SMALL_ROUND_BYTES; rounds++) {
@@ -454,6 +476,7 @@ export class HomeMoves {
     }
     host.onStep('copied');
     await this.#freeze(seat, departure);
+    this.isPacking = true;
     const frozenAt = performance.now();
     host.onStep('frozen');
     const batches = isFrozen?.();
@@ -574,6 +597,7 @@ export class HomeMoves {
   }
 
   #openGate(): void {
+    this.isPacking = false;
     const gate = this.#gate;
     this.#gate = null;
     gate?.open();
@@ -609,7 +633,7 @@ export class HomeMoves {
     host.unfollow();
     if (this.#undecided !== null) this.record.drop(this.#undecided.epoch);
     this.#undecided = null;
-    const folder = new ArrivingFolder(this.record.begin(epoch));
+    const folder = new ArrivingFolder(this.record.begin(epoch), this.record.former);
     this.#arrival = { move, epoch, from: peer, folder, installed: null, isUncertain: false };
     return { hasFiles: folder.hasFormer };
   }
@@ -630,12 +654,14 @@ export class HomeMoves {
     if (batches !== null) {
       this.#arrival = null;
       host.follow(arrival.from, arrival.epoch, arrival.folder.path, state, batches);
+      this.record.completed(arrival.epoch);
       return {};
     }
     const incarnations = new Map(host.nodes.all().map(({ index }) => [index, host.incarnationOf(index)]));
     const seat = host.open(arrival.folder.path, state);
     host.ipc.pauseServers();
     arrival.installed = { seat, state, incarnations };
+    this.record.completed(arrival.epoch);
     this.record.setPrepared(arrival.epoch, arrival.from);
     host.onStep('prepared');
     return {};

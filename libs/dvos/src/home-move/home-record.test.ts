@@ -1,12 +1,4 @@
-import {
-  existsSync,
-  mkdirSync,
-  mkdtempSync,
-  readdirSync,
-  readFileSync,
-  rmSync,
-  writeFileSync,
-} from 'node:fs';
+import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
@@ -73,29 +65,34 @@ describe('the record of a home', () => {
     expect(names.filter((name) => existsSync(join(folder, name)))).toEqual(['home-2', 'modules']);
   });
 
-  it('keeps what counts no more for the next copy that comes here, if one may come', () => {
+  it('keeps its last complete copy until the next one is complete', () => {
     const record = new HomeRecord(folder, { index: 0, epoch: 0 }, true);
     mkdirSync(join(folder, 'vfs'));
     writeFileSync(join(folder, 'vfs', 'metadata'), 'first');
     record.learn({ index: 1, epoch: 1 });
     record.dropFormer();
     expect(existsSync(join(folder, 'vfs'))).toBe(false);
-    const arriving = record.begin(2);
-    expect(readFileSync(join(arriving, 'vfs', 'metadata'), 'utf8')).toBe('first');
-    // The copy was whole, and then came to nothing: it must not pass for whole when the next one begins with it.
-    record.setPrepared(2, 1);
-    record.drop(2);
-    expect(readdirSync(record.begin(3))).toEqual(['vfs']);
+    const kept = (from = record) =>
+      from.copies().map((copy) => readFileSync(join(copy, 'vfs', 'metadata'), 'utf8'));
+    const receive = (into: HomeRecord) => {
+      const arriving = into.begin(2);
+      mkdirSync(join(arriving, 'vfs'));
+      writeFileSync(join(arriving, 'vfs', 'metadata'), 'second');
+    };
+    receive(record);
+    expect(kept()).toEqual(['first']);
     const restarted = new HomeRecord(folder, { index: 0, epoch: 0 }, true);
     expect(restarted.sweep()).toBe(null);
-    expect(readdirSync(restarted.begin(3))).toEqual(['vfs']);
-    restarted.drop(3);
-    restarted.dropFormer(true);
-    expect(readdirSync(restarted.begin(4))).toEqual([]);
+    expect(kept(restarted)).toEqual(['first']);
+    receive(restarted);
+    restarted.completed(2);
+    expect(kept(restarted)).toEqual(['second', 'first']);
+    restarted.discardFormer();
+    expect(kept(restarted)).toEqual(['second']);
   });
 
-  it('names itself when it is damaged', () => {
+  it('goes by the spec when it is damaged', () => {
     writeFileSync(join(folder, 'home.json'), '{');
-    expect(() => open()).toThrow(/home\.json is damaged/);
+    expect(open(2, 3).place).toEqual({ index: 2, epoch: 3 });
   });
 });

@@ -2,12 +2,17 @@ import { randomUUID } from 'node:crypto';
 import { existsSync, mkdirSync, readdirSync, renameSync, rmSync } from 'node:fs';
 import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
-import { HomePlace } from '@drvs/contracts';
+import { DrvsError, HomePlace } from '@drvs/contracts';
 import { readJson, writeDurably } from '@drvs/drvmm-core/storage';
 import { z } from 'zod';
+import { type Copy, CopyInspector, compareCopies } from '../durability/copies.js';
+import { keepAside } from '../durability/remains.js';
+import { hostFiles } from '../servers/vfs/host-files.js';
 
 const RECORD = 'home.json';
 const PREPARED = 'prepared.json';
+/** Marks a folder in which a copy is still arriving. */
+const INCOMPLETE = 'incomplete';
 /** Ends the name of what is being removed. */
 const DOOMED = '.removed';
 const FOLDER = /^home-(\d+)$/;
@@ -31,17 +36,17 @@ const folderAfter = (before: Known, after: HomePlace): number =>
  *     data/vfs, tty, …          what the first home of the DRVM keeps
  *     data/home-<epoch>/        what a later home keeps
  *     data/home-<epoch>/prepared.json   it is whole, and the former home is to say whether it counts
- *     data/former/              counts no more; the next copy that comes here needs only what differs from it
+ *     data/former/              the last complete copy here; it stays until a newer one is complete and verified
  */
 export class HomeRecord {
   #place: Known;
+  readonly #inspector = new CopyInspector();
 
-  /** @throws DrvsError naming the file when it is damaged. */
   constructor(
     private readonly dataFolder: string,
     fromSpec: HomePlace,
     /** A copy may come here again (the DRVM has replicas): files that count no more are kept for it. */
-    private readonly keepsFormer = false,
+    readonly keepsFormer = false,
   ) {
     const kept = read(join(dataFolder, RECORD));
     // Before its first move a home has no record, but files.
@@ -90,7 +95,6 @@ export class HomeRecord {
    */
   sweep(): { epoch: number; from: number } | null {
     let undecided: { epoch: number; from: number } | null = null;
-    if (!this.keepsFormer) this.#doom(FORMER);
     for (const name of existsSync(this.dataFolder) ? readdirSync(this.dataFolder) : []) {
       if (name.endsWith(DOOMED)) this.#remove(join(this.dataFolder, name));
       const epoch = Number(FOLDER.exec(name)?.[1] ?? -1);
@@ -102,10 +106,64 @@ export class HomeRecord {
     return undecided;
   }
 
-  /** What the home of this epoch kept here counts no more. */
+  /** The folders that may hold a complete copy of the files. */
+  copies(): string[] {
+    const folders = [
+      this.homeFolder,
+      ...this.#epochs().map((epoch) => this.folderOf(epoch)),
+      join(this.dataFolder, FORMER),
+    ];
+    return [...new Set(folders)].filter(isComplete);
+  }
+
+  inspect(folder: string): Copy | null {
+    return isComplete(folder) ? this.#inspector.inspect(folder) : null;
+  }
+
+  /** The copy that was set aside, if there is one. */
+  get former(): string | null {
+    const former = join(this.dataFolder, FORMER);
+    return existsSync(former) ? former : null;
+  }
+
+  /** This container is home, with one of `copies`, or with no files. */
+  promote(place: HomePlace, source: string | null): void {
+    let { folder } = this.#place;
+    if (source === null || source === this.dataFolder) folder = 0;
+    else if (source !== this.homeFolder) {
+      folder = place.epoch;
+      if (source !== this.folderOf(folder)) {
+        this.#doom(`home-${folder}`);
+        renameSync(source, this.folderOf(folder));
+      }
+    }
+    writeDurably(join(this.dataFolder, RECORD), JSON.stringify({ ...place, folder }));
+    this.#place = { ...place, folder };
+  }
+
+  /** An operator has given the copies up, all but `kept`. They go where nothing removes them. */
+  keepRemains(kept: string | null): void {
+    const folders = this.copies().filter((folder) => folder !== kept);
+    keepAside(
+      this.dataFolder,
+      folders.flatMap((folder) =>
+        folder === this.dataFolder ? PARTS.map((name) => join(folder, name)) : folder,
+      ),
+    );
+  }
+
+  /** What the home of this epoch kept here is in use no more. Of it and `former`, the better copy stays. */
   drop(epoch: number): void {
-    if (this.keepsFormer && existsSync(join(this.folderOf(epoch), 'vfs'))) this.#setAside(epoch);
+    const folder = this.folderOf(epoch);
+    if (isComplete(folder) && !this.#isWorseThanFormer(folder)) this.#setAside(epoch);
     else for (const name of epoch > 0 ? [`home-${epoch}`] : PARTS) this.#doom(name);
+  }
+
+  #isWorseThanFormer(folder: string): boolean {
+    const former = this.inspect(join(this.dataFolder, FORMER));
+    if (former === null) return false;
+    const copy = this.inspect(folder);
+    return copy === null || compareCopies(copy, former) < 0;
   }
 
   #setAside(epoch: number): void {
@@ -121,17 +179,32 @@ export class HomeRecord {
     }
   }
 
-  /** The folder of a home that is to come here, with what was set aside, if anything was: most of it may still be right. */
+  /** An empty folder for a copy that is to come here. It counts for nothing until it is `completed`. */
   begin(epoch: number): string {
+    for (const each of this.#epochs()) this.drop(each);
     const folder = this.folderOf(epoch);
-    const former = join(this.dataFolder, FORMER);
-    this.drop(epoch);
-    if (existsSync(former)) {
-      rmSync(join(former, PREPARED), { force: true });
-      renameSync(former, folder);
-    }
     mkdirSync(folder, { recursive: true, mode: 0o700 });
+    writeDurably(join(folder, INCOMPLETE), '');
     return folder;
+  }
+
+  /** The copy is durable and has been opened. */
+  completed(epoch: number): void {
+    rmSync(join(this.folderOf(epoch), INCOMPLETE));
+    for (const folder of [this.folderOf(epoch), this.dataFolder]) hostFiles.syncFolder(folder);
+  }
+
+  /** The copy in use has been verified, and needs nothing of the former one. */
+  discardFormer(): void {
+    this.#doom(FORMER);
+  }
+
+  /** Of the folders that there are. */
+  #epochs(): number[] {
+    const epochs = hostFiles
+      .list(this.dataFolder)
+      .map((name) => (PARTS.includes(name) ? 0 : Number(FOLDER.exec(name)?.[1] ?? -1)));
+    return [...new Set(epochs)].filter((epoch) => epoch >= 0);
   }
 
   /** Gone at once by name, its bytes by and by. */
@@ -150,18 +223,24 @@ export class HomeRecord {
     });
   }
 
-  /** Drops what homes before the present one kept here. `isHome`: no copy will come here, so that it is not kept for one. */
-  dropFormer(isHome = false): void {
-    for (const name of existsSync(this.dataFolder) ? readdirSync(this.dataFolder) : []) {
-      const epoch = PARTS.includes(name) ? 0 : Number(FOLDER.exec(name)?.[1] ?? Number.POSITIVE_INFINITY);
+  /** Home serves: drops what earlier ones kept here. */
+  dropFormer(): void {
+    for (const epoch of this.#epochs())
       if (epoch < this.#place.epoch && epoch !== this.#place.folder) this.drop(epoch);
-    }
-    if (isHome) this.#doom(FORMER);
+    if (!this.keepsFormer) this.#doom(FORMER);
   }
 }
 
-const read = (path: string): Known | null =>
-  readJson(path, Known, {
-    code: 'StateConflict',
-    hint: 'It names the home container of the DRVM: {"index": …, "epoch": …, "folder": …}. Copy it from another node of the DRVM.',
-  });
+const isComplete = (folder: string): boolean =>
+  existsSync(join(folder, 'vfs')) && !existsSync(join(folder, INCOMPLETE));
+
+/** A damaged record counts as none: the versions of the copies say which one is current. */
+function read(path: string): Known | null {
+  try {
+    return readJson(path, Known);
+  } catch (error) {
+    if (!(error instanceof DrvsError)) throw error;
+    console.error(error.message);
+    return null;
+  }
+}

@@ -17,7 +17,7 @@ export interface BatchChannelHost {
   /** To the system task of another container, in order; both arguments are copied. */
   post(peer: number, message: Message, data?: Uint8Array): void;
   /** A batch has come whole; its bytes are valid during the call. @returns whether it was taken */
-  take(peer: number, number: number, bytes: Uint8Array): boolean;
+  take(peer: number, number: number, bytes: Uint8Array): boolean | Promise<boolean>;
   answered(peer: number, number: number, isTaken: boolean): void;
 }
 
@@ -66,7 +66,9 @@ export class BatchChannel {
       if (offset + piece.length < total) return;
       this.#partial.delete(peer);
     }
-    this.#post(peer, this.#host.take(peer, number, whole) ? TAKEN : REFUSED, number);
+    const taken = this.#host.take(peer, number, whole);
+    if (typeof taken === 'boolean') this.#post(peer, taken ? TAKEN : REFUSED, number);
+    else void taken.then((isTaken) => this.#post(peer, isTaken ? TAKEN : REFUSED, number));
   }
 
   #post(peer: number, type: number, number: number, data?: Uint8Array): void {

@@ -2,6 +2,7 @@ import { type Endpoint, Message, NONE, PM, SUSPENDED, VFS } from '@drvs/drvmm-co
 import type { Household } from '../home.js';
 import { PM_GETPGID, PM_GETPID } from '../pm-calls.js';
 import type { ServerPort } from '../servers/server.js';
+import type { Stamp } from '../servers/vfs/metadata-record.js';
 import { READS } from '../servers/vfs/reads.js';
 import type { Storage } from '../storage.js';
 import { Answers, NO_BYTES } from './answers.js';
@@ -33,6 +34,8 @@ export class Follower {
   /** Whose call is being replayed, and what it has been answered. */
   #caller = NONE;
   #result = SUSPENDED;
+  /** Syncs of the batches taken so far that have not ended. */
+  #syncing: Promise<boolean> | null = null;
 
   constructor(open: (port: (endpoint: Endpoint) => ServerPort) => Storage, household: Household) {
     this.#storage = open((endpoint) => this.#portOf(endpoint));
@@ -44,6 +47,7 @@ export class Follower {
   take(entries: readonly LogEntry[]): void {
     for (const entry of entries) {
       if (entry.kind === 'home') this.#rows.take(entry.rows);
+      else if (entry.kind === 'stamp') this.#stamp(entry);
       else {
         this.#at = entry.at;
         if (entry.kind === 'asked') this.#ask(entry);
@@ -52,6 +56,27 @@ export class Follower {
         else this.answers.keep(entry.caller, entry);
       }
     }
+  }
+
+  get storage(): Storage {
+    return this.#storage;
+  }
+
+  /** Whether all that was synced in the batches so far is on this disk too. Promises resolve in order. */
+  synced(): true | Promise<boolean> {
+    const syncs = this.#storage.files.syncDeferred();
+    if (syncs === null) return this.#syncing ?? true;
+    const syncing = Promise.all([this.#syncing ?? true, syncs]).then((results) => {
+      if (this.#syncing === syncing) this.#syncing = null;
+      return !results.includes(false);
+    });
+    this.#syncing = syncing;
+    return syncing;
+  }
+
+  #stamp(stamp: Stamp): void {
+    this.#storage.files.setStamp(stamp);
+    void this.#storage.files.syncJournal();
   }
 
   #ask({ server, sequence, result, message: bytes, data }: AskedEntry): void {
@@ -151,7 +176,13 @@ export class Follower {
     return { storage: this.#storage, household: this.#rows.read() };
   }
 
+  /** The copy stays on disk, where a cold start may need it. */
   close(): void {
-    this.#storage.abandon();
+    try {
+      this.#storage.close();
+    } catch (error) {
+      console.error('the replica could not store its last changes:', error);
+      this.#storage.abandon();
+    }
   }
 }

@@ -8,6 +8,7 @@ import {
   NotLeader,
   readCharter,
 } from '@drvs/drvmm-core';
+import { keepAside } from '../durability/remains.js';
 import type { Nodes } from '../nodes.js';
 import { callReplica } from './methods.js';
 
@@ -44,7 +45,26 @@ export class CharterGroup {
     this.#node = node;
   }
 
-  static async open(host: GroupHost, { founders }: Replication): Promise<CharterGroup> {
+  /** @param isReset an operator has given lost storage up: the logs of all voters may be lost with it */
+  static async open(host: GroupHost, { founders }: Replication, isReset: boolean): Promise<CharterGroup> {
+    const discardLog = () => keepAside(host.dataFolder, [join(host.dataFolder, 'consensus')]);
+    const present = host.nodes
+      .all()
+      .map(({ index }) => index)
+      .sort((a, b) => a - b);
+    if (isReset && founders.filter((index) => present.includes(index)).length <= founders.length / 2) {
+      discardLog();
+      return CharterGroup.#open(host, present.slice(0, founders.length));
+    }
+    return CharterGroup.#open(host, founders).catch((error: Error) => {
+      if (error.name !== 'LogCorrupt') throw error;
+      console.error('the consensus log is damaged; this container gets it again from the others');
+      discardLog();
+      return CharterGroup.#open(host, founders);
+    });
+  }
+
+  static async #open(host: GroupHost, founders: readonly number[]): Promise<CharterGroup> {
     const node = await ConsensusNode.open({
       index: host.index,
       founders,
@@ -58,11 +78,6 @@ export class CharterGroup {
       failed: (error) => host.restart(`the consensus log failed: ${(error as Error).message}`),
     });
     return new CharterGroup(host, node);
-  }
-
-  /** This container has never had a part in it. */
-  get isFresh(): boolean {
-    return this.#node.isFresh;
   }
 
   get damagedFrames(): number {

@@ -1,4 +1,5 @@
 import { deserialize, serialize } from 'node:v8';
+import { StorageVersion } from '@drvs/contracts';
 import { type Endpoint, MESSAGE_BYTES } from '@drvs/drvmm-core';
 import { z } from 'zod';
 
@@ -43,8 +44,10 @@ const Rows = z.object({
   kind: z.literal('home'),
   rows: z.array(z.tuple([z.string(), z.string().nullable()])),
 });
+/** The files have reached this version. */
+const Stamped = z.object({ kind: z.literal('stamp'), drvmId: z.string(), version: StorageVersion });
 
-const OtherEntry = z.discriminatedUnion('kind', [Cancelled, Control, Answered, Rows]);
+const OtherEntry = z.discriminatedUnion('kind', [Cancelled, Control, Answered, Rows, Stamped]);
 
 /**
  * What home tells its followers, in the order in which it happened. VFS and TTY are state machines: a follower has the

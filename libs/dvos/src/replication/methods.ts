@@ -16,6 +16,8 @@ export const ReplicaMethods = {
   'replica.unheard': z.object({ index: z.int(), life: z.string() }),
   /** Answer: the indexes of the group's voters, or null if this container knows no leader. */
   'replica.voters': z.object({}),
+  /** From home: it stops. A replica that stops too waits for its last writes. */
+  'replica.closing': z.object({}),
   'replica.ping': z.object({}),
   /** From a follower: it wants to answer reads. Answer: `Granted`. */
   'replica.lease': z.object({}),

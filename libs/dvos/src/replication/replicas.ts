@@ -2,11 +2,11 @@ import {
   type ContainerMethods,
   type ContainerPeer,
   DrvsError,
-  type HomePlace,
   type Replication,
   type RpcPeer,
 } from '@drvs/contracts';
 import {
+  type Charter,
   type CharterCommand,
   type CharterMember,
   EINVAL,
@@ -21,11 +21,13 @@ import {
 } from '@drvs/drvmm-core';
 import type { z } from 'zod';
 import type { FileCaching } from '../cache/file-caching.js';
+import type { Versions } from '../durability/versions.js';
 import type { Home, HomeState, Household } from '../home.js';
 import type { HomeMoves, HomeSeat } from '../home-move/home-moves.js';
 import type { GuestProcess } from '../kernel/process.js';
 import type { Programs } from '../programs.js';
 import type { ServerPort } from '../servers/server.js';
+import type { Stamp } from '../servers/vfs/metadata-record.js';
 import type { Storage, StorageHandover } from '../storage.js';
 import { Answers } from './answers.js';
 import { BatchChannel } from './batch-channel.js';
@@ -49,8 +51,9 @@ const HEARD_AGAIN_MS = 100;
 const DISMISS_POLL_MS = 1;
 /** A follower that does not answer is lost; that its node is gone its link says sooner. */
 const BATCH_TIMEOUT_MS = 10_000;
-/** A container that was home and begins anew leaves its followers this long to take over. */
-const RESUME_AFTER_MS = 4_000;
+/** A replica that stops waits so long to hear that home stops too. */
+const LINGER_MS = 1_000;
+const LINGER_POLL_MS = 10;
 /** Processes wait for another home this long. */
 const NEXT_HOME_WITHIN_MS = 30_000;
 
@@ -63,6 +66,7 @@ export interface ReplicasHost extends GroupHost {
   readonly programs: Programs;
   readonly moves: HomeMoves;
   readonly caching: FileCaching;
+  readonly versions: Versions;
   readonly earlyWrites: EarlyWrites;
   /** All containers of the DRVM, this one too. */
   peers(): readonly ContainerPeer[];
@@ -74,10 +78,6 @@ export interface ReplicasHost extends GroupHost {
   portOf(endpoint: Endpoint): ServerPort;
   /** This container is home, with what its follower had. */
   succeed(epoch: number, storage: Storage, household: Household): void;
-  /** It is home again, with the files of its former life. */
-  resume(epoch: number): Promise<void>;
-  /** Another container is home. */
-  serves(place: HomePlace): void;
   /** No home has come: processes here end. */
   giveUp(): void;
 }
@@ -132,8 +132,13 @@ export class Replicas {
   /** Why the latest attempt to have one more follower came to nothing. */
   #trouble = '';
   #copied: Followers['copied'] = null;
-  /** It is not known yet whether this container is home. */
-  isClaiming = false;
+  /** To go with the next batch. */
+  #stamp: Stamp | null = null;
+  /** The latest batch that changed files, and the store's change count then. */
+  #lastChange = { batch: 0, count: 0 };
+  #isStopping = false;
+  /** The home that has said that it stops. */
+  #closingHome: CharterMember | null = null;
 
   constructor(host: ReplicasHost, settings: Replication | undefined) {
     this.#host = host;
@@ -206,13 +211,13 @@ export class Replicas {
 
   // ── beginning
 
-  /**
-   * @returns whether this container must `claim` to be home, should its records say so: another one may have taken its
-   * place. `hasBeenHome`: it begins a new life.
-   */
-  async open(hasBeenHome: boolean): Promise<boolean> {
-    if (this.#settings === null) return false;
-    this.#group = await CharterGroup.open(this.#host, this.#settings);
+  async open(): Promise<void> {
+    if (this.#settings === null) return;
+    this.#group = await CharterGroup.open(
+      this.#host,
+      this.#settings,
+      this.#host.versions.reset !== undefined,
+    );
     const { index, moves, peers, incarnationOf } = this.#host;
     this.#probes = new Probes({
       self: peers().find((peer) => peer.index === index)!,
@@ -227,25 +232,15 @@ export class Replicas {
       fellSilent: (peer) => this.#fellSilent(peer),
     });
     this.#ticker = setInterval(() => this.#tick(), TICK_MS);
-    return hasBeenHome || !this.#group.isFresh;
   }
 
-  /** This container was home in its former life, or may have become it: the group says whether it is. */
-  async claim(): Promise<void> {
-    this.isClaiming = true;
-    try {
-      const seen = await this.#group!.ask({ kind: 'look' });
-      if (seen === null) return await this.#host.resume(this.#host.moves.place.epoch + 1);
-      const { epoch, home } = seen;
-      if (home.index !== this.#self.index) return this.#host.serves({ index: home.index, epoch });
-      if (seen.followers.length > 0) await pause(RESUME_AFTER_MS);
-      const charter = await this.#group!.ask({ kind: 'resume', home: this.#self, epoch: seen.epoch });
-      if (charter === null) return;
-      if (isSameMember(charter.home, this.#self)) await this.#host.resume(charter.epoch);
-      else this.#host.serves({ index: charter.home.index, epoch: charter.epoch });
-    } finally {
-      this.isClaiming = false;
-    }
+  askGroup(command: CharterCommand): Promise<Charter | null> {
+    return this.#group!.ask(command);
+  }
+
+  /** Of the live replica here. */
+  get storage(): Storage | null {
+    return this.#following?.seat.storage ?? null;
   }
 
   /** This container is home. */
@@ -272,6 +267,20 @@ export class Replicas {
     this.#release(Number.POSITIVE_INFINITY);
   }
 
+  /** This container stops. A replica stays in sync until home has stopped too, so that both have the same files. */
+  async stopping(graceMs: number): Promise<void> {
+    this.#isStopping = true;
+    for (const { index } of this.#succession.followers)
+      this.#call(index, 'replica.closing', {}).catch(() => undefined);
+    const began = performance.now();
+    for (let home = this.#following?.home; home !== undefined; home = this.#following?.home) {
+      const patienceMs = LINGER_MS + (home === this.#closingHome ? graceMs : 0);
+      if (this.#host.incarnationOf(home.index) !== home.life || performance.now() - began > patienceMs)
+        return;
+      await pause(LINGER_POLL_MS);
+    }
+  }
+
   async close(): Promise<void> {
     this.#isClosed = true;
     if (this.#ticker !== null) clearInterval(this.#ticker);
@@ -292,6 +301,35 @@ export class Replicas {
     this.#flushSoon();
     const batch = this.#succession.sent + 1;
     return new Promise((resolve) => this.#waiting.push({ batch, resolve }));
+  }
+
+  /** Resolves when all in-sync replicas have the stamp on disk. */
+  async replicate(stamp: Stamp): Promise<boolean> {
+    if (this.recorder.isOn) this.#stamp = stamp;
+    await this.settled();
+    return true;
+  }
+
+  /**
+   * The replicas are now these. One that was dropped keeps its copy, which must not pass for current once a change that it
+   * lacks is acknowledged.
+   */
+  async #fenceOthers(kept: readonly CharterMember[]): Promise<void> {
+    const { versions, seat } = this.#host;
+    const succession = this.#succession;
+    const { batch, count } = this.#lastChange;
+    versions.fenceNextChange();
+    if (batch <= succession.released && count === seat()?.storage.files.changeCount) return;
+    await versions.checkpoint(async (stamp) => {
+      const next = succession.sent + 1;
+      void this.replicate(stamp);
+      while (kept.some((member) => succession.sent - succession.lagOf(member) < next)) {
+        const isLost = kept.some((member) => !succession.followers.includes(member));
+        if (isLost || this.#isClosed || succession !== this.#succession) return false;
+        await pause(DISMISS_POLL_MS);
+      }
+      return true;
+    });
   }
 
   /**
@@ -340,8 +378,12 @@ export class Replicas {
       if (rows.length > 0) entries.push({ kind: 'home', rows });
       this.#sendPrograms(seat.home);
     }
+    if (this.#stamp !== null) entries.push({ ...this.#stamp, kind: 'stamp' });
+    this.#stamp = null;
     const body = encodeEntries(entries);
     const number = this.#succession.next();
+    const count = seat.storage.files.changeCount;
+    if (count !== this.#lastChange.count) this.#lastChange = { batch: number, count };
     for (const { index } of this.#succession.followers) this.batches.send(index, number, body);
   }
 
@@ -478,7 +520,12 @@ export class Replicas {
   #settleRows(): number {
     this.#isHomeTouched = true;
     if (this.recorder.isOn) this.#flush();
-    else this.#rows.follow(this.#host.seat()!.home);
+    else {
+      const { home, storage } = this.#host.seat()!;
+      this.#rows.follow(home);
+      this.#stamp = null;
+      this.#lastChange = { batch: 0, count: storage.files.changeCount };
+    }
     return this.#succession.sent;
   }
 
@@ -537,7 +584,7 @@ export class Replicas {
     return this.#following?.seat.reads ?? NO_READS;
   }
 
-  #take(peer: number, number: number, body: Uint8Array): boolean {
+  #take(peer: number, number: number, body: Uint8Array): boolean | Promise<boolean> {
     const following = this.#following;
     if (following?.home.index !== peer || !this.#succession.takes(number)) return false;
     try {
@@ -550,7 +597,7 @@ export class Replicas {
       this.unfollow();
       return false;
     }
-    return true;
+    return following.seat.synced();
   }
 
   /** Home is not heard here. It is lost when nobody hears it. */
@@ -558,7 +605,7 @@ export class Replicas {
     while (!this.#isClosed && this.#following?.home === home) {
       const heard = await this.#askWitnesses(home);
       if (!heard.includes(true)) {
-        if (this.#following?.home === home) this.#carryOut(this.#succession.homeLost());
+        if (this.#following?.home === home && !this.#isStopping) this.#carryOut(this.#succession.homeLost());
         return;
       }
       await pause(HEARD_AGAIN_MS);
@@ -669,6 +716,10 @@ export class Replicas {
       return {};
     });
     handle('replica.voters', () => this.#group?.ownVoters ?? null);
+    handle('replica.closing', () => {
+      if (this.#following?.home.index === peer) this.#closingHome = this.#following.home;
+      return {};
+    });
     handle('replica.ping', () => ({}));
   }
 
@@ -704,6 +755,13 @@ export class Replicas {
     }
     const charter = await this.#group!.ask(command);
     if (command.kind === 'follow') await this.#endLeases(command.followers);
+    if (command.kind === 'follow' && charter !== null && isSameMember(charter.home, this.#self))
+      await this.#fenceOthers(command.followers);
+    if (command.kind === 'takeOver' && charter === null) {
+      // The group has never heard of this replica: a cold start compares the copies.
+      this.unfollow();
+      this.#succession = new Succession(this.#self);
+    }
     if (command.kind === 'takeOver') await pause(Math.max(0, this.#tookAt + LEASE_MS - performance.now()));
     if (succession === this.#succession) this.#carryOut(succession.answered(charter));
   }

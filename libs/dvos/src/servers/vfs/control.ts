@@ -15,6 +15,7 @@ import {
 import { type Credentials, ROOT } from '../../credentials.js';
 import { isAttached } from './attached-devices.js';
 import type { AttachmentsView, ClientEvent } from './attachments.js';
+import { damagedFile } from './damage.js';
 import {
   DEVICE_CLOCK,
   DEVICE_FULL,
@@ -41,7 +42,7 @@ import { answerRead } from './reads.js';
 import { scriptLine } from './script.js';
 import { emptyDirectory, hasSnapshots, isFrozen, sweepSnapshots, takeSnapshot } from './snapshots.js';
 import type { VfsState } from './state.js';
-import { EBUSY, EINVAL, ENOENT, ENOSPC, ENOTDIR, OK } from './status.js';
+import { EBUSY, EINVAL, EIO, ENOENT, ENOSPC, ENOTDIR, OK } from './status.js';
 import { FIRST_TERMINAL_LINE } from './terminal-files.js';
 
 export interface AttachOptions {
@@ -713,12 +714,21 @@ export class VfsControl {
         throw notFound(path);
       case AWAITS_NAMES:
         throw isOfHost(path);
+      case EIO:
+        throw damagedFile(path, done);
       case ENOTDIR:
         throw new DrvsError('InvalidInput', `${path}: something on the way is not a directory`);
       case ENOSPC:
         if (this.#vfs.lookup.parent.ram) {
           const text = `${path} could not be ${done}: /run has room for ${RAM_MAX_BYTES} bytes`;
           throw new DrvsError('InsufficientResources', text, { hint: 'Remove files there, or use /tmp.' });
+        }
+        if (this.#vfs.store.status() === ENOSPC) {
+          const text = `${path} could not be ${done}: the disk of the DRVM's home node is full`;
+          throw new DrvsError('InsufficientResources', text, {
+            hint: 'Make room on that node, or move the DRVM with `drvs node drain NODE`.',
+            details: { class: 'diskGiB', usedBytes: tree.usedBytes, limitBytes },
+          });
         }
         throw new DrvsError(
           'InsufficientResources',

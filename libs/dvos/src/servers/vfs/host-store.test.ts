@@ -70,7 +70,7 @@ describe('files on the host', () => {
     again.store.close();
   });
 
-  it('at rest are compared with their checksums when they are read, until they are written again', async () => {
+  it('are compared with their checksums when they are read, also after a write to another page', async () => {
     const { vfs, store } = open(folder);
     for (const name of ['kept', 'damaged', 'rewritten'])
       vfs.control.writeFile(`/home/${name}`, pattern(name.length, 0, 50_000), { parents: true });
@@ -91,8 +91,9 @@ describe('files on the host', () => {
       bytes[40_000]! ^= 1;
       writeFileSync(path, bytes);
     }
-    const troubles: (string | null)[] = [];
-    const again = new HostFileStore({ dataFolder: folder, onTrouble: (trouble) => troubles.push(trouble) });
+    const damaged: number[] = [];
+    const again = new HostFileStore({ dataFolder: folder });
+    again.onDamage = (_content, page) => damaged.push(page);
     const devices = { terminal: { write: () => 0, at: () => undefined }, random: () => {} };
     const { control } = new VfsServer({
       port: new DirectSystem().port,
@@ -103,8 +104,8 @@ describe('files on the host', () => {
     expect(control.readFile('/home/kept').bytes).toEqual(pattern(4, 0, 50_000));
     expect(() => control.readFile('/home/damaged')).toThrow('could not be read');
     expect(control.readFile('/home/damaged', 0, 16_384).bytes).toEqual(pattern(7, 0, 16_384));
-    expect(troubles.at(-1)).toMatch(/is damaged at byte 32768/);
-    expect(control.readFile('/home/rewritten').size).toBe(50_000);
+    expect(damaged).toEqual([2]);
+    expect(() => control.readFile('/home/rewritten', 39_990, 20)).toThrow('could not be read');
     again.close();
   });
 

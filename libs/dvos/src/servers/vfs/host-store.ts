@@ -3,7 +3,7 @@
  *
  *   vfs/metadata         the journal (journal.ts)
  *   vfs/data/xx/number   the bytes of one file each, numbers in hexadecimal, xx the last two digits
- *   vfs/sums/number      checksums of those that are at rest (seals.ts)
+ *   vfs/sums/number      their checksums (seals.ts)
  *
  * Writes go to pages in memory and are written behind: every FLUSH_MS, when much has gathered, on sync and at close.
  * The order within a flush is what makes a crash harmless: first data, then the journal's records that count on it. What
@@ -18,7 +18,7 @@ import { dirname, join } from 'node:path';
 import { type DiskCounters, DrvsError } from '@drvs/contracts';
 import { type HostFiles, hostFiles } from './host-files.js';
 import { JOURNAL_BUFFER_BYTES, Journal } from './journal.js';
-import type { MetadataRecord } from './metadata-record.js';
+import type { MetadataRecord, Stamp } from './metadata-record.js';
 import { Overlays, pageRecords, pagesOf } from './overlays.js';
 import { CachedFile, PAGE_BYTES, type Page, PageCache } from './page-cache.js';
 import { Seals } from './seals.js';
@@ -41,6 +41,7 @@ const REMOVE_WITHIN_MS = 5_000;
 const MERGE_PAGES = 64;
 /** Free space of the host that is left for the journal and for others. */
 const HOST_MARGIN_BYTES = 32 * 1024 * 1024;
+const DISK_FULL = 'the disk of the node is full';
 /** Threads of the host that a round of syncs may keep busy: libuv has four. */
 const SYNCS_AT_ONCE = 3;
 /**
@@ -50,7 +51,7 @@ const SYNCS_AT_ONCE = 3;
 const QUICK_SYNC_MS = 1;
 const QUICK_SYNC_PAGES = 4;
 /** No content has this number: only the journal is synced. */
-const NO_FILE = 0;
+export const NO_FILE = 0;
 /** Buffers of one writev (IOV_MAX is 1024). */
 const VECTOR_MAX = 64;
 
@@ -83,10 +84,16 @@ export class HostFileStore implements FileStore {
   readonly #host: HostFiles;
   readonly #dataFolder: string;
   readonly #journal: Journal;
-  readonly #seals: Seals;
+  readonly seals: Seals;
   readonly #overlays = new Overlays();
-  /** What was found damaged last. */
-  #damage: string | null = null;
+  #stamp: Stamp | null = null;
+  /** Counts what changes files, or makes them durable. */
+  changeCount = 0;
+  failedReads = 0;
+  /** Told of each page that a read finds damaged. */
+  onDamage: (content: number, index: number) => void = () => {};
+  /** What a sync that begins now must also wait for, if anything. */
+  syncBarrier: () => Promise<void> | null = () => null;
   readonly #onTrouble: (trouble: string | null) => void;
   readonly #counters: DiskCounters;
   readonly #cache = new PageCache(CACHE_PAGES);
@@ -108,8 +115,8 @@ export class HostFileStore implements FileStore {
   #isSyncing = false;
   /** How long syncs have taken of late: an average in which the latest weighs an eighth. */
   #syncMs = QUICK_SYNC_MS;
-  /** Files (null: all) whose syncs are put off until the next `tend`; null: none is. */
-  #deferred: Set<number | null> | null = null;
+  /** Files (null: all) whose syncs are put off, and whether only for their data; null: none is. */
+  #deferred: Map<number | null, boolean> | null = null;
   #isClosed = false;
   #onClosed = () => {};
   #last: CachedFile | null = null;
@@ -129,7 +136,7 @@ export class HostFileStore implements FileStore {
     host.makeFolder(this.#dataFolder);
     host.syncFolder(dataFolder);
     this.#journal = new Journal(join(folder, 'metadata'), host);
-    this.#seals = new Seals(join(folder, 'sums'), host, (inode) => this.#path(inode));
+    this.seals = new Seals(join(folder, 'sums'), host, (inode) => this.#path(inode));
     this.#onTrouble = onTrouble ?? (() => {});
     this.#counters = counters ?? { readBytes: 0, writtenBytes: 0, operations: 0 };
   }
@@ -138,12 +145,13 @@ export class HostFileStore implements FileStore {
     this.#source = source;
     try {
       this.#journal.open((record) => {
-        if (!this.#overlays.apply(record)) source.apply(record);
+        if (record.kind === 'stamp') this.#stamp = record;
+        else if (!this.#overlays.apply(record)) source.apply(record);
       });
       const { needed: contents, dropped } = this.#overlays.settle(source.contents());
       // Their numbers may be given again.
       for (const content of dropped) this.append({ kind: 'overlay', content, base: 0, visible: 0 });
-      this.#seals.load(contents);
+      this.seals.load(contents);
       this.#sweep(contents);
     } catch (error) {
       this.#journal.close();
@@ -165,14 +173,38 @@ export class HostFileStore implements FileStore {
   /** What there is to do now and then. */
   tend(): void {
     this.#measureFree();
+    if (this.#journal.markSynced()) this.#hasRecords = true;
     this.flush();
-    this.#syncDeferred();
+    void this.syncDeferred();
     this.#removeInTime();
     this.#merge();
     void this.sealResting();
   }
 
+  /** Null: the files are new, or were written before there were stamps. */
+  get stamp(): Stamp | null {
+    return this.#stamp;
+  }
+
+  /** To be followed by a sync. */
+  setStamp(stamp: Stamp): void {
+    // Sizes that have changed belong before it.
+    this.flush();
+    this.#stamp = stamp;
+    this.#record({ ...stamp, kind: 'stamp' });
+  }
+
+  /** Makes the journal durable; on a replica, with the next `syncDeferred`. */
+  syncJournal(): Promise<number> {
+    return new Promise((done) => this.#request({ inode: NO_FILE, isDataOnly: false, done }));
+  }
+
   append(record: MetadataRecord): void {
+    this.changeCount++;
+    this.#record(record);
+  }
+
+  #record(record: MetadataRecord): void {
     this.#hasRecords = true;
     this.#isJournalDue = true;
     this.#journal.append(record);
@@ -186,7 +218,7 @@ export class HostFileStore implements FileStore {
       const index = Math.floor(at / PAGE_BYTES);
       const offset = at - index * PAGE_BYTES;
       const count = Math.min(PAGE_BYTES - offset, target.length - done);
-      let page = this.#cache.find(file, index);
+      const page = this.#cache.find(file, index);
       if (!page && count === PAGE_BYTES) {
         // Whole pages that are not cached are read past the cache, as many as there are in a row.
         let run = PAGE_BYTES;
@@ -196,16 +228,13 @@ export class HostFileStore implements FileStore {
         done += run;
         continue;
       }
-      if (!page) {
-        const loaded = this.#load(file, index);
-        if (loaded === null) {
-          if (!this.#readPast(file, at, target.subarray(done, done + count))) return EIO;
-          done += count;
-          continue;
-        }
-        page = loaded;
+      let bytes = (page ?? this.#load(file, index))?.bytes;
+      if (bytes === undefined) {
+        // The cache may have no room. Only a whole page can be verified.
+        bytes = new Uint8Array(PAGE_BYTES);
+        if (!this.#readPast(file, index * PAGE_BYTES, bytes)) return EIO;
       }
-      copy(page.bytes, offset, target, done, count);
+      copy(bytes, offset, target, done, count);
       done += count;
     }
     return OK;
@@ -215,6 +244,17 @@ export class HostFileStore implements FileStore {
     if (this.#status !== OK) return this.#status;
     if (this.#free < HOST_MARGIN_BYTES + bytes.length) return ENOSPC;
     const file = this.#file(inode);
+    const end = position + bytes.length;
+    const last = Math.floor(end / PAGE_BYTES);
+    // A damaged last page must fail the write before any of it is done.
+    if (
+      end % PAGE_BYTES !== 0 &&
+      last * PAGE_BYTES > position &&
+      !file.pages.has(last) &&
+      !this.#load(file, last)
+    )
+      return this.#status === OK ? EIO : this.#status;
+    this.changeCount++;
     this.#dirtyFiles.add(file);
     for (let done = 0; done < bytes.length; ) {
       const at = position + done;
@@ -256,14 +296,15 @@ export class HostFileStore implements FileStore {
     }
     if (file.dirty.size === 0) this.#dirtyFiles.delete(file);
     if (!this.#measure(file)) return EIO;
-    if (file.hostSize <= size) return OK;
+    if (file.hostSize <= size && this.seals.of(inode).size <= size) return OK;
     // The record of the truncation is durable first: a crash between the two leaves bytes beyond the size, which the
     // next start cuts off; the other way round the file would be whole in length and zeros in content.
     const status = this.flush();
     if (status !== OK) return status;
     try {
       this.#journal.sync();
-      this.#seals.break([inode]);
+      const isOwn = overlay?.own.has(last - 1) ?? true;
+      this.seals.willCut(inode, size, isOwn ? file.pages.get(last - 1)?.bytes : undefined);
       this.#host.resize(this.#descriptor(inode), size);
       this.#changes?.cut(dataPath(inode), size);
       file.hostSize = size;
@@ -297,6 +338,8 @@ export class HostFileStore implements FileStore {
   /** Gives files what they still have from removed snapshots, some pages at a time, so that those can go. */
   #merge(): void {
     if (this.#status !== OK || this.#free < 2 * HOST_MARGIN_BYTES) return;
+    // The last round of a copy needs files that stand still.
+    if (this.#changes !== null) return;
     let count = MERGE_PAGES;
     for (const [content, { own, visible }] of this.#overlays.onOrphans()) {
       const file = this.#file(content);
@@ -311,7 +354,7 @@ export class HostFileStore implements FileStore {
         if (--count === 0) return;
       }
       if (!isWhole) continue;
-      this.append({ kind: 'overlay', content, base: 0, visible: 0 });
+      this.#record({ kind: 'overlay', content, base: 0, visible: 0 });
       const base = this.#overlays.remove(content);
       if (base !== null) this.discard(base);
       return;
@@ -340,32 +383,46 @@ export class HostFileStore implements FileStore {
   }
 
   syncLater(inode: number | null, isDataOnly: boolean, done: (status: number) => void): void {
+    this.changeCount++;
+    const barrier = this.syncBarrier();
+    if (barrier === null) this.#request({ inode, isDataOnly, done });
+    else this.#request({ inode, isDataOnly, done: (status) => void barrier.then(() => done(status)) });
+  }
+
+  #request(request: SyncRequest): void {
+    const { inode, isDataOnly, done } = request;
     if (this.#deferred === null) {
-      this.#enqueue({ inode, isDataOnly, done });
+      this.#enqueue(request);
       return;
     }
-    this.#deferred.add(inode);
+    this.#deferred.set(inode, isDataOnly && this.#deferred.get(inode) !== false);
     queueMicrotask(() => done(OK));
   }
 
-  /** For a copy of files that are synced on another node: syncs are answered at once, and made together within FLUSH_MS. */
+  /** For a replica: syncs are answered at once, and made together by `syncDeferred`. */
   deferSyncs(): void {
-    this.#deferred = new Set();
+    this.#deferred = new Map();
   }
 
   /** Defers no more. Resolves when all that was deferred has been synced, or the store is closed. */
   catchUp(): Promise<void> {
-    this.#syncDeferred();
+    void this.syncDeferred();
     this.#deferred = null;
     return new Promise((resolve) => {
       this.#onClosed = resolve;
-      this.syncLater(NO_FILE, false, () => resolve());
+      void this.syncJournal().then(() => resolve());
     });
   }
 
-  #syncDeferred(): void {
-    for (const inode of this.#deferred ?? []) this.#enqueue({ inode, isDataOnly: false, done() {} });
-    this.#deferred?.clear();
+  /** @returns whether all have succeeded; null: none was deferred */
+  syncDeferred(): Promise<boolean> | null {
+    if (!this.#deferred?.size) return null;
+    const syncs = Array.from(
+      this.#deferred,
+      ([inode, isDataOnly]) => new Promise((done) => this.#enqueue({ inode, isDataOnly, done })),
+    );
+    this.#deferred.clear();
+    return Promise.all(syncs).then((statuses) => statuses.every((status) => status === OK));
   }
 
   #enqueue(request: SyncRequest): void {
@@ -407,7 +464,7 @@ export class HostFileStore implements FileStore {
     const file = this.#file(inode);
     if (file.hostSize <= 0 || file.dirty.size > QUICK_SYNC_PAGES) return null;
     try {
-      this.#seals.break([inode]);
+      this.#willWrite([file]);
       this.#writePages(file);
       this.#dirtyFiles.delete(file);
       this.#host.sync(this.#descriptor(inode));
@@ -440,6 +497,7 @@ export class HostFileStore implements FileStore {
         syncs.push(() => this.#host.syncLater(path));
       for (let first = 0; first < syncs.length; first += SYNCS_AT_ONCE)
         await Promise.all(syncs.slice(first, first + SYNCS_AT_ONCE).map((sync) => sync()));
+      for (const inode of files) this.seals.synced(inode);
       if (!this.#isClosed) this.#remove(condemned);
       return OK;
     } catch (error) {
@@ -465,7 +523,7 @@ export class HostFileStore implements FileStore {
   flush(): number {
     let failure: unknown = null;
     try {
-      this.#seals.break(Array.from(this.#dirtyFiles, ({ inode }) => inode));
+      this.#willWrite(this.#dirtyFiles);
       for (const file of this.#dirtyFiles) {
         this.#writePages(file);
         this.#dirtyFiles.delete(file);
@@ -503,9 +561,10 @@ export class HostFileStore implements FileStore {
       return this.#failed(error);
     }
     if (failure !== null) return this.#failed(failure);
-    if (this.#trouble !== this.#damage) {
-      this.#trouble = this.#damage;
-      this.#onTrouble(this.#damage);
+    const trouble = this.#free < HOST_MARGIN_BYTES ? DISK_FULL : null;
+    if (this.#trouble !== trouble) {
+      this.#trouble = trouble;
+      this.#onTrouble(trouble);
     }
     this.#status = OK;
     return OK;
@@ -532,6 +591,7 @@ export class HostFileStore implements FileStore {
   *#records(): Generator<MetadataRecord> {
     yield* this.#overlays.records();
     yield* this.#source!.records();
+    if (this.#stamp !== null) yield { ...this.#stamp, kind: 'stamp' };
   }
 
   /** The journal is good without it, so its failure refuses nothing. */
@@ -548,11 +608,18 @@ export class HostFileStore implements FileStore {
   }
 
   close(): void {
-    // The host's own shutdown syncs what nobody asked to be durable: thousands of files would take long here.
     const status = this.flush();
     if (status === OK) {
       this.#journal.sync();
       this.#removeCondemned();
+      try {
+        this.scrubJournal();
+        if (this.#journal.markSynced()) this.#journal.write();
+        this.seals.sealAll();
+      } catch (error) {
+        // The files are stored; the next start computes their checksums.
+        this.#failed(error);
+      }
     }
     this.abandon();
     if (status === OK) return;
@@ -569,7 +636,7 @@ export class HostFileStore implements FileStore {
     this.#timer = null;
     this.#isClosed = true;
     this.#onClosed();
-    this.#seals.close();
+    this.seals.close();
     for (const fd of this.#open.values()) this.#host.close(fd);
     this.#open.clear();
     this.#journal.close();
@@ -674,29 +741,72 @@ export class HostFileStore implements FileStore {
         this.#counters.readBytes += count;
         this.#counters.operations++;
       }
+      target.fill(0, done);
+      return this.#isWhole(file.inode, position, target);
     } catch (error) {
       this.#trouble = `reading ${this.#path(file.inode)}: ${(error as Error).message}`;
       this.#onTrouble(this.#trouble);
+      this.failedReads++;
+      this.onDamage(file.inode, Math.floor((position + done) / PAGE_BYTES));
       return false;
     }
-    target.fill(0, done);
-    return this.#isWhole(file, position, target);
   }
 
-  /** Compares pages as they came from the disk with their sums. */
-  #isWhole({ inode, hostSize }: CachedFile, position: number, bytes: Uint8Array): boolean {
-    const at = this.#seals.damageIn(inode, hostSize, position, bytes);
-    if (at < 0) return true;
-    this.#damage = `${this.#path(inode)} is damaged at byte ${at}: it is not what was written`;
-    console.error(this.#damage);
-    this.#trouble = this.#damage;
-    this.#onTrouble(this.#damage);
-    return false;
+  /** Compares whole pages, as they came from the disk, with their checksums. */
+  #isWhole(inode: number, position: number, bytes: Uint8Array): boolean {
+    const sums = this.seals.of(inode);
+    let isWhole = true;
+    for (let at = 0; at < bytes.length; at += PAGE_BYTES) {
+      const index = (position + at) / PAGE_BYTES;
+      if (sums.matches(index, bytes.subarray(at, at + PAGE_BYTES))) continue;
+      this.failedReads++;
+      this.onDamage(inode, index);
+      isWhole = false;
+    }
+    return isWhole;
   }
 
-  /** Gives checksums to what was not written for so long. */
+  /** Stores the checksums that have waited so long. */
   sealResting(restMs?: number): Promise<void> {
-    return this.#seals.sealResting((inode) => (this.#files.get(inode)?.dirty.size ?? 0) > 0, restMs);
+    return this.seals.sealResting(() => this.#status === OK, restMs);
+  }
+
+  /** The data that a file's bytes come from: its own, and that of snapshots. */
+  chainOf(inode: number): number[] {
+    return [...this.#overlays.chain(inode)];
+  }
+
+  cachedPage(inode: number, index: number): Page | undefined {
+    return this.#files.get(inode)?.pages.get(index);
+  }
+
+  /** Puts a page in the place of a damaged one, if it has that one's checksum. @throws the host's error */
+  repair(inode: number, index: number, page: Uint8Array): boolean {
+    const sums = this.seals.of(inode);
+    const length = sums.expected(index)?.length;
+    if (length === undefined || page.length !== PAGE_BYTES || !sums.matches(index, page)) return false;
+    // The file that is open may have been removed.
+    this.#closeFile(inode);
+    const fd = this.#descriptor(inode);
+    const start = index * PAGE_BYTES;
+    for (let done = 0; done < length; )
+      done += this.#host.write(fd, [page.subarray(done, length)], start + done);
+    this.#host.sync(fd);
+    this.#file(inode).hostSize = this.#host.size(fd);
+    this.#changes?.written(dataPath(inode), start, start + length);
+    return true;
+  }
+
+  /** Rewrites a damaged journal from the tree in memory. @returns whether it had to. @throws the host's error */
+  scrubJournal(): boolean {
+    if (this.isGone || this.#journal.isIntact() || this.flush() !== OK) return false;
+    this.#journal.compact(this.#records());
+    return true;
+  }
+
+  /** The folder has been removed while it was in use. (A write makes `data` again.) */
+  get isGone(): boolean {
+    return !this.#host.list(dirname(this.#dataFolder)).includes('sums');
   }
 
   /** An empty place in the cache, its content undefined; null when nothing can be given up. */
@@ -717,6 +827,16 @@ export class HostFileStore implements FileStore {
     return null;
   }
 
+  #willWrite(files: Iterable<CachedFile>): void {
+    const changes: [number, number][] = [];
+    for (const { inode, dirty } of files) {
+      let from = Number.POSITIVE_INFINITY;
+      for (const page of dirty) from = Math.min(from, page.index * PAGE_BYTES + page.dirtyFrom);
+      if (dirty.size > 0) changes.push([inode, from]);
+    }
+    this.seals.willChange(changes);
+  }
+
   /** @throws the host's error; what was written is clean then, the rest still dirty. */
   #writePages(file: CachedFile): void {
     if (file.dirty.size === 0) return;
@@ -724,7 +844,7 @@ export class HostFileStore implements FileStore {
     this.#measure(file);
     const fd = this.#descriptor(file.inode);
     this.#unsynced.add(file.inode);
-    this.#seals.written(file.inode);
+    const sums = this.seals.of(file.inode);
     const overlay = this.#overlays.get(file.inode);
     try {
       for (let first = 0; first < pages.length; ) {
@@ -737,6 +857,8 @@ export class HostFileStore implements FileStore {
         if (this.#changes !== null) noteRun(this.#changes, dataPath(file.inode), pages, first, end);
         for (let i = first; i < end; i++) {
           const page = pages[i]!;
+          sums.size = Math.max(sums.size, page.index * PAGE_BYTES + page.dirtyTo);
+          sums.set(page.index, page.bytes);
           this.#cache.clean(page);
           if (overlay === undefined || overlay.own.has(page.index)) continue;
           overlay.own.add(page.index);
@@ -758,15 +880,17 @@ export class HostFileStore implements FileStore {
     this.#remove(condemned);
   }
 
+  #closeFile(inode: number): void {
+    const fd = this.#open.get(inode);
+    if (fd !== undefined) this.#host.close(fd);
+    this.#open.delete(inode);
+  }
+
   #remove(inodes: readonly number[]): void {
     for (const inode of inodes) {
-      const fd = this.#open.get(inode);
-      if (fd !== undefined) {
-        this.#host.close(fd);
-        this.#open.delete(inode);
-      }
+      this.#closeFile(inode);
       this.#host.remove(this.#path(inode));
-      this.#seals.remove(inode);
+      this.seals.remove(inode);
       this.#changes?.removed(dataPath(inode));
     }
   }
@@ -779,7 +903,7 @@ export class HostFileStore implements FileStore {
         const size = contents.get(Number.parseInt(name, 16));
         if (size === undefined) this.#host.remove(path);
         else if (this.#host.sizeOf(path) > size) {
-          this.#seals.break([Number.parseInt(name, 16)]);
+          this.seals.willCut(Number.parseInt(name, 16), size);
           const file = this.#host.open(path, false);
           this.#host.resize(file, size);
           this.#host.close(file);
@@ -793,7 +917,7 @@ export class HostFileStore implements FileStore {
     if (this.#condemned.length === 0) return;
     if (this.#free < 2 * HOST_MARGIN_BYTES) this.sync(NO_FILE);
     else if (performance.now() - this.#condemnedAt > REMOVE_WITHIN_MS && !this.#isSyncing)
-      this.syncLater(NO_FILE, false, () => {});
+      void this.syncJournal();
   }
 
   #measureFree(): void {
@@ -808,16 +932,17 @@ export class HostFileStore implements FileStore {
   #failed(error: unknown): number {
     const { code, message } = error as NodeJS.ErrnoException;
     this.#status = code === 'ENOSPC' || code === 'EDQUOT' ? ENOSPC : EIO;
-    if (this.#trouble !== message) {
-      this.#trouble = message;
-      this.#onTrouble(message);
+    const trouble = `${this.#status === ENOSPC ? DISK_FULL : 'the disk of the node fails'}: ${message}`;
+    if (this.#trouble !== trouble) {
+      this.#trouble = trouble;
+      this.#onTrouble(trouble);
     }
     return this.#status;
   }
 }
 
 /** Of a file's bytes, below the data folder. */
-function dataPath(inode: number): string {
+export function dataPath(inode: number): string {
   const name = inode.toString(16).padStart(2, '0');
   return join('vfs', 'data', name.slice(-2), name);
 }

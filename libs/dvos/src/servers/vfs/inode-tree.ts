@@ -28,6 +28,7 @@ export class InodeTree {
   #next = ROOT + 1;
   #usedBytes = 0;
   #ramBytes = 0;
+  #hardLinks = 0;
   /** Of ramfs. No directory has it by name: it is mounted. */
   readonly ramRoot: Inode;
   /** The size of a file has changed since the attributes of all were taken. */
@@ -53,7 +54,12 @@ export class InodeTree {
 
   /** Bytes of the disk limit in use. */
   get usedBytes(): number {
-    return this.#usedBytes;
+    return this.#usedBytes + this.#hardLinks * INODE_COST_BYTES;
+  }
+
+  /** Names beyond the first of each file. */
+  get hardLinks(): number {
+    return this.#hardLinks;
   }
 
   /** What the data of ramfs takes; it is not among `usedBytes`. */
@@ -175,6 +181,7 @@ export class InodeTree {
       }
       case 'overlay':
       case 'pages':
+      case 'stamp':
       case 'synced':
         return;
     }
@@ -295,6 +302,7 @@ export class InodeTree {
 
   #enter(parent: Inode, name: string, inode: Inode, at: number): void {
     parent.entries!.add(name, inode);
+    if (!inode.entries && inode.links > 0) this.#hardLinks++;
     inode.links++;
     if (inode.entries) {
       inode.parent = parent;
@@ -311,6 +319,7 @@ export class InodeTree {
     touch(parent, at);
     inode.changedMs = at;
     inode.links--;
+    if (!inode.entries && inode.links > 0) this.#hardLinks--;
     if (inode.entries) {
       parent.links--;
       inode.links--;

@@ -78,8 +78,42 @@ export class Journal {
     host.remove(`${this.path}.new`);
     if (host.sizeOf(this.path) >= 0) this.#fd = host.open(this.path, false);
     else this.#replace([]);
-    this.#sequence = 0;
     this.#synced = 0;
+    const at = this.#replay(apply);
+    if (at < host.size(this.#fd)) {
+      host.resize(this.#fd, at);
+      // Else what was cut off could come back behind new records.
+      host.sync(this.#fd);
+      this.#synced = this.#sequence;
+    }
+    this.#length = at;
+    this.#written = this.#sequence;
+    this.#snapshotBytes = this.#snapshotBytes || Math.min(at, COMPACT_FROM_BYTES);
+  }
+
+  /** Reads a journal without changing it. @returns where its whole records end. @throws DrvsError when it is damaged. */
+  static read(path: string, apply: (record: MetadataRecord) => void, host: HostFiles = hostFiles): number {
+    const journal = new Journal(path, host);
+    journal.#fd = host.open(path, false);
+    try {
+      return journal.#replay(apply);
+    } finally {
+      journal.close();
+    }
+  }
+
+  /** Whether the file still has all that was written to it. */
+  isIntact(): boolean {
+    try {
+      return Journal.read(this.path, () => {}, this.host) >= this.#length;
+    } catch {
+      return false;
+    }
+  }
+
+  #replay(apply: (record: MetadataRecord) => void): number {
+    const { host } = this;
+    this.#sequence = 0;
     const size = host.size(this.#fd);
     const bytes = Buffer.allocUnsafe(size);
     for (let at = 0; at < size; ) {
@@ -115,23 +149,19 @@ export class Journal {
       if (record.kind === 'synced' ? record.sequence > this.#sequence : !tellsSynced)
         throw this.#damaged(at, `the record there is not whole, but the one at byte ${later} is`);
     }
-    if (at < size) {
-      host.resize(this.#fd, at);
-      // Else what was cut off could come back behind new records.
-      host.sync(this.#fd);
-      this.#synced = this.#sequence;
-    }
-    this.#length = at;
-    this.#written = this.#sequence;
-    this.#snapshotBytes = this.#snapshotBytes || Math.min(at, COMPACT_FROM_BYTES);
+    return at;
+  }
+
+  /** Appends how far the journal is durable: without that, damage to its last records looks like a torn end. */
+  markSynced(): boolean {
+    const sequence = this.#synced;
+    this.#synced = 0;
+    if (sequence > 0) this.append({ kind: 'synced', sequence });
+    return sequence > 0;
   }
 
   append(record: MetadataRecord): void {
-    if (this.#synced > 0) {
-      const sequence = this.#synced;
-      this.#synced = 0;
-      this.append({ kind: 'synced', sequence });
-    }
+    this.markSynced();
     const needed = this.#filled + RECORD_HEADER_BYTES + RECORD_MAX_BYTES;
     if (needed > this.#buffer.length) {
       const grown = Buffer.alloc(Math.max(needed, this.#buffer.length * 2));
@@ -225,7 +255,7 @@ export class Journal {
 
   #damaged(at: number, why: string): DrvsError {
     return new DrvsError('StateConflict', `${this.path} is damaged at byte ${at}: ${why}`, {
-      hint: 'Restore the file from a copy or a snapshot of the DRVM; without one, moving it away gives an empty file system.',
+      hint: 'Restore the DRVM from a backup, or start it empty with `drvs drvm start NAME --fresh`.',
       details: { file: this.path, byte: at },
     });
   }

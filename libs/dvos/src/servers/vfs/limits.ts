@@ -15,11 +15,13 @@ export const SHARED_OPEN_MAX = 131_072;
 export const LINK_MAX = 65_000;
 /** Files in all: an inode costs about 400 bytes of the container's memory, which has 160 MiB for everything. */
 export const INODE_MAX = 100_000;
+/** Names beyond the first of each file, in all: each takes up to 400 bytes of that memory too. */
+export const MAX_HARD_LINKS = 100_000;
 /** 8 TiB: far beyond any disk limit, and every position stays exact in a double. */
 export const FILE_MAX_BYTES = 2 ** 43;
 /** The disk limit is counted in such blocks, as any file system does. */
 export const BLOCK_BYTES = 4096;
-/** What a file costs besides its data: its record in the journal. */
+/** What a file costs besides its data, and each further name of it: a record in the journal. */
 export const INODE_COST_BYTES = 512;
 /** All files of ramfs together: they are in the container's own memory, and travel while home stands still. */
 export const RAM_MAX_BYTES = 16 * 1_048_576;

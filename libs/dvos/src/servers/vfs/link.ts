@@ -15,7 +15,7 @@ import {
 import type { Descriptor } from './filedes.js';
 import type { Inode } from './inode.js';
 import { blocksOf } from './inode-tree.js';
-import { FILE_MAX_BYTES, LINK_MAX } from './limits.js';
+import { FILE_MAX_BYTES, INODE_COST_BYTES, LINK_MAX, MAX_HARD_LINKS } from './limits.js';
 import { decodePath, FOLLOW, KEEP_LAST } from './path.js';
 import { changed, isPosition, toChange } from './read-write.js';
 import { dropSnapshot, hasSnapshots, isFrozen, returnTo } from './snapshots.js';
@@ -25,6 +25,7 @@ import {
   EEXIST,
   EFBIG,
   EINVAL,
+  EIO,
   EISDIR,
   EMLINK,
   ENOENT,
@@ -53,6 +54,8 @@ export const link: VfsCall = (vfs, process, { words }, data) => {
   if (inode.entries) return EPERM;
   if (!inode.ram !== !parent.ram) return EXDEV;
   if (inode.links >= LINK_MAX) return EMLINK;
+  if (vfs.tree.hardLinks >= MAX_HARD_LINKS || vfs.tree.usedBytes + INODE_COST_BYTES > vfs.limitBytes)
+    return ENOSPC;
   status = vfs.store.status();
   if (status !== OK) return status;
   vfs.commitAttributes(inode);
@@ -215,6 +218,9 @@ export function resize(vfs: VfsState, inode: Inode, size: number): number {
     return OK;
   }
   const shrinks = size < inode.size;
+  // The page that is cut in two gets a new checksum, so it must be verified first.
+  if (shrinks && size > 0 && vfs.storeOf(inode).read(inode.content, size - 1, new Uint8Array(1)) !== OK)
+    return EIO;
   vfs.tree.setSize(inode, size);
   changed(vfs, inode);
   if (!shrinks) return OK;

@@ -15,7 +15,7 @@ import { HostFolders, type ImportedInode } from './host-folders.js';
 import { AWAITS_NAMES } from './inode.js';
 import type { Lessor } from './lease.js';
 import { AWAITS_PROC, VfsState } from './state.js';
-import { EBADCALL, EMFILE, ENOSPC } from './status.js';
+import { EBADCALL, EIO, EMFILE, ENOSPC } from './status.js';
 import type { FileStore } from './store.js';
 import { table } from './table.js';
 import { WaitingCalls } from './waiting-calls.js';
@@ -36,6 +36,8 @@ export interface VfsOptions {
   onDevice?(isThere: boolean, path: string): void;
   /** A process has run into a limit. */
   onLimited?(endpoint: Endpoint, text: string): void;
+  /** A call has met a damaged page. @returns whether it comes again after a repair, and so gets no answer now */
+  awaitsRepair?(message: Message, data: Uint8Array): boolean;
 }
 
 /**
@@ -57,6 +59,7 @@ export class VfsServer implements Server {
   /** Its tables. */
   readonly state: VfsState;
   readonly #onLimited: VfsOptions['onLimited'];
+  readonly #awaitsRepair: VfsOptions['awaitsRepair'];
 
   /** Loads the tree. @throws DrvsError naming the file when what is stored is damaged. */
   constructor({
@@ -69,7 +72,9 @@ export class VfsServer implements Server {
     placeOf,
     onDevice,
     onLimited,
+    awaitsRepair,
   }: VfsOptions) {
+    this.#awaitsRepair = awaitsRepair;
     this.#onLimited = onLimited;
     const waiting = new WaitingCalls(port, ({ message, data }) => this.#serve(message, data));
     const attached = new AttachedDevices({
@@ -147,8 +152,14 @@ export class VfsServer implements Server {
     state.ride = undefined;
     const process = state.processes.get(source);
     const call = table[message.type];
+    const { failedReads } = state.store;
     const result = process && call ? call(state, process, message, data) : EBADCALL;
     if (result === SUSPENDED) return false;
+    if (result === EIO && state.store.failedReads !== failedReads) {
+      // Replicas have the page, and would do what has not been done here.
+      state.port.isOwn();
+      if (this.#awaitsRepair?.(message, data)) return false;
+    }
     if (result === AWAITS_PROC) {
       state.waiting.add(state.proc, message, data);
       state.proc.refresh(source);

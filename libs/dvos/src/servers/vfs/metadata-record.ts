@@ -1,3 +1,5 @@
+import type { StorageVersion } from '@drvs/contracts';
+
 /**
  * One change of the file tree: what the journal stores and what `InodeTree.apply` takes. Every change of the tree is
  * one record, also a rename, so that a crash finds it done or not done. Applying the same records in the same order
@@ -44,8 +46,15 @@ export type MetadataRecord =
   | { kind: 'overlay'; content: number; base: number; visible: number }
   /** Of the store: so many pages of `content` are its own. */
   | { kind: 'pages'; content: number; first: number; count: number }
+  | ({ kind: 'stamp' } & Stamp)
   /** Of the journal itself: its records up to this one are durable. */
   | { kind: 'synced'; sequence: number };
+
+/** Whose storage this is, and the version that the records before it make. */
+export interface Stamp {
+  drvmId: string;
+  version: StorageVersion;
+}
 
 /** A file's user and group: the end of a record, which has them only when they are not root's. */
 interface Owner {
@@ -68,6 +77,7 @@ const KINDS = [
   'share',
   'overlay',
   'pages',
+  'stamp',
 ] as const;
 const decoder = new TextDecoder('utf-8', { fatal: true });
 
@@ -170,6 +180,10 @@ export function encodeRecord(record: MetadataRecord, bytes: Buffer, start: numbe
       to.f64(record.first);
       to.f64(record.count);
       break;
+    case 'stamp':
+      to.text(record.drvmId);
+      for (const part of record.version) to.f64(part);
+      break;
   }
   return to.at;
 }
@@ -258,6 +272,8 @@ export function decodeRecord(bytes: Buffer): MetadataRecord {
         return { kind, content: from.f64(), base: from.f64(), visible: from.f64() };
       case 'pages':
         return { kind, content: from.f64(), first: from.f64(), count: from.f64() };
+      case 'stamp':
+        return { kind, drvmId: from.text(), version: [from.f64(), from.f64(), from.f64()] };
       default:
         throw new RangeError('a record of unknown kind');
     }

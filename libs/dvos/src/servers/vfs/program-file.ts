@@ -3,6 +3,7 @@ import { DrvsError } from '@drvs/contracts';
 import type { Endpoint } from '@drvs/drvmm-core';
 import { FILE_REGULAR, RIGHT } from '../../calls.js';
 import { EXECUTE, mayAccess } from './access.js';
+import { damagedFile } from './damage.js';
 import { AWAITS_NAMES, type Inode } from './inode.js';
 import { FOLLOW } from './path.js';
 import { nameOf, placeOf, scriptLine } from './script.js';
@@ -30,7 +31,7 @@ export interface ProgramFile {
 export const argumentsFor = ({ interpreted }: ProgramFile, args: readonly string[]): readonly string[] =>
   interpreted.length === 0 ? args : [...interpreted, ...args.slice(1)];
 
-/** @throws DrvsError PayloadTooLarge; Internal when the host cannot read it. */
+/** @throws DrvsError PayloadTooLarge; StorageDamaged when the host cannot read it. */
 export function programIn(vfs: VfsState, inode: Inode, path: string): ProgramFile {
   if (inode.size > PROGRAM_BYTES_MOST) {
     throw new DrvsError(
@@ -41,7 +42,7 @@ export function programIn(vfs: VfsState, inode: Inode, path: string): ProgramFil
   const readAll = () => {
     const bytes = new Uint8Array(inode.size);
     if (vfs.storeOf(inode).read(inode.content, 0, bytes) === OK) return bytes;
-    throw new DrvsError('Internal', `${path} cannot be read from the disk of the DRVM’s home node`);
+    throw damagedFile(path, 'read');
   };
   inode.programHash ??= createHash('sha256').update(readAll()).digest('hex');
   const hash = inode.programHash;

@@ -1,33 +1,43 @@
-import { join } from 'node:path';
-import { crc32 } from 'node:zlib';
-import { crc32c } from './crc32c.js';
+import { dirname, join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
 import type { HostFiles } from './host-files.js';
 import { PAGE_BYTES } from './page-cache.js';
+import { PageSums } from './page-sums.js';
 
-const MAGIC = Buffer.from('DRVSSUM1');
-const HEADER_BYTES = 16;
-const SUM_BYTES = 4;
-/** A file that was not written for so long is at rest. */
-const REST_MS = 30_000;
-/** Read at once for the sums; guests run in between. */
-const PART_BYTES = 16 * PAGE_BYTES;
+/** Checksums are stored this long after a file's first append or its last overwrite; at once for appends that were synced. */
+const SEAL_AFTER_MS = 5_000;
+/** A seal is written whole, so that of a large file is renewed less often: a second later for each GiB. */
+const BYTES_PER_MS = 2 ** 20;
+/** Files that share the syncs of their folders. */
+const BATCH_FILES = 64;
+/** Pages without checksums that are read at once; guests run in between. */
+const PART_PAGES = 16;
 const PAUSE_MS = 5;
-/** Files whose sums are in memory. */
-const LOADED_MAX = 256;
+/** The agent kills a container that takes five seconds to stop. */
+const CLOSE_WITHIN_MS = 1_500;
+/** Sealed files whose sums are in memory. */
+const MAX_LOADED = 256;
+
+/** A file whose seal does not cover all of it. */
+interface Unsealed {
+  readonly sums: PageSums;
+  /** Bytes that its seal covers, or the one that is being made. */
+  sealedBytes: number;
+  since: number;
+  overwrites: number;
+  isSynced: boolean;
+}
 
 /**
- * Checksums of data at rest. A file that nobody has written for a while is sealed: `vfs/sums/number` has a sum of each of
- * its pages, and every read from the disk is compared with them. Before the first write to it the seal is broken,
- * durably. So a sum that differs is always damage, never a write that a crash has cut in two.
- *
- *   "DRVSSUM1", f64 bytes of the data file, u32 CRC-32 of each page (the last one filled up with zeros), u32 CRC-32C of all
- *   that. One that is not whole was being written when power failed, and counts as none.
+ * Checksums of file data. Each page gets one in memory when it is written, and every read from the disk is verified.
+ * A file's seal, `vfs/sums/number`, stores those of a prefix that is durable. An append leaves it valid; before an
+ * overwrite it is removed, durably. So a sum that differs is always damage, never a write that a crash has cut in two.
+ * A seal that is not whole was being written when power failed, and counts as none.
  */
 export class Seals {
   readonly #sealed = new Set<number>();
-  readonly #loaded = new Map<number, Uint32Array>();
-  /** Files without a seal, and when each was written last, the latest last. */
-  readonly #written = new Map<number, { at: number }>();
+  readonly #loaded = new Map<number, PageSums>();
+  readonly #unsealed = new Map<number, Unsealed>();
   #isSealing = false;
   #isClosed = false;
 
@@ -43,27 +53,56 @@ export class Seals {
   load(contents: ReadonlyMap<number, number>): void {
     for (const name of this.host.list(this.folder)) this.#sealed.add(Number.parseInt(name, 16));
     // Their numbers may be given again.
-    const gone = [...this.#sealed].filter((content) => !contents.has(content));
-    this.break(gone);
-    for (const content of gone) this.#written.delete(content);
-    for (const [content, size] of contents) if (size > 0 && !this.#sealed.has(content)) this.written(content);
+    this.#break([...this.#sealed].filter((content) => !contents.has(content)));
+    for (const [content, size] of contents) if (size > 0 && !this.#sealed.has(content)) this.of(content);
   }
 
-  /** The files are to be written, and have no seal from here on. @throws the host's error */
-  break(contents: readonly number[]): void {
-    let hasBroken = false;
-    for (const content of contents) {
-      if (!this.#sealed.has(content)) continue;
-      this.remove(content);
-      this.written(content);
-      hasBroken = true;
+  /** The files that have data. */
+  contents(): number[] {
+    return [...new Set([...this.#sealed, ...this.#unsealed.keys()])];
+  }
+
+  /** @throws the host's error */
+  of(content: number): PageSums {
+    const known = this.#unsealed.get(content)?.sums ?? this.#loaded.get(content);
+    if (known !== undefined) return known;
+    const size = Math.max(0, this.host.sizeOf(this.pathOf(content)));
+    const stored = this.#sealed.has(content) ? PageSums.decode(this.#readSeal(content), size) : null;
+    if (stored === null) this.#break([content]);
+    const sums = stored ?? new PageSums(size);
+    if (sums.covered < sums.size) return this.#unseal(content, sums).sums;
+    if (this.#loaded.size >= MAX_LOADED) this.#loaded.delete(this.#loaded.keys().next().value!);
+    this.#loaded.set(content, sums);
+    return sums;
+  }
+
+  /** These files are about to change, from these bytes on. @throws the host's error */
+  willChange(changes: readonly (readonly [content: number, from: number])[]): void {
+    const overwritten: number[] = [];
+    for (const [content, from] of changes) {
+      const file = this.#unseal(content, this.of(content));
+      if (from >= file.sums.size) continue;
+      file.overwrites++;
+      file.since = performance.now();
+      if (from < file.sealedBytes) overwritten.push(content);
     }
-    if (hasBroken) this.host.syncFolder(this.folder);
+    this.#break(overwritten);
   }
 
-  written(content: number): void {
-    this.#written.delete(content);
-    this.#written.set(content, { at: performance.now() });
+  /** The file is about to be cut. @param lastPage what its new last page holds, if that is known. @throws the host's error */
+  willCut(content: number, size: number, lastPage?: Uint8Array): void {
+    const sums = this.of(content);
+    if (sums.size <= size) return;
+    this.willChange([[content, size]]);
+    const index = Math.floor(size / PAGE_BYTES);
+    const page = size % PAGE_BYTES === 0 ? null : (lastPage ?? this.verified(content, index));
+    sums.cut(size);
+    if (page !== null) sums.set(index, page);
+  }
+
+  synced(content: number): void {
+    const file = this.#unsealed.get(content);
+    if (file !== undefined) file.isSynced = true;
   }
 
   /** The file is gone. */
@@ -71,121 +110,154 @@ export class Seals {
     if (this.#sealed.has(content)) this.host.remove(this.#path(content));
     this.#sealed.delete(content);
     this.#loaded.delete(content);
-    this.#written.delete(content);
+    this.#unsealed.delete(content);
   }
 
   close(): void {
     this.#isClosed = true;
   }
 
-  /** Where whole pages, as they came from the disk, differ from their sums; -1: nowhere, or there are none. */
-  damageIn(content: number, size: number, position: number, bytes: Uint8Array): number {
-    if (!this.#sealed.has(content) || position % PAGE_BYTES !== 0) return -1;
-    const sums = this.#sums(content, size);
-    for (let at = 0; sums !== null && at + PAGE_BYTES <= bytes.length; at += PAGE_BYTES) {
-      const sum = sums[(position + at) / PAGE_BYTES];
-      if (sum !== undefined && sum !== crc32(bytes.subarray(at, at + PAGE_BYTES))) return position + at;
-    }
-    return -1;
+  /** Reads a page from the disk; one that has no checksum gets one. @returns null when it is damaged */
+  verified(content: number, index: number): Uint8Array | null {
+    const sums = this.of(content);
+    const page = readPage(this.host, this.pathOf(content), index);
+    if (page === null || !sums.matches(index, page)) return null;
+    if (sums.covered < sums.size && index === Math.floor(sums.covered / PAGE_BYTES)) sums.set(index, page);
+    return page;
   }
 
-  #sums(content: number, size: number): Uint32Array | null {
-    const known = this.#loaded.get(content);
-    if (known !== undefined) return known;
-    const sums = this.#read(content, size);
-    if (sums === null) {
-      this.break([content]);
-      return null;
-    }
-    for (const oldest of this.#loaded.keys())
-      if (this.#loaded.size >= LOADED_MAX) this.#loaded.delete(oldest);
-    this.#loaded.set(content, sums);
-    return sums;
-  }
-
-  #read(content: number, size: number): Uint32Array | null {
-    const path = this.#path(content);
-    const count = Math.ceil(size / PAGE_BYTES);
-    const bytes = Buffer.alloc(HEADER_BYTES + count * SUM_BYTES + SUM_BYTES);
-    if (this.host.sizeOf(path) !== bytes.length) return null;
-    const file = this.host.open(path, false);
-    try {
-      if (this.host.read(file, bytes, 0, bytes.length, 0) !== bytes.length) return null;
-    } finally {
-      this.host.close(file);
-    }
-    const end = bytes.length - SUM_BYTES;
-    if (!bytes.subarray(0, 8).equals(MAGIC) || bytes.readDoubleLE(8) !== size) return null;
-    if (bytes.readUInt32LE(end) !== crc32c(bytes, 0, end)) return null;
-    return Uint32Array.from({ length: count }, (_, i) => bytes.readUInt32LE(HEADER_BYTES + i * SUM_BYTES));
-  }
-
-  /** Seals what is at rest, one file after another. `isDirty`: it is about to be written. */
-  async sealResting(isDirty: (content: number) => boolean, restMs = REST_MS): Promise<void> {
+  /** Stores the checksums that are due. `isWritable`: no write has failed, so the host has what they say. */
+  async sealResting(isWritable: () => boolean, restMs = SEAL_AFTER_MS): Promise<void> {
     if (this.#isSealing) return;
     this.#isSealing = true;
-    for (const [content, written] of this.#written) {
-      if (this.#isClosed || performance.now() - written.at < restMs) break;
-      if (isDirty(content)) continue;
-      try {
-        if (await this.#seal(content, written)) this.#written.delete(content);
-      } catch {
-        // What is written next tells of the disk's trouble. It has no seal then, and is tried again.
-        if (this.#written.has(content)) this.written(content);
-        break;
-      }
+    const now = performance.now();
+    const due = [...this.#unsealed].filter(([, { since, isSynced, overwrites, sums }]) => {
+      const waitMs = isSynced && overwrites === 0 ? Math.min(restMs, sums.size / BYTES_PER_MS) : restMs;
+      return now - since >= waitMs;
+    });
+    try {
+      while (due.length > 0)
+        await this.#seal(due.splice(0, BATCH_FILES), () => !this.#isClosed && isWritable());
+    } catch {
+      // What is written next tells of the disk's trouble. The checksums stay in memory, and are tried again.
     }
     this.#isSealing = false;
   }
 
-  /** @returns false when it was written meanwhile. */
-  async #seal(content: number, written: object): Promise<boolean> {
-    const { host } = this;
-    const path = this.pathOf(content);
-    const size = host.sizeOf(path);
-    if (size <= 0) return true;
+  async #seal(files: readonly [number, Unsealed][], mayGoOn: () => boolean): Promise<void> {
+    const isPresent = (content: number, file: Unsealed) => mayGoOn() && this.#unsealed.get(content) === file;
+    for (const [content, file] of files)
+      await this.#fillGap(content, file.sums, () => isPresent(content, file));
+    if (!mayGoOn()) return;
+    const taken = files.map(([content, file]) => {
+      Object.assign(file, {
+        since: performance.now(),
+        isSynced: false,
+        overwrites: 0,
+        sealedBytes: file.sums.covered,
+      });
+      return { content, file, bytes: file.sums.encode() };
+    });
     // Sums of what is not durable would make damage of a loss of power.
-    await host.syncLater(path);
-    const isAtRest = () => !this.#isClosed && this.#written.get(content) === written;
-    const sums: number[] = [];
-    const part = new Uint8Array(PART_BYTES);
-    for (let position = 0; position < size; position += part.length) {
-      if (position > 0) await new Promise((resolve) => setTimeout(resolve, PAUSE_MS));
-      if (!isAtRest()) return false;
-      const file = host.open(path, false);
-      try {
-        let done = 0;
-        for (let count = -1; count !== 0 && done < part.length; done += count)
-          count = host.read(file, part, done, part.length - done, position + done);
-        part.fill(0, done);
-      } finally {
-        host.close(file);
-      }
-      const end = Math.min(part.length, size - position);
-      for (let at = 0; at < end; at += PAGE_BYTES) sums.push(crc32(part.subarray(at, at + PAGE_BYTES)));
+    for (const path of new Set(files.flatMap(([content]) => this.#toSync(content))))
+      await this.host.syncLater(path);
+    for (const { content, file, bytes } of taken) {
+      if (!isPresent(content, file) || file.overwrites > 0) continue;
+      this.#writeSeal(content, bytes);
+      if (file.sealedBytes === file.sums.size) this.#unsealed.delete(content);
     }
-    if (!isAtRest()) return false;
-    this.#set(content, size, sums);
-    return true;
   }
 
-  #set(content: number, size: number, sums: readonly number[]): void {
-    const bytes = Buffer.alloc(HEADER_BYTES + sums.length * SUM_BYTES + SUM_BYTES);
-    MAGIC.copy(bytes);
-    bytes.writeDoubleLE(size, 8);
-    for (const [i, sum] of sums.entries()) bytes.writeUInt32LE(sum, HEADER_BYTES + i * SUM_BYTES);
-    const end = bytes.length - SUM_BYTES;
-    bytes.writeUInt32LE(crc32c(bytes, 0, end), end);
-    const file = this.host.open(this.#path(content), true);
-    this.#sealed.add(content);
-    try {
-      for (let done = 0; done < bytes.length; ) done += this.host.write(file, [bytes.subarray(done)], done);
-    } finally {
-      this.host.close(file);
+  async #fillGap(content: number, sums: PageSums, mayGoOn: () => boolean): Promise<void> {
+    for (let count = 1; sums.covered < sums.size && mayGoOn(); count++) {
+      if (this.verified(content, Math.floor(sums.covered / PAGE_BYTES)) === null) return;
+      if (count % PART_PAGES === 0) await sleep(PAUSE_MS);
     }
+  }
+
+  /** Before a clean stop: stores as many checksums as there is time for. @throws the host's error */
+  sealAll(): void {
+    const deadline = performance.now() + CLOSE_WITHIN_MS;
+    const synced = new Set<string>();
+    for (const [content, { sums }] of this.#unsealed) {
+      if (performance.now() > deadline) return;
+      const [path, ...folders] = this.#toSync(content);
+      if (sums.covered === 0 || this.host.sizeOf(path) < 0) continue;
+      withFile(this.host, path, false, (file) => this.host.sync(file));
+      for (const folder of folders) {
+        if (!synced.has(folder)) this.host.syncFolder(folder);
+        synced.add(folder);
+      }
+      this.#writeSeal(content, sums.encode());
+    }
+  }
+
+  #toSync(content: number): [file: string, ...folders: string[]] {
+    const path = this.pathOf(content);
+    return this.#sealed.has(content) ? [path] : [path, dirname(path), dirname(dirname(path))];
+  }
+
+  #unseal(content: number, sums: PageSums): Unsealed {
+    let file = this.#unsealed.get(content);
+    if (file !== undefined) return file;
+    file = { sums, sealedBytes: sums.covered, since: performance.now(), overwrites: 0, isSynced: false };
+    this.#loaded.delete(content);
+    this.#unsealed.set(content, file);
+    return file;
+  }
+
+  #break(contents: readonly number[]): void {
+    const sealed = contents.filter((content) => this.#sealed.has(content));
+    if (sealed.length === 0) return;
+    for (const content of sealed) this.host.remove(this.#path(content));
+    this.host.syncFolder(this.folder);
+    for (const content of sealed) this.#sealed.delete(content);
+  }
+
+  #readSeal(content: number): Buffer {
+    const path = this.#path(content);
+    const bytes = Buffer.alloc(Math.max(0, this.host.sizeOf(path)));
+    if (bytes.length > 0) readInto(this.host, path, bytes, 0);
+    return bytes;
+  }
+
+  /** In place: a seal only grows. */
+  #writeSeal(content: number, bytes: Buffer): void {
+    const path = this.#path(content);
+    withFile(this.host, path, this.host.sizeOf(path) < 0, (file) => {
+      this.#sealed.add(content);
+      for (let done = 0; done < bytes.length; ) done += this.host.write(file, [bytes.subarray(done)], done);
+    });
   }
 
   #path(content: number): string {
     return join(this.folder, content.toString(16));
+  }
+}
+
+/** A page of a data file, with zeros where the host has nothing. @returns null when the disk cannot read it */
+export function readPage(host: HostFiles, path: string, index: number): Uint8Array | null {
+  const page = new Uint8Array(PAGE_BYTES);
+  try {
+    readInto(host, path, page, index * PAGE_BYTES);
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code !== 'ENOENT') return null;
+  }
+  return page;
+}
+
+function readInto(host: HostFiles, path: string, target: Uint8Array, position: number): void {
+  withFile(host, path, false, (file) => {
+    for (let done = 0, count = -1; count !== 0 && done < target.length; done += count)
+      count = host.read(file, target, done, target.length - done, position + done);
+  });
+}
+
+function withFile(host: HostFiles, path: string, makes: boolean, work: (file: number) => void): void {
+  const file = host.open(path, makes);
+  try {
+    work(file);
+  } finally {
+    host.close(file);
   }
 }

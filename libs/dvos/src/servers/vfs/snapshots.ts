@@ -5,7 +5,7 @@
 import { FILE_DIRECTORY, FILE_REGULAR, FILE_SYMLINK } from '../../calls.js';
 import type { Entry, Inode } from './inode.js';
 import { blocksOf } from './inode-tree.js';
-import { INODE_COST_BYTES, INODE_MAX } from './limits.js';
+import { INODE_COST_BYTES, INODE_MAX, MAX_HARD_LINKS } from './limits.js';
 import type { VfsState } from './state.js';
 import { EEXIST, EINVAL, ENOSPC, OK } from './status.js';
 
@@ -107,7 +107,9 @@ function copy(vfs: VfsState, source: Inode, name: string): number {
   const status = store.flush();
   if (status !== OK) return status;
   const found = filesOf(source);
-  const bytes = found.reduce((sum, { inode }) => sum + INODE_COST_BYTES + blocksOf(inode.size), 0);
+  const inodes = [...new Set(found.map(({ inode }) => inode))];
+  const bytes = inodes.reduce((sum, { size }) => sum + blocksOf(size), found.length * INODE_COST_BYTES);
+  if (tree.hardLinks + found.length - inodes.length > MAX_HARD_LINKS) return ENOSPC;
   if (tree.count + found.length >= INODE_MAX || tree.usedBytes + bytes > vfs.limitBytes) return ENOSPC;
   const top = make(vfs, source, snapshots, UNFINISHED + name);
   const copies = new Map<Inode, Inode>([[source, top]]);

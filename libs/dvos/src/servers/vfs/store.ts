@@ -9,6 +9,8 @@ import type { MetadataRecord } from './metadata-record.js';
  * Positions and sizes are bytes. Calls that return a status return OK, ENOSPC or EIO; they throw nothing.
  */
 export interface FileStore {
+  /** Counts reads from the disk that have met damage. */
+  readonly failedReads?: number;
   /**
    * Hands over all records kept, in order, and then uses `source` whenever it writes its journal.
    * @throws DrvsError naming the file when what is stored is damaged.
