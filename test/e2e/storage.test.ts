@@ -42,6 +42,37 @@ describe('lost and damaged storage, as an operator sees it', () => {
       rmSync(folder, { recursive: true });
       await json('drvm start twice');
       expect(await download('twice')).toBe(TEXT);
+    },
+    TIMEOUT_MS,
+  );
+
+  it(
+    'it starts without its primary node too, which later joins with an empty disk and ends no program',
+    async () => {
+      await eventually('protected', async () =>
+        /Protected +yes/.test((await drvs('drvm show twice')).stdout),
+      );
+      await json('drvm stop twice');
+      const { id, nodes } = await show('twice');
+      const { node } = nodes.find(({ isHome }) => isHome)!;
+      const agent = (await stack.parts()).find(({ name }) => name.endsWith(node))!.pid!;
+      process.kill(agent, 'SIGSTOP');
+      try {
+        rmSync(globSync(`${stack.data}/**/${node}/drvms/${id}`)[0]!, { recursive: true });
+        await eventually(
+          'down',
+          async () => (await stack.rest<{ state: string }>('GET', `nodes/${node}`)).body.state === 'down',
+        );
+        await json('drvm start twice');
+        expect(await download('twice')).toBe(TEXT);
+        await json('run twice --detach /bin/sleep 600');
+      } finally {
+        process.kill(agent, 'SIGCONT');
+      }
+      await eventually('whole again', async () => (await show('twice')).state === 'running', 90_000);
+      expect(await stack.list('drvms/twice/processes')).toContainEqual(
+        expect.objectContaining({ command: '/bin/sleep 600', exitCode: null }),
+      );
       await json('drvm delete twice --yes');
     },
     TIMEOUT_MS,

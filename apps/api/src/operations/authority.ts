@@ -1,5 +1,5 @@
 import 'reflect-metadata';
-import { webcrypto } from 'node:crypto';
+import { webcrypto, X509Certificate } from 'node:crypto';
 import { containerName, DrvsError } from '@drvs/contracts';
 import * as x509 from '@peculiar/x509';
 
@@ -59,6 +59,20 @@ export function signMember(
   certificateRequest: string,
 ): Promise<string> {
   return signAs(authority, containerName(drvmId, index), certificateRequest);
+}
+
+/** Whether this authority has issued the certificate, for the key of the request. */
+export async function isIssuedFor(
+  authority: Authority,
+  certificate: string,
+  certificateRequest: string,
+): Promise<boolean> {
+  const issued = new X509Certificate(certificate);
+  const key = Buffer.from((await verifiedRequest(certificateRequest)).publicKey.rawData);
+  return (
+    issued.verify(new X509Certificate(authority.certificate).publicKey) &&
+    key.equals(issued.publicKey.export({ type: 'spki', format: 'der' }))
+  );
 }
 
 /** As `signMember`, for whoever is to bear this name. */

@@ -27,9 +27,10 @@ import { PowerPerformer } from '../power/power-performer.js';
 import { recordDeletion, recordFailedCreation } from '../quarantine/tombstones.js';
 import { specOf, WITH_SPEC } from '../reconfigure/container-spec.js';
 import { ResizePerformer } from '../reconfigure/resize-performer.js';
-import { createAuthority, signMember } from './authority.js';
+import { createAuthority, isIssuedFor, signMember } from './authority.js';
 import { MaintenancePerformer } from './maintenance-performer.js';
 import type { PlannedSlice, PlannedStep, StepAction } from './operation-plan.js';
+import { isLeftOut, mayStartWithout, STARTED_LATER, servesWithoutThem } from './partial-start.js';
 import { PlanPerformer } from './plan-performer.js';
 import { openAuthority, sealedAuthority } from './sealed-authority.js';
 
@@ -266,6 +267,7 @@ export class StepPerformer {
     slice: PlannedSlice,
     options: NodeJobOptions,
   ): Promise<StepOutcome> {
+    if (await mayStartWithout(this.database, context, slice)) return { skipped: STARTED_LATER };
     const answer = await this.#run(slice, 'drvm.prepare', { ...ids(context), index: slice.index }, options);
     const prepared = AgentMethods['drvm.prepare'].result.parse(answer);
     const { host, port } = prepared;
@@ -277,15 +279,24 @@ export class StepPerformer {
     };
   }
 
-  /** All certificates are made anew, and the specification gets a new generation. */
+  /** Certificates are made anew, and the specification gets a new generation. */
   async #sign(context: OperationContext): Promise<StepOutcome> {
-    const authority = openAuthority(this.secrets, await this.#drvm(context.drvmId));
+    const drvm = await this.#drvm(context.drvmId);
+    const authority = openAuthority(this.secrets, drvm);
+    // A new certificate restarts its container. A start that only brings a missing one back leaves the others running.
+    const isRejoin =
+      context.kind === 'drvm.start' && drvm.replicas > 1 && Object.keys(context.params).length === 0;
     const signed = await Promise.all(
-      context.slices.map(async ({ sliceId, index }) => {
-        const prepared = AgentMethods['drvm.prepare'].result.parse(context.outputOf('prepare', index));
-        const certificate = await signMember(authority, context.drvmId, index, prepared.certificateRequest);
-        return { sliceId, certificate };
-      }),
+      context.slices
+        .filter(({ index }) => !isLeftOut(context, index))
+        .map(async ({ sliceId, index }) => {
+          const prepared = AgentMethods['drvm.prepare'].result.parse(context.outputOf('prepare', index));
+          const kept = isRejoin && drvm.slices.find(({ id }) => id === sliceId)?.certificate;
+          if (kept && (await isIssuedFor(authority, kept, prepared.certificateRequest)))
+            return { sliceId, certificate: kept };
+          const certificate = await signMember(authority, context.drvmId, index, prepared.certificateRequest);
+          return { sliceId, certificate };
+        }),
     );
     return {
       settle: async (tx) => {
@@ -306,6 +317,7 @@ export class StepPerformer {
     slice: PlannedSlice,
     options: NodeJobOptions,
   ): Promise<StepOutcome> {
+    if (isLeftOut(context, slice.index)) return { skipped: STARTED_LATER };
     const spec = await this.#specification(context.drvmId, slice.index);
     if (context.params.storageOnly) spec.storageOnly = true;
     if (spec.storage && context.params.reset) spec.storage.reset = StorageReset.parse(context.params.reset);
@@ -327,7 +339,7 @@ export class StepPerformer {
     for (;;) {
       const waiting = (
         await Promise.all(
-          context.slices.map((slice) => this.#askUntilRunning(context.drvmId, slice, options.signal)),
+          context.slices.map((slice) => this.#askUntilRunning(context, slice, options.signal)),
         )
       ).filter((reason) => reason !== null);
       if (waiting.length === 0) return this.#isRunning(context);
@@ -341,7 +353,13 @@ export class StepPerformer {
   }
 
   /** Null when the container on this node runs; else why it is waited for. */
-  async #askUntilRunning(drvmId: string, slice: PlannedSlice, signal: AbortSignal): Promise<string | null> {
+  async #askUntilRunning(
+    context: OperationContext,
+    slice: PlannedSlice,
+    signal: AbortSignal,
+  ): Promise<string | null> {
+    const { drvmId } = context;
+    if (isLeftOut(context, slice.index)) return null;
     try {
       const agent = await this.links.reach(slice.nodeId, slice.nodeName);
       const { result } = await agent.callContainer(
@@ -356,7 +374,7 @@ export class StepPerformer {
           hint: storageLostHint(name),
         });
       }
-      if (result.state !== 'running' && !result.isReady)
+      if (result.state !== 'running' && !result.isReady && !servesWithoutThem(context, result))
         return `${slice.nodeName}: ${result.detail || result.state}`;
       this.links.get(slice.nodeId)?.sawRunning(drvmId);
       return null;
@@ -369,13 +387,18 @@ export class StepPerformer {
 
   async #isRunning(context: OperationContext): Promise<StepOutcome> {
     const { name } = await this.#drvm(context.drvmId);
-    const nodes = context.slices.map(({ nodeName }) => nodeName);
+    const started = context.slices.filter(({ index }) => !isLeftOut(context, index));
+    const nodes = started.map(({ nodeName }) => nodeName);
+    const state = started.length < context.slices.length ? 'degraded' : 'running';
     return {
       settle: async (tx) => {
-        await tx.slice.updateMany({ where: { drvmId: context.drvmId }, data: { containerState: 'running' } });
+        await tx.slice.updateMany({
+          where: { id: { in: started.map(({ sliceId }) => sliceId) } },
+          data: { containerState: 'running' },
+        });
         await tx.drvm.update({
           where: { id: context.drvmId },
-          data: { state: 'running', wantedState: 'running', detail: '' },
+          data: { state, wantedState: 'running', detail: '' },
         });
       },
       result: { drvm: name, drvmId: context.drvmId, nodes },

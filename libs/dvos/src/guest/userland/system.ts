@@ -383,7 +383,7 @@ export const fsck = new Command("fsck", "[FILE...]", "reads all files, and tells
   out.line(found.files.toString() + " files with " + humanSize(found.bytes) + " read, " + found.damaged.toString() + " damaged");
   return found.damaged > 0 ? 4 : 0;
 }, `
-Names and sizes were checked when the DRVM started. The bytes of files that nobody has written for half a minute have checksums, with which
+Names and sizes were checked when the DRVM started. The bytes of files have checksums, with which
 every read from the disk is compared: a program that reads a damaged file gets an error, never other bytes than were written.
 `);
 
