@@ -15,6 +15,7 @@ import { MAX_ATTEMPTS } from '../../apps/api/src/webhooks/retry.js';
 import { type ApiClient, startApi, type TestApi } from '../support/api.js';
 import { ApiProcess, buildAll } from '../support/api-process.js';
 import { TestCluster, until } from '../support/cluster.js';
+import { exclusively } from '../support/exclusive-database.js';
 import { startPostgres, type TestPostgres } from '../support/postgres.js';
 import { WebhookReceiver } from '../support/webhook-receiver.js';
 
@@ -39,7 +40,7 @@ beforeAll(async () => {
 afterEach(async () => {
   for (const receiver of receivers) await receiver.stop();
   receivers = [];
-  await database.unrestricted.webhook.deleteMany();
+  await exclusively(database, (tx) => tx.webhook.deleteMany());
 });
 afterAll(async () => {
   await api?.stop();
