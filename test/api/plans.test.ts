@@ -404,7 +404,7 @@ describe('carrying a plan out', () => {
       });
     };
     const done = await carriedOut(made);
-    expect(done.state).toBe('succeeded');
+    expect(done).toMatchObject({ state: 'failed', error: { code: 'NodeNotEmpty' } });
     const { slices, skipped } = outcomeOf(done);
     expect(slices.length + skipped.length).toBe(3);
     for (const { reason } of skipped) expect(reason).toBe(`${target} was closed meanwhile`);

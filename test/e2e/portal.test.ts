@@ -1122,7 +1122,7 @@ describeWith('chromium')('the portal, in a real browser on the real stack', () =
     const { console } = await create<{ console: number }>('drvms/taller/consoles', { node: near });
     const overview = await open(member, '/drvms/taller');
     await overview.getByText('Protected: it survives the loss of any one node.').waitFor();
-    await overview.close();
+    await keepScreenshot(overview, 'drvm-protected');
     const page = await open(member, '/drvms/taller/console');
     await page.getByRole('tab', { name: new RegExp(`${console}`) }).click();
     await page.locator('[role=status][data-state=live]').waitFor();

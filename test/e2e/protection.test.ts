@@ -3,8 +3,9 @@ import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import type { AlertView, DrvmView, NodeView, OperationView, PlanOutcome, ProcessRow } from '@drvs/contracts';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
-import { eventually, type Stack, startStack, words } from '../support/stack.js';
+import { eventually, ROOT, type Stack, startStack, words } from '../support/stack.js';
 
+const HELLO = join(ROOT, 'libs/dvos/dist/guest/hello.wasm');
 const LIMIT_MS = 300_000;
 /** Longer than the 6 s after which a dead peer is given up. */
 const STALL_MS = 8_000;
@@ -50,6 +51,8 @@ async function containerOf(name: string, node: string): Promise<number> {
   return JSON.parse(runtime).process.pid;
 }
 
+const agentOf = async (node: string) => (await stack.parts()).find(({ name }) => name.endsWith(node))!.pid!;
+
 async function stall(pids: number[]) {
   for (const pid of pids) process.kill(pid, 'SIGSTOP');
   await delay(STALL_MS);
@@ -60,7 +63,7 @@ async function stall(pids: number[]) {
 async function expectFailover(name: string) {
   await untilProtected(name);
   const primary = await primaryOf(name);
-  const agent = (await stack.parts()).find((part) => part.name.endsWith(primary))!.pid!;
+  const agent = await agentOf(primary);
   process.kill(agent, 'SIGSTOP');
   try {
     process.kill(await containerOf(name, primary), 'SIGKILL');
@@ -73,6 +76,86 @@ async function expectFailover(name: string) {
   await untilProtected(name);
 }
 
+it(
+  'a batch DRVM moves with its files and its queue once it is stopped',
+  async () => {
+    await drvs('drvm create lote --tenant fisica --dvos batch --cpu 0.2 --memory 256Mi --nodes node4');
+    const { pid } = await stack.json<{ pid: number }>('run', 'lote', '--detach', HELLO);
+    const printed = await eventually('the job has printed', () => stack.printed('lote', pid), 120_000);
+    expect(await stack.drvs(...words('node drain node4'))).toMatchObject({
+      code: 1,
+      stdout: expect.stringContaining('drvs drvm stop'),
+    });
+    await drvs('drvm stop lote');
+    await drvs('node drain node4');
+    await open('node4');
+    await drvs('drvm start lote');
+    expect(await nodesOf('lote')).not.toContain('node4');
+    expect(await stack.printed('lote', pid)).toBe(printed);
+    await drvs('drvm delete lote --yes');
+  },
+  LIMIT_MS,
+);
+
+describe('a DRVM without replicas', () => {
+  beforeAll(() => create('aula', ['node1']), LIMIT_MS);
+  afterAll(async () => {
+    await drvs('drvm delete aula --yes');
+    for (const node of ['node1', 'node2']) await open(node);
+  }, LIMIT_MS);
+
+  it(
+    'takes its files along when it is drained or resized while stopped',
+    async () => {
+      await drvs('drvm stop aula');
+      const [{ to, home }] = (await drvs<PlanOutcome>('node drain node1')).slices;
+      expect(home).toBe(true);
+      await open('node1');
+      await drvs(`drvm resize aula nodes=+node1,-${to}`);
+      expect(await show('aula')).toMatchObject({
+        state: 'stopped',
+        nodes: [{ node: 'node1', state: 'stopped' }],
+      });
+      await expect(containerOf('aula', 'node1')).rejects.toMatchObject({ code: 'ENOENT' });
+      await drvs('drvm resize aula nodes=+node2,+node3 cpu=0.6 memory=768Mi disk=3Gi');
+      await drvs('drvm start aula');
+      await expectFiles('aula');
+    },
+    LIMIT_MS,
+  );
+
+  it(
+    'loses nothing to a node that stalls during a drain, and fails the drain for one that crashes',
+    async () => {
+      const [slow, doomed] = [await sleeper('aula', 'node2'), await sleeper('aula', 'node3')];
+      const [stalling, crashing] = [await containerOf('aula', 'node2'), await containerOf('aula', 'node3')];
+      const { body: plan } = await stack.rest<{ id: string }>('POST', 'plans', {
+        kind: 'drain',
+        node: 'node2',
+      });
+      process.kill(stalling, 'SIGSTOP');
+      const { id } = (await stack.rest<OperationView>('POST', `plans/${plan.id}/apply`)).body;
+      const operation = async () => (await stack.rest<OperationView>('GET', `operations/${id}`)).body;
+      await eventually('the drain runs', async () => (await operation()).state === 'running');
+      process.kill(crashing, 'SIGKILL');
+      await stall([stalling]);
+      expect(await stack.drvs('op', 'wait', id)).toMatchObject({
+        code: 1,
+        stderr: expect.stringContaining(`1 process was lost during the operation: aula/${doomed} on node3`),
+      });
+      expect((await operation()).steps.filter(({ state }) => state === 'failed')).toEqual([]);
+      expect(await operation()).toMatchObject({
+        state: 'failed',
+        error: { code: 'ProcessesLost' },
+        lostProcesses: [{ drvm: 'aula', pid: doomed, node: 'node3', command: 'sleep 3000' }],
+      });
+      expect(await living('aula')).toEqual([slow]);
+      expect(await nodesOf('aula')).not.toContain('node2');
+    },
+    LIMIT_MS,
+  );
+});
+
 describe('a replicated DRVM', () => {
   let pid: number;
   beforeAll(async () => {
@@ -80,7 +163,6 @@ describe('a replicated DRVM', () => {
     pid = await sleeper('lab', 'node1');
     await untilProtected('lab');
   }, LIMIT_MS);
-  afterAll(() => drvs('drvm delete lab --yes'), LIMIT_MS);
 
   it(
     'keeps its primary and its processes through a stall',
@@ -163,57 +245,24 @@ describe('a replicated DRVM', () => {
     },
     LIMIT_MS,
   );
-});
-
-describe('a DRVM without replicas', () => {
-  beforeAll(() => create('aula', ['node1']), LIMIT_MS);
 
   it(
-    'takes its files along when it is drained or resized while stopped',
+    'is evacuated from its replica when the node of its primary is lost while it is stopped',
     async () => {
-      await drvs('drvm stop aula');
-      const [{ to, home }] = (await drvs<PlanOutcome>('node drain node1')).slices;
-      expect(home).toBe(true);
-      await open('node1');
-      await drvs(`drvm resize aula nodes=+node1,-${to}`);
-      expect(await show('aula')).toMatchObject({
-        state: 'stopped',
-        nodes: [{ node: 'node1', state: 'stopped' }],
-      });
-      await expect(containerOf('aula', 'node1')).rejects.toMatchObject({ code: 'ENOENT' });
-      await drvs('drvm resize aula nodes=+node2,+node3 cpu=0.6 memory=768Mi disk=3Gi');
-      await drvs('drvm start aula');
-      await expectFiles('aula');
-    },
-    LIMIT_MS,
-  );
-
-  it(
-    'loses nothing to a node that stalls during a drain, and fails the drain for one that crashes',
-    async () => {
-      const [slow, doomed] = [await sleeper('aula', 'node2'), await sleeper('aula', 'node3')];
-      const [stalling, crashing] = [await containerOf('aula', 'node2'), await containerOf('aula', 'node3')];
-      const { body: plan } = await stack.rest<{ id: string }>('POST', 'plans', {
-        kind: 'drain',
-        node: 'node2',
-      });
-      process.kill(stalling, 'SIGSTOP');
-      const { id } = (await stack.rest<OperationView>('POST', `plans/${plan.id}/apply`)).body;
-      const operation = async () => (await stack.rest<OperationView>('GET', `operations/${id}`)).body;
-      await eventually('the drain runs', async () => (await operation()).state === 'running');
-      process.kill(crashing, 'SIGKILL');
-      await stall([stalling]);
-      expect(await stack.drvs('op', 'wait', id)).toMatchObject({
-        code: 1,
-        stderr: expect.stringContaining(`1 process was lost during the operation: aula/${doomed} on node3`),
-      });
-      expect(await operation()).toMatchObject({
-        state: 'failed',
-        error: { code: 'ProcessesLost' },
-        lostProcesses: [{ drvm: 'aula', pid: doomed, node: 'node3', command: '/bin/sleep 3000' }],
-      });
-      expect(await living('aula')).toEqual([slow]);
-      expect(await nodesOf('aula')).not.toContain('node2');
+      await drvs('drvm stop lab');
+      const primary = await primaryOf('lab');
+      const agent = await agentOf(primary);
+      process.kill(agent, 'SIGSTOP');
+      try {
+        await eventually('the loss shows', async () => !(await show('lab')).protection!.isProtected);
+        await drvs(`node fence ${primary} --confirmed`);
+        await drvs(`plan evacuate ${primary} --apply`);
+        expect(await show('lab')).toMatchObject({ state: 'stopped', protection: { isProtected: true } });
+        await drvs('drvm start lab');
+        await expectFiles('lab');
+      } finally {
+        process.kill(agent, 'SIGCONT');
+      }
     },
     LIMIT_MS,
   );

@@ -198,7 +198,7 @@ function whyItStays(
 ): NonNullable<SliceRecord['stays']> | null {
   if (drvm === undefined) return null;
   if (drvm.devices.some((device) => device.nodeId === nodeId)) return 'pinned-process';
-  if (drvm.dvos === 'batch' && drvm.homeIndex === index) return 'batch-primary';
+  if (drvm.dvos === 'batch' && drvm.state !== 'stopped' && drvm.homeIndex === index) return 'batch-primary';
   return isReplicated(drvm) && hasNodeDown ? 'replica-down' : null;
 }
 

@@ -2,6 +2,7 @@ import { setTimeout as delay } from 'node:timers/promises';
 import {
   AgentMethods,
   type ContainerMethod,
+  type ContainerSpec,
   type ContainerState,
   DrvsError,
   type ProcessRow,
@@ -78,7 +79,7 @@ export class ContainerWork {
       where: { id: sliceId },
       data: { host, port, certificate },
     });
-    const spec = specOf(await this.drvm(drvmId), index);
+    const spec = specFor(await this.drvm(drvmId), index);
     const started = await this.jobs.nodes.run(
       nodeId,
       'drvm.start',
@@ -100,7 +101,7 @@ export class ContainerWork {
   ): Promise<void> {
     const { drvm, slice } = await this.#slice(drvmId, sliceId);
     const { operationId } = options;
-    const spec = specOf(drvm, slice.index, limits);
+    const spec = specFor(drvm, slice.index, limits);
     const answer = await this.jobs.nodes.run(
       slice.nodeId,
       'drvm.update',
@@ -223,6 +224,8 @@ export class ContainerWork {
     const { nodeId } = homeSliceOf(drvm);
     const answer = await this.call(nodeId, drvm.id, 'home.move', { to, requestKey }, options);
     const { home, homeEpoch, bytes, pauseMs } = answer;
+    // A batch DRVM has only copied its files: its primary changes while no container runs.
+    if (drvm.dvos === 'batch') await this.stopAll(drvm.id, options);
     await this.database.unrestricted.drvm.updateMany({
       where: { id: drvm.id, homeEpoch: { lt: homeEpoch } },
       data: { homeIndex: home, homeEpoch },
@@ -283,6 +286,12 @@ export class ContainerWork {
     return { ...options, key: `${options.key}.${process.pid}.${Date.now()}.${this.#calls++}` };
   }
 }
+
+/** A stopped DRVM has containers only to move its files. */
+const specFor = (drvm: SpecifiedDrvm, index: number, limits?: ResourceAmounts): ContainerSpec => ({
+  ...specOf(drvm, index, limits),
+  ...(drvm.wantedState === 'stopped' && { storageOnly: true }),
+});
 
 const soon = (options: SliceChangeOptions): SliceChangeOptions => ({
   ...options,

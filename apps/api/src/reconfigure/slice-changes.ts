@@ -65,6 +65,8 @@ export const MIGRATIONS_AT_ONCE = 4;
 /** Rounds in which the processes of a slice are moved away: those that were born meanwhile go in the next. */
 const DRAIN_ROUNDS = 20;
 const DRAIN_PAUSE_MS = 200;
+/** A migration is also rolled back when a slow node runs out of time, or its target restarts. */
+const MIGRATION_ATTEMPTS = 3;
 /** Of the time for a change, this is kept for giving it back. */
 const GIVE_BACK_MS = 30_000;
 const RETRY_FIRST_MS = 300;
@@ -420,7 +422,10 @@ export class SliceChanges {
             there.reduce((sum, { memoryBytes }) => sum + memoryBytes, 0),
         };
       });
-      await this.#migrate(drvm, spreadProcesses(settled, rooms), moved, options);
+      const own = { ...options, key: `${options.key}.${round}` };
+      await this.#migrate(drvm, spreadProcesses(settled, rooms), moved, own).catch((error: unknown) => {
+        if (DrvsError.from(error).code !== 'MigrationFailed' || round >= MIGRATION_ATTEMPTS) throw error;
+      });
       await this.records.note(record, record.stage, { ...details, moved });
       if (settled.length < leaving.length) await delay(DRAIN_PAUSE_MS, undefined, { signal: options.signal });
     }
@@ -486,6 +491,7 @@ export class SliceChanges {
       others.sort((a, b) => b.heldDiskGiB - a.heldDiskGiB || b.heldMemoryMiB - a.heldMemoryMiB)[0];
     if (!target) return;
     const { bytes, pauseMs } = await this.work.moveHome(drvm, target.index, record.id, options);
+    if (drvm.dvos === 'batch') await this.#hasContainers(record, options);
     moved.home = true;
     moved.bytes += bytes;
     moved.pauseMs = Math.max(moved.pauseMs, pauseMs);
@@ -584,6 +590,7 @@ export class SliceChanges {
       const target = drvm.slices.find(({ id }) => id === sliceId);
       if (source && target?.index === drvm.homeIndex)
         await this.work.moveHome(drvm, source.index, `${record.id}.back`, options);
+      if (drvm.dvos === 'batch') await this.#hasContainers(record, options);
       const processes = await this.work.processes(record.drvmId, options);
       // One that was sent on its way before the change was ended arrives, or stays: only then is it known where it is.
       if (processes.some(({ state }) => state === 'migrating')) {
@@ -650,10 +657,14 @@ function needsOf(
   goes?: number,
 ): Pick<Details, 'starts' | 'hadReplicas'> {
   const movesFiles = goes === drvm.homeIndex;
-  if (movesFiles && drvm.dvos === 'batch') {
-    throw new DrvsError('StateConflict', `the queue and files of the batch DRVM ${drvm.name} cannot move`, {
-      hint: 'Restore a backup of it on other nodes (`drvs backup`).',
-    });
+  if (movesFiles && drvm.dvos === 'batch' && drvm.wantedState === 'running') {
+    throw new DrvsError(
+      'StateConflict',
+      `the queue and files of the batch DRVM ${drvm.name} cannot move while it runs`,
+      {
+        hint: `Stop it first (\`drvs drvm stop ${drvm.name}\`); its jobs stay queued.`,
+      },
+    );
   }
   const hadReplicas = isReplicated(drvm) ? drvm.slices.filter(({ isInStep }) => isInStep).length : undefined;
   if (drvm.wantedState === 'running' || !(movesFiles || isReplicated(drvm))) return { hadReplicas };

@@ -6,6 +6,7 @@ import {
   type ContainerSpec,
   DrvsError,
   type ExitStatus,
+  type HomeMoveResult,
   type ProcessRow,
   type RpcContext,
   type RpcPeer,
@@ -46,6 +47,7 @@ import { JobJournal } from './job-journal.js';
 import { type Job, JobQueue, QUEUED_MOST } from './job-queue.js';
 import { type JobResult, JobRunner, type JobToRun } from './job-runner.js';
 import { ObjectServer } from './objects.js';
+import { receiveCopies, sendCopy } from './offline-copy.js';
 
 const GIB = 1_024 * 1_048_576;
 /** Jobs of a node at a time, for each CPU of it: while one is being brought there, others run. */
@@ -144,7 +146,7 @@ export class BatchContainer implements DvosContainer {
     this.#coldStart = new ColdStart(host, this.#versions);
   }
 
-  /** There is one copy, in home's data folder, and it never moves. */
+  /** There is one copy, in home's data folder (see `offline-copy.ts`). */
   #storageHost(): ColdStartHost {
     const { dataFolder, transport, emit } = this.#o;
     return {
@@ -313,6 +315,8 @@ export class BatchContainer implements DvosContainer {
       case 'process.acknowledge':
       case 'process.detach':
         return {};
+      case 'home.move':
+        return this.#copyTo(p(method).to);
       case 'console.list':
         return [];
       default:
@@ -324,6 +328,24 @@ export class BatchContainer implements DvosContainer {
           },
         );
     }
+  }
+
+  /** @returns the primary that the next specs may name */
+  async #copyTo(to: number): Promise<HomeMoveResult> {
+    const beganMs = performance.now();
+    if (!this.#spec.storageOnly)
+      throw new DrvsError('StateConflict', 'a batch DRVM moves only while it is stopped', {
+        hint: 'Stop the DRVM first.',
+      });
+    const rpc = this.#o.transport.control(to);
+    if (rpc === undefined) throw new DrvsError('ContainerUnreachable', `${this.#nameOf(to)} does not answer`);
+    // From here on nothing writes to the files.
+    this.#scrubber.close();
+    await this.#versions.close();
+    this.#storage!.flush();
+    const copied = await sendCopy(rpc, this.#o.dataFolder, this.#storage!.vfs.usage().usedBytes);
+    const homeEpoch = (this.#spec.homeEpoch ?? 0) + 1;
+    return { home: to, homeEpoch, ...copied, pauseMs: 0, totalMs: performance.now() - beganMs, rounds: 1 };
   }
 
   // ---- jobs, at home
@@ -586,6 +608,7 @@ export class BatchContainer implements DvosContainer {
 
   #serve(rpc: RpcPeer): void {
     for (const part of [this.#versions, this.#coldStart]) part.serve(rpc);
+    if (!this.#isHome) receiveCopies(rpc, this.#o.dataFolder, () => this.#spec.limits.diskGiB * GIB);
     rpc.handle('job.program', async (params, { body }) => {
       await this.#runner.kernel.modules.add(Peer['job.program'].parse(params).hash, body.slice());
       return {};

@@ -181,7 +181,7 @@ export class Replicas {
     return {
       wanted: this.#wanted,
       indexes: this.#succession.inStep.map(({ index }) => index),
-      detail: this.#trouble,
+      detail: this.#isRecruiting ? '' : this.#trouble,
       copied: this.#copied,
       quorum: {
         voters: this.#group?.voters ?? [],

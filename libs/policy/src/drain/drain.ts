@@ -53,6 +53,6 @@ const FIRST = {
   busy: 'wait until that has ended',
   'pinned-process': 'give the device back, or stop the process',
   'stopped-home': 'start it, so that its files move with it',
-  'batch-primary': 'back it up and restore it on other nodes',
+  'batch-primary': 'stop it',
   'replica-down': 'bring that node back or evacuate it',
 } as const;

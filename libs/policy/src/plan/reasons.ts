@@ -77,7 +77,7 @@ const RULE_WORDS: Record<RejectionRule, string> = {
   'no-longer-so': 'the cluster is no longer as it was left',
   busy: 'its DRVM is being changed, or does not answer',
   'stopped-home': 'its DRVM is stopped, and its files are there',
-  'batch-primary': 'the queue and files of a batch DRVM cannot move',
+  'batch-primary': 'the queue and files of a batch DRVM cannot move while it runs',
   quorum: 'its replicated DRVM would have too few nodes to fail over',
   'replica-down': 'another node of its replicated DRVM is down',
   'home-lost': 'the servers and files of its DRVM were there',
@@ -108,7 +108,7 @@ const ADVICE: Partial<Record<RejectionRule, string>> = {
   'not-up': 'open or start a node',
   'stopped-home': 'start the DRVM (`drvs drvm start`), or delete it',
   'home-lost': 'bring the node back, or restore a snapshot of the DRVM (`drvs drvm restore`)',
-  'batch-primary': 'restore a backup of it on other nodes (`drvs backup`), or delete it',
+  'batch-primary': 'stop the DRVM (`drvs drvm stop`); its jobs stay queued',
   quorum:
     'add or open a node that the DRVM is not on, or accept the risk (`drvs node drain NODE --allow-unprotected`)',
   'replica-down': 'bring that node back, or replace it (`drvs plan evacuate NODE`)',

@@ -1,12 +1,13 @@
-import type { Protection } from '@drvs/contracts';
 import { Group, Text } from '@mantine/core';
 import { IconShieldCheck, IconShieldExclamation } from '@tabler/icons-react';
 import { useTranslations } from 'next-intl';
 
+type Reason = 'not-replicated' | 'too-few-nodes' | 'no-primary' | 'no-replica' | 'no-quorum';
+
 /** Whether a replicated DRVM survives the loss of any one node now. */
 export function ProtectionLine({ protection }: { protection: { reason?: string | null; detail: string } }) {
   const t = useTranslations('drvm.protection');
-  const reason = protection.reason as Protection['reason'];
+  const reason = protection.reason as Reason | null;
   if (reason === 'not-replicated') return null;
   const Icon = reason ? IconShieldExclamation : IconShieldCheck;
   return (
