@@ -314,6 +314,15 @@ describe('a node that is drained', () => {
     });
   });
 
+  test('is left empty by a slice that goes in parts', async () => {
+    await drvm('grande', 3, 1000, ['node2']);
+    await drvm('media', 4, 1000, ['node1', 'node3']);
+    const done = await ended((await rest<OperationView>('POST', 'nodes/node2/drain')).id);
+    expect(done).toMatchObject({ state: 'succeeded', error: null });
+    expect((await given()).grande).toEqual({ node1: 1.5, node3: 1.5 });
+    await ledgerAddsUp();
+  });
+
   test('that cannot be emptied tells what keeps each DRVM and what to change, and goes on when that is changed', async () => {
     const small = await drvm('chica', 0.5, 256, ['node2']);
     const large = await drvm('grande', 3, 3000, ['node2']);

@@ -583,3 +583,17 @@ describe('a slice that moves', () => {
     return id;
   }
 });
+
+test('a stopped DRVM keeps its files where they are when the node that is to take them is down', async () => {
+  const [first, second] = await nodes('node1', 'node2');
+  const { id } = await create({ nodes: ['node1'] });
+  await ended((await api.admin.post<OperationView>('/drvms/fisica/stop')).expect(202));
+  await resized({ nodes: { add: ['node2'] } });
+  await cluster.lose(second!);
+  expect(await resized({ nodes: { remove: ['node1'] } })).toMatchObject({
+    state: 'compensated',
+    error: { message: expect.stringContaining('no other node has taken the files') },
+  });
+  expect(first!.containers.get(id)).toMatchObject({ state: 'stopped' });
+  expect((await show()).nodes[0]).toMatchObject({ node: 'node1', isHome: true });
+});

@@ -44,7 +44,9 @@ export function protectionOf(drvm: ProtectedDrvm, nowMs: number): Protection {
   if (report?.epoch !== drvm.homeEpoch)
     return unprotected('no-primary', 'its primary has not reported its replicas yet');
   const all = slices.map(({ index }) => index);
-  const { voters, reachable } = report.quorum ?? { voters: all, reachable: all };
+  const voters = report.quorum?.voters ?? all;
+  // Containers do not all stop at the same instant.
+  const reachable = (drvm.state !== 'stopped' && report.quorum?.reachable) || all;
   // Every container is degraded while any other is unreachable. Otherwise a degraded one has a fault of its own.
   const states = ['running'];
   if (all.some((index) => !reachable.includes(index))) states.push('degraded');

@@ -1,4 +1,5 @@
 import type { ResourceAmounts } from '@drvs/contracts';
+import { minNodesFor } from '@drvs/policy';
 import { z } from 'zod';
 import { cpuToMilli } from '../allocations/amounts.js';
 import type { Database } from '../database/database.js';
@@ -12,6 +13,7 @@ const Asked = z.object({
   memoryMiB: z.number().positive(),
   diskGiB: z.number().min(0).default(1),
   networkMbps: z.number().min(0).default(0),
+  replicas: z.int().default(1),
   nodes: z.union([z.int().min(1), z.array(z.string()).min(1)]).optional(),
 });
 
@@ -31,7 +33,7 @@ export async function waitingSlices(
 function slicesOf(input: unknown): ResourceAmounts[] {
   const asked = Asked.safeParse(input);
   if (!asked.success) return [];
-  const { cpu, memoryMiB, diskGiB, networkMbps, nodes = 1 } = asked.data;
+  const { cpu, memoryMiB, diskGiB, networkMbps, replicas, nodes = minNodesFor(replicas) } = asked.data;
   const count = Math.min(NODES_MOST, typeof nodes === 'number' ? nodes : nodes.length);
   const share = (amount: number): number => Math.ceil(amount / count);
   const one = {

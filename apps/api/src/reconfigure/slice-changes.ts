@@ -348,6 +348,7 @@ export class SliceChanges {
     if (runs && record.kind === 'rebuild' && record.stage === 'draining')
       await this.#handover.requireReplaced(drvmId, 0, options);
     if (record.stage !== 'deleting') {
+      if (record.stage !== 'leaving') requireFilesMoved(await this.work.drvm(drvmId), goes.id);
       await this.records.note(record, 'leaving');
       await this.records.setLeaving(goes.id, true);
       if (runs) await this.#announceLeaving(record, goes.id, options);
@@ -673,6 +674,19 @@ function needsOf(
     ({ certificate }) => certificate !== null || (movesFiles && kind === 'remove'),
   );
   return { hadReplicas, starts: needed.map(({ id }) => id) };
+}
+
+/** The last check before a slice is deleted: the node that was to take the files may be down. */
+function requireFilesMoved({ name, homeIndex, slices }: SpecifiedDrvm, sliceId: string): void {
+  const slice = slices.find(({ id }) => id === sliceId);
+  if (slice?.index !== homeIndex) return;
+  throw new DrvsError(
+    'StateConflict',
+    `no other node has taken the files of ${name} from ${slice.node.name}`,
+    {
+      hint: 'They stay where they are. See `drvs node list`, then try again.',
+    },
+  );
 }
 
 /** @returns the id of the new slice */

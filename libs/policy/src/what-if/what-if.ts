@@ -204,7 +204,7 @@ function placed(
   { id, name, tenant, request, use }: SupposedDrvm,
 ): ClusterSnapshot {
   const { slices } = placeDrvm(request, offers(snapshot));
-  const drvm = { ...bareDrvm(id, tenant), name, isExclusive: request.exclusive };
+  const drvm = { ...bareDrvm(id, tenant), name, isExclusive: request.exclusive, replicas: request.replicas };
   return {
     ...snapshot,
     drvms: [...snapshot.drvms, drvm],
