@@ -26,6 +26,8 @@ import { unlessDown, whileUp } from '../nodes/while-up.js';
 import { PowerPerformer } from '../power/power-performer.js';
 import { recordDeletion, recordFailedCreation } from '../quarantine/tombstones.js';
 import { specOf, WITH_SPEC } from '../reconfigure/container-spec.js';
+import { ContainerWork } from '../reconfigure/container-work.js';
+import { ReplicaHandover } from '../reconfigure/replica-handover.js';
 import { ResizePerformer } from '../reconfigure/resize-performer.js';
 import { createAuthority, isIssuedFor, signMember } from './authority.js';
 import { MaintenancePerformer } from './maintenance-performer.js';
@@ -133,6 +135,7 @@ export class StepPerformer {
     private readonly power: PowerPerformer,
     private readonly maintenance: MaintenancePerformer,
     private readonly backups: BackupExecutor,
+    private readonly containers: ContainerWork,
   ) {}
 
   deadlineMs(action: StepAction): number {
@@ -342,7 +345,15 @@ export class StepPerformer {
           context.slices.map((slice) => this.#askUntilRunning(context, slice, options.signal)),
         )
       ).filter((reason) => reason !== null);
-      if (waiting.length === 0) return this.#isRunning(context);
+      if (waiting.length === 0) {
+        // It is stopped again soon, and would then stay without a replica in sync.
+        if (context.params.storageOnly)
+          await new ReplicaHandover(this.containers).settle(context.drvmId, {
+            ...options,
+            operationId: context.operationId,
+          });
+        return this.#isRunning(context);
+      }
       if (Date.now() >= until) {
         throw new DrvsError('ContainerUnreachable', `Not all containers run: ${waiting.join('; ')}`, {
           hint: 'Look at `drvs node list` and at the logs of the agents; then try again.',
