@@ -139,7 +139,7 @@ export class BatchContainer implements DvosContainer {
       guestMemoryBytes(spec),
     );
     this.#runner.kernel.scheduler.cpuMilli = spec.limits.cpuMilli;
-    this.#programs = new Programs(options.dataFolder, options.instrument);
+    this.#programs = new Programs(options.dataFolder, options.instrument, this.#runner.kernel.memory);
     const host = this.#storageHost();
     this.#versions = new Versions(host);
     this.#scrubber = new Scrubber(host);
@@ -418,7 +418,7 @@ export class BatchContainer implements DvosContainer {
     try {
       const program = vfs.program(job.program);
       // Only for a node that has not had it yet.
-      const body = () => this.#programs.instrumented(program.hash, program.read());
+      const body = () => this.#programs.instrumented(program.hash, () => program.read());
       const input =
         job.stdinPath === null ? NO_BYTES : vfs.readWhole(job.stdinPath, Number.POSITIVE_INFINITY);
       const { id, args, env, index } = job;
