@@ -1,6 +1,6 @@
 import { once } from 'node:events';
 import { request } from 'node:http';
-import { DrvsError, type OperationView, type Page, withBody } from '@drvs/contracts';
+import { DrvsError, encodeFrame, type OperationView, type Page, withBody } from '@drvs/contracts';
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from '@jest/globals';
 import {
   buildClientSchema,
@@ -187,6 +187,15 @@ describe('invalid text', () => {
     }
   });
 
+  test('is refused in a batch of files', async () => {
+    const response = fetch(`${site.api.url}/api/v1/drvms/lab/files/tree?path=/a`, {
+      method: 'PUT',
+      headers: { ...bearer(site.admin), 'content-type': 'application/octet-stream' },
+      body: Buffer.from(encodeFrame({ entries: [{ path: '\ud800' }] }, new Uint8Array(0))),
+    });
+    expect((await json(response)).detail).toBe('entries.0.path contains an unpaired UTF-16 surrogate');
+  });
+
   test('from an agent is replaced', async () => {
     agent.containerCall = () => {
       throw new DrvsError('NotFound', 'ñ\0 \ud800 😀 \\u0000');
@@ -204,6 +213,8 @@ describe('the audit', () => {
     ['POST', 'processes', '{"program":"/bin/sh"}'],
     ['POST', 'processes/2/kill', '{}'],
     ['GET', 'files/content?path=/a', undefined],
+    ['GET', 'files/tree?path=/a', undefined],
+    ['POST', 'snapshots', '{}'],
     ['POST', 'files/directories', '{"path":"/a"}'],
     ['POST', 'files/rename', '{"from":"/a","to":"/b"}'],
     ['DELETE', 'files?path=/a', undefined],

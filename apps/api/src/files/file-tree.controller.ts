@@ -13,6 +13,7 @@ import { z } from 'zod';
 import type { Actor } from '../auth/actor.js';
 import { CurrentActor } from '../auth/current-actor.js';
 import { binaryBody, OCTET_STREAM } from '../http/binary-body.js';
+import { requireValidInput } from '../http/valid-input.js';
 import { ZodPipe } from '../http/zod.pipe.js';
 import { Endpoint } from '../openapi/endpoint.js';
 import { THROUGH_CONTAINER } from '../openapi/problems.js';
@@ -73,6 +74,7 @@ export class FileTreeController {
     @Req() request: FastifyRequest,
   ): Promise<void> {
     const { header, body } = decodeBatch(await binaryBody(request, MAX_BODY_BYTES));
+    requireValidInput(header);
     await this.trees.write(actor, drvm, path, new ZodPipe(TreeBatch).transform(header).entries, body);
   }
 }
