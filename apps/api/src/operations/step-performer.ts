@@ -288,7 +288,10 @@ export class StepPerformer {
     const authority = openAuthority(this.secrets, drvm);
     // A new certificate restarts its container. A start that only brings a missing one back leaves the others running.
     const isRejoin =
-      context.kind === 'drvm.start' && drvm.replicas > 1 && Object.keys(context.params).length === 0;
+      context.kind === 'drvm.start' &&
+      drvm.replicas > 1 &&
+      drvm.state === 'degraded' &&
+      !context.params.reset;
     const signed = await Promise.all(
       context.slices
         .filter(({ index }) => !isLeftOut(context, index))
