@@ -1,0 +1,122 @@
+import { existsSync } from 'node:fs';
+import { afterEach, expect, test } from '@jest/globals';
+import { Site, soon } from '../support/site.js';
+
+const TIMEOUT_MS = 400_000;
+let site: Site;
+afterEach(() => site.stop(), TIMEOUT_MS);
+
+test(
+  'DRVMs that were created, moved, resized or re-keyed after the dump come back whole',
+  async () => {
+    site = await Site.start('a', 'b');
+    await Promise.all([
+      site.create('moved', ['a']),
+      site.create('grown', ['a']),
+      site.create('restarted', ['b']),
+    ]);
+    const restore = await site.dump();
+
+    await site.startNode('c');
+    await site.rest('POST', 'tenants', { name: 'biology' });
+    const [young, junk] = await Promise.all([
+      site.create('young', ['a', 'c'], { tenant: 'biology' }),
+      site.create('junk', ['c']),
+      site.operate('PATCH', 'drvms/moved', { nodes: { add: ['b'], remove: ['a'] } }),
+      site.operate('PATCH', 'drvms/grown', { memoryMiB: 384, diskGiB: 2 }),
+      site.operate('POST', 'drvms/restarted/stop').then(() => site.operate('POST', 'drvms/restarted/start')),
+    ]);
+    await site.rest('POST', 'drvms/grown/rotate-keys');
+    await site.operate('POST', 'drvms/grown/stop');
+    await site.write('moved', 'written after the move');
+    const sleepers = [
+      await site.sleeper('young', 'c'),
+      await site.sleeper('moved'),
+      await site.sleeper('restarted'),
+    ];
+
+    await restore();
+    await site.untilQuarantined('grown a newer', 'moved b newer', 'young a unknown');
+    await soon('the alert', async () =>
+      JSON.stringify(await site.rest('GET', 'alerts')).includes('quarantined-data'),
+    );
+    await expect(site.rest('DELETE', 'drvms/grown')).rejects.toThrow(/quarantine adopt grown/);
+    await expect(site.rest('POST', 'quarantine/young/adopt', {})).rejects.toThrow(/also has slices on c/);
+    const { token } = await site.rest<{ token: string }>('POST', 'tokens', {
+      name: 'dean',
+      role: 'tenant-admin',
+      tenant: 'physics',
+    });
+    await expect(site.rest('GET', 'quarantine', undefined, token)).rejects.toThrow(/NotAllowed/);
+    for (const action of ['adopt', 'purge'])
+      await expect(site.rest('POST', `quarantine/grown/${action}`, {}, token)).rejects.toThrow(/NotAllowed/);
+
+    await site.killAgent('c');
+    await site.startNode('c');
+    await site.untilQuarantined(
+      'grown a newer',
+      'junk c unknown',
+      'moved b newer',
+      'young a unknown',
+      'young c unknown',
+    );
+    await expect(site.rest('POST', 'quarantine/young/adopt', {})).rejects.toThrow(/tenant biology/);
+    await site.rest('POST', 'tenants', { name: 'biology' });
+    expect(existsSync(site.folderOf('c', junk))).toBe(true);
+    expect(await site.drvs('quarantine purge junk --yes')).toMatchObject({ code: 0 });
+    expect(existsSync(site.folderOf('c', junk))).toBe(false);
+    const { stdout } = await site.drvs('quarantine adopt --all');
+    expect(String(stdout)).toBe(
+      'grown (physics) adopted on a\nmoved (physics) adopted on b\nyoung (biology) adopted on a, c\n',
+    );
+
+    expect(await site.read('moved')).toBe('written after the move');
+    expect(await site.drvm('grown')).toMatchObject({
+      state: 'stopped',
+      nodes: [{ memoryMiB: 384, diskGiB: 2 }],
+    });
+    await site.operate('POST', 'drvms/grown/start');
+    await site.operate('PATCH', 'drvms/young', { nodes: { add: ['b'], remove: ['a'] } });
+    await site.rest('POST', 'drvms/young/rotate-keys');
+    for (const name of ['grown', 'young', 'restarted']) expect(await site.read(name)).toBe(name);
+    for (const lives of sleepers) expect(await lives()).toBe(true);
+    await site.operate('DELETE', 'drvms/young');
+    for (const node of ['a', 'b', 'c']) expect(existsSync(site.folderOf(node, young))).toBe(false);
+    await site.untilQuarantined();
+  },
+  TIMEOUT_MS,
+);
+
+test(
+  'a failover after the dump, and a deletion made while the node with the files is away, lose nothing',
+  async () => {
+    site = await Site.start('a', 'b', 'c');
+    const [{ nodes }] = await Promise.all([
+      site.create('lab', ['a', 'b', 'c'], { replicas: 2 }),
+      site.create('moved', ['a']),
+    ]);
+    const primary = nodes.find(({ isHome }) => isHome)!.node;
+    await soon('a replica', async () => (await site.drvm('lab')).nodes.some(({ isInStep }) => isInStep));
+    const restore = await site.dump();
+
+    await site.operate('PATCH', 'drvms/moved', { nodes: { add: ['b'], remove: ['a'] } });
+    await site.stopNode(primary);
+    await soon('a write after the failover', () => site.write('lab', 'written after the failover'));
+    await site.operate('POST', 'drvms/lab/stop');
+    await site.killAgent('b');
+    await restore();
+    await site.startNode(primary);
+    await site.untilDown('b');
+    await soon('the deletion', () => site.operate('DELETE', 'drvms/moved').then(() => true));
+    await site.startNode('b');
+
+    await site.untilQuarantined('moved b unknown');
+    const query = 'mutation { adoptQuarantined(drvm: "moved", name: "found") { nodes warnings } }';
+    expect(await site.rest('POST', '/graphql', { query })).toEqual({
+      data: { adoptQuarantined: { nodes: ['b'], warnings: [] } },
+    });
+    expect(await site.read('found')).toBe('moved');
+    expect(await site.read('lab')).toBe('written after the failover');
+  },
+  TIMEOUT_MS,
+);

@@ -1,0 +1,111 @@
+import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { afterAll, beforeAll, expect, test } from '@jest/globals';
+import { Site, soon } from '../support/site.js';
+
+const TIMEOUT_MS = 300_000;
+const STATE_FILES = ['spec.json', 'place.json', 'key.pem', 'wanted.json', 'runtime.json'];
+let site: Site;
+beforeAll(async () => {
+  site = await Site.start('a', 'b', 'c');
+}, TIMEOUT_MS);
+afterAll(() => site.stop(), TIMEOUT_MS);
+
+async function createReplicated(name: string) {
+  const drvm = await site.create(name, ['a', 'b', 'c'], { replicas: 2 });
+  await soon('a replica', async () => (await site.drvm(name)).nodes.some(({ isInStep }) => isInStep));
+  return drvm;
+}
+
+test(
+  'nodes that restart with other addresses find each other again',
+  async () => {
+    const lab = await createReplicated('roaming');
+    await Promise.all([site.stopNode('a'), site.stopNode('b'), site.killAgent('c')]);
+    await Promise.all(
+      ['a', 'b', 'c'].map((node, at) => site.startNode(node, { DRVS_HOST: `127.0.0.${at + 2}` })),
+    );
+    await soon('the new addresses', async () => {
+      const { peers } = JSON.parse(readFileSync(join(site.folderOf('a', lab), 'spec.json'), 'utf8'));
+      return peers.every(({ host }) => host !== '127.0.0.1');
+    });
+    expect(await site.read('roaming')).toBe('roaming');
+    await site.operate('DELETE', 'drvms/roaming');
+  },
+  TIMEOUT_MS,
+);
+
+test(
+  'damaged state files heal: from their copies without a restart, else through the API',
+  async () => {
+    await site.killAgent('a');
+    await site.startNode('a');
+    const [copied, spec, all] = await Promise.all(
+      ['copied', 'spec', 'all'].map(async (name) => site.folderOf('a', await site.create(name, ['a']))),
+    );
+    const lives = await site.sleeper('copied');
+    await site.killAgent('a');
+    const intact = readFileSync(join(copied, 'place.json'), 'utf8');
+    for (const name of STATE_FILES) writeFileSync(join(copied, name), '');
+    writeFileSync(join(copied, 'place.json'), intact.replace('"index":0', '"index":1'));
+    writeFileSync(join(spec, 'spec.json'), '');
+    rmSync(join(spec, 'spec.json.copy'));
+    for (const name of readdirSync(all).filter((file) => /\.(json|pem)/.test(file)))
+      writeFileSync(join(all, name), '{"\0');
+    for (const name of ['credential.json', 'cluster.json', 'devices.json'])
+      writeFileSync(join(site.folder, 'a', name), '');
+    mkdirSync(`${spec}-saved`);
+
+    await site.startNode('a');
+    for (const name of ['copied', 'spec', 'all']) expect(await site.read(name)).toBe(name);
+    expect(await lives()).toBe(true);
+    expect(readFileSync(join(copied, 'place.json'), 'utf8')).toBe(intact);
+    expect(existsSync(`${spec}-saved`)).toBe(true);
+    await Promise.all(['copied', 'spec', 'all'].map((name) => site.operate('DELETE', `drvms/${name}`)));
+  },
+  TIMEOUT_MS,
+);
+
+test(
+  'a removed node that is enrolled again erases what was deleted, and gives back the rest',
+  async () => {
+    const [deleted] = await Promise.all([
+      site.create('deleted', ['a']),
+      site.create('alone', ['a']),
+      site.create('wide', ['a', 'b']),
+      createReplicated('lab'),
+    ]);
+    await site.stopNode('a');
+    await site.untilDown('a');
+    await site.operate('DELETE', 'drvms/deleted');
+    await soon('a write without the node', () => site.write('lab', 'written without a'));
+    expect((await site.drvs('node remove a --yes')).stderr).toContain('--force');
+    expect(await site.drvs('node remove a --force --yes')).toMatchObject({ code: 0 });
+
+    await site.startNode('a');
+    await site.untilQuarantined('alone a detached', 'lab a detached', 'wide a detached');
+    await soon('the deleted DRVM is erased', async () => !existsSync(site.folderOf('a', deleted)));
+    for (const name of ['alone', 'wide', 'lab'])
+      expect(await site.rest('POST', `quarantine/${name}/adopt`, {})).toMatchObject({ warnings: [] });
+    for (const name of ['alone', 'wide']) expect(await site.read(name)).toBe(name);
+    expect(await site.read('lab')).toBe('written without a');
+    await site.untilQuarantined();
+    await Promise.all(['alone', 'wide', 'lab'].map((name) => site.operate('DELETE', `drvms/${name}`)));
+  },
+  TIMEOUT_MS,
+);
+
+test(
+  'a node that is enrolled again with an empty disk gets its slice back, and the replica has the files',
+  async () => {
+    const { nodes } = await createReplicated('kept');
+    const { node } = nodes.find(({ isHome }) => isHome)!;
+    await site.stopNode(node);
+    rmSync(join(site.folder, node), { recursive: true });
+    await site.untilDown(node);
+    await site.startNode(node);
+    expect(await site.read('kept')).toBe('kept');
+    await site.untilQuarantined();
+  },
+  TIMEOUT_MS,
+);
