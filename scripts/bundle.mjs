@@ -36,6 +36,8 @@ export const apps = {
 /** Packages that look for files of their own beside them, and those that Nest loads only where somebody has them. */
 const external = [
   /^@node-rs\/argon2$/,
+  // ws masks frames with it where it has a build, ten times as fast as in JavaScript.
+  /^bufferutil$/,
   /^msgpackr$/,
   /^(pino|thread-stream)$/,
   /^@nestjs\/(microservices|websockets|platform-express)/,

@@ -23,15 +23,14 @@ export function websocketPipe(socket: WebSocket): FramePipe {
     pipe.onClose = null;
     onClose?.(reason);
   };
-  socket.on('message', (data: Buffer | ArrayBuffer | Buffer[], isBinary: boolean) => {
+  socket.on('message', (data: Buffer, isBinary: boolean) => {
     if (!isBinary) {
       socket.close(1003, 'binary frames only');
       gone('a text message was received');
       return;
     }
-    const bytes = Array.isArray(data) ? Buffer.concat(data) : new Uint8Array(data);
-    replaceInvalidText(Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length));
-    pipe.onFrame?.(bytes);
+    replaceInvalidText(data);
+    pipe.onFrame?.(new Uint8Array(data.buffer, data.byteOffset, data.length));
   });
   socket.on('close', (code, reason) => gone(reason.toString() || `the connection was closed (${code})`));
   socket.on('error', (error) => gone(error.message));

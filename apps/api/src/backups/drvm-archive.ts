@@ -5,7 +5,7 @@ import type { AgentCalls } from '../agents/agent-link.js';
 import type { ArchiveSource } from './stored-backup.js';
 
 /** Batches requested ahead, so that the node reads while restic works. */
-const READ_AHEAD = 4;
+const READ_AHEAD = 8;
 /** A container with a small share of a busy node is slow, not dead. */
 const CALL_TIMEOUT_MS = 300_000;
 const END_TIMEOUT_MS = 5_000;
