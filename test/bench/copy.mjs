@@ -15,7 +15,14 @@ const stack = await startStack(1);
 
 async function seconds(script) {
   const env = { ...process.env, DRVS_URL: stack.url, DRVS_TOKEN: stack.token };
-  const args = ['-eo', 'pipefail', '-c', `drvs() { "$0" "${CLI}" "$@"; }; ${script}`, process.execPath];
+  const args = [
+    '--norc',
+    '-eo',
+    'pipefail',
+    '-c',
+    `drvs() { "$0" "${CLI}" "$@"; }; ${script}`,
+    process.execPath,
+  ];
   const begun = performance.now();
   await promisify(execFile)('bash', args, { cwd: stack.folder, env });
   return (performance.now() - begun) / 1000;

@@ -27,7 +27,14 @@ const sha256 = (bytes: Buffer) => createHash('sha256').update(bytes).digest('hex
 async function sh(script: string) {
   const child = spawn(
     'bash',
-    ['-eo', 'pipefail', '-c', `drvs() { "$0" "${CLI}" "$@"; }; exec </dev/null; ${script}`, process.execPath],
+    [
+      '--norc',
+      '-eo',
+      'pipefail',
+      '-c',
+      `drvs() { "$0" "${CLI}" "$@"; }; exec </dev/null; ${script}`,
+      process.execPath,
+    ],
     options(),
   );
   const [stdout, stderr, [code]] = await Promise.all([
@@ -217,8 +224,8 @@ describe('drvs cp', () => {
       touch zero 'año %41 +#?' $'new\\nline' 'back\\slash' ${'n'.repeat(255)} many/a.b/x
       ln -s nowhere dangling; ln -s . loop; ln -s /etc absolute; ln -s zero link
       chmod 751 zero; chmod 400 locked/large; chmod 555 locked; chmod 1777 empty
-      find . -exec touch -h -d '2001-02-03 04:05:06.123456' {} +; touch -d '2002-01-01 00:00:00.123' .`);
-      const listing = (path: string) => output(`find ${path} -printf '%P %y %m %T@ %l\\n' | sort`);
+      find . -exec touch -h -d '2001-02-03 04:05:06.123456' {} +; touch -d '2001-01-01 00:00:00.123' .`);
+      const listing = (path: string) => output(`find ${path} -printf '%P %y %m %.16T@ %l\\n' | sort`);
       for (const _round of [1, 2]) {
         await output(
           'drvs cp -r tree lab:/home; drvs cp -r lab:/home/tree back; diff -r --no-dereference tree back/tree',

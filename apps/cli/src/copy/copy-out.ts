@@ -163,6 +163,7 @@ function ensureDirectory(path: string): void {
 
 function setAttributes(path: string, { kind, mode, modifiedMs }: Attributes): void {
   if (kind !== 'symlink') chmodSync(path, copiedMode(mode, kind));
-  // The time is truncated to microseconds; half of one makes up for the error of a double.
-  lutimesSync(path, new Date(), modifiedMs / 1000 + 5e-7);
+  // A double cannot hold most fractions of a second; aiming at the middle of the microsecond keeps that exact.
+  const seconds = modifiedMs / 1000;
+  lutimesSync(path, new Date(), Number.isInteger(seconds) ? seconds : seconds + 5e-7);
 }

@@ -1,0 +1,51 @@
+// A C program prints 20,000 lines into a pipe through `drvs run`: away from the primary against on it.
+import { equal } from 'node:assert/strict';
+import { join } from 'node:path';
+import { cCompiler, compileC } from '../support/c-program.ts';
+import { Report } from './support/report.mjs';
+import { startStack } from './support/stack.mjs';
+
+const LINES = 20_000;
+const ROUNDS = 3;
+const compiler = await cCompiler();
+if (compiler === null) throw new Error('This benchmark needs clang and wasi-libc.');
+const report = new Report();
+const stack = await startStack(2);
+
+async function seconds(node, ...options) {
+  const begun = performance.now();
+  const output = await stack.drvs('run', 'lab', '--node', node, ...options, 'lines.wasm', String(LINES));
+  equal(output.split('\n').length, LINES + 1);
+  return (performance.now() - begun) / 1000;
+}
+
+try {
+  await compileC(
+    compiler,
+    join(import.meta.dirname, '../e2e/programs/lines.c'),
+    join(stack.folder, 'lines.wasm'),
+  );
+  await stack.rest('POST', '/tenants', { name: 'bench' });
+  await stack.drvs(
+    ...'drvm create lab --tenant bench --cpu 1 --memory 512Mi --disk 2Gi --nodes node1,node2'.split(' '),
+  );
+  for (const node of ['node1', 'node2']) await seconds(node);
+  const ours = [];
+  const peers = [];
+  for (let round = 0; round < ROUNDS; round++) {
+    ours.push(await seconds('node2'));
+    peers.push(await seconds('node1'));
+  }
+  report.add({
+    name: '20,000 lines away from the primary',
+    unit: 's',
+    ours,
+    peer: 'on it',
+    peers,
+    wanted: { most: 2 },
+  });
+  report.add({ name: 'the same with --tty', unit: 's', ours: [await seconds('node2', '--tty')] });
+} finally {
+  await stack.stop();
+}
+report.end();
