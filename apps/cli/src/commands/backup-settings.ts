@@ -77,7 +77,9 @@ export function registerBackupSettings(backup: Command, shell: Shell): void {
     .option('--keep-monthly <count>', 'and of this many months (6)', parseWholeNumber)
     .action(async (cron: string | undefined, options: Schedule) => {
       const client = await shell.client();
-      let setting = (await client.list<SettingView>('/settings')).find(({ key }) => key === SCHEDULE);
+      let setting = (await client.get<{ items: SettingView[] }>('/settings')).items.find(
+        ({ key }) => key === SCHEDULE,
+      );
       if (cron !== undefined || Object.keys(options).length > 0) {
         if (cron === undefined && !setting?.value)
           throw usage('there is no schedule yet', 'For instance: drvs backup schedule @daily');
