@@ -253,7 +253,16 @@ export const OperationAnswer = z.object({
   deadlineAt: time.nullable().optional(),
   awaits: z.array(z.string()).optional(),
   lostProcesses: z
-    .array(z.object({ drvm: z.string(), pid: z.int(), command: z.string(), node: z.string(), reason: z.string(), isRestarted: z.boolean() }))
+    .array(
+      z.object({
+        drvm: z.string(),
+        pid: z.int(),
+        command: z.string(),
+        node: z.string(),
+        reason: z.string(),
+        isRestarted: z.boolean(),
+      }),
+    )
     .optional(),
   createdAt: time,
   endedAt: time.nullable(),
