@@ -1,14 +1,12 @@
 // A C program prints 20,000 lines into a pipe through `drvs run`: away from the primary against on it.
 import { equal } from 'node:assert/strict';
+import { execFileSync } from 'node:child_process';
 import { join } from 'node:path';
-import { cCompiler, compileC } from '../support/c-program.ts';
 import { Report } from './support/report.mjs';
 import { startStack } from './support/stack.mjs';
 
 const LINES = 20_000;
 const ROUNDS = 3;
-const compiler = await cCompiler();
-if (compiler === null) throw new Error('This benchmark needs clang and wasi-libc.');
 const report = new Report();
 const stack = await startStack(2);
 
@@ -20,11 +18,10 @@ async function seconds(node, ...options) {
 }
 
 try {
-  await compileC(
-    compiler,
-    join(import.meta.dirname, '../e2e/programs/lines.c'),
-    join(stack.folder, 'lines.wasm'),
-  );
+  const source = join(import.meta.dirname, '../e2e/programs/lines.c');
+  execFileSync(process.env.CC ?? 'clang', ['--target=wasm32-wasi', '-O2', '-o', 'lines.wasm', source], {
+    cwd: stack.folder,
+  });
   await stack.rest('POST', '/tenants', { name: 'bench' });
   await stack.drvs(
     ...'drvm create lab --tenant bench --cpu 1 --memory 512Mi --disk 2Gi --nodes node1,node2'.split(' '),
