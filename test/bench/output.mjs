@@ -1,12 +1,16 @@
 // A C program prints 20,000 lines into a pipe through `drvs run`: away from the primary against on it.
 import { equal } from 'node:assert/strict';
-import { execFileSync } from 'node:child_process';
+import { execFileSync, spawnSync } from 'node:child_process';
 import { join } from 'node:path';
 import { Report } from './support/report.mjs';
 import { startStack } from './support/stack.mjs';
 
 const LINES = 20_000;
 const ROUNDS = 3;
+const compiler = ['clang-14', 'clang-16', 'clang-19', 'clang'].find(
+  (name) => spawnSync(name, ['--version']).status === 0,
+);
+if (compiler === undefined) throw new Error('This benchmark needs clang and wasi-libc.');
 const report = new Report();
 const stack = await startStack(2);
 
@@ -19,7 +23,7 @@ async function seconds(node, ...options) {
 
 try {
   const source = join(import.meta.dirname, '../e2e/programs/lines.c');
-  execFileSync(process.env.CC ?? 'clang', ['--target=wasm32-wasi', '-O2', '-o', 'lines.wasm', source], {
+  execFileSync(compiler, ['--target=wasm32-wasi', '-O2', '-o', 'lines.wasm', source], {
     cwd: stack.folder,
   });
   await stack.rest('POST', '/tenants', { name: 'bench' });
