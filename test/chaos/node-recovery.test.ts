@@ -105,7 +105,34 @@ test(
     await site.untilDown(node);
     await site.startNode(node);
     expect(await site.read('kept')).toBe('kept');
+    await site.operate('DELETE', 'drvms/kept');
     await site.untilQuarantined();
+  },
+  TIMEOUT_MS,
+);
+
+test(
+  'an evacuated replica that returns as the last copy is kept, and can be adopted',
+  async () => {
+    await createReplicated('last');
+    const drvm = await site.drvm('last');
+    const { node } = drvm.nodes.find(({ isInStep, isHome }) => isInStep && !isHome)!;
+    await Promise.all([site.stopNode(node), site.startNode('d')]);
+    await site.untilDown(node);
+    await site.rest('POST', `nodes/${node}/fence`, { confirmed: true });
+    const { code, stderr } = await site.drvs(`plan evacuate ${node} --apply`);
+    expect(code && stderr).toBe(0);
+    await site.write('last', 'written without the replica');
+    await site.operate('POST', 'drvms/last/stop');
+    for (const slice of (await site.drvm('last')).nodes)
+      rmSync(join(site.folderOf(slice.node, drvm), 'data'), { recursive: true });
+
+    await site.startNode(node);
+    await site.untilQuarantined(`last ${node} superseded`);
+    await site.rest('POST', 'quarantine/last/adopt', {});
+    await expect(site.operate('POST', 'drvms/last/start')).rejects.toThrow(/StorageLost/);
+    await site.operate('POST', 'drvms/last/start', { acceptStale: true });
+    expect(await site.read('last')).toBe('last');
   },
   TIMEOUT_MS,
 );

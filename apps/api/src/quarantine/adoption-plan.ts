@@ -58,7 +58,10 @@ export function planAdoption(
     );
   }
   // Without a current copy, an outdated one is worth having: the containers serve it only when told to accept it.
-  const isLost = !latest && recorded?.slices.some(({ isStorageLost }) => isStorageLost) === true;
+  const isLost =
+    !latest &&
+    (recorded?.slices.some(({ isStorageLost }) => isStorageLost) ||
+      !copies.some(({ reason, hasFiles }) => reason === null && hasFiles));
   // A replica stands in for a primary that is lost: whether it is in sync and takes over is for the containers to decide.
   const primary =
     primaries[0] ??
