@@ -70,6 +70,7 @@ export class Reconciliation {
         await this.#readdress(drvm.id, index, container.host);
       const state = container?.state ?? 'absent';
       const key = `${link.nodeId}/${drvm.id}`;
+      if (drvm.state === 'running' && state === 'running') this.#notBefore.delete(drvm.id);
       const isMissing =
         drvm.wantedState === 'running' &&
         (state === 'absent' || state === 'stopped') &&

@@ -28,12 +28,14 @@ export interface AdoptionPlan {
 
 /**
  * Works out what a DRVM consists of: the latest spec names its slices, and the highest epoch names its primary.
- * @throws DrvsError StateConflict when the result would be without the DRVM's current files
+ * @param emptyNodes those that responded without a usable copy
+ * @throws DrvsError StateConflict when its current files may be on a node that has not responded
  */
 export function planAdoption(
   name: string,
   recorded: RecordedDrvm | null,
   copies: readonly Candidate[],
+  emptyNodes: readonly string[],
 ): AdoptionPlan {
   const newestFirst = copies.toSorted((a, b) => b.spec.generation - a.spec.generation);
   const latest = newestFirst.find(({ reason }) => !recorded || reason === 'newer')?.spec ?? null;
@@ -62,6 +64,10 @@ export function planAdoption(
     !latest &&
     (recorded?.slices.some(({ isStorageLost }) => isStorageLost) ||
       !copies.some(({ reason, hasFiles }) => reason === null && hasFiles));
+  // When no node is left to wait for, the DRVM is adopted even without files: its start then reports the loss.
+  const isSurveyed = slices.every(
+    ({ node }) => emptyNodes.includes(node) || copies.some((copy) => copy.node === node),
+  );
   // A replica stands in for a primary that is lost: whether it is in sync and takes over is for the containers to decide.
   const primary =
     primaries[0] ??
@@ -72,7 +78,8 @@ export function planAdoption(
         copy.home?.epoch === home?.epoch &&
         copy.reason !== 'superseded',
     ) ??
-    newestFirst.find(({ hasFiles }) => isLost && hasFiles);
+    newestFirst.find(({ hasFiles }) => isLost && hasFiles) ??
+    newestFirst.find(({ spec }) => isSurveyed && spec === latest);
   if (!home || !primary) {
     const node = slices.find(({ index }) => index === home?.index)?.node ?? 'its node';
     throw new DrvsError(

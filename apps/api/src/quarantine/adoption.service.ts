@@ -53,7 +53,7 @@ export class AdoptionService {
       drvmId,
       [...rows, ...(recorded?.slices ?? [])].map(({ node }) => node.name),
     );
-    const plan = planAdoption(reference, recorded, copies);
+    const plan = planAdoption(reference, recorded, copies, [...empty.keys()]);
     const wiped = plan.missing.flatMap(({ index, node }) =>
       empty.has(node) ? [{ index, nodeId: empty.get(node)! }] : [],
     );
