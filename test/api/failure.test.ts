@@ -151,7 +151,7 @@ describe('a node that fell silent', () => {
         where: { kind: 'drvm.home-lost' },
         orderBy: { id: 'desc' },
       });
-      expect(home?.text).toContain('Wait until the node is back, or restore a snapshot elsewhere');
+      expect(home?.text).toContain('Wait until the node is back, or restore a backup on other nodes');
 
       await agents[0]!.connect();
       const back = await reaches('held-out');

@@ -25,7 +25,7 @@ export class BackupScheduler extends RecurringService {
   readonly #logger = new Logger('Backups');
   protected readonly rounds = new Recurring(
     CHECK_EVERY_MS,
-    async () => void (await this.session.alone('backup-schedule', () => this.#check())),
+    async () => void (await this.session.alone('backup-schedule', (lock) => this.#check(lock))),
     ({ message }) => this.#logger.warn(message),
   );
 
@@ -39,7 +39,7 @@ export class BackupScheduler extends RecurringService {
     super();
   }
 
-  async #check(): Promise<void> {
+  async #check(lock: AbortSignal): Promise<void> {
     const setting = await this.settings.get('backup.schedule');
     const state = await this.catalog.state();
     const { backupState } = this.database.unrestricted;
@@ -48,16 +48,17 @@ export class BackupScheduler extends RecurringService {
     const nextMs = setting && dueTimes(setting.cron, setting.timeZone).after(now.getTime());
     const nextRunAt = nextMs === null ? null : new Date(nextMs);
     const isDue = state.nextRunAt !== null && state.nextRunAt <= now;
+    lock.throwIfAborted();
     if (schedule !== state.schedule)
       await backupState.updateMany({ data: { schedule, nextRunAt, runStartedAt: null } });
     else if (state.runStartedAt !== null) {
-      if (await this.#advance(state.runStartedAt, isDue))
+      if (await this.#advance(state.runStartedAt, isDue, lock))
         await backupState.updateMany({ data: { runStartedAt: null } });
     } else if (isDue) await backupState.updateMany({ data: { nextRunAt, runStartedAt: now } });
   }
 
   /** @param isNextDue DRVMs that are still busy are not waited for. @returns whether the run is over */
-  async #advance(since: Date, isNextDue: boolean): Promise<boolean> {
+  async #advance(since: Date, isNextDue: boolean, lock: AbortSignal): Promise<boolean> {
     const started = await this.database.unrestricted.operation.findMany({
       where: {
         kind: { in: [...BACKUP_KINDS, 'backup.prune'] },
@@ -70,7 +71,9 @@ export class BackupScheduler extends RecurringService {
     if (started.some(({ kind }) => kind === 'backup.prune')) return active === 0;
     const done = new Set(started.map(({ drvmId, subject }) => drvmId ?? subject));
     const left = [CONTROL_PLANE, ...(await this.#changedDrvms())].filter((subject) => !done.has(subject));
-    for (const subject of left) if (active < BACKUPS_AT_ONCE && (await this.#begin(subject))) active++;
+    for (const subject of left)
+      if (active < BACKUPS_AT_ONCE && !lock.aborted && (await this.#begin(subject))) active++;
+    lock.throwIfAborted();
     if (active === 0 && (left.length === 0 || isNextDue)) await this.backups.prune(SCHEDULER, true);
     return false;
   }

@@ -87,7 +87,8 @@ export class ApiClient {
       });
       if (Array.isArray(page)) return page;
       items.push(...page.items);
-      cursor = page.nextCursor;
+      // A list that is not paged has no cursor.
+      cursor = page.nextCursor ?? null;
     } while (cursor !== null && items.length < limit);
     return items;
   }
