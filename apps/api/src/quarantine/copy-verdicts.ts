@@ -70,9 +70,21 @@ export class CopyVerdicts {
     if (!spec?.definition || !slice?.certificate || wanted !== 'running' || drvm.wantedState !== 'running')
       return false;
     if (!isDeepStrictEqual(configurationOf(spec), configurationOf(specOf(drvm, slice.index)))) return false;
-    await this.database.unrestricted.$executeRaw`UPDATE slice
-      SET certificate = ${spec.certificate}, spec_generation = nextval('slice_spec_generation')
-      WHERE id = ${slice.id}::uuid AND spec_generation <= ${BigInt(spec.generation)}`;
+    const own = spec.peers.find(({ index }) => index === spec.index);
+    if (!own || (spec.homeEpoch ?? 0) > drvm.homeEpoch) return false;
+    const { certificate } = spec;
+    if (
+      slice.specGeneration > spec.generation &&
+      slice.port === own.port &&
+      slice.certificate === certificate
+    )
+      return true;
+    // A container that was created anew has another key and port, which its peers must keep.
+    await this.database.unrestricted
+      .$executeRaw`UPDATE slice SET spec_generation = nextval('slice_spec_generation'),
+        certificate = CASE WHEN id = ${slice.id}::uuid THEN ${certificate} ELSE certificate END,
+        port = CASE WHEN id = ${slice.id}::uuid THEN ${own.port} ELSE port END
+      WHERE drvm_id = ${drvm.id}::uuid`;
     return true;
   }
 
@@ -112,6 +124,15 @@ const sliceOf = (drvm: SpecifiedDrvm | null, { nodeId, copy }: FoundCopy) =>
 function configurationOf(spec: ContainerSpec): unknown {
   const peers = spec.peers.map(({ index, nodeId }) => [index, nodeId]);
   return JSON.parse(
-    JSON.stringify({ ...spec, peers, generation: 0, certificate: '', limits: null, storage: null }),
+    JSON.stringify({
+      ...spec,
+      peers,
+      generation: 0,
+      home: 0,
+      homeEpoch: 0,
+      certificate: '',
+      limits: null,
+      storage: null,
+    }),
   );
 }

@@ -20,6 +20,7 @@ import type { NodeJobOptions } from '../jobs/node-jobs.js';
 import { isDown, unlessDown } from '../nodes/while-up.js';
 import { signMember } from '../operations/authority.js';
 import { openAuthority } from '../operations/sealed-authority.js';
+import { describeCopy } from '../quarantine/stored-copy.js';
 import { recordSliceRemoval } from '../quarantine/tombstones.js';
 import { type SpecifiedDrvm, specOf, WITH_SPEC } from './container-spec.js';
 
@@ -120,9 +121,26 @@ export class ContainerWork {
       .$executeRaw`UPDATE slice SET spec_generation = nextval('slice_spec_generation') WHERE drvm_id = ${drvmId}::uuid`;
     const { slices } = await this.drvm(drvmId);
     const told = slices.filter(({ leaving, certificate }) => !leaving && certificate !== null);
+    let hasNewPorts = false;
     await allOf(
-      told.map(({ id, nodeId }) => this.unlessDown(nodeId, options, (own) => this.update(drvmId, id, own))),
+      told.map(({ id, nodeId }) =>
+        this.unlessDown(nodeId, options, (own) =>
+          this.update(drvmId, id, own).catch(async (error: unknown) => {
+            if (!(await this.#isWiped(drvmId, nodeId, error))) throw error;
+            // Reconciliation leaves a DRVM alone while it is changed, and the change cannot end without this container.
+            await this.start(drvmId, id, own);
+            hasNewPorts = true;
+          }),
+        ),
+      ),
     );
+    if (hasNewPorts) await this.announce(drvmId, options);
+  }
+
+  async #isWiped(drvmId: string, nodeId: string, refusal: unknown): Promise<boolean> {
+    if (!['NotFound', 'StateConflict'].includes(DrvsError.from(refusal).code)) return false;
+    const copy = await describeCopy(await this.links.reach(nodeId), drvmId);
+    return copy === null || copy?.spec === null;
   }
 
   /** Removes the container of a DRVM from a node; one that is down removes it when it is back. */

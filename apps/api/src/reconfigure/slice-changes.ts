@@ -281,8 +281,24 @@ export class SliceChanges {
 
   async #endSomehow(record: SliceChange, options: SliceChangeOptions): Promise<void> {
     if (!(await this.records.isOpen(record))) return;
-    if (record.stage === 'leaving' || record.stage === 'deleting') await this.#leave(record, options);
-    else await this.#giveBack(record, options);
+    try {
+      if (record.stage === 'leaving' || record.stage === 'deleting') await this.#leave(record, options);
+      else await this.#giveBack(record, options);
+    } catch (error) {
+      if (DrvsError.from(error).code !== 'StorageLost') throw error;
+      await this.#abandon(record);
+    }
+  }
+
+  /** Nothing can move without storage, and an open change would block the restore. Both slices stay: either may hold remains. */
+  async #abandon(record: SliceChange): Promise<void> {
+    const { sliceId, sourceId = sliceId } = Details.parse(record.details);
+    await this.records.end(record, 'given-back', null, async (tx) => {
+      await tx.slice.updateMany({
+        where: { id: { in: [sliceId, sourceId] } },
+        data: { leaving: false, retiring: false },
+      });
+    });
   }
 
   #beginExchange(
@@ -565,6 +581,8 @@ export class SliceChanges {
     }
     if (isEmptying) {
       await this.#setRetiring(record, sliceId, true, options);
+      // Also recreates a container whose node was wiped meanwhile.
+      await this.work.announce(drvmId, options);
       await this.#bringBack(record, options);
     }
     await this.records.setLeaving(sliceId, true);
