@@ -1,0 +1,189 @@
+// Operator actions mixed with faults, on real processes. CHAOS_SEED chooses the rounds; CHAOS_MINUTES runs them for so long.
+import { spawnSync } from 'node:child_process';
+import { mkdir } from 'node:fs/promises';
+import { join } from 'node:path';
+import { setTimeout as delay } from 'node:timers/promises';
+import { afterAll, expect } from '@jest/globals';
+import fc from 'fast-check';
+import { cCompiler, compileC } from '../../support/c-program.js';
+import { testWith } from '../../support/requirements.js';
+import { Site } from '../../support/site.js';
+import { eventually, ROOT } from '../../support/stack.js';
+import { COMMANDS, FAULTS, NODES, PROCEDURES } from './steps.js';
+import { Workload } from './workload.js';
+
+const SEED = Number(process.env.CHAOS_SEED ?? 1);
+const DURATION_MS = Number(process.env.CHAOS_MINUTES ?? 0) * 60_000;
+const RECOVERY_TIMEOUT_MS = 60_000;
+const ACTIONS = { ...COMMANDS, ...PROCEDURES };
+
+let site: Site;
+let workloads = [];
+const history = [];
+afterAll(async () => {
+  for (const workload of workloads) await workload.collect();
+  await site?.stop();
+});
+
+function log(text) {
+  history.push(`${new Date().toISOString().slice(11, 19)} ${text}`);
+  if (DURATION_MS > 0) process.stderr.write(`${history.at(-1)}\n`);
+}
+
+/** One round per action, with every fault among them. */
+function roundsOf(pass) {
+  const shuffled = (steps) =>
+    fc.shuffledSubarray(Object.keys(steps), { minLength: Object.keys(steps).length });
+  const details = fc.record({
+    order: fc.constantFrom('before', 'during', 'after'),
+    drvm: fc.constantFrom('replicated', 'replicated', 'plain'),
+    role: fc.constantFrom('primary', 'primary', 'replica', 'any'),
+    choice: fc.nat(1_000_000),
+  });
+  const [[actions, faults, rounds]] = fc.sample(
+    fc.tuple(
+      shuffled(ACTIONS),
+      shuffled(FAULTS),
+      fc.array(details, { minLength: Object.keys(ACTIONS).length }),
+    ),
+    { seed: SEED * 1000 + pass, numRuns: 1, unbiased: true },
+  );
+  return actions.map((action, index) => ({ ...rounds[index], action, fault: faults[index % faults.length] }));
+}
+
+async function nodeOf({ drvm, role, choice }) {
+  const { nodes } = await site.drvm(drvm);
+  const hasRole = ({ isHome, isInStep }) => (isHome ? role === 'primary' : isInStep && role === 'replica');
+  return (nodes.find(hasRole) ?? nodes[choice % nodes.length]).node;
+}
+
+async function play(round) {
+  const { action, fault, order, choice } = round;
+  const act = async () => {
+    const result = await ACTIONS[action](round);
+    if (result?.code) log(`  ${action} failed: ${/^error: (.*)/m.exec(result.stderr)?.[1]}`);
+    return result?.code ?? 0;
+  };
+  if (order === 'after') {
+    expect(await act()).toBe(0);
+    await FAULTS[fault]({ ...round, node: await nodeOf(round) });
+  } else if (order === 'during' && action in COMMANDS) {
+    await Promise.all([act(), delay(choice % 3000).then(() => FAULTS[fault](round))]);
+  } else {
+    await FAULTS[fault](round);
+    await act();
+  }
+}
+
+async function succeed(line) {
+  const { code, stderr } = await site.drvs(line);
+  if (code !== 0) throw new Error(`drvs ${line}: ${stderr}`);
+}
+
+/** Does what the manual says until the DRVM is healthy, or DRVS reports a loss. @returns that report, or null */
+async function recover({ drvm }) {
+  const { loss } = await eventually(
+    `${drvm} recovers`,
+    async () => {
+      const quarantined = await site.rest('GET', 'quarantine');
+      if (quarantined.some(({ reason }) => reason === 'newer')) await succeed('quarantine adopt --all');
+      for (const { name, state } of (await site.rest('GET', 'nodes')).items) {
+        if (state.startsWith('drain')) await succeed(`node restore ${name} --mode stay`);
+      }
+      const { state, detail, replicas, protection } = await site.drvm(drvm);
+      if (state === 'running' && (replicas === 1 || protection.isProtected)) return { loss: null };
+      if (state === 'degraded' && detail.includes('/home/acknowledged')) return { loss: null };
+      if (state === 'stopped' || state === 'failed') {
+        const { stderr } = await site.drvs(`drvm start ${drvm}`);
+        if (stderr.includes('StorageLost')) return { loss: stderr };
+        throw new Error(`${state}: ${detail}; start: ${stderr}`);
+      }
+      throw new Error(`${state}: ${detail}; ${protection?.detail}`);
+    },
+    RECOVERY_TIMEOUT_MS,
+  );
+  return loss;
+}
+
+/** @param mayLose whether the faults have reached as many copies as the DRVM keeps */
+async function verify(workload, mayLose) {
+  const storageLoss = await recover(workload);
+  await workload.collect();
+  if (!storageLoss) await workload.endProcesses();
+  const { text, error } = storageLoss ? { error: storageLoss } : await workload.read();
+  if (error === undefined) expect(workload.violationsIn(text)).toEqual([]);
+  else {
+    log(`  ${workload.drvm} reports a loss: ${/^error: (.*)/m.exec(error)?.[1]}`);
+    expect(error).toMatch(/StorageLost|StorageDamaged/);
+    expect({ mayLose }).toEqual({ mayLose: true });
+    const whole = workload.copiesOn('node*').filter((copy) => workload.violationsIn(copy.text).length === 0);
+    expect([...whole].map(({ path }) => path)).toEqual([]);
+    if (storageLoss) await succeed(`drvm start ${workload.drvm} --fresh`);
+    else expect(await workload.remove()).toMatchObject({ code: 0 });
+    workload.acknowledged = [];
+    expect(await recover(workload)).toBeNull();
+  }
+  workload.verified = [...workload.acknowledged];
+}
+
+/** Whether a flipped byte is on some disk, where no scrub has reached it yet. */
+const hasRot = (workload) =>
+  workload
+    .copiesOn('node*')
+    .some(({ text }) => text.includes(`${workload.drvm[0].toUpperCase()}${workload.drvm.slice(1)}-`));
+
+async function run() {
+  site = await Site.start(...NODES);
+  const program = join(site.folder, 'ack.wasm');
+  await compileC(await cCompiler(), join(ROOT, 'test/e2e/programs/ack.c'), program);
+  await site.create('replicated', NODES.slice(0, 3), { replicas: 2, cpu: 1.2 });
+  await site.create('plain', NODES.slice(2));
+  workloads = ['replicated', 'plain'].map((drvm) => new Workload(site, drvm, program));
+  let number = 0;
+  const write = (choice) =>
+    Promise.all(workloads.map(async (each) => each.start(number, await nodeOf({ drvm: each.drvm, choice }))));
+  await write(0);
+  for (const workload of workloads) await verify(workload, false);
+
+  const end = Date.now() + DURATION_MS;
+  for (let pass = 0; pass === 0 || Date.now() < end; pass++) {
+    const restoreDump = await site.dump();
+    const enrolled = new Set();
+    for (const round of roundsOf(pass)) {
+      if (DURATION_MS > 0 && Date.now() > end) break;
+      const node = await nodeOf(round);
+      log(
+        `round ${++number}: ${round.fault} ${round.order} ${round.action}; ${round.drvm}, ${round.role} ${node}`,
+      );
+      await write(round.choice);
+      const exposed = workloads.filter((workload) => workload.drvm === 'plain' || hasRot(workload));
+      const workload = workloads.find(({ drvm }) => drvm === round.drvm);
+      await play({ ...round, site, node, workload, restoreDump, enrolled });
+      for (const each of workloads)
+        await verify(each, /wiped|flipped/.test(round.fault) && exposed.includes(each));
+    }
+  }
+  log(
+    `${number} rounds; acknowledged lines: ${workloads.map(({ drvm, total }) => `${drvm} ${total}`).join(', ')}`,
+  );
+}
+
+/** The nodes' folders, with the containers' logs, and the database. */
+async function keepEvidence() {
+  const folder = join(ROOT, 'test/artifacts', `operator-${SEED}-${Date.now()}`);
+  await site.dump();
+  await mkdir(folder, { recursive: true });
+  // Unlike fs.cp, it goes on past sockets and files that vanish.
+  spawnSync('cp', ['-r', `${site.folder}/.`, folder]);
+  log(`evidence: ${folder}`);
+}
+
+testWith('clang')(
+  `every acknowledged line is there once, or its loss is reported and no copy is left (seed ${SEED})`,
+  () =>
+    run().catch(async (error) => {
+      if (site) await keepEvidence();
+      throw new Error(`${history.slice(-20).join('\n')}\n${error.stack}\n${error.cause?.message ?? ''}`);
+    }),
+  DURATION_MS + 15 * 60_000,
+);
