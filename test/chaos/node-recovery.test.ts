@@ -112,6 +112,31 @@ test(
 );
 
 test(
+  'a resize ends although a node is wiped while it runs',
+  async () => {
+    const drvm = await site.create('growing', ['a', 'b']);
+    const { node } = drvm.nodes.find(({ isHome }) => !isHome)!;
+    await site.killAgent(node);
+    const { id } = await site.rest('PATCH', 'drvms/growing', {
+      cpu: 0.6,
+      memoryMiB: 768,
+      diskGiB: 3,
+      nodes: { add: ['c'] },
+    });
+    await site.stopNode(node);
+    rmSync(site.folderOf(node, drvm), { recursive: true });
+    await site.startNode(node);
+    await soon(
+      'the resize ends',
+      async () => !['queued', 'running'].includes((await site.rest('GET', `operations/${id}`)).state),
+    );
+    expect(await site.read('growing')).toBe('growing');
+    await soon('the DRVM takes operations', () => site.operate('DELETE', 'drvms/growing').then(() => true));
+  },
+  TIMEOUT_MS,
+);
+
+test(
   'an evacuated replica that returns as the last copy is kept, and can be adopted',
   async () => {
     await createReplicated('last');
