@@ -67,6 +67,8 @@ export const PROCEDURES = {
     for (const node of round.enrolled) await round.site.killAgent(node);
     await Promise.all([...round.enrolled].map((node) => enrolAgain(round, node)));
     await round.site.untilHeard(NODES);
+    // The API has reviewed a node's first report by the time that it records the second.
+    await round.site.untilHeard(NODES);
   },
 };
 
