@@ -9,8 +9,9 @@ import { specOf, WITH_SPEC } from '../reconfigure/container-spec.js';
 import type { AgentLink } from './agent-link.js';
 import { NodeSlices } from './node-slices.js';
 
-/** After an attempt to bring a DRVM to its wanted state, the next waits this long. */
-const AGAIN_AFTER_MS = 60_000;
+/** After an attempt to bring a DRVM to its wanted state, the next waits this long, and twice as long each time. */
+const FIRST_BACKOFF_MS = 5_000;
+const MAX_BACKOFF_MS = 60_000;
 /** A container must be missed by this many reports in a row before it is started again. */
 const MISSED_REPORTS = 2;
 const STOP_GRACE_MS = 5_000;
@@ -30,7 +31,7 @@ const UPDATE_TIMEOUT_MS = 10_000;
 export class Reconciliation {
   readonly #logger = new Logger('Reconciliation');
   readonly #underWay = new Set<string>();
-  readonly #notBefore = new Map<string, number>();
+  readonly #notBefore = new Map<string, { atMs: number; backoffMs: number }>();
   readonly #firstReviews = new WeakMap<AgentLink, PromiseWithResolvers<void>>();
   readonly #missed = new Map<string, number>();
 
@@ -116,13 +117,15 @@ export class Reconciliation {
   }
 
   async #startAgain(drvmId: string, name: string, nodeName: string): Promise<void> {
-    if ((this.#notBefore.get(drvmId) ?? 0) > Date.now()) return;
+    const last = this.#notBefore.get(drvmId);
+    if (last && last.atMs > Date.now()) return;
     const downSince = new Date(Date.now() - NODE_DOWN_AFTER_MS);
     const away = await this.database.unrestricted.slice.count({
       where: { drvmId, node: { OR: [{ lastSeenAt: null }, { lastSeenAt: { lt: downSince } }] } },
     });
     if (away > 0) return;
-    this.#notBefore.set(drvmId, Date.now() + AGAIN_AFTER_MS);
+    const backoffMs = last ? Math.min(2 * last.backoffMs, MAX_BACKOFF_MS) : FIRST_BACKOFF_MS;
+    this.#notBefore.set(drvmId, { atMs: Date.now() + backoffMs, backoffMs });
     this.#logger.log(`the container of ${name} on ${nodeName} is missing; starting ${name} again`);
     try {
       await this.database.system(async (tx) => {

@@ -54,6 +54,8 @@ export class AdoptionService {
       [...rows, ...(recorded?.slices ?? [])].map(({ node }) => node.name),
     );
     const plan = planAdoption(reference, recorded, copies, [...empty.keys()]);
+    for (const copy of copies)
+      if (!copy.hasFiles && !plan.members.includes(copy)) empty.set(copy.node, copy.nodeId);
     const wiped = plan.missing.flatMap(({ index, node }) =>
       empty.has(node) ? [{ index, nodeId: empty.get(node)! }] : [],
     );
@@ -69,8 +71,10 @@ export class AdoptionService {
     }
     const name = request.name ?? recorded?.name ?? plan.primary.spec.drvmName;
     const tenant = await this.#tenant(name, request.tenant, recorded, plan.latest?.definition?.tenant);
+    const kept = [...plan.members, ...wiped];
     const leftovers = fileless.filter(
-      ({ nodeId }) => ![...plan.members, ...wiped].some((kept) => kept.nodeId === nodeId),
+      ({ nodeId, sliceIndex }) =>
+        !kept.some((slice) => slice.nodeId === nodeId && slice.index === sliceIndex),
     );
     const adoption = { ...plan, drvmId, name, tenantId: tenant.id, recorded, wiped, leftovers };
     const warnings = await this.database
