@@ -36,7 +36,7 @@ describe('lost and damaged storage, as an operator sees it', () => {
   it(
     'a stopped DRVM starts from its replica',
     async () => {
-      const folder = await create('twice', '--cpu 1.5 --memory 768Mi --nodes 3 --replicas 2');
+      const folder = await create('twice', '--cpu 0.9 --memory 768Mi --nodes 3 --replicas 2');
       await eventually('in sync', async () => (await show('twice')).nodes.some(({ isInStep }) => isInStep));
       await json('drvm stop twice');
       rmSync(folder, { recursive: true });
@@ -49,9 +49,7 @@ describe('lost and damaged storage, as an operator sees it', () => {
   it(
     'it starts without its primary node too, which later joins with an empty disk and ends no program',
     async () => {
-      await eventually('protected', async () =>
-        /Protected +yes/.test((await drvs('drvm show twice')).stdout),
-      );
+      await eventually('protected', async () => (await show('twice')).protection!.isProtected);
       await json('drvm stop twice');
       const { id, nodes } = await show('twice');
       const { node } = nodes.find(({ isHome }) => isHome)!;
@@ -71,7 +69,7 @@ describe('lost and damaged storage, as an operator sees it', () => {
       }
       await eventually('whole again', async () => (await show('twice')).state === 'running', 90_000);
       expect(await stack.list('drvms/twice/processes')).toContainEqual(
-        expect.objectContaining({ command: '/bin/sleep 600', exitCode: null }),
+        expect.objectContaining({ command: 'sleep 600', exitCode: null }),
       );
       await json('drvm delete twice --yes');
     },
@@ -81,7 +79,7 @@ describe('lost and damaged storage, as an operator sees it', () => {
   it.each(['mol', 'batch'])(
     'a %s DRVM whose only disk is emptied fails until it is started fresh',
     async (name) => {
-      const folder = await create(name, `--cpu 0.5 --memory 256Mi --nodes 1 --dvos ${name}`);
+      const folder = await create(name, `--cpu 0.3 --memory 256Mi --nodes 1 --dvos ${name}`);
       rmSync(join(folder, 'data'), { recursive: true, maxRetries: 5 });
       await eventually('failed', async () => (await show(name)).state === 'failed', 60_000);
       expect((await drvs(`drvm show ${name}`)).stdout).toMatch(/its storage is lost/);
@@ -98,9 +96,9 @@ describe('lost and damaged storage, as an operator sees it', () => {
   );
 
   it(
-    'a rolled-back disk is used only on request, and its damaged file is named',
+    'a rolled-back disk is used only on request, and its damaged file is named, also after a drain',
     async () => {
-      const data = join(await create('once', '--cpu 0.5 --memory 256Mi --nodes 1'), 'data');
+      const data = join(await create('once', '--cpu 0.3 --memory 256Mi --nodes 1'), 'data');
       await json('drvm stop once');
       const image = `${stack.data}/../image`;
       cpSync(data, image, { recursive: true });
@@ -117,6 +115,8 @@ describe('lost and damaged storage, as an operator sees it', () => {
       await eventually('the cause', async () =>
         /damaged on disk.*\/results/.test((await show('once')).detail),
       );
+      await json(`node drain ${(await show('once')).nodes[0]!.node}`);
+      expect(await download('once')).toMatch(/\/results .*damaged/);
     },
     TIMEOUT_MS,
   );
