@@ -1,5 +1,5 @@
 # One image for the three kinds of processes: api, portal, agent. Which of them runs is its command; see
-# docker-compose.yml and docs/install.md.
+# docker-compose.yml and docs/operating/install.md.
 FROM node:24-bookworm-slim AS build
 WORKDIR /drvs
 # The manifests first: packages are installed again only when these change.

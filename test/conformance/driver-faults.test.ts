@@ -13,7 +13,7 @@ import { assemble } from './programs.js';
 
 /**
  * Rounds of one fault of each kind in each driver. `FAULTS=200 ./drvs test -- test/conformance/driver-faults` tells what the table of
- * docs/dvos/faults.md says.
+ * docs/internals/faults.md says.
  */
 const FAULTS = Number(process.env.FAULTS ?? 3);
 const DISK_BYTES = 65_536;

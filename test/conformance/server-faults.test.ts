@@ -27,7 +27,7 @@ import { assemble } from './programs.js';
 
 /**
  * Rounds of one fault of each kind in each server. `FAULTS=200 ./drvs test -- test/conformance/server-faults` tells what the table of
- * docs/dvos/faults.md says.
+ * docs/internals/faults.md says.
  */
 const FAULTS = Number(process.env.FAULTS ?? 3);
 const SERVERS = [PM, VFS, TTY, DS];

@@ -21,7 +21,7 @@ describeWith('restic')('A cluster of which only the backup repository is left', 
   afterAll(() => stack?.stop(), SLOW_MS);
 
   it(
-    'gets its users, DRVMs and files back by the steps of docs/backups.md',
+    'gets its users, DRVMs and files back by the steps of docs/operating/backups.md',
     async () => {
       await stack.rest('POST', 'tenants', { name: 'fisica' });
       const { password } = await stack.json(...words('user create ana --tenant fisica --role member'));

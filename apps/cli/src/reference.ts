@@ -8,7 +8,7 @@ const INTRODUCTION = `<!-- Made of the code by \`npm run reference\`; changes he
 
 # Every command of drvs
 
-How the command line is used is told in [The command line](cli.md). Every command takes \`--json\` (the answer is one JSON value on
+How the command line is used is told in [The command line](using/cli.md). Every command takes \`--json\` (the answer is one JSON value on
 standard output, an error one on standard error) and \`--help\`. Exit code 0 done, 1 refused or failed, 2 wrong usage.
 `;
 

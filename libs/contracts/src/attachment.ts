@@ -1,4 +1,4 @@
-/** A client attached to the standard streams of a process, as `drvs run` is (docs/dvos/streams.md). */
+/** A client attached to the standard streams of a process, as `drvs run` is (docs/using/streams.md). */
 import { z } from 'zod';
 
 /** An attached process blocks in `write` while this much of its output is unacknowledged. */

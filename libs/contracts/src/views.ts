@@ -555,7 +555,7 @@ export interface PlannerWindow {
 /** What the planners go by. */
 export interface PlannerSettingsView {
   modes: Record<PlannerKind, PlannerMode>;
-  /** All values, by their names of docs/policies.md. */
+  /** All values, by their names of docs/reference/policies.md. */
   policy: Record<string, number | Record<string, number>>;
   /** Those of them that are not the default. */
   changed: string[];

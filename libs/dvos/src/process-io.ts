@@ -1,4 +1,4 @@
-/** Bytes that a process has read and written (docs/drvmm/sensing.md). Its system calls count them, and they move with it. */
+/** Bytes that a process has read and written (docs/internals/sensing.md). Its system calls count them, and they move with it. */
 
 import type { Message } from '@drvs/drvmm-core';
 import { z } from 'zod';

@@ -54,7 +54,7 @@ export const COMMANDS = {
   },
 };
 
-/** Procedures of docs/recovery.md. */
+/** Procedures of docs/operating/recovery.md. */
 export const PROCEDURES = {
   async 're-enrol'(round) {
     const { site, node } = round;

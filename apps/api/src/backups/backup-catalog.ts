@@ -145,7 +145,7 @@ export class BackupCatalog {
     });
     if (damage === null) return;
     throw new DrvsError('BackupDamaged', `the backup ${id} is damaged: ${damage}`, {
-      hint: 'Use another backup (`drvs backup list`), and repair the repository as docs/backups.md describes.',
+      hint: 'Use another backup (`drvs backup list`), and repair the repository as docs/operating/backups.md describes.',
     });
   }
 

@@ -4,7 +4,7 @@ import { z } from 'zod';
 import type { Actor } from '../auth/actor.js';
 import { FilesService } from '../files/files.service.js';
 
-/** Each snapshot is a directory in it (docs/dvos/files.md). */
+/** Each snapshot is a directory in it (docs/using/files.md). */
 const FOLDER = '/.snapshots';
 
 export const NewSnapshot = z.strictObject({

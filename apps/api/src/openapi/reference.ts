@@ -52,7 +52,7 @@ function indexPage(
   );
   return page(
     `The API of DRVS ${document.info.version}`,
-    'How it is used in general is told in [REST and GraphQL](../api.md); what an administrator does with it in the ' +
+    'How it is used in general is told in [REST and GraphQL](../reference/api.md); what an administrator does with it in the ' +
       '[tasks](tasks/README.md). Programs in TypeScript have a typed client, `@drvs/client` (libs/client).',
     '- The description of REST: [openapi.json](../../apps/api/openapi.json), served at `/api/v1/openapi.json`\n' +
       '- The schema of GraphQL: [schema.graphql](../../apps/api/schema.graphql), by type in [graphql.md](graphql.md)\n' +

@@ -26,7 +26,7 @@ export const Window = z.strictObject({
   timeZone: z.string().max(64).refine(isTimeZone, 'there is no such time zone').default('UTC'),
 }) satisfies z.ZodType<PlannerWindow>;
 
-/** Values of the policy by name, in groups as in docs/policies.md; null puts one back to its default. */
+/** Values of the policy by name, in groups as in docs/reference/policies.md; null puts one back to its default. */
 const PolicyValues = z.record(
   z.string().max(64),
   z.union([z.number(), z.null(), z.record(z.string().max(64), z.number().nullable())]),

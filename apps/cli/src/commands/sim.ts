@@ -85,7 +85,7 @@ async function readPolicy(path: string): Promise<object> {
   } catch (error) {
     throw new Failure('InvalidInput', `the policy ${path} is not JSON: ${(error as Error).message}`, {
       field: 'policy',
-      hint: 'For instance {"power": {"headroomKept": 0.2}}; docs/policies.md lists all values.',
+      hint: 'For instance {"power": {"headroomKept": 0.2}}; docs/reference/policies.md lists all values.',
     });
   }
 }

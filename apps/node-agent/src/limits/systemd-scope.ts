@@ -64,6 +64,6 @@ export async function enterContainerScope(scope: string): Promise<string[]> {
   }
   if (!before.endsWith('.service')) return [];
   return [
-    `Containers have no systemd unit of their own: with Delegate=yes the agent's service cannot restart while they run. Install ${CONTAINERS_UNIT} (docs/limits-and-isolation.md).`,
+    `Containers have no systemd unit of their own: with Delegate=yes the agent's service cannot restart while they run. Install ${CONTAINERS_UNIT} (docs/operating/limits-and-isolation.md).`,
   ];
 }

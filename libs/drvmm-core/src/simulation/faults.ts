@@ -1,6 +1,6 @@
 import type { NetworkFaults } from './world.js';
 
-/** What can go wrong in a simulation; docs/drvmm/simulator.md describes each. */
+/** What can go wrong in a simulation; docs/internals/simulator.md describes each. */
 export const FAULT_KINDS = [
   'loss',
   'duplication',

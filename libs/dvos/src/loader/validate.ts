@@ -182,7 +182,7 @@ function unknownImport(module: string, name: string): DrvsError {
   if (isKnownModule)
     return unsupported(
       `The program imports ${module}.${name}, which does not exist`,
-      'See docs/guest-programs.md for the calls that there are.',
+      'See docs/using/guest-programs.md for the calls that there are.',
       { module, name },
     );
   const hint =
