@@ -6,13 +6,11 @@ import { FastifyAdapter, type NestFastifyApplication } from '@nestjs/platform-fa
 import type { FastifyInstance } from 'fastify';
 import { AppModule } from './app.module.js';
 import type { Config } from './config/config.js';
-import { Database } from './database/database.js';
 import { migrate } from './database/migrator.js';
 import { logAccess, newRequestId } from './http/access-log.js';
 import { serveBelow } from './http/base-path.js';
 import { closeIdleConnections } from './http/close-idle.js';
 import { sendETags } from './http/etag.js';
-import { repeatLedgerAnswers } from './http/ledger-answers.js';
 import { PinoLogger } from './http/log.js';
 import { proxyPortal } from './http/portal-proxy.js';
 import { ProblemFilter, sendProblem } from './http/problem.filter.js';
@@ -20,7 +18,6 @@ import { sendSecurityHeaders } from './http/security-headers.js';
 import { MetricsService } from './metrics/metrics.service.js';
 import { serveOpenApi } from './openapi/document.js';
 import { acceptDeadlines } from './operations/deadline.js';
-import { RateLimits } from './rate-limits/rate-limits.js';
 import { openSecret } from './secret/installation-secret.js';
 
 /** JSON bodies; files have a limit and a parser of their own. */
@@ -64,12 +61,7 @@ export async function createApp(config: Config): Promise<NestFastifyApplication>
     sendProblem(reply, error, (message, cause) => logger.error(message, cause, 'Problem'));
   });
   logAccess(fastify, logger.pino);
-  const metrics = app.get(MetricsService);
-  metrics.observe(fastify);
-  // Where reads are logged one by one, each takes the way on which it is.
-  if (!logger.pino.isLevelEnabled('debug')) {
-    repeatLedgerAnswers(fastify, { database: app.get(Database), limits: app.get(RateLimits), metrics });
-  }
+  app.get(MetricsService).observe(fastify);
   app.useGlobalFilters(new ProblemFilter());
   serveOpenApi(app, config.version);
   if (config.portalUrl !== null) await proxyPortal(app, `${config.portalUrl}${config.basePath}`);

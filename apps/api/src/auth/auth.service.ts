@@ -5,7 +5,6 @@ import { AuditService } from '../audit/audit.service.js';
 import type { Statement } from '../database/actor-statements.js';
 import { Database } from '../database/database.js';
 import { Gathered } from '../database/gathered.js';
-import { type Moment, SNAPSHOT_COLUMN } from '../database/moment.js';
 import type { Tenant, User } from '../gen/client.js';
 import { clientNetwork } from '../http/client-network.js';
 import { byReference } from '../http/reference.js';
@@ -36,10 +35,6 @@ export interface Authenticated {
   viewUntil: Date | null;
   /** The person who sees so; null for a department, and for oneself. */
   viewed: string | null;
-  /** At which the credential was read; later than the request came. */
-  moment: Moment;
-  /** While the ledger stays at that moment the credential holds, and nothing is to be written down of its use, until then. */
-  holdsUntilMs: number;
 }
 
 export interface Credentials {
@@ -87,7 +82,6 @@ interface TokenRow {
   expiresAt: Date | null;
   revokedAt: Date | null;
   lastUsedAt: Date | null;
-  snapshot: string;
 }
 interface SessionRow {
   hash: string;
@@ -103,13 +97,12 @@ interface SessionRow {
   viewedRole: string | null;
   viewedTenantId: string | null;
   viewUntil: Date | null;
-  snapshot: string;
 }
 const TOKENS = {
   name: 'auth-tokens',
   text: `SELECT id, hash, name, tenant_id AS "tenantId", role, created_by_id AS "createdById", expires_at AS "expiresAt",
       revoked_at AS "revokedAt", last_used_at AS "lastUsedAt",
-      (SELECT u.name FROM app_user u WHERE u.id = created_by_id) AS owner, ${SNAPSHOT_COLUMN}
+      (SELECT u.name FROM app_user u WHERE u.id = created_by_id) AS owner
     FROM api_token WHERE id = ANY($1)`,
 };
 const SESSIONS = {
@@ -117,7 +110,7 @@ const SESSIONS = {
   text: `SELECT s.hash, s.csrf_token AS "csrfToken", s.expires_at AS "expiresAt", u.id AS "userId", u.name AS "userName",
       u.role AS "userRole", u.tenant_id AS "userTenantId", s.view_as_tenant_id AS "viewAsTenantId",
       v.name AS "viewedName", v.role AS "viewedRole", v.tenant_id AS "viewedTenantId",
-      s.view_until AS "viewUntil", u.generation AS "userGeneration", ${SNAPSHOT_COLUMN}
+      s.view_until AS "viewUntil", u.generation AS "userGeneration"
     FROM session s JOIN app_user u ON u.id = s.user_id LEFT JOIN app_user v ON v.id = s.view_as_user_id WHERE s.hash = ANY($1)`,
 };
 
@@ -294,22 +287,21 @@ export class AuthService {
     };
   }
 
-  /** Rows by key, those of requests that arrive together in one query, with the moment that they are of. */
-  #gathered<Row extends pg.QueryResultRow & { snapshot: string }>(
+  /** Rows by key, those of requests that arrive together in one query. */
+  #gathered<Row extends pg.QueryResultRow>(
     statement: Statement,
     keyOf: (row: Row) => string,
-  ): Gathered<null, { row: Row; moment: Moment }> {
+  ): Gathered<null, Row> {
     return new Gathered(async (_, keys) => {
-      const { rows, moment } = await this.database.readAtMoment<Row>(statement, [keys]);
-      return new Map(rows.map((row) => [keyOf(row), { row, moment }]));
+      const rows = await this.database.readSystem<Row>(statement, [keys]);
+      return new Map(rows.map((row) => [keyOf(row), row]));
     });
   }
 
   async #byToken(authorization: string): Promise<Authenticated> {
     const token = parseApiToken(/^Bearer +(\S+)$/i.exec(authorization)?.[1] ?? '');
-    const found = token && (await this.#tokens.load('', null, token.id));
-    if (!token || !found || !isSecretOf(found.row.hash, token.secret)) throw staleToken('is not known here');
-    const { row, moment } = found;
+    const row = token && (await this.#tokens.load('', null, token.id));
+    if (!token || !row || !isSecretOf(row.hash, token.secret)) throw staleToken('is not known here');
     if (row.revokedAt !== null) throw staleToken('has been revoked');
     if (row.expiresAt !== null && row.expiresAt <= new Date()) throw staleToken('has expired');
     if (row.lastUsedAt === null || Date.now() - row.lastUsedAt.getTime() > TOUCH_EVERY_MS) {
@@ -325,21 +317,15 @@ export class AuthService {
       sessionHash: null,
       viewUntil: null,
       viewed: null,
-      moment,
-      holdsUntilMs: Math.min(
-        row.expiresAt?.getTime() ?? Number.POSITIVE_INFINITY,
-        (row.lastUsedAt?.getTime() ?? 0) + TOUCH_EVERY_MS,
-      ),
     };
   }
 
   async #bySession(cookie: string): Promise<Authenticated> {
     const hash = sha256(cookie);
-    const found = await this.#sessions.load('', null, hash);
-    if (!found || found.row.expiresAt <= new Date()) {
+    const session = await this.#sessions.load('', null, hash);
+    if (!session || session.expiresAt <= new Date()) {
       throw new DrvsError('NotAuthenticated', 'the session has ended', { hint: 'Sign in again.' });
     }
-    const { row: session, moment } = found;
     const expiresAt = new Date(Date.now() + SESSION_IDLE_MS);
     if (expiresAt.getTime() - session.expiresAt.getTime() > TOUCH_EVERY_MS) {
       await this.database.unrestricted.session.updateMany({ where: { hash }, data: { expiresAt } });
@@ -369,11 +355,6 @@ export class AuthService {
       sessionHash: hash,
       viewUntil,
       viewed: isViewing ? session.viewedName : null,
-      moment,
-      holdsUntilMs: Math.min(
-        session.expiresAt.getTime() - SESSION_IDLE_MS + TOUCH_EVERY_MS,
-        viewUntil?.getTime() ?? Number.POSITIVE_INFINITY,
-      ),
     };
   }
 }

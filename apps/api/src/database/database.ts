@@ -7,7 +7,6 @@ import { CONFIG, type Config } from '../config/config.js';
 import { type Prisma, PrismaClient } from '../gen/client.js';
 import { ActorStatements, ANSWER_WITHIN_MS, type Statement } from './actor-statements.js';
 import { Gathered } from './gathered.js';
-import { type Moment, SNAPSHOT_COLUMN } from './moment.js';
 import { CONNECTION_WAIT_MS, openPool } from './pool.js';
 import { BIND_ACTOR, requireBound } from './row-security.js';
 import { isRetryable } from './sql-state.js';
@@ -22,7 +21,6 @@ const RETRY_BASE_MS = 10;
 const SYSTEM_CHANGES_MAX = 8;
 /** A transaction that writes nothing but a record of the log waits for the disk, and with it for all that came before. */
 const FLUSH = { name: 'flush', text: `SELECT pg_logical_emit_message(true, 'drvs', '')` };
-const MOMENT = { name: 'moment', text: `SELECT ${SNAPSHOT_COLUMN}` };
 
 /**
  * The door to PostgreSQL.
@@ -48,23 +46,11 @@ export class Database implements OnApplicationShutdown {
     await this.#flusher.query(FLUSH);
     return new Map(keys.map((key) => [key, true]));
   });
-  readonly #moments = new Gathered<null, Moment>(async (_, keys) => {
-    const { moment } = await this.readAtMoment(MOMENT, []);
-    return new Map(keys.map((key) => [key, moment]));
-  });
-  /**
-   * Connections made so far. A server that broke down may number transactions anew that it had lost: a snapshot seen
-   * over a connection that came after it is another one, though it reads the same.
-   */
-  #connected = 0;
   readonly #followUps = new WeakMap<Transaction, (() => void | Promise<void>)[]>();
 
   constructor(@Inject(CONFIG) config: Config) {
     const connectionString = config.databaseUrl;
     this.pool = openPool({ connectionString, max: config.databasePool, application_name: 'drvs-api' });
-    this.pool.on('connect', () => {
-      this.#connected++;
-    });
     this.unrestricted = new PrismaClient({ adapter: new PrismaPg(this.pool) });
     this.#reads = new ActorStatements(connectionString, 'read-only');
     this.#changes = new ActorStatements(connectionString, 'read-write');
@@ -123,21 +109,6 @@ export class Database implements OnApplicationShutdown {
   async readSystem<Row extends pg.QueryResultRow>(statement: Statement, values: unknown[]): Promise<Row[]> {
     const query = { ...statement, values, query_timeout: ANSWER_WITHIN_MS };
     return (await this.pool.query<Row>(query)).rows;
-  }
-
-  /** That of the ledger now; who asks together is told together. */
-  async moment(): Promise<Moment> {
-    return (await this.#moments.load('', null, ''))!;
-  }
-
-  /** As `readSystem`, of a statement that has SNAPSHOT_COLUMN, and the moment of the ledger that it read at. */
-  async readAtMoment<Row extends pg.QueryResultRow & { snapshot: string }>(
-    statement: Statement,
-    values: unknown[],
-  ): Promise<{ rows: Row[]; moment: Moment }> {
-    const askedAt = performance.now();
-    const rows = await this.readSystem<Row>(statement, values);
-    return { rows, moment: { snapshot: `${this.#connected}/${rows[0]?.snapshot}`, askedAt } };
   }
 
   /** Runs once the transaction has been committed, before its caller goes on; never when it was rolled back. */

@@ -26,7 +26,7 @@ export class DrvmsController {
   ) {}
 
   @Get()
-  @Endpoint({ summary: 'The DRVMs', query: DrvmQuery, answer: pageAnswer(DrvmAnswer), isOfLedger: true })
+  @Endpoint({ summary: 'The DRVMs', query: DrvmQuery, answer: pageAnswer(DrvmAnswer) })
   list(
     @CurrentActor() actor: Actor,
     @Query(new ZodPipe(DrvmQuery)) query: z.infer<typeof DrvmQuery>,
@@ -69,7 +69,7 @@ export class DrvmsController {
   }
 
   @Get(':drvm')
-  @Endpoint({ summary: 'A DRVM, by id, name or tenant~name', answer: DrvmAnswer, isOfLedger: true })
+  @Endpoint({ summary: 'A DRVM, by id, name or tenant~name', answer: DrvmAnswer })
   show(@CurrentActor() actor: Actor, @Param('drvm') reference: string): Promise<DrvmView> {
     return this.drvms.show(actor, reference);
   }

@@ -40,12 +40,11 @@ export class MetricsService {
   observe(fastify: FastifyInstance): void {
     fastify.addHook('onResponse', ({ method, routeOptions }, { statusCode, elapsedTime }, done) => {
       done();
-      this.count(method, routeOptions.url ?? 'unknown', statusCode, elapsedTime);
+      this.#count(method, routeOptions.url ?? 'unknown', statusCode, elapsedTime);
     });
   }
 
-  /** One request that was answered. */
-  count(method: string, route: string, status: number, ms: number): void {
+  #count(method: string, route: string, status: number, ms: number): void {
     const key = `${method} ${status} ${route}`;
     let series = this.#series.get(key);
     if (series === undefined) {

@@ -50,7 +50,6 @@ export class OperationsController {
     summary: 'Operations, the newest first',
     query: ListQuery,
     answer: pageAnswer(OperationAnswer),
-    isOfLedger: true,
   })
   list(
     @CurrentActor() actor: Actor,
@@ -60,7 +59,7 @@ export class OperationsController {
   }
 
   @Get(':id')
-  @Endpoint({ summary: 'One operation with its steps', answer: OperationAnswer, isOfLedger: true })
+  @Endpoint({ summary: 'One operation with its steps', answer: OperationAnswer })
   show(@CurrentActor() actor: Actor, @Param('id') id: string): Promise<OperationView> {
     return this.operations.show(actor, id);
   }

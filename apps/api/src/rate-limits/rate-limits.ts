@@ -1,5 +1,6 @@
 import { DrvsError } from '@drvs/contracts';
 import { Injectable } from '@nestjs/common';
+import type { FastifyReply } from 'fastify';
 import type { Actor } from '../auth/actor.js';
 import { clientNetwork } from '../http/client-network.js';
 import type { Rate } from '../settings/settings.js';
@@ -16,12 +17,6 @@ interface Rates {
   token: Rate | null;
   tenant: Rate | null;
   cluster: Rate | null;
-}
-
-/** The answer that tells of the limits: its headers. */
-interface Told {
-  readonly sent: boolean;
-  header(name: string, value: string): unknown;
 }
 
 interface Limit {
@@ -47,18 +42,18 @@ export class RateLimits {
   constructor(private readonly settings: SettingsService) {}
 
   /** @throws DrvsError TooManyRequests with `retryAfterSeconds`; a promise only when the limits must be read first */
-  charge(actor: Actor, reply: Told | undefined): void | Promise<void> {
+  charge(actor: Actor, reply: FastifyReply | undefined): void | Promise<void> {
     if (this.#rates !== null && performance.now() <= this.#freshUntil)
       return this.#charge(limitsOf(actor, this.#rates), reply);
     return this.#read().then((rates) => this.#charge(limitsOf(actor, rates), reply));
   }
 
   /** For a request without valid credentials. @throws DrvsError TooManyRequests */
-  chargeAnonymous(address: string, reply: Told | undefined): void {
+  chargeAnonymous(address: string, reply: FastifyReply | undefined): void {
     this.#charge([{ kind: 'address', key: `a/${clientNetwork(address)}`, rate: ANONYMOUS_RATE }], reply);
   }
 
-  #charge(limits: readonly Limit[], reply: Told | undefined): void {
+  #charge(limits: readonly Limit[], reply: FastifyReply | undefined): void {
     let tightest: { limit: Limit; remaining: number } | null = null;
     for (const limit of limits) {
       const { remaining, retryAfterSeconds } = this.#buckets.look(limit.key, limit.rate);
@@ -83,7 +78,7 @@ export class RateLimits {
     return rates;
   }
 
-  #tell(reply: Told | undefined, { kind, rate }: Limit, remaining: number, seconds: number): void {
+  #tell(reply: FastifyReply | undefined, { kind, rate }: Limit, remaining: number, seconds: number): void {
     if (!reply || reply.sent) return;
     let policy = this.#policies.get(rate);
     if (policy === undefined) {
