@@ -8,6 +8,19 @@ const mayImport = {
 };
 const libraries = ['contracts', 'policy', 'drvmm-core', 'dvos', 'client'];
 
+/** The folders of libs/dvos/src, from the top. No kind of DVOS imports another. */
+const belowKinds = ['storage', 'wasm', 'sockets', 'loader', 'abi', 'driver'];
+const dvosMayImport = {
+  mol: belowKinds,
+  batch: belowKinds,
+  storage: ['sockets', 'abi', 'driver'],
+  wasm: ['sockets', 'loader', 'abi', 'driver'],
+  sockets: ['abi'],
+  loader: [],
+  abi: [],
+  driver: [],
+};
+
 export default {
   forbidden: [
     ...Object.entries(mayImport).map(([from, allowed]) => ({
@@ -17,6 +30,12 @@ export default {
       to: {
         path: `^(apps/|libs/(${libraries.filter((name) => !allowed.includes(name) && `libs/${name}` !== from).join('|')})/)`,
       },
+    })),
+    ...Object.entries(dvosMayImport).map(([from, allowed]) => ({
+      name: `dvos-${from}-imports-only-what-is-below-it`,
+      severity: 'error',
+      from: { path: `^libs/dvos/src/${from}/`, pathNot: '\\.test\\.ts$' },
+      to: { path: '^libs/dvos/src/', pathNot: `^libs/dvos/src/(${[from, ...allowed].join('|')})/` },
     })),
     {
       name: 'apps-never-import-each-other',

@@ -16,12 +16,12 @@ import {
 import { MolContainer } from '@drvs/dvos';
 import { instrument } from '@drvs/dvos/loader';
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
-import { DS_EXCLUSIVE, DS_NOHANG } from '../../libs/dvos/src/ds-calls.js';
-import type { DsServer } from '../../libs/dvos/src/servers/ds/ds.js';
-import type { Pm } from '../../libs/dvos/src/servers/pm/pm.js';
-import type { Server, ServerPort } from '../../libs/dvos/src/servers/server.js';
-import type { TtyServer } from '../../libs/dvos/src/servers/tty/main.js';
-import type { VfsServer } from '../../libs/dvos/src/servers/vfs/main.js';
+import { DS_EXCLUSIVE, DS_NOHANG } from '../../libs/dvos/src/abi/ds-calls.js';
+import type { Server, ServerPort } from '../../libs/dvos/src/abi/server.js';
+import type { Pm } from '../../libs/dvos/src/mol/servers/pm/pm.js';
+import type { DsServer } from '../../libs/dvos/src/storage/ds/ds.js';
+import type { TtyServer } from '../../libs/dvos/src/storage/tty/main.js';
+import type { VfsServer } from '../../libs/dvos/src/storage/vfs/main.js';
 import { nobody, specAlone } from '../../libs/dvos/src/testing/alone.js';
 import { assemble } from './programs.js';
 

@@ -3,14 +3,13 @@
  * `batch` a job queue. `createContainer` makes a container of either; everything else here is what tools and tests need.
  */
 import { BatchContainer } from './batch/container.js';
-import { MolContainer, type MolContainerOptions } from './container.js';
-import type { DvosContainer } from './dvos-container.js';
+import type { DvosContainer } from './driver/container.js';
+import { MolContainer, type MolContainerOptions } from './mol/container/container.js';
 
-export type { ContainerStatus, DvosContainer } from './dvos-container.js';
-export { SIGNALS, type Signal, signalByNumber, signalNamed } from './kernel/signals.js';
+export { SIGNALS, type Signal, signalByNumber, signalNamed } from './abi/signals.js';
+export type { ContainerStatus, DvosContainer, Instrument } from './driver/container.js';
 export { LOADER_VERSION, type ModuleMeta, readMeta } from './loader/meta.js';
-export type { Instrument } from './programs.js';
-export { PROGRAM_BYTES_MOST } from './servers/vfs/program-file.js';
+export { PROGRAM_BYTES_MOST } from './storage/vfs/program-file.js';
 export { MolContainer };
 
 /** Of the DVOS that the spec names. */

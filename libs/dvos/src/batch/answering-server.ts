@@ -1,5 +1,5 @@
 import { type Endpoint, type IpcKernel, SERVER_PRIVILEGES } from '@drvs/drvmm-core';
-import type { Server, ServerPort } from '../servers/server.js';
+import type { Server, ServerPort } from '../abi/server.js';
 
 /** The port of a server that does nothing but answer: nobody is told of anything, and nothing follows it. */
 export const answeringPort = (ipc: IpcKernel, endpoint: Endpoint): ServerPort => ({

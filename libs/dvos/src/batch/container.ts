@@ -22,26 +22,26 @@ import {
   makeEndpoint,
 } from '@drvs/drvmm-core';
 import { z } from 'zod';
-import { isArchiveMethod } from '../backup/archives.js';
-import { ColdStart, type ColdStartHost } from '../durability/cold-start.js';
-import { Scrubber } from '../durability/scrubber.js';
-import { Versions } from '../durability/versions.js';
+import { type Ending, EndingShape, endingOfSignal } from '../abi/ending.js';
+import { SIGKILL, SIGTERM, signalNamed } from '../abi/signals.js';
 import {
   type ContainerOptions,
   type ContainerStatus,
   type DvosContainer,
   guestMemoryBytes,
   parseParameters,
-} from '../dvos-container.js';
-import { performOnFiles } from '../file-methods.js';
-import { HomeRecord } from '../home-move/home-record.js';
-import { type Ending, EndingShape, endingOfSignal } from '../kernel/ending.js';
-import { SIGKILL, SIGTERM, signalNamed } from '../kernel/signals.js';
+} from '../driver/container.js';
 import { heedBranchHints } from '../loader/engine.js';
-import { Programs } from '../programs.js';
-import { argumentsFor } from '../servers/vfs/program-file.js';
-import { openStorage, type Storage } from '../storage.js';
-import { TemporaryFiles } from '../temporary-files.js';
+import { isArchiveMethod } from '../storage/backup/archives.js';
+import { ColdStart, type ColdStartHost } from '../storage/durability/cold-start.js';
+import { HomeRecord } from '../storage/durability/primary-record.js';
+import { Scrubber } from '../storage/durability/scrubber.js';
+import { Versions } from '../storage/durability/versions.js';
+import { performOnFiles } from '../storage/files/file-methods.js';
+import { TemporaryFiles } from '../storage/files/temporary-files.js';
+import { openStorage, type Storage } from '../storage/storage.js';
+import { argumentsFor } from '../storage/vfs/program-file.js';
+import { Programs } from '../wasm/programs.js';
 import { answeringPort, bindServer } from './answering-server.js';
 import { JobJournal } from './job-journal.js';
 import { type Job, JobQueue, QUEUED_MOST } from './job-queue.js';

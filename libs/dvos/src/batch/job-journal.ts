@@ -1,6 +1,6 @@
 import { appendFileSync, closeSync, openSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import type { Ending } from '../kernel/ending.js';
+import type { Ending } from '../abi/ending.js';
 import { type Job, JobQueue, type JobRequest } from './job-queue.js';
 
 type Line =

@@ -1,5 +1,5 @@
 import { describe, expect, test } from '@jest/globals';
-import { endingOfExit } from '../kernel/ending.js';
+import { endingOfExit } from '../abi/ending.js';
 import { JobQueue, type JobRequest } from './job-queue.js';
 
 const REQUEST: JobRequest = { program: '/x', args: [], env: [], stdinPath: null, node: null, avoid: [] };

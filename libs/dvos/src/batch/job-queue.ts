@@ -1,4 +1,4 @@
-import type { Ending } from '../kernel/ending.js';
+import type { Ending } from '../abi/ending.js';
 
 /** What a job runs, and on what. */
 export interface JobRequest {

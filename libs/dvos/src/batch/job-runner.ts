@@ -1,12 +1,12 @@
 import { DrvsError } from '@drvs/contracts';
 import { type Endpoint, type IpcKernel, PM, VFS } from '@drvs/drvmm-core';
-import { noNetwork } from '../inet/no-network.js';
-import { dvosCalls, type NodeView } from '../kernel/dvos-calls.js';
-import type { Ending } from '../kernel/ending.js';
-import { Kernel } from '../kernel/kernel.js';
-import { Modules } from '../kernel/modules.js';
-import { Processor } from '../kernel/processor.js';
-import { wasiCalls, wasiUnstableCalls } from '../wasi/index.js';
+import type { Ending } from '../abi/ending.js';
+import { noNetwork } from '../sockets/no-network.js';
+import { dvosCalls, type NodeView } from '../wasm/kernel/dvos-calls.js';
+import { Kernel } from '../wasm/kernel/kernel.js';
+import { Modules } from '../wasm/kernel/modules.js';
+import { Processor } from '../wasm/kernel/processor.js';
+import { wasiCalls, wasiUnstableCalls } from '../wasm/wasi/index.js';
 import { answeringPort, bindServer } from './answering-server.js';
 import { JobStreams, StreamsServer } from './streams.js';
 

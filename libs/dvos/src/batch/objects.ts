@@ -1,8 +1,8 @@
 import { DrvsError } from '@drvs/contracts';
 import { DS, EINVAL, ENOENT, ENOSPC, ENOSYS, Message, NOTIFY_MESSAGE, OK } from '@drvs/drvmm-core';
-import { DS_DELETE, DS_PUBLISH, DS_RETRIEVE } from '../ds-calls.js';
-import type { Server, ServerPort } from '../servers/server.js';
-import type { VfsControl } from '../servers/vfs/control.js';
+import { DS_DELETE, DS_PUBLISH, DS_RETRIEVE } from '../abi/ds-calls.js';
+import type { Server, ServerPort } from '../abi/server.js';
+import type { VfsControl } from '../storage/vfs/control.js';
 
 const VALUE_BYTES_MOST = 65_536;
 

@@ -4,9 +4,9 @@ import { readdir } from 'node:fs/promises';
 import { join, relative } from 'node:path';
 import { DrvsError, type RpcPeer } from '@drvs/contracts';
 import { z } from 'zod';
-import { keepAside } from '../durability/remains.js';
-import { ArrivingFolder } from '../home-move/arrival.js';
-import { hostFiles } from '../servers/vfs/host-files.js';
+import { keepAside } from '../storage/durability/remains.js';
+import { ArrivingFolder } from '../storage/transfer/arrival.js';
+import { hostFiles } from '../storage/vfs/host-files.js';
 
 /**
  * Copies the queue and files of a batch DRVM that runs no jobs into the data folder of another container. It changes nothing at

@@ -11,6 +11,7 @@ import {
   PM,
   VFS,
 } from '@drvs/drvmm-core';
+import type { Server, ServerPort } from '../abi/server.js';
 import {
   FD,
   FDSTAT_KIND,
@@ -26,8 +27,7 @@ import {
   VFS_PRESTAT,
   VFS_READ,
   VFS_WRITE,
-} from '../calls.js';
-import type { Server, ServerPort } from '../servers/server.js';
+} from '../abi/vfs-calls.js';
 
 /** Kept of what a job writes, both streams together. */
 const OUTPUT_BYTES_MOST = 1_048_576;

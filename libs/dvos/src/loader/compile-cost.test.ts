@@ -1,6 +1,6 @@
 import { spawnSync } from 'node:child_process';
 import { afterEach, expect, test } from '@jest/globals';
-import { closeMachines, endpointOf, makeMachine } from '../kernel/testing/machine.js';
+import { closeMachines, endpointOf, makeMachine } from '../wasm/kernel/testing/machine.js';
 import { BinaryWriter } from './binary.js';
 import { estimateCompileCost } from './compile-cost.js';
 import { compressIfLarge } from './compression.js';
@@ -118,7 +118,7 @@ test.each([
 test('a hot function that would take the optimizer gigabytes stays baseline code, and its neighbour is optimized', () => {
   const trace = inNode(
     ['--wasm-sync-tier-up', '--wasm-tiering-budget=1000'],
-    `const { Modules, sharedModuleOf } = await import('${new URL('../../dist/kernel/modules.js', import.meta.url)}');
+    `const { Modules, sharedModuleOf } = await import('${new URL('../../dist/wasm/kernel/modules.js', import.meta.url)}');
     const compiled = await new Modules().add('hash', bytes);
     const drvs = {
       stack_memory: new WebAssembly.Memory({ initial: 1 }),

@@ -1,0 +1,73 @@
+import { type ContainerSpec, DrvsError } from '@drvs/contracts';
+import { guestMemoryBytes } from '../../driver/container.js';
+
+const MIB = 1_048_576;
+const GIB = 1_024 * MIB;
+
+/** What a container is used for, when it is to run under another specification. */
+export interface ContainerUse {
+  readonly spec: ContainerSpec;
+  readonly before: ContainerSpec;
+  /** The index of the container that is home. */
+  readonly home: number;
+  readonly memoryBytes: number;
+  readonly fileBytes: number;
+  nameOf(index: number): string;
+  processesOn(index: number): number;
+  /** Home is moving there. */
+  isGoingTo(index: number): boolean;
+}
+
+/** @throws DrvsError StateConflict when the spec allows less than is in use, or leaves out a node that is in use. */
+export function checkUse(use: ContainerUse): void {
+  const { spec, before, home, nameOf } = use;
+  const { limits, peers } = spec;
+  const allowed = guestMemoryBytes(spec);
+  if (limits.memoryMiB < before.limits.memoryMiB && use.memoryBytes > allowed) {
+    const used = Math.ceil(use.memoryBytes / MIB);
+    throw inUse(
+      'memoryMiB',
+      used,
+      allowed / MIB,
+      `the programs on ${nameOf(spec.index)} use ${used} MiB; of ${limits.memoryMiB} MiB, ${allowed / MIB} MiB would be for programs`,
+      'End some of its processes or move them to another node, then shrink it.',
+    );
+  }
+  if (limits.diskGiB < before.limits.diskGiB && use.fileBytes > limits.diskGiB * GIB) {
+    const used = use.fileBytes / GIB;
+    throw inUse(
+      'diskGiB',
+      used,
+      limits.diskGiB,
+      `the DRVM’s files take ${used.toFixed(3)} GiB; ${limits.diskGiB} GiB are less`,
+      'Remove some files, then shrink it.',
+    );
+  }
+  const stay = new Set(peers.map(({ index }) => index));
+  if (!stay.has(spec.index) || !stay.has(home)) {
+    const isOwn = !stay.has(spec.index);
+    throw new DrvsError(
+      'StateConflict',
+      `the spec leaves out ${nameOf(isOwn ? spec.index : home)}, which is ${isOwn ? 'this very container' : 'home'}`,
+      { hint: 'Move home to another node of the DRVM first.' },
+    );
+  }
+  for (const { index, nodeName } of before.peers) {
+    if (stay.has(index)) continue;
+    if (use.isGoingTo(index))
+      throw new DrvsError('OperationUnderWay', `home is moving to ${nodeName}, which the spec leaves out`);
+    const count = use.processesOn(index);
+    if (count === 0) continue;
+    throw inUse(
+      'processes',
+      count,
+      0,
+      `${count} processes of the DRVM are on ${nodeName}, which the spec leaves out`,
+      'Move them to another node (`drvs migrate`) or end them first.',
+    );
+  }
+}
+
+function inUse(of: string, used: number, wanted: number, message: string, hint: string): DrvsError {
+  return new DrvsError('StateConflict', message, { hint, details: { class: of, used, wanted } });
+}

@@ -1,0 +1,188 @@
+import { type Endpoint, Message, NONE, PM, SUSPENDED, VFS } from '@drvs/drvmm-core';
+import { PM_GETPGID, PM_GETPID } from '../../abi/pm-calls.js';
+import type { ServerPort } from '../../abi/server.js';
+import type { Storage } from '../../storage/storage.js';
+import type { Stamp } from '../../storage/vfs/metadata-record.js';
+import { READS } from '../../storage/vfs/reads.js';
+import type { Household } from '../primary/primary.js';
+import { Answers, NO_BYTES } from './answers.js';
+import type { AskedEntry, ControlEntry, LogEntry } from './log.js';
+import { HomeRows } from './primary-rows.js';
+
+/** Calls of PM that its rows answer. */
+const READS_OF_PM: ReadonlySet<number> = new Set([PM_GETPID, PM_GETPGID]);
+
+/** Whether a follower can answer the call, as far as its kind says. */
+export const mayBeRead = (server: Endpoint, type: number): boolean =>
+  server === VFS ? READS.has(type) : server === PM && READS_OF_PM.has(type);
+
+/**
+ * The servers of a home that is elsewhere, kept in the same state: they are asked what those are asked, and what they
+ * answer is kept for the day on which this container becomes home.
+ */
+export class Follower {
+  readonly answers = new Answers();
+  /** Calls of programs that were answered here, in the place of home. */
+  readonly reads = { vfs: 0, pm: 0 };
+  readonly #rows = new HomeRows();
+  readonly #request = new Message();
+  readonly #storage: Storage;
+  /** Of the latest call of each process. */
+  readonly #calls = new Map<Endpoint, { server: Endpoint; sequence: number }>();
+  #live: ((endpoint: Endpoint) => ServerPort) | null = null;
+  #at = Date.now();
+  /** Whose call is being replayed, and what it has been answered. */
+  #caller = NONE;
+  #result = SUSPENDED;
+  /** Syncs of the batches taken so far that have not ended. */
+  #syncing: Promise<boolean> | null = null;
+
+  constructor(open: (port: (endpoint: Endpoint) => ServerPort) => Storage, household: Household) {
+    this.#storage = open((endpoint) => this.#portOf(endpoint));
+    this.#storage.deferSyncs();
+    this.#rows.update(household);
+  }
+
+  /** @throws Error when the servers here answer otherwise than those at home: they are not in the same state. */
+  take(entries: readonly LogEntry[]): void {
+    for (const entry of entries) {
+      if (entry.kind === 'home') this.#rows.take(entry.rows);
+      else if (entry.kind === 'stamp') this.#stamp(entry);
+      else {
+        this.#at = entry.at;
+        if (entry.kind === 'asked') this.#ask(entry);
+        else if (entry.kind === 'control') this.#use(entry);
+        else if (entry.kind === 'cancelled') this.#serverOf(entry.server).onCancelled?.(entry.caller);
+        else this.answers.keep(entry.caller, entry);
+      }
+    }
+  }
+
+  get storage(): Storage {
+    return this.#storage;
+  }
+
+  /** Whether all that was synced in the batches so far is on this disk too. Promises resolve in order. */
+  synced(): true | Promise<boolean> {
+    const syncs = this.#storage.files.syncDeferred();
+    if (syncs === null) return this.#syncing ?? true;
+    const syncing = Promise.all([this.#syncing ?? true, syncs]).then((results) => {
+      if (this.#syncing === syncing) this.#syncing = null;
+      return !results.includes(false);
+    });
+    this.#syncing = syncing;
+    return syncing;
+  }
+
+  #stamp(stamp: Stamp): void {
+    this.#storage.files.setStamp(stamp);
+    void this.#storage.files.syncJournal();
+  }
+
+  #ask({ server, sequence, result, message: bytes, data }: AskedEntry): void {
+    const message = this.#request;
+    message.bytes.set(bytes);
+    const { source, type } = message;
+    if (sequence !== 0) this.#calls.set(source, { server, sequence });
+    this.#caller = source;
+    this.#result = SUSPENDED;
+    this.#serverOf(server).onMessage(message, data);
+    if (this.#result !== result)
+      throw new Error(`call ${type} of ${source} gave ${this.#result} here and ${result} at home`);
+  }
+
+  #use({ server, method, args, isDone }: ControlEntry): void {
+    const control = this.#storage[server] as unknown as Record<string, (...args: unknown[]) => unknown>;
+    let failure: unknown = null;
+    try {
+      control[method]!(...args);
+    } catch (error) {
+      failure = error;
+    }
+    if ((failure === null) !== isDone)
+      throw new Error(`${server}.${method} ${isDone ? 'failed here' : 'failed at home'}`, { cause: failure });
+    if (method === 'detach') this.#calls.delete(args[0] as Endpoint);
+  }
+
+  /**
+   * Answers a call that `mayBeRead`, as home would.
+   * @returns what rides with the answer, which is in `message`; null: only home can
+   */
+  read(server: Endpoint, pid: number, message: Message, data: Uint8Array): Uint8Array | null {
+    const answer =
+      server === VFS ? this.#storage.vfs.answerRead(message, data) : this.#answerOfProcesses(pid, message);
+    if (answer !== null) this.reads[server === VFS ? 'vfs' : 'pm']++;
+    return answer;
+  }
+
+  #answerOfProcesses(caller: number, message: Message): Uint8Array | null {
+    const { type, words } = message;
+    const process = this.#rows.process(type === PM_GETPID || words[2] === 0 ? caller : words[2]!);
+    if (process === null || process.ending !== null) return null;
+    message.type = type === PM_GETPID ? process.pid : process.pgid;
+    words[2] = type === PM_GETPID ? process.ppid : process.sid;
+    return NO_BYTES;
+  }
+
+  #serverOf(endpoint: Endpoint) {
+    return this.#storage.servers.find((server) => server.endpoint === endpoint)!;
+  }
+
+  #portOf(endpoint: Endpoint): ServerPort {
+    return {
+      reply: (to, message, data) => {
+        if (this.#live !== null) this.#live(endpoint).reply(to, message, data);
+        else this.#answered(endpoint, to, message, data);
+      },
+      notify: (to) => this.#live?.(endpoint).notify(to),
+      post: (to, message, data) => this.#live?.(endpoint).post(to, message, data),
+      putBack: (caller, message, data) => this.#live?.(endpoint).putBack(caller, message, data),
+      isOwn: () => this.#live?.(endpoint).isOwn(),
+      now: () => this.#live?.(endpoint).now() ?? this.#at,
+    };
+  }
+
+  #answered(server: Endpoint, caller: Endpoint, message: Message, data?: Uint8Array): void {
+    if (caller === this.#caller) this.#result = message.type;
+    const call = this.#calls.get(caller);
+    if (call?.server !== server) return;
+    const { sequence } = call;
+    this.answers.keep(caller, {
+      server,
+      sequence,
+      at: this.#at,
+      message: message.bytes.slice(),
+      data: data?.slice() ?? NO_BYTES,
+    });
+  }
+
+  /**
+   * Everything is in the host's files, so that a container that is killed now begins with it. Resolves when what programs have
+   * synced is on the disk, too.
+   */
+  flush(): Promise<void> {
+    this.#storage.flush();
+    return this.#storage.catchUp();
+  }
+
+  /**
+   * From now on the servers speak through these ports. Calls that wait in them are forgotten: they come again.
+   * @returns what home knew.
+   */
+  succeed(portOf: (endpoint: Endpoint) => ServerPort): { storage: Storage; household: Household } {
+    this.#storage.vfs.putBackWaiting();
+    this.#storage.ds.putBackWaiting();
+    this.#live = portOf;
+    return { storage: this.#storage, household: this.#rows.read() };
+  }
+
+  /** The copy stays on disk, where a cold start may need it. */
+  close(): void {
+    try {
+      this.#storage.close();
+    } catch (error) {
+      console.error('the replica could not store its last changes:', error);
+      this.#storage.abandon();
+    }
+  }
+}

@@ -1,0 +1,168 @@
+import { join } from 'node:path';
+import { DrvsError, type Replication, type RpcPeer } from '@drvs/contracts';
+import {
+  type Charter,
+  type CharterCommand,
+  CharterMachine,
+  ConsensusNode,
+  NotLeader,
+  readCharter,
+} from '@drvs/drvmm-core';
+import { keepAside } from '../../storage/durability/remains.js';
+import type { Nodes } from '../nodes/nodes.js';
+import { callReplica } from './methods.js';
+
+/** While the group has no leader. */
+const ASK_AGAIN_MS = 50;
+const ASK_TIMEOUT_MS = 2_000;
+
+export interface GroupHost {
+  readonly index: number;
+  readonly dataFolder: string;
+  readonly nodes: Nodes;
+  control(peer: number): RpcPeer | undefined;
+  restart(reason: string): void;
+}
+
+/** Nothing waits for these elections but a change of the charter; so they are easy on hosts that are idle or overloaded. */
+const TIMING = {
+  heartbeatMs: 100,
+  electionTimeoutMinMs: 500,
+  electionTimeoutMaxMs: 1_000,
+  clockDriftMax: 0.05,
+};
+
+/** The consensus group that keeps the charter, as one container sees it: its own part in it, and the way to whoever leads. */
+export class CharterGroup {
+  readonly #host: GroupHost;
+  readonly #node: ConsensusNode;
+  #isClosed = false;
+  #votersOfPeers: number[] = [];
+  #isAskingPeers = false;
+
+  private constructor(host: GroupHost, node: ConsensusNode) {
+    this.#host = host;
+    this.#node = node;
+  }
+
+  /** @param isReset an operator has given lost storage up: the logs of all voters may be lost with it */
+  static async open(host: GroupHost, { founders }: Replication, isReset: boolean): Promise<CharterGroup> {
+    const discardLog = () => keepAside(host.dataFolder, [join(host.dataFolder, 'consensus')]);
+    const present = host.nodes
+      .all()
+      .map(({ index }) => index)
+      .sort((a, b) => a - b);
+    if (isReset && founders.filter((index) => present.includes(index)).length <= founders.length / 2) {
+      discardLog();
+      return CharterGroup.#open(host, present.slice(0, founders.length));
+    }
+    return CharterGroup.#open(host, founders).catch((error: Error) => {
+      if (error.name !== 'LogCorrupt') throw error;
+      console.error('the consensus log is damaged; this container gets it again from the others');
+      discardLog();
+      return CharterGroup.#open(host, founders);
+    });
+  }
+
+  static async #open(host: GroupHost, founders: readonly number[]): Promise<CharterGroup> {
+    const node = await ConsensusNode.open({
+      index: host.index,
+      founders,
+      group: 1,
+      machine: new CharterMachine(),
+      timing: TIMING,
+      folder: join(host.dataFolder, 'consensus'),
+      // One that is lost is sent again.
+      send: (to, body) =>
+        void callReplica(host.control(to), 'replica.frame', {}, { body }).catch(() => undefined),
+      failed: (error) => host.restart(`the consensus log failed: ${(error as Error).message}`),
+    });
+    return new CharterGroup(host, node);
+  }
+
+  get damagedFrames(): number {
+    return this.#node.damagedFrames;
+  }
+
+  receive(frame: Uint8Array): void {
+    this.#node.receive(frame);
+  }
+
+  /** Gives a vote to as many containers as should have one, when this one leads. */
+  keepVoters(): void {
+    const { nodes } = this.#host;
+    const up = new Set(nodes.up().map(({ index }) => index));
+    void this.#node.keepVoters(
+      nodes.all().flatMap(({ index }) => (nodes.isRetiring(index) ? [] : [index])),
+      up,
+    );
+  }
+
+  /** The voters by this container's own log; null if it is not a member, or knows no leader. */
+  get ownVoters(): number[] | null {
+    const { leader, voters } = this.#node;
+    return leader !== null && voters.includes(this.#host.index) ? voters : null;
+  }
+
+  /** Empty while no leader is known. */
+  get voters(): number[] {
+    return this.ownVoters ?? this.#votersOfPeers;
+  }
+
+  /** A container without a vote learns the voters from those that have one. */
+  async refreshVoters(): Promise<void> {
+    if (this.ownVoters !== null) this.#votersOfPeers = [];
+    if (this.ownVoters !== null || this.#isAskingPeers) return;
+    this.#isAskingPeers = true;
+    let voters: unknown = null;
+    for (const { index } of this.#host.nodes.responsive()) {
+      const options = { timeoutMs: ASK_TIMEOUT_MS };
+      voters ??= await callReplica(this.#host.control(index), 'replica.voters', {}, options).catch(
+        () => null,
+      );
+    }
+    this.#votersOfPeers = Array.isArray(voters) ? voters : [];
+    this.#isAskingPeers = false;
+  }
+
+  /** For another container: the charter after the command, or who leads. */
+  async answer(command: CharterCommand): Promise<{ charter: Charter | null } | { leader: number | null }> {
+    try {
+      return { charter: readCharter(await this.#node.ask(command)) };
+    } catch (error) {
+      if (error instanceof NotLeader) return { leader: error.leader };
+      throw error;
+    }
+  }
+
+  /** Until there is an answer: a majority of the group must be up for that. */
+  async ask(command: CharterCommand): Promise<Charter | null> {
+    const { index, nodes } = this.#host;
+    const control = (at: number) => (nodes.isResponsive(at) ? this.#host.control(at) : undefined);
+    let { leader } = this.#node;
+    for (let attempt = 0; !this.#isClosed; attempt++) {
+      const all = nodes.all();
+      // A container that has lost its vote is not told of later leaders.
+      const known = attempt % 2 === 0 ? this.#node.leader : null;
+      const at = leader ?? known ?? all[(attempt >> 1) % all.length]?.index ?? index;
+      try {
+        const answer = (
+          at === index
+            ? await this.answer(command)
+            : await callReplica(control(at), 'replica.charter', { command }, { timeoutMs: ASK_TIMEOUT_MS })
+        ) as Awaited<ReturnType<CharterGroup['answer']>>;
+        if ('charter' in answer) return answer.charter;
+        leader = answer.leader;
+      } catch {
+        leader = null;
+      }
+      if (leader === null || leader === at) await new Promise((resolve) => setTimeout(resolve, ASK_AGAIN_MS));
+    }
+    throw new DrvsError('Cancelled', 'the container stops');
+  }
+
+  close(): Promise<void> {
+    this.#isClosed = true;
+    return this.#node.close();
+  }
+}

@@ -1,0 +1,45 @@
+import { World } from '@drvs/drvmm-core';
+import { expect, test } from '@jest/globals';
+import { endingOfExit } from '../../abi/ending.js';
+import type { Household } from '../primary/primary.js';
+import { ENDED_KEPT, ENDED_MOST, ProcessTable } from '../servers/pm/table.js';
+import { HomeRows } from './primary-rows.js';
+
+test('a follower has every row of the table, though home looks at no ended process twice', () => {
+  const { random } = new World(1, 0, 0);
+  const table = new ProcessTable({ lastPid: 0, lastGeneration: 0 });
+  const fields = { command: 'sh', programHash: '', startedAt: 0, index: 0 };
+  const others = { places: [], starts: [], migrations: { results: [] }, terminals: { terminals: [] } };
+  let lookedAt = 0;
+  const household = (isDamaged?: boolean, history?: Iterable<number>) => {
+    const snapshot = table.snapshot(isDamaged, history);
+    lookedAt = snapshot.entries.length;
+    return { ...others, table: snapshot } as unknown as Household;
+  };
+  const [home, follower] = [new HomeRows(), new HomeRows()];
+  const send = () => follower.take(home.follow({ table, household }));
+  const shell = table.add(fields)!;
+  let now = 0;
+  const runCommands = (count: number, between: () => void) => {
+    for (let made = 0; made < count; made++) {
+      const child = table.add(fields, shell)!;
+      between();
+      now += 1_000;
+      table.end(child, endingOfExit(made), now);
+      between();
+      table.taken(child);
+      const stillborn = table.add(fields, shell)!;
+      shell.terms = { ...shell.terms, nice: made % 19 };
+      between();
+      table.remove(stillborn);
+    }
+    send();
+  };
+
+  runCommands(ENDED_KEPT + 200, () => random.pick([true, false, false]) && send());
+  expect(lookedAt).toBeLessThan(20);
+  expect(follower.update(household())).toEqual([]);
+
+  runCommands(ENDED_MOST + 1, () => {});
+  expect(follower.update(household())).toEqual([]);
+});

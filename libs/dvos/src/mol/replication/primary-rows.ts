@@ -1,0 +1,156 @@
+import { type Home, HomeState, type Household } from '../primary/primary.js';
+import { ENDED_MOST, type ProcessEntry, type ProcessTable } from '../servers/pm/table.js';
+
+const HouseholdShape = HomeState.omit({ vfs: true, ds: true });
+
+/** Lists that grow long, each item of which is a row. */
+const LISTS = ['entry', 'place', 'start', 'result', 'terminal'] as const;
+type ListName = (typeof LISTS)[number];
+type Id = number | string;
+/** A row that is new (JSON) or gone (null), by its key. */
+type Change = [string, string | null];
+
+const REST = 'rest';
+const first = ([id]: readonly [Id, ...unknown[]]): Id => id;
+
+/** Items are copies, and what they refer to (terms, credentials, results) is replaced, never changed. */
+function isSame(one: unknown, other: unknown): boolean {
+  if (one === other) return true;
+  if (!Array.isArray(one) || !Array.isArray(other)) return false;
+  return one.length === other.length && one.every((value, at) => value === other[at]);
+}
+
+function isUnchanged<Item extends object>(item: Item, before: Item): boolean {
+  if (Array.isArray(item)) return isSame(item, before);
+  for (const key in item) if (!isSame(item[key], before[key])) return false;
+  return true;
+}
+
+/** The state of home as rows, so that only those that have changed need to be sent. */
+export class HomeRows {
+  readonly #rows = new Map<string, string>();
+  /** The items as they were last seen, and in which round: comparing one is much quicker than writing it down. */
+  readonly #seen = new Map(LISTS.map((name) => [name, new Map<Id, { item: object; round: number }>()]));
+  #round = 0;
+  /** The table whose history is followed, and the pids that it has retired or forgotten since the last `follow`. */
+  #table: ProcessTable | null = null;
+  readonly #history = new Set<number>();
+
+  /** As `update`, in a time that does not grow with the number of processes that have ended. */
+  follow(home: Pick<Home, 'table' | 'household'>): Change[] {
+    const { table } = home;
+    const changed = table === this.#table ? this.#catchUp(home) : this.update(home.household());
+    this.#history.clear();
+    this.#table = table;
+    table.onHistory = this.#noteHistory;
+    return changed;
+  }
+
+  #catchUp(home: Pick<Home, 'table' | 'household'>): Change[] {
+    const changed: Change[] = [];
+    this.#compare(home.household(false, this.#history), changed);
+    for (const pid of this.#history) if (!home.table.byPid(pid)) this.#put(`entry ${pid}`, null, changed);
+    return changed;
+  }
+
+  readonly #noteHistory = (pid: number): void => {
+    // Without followers nobody collects them.
+    if (this.#history.size >= ENDED_MOST) this.#table = null;
+    else this.#history.add(pid);
+  };
+
+  /** @returns what is new since the last time. */
+  update(state: Household): Change[] {
+    const changed: Change[] = [];
+    for (const seen of this.#seen.values()) seen.clear();
+    this.#compare(state, changed);
+    const present = new Set([REST]);
+    for (const [name, seen] of this.#seen) for (const id of seen.keys()) present.add(`${name} ${id}`);
+    for (const key of this.#rows.keys()) if (!present.has(key)) this.#put(key, null, changed);
+    return changed;
+  }
+
+  #compare(state: Household, changed: Change[]): void {
+    const { table, migrations, terminals } = state;
+    this.#round++;
+    this.#compareList('entry', table.entries, ({ pid }) => pid, changed);
+    this.#compareList('place', state.places, first, changed);
+    this.#compareList('start', state.starts, first, changed);
+    this.#compareList('result', migrations.results, first, changed);
+    this.#compareList('terminal', terminals.terminals, ({ id }) => id, changed);
+    const rest = {
+      ...state,
+      table: { ...table, entries: [] },
+      migrations: { ...migrations, results: [] },
+      terminals: { ...terminals, terminals: [] },
+      places: [],
+      starts: [],
+    };
+    this.#put(REST, JSON.stringify(rest), changed);
+  }
+
+  #compareList<Item extends object>(
+    name: ListName,
+    items: readonly Item[],
+    idOf: (item: Item) => Id,
+    changed: Change[],
+  ): void {
+    const seen = this.#seen.get(name)!;
+    const round = this.#round;
+    for (const item of items) {
+      const id = idOf(item);
+      const known = seen.get(id);
+      if (known !== undefined && isUnchanged(item, known.item)) known.round = round;
+      else {
+        seen.set(id, { item, round });
+        this.#put(`${name} ${id}`, JSON.stringify(item), changed);
+      }
+    }
+    if (seen.size === items.length) return;
+    for (const [id, known] of seen) {
+      if (known.round === round) continue;
+      seen.delete(id);
+      const isRetired = name === 'entry' && this.#table?.byPid(id as number) !== undefined;
+      if (!isRetired) this.#put(`${name} ${id}`, null, changed);
+    }
+  }
+
+  #put(key: string, row: string | null, changed: Change[]): void {
+    if ((this.#rows.get(key) ?? null) === row) return;
+    changed.push([key, row]);
+    this.take([[key, row]]);
+  }
+
+  take(changed: readonly Change[]): void {
+    for (const [key, row] of changed) {
+      if (row === null) this.#rows.delete(key);
+      else this.#rows.set(key, row);
+    }
+  }
+
+  /** As PM has it. */
+  process(pid: number): ProcessEntry | null {
+    return JSON.parse(this.#rows.get(`entry ${pid}`) ?? 'null') as ProcessEntry | null;
+  }
+
+  /** @throws ZodError when rows are missing or not well formed. */
+  read(): Household {
+    const list = (name: string): unknown[] =>
+      [...this.#rows].filter(([key]) => key.startsWith(`${name} `)).map(([, row]) => JSON.parse(row));
+    const rest = JSON.parse(this.#rows.get(REST) ?? 'null') as Household;
+    const state = HouseholdShape.parse({
+      ...rest,
+      table: { ...rest?.table, entries: list('entry') },
+      migrations: { ...rest?.migrations, results: list('result') },
+      terminals: { ...rest?.terminals, terminals: list('terminal') },
+      places: list('place'),
+      starts: list('start'),
+    });
+    // Those that have ended in the order of their ends: the oldest are forgotten first.
+    const order = (at: number, isEnded: boolean) => (isEnded ? at : Number.POSITIVE_INFINITY);
+    state.table.entries.sort(
+      (a, b) => order(a.endedAt, a.ending !== null) - order(b.endedAt, b.ending !== null) || a.pid - b.pid,
+    );
+    return state;
+  }
+}

@@ -1,0 +1,305 @@
+import {
+  type Endpoint,
+  INTERRUPT_MESSAGE,
+  type IpcKernel,
+  Message,
+  PM,
+  SUSPENDED,
+  VFS,
+} from '@drvs/drvmm-core';
+import type { Server } from '../../abi/server.js';
+import { FD, VFS_PWRITE, VFS_WRITE, WRITE_IS_BUFFERED } from '../../abi/vfs-calls.js';
+import type { Storage } from '../../storage/storage.js';
+import { type Answers, NO_BYTES } from './answers.js';
+import type { AskedEntry, LogEntry } from './log.js';
+
+/** Methods of the servers' controls that change nothing. */
+const READS: ReadonlySet<string> = new Set([
+  'handover',
+  'parties',
+  'has',
+  'mayFork',
+  'usage',
+  'isStored',
+  'readFile',
+  'readWhole',
+  'program',
+  'programFor',
+  'stat',
+  'list',
+  'entry',
+  'names',
+  'sync',
+  'pids',
+  'read',
+  'extent',
+  'onOutput',
+  // Terminals are home's own, and so is what asks for a view of /proc.
+  'ready',
+  'whenAsked',
+]);
+
+/** So much data of the requests of one batch is kept without allocating. */
+const ARENA_BYTES = 128 * 1024;
+
+interface HeldAnswer {
+  readonly batch: number;
+  readonly server: Endpoint;
+  readonly caller: Endpoint;
+  readonly sequence: number;
+  readonly message: Uint8Array;
+  readonly data: Uint8Array;
+}
+
+export interface RecorderHost {
+  readonly ipc: IpcKernel;
+  /** Of calls that the home before this one has answered. */
+  answers(): Answers;
+  /** The numbers of the latest batch, and of the latest that all followers have. */
+  sent(): number;
+  released(): number;
+  /** Some node may still read from its cache what has been overwritten: no answer may leave. */
+  isRecalling(): boolean;
+  /** As `EarlyWrites.admit`. */
+  answersEarly(caller: Endpoint, fd: number, batch: number): boolean;
+  /** Something waits to be sent. */
+  flushSoon(): void;
+  /** The process table may have changed. */
+  homeTouched(): void;
+}
+
+/**
+ * What passes between home's servers and the world: while there are followers, everything that comes in is written down for
+ * them, and no answer goes out before they have what led to it. Nor does any while client caches are being recalled.
+ */
+export class Recorder {
+  readonly #host: RecorderHost;
+  #entries: LogEntry[] = [];
+  readonly #arena = new Uint8Array(ARENA_BYTES);
+  #arenaUsed = 0;
+  readonly #answer = new Message();
+  #held: HeldAnswer[] = [];
+  #asked: AskedEntry | null = null;
+  /** What happens now happens at this time, here and with followers. */
+  #instant: number | null = null;
+  /** Those whose present call followers were spared: they get its answer instead. */
+  readonly #spared = new Set<Endpoint>();
+  #isOn = false;
+
+  constructor(host: RecorderHost) {
+    this.#host = host;
+  }
+
+  get isOn(): boolean {
+    return this.#isOn;
+  }
+
+  set isOn(isOn: boolean) {
+    this.#isOn = isOn;
+    if (isOn) return;
+    this.#entries = [];
+    this.#spared.clear();
+    this.release(Number.POSITIVE_INFINITY);
+  }
+
+  /** Followers replay what happened by the same clock. */
+  now(): number {
+    return this.#instant ?? Date.now();
+  }
+
+  /** They are valid until a server is asked again. */
+  takeEntries(): LogEntry[] {
+    this.#arenaUsed = 0;
+    const entries = this.#entries;
+    this.#entries = [];
+    return entries;
+  }
+
+  /** Gives `server` a message, unless it was answered already, by a home that was lost before the answer had arrived. */
+  serve(server: Server, message: Message, data: Uint8Array): void {
+    const { ipc } = this.#host;
+    const answers = this.#host.answers();
+    const { endpoint } = server;
+    const { source } = message;
+    if (answers.size > 0) {
+      answers.forget(Date.now());
+      const known = answers.find(endpoint, source, ipc.sequenceOf(endpoint, source));
+      if (known !== undefined) {
+        this.#send(endpoint, source, known.message, known.data);
+        return;
+      }
+    }
+    // What PM does shows in the rows of home.
+    if (endpoint === PM) this.#host.homeTouched();
+    // Followers know nothing of the call that is interrupted, and could not answer it alike.
+    const isSpared = message.type === INTERRUPT_MESSAGE && this.#spared.has(source);
+    if (!this.#isOn || endpoint === PM || isSpared) server.onMessage(message, data);
+    else this.#record(server, message, data);
+  }
+
+  #record(server: Server, message: Message, data: Uint8Array): void {
+    const { endpoint } = server;
+    const asked: AskedEntry = {
+      kind: 'asked',
+      server: endpoint,
+      at: Date.now(),
+      sequence: this.#host.ipc.sequenceOf(endpoint, message.source),
+      result: SUSPENDED,
+      message: Buffer.from(message.bytes),
+      data: this.#copyOf(data),
+    };
+    this.#note(asked);
+    this.#asked = asked;
+    try {
+      this.#during(asked.at, () => server.onMessage(message, data));
+    } finally {
+      this.#asked = null;
+    }
+  }
+
+  /** What is being served is not for followers, which get no more than its answer. */
+  spare(): void {
+    const asked = this.#asked;
+    if (asked === null) return;
+    this.#entries = this.#entries.filter((entry) => entry !== asked);
+    this.#spared.add(sourceOf(asked));
+  }
+
+  cancelled(server: Server, caller: Endpoint): void {
+    this.#spared.delete(caller);
+    const at = Date.now();
+    if (this.#isOn && server.endpoint !== PM)
+      this.#note({ kind: 'cancelled', server: server.endpoint, at, caller });
+    this.#during(at, () => server.onCancelled?.(caller));
+  }
+
+  /** What a server answers. */
+  reply(server: Endpoint, caller: Endpoint, message: Message, data: Uint8Array = NO_BYTES): void {
+    if (this.#isOn || this.#host.isRecalling()) this.#hold(server, caller, message, data);
+    else this.#host.ipc.reply(server, caller, message, data);
+  }
+
+  #hold(server: Endpoint, caller: Endpoint, message: Message, data: Uint8Array): void {
+    const { ipc } = this.#host;
+    const asked = this.#asked;
+    if (asked !== null && asked.server === server && sourceOf(asked) === caller) {
+      asked.result = message.type;
+      const fd = wordOf(asked, FD);
+      if (
+        !this.#host.isRecalling() &&
+        isBufferedWrite(asked, message) &&
+        this.#host.answersEarly(caller, fd, this.#host.sent() + 1)
+      ) {
+        ipc.reply(server, caller, message);
+        return;
+      }
+    }
+    const sequence = ipc.sequenceOf(server, caller);
+    const kept = message.bytes.slice();
+    const bytes = data.length === 0 ? NO_BYTES : data.slice();
+    const isSpared = server !== PM && this.#spared.delete(caller);
+    if (this.#isOn && (server === PM || isSpared)) {
+      const at = Date.now();
+      // Who has been given what was typed must not be given it again.
+      if (server === PM || bytes.length > 0) this.#host.homeTouched();
+      this.#note({
+        kind: 'answered',
+        server,
+        at,
+        caller,
+        sequence,
+        message: kept,
+        data: bytes,
+      });
+    }
+    // What led to an answer that comes late (the disk has synced) may be with all followers by now.
+    const sent = this.#host.sent();
+    const released = this.#host.released();
+    const batch = this.#entries.length === 0 ? sent : sent + 1;
+    this.#held.push({ batch, server, caller, sequence, message: kept, data: bytes });
+    if (batch <= released) this.release(released);
+  }
+
+  /** All followers have the batches up to this one. */
+  release(upTo: number): void {
+    if (this.#host.isRecalling()) return;
+    const count = this.#held.findIndex(({ batch }) => batch > upTo);
+    for (const answer of this.#held.splice(0, count < 0 ? this.#held.length : count)) {
+      const { server, caller, sequence, message, data } = answer;
+      // Who was interrupted meanwhile may wait for the answer to another call.
+      if (this.#host.ipc.sequenceOf(server, caller) === sequence) this.#send(server, caller, message, data);
+    }
+  }
+
+  #send(server: Endpoint, caller: Endpoint, message: Uint8Array, data: Uint8Array): void {
+    this.#answer.bytes.set(message);
+    this.#host.ipc.reply(server, caller, this.#answer, data);
+  }
+
+  /** A copy for the next batch. */
+  #copyOf(data: Uint8Array): Uint8Array {
+    const from = this.#arenaUsed;
+    if (data.length === 0) return NO_BYTES;
+    if (from + data.length > ARENA_BYTES) return data.slice();
+    this.#arena.set(data, from);
+    this.#arenaUsed += data.length;
+    return this.#arena.subarray(from, this.#arenaUsed);
+  }
+
+  /** The servers as home uses them: what changes them is written down. */
+  watch(storage: Storage): Storage {
+    return {
+      ...storage,
+      vfs: this.#watched('vfs', storage.vfs),
+      tty: this.#watched('tty', storage.tty),
+      ds: this.#watched('ds', storage.ds),
+    };
+  }
+
+  #watched<Control extends object>(server: 'vfs' | 'tty' | 'ds', control: Control): Control {
+    return new Proxy(control, {
+      get: (target, name) => {
+        const method: unknown = Reflect.get(target, name, target);
+        if (typeof method !== 'function' || typeof name !== 'string') return method;
+        if (READS.has(name)) return method.bind(target);
+        return (...args: unknown[]) => this.#use(server, name, args, () => method.apply(target, args));
+      },
+    });
+  }
+
+  #use(server: 'vfs' | 'tty' | 'ds', method: string, args: unknown[], work: () => unknown): unknown {
+    if (!this.#isOn) return work();
+    const entry: LogEntry = { kind: 'control', server, at: Date.now(), method, args, isDone: false };
+    this.#note(entry);
+    const result = this.#during(entry.at, work);
+    entry.isDone = true;
+    return result;
+  }
+
+  #during<T>(at: number, work: () => T): T {
+    const before = this.#instant;
+    this.#instant = at;
+    try {
+      return work();
+    } finally {
+      this.#instant = before;
+    }
+  }
+
+  #note(entry: LogEntry): void {
+    this.#entries.push(entry);
+    this.#host.flushSoon();
+  }
+}
+
+const wordOf = ({ message }: AskedEntry, index: number): number => message.readInt32LE(index * 4);
+const sourceOf = (asked: AskedEntry): Endpoint => wordOf(asked, 0) as Endpoint;
+
+function isBufferedWrite(asked: AskedEntry, answer: Message): boolean {
+  const type = wordOf(asked, 1);
+  return (
+    asked.server === VFS &&
+    (type === VFS_WRITE || type === VFS_PWRITE) &&
+    answer.words[WRITE_IS_BUFFERED] === 1
+  );
+}

@@ -1,0 +1,190 @@
+import {
+  type Endpoint,
+  INTERRUPT_MESSAGE,
+  type Message,
+  NOTIFY_MESSAGE,
+  SUSPENDED,
+  VFS,
+} from '@drvs/drvmm-core';
+import type { Server, ServerPort } from '../../abi/server.js';
+import { EBADCALL, EIO, EMFILE, ENOSPC } from '../../abi/statuses.js';
+import { AttachedDevices } from './attached-devices.js';
+import { VfsControl } from './control.js';
+import type { DeviceDrivers } from './device.js';
+import { unpackVfs, type VfsHandover } from './handover.js';
+import { HostFolders, type ImportedInode } from './host-folders.js';
+import { AWAITS_NAMES } from './inode.js';
+import type { Lessor } from './lease.js';
+import { AWAITS_PROC, VfsState } from './state.js';
+import type { FileStore } from './store.js';
+import { table } from './table.js';
+import { WaitingCalls } from './waiting-calls.js';
+
+export interface VfsOptions {
+  port: ServerPort;
+  store: FileStore;
+  devices: DeviceDrivers;
+  /** Bytes that all files may occupy (the DRVM's disk). */
+  limitBytes: number;
+  /** What another home had open: this VFS goes on where that one stopped. */
+  handover?: VfsHandover;
+  /** Without one, no node caches files. */
+  lessor?: Lessor;
+  /** The index of a process's node. Without it, all bytes of pipes pass through VFS. */
+  placeOf?(process: Endpoint): number | undefined;
+  /** A device of a host has come or gone. */
+  onDevice?(isThere: boolean, path: string): void;
+  /** A process has run into a limit. */
+  onLimited?(endpoint: Endpoint, text: string): void;
+  /** A call has met a damaged page. @returns whether it comes again after a repair, and so gets no answer now */
+  awaitsRepair?(message: Message, data: Uint8Array): boolean;
+}
+
+/**
+ * VFS: the one file name space of a DRVM. Requests come from processes on any of its nodes; a process is known here
+ * by its endpoint, which it keeps when it migrates, and so do its open files.
+ *
+ *   message ──▶ table[type] ──▶ open · read-write · link · stadir · protect · misc · select
+ *                                   │ look-ups (path)        │ metadata             │ data
+ *                                   ▼                        ▼                      ▼
+ *                               descriptors (filedes)    InodeTree ◀─ replay ─  FileStore
+ *                                                            └── record ──────────▶ (journal, pages)
+ *
+ * Everything is answered within `onMessage`, except what must be durable first, which is answered when it is, and what
+ * waits for a pipe or a device: that is served again when there is something (waiting-calls).
+ */
+export class VfsServer implements Server {
+  readonly endpoint: Endpoint = VFS;
+  readonly control: VfsControl;
+  /** Its tables. */
+  readonly state: VfsState;
+  readonly #onLimited: VfsOptions['onLimited'];
+  readonly #awaitsRepair: VfsOptions['awaitsRepair'];
+
+  /** Loads the tree. @throws DrvsError naming the file when what is stored is damaged. */
+  constructor({
+    port,
+    store,
+    devices,
+    limitBytes,
+    handover,
+    lessor,
+    placeOf,
+    onDevice,
+    onLimited,
+    awaitsRepair,
+  }: VfsOptions) {
+    this.#awaitsRepair = awaitsRepair;
+    this.#onLimited = onLimited;
+    const waiting = new WaitingCalls(port, ({ message, data }) => this.#serve(message, data));
+    const attached = new AttachedDevices({
+      port,
+      waiting,
+      plugged: (device, name, diskBytes) => {
+        const path = this.control.plug(device, name, diskBytes);
+        if (path !== null) onDevice?.(true, path);
+      },
+      unplugged: (device, name) => {
+        const path = this.control.unplug(device, name);
+        if (path !== null) onDevice?.(false, path);
+      },
+    });
+    const folders = new HostFolders({
+      port,
+      waiting,
+      plugged: (name, root) => {
+        const path = this.control.mountFolder(name, root);
+        if (path !== null) onDevice?.(true, path);
+      },
+      unplugged: (name) => {
+        const path = this.control.unmountFolder(name);
+        if (path !== null) onDevice?.(false, path);
+      },
+    });
+    this.state = new VfsState(port, store, devices, attached, folders, waiting, limitBytes, lessor, placeOf);
+    this.control = new VfsControl(this.state);
+    const { tree } = this.state;
+    store.load({
+      apply: (record) => tree.apply(record),
+      contents() {
+        const contents = tree.contents();
+        for (const { number, content = number, size, isInRam } of handover?.orphans ?? [])
+          if (!isInRam) contents.set(content, size);
+        return contents;
+      },
+      takeAttributes: (take) => tree.takeAllAttributes(take),
+      hasNewSize: () => tree.hasNewSize,
+      records: () => tree.records(),
+    });
+    if (handover !== undefined) unpackVfs(this.state, handover);
+    tree.onFreed = (content) => (this.state.exporting ?? store).discard(content);
+    this.control.makeSystemFiles();
+    this.control.mountAll();
+    if (handover === undefined) this.control.clearAttached();
+  }
+
+  onMessage(message: Message, data: Uint8Array): void {
+    if (message.type === INTERRUPT_MESSAGE) {
+      this.state.waiting.interrupt(message.source);
+      this.state.attached.gone(message.source);
+      this.state.folders.gone(message.source);
+      return;
+    }
+    if (message.type === NOTIFY_MESSAGE) {
+      this.state.port.notify(message.source);
+      return;
+    }
+    const { attached, folders, sockets, waiting } = this.state;
+    // Who asks anew has given up a select, even if word of that is still on its way from another node.
+    if (waiting.pollers.size > 0) waiting.pollers.remove(message.source);
+    const isOfContainer =
+      attached.take(message, data) || folders.take(message, data) || sockets.take(message, data);
+    if (!isOfContainer) this.#serve(message, data);
+    waiting.revive();
+  }
+
+  /** @returns whether the call has been answered. */
+  #serve(message: Message, data: Uint8Array): boolean {
+    const state = this.state;
+    const { answer } = state;
+    const { source } = message;
+    answer.clear();
+    state.ride = undefined;
+    const process = state.processes.get(source);
+    const call = table[message.type];
+    const { failedReads } = state.store;
+    const result = process && call ? call(state, process, message, data) : EBADCALL;
+    if (result === SUSPENDED) return false;
+    if (result === EIO && state.store.failedReads !== failedReads) {
+      // Replicas have the page, and would do what has not been done here.
+      state.port.isOwn();
+      if (this.#awaitsRepair?.(message, data)) return false;
+    }
+    if (result === AWAITS_PROC) {
+      state.waiting.add(state.proc, message, data);
+      state.proc.refresh(source);
+      return false;
+    }
+    if (result === AWAITS_NAMES) {
+      state.folders.awaitNames(state.lookup.awaited as ImportedInode, message, data);
+      return false;
+    }
+    state.folders.gone(source);
+    if (result === EMFILE && process)
+      this.#onLimited?.(source, `has ${process.count} files open, as many as it may`);
+    if (result === ENOSPC) this.#onLimited?.(source, 'has no space left to write to');
+    answer.type = result;
+    state.port.reply(source, answer, state.ride);
+    return true;
+  }
+
+  onCancelled(caller: Endpoint): void {
+    this.state.waiting.gone(caller);
+    this.state.attached.gone(caller);
+    this.state.folders.gone(caller);
+  }
+
+  onGone(endpoint: Endpoint): void {
+    this.control.detach(endpoint);
+  }
+}
