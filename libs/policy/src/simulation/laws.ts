@@ -5,7 +5,7 @@ import type { DrvmRecord, NodeRecord } from '../snapshot/cluster-snapshot.js';
 /**
  * The laws of a synthetic day at a university: which nodes there are, which DRVMs departments keep, what they want at
  * which hour, which batches come, which nodes fail. Everything follows from the seed, and nothing from what any
- * planner does, so that all contenders live through the same day. docs/reference/policies.md states them for people.
+ * planner does, so that all contenders live through the same day. docs/reference/simulation.md states them for people.
  */
 export interface DayLaws {
   nodes: NodeRecord[];
@@ -108,7 +108,7 @@ export function dayLaws(nodeCount: number, hours: number, seed: number): DayLaws
   return { nodes, residents, batches, failures: failuresOf(nodes, hours, random), hasPast: true };
 }
 
-/** Nodes of the mixture that docs/reference/policies.md states. */
+/** Nodes of the mixture that docs/reference/simulation.md states. */
 export function makeNodes(count: number, random: () => number): NodeRecord[] {
   return Array.from({ length: count }, (_, n) => makeNode(n, random));
 }
