@@ -21,6 +21,78 @@ const dvosMayImport = {
   driver: [],
 };
 
+/**
+ * The layers of apps/api/src and the folders of each, from the top down. A folder imports only from those after it, so
+ * there is no cycle between folders. Type-only imports count; tests may import anything.
+ */
+const apiLayers = {
+  server: ['graphql', 'openapi', 'secret'],
+  monitoring: [
+    'mail',
+    'telemetry',
+    'alerts',
+    'cluster-map',
+    'energy',
+    'event-stream',
+    'health',
+    'metrics',
+    'usage',
+    'webhooks',
+  ],
+  orchestration: ['failure', 'maintenance', 'schedules', 'plans', 'power'],
+  drvms: [
+    'backups',
+    'consoles',
+    'files',
+    'leases',
+    'processes',
+    'templates',
+    'agent-channel',
+    'lifecycle',
+    'configuration',
+    'quarantine',
+    'resize',
+    'allocations',
+    'containers',
+    'devices',
+    'placement',
+    'state',
+  ],
+  cluster: ['enrolment', 'power', 'agents', 'nodes'],
+  operations: [],
+  identity: [
+    'viewer',
+    'single-sign-on',
+    'first-start',
+    'quota-requests',
+    'tokens',
+    'users',
+    'auth',
+    'tenants',
+  ],
+  platform: [
+    'rate-limits',
+    'retention',
+    'settings',
+    'audit',
+    'api-processes',
+    'graphql',
+    'openapi',
+    'events',
+    'http',
+    'jobs',
+    'database',
+    'access',
+    'certificates',
+    'config',
+    'resources',
+  ],
+};
+const API = '^apps/api/src/';
+const apiFolders = Object.entries(apiLayers).flatMap(([layer, folders]) =>
+  folders.length === 0 ? [`${layer}/`] : folders.map((folder) => `${layer}/${folder}/`),
+);
+
 export default {
   forbidden: [
     ...Object.entries(mayImport).map(([from, allowed]) => ({
@@ -37,6 +109,20 @@ export default {
       from: { path: `^libs/dvos/src/${from}/`, pathNot: '\\.test\\.ts$' },
       to: { path: '^libs/dvos/src/', pathNot: `^libs/dvos/src/(${[from, ...allowed].join('|')})/` },
     })),
+
+    ...apiFolders.map((folder, position) => ({
+      name: `api/${folder}imports-only-downward`,
+      severity: 'error',
+      from: { path: API + folder, pathNot: '\\.test\\.ts$' },
+      to: { path: API, pathNot: apiFolders.slice(position).map((below) => API + below) },
+    })),
+    {
+      name: 'api-folders-are-listed',
+      comment: 'Add a new folder of the API to apiLayers.',
+      severity: 'error',
+      from: { path: `${API}[^/]+/`, pathNot: apiFolders.map((folder) => API + folder) },
+      to: {},
+    },
     {
       name: 'apps-never-import-each-other',
       severity: 'error',

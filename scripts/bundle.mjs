@@ -12,7 +12,7 @@ const root = join(dirname(fileURLToPath(import.meta.url)), '..');
 /** What there is to start of each app (its file in dist/, and the source), and the libraries in it. */
 export const apps = {
   'apps/api': {
-    programs: { main: 'apps/api/src/main.ts', restore: 'apps/api/src/backups/restore-main.ts' },
+    programs: { main: 'apps/api/src/main.ts', restore: 'apps/api/src/drvms/backups/restore-main.ts' },
     libraries: ['contracts', 'policy'],
   },
   'apps/node-agent': {

@@ -6,9 +6,9 @@ import { fileURLToPath } from 'node:url';
 
 const root = join(dirname(fileURLToPath(import.meta.url)), '..');
 const tests = [
-  'apps/api/src/openapi/print-document.test.ts',
-  'apps/api/src/graphql/print-schema.test.ts',
-  'apps/api/src/openapi/reference.test.ts',
+  'apps/api/src/server/openapi/print-document.test.ts',
+  'apps/api/src/server/graphql/print-schema.test.ts',
+  'apps/api/src/server/openapi/reference.test.ts',
   'apps/cli/src/reference.test.ts',
 ];
 const { status } = spawnSync(

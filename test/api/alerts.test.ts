@@ -1,9 +1,9 @@
 import type { AlertRuleView, AlertView, NewWebhookView, Page, Problem } from '@drvs/contracts';
 import { afterAll, beforeAll, describe, expect, jest, test } from '@jest/globals';
 import { SMTPServer } from 'smtp-server';
-import { AlertWatch } from '../../apps/api/src/alerts/alert-watch.js';
-import { Database } from '../../apps/api/src/database/database.js';
-import { MailDispatcher } from '../../apps/api/src/mail/mail-dispatcher.js';
+import { AlertWatch } from '../../apps/api/src/monitoring/alerts/alert-watch.js';
+import { MailDispatcher } from '../../apps/api/src/monitoring/mail/mail-dispatcher.js';
+import { Database } from '../../apps/api/src/platform/database/database.js';
 import { type ApiClient, addNode, startApi, type TestApi } from '../support/api.js';
 import { until } from '../support/cluster.js';
 import { startPostgres, type TestPostgres } from '../support/postgres.js';

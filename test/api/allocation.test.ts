@@ -11,9 +11,9 @@ import type {
   WaitingView,
 } from '@drvs/contracts';
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from '@jest/globals';
-import { Database } from '../../apps/api/src/database/database.js';
-import { QueueService } from '../../apps/api/src/drvms/queue.service.js';
-import { LeaseLoop } from '../../apps/api/src/leases/lease-loop.js';
+import { LeaseLoop } from '../../apps/api/src/drvms/leases/lease-loop.js';
+import { QueueService } from '../../apps/api/src/drvms/lifecycle/queue.service.js';
+import { Database } from '../../apps/api/src/platform/database/database.js';
 import { AgentPeer } from '../support/agent-peer.js';
 import { addNode, startApi, type TestApi } from '../support/api.js';
 import { TestCluster, until } from '../support/cluster.js';

@@ -1,6 +1,6 @@
 import type { NewTokenView, Page, Problem, TokenView } from '@drvs/contracts';
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
-import type { AuditView } from '../../apps/api/src/audit/audit.service.js';
+import type { AuditView } from '../../apps/api/src/platform/audit/audit.service.js';
 import { AgentPeer } from '../support/agent-peer.js';
 import { ApiClient, startApi, type TestApi } from '../support/api.js';
 import { startPostgres, type TestPostgres } from '../support/postgres.js';

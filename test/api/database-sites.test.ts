@@ -1,9 +1,9 @@
 import { afterAll, afterEach, beforeAll, describe, expect, test } from '@jest/globals';
 import { PrismaPg } from '@prisma/adapter-pg';
-import { ActorStatements } from '../../apps/api/src/database/actor-statements.js';
-import { migrate } from '../../apps/api/src/database/migrator.js';
-import { newId } from '../../apps/api/src/database/new-id.js';
 import { PrismaClient } from '../../apps/api/src/gen/client.js';
+import { ActorStatements } from '../../apps/api/src/platform/database/actor-statements.js';
+import { migrate } from '../../apps/api/src/platform/database/migrator.js';
+import { newId } from '../../apps/api/src/platform/database/new-id.js';
 import { addNode, startApi } from '../support/api.js';
 import { TestCluster } from '../support/cluster.js';
 import { runningDrvm } from '../support/guests.js';

@@ -1,7 +1,7 @@
 import { NODE_DOWN_AFTER_MS, type NodeFailureView, type NodeView } from '@drvs/contracts';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } from '@jest/globals';
-import type { Database } from '../../apps/api/src/database/database.js';
-import { FailureWatch } from '../../apps/api/src/failure/failure-watch.js';
+import { FailureWatch } from '../../apps/api/src/orchestration/failure/failure-watch.js';
+import type { Database } from '../../apps/api/src/platform/database/database.js';
 import { type AgentPeer, containerState } from '../support/agent-peer.js';
 import { type StartedCluster, startCluster, type TestCluster, until } from '../support/cluster.js';
 import { Machine } from '../support/machine.js';

@@ -3,7 +3,7 @@ import { withBody } from '@drvs/contracts';
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
 import { createClient } from 'graphql-ws';
 import { WebSocket } from 'ws';
-import { hashPassword } from '../../apps/api/src/auth/password.js';
+import { hashPassword } from '../../apps/api/src/identity/auth/password.js';
 import { startApi, type TestApi } from '../support/api.js';
 import { TestCluster, until } from '../support/cluster.js';
 import { startPostgres, type TestPostgres } from '../support/postgres.js';

@@ -13,8 +13,8 @@ import {
   parse,
 } from 'graphql';
 import { WebSocket } from 'ws';
-import type { AuditView } from '../../apps/api/src/audit/audit.service.js';
-import { encodeCursor } from '../../apps/api/src/http/paging.js';
+import type { AuditView } from '../../apps/api/src/platform/audit/audit.service.js';
+import { encodeCursor } from '../../apps/api/src/platform/http/paging.js';
 import type { AgentPeer } from '../support/agent-peer.js';
 import { type StartedCluster, startCluster, until } from '../support/cluster.js';
 

@@ -12,7 +12,7 @@ import type {
   TopologyView,
 } from '@drvs/contracts';
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from '@jest/globals';
-import { Database } from '../../apps/api/src/database/database.js';
+import { Database } from '../../apps/api/src/platform/database/database.js';
 import { addNode, startApi, type TestApi } from '../support/api.js';
 import { TestCluster, until } from '../support/cluster.js';
 import { startPostgres, type TestPostgres } from '../support/postgres.js';

@@ -3,16 +3,16 @@ import { placeDrvm } from '@drvs/policy';
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from '@jest/globals';
 import fc from 'fast-check';
 import pg from 'pg';
-import type { Actor } from '../../apps/api/src/auth/actor.js';
-import { Database } from '../../apps/api/src/database/database.js';
+import { InventoryService } from '../../apps/api/src/cluster/nodes/inventory.service.js';
+import { SliceChanges } from '../../apps/api/src/drvms/containers/slice-changes.js';
+import { DrvmsService } from '../../apps/api/src/drvms/lifecycle/drvms.service.js';
 import {
   type NewDrvm,
   NewDrvm as NewDrvmSchema,
   placementRequestOf,
-} from '../../apps/api/src/drvms/drvm-request.js';
-import { DrvmsService } from '../../apps/api/src/drvms/drvms.service.js';
-import { InventoryService } from '../../apps/api/src/nodes/inventory.service.js';
-import { SliceChanges } from '../../apps/api/src/reconfigure/slice-changes.js';
+} from '../../apps/api/src/drvms/placement/drvm-request.js';
+import type { Actor } from '../../apps/api/src/platform/access/actor.js';
+import { Database } from '../../apps/api/src/platform/database/database.js';
 import { addNode, startApi, type TestApi } from '../support/api.js';
 import { exclusively } from '../support/exclusive-database.js';
 import { amounts, LedgerModel, outcomeOf } from '../support/ledger-model.js';

@@ -5,7 +5,7 @@ import { isDeepStrictEqual } from 'node:util';
 import type { AgentMethod, DrvmView, OperationLogPage, OperationView, Page, Problem } from '@drvs/contracts';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, jest, test } from '@jest/globals';
 import pg from 'pg';
-import type { Database } from '../../apps/api/src/database/database.js';
+import type { Database } from '../../apps/api/src/platform/database/database.js';
 import { AgentPeer } from '../support/agent-peer.js';
 import { ApiClient, startApi, type TestApi } from '../support/api.js';
 import { ApiProcess, buildAll } from '../support/api-process.js';

@@ -6,14 +6,14 @@ import {
   withBody,
 } from '@drvs/contracts';
 import { afterAll, afterEach, beforeAll, describe, expect, test } from '@jest/globals';
-import type { ContainerParams } from '../../apps/api/src/agents/agent-link.js';
-import { AgentLinks } from '../../apps/api/src/agents/agent-links.js';
-import { AgentsService } from '../../apps/api/src/agents/agents.service.js';
-import { NodeReports } from '../../apps/api/src/agents/node-reports.js';
-import { SYSTEM } from '../../apps/api/src/auth/actor.js';
-import { CONFIG, type Config } from '../../apps/api/src/config/config.js';
-import type { Database } from '../../apps/api/src/database/database.js';
+import type { ContainerParams } from '../../apps/api/src/cluster/agents/agent-link.js';
+import { AgentLinks } from '../../apps/api/src/cluster/agents/agent-links.js';
+import { AgentsService } from '../../apps/api/src/drvms/agent-channel/agents.service.js';
+import { NodeReports } from '../../apps/api/src/drvms/agent-channel/node-reports.js';
 import { OperationsService } from '../../apps/api/src/operations/operations.service.js';
+import { SYSTEM } from '../../apps/api/src/platform/access/actor.js';
+import { CONFIG, type Config } from '../../apps/api/src/platform/config/config.js';
+import type { Database } from '../../apps/api/src/platform/database/database.js';
 import { AgentPeer } from '../support/agent-peer.js';
 import { startApi, type TestApi } from '../support/api.js';
 import { TestCluster, until } from '../support/cluster.js';

@@ -8,11 +8,11 @@ import type {
   ScheduleView,
 } from '@drvs/contracts';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } from '@jest/globals';
-import type { Database } from '../../apps/api/src/database/database.js';
-import { PlannerLoop } from '../../apps/api/src/plans/planner-loop.js';
-import { Lending } from '../../apps/api/src/reconfigure/lending.js';
-import { ScheduleClock } from '../../apps/api/src/schedules/schedule-clock.js';
-import { SchedulesService } from '../../apps/api/src/schedules/schedules.service.js';
+import { Lending } from '../../apps/api/src/drvms/resize/lending.js';
+import { PlannerLoop } from '../../apps/api/src/orchestration/plans/planner-loop.js';
+import { ScheduleClock } from '../../apps/api/src/orchestration/schedules/schedule-clock.js';
+import { SchedulesService } from '../../apps/api/src/orchestration/schedules/schedules.service.js';
+import type { Database } from '../../apps/api/src/platform/database/database.js';
 import type { AgentPeer } from '../support/agent-peer.js';
 import type { TestApi } from '../support/api.js';
 import { type StartedCluster, startCluster, type TestCluster } from '../support/cluster.js';

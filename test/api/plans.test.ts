@@ -8,7 +8,7 @@ import type {
 } from '@drvs/contracts';
 import { DrvsError } from '@drvs/contracts';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, jest, test } from '@jest/globals';
-import type { Database } from '../../apps/api/src/database/database.js';
+import type { Database } from '../../apps/api/src/platform/database/database.js';
 import type { AgentPeer } from '../support/agent-peer.js';
 import { ApiClient } from '../support/api.js';
 import { type StartedCluster, startCluster, type TestCluster, until } from '../support/cluster.js';

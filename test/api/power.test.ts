@@ -8,11 +8,11 @@ import type {
   PowerReadingView,
 } from '@drvs/contracts';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } from '@jest/globals';
-import type { Database } from '../../apps/api/src/database/database.js';
-import { EnergySampler } from '../../apps/api/src/energy/energy-sampler.js';
-import { NodeDraws } from '../../apps/api/src/energy/node-draws.js';
-import { HeartbeatEnergy } from '../../apps/api/src/power/heartbeat-energy.js';
-import { PowerWatch } from '../../apps/api/src/power/power-watch.js';
+import { HeartbeatEnergy } from '../../apps/api/src/cluster/power/heartbeat-energy.js';
+import { NodeDraws } from '../../apps/api/src/cluster/power/node-draws.js';
+import { PowerWatch } from '../../apps/api/src/cluster/power/power-watch.js';
+import { EnergySampler } from '../../apps/api/src/monitoring/energy/energy-sampler.js';
+import type { Database } from '../../apps/api/src/platform/database/database.js';
 import type { AgentPeer } from '../support/agent-peer.js';
 import { containerState } from '../support/agent-peer.js';
 import type { TestApi } from '../support/api.js';

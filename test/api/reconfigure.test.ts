@@ -10,9 +10,9 @@ import {
   type Role,
 } from '@drvs/contracts';
 import { afterAll, afterEach, beforeAll, describe, expect, test } from '@jest/globals';
-import type { Database } from '../../apps/api/src/database/database.js';
-import { Lending } from '../../apps/api/src/reconfigure/lending.js';
-import { SliceChanges } from '../../apps/api/src/reconfigure/slice-changes.js';
+import { SliceChanges } from '../../apps/api/src/drvms/containers/slice-changes.js';
+import { Lending } from '../../apps/api/src/drvms/resize/lending.js';
+import type { Database } from '../../apps/api/src/platform/database/database.js';
 import { AgentPeer } from '../support/agent-peer.js';
 import { type ApiAnswer, ApiClient, startApi, type TestApi } from '../support/api.js';
 import { TestCluster, until } from '../support/cluster.js';

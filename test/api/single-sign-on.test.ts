@@ -1,6 +1,6 @@
 import { afterAll, beforeAll, expect, it } from '@jest/globals';
-import { Database } from '../../apps/api/src/database/database.js';
-import { knownPerson } from '../../apps/api/src/single-sign-on/known-person.js';
+import { knownPerson } from '../../apps/api/src/identity/single-sign-on/known-person.js';
+import { Database } from '../../apps/api/src/platform/database/database.js';
 import { startApi, type TestApi } from '../support/api.js';
 import { startPostgres, type TestPostgres } from '../support/postgres.js';
 

@@ -1,11 +1,11 @@
 import type { TelemetryView, UsageView } from '@drvs/contracts';
 import { afterAll, beforeAll, describe, expect, jest, test } from '@jest/globals';
-import { Database } from '../../apps/api/src/database/database.js';
-import { EnergySampler } from '../../apps/api/src/energy/energy-sampler.js';
-import { RESOLUTIONS } from '../../apps/api/src/telemetry/resolutions.js';
-import { TelemetryIngest } from '../../apps/api/src/telemetry/telemetry-ingest.js';
-import { TelemetryRollup } from '../../apps/api/src/telemetry/telemetry-rollup.js';
-import { UsageMeter } from '../../apps/api/src/usage/usage-meter.js';
+import { EnergySampler } from '../../apps/api/src/monitoring/energy/energy-sampler.js';
+import { RESOLUTIONS } from '../../apps/api/src/monitoring/telemetry/resolutions.js';
+import { TelemetryIngest } from '../../apps/api/src/monitoring/telemetry/telemetry-ingest.js';
+import { TelemetryRollup } from '../../apps/api/src/monitoring/telemetry/telemetry-rollup.js';
+import { UsageMeter } from '../../apps/api/src/monitoring/usage/usage-meter.js';
+import { Database } from '../../apps/api/src/platform/database/database.js';
 import { containerState } from '../support/agent-peer.js';
 import { type ApiClient, addNode, startApi, type TestApi } from '../support/api.js';
 import { until } from '../support/cluster.js';

@@ -221,8 +221,8 @@ try {
   }
 
   if (wants('jobs')) {
-    const { JobQueues } = await source('apps/api/src/jobs/job-queues.ts');
-    const { NodeJobs } = await source('apps/api/src/jobs/node-jobs.ts');
+    const { JobQueues } = await source('apps/api/src/platform/jobs/job-queues.ts');
+    const { NodeJobs } = await source('apps/api/src/platform/jobs/node-jobs.ts');
     const { Queue, Worker, createPostgresBackend } = await import('bullmq');
     const queues = await JobQueues.open({ databaseUrl: postgres.url, redisUrl: null }, () => undefined);
     const jobs = new NodeJobs(queues);

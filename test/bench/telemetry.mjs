@@ -14,7 +14,7 @@ import { startRedis } from './support/redis.mjs';
 import { quantile, Report } from './support/report.mjs';
 import { source } from './support/source.mjs';
 
-const { websocketPipe } = await source('apps/api/src/agents/websocket-pipe.ts');
+const { websocketPipe } = await source('apps/api/src/cluster/agents/websocket-pipe.ts');
 
 const NODES = 1_000;
 const CONNECT_AT_ONCE = 20;

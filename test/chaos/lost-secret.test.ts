@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import pg from 'pg';
-import { openSecret } from '../../apps/api/src/secret/installation-secret.js';
+import { openSecret } from '../../apps/api/src/server/secret/installation-secret.js';
 import { runCommand } from '../../apps/cli/src/testing/command-line.js';
 import { Site, soon } from '../support/site.js';
 import { ROOT } from '../support/stack.js';

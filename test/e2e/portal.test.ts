@@ -4,7 +4,7 @@ import { gzipSync } from 'node:zlib';
 import type { DrvmView, ProcessRow } from '@drvs/contracts';
 import { afterAll, afterEach, beforeAll, expect, it } from '@jest/globals';
 import type { Browser, Page } from 'playwright-core';
-import { type ProcessSearch, processPage } from '../../apps/api/src/processes/process-page.js';
+import { type ProcessSearch, processPage } from '../../apps/api/src/drvms/processes/process-page.js';
 import { lighthouse } from '../bench/support/lighthouse.mjs';
 import { axeViolations, keepScreenshot, launchBrowser, signIn } from '../support/browser.js';
 import { cCompiler, compileC } from '../support/c-program.js';

@@ -2,9 +2,10 @@ import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { EVENT_DATA, type EventKind, OPERATION_KINDS } from '@drvs/contracts';
 import { describe, expect, it } from '@jest/globals';
-import { drvmCondition } from '../../apps/api/src/agents/drvm-condition.js';
-import type { MaintenanceWork } from '../../apps/api/src/operations/maintenance-work.js';
-import { maintenanceSteps, planOperation } from '../../apps/api/src/operations/operation-plan.js';
+import { drvmCondition } from '../../apps/api/src/drvms/state/drvm-condition.js';
+import { maintenanceSteps } from '../../apps/api/src/orchestration/maintenance/maintenance-steps.js';
+import type { MaintenanceWork } from '../../apps/api/src/orchestration/maintenance/maintenance-work.js';
+import { planOperation } from '../support/operation-steps.js';
 
 const root = join(import.meta.dirname, '../..');
 const read = (path: string): string => readFileSync(join(root, path), 'utf8');
@@ -25,7 +26,7 @@ const placeholders = (message: string): string[] =>
 describe('Events in other languages than English', () => {
   it('are written in one place only, which takes no kind that is not in EVENT_DATA', () => {
     const writers = sources.filter(([, text]) => /\.event\.create(Many)?\(/.test(text)).map(([path]) => path);
-    expect(writers.sort()).toEqual(['agents/node-watch.ts', 'events/record-event.ts']);
+    expect(writers.sort()).toEqual(['drvms/agent-channel/node-watch.ts', 'platform/events/record-event.ts']);
   });
 
   it.each(Object.keys(EVENT_DATA) as EventKind[])('%s has its words, of what it tells', (kind) => {

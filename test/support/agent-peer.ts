@@ -18,7 +18,7 @@ import {
 } from '@drvs/contracts';
 import * as x509 from '@peculiar/x509';
 import { WebSocket } from 'ws';
-import { websocketPipe } from '../../apps/api/src/agents/websocket-pipe.js';
+import { websocketPipe } from '../../apps/api/src/cluster/agents/websocket-pipe.js';
 import { witness } from '../../apps/node-agent/src/power/witness.js';
 
 const EC = { name: 'ECDSA', namedCurve: 'P-256', hash: 'SHA-256' } as const;

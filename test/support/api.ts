@@ -5,9 +5,9 @@ import { join } from 'node:path';
 import { type NodeInventory, RESOURCE_CLASSES, type ResourceAmounts, type Role } from '@drvs/contracts';
 import type { NestFastifyApplication } from '@nestjs/platform-fastify';
 import { createApp } from '../../apps/api/src/app.js';
-import { sha256 } from '../../apps/api/src/auth/secrets.js';
-import { type Config, readConfig } from '../../apps/api/src/config/config.js';
-import { Database } from '../../apps/api/src/database/database.js';
+import { sha256 } from '../../apps/api/src/platform/access/secrets.js';
+import { type Config, readConfig } from '../../apps/api/src/platform/config/config.js';
+import { Database } from '../../apps/api/src/platform/database/database.js';
 import { DocumentedAnswers } from './documented-answers.js';
 
 /** What the first start writes down. */

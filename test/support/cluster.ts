@@ -1,6 +1,6 @@
 import { DrvsError, type Role } from '@drvs/contracts';
-import { newApiToken, newEnrolmentToken } from '../../apps/api/src/auth/secrets.js';
-import { Database } from '../../apps/api/src/database/database.js';
+import { newApiToken, newEnrolmentToken } from '../../apps/api/src/platform/access/secrets.js';
+import { Database } from '../../apps/api/src/platform/database/database.js';
 
 import { AgentPeer } from './agent-peer.js';
 import { startApi, type TestApi } from './api.js';

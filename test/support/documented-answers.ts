@@ -1,6 +1,6 @@
 import { Ajv2020, type ValidateFunction } from 'ajv/dist/2020.js';
 import addFormats from 'ajv-formats';
-import type { ApiDocument, RouteOperation } from '../../apps/api/src/openapi/whole-document.js';
+import type { ApiDocument, RouteOperation } from '../../apps/api/src/platform/openapi/whole-document.js';
 
 /**
  * Holds real answers of REST to the description that the API serves: the status, the error code, and every field. A
@@ -88,7 +88,7 @@ export class DocumentedAnswers {
     if (validate(body)) return;
     throw new Error(
       `${what} is not what its description says: ${this.#ajv.errorsText(validate.errors)} ` +
-        `in ${JSON.stringify(body).slice(0, 2_000)}; mend its schema (apps/api/src/openapi/answers.ts or beside it)`,
+        `in ${JSON.stringify(body).slice(0, 2_000)}; mend its schema (apps/api/src/platform/openapi/responses.ts or beside it)`,
     );
   }
 }

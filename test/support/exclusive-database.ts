@@ -1,5 +1,5 @@
-import type { Database, Transaction } from '../../apps/api/src/database/database.js';
-import { sqlState } from '../../apps/api/src/database/sql-state.js';
+import type { Database, Transaction } from '../../apps/api/src/platform/database/database.js';
+import { sqlState } from '../../apps/api/src/platform/database/sql-state.js';
 
 const LOCK_NOT_AVAILABLE = '55P03';
 const LOCK_ALL = `DO $$ BEGIN EXECUTE (

@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import pg from 'pg';
-import { migrate } from '../../apps/api/src/database/migrator.js';
+import { migrate } from '../../apps/api/src/platform/database/migrator.js';
 import { asUser, type PostgresProgram, preparePostgres } from '../../apps/cli/src/stack/postgres.js';
 import { freePort } from './ports.js';
 

@@ -2,7 +2,7 @@ import { createHash, randomBytes, X509Certificate } from 'node:crypto';
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { createServer, type Server } from 'node:https';
 import type { AddressInfo } from 'node:net';
-import { createAuthority } from '../../apps/api/src/operations/authority.js';
+import { createAuthority } from '../../apps/api/src/platform/certificates/authority.js';
 
 type Json = Record<string, unknown>;
 type Faults =

@@ -1,48 +1,50 @@
 import { type DynamicModule, Module } from '@nestjs/common';
-import { AgentsModule } from './agents/agents.module.js';
-import { AlertsModule } from './alerts/alerts.module.js';
-import { AllocationsModule } from './allocations/allocations.module.js';
-import { ApiProcessesModule } from './api-processes/api-processes.module.js';
-import { AuditModule } from './audit/audit.module.js';
-import { AuthModule } from './auth/auth.module.js';
-import { BackupsModule } from './backups/backups.module.js';
-import type { Config } from './config/config.js';
-import { ConfigModule } from './config/config.module.js';
-import type { SecretBox } from './config/secret-box.js';
-import { ConsolesModule } from './consoles/consoles.module.js';
-import { DatabaseModule } from './database/database.module.js';
-import { DrvmsModule } from './drvms/drvms.module.js';
-import { EnergyModule } from './energy/energy.module.js';
-import { EventStreamModule } from './event-stream/event-stream.module.js';
-import { EventsModule } from './events/events.module.js';
-import { FailureModule } from './failure/failure.module.js';
-import { FilesModule } from './files/files.module.js';
-import { FirstStartModule } from './first-start/first-start.module.js';
-import { GraphqlModule } from './graphql/graphql.module.js';
-import { HealthModule } from './health/health.module.js';
-import { JobsModule } from './jobs/jobs.module.js';
-import { LeasesModule } from './leases/leases.module.js';
-import { MailModule } from './mail/mail.module.js';
-import { MaintenanceModule } from './maintenance/maintenance.module.js';
-import { MetricsModule } from './metrics/metrics.module.js';
-import { NodesModule } from './nodes/nodes.module.js';
+import { NodesModule } from './cluster/nodes/nodes.module.js';
+import { AgentsModule } from './drvms/agent-channel/agents.module.js';
+import { AllocationsModule } from './drvms/allocations/allocations.module.js';
+import { BackupsModule } from './drvms/backups/backups.module.js';
+import { ConsolesModule } from './drvms/consoles/consoles.module.js';
+import { DevicesModule } from './drvms/devices/devices.module.js';
+import { FilesModule } from './drvms/files/files.module.js';
+import { LeasesModule } from './drvms/leases/leases.module.js';
+import { DrvmsModule } from './drvms/lifecycle/drvms.module.js';
+import { ProcessesModule } from './drvms/processes/processes.module.js';
+import { ReconfigureModule } from './drvms/resize/reconfigure.module.js';
+import { TemplatesModule } from './drvms/templates/templates.module.js';
+import { AuthModule } from './identity/auth/auth.module.js';
+import { FirstStartModule } from './identity/first-start/first-start.module.js';
+import { QuotaRequestsModule } from './identity/quota-requests/quota-requests.module.js';
+import { SingleSignOnModule } from './identity/single-sign-on/single-sign-on.module.js';
+import { TenantsModule } from './identity/tenants/tenants.module.js';
+import { TokensModule } from './identity/tokens/tokens.module.js';
+import { UsersModule } from './identity/users/users.module.js';
+import { AlertsModule } from './monitoring/alerts/alerts.module.js';
+import { EnergyModule } from './monitoring/energy/energy.module.js';
+import { EventStreamModule } from './monitoring/event-stream/event-stream.module.js';
+import { HealthModule } from './monitoring/health/health.module.js';
+import { MailModule } from './monitoring/mail/mail.module.js';
+import { MetricsModule } from './monitoring/metrics/metrics.module.js';
+import { TelemetryModule } from './monitoring/telemetry/telemetry.module.js';
+import { UsageModule } from './monitoring/usage/usage.module.js';
+import { WebhooksModule } from './monitoring/webhooks/webhooks.module.js';
 import { OperationsModule } from './operations/operations.module.js';
-import { PlansModule } from './plans/plans.module.js';
-import { PowerModule } from './power/power.module.js';
-import { ProcessesModule } from './processes/processes.module.js';
-import { QuotaRequestsModule } from './quota-requests/quota-requests.module.js';
-import { RateLimitsModule } from './rate-limits/rate-limits.module.js';
-import { ReconfigureModule } from './reconfigure/reconfigure.module.js';
-import { SchedulesModule } from './schedules/schedules.module.js';
-import { SettingsModule } from './settings/settings.module.js';
-import { SingleSignOnModule } from './single-sign-on/single-sign-on.module.js';
-import { TelemetryModule } from './telemetry/telemetry.module.js';
-import { TemplatesModule } from './templates/templates.module.js';
-import { TenantsModule } from './tenants/tenants.module.js';
-import { TokensModule } from './tokens/tokens.module.js';
-import { UsageModule } from './usage/usage.module.js';
-import { UsersModule } from './users/users.module.js';
-import { WebhooksModule } from './webhooks/webhooks.module.js';
+import { FailureModule } from './orchestration/failure/failure.module.js';
+import { MaintenanceModule } from './orchestration/maintenance/maintenance.module.js';
+import { PlansModule } from './orchestration/plans/plans.module.js';
+import { PowerModule } from './orchestration/power/power.module.js';
+import { SchedulesModule } from './orchestration/schedules/schedules.module.js';
+import { ApiProcessesModule } from './platform/api-processes/api-processes.module.js';
+import { AuditModule } from './platform/audit/audit.module.js';
+import type { Config } from './platform/config/config.js';
+import { ConfigModule } from './platform/config/config.module.js';
+import type { SecretBox } from './platform/config/secret-box.js';
+import { DatabaseModule } from './platform/database/database.module.js';
+import { EventsModule } from './platform/events/events.module.js';
+import { JobsModule } from './platform/jobs/jobs.module.js';
+import { RateLimitsModule } from './platform/rate-limits/rate-limits.module.js';
+import { RetentionModule } from './platform/retention/retention.module.js';
+import { SettingsModule } from './platform/settings/settings.module.js';
+import { GraphqlModule } from './server/graphql/graphql.module.js';
 
 @Module({})
 export class AppModule {
@@ -62,13 +64,14 @@ export class AppModule {
         HealthModule,
         JobsModule,
         ApiProcessesModule,
-        MaintenanceModule,
+        RetentionModule,
         MetricsModule,
         TenantsModule,
         QuotaRequestsModule,
         UsersModule,
         TokensModule,
         NodesModule,
+        DevicesModule,
         AllocationsModule,
         DrvmsModule,
         TelemetryModule,
@@ -82,6 +85,7 @@ export class AppModule {
         FilesModule,
         BackupsModule,
         PlansModule,
+        MaintenanceModule,
         EnergyModule,
         PowerModule,
         FailureModule,

@@ -1,24 +1,24 @@
-import { validateInput } from './http/valid-input.js';
+import { validateInput } from './platform/http/valid-input.js';
 import 'reflect-metadata';
 import cookie from '@fastify/cookie';
 import { NestFactory } from '@nestjs/core';
 import { FastifyAdapter, type NestFastifyApplication } from '@nestjs/platform-fastify';
 import type { FastifyInstance } from 'fastify';
 import { AppModule } from './app.module.js';
-import type { Config } from './config/config.js';
-import { migrate } from './database/migrator.js';
-import { logAccess, newRequestId } from './http/access-log.js';
-import { serveBelow } from './http/base-path.js';
-import { closeIdleConnections } from './http/close-idle.js';
-import { sendETags } from './http/etag.js';
-import { PinoLogger } from './http/log.js';
-import { proxyPortal } from './http/portal-proxy.js';
-import { ProblemFilter, sendProblem } from './http/problem.filter.js';
-import { sendSecurityHeaders } from './http/security-headers.js';
-import { MetricsService } from './metrics/metrics.service.js';
-import { serveOpenApi } from './openapi/document.js';
+import { MetricsService } from './monitoring/metrics/metrics.service.js';
 import { acceptDeadlines } from './operations/deadline.js';
-import { openSecret } from './secret/installation-secret.js';
+import type { Config } from './platform/config/config.js';
+import { migrate } from './platform/database/migrator.js';
+import { logAccess, newRequestId } from './platform/http/access-log.js';
+import { serveBelow } from './platform/http/base-path.js';
+import { closeIdleConnections } from './platform/http/close-idle.js';
+import { sendETags } from './platform/http/etag.js';
+import { PinoLogger } from './platform/http/log.js';
+import { proxyPortal } from './platform/http/portal-proxy.js';
+import { ProblemFilter, sendProblem } from './platform/http/problem.filter.js';
+import { sendSecurityHeaders } from './platform/http/security-headers.js';
+import { serveOpenApi } from './platform/openapi/document.js';
+import { openSecret } from './server/secret/installation-secret.js';
 
 /** JSON bodies; files have a limit and a parser of their own. */
 const MAX_JSON_BODY_BYTES = 1024 * 1024;

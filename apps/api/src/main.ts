@@ -1,10 +1,10 @@
 import type { Server } from 'node:http';
 import { DrvsError } from '@drvs/contracts';
 import { createApp } from './app.js';
-import { type Config, readConfig } from './config/config.js';
-import { migrate } from './database/migrator.js';
-import { PinoLogger } from './http/log.js';
-import { rekey } from './secret/installation-secret.js';
+import { type Config, readConfig } from './platform/config/config.js';
+import { migrate } from './platform/database/migrator.js';
+import { PinoLogger } from './platform/http/log.js';
+import { rekey } from './server/secret/installation-secret.js';
 
 /** Requests under way get this long to end; then their connections are cut. */
 const DRAIN_MS = 2_000;

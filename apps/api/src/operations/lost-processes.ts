@@ -1,5 +1,5 @@
 import { type ContainerEvent, DrvsError, type LostProcess } from '@drvs/contracts';
-import type { Transaction } from '../database/database.js';
+import type { Transaction } from '../platform/database/database.js';
 
 const MAX_RECORDED = 1_000;
 const MAX_COMMAND_LENGTH = 200;

@@ -1,6 +1,6 @@
 import { Injectable } from '@nestjs/common';
-import { Database } from '../database/database.js';
-import { SettingsService } from '../settings/settings.service.js';
+import { Database } from '../platform/database/database.js';
+import { SettingsService } from '../platform/settings/settings.service.js';
 import { admit } from './admission.js';
 
 /** Of each tenant so many more are looked at than there are places: those that wait for a busy node take none. */

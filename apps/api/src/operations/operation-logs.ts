@@ -1,12 +1,12 @@
 import { DrvsError, type OperationLogPage } from '@drvs/contracts';
 import { Injectable } from '@nestjs/common';
 import { z } from 'zod';
-import type { Actor } from '../auth/actor.js';
-import { requirePermission } from '../auth/permissions.js';
-import { Database } from '../database/database.js';
-import { decodeCursor, encodeCursor } from '../http/paging.js';
-import { isId } from '../http/reference.js';
-import { LedgerSession } from '../jobs/ledger-session.js';
+import type { Actor } from '../platform/access/actor.js';
+import { requirePermission } from '../platform/access/permissions.js';
+import { Database } from '../platform/database/database.js';
+import { decodeCursor, encodeCursor } from '../platform/http/paging.js';
+import { isId } from '../platform/http/reference.js';
+import { LedgerSession } from '../platform/jobs/ledger-session.js';
 import { hasEnded } from './state-machine.js';
 
 /** Lines kept of one operation; a plan of hundreds of moves has a few each. */

@@ -1,6 +1,7 @@
 import { OPERATION_KINDS } from '@drvs/contracts';
 import { describe, expect, test } from '@jest/globals';
-import { phasesOf, planOperation } from './operation-plan.js';
+import { planOperation } from '../../../../test/support/operation-steps.js';
+import { phasesOf } from './operation-plan.js';
 
 const slices = [2, 0, 1].map((index) => ({
   sliceId: `s${index}`,

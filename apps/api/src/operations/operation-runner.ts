@@ -1,33 +1,31 @@
 import { setTimeout as delay } from 'node:timers/promises';
 import { DrvsError, type ErrorBody, type OperationKind, type OperationState } from '@drvs/contracts';
 import { Injectable, Logger } from '@nestjs/common';
-import { DrvmConditions } from '../agents/drvm-conditions.js';
-import { Database, type Transaction } from '../database/database.js';
-import { type EventAbout, recordEvent } from '../events/record-event.js';
 import { type DrvmWantedState, Prisma } from '../gen/client.js';
-import { LedgerSession } from '../jobs/ledger-session.js';
-import { PASSING_ERRORS } from '../jobs/passing-errors.js';
-import { changesOf } from '../reconfigure/resize-work.js';
+import { Database, type Transaction } from '../platform/database/database.js';
+import { type EventAbout, recordEvent } from '../platform/events/record-event.js';
+import { LedgerSession } from '../platform/jobs/ledger-session.js';
+import { TRANSIENT_ERRORS } from '../platform/jobs/transient-errors.js';
 import { deadlinePassed } from './deadline.js';
 import { lossOf } from './lost-processes.js';
-import { maintenanceOf } from './maintenance-work.js';
+import { OperationHandlers } from './operation-handlers.js';
 import { type LogLine, logLine, MAX_LOG_LINES } from './operation-logs.js';
-import { type PlannedStep, phasesOf, planOperation, type StepAction } from './operation-plan.js';
-import { workOf } from './plan-work.js';
+import { type PlannedStep, phasesOf } from './operation-plan.js';
 import {
   hasEnded,
   progressOf,
+  ROLLBACK_MODES,
+  type RollbackMode,
   type StepState,
   statesBefore,
-  WAY_BACK,
-  type WayBack,
 } from './state-machine.js';
-import {
-  type OperationClosing,
-  type OperationContext,
-  type StepOutcome,
-  StepPerformer,
-} from './step-performer.js';
+import type {
+  OperationClosing,
+  OperationContext,
+  Rollback,
+  StepExecutor,
+  StepOutcome,
+} from './step-executor.js';
 
 /** A cancellation that is told wakes whoever waits; it is looked for this often too, should a notice be lost. */
 const CANCEL_CHECK_MS = 2_000;
@@ -68,8 +66,7 @@ export class OperationRunner {
 
   constructor(
     private readonly database: Database,
-    private readonly performer: StepPerformer,
-    private readonly conditions: DrvmConditions,
+    private readonly handlers: OperationHandlers,
     private readonly notices: LedgerSession,
   ) {}
 
@@ -82,7 +79,7 @@ export class OperationRunner {
       row = await this.#load(operationId);
       if (row?.state !== 'running') return;
     }
-    const run = new OperationRun(row, this.database, this.performer, this.notices, shutdown);
+    const run = new OperationRun(row, this.database, this.handlers, this.notices, shutdown);
     try {
       if (row._count.logs === 0) {
         const until = row.deadlineAt ? `, to end by ${row.deadlineAt.toISOString()}` : '';
@@ -126,7 +123,7 @@ export class OperationRunner {
     const state: OperationState =
       error.code === 'Cancelled' ? 'cancelled' : undone ? 'compensated' : 'failed';
     await this.database.system(async (tx) => {
-      if (undone && run.wayBack === 'whole') {
+      if (undone && run.rollbackMode === 'whole') {
         await tx.operationStep.updateMany({
           where: { operationId: run.row.id, state: { in: ['succeeded', 'failed'] } },
           data: { state: 'compensated' },
@@ -143,7 +140,7 @@ export class OperationRunner {
       if (!ended) return;
       await undone?.(tx);
       await closing?.settle(tx);
-      if (!undone) await run.takeBackWish(tx);
+      if (!undone) await run.restoreWantedState(tx);
       await run.noteIn(tx, null, state === 'failed' ? 'error' : 'info', `ended: ${state}`);
       await recordEvent(tx, {
         ...run.about,
@@ -151,7 +148,7 @@ export class OperationRunner {
         text: `${run.row.kind} of ${run.row.subject}: ${error.message}`,
         data: { operation: run.row.kind, subject: run.row.subject, code: error.code },
       });
-      if (run.row.drvmId) await this.conditions.refreshOne(tx, run.row.drvmId);
+      if (run.row.drvmId) await this.handlers.drvms.refreshState(tx, run.row.drvmId);
     });
   }
 
@@ -180,8 +177,9 @@ export class OperationRunner {
 /** One walk of one operation in one process. */
 class OperationRun {
   readonly kind: OperationKind;
-  readonly wayBack: WayBack;
+  readonly rollbackMode: RollbackMode;
   readonly plan: PlannedStep[];
+  readonly #executor: StepExecutor;
   readonly #states: StepState[];
   readonly #attempts: number[];
   readonly #outputs: unknown[];
@@ -194,19 +192,14 @@ class OperationRun {
   constructor(
     readonly row: OperationRow,
     private readonly database: Database,
-    private readonly performer: StepPerformer,
+    private readonly handlers: OperationHandlers,
     private readonly notices: LedgerSession,
     private readonly shutdown: AbortSignal,
   ) {
     this.kind = row.kind as OperationKind;
-    this.wayBack = WAY_BACK[this.kind];
-    this.plan = planOperation(
-      this.kind,
-      slicesOf(row),
-      workOf(row.params),
-      changesOf(row.params),
-      maintenanceOf(row.params),
-    );
+    this.rollbackMode = ROLLBACK_MODES[this.kind];
+    this.#executor = handlers.executorOf(this.kind);
+    this.plan = this.#executor.plan(this.kind, slicesOf(row), row.params);
     this.#states = row.steps.map(({ state }) => state);
     this.#attempts = row.steps.map(({ attempts }) => attempts);
     this.#outputs = row.steps.map(({ output }) => output);
@@ -289,11 +282,11 @@ class OperationRun {
   }
 
   /** An operation that ended before its first step changed nothing: what it wanted of the DRVM is taken back too. */
-  async takeBackWish(tx: Transaction): Promise<void> {
+  async restoreWantedState(tx: Transaction): Promise<void> {
     const before = (this.row.params as { wantedBefore?: DrvmWantedState } | null)?.wantedBefore;
     const hasBegun = this.#states.some((state) => state !== 'pending');
     if (hasBegun || !before || !this.row.drvmId || !this.kind.startsWith('drvm.')) return;
-    await tx.drvm.updateMany({ where: { id: this.row.drvmId }, data: { wantedState: before } });
+    await this.handlers.drvms.restoreWantedState(tx, this.row.drvmId, before);
   }
 
   get isShuttingDown(): boolean {
@@ -338,20 +331,20 @@ class OperationRun {
    * Undoes what was done. Null when there is nothing to undo; else what the transaction that ends the operation is to
    * do to the ledger.
    */
-  async undo(error: DrvsError): Promise<((tx: Transaction) => Promise<void>) | null> {
+  async undo(error: DrvsError): Promise<Rollback | null> {
     const isUndone =
-      this.wayBack === 'when-cancelled'
+      this.rollbackMode === 'when-cancelled'
         ? error.code === 'Cancelled'
-        : this.wayBack === 'whole' && this.row.drvm !== null;
+        : this.rollbackMode === 'whole' && this.row.drvm !== null;
     if (!isUndone) return null;
     this.note(null, 'info', 'undoing what was done');
-    return this.performer.undo(this.#context, this.shutdown);
+    return this.#executor.undo?.(this.#context, this.shutdown) ?? null;
   }
 
   /** Of what is not undone but left as it is: what of it was done, and what the transaction that ends it is to do. */
   async closing(): Promise<OperationClosing | null> {
-    const isKept = this.wayBack === 'by-steps' || this.wayBack === 'when-cancelled';
-    return isKept ? this.performer.close(this.#context) : null;
+    const isKept = this.rollbackMode === 'by-steps' || this.rollbackMode === 'when-cancelled';
+    return isKept ? (this.#executor.close?.(this.#context) ?? null) : null;
   }
 
   /**
@@ -361,7 +354,7 @@ class OperationRun {
   async #phase(steps: PlannedStep[], cancel: AbortSignal): Promise<void> {
     const open = steps.filter(({ position }) => !['succeeded', 'skipped'].includes(this.#states[position]!));
     const siblings = new AbortController();
-    const givesBack = this.wayBack === 'by-steps';
+    const givesBack = this.rollbackMode === 'by-steps';
     const either = AbortSignal.any([this.shutdown, siblings.signal, ...(givesBack ? [] : [cancel])]);
     const queue = [...open];
     const workers = Array.from({ length: Math.min(STEPS_AT_ONCE, queue.length) }, async () => {
@@ -383,7 +376,7 @@ class OperationRun {
 
   async #step(step: PlannedStep, signal: AbortSignal, cancel: AbortSignal): Promise<void> {
     const deadline = Math.min(
-      Date.now() + this.performer.deadlineMs(step.action),
+      Date.now() + this.#executor.deadlineMs(step),
       this.row.deadlineAt?.getTime() ?? Number.POSITIVE_INFINITY,
     );
     const ended = AbortSignal.any([signal, cancel]);
@@ -399,7 +392,7 @@ class OperationRun {
           ...this.#context,
           log: (text: string) => this.note(step.position, 'info', text),
         };
-        const outcome = await this.performer.perform(step, context, {
+        const outcome = await this.#executor.perform(step, context, {
           key,
           signal,
           cancel,
@@ -411,7 +404,7 @@ class OperationRun {
         if (this.isShuttingDown) throw thrown;
         // Why it was to end counts, and not what its ending looked like.
         const error = DrvsError.from(ended.aborted ? ended.reason : thrown);
-        if (!ended.aborted && PASSING_ERRORS.has(error.code) && Date.now() + pause < deadline) {
+        if (!ended.aborted && TRANSIENT_ERRORS.has(error.code) && Date.now() + pause < deadline) {
           this.note(
             step.position,
             'warn',
@@ -421,7 +414,13 @@ class OperationRun {
           continue;
         }
         await this.#fail(step, error);
-        if (mayFailAlone(step) && !ended.aborted && error.code !== 'Cancelled' && !this.isLate(error)) return;
+        if (
+          this.#executor.mayFailAlone?.(step) &&
+          !ended.aborted &&
+          error.code !== 'Cancelled' &&
+          !this.isLate(error)
+        )
+          return;
         throw error;
       }
     }
@@ -514,7 +513,7 @@ class OperationRun {
   async #throwIfOver(): Promise<void> {
     const { deadlineAt } = this.row;
     if (deadlineAt !== null && Date.now() >= deadlineAt.getTime()) throw deadlinePassed(deadlineAt);
-    if (this.wayBack === 'none') return;
+    if (this.rollbackMode === 'none') return;
     const now = await this.database.unrestricted.operation.findUnique({
       where: { id: this.row.id },
       select: { cancelRequestedAt: true },
@@ -524,7 +523,7 @@ class OperationRun {
 
   /** A step that waits for an agent does not see the border of a step for long: its waiting is ended for it. */
   async #watchForCancel(stop: AbortController): Promise<void> {
-    if (this.wayBack === 'none') return;
+    if (this.rollbackMode === 'none') return;
     try {
       for (;;) {
         const left = (this.row.deadlineAt?.getTime() ?? Number.POSITIVE_INFINITY) - Date.now();
@@ -545,23 +544,6 @@ class OperationRun {
     }
   }
 }
-
-/**
- * Moves of a plan, and nodes of a group that is maintained, do not need each other: the rest is done all the same, and
- * a later step says what was not.
- */
-const mayFailAlone = ({ action }: PlannedStep): boolean => MAY_FAIL_ALONE.has(action);
-const MAY_FAIL_ALONE: ReadonlySet<StepAction> = new Set([
-  'move',
-  'move-slice',
-  'change-slice',
-  'switch',
-  'remove-node',
-  'maintain-drain',
-  'maintain-work',
-  'maintain-restore',
-  'maintain-check',
-]);
 
 function slicesOf(row: OperationRow): OperationContext['slices'] {
   return (row.drvm?.slices ?? []).map(({ id, node, index }) => ({

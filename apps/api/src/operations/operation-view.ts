@@ -1,6 +1,6 @@
 import type { OperationKind, OperationView } from '@drvs/contracts';
 import type { Operation, OperationStep, Prisma } from '../gen/client.js';
-import { awaitedOf } from './maintenance-awaits.js';
+
 /** An operation that has not been written yet, and its steps. */
 export interface OperationRows {
   operation: {
@@ -21,7 +21,7 @@ export type OperationWithSteps = Operation & { steps: OperationStep[] };
 const iso = (at: Date | null): string | null => at?.toISOString() ?? null;
 
 /** Steps are expected in order of their position. */
-export function operationView(row: OperationWithSteps): OperationView {
+export function operationView(row: OperationWithSteps, awaits: string[]): OperationView {
   return {
     id: row.id,
     kind: row.kind as OperationKind,
@@ -39,7 +39,7 @@ export function operationView(row: OperationWithSteps): OperationView {
     error: row.error as unknown as OperationView['error'],
     requestedBy: row.requestedBy,
     deadlineAt: iso(row.deadlineAt),
-    awaits: awaitedOf(row).map(({ name }) => name),
+    awaits,
     lostProcesses: row.lostProcesses as unknown as OperationView['lostProcesses'],
     createdAt: row.createdAt.toISOString(),
     endedAt: iso(row.endedAt),

@@ -9,14 +9,14 @@ import { Controller, Get, HttpCode, Param, Post, Query, Res } from '@nestjs/comm
 import { ApiTags } from '@nestjs/swagger';
 import type { FastifyReply } from 'fastify';
 import { z } from 'zod';
-import type { Actor } from '../auth/actor.js';
-import { CurrentActor } from '../auth/current-actor.js';
-import { hangUpSignal } from '../http/hang-up.js';
-import { PageQuery } from '../http/paging.js';
-import { ZodPipe } from '../http/zod.pipe.js';
-import { OperationAnswer, pageAnswer } from '../openapi/answers.js';
-import { Endpoint } from '../openapi/endpoint.js';
-import { OperationLogAnswer } from '../openapi/watch-answers.js';
+import type { Actor } from '../platform/access/actor.js';
+import { CurrentActor } from '../platform/access/current-actor.js';
+import { hangUpSignal } from '../platform/http/hang-up.js';
+import { PageQuery } from '../platform/http/paging.js';
+import { ZodPipe } from '../platform/http/zod.pipe.js';
+import { Endpoint } from '../platform/openapi/endpoint.js';
+import { OperationLogResponse } from '../platform/openapi/monitoring-responses.js';
+import { OperationResponse, pageResponse } from '../platform/openapi/responses.js';
 import { OperationLogs } from './operation-logs.js';
 import { OperationsService } from './operations.service.js';
 
@@ -49,7 +49,7 @@ export class OperationsController {
   @Endpoint({
     summary: 'Operations, the newest first',
     query: ListQuery,
-    answer: pageAnswer(OperationAnswer),
+    answer: pageResponse(OperationResponse),
   })
   list(
     @CurrentActor() actor: Actor,
@@ -59,7 +59,7 @@ export class OperationsController {
   }
 
   @Get(':id')
-  @Endpoint({ summary: 'One operation with its steps', answer: OperationAnswer })
+  @Endpoint({ summary: 'One operation with its steps', answer: OperationResponse })
   show(@CurrentActor() actor: Actor, @Param('id') id: string): Promise<OperationView> {
     return this.operations.show(actor, id);
   }
@@ -70,7 +70,7 @@ export class OperationsController {
     description:
       'With `waitSeconds` an empty page is answered only when that time is over or the operation has ended.',
     query: LogQuery,
-    answer: OperationLogAnswer,
+    answer: OperationLogResponse,
   })
   readLogs(
     @CurrentActor() actor: Actor,
@@ -85,7 +85,7 @@ export class OperationsController {
   @Endpoint({
     summary: 'Wait until it has ended; answers it as it is when the time is over',
     query: WaitQuery,
-    answer: OperationAnswer,
+    answer: OperationResponse,
   })
   wait(
     @CurrentActor() actor: Actor,
@@ -100,7 +100,7 @@ export class OperationsController {
   @HttpCode(202)
   @Endpoint({
     summary: 'Ask for it to be cancelled; what it did is undone',
-    answer: OperationAnswer,
+    answer: OperationResponse,
     status: 202,
     idempotent: true,
   })
@@ -112,7 +112,7 @@ export class OperationsController {
   @HttpCode(202)
   @Endpoint({
     summary: 'Try a failed operation again',
-    answer: OperationAnswer,
+    answer: OperationResponse,
     status: 202,
     idempotent: true,
   })

@@ -7,24 +7,22 @@ import {
 } from '@drvs/contracts';
 import { Injectable, Logger } from '@nestjs/common';
 import { z } from 'zod';
-import { AuditService } from '../audit/audit.service.js';
-import { type Actor, actorLabel } from '../auth/actor.js';
-import { requirePermission } from '../auth/permissions.js';
-import { Database, type Transaction } from '../database/database.js';
-import { newId } from '../database/new-id.js';
 import { type DrvmWantedState, type Operation, Prisma } from '../gen/client.js';
-import { decodeCursor, type PageQuery, pageOf } from '../http/paging.js';
-import { isId } from '../http/reference.js';
-import { LedgerSession } from '../jobs/ledger-session.js';
-import { requireNotQuarantined } from '../quarantine/quarantine-guard.js';
-import { changesOf } from '../reconfigure/resize-work.js';
+import { type Actor, actorLabel } from '../platform/access/actor.js';
+import { requirePermission } from '../platform/access/permissions.js';
+import { AuditService } from '../platform/audit/audit.service.js';
+import { Database, type Transaction } from '../platform/database/database.js';
+import { newId } from '../platform/database/new-id.js';
+import { decodeCursor, type PageQuery, pageOf } from '../platform/http/paging.js';
+import { isId } from '../platform/http/reference.js';
+import { LedgerSession } from '../platform/jobs/ledger-session.js';
 import { requestedDeadline } from './deadline.js';
-import { maintenanceOf } from './maintenance-work.js';
-import { type PlannedSlice, planOperation } from './operation-plan.js';
+import { OperationHandlers } from './operation-handlers.js';
+import type { PlannedSlice } from './operation-plan.js';
 import { OperationQueue } from './operation-queue.js';
-import { type OperationRows, operationView } from './operation-view.js';
-import { workOf } from './plan-work.js';
-import { hasEnded, WAY_BACK } from './state-machine.js';
+import { type OperationRows, type OperationWithSteps, operationView } from './operation-view.js';
+import { requireNotQuarantined } from './quarantine-guard.js';
+import { hasEnded, ROLLBACK_MODES } from './state-machine.js';
 
 export interface OperationRequest {
   kind: OperationKind;
@@ -64,6 +62,7 @@ export class OperationsService {
     private readonly queue: OperationQueue,
     private readonly notices: LedgerSession,
     private readonly audit: AuditService,
+    private readonly handlers: OperationHandlers,
   ) {}
 
   /**
@@ -92,6 +91,7 @@ export class OperationsService {
       nodeName: node.name,
       index,
     }));
+    const executor = this.handlers.executorOf(kind);
     const operation = await tx.operation.create({
       data: {
         kind,
@@ -101,11 +101,9 @@ export class OperationsService {
         params: { wantedBefore: drvm?.wantedState ?? null, ...params },
         requestedBy: actorLabel(actor),
         deadlineAt: requestedDeadline(Date.now()),
-        nodeIds: await nodesOf(tx, kind, slices, params),
+        nodeIds: await nodesOf(tx, kind, slices, params, executor.nodeNames?.(params) ?? []),
         steps: {
-          create: planOperation(kind, slices, workOf(params), changesOf(params), maintenanceOf(params)).map(
-            ({ position, name }) => ({ position, name }),
-          ),
+          create: executor.plan(kind, slices, params).map(({ position, name }) => ({ position, name })),
         },
       },
     });
@@ -130,11 +128,14 @@ export class OperationsService {
         deadlineAt: requestedDeadline(Date.now())?.toISOString() ?? null,
         nodeIds: [...new Set(slices.map(({ nodeId }) => nodeId))],
       },
-      steps: planOperation(kind, slices, workOf(params), changesOf(params)).map(({ position, name }) => ({
-        operationId: id,
-        position,
-        name,
-      })),
+      steps: this.handlers
+        .executorOf(kind)
+        .plan(kind, slices, params)
+        .map(({ position, name }) => ({
+          operationId: id,
+          position,
+          name,
+        })),
     };
   }
 
@@ -165,7 +166,12 @@ export class OperationsService {
         take: limit + 1,
       }),
     );
-    return pageOf(rows, limit, ({ id }) => id, operationView);
+    return pageOf(
+      rows,
+      limit,
+      ({ id }) => id,
+      (row) => this.#view(row),
+    );
   }
 
   async show(actor: Actor, id: string): Promise<OperationView> {
@@ -174,7 +180,11 @@ export class OperationsService {
       ? await this.database.as(actor, (tx) => tx.operation.findUnique({ where: { id }, include: withSteps }))
       : null;
     if (!row) throw notFound(id);
-    return operationView(row);
+    return this.#view(row);
+  }
+
+  #view(row: OperationWithSteps): OperationView {
+    return operationView(row, this.handlers.awaitedNodes(row));
   }
 
   /** Answers when it has ended, or as it is when `timeoutMs` have passed. */
@@ -219,7 +229,7 @@ export class OperationsService {
     await this.database.as(actor, (tx) => this.#record(tx, actor, 'operation.cancel', id));
     const now = new Date();
     const count =
-      WAY_BACK[before.kind] !== 'none'
+      ROLLBACK_MODES[before.kind] !== 'none'
         ? await this.#askRunner(actor, id, now)
         : await this.#cancelQueued(actor, id, now);
     // One that waits for its place does not wait to be told.
@@ -249,7 +259,7 @@ export class OperationsService {
       const operation = await tx.operation.findUnique({ where: { id } });
       const before = (operation?.params as { wantedBefore?: DrvmWantedState } | null)?.wantedBefore;
       if (count === 1 && operation?.drvmId && operation.kind.startsWith('drvm.') && before) {
-        await tx.drvm.updateMany({ where: { id: operation.drvmId }, data: { wantedState: before } });
+        await this.handlers.drvms.restoreWantedState(tx, operation.drvmId, before);
       }
       return count;
     });
@@ -309,25 +319,16 @@ async function nodesOf(
   kind: OperationKind,
   slices: readonly PlannedSlice[],
   params: Prisma.InputJsonObject,
+  names: string[],
 ): Promise<string[]> {
   const isMigration = kind === 'process.migrate';
   const held = slices.filter(({ nodeName }) => !isMigration || nodeName === params.to);
-  const names = new Set<string>();
-  for (const step of workOf(params)) {
-    for (const name of Object.values(pick(step))) if (typeof name === 'string') names.add(name);
-  }
   const rows =
-    names.size === 0
+    names.length === 0
       ? []
-      : await tx.node.findMany({ where: { name: { in: [...names] } }, select: { id: true } });
+      : await tx.node.findMany({ where: { name: { in: [...new Set(names)] } }, select: { id: true } });
   return [...new Set([...held.map(({ nodeId }) => nodeId), ...rows.map(({ id }) => id)])];
 }
-
-/** The nodes that a step of a plan names. */
-const pick = (step: object): { node?: unknown; from?: unknown; to?: unknown } => {
-  const { node, from, to } = step as { node?: unknown; from?: unknown; to?: unknown };
-  return { node, from, to };
-};
 
 function conditionOf({
   drvm,

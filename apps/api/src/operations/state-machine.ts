@@ -72,9 +72,9 @@ export function progressOf(states: readonly StepState[]): number {
  * - `when-cancelled`: cancelled it is undone, failed it is left as it is. Nothing is to come back to a node that somebody
  *   may have open before him.
  */
-export type WayBack = 'none' | 'whole' | 'by-steps' | 'when-cancelled';
+export type RollbackMode = 'none' | 'whole' | 'by-steps' | 'when-cancelled';
 
-export const WAY_BACK: Readonly<Record<OperationKind, WayBack>> = {
+export const ROLLBACK_MODES: Readonly<Record<OperationKind, RollbackMode>> = {
   'drvm.create': 'whole',
   'drvm.start': 'whole',
   'drvm.stop': 'none',

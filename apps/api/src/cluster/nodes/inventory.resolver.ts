@@ -1,0 +1,110 @@
+import type { NodeRulesView } from '@drvs/contracts';
+import { Args, Int, Mutation, Query, Resolver } from '@nestjs/graphql';
+import type { Actor } from '../../platform/access/actor.js';
+import { Changer, Reader } from '../../platform/graphql/current-actor.js';
+import { withoutNulls } from '../../platform/graphql/without-nulls.js';
+import { InventoryService } from './inventory.service.js';
+import { InventoryInput, NodeInventory, NodeRules, TopologySite } from './inventory.types.js';
+import { InventoryChange, TaintChange, TraitChange } from './inventory-request.js';
+
+export const generationArgument = {
+  type: () => Int,
+  nullable: true,
+  description: 'That was read; refused when it is another',
+};
+const words = { type: () => [String], defaultValue: [] as string[] };
+
+/** What nodes offer, by which rules, and their devices. */
+@Resolver()
+export class InventoryResolver {
+  constructor(private readonly inventory: InventoryService) {}
+
+  @Query(() => NodeInventory)
+  nodeInventory(@Reader() actor: Actor, @Args('node') node: string): Promise<NodeInventory> {
+    return this.inventory.show(actor, node);
+  }
+
+  @Query(() => NodeRules)
+  async nodeRules(@Reader() actor: Actor, @Args('node') node: string): Promise<NodeRules> {
+    return rulesObject(await this.inventory.rules(actor, node));
+  }
+
+  @Query(() => [TopologySite])
+  async topology(@Reader() actor: Actor): Promise<TopologySite[]> {
+    return (await this.inventory.topology(actor)).sites;
+  }
+
+  @Mutation(() => NodeInventory)
+  setNodeInventory(
+    @Changer() actor: Actor,
+    @Args('node') node: string,
+    @Args('classes', { type: () => [InventoryInput] }) classes: InventoryInput[],
+    @Args('generation', generationArgument) generation: number | null,
+  ): Promise<NodeInventory> {
+    const change = Object.fromEntries(classes.map(({ class: name, ...rest }) => [name, withoutNulls(rest)]));
+    return this.inventory.set(actor, node, InventoryChange.parse(change), generation ?? null);
+  }
+
+  @Mutation(() => NodeRules)
+  async setNodeTraits(
+    @Changer() actor: Actor,
+    @Args('node') node: string,
+    @Args('add', words) add: string[],
+    @Args('remove', words) remove: string[],
+    @Args('generation', generationArgument) generation: number | null,
+  ): Promise<NodeRules> {
+    const change = TraitChange.parse({ add, remove });
+    return rulesObject(await this.inventory.setTraits(actor, node, change, generation ?? null));
+  }
+
+  @Mutation(() => NodeRules)
+  async setNodeTaints(
+    @Changer() actor: Actor,
+    @Args('node') node: string,
+    @Args('add', words) add: string[],
+    @Args('remove', words) remove: string[],
+    @Args('generation', generationArgument) generation: number | null,
+  ): Promise<NodeRules> {
+    const change = TaintChange.parse({ add, remove });
+    return rulesObject(await this.inventory.setTaints(actor, node, change, generation ?? null));
+  }
+
+  @Mutation(() => NodeRules)
+  async cordonNode(@Changer() actor: Actor, @Args('node') node: string): Promise<NodeRules> {
+    return rulesObject(await this.inventory.cordon(actor, node));
+  }
+
+  @Mutation(() => NodeRules)
+  async uncordonNode(@Changer() actor: Actor, @Args('node') node: string): Promise<NodeRules> {
+    return rulesObject(await this.inventory.uncordon(actor, node));
+  }
+
+  @Mutation(() => NodeRules)
+  async acceptNode(
+    @Changer() actor: Actor,
+    @Args('node') node: string,
+    @Args('generation', generationArgument) generation: number | null,
+  ): Promise<NodeRules> {
+    return rulesObject(await this.inventory.accept(actor, node, generation ?? null));
+  }
+
+  @Mutation(() => NodeRules)
+  async checkNode(
+    @Changer() actor: Actor,
+    @Args('node') node: string,
+    @Args('generation', generationArgument) generation: number | null,
+  ): Promise<NodeRules> {
+    return rulesObject(await this.inventory.recheck(actor, node, generation ?? null));
+  }
+}
+
+function rulesObject({ check, ...view }: NodeRulesView): NodeRules {
+  return {
+    ...view,
+    checkedAt: check?.at ?? null,
+    checks: (check?.items ?? []).map(({ figures, ...item }) => ({
+      ...item,
+      figures: JSON.stringify(figures),
+    })),
+  };
+}

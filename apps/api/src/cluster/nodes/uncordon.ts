@@ -1,0 +1,26 @@
+import type { Transaction } from '../../platform/database/database.js';
+import { recordEvent } from '../../platform/events/record-event.js';
+import { announceNode } from './announce-node.js';
+
+/**
+ * Opens a node again that was closed to what is new. A transaction of the system.
+ * @param by whom the event names
+ * @returns false when it was not closed
+ */
+export async function uncordon(tx: Transaction, nodeId: string, by: string): Promise<boolean> {
+  const { count } = await tx.node.updateMany({
+    where: { id: nodeId, wantedState: 'drained' },
+    data: { wantedState: 'active', generation: { increment: 1 } },
+  });
+  if (count === 0) return false;
+  await announceNode(tx, nodeId);
+  const { name } = await tx.node.findUniqueOrThrow({ where: { id: nodeId }, select: { name: true } });
+  await recordEvent(tx, {
+    kind: 'node.restored',
+    nodeId,
+    node: name,
+    text: `${by} opened ${name} again`,
+    data: { by },
+  });
+  return true;
+}

@@ -1,0 +1,35 @@
+import { Module } from '@nestjs/common';
+import { BurnIn } from '../../cluster/agents/burn-in.js';
+import { ClusterMembers } from '../../cluster/agents/cluster-members.js';
+import { ClusterRoster } from '../../cluster/agents/cluster-roster.js';
+import { NodeSlices } from '../../cluster/agents/node-slices.js';
+import { EnrolmentController } from '../../cluster/enrolment/enrolment.controller.js';
+import { EnrolmentService } from '../../cluster/enrolment/enrolment.service.js';
+import { PowerCoreModule } from '../../cluster/power/power-core.module.js';
+import { OperationsModule } from '../../operations/operations.module.js';
+import { QuarantineModule } from '../quarantine/quarantine.module.js';
+import { DrvmStateModule } from '../state/drvm-state.module.js';
+import { AgentJobProcessor } from './agent-jobs.js';
+import { AgentsService } from './agents.service.js';
+import { NodeReports } from './node-reports.js';
+import { NodeWatch } from './node-watch.js';
+import { Reconciliation } from './reconciliation.js';
+
+@Module({
+  imports: [DrvmStateModule, OperationsModule, PowerCoreModule, QuarantineModule],
+  controllers: [EnrolmentController],
+  providers: [
+    AgentsService,
+    AgentJobProcessor,
+    BurnIn,
+    ClusterMembers,
+    ClusterRoster,
+    EnrolmentService,
+    NodeReports,
+    NodeSlices,
+    NodeWatch,
+    Reconciliation,
+  ],
+  exports: [AgentsService],
+})
+export class AgentsModule {}

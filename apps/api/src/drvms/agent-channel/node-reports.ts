@@ -1,0 +1,283 @@
+import { isDeepStrictEqual } from 'node:util';
+import type { ContainerEvent, ContainerState, Heartbeat, NodeInventory } from '@drvs/contracts';
+import { Injectable } from '@nestjs/common';
+import { applyInventory } from '../../cluster/enrolment/enrolment.service.js';
+import { HeartbeatEnergy } from '../../cluster/power/heartbeat-energy.js';
+import type { Prisma } from '../../gen/client.js';
+import { recordLostProcess } from '../../operations/lost-processes.js';
+import { Database } from '../../platform/database/database.js';
+import { aboutDrvm } from '../../platform/events/about-drvm.js';
+import { type NewEvent, recordEvent } from '../../platform/events/record-event.js';
+import { DrvmConditions } from '../state/drvm-conditions.js';
+import { HeartbeatBatch } from './heartbeat-batch.js';
+import { recordReplicaReports } from './replica-reports.js';
+import { recordStorageVersions } from './storage-versions.js';
+
+interface CpuReading {
+  cpuMs: number;
+  /** By this process's own clock. */
+  at: number;
+  /** Used on the way to it, in thousandths of a vCPU. */
+  milli: number;
+}
+
+const MEASURED_LEAST_MS = 500;
+const MAX_DETAIL_LENGTH = 1_000;
+
+interface Beat {
+  used: Record<string, number>;
+  report: Report;
+}
+
+/** What a node holds, and when that came in, by this process's own clock. */
+interface Report {
+  containers: readonly ContainerState[];
+  receivedAt: number;
+}
+
+const SEEN = {
+  name: 'heartbeats-nodes',
+  text: `UPDATE node SET last_seen_at = $2, heard_at = NULL, used = beat.used
+    FROM jsonb_to_recordset($1::jsonb) AS beat (node_id uuid, used jsonb) WHERE node.id = beat.node_id
+    RETURNING node.id::text`,
+};
+/**
+ * One statement for all slices of these nodes; answers the DRVMs that are to be judged again. What came in before the
+ * ledger learned better is passed over.
+ */
+const CONTAINERS = {
+  name: 'heartbeats-containers',
+  text: `WITH beats AS (
+      SELECT node_id, statement_timestamp() - make_interval(secs => age_ms / 1000) AS received_at
+      FROM jsonb_to_recordset($1::jsonb) AS b (node_id uuid, age_ms float8)
+    ), reports AS (
+      SELECT * FROM jsonb_to_recordset($2::jsonb)
+        AS r (node_id uuid, drvm_id uuid, state text, isolation text, used_cpu_milli int, used_memory_mib int,
+          processes int, applied_generation bigint, detail text, is_storage_lost boolean)
+    ), seen AS (
+      SELECT s.id, s.drvm_id, s.container_state AS was, coalesce(r.state, 'absent') AS state,
+        coalesce(r.isolation, s.isolation) AS isolation, coalesce(r.used_cpu_milli, 0) AS used_cpu_milli,
+        coalesce(r.used_memory_mib, 0) AS used_memory_mib, coalesce(r.processes, 0) AS processes,
+        coalesce(r.applied_generation, 0) AS applied_generation, b.received_at,
+        coalesce(r.detail, '') AS detail, coalesce(r.is_storage_lost, false) AS is_storage_lost
+      FROM slice s JOIN beats b ON b.node_id = s.node_id
+        LEFT JOIN reports r ON r.drvm_id = s.drvm_id AND r.node_id = s.node_id
+      WHERE s.reported_at <= b.received_at
+    ), written AS (
+      UPDATE slice SET container_state = seen.state, isolation = seen.isolation,
+        used_cpu_milli = seen.used_cpu_milli, used_memory_mib = seen.used_memory_mib, processes = seen.processes,
+        applied_generation = seen.applied_generation, reported_at = seen.received_at,
+        container_detail = seen.detail, is_storage_lost = seen.is_storage_lost
+      FROM seen WHERE slice.id = seen.id AND slice.reported_at <= seen.received_at
+        AND (slice.container_state, slice.isolation, slice.used_cpu_milli, slice.used_memory_mib, slice.processes, slice.applied_generation, slice.container_detail)
+          IS DISTINCT FROM (seen.state, seen.isolation, seen.used_cpu_milli, seen.used_memory_mib, seen.processes, seen.applied_generation, seen.detail)
+    )
+    SELECT DISTINCT seen.drvm_id::text FROM seen JOIN drvm d ON d.id = seen.drvm_id
+    WHERE seen.was <> seen.state
+      OR d.wanted_state::text <> d.state::text`,
+};
+
+/**
+ * Homes that are kept several times move by themselves when a node is lost. A home is believed about itself, and the later
+ * one of two.
+ */
+const HOMES = {
+  name: 'heartbeats-homes',
+  text: `WITH homes AS (
+      SELECT r.* FROM jsonb_to_recordset($1::jsonb)
+          AS r (node_id uuid, drvm_id uuid, home_index int, home_epoch int, in_step jsonb)
+        JOIN slice s ON s.drvm_id = r.drvm_id AND s.node_id = r.node_id AND s.slice_index = r.home_index
+        JOIN drvm d ON d.id = r.drvm_id AND d.home_epoch <= r.home_epoch
+    ), moved AS (
+      UPDATE drvm SET home_index = homes.home_index, home_epoch = homes.home_epoch
+      FROM homes WHERE drvm.id = homes.drvm_id AND drvm.home_epoch < homes.home_epoch
+    )
+    UPDATE slice SET is_in_step = homes.in_step @> to_jsonb(slice.slice_index)
+    FROM homes WHERE slice.drvm_id = homes.drvm_id
+      AND slice.is_in_step <> (homes.in_step @> to_jsonb(slice.slice_index))`,
+};
+
+/** Writes what agents tell into the ledger. */
+@Injectable()
+export class NodeReports {
+  readonly #readings = new Map<string, CpuReading>();
+  readonly #beats = new HeartbeatBatch<Beat>((beats) => this.#write(beats));
+
+  constructor(
+    private readonly database: Database,
+    private readonly conditions: DrvmConditions,
+    private readonly energy: HeartbeatEnergy,
+  ) {}
+
+  async seen(nodeId: string): Promise<void> {
+    await this.database.unrestricted.node.updateMany({
+      where: { id: nodeId },
+      data: { lastSeenAt: new Date(), heardAt: null },
+    });
+  }
+
+  /** False when there is no such node any more. */
+  async heartbeat(
+    nodeId: string,
+    { used, containers, energy }: Heartbeat,
+    receivedAt: number,
+  ): Promise<boolean> {
+    const rounded = Object.fromEntries(Object.entries(used).map(([key, value]) => [key, Math.round(value)]));
+    const report = { containers, receivedAt };
+    if (!(await this.#beats.add(nodeId, { used: rounded, report }))) return false;
+    await this.energy.note(nodeId, energy);
+    return true;
+  }
+
+  async #write(beats: ReadonlyMap<string, Beat>): Promise<ReadonlySet<string>> {
+    const nodes = [...beats].map(([node_id, { used }]) => ({ node_id, used }));
+    const { rows } = await this.database.pool.query<{ id: string }>({
+      ...SEEN,
+      values: [JSON.stringify(nodes), new Date()],
+    });
+    const known = new Set(rows.map(({ id }) => id));
+    const reports = [...beats].map(([nodeId, { report }]) => [nodeId, report] as const);
+    await this.#writeReports(reports.filter(([nodeId]) => known.has(nodeId)));
+    return known;
+  }
+
+  /** DRVMs of which a container changed its state are judged again. */
+  async containers(nodeId: string, report: Report): Promise<void> {
+    await this.#writeReports([[nodeId, report]]);
+  }
+
+  async #writeReports(beats: readonly (readonly [string, Report])[]): Promise<void> {
+    const reports = beats.flatMap(([nodeId, { containers, receivedAt }]) =>
+      containers.map((container) => ({
+        node_id: nodeId,
+        drvm_id: container.drvmId,
+        state: container.state,
+        isolation: container.isolation,
+        used_cpu_milli: this.#cpuMilli(`${nodeId}/${container.drvmId}`, container.cpuMs, receivedAt),
+        used_memory_mib: Math.round(container.residentBytes / 1_048_576),
+        processes: container.processes,
+        applied_generation: container.generation,
+        // It may quote a log; PostgreSQL refuses NUL and lone surrogates.
+        detail: container.detail.slice(0, MAX_DETAIL_LENGTH).replace(/[\p{Cc}\p{Cs}]/gu, ' '),
+        is_storage_lost: container.storage?.isLost,
+      })),
+    );
+    // Ages are taken when a connection is there: the wait for one is a part of them.
+    const client = await this.database.pool.connect();
+    let changed: { drvm_id: string }[];
+    try {
+      const ages = beats.map(([node_id, { receivedAt }]) => ({
+        node_id,
+        age_ms: performance.now() - receivedAt,
+      }));
+      ({ rows: changed } = await client.query<{ drvm_id: string }>({
+        ...CONTAINERS,
+        values: [JSON.stringify(ages), JSON.stringify(reports)],
+      }));
+    } finally {
+      client.release();
+    }
+    await this.#writeHomes(beats);
+    await recordReplicaReports(this.database, beats);
+    await recordStorageVersions(
+      this.database,
+      beats.flatMap(([nodeId, { containers }]) =>
+        containers.flatMap(({ drvmId, storage }) =>
+          storage?.version ? [{ nodeId, drvmId, version: storage.version }] : [],
+        ),
+      ),
+    );
+    await this.conditions.refresh(changed.map(({ drvm_id }) => drvm_id));
+  }
+
+  async #writeHomes(beats: readonly (readonly [string, Report])[]): Promise<void> {
+    const homes = beats.flatMap(([node_id, { containers }]) =>
+      containers.flatMap(({ drvmId, home, inStep }) =>
+        home && inStep
+          ? [{ node_id, drvm_id: drvmId, home_index: home.index, home_epoch: home.epoch, in_step: inStep }]
+          : [],
+      ),
+    );
+    if (homes.length > 0) await this.database.pool.query({ ...HOMES, values: [JSON.stringify(homes)] });
+  }
+
+  /**
+   * Milli-vCPU used since the reading before; a container that was started anew begins at nought. Reckoned by when reports
+   * came in, not by when they are written, and over no shorter a time than says something: a limit is kept by the tenth of a
+   * second, and whoever lends CPU goes by a few hundredths of what is held.
+   */
+  #cpuMilli(key: string, cpuMs: number, receivedAt: number): number {
+    const before = this.#readings.get(key);
+    if (before && receivedAt - before.at < MEASURED_LEAST_MS) return before.milli;
+    const milli =
+      before && cpuMs >= before.cpuMs
+        ? Math.round(((cpuMs - before.cpuMs) / (receivedAt - before.at)) * 1_000)
+        : 0;
+    this.#readings.set(key, { cpuMs, at: receivedAt, milli });
+    return milli;
+  }
+
+  async inventory(nodeId: string, nodeName: string, inventory: NodeInventory): Promise<void> {
+    // An agent tells it at each connection: a node that was switched on has joined.
+    await this.database.unrestricted.nodePower.updateMany({
+      where: { nodeId },
+      data: { inventoryAt: new Date() },
+    });
+    await this.database.system(async (tx) => {
+      const node = await tx.node.findUnique({ where: { id: nodeId }, select: { inventory: true } });
+      if (!node || isDeepStrictEqual(node.inventory, JSON.parse(JSON.stringify(inventory)))) return;
+      await tx.node.update({
+        where: { id: nodeId },
+        data: {
+          inventory: inventory as unknown as Prisma.InputJsonObject,
+          agentVersion: inventory.agentVersion,
+          generation: { increment: 1 },
+        },
+      });
+      const short = await applyInventory(tx, nodeId, inventory);
+      if (short.length === 0) return;
+      await recordEvent(tx, {
+        kind: 'node.overcommitted',
+        nodeId,
+        node: nodeName,
+        text: `${nodeName} offers less ${short.join(', ')} than it has given away; nothing more is given of it until that is freed`,
+        data: { classes: short.join(', ') },
+      });
+    });
+  }
+
+  /** A container's event is believed about a DRVM that the node holds a part of, and about no other. */
+  async containerEvent(nodeId: string, event: ContainerEvent): Promise<void> {
+    const slice = await this.database.unrestricted.slice.findUnique({
+      where: { drvmId_nodeId: { drvmId: event.drvmId, nodeId } },
+      select: {
+        index: true,
+        drvm: { select: { name: true, tenantId: true, tenant: { select: { name: true } } } },
+      },
+    });
+    if (!slice) return;
+    if (event.storageVersion !== undefined)
+      return recordStorageVersions(this.database, [
+        { nodeId, drvmId: event.drvmId, version: event.storageVersion },
+      ]);
+    await recordLostProcess(this.database.unrestricted, slice.drvm.name, event);
+    if (event.takeoverEpoch !== undefined) {
+      const { drvmId: id, takeoverEpoch: homeEpoch } = event;
+      await this.database.unrestricted.drvm.updateMany({
+        where: { id, homeEpoch: { lt: homeEpoch } },
+        data: { homeIndex: slice.index, homeEpoch },
+      });
+      await this.database.unrestricted
+        .$executeRaw`SELECT pg_notify('drvs_takeover', ${`${id}/${slice.index}`})`;
+    }
+    await recordEvent(this.database.unrestricted, {
+      kind: event.kind,
+      at: new Date(event.at),
+      ...aboutDrvm({ id: event.drvmId, ...slice.drvm }),
+      nodeId,
+      node: event.node,
+      text: event.text,
+      data: { ...event.data, ...(event.pid === null ? {} : { pid: event.pid }) },
+    } as NewEvent);
+  }
+}

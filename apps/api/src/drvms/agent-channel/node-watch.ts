@@ -1,0 +1,87 @@
+import { NODE_DOWN_AFTER_MS } from '@drvs/contracts';
+import { Injectable, Logger } from '@nestjs/common';
+import { Database } from '../../platform/database/database.js';
+import type { NewEvent } from '../../platform/events/record-event.js';
+import { Recurring } from '../../platform/jobs/recurring.js';
+import { RecurringService } from '../../platform/jobs/recurring-service.js';
+import { DrvmConditions } from '../state/drvm-conditions.js';
+
+const LOOK_EVERY_MS = 2_000;
+const KINDS = { up: 'node.up', down: 'node.down' } as const;
+type State = keyof typeof KINDS;
+
+/**
+ * Notices that a node went down or came back, tells it once (however many API processes run: the last event about the
+ * node decides), and judges the DRVMs on it again.
+ */
+@Injectable()
+export class NodeWatch extends RecurringService {
+  readonly #logger = new Logger('Nodes');
+  readonly #known = new Map<string, State>();
+  protected readonly rounds = new Recurring(
+    LOOK_EVERY_MS,
+    () => this.#look(),
+    ({ message }) => this.#logger.warn(message),
+  );
+
+  constructor(
+    private readonly database: Database,
+    private readonly conditions: DrvmConditions,
+  ) {
+    super();
+  }
+
+  async #look(): Promise<void> {
+    const downSince = Date.now() - NODE_DOWN_AFTER_MS;
+    const nodes = await this.database.unrestricted.node.findMany({
+      // One that is off on purpose is not missed.
+      where: { lastSeenAt: { not: null }, wantedState: { not: 'off' } },
+      select: { id: true, name: true, lastSeenAt: true },
+    });
+    const changed = nodes
+      .map(({ id, name, lastSeenAt }) => {
+        const now: State = (lastSeenAt?.getTime() ?? 0) < downSince ? 'down' : 'up';
+        return { id, name, now };
+      })
+      .filter(({ id, now }) => this.#known.get(id) !== now);
+    if (changed.length === 0) return;
+    await this.#tell(changed);
+    for (const { id, now } of changed) this.#known.set(id, now);
+  }
+
+  /** All at once: after a power cut they are many. */
+  async #tell(changed: readonly { id: string; name: string; now: State }[]): Promise<void> {
+    const ids = changed.map(({ id }) => id);
+    await this.database.system(async (tx) => {
+      await tx.$queryRaw`SELECT 1 AS locked FROM (SELECT pg_advisory_xact_lock(hashtext('drvs.node-watch'))) AS lock`;
+      const rows = await tx.$queryRaw<{ id: string; kind: string }[]>`
+        SELECT n.id, last.kind FROM unnest(${ids}::uuid[]) AS n (id), LATERAL (
+          SELECT kind FROM event WHERE node_id = n.id AND kind IN ('node.up', 'node.down') ORDER BY event.id DESC LIMIT 1
+        ) AS last`;
+      const told = new Map(rows.map(({ id, kind }) => [id, kind]));
+      await tx.event.createMany({
+        data: changed
+          .filter(({ id, now }) => told.get(id) !== KINDS[now])
+          .map(
+            ({ id, name, now }): NewEvent => ({
+              kind: KINDS[now],
+              nodeId: id,
+              node: name,
+              text: textOf(name, now),
+            }),
+          ),
+      });
+    });
+    const slices = await this.database.unrestricted.slice.findMany({
+      where: { nodeId: { in: ids } },
+      select: { drvmId: true },
+      distinct: ['drvmId'],
+    });
+    await this.conditions.refresh(slices.map(({ drvmId }) => drvmId));
+  }
+}
+
+const textOf = (node: string, now: State): string =>
+  now === 'up'
+    ? `${node} is up`
+    : `${node} is down: nothing was heard of it for ${NODE_DOWN_AFTER_MS / 1000} s`;

@@ -1,0 +1,157 @@
+import { type ContainerState, DrvsError, NODE_DOWN_AFTER_MS } from '@drvs/contracts';
+import { Injectable, Logger } from '@nestjs/common';
+import type { AgentLink } from '../../cluster/agents/agent-link.js';
+import { NodeSlices } from '../../cluster/agents/node-slices.js';
+import { OperationsService } from '../../operations/operations.service.js';
+import { SYSTEM } from '../../platform/access/actor.js';
+import { Database } from '../../platform/database/database.js';
+import { violates } from '../../platform/database/sql-state.js';
+import { CopyReview } from '../quarantine/copy-review.js';
+import { specOf, WITH_SPEC } from '../state/container-spec.js';
+
+/** After an attempt to bring a DRVM to its wanted state, the next waits this long, and twice as long each time. */
+const FIRST_BACKOFF_MS = 5_000;
+const MAX_BACKOFF_MS = 60_000;
+/** A container must be missed by this many reports in a row before it is started again. */
+const MISSED_REPORTS = 2;
+const STOP_GRACE_MS = 5_000;
+const UPDATE_TIMEOUT_MS = 10_000;
+
+/**
+ * Brings together what a node holds and what the ledger says that it should hold, at each report of the node:
+ * - a folder whose deletion is recorded is erased, and one that the ledger cannot account for is quarantined (CopyReview);
+ * - the peers of a container that has another address are told;
+ * - a container that should be stopped is stopped;
+ * - a container that runs under an older specification than it should gets the newer one as it runs;
+ * - a container that should run and is missing or stopped is brought back by a start of its DRVM. One that failed is
+ *   its agent's to start again.
+ * A DRVM with an operation under way is left alone: the operation knows what it does.
+ */
+@Injectable()
+export class Reconciliation {
+  readonly #logger = new Logger('Reconciliation');
+  readonly #underWay = new Set<string>();
+  readonly #notBefore = new Map<string, { atMs: number; backoffMs: number }>();
+  readonly #firstReviews = new WeakMap<AgentLink, PromiseWithResolvers<void>>();
+  readonly #missed = new Map<string, number>();
+
+  constructor(
+    private readonly database: Database,
+    private readonly operations: OperationsService,
+    private readonly slices: NodeSlices,
+    private readonly copies: CopyReview,
+  ) {}
+
+  /** Until its first report is reviewed, a node may hold later specs than the ledger: nothing may overwrite them. */
+  async untilReviewed(link: AgentLink): Promise<void> {
+    await this.#firstReview(link).promise;
+    if (link.peer.isClosed)
+      throw new DrvsError('NodeUnreachable', `The agent of ${link.nodeName} has disconnected`);
+  }
+
+  #firstReview(link: AgentLink): PromiseWithResolvers<void> {
+    const known = this.#firstReviews.get(link);
+    if (known) return known;
+    const review = Promise.withResolvers<void>();
+    this.#firstReviews.set(link, review);
+    if (link.peer.isClosed) review.resolve();
+    else link.peer.onClosed(() => review.resolve());
+    return review;
+  }
+
+  async compare(link: AgentLink, containers: readonly ContainerState[]): Promise<void> {
+    const slices = await this.slices.of(link.nodeId);
+    const held = new Map(containers.map((container) => [container.drvmId, container]));
+    const quarantined = await this.copies.review(link, containers, slices);
+    this.#firstReview(link).resolve();
+    for (const { drvm, index, specGeneration, certificate, host } of slices) {
+      if (drvm.isBusy || drvm.state === 'creating' || quarantined.includes(drvm.id)) continue;
+      const container = held.get(drvm.id);
+      if (container?.host && host !== null && container.host !== host)
+        await this.#readdress(drvm.id, index, container.host);
+      const state = container?.state ?? 'absent';
+      const key = `${link.nodeId}/${drvm.id}`;
+      if (drvm.state === 'running' && state === 'running') this.#notBefore.delete(drvm.id);
+      const isMissing =
+        drvm.wantedState === 'running' &&
+        (state === 'absent' || state === 'stopped') &&
+        !link.ranLately(drvm.id);
+      const missed = isMissing ? (this.#missed.get(key) ?? 0) + 1 : 0;
+      if (missed === 0) this.#missed.delete(key);
+      else this.#missed.set(key, missed);
+      if (missed >= MISSED_REPORTS) await this.#startAgain(drvm.id, drvm.name, link.nodeName);
+      else if (drvm.wantedState === 'stopped' && ['starting', 'running', 'degraded'].includes(state)) {
+        await this.#once(`${key}/stop`, () =>
+          link.call('drvm.stop', { drvmId: drvm.id, graceMs: STOP_GRACE_MS }),
+        );
+      } else if (
+        container &&
+        certificate !== null &&
+        state !== 'stopped' &&
+        container.generation < Number(specGeneration)
+      ) {
+        await this.#once(`${key}/update`, () => this.#update(link, drvm.id, index));
+      }
+    }
+  }
+
+  /** What it lacks it missed while its node was away, or it was lent to it, or taken back, a moment ago. */
+  async #update(link: AgentLink, drvmId: string, index: number): Promise<void> {
+    const drvm = await this.database.unrestricted.drvm.findUnique({
+      where: { id: drvmId },
+      include: WITH_SPEC,
+    });
+    if (!drvm?.slices.some((slice) => slice.index === index && !slice.leaving)) return;
+    try {
+      await link.call('drvm.update', specOf(drvm, index), { timeoutMs: UPDATE_TIMEOUT_MS });
+    } catch (error) {
+      // Refused for what is in use there, or overtaken by a newer one: the next report tells.
+      this.#logger.warn(`${drvm.name} on ${link.nodeName}: ${(error as Error).message}`);
+    }
+  }
+
+  async #readdress(drvmId: string, index: number, host: string): Promise<void> {
+    await this.database.unrestricted.$executeRaw`UPDATE slice
+      SET host = CASE WHEN slice_index = ${index} THEN ${host} ELSE host END, spec_generation = nextval('slice_spec_generation')
+      WHERE drvm_id = ${drvmId}::uuid`;
+  }
+
+  async #startAgain(drvmId: string, name: string, nodeName: string): Promise<void> {
+    const last = this.#notBefore.get(drvmId);
+    if (last && last.atMs > Date.now()) return;
+    const downSince = new Date(Date.now() - NODE_DOWN_AFTER_MS);
+    const away = await this.database.unrestricted.slice.count({
+      where: { drvmId, node: { OR: [{ lastSeenAt: null }, { lastSeenAt: { lt: downSince } }] } },
+    });
+    if (away > 0) return;
+    const backoffMs = last ? Math.min(2 * last.backoffMs, MAX_BACKOFF_MS) : FIRST_BACKOFF_MS;
+    this.#notBefore.set(drvmId, { atMs: Date.now() + backoffMs, backoffMs });
+    this.#logger.log(`the container of ${name} on ${nodeName} is missing; starting ${name} again`);
+    try {
+      await this.database.system(async (tx) => {
+        const drvm = await tx.drvm.findUnique({ where: { id: drvmId } });
+        if (drvm?.wantedState !== 'running') return;
+        await this.operations.start(tx, {
+          kind: 'drvm.start',
+          subject: `drvm/${name}`,
+          tenantId: drvm.tenantId,
+          drvmId,
+          params: {},
+          actor: SYSTEM,
+        });
+      });
+    } catch (error) {
+      if (!violates(error, 'operation_one_per_drvm')) throw error;
+    }
+  }
+
+  async #once(key: string, work: () => Promise<unknown>): Promise<void> {
+    if (this.#underWay.has(key)) return;
+    this.#underWay.add(key);
+    try {
+      await work();
+    } finally {
+      this.#underWay.delete(key);
+    }
+  }
+}

@@ -1,0 +1,29 @@
+import type { AllocationView, Page } from '@drvs/contracts';
+import { Controller, Get, Query } from '@nestjs/common';
+import { ApiTags } from '@nestjs/swagger';
+import type { z } from 'zod';
+import type { Actor } from '../../platform/access/actor.js';
+import { CurrentActor } from '../../platform/access/current-actor.js';
+import { ZodPipe } from '../../platform/http/zod.pipe.js';
+import { Endpoint } from '../../platform/openapi/endpoint.js';
+import { AllocationResponse, pageResponse } from '../../platform/openapi/responses.js';
+import { AllocationQuery, AllocationsService } from './allocations.service.js';
+
+@ApiTags('allocations')
+@Controller('api/v1/allocations')
+export class AllocationsController {
+  constructor(private readonly allocations: AllocationsService) {}
+
+  @Get()
+  @Endpoint({
+    summary: 'What each DRVM holds on each node',
+    query: AllocationQuery,
+    answer: pageResponse(AllocationResponse),
+  })
+  list(
+    @CurrentActor() actor: Actor,
+    @Query(new ZodPipe(AllocationQuery)) query: z.infer<typeof AllocationQuery>,
+  ): Promise<Page<AllocationView>> {
+    return this.allocations.list(actor, query);
+  }
+}

@@ -1,0 +1,197 @@
+import { setTimeout as delay } from 'node:timers/promises';
+import { type BackupView, DrvsError } from '@drvs/contracts';
+import { Inject, Injectable } from '@nestjs/common';
+import type { Backup, BackupState } from '../../gen/client.js';
+import { CONFIG, type Config } from '../../platform/config/config.js';
+import { Database } from '../../platform/database/database.js';
+import { LedgerSession } from '../../platform/jobs/ledger-session.js';
+import type { RepositorySetting } from '../../platform/settings/backup-settings.js';
+import { SettingsService } from '../../platform/settings/settings.service.js';
+import { Restic, type ResticSnapshot } from './restic.js';
+import {
+  backupIdOf,
+  isManifest,
+  Manifest,
+  manifestsIn,
+  type OnProgress,
+  readBackup,
+} from './stored-backup.js';
+
+const LOCK_POLL_MS = 200;
+
+export function backupViewOf({
+  id,
+  tenant,
+  drvm,
+  drvmId,
+  isForeign,
+  manifest,
+  verifiedAt,
+  damage,
+}: Backup): BackupView {
+  const { createdAt, files, bytes, isScheduled, snapshot } = Manifest.parse(manifest);
+  return {
+    id,
+    kind: drvmId === null ? 'control-plane' : 'drvm',
+    tenant,
+    drvm,
+    drvmId,
+    createdAt,
+    files,
+    bytes,
+    isScheduled,
+    isForeign,
+    state: damage !== null ? 'damaged' : verifiedAt === null ? 'unverified' : 'verified',
+    verifiedAt: verifiedAt?.toISOString() ?? null,
+    damage,
+    resticSnapshot: snapshot,
+  };
+}
+
+/** The configured repository, and the table that lists its backups. The repository is the truth; a scan rebuilds the table. */
+@Injectable()
+export class BackupCatalog {
+  constructor(
+    private readonly database: Database,
+    private readonly settings: SettingsService,
+    private readonly session: LedgerSession,
+    @Inject(CONFIG) private readonly config: Config,
+  ) {}
+
+  state(): Promise<BackupState> {
+    return this.database.unrestricted.backupState.findFirstOrThrow();
+  }
+
+  /** The configured repository, or the one given; it is not touched. */
+  async repository(signal: AbortSignal, given?: RepositorySetting): Promise<Restic> {
+    const setting = given ??
+      (await this.settings.get('backup.repository')) ?? { location: this.config.backupFolder };
+    return new Restic(this.config.restic, setting, signal);
+  }
+
+  /** The configured repository, scanned first if the table describes another. */
+  async open(signal: AbortSignal): Promise<Restic> {
+    const restic = await this.repository(signal);
+    if ((await this.state()).location !== restic.location) await this.scan(restic);
+    return restic;
+  }
+
+  async openForWriting(signal: AbortSignal): Promise<Restic> {
+    const restic = await this.open(signal);
+    if (await restic.exists()) return restic;
+    await this.#refuseIfVanished(restic);
+    await this.create(restic, signal);
+    return restic;
+  }
+
+  /** Makes the repository unless it exists. Two `restic init` at once would leave two master keys. */
+  async create(restic: Restic, signal: AbortSignal): Promise<void> {
+    const init = async () => ((await restic.exists()) ? restic.probe() : restic.init());
+    while (!(await this.session.alone('backup-init', init))) await delay(LOCK_POLL_MS, undefined, { signal });
+  }
+
+  async scan(restic: Restic): Promise<ResticSnapshot[]> {
+    const { backup, backupState } = this.database.unrestricted;
+    // Read first: a backup that is added during the scan is not missing.
+    const known = await backup.findMany({ select: { id: true } });
+    const exists = await restic.exists();
+    if (!exists) await this.#refuseIfVanished(restic);
+    const snapshots = exists ? await restic.snapshots() : [];
+    const manifests = manifestsIn(snapshots);
+    const found = new Set(manifests.map(({ id }) => id));
+    await backup.deleteMany({
+      where: { id: { in: known.map(({ id }) => id).filter((id) => !found.has(id)) } },
+    });
+    await this.add(manifests);
+    await backupState.updateMany({ data: { location: restic.location } });
+    return snapshots;
+  }
+
+  async add(manifests: readonly Manifest[]): Promise<void> {
+    const { clusterId } = await this.state();
+    const data = manifests.map((manifest) => {
+      const { id, drvm } = manifest;
+      const owner = { tenantId: drvm?.tenantId, tenant: drvm?.tenant, drvmId: drvm?.id, drvm: drvm?.name };
+      return { id, ...owner, isForeign: manifest.clusterId !== clusterId, manifest };
+    });
+    await this.database.unrestricted.backup.createMany({ data, skipDuplicates: true });
+  }
+
+  async manifest(id: string): Promise<Manifest> {
+    const row = await this.database.unrestricted.backup.findUnique({ where: { id } });
+    if (row) return Manifest.parse(row.manifest);
+    throw new DrvsError('NotFound', `the backup ${id} is no longer in the repository`, {
+      hint: 'See `drvs backup list`.',
+    });
+  }
+
+  /** Reads all of a backup and records the result. @throws DrvsError BackupDamaged, BackupFailed */
+  async verify(restic: Restic, id: string, onProgress: OnProgress): Promise<void> {
+    const manifest = await this.manifest(id);
+    const read = (): Promise<string | null> =>
+      readBackup(restic, manifest, () => {}, onProgress).then(
+        () => null,
+        async (error: Error) => {
+          // A repository that is away says nothing about the backup.
+          await restic.probe();
+          return error.message;
+        },
+      );
+    // Readers take no lock, so a prune may have repacked the data under the first attempt.
+    const damage = (await read()) && (await read());
+    await this.database.unrestricted.backup.updateMany({
+      where: { id },
+      data: { verifiedAt: new Date(), damage },
+    });
+    if (damage === null) return;
+    throw new DrvsError('BackupDamaged', `the backup ${id} is damaged: ${damage}`, {
+      hint: 'Use another backup (`drvs backup list`), and repair the repository as docs/operating/backups.md describes.',
+    });
+  }
+
+  /** Removes the backups that `choose` picks from a fresh scan, and the archives that interrupted backups have left. */
+  async remove(restic: Restic, choose: (backups: BackupView[]) => string[]): Promise<string[]> {
+    const { backup } = this.database.unrestricted;
+    const snapshots = await this.scan(restic);
+    const ids = choose((await backup.findMany()).map(backupViewOf));
+    const chosen = snapshots.filter((snapshot) => ids.includes(backupIdOf(snapshot) ?? ''));
+    const doomed = new Set([...chosen, ...(await this.#abandoned(snapshots))]);
+    await restic.forget([...doomed].map(({ id }) => id));
+    await backup.deleteMany({ where: { id: { in: ids } } });
+    if (snapshots.length > 0) await restic.prune();
+    return ids;
+  }
+
+  /** Archives without a manifest whose operation is on record as failed, or as completed with another archive. */
+  async #abandoned(snapshots: readonly ResticSnapshot[]): Promise<ResticSnapshot[]> {
+    const manifests = Map.groupBy(manifestsIn(snapshots), ({ id }) => id);
+    const loose = snapshots.flatMap((snapshot) => {
+      const id = backupIdOf(snapshot);
+      if (id === undefined || isManifest(snapshot)) return [];
+      return manifests.get(id)?.some((each) => snapshot.id.startsWith(each.snapshot))
+        ? []
+        : [{ id, snapshot }];
+    });
+    const failed = await this.database.unrestricted.operation.findMany({
+      where: { id: { in: loose.map(({ id }) => id) }, state: { in: ['failed', 'compensated', 'cancelled'] } },
+      select: { id: true },
+    });
+    return loose
+      .filter(({ id }) => manifests.has(id) || failed.some((each) => each.id === id))
+      .map(({ snapshot }) => snapshot);
+  }
+
+  /** A disk that is not mounted must not be replaced by a new, empty repository. */
+  async #refuseIfVanished({ location }: Restic): Promise<void> {
+    if ((await this.state()).location !== location) return;
+    const count = await this.database.unrestricted.backup.count();
+    if (count === 0) return;
+    throw new DrvsError(
+      'BackupFailed',
+      `the backup repository ${location} is missing; it held ${count} backups`,
+      {
+        hint: `Mount its disk. To begin an empty repository there: \`drvs backup repository set ${location}\`.`,
+      },
+    );
+  }
+}

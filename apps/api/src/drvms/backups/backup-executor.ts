@@ -1,0 +1,160 @@
+import { DrvsError, type OperationKind } from '@drvs/contracts';
+import { Inject, Injectable } from '@nestjs/common';
+import { AgentLinks } from '../../cluster/agents/agent-links.js';
+import { OperationHandlers } from '../../operations/operation-handlers.js';
+import type {
+  OperationContext,
+  Rollback,
+  StepExecutor,
+  StepOutcome,
+} from '../../operations/step-executor.js';
+import { CONFIG, type Config } from '../../platform/config/config.js';
+import { SecretBox } from '../../platform/config/secret-box.js';
+import { Database } from '../../platform/database/database.js';
+import type { NodeJobOptions } from '../../platform/jobs/node-jobs.js';
+import { SettingsService } from '../../platform/settings/settings.service.js';
+import { LifecycleExecutor } from '../lifecycle/lifecycle-executor.js';
+import { refuseUnfinishedRestore } from '../lifecycle/start-request.js';
+import { CONTROL_PLANE } from '../state/backup-work.js';
+import { BackupCatalog } from './backup-catalog.js';
+import { BackupStep } from './backup-step.js';
+import { BACKUP_OPERATIONS, type BackupPlannedStep, backupSteps, DEADLINE_MS } from './backup-steps.js';
+import { exportControlPlane } from './control-plane.js';
+import { exportFiles } from './drvm-archive.js';
+import { definitionOf } from './drvm-definition.js';
+import { finishRestore, loadBackup } from './drvm-restore.js';
+import { expiredBackups } from './retention.js';
+import { type ArchiveSource, type Manifest, writeBackup } from './stored-backup.js';
+
+/** Executes the steps of backups, verifications, restores and prunes. */
+@Injectable()
+export class BackupExecutor implements StepExecutor<BackupPlannedStep> {
+  readonly kinds = BACKUP_OPERATIONS;
+
+  constructor(
+    private readonly database: Database,
+    private readonly links: AgentLinks,
+    private readonly lifecycle: LifecycleExecutor,
+    private readonly catalog: BackupCatalog,
+    private readonly settings: SettingsService,
+    private readonly secrets: SecretBox,
+    @Inject(CONFIG) private readonly config: Config,
+    handlers: OperationHandlers,
+  ) {
+    handlers.register(this);
+  }
+
+  plan(kind: OperationKind): BackupPlannedStep[] {
+    return backupSteps(kind);
+  }
+
+  deadlineMs({ action }: BackupPlannedStep): number {
+    return DEADLINE_MS[action];
+  }
+
+  perform(
+    { action }: BackupPlannedStep,
+    context: OperationContext,
+    { signal }: NodeJobOptions,
+  ): Promise<StepOutcome> {
+    const step = new BackupStep(context, signal, this.lifecycle, this.database, this.links);
+    const steps = {
+      'backup-store': () => this.#store(step),
+      'backup-verify': () => this.#verify(step),
+      'backup-load': () => loadBackup(step, this.catalog),
+      'backup-finish': () => finishRestore(step),
+      'backup-prune': () => this.#prune(step),
+    };
+    return step.retrying(steps[action]);
+  }
+
+  /** Puts the DRVM back into the state that it was in. Null when there is nothing to undo, or its files are replaced already. */
+  async undo(context: OperationContext, signal: AbortSignal): Promise<Rollback | null> {
+    if (context.kind === 'drvm.import') return this.lifecycle.undo(context, signal);
+    if (context.kind.startsWith('backup.') || context.outputOf('backup-load', null)) return null;
+    const step = new BackupStep(context, signal, this.lifecycle, this.database, this.links);
+    const { wantedState, awaitsRestore } = await step.drvm();
+    const shouldRun = step.work.wantedBefore === 'running' && !awaitsRestore;
+    try {
+      if (wantedState === 'stopped') {
+        await step.stop();
+        if (shouldRun) await step.start();
+      }
+    } catch (error) {
+      signal.throwIfAborted();
+      context.log(`${(error as Error).message}; the nodes are told again when they report`);
+    }
+    return async (tx) => {
+      await tx.drvm.updateMany({
+        where: { id: context.drvmId },
+        data: { wantedState: shouldRun ? 'running' : 'stopped' },
+      });
+    };
+  }
+
+  async #store(step: BackupStep): Promise<StepOutcome> {
+    const { backupId: id, work, signal } = step;
+    const restic = await this.catalog.openForWriting(signal);
+    const { clusterId } = await this.catalog.state();
+    const write = (drvm: Manifest['drvm']) => async (source: ArchiveSource) => {
+      const about = { id, clusterId, isScheduled: work.isScheduled === true, drvm };
+      await this.catalog.add([
+        await writeBackup(restic, about, source, step.progress(0, work.verify ? 0.5 : 1)),
+      ]);
+    };
+    const isStored = (await this.database.unrestricted.backup.count({ where: { id } })) > 0;
+    if (work.isControlPlane) {
+      if (!isStored) await exportControlPlane(this.config, this.secrets, signal, write(null));
+      return {};
+    }
+    const isStopped = step.context.kind === 'drvm.backup';
+    if (!isStored) {
+      const drvm = await step.drvm();
+      refuseUnfinishedRestore(drvm);
+      if (isStopped) await step.start({ storageOnly: true });
+      else if (drvm.wantedState === 'stopped')
+        throw new DrvsError('StateConflict', `${drvm.name} was stopped during its backup`, {
+          hint: `Run \`drvs backup create ${drvm.name}\` again.`,
+        });
+      await exportFiles(await step.primary(), write(definitionOf(drvm)));
+    }
+    if (isStopped) await step.stop();
+    return {};
+  }
+
+  async #verify(step: BackupStep): Promise<StepOutcome> {
+    const { backupId: backup, work, context } = step;
+    const isNew = work.backup === undefined;
+    const isWanted = !isNew || work.verify;
+    if (isWanted) {
+      const onProgress = step.progress(isNew ? 0.5 : 0, context.kind === 'drvm.restore' ? 1 / 3 : 1);
+      await this.catalog.verify(await this.catalog.open(step.signal), backup, onProgress);
+    }
+    const { files, bytes, drvm } = await this.catalog.manifest(backup);
+    const subject = drvm?.name ?? CONTROL_PLANE;
+    return {
+      result: { backup, files, bytes },
+      skipped: isWanted ? undefined : 'not requested',
+      event: isNew
+        ? { kind: 'backup.created', text: `${subject} is backed up as ${backup}`, data: { backup, subject } }
+        : undefined,
+    };
+  }
+
+  async #prune({ work, signal }: BackupStep): Promise<StepOutcome> {
+    const policy = await this.settings.get('backup.schedule');
+    const inUse = await this.database.unrestricted.$queryRaw<{ id: string }[]>`
+      SELECT params ->> 'backup' AS id FROM operation
+      WHERE state IN ('queued', 'running') AND kind IN ('drvm.restore', 'drvm.import', 'backup.verify')`;
+    const isFree = (id: string): boolean => !inUse.some((each) => each.id === id);
+    if (work.backup !== undefined && !isFree(work.backup))
+      throw new DrvsError('OperationUnderWay', `the backup ${work.backup} is being read`, {
+        hint: 'See `drvs op list`.',
+      });
+    const removed = await this.catalog.remove(await this.catalog.repository(signal), (backups) => {
+      if (work.backup !== undefined) return [work.backup];
+      return policy === null ? [] : expiredBackups(backups, policy).filter(isFree);
+    });
+    return { result: { removed } };
+  }
+}

@@ -1,0 +1,124 @@
+import { randomUUID } from 'node:crypto';
+import { setTimeout as delay } from 'node:timers/promises';
+import { DrvsError } from '@drvs/contracts';
+import type { AgentLinks } from '../../cluster/agents/agent-links.js';
+import type { Prisma } from '../../gen/client.js';
+import { phasesOf } from '../../operations/operation-plan.js';
+import type { OperationContext } from '../../operations/step-executor.js';
+import type { Database } from '../../platform/database/database.js';
+import { TRANSIENT_ERRORS } from '../../platform/jobs/transient-errors.js';
+import type { LifecycleExecutor } from '../lifecycle/lifecycle-executor.js';
+import { type LifecycleStep, lifecycleSteps } from '../lifecycle/lifecycle-steps.js';
+import { BackupWork } from '../state/backup-work.js';
+import { type DrvmRow, WITH_SLICES } from '../state/drvm-view.js';
+import { primarySliceOf } from '../state/primary-slice.js';
+import type { Primary } from './drvm-archive.js';
+import type { OnProgress } from './stored-backup.js';
+
+const PROGRESS_EVERY_MS = 500;
+/** Long enough for a failover, or for agents to reconnect to a restarted API. */
+const RETRY_DELAYS_MS = [1_000, 3_000, 8_000, 18_000];
+
+/** What one step of a backup or a restore can do with its operation and its DRVM. */
+export class BackupStep {
+  readonly work: BackupWork;
+
+  constructor(
+    readonly context: OperationContext,
+    readonly signal: AbortSignal,
+    private readonly lifecycle: LifecycleExecutor,
+    private readonly database: Database,
+    private readonly links: AgentLinks,
+  ) {
+    this.work = BackupWork.parse(context.params);
+  }
+
+  get backupId(): string {
+    return this.work.backup ?? this.context.operationId;
+  }
+
+  async drvm(): Promise<DrvmRow> {
+    const { drvmId: id } = this.context;
+    const drvm =
+      id && (await this.database.unrestricted.drvm.findUnique({ where: { id }, include: WITH_SLICES }));
+    if (drvm) return drvm;
+    throw new DrvsError('NotFound', 'the DRVM has been deleted');
+  }
+
+  async updateDrvm(data: Prisma.DrvmUpdateManyMutationInput): Promise<void> {
+    await this.database.unrestricted.drvm.updateMany({ where: { id: this.context.drvmId }, data });
+  }
+
+  async primary(): Promise<Primary> {
+    const drvm = await this.drvm();
+    const { node } = primarySliceOf(drvm);
+    return { agent: await this.links.reach(node.id, node.name), drvmId: drvm.id, signal: this.signal };
+  }
+
+  /** Maps this step's progress to a range of the operation's. */
+  progress(from: number, to: number): OnProgress {
+    let writtenAt = Number.NEGATIVE_INFINITY;
+    return async (fraction) => {
+      if (performance.now() - writtenAt < PROGRESS_EVERY_MS) return;
+      writtenAt = performance.now();
+      const progress = from + (to - from) * Math.min(fraction, 0.99);
+      await this.database.unrestricted.operation.updateMany({
+        where: { id: this.context.operationId, progress: { lt: progress } },
+        data: { progress },
+      });
+    };
+  }
+
+  /** Gives up on a node after half a minute. Only a locked repository is left to the runner, which waits much longer. */
+  async retrying<T>(attempt: () => Promise<T>): Promise<T> {
+    for (const delays = [...RETRY_DELAYS_MS]; ; ) {
+      try {
+        return await attempt();
+      } catch (thrown) {
+        const { code, message, hint, details } = DrvsError.from(thrown);
+        // The read that met the damage has started its repair from a replica.
+        const isRepairable = code === 'StorageDamaged' && (await this.drvm()).replicas > 1;
+        if (!(TRANSIENT_ERRORS.has(code) || isRepairable) || details?.isLocked) throw thrown;
+        if (delays.length === 0) throw new DrvsError('BackupFailed', message, { hint, cause: thrown });
+        this.context.log(`${message}; trying again`);
+        await delay(delays.shift(), undefined, { signal: this.signal });
+      }
+    }
+  }
+
+  /** Starts the containers. With `storageOnly` the DRVM keeps its state, so that users cannot run programs in it. */
+  async start(params: { storageOnly?: boolean; reset?: object } = {}): Promise<void> {
+    for (const { nodeId, nodeName } of this.context.slices) await this.links.reach(nodeId, nodeName);
+    await this.#walk('drvm.create', params);
+  }
+
+  stop(): Promise<void> {
+    return this.#walk('drvm.stop', {});
+  }
+
+  /** All steps of another kind of operation, within this step. Each may be done twice. */
+  async #walk(kind: 'drvm.create' | 'drvm.stop', params: Record<string, unknown>): Promise<void> {
+    const outputs = new Map<string, unknown>();
+    const context: OperationContext = {
+      ...this.context,
+      params,
+      outputOf: (action, index) => outputs.get(`${action}/${index}`),
+    };
+    const perform = async (step: LifecycleStep): Promise<void> => {
+      const key = `${context.operationId}.${randomUUID()}`;
+      const withinMs = this.lifecycle.deadlineMs(step);
+      const { output, settle } = await this.lifecycle.perform(step, context, {
+        key,
+        withinMs,
+        signal: this.signal,
+      });
+      outputs.set(`${step.action}/${step.slice?.index ?? null}`, output);
+      if (settle && !(params.storageOnly && step.action === 'await-running'))
+        await this.database.system(settle);
+    };
+    for (const phase of phasesOf(lifecycleSteps(kind, context.slices))) {
+      for (const outcome of await Promise.allSettled(phase.map(perform)))
+        if (outcome.status === 'rejected') throw outcome.reason;
+    }
+  }
+}

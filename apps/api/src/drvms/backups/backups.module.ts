@@ -1,0 +1,28 @@
+import { Module } from '@nestjs/common';
+import { LinksModule } from '../../cluster/agents/links.module.js';
+import { OperationsModule } from '../../operations/operations.module.js';
+import { FilesModule } from '../files/files.module.js';
+import { DrvmsModule } from '../lifecycle/drvms.module.js';
+import { BackupCatalog } from './backup-catalog.js';
+import { BackupExecutor } from './backup-executor.js';
+import { BackupRepositoryService } from './backup-repository.service.js';
+import { BackupScheduler } from './backup-scheduler.js';
+import { BackupsController } from './backups.controller.js';
+import { BackupsService } from './backups.service.js';
+import { SnapshotsController } from './snapshots.controller.js';
+import { SnapshotsService } from './snapshots.service.js';
+
+@Module({
+  imports: [DrvmsModule, FilesModule, LinksModule, OperationsModule],
+  controllers: [BackupsController, SnapshotsController],
+  providers: [
+    BackupCatalog,
+    BackupExecutor,
+    BackupsService,
+    BackupRepositoryService,
+    BackupScheduler,
+    SnapshotsService,
+  ],
+  exports: [BackupsService, BackupRepositoryService, SnapshotsService],
+})
+export class BackupsModule {}

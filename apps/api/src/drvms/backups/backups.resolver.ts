@@ -1,0 +1,134 @@
+import { Args, ID, Mutation, Query, Resolver } from '@nestjs/graphql';
+import { Operation, operationObject } from '../../operations/operations.types.js';
+import type { Actor } from '../../platform/access/actor.js';
+import { type Connection, connection } from '../../platform/graphql/connections.js';
+import { Changer, Reader } from '../../platform/graphql/current-actor.js';
+import { withoutNulls } from '../../platform/graphql/without-nulls.js';
+import { encodeCursor } from '../../platform/http/paging.js';
+import { RepositorySetting } from '../../platform/settings/backup-settings.js';
+import { BackupRepositoryService } from './backup-repository.service.js';
+import { BackupQuery, NewBackup, RestoreRequest } from './backup-requests.js';
+import { BackupsService } from './backups.service.js';
+import {
+  Backup,
+  BackupArgs,
+  BackupConnection,
+  BackupRepository,
+  BackupRepositoryInput,
+  NewBackupArgs,
+  RestoreBackupInput,
+  Snapshot,
+} from './backups.types.js';
+import { NewSnapshot, SnapshotsService } from './snapshots.service.js';
+
+const AS_ID = { type: () => ID };
+
+/** Backups and snapshots. */
+@Resolver()
+export class BackupsResolver {
+  constructor(
+    private readonly service: BackupsService,
+    private readonly repository: BackupRepositoryService,
+    private readonly snapshotService: SnapshotsService,
+  ) {}
+
+  @Query(() => BackupConnection, { description: 'The newest first' })
+  async backups(
+    @Reader() actor: Actor,
+    @Args() { first, after, drvm, kind }: BackupArgs,
+  ): Promise<Connection<Backup>> {
+    const query = BackupQuery.parse(withoutNulls({ limit: first, cursor: after, drvm, kind }));
+    return connection(
+      await this.service.list(actor, query),
+      ({ id }) => encodeCursor(id),
+      (view) => view,
+    );
+  }
+
+  @Query(() => Backup)
+  backup(@Reader() actor: Actor, @Args('id', AS_ID) id: string): Promise<Backup> {
+    return this.service.show(actor, id);
+  }
+
+  @Mutation(() => Operation, { description: 'The backup gets the id of the operation' })
+  async createBackup(@Changer() actor: Actor, @Args() request: NewBackupArgs): Promise<Operation> {
+    return operationObject(await this.service.create(actor, NewBackup.parse(withoutNulls(request))));
+  }
+
+  @Mutation(() => Operation)
+  async verifyBackup(@Changer() actor: Actor, @Args('id', AS_ID) id: string): Promise<Operation> {
+    return operationObject(await this.service.verify(actor, id));
+  }
+
+  @Mutation(() => Operation)
+  async restoreBackup(
+    @Changer() actor: Actor,
+    @Args('id', AS_ID) id: string,
+    @Args('input', { type: () => RestoreBackupInput, nullable: true }) input?: RestoreBackupInput,
+  ): Promise<Operation> {
+    return operationObject(
+      await this.service.restore(actor, id, RestoreRequest.parse(withoutNulls(input ?? {}))),
+    );
+  }
+
+  @Mutation(() => Operation)
+  async deleteBackup(@Changer() actor: Actor, @Args('id', AS_ID) id: string): Promise<Operation> {
+    return operationObject(await this.service.remove(actor, id));
+  }
+
+  @Mutation(() => Operation, { description: 'Applies the retention of the setting backup.schedule' })
+  async pruneBackups(@Changer() actor: Actor): Promise<Operation> {
+    return operationObject(await this.service.prune(actor));
+  }
+
+  @Query(() => BackupRepository)
+  backupRepository(@Reader() actor: Actor): Promise<BackupRepository> {
+    return this.repository.show(actor);
+  }
+
+  @Mutation(() => BackupRepository)
+  setBackupRepository(
+    @Changer() actor: Actor,
+    @Args('input') input: BackupRepositoryInput,
+  ): Promise<BackupRepository> {
+    return this.repository.set(actor, RepositorySetting.parse(withoutNulls(input)));
+  }
+
+  @Mutation(() => BackupRepository)
+  scanBackupRepository(@Changer() actor: Actor): Promise<BackupRepository> {
+    return this.repository.scan(actor);
+  }
+
+  @Query(() => [Snapshot])
+  snapshots(@Reader() actor: Actor, @Args('drvm', AS_ID) drvm: string): Promise<Snapshot[]> {
+    return this.snapshotService.list(actor, drvm);
+  }
+
+  @Mutation(() => Snapshot)
+  createSnapshot(
+    @Changer() actor: Actor,
+    @Args('drvm', AS_ID) drvm: string,
+    @Args('name', { type: () => String, nullable: true }) name?: string,
+  ): Promise<Snapshot> {
+    return this.snapshotService.create(actor, drvm, NewSnapshot.parse(withoutNulls({ name })));
+  }
+
+  @Mutation(() => Snapshot)
+  restoreSnapshot(
+    @Changer() actor: Actor,
+    @Args('drvm', AS_ID) drvm: string,
+    @Args('name') name: string,
+  ): Promise<Snapshot> {
+    return this.snapshotService.restore(actor, drvm, name);
+  }
+
+  @Mutation(() => Boolean)
+  async deleteSnapshot(
+    @Changer() actor: Actor,
+    @Args('drvm', AS_ID) drvm: string,
+    @Args('name') name: string,
+  ): Promise<boolean> {
+    await this.snapshotService.remove(actor, drvm, name);
+    return true;
+  }
+}

@@ -1,0 +1,225 @@
+import {
+  type BackupView,
+  DrvsError,
+  NODE_DOWN_AFTER_MS,
+  type OperationView,
+  type Page,
+} from '@drvs/contracts';
+import { Injectable } from '@nestjs/common';
+import { z } from 'zod';
+import type { Backup, Prisma } from '../../gen/client.js';
+import { type OperationRequest, OperationsService } from '../../operations/operations.service.js';
+import type { Actor } from '../../platform/access/actor.js';
+import { mayDo, requirePermission } from '../../platform/access/permissions.js';
+import { AuditService } from '../../platform/audit/audit.service.js';
+import { Database, type Transaction } from '../../platform/database/database.js';
+import { decodeCursor, pageOf } from '../../platform/http/paging.js';
+import { isId } from '../../platform/http/reference.js';
+import { requireNothingUnderWay } from '../containers/change-records.js';
+import { DrvmsService } from '../lifecycle/drvms.service.js';
+import { BACKUP_KINDS, type BackupWork, CONTROL_PLANE } from '../state/backup-work.js';
+import { type DrvmRow, findDrvm } from '../state/drvm-view.js';
+import { BackupCatalog, backupViewOf } from './backup-catalog.js';
+import { requestTimeout } from './backup-repository.service.js';
+import type { BackupQuery, NewBackup, RestoreRequest } from './backup-requests.js';
+import { requestFrom } from './drvm-definition.js';
+import { Manifest } from './stored-backup.js';
+
+type Work = Omit<OperationRequest, 'actor' | 'params'> & { params: BackupWork };
+
+/** Lists backups and starts the operations on them. Row-level security shows a department only its own. */
+@Injectable()
+export class BackupsService {
+  constructor(
+    private readonly database: Database,
+    private readonly catalog: BackupCatalog,
+    private readonly drvms: DrvmsService,
+    private readonly operations: OperationsService,
+    private readonly audit: AuditService,
+  ) {}
+
+  /** The newest first. */
+  async list(actor: Actor, { drvm, kind, cursor, limit }: BackupQuery): Promise<Page<BackupView>> {
+    const before = decodeCursor(cursor, z.uuid());
+    const conditions = [
+      drvm === undefined ? {} : ofDrvm(drvm),
+      kind === undefined ? {} : { drvmId: kind === 'drvm' ? { not: null } : null },
+      before === null ? {} : { id: { lt: before } },
+    ];
+    return pageOf(
+      await this.#rows(actor, { AND: conditions }, limit + 1),
+      limit,
+      ({ id }) => id,
+      backupViewOf,
+    );
+  }
+
+  async show(actor: Actor, id: string): Promise<BackupView> {
+    return backupViewOf(await this.#find(actor, id));
+  }
+
+  async create(
+    actor: Actor,
+    { drvm: reference, verify }: NewBackup,
+    isScheduled = false,
+  ): Promise<OperationView> {
+    requirePermission(actor, reference === undefined ? 'setting:write' : 'drvm:write');
+    const id = reference === undefined ? null : (await this.drvms.resolve(actor, reference)).id;
+    return this.#start(actor, 'backup.create', async (tx) => {
+      const drvm = id === null ? null : await lockDrvm(tx, id);
+      await refuseSecondBackup(tx, id);
+      const params = { verify, isScheduled, isControlPlane: drvm === null };
+      if (drvm === null)
+        return { kind: 'backup.create', subject: CONTROL_PLANE, tenantId: null, drvmId: null, params };
+      return {
+        kind: drvm.wantedState === 'stopped' ? 'drvm.backup' : 'backup.create',
+        ...about(drvm),
+        params,
+      };
+    });
+  }
+
+  verify(actor: Actor, id: string): Promise<OperationView> {
+    return this.#startOn(actor, id, 'backup.verify', 'backup.verify');
+  }
+
+  remove(actor: Actor, id: string): Promise<OperationView> {
+    return this.#startOn(actor, id, 'backup.prune', 'backup.delete');
+  }
+
+  /** Applies the retention of the schedule. */
+  prune(actor: Actor, isScheduled = false): Promise<OperationView> {
+    requirePermission(actor, 'setting:write');
+    const work: Work = {
+      kind: 'backup.prune',
+      subject: 'backups',
+      tenantId: null,
+      drvmId: null,
+      params: { isScheduled },
+    };
+    return this.#start(actor, 'backup.prune', async () => work);
+  }
+
+  /** In place, unless a new DRVM is described or the original no longer exists. */
+  async restore(
+    actor: Actor,
+    id: string,
+    { into, ifLost, ...overrides }: RestoreRequest,
+  ): Promise<OperationView> {
+    requirePermission(actor, 'drvm:write');
+    const { manifest, isForeign } = await this.#find(actor, id);
+    const { drvm: original } = Manifest.parse(manifest);
+    if (original === null) {
+      throw new DrvsError('StateConflict', 'the control plane cannot be restored while it runs', {
+        hint: `Restore it into a new data folder: \`./drvs up --data DIR --restore REPOSITORY --backup ${id}\`.`,
+      });
+    }
+    const exists = (await this.database.unrestricted.drvm.count({ where: { id: original.id } })) > 0;
+    if (into === undefined && !ifLost && (!exists || Object.keys(overrides).length > 0)) {
+      const params: BackupWork = { backup: id, withGrants: !isForeign && mayDo(actor, 'node:write') };
+      const { operation } = await this.drvms.create(
+        actor,
+        requestFrom(original, overrides, isForeign),
+        params,
+      );
+      return operation;
+    }
+    const target = await this.drvms.resolve(actor, into ?? original.id);
+    requireAllNodes(target);
+    return this.#start(actor, 'backup.restore', async (tx) => ({
+      kind: 'drvm.restore',
+      ...about(await lockDrvm(tx, target.id)),
+      params: { backup: id, ifLost: ifLost === true },
+    }));
+  }
+
+  async #startOn(actor: Actor, id: string, kind: Work['kind'], action: string): Promise<OperationView> {
+    requirePermission(actor, 'drvm:write');
+    const backup = await this.#find(actor, id);
+    return this.#start(actor, action, async (tx) => {
+      const owner =
+        backup.tenantId === null ? null : await tx.tenant.findUnique({ where: { id: backup.tenantId } });
+      return {
+        kind,
+        subject: `backup/${backup.id}`,
+        tenantId: owner?.id ?? null,
+        drvmId: null,
+        params: { backup: backup.id },
+      };
+    });
+  }
+
+  async #start(
+    actor: Actor,
+    action: string,
+    workIn: (tx: Transaction) => Promise<Work>,
+  ): Promise<OperationView> {
+    const operationId = await this.database.system(async (tx) => {
+      const work = await workIn(tx);
+      const { id } = await this.operations.start(tx, { ...work, actor });
+      await this.audit.append(tx, actor, action, work.subject, work.tenantId, {
+        operation: id,
+        ...work.params,
+      });
+      return id;
+    });
+    return this.operations.show(actor, operationId);
+  }
+
+  async #find(actor: Actor, id: string): Promise<Backup> {
+    const [row] = isId(id) ? await this.#rows(actor, { id }, 1) : [];
+    if (row) return row;
+    throw new DrvsError('NotFound', `there is no backup ${id.slice(0, 64)}`, {
+      hint: 'See `drvs backup list`.',
+    });
+  }
+
+  async #rows(actor: Actor, where: Prisma.BackupWhereInput, take: number): Promise<Backup[]> {
+    requirePermission(actor, 'drvm:read');
+    await this.catalog.open(requestTimeout());
+    return this.database.as(actor, (tx) => tx.backup.findMany({ where, orderBy: { id: 'desc' }, take }));
+  }
+}
+
+function ofDrvm(reference: string): Prisma.BackupWhereInput {
+  if (isId(reference)) return { drvmId: reference };
+  const [tenant, drvm] = reference.includes('~') ? reference.split('~', 2) : [undefined, reference];
+  return { tenant, drvm };
+}
+
+const about = ({ id, name, tenantId }: DrvmRow): Pick<Work, 'subject' | 'tenantId' | 'drvmId'> => ({
+  subject: `drvm/${name}`,
+  tenantId,
+  drvmId: id,
+});
+
+async function lockDrvm(tx: Transaction, id: string): Promise<DrvmRow> {
+  await tx.$queryRaw`SELECT 1 FROM drvm WHERE id = ${id}::uuid FOR UPDATE`;
+  await requireNothingUnderWay(tx, id, null);
+  return findDrvm(tx, id);
+}
+
+async function refuseSecondBackup(tx: Transaction, drvmId: string | null): Promise<void> {
+  if (drvmId === null) await tx.$queryRaw`SELECT 1 FROM backup_state FOR UPDATE`;
+  const other = await tx.operation.findFirst({
+    where: { drvmId, kind: { in: BACKUP_KINDS }, state: { in: ['queued', 'running'] } },
+  });
+  if (other === null) return;
+  throw new DrvsError('OperationUnderWay', `a backup of ${other.subject} is under way`, {
+    hint: `Wait for it: \`drvs op wait ${other.id}\`.`,
+    details: { operation: other.id },
+  });
+}
+
+/** A restore restarts the DRVM, which could not start again. */
+function requireAllNodes({ name, slices }: DrvmRow): void {
+  const down = slices.find(({ node }) => Date.now() - (node.lastSeenAt?.getTime() ?? 0) > NODE_DOWN_AFTER_MS);
+  if (down === undefined) return;
+  throw new DrvsError(
+    'StateConflict',
+    `${name} cannot be restored in place while its node ${down.node.name} is down`,
+    {
+      hint: `Bring the node back, or restore on other nodes: \`drvs backup restore ${name} --as NAME\`.`,
+    },
+  );
+}

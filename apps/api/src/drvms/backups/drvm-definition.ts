@@ -1,0 +1,63 @@
+import type { ResourceAmounts } from '@drvs/contracts';
+import { z } from 'zod';
+import { sumAmounts, toAmounts } from '../../platform/resources/amounts.js';
+import { NewDrvm } from '../placement/drvm-request.js';
+import type { DrvmRow } from '../state/drvm-view.js';
+import type { Manifest } from './stored-backup.js';
+
+type Definition = NonNullable<Manifest['drvm']>;
+
+const { name, tenant, cpu, memoryMiB, diskGiB, nodes, replicas } = NewDrvm.shape;
+
+/** What a DRVM that is made from a backup may have differently. */
+export const Overrides = z
+  .object({ name, tenant, cpu, memoryMiB, diskGiB: diskGiB.unwrap(), nodes, replicas: replicas.unwrap() })
+  .partial();
+export type Overrides = z.infer<typeof Overrides>;
+
+const PLACEMENT_FIELDS = ['policy', 'exclusive', 'require', 'forbid', 'tolerate', 'spreadOver'];
+
+/** The DRVM as it is now, resizes included. */
+export function definitionOf(drvm: DrvmRow): Definition {
+  const { id, tenantId, dvos, outbound, cpuWeight, diskMiBps } = drvm;
+  const slices = drvm.slices.filter(({ leaving }) => !leaving);
+  const ceilings = slices.map(
+    (slice): ResourceAmounts => ({
+      cpuMilli: slice.ceilingCpuMilli,
+      memoryMiB: slice.ceilingMemoryMiB,
+      diskGiB: slice.ceilingDiskGiB,
+      networkMbps: slice.ceilingNetworkMbps,
+    }),
+  );
+  const asked = Object.entries(drvm.request as Definition['placement']);
+  return {
+    id,
+    name: drvm.name,
+    tenantId,
+    tenant: drvm.tenant.name,
+    request: {
+      ...toAmounts(sumAmounts(slices)),
+      ceiling: { ...toAmounts(sumAmounts(ceilings)) },
+      dvos,
+      replicas: drvm.replicas,
+      nodes: slices.length,
+    },
+    placement: Object.fromEntries(
+      asked.filter(([field, value]) => PLACEMENT_FIELDS.includes(field) && value !== null),
+    ),
+    grants: { outbound, cpuWeight, diskMiBps },
+  };
+}
+
+/** Placement rules are dropped on another cluster and when nodes are chosen; the ceiling, when the size changes. */
+export function requestFrom(definition: Definition, overrides: Overrides, isForeign: boolean): NewDrvm {
+  const isResized = (overrides.cpu ?? overrides.memoryMiB ?? overrides.diskGiB) !== undefined;
+  return NewDrvm.parse({
+    name: definition.name,
+    tenant: definition.tenant,
+    ...definition.request,
+    ...(isForeign || overrides.nodes !== undefined ? {} : definition.placement),
+    ...(isResized ? { ceiling: undefined } : {}),
+    ...overrides,
+  });
+}

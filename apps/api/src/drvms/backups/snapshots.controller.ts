@@ -1,0 +1,64 @@
+import { type Page, SnapshotView } from '@drvs/contracts';
+import { Body, Controller, Delete, Get, HttpCode, Param, Post } from '@nestjs/common';
+import { ApiTags } from '@nestjs/swagger';
+import type { Actor } from '../../platform/access/actor.js';
+import { CurrentActor } from '../../platform/access/current-actor.js';
+import { ZodPipe } from '../../platform/http/zod.pipe.js';
+import { Endpoint } from '../../platform/openapi/endpoint.js';
+import { THROUGH_CONTAINER } from '../../platform/openapi/problems.js';
+import { pageResponse } from '../../platform/openapi/responses.js';
+import { NewSnapshot, SnapshotsService } from './snapshots.service.js';
+
+const CHANGE = {
+  problems: [...THROUGH_CONTAINER, 'AlreadyExists', 'InsufficientResources'],
+  idempotent: true,
+} as const;
+
+@ApiTags('backups')
+@Controller('api/v1/drvms/:drvm/snapshots')
+export class SnapshotsController {
+  constructor(private readonly snapshots: SnapshotsService) {}
+
+  @Get()
+  @Endpoint({
+    summary: 'List the snapshots of a DRVM',
+    answer: pageResponse(SnapshotView),
+    problems: THROUGH_CONTAINER,
+  })
+  async list(@CurrentActor() actor: Actor, @Param('drvm') drvm: string): Promise<Page<SnapshotView>> {
+    return { items: await this.snapshots.list(actor, drvm), nextCursor: null };
+  }
+
+  @Post()
+  @HttpCode(201)
+  @Endpoint({ summary: 'Take a snapshot', body: NewSnapshot, answer: SnapshotView, status: 201, ...CHANGE })
+  create(
+    @CurrentActor() actor: Actor,
+    @Param('drvm') drvm: string,
+    @Body(new ZodPipe(NewSnapshot)) request: NewSnapshot,
+  ): Promise<SnapshotView> {
+    return this.snapshots.create(actor, drvm, request);
+  }
+
+  @Post(':name/restore')
+  @HttpCode(200)
+  @Endpoint({ summary: 'Roll all files back to a snapshot; programs go on', answer: SnapshotView, ...CHANGE })
+  restore(
+    @CurrentActor() actor: Actor,
+    @Param('drvm') drvm: string,
+    @Param('name') name: string,
+  ): Promise<SnapshotView> {
+    return this.snapshots.restore(actor, drvm, name);
+  }
+
+  @Delete(':name')
+  @HttpCode(204)
+  @Endpoint({ summary: 'Delete a snapshot', status: 204, ...CHANGE })
+  remove(
+    @CurrentActor() actor: Actor,
+    @Param('drvm') drvm: string,
+    @Param('name') name: string,
+  ): Promise<void> {
+    return this.snapshots.remove(actor, drvm, name);
+  }
+}

@@ -1,0 +1,113 @@
+import { X509Certificate } from 'node:crypto';
+import { DrvsError, pemBlocks } from '@drvs/contracts';
+import { Injectable } from '@nestjs/common';
+import { z } from 'zod';
+import { AgentLinks } from '../../cluster/agents/agent-links.js';
+import { IS_BUSY } from '../../cluster/agents/node-slices.js';
+import { Prisma } from '../../gen/client.js';
+import type { Actor } from '../../platform/access/actor.js';
+import { requirePermission } from '../../platform/access/permissions.js';
+import { AuditService } from '../../platform/audit/audit.service.js';
+import { createAuthority, signMember } from '../../platform/certificates/authority.js';
+import { SecretBox } from '../../platform/config/secret-box.js';
+import { Database, type Transaction } from '../../platform/database/database.js';
+import { type SpecifiedDrvm, specOf, WITH_SPEC } from '../state/container-spec.js';
+import { findDrvm } from '../state/drvm-view.js';
+import { openAuthority, sealedAuthority } from '../state/sealed-authority.js';
+
+const CALL = { timeoutMs: 30_000 };
+
+export const RotatedKeys = z.object({
+  drvm: z.string(),
+  fingerprint: z.string().describe('SHA-256 of the certificate of its new authority'),
+});
+export type RotatedKeys = z.infer<typeof RotatedKeys>;
+
+/**
+ * Replaces the authority of a DRVM and the keys of its containers while it runs:
+ *
+ *     all trust the next authority and the former ─▶ each gets a new key under the next ─▶ all trust the next alone
+ *
+ * Each step is in the ledger before a node is told, and every node has confirmed it before the next begins. So any two containers
+ * accept each other at any moment, and a rotation that was cut short is finished by asking for one again.
+ */
+@Injectable()
+export class DrvmKeys {
+  constructor(
+    private readonly database: Database,
+    private readonly audit: AuditService,
+    private readonly secrets: SecretBox,
+    private readonly links: AgentLinks,
+  ) {}
+
+  /** @throws DrvsError NodeUnreachable; StateConflict when something else changes the DRVM meanwhile */
+  async rotate(actor: Actor, reference: string): Promise<RotatedKeys> {
+    requirePermission(actor, 'node:write');
+    const { id, name, tenantId } = await this.database.as(actor, (tx) => findDrvm(tx, reference));
+    await this.audit.record(actor, 'drvm.rotate-keys.requested', `drvm/${name}`, tenantId, {});
+    let drvm: SpecifiedDrvm = await this.database.unrestricted.drvm.findUniqueOrThrow({
+      where: { id },
+      include: WITH_SPEC,
+    });
+    const former = openAuthority(this.secrets, drvm).certificate;
+    drvm = await this.#step(drvm, async (tx) => {
+      if (pemBlocks(former).length > 1) return;
+      const next = await createAuthority(id);
+      const both = { ...next, certificate: `${next.certificate}\n${former}` };
+      await tx.drvm.update({ where: { id }, data: sealedAuthority(this.secrets, id, both) });
+    });
+    const { certificate: both, privateKey } = openAuthority(this.secrets, drvm);
+    const certificate = (pemBlocks(both)[0] as string).trim();
+    const signed = new Map<string, string>();
+    for (const slice of drvm.slices) {
+      const agent = await this.links.reach(slice.nodeId, slice.node.name);
+      const { result } = await agent.call('drvm.rekey', { drvmId: id }, CALL);
+      signed.set(
+        slice.id,
+        await signMember({ certificate, privateKey }, id, slice.index, result.certificateRequest),
+      );
+    }
+    drvm = await this.#step(drvm, async (tx) => {
+      for (const [sliceId, own] of signed) {
+        await tx.$executeRaw`UPDATE slice SET certificate = ${own}, spec_generation = nextval('slice_spec_generation')
+          WHERE id = ${sliceId}::uuid`;
+      }
+    });
+    const fingerprint = new X509Certificate(certificate).fingerprint256;
+    await this.#step(drvm, async (tx) => {
+      await tx.drvm.update({ where: { id }, data: { authorityCertificate: certificate } });
+      await this.audit.append(tx, actor, 'drvm.rotate-keys', `drvm/${name}`, tenantId, { fingerprint });
+    });
+    return { drvm: name, fingerprint };
+  }
+
+  /** Changes the ledger, unless its certificates are others than `seen` by now, and has every node confirm it. */
+  async #step(seen: SpecifiedDrvm, change: (tx: Transaction) => Promise<void>): Promise<SpecifiedDrvm> {
+    const { id, name } = seen;
+    const drvm = await this.database.system(async (tx) => {
+      const read = () => tx.drvm.findUniqueOrThrow({ where: { id }, include: WITH_SPEC });
+      const [row] = await tx.$queryRaw<
+        { busy: boolean }[]
+      >`SELECT ${Prisma.raw(IS_BUSY)} AS busy FROM drvm d WHERE d.id = ${id}::uuid FOR UPDATE`;
+      if (row?.busy !== false || certificatesOf(await read()) !== certificatesOf(seen)) {
+        throw new DrvsError(
+          'StateConflict',
+          `the keys of ${name} cannot be rotated while something else changes it`,
+          {
+            hint: 'It runs on unharmed. Ask again when its operation has ended.',
+          },
+        );
+      }
+      await change(tx);
+      return read();
+    });
+    for (const { nodeId, node, index } of drvm.slices) {
+      const agent = await this.links.reach(nodeId, node.name);
+      await agent.call('drvm.update', specOf(drvm, index), CALL);
+    }
+    return drvm;
+  }
+}
+
+const certificatesOf = ({ authorityCertificate, slices }: SpecifiedDrvm): string =>
+  [authorityCertificate, ...slices.map(({ certificate }) => certificate)].join();

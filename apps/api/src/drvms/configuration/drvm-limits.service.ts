@@ -1,0 +1,79 @@
+import { type ContainerLoad, type DrvmLimitsView, DrvsError, Tuning } from '@drvs/contracts';
+import { Injectable } from '@nestjs/common';
+import { z } from 'zod';
+import { AgentLinks } from '../../cluster/agents/agent-links.js';
+import type { Actor } from '../../platform/access/actor.js';
+import { requirePermission } from '../../platform/access/permissions.js';
+import { AuditService } from '../../platform/audit/audit.service.js';
+import { Database } from '../../platform/database/database.js';
+import { requireGeneration } from '../../platform/http/etag.js';
+import { tuningOf, WITH_SPEC } from '../state/container-spec.js';
+import { findDrvm } from '../state/drvm-view.js';
+import { SpecPush } from '../state/spec-push.js';
+
+/** A node that takes longer is shown without a load. */
+const LOAD_TIMEOUT_MS = 3_000;
+
+/** What is left out stays; null is the default. */
+export const DrvmLimitsChange = z.strictObject(Tuning.shape).partial();
+export type DrvmLimitsChange = z.infer<typeof DrvmLimitsChange>;
+
+/** CPU weight, pinning and disk rate. They settle matters between neighbours, so a supra-administrator sets them. */
+@Injectable()
+export class DrvmLimits {
+  constructor(
+    private readonly database: Database,
+    private readonly audit: AuditService,
+    private readonly specs: SpecPush,
+    private readonly links: AgentLinks,
+  ) {}
+
+  async show(actor: Actor, reference: string): Promise<DrvmLimitsView> {
+    requirePermission(actor, 'drvm:read');
+    const { id } = await this.database.as(actor, (tx) => findDrvm(tx, reference));
+    return this.#view(id);
+  }
+
+  async change(
+    actor: Actor,
+    reference: string,
+    change: DrvmLimitsChange,
+    generation: number | null,
+  ): Promise<DrvmLimitsView> {
+    requirePermission(actor, 'node:write');
+    const { id, name, tenantId } = await this.database.as(actor, (tx) => findDrvm(tx, reference));
+    const { cpus, ...amounts } = change;
+    const pinnedCpus = cpus === undefined ? undefined : [...new Set(cpus)].sort((a, b) => a - b);
+    const { slices } = await this.database.system(async (tx) => {
+      const data = { ...amounts, pinnedCpus, generation: { increment: 1 } };
+      const drvm = await tx.drvm.update({ where: { id }, data, include: { slices: true } });
+      requireGeneration(`the DRVM ${name}`, generation, drvm.generation - 1);
+      await this.audit.append(tx, actor, 'drvm.limits', `drvm/${name}`, tenantId, change);
+      return drvm;
+    });
+    await Promise.all(slices.map(({ nodeId }) => this.specs.push(id, nodeId)));
+    return this.#view(id);
+  }
+
+  async #view(id: string): Promise<DrvmLimitsView> {
+    const drvm = await this.database.unrestricted.drvm.findUniqueOrThrow({
+      where: { id },
+      include: WITH_SPEC,
+    });
+    const slices = await Promise.all(
+      drvm.slices.map(async ({ node, nodeId }) => ({ node: node.name, load: await this.#load(id, nodeId) })),
+    );
+    return { drvm: drvm.name, generation: drvm.generation, ...tuningOf(drvm), slices };
+  }
+
+  async #load(id: string, nodeId: string): Promise<ContainerLoad | null> {
+    try {
+      const agent = await this.links.reach(nodeId);
+      const { result } = await agent.call('drvm.list', {}, { timeoutMs: LOAD_TIMEOUT_MS });
+      return result.find(({ drvmId }) => drvmId === id)?.load ?? null;
+    } catch (error) {
+      if (error instanceof DrvsError) return null;
+      throw error;
+    }
+  }
+}

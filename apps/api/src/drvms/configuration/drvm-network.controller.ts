@@ -1,0 +1,45 @@
+import type { DrvmNetworkView } from '@drvs/contracts';
+import { Body, Controller, Get, Param, Patch } from '@nestjs/common';
+import { ApiTags } from '@nestjs/swagger';
+import type { Actor } from '../../platform/access/actor.js';
+import { CurrentActor } from '../../platform/access/current-actor.js';
+import { IfMatch } from '../../platform/http/etag.js';
+import { ZodPipe } from '../../platform/http/zod.pipe.js';
+import { Endpoint } from '../../platform/openapi/endpoint.js';
+import { DrvmNetworkResponse } from '../../platform/openapi/responses.js';
+import { DrvmNetwork, DrvmNetworkChange } from './drvm-network.service.js';
+
+@ApiTags('drvms')
+@Controller('api/v1/drvms/:drvm/network')
+export class DrvmNetworkController {
+  constructor(private readonly network: DrvmNetwork) {}
+
+  @Get()
+  @Endpoint({
+    summary: 'Which hosts outside its programs may connect to, and which ports of nodes lead to them',
+    answer: DrvmNetworkResponse,
+  })
+  show(@CurrentActor() actor: Actor, @Param('drvm') reference: string): Promise<DrvmNetworkView> {
+    return this.network.show(actor, reference);
+  }
+
+  @Patch()
+  @Endpoint({
+    summary: 'Grant or take away its way out and published ports, as it runs; supra-administrators only',
+    description:
+      'Each list that is given replaces the one before. `internet` is every public address besides those of the cluster; private ranges are named.',
+    body: DrvmNetworkChange,
+    answer: DrvmNetworkResponse,
+    problems: ['StateConflict'],
+    ifMatch: true,
+    idempotent: true,
+  })
+  change(
+    @CurrentActor() actor: Actor,
+    @Param('drvm') reference: string,
+    @Body(new ZodPipe(DrvmNetworkChange)) change: DrvmNetworkChange,
+    @IfMatch() generation: number | null,
+  ): Promise<DrvmNetworkView> {
+    return this.network.change(actor, reference, change, generation);
+  }
+}

@@ -1,0 +1,129 @@
+import { type DrvmNetworkView, DrvsError, OutboundRange, PORTS_PER_CONTAINER } from '@drvs/contracts';
+import { Injectable } from '@nestjs/common';
+import { z } from 'zod';
+import { type Actor, actorLabel } from '../../platform/access/actor.js';
+import { requirePermission } from '../../platform/access/permissions.js';
+import { AuditService } from '../../platform/audit/audit.service.js';
+import { Database, type Transaction } from '../../platform/database/database.js';
+import { sqlState, UNIQUE_VIOLATION } from '../../platform/database/sql-state.js';
+import { aboutDrvm } from '../../platform/events/about-drvm.js';
+import { recordEvent } from '../../platform/events/record-event.js';
+import { requireGeneration } from '../../platform/http/etag.js';
+import { type DrvmRow, findDrvm } from '../state/drvm-view.js';
+import { SpecPush } from '../state/spec-push.js';
+
+const Port = z.int().min(1).max(65_535);
+
+/** Each list that is given replaces the one before. */
+export const DrvmNetworkChange = z.strictObject({
+  outbound: z.array(OutboundRange).max(64).optional(),
+  publish: z
+    .array(z.strictObject({ node: z.string().min(1).max(100), port: Port, to: Port }))
+    .max(PORTS_PER_CONTAINER)
+    .optional(),
+});
+export type DrvmNetworkChange = z.infer<typeof DrvmNetworkChange>;
+
+/**
+ * The way out of a DRVM and into it. The network is the cluster's, and a department could reach through it what others trust it
+ * with: so a supra-administrator grants it.
+ */
+@Injectable()
+export class DrvmNetwork {
+  constructor(
+    private readonly database: Database,
+    private readonly audit: AuditService,
+    private readonly specs: SpecPush,
+  ) {}
+
+  async show(actor: Actor, reference: string): Promise<DrvmNetworkView> {
+    requirePermission(actor, 'drvm:read');
+    return this.database.as(actor, async (tx) => viewOf(tx, await findDrvm(tx, reference)));
+  }
+
+  /** Programs go on; connections that are open stay open. @throws DrvsError StateConflict for a port that is another DRVM's */
+  async change(
+    actor: Actor,
+    reference: string,
+    { outbound, publish }: DrvmNetworkChange,
+    generation: number | null,
+  ): Promise<DrvmNetworkView> {
+    requirePermission(actor, 'node:write');
+    const { id } = await this.database.as(actor, (tx) => findDrvm(tx, reference));
+    try {
+      const { view, nodes } = await this.database.system(async (tx) => {
+        await tx.$queryRaw`SELECT 1 FROM drvm WHERE id = ${id}::uuid FOR UPDATE`;
+        const drvm = await findDrvm(tx, id);
+        requireGeneration(`the DRVM ${drvm.name}`, generation, drvm.generation);
+        await tx.drvm.update({
+          where: { id },
+          data: { generation: { increment: 1 }, ...(outbound && { outbound: [...new Set(outbound)] }) },
+        });
+        if (publish !== undefined) {
+          await tx.publishedPort.deleteMany({ where: { drvmId: id } });
+          await tx.publishedPort.createMany({
+            data: publish.map(({ node, port, to }) => ({
+              nodeId: nodeOf(drvm, node),
+              port,
+              target: to,
+              drvmId: id,
+              tenantId: drvm.tenantId,
+            })),
+          });
+        }
+        const after = await viewOf(tx, await findDrvm(tx, id));
+        await recordEvent(tx, {
+          kind: 'drvm.network-changed',
+          ...aboutDrvm(drvm),
+          text: `${actorLabel(actor)} changed the network of ${drvm.name}: ${wordsOf(after)}`,
+          data: { by: actorLabel(actor) },
+        });
+        await this.audit.append(tx, actor, 'drvm.network', `drvm/${drvm.name}`, drvm.tenantId, {
+          outbound: after.outbound,
+          publish: after.publish,
+        });
+        return { view: after, nodes: drvm.slices.map(({ nodeId }) => nodeId) };
+      });
+      await Promise.all(nodes.map((nodeId) => this.specs.push(id, nodeId)));
+      return view;
+    } catch (error) {
+      if (sqlState(error) !== UNIQUE_VIOLATION) throw error;
+      throw new DrvsError('StateConflict', 'a port is published already, for this DRVM or another one', {
+        field: 'publish',
+        hint: 'Choose another port of the node.',
+        cause: error,
+      });
+    }
+  }
+}
+
+function nodeOf(drvm: DrvmRow, name: string): string {
+  const slice = drvm.slices.find(({ node, nodeId }) => node.name === name || nodeId === name);
+  if (slice !== undefined) return slice.nodeId;
+  throw new DrvsError('StateConflict', `${drvm.name} has no slice on ${name}`, {
+    field: 'publish',
+    hint: `Ports are published on its own nodes: ${drvm.slices.map(({ node }) => node.name).join(', ')}.`,
+  });
+}
+
+async function viewOf(tx: Transaction, drvm: DrvmRow): Promise<DrvmNetworkView> {
+  const ports = await tx.publishedPort.findMany({ where: { drvmId: drvm.id } });
+  const names = new Map(drvm.slices.map(({ nodeId, node }) => [nodeId, node.name]));
+  const publish = ports.map(({ nodeId, port, target }) => ({
+    node: names.get(nodeId) ?? nodeId,
+    port,
+    to: target,
+  }));
+  return {
+    drvm: drvm.name,
+    drvmId: drvm.id,
+    outbound: drvm.outbound,
+    publish: publish.sort((a, b) => a.node.localeCompare(b.node) || a.port - b.port),
+    generation: drvm.generation,
+  };
+}
+
+function wordsOf({ outbound, publish }: DrvmNetworkView): string {
+  const ports = publish.map(({ node, port, to }) => `${node}:${port} to ${to}`);
+  return `it reaches ${outbound.join(', ') || 'nothing outside'}; published are ${ports.join(', ') || 'no ports'}`;
+}

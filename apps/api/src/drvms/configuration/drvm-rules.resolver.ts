@@ -1,0 +1,31 @@
+import { Args, ID, Mutation, Query, Resolver } from '@nestjs/graphql';
+import type { Actor } from '../../platform/access/actor.js';
+import { Changer, Reader } from '../../platform/graphql/current-actor.js';
+import { generationArgument } from '../../platform/graphql/generation-argument.js';
+import { withoutNulls } from '../../platform/graphql/without-nulls.js';
+import { DrvmRulesChange } from './drvm-rules.js';
+import { DrvmRules } from './drvm-rules.service.js';
+import { DrvmRuleSet, DrvmRulesInput } from './drvm-rules.types.js';
+
+@Resolver()
+export class DrvmRulesResolver {
+  constructor(private readonly rules: DrvmRules) {}
+
+  @Query(() => DrvmRuleSet, {
+    name: 'drvmRules',
+    description: 'On which nodes it may be, and what it breaks',
+  })
+  rulesOf(@Reader() actor: Actor, @Args('drvm', { type: () => ID }) drvm: string): Promise<DrvmRuleSet> {
+    return this.rules.show(actor, drvm);
+  }
+
+  @Mutation(() => DrvmRuleSet, { description: 'On which nodes it may be from now on; nothing moves for it' })
+  setDrvmRules(
+    @Changer() actor: Actor,
+    @Args('drvm', { type: () => ID }) drvm: string,
+    @Args('rules') rules: DrvmRulesInput,
+    @Args('generation', generationArgument) generation?: number | null,
+  ): Promise<DrvmRuleSet> {
+    return this.rules.change(actor, drvm, DrvmRulesChange.parse(withoutNulls(rules)), generation ?? null);
+  }
+}

@@ -1,0 +1,137 @@
+import { ConsoleFirst, ConsoleSize, DrvsError } from '@drvs/contracts';
+import type { WebSocket } from 'ws';
+import { toDrvsError, toProblem } from '../../platform/http/problem.filter.js';
+import { parseJson } from '../../platform/http/valid-input.js';
+import type { PrimaryService } from '../processes/primary.service.js';
+import type { DrvmRow } from '../state/drvm-view.js';
+
+/** What is typed and not taken yet; the WebSocket is not read while there is more. */
+const TYPED_BYTES_MOST = 256 * 1024;
+/** A program that does not read is offered the rest again so much later. */
+const RETRY_MS = 50;
+const PING_EVERY_MS = 15_000;
+const POLICY_VIOLATION = 1008;
+const INTERNAL_ERROR = 1011;
+
+const ChunkHeader = (params: unknown): number => (params as { offset: number }).offset;
+
+/** One WebSocket on one console. */
+export class ConsoleSession {
+  readonly #stop = new AbortController();
+  readonly #ping: NodeJS.Timeout;
+  #isAlive = true;
+  #isAttached = false;
+  #typed: Buffer[] = [];
+  #typedBytes = 0;
+  #isTyping = false;
+  /** Of the byte that the client expects next. */
+  #offset = -1;
+
+  constructor(
+    private readonly socket: WebSocket,
+    private readonly home: PrimaryService,
+    private readonly drvm: DrvmRow,
+    private readonly console: number,
+  ) {
+    this.#ping = setInterval(() => this.#checkAlive(), PING_EVERY_MS);
+    socket.on('pong', () => {
+      this.#isAlive = true;
+    });
+    socket.on('message', (data: Buffer, isBinary: boolean) => {
+      if (this.#stop.signal.aborted) return;
+      try {
+        if (isBinary) this.#type(data);
+        else this.#control(data.toString('utf8'));
+      } catch (error) {
+        this.end(toDrvsError(error), POLICY_VIOLATION);
+      }
+    });
+    socket.on('error', () => socket.terminate());
+    socket.on('close', () => {
+      clearInterval(this.#ping);
+      this.#stop.abort();
+    });
+  }
+
+  /** Says why, and closes. */
+  end(error: DrvsError, code = INTERNAL_ERROR): void {
+    if (this.#stop.signal.aborted) return;
+    // At once: a client that ignores the close frame could otherwise go on typing.
+    this.#stop.abort();
+    this.#say({ problem: toProblem(error) });
+    this.socket.close(code, error.code);
+  }
+
+  #checkAlive(): void {
+    if (!this.#isAlive) this.socket.terminate();
+    this.#isAlive = false;
+    this.socket.ping();
+  }
+
+  #say(message: object): void {
+    this.socket.send(JSON.stringify(message));
+  }
+
+  #control(text: string): void {
+    const message = parseJson(text, 'message');
+    if (this.#isAttached) {
+      const params = { console: this.console, ...ConsoleSize.parse(message) };
+      this.home.call(this.drvm, 'console.resize', params).catch((error) => this.end(DrvsError.from(error)));
+      return;
+    }
+    this.#isAttached = true;
+    this.#show(ConsoleFirst.parse(message)).catch((error) => this.end(DrvsError.from(error)));
+  }
+
+  /** What the console shows, at the pace at which the client takes it. */
+  async #show(first: ConsoleFirst): Promise<void> {
+    const { result } = await this.home.call(
+      this.drvm,
+      'console.attach',
+      { console: this.console, ...first },
+      {
+        signal: this.#stop.signal,
+        timeoutMs: Number.POSITIVE_INFINITY,
+        onChunk: (params, bytes) => this.#send(ChunkHeader(params), bytes),
+      },
+    );
+    this.#say({ ended: result.exit });
+    this.socket.close(1000);
+  }
+
+  async #send(offset: number, bytes: Uint8Array): Promise<void> {
+    if (offset !== this.#offset) this.#say({ offset });
+    this.#offset = offset + bytes.length;
+    if (bytes.length === 0) return;
+    await new Promise<void>((resolve) => this.socket.send(bytes, { binary: true }, () => resolve()));
+  }
+
+  #type(bytes: Buffer): void {
+    this.#typed.push(bytes);
+    this.#typedBytes += bytes.length;
+    if (this.#typedBytes > TYPED_BYTES_MOST) this.socket.pause();
+    if (this.#isTyping) return;
+    this.#isTyping = true;
+    this.#typeAll().catch((error) => this.end(DrvsError.from(error)));
+  }
+
+  /** One call at a time: keys keep their order. */
+  async #typeAll(): Promise<void> {
+    while (this.#typed.length > 0 && !this.#stop.signal.aborted) {
+      const body = Buffer.concat(this.#typed);
+      this.#typed = [];
+      const { result } = await this.home.call(
+        this.drvm,
+        'console.input',
+        { console: this.console },
+        { body },
+      );
+      this.#typedBytes -= result.taken;
+      if (this.#typedBytes <= TYPED_BYTES_MOST) this.socket.resume();
+      if (result.taken === body.length) continue;
+      this.#typed.unshift(body.subarray(result.taken));
+      await new Promise((resolve) => setTimeout(resolve, RETRY_MS));
+    }
+    this.#isTyping = false;
+  }
+}

@@ -1,0 +1,93 @@
+import { ConsoleRow, OpenConsole } from '@drvs/contracts';
+import { Body, Controller, Delete, Get, HttpCode, Param, Post } from '@nestjs/common';
+import { ApiTags } from '@nestjs/swagger';
+import { z } from 'zod';
+import type { Actor } from '../../platform/access/actor.js';
+import { CurrentActor } from '../../platform/access/current-actor.js';
+import { ZodPipe } from '../../platform/http/zod.pipe.js';
+import { Endpoint } from '../../platform/openapi/endpoint.js';
+import { THROUGH_CONTAINER } from '../../platform/openapi/problems.js';
+import { ConsolesService, type ConsoleTicket } from './consoles.service.js';
+
+const Console = z.coerce.number().int().min(1).max(63);
+const Open = OpenConsole.omit({ user: true, avoid: true });
+const ConsoleList = z.object({ items: z.array(ConsoleRow), nextCursor: z.null() });
+const Ticket = z.object({ ticket: z.string(), expiresAt: z.iso.datetime() });
+
+@ApiTags('consoles')
+@Controller('api/v1/drvms/:drvm/consoles')
+export class ConsolesController {
+  constructor(private readonly consoles: ConsolesService) {}
+
+  @Get()
+  @Endpoint({
+    summary: 'The consoles that are open in a DRVM',
+    answer: ConsoleList,
+    problems: THROUGH_CONTAINER,
+  })
+  async list(
+    @CurrentActor() actor: Actor,
+    @Param('drvm') drvm: string,
+  ): Promise<z.infer<typeof ConsoleList>> {
+    return { items: await this.consoles.list(actor, drvm), nextCursor: null };
+  }
+
+  @Post()
+  @Endpoint({
+    summary: 'Open a console: a terminal with a shell, or another program, in it',
+    description: 'It stays open when nobody is attached, until its program ends.',
+    body: Open,
+    answer: ConsoleRow,
+    status: 201,
+    problems: [
+      ...THROUGH_CONTAINER,
+      'InsufficientResources',
+      'NotWebAssembly',
+      'UnsupportedModule',
+      'ProgramTooLarge',
+    ],
+    idempotent: true,
+  })
+  open(
+    @CurrentActor() actor: Actor,
+    @Param('drvm') drvm: string,
+    @Body(new ZodPipe(Open)) request: z.infer<typeof Open>,
+  ): Promise<ConsoleRow> {
+    return this.consoles.open(actor, drvm, request);
+  }
+
+  @Post(':console/tickets')
+  @Endpoint({
+    summary: 'A ticket to attach to a console',
+    description:
+      'Open the WebSocket `/api/v1/console?ticket=…` with it and with the same credentials, once and within half a minute. ' +
+      'The first message is text: `{"offset": null, "rows": 24, "columns": 80}`; `offset` is that of the last byte seen ' +
+      'before, to go on there. Then binary messages are what is typed, and `{"rows", "columns"}` is a new size. Binary messages ' +
+      'from the server are what the console shows; text ones say the `{"offset"}` of the next byte, and how it `{"ended"}`.',
+    answer: Ticket,
+    status: 201,
+    problems: THROUGH_CONTAINER,
+  })
+  ticket(
+    @CurrentActor() actor: Actor,
+    @Param('drvm') drvm: string,
+    @Param('console', new ZodPipe(Console)) console: number,
+  ): Promise<ConsoleTicket> {
+    return this.consoles.ticket(actor, drvm, console);
+  }
+
+  @Delete(':console')
+  @HttpCode(204)
+  @Endpoint({
+    summary: 'Hang up a console: what runs there is told by SIGHUP',
+    status: 204,
+    problems: THROUGH_CONTAINER,
+  })
+  close(
+    @CurrentActor() actor: Actor,
+    @Param('drvm') drvm: string,
+    @Param('console', new ZodPipe(Console)) console: number,
+  ): Promise<void> {
+    return this.consoles.close(actor, drvm, console);
+  }
+}

@@ -1,0 +1,14 @@
+import { Module } from '@nestjs/common';
+import { AgentsModule } from '../agent-channel/agents.module.js';
+import { ProcessesModule } from '../processes/processes.module.js';
+import { ConsoleSockets } from './console-sockets.js';
+import { ConsolesController } from './consoles.controller.js';
+import { ConsolesService } from './consoles.service.js';
+
+@Module({
+  imports: [AgentsModule, ProcessesModule],
+  controllers: [ConsolesController],
+  providers: [ConsolesService, ConsoleSockets],
+  exports: [ConsolesService],
+})
+export class ConsolesModule {}

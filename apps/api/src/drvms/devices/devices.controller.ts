@@ -1,0 +1,117 @@
+import type { DeviceMoveView, DeviceView, TopologyView } from '@drvs/contracts';
+import { Body, Controller, Delete, Get, HttpCode, Param, Patch, Post, Query } from '@nestjs/common';
+import { ApiTags } from '@nestjs/swagger';
+import { z } from 'zod';
+import { InventoryService } from '../../cluster/nodes/inventory.service.js';
+import { DeviceChange, DeviceQuery } from '../../cluster/nodes/inventory-request.js';
+import type { Actor } from '../../platform/access/actor.js';
+import { CurrentActor } from '../../platform/access/current-actor.js';
+import { IfMatch } from '../../platform/http/etag.js';
+import { ZodPipe } from '../../platform/http/zod.pipe.js';
+import { Endpoint } from '../../platform/openapi/endpoint.js';
+import {
+  DeviceListResponse,
+  DeviceMoveResponse,
+  DeviceResponse,
+  TopologyResponse,
+} from '../../platform/openapi/inventory-responses.js';
+import { DevicesService } from './devices.service.js';
+
+const DeviceDestination = z.strictObject({
+  /** A device of the same type that is free, or given to the same DRVM: its id, or NODE/KEY. */
+  to: z.string().min(1).max(400),
+});
+const DeviceReference = z.strictObject({
+  /** Its id, or NODE/KEY. */
+  device: z.string().min(1).max(300),
+});
+
+@ApiTags('devices')
+@Controller('api/v1')
+export class DevicesController {
+  constructor(
+    private readonly devices: DevicesService,
+    private readonly inventory: InventoryService,
+  ) {}
+
+  @Get('topology')
+  @Endpoint({ summary: 'Sites, racks and nodes', answer: TopologyResponse })
+  topology(@CurrentActor() actor: Actor): Promise<TopologyView> {
+    return this.inventory.topology(actor);
+  }
+
+  @Get('devices')
+  @Endpoint({
+    summary: 'The devices of all nodes, and who has them; a department sees its own',
+    query: DeviceQuery,
+    answer: DeviceListResponse,
+  })
+  async list(
+    @CurrentActor() actor: Actor,
+    @Query(new ZodPipe(DeviceQuery)) query: z.infer<typeof DeviceQuery>,
+  ): Promise<{ items: DeviceView[] }> {
+    return { items: await this.devices.list(actor, query) };
+  }
+
+  @Patch('devices/:device')
+  @Endpoint({
+    summary: 'Take it out of service (reserved 1), or put it into service (0)',
+    body: DeviceChange,
+    answer: DeviceResponse,
+    ifMatch: true,
+    idempotent: true,
+  })
+  change(
+    @CurrentActor() actor: Actor,
+    @Param('device') reference: string,
+    @Body(new ZodPipe(DeviceChange)) change: z.infer<typeof DeviceChange>,
+    @IfMatch() generation: number | null,
+  ): Promise<DeviceView> {
+    return this.devices.change(actor, reference, change, generation);
+  }
+
+  @Post('drvms/:drvm/devices')
+  @HttpCode(200)
+  @Endpoint({
+    summary: 'Give it a device of a node on which it has a slice',
+    body: DeviceReference,
+    answer: DeviceResponse,
+    problems: ['StateConflict', 'QuotaExceeded'],
+    idempotent: true,
+  })
+  attach(
+    @CurrentActor() actor: Actor,
+    @Param('drvm') reference: string,
+    @Body(new ZodPipe(DeviceReference)) { device }: z.infer<typeof DeviceReference>,
+  ): Promise<DeviceView> {
+    return this.devices.attach(actor, reference, device);
+  }
+
+  @Post('drvms/:drvm/devices/:device/move')
+  @HttpCode(200)
+  @Endpoint({
+    summary:
+      'Move one of its disks or character devices to one of another node, while programs use it; ask until it is done',
+    body: DeviceDestination,
+    answer: DeviceMoveResponse,
+    problems: ['StateConflict', 'QuotaExceeded'],
+  })
+  move(
+    @CurrentActor() actor: Actor,
+    @Param('drvm') reference: string,
+    @Param('device') device: string,
+    @Body(new ZodPipe(DeviceDestination)) { to }: z.infer<typeof DeviceDestination>,
+  ): Promise<DeviceMoveView> {
+    return this.devices.move(actor, reference, device, to);
+  }
+
+  @Delete('drvms/:drvm/devices/:device')
+  @Endpoint({ summary: 'Take a device from it', answer: DeviceResponse, idempotent: true })
+  detach(
+    @CurrentActor() actor: Actor,
+    @Param('drvm') reference: string,
+    @Param('device') device: string,
+  ): Promise<DeviceView> {
+    return this.devices.detach(actor, reference, device);
+  }
+}

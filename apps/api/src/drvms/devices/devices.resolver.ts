@@ -1,0 +1,62 @@
+import { Args, ID, Int, Mutation, Query, Resolver } from '@nestjs/graphql';
+import { generationArgument } from '../../cluster/nodes/inventory.resolver.js';
+import { DeviceChange } from '../../cluster/nodes/inventory-request.js';
+import type { Actor } from '../../platform/access/actor.js';
+import { Changer, Reader } from '../../platform/graphql/current-actor.js';
+import { withoutNulls } from '../../platform/graphql/without-nulls.js';
+import { DevicesService } from './devices.service.js';
+import { DeviceMove, ProvidedDevice } from './devices.types.js';
+
+@Resolver()
+export class DevicesResolver {
+  constructor(private readonly devices: DevicesService) {}
+
+  @Query(() => [ProvidedDevice], { name: 'devices' })
+  deviceList(
+    @Reader() actor: Actor,
+    @Args('node', { type: () => String, nullable: true }) node?: string,
+    @Args('drvm', { type: () => ID, nullable: true }) drvm?: string,
+    @Args('type', { type: () => String, nullable: true }) type?: string,
+  ): Promise<ProvidedDevice[]> {
+    return this.devices.list(actor, withoutNulls({ node, drvm, type }));
+  }
+
+  @Mutation(() => ProvidedDevice)
+  setDevice(
+    @Changer() actor: Actor,
+    @Args('device', { type: () => ID, description: 'Its id, or NODE/KEY' }) device: string,
+    @Args('reserved', { type: () => Int, description: '1 takes it out of service' }) reserved: number,
+    @Args('generation', generationArgument) generation: number | null,
+  ): Promise<ProvidedDevice> {
+    return this.devices.change(actor, device, DeviceChange.parse({ reserved }), generation ?? null);
+  }
+
+  @Mutation(() => ProvidedDevice)
+  attachDevice(
+    @Changer() actor: Actor,
+    @Args('drvm', { type: () => ID }) drvm: string,
+    @Args('device', { type: () => ID, description: 'Its id, or NODE/KEY' }) device: string,
+  ): Promise<ProvidedDevice> {
+    return this.devices.attach(actor, drvm, device);
+  }
+
+  @Mutation(() => ProvidedDevice)
+  detachDevice(
+    @Changer() actor: Actor,
+    @Args('drvm', { type: () => ID }) drvm: string,
+    @Args('device', { type: () => ID }) device: string,
+  ): Promise<ProvidedDevice> {
+    return this.devices.detach(actor, drvm, device);
+  }
+
+  @Mutation(() => DeviceMove)
+  moveDevice(
+    @Changer() actor: Actor,
+    @Args('drvm', { type: () => ID }) drvm: string,
+    @Args('device', { type: () => ID }) device: string,
+    @Args('to', { type: () => ID, description: 'A free device of the same kind, as large at least' })
+    to: string,
+  ): Promise<DeviceMove> {
+    return this.devices.move(actor, drvm, device, to);
+  }
+}

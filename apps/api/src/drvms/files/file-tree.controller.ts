@@ -1,0 +1,88 @@
+import {
+  DrvsError,
+  decodeFrame,
+  encodeFrame,
+  RelativePath,
+  TREE_BATCH_BYTES,
+  TreeBatch,
+} from '@drvs/contracts';
+import { Controller, Get, HttpCode, Param, Put, Query, Req, Res } from '@nestjs/common';
+import { ApiConsumes, ApiTags } from '@nestjs/swagger';
+import type { FastifyReply, FastifyRequest } from 'fastify';
+import { z } from 'zod';
+import type { Actor } from '../../platform/access/actor.js';
+import { CurrentActor } from '../../platform/access/current-actor.js';
+import { binaryBody, OCTET_STREAM } from '../../platform/http/binary-body.js';
+import { requireValidInput } from '../../platform/http/valid-input.js';
+import { ZodPipe } from '../../platform/http/zod.pipe.js';
+import { Endpoint } from '../../platform/openapi/endpoint.js';
+import { THROUGH_CONTAINER } from '../../platform/openapi/problems.js';
+import { FileTreeService } from './file-tree.service.js';
+
+/** A batch that was almost full, one more file, and the list of entries. */
+const MAX_BODY_BYTES = 3 * TREE_BATCH_BYTES;
+const FORMAT =
+  'A batch is a 32-bit big-endian length, that many bytes of JSON, and the contents of its inline files in order. ' +
+  'The JSON is `{entries: [{path, kind, mode, modifiedMs, size, inline, target}]}`, with up to 500 entries whose paths ' +
+  'are relative to the directory `path`. Links below that directory are not followed.';
+
+const Root = z.object({
+  path: z.string().max(4_096).startsWith('/', 'a path inside the DRVM begins with /'),
+});
+const PageQuery = Root.extend({ after: RelativePath.optional() });
+
+@ApiTags('files')
+@Controller('api/v1/drvms/:drvm/files')
+export class FileTreeController {
+  constructor(private readonly trees: FileTreeService) {}
+
+  @Get('tree')
+  @Endpoint({
+    summary: 'Read a directory tree in batches',
+    description: `${FORMAT} Its field \`next\` is the \`after\` of the next batch, or null. Files up to 1 MiB are inline.`,
+    query: PageQuery,
+    media: { type: OCTET_STREAM },
+    problems: THROUGH_CONTAINER,
+  })
+  async read(
+    @CurrentActor() actor: Actor,
+    @Param('drvm') drvm: string,
+    @Query(new ZodPipe(PageQuery)) { path, after }: z.infer<typeof PageQuery>,
+    @Res() reply: FastifyReply,
+  ): Promise<void> {
+    const { result, body } = await this.trees.read(actor, drvm, path, after ?? null);
+    await reply
+      .header('content-type', OCTET_STREAM)
+      .header('content-disposition', 'attachment')
+      .send(Buffer.from(encodeFrame(result, body)));
+  }
+
+  @Put('tree')
+  @HttpCode(204)
+  @ApiConsumes(OCTET_STREAM)
+  @Endpoint({
+    summary: 'Write a batch of files, directories and links',
+    description: `${FORMAT} The body has at most 3 MiB. A file that is not inline must exist, and gets the mode and time.`,
+    query: Root,
+    status: 204,
+    problems: [...THROUGH_CONTAINER, 'AlreadyExists', 'InsufficientResources', 'PayloadTooLarge'],
+  })
+  async write(
+    @CurrentActor() actor: Actor,
+    @Param('drvm') drvm: string,
+    @Query(new ZodPipe(Root)) { path }: z.infer<typeof Root>,
+    @Req() request: FastifyRequest,
+  ): Promise<void> {
+    const { header, body } = decodeBatch(await binaryBody(request, MAX_BODY_BYTES));
+    requireValidInput(header);
+    await this.trees.write(actor, drvm, path, new ZodPipe(TreeBatch).transform(header).entries, body);
+  }
+}
+
+function decodeBatch(bytes: Uint8Array): ReturnType<typeof decodeFrame> {
+  try {
+    return decodeFrame(bytes);
+  } catch (cause) {
+    throw new DrvsError('InvalidInput', 'The body is not a batch of files', { hint: FORMAT, cause });
+  }
+}

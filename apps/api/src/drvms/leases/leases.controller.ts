@@ -1,0 +1,71 @@
+import type { LeaseView } from '@drvs/contracts';
+import { Body, Controller, Delete, Get, HttpCode, Param, Post, Put } from '@nestjs/common';
+import { ApiTags } from '@nestjs/swagger';
+import type { z } from 'zod';
+import type { Actor } from '../../platform/access/actor.js';
+import { CurrentActor } from '../../platform/access/current-actor.js';
+import { IfMatch } from '../../platform/http/etag.js';
+import { ZodPipe } from '../../platform/http/zod.pipe.js';
+import { Endpoint } from '../../platform/openapi/endpoint.js';
+import { LeaseResponse } from '../../platform/openapi/inventory-responses.js';
+import { LeaseExtension, LeaseTerms } from '../placement/lease-request.js';
+import { LeasesService } from './leases.service.js';
+
+@ApiTags('drvms')
+@Controller('api/v1/drvms/:drvm/lease')
+export class LeasesController {
+  constructor(private readonly leases: LeasesService) {}
+
+  @Get()
+  @Endpoint({ summary: 'For how long it may be had', answer: LeaseResponse })
+  show(@CurrentActor() actor: Actor, @Param('drvm') reference: string): Promise<LeaseView> {
+    return this.leases.show(actor, reference);
+  }
+
+  @Put()
+  @Endpoint({
+    summary: 'Give it a lease, or another one',
+    body: LeaseTerms,
+    answer: LeaseResponse,
+    ifMatch: true,
+    idempotent: true,
+  })
+  set(
+    @CurrentActor() actor: Actor,
+    @Param('drvm') reference: string,
+    @Body(new ZodPipe(LeaseTerms)) terms: LeaseTerms,
+    @IfMatch() generation: number | null,
+  ): Promise<LeaseView> {
+    return this.leases.set(actor, reference, terms, generation);
+  }
+
+  @Post('extend')
+  @HttpCode(200)
+  @Endpoint({
+    summary: 'Let it go on for longer',
+    body: LeaseExtension,
+    answer: LeaseResponse,
+    problems: ['StateConflict'],
+    ifMatch: true,
+    idempotent: true,
+  })
+  extend(
+    @CurrentActor() actor: Actor,
+    @Param('drvm') reference: string,
+    @Body(new ZodPipe(LeaseExtension)) extension: z.infer<typeof LeaseExtension>,
+    @IfMatch() generation: number | null,
+  ): Promise<LeaseView> {
+    return this.leases.extend(actor, reference, extension, generation);
+  }
+
+  @Delete()
+  @HttpCode(204)
+  @Endpoint({ summary: 'Let it be had without end', status: 204, ifMatch: true, idempotent: true })
+  remove(
+    @CurrentActor() actor: Actor,
+    @Param('drvm') reference: string,
+    @IfMatch() generation: number | null,
+  ): Promise<void> {
+    return this.leases.remove(actor, reference, generation);
+  }
+}

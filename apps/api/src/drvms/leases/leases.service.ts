@@ -1,0 +1,171 @@
+import type { EventWords } from '@drvs/contracts';
+import { DrvsError, type LeaseView } from '@drvs/contracts';
+import { Injectable } from '@nestjs/common';
+import type { z } from 'zod';
+import type { Lease } from '../../gen/client.js';
+import { type Actor, actorLabel } from '../../platform/access/actor.js';
+import { requirePermission } from '../../platform/access/permissions.js';
+import { AuditService } from '../../platform/audit/audit.service.js';
+import { Database, type Transaction } from '../../platform/database/database.js';
+import { aboutDrvm } from '../../platform/events/about-drvm.js';
+import { recordEvent } from '../../platform/events/record-event.js';
+import { requireGeneration } from '../../platform/http/etag.js';
+import { marksBehind } from '../placement/lease-machine.js';
+import { type LeaseExtension, type LeaseTerms, leaseColumns } from '../placement/lease-request.js';
+import { type DrvmRow, findDrvm } from '../state/drvm-view.js';
+
+const EXTENSIONS_MOST = 1_000;
+
+/** For how long DRVMs may be had. */
+@Injectable()
+export class LeasesService {
+  constructor(
+    private readonly database: Database,
+    private readonly audit: AuditService,
+  ) {}
+
+  async show(actor: Actor, reference: string): Promise<LeaseView> {
+    requirePermission(actor, 'drvm:read');
+    return this.database.as(actor, async (tx) => {
+      const drvm = await findDrvm(tx, reference);
+      const lease = await tx.lease.findUnique({ where: { drvmId: drvm.id } });
+      if (!lease) throw noLease(drvm.name);
+      return leaseViewOf(lease, drvm);
+    });
+  }
+
+  /** Gives it a lease, or another one. One that had ended goes on. */
+  set(actor: Actor, reference: string, terms: LeaseTerms, generation: number | null): Promise<LeaseView> {
+    return this.#change(actor, reference, generation, async (tx, drvm, before) => {
+      const now = new Date();
+      if (terms.startsAt !== undefined && Date.parse(terms.startsAt) > now.getTime()) {
+        throw new DrvsError('InvalidInput', `${drvm.name} is there already: its lease begins now`, {
+          field: 'startsAt',
+          hint: 'Leave startsAt out.',
+        });
+      }
+      const columns = leaseColumns(terms, now);
+      if (columns.endsAt <= now) {
+        throw new DrvsError('InvalidInput', 'the lease would have ended already', { field: 'endsAt' });
+      }
+      const fresh = { ...columns, state: 'active', endedAt: null, idleSince: null, idleActedAt: null };
+      await tx.lease.upsert({
+        where: { drvmId: drvm.id },
+        create: { drvmId: drvm.id, tenantId: drvm.tenantId, ...columns },
+        update: { ...fresh, startsAt: before?.startsAt ?? columns.startsAt, generation: { increment: 1 } },
+      });
+      const until = columns.endsAt.toISOString();
+      return {
+        kind: 'lease.set',
+        text: `gave ${drvm.name} a lease until ${until}`,
+        data: { by: actorLabel(actor), until },
+      };
+    });
+  }
+
+  /** From its end, or from now if that has passed: the DRVM may then be started again. */
+  extend(
+    actor: Actor,
+    reference: string,
+    { bySeconds }: z.infer<typeof LeaseExtension>,
+    generation: number | null,
+  ): Promise<LeaseView> {
+    return this.#change(actor, reference, generation, async (tx, drvm, before) => {
+      if (!before) throw noLease(drvm.name);
+      if (before.extensions >= EXTENSIONS_MOST) {
+        throw new DrvsError(
+          'StateConflict',
+          `the lease of ${drvm.name} was extended ${before.extensions} times`,
+          {
+            hint: 'Give it a new lease.',
+          },
+        );
+      }
+      const endsAt = new Date(Math.max(before.endsAt.getTime(), Date.now()) + bySeconds * 1000);
+      await tx.lease.update({
+        where: { drvmId: drvm.id },
+        data: {
+          endsAt,
+          state: 'active',
+          endedAt: null,
+          warnedSeconds: marksBehind((endsAt.getTime() - Date.now()) / 1000),
+          extensions: { increment: 1 },
+          generation: { increment: 1 },
+        },
+      });
+      return {
+        kind: 'lease.extended',
+        text: `extended the lease of ${drvm.name} until ${endsAt.toISOString()}`,
+        data: { by: actorLabel(actor), until: endsAt.toISOString() },
+      };
+    });
+  }
+
+  /** It may then be had without end. */
+  async remove(actor: Actor, reference: string, generation: number | null): Promise<void> {
+    requirePermission(actor, 'drvm:write');
+    await this.database.as(actor, async (tx) => {
+      const drvm = await findDrvm(tx, reference);
+      const before = await tx.lease.findUnique({ where: { drvmId: drvm.id } });
+      if (!before) throw noLease(drvm.name);
+      requireGeneration(`the lease of ${drvm.name}`, generation, before.generation);
+      await tx.lease.delete({ where: { drvmId: drvm.id } });
+      await this.#tell(tx, actor, drvm, {
+        kind: 'lease.removed',
+        text: `took the lease of ${drvm.name} away: it has no end`,
+        data: { by: actorLabel(actor) },
+      });
+    });
+  }
+
+  async #change(
+    actor: Actor,
+    reference: string,
+    generation: number | null,
+    change: (tx: Transaction, drvm: DrvmRow, before: Lease | null) => Promise<EventWords>,
+  ): Promise<LeaseView> {
+    requirePermission(actor, 'drvm:write');
+    return this.database.as(actor, async (tx) => {
+      const drvm = await findDrvm(tx, reference);
+      await tx.$queryRaw`SELECT 1 FROM drvm WHERE id = ${drvm.id}::uuid FOR UPDATE`;
+      const before = await tx.lease.findUnique({ where: { drvmId: drvm.id } });
+      if (before) requireGeneration(`the lease of ${drvm.name}`, generation, before.generation);
+      await this.#tell(tx, actor, drvm, await change(tx, drvm, before));
+      return leaseViewOf(await tx.lease.findUniqueOrThrow({ where: { drvmId: drvm.id } }), drvm);
+    });
+  }
+
+  async #tell(tx: Transaction, actor: Actor, drvm: DrvmRow, words: EventWords): Promise<void> {
+    await recordEvent(tx, {
+      ...words,
+      ...aboutDrvm(drvm),
+      text: `${actorLabel(actor)} ${words.text}`,
+    });
+    await this.audit.append(tx, actor, words.kind, `drvm/${drvm.name}`, drvm.tenantId, {});
+  }
+}
+
+function leaseViewOf(lease: Lease, drvm: { id: string; name: string; tenant: { name: string } }): LeaseView {
+  const { endedAt, keepSeconds } = lease;
+  return {
+    drvm: drvm.name,
+    drvmId: drvm.id,
+    tenant: drvm.tenant.name,
+    state: lease.state === 'ended' ? 'ended' : 'active',
+    startsAt: lease.startsAt.toISOString(),
+    endsAt: lease.endsAt.toISOString(),
+    filesUntil: endedAt === null ? null : new Date(endedAt.getTime() + keepSeconds * 1000).toISOString(),
+    keepSeconds,
+    idleAction: lease.idleAction as LeaseView['idleAction'],
+    idleAfterSeconds: lease.idleAfterSeconds,
+    idleSince: lease.idleSince?.toISOString() ?? null,
+    extensions: lease.extensions,
+    generation: lease.generation,
+  };
+}
+
+function noLease(name: string): DrvsError {
+  return new DrvsError('NotFound', `${name} has no lease: it may be had without end`, {
+    hint: `Give it one: \`drvs drvm lease ${name} --for 30d\`.`,
+  });
+}

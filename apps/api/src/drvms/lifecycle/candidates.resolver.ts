@@ -1,0 +1,75 @@
+import { Args, ID, Mutation, Query, Resolver } from '@nestjs/graphql';
+import type { Actor } from '../../platform/access/actor.js';
+import { Changer, Reader } from '../../platform/graphql/current-actor.js';
+import { CandidateQuery, CandidatesService, HypotheticalDrvm } from '../placement/candidates.service.js';
+import { AllocationInput, Candidates, Explanation, WaitingRequest } from '../placement/candidates.types.js';
+import { newDrvm, requestParts } from '../placement/create-drvm-input.js';
+import { CreateDrvmInput } from '../placement/placement.types.js';
+import { QueueService } from './queue.service.js';
+
+@Resolver()
+export class CandidatesResolver {
+  constructor(
+    private readonly candidates: CandidatesService,
+    private readonly queue: QueueService,
+  ) {}
+
+  @Mutation(() => Candidates, {
+    description: 'They are kept for a quarter of an hour, and claimed by createDrvm',
+  })
+  allocationCandidates(@Changer() actor: Actor, @Args('input') input: AllocationInput): Promise<Candidates> {
+    return this.candidates.list(actor, CandidateQuery.parse(requestParts(input)));
+  }
+
+  @Query(() => Explanation, {
+    description: 'Whether a DRVM would fit: now, not now or never; why, and what would change it',
+  })
+  async explainAllocation(
+    @Reader() actor: Actor,
+    @Args('input') input: AllocationInput,
+  ): Promise<Explanation> {
+    const { seed: _, limit: __, ...request } = requestParts(input);
+    const { best, ...view } = await this.candidates.explain(actor, HypotheticalDrvm.parse(request));
+    return { ...view, best: best?.slices ?? [] };
+  }
+
+  @Query(() => [WaitingRequest], { name: 'queue', description: 'In the order in which they would be let in' })
+  waiting(@Reader() actor: Actor): Promise<WaitingRequest[]> {
+    return this.queue.list(actor);
+  }
+
+  @Mutation(() => WaitingRequest, {
+    description: 'Puts it in the queue when it does not fit now, or begins later',
+  })
+  async queueDrvm(@Changer() actor: Actor, @Args('input') input: CreateDrvmInput): Promise<WaitingRequest> {
+    const made = await this.queue.createOrWait(actor, newDrvm({ ...input, whenFull: 'wait' }));
+    if ('waiting' in made) return made.waiting;
+    const { drvm, operation } = made;
+    const { id, createdAt, tenant, name } = drvm;
+    const { requestedBy } = operation;
+    const ended = {
+      state: 'admitted',
+      position: null,
+      reason: 'there was room',
+      attempts: 0,
+      notBefore: null,
+    };
+    return {
+      ...ended,
+      id,
+      tenant,
+      name,
+      nextLookAt: null,
+      requestedBy,
+      createdAt,
+      endedAt: createdAt,
+      drvm: name,
+      operation: operation.id,
+    };
+  }
+
+  @Mutation(() => WaitingRequest)
+  cancelQueued(@Changer() actor: Actor, @Args('id', { type: () => ID }) id: string): Promise<WaitingRequest> {
+    return this.queue.cancel(actor, id);
+  }
+}

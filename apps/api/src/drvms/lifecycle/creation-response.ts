@@ -1,0 +1,45 @@
+import type { DrvmView, OperationView, WaitingView } from '@drvs/contracts';
+import type { FastifyReply } from 'fastify';
+import { z } from 'zod';
+import type { Actor } from '../../platform/access/actor.js';
+import type { EndpointDescription } from '../../platform/openapi/endpoint.js';
+import { WaitingResponse } from '../../platform/openapi/inventory-responses.js';
+import { FROM_LEDGER } from '../../platform/openapi/problems.js';
+import { DrvmOperationResponse, PlanResponse, type PlanView } from '../../platform/openapi/responses.js';
+import type { NewDrvm } from '../placement/drvm-request.js';
+import type { DrvmsService } from './drvms.service.js';
+import type { QueueService } from './queue.service.js';
+
+export type CreationAnswer =
+  | PlanView
+  | { operation: OperationView; drvm: DrvmView }
+  | { waiting: WaitingView };
+
+/** What a creation may answer, whatever its request was made of. */
+export const CREATION_ANSWERS = {
+  status: 202,
+  answer: DrvmOperationResponse,
+  otherResponses: { 200: PlanResponse, 201: z.object({ waiting: WaitingResponse }) },
+  problems: ['AlreadyExists', ...FROM_LEDGER],
+  idempotent: true,
+} satisfies Partial<EndpointDescription>;
+
+/** 200 and the plan of a dry run, 201 and the place in the queue, or 202 and the operation. */
+export async function answerCreation(
+  actor: Actor,
+  input: NewDrvm,
+  { drvms, queue }: { drvms: DrvmsService; queue: QueueService },
+  reply: FastifyReply,
+): Promise<CreationAnswer> {
+  if (input.dryRun) {
+    void reply.status(200);
+    return drvms.plan(actor, input);
+  }
+  const created = await queue.createOrWait(actor, input);
+  if ('waiting' in created) {
+    void reply.status(201).header('location', `/api/v1/queue/${created.waiting.id}`);
+    return created;
+  }
+  void reply.header('location', `/api/v1/operations/${created.operation.id}`);
+  return created;
+}

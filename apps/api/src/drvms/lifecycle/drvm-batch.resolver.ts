@@ -1,0 +1,46 @@
+import { Args, Mutation, Parent, ResolveField, Resolver } from '@nestjs/graphql';
+import { OperationsService } from '../../operations/operations.service.js';
+import { Operation, operationObject } from '../../operations/operations.types.js';
+import type { Actor } from '../../platform/access/actor.js';
+import { Changer, Reader } from '../../platform/graphql/current-actor.js';
+import { withoutNulls } from '../../platform/graphql/without-nulls.js';
+import { requestParts } from '../placement/create-drvm-input.js';
+import { Drvm } from '../state/drvms.types.js';
+import { NewDrvms } from './drvm-batch.js';
+import { BatchDrvmInput, CreatedDrvm } from './drvm-batch.types.js';
+import { DrvmObjects } from './drvm-objects.js';
+import { DrvmsService } from './drvms.service.js';
+
+/** Many DRVMs at once; what is asked of each is read only where somebody asks for it. */
+@Resolver(() => CreatedDrvm)
+export class DrvmBatchResolver {
+  constructor(
+    private readonly drvms: DrvmsService,
+    private readonly reads: DrvmObjects,
+    private readonly work: OperationsService,
+  ) {}
+
+  @Mutation(() => [CreatedDrvm], {
+    description: 'Several of one tenant, all or none, in their order; each has an operation of its own',
+  })
+  async createDrvms(
+    @Changer() actor: Actor,
+    @Args('drvms', { type: () => [BatchDrvmInput] }) drvms: BatchDrvmInput[],
+    @Args('tenant', { type: () => String, nullable: true, description: "Without it the actor's own" })
+    tenant?: string,
+  ): Promise<CreatedDrvm[]> {
+    const request = NewDrvms.parse(withoutNulls({ tenant, drvms: drvms.map(requestParts) }));
+    const made = await this.drvms.createMany(actor, request);
+    return made.map(({ operationId, drvm }) => ({ operationId, drvmId: drvm.id, name: drvm.name }));
+  }
+
+  @ResolveField(() => Drvm)
+  drvm(@Reader() actor: Actor, @Parent() { drvmId }: CreatedDrvm): Promise<Drvm> {
+    return this.reads.requireDrvm(actor, drvmId);
+  }
+
+  @ResolveField(() => Operation)
+  async operation(@Reader() actor: Actor, @Parent() { operationId }: CreatedDrvm): Promise<Operation> {
+    return operationObject(await this.work.show(actor, operationId));
+  }
+}

@@ -1,0 +1,60 @@
+import type { Page } from '@drvs/contracts';
+import { Injectable } from '@nestjs/common';
+import { sliceObject } from '../../cluster/nodes/node-objects.js';
+import type { Actor } from '../../platform/access/actor.js';
+import { requirePermission } from '../../platform/access/permissions.js';
+import { Database } from '../../platform/database/database.js';
+import { orNull } from '../../platform/graphql/or-null.js';
+import { decodeCursor, type PageQuery, pageOf } from '../../platform/http/paging.js';
+import { type DrvmRow, WITH_SLICES } from '../state/drvm-view.js';
+import type { Drvm } from '../state/drvms.types.js';
+import { protectionOf } from '../state/protection.js';
+import { DrvmsService } from './drvms.service.js';
+
+export function drvmObject(row: DrvmRow): Drvm {
+  return {
+    id: row.id,
+    name: row.name,
+    tenant: row.tenant.name,
+    tenantId: row.tenantId,
+    dvos: row.dvos,
+    state: row.state,
+    detail: row.detail,
+    createdAt: row.createdAt.toISOString(),
+    generation: row.generation,
+    replicas: row.replicas,
+    protection: protectionOf(row, Date.now()),
+    slices: row.slices.map((slice) => sliceObject(slice, slice.node.name, row.name, row.tenant.name)),
+  };
+}
+
+/** Reads DRVMs, with their slices, as GraphQL objects. */
+@Injectable()
+export class DrvmObjects {
+  constructor(
+    private readonly database: Database,
+    private readonly drvms: DrvmsService,
+  ) {}
+
+  async drvmList(actor: Actor, { limit, cursor }: PageQuery): Promise<Page<Drvm>> {
+    requirePermission(actor, 'drvm:read');
+    const after = decodeCursor(cursor);
+    const rows = await this.database.as(actor, (tx) =>
+      tx.drvm.findMany({
+        where: after === null ? {} : { id: { gt: after } },
+        orderBy: { id: 'asc' },
+        take: limit + 1,
+        include: WITH_SLICES,
+      }),
+    );
+    return pageOf(rows, limit, ({ id }) => id, drvmObject);
+  }
+
+  drvm(actor: Actor, reference: string): Promise<Drvm | null> {
+    return orNull(async () => drvmObject(await this.drvms.resolve(actor, reference)));
+  }
+
+  async requireDrvm(actor: Actor, reference: string): Promise<Drvm> {
+    return drvmObject(await this.drvms.resolve(actor, reference));
+  }
+}

@@ -1,0 +1,40 @@
+import { Module } from '@nestjs/common';
+import { OperationsModule } from '../../operations/operations.module.js';
+import { DrvmContainersController } from '../configuration/drvm-containers.controller.js';
+import { DrvmKeys } from '../configuration/drvm-keys.service.js';
+import { DrvmLimits } from '../configuration/drvm-limits.service.js';
+import { DrvmNetworkController } from '../configuration/drvm-network.controller.js';
+import { DrvmNetwork } from '../configuration/drvm-network.service.js';
+import { DrvmRulesController } from '../configuration/drvm-rules.controller.js';
+import { DrvmRules } from '../configuration/drvm-rules.service.js';
+import { SliceChangesModule } from '../containers/slice-changes.module.js';
+import { CandidatesService } from '../placement/candidates.service.js';
+import { DrvmStateModule } from '../state/drvm-state.module.js';
+import { CandidatesController } from './candidates.controller.js';
+import { DrvmsController } from './drvms.controller.js';
+import { DrvmsService } from './drvms.service.js';
+import { LifecycleExecutor } from './lifecycle-executor.js';
+import { QueueService } from './queue.service.js';
+
+@Module({
+  imports: [DrvmStateModule, OperationsModule, SliceChangesModule],
+  controllers: [
+    DrvmsController,
+    DrvmRulesController,
+    DrvmNetworkController,
+    DrvmContainersController,
+    CandidatesController,
+  ],
+  providers: [
+    DrvmsService,
+    DrvmRules,
+    DrvmNetwork,
+    DrvmLimits,
+    DrvmKeys,
+    CandidatesService,
+    QueueService,
+    LifecycleExecutor,
+  ],
+  exports: [DrvmsService, DrvmRules, CandidatesService, QueueService, LifecycleExecutor],
+})
+export class DrvmsModule {}

@@ -1,0 +1,97 @@
+import { DrvsError } from '@drvs/contracts';
+import { Args, ID, Int, Mutation, Parent, Query, ResolveField, Resolver } from '@nestjs/graphql';
+import { OperationsService } from '../../operations/operations.service.js';
+import { Operation, operationObject } from '../../operations/operations.types.js';
+import type { Actor } from '../../platform/access/actor.js';
+import {
+  type Connection,
+  ConnectionArgs,
+  connection,
+  pageQuery,
+} from '../../platform/graphql/connections.js';
+import { Changer, Reader } from '../../platform/graphql/current-actor.js';
+import { encodeCursor, MAX_PAGE } from '../../platform/http/paging.js';
+import { newDrvm } from '../placement/create-drvm-input.js';
+import { CreateDrvmInput, Plan } from '../placement/placement.types.js';
+import { Drvm, DrvmConnection, DrvmOperation } from '../state/drvms.types.js';
+import { DrvmObjects } from './drvm-objects.js';
+import { DrvmsService } from './drvms.service.js';
+
+/** DRVMs and the operations on them. */
+@Resolver(() => Drvm)
+export class DrvmsResolver {
+  constructor(
+    private readonly reads: DrvmObjects,
+    private readonly drvms: DrvmsService,
+    private readonly work: OperationsService,
+  ) {}
+
+  @Query(() => DrvmConnection, { name: 'drvms' })
+  async drvmList(@Reader() actor: Actor, @Args() args: ConnectionArgs): Promise<Connection<Drvm>> {
+    return connection(
+      await this.reads.drvmList(actor, pageQuery(args)),
+      ({ id }) => encodeCursor(id),
+      (drvm) => drvm,
+    );
+  }
+
+  @Query(() => Drvm, { nullable: true })
+  async drvm(
+    @Reader() actor: Actor,
+    @Args('id', { type: () => ID, nullable: true }) id?: string,
+    @Args('name', { nullable: true }) name?: string,
+  ): Promise<Drvm | null> {
+    const reference = id ?? name;
+    if (reference) return this.reads.drvm(actor, reference);
+    throw new DrvsError('InvalidInput', 'a DRVM is named by its id or its name', { field: 'id' });
+  }
+
+  @ResolveField(() => [Operation], { description: 'The newest first' })
+  async operations(
+    @Reader() actor: Actor,
+    @Parent() { id }: Drvm,
+    @Args('first', { type: () => Int, nullable: true, defaultValue: 20 }) first: number,
+  ): Promise<Operation[]> {
+    const limit = Math.min(Math.max(first, 1), MAX_PAGE);
+    return (await this.work.list(actor, { drvm: id, limit })).items.map(operationObject);
+  }
+
+  @Mutation(() => DrvmOperation)
+  async createDrvm(@Changer() actor: Actor, @Args('input') input: CreateDrvmInput): Promise<DrvmOperation> {
+    const { drvm, operation } = await this.drvms.create(actor, newDrvm(input));
+    return { drvm: await this.reads.requireDrvm(actor, drvm.id), operation: operationObject(operation) };
+  }
+
+  @Mutation(() => Plan, { description: 'Where it would be placed now; nothing is changed' })
+  planDrvm(@Changer() actor: Actor, @Args('input') input: CreateDrvmInput): Promise<Plan> {
+    return this.drvms.plan(actor, newDrvm(input));
+  }
+
+  @Mutation(() => Operation)
+  async startDrvm(
+    @Changer() actor: Actor,
+    @Args('id', { type: () => ID }) id: string,
+    @Args('fresh', { type: () => Boolean, nullable: true, description: 'Start empty if its storage is lost' })
+    fresh?: boolean,
+    @Args('acceptStale', {
+      type: () => Boolean,
+      nullable: true,
+      description: 'Start from an outdated copy if its storage is lost',
+    })
+    acceptStale?: boolean,
+  ): Promise<Operation> {
+    return operationObject(
+      await this.drvms.start(actor, id, null, { fresh: fresh === true, acceptStale: acceptStale === true }),
+    );
+  }
+
+  @Mutation(() => Operation)
+  async stopDrvm(@Changer() actor: Actor, @Args('id', { type: () => ID }) id: string): Promise<Operation> {
+    return operationObject(await this.drvms.stop(actor, id, null));
+  }
+
+  @Mutation(() => Operation)
+  async deleteDrvm(@Changer() actor: Actor, @Args('id', { type: () => ID }) id: string): Promise<Operation> {
+    return operationObject(await this.drvms.remove(actor, id, null));
+  }
+}

@@ -1,0 +1,419 @@
+import { setTimeout as delay } from 'node:timers/promises';
+import {
+  type AgentJob,
+  AgentMethods,
+  type ContainerSpec,
+  type ContainerState,
+  DrvsError,
+  type MigrationMode,
+  MigrationResult,
+  type OperationKind,
+  StorageReset,
+  storageLostHint,
+} from '@drvs/contracts';
+import { Injectable, Logger } from '@nestjs/common';
+import { AgentLinks } from '../../cluster/agents/agent-links.js';
+import { unlessDown, whileUp } from '../../cluster/nodes/while-up.js';
+import { OperationHandlers } from '../../operations/operation-handlers.js';
+import type { PlannedSlice } from '../../operations/operation-plan.js';
+import type {
+  OperationContext,
+  Rollback,
+  StepExecutor,
+  StepOutcome,
+} from '../../operations/step-executor.js';
+import { createAuthority, isIssuedFor, signMember } from '../../platform/certificates/authority.js';
+import { SecretBox } from '../../platform/config/secret-box.js';
+import { Database, type Transaction } from '../../platform/database/database.js';
+import { JobsService } from '../../platform/jobs/jobs.service.js';
+import type { AgentJobData, NodeJobOptions } from '../../platform/jobs/node-jobs.js';
+import { ContainerWork } from '../containers/container-work.js';
+import { ReplicaHandover } from '../containers/replica-handover.js';
+import { specOf, WITH_SPEC } from '../state/container-spec.js';
+import { primarySliceOf } from '../state/primary-slice.js';
+import { openAuthority, sealedAuthority } from '../state/sealed-authority.js';
+import { recordDeletion, recordFailedCreation } from '../state/tombstones.js';
+import { DEADLINE_MS, LIFECYCLE_OPERATIONS, type LifecycleStep, lifecycleSteps } from './lifecycle-steps.js';
+import { isLeftOut, mayStartWithout, STARTED_LATER, servesWithoutThem } from './partial-start.js';
+
+/** Guests get this long to end on SIGTERM. */
+const STOP_GRACE_MS = 5_000;
+/** A stop or deletion does not wait for a node that is down: the node is told when it comes back. */
+const AWAY_GRACE_MS = 3_000;
+/** How often the containers of a starting DRVM are asked. */
+const STATUS_EVERY_MS = 200;
+const STATUS_TIMEOUT_MS = 2_000;
+/** An agent that does not answer is not waited for longer: what is left there it is told to remove with its next report. */
+const UNDO_MS = 10_000;
+
+const LEFT_BEHIND = 'the node is down; what is left there is removed when it comes back';
+const STOPPED_LATER = 'the node is down; the container is stopped when it comes back';
+
+/** Creates, starts, stops and deletes DRVMs, and migrates processes. */
+@Injectable()
+export class LifecycleExecutor implements StepExecutor<LifecycleStep> {
+  readonly kinds = LIFECYCLE_OPERATIONS;
+  readonly #logger = new Logger('Operations');
+
+  constructor(
+    private readonly database: Database,
+    private readonly jobs: JobsService,
+    private readonly links: AgentLinks,
+    private readonly secrets: SecretBox,
+    private readonly containers: ContainerWork,
+    handlers: OperationHandlers,
+  ) {
+    handlers.register(this);
+  }
+
+  plan(kind: OperationKind, slices: readonly PlannedSlice[]): LifecycleStep[] {
+    return lifecycleSteps(kind, slices);
+  }
+
+  deadlineMs({ action }: LifecycleStep): number {
+    return DEADLINE_MS[action];
+  }
+
+  perform(step: LifecycleStep, context: OperationContext, options: NodeJobOptions): Promise<StepOutcome> {
+    const { slice } = step;
+    switch (step.action) {
+      case 'authority':
+        return this.#makeAuthority(context);
+      case 'prepare':
+        return this.#prepare(context, slice!, options);
+      case 'sign':
+        return this.#sign(context);
+      case 'start':
+        return this.#start(context, slice!, options);
+      case 'await-running':
+        return this.#awaitRunning(context, options);
+      case 'stop':
+        return this.#stop(context, slice!, options);
+      case 'settle-stopped':
+        return this.#settleStopped(context);
+      case 'delete':
+        return this.#delete(context, slice!, options);
+      case 'release':
+        return this.#release(context);
+      case 'migrate':
+        return this.#migrate(context, options);
+    }
+  }
+
+  /**
+   * Undoes a creation (nothing of the DRVM is left) or the start of a stopped DRVM (it is stopped again). Null when
+   * there is nothing to undo: the start of a DRVM that was to run leaves up what is up. What was wanted counts, not what
+   * a report on its way when the DRVM stopped made of its state.
+   */
+  async undo(context: OperationContext, signal: AbortSignal): Promise<Rollback | null> {
+    const creation = context.kind === 'drvm.create' || context.kind === 'drvm.import';
+    if (!creation && context.params.wantedBefore !== 'stopped') return null;
+    if (creation) await recordFailedCreation(this.database.unrestricted, context.drvmId);
+    await Promise.all(
+      context.slices.map(async (slice) => {
+        const key = `${context.operationId}.undo.${slice.index}.${Date.now()}`;
+        try {
+          const options = { key, signal, withinMs: UNDO_MS };
+          const work = (own: NodeJobOptions) =>
+            creation
+              ? this.#run(slice, 'drvm.delete', ids(context), own)
+              : this.#run(slice, 'drvm.stop', { ...ids(context), graceMs: STOP_GRACE_MS }, own);
+          await whileUp(this.database, slice.nodeId, options, work, AWAY_GRACE_MS);
+        } catch (error) {
+          if (signal.aborted) throw error;
+          // Nothing is lost: what a node still holds against the ledger it is told to remove at its next heartbeat.
+          this.#logger.warn(`undoing on ${slice.nodeName}: ${(error as Error).message}`);
+          context.log(
+            `${slice.nodeName} did not undo its part (${(error as Error).message}); it is told again when it reports`,
+          );
+        }
+      }),
+    );
+    if (creation) return (tx) => this.#removeDrvm(tx, context.drvmId);
+    return async (tx) => {
+      await tx.drvm.update({
+        where: { id: context.drvmId },
+        data: { wantedState: 'stopped', state: 'stopped' },
+      });
+      await tx.slice.updateMany({ where: { drvmId: context.drvmId }, data: STOPPED_SLICE });
+    };
+  }
+
+  async #makeAuthority({ drvmId }: OperationContext): Promise<StepOutcome> {
+    const drvm = await this.#drvm(drvmId);
+    if (drvm.authorityCertificate !== null) return {};
+    const authority = await createAuthority(drvmId);
+    await this.database.unrestricted.drvm.updateMany({
+      where: { id: drvmId, authorityCertificate: null },
+      data: sealedAuthority(this.secrets, drvmId, authority),
+    });
+    return {};
+  }
+
+  async #prepare(
+    context: OperationContext,
+    slice: PlannedSlice,
+    options: NodeJobOptions,
+  ): Promise<StepOutcome> {
+    if (await mayStartWithout(this.database, context, slice)) return { skipped: STARTED_LATER };
+    const answer = await this.#run(slice, 'drvm.prepare', { ...ids(context), index: slice.index }, options);
+    const prepared = AgentMethods['drvm.prepare'].result.parse(answer);
+    const { host, port } = prepared;
+    return {
+      output: prepared,
+      settle: async (tx) => {
+        await tx.slice.update({ where: { id: slice.sliceId }, data: { host, port } });
+      },
+    };
+  }
+
+  /** Certificates are made anew, and the specification gets a new generation. */
+  async #sign(context: OperationContext): Promise<StepOutcome> {
+    const drvm = await this.#drvm(context.drvmId);
+    const authority = openAuthority(this.secrets, drvm);
+    // A new certificate restarts its container. A start that only brings a missing one back leaves the others running.
+    const isRejoin =
+      context.kind === 'drvm.start' &&
+      drvm.replicas > 1 &&
+      drvm.state === 'degraded' &&
+      !context.params.reset;
+    const signed = await Promise.all(
+      context.slices
+        .filter(({ index }) => !isLeftOut(context, index))
+        .map(async ({ sliceId, index }) => {
+          const prepared = AgentMethods['drvm.prepare'].result.parse(context.outputOf('prepare', index));
+          const kept = isRejoin && drvm.slices.find(({ id }) => id === sliceId)?.certificate;
+          if (kept && (await isIssuedFor(authority, kept, prepared.certificateRequest)))
+            return { sliceId, certificate: kept };
+          const certificate = await signMember(authority, context.drvmId, index, prepared.certificateRequest);
+          return { sliceId, certificate };
+        }),
+    );
+    return {
+      settle: async (tx) => {
+        for (const { sliceId, certificate } of signed) {
+          await tx.slice.update({ where: { id: sliceId }, data: { certificate } });
+        }
+        // The containers start anew: what the former primary reported holds no longer.
+        await tx.drvm.update({
+          where: { id: context.drvmId },
+          data: { generation: { increment: 1 }, replicaReport: {} },
+        });
+      },
+    };
+  }
+
+  async #start(
+    context: OperationContext,
+    slice: PlannedSlice,
+    options: NodeJobOptions,
+  ): Promise<StepOutcome> {
+    if (isLeftOut(context, slice.index)) return { skipped: STARTED_LATER };
+    const spec = await this.#specification(context.drvmId, slice.index);
+    if (context.params.storageOnly) spec.storageOnly = true;
+    if (spec.storage && context.params.reset) spec.storage.reset = StorageReset.parse(context.params.reset);
+    const answer = await this.#run(slice, 'drvm.start', { operationId: context.operationId, spec }, options);
+    const state = AgentMethods['drvm.start'].result.parse(answer);
+    return {
+      settle: async (tx) => {
+        await tx.slice.update({ where: { id: slice.sliceId }, data: stateColumns(state) });
+      },
+    };
+  }
+
+  async #specification(drvmId: string, index: number): Promise<ContainerSpec> {
+    return specOf(await this.#drvm(drvmId), index);
+  }
+
+  async #awaitRunning(context: OperationContext, options: NodeJobOptions): Promise<StepOutcome> {
+    const until = Date.now() + options.withinMs;
+    for (;;) {
+      const waiting = (
+        await Promise.all(
+          context.slices.map((slice) => this.#askUntilRunning(context, slice, options.signal)),
+        )
+      ).filter((reason) => reason !== null);
+      if (waiting.length === 0) {
+        // It is stopped again soon, and would then stay without a replica in sync.
+        if (context.params.storageOnly)
+          await new ReplicaHandover(this.containers).settle(context.drvmId, {
+            ...options,
+            operationId: context.operationId,
+          });
+        return this.#isRunning(context);
+      }
+      if (Date.now() >= until) {
+        throw new DrvsError('ContainerUnreachable', `Not all containers run: ${waiting.join('; ')}`, {
+          hint: 'Look at `drvs node list` and at the logs of the agents; then try again.',
+        });
+      }
+      await delay(STATUS_EVERY_MS, undefined, { signal: options.signal });
+    }
+  }
+
+  /** Null when the container on this node runs; else why it is waited for. */
+  async #askUntilRunning(
+    context: OperationContext,
+    slice: PlannedSlice,
+    signal: AbortSignal,
+  ): Promise<string | null> {
+    const { drvmId } = context;
+    if (isLeftOut(context, slice.index)) return null;
+    try {
+      const agent = await this.links.reach(slice.nodeId, slice.nodeName);
+      const { result } = await agent.callContainer(
+        drvmId,
+        'container.status',
+        {},
+        { timeoutMs: STATUS_TIMEOUT_MS, signal },
+      );
+      if (result.storage?.isLost) {
+        const { name } = await this.#drvm(drvmId);
+        throw new DrvsError('StorageLost', `${name} cannot start: ${result.detail}`, {
+          hint: storageLostHint(name),
+        });
+      }
+      if (result.state !== 'running' && !result.isReady && !servesWithoutThem(context, result))
+        return `${slice.nodeName}: ${result.detail || result.state}`;
+      this.links.get(slice.nodeId)?.sawRunning(drvmId);
+      return null;
+    } catch (error) {
+      if (DrvsError.from(error).code === 'StorageLost') throw error;
+      signal.throwIfAborted();
+      return `${slice.nodeName}: ${(error as Error).message}`;
+    }
+  }
+
+  async #isRunning(context: OperationContext): Promise<StepOutcome> {
+    const { name } = await this.#drvm(context.drvmId);
+    const started = context.slices.filter(({ index }) => !isLeftOut(context, index));
+    const nodes = started.map(({ nodeName }) => nodeName);
+    const state = started.length < context.slices.length ? 'degraded' : 'running';
+    return {
+      settle: async (tx) => {
+        await tx.slice.updateMany({
+          where: { id: { in: started.map(({ sliceId }) => sliceId) } },
+          data: { containerState: 'running' },
+        });
+        await tx.drvm.update({
+          where: { id: context.drvmId },
+          data: { state, wantedState: 'running', detail: '' },
+        });
+      },
+      result: { drvm: name, drvmId: context.drvmId, nodes },
+      event: {
+        kind: context.kind === 'drvm.create' ? 'drvm.created' : 'drvm.started',
+        text: `${name} runs on ${nodes.join(', ')}`,
+        data: { nodes: nodes.join(', ') },
+      },
+    };
+  }
+
+  async #stop(context: OperationContext, slice: PlannedSlice, options: NodeJobOptions): Promise<StepOutcome> {
+    const params = { ...ids(context), graceMs: STOP_GRACE_MS };
+    return this.#unlessDown(slice, options, STOPPED_LATER, (o) => this.#run(slice, 'drvm.stop', params, o));
+  }
+
+  async #settleStopped({ drvmId }: OperationContext): Promise<StepOutcome> {
+    const { name } = await this.#drvm(drvmId);
+    return {
+      settle: async (tx) => {
+        await tx.slice.updateMany({ where: { drvmId }, data: STOPPED_SLICE });
+        await tx.drvm.update({
+          where: { id: drvmId },
+          data: { state: 'stopped', wantedState: 'stopped', detail: '' },
+        });
+      },
+      result: { drvm: name, drvmId },
+      event: { kind: 'drvm.stopped', text: `${name} is stopped` },
+    };
+  }
+
+  async #delete(
+    context: OperationContext,
+    slice: PlannedSlice,
+    options: NodeJobOptions,
+  ): Promise<StepOutcome> {
+    await recordDeletion(this.database.unrestricted, context.drvmId);
+    return this.#unlessDown(slice, options, LEFT_BEHIND, (o) =>
+      this.#run(slice, 'drvm.delete', ids(context), o),
+    );
+  }
+
+  async #release({ drvmId }: OperationContext): Promise<StepOutcome> {
+    const { name } = await this.#drvm(drvmId);
+    return {
+      settle: (tx) => this.#removeDrvm(tx, drvmId),
+      result: { drvm: name, drvmId },
+      event: { kind: 'drvm.deleted', text: `${name} is deleted and its resources are free` },
+    };
+  }
+
+  async #migrate(context: OperationContext, options: NodeJobOptions): Promise<StepOutcome> {
+    const { name, homeIndex } = await this.#drvm(context.drvmId);
+    const home = primarySliceOf({ name, homeIndex, slices: context.slices });
+    const { pid, to, mode } = context.params as { pid: number; to: string; mode?: MigrationMode };
+    const answer = await this.#run(home, 'process.migrate', { ...ids(context), pid, to, mode }, options);
+    const result = MigrationResult.parse(answer);
+    return {
+      result,
+      event: {
+        kind: 'process.migrated',
+        text: `process ${pid} moved from ${result.from} to ${result.to}, ${result.bytes} bytes, pause ${result.pauseMs.toFixed(1)} ms`,
+        data: { pid, from: result.from, to: result.to, bytes: result.bytes, pauseMs: result.pauseMs },
+      },
+    };
+  }
+
+  async #run<J extends AgentJob>(
+    slice: PlannedSlice,
+    job: J,
+    data: AgentJobData<J>,
+    options: NodeJobOptions,
+  ): Promise<unknown> {
+    try {
+      return await this.jobs.nodes.run(slice.nodeId, job, data, options);
+    } catch (error) {
+      if (!(error instanceof DrvsError) || options.signal.aborted) throw error;
+      const { code, message, hint, field, details } = error;
+      throw new DrvsError(code, `${slice.nodeName}: ${message}`, { hint, field, details, cause: error });
+    }
+  }
+
+  /** For what is done without a node that is down, and made good when it comes back. */
+  async #unlessDown(
+    slice: PlannedSlice,
+    options: NodeJobOptions,
+    reason: string,
+    work: (options: NodeJobOptions) => Promise<unknown>,
+  ): Promise<StepOutcome> {
+    const isDone = await unlessDown(this.database, slice.nodeId, options, work, AWAY_GRACE_MS);
+    return isDone ? {} : { skipped: reason };
+  }
+
+  async #removeDrvm(tx: Transaction, drvmId: string): Promise<void> {
+    await tx.drvm.deleteMany({ where: { id: drvmId } });
+  }
+
+  async #drvm(drvmId: string) {
+    const drvm = await this.database.unrestricted.drvm.findUnique({
+      where: { id: drvmId },
+      include: WITH_SPEC,
+    });
+    if (!drvm) throw new DrvsError('NotFound', 'The DRVM is no more');
+    return drvm;
+  }
+}
+
+const STOPPED_SLICE = { containerState: 'stopped', usedCpuMilli: 0, usedMemoryMiB: 0, processes: 0 };
+
+const ids = ({ operationId, drvmId }: OperationContext) => ({ operationId, drvmId });
+
+export function stateColumns(state: ContainerState) {
+  return {
+    containerState: state.state,
+    isolation: state.isolation,
+    usedMemoryMiB: Math.round(state.residentBytes / 1_048_576),
+    processes: state.processes,
+  };
+}

@@ -1,0 +1,45 @@
+import { DrvsError, type StorageReset, StorageVersion, UNVERSIONED } from '@drvs/contracts';
+import { z } from 'zod';
+
+export const StartDrvm = z
+  .object({
+    fresh: z.boolean().optional().meta({
+      description: 'If no node has a current copy of its files, start with none. What remains is kept aside.',
+    }),
+    acceptStale: z.boolean().optional().meta({
+      description: 'If no node has a current copy of its files, start from the newest outdated one.',
+    }),
+  })
+  .meta({ example: { fresh: false } });
+export type StartDrvm = z.infer<typeof StartDrvm>;
+
+/** What a start operation has in its `params` for this request. @throws DrvsError InvalidInput */
+export function resetParams(
+  { fresh, acceptStale }: StartDrvm,
+  drvm: { storageVersion: unknown },
+): { reset?: StorageReset } {
+  if (fresh && acceptStale) {
+    throw new DrvsError('InvalidInput', 'a DRVM starts either empty or from an outdated copy', {
+      field: 'fresh',
+      hint: 'Choose one of `fresh` and `acceptStale`.',
+    });
+  }
+  if (!fresh && !acceptStale) return {};
+  const [lineage] = StorageVersion.parse(drvm.storageVersion ?? UNVERSIONED);
+  // By the clock, so that it also exceeds lineages that a database restored from an older dump has forgotten.
+  return { reset: { lineage: Math.max(lineage + 1, Date.now()), from: fresh ? 'empty' : 'stale' } };
+}
+
+/** The empty storage that was made for a restore must not pass for the DRVM's files. */
+export function refuseUnfinishedRestore({
+  name,
+  awaitsRestore,
+}: {
+  name: string;
+  awaitsRestore: boolean;
+}): void {
+  if (!awaitsRestore) return;
+  throw new DrvsError('StorageLost', `the storage of ${name} was lost, and its restore did not finish`, {
+    hint: `Restore it again (\`drvs backup restore ${name}\`), or start it empty (\`drvs drvm start ${name} --fresh\`).`,
+  });
+}

@@ -1,0 +1,152 @@
+import { randomUUID } from 'node:crypto';
+import { DrvsError, DvosKind, MIN_SLICE_CPU_MILLI, MIN_SLICE_MEMORY_MIB } from '@drvs/contracts';
+import {
+  MAX_SLICES,
+  minNodesFor,
+  type NodeSnapshot,
+  type PlacementPlan,
+  type PlacementRequest,
+  type RejectedNode,
+  type RejectionRule,
+} from '@drvs/policy';
+import { z } from 'zod';
+import { Name } from '../../identity/tenants/tenants.service.js';
+import type { Actor } from '../../platform/access/actor.js';
+import type { PlanView } from '../../platform/openapi/responses.js';
+import { fromAmounts, sumAmounts, toAmounts } from '../../platform/resources/amounts.js';
+import { NO_AFFINITIES, PLACEMENT_TERMS, placementRules } from './placement-terms.js';
+
+const REPLICAS_MOST = 5;
+
+export const NewDrvm = z.strictObject({
+  name: Name,
+  /** By name or id; without it the actor's own. */
+  tenant: z.string().max(100).optional(),
+  dvos: DvosKind.default('mol'),
+  /** vCPUs over all nodes. */
+  cpu: z
+    .number()
+    .min(MIN_SLICE_CPU_MILLI / 1000)
+    .max(10_000),
+  memoryMiB: z.int().min(MIN_SLICE_MEMORY_MIB).max(1_000_000_000),
+  diskGiB: z.int().min(0).max(1_000_000_000).default(1),
+  networkMbps: z.int().min(0).max(100_000_000).default(0),
+  /** How many nodes, or which; without it the policy decides. */
+  nodes: z
+    .union([z.int().min(1).max(MAX_SLICES), z.array(z.string().max(100)).min(1).max(MAX_SLICES)])
+    .optional(),
+  exclusive: z.boolean().default(false),
+  /** On so many nodes its home is kept, so that it survives the loss of any; more than 1 takes three nodes at least. */
+  replicas: z.int().min(1).max(REPLICAS_MOST).default(1),
+  /** Without it: `spread` over the nodes asked for, `pack` into as few as suffice when none were. */
+  policy: z.enum(['spread', 'pack']).optional(),
+  ...PLACEMENT_TERMS,
+  /** Only plan: nothing is changed, and the plan is answered. */
+  dryRun: z.boolean().default(false),
+});
+export type NewDrvm = z.infer<typeof NewDrvm>;
+
+/** By whose quota it is to go. @throws DrvsError InvalidInput where none is named, and the actor belongs to none */
+export function tenantAsked({ tenantId }: Actor, { tenant }: Pick<NewDrvm, 'tenant'>): string {
+  const reference = tenant ?? tenantId;
+  if (reference !== null) return reference;
+  throw new DrvsError('InvalidInput', 'a DRVM belongs to a tenant', {
+    field: 'tenant',
+    hint: 'Name the tenant; see `drvs tenant list`.',
+  });
+}
+
+export function placementRequestOf(input: NewDrvm, affinities = NO_AFFINITIES): PlacementRequest {
+  const total = fromAmounts(input);
+  const nodes = nodesFor(input);
+  const { replicas } = input;
+  // Disk is given in whole GiB, and a slice without any cannot hold a replica.
+  if (replicas > 1 && total.diskGiB < replicas) total.diskGiB = minNodesFor(replicas);
+  return {
+    ...placementRules(input, total, affinities),
+    total,
+    nodes,
+    replicas,
+    exclusive: input.exclusive,
+    policy: input.policy ?? (nodes === null ? 'pack' : 'spread'),
+  };
+}
+
+/** @throws DrvsError InvalidInput when they are too few for what is to be kept on them */
+function nodesFor({ nodes, replicas }: NewDrvm): NonNullable<NewDrvm['nodes']> | null {
+  if (replicas === 1) return nodes ?? null;
+  const least = minNodesFor(replicas);
+  if (nodes === undefined) return least;
+  if ((typeof nodes === 'number' ? nodes : nodes.length) >= least) return nodes;
+  throw new DrvsError('InvalidInput', `a DRVM that keeps ${replicas} replicas needs ${least} nodes`, {
+    field: 'nodes',
+    hint: 'Two nodes cannot tell whether the other one is lost or cut off; a third, however small its slice, can.',
+  });
+}
+
+/**
+ * The plan as people and scripts read it. Who sees a tenant only is told where its slices go and why, and of all other
+ * nodes how many were left out for which reason.
+ */
+export function planViewOf(
+  plan: PlacementPlan,
+  snapshot: readonly NodeSnapshot[],
+  isForWholeCluster: boolean,
+  now = new Date(),
+): PlanView {
+  const byId = new Map(snapshot.map((node) => [node.id, node]));
+  const free = sumAmounts(snapshot.filter(({ state }) => state === 'up').map((node) => node.free));
+  const taken = sumAmounts(plan.slices.map(({ amounts }) => amounts));
+  return {
+    id: randomUUID(),
+    kind: 'drvm.create',
+    snapshot: now.toISOString(),
+    steps: plan.slices.map(({ nodeId, node, index, amounts, reason, why }) => {
+      const { cpu, memoryMiB, diskGiB, networkMbps } = toAmounts(amounts);
+      const before = byId.get(nodeId)?.free;
+      const left =
+        isForWholeCluster && before
+          ? `; ${(before.cpuMilli - amounts.cpuMilli) / 1000} vCPU and ${before.memoryMiB - amounts.memoryMiB} MiB stay free`
+          : '';
+      return {
+        action: 'drvm.place',
+        node,
+        index,
+        cpu,
+        memoryMiB,
+        diskGiB,
+        networkMbps,
+        reason: `${reason}${left}`,
+        why,
+      };
+    }),
+    gain: { slices: plan.slices.length },
+    cost: isForWholeCluster
+      ? {
+          cpuFreeAfter: (free.cpuMilli - taken.cpuMilli) / 1000,
+          memoryMiBFreeAfter: free.memoryMiB - taken.memoryMiB,
+          diskGiBFreeAfter: free.diskGiB - taken.diskGiB,
+        }
+      : {},
+    rejected: isForWholeCluster
+      ? plan.rejected.map(({ node, rule, reason }) => ({ what: node, rule, reason }))
+      : countByRule(plan.rejected).map(([rule, nodes]) => ({
+          what: `${nodes} node${nodes === 1 ? '' : 's'}`,
+          rule,
+          reason: rule,
+        })),
+  };
+}
+
+function countByRule(rejected: readonly RejectedNode[]): [RejectionRule, number][] {
+  const counts = new Map<RejectionRule, number>();
+  for (const { rule } of rejected) counts.set(rule, (counts.get(rule) ?? 0) + 1);
+  return [...counts];
+}
+
+/** A refusal without the names of the nodes and what each of them has free. */
+export function withoutNodes(error: DrvsError): DrvsError {
+  if (error.code !== 'InsufficientResources' || !error.details) return error;
+  const { rejected: _, ...details } = error.details;
+  return new DrvsError(error.code, error.message, { ...error, details, cause: error });
+}

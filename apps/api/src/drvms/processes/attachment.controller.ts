@@ -1,0 +1,65 @@
+import { InputStatus, MAX_INPUT_BYTES } from '@drvs/contracts';
+import { Body, Controller, HttpCode, Param, Post, Put, Query, Req, Res } from '@nestjs/common';
+import { ApiConsumes, ApiTags } from '@nestjs/swagger';
+import type { FastifyReply, FastifyRequest } from 'fastify';
+import { z } from 'zod';
+import type { Actor } from '../../platform/access/actor.js';
+import { CurrentActor } from '../../platform/access/current-actor.js';
+import { binaryBody, OCTET_STREAM } from '../../platform/http/binary-body.js';
+import { hangUpSignal } from '../../platform/http/hang-up.js';
+import { ZodPipe } from '../../platform/http/zod.pipe.js';
+import { Endpoint } from '../../platform/openapi/endpoint.js';
+import { THROUGH_CONTAINER } from '../../platform/openapi/problems.js';
+import { AttachmentService } from './attachment.service.js';
+
+const Pid = z.coerce.number().int().min(0);
+const Acknowledgement = z.object({ offset: z.int().min(0), close: z.boolean().default(false) });
+const InputQuery = z.object({ offset: z.coerce.number().int().min(0), end: z.stringbool().default(false) });
+
+@ApiTags('processes')
+@Controller('api/v1/drvms/:drvm/processes')
+export class AttachmentController {
+  constructor(private readonly attachments: AttachmentService) {}
+
+  @Post(':pid/acknowledge')
+  @HttpCode(204)
+  @Endpoint({
+    summary: 'Acknowledge the output of an attached process',
+    description: 'The process may write 2 MiB beyond `offset`. After `close`, its writes fail with EPIPE.',
+    body: Acknowledgement,
+    status: 204,
+    problems: THROUGH_CONTAINER,
+  })
+  acknowledge(
+    @CurrentActor() actor: Actor,
+    @Param('drvm') drvm: string,
+    @Param('pid', new ZodPipe(Pid)) pid: number,
+    @Body(new ZodPipe(Acknowledgement)) body: z.infer<typeof Acknowledgement>,
+  ): Promise<void> {
+    return this.attachments.acknowledge(actor, drvm, { pid, ...body });
+  }
+
+  @Put(':pid/input')
+  @HttpCode(200)
+  @ApiConsumes(OCTET_STREAM)
+  @Endpoint({
+    summary: 'Send standard input to an attached process',
+    description:
+      'The body is up to 256 KiB of input from `offset` on; `end` closes the input after it. Bytes sent twice are read once.',
+    query: InputQuery,
+    answer: InputStatus,
+    problems: [...THROUGH_CONTAINER, 'PayloadTooLarge'],
+  })
+  async input(
+    @CurrentActor() actor: Actor,
+    @Param('drvm') drvm: string,
+    @Param('pid', new ZodPipe(Pid)) pid: number,
+    @Query(new ZodPipe(InputQuery)) query: z.infer<typeof InputQuery>,
+    @Req() request: FastifyRequest,
+    @Res({ passthrough: true }) reply: FastifyReply,
+  ): Promise<InputStatus> {
+    const signal = hangUpSignal(reply);
+    const body = await binaryBody(request, MAX_INPUT_BYTES);
+    return this.attachments.input(actor, drvm, { pid, ...query }, body, signal);
+  }
+}

@@ -1,0 +1,16 @@
+import { DrvsError } from '@drvs/contracts';
+import type { DrvmRow } from '../state/drvm-view.js';
+
+/** Names of the nodes of a DRVM that take nothing new. */
+export function closedNodes({ slices }: DrvmRow): string[] {
+  return slices.filter(({ node }) => node.wantedState !== 'active').map(({ node }) => node.name);
+}
+
+/** @throws DrvsError StateConflict */
+export function requireOpen(closed: readonly string[], node: string, field: string): void {
+  if (!closed.includes(node)) return;
+  throw new DrvsError('StateConflict', `${node} is being drained and takes nothing new`, {
+    hint: `Choose another node, or restore it first: drvs node restore ${node}`,
+    field,
+  });
+}

@@ -1,0 +1,113 @@
+import { EventEmitter } from 'node:events';
+import { type ContainerMethod, DrvsError, type ErrorCode, type RpcCallOptions } from '@drvs/contracts';
+import { Injectable } from '@nestjs/common';
+import type { ContainerParams, ContainerResult, Reply } from '../../cluster/agents/agent-link.js';
+import type { Actor } from '../../platform/access/actor.js';
+import { Database } from '../../platform/database/database.js';
+import { LedgerSession } from '../../platform/jobs/ledger-session.js';
+import { AgentsService } from '../agent-channel/agents.service.js';
+import { type DrvmRow, findDrvm } from '../state/drvm-view.js';
+
+/** The container was not reached, or went while it was asked. */
+const LOST: ReadonlySet<ErrorCode> = new Set(['NodeUnreachable', 'ContainerUnreachable']);
+
+/** Calls about a whole DRVM (its processes, its files) go to its home container. */
+@Injectable()
+export class PrimaryService {
+  /** Calls under way to replicated DRVMs: each is told when a container of its DRVM takes over as home. */
+  readonly #takeovers = new EventEmitter<Record<string, [index: number]>>().setMaxListeners(0);
+
+  constructor(
+    private readonly database: Database,
+    private readonly agents: AgentsService,
+    ledger: LedgerSession,
+  ) {
+    ledger.onTold('drvs_takeover', (notice) => {
+      const [id, index] = notice.split('/');
+      this.#takeovers.emit(id!, Number(index));
+    });
+  }
+
+  /**
+   * @param reference a DRVM's id, its name, or `tenant~name`
+   * @throws DrvsError NotFound, also for what belongs to another tenant; InvalidInput when several bear the name
+   */
+  async find(actor: Actor, reference: string): Promise<DrvmRow> {
+    return this.database.as(actor, (tx) => findDrvm(tx, reference));
+  }
+
+  /** @throws DrvsError StateConflict for a DRVM that is not up, and all that `containerCall` throws */
+  async call<M extends ContainerMethod>(
+    drvm: DrvmRow,
+    method: M,
+    params: ContainerParams<M>,
+    options: RpcCallOptions = {},
+  ): Promise<Reply<ContainerResult<M>>> {
+    requireUp(drvm);
+    const { id, homeIndex, replicas } = drvm;
+    if (replicas === 1) return this.agents.containerCall(id, homeIndex, method, params, options);
+    // A stream that is asked for again goes on behind its last chunk.
+    let rest = params;
+    const onChunk: RpcCallOptions['onChunk'] = (header, bytes) => {
+      rest = { ...params, offset: (header as { offset: number }).offset + bytes.length };
+      return options.onChunk?.(header, bytes);
+    };
+    return this.#withFailover(drvm, (index, replaced) => {
+      const signal = options.signal ? AbortSignal.any([options.signal, replaced]) : replaced;
+      return this.agents.containerCall(id, index, method, rest, { ...options, onChunk, signal });
+    });
+  }
+
+  /**
+   * Asks home; when that is lost, the others in turn, any of which passes the call on to the next home. A home without power
+   * never answers and never refuses, so its call is aborted (`replaced`) as soon as another container has taken over.
+   */
+  async #withFailover<T>(
+    { id, homeIndex, slices }: DrvmRow,
+    ask: (index: number, replaced: AbortSignal) => Promise<T>,
+  ): Promise<T> {
+    let home: number | undefined;
+    let asked: { index: number; abort: AbortController } | undefined;
+    const onTakeover = (index: number) => {
+      if (asked !== undefined && asked.index === home && index !== home) asked.abort.abort();
+      home = index;
+    };
+    this.#takeovers.on(id, onTakeover);
+    try {
+      // The caller's row may be as old as its console.
+      const row = await this.database.unrestricted.drvm.findUnique({
+        where: { id },
+        select: { homeIndex: true },
+      });
+      home ??= row?.homeIndex ?? homeIndex;
+      const lost = new Set<number>();
+      for (let index: number | undefined = home; ; ) {
+        asked = { index, abort: new AbortController() };
+        try {
+          return await ask(index, asked.abort.signal);
+        } catch (error) {
+          if (asked.abort.signal.aborted) lost.clear();
+          else if (!LOST.has(DrvsError.from(error).code)) throw error;
+          lost.add(index);
+          index = [home, ...slices.map((slice) => slice.index)].find((each) => !lost.has(each));
+          if (index === undefined) throw error;
+        }
+      }
+    } finally {
+      this.#takeovers.off(id, onTakeover);
+    }
+  }
+}
+
+function requireUp({ name, state }: DrvmRow): void {
+  if (state === 'stopped') {
+    throw new DrvsError('StateConflict', `The DRVM ${name} is stopped`, {
+      hint: `Start it first: drvs drvm start ${name}`,
+    });
+  }
+  if (state === 'creating') {
+    throw new DrvsError('StateConflict', `The DRVM ${name} is still being created`, {
+      hint: 'Wait for its creation to end: drvs op list',
+    });
+  }
+}

@@ -1,0 +1,188 @@
+import { MigrationMode, StartProcess } from '@drvs/contracts';
+import {
+  Args,
+  ArgsType,
+  Context,
+  Field,
+  Float,
+  ID,
+  Int,
+  Mutation,
+  Parent,
+  Query,
+  ResolveField,
+  Resolver,
+  Subscription,
+} from '@nestjs/graphql';
+import { z } from 'zod';
+import type { GraphqlContext } from '../../identity/auth/graphql-session.js';
+import { live } from '../../identity/auth/graphql-subscription.js';
+import { Operation, operationObject } from '../../operations/operations.types.js';
+import type { Actor } from '../../platform/access/actor.js';
+import { changes } from '../../platform/graphql/changes.js';
+import { Changer, Reader } from '../../platform/graphql/current-actor.js';
+import { foundPage, orElse } from '../../platform/graphql/found-page.js';
+import { withoutNulls } from '../../platform/graphql/without-nulls.js';
+import { DrvmObjects } from '../lifecycle/drvm-objects.js';
+import { Drvm } from '../state/drvms.types.js';
+import { outputChunks, textOf } from './output-text.js';
+import { PROCESS_ORDERS, processPage } from './process-page.js';
+import { ProcessesService } from './processes.service.js';
+import {
+  MigrationPreview,
+  Output,
+  OutputChunk,
+  Process,
+  ProcessPage,
+  RunProgramInput,
+} from './processes.types.js';
+
+const ROWS_MAX = 500;
+const ProcessSearch = foundPage({ wordsLength: 200, first: 100, firstMax: ROWS_MAX }).extend({
+  order: orElse(z.enum(PROCESS_ORDERS), 'pid'),
+  pid: orElse(z.int(), null),
+});
+
+@ArgsType()
+class ProcessSearchArgs {
+  @Field(() => String, { nullable: true, description: 'A pid, a node, or a part of a command' })
+  words?: string;
+  @Field(() => String, { nullable: true, description: `${PROCESS_ORDERS.join(', ')}: who uses most first` })
+  order?: string;
+  @Field(() => Int, { nullable: true, description: 'So many of those found are passed over' })
+  after?: number;
+  @Field(() => Int, { nullable: true, description: `At most ${ROWS_MAX}; 100 where it is not said` })
+  first?: number;
+  @Field(() => Int, { nullable: true, description: 'One that is told of whatever is looked for' })
+  pid?: number;
+}
+
+/** The processes, the output and the files of a DRVM. */
+@Resolver(() => Drvm)
+export class ProcessesResolver {
+  constructor(
+    private readonly reads: DrvmObjects,
+    private readonly service: ProcessesService,
+  ) {}
+
+  @ResolveField(() => [Process])
+  processes(@Reader() actor: Actor, @Parent() drvm: Drvm): Promise<Process[]> {
+    return this.#processesOf(actor, drvm);
+  }
+
+  /** Of a DRVM that is not up, none. */
+  async #processesOf(actor: Actor, { id, state }: Drvm): Promise<Process[]> {
+    if (state !== 'running' && state !== 'degraded') return [];
+    return this.service.list(actor, id);
+  }
+
+  @Query(() => Output, { description: 'What is kept of the output of a process, from a byte offset' })
+  output(
+    @Reader() actor: Actor,
+    @Args('drvm', { type: () => ID }) drvm: string,
+    @Args('pid', { type: () => Int }) pid: number,
+    @Args('offset', { type: () => Float, nullable: true, defaultValue: 0 }) offset: number,
+  ): Promise<Output> {
+    return textOf(this.service, actor, drvm, pid, offset);
+  }
+
+  @Query(() => [Process], { description: 'The last 20 programs that have ended, newest first' })
+  endedProcesses(@Reader() actor: Actor, @Args('drvm', { type: () => ID }) drvm: string): Promise<Process[]> {
+    return this.service.listEnded(actor, drvm);
+  }
+
+  @Query(() => MigrationPreview, { description: 'What speaks against it is told; nothing moves' })
+  migrationPreview(
+    @Reader() actor: Actor,
+    @Args('drvm', { type: () => ID }) drvm: string,
+    @Args('pids', { type: () => [Int] }) pids: number[],
+    @Args('to') to: string,
+  ): Promise<MigrationPreview> {
+    return this.service.previewMigration(actor, drvm, pids.slice(0, ROWS_MAX), to);
+  }
+
+  @Mutation(() => Process)
+  runProgram(
+    @Changer() actor: Actor,
+    @Args('drvm', { type: () => ID }) drvm: string,
+    @Args('input') { env, ...rest }: RunProgramInput,
+  ): Promise<Process> {
+    const variables = Object.fromEntries((env ?? []).map(({ name, value }) => [name, value]));
+    const request = StartProcess.parse({ ...withoutNulls(rest), env: variables });
+    return this.service.startAndShow(actor, drvm, request);
+  }
+
+  @Mutation(() => Boolean)
+  async killProcess(
+    @Changer() actor: Actor,
+    @Args('drvm', { type: () => ID }) drvm: string,
+    @Args('pid', { type: () => Int }) pid: number,
+    @Args('signal', { type: () => String, nullable: true, defaultValue: 'SIGTERM' }) signal: string,
+  ): Promise<boolean> {
+    await this.service.kill(actor, drvm, pid, signal ?? 'SIGTERM');
+    return true;
+  }
+
+  @Mutation(() => Operation)
+  async migrateProcess(
+    @Changer() actor: Actor,
+    @Args('drvm', { type: () => ID }) drvm: string,
+    @Args('pid', { type: () => Int }) pid: number,
+    @Args('to') to: string,
+    @Args('mode', {
+      type: () => String,
+      nullable: true,
+      description: 'pre-copy (the default), post-copy or stop-and-copy',
+    })
+    mode?: string | null,
+  ): Promise<Operation> {
+    const how = MigrationMode.optional().parse(mode ?? undefined);
+    return operationObject(await this.service.migrate(actor, drvm, pid, to, how));
+  }
+
+  @Subscription(() => [Process], {
+    name: 'processes',
+    resolve: (processes: Process[]) => processes,
+    description: 'All processes of a DRVM, once a second at most, when something of them has changed',
+  })
+  processesLive(
+    @Context() context: GraphqlContext,
+    @Args('drvm', { type: () => ID }) drvm: string,
+  ): AsyncIterableIterator<Process[]> {
+    const look = async (actor: Actor) => this.#processesOf(actor, await this.reads.requireDrvm(actor, drvm));
+    return live(context, (actor, signal) => changes(() => look(actor), signal));
+  }
+
+  @Subscription(() => ProcessPage, {
+    name: 'processPage',
+    resolve: (page: ProcessPage) => page,
+    description:
+      'Of the processes of a DRVM those looked for, once a second at most, when something has changed',
+  })
+  processPageLive(
+    @Context() context: GraphqlContext,
+    @Args('drvm', { type: () => ID }) drvm: string,
+    @Args() search: ProcessSearchArgs,
+  ): AsyncIterableIterator<ProcessPage> {
+    const asked = ProcessSearch.parse(search);
+    const look = async (actor: Actor) =>
+      processPage(await this.#processesOf(actor, await this.reads.requireDrvm(actor, drvm)), asked);
+    return live(context, (actor, signal) => changes(() => look(actor), signal));
+  }
+
+  @Subscription(() => OutputChunk, {
+    name: 'output',
+    resolve: (chunk: OutputChunk) => chunk,
+    description: 'The output of a process as it comes, until it has ended',
+  })
+  outputLive(
+    @Context() context: GraphqlContext,
+    @Args('drvm', { type: () => ID }) drvm: string,
+    @Args('pid', { type: () => Int }) pid: number,
+    @Args('offset', { type: () => Float, nullable: true, defaultValue: 0 }) offset: number,
+  ): AsyncIterableIterator<OutputChunk> {
+    return live(context, (actor, signal) =>
+      outputChunks(this.service, actor, drvm, pid, offset ?? 0, signal),
+    );
+  }
+}

@@ -1,0 +1,88 @@
+import { Field, Float, InputType, Int, ObjectType } from '@nestjs/graphql';
+
+@ObjectType()
+export class Process {
+  @Field(() => Int) pid!: number;
+  @Field(() => Int) ppid!: number;
+  @Field() node!: string;
+  @Field() state!: string;
+  @Field(() => Float) cpuMs!: number;
+  @Field(() => Float) memoryBytes!: number;
+  @Field() command!: string;
+  @Field() startedAt!: string;
+  @Field(() => Int, { nullable: true }) exitCode!: number | null;
+  @Field(() => String, { nullable: true }) signal!: string | null;
+}
+
+@ObjectType()
+class MigrationCheck {
+  @Field({ description: 'gone, already-there, not-running, closed, no-memory or busy' }) code!: string;
+  @Field(() => Int, { nullable: true, description: 'Null: it is about the node' }) pid!: number | null;
+  @Field({ description: 'Nothing moves while it is so; else it is only a warning' }) isStop!: boolean;
+  @Field() text!: string;
+}
+
+@ObjectType({ description: 'What moving processes to a node would take, before any is moved' })
+export class MigrationPreview {
+  @Field() to!: string;
+  @Field(() => Float) bytes!: number;
+  @Field(() => Float, { description: 'Expected, of all pauses together' }) pauseMs!: number;
+  @Field(() => Float) seconds!: number;
+  @Field(() => [MigrationCheck]) checks!: MigrationCheck[];
+}
+
+@ObjectType({ description: 'Some of the processes of a DRVM' })
+export class ProcessPage {
+  @Field(() => Int, { description: 'So many there are' }) all!: number;
+  @Field(() => Int, { description: 'So many have the words that were looked for' }) found!: number;
+  @Field(() => [Process]) processes!: Process[];
+  @Field(() => Process, { nullable: true, description: 'The one asked for by its pid' })
+  chosen!: Process | null;
+}
+
+@ObjectType()
+export class Output {
+  @Field() text!: string;
+  @Field(() => Float) nextOffset!: number;
+  @Field(() => Float) lost!: number;
+  @Field(() => Int, { nullable: true }) exitCode!: number | null;
+  @Field(() => String, { nullable: true }) signal!: string | null;
+}
+
+@ObjectType()
+export class OutputChunk {
+  @Field() stream!: string;
+  @Field(() => Float) offset!: number;
+  @Field(() => Float, { description: 'Where to resume; a later offset in the next chunk means lost output' })
+  nextOffset!: number;
+  @Field() text!: string;
+  @Field(() => Int, { nullable: true, description: 'Set in the last chunk, when the process has ended' })
+  exitCode!: number | null;
+  @Field(() => String, { nullable: true }) signal!: string | null;
+}
+
+@InputType()
+export class VariableInput {
+  @Field() name!: string;
+  @Field() value!: string;
+}
+
+@InputType()
+export class DirectoryInput {
+  @Field() path!: string;
+  @Field() as!: string;
+}
+
+@InputType()
+export class RunProgramInput {
+  @Field({ description: 'A path inside the DRVM' }) program!: string;
+  @Field(() => [String], { nullable: true, defaultValue: [] }) args!: string[];
+  @Field(() => String, { nullable: true }) name?: string;
+  @Field(() => [VariableInput], { nullable: true, defaultValue: [] }) env!: VariableInput[];
+  @Field(() => [DirectoryInput], { nullable: true }) directories?: DirectoryInput[];
+  @Field(() => String, { nullable: true }) stdinPath?: string;
+  @Field(() => String, { nullable: true }) node?: string;
+  @Field(() => Boolean, { nullable: true, description: 'It begins again when its node is lost' })
+  restart?: boolean;
+  @Field(() => String, { nullable: true }) requestKey?: string;
+}

@@ -1,0 +1,153 @@
+import { X509Certificate } from 'node:crypto';
+import { type ContainerSpec, pemBlocks } from '@drvs/contracts';
+import { Prisma } from '../../gen/client.js';
+import type { SecretBox } from '../../platform/config/secret-box.js';
+import type { Transaction } from '../../platform/database/database.js';
+import { type SpecifiedDrvm, termColumns } from '../state/container-spec.js';
+import { replacementAuthority } from '../state/sealed-authority.js';
+import type { AdoptionPlan, Candidate } from './adoption-plan.js';
+
+export interface Adoption extends AdoptionPlan {
+  drvmId: string;
+  name: string;
+  tenantId: string;
+  recorded: SpecifiedDrvm | null;
+  /** Copies that are no part of the DRVM and hold no files. */
+  leftovers: { nodeId: string; sliceIndex: number }[];
+  /** Missing slices whose nodes are connected but empty: they are created anew. */
+  wiped: { index: number; nodeId: string }[];
+}
+
+/** Makes the database say what the nodes hold. @returns warnings about what could not be restored */
+export async function writeAdoption(
+  tx: Transaction,
+  secrets: SecretBox,
+  adoption: Adoption,
+): Promise<string[]> {
+  const { drvmId, tenantId, latest, members, wiped } = adoption;
+  const authority = await writeDrvm(tx, secrets, adoption);
+  const warnings: string[] = [];
+  const adopted = members.filter(({ reason }) => latest || reason !== null);
+  const nodeIds = adopted.map(({ nodeId }) => nodeId);
+  const replaced = { drvmId, ...(!latest && { nodeId: { in: nodeIds } }) };
+  await tx.publishedPort.deleteMany({ where: replaced });
+  await tx.deviceAllocation.deleteMany({ where: replaced });
+  await tx.slice.deleteMany({ where: replaced });
+  await tx.slice.deleteMany({ where: { drvmId, index: { in: adopted.map(({ spec }) => spec.index) } } });
+  await tx.drvmTombstone.deleteMany({
+    where: { drvmId, OR: [{ nodeId: null }, { nodeId: { in: nodeIds } }] },
+  });
+  await tx.drvmTombstone.createMany({
+    data: adoption.leftovers.map((leftover) => ({ drvmId, ...leftover })),
+  });
+  for (const member of adopted) {
+    const { spec, nodeId, wanted } = member;
+    const { host, port } = spec.peers.find(({ index }) => index === spec.index) ?? {};
+    const certificate = isSignedBy(spec.certificate, authority) ? spec.certificate : null;
+    await tx.slice.create({
+      data: {
+        drvmId,
+        tenantId,
+        nodeId,
+        index: spec.index,
+        host,
+        port,
+        certificate,
+        containerState: wanted === 'running' ? 'starting' : 'stopped',
+        ...termsIn(spec),
+      },
+    });
+    warnings.push(...(await writeGrants(tx, adoption, member)));
+  }
+  if (latest) {
+    for (const slice of wiped) {
+      const { host, port } = latest.peers.find(({ index }) => index === slice.index) ?? {};
+      await tx.slice.create({ data: { drvmId, tenantId, ...slice, host, port, ...termsIn(latest) } });
+    }
+    // The lease may have been extended since the dump, and its end would delete the DRVM.
+    const { count } = await tx.lease.deleteMany({ where: { drvmId, endsAt: { lte: new Date() } } });
+    if (count > 0) warnings.push('its lease had ended according to the database, and was removed');
+  }
+  await tx.$executeRaw`UPDATE drvm SET adopted_generation = nextval('slice_spec_generation') WHERE id = ${drvmId}::uuid`;
+  await tx.$executeRaw`UPDATE slice SET spec_generation = nextval('slice_spec_generation') WHERE drvm_id = ${drvmId}::uuid`;
+  await tx.quarantinedCopy.deleteMany({ where: { drvmId, nodeId: { in: nodeIds } } });
+  await tx.quarantinedCopy.updateMany({
+    where: { drvmId, reason: { in: ['newer', 'unknown'] } },
+    data: { reason: 'detached' },
+  });
+  return warnings;
+}
+
+/** @returns the certificates of its authorities */
+async function writeDrvm(tx: Transaction, secrets: SecretBox, adoption: Adoption): Promise<string> {
+  const { drvmId: id, name, tenantId, recorded, latest, home, primary, members } = adoption;
+  const indexes = members.flatMap(({ spec }) => spec.peers.map(({ index }) => index + 1));
+  const data = {
+    name,
+    homeIndex: home.index,
+    homeEpoch: home.epoch,
+    nextSliceIndex: Math.max(
+      recorded?.nextSliceIndex ?? 0,
+      latest?.definition?.nextSliceIndex ?? 0,
+      ...new Set(indexes),
+    ),
+    generation: (recorded?.generation ?? 0) + 1,
+    ...(latest && {
+      dvos: latest.dvos,
+      storageVersion: latest.storage?.version ?? Prisma.DbNull,
+      wantedState: primary.wanted,
+      state: primary.wanted,
+      detail: '',
+      request: {
+        ...((latest.definition?.request ?? recorded?.request) as Prisma.InputJsonObject),
+        replicas: latest.replication?.replicas ?? 1,
+      },
+      outbound: latest.network?.outbound ?? [],
+      cpuWeight: latest.tuning?.cpuWeight ?? null,
+      pinnedCpus: latest.tuning?.cpus ?? [],
+      diskMiBps: latest.tuning?.diskMiBps ?? null,
+      ...(latest.authorityCertificate !== recorded?.authorityCertificate &&
+        (await replacementAuthority(secrets, id, latest.authorityCertificate))),
+    }),
+  };
+  const row = await tx.drvm.upsert({ where: { id }, create: { id, tenantId, ...data }, update: data });
+  return row.authorityCertificate ?? '';
+}
+
+/** A spec of the first release has only the limits in force. */
+function termsIn({ definition, limits }: ContainerSpec) {
+  const { guaranteed = limits, ceiling = limits, exclusive = false } = definition ?? {};
+  return { ...termColumns({ guaranteed, ceiling, held: guaranteed }), exclusive };
+}
+
+async function writeGrants(
+  tx: Transaction,
+  { drvmId, tenantId }: Adoption,
+  { spec, nodeId, node }: Candidate,
+): Promise<string[]> {
+  const warnings: string[] = [];
+  const owner = { drvmId, tenantId, nodeId };
+  for (const { port, to } of spec.network?.publish ?? []) {
+    const { count } = await tx.publishedPort.createMany({
+      data: { ...owner, port, target: to },
+      skipDuplicates: true,
+    });
+    if (count === 0) warnings.push(`port ${port} of ${node} is published by another DRVM`);
+  }
+  for (const key of spec.definition?.deviceKeys ?? spec.devices?.map((device) => device.key) ?? []) {
+    const device = await tx.providedDevice.findFirst({ where: { nodeId, key, present: true, reserved: 0 } });
+    const given =
+      device &&
+      (await tx.deviceAllocation.createMany({
+        data: { ...owner, deviceId: device.id },
+        skipDuplicates: true,
+      }));
+    if (!given?.count) warnings.push(`device ${key} of ${node} is not available`);
+  }
+  return warnings;
+}
+
+const isSignedBy = (certificate: string, authorities: string): boolean =>
+  pemBlocks(authorities).some((authority) =>
+    new X509Certificate(certificate).verify(new X509Certificate(authority).publicKey),
+  );

@@ -1,0 +1,221 @@
+import { setTimeout as delay } from 'node:timers/promises';
+import { type AdoptedDrvm, DrvsError } from '@drvs/contracts';
+import { Injectable } from '@nestjs/common';
+import { z } from 'zod';
+import { AgentLinks } from '../../cluster/agents/agent-links.js';
+import { findTenant, Name } from '../../identity/tenants/tenants.service.js';
+import type { Actor } from '../../platform/access/actor.js';
+import { requirePermission } from '../../platform/access/permissions.js';
+import { AuditService } from '../../platform/audit/audit.service.js';
+import { SecretBox } from '../../platform/config/secret-box.js';
+import { Database, type Transaction } from '../../platform/database/database.js';
+import { CAPACITY_EXCEEDED, EXCLUSIVITY_VIOLATED, sqlState } from '../../platform/database/sql-state.js';
+import { requireNothingUnderWay } from '../containers/change-records.js';
+import { type SpecifiedDrvm, specOf, WITH_SPEC } from '../state/container-spec.js';
+import { AGENT_CALL, describeCopy } from '../state/stored-copy.js';
+import { type Candidate, planAdoption } from './adoption-plan.js';
+import { type Adoption, writeAdoption } from './adoption-writes.js';
+import { CopyVerdicts } from './copy-verdicts.js';
+import { findQuarantined } from './quarantine.service.js';
+
+const START_WAIT_MS = 30_000;
+const POLL_MS = 250;
+
+export const AdoptionRequest = z.strictObject({
+  tenant: z
+    .string()
+    .max(100)
+    .optional()
+    .describe('For a DRVM that the database does not have; by default its former one'),
+  name: Name.optional().describe('By default its former one'),
+  partial: z.boolean().default(false).describe('Leave out the slices on nodes that are not connected'),
+});
+export type AdoptionRequest = z.infer<typeof AdoptionRequest>;
+
+/** Brings a quarantined DRVM back under management, as its nodes have it. Its processes keep running. */
+@Injectable()
+export class AdoptionService {
+  constructor(
+    private readonly database: Database,
+    private readonly audit: AuditService,
+    private readonly links: AgentLinks,
+    private readonly secrets: SecretBox,
+    private readonly verdicts: CopyVerdicts,
+  ) {}
+
+  async adopt(actor: Actor, reference: string, request: AdoptionRequest): Promise<AdoptedDrvm> {
+    requirePermission(actor, 'node:write');
+    const rows = await findQuarantined(this.database.unrestricted, reference);
+    const { drvmId } = rows[0]!;
+    await this.#untilNotStarting(drvmId);
+    const recorded = await this.#drvm(drvmId);
+    const { copies, empty, fileless } = await this.#survey(
+      drvmId,
+      [...rows, ...(recorded?.slices ?? [])].map(({ node }) => node.name),
+    );
+    const plan = planAdoption(reference, recorded, copies, [...empty.keys()]);
+    for (const copy of copies)
+      if (!copy.hasFiles && !plan.members.includes(copy)) empty.set(copy.node, copy.nodeId);
+    const wiped = plan.missing.flatMap(({ index, node }) =>
+      empty.has(node) ? [{ index, nodeId: empty.get(node)! }] : [],
+    );
+    const away = plan.latest ? plan.missing.flatMap(({ node }) => (empty.has(node) ? [] : [node])) : [];
+    if (away.length > 0 && !request.partial) {
+      throw new DrvsError(
+        'NodeUnreachable',
+        `${reference} also has slices on ${away.join(', ')}, which cannot be reached`,
+        {
+          hint: `Start or enrol those agents; or go without them: \`drvs quarantine adopt ${reference} --partial\`.`,
+        },
+      );
+    }
+    const name = request.name ?? recorded?.name ?? plan.primary.spec.drvmName;
+    const tenant = await this.#tenant(name, request.tenant, recorded, plan.latest?.definition?.tenant);
+    const kept = [...plan.members, ...wiped];
+    const leftovers = fileless.filter(
+      ({ nodeId, sliceIndex }) =>
+        !kept.some((slice) => slice.nodeId === nodeId && slice.index === sliceIndex),
+    );
+    const adoption = { ...plan, drvmId, name, tenantId: tenant.id, recorded, wiped, leftovers };
+    const warnings = await this.database
+      .system((tx) => this.#write(tx, actor, adoption))
+      .catch((error: unknown) => {
+        if (sqlState(error) !== CAPACITY_EXCEEDED && sqlState(error) !== EXCLUSIVITY_VIOLATED) throw error;
+        throw new DrvsError(
+          'InsufficientResources',
+          `the database gives the resources of ${name} on ${plan.members.map(({ node }) => node).join(', ')} to other DRVMs`,
+          {
+            hint: 'First adopt the DRVMs that have moved, and delete those that no longer exist (`drvs drvm list`).',
+            cause: error,
+          },
+        );
+      });
+    const drvm = (await this.#drvm(drvmId))!;
+    warnings.push(
+      ...away.map((node) => `its slice on ${node} was left out`),
+      ...(await this.#pushSpecs(drvm)),
+    );
+    return { drvmId, name, tenant: tenant.name, nodes: drvm.slices.map(({ node }) => node.name), warnings };
+  }
+
+  /** Before the node with its files had reported, reconciliation may have begun to start the DRVM where it once was. */
+  async #untilNotStarting(drvmId: string): Promise<void> {
+    for (let waitedMs = 0; waitedMs < START_WAIT_MS; waitedMs += POLL_MS) {
+      const starts = await this.database.unrestricted.operation.count({
+        where: { drvmId, kind: 'drvm.start', state: { in: ['queued', 'running'] } },
+      });
+      if (starts === 0) return;
+      await delay(POLL_MS);
+    }
+  }
+
+  /** Asks these nodes, and all that their specs name. `empty`: ids, by name, of those that responded without a usable copy. */
+  async #survey(
+    drvmId: string,
+    nodes: readonly string[],
+  ): Promise<{ copies: Candidate[]; empty: Map<string, string>; fileless: Adoption['leftovers'] }> {
+    const copies: Candidate[] = [];
+    const empty = new Map<string, string>();
+    const fileless: Adoption['leftovers'] = [];
+    const names = new Set(nodes);
+    for (const node of names) {
+      const row = await this.database.unrestricted.node.findUnique({
+        where: { name: node },
+        select: { id: true },
+      });
+      const agent = row && (await this.links.reach(row.id, node).catch(() => null));
+      const copy = agent ? await describeCopy(agent, drvmId) : undefined;
+      if (!row || copy === undefined) continue;
+      if (copy && !copy.hasFiles && copy.index !== null)
+        fileless.push({ nodeId: row.id, sliceIndex: copy.index });
+      if (!copy?.spec) {
+        empty.set(node, row.id);
+        continue;
+      }
+      const { spec } = copy;
+      const verdict = await this.verdicts.judge({
+        drvmId,
+        nodeId: row.id,
+        generation: spec.generation,
+        copy,
+      });
+      if (verdict === 'erase') continue;
+      copies.push({ ...copy, spec, node, nodeId: row.id, reason: verdict === 'current' ? null : verdict });
+      for (const { nodeName } of spec.peers) names.add(nodeName);
+    }
+    return { copies, empty, fileless };
+  }
+
+  async #tenant(
+    name: string,
+    asked: string | undefined,
+    recorded: SpecifiedDrvm | null,
+    former: string | undefined,
+  ): Promise<{ id: string; name: string }> {
+    const { unrestricted } = this.database;
+    const reference = asked ?? recorded?.tenantId;
+    const tenant =
+      reference === undefined
+        ? await unrestricted.tenant.findUnique({ where: { name: former ?? '' } })
+        : await findTenant(unrestricted, reference);
+    if (!tenant) {
+      throw new DrvsError(
+        'InvalidInput',
+        former
+          ? `${name} belonged to the tenant ${former}, which the database does not have`
+          : `the nodes do not know the tenant of ${name}`,
+        {
+          field: 'tenant',
+          hint: `Create it (\`drvs tenant create\`), or name one: \`drvs quarantine adopt ${name} --tenant TENANT\`.`,
+        },
+      );
+    }
+    if (!recorded || recorded.tenantId === tenant.id) return tenant;
+    throw new DrvsError('InvalidInput', `${name} belongs to ${recorded.tenant.name}`, {
+      field: 'tenant',
+      hint: 'Leave the tenant out.',
+    });
+  }
+
+  async #write(tx: Transaction, actor: Actor, adoption: Adoption): Promise<string[]> {
+    const { drvmId, name, tenantId, recorded, members } = adoption;
+    await tx.$queryRaw`SELECT 1 FROM quarantined_copy WHERE drvm_id = ${drvmId}::uuid ORDER BY node_id FOR UPDATE`;
+    const [now] = await tx.$queryRaw<
+      { generation: number }[]
+    >`SELECT generation FROM drvm WHERE id = ${drvmId}::uuid FOR UPDATE`;
+    await requireNothingUnderWay(tx, drvmId, null);
+    if (now?.generation !== recorded?.generation)
+      throw new DrvsError('StateConflict', `${name} was changed meanwhile`, { hint: 'Try again.' });
+    if (await tx.drvm.count({ where: { tenantId, name, id: { not: drvmId } } })) {
+      throw new DrvsError('AlreadyExists', `the tenant has another DRVM named ${name}`, {
+        field: 'name',
+        hint: `Choose a name: \`drvs quarantine adopt ${drvmId} --name NAME\`.`,
+      });
+    }
+    const warnings = await writeAdoption(tx, this.secrets, adoption);
+    await this.audit.append(tx, actor, 'quarantine.adopt', `drvm/${name}`, tenantId, {
+      drvmId,
+      nodes: members.map(({ node }) => node),
+    });
+    return warnings;
+  }
+
+  /** A container whose certificate is no longer trusted is stopped, so that reconciliation starts it with a new one. */
+  async #pushSpecs(drvm: SpecifiedDrvm): Promise<string[]> {
+    const warnings: string[] = [];
+    for (const { nodeId, node, index, certificate } of drvm.slices) {
+      try {
+        const agent = await this.links.reach(nodeId, node.name);
+        if (certificate === null) await agent.call('drvm.stop', { drvmId: drvm.id }, AGENT_CALL);
+        else await agent.call('drvm.update', specOf(drvm, index), AGENT_CALL);
+      } catch (error) {
+        warnings.push(`${node.name} gets its spec later: ${(error as Error).message}`);
+      }
+    }
+    return warnings;
+  }
+
+  #drvm(id: string): Promise<SpecifiedDrvm | null> {
+    return this.database.unrestricted.drvm.findUnique({ where: { id }, include: WITH_SPEC });
+  }
+}

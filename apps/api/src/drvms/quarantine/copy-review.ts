@@ -1,0 +1,96 @@
+import type { ContainerState, QuarantinedCopy } from '@drvs/contracts';
+import { Injectable, Logger } from '@nestjs/common';
+import type { AgentLink } from '../../cluster/agents/agent-link.js';
+import type { ExpectedSlice } from '../../cluster/agents/node-slices.js';
+import { Database } from '../../platform/database/database.js';
+import { AGENT_CALL, describeCopy, roleOf } from '../state/stored-copy.js';
+import { CopyVerdicts, type FoundCopy, type Verdict } from './copy-verdicts.js';
+
+/** A quarantined copy is judged again this often: its DRVM may have been deleted, or its primary have returned. */
+const REVIEW_EVERY_MS = 5_000;
+
+interface Reviewed {
+  /** What the verdict was based on. */
+  basis: string;
+  verdict: Verdict;
+  atMs: number;
+}
+
+/** Checks each folder that a node reports: erases what was deleted, and quarantines what the database cannot account for. */
+@Injectable()
+export class CopyReview {
+  readonly #logger = new Logger('Quarantine');
+  readonly #reviewed = new WeakMap<AgentLink, Map<string, Reviewed>>();
+
+  constructor(
+    private readonly database: Database,
+    private readonly verdicts: CopyVerdicts,
+  ) {}
+
+  /** Costs no query while the node holds what it should. @returns the ids of the DRVMs quarantined on this node */
+  async review(
+    link: AgentLink,
+    containers: readonly ContainerState[],
+    slices: readonly ExpectedSlice[],
+  ): Promise<string[]> {
+    const before = this.#reviewed.get(link);
+    const now = new Map<string, Reviewed>();
+    const expected = new Map(slices.map(({ drvm, specGeneration }) => [drvm.id, Number(specGeneration)]));
+    for (const container of containers) {
+      const { drvmId, generation } = container;
+      if (generation === expected.get(drvmId)) continue;
+      const basis = `${generation}/${expected.get(drvmId)}`;
+      const last = before?.get(drvmId);
+      const atMs = performance.now();
+      const holds =
+        last?.basis === basis && (last.verdict === 'current' || atMs - last.atMs < REVIEW_EVERY_MS);
+      now.set(drvmId, holds ? last : { basis, atMs, verdict: await this.#settle(link, container) });
+    }
+    const quarantined = quarantinedIn(now);
+    if (!before || quarantinedIn(before).some((id) => !quarantined.includes(id))) {
+      await this.database.unrestricted.quarantinedCopy.deleteMany({
+        where: { nodeId: link.nodeId, drvmId: { notIn: quarantined } },
+      });
+    }
+    this.#reviewed.set(link, now);
+    return quarantined;
+  }
+
+  async #settle(link: AgentLink, { drvmId, generation, state }: ContainerState): Promise<Verdict> {
+    const copy = await describeCopy(link, drvmId);
+    if (copy === null) return 'erase';
+    const found = { drvmId, nodeId: link.nodeId, generation: copy?.spec?.generation ?? generation, copy };
+    const verdict = await this.verdicts.judge(found);
+    if (verdict === 'erase') {
+      this.#logger.log(`erasing the deleted copy of DRVM ${drvmId} on ${link.nodeName}`);
+      // Not awaited: a large folder takes longer than the node's heartbeats may wait. A failure is retried at the next review.
+      link
+        .call('drvm.delete', { drvmId }, AGENT_CALL)
+        .catch((error: Error) => this.#logger.warn(error.message));
+    } else if (verdict !== 'current') await this.#quarantine(found, verdict, state);
+    return verdict;
+  }
+
+  async #quarantine(
+    { drvmId, nodeId, copy }: FoundCopy,
+    reason: QuarantinedCopy['reason'],
+    state: string,
+  ): Promise<void> {
+    const update = {
+      reason,
+      state,
+      name: copy?.spec?.drvmName,
+      tenant: copy?.spec?.definition?.tenant,
+      role: roleOf(copy),
+      folder: copy?.folder,
+    };
+    await this.database.unrestricted.quarantinedCopy.upsert({
+      where: { drvmId_nodeId: { drvmId, nodeId } },
+      create: { drvmId, nodeId, ...update },
+      update,
+    });
+  }
+}
+
+const quarantinedIn = (reviewed: ReadonlyMap<string, Reviewed>): string[] =>
+  [...reviewed].flatMap(([id, { verdict }]) => (verdict === 'current' || verdict === 'erase' ? [] : [id]));

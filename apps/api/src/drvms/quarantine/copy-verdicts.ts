@@ -1,0 +1,138 @@
+import { isDeepStrictEqual } from 'node:util';
+import type { ContainerSpec, QuarantinedCopy, StoredCopy } from '@drvs/contracts';
+import { Injectable } from '@nestjs/common';
+import type { AgentCalls } from '../../cluster/agents/agent-link.js';
+import { AgentLinks } from '../../cluster/agents/agent-links.js';
+import { Database } from '../../platform/database/database.js';
+import { type SpecifiedDrvm, specOf, WITH_SPEC } from '../state/container-spec.js';
+import { describeCopy, roleOf } from '../state/stored-copy.js';
+import { SpecHistory } from './spec-history.js';
+
+/** `current`: it is a slice of the DRVM. `erase`: its deletion is recorded. Otherwise: why it is quarantined. */
+export type Verdict = 'current' | 'erase' | QuarantinedCopy['reason'];
+
+export interface FoundCopy {
+  drvmId: string;
+  nodeId: string;
+  generation: number;
+  copy: StoredCopy | undefined;
+}
+
+/**
+ * Decides what becomes of a DRVM's folder on a node. Apart from `drvs quarantine purge`, nothing else lets the API erase one.
+ * A folder is erased only if all of these hold:
+ * - a tombstone covers it;
+ * - its spec was issued by this database, so that whoever deleted it knew of it;
+ * - the whole DRVM was deleted, or the folder has no files, or a primary at least as new has them.
+ */
+@Injectable()
+export class CopyVerdicts {
+  constructor(
+    private readonly database: Database,
+    private readonly history: SpecHistory,
+    private readonly links: AgentLinks,
+  ) {}
+
+  /** For a copy that a node reports. */
+  async judge(found: FoundCopy): Promise<Verdict> {
+    const drvm = await this.#drvm(found.drvmId);
+    if (await this.#isNewer(found, drvm)) {
+      if (!drvm) return 'unknown';
+      return (await this.#catchUp(found, drvm)) ? 'current' : 'newer';
+    }
+    return sliceOf(drvm, found) ? 'current' : this.#judgeRemoved(found, drvm, ['running']);
+  }
+
+  /** For an operation that removes the copy. One that has to stay is quarantined at the node's next report. */
+  async mayErase(agent: AgentCalls, drvmId: string): Promise<boolean> {
+    const copy = await describeCopy(agent, drvmId);
+    if (copy === null) return true;
+    const found = { drvmId, nodeId: agent.nodeId, generation: copy?.spec?.generation ?? 0, copy };
+    const drvm = await this.#drvm(drvmId);
+    if (await this.#isNewer(found, drvm)) return false;
+    return (
+      (await this.#judgeRemoved(found, drvm, ['starting', 'running', 'degraded', 'stopped'])) === 'erase'
+    );
+  }
+
+  async #isNewer(found: FoundCopy, drvm: SpecifiedDrvm | null): Promise<boolean> {
+    const { generation } = found;
+    if (generation <= (drvm?.adoptedGeneration ?? 0)) return false;
+    if (await this.history.isForeign(generation)) return true;
+    const slice = sliceOf(drvm, found);
+    return slice !== undefined && generation > slice.specGeneration;
+  }
+
+  /** A running container that was only restarted or lent CPU since the dump needs no operator. */
+  async #catchUp(found: FoundCopy, drvm: SpecifiedDrvm): Promise<boolean> {
+    const slice = sliceOf(drvm, found);
+    const { spec, wanted } = found.copy ?? {};
+    if (!spec?.definition || !slice?.certificate || wanted !== 'running' || drvm.wantedState !== 'running')
+      return false;
+    if (!isDeepStrictEqual(configurationOf(spec), configurationOf(specOf(drvm, slice.index)))) return false;
+    const own = spec.peers.find(({ index }) => index === spec.index);
+    if (!own || (spec.homeEpoch ?? 0) > drvm.homeEpoch) return false;
+    const { certificate } = spec;
+    if (
+      slice.specGeneration > spec.generation &&
+      slice.port === own.port &&
+      slice.certificate === certificate
+    )
+      return true;
+    // A container that was created anew has another key and port, which its peers must keep.
+    await this.database.unrestricted
+      .$executeRaw`UPDATE slice SET spec_generation = nextval('slice_spec_generation'),
+        certificate = CASE WHEN id = ${slice.id}::uuid THEN ${certificate} ELSE certificate END,
+        port = CASE WHEN id = ${slice.id}::uuid THEN ${own.port} ELSE port END
+      WHERE drvm_id = ${drvm.id}::uuid`;
+    return true;
+  }
+
+  /** @param primaryStates in which the primary's container counts as intact */
+  async #judgeRemoved(
+    { drvmId, nodeId, copy }: FoundCopy,
+    drvm: SpecifiedDrvm | null,
+    primaryStates: readonly string[],
+  ): Promise<Verdict> {
+    const tombstones = await this.database.unrestricted.drvmTombstone.findMany({
+      where: { drvmId, OR: [{ nodeId: null }, { nodeId, sliceIndex: copy?.index ?? undefined }] },
+    });
+    if (tombstones.length === 0) return drvm ? 'detached' : 'unknown';
+    if (tombstones.some((tombstone) => tombstone.nodeId === null) || copy?.hasFiles === false) return 'erase';
+    if (!drvm) return 'unknown';
+    const epoch = copy?.home?.epoch ?? 0;
+    if (roleOf(copy) === 'primary' && epoch >= drvm.homeEpoch) return 'detached';
+    const primary = drvm.slices.find(({ index }) => index === drvm.homeIndex);
+    if (!primary || primary.nodeId === nodeId || epoch > drvm.homeEpoch) return 'superseded';
+    if (primary.isStorageLost || !primaryStates.includes(primary.containerState)) return 'superseded';
+    const there = await this.links
+      .reach(primary.nodeId)
+      .then((agent) => describeCopy(agent, drvmId))
+      .catch(() => null);
+    return there === undefined || there?.hasFiles ? 'erase' : 'superseded';
+  }
+
+  #drvm(id: string): Promise<SpecifiedDrvm | null> {
+    return this.database.unrestricted.drvm.findUnique({ where: { id }, include: WITH_SPEC });
+  }
+}
+
+const sliceOf = (drvm: SpecifiedDrvm | null, { nodeId, copy }: FoundCopy) =>
+  drvm?.slices.find((slice) => slice.nodeId === nodeId && slice.index === (copy?.index ?? slice.index));
+
+/** A spec without what changes in ordinary operation. */
+function configurationOf(spec: ContainerSpec): unknown {
+  const peers = spec.peers.map(({ index, nodeId }) => [index, nodeId]);
+  return JSON.parse(
+    JSON.stringify({
+      ...spec,
+      peers,
+      generation: 0,
+      home: 0,
+      homeEpoch: 0,
+      certificate: '',
+      limits: null,
+      storage: null,
+    }),
+  );
+}

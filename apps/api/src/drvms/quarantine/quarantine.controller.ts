@@ -1,0 +1,68 @@
+import { AdoptedDrvm, QuarantinedCopy } from '@drvs/contracts';
+import { Body, Controller, Get, HttpCode, Param, Post } from '@nestjs/common';
+import { ApiTags } from '@nestjs/swagger';
+import { z } from 'zod';
+import type { Actor } from '../../platform/access/actor.js';
+import { CurrentActor } from '../../platform/access/current-actor.js';
+import { ZodPipe } from '../../platform/http/zod.pipe.js';
+import { Endpoint } from '../../platform/openapi/endpoint.js';
+import { AdoptionRequest, AdoptionService } from './adoption.service.js';
+import { PurgeRequest, QuarantineService } from './quarantine.service.js';
+
+@ApiTags('quarantine')
+@Controller('api/v1/quarantine')
+export class QuarantineController {
+  constructor(
+    private readonly quarantine: QuarantineService,
+    private readonly adoption: AdoptionService,
+  ) {}
+
+  @Get()
+  @Endpoint({
+    summary: 'Copies of DRVMs on nodes that the database cannot account for',
+    answer: z.array(QuarantinedCopy),
+  })
+  list(@CurrentActor() actor: Actor): Promise<QuarantinedCopy[]> {
+    return this.quarantine.list(actor);
+  }
+
+  @Post(':drvm/adopt')
+  @HttpCode(200)
+  @Endpoint({
+    summary: 'Record a quarantined DRVM as its nodes have it',
+    body: AdoptionRequest,
+    answer: AdoptedDrvm,
+    idempotent: true,
+    problems: [
+      'StateConflict',
+      'AlreadyExists',
+      'OperationUnderWay',
+      'InsufficientResources',
+      'NodeUnreachable',
+    ],
+  })
+  adopt(
+    @CurrentActor() actor: Actor,
+    @Param('drvm') reference: string,
+    @Body(new ZodPipe(AdoptionRequest)) request: AdoptionRequest,
+  ): Promise<AdoptedDrvm> {
+    return this.adoption.adopt(actor, reference, request);
+  }
+
+  @Post(':drvm/purge')
+  @HttpCode(200)
+  @Endpoint({
+    summary: 'Erase the quarantined copies of a DRVM',
+    body: PurgeRequest,
+    answer: z.array(QuarantinedCopy),
+    idempotent: true,
+    problems: ['StateConflict', 'NodeUnreachable'],
+  })
+  purge(
+    @CurrentActor() actor: Actor,
+    @Param('drvm') reference: string,
+    @Body(new ZodPipe(PurgeRequest)) request: PurgeRequest,
+  ): Promise<QuarantinedCopy[]> {
+    return this.quarantine.purge(actor, reference, request);
+  }
+}

@@ -1,0 +1,169 @@
+import {
+  type ContainerSpec,
+  DEVICES_PER_CONTAINER,
+  DrvsError,
+  DvosKind,
+  type GivenDevice,
+  type ResourceAmounts,
+  StorageVersion,
+  type Tuning,
+  UNVERSIONED,
+} from '@drvs/contracts';
+import type { Prisma } from '../../gen/client.js';
+
+const NAME_MOST = 64;
+/** A replicated DRVM is created with three slices at least, and those are numbered from 0. */
+const FOUNDERS = [0, 1, 2];
+
+export const WITH_SPEC = {
+  tenant: { select: { name: true } },
+  slices: {
+    include: { node: { select: { name: true, wantedState: true, lastSeenAt: true } } },
+    orderBy: { index: 'asc' },
+  },
+  devices: { include: { device: true }, orderBy: { id: 'asc' } },
+  ports: { orderBy: { port: 'asc' } },
+} satisfies Prisma.DrvmInclude;
+
+export type SpecifiedDrvm = Prisma.DrvmGetPayload<{ include: typeof WITH_SPEC }>;
+
+/**
+ * What the container of a slice is to run under: the limits in force (with what is borrowed or lent), and as peers all
+ * slices that are prepared and not on their way out. Its generation is the slice's own.
+ * @param limits instead of those that the ledger says are in force
+ */
+export function specOf(drvm: SpecifiedDrvm, index: number, limits?: ResourceAmounts): ContainerSpec {
+  const own = drvm.slices.find((slice) => slice.index === index);
+  if (!own?.certificate || drvm.authorityCertificate === null) {
+    throw new DrvsError('Internal', `slice ${index} of ${drvm.name} has no certificate`);
+  }
+  return {
+    drvmId: drvm.id,
+    drvmName: drvm.name,
+    dvos: DvosKind.parse(drvm.dvos),
+    generation: Number(own.specGeneration),
+    index,
+    home: drvm.homeIndex,
+    homeEpoch: drvm.homeEpoch,
+    ...(drvm.replicas > 1 ? { replication: { replicas: drvm.replicas, founders: FOUNDERS } } : {}),
+    ...(drvm.state === 'creating' && drvm.storageVersion === null
+      ? {}
+      : { storage: { version: StorageVersion.parse(drvm.storageVersion ?? UNVERSIONED) } }),
+    limits: limits ?? heldOf(own),
+    tuning: tuningOf(drvm),
+    definition: {
+      tenant: drvm.tenant.name,
+      request: drvm.request,
+      nextSliceIndex: drvm.nextSliceIndex,
+      guaranteed: guaranteedOf(own),
+      ceiling: ceilingOf(own),
+      exclusive: own.exclusive,
+      deviceKeys: drvm.devices.flatMap(({ nodeId, device }) => (nodeId === own.nodeId ? [device.key] : [])),
+    },
+    devices: drvm.devices
+      .flatMap(({ nodeId, device }) => (nodeId === own.nodeId ? givenOf(device) : []))
+      .slice(0, DEVICES_PER_CONTAINER),
+    network: {
+      outbound: drvm.outbound,
+      publish: drvm.ports
+        .filter(({ nodeId }) => nodeId === own.nodeId)
+        .map(({ port, target }) => ({ port, to: target })),
+    },
+    peers: drvm.slices
+      .filter(({ leaving, host, port }) => !leaving && host !== null && port !== null)
+      .map((peer) => ({
+        index: peer.index,
+        nodeId: peer.nodeId,
+        nodeName: peer.node.name,
+        host: peer.host!,
+        port: peer.port!,
+        ...(peer.node.wantedState === 'active' ? {} : { isClosed: true }),
+        ...(peer.retiring ? { isRetiring: true } : {}),
+      })),
+    authorityCertificate: drvm.authorityCertificate,
+    certificate: own.certificate,
+  };
+}
+
+export const tuningOf = ({ cpuWeight, pinnedCpus, diskMiBps }: SpecifiedDrvm): Tuning => ({
+  cpuWeight,
+  cpus: pinnedCpus.length > 0 ? pinnedCpus : null,
+  diskMiBps,
+});
+
+/** Programs see devices with a file of their own on the host; others are given in the ledger alone. */
+export function givenOf(device: SpecifiedDrvm['devices'][number]['device']): GivenDevice[] {
+  const { key, type, path, present, sizeBytes } = device;
+  const isDisk = type === 'block' && sizeBytes !== null;
+  const isFolder = type === 'folder';
+  if (!(isDisk || isFolder || type === 'character') || path === null || !present) return [];
+  const name = key
+    .replace(/^(character|block|folder):/, '')
+    .replace(/[^A-Za-z0-9._+-]/g, '-')
+    .replace(/^[^A-Za-z0-9]+/, '')
+    .slice(0, NAME_MOST);
+  return name === ''
+    ? []
+    : [{ key, name, path, ...(isDisk && { diskBytes: Number(sizeBytes) }), ...(isFolder && { isFolder }) }];
+}
+
+interface SliceAmounts {
+  cpuMilli: number;
+  memoryMiB: number;
+  diskGiB: number;
+  networkMbps: number;
+  ceilingCpuMilli: number;
+  ceilingMemoryMiB: number;
+  ceilingDiskGiB: number;
+  ceilingNetworkMbps: number;
+  heldCpuMilli: number;
+  heldMemoryMiB: number;
+  heldDiskGiB: number;
+  heldNetworkMbps: number;
+}
+
+export const guaranteedOf = (slice: SliceAmounts): ResourceAmounts => ({
+  cpuMilli: slice.cpuMilli,
+  memoryMiB: slice.memoryMiB,
+  diskGiB: slice.diskGiB,
+  networkMbps: slice.networkMbps,
+});
+
+export const ceilingOf = (slice: SliceAmounts): ResourceAmounts => ({
+  cpuMilli: slice.ceilingCpuMilli,
+  memoryMiB: slice.ceilingMemoryMiB,
+  diskGiB: slice.ceilingDiskGiB,
+  networkMbps: slice.ceilingNetworkMbps,
+});
+
+export const heldOf = (slice: SliceAmounts): ResourceAmounts => ({
+  cpuMilli: slice.heldCpuMilli,
+  memoryMiB: slice.heldMemoryMiB,
+  diskGiB: slice.heldDiskGiB,
+  networkMbps: slice.heldNetworkMbps,
+});
+
+/** What a slice has, and what it is to have. */
+export interface SliceTerms {
+  guaranteed: ResourceAmounts;
+  ceiling: ResourceAmounts;
+  held: ResourceAmounts;
+}
+
+export const termsOf = (slice: SliceAmounts): SliceTerms => ({
+  guaranteed: guaranteedOf(slice),
+  ceiling: ceilingOf(slice),
+  held: heldOf(slice),
+});
+
+export const termColumns = ({ guaranteed, ceiling, held }: SliceTerms): SliceAmounts => ({
+  ...guaranteed,
+  ceilingCpuMilli: ceiling.cpuMilli,
+  ceilingMemoryMiB: ceiling.memoryMiB,
+  ceilingDiskGiB: ceiling.diskGiB,
+  ceilingNetworkMbps: ceiling.networkMbps,
+  heldCpuMilli: held.cpuMilli,
+  heldMemoryMiB: held.memoryMiB,
+  heldDiskGiB: held.diskGiB,
+  heldNetworkMbps: held.networkMbps,
+});

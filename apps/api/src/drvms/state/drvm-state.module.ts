@@ -1,0 +1,27 @@
+import { Module } from '@nestjs/common';
+import { LinksModule } from '../../cluster/agents/links.module.js';
+import { NodesModule } from '../../cluster/nodes/nodes.module.js';
+import { NodesService } from '../../cluster/nodes/nodes.service.js';
+import { OperationHandlers } from '../../operations/operation-handlers.js';
+import { OperationsModule } from '../../operations/operations.module.js';
+import { DrvmConditions } from './drvm-conditions.js';
+import { loseSlices } from './lost-slices.js';
+import { SpecPush } from './spec-push.js';
+
+/** Keeps the recorded state of DRVMs up to date, also when the layers below change it. */
+@Module({
+  imports: [LinksModule, NodesModule, OperationsModule],
+  providers: [DrvmConditions, SpecPush],
+  exports: [LinksModule, DrvmConditions, SpecPush],
+})
+export class DrvmStateModule {
+  constructor(conditions: DrvmConditions, operations: OperationHandlers, nodes: NodesService) {
+    operations.registerDrvms({
+      restoreWantedState: async (tx, id, wantedState) => {
+        await tx.drvm.updateMany({ where: { id }, data: { wantedState } });
+      },
+      refreshState: (tx, id) => conditions.refreshOne(tx, id),
+    });
+    nodes.onLostNodeRemoved(loseSlices);
+  }
+}

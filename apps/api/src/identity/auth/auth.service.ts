@@ -1,0 +1,361 @@
+import { DrvsError, ROLES, type Role } from '@drvs/contracts';
+import { Inject, Injectable } from '@nestjs/common';
+import type pg from 'pg';
+import type { Tenant, User } from '../../gen/client.js';
+import type { Actor, Authenticated } from '../../platform/access/actor.js';
+import { mayDo, requirePermission } from '../../platform/access/permissions.js';
+import { isSecretOf, newSecret, parseApiToken, sameSecret, sha256 } from '../../platform/access/secrets.js';
+import { AuditService } from '../../platform/audit/audit.service.js';
+import type { Statement } from '../../platform/database/actor-statements.js';
+import { Database } from '../../platform/database/database.js';
+import { Gathered } from '../../platform/database/gathered.js';
+import { clientNetwork } from '../../platform/http/client-network.js';
+import { byReference } from '../../platform/http/reference.js';
+import { LoginThrottle } from './login-throttle.js';
+import { verifyPassword } from './password.js';
+import { lockIssuer } from './token-lineage.js';
+
+export const SESSION_COOKIE = 'drvs_session';
+export const CSRF_HEADER = 'x-csrf-token';
+/** A session not used for this long ends. */
+const SESSION_IDLE_MS = 12 * 3_600_000;
+/** Sessions and tokens write down that they were used at most this often. */
+const TOUCH_EVERY_MS = 60_000;
+const MAX_SESSIONS_PER_USER = 50;
+/** So long one sees what others see; then one is oneself again. */
+const VIEW_AS_MS = 15 * 60_000;
+
+export interface Credentials {
+  authorization?: string;
+  sessionCookie?: string;
+}
+
+export interface Viewer {
+  id: string;
+  name: string;
+  role: Role;
+  tenant: string | null;
+  /** Until then one sees what others see, and changes nothing; null when one is oneself. */
+  viewUntil: string | null;
+  /** The person whose eyes these are; null for those of the department, and for one's own. */
+  viewed: string | null;
+  csrfToken?: string;
+}
+
+export interface SignedIn {
+  viewer: Viewer;
+  csrfToken: string;
+  /** The session's, for the browser alone. */
+  cookie: string;
+  expiresAt: Date;
+  actor: Actor;
+}
+
+/** Whose eyes: a department's, which are those of an auditor, or a person's. */
+export type ViewedAs = { tenant: string; user?: undefined } | { user: string; tenant?: undefined };
+
+/** No user can have this name. */
+const ANONYMOUS: Actor = { userId: null, tokenId: null, name: '(anonymous)', role: 'member', tenantId: null };
+
+export const LOGIN_THROTTLE = Symbol('LoginThrottle');
+
+interface TokenRow {
+  id: string;
+  hash: string;
+  name: string;
+  tenantId: string | null;
+  role: string;
+  createdById: string | null;
+  owner: string | null;
+  expiresAt: Date | null;
+  revokedAt: Date | null;
+  lastUsedAt: Date | null;
+}
+interface SessionRow {
+  hash: string;
+  csrfToken: string;
+  expiresAt: Date;
+  userId: string;
+  userName: string;
+  userRole: string;
+  userGeneration: number;
+  userTenantId: string | null;
+  viewAsTenantId: string | null;
+  viewedName: string | null;
+  viewedRole: string | null;
+  viewedTenantId: string | null;
+  viewUntil: Date | null;
+}
+const TOKENS = {
+  name: 'auth-tokens',
+  text: `SELECT id, hash, name, tenant_id AS "tenantId", role, created_by_id AS "createdById", expires_at AS "expiresAt",
+      revoked_at AS "revokedAt", last_used_at AS "lastUsedAt",
+      (SELECT u.name FROM app_user u WHERE u.id = created_by_id) AS owner
+    FROM api_token WHERE id = ANY($1)`,
+};
+const SESSIONS = {
+  name: 'auth-sessions',
+  text: `SELECT s.hash, s.csrf_token AS "csrfToken", s.expires_at AS "expiresAt", u.id AS "userId", u.name AS "userName",
+      u.role AS "userRole", u.tenant_id AS "userTenantId", s.view_as_tenant_id AS "viewAsTenantId",
+      v.name AS "viewedName", v.role AS "viewedRole", v.tenant_id AS "viewedTenantId",
+      s.view_until AS "viewUntil", u.generation AS "userGeneration"
+    FROM session s JOIN app_user u ON u.id = s.user_id LEFT JOIN app_user v ON v.id = s.view_as_user_id WHERE s.hash = ANY($1)`,
+};
+
+/**
+ * Signs in, and tells who a request comes from. Credentials are looked up anew for every request (those of requests
+ * that arrive together in one query): what was revoked a moment ago does not hold any more.
+ */
+@Injectable()
+export class AuthService {
+  readonly #tokens = this.#gathered<TokenRow>(TOKENS, ({ id }) => id);
+  readonly #sessions = this.#gathered<SessionRow>(SESSIONS, ({ hash }) => hash);
+
+  constructor(
+    private readonly database: Database,
+    private readonly audit: AuditService,
+    @Inject(LOGIN_THROTTLE) private readonly throttle: LoginThrottle,
+  ) {}
+
+  /** Null without credentials. @throws DrvsError NotAuthenticated when they are there and do not hold. */
+  async authenticate(credentials: Credentials): Promise<Authenticated | null> {
+    if (credentials.authorization !== undefined) return this.#byToken(credentials.authorization);
+    if (credentials.sessionCookie) return this.#bySession(credentials.sessionCookie);
+    return null;
+  }
+
+  /** @throws DrvsError NotAllowed when a session's request to change something lacks the token of its page. */
+  requireCsrf(authenticated: Authenticated, header: string | undefined): void {
+    if (authenticated.csrfToken === null) return;
+    if (header !== undefined && sameSecret(header, authenticated.csrfToken)) return;
+    throw new DrvsError('NotAllowed', `the header ${CSRF_HEADER} is missing or wrong`, {
+      hint: 'Send the csrfToken that the sign-in (or auth/me) answered; programs should use an API token instead.',
+      field: CSRF_HEADER,
+    });
+  }
+
+  async login(name: string, password: string, address: string): Promise<SignedIn> {
+    const user = await this.database.unrestricted.user.findUnique({
+      where: { name },
+      include: { tenant: true },
+    });
+    const passwordHash = user?.passwordHash ?? null;
+    // Counted per password, so that a reset unlocks the account in every API process.
+    const account = sha256(`${name}/${passwordHash}`);
+    const isRight = await this.throttle.attempt(account, clientNetwork(address), () =>
+      verifyPassword(passwordHash, password),
+    );
+    if (!user || !isRight) {
+      const reason = user ? 'wrong password' : 'unknown user';
+      await this.recordFailedLogin(name, user?.tenantId ?? null, { address, reason });
+      throw new DrvsError('NotAuthenticated', 'the name or the password is wrong', {
+        hint: 'An administrator can set a new password.',
+      });
+    }
+    return this.signIn(user, { address });
+  }
+
+  recordFailedLogin(name: string, tenantId: string | null, details: Record<string, string>): Promise<void> {
+    return this.audit.record(ANONYMOUS, 'auth.login.failed', `user/${name}`, tenantId, details);
+  }
+
+  /** A session for a person whose identity is proven. @param how goes to the audit */
+  async signIn(user: User & { tenant: Tenant | null }, how: Record<string, string>): Promise<SignedIn> {
+    const cookie = newSecret();
+    const csrfToken = newSecret();
+    const expiresAt = new Date(Date.now() + SESSION_IDLE_MS);
+    const role = roleOf(user.role);
+    const actor: Actor = { userId: user.id, tokenId: null, name: user.name, role, tenantId: user.tenantId };
+    await this.database.system(async (tx) => {
+      await lockIssuer(tx, { ...actor, userGeneration: user.generation });
+      await tx.session.create({ data: { hash: sha256(cookie), userId: user.id, csrfToken, expiresAt } });
+      const surplus = await tx.session.findMany({
+        where: { userId: user.id },
+        orderBy: { createdAt: 'desc' },
+        skip: MAX_SESSIONS_PER_USER,
+        select: { hash: true },
+      });
+      await tx.session.deleteMany({ where: { hash: { in: surplus.map(({ hash }) => hash) } } });
+      await this.audit.append(tx, actor, 'auth.login', `user/${user.name}`, user.tenantId, how);
+    });
+    const viewer: Viewer = {
+      id: user.id,
+      name: user.name,
+      role,
+      tenant: user.tenant?.name ?? null,
+      viewUntil: null,
+      viewed: null,
+    };
+    return { viewer, csrfToken, cookie, expiresAt, actor };
+  }
+
+  async logout(authenticated: Authenticated): Promise<void> {
+    const { sessionHash, actor } = authenticated;
+    if (sessionHash === null) {
+      throw new DrvsError('StateConflict', 'an API token has no session to end', {
+        hint: 'Revoke the token instead: `drvs token revoke ID`.',
+      });
+    }
+    await this.database.system(async (tx) => {
+      await tx.session.deleteMany({ where: { hash: sessionHash } });
+      await this.audit.append(tx, actor, 'auth.logout', `user/${actor.name}`, actor.tenantId, {});
+    });
+  }
+
+  /**
+   * A supra-administrator sees what a department sees, or one person with the rights that this one has, for a while, and
+   * changes nothing meanwhile. The department finds it in its audit.
+   * @throws DrvsError StateConflict for an API token, which has no session, and while one looks at another already
+   */
+  async viewAs(authenticated: Authenticated, { tenant, user }: ViewedAs): Promise<Viewer> {
+    const { actor, sessionHash: hash, viewUntil } = authenticated;
+    if (viewUntil !== null)
+      throw new DrvsError('StateConflict', 'you see what others see already', {
+        hint: 'End that first.',
+      });
+    requirePermission(actor, 'tenant:write');
+    if (hash === null)
+      throw new DrvsError('StateConflict', 'an API token has no session that could see as others', {
+        hint: 'Make a token that does: `drvs token create NAME --tenant TENANT --role auditor --expires 15m`.',
+      });
+    const until = new Date(Date.now() + VIEW_AS_MS);
+    const [eyes, viewed] = await this.database.system(async (tx) => {
+      const field = user === undefined ? 'tenant' : 'user';
+      const where = byReference(user ?? tenant ?? '');
+      const person = user === undefined ? null : await tx.user.findFirst({ where });
+      const department = user === undefined ? await tx.tenant.findFirst({ where }) : null;
+      const found = person ?? department;
+      if (!found)
+        throw new DrvsError('NotFound', `there is no ${field} ${user ?? tenant}`, {
+          field,
+          hint: `See \`drvs ${field} list\`.`,
+        });
+      const viewAsTenantId = person === null ? found.id : person.tenantId;
+      await tx.session.update({
+        where: { hash },
+        data: { viewAsTenantId, viewAsUserId: person?.id ?? null, viewUntil: until },
+      });
+      await this.audit.append(tx, actor, 'auth.view-as', `${field}/${found.name}`, viewAsTenantId, {
+        until: until.toISOString(),
+      });
+      const role = person === null ? 'auditor' : roleOf(person.role);
+      return [{ ...actor, role, tenantId: viewAsTenantId }, person?.name ?? null] as const;
+    });
+    return this.viewer({ ...authenticated, actor: eyes, viewed, viewUntil: until });
+  }
+
+  /** One is oneself again; nothing happens to who is. */
+  async endViewAs(authenticated: Authenticated): Promise<void> {
+    const { actor, sessionHash: hash, viewUntil, viewed } = authenticated;
+    if (hash === null || viewUntil === null) return;
+    await this.database.system(async (tx) => {
+      await tx.session.update({
+        where: { hash },
+        data: { viewAsTenantId: null, viewAsUserId: null, viewUntil: null },
+      });
+      const tenant = actor.tenantId && (await tx.tenant.findFirst({ where: { id: actor.tenantId } }));
+      const object = viewed === null ? `tenant/${tenant ? tenant.name : actor.tenantId}` : `user/${viewed}`;
+      await this.audit.append(tx, actor, 'auth.view-as-end', object, actor.tenantId, {});
+    });
+  }
+
+  async viewer({ actor, csrfToken, viewUntil, viewed }: Authenticated): Promise<Viewer> {
+    const tenant =
+      actor.tenantId === null
+        ? null
+        : await this.database.unrestricted.tenant.findUnique({ where: { id: actor.tenantId } });
+    return {
+      id: actor.userId ?? actor.tokenId ?? '',
+      name: actor.name,
+      role: actor.role,
+      tenant: tenant?.name ?? null,
+      viewUntil: viewUntil?.toISOString() ?? null,
+      viewed,
+      ...(csrfToken === null ? {} : { csrfToken }),
+    };
+  }
+
+  /** Rows by key, those of requests that arrive together in one query. */
+  #gathered<Row extends pg.QueryResultRow>(
+    statement: Statement,
+    keyOf: (row: Row) => string,
+  ): Gathered<null, Row> {
+    return new Gathered(async (_, keys) => {
+      const rows = await this.database.readSystem<Row>(statement, [keys]);
+      return new Map(rows.map((row) => [keyOf(row), row]));
+    });
+  }
+
+  async #byToken(authorization: string): Promise<Authenticated> {
+    const token = parseApiToken(/^Bearer +(\S+)$/i.exec(authorization)?.[1] ?? '');
+    const row = token && (await this.#tokens.load('', null, token.id));
+    if (!token || !row || !isSecretOf(row.hash, token.secret)) throw staleToken('is not known here');
+    if (row.revokedAt !== null) throw staleToken('has been revoked');
+    if (row.expiresAt !== null && row.expiresAt <= new Date()) throw staleToken('has expired');
+    if (row.lastUsedAt === null || Date.now() - row.lastUsedAt.getTime() > TOUCH_EVERY_MS) {
+      await this.database.unrestricted.apiToken.updateMany({
+        where: { id: row.id },
+        data: { lastUsedAt: new Date() },
+      });
+    }
+    const { createdById: userId, tenantId, name } = row;
+    return {
+      actor: { userId, tokenId: row.id, name, owner: row.owner, role: roleOf(row.role), tenantId },
+      csrfToken: null,
+      sessionHash: null,
+      viewUntil: null,
+      viewed: null,
+    };
+  }
+
+  async #bySession(cookie: string): Promise<Authenticated> {
+    const hash = sha256(cookie);
+    const session = await this.#sessions.load('', null, hash);
+    if (!session || session.expiresAt <= new Date()) {
+      throw new DrvsError('NotAuthenticated', 'the session has ended', { hint: 'Sign in again.' });
+    }
+    const expiresAt = new Date(Date.now() + SESSION_IDLE_MS);
+    if (expiresAt.getTime() - session.expiresAt.getTime() > TOUCH_EVERY_MS) {
+      await this.database.unrestricted.session.updateMany({ where: { hash }, data: { expiresAt } });
+    }
+    const { userId, userName: name, userRole, userTenantId: tenantId, viewAsTenantId, viewedRole } = session;
+    const actor: Actor = {
+      userId,
+      tokenId: null,
+      name,
+      role: roleOf(userRole),
+      tenantId,
+      userGeneration: session.userGeneration,
+    };
+    // Whoever is no supra-administrator any more sees as itself.
+    const isViewing =
+      (viewAsTenantId !== null || viewedRole !== null) &&
+      (session.viewUntil ?? 0) > new Date() &&
+      mayDo(actor, 'tenant:write');
+    const viewUntil = isViewing ? session.viewUntil : null;
+    const eyes: Pick<Actor, 'role' | 'tenantId'> =
+      viewedRole === null
+        ? { role: 'auditor', tenantId: viewAsTenantId }
+        : { role: roleOf(viewedRole), tenantId: session.viewedTenantId };
+    return {
+      actor: isViewing ? { ...actor, ...eyes } : actor,
+      csrfToken: session.csrfToken,
+      sessionHash: hash,
+      viewUntil,
+      viewed: isViewing ? session.viewedName : null,
+    };
+  }
+}
+
+/** The database's check holds roles to the same list. */
+export function roleOf(text: string): Role {
+  const role = ROLES.find((known) => known === text);
+  if (!role) throw new DrvsError('Internal', `the role ${text} is not known to this version`);
+  return role;
+}
+
+function staleToken(why: string): DrvsError {
+  return new DrvsError('NotAuthenticated', `the API token ${why}`, {
+    hint: 'Make a new one with `drvs token create`, or sign in again with `drvs login URL`.',
+  });
+}

@@ -1,0 +1,51 @@
+import { DrvsError } from '@drvs/contracts';
+import type { Tenant, User } from '../../gen/client.js';
+import { newSecret } from '../../platform/access/secrets.js';
+import type { Transaction } from '../../platform/database/database.js';
+import { hashPassword } from '../auth/password.js';
+import { findTenant } from '../tenants/tenants.service.js';
+import { UserName } from '../users/users.service.js';
+
+/** Whom the identity provider has proven it to be. */
+export interface ProvenPerson {
+  /** `issuer|sub`: never given to another. */
+  subject: string;
+  name: string;
+}
+
+/**
+ * The user that this is. Linked once, a user is known by the subject; a name alone, which a provider may give to another
+ * some day, links only who is not linked yet, and never a supra-administrator.
+ * @param newcomersTo the department of who is not known; null: they are refused
+ * @throws DrvsError NotAllowed with `details.refused`: `unknown`, `taken` or `unnameable`
+ */
+export async function knownPerson(
+  tx: Transaction,
+  { subject, name }: ProvenPerson,
+  newcomersTo: string | null,
+): Promise<User & { tenant: Tenant | null }> {
+  const include = { tenant: true } as const;
+  const linked = await tx.user.findUnique({ where: { oidcSubject: subject }, include });
+  if (linked) return linked;
+  const named = await tx.user.findUnique({ where: { name } });
+  if (named) {
+    if (named.oidcSubject !== null || named.role === 'supra-admin')
+      throw refused('taken', `${name} is the name of somebody else here`);
+    return tx.user.update({ where: { id: named.id }, data: { oidcSubject: subject }, include });
+  }
+  if (newcomersTo === null) throw refused('unknown', `nobody here is called ${name}`);
+  if (!UserName.safeParse(name).success) throw refused('unnameable', `${name} cannot be a user's name here`);
+  const { id: tenantId } = await findTenant(tx, newcomersTo);
+  // Nobody knows it: an administrator can give a password later.
+  const passwordHash = await hashPassword(newSecret());
+  return tx.user.create({
+    data: { name, role: 'member', tenantId, passwordHash, oidcSubject: subject },
+    include,
+  });
+}
+
+const refused = (why: string, message: string): DrvsError =>
+  new DrvsError('NotAllowed', message, {
+    details: { refused: why },
+    hint: 'An administrator of your department can add you.',
+  });

@@ -1,0 +1,102 @@
+import { DrvsError } from '@drvs/contracts';
+import { Controller, Get, Logger, Query, Req, Res } from '@nestjs/common';
+import { ApiTags } from '@nestjs/swagger';
+import type { FastifyReply, FastifyRequest } from 'fastify';
+import { z } from 'zod';
+import { Public } from '../../platform/access/public.js';
+import { cookiePath } from '../../platform/http/base-path.js';
+import { ZodPipe } from '../../platform/http/zod.pipe.js';
+import { Endpoint } from '../../platform/openapi/endpoint.js';
+import { setSessionCookie } from '../auth/auth.controller.js';
+import { BEGUN_FOR_MS, SingleSignOn } from './single-sign-on.service.js';
+
+const BEGUN_COOKIE = 'drvs_sign_in';
+const HERE = 'http://here.invalid';
+/** As a browser reads it, percent-encoded; empty when it leads to another site. */
+function resolved(path: string): string {
+  const url = URL.parse(path, HERE);
+  return url?.origin === HERE ? `${url.pathname}${url.search}${url.hash}` : '';
+}
+/** Only a path of this site may be the page to return to. */
+const Next = z.object({
+  next: z
+    .string()
+    .max(2_000)
+    .regex(/^\/(?![/\\])/, 'a path of this site')
+    // Browsers drop tabs and line breaks from a URL and resolve dot segments.
+    .refine((path) => /^\/(?!\/)/.test(resolved(path)), 'a path of this site')
+    .default('/'),
+});
+
+/** The two addresses of a sign-in by the identity provider. A browser comes here, no program. */
+@ApiTags('auth')
+@Controller('api/v1/auth/oidc')
+export class SingleSignOnController {
+  readonly #logger = new Logger('SingleSignOn');
+
+  constructor(private readonly singleSignOn: SingleSignOn) {}
+
+  @Public()
+  @Get()
+  @Endpoint({
+    summary: 'Send a browser to the identity provider to sign in',
+    query: Next,
+    status: 302,
+    isPublic: true,
+  })
+  async begin(
+    @Query(new ZodPipe(Next)) { next }: z.infer<typeof Next>,
+    @Req() request: FastifyRequest,
+    @Res() reply: FastifyReply,
+  ): Promise<void> {
+    try {
+      const { url, begun } = await this.singleSignOn.begin(`${addressOf(request)}/callback`, resolved(next));
+      const kept = {
+        path: cookiePath(request.raw),
+        httpOnly: true,
+        sameSite: 'lax',
+        secure: request.protocol === 'https',
+        maxAge: BEGUN_FOR_MS / 1_000,
+      } as const;
+      await reply.setCookie(BEGUN_COOKIE, begun, kept).redirect(url, 302);
+    } catch (error) {
+      await this.#refuse(request, reply, error);
+    }
+  }
+
+  @Public()
+  @Get('callback')
+  @Endpoint({
+    summary: 'Where the identity provider sends the browser back to; answers a session cookie',
+    status: 302,
+    isPublic: true,
+  })
+  async finish(@Req() request: FastifyRequest, @Res() reply: FastifyReply): Promise<void> {
+    const begun = request.cookies[BEGUN_COOKIE];
+    void reply.clearCookie(BEGUN_COOKIE, { path: cookiePath(request.raw) });
+    try {
+      if (begun === undefined) throw new DrvsError('NotAuthenticated', 'this browser began no sign-in');
+      const { search } = new URL(request.url, 'http://here');
+      const came = new URL(`${addressOf(request)}/callback${search}`);
+      const { cookie, next } = await this.singleSignOn.finish(came, begun, request.ip);
+      setSessionCookie(request, reply, cookie);
+      await reply.redirect(`${rootOf(request)}${next}`, 302);
+    } catch (error) {
+      await this.#refuse(request, reply, error);
+    }
+  }
+
+  /** Told on the sign-in page; what went wrong between the two servers is for the log. */
+  async #refuse(request: FastifyRequest, reply: FastifyReply, error: unknown): Promise<void> {
+    const { details, message } = DrvsError.from(error);
+    const why = typeof details?.refused === 'string' ? details.refused : 'failed';
+    this.#logger.warn(`sign-in by the identity provider, ${why}: ${message}`);
+    await reply.redirect(`${rootOf(request)}/login?refused=${why}`, 302);
+  }
+}
+
+const rootOf = ({ raw }: FastifyRequest): string => cookiePath(raw).replace(/\/$/, '');
+
+/** The address of these two as the browser knows it: the provider compares it with what was registered. */
+const addressOf = (request: FastifyRequest): string =>
+  `${request.protocol}://${request.host}${rootOf(request)}/api/v1/auth/oidc`;

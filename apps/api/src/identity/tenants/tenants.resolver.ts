@@ -1,0 +1,71 @@
+import { Args, Float, ID, Mutation, Parent, Query, ResolveField, Resolver } from '@nestjs/graphql';
+import type { Actor } from '../../platform/access/actor.js';
+import {
+  byName,
+  type Connection,
+  ConnectionArgs,
+  connection,
+  itself,
+  pageQuery,
+} from '../../platform/graphql/connections.js';
+import { Changer, Reader } from '../../platform/graphql/current-actor.js';
+import { generationArgument } from '../../platform/graphql/generation-argument.js';
+import { withoutNulls } from '../../platform/graphql/without-nulls.js';
+import { NewTenant, TenantChange, TenantsService } from './tenants.service.js';
+import { DeviceLimit, DeviceLimitInput, QuotaInput, Tenant, TenantConnection } from './tenants.types.js';
+
+@Resolver(() => Tenant)
+export class TenantsResolver {
+  constructor(private readonly tenants: TenantsService) {}
+
+  @Query(() => TenantConnection, { name: 'tenants' })
+  async tenantList(@Reader() actor: Actor, @Args() args: ConnectionArgs): Promise<Connection<Tenant>> {
+    return connection(await this.tenants.list(actor, pageQuery(args)), byName, itself);
+  }
+
+  @Mutation(() => Tenant)
+  createTenant(
+    @Changer() actor: Actor,
+    @Args('name') name: string,
+    @Args('quota', { type: () => QuotaInput, nullable: true }) quota?: QuotaInput,
+  ): Promise<Tenant> {
+    return this.tenants.create(actor, NewTenant.parse({ name, quota: withoutNulls(quota ?? {}) }));
+  }
+
+  @Mutation(() => Tenant, { description: 'What a department may hold in all; what is left out has no limit' })
+  setQuota(
+    @Changer() actor: Actor,
+    @Args('tenant') name: string,
+    @Args('quota', { type: () => QuotaInput }) quota: QuotaInput,
+  ): Promise<Tenant> {
+    return this.tenants.change(actor, name, TenantChange.parse({ quota: withoutNulls(quota) }), null);
+  }
+
+  @Mutation(() => String, { description: 'Answers the name of what is gone' })
+  async removeTenant(@Changer() actor: Actor, @Args('name') name: string): Promise<string> {
+    await this.tenants.remove(actor, name, null);
+    return name;
+  }
+
+  @ResolveField(() => [DeviceLimit], { name: 'devices', description: 'By type: held, and the limit' })
+  devicesOf(
+    @Parent() tenant: { devices: { quota: Record<string, number>; used: Record<string, number> } },
+  ): DeviceLimit[] {
+    const { quota, used } = tenant.devices;
+    const types = [...new Set([...Object.keys(quota), ...Object.keys(used)])].sort();
+    return types.map((type) => ({ type, used: used[type] ?? 0, quota: quota[type] ?? null }));
+  }
+
+  @Mutation(() => Tenant, { description: 'Weight, and limits of devices; a limit of null is taken away' })
+  setTenant(
+    @Changer() actor: Actor,
+    @Args('tenant', { type: () => ID }) tenant: string,
+    @Args('weight', { type: () => Float, nullable: true }) weight?: number,
+    @Args('devices', { type: () => [DeviceLimitInput], nullable: true }) devices?: DeviceLimitInput[],
+    @Args('generation', generationArgument) generation?: number | null,
+  ): Promise<Tenant> {
+    const limits = devices && Object.fromEntries(devices.map(({ type, quota }) => [type, quota ?? null]));
+    const change = TenantChange.parse(withoutNulls({ weight, devices: limits }));
+    return this.tenants.change(actor, tenant, change, generation ?? null);
+  }
+}

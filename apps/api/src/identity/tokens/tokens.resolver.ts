@@ -1,0 +1,71 @@
+import { Args, ArgsType, Field, Float, ID, Mutation, ObjectType, Query, Resolver } from '@nestjs/graphql';
+import type { Actor } from '../../platform/access/actor.js';
+import {
+  type Connection,
+  ConnectionArgs,
+  connection,
+  connectionOf,
+  pageQuery,
+} from '../../platform/graphql/connections.js';
+import { Changer, Reader } from '../../platform/graphql/current-actor.js';
+import { withoutNulls } from '../../platform/graphql/without-nulls.js';
+import { encodeCursor } from '../../platform/http/paging.js';
+import { NewToken, TokensService } from './tokens.service.js';
+
+@ObjectType()
+class Token {
+  @Field(() => ID) id!: string;
+  @Field(() => ID, {
+    nullable: true,
+    description: 'The token with which it was created, and with which it ends',
+  })
+  parentId!: string | null;
+  @Field() name!: string;
+  @Field(() => String, { nullable: true }) tenant!: string | null;
+  @Field() role!: string;
+  @Field() createdAt!: string;
+  @Field(() => String, { nullable: true }) expiresAt!: string | null;
+  @Field(() => String, { nullable: true }) lastUsedAt!: string | null;
+}
+const TokenConnection = connectionOf(Token);
+
+@ObjectType({ description: 'The secret is shown this once' })
+class NewTokenObject {
+  @Field(() => ID) id!: string;
+  @Field() token!: string;
+  @Field(() => String, { nullable: true }) expiresAt!: string | null;
+}
+
+@ArgsType()
+class NewTokenArgs {
+  @Field() name!: string;
+  @Field() role!: string;
+  @Field(() => String, { nullable: true }) tenant?: string;
+  @Field(() => Float, { nullable: true, description: 'Without it the token does not expire' })
+  expiresInDays?: number;
+}
+
+@Resolver()
+export class TokensResolver {
+  constructor(private readonly tokens: TokensService) {}
+
+  @Query(() => TokenConnection, { name: 'tokens', description: 'Those in force, without their secrets' })
+  async tokenList(@Reader() actor: Actor, @Args() args: ConnectionArgs): Promise<Connection<Token>> {
+    return connection(
+      await this.tokens.list(actor, pageQuery(args)),
+      ({ id }) => encodeCursor(id),
+      (token) => token,
+    );
+  }
+
+  @Mutation(() => NewTokenObject)
+  createToken(@Changer() actor: Actor, @Args() input: NewTokenArgs): Promise<NewTokenObject> {
+    return this.tokens.create(actor, NewToken.parse(withoutNulls(input)));
+  }
+
+  @Mutation(() => ID, { description: 'Answers the id that was revoked' })
+  async revokeToken(@Changer() actor: Actor, @Args('id', { type: () => ID }) id: string): Promise<string> {
+    await this.tokens.revoke(actor, id);
+    return id;
+  }
+}

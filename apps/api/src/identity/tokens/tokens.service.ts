@@ -1,0 +1,140 @@
+import { DrvsError, type NewTokenView, type Page, ROLES, type TokenView } from '@drvs/contracts';
+import { Injectable } from '@nestjs/common';
+import { z } from 'zod';
+import type { ApiToken, Prisma, Tenant } from '../../gen/client.js';
+import type { Actor } from '../../platform/access/actor.js';
+import { mayDo, requireGrantable, requirePermission } from '../../platform/access/permissions.js';
+import { newApiToken } from '../../platform/access/secrets.js';
+import { AuditService } from '../../platform/audit/audit.service.js';
+import { Database, type Transaction } from '../../platform/database/database.js';
+import { decodeCursor, type PageQuery, pageOf } from '../../platform/http/paging.js';
+import { roleOf } from '../auth/auth.service.js';
+import { earliest, lineageOf, lockCredentials, lockIssuer, revokeLineage } from '../auth/token-lineage.js';
+import { findTenant } from '../tenants/tenants.service.js';
+
+const MAX_TOKEN_DAYS = 3650;
+const MAX_TOKENS_PER_MAKER = 200;
+const DAY_MS = 86_400_000;
+
+export const NewToken = z.strictObject({
+  name: z.string().min(1).max(100),
+  /** By name or id; without it the actor's own. */
+  tenant: z.string().max(100).nullable().optional(),
+  role: z.enum(ROLES),
+  /** Without it the token does not expire. It never outlives the token that creates it. */
+  expiresInDays: z.number().positive().max(MAX_TOKEN_DAYS).nullable().optional(),
+});
+
+/** API tokens. Only the answer to its creation ever holds one. */
+@Injectable()
+export class TokensService {
+  constructor(
+    private readonly database: Database,
+    private readonly audit: AuditService,
+  ) {}
+
+  async list(actor: Actor, { limit, cursor }: PageQuery): Promise<Page<TokenView>> {
+    const after = decodeCursor(cursor);
+    const rows = await this.database.as(actor, async (tx) =>
+      tx.apiToken.findMany({
+        where: {
+          revokedAt: null,
+          AND: await visibleTo(tx, actor),
+          ...(after === null ? {} : { id: { gt: after } }),
+        },
+        orderBy: { id: 'asc' },
+        take: limit + 1,
+        include: { tenant: true },
+      }),
+    );
+    return pageOf(rows, limit, (row) => row.id, viewOf);
+  }
+
+  /** Administrators make tokens for their tenant; everybody may make one with the own role for the own use. */
+  async create(actor: Actor, input: z.infer<typeof NewToken>): Promise<NewTokenView> {
+    const { id, token, hash } = newApiToken();
+    const wanted = input.expiresInDays ? new Date(Date.now() + input.expiresInDays * DAY_MS) : null;
+    return this.database.as(actor, async (tx) => {
+      const tenantId = await tenantOf(tx, actor, input);
+      if (!mayDo(actor, 'token:write') && (input.role !== actor.role || tenantId !== actor.tenantId)) {
+        requirePermission(actor, 'token:write');
+      }
+      if (mayDo(actor, 'token:write')) requireGrantable(actor, input.role, tenantId);
+      else if (actor.role === 'auditor') requirePermission(actor, 'token:write');
+      const expiresAt = earliest(wanted, await lockIssuer(tx, actor));
+      // Per role and department: a token that was handed out cannot use up its owner's allowance.
+      const made = await tx.apiToken.count({
+        where: { createdById: actor.userId, role: input.role, tenantId, revokedAt: null },
+      });
+      if (actor.userId !== null && made >= MAX_TOKENS_PER_MAKER) {
+        throw new DrvsError('StateConflict', `${actor.name} has ${made} tokens already`, {
+          hint: 'Revoke those that are not used: `drvs token list`, `drvs token revoke ID`.',
+        });
+      }
+      await tx.apiToken.create({
+        data: {
+          id,
+          hash,
+          name: input.name,
+          role: input.role,
+          tenantId,
+          expiresAt,
+          createdById: actor.userId,
+          parentId: actor.tokenId,
+        },
+      });
+      await this.audit.append(tx, actor, 'token.create', `token/${id}`, tenantId, {
+        name: input.name,
+        role: input.role,
+        expiresAt: expiresAt?.toISOString() ?? null,
+      });
+      return { token, id, expiresAt: expiresAt?.toISOString() ?? null };
+    });
+  }
+
+  async revoke(actor: Actor, id: string): Promise<void> {
+    await this.database.as(actor, async (tx) => {
+      const row = await tx.apiToken.findFirst({
+        where: { id, revokedAt: null, AND: await visibleTo(tx, actor) },
+      });
+      if (!row)
+        throw new DrvsError('NotFound', `there is no token ${id}`, { hint: 'See `drvs token list`.' });
+      if (actor.role === 'auditor') requirePermission(actor, 'token:write');
+      await lockCredentials(tx, row.createdById);
+      const descendants = await revokeLineage(tx, id);
+      await this.audit.append(tx, actor, 'token.revoke', `token/${id}`, row.tenantId, {
+        name: row.name,
+        descendants,
+      });
+    });
+  }
+}
+
+/** Without the right to administer tokens, a user sees their own, and a token sees itself and its descendants. */
+async function visibleTo(tx: Transaction, actor: Actor): Promise<Prisma.ApiTokenWhereInput> {
+  if (mayDo(actor, 'token:read')) return {};
+  if (actor.tokenId === null) return { createdById: actor.userId };
+  return { id: { in: await lineageOf(tx, actor.tokenId) } };
+}
+
+async function tenantOf(
+  tx: Transaction,
+  actor: Actor,
+  input: z.infer<typeof NewToken>,
+): Promise<string | null> {
+  if (input.tenant) return (await findTenant(tx, input.tenant)).id;
+  return input.tenant === null || input.role === 'supra-admin' ? null : actor.tenantId;
+}
+
+function viewOf(row: ApiToken & { tenant: Tenant | null }): TokenView {
+  return {
+    id: row.id,
+    parentId: row.parentId,
+    name: row.name,
+    tenant: row.tenant?.name ?? null,
+    role: roleOf(row.role),
+    createdAt: row.createdAt.toISOString(),
+    expiresAt: row.expiresAt?.toISOString() ?? null,
+    lastUsedAt: row.lastUsedAt?.toISOString() ?? null,
+  };
+}

@@ -1,0 +1,217 @@
+import { DrvsError, type Page, ROLES, type UserView } from '@drvs/contracts';
+import { Injectable } from '@nestjs/common';
+import { z } from 'zod';
+import type { Tenant, User } from '../../gen/client.js';
+import type { Actor } from '../../platform/access/actor.js';
+import { requireGrantable, requirePermission } from '../../platform/access/permissions.js';
+import { newPassword } from '../../platform/access/secrets.js';
+import { AuditService } from '../../platform/audit/audit.service.js';
+import { Database, type Transaction } from '../../platform/database/database.js';
+import { sqlState, UNIQUE_VIOLATION } from '../../platform/database/sql-state.js';
+import { requireGeneration } from '../../platform/http/etag.js';
+import { decodeCursor, type PageQuery, pageOf } from '../../platform/http/paging.js';
+import { byReference } from '../../platform/http/reference.js';
+import { roleOf } from '../auth/auth.service.js';
+import { hashPassword, MAX_PASSWORD_LENGTH, MIN_PASSWORD_LENGTH } from '../auth/password.js';
+import { lockCredentials, revokeTokensOf } from '../auth/token-lineage.js';
+import { findTenant } from '../tenants/tenants.service.js';
+import { AccountProof } from './account-proof.js';
+
+const Password = z.string().min(MIN_PASSWORD_LENGTH).max(MAX_PASSWORD_LENGTH);
+export const UserName = z
+  .string()
+  .regex(
+    /^[a-z0-9]([a-z0-9._-]{0,61}[a-z0-9])?$/,
+    'a user name has 1 to 63 of the characters a-z, 0-9, ., _ and -',
+  );
+
+export const NewUser = z.strictObject({
+  name: UserName,
+  /** By name or id; without it the actor's own. */
+  tenant: z.string().max(100).nullable().optional(),
+  role: z.enum(ROLES),
+  /** Without it a random one is made, and answered once. */
+  password: Password.optional(),
+});
+export const UserChange = z.strictObject({
+  role: z.enum(ROLES).optional(),
+  tenant: z.string().max(100).nullable().optional(),
+  password: Password.optional(),
+  /** To set one's own password. */
+  currentPassword: z.string().max(MAX_PASSWORD_LENGTH).optional(),
+  recoveryCode: z
+    .string()
+    .max(64)
+    .optional()
+    .describe('Replaces a forgotten currentPassword; `drvs user password --secret-file` computes it.'),
+  keepTokens: z
+    .boolean()
+    .optional()
+    .describe("A new password revokes the user's tokens unless this is true."),
+});
+
+type UserRow = User & { tenant: Tenant | null };
+const WITH_TENANT = { tenant: true } as const;
+
+@Injectable()
+export class UsersService {
+  constructor(
+    private readonly database: Database,
+    private readonly audit: AuditService,
+    private readonly proof: AccountProof,
+  ) {}
+
+  async list(actor: Actor, { limit, cursor }: PageQuery): Promise<Page<UserView>> {
+    requirePermission(actor, 'user:read');
+    const after = decodeCursor(cursor);
+    const rows = await this.database.as(actor, (tx) =>
+      tx.user.findMany({
+        where: after === null ? {} : { name: { gt: after } },
+        orderBy: { name: 'asc' },
+        take: limit + 1,
+        include: WITH_TENANT,
+      }),
+    );
+    return pageOf(rows, limit, (row) => row.name, viewOf);
+  }
+
+  async show(actor: Actor, reference: string): Promise<UserView> {
+    const ownName = actor.tokenId === null ? actor.name : actor.owner;
+    if (reference !== actor.userId && reference !== ownName) requirePermission(actor, 'user:read');
+    return this.database.as(actor, async (tx) => viewOf(await findUser(tx, reference)));
+  }
+
+  async create(actor: Actor, input: z.infer<typeof NewUser>): Promise<UserView> {
+    requirePermission(actor, 'user:write');
+    const made = input.password === undefined ? newPassword() : undefined;
+    const passwordHash = await hashPassword(input.password ?? made ?? '');
+    try {
+      return await this.database.as(actor, async (tx) => {
+        const tenantId = await this.#tenantId(tx, actor, input.tenant, input.role);
+        requireGrantable(actor, input.role, tenantId);
+        const row = await tx.user.create({
+          data: { name: input.name, role: input.role, tenantId, passwordHash },
+          include: WITH_TENANT,
+        });
+        await this.audit.append(tx, actor, 'user.create', `user/${row.name}`, tenantId, { role: input.role });
+        return { ...viewOf(row), ...(made === undefined ? {} : { password: made }) };
+      });
+    } catch (error) {
+      if (sqlState(error) !== UNIQUE_VIOLATION) throw error;
+      throw new DrvsError('AlreadyExists', `the user name ${input.name} is taken`, {
+        field: 'name',
+        cause: error,
+      });
+    }
+  }
+
+  /** A new password, role or tenant ends the user's sessions and tokens. */
+  async change(
+    actor: Actor,
+    reference: string,
+    change: z.infer<typeof UserChange>,
+    generation: number | null,
+  ): Promise<UserView> {
+    const before = await this.database.as(actor, (tx) => findUser(tx, reference));
+    const isOwn = before.id === actor.userId;
+    const changesRole = change.role !== undefined || change.tenant !== undefined;
+    if (changesRole || !isOwn || actor.tokenId !== null) requirePermission(actor, 'user:write');
+    if (isOwn && change.password !== undefined) await this.proof.require(actor, before, change);
+    const passwordHash = change.password === undefined ? undefined : await hashPassword(change.password);
+    return this.database.system(async (tx) => {
+      await lockCredentials(tx, before.id);
+      await tx.$queryRaw`SELECT 1 FROM app_user WHERE id = ${before.id}::uuid FOR UPDATE`;
+      const row = await findUser(tx, before.id);
+      requireGeneration(`the user ${row.name}`, generation, row.generation);
+      // The right to set the password was judged by `before`.
+      if (passwordHash !== undefined)
+        requireGeneration(`the user ${row.name}`, before.generation, row.generation);
+      const revokesTokens = changesRole || (passwordHash !== undefined && !change.keepTokens);
+      const revokedTokens = revokesTokens ? await revokeTokensOf(tx, row.id) : 0;
+      const role = change.role ?? roleOf(row.role);
+      const tenantId = changesRole
+        ? await this.#tenantId(tx, actor, change.tenant === undefined ? row.tenantId : change.tenant, role)
+        : row.tenantId;
+      if (changesRole) {
+        requireGrantable(actor, roleOf(row.role), row.tenantId);
+        requireGrantable(actor, role, tenantId);
+        if (row.role === 'supra-admin' && role !== 'supra-admin') await requireAnotherSupraAdmin(tx, row.id);
+        await tx.apiToken.deleteMany({ where: { createdById: row.id } });
+      }
+      const after = await tx.user.update({
+        where: { id: row.id },
+        data: { role, tenantId, passwordHash, generation: { increment: 1 } },
+        include: WITH_TENANT,
+      });
+      if (changesRole || passwordHash !== undefined)
+        await tx.session.deleteMany({ where: { userId: row.id } });
+      await this.audit.append(tx, actor, 'user.change', `user/${row.name}`, tenantId, {
+        role,
+        password: passwordHash === undefined ? 'kept' : 'changed',
+        revokedTokens,
+      });
+      return viewOf(after);
+    });
+  }
+
+  async remove(actor: Actor, reference: string, generation: number | null): Promise<void> {
+    requirePermission(actor, 'user:write');
+    const { id } = await this.database.as(actor, (tx) => findUser(tx, reference));
+    await this.database.system(async (tx) => {
+      await lockCredentials(tx, id);
+      await tx.$queryRaw`SELECT 1 FROM app_user WHERE id = ${id}::uuid FOR UPDATE`;
+      const row = await findUser(tx, id);
+      requireGeneration(`the user ${row.name}`, generation, row.generation);
+      if (actor.role !== 'supra-admin') requireGrantable(actor, roleOf(row.role), row.tenantId);
+      if (row.role === 'supra-admin') await requireAnotherSupraAdmin(tx, row.id);
+      await revokeTokensOf(tx, row.id);
+      await tx.user.delete({ where: { id: row.id } });
+      await this.audit.append(tx, actor, 'user.delete', `user/${row.name}`, row.tenantId, {});
+    });
+  }
+
+  /** The tenant that is meant: as named, or the actor's own where the role needs one. */
+  async #tenantId(
+    tx: Transaction,
+    actor: Actor,
+    reference: string | null | undefined,
+    role: UserView['role'],
+  ): Promise<string | null> {
+    if (reference === null || role === 'supra-admin')
+      return reference ? (await findTenant(tx, reference)).id : null;
+    if (reference === undefined) return actor.tenantId;
+    const tenant = await findTenant(tx, reference);
+    // Outside row-level security too, another tenant is one that does not exist.
+    if (actor.tenantId !== null && tenant.id !== actor.tenantId) {
+      throw new DrvsError('NotFound', `there is no tenant ${reference}`, { field: 'tenant' });
+    }
+    return tenant.id;
+  }
+}
+
+async function findUser(tx: Transaction, reference: string): Promise<UserRow> {
+  const row = await tx.user.findFirst({ where: byReference(reference), include: WITH_TENANT });
+  if (row) return row;
+  throw new DrvsError('NotFound', `there is no user ${reference}`, { hint: 'See `drvs user list`.' });
+}
+
+async function requireAnotherSupraAdmin(tx: Transaction, id: string): Promise<void> {
+  // Locked in one order: two removals at once cannot each count on the other's administrator.
+  const rows = await tx.$queryRaw<{ id: string }[]>`
+    SELECT id FROM app_user WHERE role = 'supra-admin' ORDER BY id FOR UPDATE`;
+  if (rows.some((row) => row.id !== id)) return;
+  throw new DrvsError('StateConflict', 'this is the last supra-administrator', {
+    hint: 'Make another one first: nobody could administer the cluster.',
+  });
+}
+
+function viewOf({ id, name, tenant, role, createdAt, generation }: UserRow): UserView {
+  return {
+    id,
+    name,
+    tenant: tenant?.name ?? null,
+    role: roleOf(role),
+    createdAt: createdAt.toISOString(),
+    generation,
+  };
+}

@@ -1,0 +1,73 @@
+import { Args, ID, Int, Mutation, Query, Resolver } from '@nestjs/graphql';
+import type { Actor } from '../../platform/access/actor.js';
+import {
+  byId,
+  type Connection,
+  ConnectionArgs,
+  connection,
+  connectionOf,
+  itself,
+  pageQuery,
+} from '../../platform/graphql/connections.js';
+import { Changer, Reader } from '../../platform/graphql/current-actor.js';
+import { StateArgs, stateOf } from '../../platform/graphql/state-args.js';
+import { withoutNulls } from '../../platform/graphql/without-nulls.js';
+import {
+  ALERT_STATES,
+  AlertRuleChange as AlertRuleChangeSchema,
+  AlertsService,
+  NewAlertRule,
+  Silence,
+} from './alerts.service.js';
+import { Alert, AlertRule, AlertRuleChangeInput, NewAlertRuleInput } from './alerts.types.js';
+
+const AlertConnection = connectionOf(Alert);
+const AlertRuleConnection = connectionOf(AlertRule);
+
+@Resolver()
+export class AlertsResolver {
+  constructor(private readonly alerts: AlertsService) {}
+
+  @Query(() => AlertConnection, {
+    name: 'alerts',
+    description: 'The newest first; without a state those not resolved',
+  })
+  async alertList(@Reader() actor: Actor, @Args() { state, ...args }: StateArgs): Promise<Connection<Alert>> {
+    const filter = { ...pageQuery(args), state: stateOf(ALERT_STATES, state ?? undefined) };
+    return connection(await this.alerts.list(actor, filter), byId, itself);
+  }
+
+  @Query(() => AlertRuleConnection)
+  async alertRules(@Reader() actor: Actor, @Args() args: ConnectionArgs): Promise<Connection<AlertRule>> {
+    return connection(await this.alerts.rules(actor, pageQuery(args)), byId, itself);
+  }
+
+  @Mutation(() => AlertRule)
+  createAlertRule(@Changer() actor: Actor, @Args('input') input: NewAlertRuleInput): Promise<AlertRule> {
+    return this.alerts.create(actor, NewAlertRule.parse(withoutNulls(input)));
+  }
+
+  @Mutation(() => AlertRule)
+  changeAlertRule(
+    @Changer() actor: Actor,
+    @Args('rule') rule: string,
+    @Args('input') input: AlertRuleChangeInput,
+  ): Promise<AlertRule> {
+    return this.alerts.change(actor, rule, AlertRuleChangeSchema.parse(withoutNulls(input)));
+  }
+
+  @Mutation(() => String, { description: 'Answers the name of what is gone' })
+  async deleteAlertRule(@Changer() actor: Actor, @Args('rule') rule: string): Promise<string> {
+    await this.alerts.remove(actor, rule);
+    return rule;
+  }
+
+  @Mutation(() => Alert, { description: 'Nobody is told of it for so many seconds; 0: told again' })
+  silenceAlert(
+    @Changer() actor: Actor,
+    @Args('id', { type: () => ID }) id: string,
+    @Args('seconds', { type: () => Int }) seconds: number,
+  ): Promise<Alert> {
+    return this.alerts.silence(actor, id, Silence.parse({ seconds }).seconds);
+  }
+}

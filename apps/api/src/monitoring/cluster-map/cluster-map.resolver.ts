@@ -1,0 +1,76 @@
+import { Args, ArgsType, Context, Field, Int, Query, Resolver, Subscription } from '@nestjs/graphql';
+import { NodeObjects } from '../../cluster/nodes/node-objects.js';
+import { Node } from '../../cluster/nodes/nodes.types.js';
+import type { GraphqlContext } from '../../identity/auth/graphql-session.js';
+import { live } from '../../identity/auth/graphql-subscription.js';
+import type { Actor } from '../../platform/access/actor.js';
+import { changes } from '../../platform/graphql/changes.js';
+import { Reader } from '../../platform/graphql/current-actor.js';
+import { foundPage } from '../../platform/graphql/found-page.js';
+import { ClusterMaps, type MapSearch } from './cluster-map.service.js';
+import { ClusterMap } from './cluster-map.types.js';
+
+const NODES_SHOWN = 50;
+const NODES_SHOWN_MAX = 200;
+
+@ArgsType()
+class ClusterMapArgs {
+  @Field(() => String, { nullable: true, description: 'A part of the name of a node, or of a DRVM on it' })
+  words?: string;
+  @Field(() => Int, { nullable: true, description: 'So many of those found are passed over' }) after?: number;
+  @Field(() => Int, {
+    nullable: true,
+    description: `At most ${NODES_SHOWN_MAX}; ${NODES_SHOWN} where it is not said`,
+  })
+  first?: number;
+}
+
+@ArgsType()
+class ClusterAtArgs extends ClusterMapArgs {
+  @Field(() => String, { description: 'ISO 8601' }) at!: string;
+}
+
+const MapSearchOf = foundPage({ wordsLength: 100, first: NODES_SHOWN, firstMax: NODES_SHOWN_MAX });
+
+/** Nodes, and what happens. */
+@Resolver()
+export class ClusterMapResolver {
+  constructor(
+    private readonly reads: NodeObjects,
+    private readonly maps: ClusterMaps,
+  ) {}
+
+  @Query(() => ClusterMap)
+  clusterMap(@Reader() actor: Actor, @Args() search: ClusterMapArgs): Promise<ClusterMap> {
+    return this.maps.look(actor, MapSearchOf.parse(search));
+  }
+
+  @Query(() => ClusterMap, {
+    description: 'The map as it was at a time of the past, as far as it was measured',
+  })
+  clusterAt(@Reader() actor: Actor, @Args() { at, ...search }: ClusterAtArgs): Promise<ClusterMap> {
+    return this.maps.lookBack(actor, new Date(at), MapSearchOf.parse(search));
+  }
+
+  @Subscription(() => ClusterMap, {
+    name: 'clusterMap',
+    resolve: (map: ClusterMap) => map,
+    description: 'The same once a second at most, when something of it has changed',
+  })
+  clusterMapLive(
+    @Context() context: GraphqlContext,
+    @Args() search: ClusterMapArgs,
+  ): AsyncIterableIterator<ClusterMap> {
+    const asked: MapSearch = MapSearchOf.parse(search);
+    return live(context, (actor, signal) => changes(() => this.maps.look(actor, asked), signal));
+  }
+
+  @Subscription(() => [Node], {
+    resolve: (nodes: Node[]) => nodes,
+    description:
+      'All nodes that the viewer may see, once a second at most, when something of them has changed',
+  })
+  telemetry(@Context() context: GraphqlContext): AsyncIterableIterator<Node[]> {
+    return live(context, (actor, signal) => changes(() => this.reads.telemetry(actor), signal));
+  }
+}

@@ -1,0 +1,41 @@
+import type { EventView } from '@drvs/contracts';
+import { Args, Context, Query, Resolver, Subscription } from '@nestjs/graphql';
+import { z } from 'zod';
+import type { GraphqlContext } from '../../identity/auth/graphql-session.js';
+import { live } from '../../identity/auth/graphql-subscription.js';
+import type { Actor } from '../../platform/access/actor.js';
+import { EventsService } from '../../platform/events/events.service.js';
+import {
+  type Connection,
+  ConnectionArgs,
+  connection,
+  pageQuery,
+} from '../../platform/graphql/connections.js';
+import { Reader } from '../../platform/graphql/current-actor.js';
+import { decodeCursor, encodeCursor } from '../../platform/http/paging.js';
+import { EventStream } from './event-stream.service.js';
+import { Event, EventConnection, inGraph } from './events.types.js';
+
+const EventNumber = z.string().regex(/^\d{1,18}$/);
+
+@Resolver()
+export class EventsResolver {
+  constructor(
+    private readonly events: EventsService,
+    private readonly stream: EventStream,
+  ) {}
+
+  @Query(() => EventConnection, { name: 'events', description: 'The newest first' })
+  async eventList(@Reader() actor: Actor, @Args() args: ConnectionArgs): Promise<Connection<Event>> {
+    const { limit, cursor } = pageQuery(args);
+    const rows = await this.events.latest(actor, decodeCursor(cursor, EventNumber), limit + 1);
+    const items = rows.slice(0, limit);
+    const nextCursor = rows.length > limit ? encodeCursor(items.at(-1)?.id ?? '0') : null;
+    return connection({ items, nextCursor }, ({ id }) => encodeCursor(id), inGraph);
+  }
+
+  @Subscription(() => Event, { name: 'events', resolve: inGraph })
+  eventsLive(@Context() context: GraphqlContext): AsyncIterableIterator<EventView> {
+    return live(context, (actor, signal) => this.stream.follow(actor, null, signal));
+  }
+}

@@ -1,0 +1,84 @@
+import { DrvsError } from '@drvs/contracts';
+import { Args, Context, ID, Mutation, Query, Resolver, Subscription } from '@nestjs/graphql';
+import type { GraphqlContext } from '../identity/auth/graphql-session.js';
+import { live } from '../identity/auth/graphql-subscription.js';
+import type { Actor } from '../platform/access/actor.js';
+import { type Connection, ConnectionArgs, connection, pageQuery } from '../platform/graphql/connections.js';
+import { Changer, Reader } from '../platform/graphql/current-actor.js';
+import { encodeCursor } from '../platform/http/paging.js';
+import { OperationLogs } from './operation-logs.js';
+import { OperationsService } from './operations.service.js';
+import { Operation, OperationConnection, OperationLog, operationObject } from './operations.types.js';
+
+@Resolver()
+export class OperationsResolver {
+  constructor(
+    private readonly work: OperationsService,
+    private readonly logs: OperationLogs,
+  ) {}
+
+  @Query(() => OperationConnection, { name: 'operations' })
+  async operationList(
+    @Reader() actor: Actor,
+    @Args() args: ConnectionArgs,
+    @Args('drvm', { type: () => ID, nullable: true }) drvm?: string,
+  ): Promise<Connection<Operation>> {
+    const page = await this.work.list(actor, { ...pageQuery(args), drvm: drvm ?? undefined });
+    return connection(page, ({ id }) => encodeCursor(id), operationObject);
+  }
+
+  @Query(() => Operation, { nullable: true, name: 'operation' })
+  async oneOperation(
+    @Reader() actor: Actor,
+    @Args('id', { type: () => ID }) id: string,
+  ): Promise<Operation | null> {
+    try {
+      return operationObject(await this.work.show(actor, id));
+    } catch (error) {
+      if (error instanceof DrvsError && error.code === 'NotFound') return null;
+      throw error;
+    }
+  }
+
+  @Mutation(() => Operation)
+  async cancelOperation(
+    @Changer() actor: Actor,
+    @Args('id', { type: () => ID }) id: string,
+  ): Promise<Operation> {
+    return operationObject(await this.work.cancel(actor, id));
+  }
+
+  @Mutation(() => Operation)
+  async retryOperation(
+    @Changer() actor: Actor,
+    @Args('id', { type: () => ID }) id: string,
+  ): Promise<Operation> {
+    return operationObject(await this.work.retry(actor, id));
+  }
+
+  @Subscription(() => Operation, {
+    name: 'operation',
+    resolve: (operation: Operation) => operation,
+    description: 'Every change of it, until it has ended',
+  })
+  operationLive(
+    @Context() context: GraphqlContext,
+    @Args('id', { type: () => ID }) id: string,
+  ): AsyncIterableIterator<Operation> {
+    const { work } = this;
+    return live(context, async function* (actor, signal) {
+      for await (const view of work.follow(actor, id, signal)) yield operationObject(view);
+    });
+  }
+
+  @Query(() => OperationLog, { description: 'What an operation did, line by line, the oldest first' })
+  async operationLog(
+    @Reader() actor: Actor,
+    @Args('id', { type: () => ID }) id: string,
+    @Args() args: ConnectionArgs,
+  ): Promise<OperationLog> {
+    const page = { ...pageQuery(args), waitMs: 0 };
+    const { items, nextCursor, ended } = await this.logs.read(actor, id, page, new AbortController().signal);
+    return { lines: items, nextCursor, ended };
+  }
+}

@@ -1,0 +1,57 @@
+import type { PlannedStep } from '../../operations/operation-plan.js';
+import type { MaintainedNode, MaintenanceWork } from './maintenance-work.js';
+
+export const DEADLINE_MS = {
+  'maintain-close': 60_000,
+  'maintain-drain': 21_600_000,
+  // Longer than anybody can ask to be waited for.
+  'maintain-work': 8 * 86_400_000,
+  'maintain-restore': 21_600_000,
+  'maintain-check': 900_000,
+  'maintain-conclude': 30_000,
+};
+export type MaintenanceAction = keyof typeof DEADLINE_MS;
+
+export interface MaintenanceStep extends PlannedStep<MaintenanceAction> {
+  nodes: readonly MaintainedNode[];
+}
+
+/**
+ * Group after group of nodes: a group is closed whole, so that nothing moves from one of its nodes to another; drained
+ * and restored one by one, because each of these plans counts on the rest of the cluster; and worked on side by side.
+ */
+export function maintenanceSteps({ nodes, atOnce, work }: MaintenanceWork): MaintenanceStep[] {
+  const steps: MaintenanceStep[] = [];
+  let phase = 0;
+  const add = (action: MaintenanceAction, name: string, about: readonly MaintainedNode[]): void => {
+    steps.push({ position: steps.length, phase, action, name, slice: null, nodes: about });
+  };
+  const oneByOne = (action: MaintenanceAction, verb: string, group: readonly MaintainedNode[]): void => {
+    for (const node of group) {
+      add(action, `${verb} ${node.name}`, [node]);
+      phase++;
+    }
+  };
+  const sideBySide = (
+    action: MaintenanceAction,
+    nameOf: (node: string) => string,
+    group: readonly MaintainedNode[],
+  ): void => {
+    for (const node of group) add(action, nameOf(node.name), [node]);
+    phase++;
+  };
+  for (let first = 0; first < nodes.length; first += atOnce) {
+    const group = nodes.slice(first, first + atOnce);
+    add('maintain-close', `close ${group.map(({ name }) => name).join(', ')} to what is new`, group);
+    phase++;
+    oneByOne('maintain-drain', 'drain', group);
+    if (work.kind === 'wait')
+      sideBySide('maintain-work', (node) => `wait until the work on ${node} is done`, group);
+    if (work.kind === 'power-cycle')
+      sideBySide('maintain-work', (node) => `switch ${node} off and on again`, group);
+    oneByOne('maintain-restore', 'restore', group);
+    sideBySide('maintain-check', (node) => `wait until ${node} is well`, group);
+  }
+  add('maintain-conclude', 'sum up what was done', []);
+  return steps;
+}

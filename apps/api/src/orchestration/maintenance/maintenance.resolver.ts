@@ -1,0 +1,50 @@
+import { Args, ID, Int, Mutation, Resolver } from '@nestjs/graphql';
+import { Operation, operationObject } from '../../operations/operations.types.js';
+import type { Actor } from '../../platform/access/actor.js';
+import { Changer } from '../../platform/graphql/current-actor.js';
+import { withoutNulls } from '../../platform/graphql/without-nulls.js';
+import { ContinueRequest, MaintenanceRequest } from './maintenance-request.js';
+import { NodeMaintenance } from './node-maintenance.service.js';
+
+@Resolver()
+export class MaintenanceResolver {
+  constructor(private readonly maintenance: NodeMaintenance) {}
+
+  @Mutation(() => Operation, {
+    description:
+      'Drains nodes, has something done to them, and restores them; so many at a time. work: wait, power-cycle or none',
+  })
+  async maintainNodes(
+    @Changer() actor: Actor,
+    @Args('nodes', { type: () => [String] }) nodes: string[],
+    @Args('atOnce', { type: () => Int, nullable: true }) atOnce?: number,
+    @Args('work', { type: () => String, nullable: true }) work?: string,
+    @Args('withinSeconds', { type: () => Int, nullable: true }) withinSeconds?: number,
+    @Args('mode', { type: () => String, nullable: true }) mode?: string,
+    @Args('allowUnprotected', { type: () => Boolean, nullable: true }) allowUnprotected?: boolean,
+  ): Promise<Operation> {
+    const kind = work ?? (withinSeconds == null ? undefined : 'wait');
+    const given = {
+      nodes,
+      atOnce,
+      mode,
+      allowUnprotected,
+      work: kind && withoutNulls({ kind, withinSeconds }),
+    };
+    const request = MaintenanceRequest.parse(withoutNulls(given));
+    return operationObject(await this.maintenance.begin(actor, request));
+  }
+
+  @Mutation(() => Operation, {
+    description: 'Says that the work on these nodes, or on all that are awaited, is done; or why it failed',
+  })
+  async continueOperation(
+    @Changer() actor: Actor,
+    @Args('id', { type: () => ID }) id: string,
+    @Args('nodes', { type: () => [String], nullable: true }) nodes?: string[],
+    @Args('failure', { type: () => String, nullable: true }) failure?: string,
+  ): Promise<Operation> {
+    const request = ContinueRequest.parse(withoutNulls({ nodes, failure }));
+    return operationObject(await this.maintenance.proceed(actor, id, request));
+  }
+}

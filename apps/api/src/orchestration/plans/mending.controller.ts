@@ -1,0 +1,27 @@
+import type { OperationView } from '@drvs/contracts';
+import { Controller, HttpCode, Param, Post } from '@nestjs/common';
+import { ApiTags } from '@nestjs/swagger';
+import type { Actor } from '../../platform/access/actor.js';
+import { CurrentActor } from '../../platform/access/current-actor.js';
+import { Endpoint } from '../../platform/openapi/endpoint.js';
+import { OperationResponse } from '../../platform/openapi/responses.js';
+import { PlansService } from './plans.service.js';
+
+@ApiTags('drvms')
+@Controller('api/v1/drvms/:drvm/rules/mend')
+export class MendingController {
+  constructor(private readonly plans: PlansService) {}
+
+  @Post()
+  @HttpCode(202)
+  @Endpoint({
+    summary: 'Move what breaks its rules to nodes that keep them; nothing of other DRVMs moves',
+    answer: OperationResponse,
+    status: 202,
+    idempotent: true,
+    problems: ['StateConflict', 'StaleGeneration', 'OperationUnderWay'],
+  })
+  mend(@CurrentActor() actor: Actor, @Param('drvm') reference: string): Promise<OperationView> {
+    return this.plans.mend(actor, reference);
+  }
+}

@@ -1,0 +1,60 @@
+import type { ClusterPlanStep } from '@drvs/contracts';
+import type { PlannedStep } from '../../operations/operation-plan.js';
+
+export const DEADLINE_MS = {
+  cordon: 30_000,
+  move: 180_000,
+  open: 30_000,
+  'change-slice': 180_000,
+  'move-slice': 1_200_000,
+  switch: 3_600_000,
+  'remove-node': 30_000,
+  conclude: 30_000,
+};
+type PlanAction = keyof typeof DEADLINE_MS;
+
+export interface ApplyStep extends PlannedStep<PlanAction> {
+  /** Null in the last step. */
+  work: ClusterPlanStep | null;
+}
+
+/** Plans that were kept before there were phases have one step after another. */
+export function planSteps(work: readonly ClusterPlanStep[]): ApplyStep[] {
+  const steps = work.map((step, position): ApplyStep => {
+    const { action, name } = namedStep(step);
+    return { position, phase: step.phase ?? position, action, name, slice: null, work: step };
+  });
+  const last = Math.max(-1, ...steps.map(({ phase }) => phase));
+  const conclusion = { position: work.length, phase: last + 1, slice: null, work: null };
+  return [...steps, { ...conclusion, action: 'conclude', name: 'sum up what was done' }];
+}
+
+function namedStep(work: ClusterPlanStep): { action: PlanAction; name: string } {
+  switch (work.action) {
+    case 'cordon':
+      return { action: 'cordon', name: `close ${work.node} to what is new` };
+    case 'uncordon':
+      return { action: 'open', name: `open ${work.node}` };
+    case 'remove-node':
+      return { action: 'remove-node', name: `remove ${work.node} for good` };
+    case 'power-off':
+      return { action: 'switch', name: `switch ${work.node} off` };
+    case 'power-on':
+      return { action: 'switch', name: `switch ${work.node} on` };
+    case 'migrate-process': {
+      const { drvm, pid, from, to } = work;
+      return { action: 'move', name: `move process ${pid} of ${drvm} from ${from} to ${to}` };
+    }
+    case 'move-slice': {
+      const { drvm, from, to, isPart } = work;
+      const what = isPart ? 'a part of the slice' : 'the slice';
+      return { action: 'move-slice', name: `move ${what} of ${drvm} from ${from} to ${to}` };
+    }
+    case 'rebuild-slice': {
+      const { drvm, from, to } = work;
+      return { action: 'move-slice', name: `make the slice of ${drvm} on ${from} anew on ${to}` };
+    }
+    case 'resize-slice':
+      return { action: 'change-slice', name: `change what ${work.drvm} holds on ${work.node}` };
+  }
+}

@@ -1,0 +1,42 @@
+import type { PlannerSettingsView } from '@drvs/contracts';
+import { Body, Controller, Get, Patch } from '@nestjs/common';
+import { ApiTags } from '@nestjs/swagger';
+import type { Actor } from '../../platform/access/actor.js';
+import { CurrentActor } from '../../platform/access/current-actor.js';
+import { IfMatch } from '../../platform/http/etag.js';
+import { ZodPipe } from '../../platform/http/zod.pipe.js';
+import { Endpoint } from '../../platform/openapi/endpoint.js';
+import { PlannerSettingsResponse } from '../../platform/openapi/schedule-responses.js';
+import { PlannerChange } from './planner-settings.js';
+import { PlannerSettings } from './planner-settings.service.js';
+
+@ApiTags('plans')
+@Controller('api/v1/planner')
+export class PlannerSettingsController {
+  constructor(private readonly settings: PlannerSettings) {}
+
+  @Get()
+  @Endpoint({
+    summary: 'What the planners go by: which act by themselves, when, and by which values',
+    answer: PlannerSettingsResponse,
+  })
+  show(@CurrentActor() actor: Actor): Promise<PlannerSettingsView> {
+    return this.settings.show(actor);
+  }
+
+  @Patch()
+  @Endpoint({
+    summary: 'Change some of it; null puts a value back to its default. What contradicts itself is refused',
+    body: PlannerChange,
+    answer: PlannerSettingsResponse,
+    ifMatch: true,
+    idempotent: true,
+  })
+  change(
+    @CurrentActor() actor: Actor,
+    @Body(new ZodPipe(PlannerChange)) change: PlannerChange,
+    @IfMatch() generation: number | null,
+  ): Promise<PlannerSettingsView> {
+    return this.settings.change(actor, change, generation);
+  }
+}

@@ -1,0 +1,77 @@
+import type { ClusterPlanView, OperationView, Page } from '@drvs/contracts';
+import { Body, Controller, Get, HttpCode, Param, Post, Query } from '@nestjs/common';
+import { ApiTags } from '@nestjs/swagger';
+import type { Actor } from '../../platform/access/actor.js';
+import { CurrentActor } from '../../platform/access/current-actor.js';
+import { PageQuery } from '../../platform/http/paging.js';
+import { ZodPipe } from '../../platform/http/zod.pipe.js';
+import { Endpoint } from '../../platform/openapi/endpoint.js';
+import { ClusterPlanResponse, OperationResponse, pageResponse } from '../../platform/openapi/responses.js';
+import { PlanRequest } from './plan-request.js';
+import { PlansService } from './plans.service.js';
+
+@ApiTags('plans')
+@Controller('api/v1/plans')
+export class PlansController {
+  constructor(private readonly plans: PlansService) {}
+
+  @Post()
+  @Endpoint({
+    summary:
+      'Plan how to balance, consolidate, reallocate or wake, or how to drain, restore or evacuate a node; nothing is changed',
+    body: PlanRequest,
+    answer: ClusterPlanResponse,
+    status: 201,
+    idempotent: true,
+  })
+  make(
+    @CurrentActor() actor: Actor,
+    @Body(new ZodPipe(PlanRequest)) request: PlanRequest,
+  ): Promise<ClusterPlanView> {
+    return this.plans.make(actor, request);
+  }
+
+  @Get()
+  @Endpoint({
+    summary: 'Plans, the newest first',
+    query: PageQuery,
+    answer: pageResponse(ClusterPlanResponse),
+  })
+  list(
+    @CurrentActor() actor: Actor,
+    @Query(new ZodPipe(PageQuery)) page: PageQuery,
+  ): Promise<Page<ClusterPlanView>> {
+    return this.plans.list(actor, page);
+  }
+
+  @Get(':id')
+  @Endpoint({ summary: 'One plan', answer: ClusterPlanResponse })
+  show(@CurrentActor() actor: Actor, @Param('id') id: string): Promise<ClusterPlanView> {
+    return this.plans.show(actor, id);
+  }
+
+  @Post(':id/apply')
+  @HttpCode(202)
+  @Endpoint({
+    summary: 'Carry it out, unless it is older than ten minutes or what it counts on has changed',
+    answer: OperationResponse,
+    status: 202,
+    idempotent: true,
+    problems: ['StaleGeneration'],
+  })
+  apply(@CurrentActor() actor: Actor, @Param('id') id: string): Promise<OperationView> {
+    return this.plans.apply(actor, id);
+  }
+
+  @Post(':id/undo')
+  @HttpCode(201)
+  @Endpoint({
+    summary: 'Plan the way back from what was carried out of it; nothing is changed',
+    answer: ClusterPlanResponse,
+    status: 201,
+    idempotent: true,
+  })
+  undo(@CurrentActor() actor: Actor, @Param('id') id: string): Promise<ClusterPlanView> {
+    return this.plans.undo(actor, id);
+  }
+}

@@ -1,0 +1,43 @@
+import { Module } from '@nestjs/common';
+import { LinksModule } from '../../cluster/agents/links.module.js';
+import { PowerCoreModule } from '../../cluster/power/power-core.module.js';
+import { AgentsModule } from '../../drvms/agent-channel/agents.module.js';
+import { SliceChangesModule } from '../../drvms/containers/slice-changes.module.js';
+import { OperationsModule } from '../../operations/operations.module.js';
+import { DrainsController } from './drains.controller.js';
+import { LiveStates } from './live-state.service.js';
+import { LoadMarks } from './load-marks.js';
+import { MendingController } from './mending.controller.js';
+import { PlanExecutor } from './plan-executor.js';
+import { PlanSlices } from './plan-slices.js';
+import { PlannerLoop } from './planner-loop.js';
+import { PlannerSettingsController } from './planner-settings.controller.js';
+import { PlannerSettings } from './planner-settings.service.js';
+import { PlansController } from './plans.controller.js';
+import { PlansService } from './plans.service.js';
+import { WhatIfController } from './what-if.controller.js';
+import { WhatIfService } from './what-if.service.js';
+
+/** Plans of the running cluster: made by the planners of libs/policy, carried out as operations. */
+@Module({
+  imports: [AgentsModule, LinksModule, OperationsModule, PowerCoreModule, SliceChangesModule],
+  controllers: [
+    PlansController,
+    DrainsController,
+    MendingController,
+    PlannerSettingsController,
+    WhatIfController,
+  ],
+  providers: [
+    LiveStates,
+    LoadMarks,
+    PlannerSettings,
+    PlannerLoop,
+    PlansService,
+    PlanExecutor,
+    PlanSlices,
+    WhatIfService,
+  ],
+  exports: [LiveStates, PlansService, PlannerSettings, WhatIfService],
+})
+export class PlansModule {}

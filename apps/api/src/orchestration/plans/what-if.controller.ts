@@ -1,0 +1,30 @@
+import type { WhatIfView } from '@drvs/contracts';
+import { Body, Controller, HttpCode, Post } from '@nestjs/common';
+import { ApiTags } from '@nestjs/swagger';
+import type { Actor } from '../../platform/access/actor.js';
+import { CurrentActor } from '../../platform/access/current-actor.js';
+import { ZodPipe } from '../../platform/http/zod.pipe.js';
+import { Endpoint } from '../../platform/openapi/endpoint.js';
+import { WhatIfResponse } from '../../platform/openapi/responses.js';
+import { WhatIfService } from './what-if.service.js';
+import { WhatIfRequest } from './what-if-request.js';
+
+@ApiTags('plans')
+@Controller('api/v1/what-if')
+export class WhatIfController {
+  constructor(private readonly whatIf: WhatIfService) {}
+
+  @Post()
+  @HttpCode(200)
+  @Endpoint({
+    summary: 'The cluster as it would be with other nodes, DRVMs or load; nothing is changed',
+    body: WhatIfRequest,
+    answer: WhatIfResponse,
+  })
+  ask(
+    @CurrentActor() actor: Actor,
+    @Body(new ZodPipe(WhatIfRequest)) request: WhatIfRequest,
+  ): Promise<WhatIfView> {
+    return this.whatIf.ask(actor, request);
+  }
+}

@@ -1,0 +1,43 @@
+import type { Role } from '@drvs/contracts';
+
+/** Who asks. Every method of a service takes one first. */
+export interface Actor {
+  /** The user, or the one who made the token; null for the system's own work and for tokens without one. */
+  readonly userId: string | null;
+  readonly tokenId: string | null;
+  readonly name: string;
+  /** Of a token: the name of the user who owns it. */
+  readonly owner?: string | null;
+  /** Of a session: the user's generation when the request was authenticated. */
+  readonly userGeneration?: number;
+  readonly role: Role;
+  /** Null: the whole cluster. */
+  readonly tenantId: string | null;
+}
+
+/** Who acts for the system itself, under this name. */
+export const systemActor = (name: string): Actor => ({
+  userId: null,
+  tokenId: null,
+  name,
+  role: 'supra-admin',
+  tenantId: null,
+});
+export const SYSTEM = systemActor('system');
+
+/** How an actor is written in operations, events and the audit. */
+export function actorLabel(actor: Actor): string {
+  return actor.tokenId === null ? `user/${actor.name}` : `token/${actor.name}`;
+}
+
+export interface Authenticated {
+  actor: Actor;
+  /** A browser's session must prove by this token that the page itself asks; null for API tokens. */
+  csrfToken: string | null;
+  /** The row of the session, null for API tokens. */
+  sessionHash: string | null;
+  /** Until then the actor sees what others see, and changes nothing; null when it is itself. */
+  viewUntil: Date | null;
+  /** The person who sees so; null for a department, and for oneself. */
+  viewed: string | null;
+}

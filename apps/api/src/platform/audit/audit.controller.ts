@@ -1,0 +1,56 @@
+import { AuditArchiveView, type Page } from '@drvs/contracts';
+import { Body, Controller, Get, HttpCode, Post, Query } from '@nestjs/common';
+import { ApiTags } from '@nestjs/swagger';
+import type { z } from 'zod';
+import type { Actor } from '../access/actor.js';
+import { CurrentActor } from '../access/current-actor.js';
+import { PageQuery } from '../http/paging.js';
+import { ZodPipe } from '../http/zod.pipe.js';
+import { Endpoint } from '../openapi/endpoint.js';
+import { AuditResponse, AuditVerificationResponse, pageResponse } from '../openapi/responses.js';
+import { AuditService, type AuditVerification, type AuditView } from './audit.service.js';
+import { ArchiveRequest, AuditArchive } from './audit-archive.js';
+
+@ApiTags('audit')
+@Controller('api/v1/audit')
+export class AuditController {
+  constructor(
+    private readonly audit: AuditService,
+    private readonly archives: AuditArchive,
+  ) {}
+
+  @Get()
+  @Endpoint({
+    summary: 'Who did what, the newest first',
+    query: PageQuery,
+    answer: pageResponse(AuditResponse),
+  })
+  list(
+    @CurrentActor() actor: Actor,
+    @Query(new ZodPipe(PageQuery)) page: PageQuery,
+  ): Promise<Page<AuditView>> {
+    return this.audit.list(actor, page);
+  }
+
+  @Post('archives')
+  @HttpCode(200)
+  @Endpoint({
+    summary: "Move the entries before a time to a file on the API's host; repeat while hasMore",
+    body: ArchiveRequest,
+    answer: AuditArchiveView,
+    problems: ['StateConflict'],
+    idempotent: true,
+  })
+  archive(
+    @CurrentActor() actor: Actor,
+    @Body(new ZodPipe(ArchiveRequest)) request: z.infer<typeof ArchiveRequest>,
+  ): Promise<AuditArchiveView> {
+    return this.archives.create(actor, request);
+  }
+
+  @Get('verify')
+  @Endpoint({ summary: 'Compute the chain of hashes again', answer: AuditVerificationResponse })
+  verify(@CurrentActor() actor: Actor): Promise<AuditVerification> {
+    return this.audit.verify(actor);
+  }
+}

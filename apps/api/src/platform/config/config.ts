@@ -1,0 +1,116 @@
+import { readFileSync } from 'node:fs';
+import { homedir } from 'node:os';
+import { join, resolve } from 'node:path';
+import { DrvsError } from '@drvs/contracts';
+import { z } from 'zod';
+
+const port = z.coerce.number().int().min(0).max(65_535);
+const address = z.url({ protocol: /^https?$/ });
+
+/** The environment of the API process; parsed once, at start. An empty variable is one that is not set. */
+const Environment = z.object({
+  /** PostgreSQL from 15 on. */
+  DATABASE_URL: z.url({ protocol: /^postgres(ql)?$/ }),
+  /** With it, jobs go over Redis; without it, over the same PostgreSQL. */
+  REDIS_URL: z.url({ protocol: /^rediss?$/ }).optional(),
+  PORT: port.default(3000),
+  HOST: z.string().default('127.0.0.1'),
+  /** Where the portal's server listens; what is not the API's is handed on to it. */
+  PORTAL_URL: address.optional(),
+  /** Below which a reverse proxy shows DRVS, such as /drvs. The portal has to be built for the same. */
+  DRVS_BASE_PATH: z
+    .string()
+    .regex(/^(\/[\w.~-]+)+$/, 'a path such as /drvs, without a slash at its end')
+    .optional(),
+  /** The data folder; the default is for a start by hand. */
+  DRVS_DATA: z.string().default(join(homedir(), '.local/share/drvs/api')),
+  /** 32 bytes that seal the keys kept in the database; made at the first start. */
+  DRVS_SECRET_FILE: z.string().optional(),
+  /** Written at the first start: the first administrator, a token, enrolment tokens. */
+  DRVS_BOOTSTRAP_FILE: z.string().optional(),
+  DRVS_BOOTSTRAP_NODES: z.coerce.number().int().min(0).max(1000).default(0),
+  /** Connections to the database at most. */
+  DRVS_DATABASE_POOL: z.coerce.number().int().min(2).max(500).default(20),
+  /** How long the use of CPU by processes is measured before a plan. */
+  DRVS_MEASURE_MS: z.coerce.number().int().min(10).max(60_000).default(1_000),
+  /** `true` behind a reverse proxy that sets X-Forwarded-For and X-Forwarded-Proto; behind several, their number. */
+  DRVS_TRUST_PROXY: z
+    .string()
+    .regex(/^(true|false|[1-9])$/, 'true, false or the number of proxies')
+    .default('false'),
+  /** Where the supervisor of a stack on this machine takes orders to stop and start its agents. */
+  DRVS_LOCAL_POWER: z.string().max(107).optional(),
+  /** The backup repository, until another is set; `backups` in the data folder by default. */
+  DRVS_BACKUP_FOLDER: z.string().optional(),
+  DRVS_RESTIC: z.string().default('restic'),
+  /** The folder of pg_dump and psql, when they are not in PATH. */
+  DRVS_POSTGRES_BIN: z.string().optional(),
+  LOG_LEVEL: z.enum(['fatal', 'error', 'warn', 'info', 'debug', 'trace', 'silent']).default('info'),
+});
+
+export interface Config {
+  databaseUrl: string;
+  redisUrl: string | null;
+  port: number;
+  host: string;
+  portalUrl: string | null;
+  /** Empty at the root of its host. */
+  basePath: string;
+  dataFolder: string;
+  secretFile: string;
+  bootstrapFile: string | null;
+  bootstrapNodes: number;
+  databasePool: number;
+  measureMs: number;
+  trustProxy: boolean;
+  /** Entries of X-Forwarded-For before those of the proxies are the client's own claim. */
+  proxyCount: number;
+  localPowerSocket: string | null;
+  backupFolder: string;
+  restic: string;
+  postgresBin: string | null;
+  logLevel: string;
+  version: string;
+}
+
+export const CONFIG = Symbol('Config');
+
+const manifest = JSON.parse(readFileSync(new URL('../../../package.json', import.meta.url), 'utf8')) as {
+  version: string;
+};
+
+/** @throws DrvsError InvalidInput naming each variable that is missing or malformed. */
+export function readConfig(environment: Record<string, string | undefined>): Config {
+  const given = Object.fromEntries(Object.entries(environment).filter(([, value]) => value !== ''));
+  const parsed = Environment.safeParse(given);
+  if (!parsed.success) {
+    const faults = parsed.error.issues.map((issue) => `${issue.path.join('.')}: ${issue.message}`);
+    throw new DrvsError('InvalidInput', `the environment is not usable: ${faults.join('; ')}`, {
+      hint: 'Correct these variables and start again.',
+      details: { faults },
+    });
+  }
+  const env = parsed.data;
+  return {
+    databaseUrl: env.DATABASE_URL,
+    redisUrl: env.REDIS_URL ?? null,
+    port: env.PORT,
+    host: env.HOST,
+    portalUrl: env.PORTAL_URL ?? null,
+    basePath: env.DRVS_BASE_PATH ?? '',
+    dataFolder: env.DRVS_DATA,
+    secretFile: env.DRVS_SECRET_FILE ?? join(env.DRVS_DATA, 'secret'),
+    bootstrapFile: env.DRVS_BOOTSTRAP_FILE ?? null,
+    bootstrapNodes: env.DRVS_BOOTSTRAP_NODES,
+    databasePool: env.DRVS_DATABASE_POOL,
+    measureMs: env.DRVS_MEASURE_MS,
+    trustProxy: env.DRVS_TRUST_PROXY !== 'false',
+    proxyCount: Number(env.DRVS_TRUST_PROXY) || 1,
+    localPowerSocket: env.DRVS_LOCAL_POWER ?? null,
+    backupFolder: resolve(env.DRVS_BACKUP_FOLDER ?? join(env.DRVS_DATA, 'backups')),
+    restic: env.DRVS_RESTIC,
+    postgresBin: env.DRVS_POSTGRES_BIN ?? null,
+    logLevel: env.LOG_LEVEL,
+    version: manifest.version,
+  };
+}

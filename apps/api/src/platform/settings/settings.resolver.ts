@@ -1,0 +1,36 @@
+import type { SettingView } from '@drvs/contracts';
+import { Args, Mutation, Query, Resolver } from '@nestjs/graphql';
+import type { Actor } from '../access/actor.js';
+import { Changer, Reader } from '../graphql/current-actor.js';
+import { parseJson } from '../http/valid-input.js';
+import { SettingsService } from './settings.service.js';
+import { Setting } from './settings.types.js';
+
+@Resolver()
+export class SettingsResolver {
+  constructor(private readonly settings: SettingsService) {}
+
+  @Query(() => [Setting], { name: 'settings' })
+  async settingList(@Reader() actor: Actor): Promise<Setting[]> {
+    return (await this.settings.list(actor)).map(settingObject);
+  }
+
+  @Mutation(() => Setting, { description: 'The value in JSON' })
+  async setSetting(
+    @Changer() actor: Actor,
+    @Args('key') key: string,
+    @Args('value') value: string,
+  ): Promise<Setting> {
+    return settingObject(await this.settings.set(actor, key, parseJson(value, 'value')));
+  }
+
+  @Mutation(() => Setting, { description: 'Back to what holds without it' })
+  async unsetSetting(@Changer() actor: Actor, @Args('key') key: string): Promise<Setting> {
+    return settingObject(await this.settings.unset(actor, key));
+  }
+}
+
+const settingObject = ({ value, ...view }: SettingView): Setting => ({
+  ...view,
+  value: JSON.stringify(value),
+});

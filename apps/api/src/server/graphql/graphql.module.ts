@@ -1,0 +1,188 @@
+import type { IncomingMessage } from 'node:http';
+import { DrvsError } from '@drvs/contracts';
+import { Logger, Module } from '@nestjs/common';
+import { GraphQLModule } from '@nestjs/graphql';
+import { MercuriusDriver, type MercuriusDriverConfig } from '@nestjs/mercurius';
+import type { FastifyReply, FastifyRequest } from 'fastify';
+import { type DocumentNode, type ExecutionResult, type GraphQLSchema, validate } from 'graphql';
+import type { WebSocket, WebSocketServer } from 'ws';
+import { NodeObjects } from '../../cluster/nodes/node-objects.js';
+import { NodesModule } from '../../cluster/nodes/nodes.module.js';
+import { BackupsModule } from '../../drvms/backups/backups.module.js';
+import { ConsolesModule } from '../../drvms/consoles/consoles.module.js';
+import { DevicesModule } from '../../drvms/devices/devices.module.js';
+import { FilesModule } from '../../drvms/files/files.module.js';
+import { LeasesModule } from '../../drvms/leases/leases.module.js';
+import { DrvmObjects } from '../../drvms/lifecycle/drvm-objects.js';
+import { DrvmsModule } from '../../drvms/lifecycle/drvms.module.js';
+import { ProcessesModule } from '../../drvms/processes/processes.module.js';
+import { QuarantineModule } from '../../drvms/quarantine/quarantine.module.js';
+import { ReconfigureModule } from '../../drvms/resize/reconfigure.module.js';
+import { TemplatesModule } from '../../drvms/templates/templates.module.js';
+import { AuthService } from '../../identity/auth/auth.service.js';
+import { CredentialWatch } from '../../identity/auth/credential-watch.js';
+import { type GraphqlContext, GraphqlSession } from '../../identity/auth/graphql-session.js';
+import { QuotaRequestsModule } from '../../identity/quota-requests/quota-requests.module.js';
+import { SingleSignOnModule } from '../../identity/single-sign-on/single-sign-on.module.js';
+import { TenantsModule } from '../../identity/tenants/tenants.module.js';
+import { TokensModule } from '../../identity/tokens/tokens.module.js';
+import { UsersModule } from '../../identity/users/users.module.js';
+import { AlertsModule } from '../../monitoring/alerts/alerts.module.js';
+import { ClusterHistory } from '../../monitoring/cluster-map/cluster-history.service.js';
+import { ClusterMaps } from '../../monitoring/cluster-map/cluster-map.service.js';
+import { EnergyModule } from '../../monitoring/energy/energy.module.js';
+import { EventStreamModule } from '../../monitoring/event-stream/event-stream.module.js';
+import { TelemetryModule } from '../../monitoring/telemetry/telemetry.module.js';
+import { UsageModule } from '../../monitoring/usage/usage.module.js';
+import { WebhooksModule } from '../../monitoring/webhooks/webhooks.module.js';
+import { OperationsModule } from '../../operations/operations.module.js';
+import { FailureModule } from '../../orchestration/failure/failure.module.js';
+import { MaintenanceModule } from '../../orchestration/maintenance/maintenance.module.js';
+import { PlansModule } from '../../orchestration/plans/plans.module.js';
+import { PowerModule } from '../../orchestration/power/power.module.js';
+import { SchedulesModule } from '../../orchestration/schedules/schedules.module.js';
+import { FAULTS_MAX, formatErrors } from '../../platform/graphql/errors.js';
+import { isOwnOrigin } from '../../platform/http/own-origin.js';
+import { requireValidInput } from '../../platform/http/valid-input.js';
+import { RateLimits } from '../../platform/rate-limits/rate-limits.js';
+import {
+  MAX_ANONYMOUS_LENGTH,
+  MAX_TOKENS,
+  requireCheapToValidate,
+  requireShortSource,
+} from './document-limits.js';
+import { MAX_BATCH, requireWithinLimits } from './query-limits.js';
+import { RESOLVERS } from './resolvers.js';
+import { SocketGate } from './socket-gate.js';
+
+const KEEP_ALIVE_MS = 15_000;
+/** Compiling a larger query blocks the event loop for longer than it ever saves. */
+const MAX_COMPILED_FIELDS = 300;
+
+/**
+ * GraphQL over the same services as REST. A browser shows its session cookie (and for mutations the CSRF token); a
+ * WebSocket (graphql-transport-ws) the cookie and an Origin that is this server's own, or an API token in the
+ * payload of connection_init.
+ */
+@Module({
+  imports: [
+    GraphQLModule.forRootAsync<MercuriusDriverConfig>({
+      driver: MercuriusDriver,
+      inject: [AuthService, RateLimits, CredentialWatch],
+      useFactory: configuration,
+    }),
+    BackupsModule,
+    ConsolesModule,
+    DrvmsModule,
+    EventStreamModule,
+    FilesModule,
+    LeasesModule,
+    NodesModule,
+    DevicesModule,
+    OperationsModule,
+    PlansModule,
+    MaintenanceModule,
+    EnergyModule,
+    PowerModule,
+    FailureModule,
+    QuarantineModule,
+    ProcessesModule,
+    QuotaRequestsModule,
+    ReconfigureModule,
+    SchedulesModule,
+    SingleSignOnModule,
+    TemplatesModule,
+    TenantsModule,
+    TokensModule,
+    UsersModule,
+    AlertsModule,
+    TelemetryModule,
+    UsageModule,
+    WebhooksModule,
+  ],
+  providers: [NodeObjects, DrvmObjects, ClusterMaps, ClusterHistory, ...RESOLVERS],
+})
+export class GraphqlModule {}
+
+function configuration(
+  auth: AuthService,
+  limits: RateLimits,
+  credentialWatch: CredentialWatch,
+): MercuriusDriverConfig {
+  const logger = new Logger('GraphQL');
+  const gates = new WeakMap<WebSocket, SocketGate>();
+  const addGate = (socket: WebSocket): void => void gates.set(socket, new SocketGate(socket, limits));
+  return {
+    autoSchemaFile: true,
+    sortSchema: true,
+    path: '/graphql',
+    graphiql: false,
+    ide: false,
+    jit: 1,
+    allowBatchedQueries: true,
+    graphql: { parseOptions: { maxTokens: MAX_TOKENS }, validateOptions: { maxErrors: FAULTS_MAX } },
+    errorFormatter: (execution: ExecutionResult) =>
+      formatErrors(execution, (message, cause) => logger.error(message, cause)),
+    context: async (request: FastifyRequest, reply: FastifyReply): Promise<GraphqlContext> => {
+      const session = new GraphqlSession(request, auth);
+      await session.authenticate();
+      const queries = Array.isArray(request.body) ? Math.min(request.body.length, MAX_BATCH) || 1 : 1;
+      for (let query = 0; query < queries; query++) {
+        if (session.authenticated) await limits.charge(session.authenticated.actor, reply);
+        else limits.chargeAnonymous(request.ip, reply);
+      }
+      return { session, reply, limits, credentialWatch };
+    },
+    additionalRouteOptions: {
+      preHandler: async (request: FastifyRequest) => {
+        // Mercurius keeps its WebSocket server in a plugin of its own, which only its route can reach.
+        const { websocketServer } = request.server as { websocketServer?: WebSocketServer };
+        if (websocketServer?.listenerCount('connection', addGate) === 0)
+          websocketServer.on('connection', addGate);
+        if (!Array.isArray(request.body) || request.body.length <= MAX_BATCH) return;
+        throw new DrvsError(
+          'InvalidInput',
+          `a batch holds ${MAX_BATCH} queries at most, this one ${request.body.length}`,
+        );
+      },
+    },
+    hooks: {
+      preParsing: async (_schema: GraphQLSchema, source: string, { session }: GraphqlContext) => {
+        requireShortSource(source);
+        if (source.length > MAX_ANONYMOUS_LENGTH) session.requireAuthenticated();
+      },
+      preValidation: async (_schema: GraphQLSchema, document: DocumentNode) =>
+        requireCheapToValidate(document),
+      preExecution: async (
+        _schema: GraphQLSchema,
+        document: DocumentNode,
+        context: object,
+        variables: object,
+      ) => {
+        const { session } = context as GraphqlContext;
+        // Those of a GET request were still one string at the edge.
+        requireValidInput(variables, ['variables']);
+        const isSignedIn = session.authenticated !== null;
+        const fields = requireWithinLimits(document, variables as Record<string, unknown>, isSignedIn);
+        // Mercurius does not compile a document that a hook returns.
+        return isSignedIn && fields <= MAX_COMPILED_FIELDS ? undefined : { document };
+      },
+      preSubscriptionExecution: async (schema: GraphQLSchema, document: DocumentNode) => {
+        const [fault] = validate(schema, document, undefined, { maxErrors: 1 });
+        if (fault) throw fault;
+      },
+    },
+    subscription: {
+      keepAlive: KEEP_ALIVE_MS,
+      verifyClient: (
+        { req }: { req: IncomingMessage },
+        next: (accepted: boolean, code?: number, message?: string) => void,
+      ) => (isOwnOrigin(req.headers) ? next(true) : next(false, 403, 'Forbidden')),
+      context: (socket: WebSocket, request: FastifyRequest): GraphqlContext => {
+        const session = new GraphqlSession(request, auth, socket);
+        gates.get(socket)!.session = session;
+        return { session, limits, credentialWatch };
+      },
+    },
+  } as unknown as MercuriusDriverConfig;
+}

@@ -1,0 +1,79 @@
+import { EnrolmentTokensResolver } from '../../cluster/nodes/enrolment-tokens.resolver.js';
+import { InventoryResolver } from '../../cluster/nodes/inventory.resolver.js';
+import { NodesResolver } from '../../cluster/nodes/nodes.resolver.js';
+import { BackupsResolver } from '../../drvms/backups/backups.resolver.js';
+import { DrvmRulesResolver } from '../../drvms/configuration/drvm-rules.resolver.js';
+import { ConsolesResolver } from '../../drvms/consoles/consoles.resolver.js';
+import { DevicesResolver } from '../../drvms/devices/devices.resolver.js';
+import { FilesResolver } from '../../drvms/files/files.resolver.js';
+import { LeasesResolver } from '../../drvms/leases/leases.resolver.js';
+import { CandidatesResolver } from '../../drvms/lifecycle/candidates.resolver.js';
+import { DrvmBatchResolver } from '../../drvms/lifecycle/drvm-batch.resolver.js';
+import { DrvmsResolver } from '../../drvms/lifecycle/drvms.resolver.js';
+import { ProcessesResolver } from '../../drvms/processes/processes.resolver.js';
+import { QuarantineResolver } from '../../drvms/quarantine/quarantine.resolver.js';
+import { ReconfigureResolver } from '../../drvms/resize/reconfigure.resolver.js';
+import { TemplatesResolver } from '../../drvms/templates/templates.resolver.js';
+import { QuotaRequestsResolver } from '../../identity/quota-requests/quota-requests.resolver.js';
+import { TenantsResolver } from '../../identity/tenants/tenants.resolver.js';
+import { TokensResolver } from '../../identity/tokens/tokens.resolver.js';
+import { UsersResolver } from '../../identity/users/users.resolver.js';
+import { ViewerResolver } from '../../identity/viewer/viewer.resolver.js';
+import { AlertsResolver } from '../../monitoring/alerts/alerts.resolver.js';
+import { ClusterMapResolver } from '../../monitoring/cluster-map/cluster-map.resolver.js';
+import { EnergyResolver } from '../../monitoring/energy/energy.resolver.js';
+import { EventsResolver } from '../../monitoring/event-stream/events.resolver.js';
+import { TelemetryResolver } from '../../monitoring/telemetry/telemetry.resolver.js';
+import { UsageResolver } from '../../monitoring/usage/usage.resolver.js';
+import { WebhooksResolver } from '../../monitoring/webhooks/webhooks.resolver.js';
+import { OperationsResolver } from '../../operations/operations.resolver.js';
+import { FailuresResolver } from '../../orchestration/failure/failures.resolver.js';
+import { MaintenanceResolver } from '../../orchestration/maintenance/maintenance.resolver.js';
+import { PlannerSettingsResolver } from '../../orchestration/plans/planner-settings.resolver.js';
+import { PlansResolver } from '../../orchestration/plans/plans.resolver.js';
+import { WhatIfResolver } from '../../orchestration/plans/what-if.resolver.js';
+import { PowerResolver } from '../../orchestration/power/power.resolver.js';
+import { SchedulesResolver } from '../../orchestration/schedules/schedules.resolver.js';
+import { AuditResolver } from '../../platform/audit/audit.resolver.js';
+import { SettingsResolver } from '../../platform/settings/settings.resolver.js';
+
+export const RESOLVERS = [
+  ViewerResolver,
+  QuotaRequestsResolver,
+  ClusterMapResolver,
+  DrvmsResolver,
+  DrvmBatchResolver,
+  ReconfigureResolver,
+  InventoryResolver,
+  ProcessesResolver,
+  ConsolesResolver,
+  PlansResolver,
+  WhatIfResolver,
+  PowerResolver,
+  FailuresResolver,
+  QuarantineResolver,
+  SchedulesResolver,
+  AuditResolver,
+  BackupsResolver,
+  WebhooksResolver,
+  AlertsResolver,
+  TelemetryResolver,
+  UsageResolver,
+  SettingsResolver,
+  LeasesResolver,
+  DrvmRulesResolver,
+  TemplatesResolver,
+  CandidatesResolver,
+  TenantsResolver,
+  UsersResolver,
+  EnrolmentTokensResolver,
+  TokensResolver,
+  EnergyResolver,
+  PlannerSettingsResolver,
+  NodesResolver,
+  EventsResolver,
+  OperationsResolver,
+  DevicesResolver,
+  MaintenanceResolver,
+  FilesResolver,
+];

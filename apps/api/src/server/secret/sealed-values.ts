@@ -1,0 +1,102 @@
+import { CLUSTER_AUTHORITY_CONTEXT } from '../../cluster/agents/cluster-members.js';
+import { secretContext } from '../../cluster/power/power-config.js';
+import { authorityContext, replacementAuthority } from '../../drvms/state/sealed-authority.js';
+import { webhookSecretContext } from '../../monitoring/webhooks/webhooks.service.js';
+import { newSecret } from '../../platform/access/secrets.js';
+import { createAuthority } from '../../platform/certificates/authority.js';
+import type { SecretBox } from '../../platform/config/secret-box.js';
+import type { Transaction } from '../../platform/database/database.js';
+
+export interface SealedValue {
+  context: string;
+  sealed: Uint8Array;
+  /** What an operator has to do once it is replaced. */
+  action?: string;
+  /** Generates it anew under this secret, or removes it where only an operator knows it. */
+  replace(secrets: SecretBox): Promise<unknown>;
+}
+
+export function opens(
+  secrets: SecretBox | null,
+  { sealed, context }: Pick<SealedValue, 'sealed' | 'context'>,
+): boolean {
+  try {
+    return secrets?.open(sealed, context) !== undefined;
+  } catch {
+    return false;
+  }
+}
+
+/** Everything lasting that the database keeps under the installation's secret. */
+export async function sealedValues(tx: Transaction): Promise<SealedValue[]> {
+  return [...(await authorities(tx)), ...(await credentials(tx))];
+}
+
+async function authorities(tx: Transaction): Promise<SealedValue[]> {
+  const values: SealedValue[] = [];
+  for (const { id, key } of await tx.clusterAuthority.findMany()) {
+    values.push({
+      context: CLUSTER_AUTHORITY_CONTEXT,
+      sealed: key,
+      async replace(secrets) {
+        const { certificate, privateKey } = await createAuthority('cluster');
+        // Agents drop their roster with the former authority, so their group is founded anew.
+        const data = { certificate, key: secrets.seal(privateKey, CLUSTER_AUTHORITY_CONTEXT), ledAt: null };
+        await tx.clusterAuthority.update({ where: { id }, data });
+      },
+    });
+  }
+  for (const { id, authorityKey, authorityCertificate } of await tx.drvm.findMany()) {
+    if (authorityKey === null || authorityCertificate === null) continue;
+    values.push({
+      context: authorityContext(id),
+      sealed: authorityKey,
+      replace: async (secrets) =>
+        tx.drvm.update({
+          where: { id },
+          data: await replacementAuthority(secrets, id, authorityCertificate),
+        }),
+    });
+  }
+  return values;
+}
+
+async function credentials(tx: Transaction): Promise<SealedValue[]> {
+  const values: SealedValue[] = [];
+  for (const { id, secret } of await tx.webhook.findMany()) {
+    const context = webhookSecretContext(id);
+    const lastError = 'its signing secret was lost: create the webhook again';
+    values.push({
+      context,
+      sealed: secret,
+      action: `webhook ${id} is disabled: create it again with \`drvs webhook create\``,
+      replace: (secrets) =>
+        tx.webhook.update({
+          where: { id },
+          data: { enabled: false, lastError, secret: secrets.seal(Buffer.from(newSecret()), context) },
+        }),
+    });
+  }
+  for (const { nodeId, secret, node } of await tx.nodePower.findMany({
+    include: { node: { select: { name: true } } },
+  })) {
+    if (secret === null) continue;
+    values.push({
+      context: secretContext(nodeId),
+      sealed: secret,
+      action: `the power driver of ${node.name} needs its password again: \`drvs node power set ${node.name}\``,
+      replace: () => tx.nodePower.update({ where: { nodeId }, data: { secret: null } }),
+    });
+  }
+  for (const { key, value } of await tx.setting.findMany()) {
+    const { sealed } = (value ?? {}) as { sealed?: unknown };
+    if (typeof sealed !== 'string') continue;
+    values.push({
+      context: `setting/${key}`,
+      sealed: Buffer.from(sealed, 'base64'),
+      action: `the setting ${key} has its default again: \`drvs setting set ${key}\``,
+      replace: () => tx.setting.delete({ where: { key } }),
+    });
+  }
+  return values;
+}

@@ -1,0 +1,18 @@
+import type { OperationKind } from '@drvs/contracts';
+import { BACKUP_OPERATIONS, backupSteps } from '../../apps/api/src/drvms/backups/backup-steps.js';
+import { LIFECYCLE_OPERATIONS, lifecycleSteps } from '../../apps/api/src/drvms/lifecycle/lifecycle-steps.js';
+import { resizeSteps } from '../../apps/api/src/drvms/resize/resize-steps.js';
+import { type PlannedSlice, type PlannedStep } from '../../apps/api/src/operations/operation-plan.js';
+import { planSteps } from '../../apps/api/src/orchestration/plans/plan-steps.js';
+import { POWER_OPERATIONS, powerSteps } from '../../apps/api/src/orchestration/power/power-steps.js';
+
+/** The steps of an operation that has no parameters. */
+export function planOperation(kind: OperationKind, slices: readonly PlannedSlice[]): PlannedStep[] {
+  if (LIFECYCLE_OPERATIONS.includes(kind)) return lifecycleSteps(kind, slices);
+  if (BACKUP_OPERATIONS.includes(kind)) return backupSteps(kind);
+  if (POWER_OPERATIONS.includes(kind)) return powerSteps(kind);
+  if (kind === 'drvm.resize' || kind === 'drvm.reconfigure') return resizeSteps([]);
+  if (kind === 'plan.apply') return planSteps([]);
+  if (kind === 'node.maintain') return [];
+  throw new Error(`no steps are known for ${kind}`);
+}
