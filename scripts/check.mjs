@@ -1,6 +1,6 @@
 // Types, lint and format, import directions, dead code: what CI asks of every change, in parallel.
 // `node scripts/check.mjs --list` names the checks; a name as argument runs only that one.
-import { spawn } from 'node:child_process';
+import { execFileSync, spawn } from 'node:child_process';
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 
@@ -37,6 +37,8 @@ if (process.argv[2] === '--list') {
   console.log(Object.keys(checks).join('\n'));
   process.exit(0);
 }
+// The CLI is type-checked against the current OpenAPI document.
+execFileSync(process.execPath, [join(root, 'libs/client/generate.mjs')], { stdio: 'inherit' });
 const wanted = Object.entries(checks).filter(([name]) => !process.argv[2] || name === process.argv[2]);
 let failed = 0;
 await Promise.all(

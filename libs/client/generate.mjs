@@ -33,6 +33,8 @@ const { generate } = await import('@graphql-codegen/cli');
 const types = astToString(
   await openapiTS(JSON.parse(await readFile(join(api, 'openapi.json'), 'utf8')), {
     alphabetize: true,
+    // A request may omit a field that has a default.
+    defaultNonNullable: false,
     exportType: true,
     silent: true,
   }),

@@ -15,7 +15,7 @@ describe('where the API is and who we are', () => {
     const path = await writeConfig({ HOME: home }, { url: 'http://127.0.0.1:3000', token: 'secret' });
     expect(path).toBe(join(home, '.config/drvs/config.json'));
     expect((await stat(path)).mode & 0o777).toBe(0o600);
-    expect(await credentials({ HOME: home })).toEqual({
+    expect(credentials({ HOME: home })).toEqual({
       url: 'http://127.0.0.1:3000',
       token: 'secret',
       session: null,
@@ -24,7 +24,7 @@ describe('where the API is and who we are', () => {
 
   test('DRVS_URL and DRVS_TOKEN win', async () => {
     const env = { HOME: home, DRVS_URL: 'https://elsewhere.example/', DRVS_TOKEN: 'other' };
-    expect(await credentials(env)).toEqual({
+    expect(credentials(env)).toEqual({
       url: 'https://elsewhere.example',
       token: 'other',
       session: null,
@@ -32,17 +32,19 @@ describe('where the API is and who we are', () => {
   });
 
   test('a token of the file is not sent to another address that DRVS_URL names', async () => {
-    expect((await credentials({ HOME: home, DRVS_URL: 'https://elsewhere.example' })).token).toBeNull();
-    expect((await credentials({ HOME: home, DRVS_URL: 'http://127.0.0.1:3000/' })).token).toBe('secret');
+    expect(credentials({ HOME: home, DRVS_URL: 'https://elsewhere.example' }).token).toBeNull();
+    expect(credentials({ HOME: home, DRVS_URL: 'http://127.0.0.1:3000/' }).token).toBe('secret');
   });
 
   test('without any of them the user is told how to get one', async () => {
-    await expect(credentials({ HOME: '/nonexistent' })).rejects.toMatchObject({ code: 'NotSignedIn' });
+    expect(() => credentials({ HOME: '/nonexistent' })).toThrow(
+      expect.objectContaining({ code: 'NotSignedIn' }),
+    );
   });
 
   test('a damaged file is named, not ignored', async () => {
     const env = { DRVS_CONFIG: join(home, 'damaged.json') };
     await writeFile(configPath(env), '{');
-    await expect(readConfig(env)).rejects.toMatchObject({ code: 'ConfigDamaged' });
+    expect(() => readConfig(env)).toThrow(expect.objectContaining({ code: 'ConfigDamaged' }));
   });
 });

@@ -2,7 +2,8 @@
  * Where the API is and who we are to it: `~/.config/drvs/config.json` (mode 0600, it holds a secret), written by
  * `drvs up` and `drvs login`. `DRVS_URL` and `DRVS_TOKEN` win; `DRVS_CONFIG` names another file.
  */
-import { chmod, mkdir, readFile, rename, rm, writeFile } from 'node:fs/promises';
+import { readFileSync } from 'node:fs';
+import { chmod, mkdir, rename, rm, writeFile } from 'node:fs/promises';
 import { homedir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { z } from 'zod';
@@ -27,11 +28,11 @@ type Environment = Readonly<Record<string, string | undefined>>;
 export const configPath = (env: Environment): string =>
   env.DRVS_CONFIG || join(env.HOME || homedir(), '.config', 'drvs', 'config.json');
 
-export async function readConfig(env: Environment): Promise<ConfigFile | null> {
+export function readConfig(env: Environment): ConfigFile | null {
   const path = configPath(env);
   let text: string;
   try {
-    text = await readFile(path, 'utf8');
+    text = readFileSync(path, 'utf8');
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code === 'ENOENT') return null;
     throw new Failure('ConfigUnreadable', `${path} cannot be read: ${(error as Error).message}`);
@@ -59,7 +60,7 @@ export async function writeConfig(env: Environment, config: ConfigFile): Promise
 export const removeConfig = (env: Environment): Promise<void> => rm(configPath(env), { force: true });
 
 /** @throws Failure NotSignedIn when nothing says where the API is. */
-export async function credentials(env: Environment): Promise<Credentials> {
+export function credentials(env: Environment): Credentials {
   const fromEnv = { url: env.DRVS_URL || null, token: env.DRVS_TOKEN || null };
   if (fromEnv.url && !URL.canParse(fromEnv.url)) {
     throw new Failure('WrongUsage', `DRVS_URL is not an address: ${fromEnv.url}`, {
@@ -67,7 +68,7 @@ export async function credentials(env: Environment): Promise<Credentials> {
       exitCode: 2,
     });
   }
-  const config = fromEnv.url && fromEnv.token ? null : await readConfig(env);
+  const config = fromEnv.url && fromEnv.token ? null : readConfig(env);
   const url = fromEnv.url ?? config?.url;
   if (!url) {
     throw new Failure('NotSignedIn', 'no DRVS is known here', {

@@ -13,7 +13,7 @@ export class Shell {
   /** What a command starts must have ended after so many seconds. */
   deadlineSeconds: number | null = null;
   readonly interrupts = new Interrupts((code) => this.exit(code));
-  #client: ApiClient | null = null;
+  #api: ApiClient | null = null;
 
   constructor(
     readonly env: Readonly<Record<string, string | undefined>> = process.env,
@@ -22,16 +22,17 @@ export class Shell {
     readonly stderr: NodeJS.WriteStream = process.stderr,
   ) {}
 
-  async client(): Promise<ApiClient> {
-    if (this.#client === null) {
+  /** @throws Failure NotSignedIn */
+  get api(): ApiClient {
+    if (this.#api === null) {
       const progress = this.progress();
-      this.#client = new ApiClient(
-        await credentials(this.env),
+      this.#api = new ApiClient(
+        credentials(this.env),
         (text) => (text === null ? progress.clear() : progress.show(text)),
         this.deadlineSeconds,
       );
     }
-    return this.#client;
+    return this.#api;
   }
 
   exit(code: number): never {
@@ -166,7 +167,7 @@ export class Shell {
     operation: OperationView,
     onAwaited?: (view: OperationView) => Promise<void>,
   ): Promise<OperationView> {
-    const client = await this.client();
+    const { api } = this;
     const progress = this.progress();
     using _ = this.interrupts.take((_signal, _count) => {
       progress.clear();
@@ -182,7 +183,7 @@ export class Shell {
     };
     show(operation);
     try {
-      return await client.wait(operation.id, {
+      return await api.wait(operation.id, {
         onProgress: async (view) => {
           if (!onAwaited || !view.awaits?.length) return show(view);
           progress.clear();

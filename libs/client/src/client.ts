@@ -25,6 +25,7 @@ import {
   type RetryOptions,
   sleep,
 } from './retry.js';
+import { fillPath } from './routes.js';
 import { linesIn, serverSentEvents } from './server-sent-events.js';
 
 export interface DrvsClientOptions {
@@ -125,9 +126,7 @@ export class DrvsClient {
       signal?: AbortSignal;
     } = {},
   ): AsyncGenerator<ItemOf<Path>, void, undefined> {
-    const filled = path.replaceAll(/\{(\w+)\}/g, (_, name: string) =>
-      encodeURIComponent(String((options.path as Record<string, unknown> | undefined)?.[name])),
-    );
+    const filled = fillPath(path, options.path as object | undefined);
     for (let cursor: string | null = null; ; ) {
       const url = new URL(this.url + filled);
       const query = { limit: PAGE_SIZE, ...options.query, cursor } as Record<string, unknown>;

@@ -3,7 +3,7 @@ import type { paths } from './gen/openapi.js';
 /** The routes of REST, as `apps/api/openapi.json` tells of them. */
 export type Paths = paths;
 
-type Method = 'get' | 'post' | 'put' | 'patch' | 'delete';
+export type Method = 'get' | 'post' | 'put' | 'patch' | 'delete';
 
 /** The route's answer in JSON, whichever success it is. */
 export type AnswerOf<Path extends keyof Paths, Of extends Method> = Paths[Path][Of] extends {

@@ -19,7 +19,7 @@ describe('the client of the REST interface', () => {
     await withPeer(
       (_, response) => problem(response, 422, 'InsufficientResources', 'cpu is short by 2', 'Ask for 1.'),
       async (client) => {
-        await expect(client.post('/drvms', {})).rejects.toMatchObject({
+        await expect(client.post('/drvms', { body: {} })).rejects.toMatchObject({
           code: 'InsufficientResources',
           message: 'cpu is short by 2',
           hint: 'Ask for 1.',
@@ -36,7 +36,7 @@ describe('the client of the REST interface', () => {
         else json(response, { ok: true }, 201);
       },
       async (client, peer) => {
-        expect(await client.post('/tenants', { name: 'a' })).toEqual({ ok: true });
+        expect(await client.post('/tenants', { body: { name: 'a' } })).toEqual({ ok: true });
         const keys = peer.asked.map(({ headers }) => headers['idempotency-key']);
         expect(keys).toHaveLength(2);
         expect(keys[0]).toBe(keys[1]);
@@ -45,11 +45,27 @@ describe('the client of the REST interface', () => {
     );
   });
 
+  test('path parameters are encoded, unset query parameters omitted, and a POST has a body by default', async () => {
+    await withPeer(
+      (_, response) => json(response, {}),
+      async (client, peer) => {
+        await client.post('/drvms/{drvm}/snapshots/{name}/restore', { drvm: 'a/b', name: '{drvm} ?' });
+        await client.delete('/nodes/{node}', { node: 'n', query: { force: true, confirm: null } });
+        expect(
+          peer.asked.map(({ method, path, query, body }) => [method, path, `${query}`, `${body}`]),
+        ).toEqual([
+          ['POST', '/api/v1/drvms/a%2Fb/snapshots/%7Bdrvm%7D%20%3F/restore', '', '{}'],
+          ['DELETE', '/api/v1/nodes/n', 'force=true', ''],
+        ]);
+      },
+    );
+  });
+
   test('a refusal is not tried again', async () => {
     await withPeer(
       (_, response) => problem(response, 409, 'AlreadyExists', 'taken'),
       async (client, peer) => {
-        await expect(client.post('/tenants', {})).rejects.toMatchObject({ code: 'AlreadyExists' });
+        await expect(client.post('/tenants', { body: {} })).rejects.toMatchObject({ code: 'AlreadyExists' });
         expect(peer.asked).toHaveLength(1);
       },
     );
@@ -133,7 +149,7 @@ describe('the output of a process', () => {
     const parts: Buffer[] = [];
     const end = await followOutput(
       client,
-      '/drvms/a/processes/1/output',
+      { drvm: 'a', pid: 1 },
       {
         write: async (_stream, bytes) => {
           parts.push(Buffer.from(bytes));

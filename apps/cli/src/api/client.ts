@@ -1,5 +1,5 @@
 /**
- * One client of the REST interface for all commands.
+ * The REST client of all commands. Routes, parameters, bodies and responses are typed by `@drvs/client`.
  *
  * Changes carry an Idempotency-Key, so that a request whose answer was lost can be sent again; connections that fail
  * are tried again for a bounded time, since the API may be restarting while DRVMs go on.
@@ -7,7 +7,18 @@
 import { randomUUID } from 'node:crypto';
 import type { IncomingHttpHeaders, IncomingMessage } from 'node:http';
 import type { Readable } from 'node:stream';
-import { FOLLOW_RETRY_MS, isPassing, NotReady, problemIn, Retries } from '@drvs/client';
+import {
+  FOLLOW_RETRY_MS,
+  fillPath,
+  isPassing,
+  type Method,
+  NotReady,
+  problemIn,
+  Retries,
+  type Route,
+  type RouteRequest,
+  type RouteResponse,
+} from '@drvs/client';
 import { DrvsError, type OperationView, type Page } from '@drvs/contracts';
 import type { Credentials } from '../config-file.js';
 import { Failure } from '../failure.js';
@@ -18,11 +29,13 @@ export { FOLLOW_RETRY_MS, isNodeAway, isPassing, sleep } from '@drvs/client';
 /** Answers in JSON are small; more than this is not an answer of the API. */
 const JSON_BYTES_MAX = 64 * 1024 * 1024;
 
-export type Query = Readonly<Record<string, string | number | boolean | null | undefined>>;
+/** The path parameters of one process, and of one console. */
+export type ProcessId = { drvm: string; pid: number };
+export type ConsoleId = { drvm: string; console: number };
 
-export interface RequestOptions {
-  query?: Query;
-  body?: unknown;
+type Query = Readonly<Record<string, string | number | boolean | null | undefined>>;
+
+interface SendOptions {
   /** Bytes instead of JSON; a function, so that a second try can read them again. */
   bytes?: () => Readable | Buffer;
   headers?: Readonly<Record<string, string>>;
@@ -34,13 +47,15 @@ export interface RequestOptions {
   silenceMs?: number;
 }
 
-export interface Answer<T> {
-  status: number;
-  value: T;
-  headers: IncomingHttpHeaders;
-}
-
-type Method = 'GET' | 'POST' | 'PUT' | 'PATCH' | 'DELETE';
+type Options<M extends Method, R extends Route<M>> = RouteRequest<M, R> & SendOptions;
+type UntypedOptions = SendOptions & { query?: Query; body?: unknown };
+/** The options may be omitted unless the route requires a path parameter or a body. */
+type Arguments<T> = object extends T ? [options?: T] : [options: T];
+type Call<M extends Method> = <R extends Route<M>>(
+  route: R,
+  ...options: Arguments<Options<M, R>>
+) => Promise<RouteResponse<M, R>>;
+type ItemOf<List> = List extends { items: (infer Item)[] } ? Item : never;
 
 export class ApiClient {
   readonly #connections = new HttpConnections();
@@ -65,42 +80,65 @@ export class ApiClient {
     this.#connections.close();
   }
 
-  get = async <T>(path: string, options: RequestOptions = {}): Promise<T> =>
-    (await this.send<T>('GET', path, options)).value;
-  post = async <T>(path: string, body: unknown = {}, options: RequestOptions = {}): Promise<T> =>
-    (await this.send<T>('POST', path, { ...options, body })).value;
-  put = async <T>(path: string, body: unknown, options: RequestOptions = {}): Promise<T> =>
-    (await this.send<T>('PUT', path, { ...options, body })).value;
-  patch = async <T>(path: string, body: unknown, options: RequestOptions = {}): Promise<T> =>
-    (await this.send<T>('PATCH', path, { ...options, body })).value;
-  delete = async <T>(path: string, options: RequestOptions = {}): Promise<T> =>
-    (await this.send<T>('DELETE', path, options)).value;
+  readonly get = this.#call('get');
+  readonly post = this.#call('post');
+  readonly put = this.#call('put');
+  readonly patch = this.#call('patch');
+  readonly delete = this.#call('delete');
 
-  /** All items of a list, page after page; answers that are plain arrays too. */
-  async list<T>(path: string, query: Query = {}, limit = Number.POSITIVE_INFINITY): Promise<T[]> {
+  #call<M extends Method>(method: M): Call<M> {
+    return async (route, ...options) => (await this.send(method, route, ...options)).value;
+  }
+
+  /** The items of all pages of a list, up to `max`. */
+  async list<R extends Route<'get'>>(
+    route: R,
+    ...[options]: Arguments<Options<'get', R> & { max?: number }>
+  ): Promise<ItemOf<RouteResponse<'get', R>>[]> {
+    const { query, max } = (options ?? {}) as { query?: Query; max?: number };
+    return this.listAt(fillPath(route, options as object), query, max);
+  }
+
+  /** As `list`, for a path that is only known at run time. */
+  async listAt<T>(path: string, query: Query = {}, max = Number.POSITIVE_INFINITY): Promise<T[]> {
     const items: T[] = [];
     let cursor: string | null = null;
     do {
-      const size = Math.min(500, limit - items.length);
-      const page: Page<T> | T[] = await this.get<Page<T> | T[]>(path, {
-        query: { ...query, limit: size, cursor },
-      });
+      const limit = Math.min(500, max - items.length);
+      const response = await this.#open('get', path, { query: { ...query, limit, cursor } });
+      const page = await this.#json<Page<T> | T[]>(response);
       if (Array.isArray(page)) return page;
       items.push(...page.items);
       // A list that is not paged has no cursor.
       cursor = page.nextCursor ?? null;
-    } while (cursor !== null && items.length < limit);
+    } while (cursor !== null && items.length < max);
     return items;
   }
 
-  /** The answer in JSON (null for 204). @throws DrvsError for a problem, Failure ApiUnreachable when nobody answers. */
-  async send<T>(method: Method, path: string, options: RequestOptions = {}): Promise<Answer<T>> {
-    const response = await this.open(method, path, options);
+  /** The JSON body (null for 204) and the headers. @throws DrvsError for a problem, Failure ApiUnreachable without a response */
+  async send<M extends Method, R extends Route<M>>(
+    method: M,
+    route: R,
+    ...options: Arguments<Options<M, R>>
+  ): Promise<{ value: RouteResponse<M, R>; headers: IncomingHttpHeaders }> {
+    const response = await this.open(method, route, ...options);
+    return { value: await this.#json(response), headers: response.headers };
+  }
+
+  /** The response with its body unread; statuses from 400 on are thrown. */
+  open<M extends Method, R extends Route<M>>(
+    method: M,
+    route: R,
+    ...[options]: Arguments<Options<M, R>>
+  ): Promise<IncomingMessage> {
+    return this.#open(method, fillPath(route, options as object), options as UntypedOptions);
+  }
+
+  async #json<T>(response: IncomingMessage): Promise<T> {
     const text = await readAll(response);
-    const { statusCode: status = 0, headers } = response;
-    if (text === '') return { status, value: null as T, headers };
+    if (text === '') return null as T;
     try {
-      return { status, value: JSON.parse(text) as T, headers };
+      return JSON.parse(text) as T;
     } catch {
       throw new Failure('NotDrvs', `${this.url} answered something that is not JSON`, {
         hint: 'Is this the address of a DRVS? `drvs login URL` sets another.',
@@ -108,8 +146,7 @@ export class ApiClient {
     }
   }
 
-  /** The answer with its body unread; statuses from 400 on are thrown. */
-  async open(method: Method, path: string, options: RequestOptions = {}): Promise<IncomingMessage> {
+  async #open(method: Method, path: string, options: UntypedOptions = {}): Promise<IncomingMessage> {
     const url = new URL(`${this.url}/api/v1${path}`);
     for (const [name, value] of Object.entries(options.query ?? {})) {
       if (value !== null && value !== undefined) url.searchParams.set(name, String(value));
@@ -120,17 +157,18 @@ export class ApiClient {
       ...this.#credentialHeaders(),
     };
     const { token, session } = this.credentials;
-    if (!token && session && method !== 'GET') headers['x-csrf-token'] = session.csrfToken;
-    if (method !== 'GET') headers['idempotency-key'] = options.idempotencyKey ?? randomUUID();
-    if (method !== 'GET' && this.deadlineSeconds !== null)
+    if (!token && session && method !== 'get') headers['x-csrf-token'] = session.csrfToken;
+    if (method !== 'get') headers['idempotency-key'] = options.idempotencyKey ?? randomUUID();
+    if (method !== 'get' && this.deadlineSeconds !== null)
       headers['operation-deadline'] = String(this.deadlineSeconds);
+    const { body = method === 'post' ? {} : undefined } = options;
     if (options.bytes) headers['content-type'] = 'application/octet-stream';
-    else if (options.body !== undefined) headers['content-type'] = 'application/json';
-    const json = options.body === undefined ? undefined : JSON.stringify(options.body);
+    else if (body !== undefined) headers['content-type'] = 'application/json';
+    const json = body === undefined ? undefined : JSON.stringify(body);
 
     const attempt = async (): Promise<IncomingMessage> => {
       const response = await this.#connections.request(url, {
-        method,
+        method: method.toUpperCase(),
         headers,
         body: options.bytes ? options.bytes() : json,
         signal: options.signal,
@@ -176,7 +214,8 @@ export class ApiClient {
     }: { signal?: AbortSignal; onProgress?: (view: OperationView) => unknown; pollSeconds?: number },
   ): Promise<OperationView> {
     for (;;) {
-      const view = await this.get<OperationView>(`/operations/${encodeURIComponent(id)}/wait`, {
+      const view = await this.get('/operations/{id}/wait', {
+        id,
         query: { timeoutSeconds: pollSeconds },
         signal,
         retryMs: FOLLOW_RETRY_MS,

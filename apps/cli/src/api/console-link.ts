@@ -1,5 +1,5 @@
 import { DrvsError, type ExitStatus } from '@drvs/contracts';
-import { type ApiClient, FOLLOW_RETRY_MS, isNodeAway, isPassing, sleep } from './client.js';
+import { type ApiClient, type ConsoleId, FOLLOW_RETRY_MS, isNodeAway, isPassing, sleep } from './client.js';
 
 export interface ConsoleScreen {
   rows: number;
@@ -24,9 +24,8 @@ export class ConsoleLink {
   #typed: Buffer[] = [];
 
   constructor(
-    private readonly client: ApiClient,
-    /** Of the console. */
-    private readonly path: string,
+    private readonly api: ApiClient,
+    private readonly id: ConsoleId,
     private readonly screen: ConsoleScreen,
     private readonly onBreak: (reason: string | null) => void,
     /** Of the first byte to show; null: the last screen. */
@@ -49,7 +48,10 @@ export class ConsoleLink {
     let heardAt = performance.now();
     for (;;) {
       try {
-        const { ticket } = await this.client.post<{ ticket: string }>(`${this.path}/tickets`, {}, { signal });
+        const { ticket } = await this.api.post('/drvms/{drvm}/consoles/{console}/tickets', {
+          ...this.id,
+          signal,
+        });
         const ended = await this.#attach(ticket, signal, () => {
           heardAt = performance.now();
         });
@@ -66,7 +68,7 @@ export class ConsoleLink {
 
   /** One connection. @returns undefined when it broke. */
   #attach(ticket: string, signal: AbortSignal, onHeard: () => void): Promise<ExitStatus | null | undefined> {
-    const socket = this.client.socket('/console', { ticket });
+    const socket = this.api.socket('/console', { ticket });
     const leave = () => socket.close();
     signal.addEventListener('abort', leave, { once: true });
     return new Promise<ExitStatus | null | undefined>((resolve, reject) => {

@@ -5,7 +5,7 @@
  */
 import type { ExitStatus } from '@drvs/contracts';
 import { Failure } from '../failure.js';
-import { type ApiClient, FOLLOW_RETRY_MS, isNodeAway, isPassing, sleep } from './client.js';
+import { type ApiClient, FOLLOW_RETRY_MS, isNodeAway, isPassing, type ProcessId, sleep } from './client.js';
 
 export interface OutputSink {
   /** Resolves when there is room for more. */
@@ -43,8 +43,8 @@ export function isTransient(error: unknown): boolean {
 }
 
 export async function followOutput(
-  client: ApiClient,
-  path: string,
+  api: ApiClient,
+  process: ProcessId,
   sink: OutputSink,
   {
     offset = 0,
@@ -66,7 +66,8 @@ export async function followOutput(
   for (;;) {
     let openedAt = Number.POSITIVE_INFINITY;
     try {
-      const response = await client.open('GET', path, {
+      const response = await api.open('get', '/drvms/{drvm}/processes/{pid}/output', {
+        ...process,
         query: { offset: next, follow, attached },
         signal,
         headers: { accept: 'application/x-ndjson' },

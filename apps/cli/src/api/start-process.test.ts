@@ -17,7 +17,7 @@ test.each([true, false])(
     const lines: string[] = [];
     const stderr = { isTTY, write: (text: string) => lines.push(text) };
     const shell = { stderr: stderr as never, note: stderr.write, progress: () => new Progress(stderr) };
-    const started = await startProcess(shell, client, '/drvms/aula', { name: 'ruby', requestKey: 'key' }, 1);
+    const started = await startProcess(shell, client, 'aula', { name: 'ruby', requestKey: 'key' }, 1);
     expect(started).toEqual({ pid: 7, node: 'node1' });
     expect(lines[0]).toMatch(/loading ruby: \d+ s/);
     expect(api.asked.filter(({ method }) => method === 'POST')).toHaveLength(1);

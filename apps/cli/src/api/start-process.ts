@@ -1,3 +1,4 @@
+import type { RouteBody, RouteResponse } from '@drvs/client';
 import type { Shell } from '../shell.js';
 import type { ApiClient } from './client.js';
 
@@ -11,13 +12,13 @@ const CHECK_EVERY_TICKS = 30;
  * Starts a program. The response to its first start can take minutes, while it is instrumented and compiled; meanwhile this
  * shows progress, and checks with other requests that the API is alive.
  */
-export async function startProcess<Request extends { name: string; requestKey: string }>(
+export async function startProcess(
   shell: Pick<Shell, 'progress' | 'note' | 'stderr'>,
-  client: ApiClient,
+  api: ApiClient,
   drvm: string,
-  request: Request,
+  request: RouteBody<'post', '/drvms/{drvm}/processes'> & { name: string; requestKey: string },
   tickMs = TICK_MS,
-): Promise<{ pid: number; node: string }> {
+): Promise<RouteResponse<'post', '/drvms/{drvm}/processes'>> {
   const progress = shell.progress();
   const failed = new AbortController();
   const done = new AbortController();
@@ -28,13 +29,13 @@ export async function startProcess<Request extends { name: string; requestKey: s
     progress.show(text);
     if (ticks % CHECK_EVERY_TICKS !== 0) return;
     if (!shell.stderr.isTTY) shell.note(`drvs: ${text}`);
-    client.get(drvm, { signal: done.signal }).catch((error: { code?: string }) => {
+    api.get('/drvms/{drvm}', { drvm, signal: done.signal }).catch((error: { code?: string }) => {
       if (error.code === 'ApiUnreachable') failed.abort(error);
     });
   }, tickMs);
   try {
     const options = { idempotencyKey: request.requestKey, silenceMs: MAX_LOAD_MS, signal: failed.signal };
-    return await client.post(`${drvm}/processes`, request, options);
+    return await api.post('/drvms/{drvm}/processes', { drvm, body: request, ...options });
   } finally {
     clearInterval(timer);
     done.abort();

@@ -9,18 +9,18 @@ import type { ApiClient } from './client.js';
 /** A first look keeps a text or a picture from travelling to the DRVM only to be refused there. */
 const WASM_MAGIC = Buffer.from([0, 0x61, 0x73, 0x6d]);
 
-export async function statInside(client: ApiClient, drvm: string, path: string): Promise<FileStat | null> {
+export async function statInside(api: ApiClient, drvm: string, path: string): Promise<FileStat | null> {
   try {
-    return await client.get<FileStat>(`${drvm}/files`, { query: { path, stat: true } });
+    return (await api.get('/drvms/{drvm}/files', { drvm, query: { path, stat: true } })) as FileStat;
   } catch (error) {
-    if (error instanceof DrvsError && error.code === 'NotFound' && (await exists(client, drvm))) return null;
+    if (error instanceof DrvsError && error.code === 'NotFound' && (await exists(api, drvm))) return null;
     throw error;
   }
 }
 
 /** Tells "no such file" from "no such DRVM", which have the same code. @throws when there is no such DRVM */
-async function exists(client: ApiClient, drvm: string): Promise<boolean> {
-  await client.get(drvm);
+async function exists(api: ApiClient, drvm: string): Promise<boolean> {
+  await api.get('/drvms/{drvm}', { drvm });
   return true;
 }
 
@@ -63,7 +63,7 @@ export class Uploads implements AsyncDisposable {
   paths: string[] = [];
 
   constructor(
-    readonly client: ApiClient,
+    readonly api: ApiClient,
     readonly drvm: string,
     private readonly signal?: AbortSignal,
   ) {}
@@ -73,7 +73,7 @@ export class Uploads implements AsyncDisposable {
     const path = `${UPLOAD_FOLDER}/${randomBytes(32).toString('hex')}${extension}`;
     this.paths.push(path);
     const query = { path, parents: true, mode: UPLOAD_MODE.toString(8) };
-    await this.client.send('PUT', `${this.drvm}/files/content`, { query, bytes, signal: this.signal });
+    await this.api.put('/drvms/{drvm}/files/content', { drvm: this.drvm, query, bytes, signal: this.signal });
     return path;
   }
 
@@ -85,7 +85,9 @@ export class Uploads implements AsyncDisposable {
   async [Symbol.asyncDispose](): Promise<void> {
     // What cannot be removed now, the DRVM removes later.
     await Promise.allSettled(
-      this.paths.map((path) => this.client.delete(`${this.drvm}/files`, { query: { path }, retryMs: 0 })),
+      this.paths.map((path) =>
+        this.api.delete('/drvms/{drvm}/files', { drvm: this.drvm, query: { path }, retryMs: 0 }),
+      ),
     );
   }
 }

@@ -1,6 +1,5 @@
 import type { Readable } from 'node:stream';
-import { type ApiClient, FOLLOW_RETRY_MS } from '../api/client.js';
-import { drvmPath } from '../api/drvm-path.js';
+import { type ApiClient, FOLLOW_RETRY_MS, type ProcessId } from '../api/client.js';
 import { followOutput, type OutputEnd } from '../api/output-stream.js';
 import { EXIT_INTERRUPTED, Failure } from '../failure.js';
 import type { Shell } from '../shell.js';
@@ -15,12 +14,12 @@ export async function attach(
   pid: number,
   input: Readable | null,
 ): Promise<number> {
-  const client = await shell.client();
-  const path = `${drvmPath(drvm)}/processes/${pid}`;
+  const { api } = shell;
+  const id = { drvm, pid };
   const stop = new AbortController();
   const { signal } = stop;
   const fail = (error: unknown): void => stop.abort(error);
-  const process = new AttachedProcess(client, path, signal);
+  const process = new AttachedProcess(api, id, signal);
   const sink = new AcknowledgingSink(sinkOf(shell), (offset) => process.acknowledge(offset), fail);
   let isNotified = false;
   const onBreak = (reason: string): void => {
@@ -31,12 +30,12 @@ export async function attach(
 
   let end: OutputEnd;
   try {
-    using _ = forwardSignals(shell, client, path, pid, signal);
+    using _ = forwardSignals(shell, api, id, signal);
     if (input !== null) {
       await process.assertTakesInput();
       process.sendInput(input).catch(fail);
     }
-    end = await followOutput(client, `${path}/output`, sink, {
+    end = await followOutput(api, id, sink, {
       follow: true,
       attached: true,
       signal,
@@ -45,7 +44,7 @@ export async function attach(
   } finally {
     stop.abort();
     await sink.drained().catch(async (error: unknown) => {
-      await breakPipe(client, path);
+      await breakPipe(api, id);
       throw error;
     });
   }
@@ -60,35 +59,31 @@ export async function attach(
 }
 
 /** The process gets SIGPIPE now, and its children at their next write. It may have ended already. */
-async function breakPipe(client: ApiClient, path: string): Promise<void> {
+async function breakPipe(api: ApiClient, id: ProcessId): Promise<void> {
   await Promise.allSettled([
-    client.post(`${path}/acknowledge`, { offset: 0, close: true }),
-    client.post(`${path}/kill`, { signal: 'SIGPIPE' }),
+    api.post('/drvms/{drvm}/processes/{pid}/acknowledge', { ...id, body: { offset: 0, close: true } }),
+    api.post('/drvms/{drvm}/processes/{pid}/kill', { ...id, body: { signal: 'SIGPIPE' } }),
   ]);
 }
 
-function forwardSignals(
-  shell: Shell,
-  client: ApiClient,
-  path: string,
-  pid: number,
-  ended: AbortSignal,
-): Disposable {
+function forwardSignals(shell: Shell, api: ApiClient, id: ProcessId, ended: AbortSignal): Disposable {
   const kill = (signal: string): void => {
-    client.post(`${path}/kill`, { signal }, { retryMs: FOLLOW_RETRY_MS }).catch((error: unknown) => {
-      // The process may end, and this command with it, before the response arrives.
-      if (!ended.aborted) shell.note(`drvs: ${signal} was not delivered: ${(error as Error).message}`);
-    });
+    api
+      .post('/drvms/{drvm}/processes/{pid}/kill', { ...id, body: { signal }, retryMs: FOLLOW_RETRY_MS })
+      .catch((error: unknown) => {
+        // The process may end, and this command with it, before the response arrives.
+        if (!ended.aborted) shell.note(`drvs: ${signal} was not delivered: ${(error as Error).message}`);
+      });
   };
   return shell.interrupts.take((signal, count) => {
     if (count === 1) {
       kill(signal);
       if (signal === 'SIGINT' && shell.stderr.isTTY) {
-        shell.note(`\ndrvs: SIGINT sent to process ${pid}; ^C again kills it`);
+        shell.note(`\ndrvs: SIGINT sent to process ${id.pid}; ^C again kills it`);
       }
     } else if (count === 2) {
       kill('SIGKILL');
-      if (shell.stderr.isTTY) shell.note(`\ndrvs: process ${pid} killed; ^C again leaves without waiting`);
+      if (shell.stderr.isTTY) shell.note(`\ndrvs: process ${id.pid} killed; ^C again leaves without waiting`);
     } else shell.exit(EXIT_INTERRUPTED);
   });
 }

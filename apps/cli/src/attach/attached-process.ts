@@ -1,8 +1,8 @@
 /** The requests that an attached client makes besides following the output. All can be repeated. */
 import { type Readable, Writable } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
-import { DrvsError, type InputStatus, MAX_INPUT_BYTES } from '@drvs/contracts';
-import { type ApiClient, FOLLOW_RETRY_MS, sleep } from '../api/client.js';
+import { DrvsError, MAX_INPUT_BYTES } from '@drvs/contracts';
+import { type ApiClient, FOLLOW_RETRY_MS, type ProcessId, sleep } from '../api/client.js';
 import { isTransient } from '../api/output-stream.js';
 import { Failure } from '../failure.js';
 
@@ -13,15 +13,17 @@ export class AttachedProcess {
   #inputOffset = 0;
 
   constructor(
-    private readonly client: ApiClient,
-    private readonly path: string,
+    private readonly api: ApiClient,
+    private readonly id: ProcessId,
     private readonly signal: AbortSignal,
   ) {}
 
   async acknowledge(offset: number): Promise<void> {
-    const { client, path, signal } = this;
+    const { api, id, signal } = this;
     try {
-      await this.#retrying(() => client.post(`${path}/acknowledge`, { offset }, { signal }));
+      await this.#retrying(() =>
+        api.post('/drvms/{drvm}/processes/{pid}/acknowledge', { ...id, body: { offset }, signal }),
+      );
     } catch (error) {
       // An older DRVS has no flow control; what it drops is reported at the end.
       if (DrvsError.from(error).code !== 'NotFound') throw error;
@@ -55,13 +57,14 @@ export class AttachedProcess {
 
   /** @returns whether the process takes more */
   async #send(bytes: Buffer, end: boolean): Promise<boolean> {
-    const { client, path, signal } = this;
+    const { api, id, signal } = this;
     const start = this.#inputOffset;
     do {
       const offset = this.#inputOffset;
       const piece = bytes.subarray(offset - start).subarray(0, MAX_INPUT_BYTES);
-      const { value } = await this.#retrying(() =>
-        client.send<InputStatus>('PUT', `${path}/input`, {
+      const value = await this.#retrying(() =>
+        api.put('/drvms/{drvm}/processes/{pid}/input', {
+          ...id,
           query: { offset, end },
           bytes: () => piece,
           signal,

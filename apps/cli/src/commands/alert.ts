@@ -1,4 +1,5 @@
-import { ALERT_METRICS, ALERT_SEVERITIES, type AlertRuleView, type AlertView } from '@drvs/contracts';
+import type { RouteBody } from '@drvs/client';
+import { ALERT_METRICS, ALERT_SEVERITIES, type AlertView } from '@drvs/contracts';
 import { type Command, Option } from 'commander';
 import { usage } from '../failure.js';
 import { formatAgo, parseDurationSeconds } from '../quantities.js';
@@ -6,27 +7,28 @@ import type { Shell } from '../shell.js';
 
 const LISTED = 100;
 
+type Rule = RouteBody<'post', '/alert-rules'>;
+
 interface RuleOptions {
   threshold?: number;
   clear?: number;
   for?: number;
-  severity?: string;
+  severity?: Rule['severity'];
   mail?: string[];
   webhook?: string[];
 }
 
 export function registerAlert(program: Command, shell: Shell): void {
   const alert = program.command('alert').description('rules that watch over the cluster, and what they find');
-  const rulePath = (name: string): string => `/alert-rules/${encodeURIComponent(name)}`;
 
   alert
     .command('list')
     .alias('ls')
     .description('alerts that are not resolved')
     .addOption(new Option('--state <state>').choices(['pending', 'firing', 'resolved']))
-    .action(async (options: { state?: string }) => {
+    .action(async (options: { state?: AlertView['state'] }) => {
       shell.table(
-        await (await shell.client()).list<AlertView>('/alerts', options, LISTED),
+        await shell.api.list('/alerts', { query: options, max: LISTED }),
         {
           ID: ({ id }) => id,
           SEVERITY: ({ severity }) => severity,
@@ -46,7 +48,7 @@ export function registerAlert(program: Command, shell: Shell): void {
     .description('what is watched')
     .action(async () => {
       shell.table(
-        await (await shell.client()).list<AlertRuleView>('/alert-rules'),
+        await shell.api.list('/alert-rules'),
         {
           NAME: ({ name }) => name,
           METRIC: ({ metric }) => metric,
@@ -85,7 +87,7 @@ export function registerAlert(program: Command, shell: Shell): void {
     async (
       name: string,
       options: RuleOptions & {
-        metric: string;
+        metric: Rule['metric'];
         above?: number;
         below?: number;
         subject?: string;
@@ -95,14 +97,16 @@ export function registerAlert(program: Command, shell: Shell): void {
       const { above, below, metric, subject, tenant } = options;
       if ((above === undefined) === (below === undefined))
         throw usage('a rule fires above a value or below one', 'Give --above or --below.');
-      const rule = await (await shell.client()).post<AlertRuleView>('/alert-rules', {
-        name,
-        metric,
-        subject: subject ?? null,
-        tenant,
-        comparison: above === undefined ? 'below' : 'above',
-        threshold: above ?? below,
-        ...bodyOf(options),
+      const rule = await shell.api.post('/alert-rules', {
+        body: {
+          name,
+          metric,
+          subject: subject ?? null,
+          tenant,
+          comparison: above === undefined ? 'below' : 'above',
+          threshold: (above ?? below)!,
+          ...bodyOf(options),
+        },
       });
       shell.answer(rule, () => `${name} watches ${metric}\n`);
     },
@@ -118,10 +122,9 @@ export function registerAlert(program: Command, shell: Shell): void {
       .option('--off', 'do not watch'),
   ).action(async (name: string, options: RuleOptions & { on?: boolean; off?: boolean }) => {
     const enabled = options.on ? true : options.off ? false : undefined;
-    const rule = await (await shell.client()).patch<AlertRuleView>(rulePath(name), {
-      threshold: options.threshold,
-      enabled,
-      ...bodyOf(options),
+    const rule = await shell.api.patch('/alert-rules/{rule}', {
+      rule: name,
+      body: { threshold: options.threshold, enabled, ...bodyOf(options) },
     });
     shell.answer(
       rule,
@@ -135,7 +138,7 @@ export function registerAlert(program: Command, shell: Shell): void {
     .description('watch it no more')
     .argument('<name>')
     .action(async (name: string) => {
-      await (await shell.client()).delete(rulePath(name));
+      await shell.api.delete('/alert-rules/{rule}', { rule: name });
       shell.answer({ name }, () => `${name} deleted\n`);
     });
 
@@ -147,9 +150,7 @@ export function registerAlert(program: Command, shell: Shell): void {
     .option('--end', 'tell again')
     .action(async (id: string, options: { for: number; end?: boolean }) => {
       const seconds = options.end ? 0 : options.for;
-      const view = await (await shell.client()).post<AlertView>(`/alerts/${encodeURIComponent(id)}/silence`, {
-        seconds,
-      });
+      const view = await shell.api.post('/alerts/{id}/silence', { id, body: { seconds } });
       shell.answer(view, ({ silencedUntil }) =>
         silencedUntil === null ? `${id} is told of again\n` : `${id} is silent until ${silencedUntil}\n`,
       );
@@ -164,7 +165,7 @@ function number(text: string): number {
   return value;
 }
 
-function bodyOf(options: RuleOptions): Record<string, unknown> {
+function bodyOf(options: RuleOptions): Partial<Rule> {
   return {
     clearThreshold: options.clear,
     forSeconds: options.for,

@@ -1,16 +1,6 @@
 import { readFile } from 'node:fs/promises';
-import type {
-  CandidatesView,
-  CandidateView,
-  DeviceMoveView,
-  DeviceView,
-  ExplanationView,
-  ImportRowView,
-  LeaseView,
-  WaitingView,
-} from '@drvs/contracts';
+import type { CandidatesView, CandidateView, ExplanationView, ImportRowView } from '@drvs/contracts';
 import type { Command } from 'commander';
-import { drvmPath } from '../api/drvm-path.js';
 import { Failure, usage } from '../failure.js';
 import { renderFacts, renderTable } from '../output/table.js';
 import {
@@ -27,6 +17,7 @@ import { parseCsv } from './csv.js';
 import {
   addPlacementOptions,
   defaultDisk,
+  type Placement,
   type PlacementOptions,
   parseNodes,
   placementBody,
@@ -43,16 +34,15 @@ export function registerAllocation(program: Command, shell: Shell): void {
     .option('--limit <count>', 'how many', Number)
     .action(async (options: PlacementOptions & { seed?: number; limit?: number }) => {
       const body = { ...hypothetical(options), seed: options.seed, limit: options.limit };
-      const list = await (await shell.client()).post<CandidatesView>('/allocation-candidates', body);
+      const list = await shell.api.post('/allocation-candidates', { body });
       shell.answer(list, renderCandidates);
     });
 
   addPlacementOptions(
     drvm.command('explain').description('whether a DRVM would fit, and if not, why and what would change it'),
   ).action(async (options: PlacementOptions) => {
-    const client = await shell.client();
     shell.answer(
-      await client.post<ExplanationView>('/allocation-explanations', hypothetical(options)),
+      await shell.api.post('/allocation-explanations', { body: hypothetical(options) }),
       renderExplanation,
     );
   });
@@ -63,7 +53,7 @@ export function registerAllocation(program: Command, shell: Shell): void {
     .argument('<drvm>')
     .argument('<device>', 'its id, or NODE/KEY')
     .action(async (name: string, device: string) => {
-      const view = await (await shell.client()).post<DeviceView>(`${drvmPath(name)}/devices`, { device });
+      const view = await shell.api.post('/drvms/{drvm}/devices', { drvm: name, body: { device } });
       shell.answer(view, () => `${view.node}/${view.key} belongs to ${name}\n`);
     });
 
@@ -73,8 +63,7 @@ export function registerAllocation(program: Command, shell: Shell): void {
     .argument('<drvm>')
     .argument('<device>', 'its id, or NODE/KEY')
     .action(async (name: string, device: string) => {
-      const client = await shell.client();
-      const view = await client.delete<DeviceView>(`${drvmPath(name)}/devices/${encodeURIComponent(device)}`);
+      const view = await shell.api.delete('/drvms/{drvm}/devices/{device}', { drvm: name, device });
       shell.answer(view, () => `${view.node}/${view.key} is free\n`);
     });
 
@@ -85,11 +74,14 @@ export function registerAllocation(program: Command, shell: Shell): void {
     .argument('<device>', 'its id, or NODE/KEY')
     .argument('<to>', 'the device that it goes to: free, of the same kind, and as large')
     .action(async (name: string, device: string, to: string) => {
-      const client = await shell.client();
+      const { api } = shell;
       const progress = shell.progress();
       for (;;) {
-        const path = `${drvmPath(name)}/devices/${encodeURIComponent(device)}/move`;
-        const view = await client.post<DeviceMoveView>(path, { to });
+        const view = await api.post('/drvms/{drvm}/devices/{device}/move', {
+          drvm: name,
+          device,
+          body: { to },
+        });
         if (view.isDone) {
           progress.clear();
           return shell.answer(view, () => `${name} goes on with ${to}; ${device} is free\n`);
@@ -113,19 +105,21 @@ export function registerAllocation(program: Command, shell: Shell): void {
         name: string,
         options: { for?: number; until?: string; extend?: number; none?: boolean } & LeaseOptions,
       ) => {
-        const client = await shell.client();
-        const at = `${drvmPath(name)}/lease`;
+        const { api } = shell;
         if (options.none) {
-          await client.delete(at);
+          await api.delete('/drvms/{drvm}/lease', { drvm: name });
           return shell.answer({ drvm: name, lease: null }, () => `${name} may be had without end\n`);
         }
         const terms = leaseBody({ ...options, lease: options.for, leaseEnd: options.until });
         const lease =
           options.extend !== undefined
-            ? await client.post<LeaseView>(`${at}/extend`, { bySeconds: options.extend })
+            ? await api.post('/drvms/{drvm}/lease/extend', {
+                drvm: name,
+                body: { bySeconds: options.extend },
+              })
             : terms === undefined
-              ? await client.get<LeaseView>(at)
-              : await client.put<LeaseView>(at, terms);
+              ? await api.get('/drvms/{drvm}/lease', { drvm: name })
+              : await api.put('/drvms/{drvm}/lease', { drvm: name, body: terms });
         shell.answer(lease, () => renderFacts(renderLease(lease)));
       },
     );
@@ -138,9 +132,10 @@ export function registerAllocation(program: Command, shell: Shell): void {
     .option('--dry-run', 'only say what would be done, each line on what the lines before it leave')
     .action(async (file: string, options: { template: string; dryRun?: boolean }) => {
       const rows = rowsOf(await readFile(file, 'utf8'), file);
-      const client = await shell.client();
-      const at = `/templates/${encodeURIComponent(options.template)}/import`;
-      const answer = await client.post<{ rows: ImportRowView[] }>(at, { rows, dryRun: options.dryRun });
+      const answer = await shell.api.post('/templates/{template}/import', {
+        template: options.template,
+        body: { rows, dryRun: options.dryRun },
+      });
       shell.answer(answer.rows, renderImport);
       const refused = answer.rows.filter(({ outcome }) => outcome === 'refused').length;
       if (refused > 0)
@@ -159,7 +154,7 @@ function registerQueue(program: Command, shell: Shell): void {
     .alias('ls')
     .description('who waits, in the order in which they would be let in')
     .action(async () => {
-      const { items } = await (await shell.client()).get<{ items: WaitingView[] }>('/queue');
+      const { items } = await shell.api.get('/queue');
       shell.table(
         items,
         {
@@ -179,7 +174,7 @@ function registerQueue(program: Command, shell: Shell): void {
     .description('one of them')
     .argument('<id>')
     .action(async (id: string) => {
-      const view = await (await shell.client()).get<WaitingView>(`/queue/${encodeURIComponent(id)}`);
+      const view = await shell.api.get('/queue/{request}', { request: id });
       shell.facts(view, [
         ['Id', view.id],
         ['Name', view.name],
@@ -198,15 +193,15 @@ function registerQueue(program: Command, shell: Shell): void {
     .description('take a request out of the queue')
     .argument('<id>')
     .action(async (id: string) => {
-      const view = await (await shell.client()).delete<WaitingView>(`/queue/${encodeURIComponent(id)}`);
+      const view = await shell.api.delete('/queue/{request}', { request: id });
       shell.answer(view, () => `${view.name} no longer waits\n`);
     });
 }
 
-function hypothetical(options: PlacementOptions): Record<string, unknown> {
-  if (options.cpu === undefined || options.memory === undefined)
-    throw usage('say how much: --cpu and --memory');
-  return { ...placementBody(options), diskGiB: defaultDisk(options) };
+function hypothetical(options: PlacementOptions): Placement & { cpu: number; memoryMiB: number } {
+  const { cpu, memory } = options;
+  if (cpu === undefined || memory === undefined) throw usage('say how much: --cpu and --memory');
+  return { ...placementBody(options), cpu, memoryMiB: memory, diskGiB: defaultDisk(options) };
 }
 
 /** A line of the file as the API takes it; columns are named as the options of `drvm create` are. */

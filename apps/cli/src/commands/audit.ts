@@ -9,26 +9,6 @@ import type { Shell } from '../shell.js';
 
 const LISTED = 100;
 
-interface AuditView {
-  id: string;
-  at: string;
-  actor: string;
-  tokenId: string | null;
-  tokenOwner: string | null;
-  action: string;
-  object: string;
-  tenant: string | null;
-}
-
-interface AuditVerification {
-  intact: boolean;
-  entries: number;
-  headHash: string | null;
-  firstBroken: string | null;
-  archived: number;
-  archivedHash: string | null;
-}
-
 export function registerAudit(program: Command, shell: Shell): void {
   program
     .command('audit')
@@ -47,7 +27,7 @@ export function registerAudit(program: Command, shell: Shell): void {
 }
 
 async function list(shell: Shell): Promise<void> {
-  const entries = await (await shell.client()).list<AuditView>('/audit', {}, LISTED);
+  const entries = await shell.api.list('/audit', { max: LISTED });
   shell.answer(entries, () =>
     renderTable(
       ['AT', 'WHO', 'DID', 'TO', 'DEPARTMENT', 'TOKEN', 'OWNER'],
@@ -59,8 +39,7 @@ async function list(shell: Shell): Promise<void> {
 }
 
 async function verify(shell: Shell, files: string[] | undefined): Promise<void> {
-  const client = await shell.client();
-  const result = await client.get<AuditVerification>('/audit/verify', { retryMs: FOLLOW_RETRY_MS });
+  const result = await shell.api.get('/audit/verify', { retryMs: FOLLOW_RETRY_MS });
   const { intact, entries, archived, archivedHash, headHash, firstBroken } = result;
   const unchecked = files
     ? (await verifyArchives(files, { id: archived, hash: archivedHash })) - 1
@@ -75,11 +54,11 @@ async function verify(shell: Shell, files: string[] | undefined): Promise<void> 
 }
 
 async function archive(shell: Shell, ageSeconds: number): Promise<void> {
-  const client = await shell.client();
+  const { api } = shell;
   const before = new Date(Math.max(0, Date.now() - ageSeconds * 1_000)).toISOString();
   const archives: AuditArchiveView[] = [];
   for (let hasMore = true; hasMore; ) {
-    const made = await client.post<AuditArchiveView>('/audit/archives', { before });
+    const made = await api.post('/audit/archives', { body: { before } });
     if (made.file !== null) archives.push(made);
     hasMore = made.hasMore;
   }

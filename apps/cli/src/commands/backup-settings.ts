@@ -1,10 +1,9 @@
 import { readFile } from 'node:fs/promises';
-import type { BackupRepositoryView, SettingView } from '@drvs/contracts';
+import type { BackupRepositoryView } from '@drvs/contracts';
 import { type Command, InvalidArgumentError } from 'commander';
 import { Failure, usage } from '../failure.js';
 import type { Shell } from '../shell.js';
 
-const REPOSITORY = '/backups/repository';
 const SCHEDULE = 'backup.schedule';
 
 type Schedule = Record<string, string | number>;
@@ -33,7 +32,7 @@ export function registerBackupSettings(backup: Command, shell: Shell): void {
   repository
     .command('show')
     .description('show the repository')
-    .action(async () => show(await (await shell.client()).get(REPOSITORY)));
+    .action(async () => show(await shell.api.get('/backups/repository')));
 
   repository
     .command('set')
@@ -57,14 +56,14 @@ export function registerBackupSettings(backup: Command, shell: Shell): void {
           secretAccessKey: env.AWS_SECRET_ACCESS_KEY,
           region: env.AWS_DEFAULT_REGION || undefined,
         };
-        show(await (await shell.client()).put(REPOSITORY, { location, password, ...keys }));
+        show(await shell.api.put('/backups/repository', { body: { location, password, ...keys } }));
       },
     );
 
   repository
     .command('scan')
     .description('read the list of backups from the repository again')
-    .action(async () => show(await (await shell.client()).post(`${REPOSITORY}/scan`)));
+    .action(async () => show(await shell.api.post('/backups/repository/scan')));
 
   backup
     .command('schedule')
@@ -76,16 +75,14 @@ export function registerBackupSettings(backup: Command, shell: Shell): void {
     .option('--keep-weekly <count>', 'and of this many weeks (4)', parseWholeNumber)
     .option('--keep-monthly <count>', 'and of this many months (6)', parseWholeNumber)
     .action(async (cron: string | undefined, options: Schedule) => {
-      const client = await shell.client();
-      let setting = (await client.get<{ items: SettingView[] }>('/settings')).items.find(
-        ({ key }) => key === SCHEDULE,
-      );
+      const { api } = shell;
+      let setting = (await api.get('/settings')).items.find(({ key }) => key === SCHEDULE);
       if (cron !== undefined || Object.keys(options).length > 0) {
         if (cron === undefined && !setting?.value)
           throw usage('there is no schedule yet', 'For instance: drvs backup schedule @daily');
         const value =
           cron === 'off' ? null : { ...(setting?.value as Schedule), ...options, ...(cron && { cron }) };
-        setting = await client.put<SettingView>(`/settings/${SCHEDULE}`, { value });
+        setting = await api.put('/settings/{key}', { key: SCHEDULE, body: { value } });
       }
       shell.answer((setting?.value ?? null) as Schedule | null, (now) =>
         now === null

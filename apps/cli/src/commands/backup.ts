@@ -1,4 +1,4 @@
-import type { BackupView, DrvmView, OperationView } from '@drvs/contracts';
+import type { BackupView, OperationView } from '@drvs/contracts';
 import type { Command } from 'commander';
 import { bodyOf, Exit, Failure, usage } from '../failure.js';
 import { formatBytes, parseCpu, parseDiskGiB, parseMemoryMiB } from '../quantities.js';
@@ -34,7 +34,7 @@ export function registerBackup(program: Command, shell: Shell): void {
     .description('list backups, the newest first')
     .argument('[drvm]')
     .action(async (drvm?: string) => {
-      showBackups(shell, await (await shell.client()).list<BackupView>('/backups', { drvm }));
+      showBackups(shell, await shell.api.list('/backups', { query: { drvm } }));
     });
 
   backup
@@ -43,8 +43,8 @@ export function registerBackup(program: Command, shell: Shell): void {
     .argument('[backup]', `${WHICH}; all when left out`)
     .addOption(noWait())
     .action(async (which: string | undefined, { wait }: { wait: boolean }) => {
-      const client = await shell.client();
-      const start = ({ id }: BackupView) => client.post<OperationView>(`/backups/${id}/verify`);
+      const { api } = shell;
+      const start = ({ id }: BackupView) => api.post('/backups/{id}/verify', { id });
       if (which !== undefined) {
         const found = await findBackup(shell, which);
         if (await shell.ended(await start(found), wait))
@@ -52,11 +52,11 @@ export function registerBackup(program: Command, shell: Shell): void {
         return;
       }
       requireWait(wait);
-      const all = await client.list<BackupView>('/backups');
+      const all = await api.list('/backups');
       const { failed } = await forEach(shell, all, subjectOf, async (each) =>
         shell.follow(await start(each)),
       );
-      showBackups(shell, await client.list<BackupView>('/backups'));
+      showBackups(shell, await api.list('/backups'));
       if (failed) throw new Exit(1);
     });
 
@@ -70,8 +70,7 @@ export function registerBackup(program: Command, shell: Shell): void {
     .addOption(noWait())
     .action(async (id: string, { yes, wait }: { yes?: boolean; wait: boolean }) => {
       await shell.confirm(`Delete the backup ${id}?`, yes);
-      const client = await shell.client();
-      const ended = await shell.ended(await client.delete(`/backups/${encodeURIComponent(id)}`), wait);
+      const ended = await shell.ended(await shell.api.delete('/backups/{id}', { id }), wait);
       if (ended) shell.answer(ended.result, () => `${id} is deleted\n`);
     });
 
@@ -80,7 +79,7 @@ export function registerBackup(program: Command, shell: Shell): void {
     .description('apply the retention of the schedule now')
     .addOption(noWait())
     .action(async ({ wait }: { wait: boolean }) => {
-      const ended = await shell.ended(await (await shell.client()).post('/backups/prune'), wait);
+      const ended = await shell.ended(await shell.api.post('/backups/prune'), wait);
       if (ended)
         shell.answer(ended.result as { removed: string[] }, ({ removed }) => `${removed.length} removed\n`);
     });
@@ -109,18 +108,17 @@ function registerCreate(backup: Command, shell: Shell): void {
       ) => {
         if ([drvm, all, controlPlane].filter(Boolean).length !== 1)
           throw usage('name one DRVM, --control-plane or --all', 'For instance: drvs backup create aula');
-        const client = await shell.client();
+        const { api } = shell;
         const start = (id?: string) =>
-          client.post<OperationView>('/backups', { drvm: id, controlPlane: id === undefined, verify });
+          api.post('/backups', { body: { drvm: id, controlPlane: id === undefined, verify } });
         if (!all) {
           const ended = await shell.ended(await start(drvm), wait);
           if (ended) shell.answer(await findBackup(shell, ended.id), ({ id }) => `${id}\n`);
           return;
         }
         requireWait(wait);
-        const subjects: { id?: string; name: string }[] = await client.list<DrvmView>('/drvms');
-        if ((await client.get<{ role: string }>('/auth/me')).role === 'supra-admin')
-          subjects.push({ name: 'control plane' });
+        const subjects: { id?: string; name: string }[] = await api.list('/drvms');
+        if ((await api.get('/auth/me')).role === 'supra-admin') subjects.push({ name: 'control plane' });
         const { done, failed } = await forEach(
           shell,
           subjects,
@@ -164,10 +162,7 @@ function registerRestore(backup: Command, shell: Shell): void {
           yes,
         );
       const body = { ...rest, name, memoryMiB, diskGiB, ifLost: lost };
-      const ended = await shell.ended(
-        await (await shell.client()).post(`/backups/${id}/restore`, body),
-        wait,
-      );
+      const ended = await shell.ended(await shell.api.post('/backups/{id}/restore', { id, body }), wait);
       if (ended) shell.answer({ ...(ended.result as Restored), createdAt }, describeRestored);
     });
 }
@@ -185,9 +180,9 @@ const describeRestored = ({ drvm, backup, createdAt, isRestored }: Restored): st
     : `${drvm} has its files and is unchanged\n`;
 
 async function restoreLost(shell: Shell): Promise<void> {
-  const client = await shell.client();
-  const drvms = await client.list<DrvmView>('/drvms');
-  const backups = await client.list<BackupView>('/backups', { kind: 'drvm' });
+  const { api } = shell;
+  const drvms = await api.list('/drvms');
+  const backups = await api.list('/backups', { query: { kind: 'drvm' } });
   const suspects = drvms.filter(({ state }) => state !== 'running');
   const { done, failed } = await forEach(
     shell,
@@ -197,7 +192,7 @@ async function restoreLost(shell: Shell): Promise<void> {
       const newest = backups.find(({ drvmId, state }) => drvmId === drvm.id && state !== 'damaged');
       if (newest === undefined) throw new Failure('NotFound', `it is ${drvm.state} and has no intact backup`);
       const { result } = await followWhenFree(shell, () =>
-        client.post(`/backups/${newest.id}/restore`, { ifLost: true }),
+        api.post('/backups/{id}/restore', { id: newest.id, body: { ifLost: true } }),
       );
       return { ...(result as Restored), createdAt: newest.createdAt };
     },
@@ -215,9 +210,9 @@ async function restoreLost(shell: Shell): Promise<void> {
 
 /** By name it is the newest, also when that is damaged: going back further is the user's decision. */
 async function findBackup(shell: Shell, which: string): Promise<BackupView> {
-  const client = await shell.client();
-  const found = await client.list<BackupView>('/backups', { drvm: which });
-  if (found.length === 0 && ID.test(which)) return client.get(`/backups/${which}`);
+  const { api } = shell;
+  const found = await api.list('/backups', { query: { drvm: which } });
+  if (found.length === 0 && ID.test(which)) return api.get('/backups/{id}', { id: which });
   if (found.length === 0)
     throw new Failure('NotFound', `there is no backup of ${which}`, { hint: 'See `drvs backup list`.' });
   const own = found.some(({ isForeign }) => !isForeign) ? found.filter(({ isForeign }) => !isForeign) : found;
@@ -242,7 +237,7 @@ async function followWhenFree(shell: Shell, start: () => Promise<OperationView>)
       )
         throw error;
       awaited = details.operation;
-      await (await shell.client()).wait(details.operation, {});
+      await shell.api.wait(details.operation, {});
     }
   }
 }

@@ -2,7 +2,6 @@ import { randomUUID } from 'node:crypto';
 import { basename } from 'node:path';
 import type { ExitStatus, ProcessRow } from '@drvs/contracts';
 import { type Command, InvalidArgumentError } from 'commander';
-import { drvmPath } from '../api/drvm-path.js';
 import { followOutput } from '../api/output-stream.js';
 import { Uploads } from '../api/upload.js';
 import { assertComplete, sinkOf } from '../attach/output-sink.js';
@@ -49,12 +48,11 @@ export function registerBatch(program: Command, shell: Shell): void {
     )
     .option('--stdin <file>', 'its standard input: a file here or an object of the DRVM')
     .option('--each', 'a job for each line of standard input, whose words are added to its arguments')
-    .action(async (drvmName: string, file: string, args: string[], options: SubmitOptions) => {
+    .action(async (drvm: string, file: string, args: string[], options: SubmitOptions) => {
       if (options.each && options.stdin === '-')
         throw usage('standard input cannot be both the jobs and what they read', 'Leave out --stdin -.');
-      const client = await shell.client();
-      const drvm = drvmPath(drvmName);
-      await using uploads = new Uploads(client, drvm);
+      const { api } = shell;
+      await using uploads = new Uploads(api, drvm);
       const path = await resolveProgram(uploads, file);
       const stdinPath =
         options.stdin === undefined ? null : await resolveStdin(shell, uploads, options.stdin);
@@ -78,11 +76,11 @@ export function registerBatch(program: Command, shell: Shell): void {
           stdinPath,
           temporaryFiles: at === last ? uploaded : undefined,
         };
-        const { pid } = await client.post<{ pid: number }>(
-          `${drvm}/processes`,
-          { ...request, node: options.node ?? null, requestKey: key },
-          { idempotencyKey: key },
-        );
+        const { pid } = await api.post('/drvms/{drvm}/processes', {
+          drvm,
+          body: { ...request, node: options.node ?? null, requestKey: key },
+          idempotencyKey: key,
+        });
         jobs[at] = pid;
         uploads.handOver();
       };
@@ -101,7 +99,7 @@ export function registerBatch(program: Command, shell: Shell): void {
     .description('the jobs that wait or run')
     .argument('<drvm>')
     .action(async (drvm: string) => {
-      const rows = await (await shell.client()).list<ProcessRow>(`${drvmPath(drvm)}/processes`);
+      const rows = await shell.api.list('/drvms/{drvm}/processes', { drvm });
       shell.table(rows, JOB_COLUMNS, 'no jobs');
     });
 
@@ -111,8 +109,7 @@ export function registerBatch(program: Command, shell: Shell): void {
     .argument('<drvm>')
     .argument('<job>', 'its number', parseJob)
     .action(async (drvm: string, job: number) => {
-      const path = `${drvmPath(drvm)}/processes/${job}/output`;
-      const end = await followOutput(await shell.client(), path, sinkOf(shell), { follow: true });
+      const end = await followOutput(shell.api, { drvm, pid: job }, sinkOf(shell), { follow: true });
       const exitCode = exitCodeOf(shell, job, end.exit);
       assertComplete(end, exitCode);
       throw new Exit(exitCode);

@@ -30,7 +30,7 @@ const Kept = z.object({ at: z.number(), names: z.array(z.string()) });
 
 export async function namesOf(shell: Shell, listing: Listing, now = Date.now()): Promise<string[]> {
   try {
-    const file = await cacheFile(shell, listing);
+    const file = cacheFile(shell, listing);
     const kept = await read(file);
     if (kept && now - kept.at < FRESH_MS) return kept.names;
     const names = await ask(shell, listing);
@@ -46,8 +46,11 @@ export async function namesOf(shell: Shell, listing: Listing, now = Date.now()):
 async function ask(shell: Shell, { path, key }: Listing): Promise<string[] | null> {
   const abort = new AbortController();
   const answer = async (): Promise<string[]> => {
-    const client = await shell.client();
-    const items = await client.list<Partial<Record<Listing['key'], string | number>>>(path, {}, NAMES_MAX);
+    const items = await shell.api.listAt<Partial<Record<Listing['key'], string | number>>>(
+      path,
+      {},
+      NAMES_MAX,
+    );
     return items.map((item) => String(item[key] ?? '')).filter((name) => name !== '');
   };
   try {
@@ -61,8 +64,8 @@ async function ask(shell: Shell, { path, key }: Listing): Promise<string[] | nul
 }
 
 /** Per address, secret and list: one user's names are not another's. */
-async function cacheFile(shell: Shell, { path, key }: Listing): Promise<string> {
-  const { url, token, session } = await credentials(shell.env);
+function cacheFile(shell: Shell, { path, key }: Listing): string {
+  const { url, token, session } = credentials(shell.env);
   const identity = JSON.stringify([url, token, session?.cookie, path, key]);
   const name = createHash('sha256').update(identity).digest('hex').slice(0, 32);
   const folder = shell.env.XDG_CACHE_HOME || join(shell.env.HOME || homedir(), '.cache');

@@ -1,7 +1,7 @@
 import { type ConsoleRow, DrvsError } from '@drvs/contracts';
 import { type Command, InvalidArgumentError } from 'commander';
+import type { ConsoleId } from '../api/client.js';
 import { ConsoleLink } from '../api/console-link.js';
-import { drvmPath } from '../api/drvm-path.js';
 import { EXIT_INTERRUPTED, Exit } from '../failure.js';
 import type { Shell } from '../shell.js';
 import { EscapeKeys } from './escape-keys.js';
@@ -28,16 +28,14 @@ export function registerConsole(program: Command, shell: Shell): void {
     .option('-a, --attach <console>', 'go on in one of them', parseConsole)
     .option('--node <node>', 'start the program there; otherwise the DRVM chooses')
     .action(async (drvm: string, command: string[], options: ConsoleOptions) => {
-      const client = await shell.client();
-      const consoles = `${drvmPath(drvm)}/consoles`;
       if (options.list) {
-        shell.table(await client.list<ConsoleRow>(consoles), COLUMNS, 'no consoles');
+        shell.table(await shell.api.list('/drvms/{drvm}/consoles', { drvm }), COLUMNS, 'no consoles');
         return;
       }
-      const number = options.attach ?? (await open(shell, consoles, command, options.node)).console;
+      const number = options.attach ?? (await open(shell, drvm, command, options.node)).console;
       const again = `drvs console ${drvm} --attach ${number}`;
       const offset = options.attach === undefined ? 0 : null;
-      throw new Exit(await attach(shell, `${consoles}/${number}`, again, offset));
+      throw new Exit(await attach(shell, { drvm, console: number }, again, offset));
     });
 }
 
@@ -62,24 +60,21 @@ const sizeOf = ({ stdout }: Shell): { rows: number; columns: number } => ({
 
 async function open(
   shell: Shell,
-  consoles: string,
+  drvm: string,
   command: string[],
   node: string | undefined,
 ): Promise<ConsoleRow> {
   const isTerminal = shell.stdin.isTTY === true;
   const env = { TERM: isTerminal ? (shell.env.TERM ?? 'xterm') : 'dumb' };
-  return (await shell.client()).post<ConsoleRow>(consoles, {
-    command,
-    env,
-    node: node ?? null,
-    // What comes from a pipe is not repeated among the answers.
-    echo: isTerminal,
-    ...sizeOf(shell),
+  return shell.api.post('/drvms/{drvm}/consoles', {
+    drvm,
+    // Input from a pipe is not echoed.
+    body: { command, env, node: node ?? null, echo: isTerminal, ...sizeOf(shell) },
   });
 }
 
 /** Joins this terminal to that one. @returns the exit code of what runs there, 0 when it is left. */
-async function attach(shell: Shell, path: string, again: string, offset: number | null): Promise<number> {
+async function attach(shell: Shell, id: ConsoleId, again: string, offset: number | null): Promise<number> {
   const { stdin, stdout } = shell;
   const isTerminal = stdin.isTTY === true;
   const leaving = new AbortController();
@@ -87,8 +82,8 @@ async function attach(shell: Shell, path: string, again: string, offset: number 
   using _ = shell.interrupts.take(() => leave(EXIT_INTERRUPTED));
   let isBroken = false;
   const link = new ConsoleLink(
-    await shell.client(),
-    path,
+    shell.api,
+    id,
     {
       get rows() {
         return sizeOf(shell).rows;

@@ -1,6 +1,5 @@
 import { posix } from 'node:path';
 import type { Command } from 'commander';
-import { drvmPath } from '../api/drvm-path.js';
 import { statInside } from '../api/upload.js';
 import { copyIn } from '../copy/copy-in.js';
 import { copyOut } from '../copy/copy-out.js';
@@ -40,14 +39,8 @@ export function registerCopy(program: Command, shell: Shell): void {
       if (source.path === '' || target.path === '')
         throw usage('a path is empty', 'Write . for the current directory.');
       const abort = new AbortController();
-      const drvm = drvmPath(source.drvm ?? target.drvm!);
-      const transfer = new Transfer(
-        shell,
-        await shell.client(),
-        drvm,
-        options.recursive === true,
-        abort.signal,
-      );
+      const drvm = source.drvm ?? target.drvm!;
+      const transfer = new Transfer(shell, shell.api, drvm, options.recursive === true, abort.signal);
       using _ = shell.interrupts.take((_signal, count) =>
         count === 1 ? abort.abort(new Exit(EXIT_INTERRUPTED)) : shell.exit(EXIT_INTERRUPTED),
       );
@@ -69,7 +62,7 @@ export function registerCopy(program: Command, shell: Shell): void {
 
 async function copy(transfer: Transfer, source: Place, sourceText: string, target: Place): Promise<void> {
   if (source.drvm === null) return copyIn(transfer, source.path, target.path);
-  const found = await statInside(transfer.client, transfer.drvm, source.path);
+  const found = await statInside(transfer.api, transfer.drvm, source.path);
   if (found === null) throw new Failure('NotFound', `there is no ${source.path} in ${source.drvm}`);
   return copyOut(transfer, found, sourceText.slice(source.drvm.length + 1), target.path);
 }

@@ -1,5 +1,6 @@
 import { readFile } from 'node:fs/promises';
-import type { DrvmView, OperationView } from '@drvs/contracts';
+import type { RouteBody } from '@drvs/client';
+import type { OperationView } from '@drvs/contracts';
 import { Failure, usage } from '../failure.js';
 import { renderTable } from '../output/table.js';
 import type { Shell } from '../shell.js';
@@ -8,10 +9,7 @@ import type { Shell } from '../shell.js';
 const BATCH_MAX = 500;
 const FILE_BYTES_MAX = 4 << 20;
 
-export interface Batch {
-  tenant?: string;
-  drvms: Record<string, unknown>[];
-}
+export type Batch = RouteBody<'post', '/drvms/batch'>;
 
 interface BatchItem {
   name: string;
@@ -51,15 +49,15 @@ export function parseBatch(text: string, file: string): Batch {
   )
     throw usage(`${file} holds no list of DRVMs`, 'Write [{"name": "a1", "cpu": 0.5, "memoryMiB": 256}].');
   requireBound(drvms.length);
-  return { drvms: drvms as Batch['drvms'], ...(typeof tenant === 'string' ? { tenant } : {}) };
+  return { drvms, ...(typeof tenant === 'string' ? { tenant } : {}) };
 }
 
 /** `aula` and 3: aula-1, aula-2, aula-3; with leading zeros where there are more than nine. */
 export function numbered(
   name: string,
   count: number,
-  body: Record<string, unknown>,
-): Record<string, unknown>[] {
+  body: Omit<Batch['drvms'][number], 'name'>,
+): Batch['drvms'] {
   requireBound(count);
   const digits = String(count).length;
   return Array.from({ length: count }, (_, at) => ({
@@ -75,17 +73,14 @@ function requireBound(count: number): void {
 
 /** All or none is accepted; then each comes up by an operation of its own, and what became of each is the answer. */
 export async function createBatch(shell: Shell, batch: Batch, wait: boolean): Promise<void> {
-  const client = await shell.client();
-  const { items } = await client.post<{ items: { operationId: string; drvm: DrvmView }[] }>(
-    '/drvms/batch',
-    batch,
-  );
+  const { api } = shell;
+  const { items } = await api.post('/drvms/batch', { body: batch });
   const progress = shell.progress();
   const results: BatchItem[] = [];
   try {
     for (const [at, { operationId, drvm }] of items.entries()) {
       progress.show(`${drvm.name}: ${at + 1} of ${items.length}`, at / items.length);
-      const operation = wait ? await client.wait(operationId, {}) : { state: 'queued' as const, error: null };
+      const operation = wait ? await api.wait(operationId, {}) : { state: 'queued' as const, error: null };
       results.push({
         name: drvm.name,
         drvm: drvm.id,

@@ -1,8 +1,8 @@
-import type { CandidateView, DrvmView, LeaseView, OperationView, WaitingView } from '@drvs/contracts';
+import type { RouteBody } from '@drvs/client';
+import type { LeaseView, OperationView, WaitingView } from '@drvs/contracts';
 import type { Command } from 'commander';
-import { drvmPath } from '../api/drvm-path.js';
 import { usage } from '../failure.js';
-import { type DrvmPlanView, renderDrvm, renderDrvmPlan } from '../output/drvm-text.js';
+import { renderDrvm, renderDrvmPlan } from '../output/drvm-text.js';
 import { parseDurationSeconds } from '../quantities.js';
 import type { Shell } from '../shell.js';
 import { type Batch, batchFrom, createBatch, numbered } from './create-batch.js';
@@ -17,7 +17,7 @@ import {
 const LOOK_EVERY_MS = 2_000;
 
 interface CreateOptions extends PlacementOptions {
-  dvos?: string;
+  dvos?: RouteBody<'post', '/drvms'>['dvos'];
   template?: string;
   candidate?: string;
   lease?: number;
@@ -31,8 +31,6 @@ interface CreateOptions extends PlacementOptions {
   from?: string;
   count?: number;
 }
-
-type Created = { operation: OperationView; drvm: DrvmView } | { waiting: WaitingView };
 
 export function registerCreate(drvm: Command, shell: Shell): void {
   const command = drvm.command('create').description('make a DRVM and start it').argument('[name]');
@@ -58,11 +56,11 @@ export function registerCreate(drvm: Command, shell: Shell): void {
       if (options.from !== undefined || options.count !== undefined)
         return createBatch(shell, await batchOf(shell, name, options), options.wait !== false);
       if (name === undefined) throw usage('say how it is to be called: drvs drvm create NAME');
-      const client = await shell.client();
+      const { api } = shell;
       const whole = options.candidate ? { ...(await candidateRequest(shell, options.candidate)) } : {};
-      const tenant = options.tenant ?? (await client.get<{ tenant: string | null }>('/auth/me')).tenant;
+      const tenant = options.tenant ?? (await api.get('/auth/me')).tenant;
       const said = placementBody(options);
-      const body: Record<string, unknown> = {
+      const body = {
         ...whole,
         ...Object.fromEntries(Object.entries(said).filter(([, value]) => value !== undefined)),
         name,
@@ -72,7 +70,7 @@ export function registerCreate(drvm: Command, shell: Shell): void {
         whenFull: options.wait === true || options.queue ? 'wait' : undefined,
         lease: leaseBody(options),
         dryRun: options.dryRun,
-      };
+      } as RouteBody<'post', '/templates/{template}/drvms'>;
       if (options.template === undefined && options.candidate === undefined) {
         if (options.cpu === undefined || options.memory === undefined)
           throw usage('say how much: --cpu and --memory', 'Or name a template: --template T.');
@@ -80,22 +78,17 @@ export function registerCreate(drvm: Command, shell: Shell): void {
       }
       if (body.tenant === null || body.tenant === undefined)
         throw usage('say whose it is: --tenant DEPARTMENT', 'See `drvs tenant list`.');
-      const path =
-        options.template === undefined
-          ? '/drvms'
-          : `/templates/${encodeURIComponent(options.template)}/drvms`;
-      if (options.dryRun) {
-        shell.answer(await client.post<DrvmPlanView>(path, body), renderDrvmPlan);
-        return;
-      }
-      const created = await client.post<Created>(path, body);
+      const created = await (options.template === undefined
+        ? api.post('/drvms', { body: body as RouteBody<'post', '/drvms'> })
+        : api.post('/templates/{template}/drvms', { template: options.template, body }));
+      if ('steps' in created) return shell.answer(created, renderDrvmPlan);
       if ('waiting' in created && (options.queue || options.wait === false))
         return shell.answer(created.waiting, ({ id, reason }) => `${id} waits: ${reason}\n`);
       const operation = 'waiting' in created ? await letIn(shell, created.waiting) : created.operation;
       if (options.wait === false) return shell.answer(operation, ({ id }) => `${id}\n`);
       const ended = await shell.follow(operation);
       const { drvmId } = ended.result as { drvmId: string };
-      shell.answer(await client.get<DrvmView>(drvmPath(drvmId)), renderDrvm);
+      shell.answer(await api.get('/drvms/{drvm}', { drvm: drvmId }), renderDrvm);
     });
 }
 
@@ -134,7 +127,13 @@ async function batchOf(shell: Shell, name: string | undefined, options: CreateOp
   if (options.cpu === undefined || options.memory === undefined)
     throw usage('say how much each has: --cpu and --memory');
   const { tenant, ...body } = placementBody(options);
-  const each = { ...body, dvos: options.dvos, diskGiB: defaultDisk(options) };
+  const each = {
+    ...body,
+    cpu: options.cpu,
+    memoryMiB: options.memory,
+    dvos: options.dvos,
+    diskGiB: defaultDisk(options),
+  };
   return {
     ...(typeof tenant === 'string' ? { tenant } : {}),
     drvms: numbered(name, options.count ?? 1, each),
@@ -150,14 +149,12 @@ function parseCount(text: string): number {
 }
 
 async function candidateRequest(shell: Shell, id: string): Promise<Record<string, unknown>> {
-  const client = await shell.client();
-  const path = `/allocation-candidates/${encodeURIComponent(id)}`;
-  return (await client.get<{ candidate: CandidateView; request: Record<string, unknown> }>(path)).request;
+  return (await shell.api.get('/allocation-candidates/{candidate}', { candidate: id })).request;
 }
 
 /** Stays until it is let in. ^C leaves it in the queue. */
 async function letIn(shell: Shell, waiting: WaitingView): Promise<OperationView> {
-  const client = await shell.client();
+  const { api } = shell;
   const progress = shell.progress();
   using _ = shell.interrupts.take(() => {
     progress.clear();
@@ -167,10 +164,10 @@ async function letIn(shell: Shell, waiting: WaitingView): Promise<OperationView>
     shell.exit(130);
   });
   for (;;) {
-    const now = await client.get<WaitingView>(`/queue/${waiting.id}`);
+    const now = await api.get('/queue/{request}', { request: waiting.id });
     if (now.state === 'admitted' && now.operation !== null) {
       progress.clear();
-      return client.get<OperationView>(`/operations/${now.operation}`);
+      return api.get('/operations/{id}', { id: now.operation });
     }
     if (now.state !== 'waiting') {
       progress.clear();
@@ -181,6 +178,8 @@ async function letIn(shell: Shell, waiting: WaitingView): Promise<OperationView>
   }
 }
 
+type Lease = RouteBody<'put', '/drvms/{drvm}/lease'>;
+
 export interface LeaseOptions {
   lease?: number;
   leaseStart?: string;
@@ -189,13 +188,7 @@ export interface LeaseOptions {
   idle?: string;
 }
 
-export function leaseBody({
-  lease,
-  leaseStart,
-  leaseEnd,
-  keep,
-  idle,
-}: LeaseOptions): Record<string, unknown> | undefined {
+export function leaseBody({ lease, leaseStart, leaseEnd, keep, idle }: LeaseOptions): Lease | undefined {
   if (lease === undefined && leaseEnd === undefined) {
     if (leaseStart === undefined && keep === undefined && idle === undefined) return undefined;
     throw usage('say how long the lease is: --lease 30d, or --lease-end TIME');
@@ -208,7 +201,7 @@ export function leaseBody({
     endsAt: leaseEnd === undefined ? undefined : time(leaseEnd),
     forSeconds: lease,
     keepSeconds: keep,
-    idleAction: action,
+    idleAction: action as Lease['idleAction'],
     idleAfterSeconds: after === undefined ? undefined : parseDurationSeconds(after),
   };
 }

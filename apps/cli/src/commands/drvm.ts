@@ -1,6 +1,4 @@
-import type { DrvmView, OperationView } from '@drvs/contracts';
 import type { Command } from 'commander';
-import { drvmPath } from '../api/drvm-path.js';
 import { renderDrvm } from '../output/drvm-text.js';
 import { formatCpu, formatMiB } from '../quantities.js';
 import type { Shell } from '../shell.js';
@@ -23,7 +21,7 @@ export function registerDrvm(program: Command, shell: Shell): void {
     .description('all DRVMs that you may see')
     .action(async () => {
       shell.table(
-        await (await shell.client()).list<DrvmView>('/drvms'),
+        await shell.api.list('/drvms'),
         {
           NAME: ({ name }) => name,
           DEPARTMENT: ({ tenant }) => tenant,
@@ -42,7 +40,7 @@ export function registerDrvm(program: Command, shell: Shell): void {
     .description('one DRVM: its slices on each node, and why it is not as wanted')
     .argument('<drvm>')
     .action(async (name: string) => {
-      shell.answer(await (await shell.client()).get<DrvmView>(drvmPath(name)), renderDrvm);
+      shell.answer(await shell.api.get('/drvms/{drvm}', { drvm: name }), renderDrvm);
     });
 
   registerResize(drvm, shell);
@@ -63,14 +61,14 @@ export function registerDrvm(program: Command, shell: Shell): void {
       .argument('<drvm>')
       .addOption(noWait())
       .action(async (name: string, options: { wait: boolean; fresh?: boolean; acceptStale?: boolean }) => {
-        const client = await shell.client();
+        const { api } = shell;
         const { fresh, acceptStale } = options;
-        const operation = await client.post<OperationView>(
-          `${drvmPath(name)}/${action}`,
-          fresh || acceptStale ? { fresh, acceptStale } : undefined,
-        );
+        const operation = await api.post(`/drvms/{drvm}/${action}`, {
+          drvm: name,
+          body: fresh || acceptStale ? { fresh, acceptStale } : undefined,
+        });
         if ((await shell.ended(operation, options.wait)) === null) return;
-        shell.answer(await client.get<DrvmView>(drvmPath(name)), () => `${name} ${done}\n`);
+        shell.answer(await api.get('/drvms/{drvm}', { drvm: name }), () => `${name} ${done}\n`);
       });
     if (action === 'stop') continue;
     command
@@ -87,7 +85,7 @@ export function registerDrvm(program: Command, shell: Shell): void {
     .addOption(noWait())
     .action(async (name: string, options: { yes?: boolean; wait: boolean }) => {
       await shell.confirm(`Delete DRVM ${name} with all its files and processes?`, options.yes);
-      const operation = await (await shell.client()).delete<OperationView>(drvmPath(name));
+      const operation = await shell.api.delete('/drvms/{drvm}', { drvm: name });
       const ended = await shell.ended(operation, options.wait);
       if (ended) shell.answer(ended, () => `${name} deleted\n`);
     });

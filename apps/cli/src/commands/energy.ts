@@ -9,11 +9,9 @@ export function registerEnergy(program: Command, shell: Shell): void {
     .description('what the cluster draws, for whom, and what was saved')
     .option('--advice', 'also what could be switched off now; looks at the running cluster first')
     .action(async (options: { advice?: boolean }) => {
-      const client = await shell.client();
-      const report = await client.get<EnergyReportView>('/energy');
-      const advice = options.advice
-        ? await client.get<EnergyRecommendationsView>('/energy/recommendations')
-        : undefined;
+      const { api } = shell;
+      const report = await api.get('/energy');
+      const advice = options.advice ? await api.get('/energy/recommendations') : undefined;
       shell.answer(
         { ...report, ...(advice ? { advice } : {}) },
         () => renderReport(report) + (advice ? renderAdvice(advice) : ''),

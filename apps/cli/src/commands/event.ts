@@ -15,10 +15,10 @@ export function registerEvent(program: Command, shell: Shell): void {
     .option('-f, --follow', 'go on with what happens from now')
     .option('--since <id>', 'only those after this event')
     .action(async (options: { follow?: boolean; since?: string }) => {
-      const client = await shell.client();
+      const { api } = shell;
       if (!options.follow) {
-        const latest = { since: options.since, order: 'newest' };
-        const events = (await client.list<EventView>('/events', latest, LISTED)).reverse();
+        const latest = { since: options.since, order: 'newest' } as const;
+        const events = (await api.list('/events', { query: latest, max: LISTED })).reverse();
         shell.table(
           events,
           { AT: ({ at }) => at, KIND: ({ kind }) => kind, WHERE: where, WHAT: ({ text }) => text },
@@ -29,7 +29,7 @@ export function registerEvent(program: Command, shell: Shell): void {
       let last = options.since ?? null;
       for (let lastHeardAt = performance.now(); ; ) {
         try {
-          const response = await client.open('GET', '/events', {
+          const response = await api.open('get', '/events', {
             headers: { accept: 'text/event-stream', ...(last === null ? {} : { 'last-event-id': last }) },
             query: { since: last },
             retryMs: FOLLOW_RETRY_MS,

@@ -4,11 +4,9 @@ import { renderFacts, renderTable } from '../output/table.js';
 import { formatAgo } from '../quantities.js';
 import type { Shell } from '../shell.js';
 
-const MODES = ['off', 'manual', 'automatic'];
+const MODES = ['off', 'manual', 'automatic'] as const;
 
 export function registerFailure(node: Command, shell: Shell): void {
-  const path = (name: string): string => `/nodes/${encodeURIComponent(name)}`;
-
   node
     .command('failures')
     .description('nodes that fell silent, with the evidence; what is done about them')
@@ -19,17 +17,17 @@ export function registerFailure(node: Command, shell: Shell): void {
         'off: they are only shown as down; manual: an operator fences and evacuates; automatic: both are done once proven',
       ).choices(MODES),
     )
-    .action(async (name: string | undefined, options: { mode?: string }) => {
-      const client = await shell.client();
+    .action(async (name: string | undefined, options: { mode?: (typeof MODES)[number] }) => {
+      const { api } = shell;
       if (options.mode !== undefined) {
-        const after = await client.put<{ mode: string }>('/failures/settings', { mode: options.mode });
+        const after = await api.put('/failures/settings', { body: { mode: options.mode } });
         return shell.answer(after, ({ mode }) => `nodes that fall silent: ${mode}\n`);
       }
       if (name !== undefined) {
-        return shell.answer(await client.get<NodeFailureView>(`${path(name)}/failure`), renderFailure);
+        return shell.answer(await api.get('/nodes/{node}/failure', { node: name }), renderFailure);
       }
       shell.table(
-        await client.get<NodeFailureView[]>('/failures'),
+        await api.get('/failures'),
         {
           NODE: (view) => view.node,
           STATE: ({ phase }) => phase,
@@ -54,8 +52,9 @@ export function registerFailure(node: Command, shell: Shell): void {
           : `Cut the power of ${name}?`,
         options.yes,
       );
-      const after = await (await shell.client()).post<NodeFailureView>(`${path(name)}/fence`, {
-        confirmed: options.confirmed ?? false,
+      const after = await shell.api.post('/nodes/{node}/fence', {
+        node: name,
+        body: { confirmed: options.confirmed ?? false },
       });
       shell.answer(after, renderFailure);
     });
@@ -65,7 +64,7 @@ export function registerFailure(node: Command, shell: Shell): void {
     .description('let a node in again that is held out or quarantined')
     .argument('<node>')
     .action(async (name: string) => {
-      const after = await (await shell.client()).post<NodeFailureView>(`${path(name)}/release`);
+      const after = await shell.api.post('/nodes/{node}/release', { node: name });
       shell.answer(after, ({ phase }) => `${name} is released (${phase})\n`);
     });
 }

@@ -1,10 +1,4 @@
-import type {
-  DeviceView,
-  InventoryView,
-  NodeInventoryView,
-  NodeRulesView,
-  TopologyView,
-} from '@drvs/contracts';
+import type { InventoryView, NodeInventoryView, NodeRulesView, TopologyView } from '@drvs/contracts';
 import type { Command } from 'commander';
 import { usage } from '../failure.js';
 import { renderFacts, renderTable } from '../output/table.js';
@@ -22,7 +16,6 @@ const CHECK_LOOK_MS = 500;
 /** What nodes offer, by which rules, and where they stand. */
 export function registerInventory(program: Command, shell: Shell): void {
   const node = program.commands.find((command) => command.name() === 'node') as Command;
-  const path = (name: string): string => `/nodes/${encodeURIComponent(name)}`;
 
   node
     .command('inventory')
@@ -32,12 +25,12 @@ export function registerInventory(program: Command, shell: Shell): void {
     .argument('<node>')
     .argument('[words...]', 'set cpu.reserved=500 cpu.ratio=1.5 memory.step=64Mi')
     .action(async (name: string, [verb, ...words]: string[]) => {
-      const client = await shell.client();
-      const before = await client.get<NodeInventoryView>(`${path(name)}/inventory`);
+      const { api } = shell;
+      const before = await api.get('/nodes/{node}/inventory', { node: name });
       if (verb === undefined) return shell.answer(before, renderInventory);
       if (verb !== 'set' || words.length === 0)
         throw usage(`"${verb}" is not known here`, 'Write: drvs node inventory NODE set cpu.reserved=500');
-      const after = await client.patch<NodeInventoryView>(`${path(name)}/inventory`, inventoryChange(words));
+      const after = await api.patch('/nodes/{node}/inventory', { node: name, body: inventoryChange(words) });
       shell.answer(after, renderInventory);
     });
 
@@ -49,9 +42,7 @@ export function registerInventory(program: Command, shell: Shell): void {
       .argument('<node>')
       .argument('<traits...>')
       .action(async (name: string, words: string[]) => {
-        const after = await (await shell.client()).patch<NodeRulesView>(`${path(name)}/traits`, {
-          [verb]: words,
-        });
+        const after = await shell.api.patch('/nodes/{node}/traits', { node: name, body: { [verb]: words } });
         shell.answer(after, renderRules);
       });
   }
@@ -64,10 +55,7 @@ export function registerInventory(program: Command, shell: Shell): void {
     .action(async (name: string, words: string[]) => {
       const remove = words.filter((word) => word.endsWith('-')).map((word) => word.slice(0, -1));
       const add = words.filter((word) => !word.endsWith('-'));
-      const after = await (await shell.client()).patch<NodeRulesView>(`${path(name)}/taints`, {
-        add,
-        remove,
-      });
+      const after = await shell.api.patch('/nodes/{node}/taints', { node: name, body: { add, remove } });
       shell.answer(after, renderRules);
     });
 
@@ -81,7 +69,7 @@ export function registerInventory(program: Command, shell: Shell): void {
       .description(description)
       .argument('<node>')
       .action(async (name: string) => {
-        const after = await (await shell.client()).post<NodeRulesView>(`${path(name)}/${verb}`);
+        const after = await shell.api.post(`/nodes/{node}/${verb}`, { node: name });
         shell.answer(after, () => `${name} ${done}\n`);
       });
   }
@@ -93,15 +81,15 @@ export function registerInventory(program: Command, shell: Shell): void {
     .option('--no-wait', 'do not wait for it')
     .option('--last', 'only show what came of the last one')
     .action(async (name: string, options: { wait: boolean; last?: boolean }) => {
-      const client = await shell.client();
+      const { api } = shell;
       let view = options.last
-        ? await client.get<NodeRulesView>(`${path(name)}/rules`)
-        : await client.post<NodeRulesView>(`${path(name)}/check`);
+        ? await api.get('/nodes/{node}/rules', { node: name })
+        : await api.post('/nodes/{node}/check', { node: name });
       const progress = shell.progress();
       while (options.wait && !options.last && view.probation === 'pending') {
         progress.show(`${name} is being checked`);
         await new Promise((resolve) => setTimeout(resolve, CHECK_LOOK_MS));
-        view = await client.get<NodeRulesView>(`${path(name)}/rules`);
+        view = await api.get('/nodes/{node}/rules', { node: name });
       }
       progress.clear();
       shell.answer(view, renderRules);
@@ -111,7 +99,7 @@ export function registerInventory(program: Command, shell: Shell): void {
     .command('topology')
     .description('sites, racks and nodes')
     .action(async () => {
-      shell.answer(await (await shell.client()).get<TopologyView>('/topology'), renderTopology);
+      shell.answer(await shell.api.get('/topology'), renderTopology);
     });
 
   registerDevices(program, shell);
@@ -126,11 +114,8 @@ function registerDevices(program: Command, shell: Shell): void {
     .option('--node <node>', 'of this node')
     .option('--drvm <drvm>', 'that this DRVM has')
     .option('--type <type>', 'gpu, usb, block, pci, character or folder')
-    .action(async (options: Record<string, string | undefined>) => {
-      const query = new URLSearchParams(
-        Object.entries(options).filter((entry): entry is [string, string] => typeof entry[1] === 'string'),
-      );
-      const { items } = await (await shell.client()).get<{ items: DeviceView[] }>(`/devices?${query}`);
+    .action(async (query: { node?: string; drvm?: string; type?: string }) => {
+      const { items } = await shell.api.get('/devices', { query });
       shell.table(
         items,
         {
@@ -155,10 +140,7 @@ function registerDevices(program: Command, shell: Shell): void {
       .description(verb === 'enable' ? 'put a device into service' : 'take a device out of service')
       .argument('<device>', 'its id, or NODE/KEY')
       .action(async (reference: string) => {
-        const client = await shell.client();
-        const view = await client.patch<DeviceView>(`/devices/${encodeURIComponent(reference)}`, {
-          reserved,
-        });
+        const view = await shell.api.patch('/devices/{device}', { device: reference, body: { reserved } });
         shell.answer(view, () => `${view.node}/${view.key} ${done}\n`);
       });
   }

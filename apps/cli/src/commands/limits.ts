@@ -1,6 +1,5 @@
 import type { ContainerLoad, DrvmLimitsView } from '@drvs/contracts';
 import type { Command } from 'commander';
-import { drvmPath } from '../api/drvm-path.js';
 import { usage } from '../failure.js';
 import { renderFacts, renderTable } from '../output/table.js';
 import type { Shell } from '../shell.js';
@@ -21,11 +20,12 @@ export function registerLimits(drvm: Command, shell: Shell): void {
         cpus: setting(cpus, parseCpus),
         diskMiBps: setting(diskRate, parseWhole),
       };
-      const client = await shell.client();
-      const path = `${drvmPath(name)}/limits`;
+      const { api } = shell;
       const isChange = Object.values(change).some((value) => value !== undefined);
       shell.answer(
-        await (isChange ? client.patch<DrvmLimitsView>(path, change) : client.get<DrvmLimitsView>(path)),
+        await (isChange
+          ? api.patch('/drvms/{drvm}/limits', { drvm: name, body: change })
+          : api.get('/drvms/{drvm}/limits', { drvm: name })),
         renderLimits,
       );
     });

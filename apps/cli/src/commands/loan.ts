@@ -1,9 +1,6 @@
-import type { LoanView, SettingView } from '@drvs/contracts';
 import { Argument, type Command } from 'commander';
 import { formatAgo, formatCpu } from '../quantities.js';
 import type { Shell } from '../shell.js';
-
-const SETTING = '/settings/lending.enabled';
 
 export function registerLoan(program: Command, shell: Shell): void {
   program
@@ -15,11 +12,7 @@ export function registerLoan(program: Command, shell: Shell): void {
     .option('--node <node>', 'only on one node')
     .option('--drvm <drvm>', 'only of one DRVM')
     .action(async ({ node, drvm }: { node?: string; drvm?: string }) => {
-      const wishes = Object.entries({ node, drvm }).flatMap(([name, value]) =>
-        value === undefined ? [] : [`${name}=${encodeURIComponent(value)}`],
-      );
-      const query = wishes.length === 0 ? '' : `?${wishes.join('&')}`;
-      const { items } = await (await shell.client()).get<{ items: LoanView[] }>(`/loans${query}`);
+      const { items } = await shell.api.get('/loans', { query: { node, drvm } });
       shell.table(
         items,
         {
@@ -45,8 +38,10 @@ export function registerLending(policy: Command, shell: Shell): void {
     .description('whether idle DRVMs lend their CPU to those that want more')
     .addArgument(new Argument('<state>').choices(['on', 'off']))
     .action(async (state: 'on' | 'off') => {
-      const client = await shell.client();
-      const { value } = await client.send<SettingView>('PUT', SETTING, { body: { value: state === 'on' } });
+      const value = await shell.api.put('/settings/{key}', {
+        key: 'lending.enabled',
+        body: { value: state === 'on' },
+      });
       shell.answer(value, () =>
         state === 'on' ? 'lending is on\n' : 'lending is off; what is lent goes back now\n',
       );

@@ -1,15 +1,11 @@
+import type { Schema } from '@drvs/client';
 import type { Command } from 'commander';
 import { ApiClient } from '../api/client.js';
-import { credentials, readConfig, removeConfig, writeConfig } from '../config-file.js';
+import { readConfig, removeConfig, writeConfig } from '../config-file.js';
 import { Failure, usage } from '../failure.js';
 import type { Shell } from '../shell.js';
 
-interface Me {
-  id: string;
-  name: string;
-  role: string;
-  tenant: string | null;
-}
+type Me = Schema<'Viewer'>;
 
 export function registerLogin(program: Command, shell: Shell): void {
   program
@@ -20,7 +16,7 @@ export function registerLogin(program: Command, shell: Shell): void {
     .option('--password-stdin', 'read the password from standard input')
     .option('--token <token>', 'sign in with an API token instead')
     .action(async (address: string | undefined, options: LoginOptions) => {
-      const url = (address ?? shell.env.DRVS_URL ?? (await readConfig(shell.env))?.url)?.replace(/\/+$/, '');
+      const url = (address ?? shell.env.DRVS_URL ?? readConfig(shell.env)?.url)?.replace(/\/+$/, '');
       if (!url) throw usage('say the address to sign in to', 'drvs login http://127.0.0.1:3000');
       if (!URL.canParse(url) || !/^https?:/.test(url)) {
         throw usage(
@@ -33,8 +29,8 @@ export function registerLogin(program: Command, shell: Shell): void {
     });
 
   async function withToken(url: string, token: string): Promise<Me> {
-    using client = new ApiClient({ url, token, session: null });
-    const me = await client.get<Me>('/auth/me');
+    using api = new ApiClient({ url, token, session: null });
+    const me = await api.get('/auth/me');
     await writeConfig(shell.env, { url, token });
     return me;
   }
@@ -46,10 +42,8 @@ export function registerLogin(program: Command, shell: Shell): void {
     const password = options.passwordStdin
       ? (await shell.readStdin(4096)).toString('utf8').replace(/\r?\n$/, '')
       : await shell.askSecret(`password of ${name}: `);
-    using client = new ApiClient({ url, token: null, session: null });
-    const { value, headers } = await client.send<{ user: Me; csrfToken: string }>('POST', '/auth/login', {
-      body: { name, password },
-    });
+    using api = new ApiClient({ url, token: null, session: null });
+    const { value, headers } = await api.send('post', '/auth/login', { body: { name, password } });
     const cookies = [headers['set-cookie'] ?? []].flat().map((cookie) => cookie.split(';')[0]!);
     if (cookies.length === 0) throw new Failure('NotDrvs', `${url} gave no session`);
     await writeConfig(shell.env, {
@@ -63,10 +57,9 @@ export function registerLogin(program: Command, shell: Shell): void {
     .command('logout')
     .description('end the session here and forget it')
     .action(async () => {
-      const config = await readConfig(shell.env);
+      const config = readConfig(shell.env);
       if (config?.session) {
-        const client = await shell.client();
-        await client
+        await shell.api
           .post('/auth/logout')
           .catch((error: unknown) => shell.note(`not ended there: ${String(error)}`));
       }
@@ -80,8 +73,8 @@ export function registerLogin(program: Command, shell: Shell): void {
     .command('whoami')
     .description('who you are, and where')
     .action(async () => {
-      const me = await (await shell.client()).get<Me>('/auth/me');
-      const { url } = await credentials(shell.env);
+      const me = await shell.api.get('/auth/me');
+      const { url } = shell.api;
       shell.facts({ url, id: me.id, name: me.name, role: me.role, tenant: me.tenant }, [
         ['Address', url],
         ['Name', me.name],

@@ -1,11 +1,12 @@
 import { spawn } from 'node:child_process';
+import type { RouteBody } from '@drvs/client';
 import type { MaintenanceOutcome, OperationView } from '@drvs/contracts';
 import type { Command } from 'commander';
 import { usage } from '../failure.js';
 import { renderDrained, renderRestored } from '../output/plan-text.js';
 import { parseDurationSeconds } from '../quantities.js';
 import type { Shell } from '../shell.js';
-import { restoreMode, unprotectedOption } from './plan.js';
+import { type RestoreMode, restoreMode, unprotectedOption } from './plan.js';
 
 /** Nodes that the API takes out of use at the same time. */
 const AT_ONCE_MAX = 16;
@@ -18,7 +19,7 @@ interface MaintainOptions {
   within?: number;
   yes?: boolean;
   wait?: boolean;
-  mode: string;
+  mode: RestoreMode;
   allowUnprotected?: boolean;
 }
 
@@ -56,13 +57,14 @@ export function registerMaintain(node: Command, shell: Shell): void {
           `${atOnce} nodes at a time are too many`,
           `At most ${AT_ONCE_MAX}: --parallel ${AT_ONCE_MAX}.`,
         );
-      const client = await shell.client();
-      const operation = await client.post<OperationView>('/maintenances', {
-        nodes,
-        atOnce,
-        work: workOf(options),
-        mode: options.mode,
-        allowUnprotected: options.allowUnprotected,
+      const operation = await shell.api.post('/maintenances', {
+        body: {
+          nodes,
+          atOnce,
+          work: workOf(options),
+          mode: options.mode,
+          allowUnprotected: options.allowUnprotected,
+        },
       });
       if (options.wait === false) return shell.answer(operation, ({ id }) => `${id}\n`);
       const ended = await shell.follow(operation, (view) => work(shell, view, options));
@@ -77,16 +79,18 @@ async function work(
   { id, awaits = [] }: OperationView,
   options: MaintainOptions,
 ): Promise<void> {
-  const client = await shell.client();
-  const path = `/operations/${encodeURIComponent(id)}/continue`;
+  const { api } = shell;
   if (options.run === undefined) {
     if (!(await isDone(shell, `Is the work on ${awaits.join(', ')} done?`))) return stay(shell, id, awaits);
-    await client.post(path, { nodes: awaits });
+    await api.post('/operations/{id}/continue', { id, body: { nodes: awaits } });
     return;
   }
   for (const node of awaits) {
     const failure = await run(shell, options.run, node);
-    await client.post(path, { nodes: [node], ...(failure === null ? {} : { failure }) });
+    await api.post('/operations/{id}/continue', {
+      id,
+      body: { nodes: [node], ...(failure === null ? {} : { failure }) },
+    });
   }
 }
 
@@ -113,7 +117,9 @@ function requireSense(nodes: readonly string[], options: MaintainOptions, isAske
   );
 }
 
-function workOf({ run: command, powerCycle, yes, within }: MaintainOptions): Record<string, unknown> {
+type Work = RouteBody<'post', '/maintenances'>['work'];
+
+function workOf({ run: command, powerCycle, yes, within }: MaintainOptions): Work {
   if (powerCycle) return { kind: 'power-cycle' };
   if (yes && command === undefined) return { kind: 'none' };
   return { kind: 'wait', withinSeconds: within };

@@ -1,15 +1,10 @@
 import type { DrvmNetworkView } from '@drvs/contracts';
 import type { Command } from 'commander';
-import { drvmPath } from '../api/drvm-path.js';
 import { usage } from '../failure.js';
 import { renderFacts, renderTable } from '../output/table.js';
 import type { Shell } from '../shell.js';
 
-interface PublishedPort {
-  node: string;
-  port: number;
-  to: number;
-}
+type PublishedPort = DrvmNetworkView['publish'][number];
 
 interface NetworkOptions {
   outbound?: string[] | false;
@@ -36,9 +31,8 @@ export function registerNetwork(drvm: Command, shell: Shell): void {
     )
     .action(
       async (name: string, { outbound, publish = [], unpublish = [] }: NetworkOptions, command: Command) => {
-        const client = await shell.client();
-        const path = `${drvmPath(name)}/network`;
-        const before = await client.get<DrvmNetworkView>(path);
+        const { api } = shell;
+        const before = await api.get('/drvms/{drvm}/network', { drvm: name });
         const isAsked = command.getOptionValueSource('outbound') === 'cli';
         const isPublishing = publish.length + unpublish.length > 0;
         if (!isAsked && !isPublishing) return shell.answer(before, renderNetwork);
@@ -50,7 +44,7 @@ export function registerNetwork(drvm: Command, shell: Shell): void {
             ? [...before.publish.filter((each) => !isNamed(each)), ...publish]
             : undefined,
         };
-        shell.answer(await client.patch<DrvmNetworkView>(path, change), renderNetwork);
+        shell.answer(await api.patch('/drvms/{drvm}/network', { drvm: name, body: change }), renderNetwork);
       },
     );
 
@@ -59,14 +53,11 @@ export function registerNetwork(drvm: Command, shell: Shell): void {
     .description('replace the keys under which its nodes speak to each other; programs go on')
     .argument('<drvm>')
     .action(async (name: string) => {
-      const client = await shell.client();
-      shell.answer(
-        await client.post<{ fingerprint: string }>(`${drvmPath(name)}/rotate-keys`),
-        ({ fingerprint }) =>
-          renderFacts([
-            ['DRVM', name],
-            ['New authority', fingerprint],
-          ]),
+      shell.answer(await shell.api.post('/drvms/{drvm}/rotate-keys', { drvm: name }), ({ fingerprint }) =>
+        renderFacts([
+          ['DRVM', name],
+          ['New authority', fingerprint],
+        ]),
       );
     });
 }

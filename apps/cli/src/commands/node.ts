@@ -1,4 +1,4 @@
-import type { NeighboursView, NodeDetailView, NodeView, OperationView, SightView } from '@drvs/contracts';
+import type { NeighboursView, NodeDetailView, OperationView, SightView } from '@drvs/contracts';
 import { DrvsError } from '@drvs/contracts';
 import type { Command } from 'commander';
 import { usage } from '../failure.js';
@@ -9,14 +9,13 @@ import type { Shell } from '../shell.js';
 import { registerFailure } from './failure.js';
 import { registerMaintain } from './maintain.js';
 import { noWait } from './no-wait.js';
-import { followPlan, outcomeOf, restoreMode, unprotectedOption } from './plan.js';
+import { followPlan, outcomeOf, type RestoreMode, restoreMode, unprotectedOption } from './plan.js';
 import { registerPower } from './power.js';
 
 const of = (used: string, total: string): string => `${used}/${total}`;
 
 export function registerNode(program: Command, shell: Shell): void {
   const node = program.command('node').description('the nodes of the cluster and their resources');
-  const path = (name: string): string => `/nodes/${encodeURIComponent(name)}`;
 
   registerPower(node, shell);
   registerFailure(node, shell);
@@ -26,7 +25,7 @@ export function registerNode(program: Command, shell: Shell): void {
     .alias('ls')
     .description('all nodes: state, use and capacity')
     .action(async () => {
-      const nodes = await (await shell.client()).list<NodeView>('/nodes');
+      const nodes = await shell.api.list('/nodes');
       shell.table(
         nodes,
         {
@@ -47,10 +46,10 @@ export function registerNode(program: Command, shell: Shell): void {
     .description('one node: resources, devices, what it gives to whom')
     .argument('<node>')
     .action(async (name: string) => {
-      const client = await shell.client();
+      const { api } = shell;
       const [node, { seenBy, sees, consensus }] = await Promise.all([
-        client.get<NodeDetailView>(path(name)),
-        client.get<NeighboursView>(`${path(name)}/neighbours`),
+        api.get('/nodes/{node}', { node: name }),
+        api.get('/nodes/{node}/neighbours', { node: name }),
       ]);
       shell.answer({ ...node, seenBy, sees, consensus }, renderNode);
     });
@@ -60,12 +59,7 @@ export function registerNode(program: Command, shell: Shell): void {
     .description('a token with which one agent joins, once')
     .option('--expires <duration>', 'how long it may be used', parseDurationSeconds)
     .action(async (options: { expires?: number }) => {
-      const answer = await (await shell.client()).post<{ token: string; expiresAt: string }>(
-        '/nodes/enroll-tokens',
-        {
-          expiresIn: options.expires,
-        },
-      );
+      const answer = await shell.api.post('/nodes/enroll-tokens', { body: { expiresIn: options.expires } });
       if (!shell.isJson) shell.note(`for one agent, until ${answer.expiresAt}; it is not shown again`);
       shell.answer(answer, ({ token }) => `${token}\n`);
     });
@@ -77,20 +71,20 @@ export function registerNode(program: Command, shell: Shell): void {
     .argument('<labels...>', 'k=v, or k- to remove')
     .action(async (name: string, words: string[]) => {
       const changes = words.map(parseLabel);
-      const client = await shell.client();
+      const { api } = shell;
       for (let isFirst = true; ; isFirst = false) {
-        const before = await client.get<NodeView>(path(name));
+        const before = await api.get('/nodes/{node}', { node: name });
         const labels = { ...before.labels };
         for (const { key, value } of changes) {
           if (value === null) delete labels[key];
           else labels[key] = value;
         }
         try {
-          const after = await client.patch<NodeView>(
-            path(name),
-            { labels },
-            { headers: { 'if-match': `"${before.generation}"` } },
-          );
+          const after = await api.patch('/nodes/{node}', {
+            node: name,
+            body: { labels },
+            headers: { 'if-match': `"${before.generation}"` },
+          });
           shell.answer(after, () => `${name}: ${renderLabels(labels)}\n`);
           return;
         } catch (error) {
@@ -107,11 +101,10 @@ export function registerNode(program: Command, shell: Shell): void {
     .addOption(noWait())
     .addOption(unprotectedOption())
     .action(async (name: string, { wait, allowUnprotected }: { wait: boolean; allowUnprotected?: true }) => {
-      const client = await shell.client();
-      const operation = await client.post<OperationView>(
-        `${path(name)}/drain`,
-        allowUnprotected && { allowUnprotected },
-      );
+      const operation = await shell.api.post('/nodes/{node}/drain', {
+        node: name,
+        body: allowUnprotected && { allowUnprotected },
+      });
       if (!wait) return shell.answer(operation, ({ id }) => `${id}\n`);
       await followPlan(shell, operation, (outcome) => shell.answer(outcome, renderDrained));
     });
@@ -122,10 +115,9 @@ export function registerNode(program: Command, shell: Shell): void {
     .argument('<node>')
     .addOption(restoreMode())
     .addOption(noWait())
-    .action(async (name: string, { mode, wait }: { mode: string; wait: boolean }) => {
-      const client = await shell.client();
-      const operation = await client.post<OperationView>(`${path(name)}/restore`, { mode });
-      const ended = await shell.ended(operation, wait);
+    .action(async (name: string, { mode, wait }: { mode: RestoreMode; wait: boolean }) => {
+      const operation = await shell.api.post('/nodes/{node}/restore', { node: name, body: { mode } });
+      const ended = await shell.ended(operation as OperationView, wait);
       if (ended) shell.answer(outcomeOf(ended), renderRestored);
     });
 
@@ -153,12 +145,12 @@ export function registerNode(program: Command, shell: Shell): void {
         options.yes,
       );
       if (options.drain) {
-        const operation = await (await shell.client()).post<OperationView>(`${path(name)}/retire`);
+        const operation = await shell.api.post('/nodes/{node}/retire', { node: name });
         shell.answer(outcomeOf(await shell.follow(operation)), renderDrained);
         return;
       }
-      const query = options.force ? `?force=true&confirm=${encodeURIComponent(name)}` : '';
-      await (await shell.client()).delete(path(name) + query);
+      const query = options.force ? { force: true, confirm: name } : {};
+      await shell.api.delete('/nodes/{node}', { node: name, query });
       shell.answer({ name }, () => `${name} removed\n`);
     });
 }

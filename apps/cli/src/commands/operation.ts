@@ -1,6 +1,7 @@
+import type { RouteQuery } from '@drvs/client';
 import type { OperationLogPage, OperationLogView, OperationView } from '@drvs/contracts';
 import type { Command } from 'commander';
-import { FOLLOW_RETRY_MS, type Query } from '../api/client.js';
+import { FOLLOW_RETRY_MS } from '../api/client.js';
 import { onOneLine, renderFacts, renderTable } from '../output/table.js';
 import { formatAgo, formatMs } from '../quantities.js';
 import type { Shell } from '../shell.js';
@@ -12,7 +13,6 @@ const FOLLOW_SECONDS = 20;
 
 export function registerOperation(program: Command, shell: Shell): void {
   const op = program.command('op').description('operations: work that goes on in the background');
-  const path = (id: string): string => `/operations/${encodeURIComponent(id)}`;
 
   op.command('list')
     .alias('ls')
@@ -25,12 +25,11 @@ export function registerOperation(program: Command, shell: Shell): void {
     .option('--from <time>', 'asked for since then')
     .option('--to <time>', 'asked for before then')
     .option('--all', 'all of them')
-    .action(async ({ all, ...filter }: Query & { all?: boolean }) => {
-      const views = await (await shell.client()).list<OperationView>(
-        '/operations',
-        filter,
-        all ? Number.POSITIVE_INFINITY : LISTED,
-      );
+    .action(async ({ all, ...filter }: RouteQuery<'get', '/operations'> & { all?: boolean }) => {
+      const views = await shell.api.list('/operations', {
+        query: filter,
+        max: all ? Number.POSITIVE_INFINITY : LISTED,
+      });
       shell.table(
         views,
         {
@@ -49,15 +48,13 @@ export function registerOperation(program: Command, shell: Shell): void {
   op.command('show')
     .description('one operation with its steps')
     .argument('<id>')
-    .action(async (id: string) =>
-      shell.answer(await (await shell.client()).get<OperationView>(path(id)), render),
-    );
+    .action(async (id: string) => shell.answer(await shell.api.get('/operations/{id}', { id }), render));
 
   op.command('wait')
     .description('wait until an operation has ended; exit 1 when it did not succeed')
     .argument('<id>')
     .action(async (id: string) => {
-      const view = await shell.follow(await (await shell.client()).get<OperationView>(path(id)));
+      const view = await shell.follow(await shell.api.get('/operations/{id}', { id }));
       shell.answer(view, render);
     });
 
@@ -66,9 +63,10 @@ export function registerOperation(program: Command, shell: Shell): void {
     .argument('<id>')
     .option('-f, --follow', 'go on until it has ended')
     .action(async (id: string, options: { follow?: boolean }) => {
-      const client = await shell.client();
+      const { api } = shell;
       for (let cursor: string | null = null; ; ) {
-        const page: OperationLogPage = await client.get(`${path(id)}/logs`, {
+        const page: OperationLogPage = await api.get('/operations/{id}/logs', {
+          id,
           query: { cursor, limit: 500, waitSeconds: options.follow ? FOLLOW_SECONDS : 0 },
           retryMs: options.follow ? FOLLOW_RETRY_MS : undefined,
         });
@@ -87,7 +85,7 @@ export function registerOperation(program: Command, shell: Shell): void {
     .option('--failed <reason>', 'it was not done: they stay drained, and no other nodes are begun')
     .action(async (id: string, nodes: string[], { failed }: { failed?: string }) => {
       const body = { nodes: nodes.length > 0 ? nodes : undefined, failure: failed };
-      const view = await (await shell.client()).post<OperationView>(`${path(id)}/continue`, body);
+      const view = await shell.api.post('/operations/{id}/continue', { id, body });
       shell.answer(view, () => `${id}: ${view.state}\n`);
     });
 
@@ -99,7 +97,7 @@ export function registerOperation(program: Command, shell: Shell): void {
       .description(description)
       .argument('<id>')
       .action(async (id: string) => {
-        const view = await (await shell.client()).post<OperationView>(`${path(id)}/${action}`);
+        const view = await shell.api.post(`/operations/{id}/${action}`, { id });
         shell.answer(view, () => `${id}: ${view.state}\n`);
       });
   }

@@ -1,6 +1,9 @@
+import type { RouteBody } from '@drvs/client';
 import { type Command, Option } from 'commander';
 import { usage } from '../failure.js';
 import { parseAmounts, parseCpu, parseDiskGiB, parseMemoryMiB, parseNetworkMbps } from '../quantities.js';
+
+export type Placement = Partial<RouteBody<'post', '/allocation-explanations'>>;
 
 /** What a DRVM is to be and where, as it is said on the command line. */
 export interface PlacementOptions {
@@ -12,13 +15,13 @@ export interface PlacementOptions {
   nodes?: number | string[];
   exclusive?: boolean;
   replicas?: number;
-  policy?: string;
+  policy?: Placement['policy'];
   maxCpu?: number;
   ceiling?: string;
   require?: string[];
   forbid?: string[];
   tolerate?: string[];
-  spread?: string;
+  spread?: Placement['spreadOver'];
   affinity?: string[];
   antiAffinity?: string[];
   device?: { type: string; count: number; traits: string[] }[];
@@ -65,7 +68,7 @@ export function addPlacementOptions(command: Command): Command {
 }
 
 /** The body of a request; what was not said is left out. */
-export function placementBody(options: PlacementOptions): Record<string, unknown> {
+export function placementBody(options: PlacementOptions): Placement {
   return {
     tenant: options.tenant,
     cpu: options.cpu,
@@ -87,7 +90,7 @@ export function placementBody(options: PlacementOptions): Record<string, unknown
   };
 }
 
-function ceilingOf({ ceiling, maxCpu }: PlacementOptions): Record<string, unknown> | undefined {
+function ceilingOf({ ceiling, maxCpu }: PlacementOptions): Placement['ceiling'] {
   if (ceiling === undefined) return maxCpu === undefined ? undefined : { cpu: maxCpu };
   const amounts = parseAmounts(ceiling.split(','));
   return maxCpu === undefined ? amounts : { ...amounts, cpu: maxCpu };

@@ -1,3 +1,4 @@
+import type { RouteBody } from '@drvs/client';
 import { type ClusterPlanView, type OperationView, type PlanOutcome, RESTORE_MODES } from '@drvs/contracts';
 import { type Command, Option } from 'commander';
 import { Failure } from '../failure.js';
@@ -17,7 +18,6 @@ interface MakeOptions {
 
 export function registerPlan(program: Command, shell: Shell): void {
   const plan = program.command('plan').description('what to move where, and why; --apply does it');
-  const path = (id: string): string => `/plans/${encodeURIComponent(id)}`;
   const apply = new Option('--apply', 'carry it out');
 
   const carryOut = async (made: ClusterPlanView, again: string, options: MakeOptions): Promise<void> => {
@@ -30,18 +30,17 @@ export function registerPlan(program: Command, shell: Shell): void {
       if (shell.isJson) shell.answer(made, () => '');
       return requireEmptied(made, made.rejected);
     }
-    const client = await shell.client();
-    const operation = await client.post<OperationView>(`${path(made.id)}/apply`);
+    const operation = await shell.api.post('/plans/{id}/apply', { id: made.id });
     if (!options.wait) return shell.answer({ ...made, operation: operation.id }, () => `${operation.id}\n`);
     await followPlan(shell, operation, (result) =>
       shell.answer({ ...made, operation: operation.id, result }, () => `\n${renderMoves(result)}`),
     );
   };
   const make = async (
-    request: { kind: string; node?: string; mode?: string; allowUnprotected?: boolean },
+    request: RouteBody<'post', '/plans'> & { node?: string; mode?: string; allowUnprotected?: boolean },
     options: MakeOptions,
   ): Promise<void> => {
-    const made = await (await shell.client()).post<ClusterPlanView>('/plans', request);
+    const made = await shell.api.post('/plans', { body: request });
     const { kind, node, mode } = request;
     const words = [
       kind,
@@ -84,7 +83,7 @@ export function registerPlan(program: Command, shell: Shell): void {
     .addOption(restoreMode())
     .addOption(apply)
     .addOption(noWait())
-    .action((node: string, { mode, ...options }: MakeOptions & { mode: string }) =>
+    .action((node: string, { mode, ...options }: MakeOptions & { mode: RestoreMode }) =>
       make({ kind: 'restore', node, mode }, options),
     );
 
@@ -103,7 +102,7 @@ export function registerPlan(program: Command, shell: Shell): void {
     .addOption(apply)
     .addOption(noWait())
     .action(async (id: string, options: MakeOptions) => {
-      const made = await (await shell.client()).post<ClusterPlanView>(`${path(id)}/undo`);
+      const made = await shell.api.post('/plans/{id}/undo', { id });
       await carryOut(made, `drvs plan undo ${id}`, options);
     });
 
@@ -113,7 +112,7 @@ export function registerPlan(program: Command, shell: Shell): void {
     .argument('<id>')
     .addOption(noWait())
     .action(async (id: string, options: { wait: boolean }) => {
-      const made = await (await shell.client()).get<ClusterPlanView>(path(id));
+      const made = await shell.api.get('/plans/{id}', { id });
       await carryOut(made, '', { ...options, apply: true });
     });
 
@@ -124,7 +123,7 @@ export function registerPlan(program: Command, shell: Shell): void {
     .alias('ls')
     .description(`the last ${LISTED} plans`)
     .action(async () => {
-      const plans = await (await shell.client()).list<ClusterPlanView>('/plans', {}, LISTED);
+      const plans = await shell.api.list('/plans', { max: LISTED });
       shell.table(
         plans,
         {
@@ -144,7 +143,7 @@ export function registerPlan(program: Command, shell: Shell): void {
     .description('one plan')
     .argument('<id>')
     .action(async (id: string) => {
-      shell.answer(await (await shell.client()).get<ClusterPlanView>(path(id)), renderPlan);
+      shell.answer(await shell.api.get('/plans/{id}', { id }), renderPlan);
     });
 }
 
@@ -180,6 +179,8 @@ export const unprotectedOption = (): Option =>
     '--allow-unprotected',
     'merge a replicated DRVM that has no other node to go to; it cannot fail over until the node is restored',
   );
+
+export type RestoreMode = (typeof RESTORE_MODES)[number];
 
 export const restoreMode = (): Option =>
   new Option('--mode <mode>', 'what left the node comes back, stays where it went, or load is balanced anew')

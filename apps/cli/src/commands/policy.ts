@@ -1,5 +1,6 @@
 import { readFile } from 'node:fs/promises';
-import { PLANNER_KINDS, PLANNER_MODES, type PlannerSettingsView } from '@drvs/contracts';
+import type { RouteBody, RouteResponse } from '@drvs/client';
+import { PLANNER_KINDS, PLANNER_MODES } from '@drvs/contracts';
 import type { Command } from 'commander';
 import { Failure, usage } from '../failure.js';
 import { renderTable } from '../output/table.js';
@@ -15,7 +16,7 @@ export function registerPolicy(program: Command, shell: Shell): void {
     .command('show')
     .description('modes, values and windows')
     .action(async () => {
-      shell.answer(await (await shell.client()).get<PlannerSettingsView>('/planner'), render);
+      shell.answer(await shell.api.get('/planner'), render);
     });
 
   policy
@@ -31,16 +32,14 @@ export function registerPolicy(program: Command, shell: Shell): void {
         throw usage('nothing to set', 'For instance: drvs policy set balance=automatic');
       const windows = options.windows === undefined ? undefined : await readWindows(options.windows);
       const change = { ...parseChanges(words), ...(windows === undefined ? {} : { windows }) };
-      shell.answer(await (await shell.client()).patch<PlannerSettingsView>('/planner', change), render);
+      shell.answer(await shell.api.patch('/planner', { body: change }), render);
     });
 
   registerLending(policy, shell);
 }
 
-type PolicyChange = {
-  modes?: Record<string, string>;
-  policy?: Record<string, number | null | Record<string, number | null>>;
-};
+type Settings = RouteResponse<'get', '/planner'>;
+type PolicyChange = RouteBody<'patch', '/planner'>;
 
 export function parseChanges(words: readonly string[]): PolicyChange {
   const change: PolicyChange = {};
@@ -50,9 +49,9 @@ export function parseChanges(words: readonly string[]): PolicyChange {
     const name = word.slice(0, at);
     const value = word.slice(at + 1);
     if ((PLANNER_KINDS as readonly string[]).includes(name)) {
-      if (!(PLANNER_MODES as readonly string[]).includes(value))
-        throw usage(`${name} is one of ${PLANNER_MODES.join(', ')}, not "${value}"`);
-      change.modes = { ...change.modes, [name]: value };
+      const mode = PLANNER_MODES.find((known) => known === value);
+      if (mode === undefined) throw usage(`${name} is one of ${PLANNER_MODES.join(', ')}, not "${value}"`);
+      change.modes = { ...change.modes, [name]: mode };
       continue;
     }
     const number = value === '' ? null : Number(value);
@@ -68,7 +67,7 @@ export function parseChanges(words: readonly string[]): PolicyChange {
   return change;
 }
 
-async function readWindows(path: string): Promise<unknown> {
+async function readWindows(path: string): Promise<PolicyChange['windows']> {
   try {
     return JSON.parse(await readFile(path, 'utf8'));
   } catch (error) {
@@ -79,7 +78,7 @@ async function readWindows(path: string): Promise<unknown> {
   }
 }
 
-function render({ modes, policy, changed, windows, updatedBy, updatedAt }: PlannerSettingsView): string {
+function render({ modes, policy, changed, windows, updatedBy, updatedAt }: Settings): string {
   const values = Object.entries(policy).flatMap(([name, value]) =>
     typeof value === 'number'
       ? [[name, value] as const]

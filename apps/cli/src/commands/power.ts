@@ -1,10 +1,6 @@
 import { readFile } from 'node:fs/promises';
-import {
-  type NodePowerView,
-  type OperationView,
-  POWER_DRIVERS,
-  type PowerReadingView,
-} from '@drvs/contracts';
+import type { RouteBody } from '@drvs/client';
+import { type NodePowerView, POWER_DRIVERS } from '@drvs/contracts';
 import { type Command, Option } from 'commander';
 import { usage } from '../failure.js';
 import { renderFacts, renderTable } from '../output/table.js';
@@ -15,8 +11,10 @@ import { noWait } from './no-wait.js';
 
 const SECRET_MAX_BYTES = 16_384;
 
+type PowerChange = RouteBody<'patch', '/nodes/{node}/power'>;
+
 interface SetOptions {
-  driver?: string;
+  driver?: PowerChange['driver'];
   mac?: string;
   host?: string;
   user?: string;
@@ -37,7 +35,6 @@ interface SwitchOptions {
   wait: boolean;
 }
 
-const path = (name: string): string => `/nodes/${encodeURIComponent(name)}/power`;
 const collect = (word: string, before: string[]): string[] => [...before, word];
 
 export function registerPower(node: Command, shell: Shell): void {
@@ -49,10 +46,13 @@ export function registerPower(node: Command, shell: Shell): void {
     if (options.force) {
       await shell.confirm(`Switch ${name} off with what is on it? What runs there stops.`, options.yes);
     }
-    const operation = await (await shell.client()).post<OperationView>(path(name), {
-      power: to,
-      force: options.force ? name : undefined,
-      open: to === 'on' ? options.open : undefined,
+    const operation = await shell.api.post('/nodes/{node}/power', {
+      node: name,
+      body: {
+        power: to,
+        force: options.force ? name : undefined,
+        open: to === 'on' ? options.open : undefined,
+      },
     });
     const ended = await shell.ended(operation, options.wait);
     if (ended) shell.answer(ended, () => `${name} is ${to}\n`);
@@ -80,10 +80,11 @@ export function registerPower(node: Command, shell: Shell): void {
     .description('the power of a node, or of all')
     .argument('[node]')
     .action(async (name?: string) => {
-      const client = await shell.client();
-      if (name !== undefined) return shell.answer(await client.get<NodePowerView>(path(name)), renderPower);
+      const { api } = shell;
+      if (name !== undefined)
+        return shell.answer(await api.get('/nodes/{node}/power', { node: name }), renderPower);
       shell.table(
-        await client.get<NodePowerView[]>('/power'),
+        await api.get('/power'),
         {
           NODE: (view) => view.node,
           POWER: ({ state }) => state,
@@ -115,7 +116,7 @@ export function registerPower(node: Command, shell: Shell): void {
     .option('--stated-model', 'what it draws is as stated for a machine of its size')
     .action(async (name: string, options: SetOptions) => {
       const body = await changeOf(shell, options);
-      shell.answer(await (await shell.client()).patch<NodePowerView>(path(name), body), renderPower);
+      shell.answer(await shell.api.patch('/nodes/{node}/power', { node: name, body }), renderPower);
     });
 
   power
@@ -123,7 +124,7 @@ export function registerPower(node: Command, shell: Shell): void {
     .description("read a node's power by its driver; nothing is switched")
     .argument('<node>')
     .action(async (name: string) => {
-      const reading = await (await shell.client()).post<PowerReadingView>(`${path(name)}/test`);
+      const reading = await shell.api.post('/nodes/{node}/power/test', { node: name });
       shell.answer(
         reading,
         ({ power: seen, watts, detail, driver, milliseconds }) =>
@@ -148,12 +149,12 @@ export function registerPower(node: Command, shell: Shell): void {
     });
 }
 
-async function changeOf(shell: Shell, options: SetOptions): Promise<Record<string, unknown>> {
+async function changeOf(shell: Shell, options: SetOptions): Promise<PowerChange> {
   const { mac, host, user, pin } = options;
   const named = Object.entries({ mac, host, user, pin }).filter(([, value]) => value !== undefined);
   const settings = { ...Object.fromEntries(named), ...pairs(options.set) };
   const model = pairs(options.model);
-  const body: Record<string, unknown> = { driver: options.driver };
+  const body: PowerChange = { driver: options.driver };
   if (Object.keys(settings).length > 0) body.settings = settings;
   if (Object.keys(model).length > 0) body.model = model;
   if (options.statedModel) body.model = null;

@@ -1,12 +1,5 @@
-import {
-  MigrationMode,
-  type MigrationPreview,
-  type MigrationResult,
-  type OperationView,
-  type ProcessRow,
-} from '@drvs/contracts';
+import { MigrationMode, type MigrationPreview, type MigrationResult, type ProcessRow } from '@drvs/contracts';
 import { type Command, InvalidArgumentError, Option } from 'commander';
-import { drvmPath } from '../api/drvm-path.js';
 import { followOutput } from '../api/output-stream.js';
 import { assertComplete, sinkOf } from '../attach/output-sink.js';
 import { Exit } from '../failure.js';
@@ -22,15 +15,13 @@ function parsePid(text: string): number {
 }
 
 export function registerProcess(program: Command, shell: Shell): void {
-  const path = (drvm: string, pid: number): string => `${drvmPath(drvm)}/processes/${pid}`;
-
   program
     .command('ps')
     .description('the processes of a DRVM, on all its nodes')
     .argument('<drvm>')
     .option('--ended', 'the last 20 programs that have ended instead; `drvs logs` shows their output')
     .action(async (drvm: string, { ended }: { ended?: boolean }) => {
-      const rows = await (await shell.client()).list<ProcessRow>(`${drvmPath(drvm)}/processes`, { ended });
+      const rows = await shell.api.list('/drvms/{drvm}/processes', { drvm, query: { ended } });
       shell.table(rows, ended ? ENDED_COLUMNS : PROCESS_COLUMNS, 'no processes');
     });
 
@@ -41,12 +32,11 @@ export function registerProcess(program: Command, shell: Shell): void {
     .argument('<pid>', 'its number in `drvs ps`', parsePid)
     .argument('[signal]', 'a name or a number', 'SIGTERM')
     .action(async (drvm: string, pid: number, signal: string) => {
-      const answer = await (await shell.client()).post<{ pid: number; signal: string }>(
-        `${path(drvm, pid)}/kill`,
-        {
-          signal,
-        },
-      );
+      const answer = await shell.api.post('/drvms/{drvm}/processes/{pid}/kill', {
+        drvm,
+        pid,
+        body: { signal },
+      });
       shell.answer(
         { ...answer, pid, signal: answer?.signal ?? signal },
         (sent) => `${sent.signal} sent to ${pid}\n`,
@@ -72,16 +62,19 @@ export function registerProcess(program: Command, shell: Shell): void {
         pid: number,
         options: { to: string; mode?: MigrationMode; wait: boolean; dryRun?: boolean },
       ) => {
-        const client = await shell.client();
+        const { api } = shell;
         if (options.dryRun) {
-          const query = new URLSearchParams({ pids: String(pid), to: options.to });
-          const at = `${drvmPath(drvm)}/processes/migration-preview?${query}`;
-          shell.answer(await client.get<MigrationPreview>(at), renderPreview);
+          const query = { pids: String(pid), to: options.to };
+          shell.answer(
+            await api.get('/drvms/{drvm}/processes/migration-preview', { drvm, query }),
+            renderPreview,
+          );
           return;
         }
-        const operation = await client.post<OperationView>(`${path(drvm, pid)}/migrate`, {
-          to: options.to,
-          mode: options.mode,
+        const operation = await api.post('/drvms/{drvm}/processes/{pid}/migrate', {
+          drvm,
+          pid,
+          body: { to: options.to, mode: options.mode },
         });
         const ended = await shell.ended(operation, options.wait);
         if (ended) shell.answer(ended.result as MigrationResult, renderMigration);
@@ -95,9 +88,9 @@ export function registerProcess(program: Command, shell: Shell): void {
     .argument('<pid>', 'its number in `drvs ps`', parsePid)
     .option('-f, --follow', 'go on until it ends')
     .action(async (drvm: string, pid: number, options: { follow?: boolean }) => {
-      const client = await shell.client();
+      const { api } = shell;
       const sink = shell.isJson ? collecting() : sinkOf(shell);
-      const end = await followOutput(client, `${path(drvm, pid)}/output`, sink, {
+      const end = await followOutput(api, { drvm, pid }, sink, {
         follow: options.follow === true,
       });
       if (shell.isJson) {

@@ -1,4 +1,4 @@
-import type { AdoptedDrvm, QuarantinedCopy } from '@drvs/contracts';
+import type { AdoptedDrvm } from '@drvs/contracts';
 import type { Command } from 'commander';
 import { bodyOf, Exit, type FailureBody, usage } from '../failure.js';
 import { formatAgo } from '../quantities.js';
@@ -9,8 +9,6 @@ interface AdoptOptions {
   name?: string;
   partial?: boolean;
 }
-
-const path = (drvm: string): string => `/quarantine/${encodeURIComponent(drvm)}`;
 
 export function registerQuarantine(program: Command, shell: Shell): void {
   const quarantine = program
@@ -23,7 +21,7 @@ export function registerQuarantine(program: Command, shell: Shell): void {
     .description('the quarantined copies, and why')
     .action(async () => {
       shell.table(
-        await (await shell.client()).get<QuarantinedCopy[]>('/quarantine'),
+        await shell.api.get('/quarantine'),
         {
           DRVM: ({ name }) => name ?? '-',
           TENANT: ({ tenant }) => tenant ?? '-',
@@ -54,7 +52,7 @@ export function registerQuarantine(program: Command, shell: Shell): void {
           throw usage('--name and --tenant are for one DRVM');
         if (drvm === undefined) return adoptAll(shell, options);
         shell.answer(
-          await (await shell.client()).post<AdoptedDrvm>(`${path(drvm)}/adopt`, options),
+          await shell.api.post('/quarantine/{drvm}/adopt', { drvm, body: options }),
           renderAdopted,
         );
       },
@@ -71,17 +69,15 @@ export function registerQuarantine(program: Command, shell: Shell): void {
         `Erase what is quarantined of ${drvm} on ${node ?? 'all nodes'}? It may be the only copy of its files.`,
         yes,
       );
-      const erased = await (await shell.client()).post<QuarantinedCopy[]>(`${path(drvm)}/purge`, { node });
+      const erased = await shell.api.post('/quarantine/{drvm}/purge', { drvm, body: { node } });
       shell.answer(erased, () => `${drvm} erased on ${erased.map((copy) => copy.node).join(', ')}\n`);
     });
 }
 
 /** In rounds: adopting a DRVM that has moved frees the resources that another one needs. */
 async function adoptAll(shell: Shell, options: AdoptOptions): Promise<void> {
-  const client = await shell.client();
-  const waiting = new Map(
-    (await client.get<QuarantinedCopy[]>('/quarantine')).map(({ drvmId, name }) => [drvmId, name]),
-  );
+  const { api } = shell;
+  const waiting = new Map((await api.get('/quarantine')).map(({ drvmId, name }) => [drvmId, name]));
   const adopted: AdoptedDrvm[] = [];
   let failed: (FailureBody & { drvmId: string; name: string | null })[] = [];
   for (let before = -1; before < adopted.length; ) {
@@ -89,7 +85,7 @@ async function adoptAll(shell: Shell, options: AdoptOptions): Promise<void> {
     failed = [];
     for (const [drvmId, name] of waiting) {
       try {
-        adopted.push(await client.post<AdoptedDrvm>(`${path(drvmId)}/adopt`, options));
+        adopted.push(await api.post('/quarantine/{drvm}/adopt', { drvm: drvmId, body: options }));
         waiting.delete(drvmId);
       } catch (error) {
         failed.push({ drvmId, name, ...bodyOf(error) });

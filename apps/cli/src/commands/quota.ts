@@ -9,7 +9,6 @@ const AMOUNTS = 'cpu=2 memory=4Gi disk=20Gi network=1G';
 /** Departments that ask for more than their quota allows, and the answers. */
 export function registerQuota(program: Command, shell: Shell): void {
   const quota = program.command('quota').description('ask for more than the quota allows, and answer');
-  const path = (id: string, verb = ''): string => `/quota-requests/${encodeURIComponent(id)}${verb}`;
 
   quota
     .command('request')
@@ -19,11 +18,7 @@ export function registerQuota(program: Command, shell: Shell): void {
     .option('--tenant <tenant>', 'the department; left out, your own')
     .action(async (words: string[], { reason, tenant }: { reason: string; tenant?: string }) => {
       const more = parseMore(words);
-      const made = await (await shell.client()).post<QuotaRequestView>('/quota-requests', {
-        more,
-        reason,
-        tenant,
-      });
+      const made = await shell.api.post('/quota-requests', { body: { more, reason, tenant } });
       shell.answer(made, () => `${made.id}: ${made.tenant} asks for ${amountsText(made.more)} more\n`);
     });
 
@@ -32,9 +27,9 @@ export function registerQuota(program: Command, shell: Shell): void {
     .alias('ls')
     .description('who asked for more, and what was answered; the newest first')
     .addOption(new Option('--state <state>', 'only those').choices(QUOTA_REQUEST_STATES))
-    .action(async ({ state }: { state?: string }) => {
+    .action(async ({ state }: { state?: QuotaRequestView['state'] }) => {
       shell.table(
-        await (await shell.client()).list<QuotaRequestView>('/quota-requests', { state }),
+        await shell.api.list('/quota-requests', { query: { state } }),
         {
           ID: ({ id }) => id,
           DEPARTMENT: ({ tenant }) => tenant,
@@ -57,8 +52,7 @@ export function registerQuota(program: Command, shell: Shell): void {
     .option('--answer <text>', 'what the department is told')
     .action(async (id: string, words: string[], { answer }: { answer?: string }) => {
       const granted = words.length === 0 ? undefined : parseMore(words);
-      const client = await shell.client();
-      const view = await client.post<QuotaRequestView>(path(id, '/approve'), { granted, answer });
+      const view = await shell.api.post('/quota-requests/{id}/approve', { id, body: { granted, answer } });
       shell.answer(view, () => `${view.tenant} may have ${amountsText(view.granted ?? view.more)} more\n`);
     });
 
@@ -68,7 +62,7 @@ export function registerQuota(program: Command, shell: Shell): void {
     .argument('<id>')
     .requiredOption('--reason <text>', 'what the department is told')
     .action(async (id: string, { reason }: { reason: string }) => {
-      const view = await (await shell.client()).post<QuotaRequestView>(path(id, '/refuse'), { reason });
+      const view = await shell.api.post('/quota-requests/{id}/refuse', { id, body: { reason } });
       shell.answer(view, () => `the quota of ${view.tenant} stays as it is\n`);
     });
 
@@ -77,7 +71,7 @@ export function registerQuota(program: Command, shell: Shell): void {
     .description('take a request back that has not been answered')
     .argument('<id>')
     .action(async (id: string) => {
-      const view = await (await shell.client()).post<QuotaRequestView>(path(id, '/withdraw'), {});
+      const view = await shell.api.post('/quota-requests/{id}/withdraw', { id });
       shell.answer(view, () => `${view.tenant} no longer asks for ${amountsText(view.more)}\n`);
     });
 }

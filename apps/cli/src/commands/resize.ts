@@ -1,20 +1,12 @@
-import type { DrvmView, OperationView } from '@drvs/contracts';
+import type { RouteBody } from '@drvs/client';
 import type { Command } from 'commander';
-import { drvmPath } from '../api/drvm-path.js';
 import { usage } from '../failure.js';
-import { type DrvmPlanView, renderDrvm, renderDrvmPlan } from '../output/drvm-text.js';
+import { renderDrvm, renderDrvmPlan } from '../output/drvm-text.js';
 import { parseCpu, parseDiskGiB, parseMemoryMiB, parseNetworkMbps } from '../quantities.js';
 import type { Shell } from '../shell.js';
 import { noWait } from './no-wait.js';
 
-interface ResizeBody {
-  cpu?: number;
-  memoryMiB?: number;
-  diskGiB?: number;
-  networkMbps?: number;
-  ceiling?: { cpu?: number; memoryMiB?: number; diskGiB?: number; networkMbps?: number };
-  nodes?: number | { add: string[]; remove: string[] };
-}
+type ResizeBody = RouteBody<'patch', '/drvms/{drvm}'>;
 
 const AMOUNTS = {
   cpu: { field: 'cpu', parse: parseCpu },
@@ -40,16 +32,12 @@ export function registerResize(drvm: Command, shell: Shell): void {
     .option('--dry-run', 'only say what would be done, and why')
     .addOption(noWait())
     .action(async (name: string, words: string[], options: { dryRun?: boolean; wait: boolean }) => {
-      const body = parseResize(words);
-      const client = await shell.client();
-      if (options.dryRun) {
-        const plan = await client.patch<DrvmPlanView>(drvmPath(name), { ...body, dryRun: true });
-        shell.answer(plan, renderDrvmPlan);
-        return;
-      }
-      const operation = await client.patch<OperationView>(drvmPath(name), body);
-      if ((await shell.ended(operation, options.wait)) === null) return;
-      shell.answer(await client.get<DrvmView>(drvmPath(name)), renderDrvm);
+      const body = { ...parseResize(words), dryRun: options.dryRun };
+      const { api } = shell;
+      const response = await api.patch('/drvms/{drvm}', { drvm: name, body });
+      if ('rejected' in response) return shell.answer(response, renderDrvmPlan);
+      if ((await shell.ended(response, options.wait)) === null) return;
+      shell.answer(await api.get('/drvms/{drvm}', { drvm: name }), renderDrvm);
     });
 }
 

@@ -1,6 +1,5 @@
-import type { DrvmRulesView, OperationView } from '@drvs/contracts';
+import type { DrvmRulesView } from '@drvs/contracts';
 import type { Command } from 'commander';
-import { drvmPath } from '../api/drvm-path.js';
 import { usage } from '../failure.js';
 import { renderFacts, renderTable } from '../output/table.js';
 import type { Shell } from '../shell.js';
@@ -24,12 +23,11 @@ export function registerRules(drvm: Command, shell: Shell): void {
       'lists that replace those before: affinity=aula anti-affinity=banco,cine require=ssd forbid=old tolerate=; empty takes a rule away',
     )
     .action(async (name: string, words: string[]) => {
-      const client = await shell.client();
-      const path = `${drvmPath(name)}/rules`;
+      const { api } = shell;
       const rules =
         words.length === 0
-          ? await client.get<DrvmRulesView>(path)
-          : await client.patch<DrvmRulesView>(path, parseRules(words));
+          ? await api.get('/drvms/{drvm}/rules', { drvm: name })
+          : await api.patch('/drvms/{drvm}/rules', { drvm: name, body: parseRules(words) });
       shell.answer(rules, renderRules);
     });
 
@@ -39,11 +37,10 @@ export function registerRules(drvm: Command, shell: Shell): void {
     .argument('<drvm>')
     .addOption(noWait())
     .action(async (name: string, options: { wait: boolean }) => {
-      const client = await shell.client();
-      const path = `${drvmPath(name)}/rules`;
-      const operation = await client.post<OperationView>(`${path}/mend`);
+      const { api } = shell;
+      const operation = await api.post('/drvms/{drvm}/rules/mend', { drvm: name });
       if ((await shell.ended(operation, options.wait)) === null) return;
-      shell.answer(await client.get<DrvmRulesView>(path), renderRules);
+      shell.answer(await api.get('/drvms/{drvm}/rules', { drvm: name }), renderRules);
     });
 }
 

@@ -1,9 +1,8 @@
 import { randomUUID } from 'node:crypto';
 import { createReadStream } from 'node:fs';
 import { basename } from 'node:path';
-import type { Attach, DrvmView } from '@drvs/contracts';
+import type { Attach } from '@drvs/contracts';
 import type { Command } from 'commander';
-import { drvmPath } from '../api/drvm-path.js';
 import { startProcess } from '../api/start-process.js';
 import { assertWebAssembly, isLocalFile, statInside, Uploads } from '../api/upload.js';
 import { attach } from '../attach/attach.js';
@@ -23,11 +22,6 @@ interface RunOptions {
   tty?: boolean;
   name?: string;
   restart?: boolean;
-}
-
-interface Started {
-  pid: number;
-  node: string;
 }
 
 export function registerRun(program: Command, shell: Shell): void {
@@ -67,7 +61,7 @@ export function registerRun(program: Command, shell: Shell): void {
 
 async function run(
   shell: Shell,
-  drvmName: string,
+  drvm: string,
   file: string,
   args: string[],
   options: RunOptions,
@@ -75,27 +69,26 @@ async function run(
   const stdin = options.stdin ?? (options.interactive ? '-' : undefined);
   if (options.interactive && stdin !== '-')
     throw usage('-i and --stdin FILE both give standard input', 'Leave one of them out.');
-  const client = await shell.client();
-  const drvm = drvmPath(drvmName);
+  const { api } = shell;
   // What may be run again, or after this command has ended, needs its input as a file.
   const isStreamed =
     stdin === '-' &&
     !options.detach &&
     !options.restart &&
-    (await client.get<DrvmView>(drvm)).dvos !== 'batch';
+    (await api.get('/drvms/{drvm}', { drvm })).dvos !== 'batch';
   const abort = new AbortController();
-  let started: Started;
+  let started: { pid: number; node: string };
   {
     // Nothing runs yet: ^C takes back what is under way.
     using _ = shell.interrupts.take((_signal, count) =>
       count === 1 ? abort.abort(new Exit(EXIT_INTERRUPTED)) : shell.exit(EXIT_INTERRUPTED),
     );
-    await using uploads = new Uploads(client, drvm, abort.signal);
+    await using uploads = new Uploads(api, drvm, abort.signal);
     const path = await resolveProgram(uploads, file);
     const stdinPath = stdin === undefined || isStreamed ? null : await resolveStdin(shell, uploads, stdin);
     abort.signal.throwIfAborted();
     const key = randomUUID();
-    started = await startProcess(shell, client, drvm, {
+    started = await startProcess(shell, api, drvm, {
       program: path,
       name: options.name ?? basename(file),
       args,
@@ -110,17 +103,20 @@ async function run(
     });
     uploads.handOver();
   }
-  const process = `${drvm}/processes/${started.pid}`;
   if (abort.signal.aborted) {
     // The signal came while it was being started: it is ended, not forgotten.
-    await client.post(`${process}/kill`, { signal: 'SIGKILL' });
+    await api.post('/drvms/{drvm}/processes/{pid}/kill', {
+      drvm,
+      pid: started.pid,
+      body: { signal: 'SIGKILL' },
+    });
     throw new Exit(EXIT_INTERRUPTED);
   }
   if (options.detach) {
     shell.answer({ pid: started.pid, node: started.node }, ({ pid }) => `${pid}\n`);
     return;
   }
-  throw new Exit(await attach(shell, drvmName, started.pid, isStreamed ? shell.stdin : null));
+  throw new Exit(await attach(shell, drvm, started.pid, isStreamed ? shell.stdin : null));
 }
 
 function attachmentOf(shell: Shell, isStreamed: boolean, forcesTerminal: boolean): Attach {
@@ -130,10 +126,10 @@ function attachmentOf(shell: Shell, isStreamed: boolean, forcesTerminal: boolean
 
 /** A path inside wins when it is absolute and there; everything else is a file of this machine. */
 export async function resolveProgram(uploads: Uploads, file: string): Promise<string> {
-  const { client, drvm } = uploads;
-  if (file.startsWith('/') && (await statInside(client, drvm, file))?.kind === 'file') return file;
+  const { api, drvm } = uploads;
+  if (file.startsWith('/') && (await statInside(api, drvm, file))?.kind === 'file') return file;
   if (!(await isLocalFile(file))) {
-    if (!file.startsWith('/')) await client.get(drvm); // An unknown DRVM is the more useful thing to hear of.
+    if (!file.startsWith('/')) await api.get('/drvms/{drvm}', { drvm }); // An unknown DRVM is the more useful thing to hear of.
     throw new Failure('NotFound', `there is no program ${file}, neither here nor inside the DRVM`, {
       hint: 'Give a .wasm file of this machine, or the absolute path of one inside the DRVM (`drvs cp` puts it there).',
     });
@@ -143,12 +139,12 @@ export async function resolveProgram(uploads: Uploads, file: string): Promise<st
 }
 
 export async function resolveStdin(shell: Shell, uploads: Uploads, file: string): Promise<string> {
-  const { client, drvm } = uploads;
+  const { api, drvm } = uploads;
   if (file === '-') {
     const bytes = await shell.readStdin(STDIN_BYTES_MAX);
     return uploads.add(() => bytes, '.stdin');
   }
-  if (file.startsWith('/') && (await statInside(client, drvm, file))?.kind === 'file') return file;
+  if (file.startsWith('/') && (await statInside(api, drvm, file))?.kind === 'file') return file;
   if (!(await isLocalFile(file)))
     throw new Failure('NotFound', `there is no file ${file}, neither here nor inside the DRVM`);
   return uploads.add(() => createReadStream(file), '.stdin');

@@ -1,3 +1,4 @@
+import type { RouteBody } from '@drvs/client';
 import { RESTORE_MODES, type ScheduleView } from '@drvs/contracts';
 import { type Command, Option } from 'commander';
 import { usage } from '../failure.js';
@@ -20,7 +21,7 @@ interface CreateOptions {
   cron: string;
   timeZone: string;
   mode?: string;
-  missed: string;
+  missed: ScheduleView['missed'];
   disabled?: boolean;
 }
 
@@ -28,14 +29,13 @@ export function registerSchedule(program: Command, shell: Shell): void {
   const schedule = program
     .command('schedule')
     .description('plans that are made and carried out at given times');
-  const path = (name: string): string => `/schedules/${encodeURIComponent(name)}`;
 
   schedule
     .command('list')
     .alias('ls')
     .description('all schedules, and when each runs next')
     .action(async () => {
-      const schedules = await (await shell.client()).list<ScheduleView>('/schedules');
+      const schedules = await shell.api.list('/schedules');
       shell.table(
         schedules,
         {
@@ -56,7 +56,7 @@ export function registerSchedule(program: Command, shell: Shell): void {
     .description('one schedule, with the times to come')
     .argument('<name>')
     .action(async (name: string) => {
-      shell.answer(await (await shell.client()).get<ScheduleView>(path(name)), render);
+      shell.answer(await shell.api.get('/schedules/{schedule}', { schedule: name }), render);
     });
 
   schedule
@@ -81,16 +81,14 @@ export function registerSchedule(program: Command, shell: Shell): void {
       if (namesNode !== (node !== undefined))
         throw usage(namesNode ? `${kind} needs a node` : `${kind} is about no single node`);
       const { cron, timeZone, mode, missed, disabled } = options;
-      const made = await (await shell.client()).post<ScheduleView>('/schedules', {
-        name,
-        cron,
-        timeZone,
-        missed,
-        enabled: disabled !== true,
-        plan: {
-          kind,
-          ...(node === undefined ? {} : { node }),
-          ...(mode === undefined ? {} : { mode }),
+      const made = await shell.api.post('/schedules', {
+        body: {
+          name,
+          cron,
+          timeZone,
+          missed,
+          enabled: disabled !== true,
+          plan: { kind, node, mode } as RouteBody<'post', '/plans'>,
         },
       });
       shell.answer(made, render);
@@ -105,7 +103,10 @@ export function registerSchedule(program: Command, shell: Shell): void {
       .description(text)
       .argument('<name>')
       .action(async (name: string) => {
-        shell.answer(await (await shell.client()).patch<ScheduleView>(path(name), { enabled }), render);
+        shell.answer(
+          await shell.api.patch('/schedules/{schedule}', { schedule: name, body: { enabled } }),
+          render,
+        );
       });
   }
 
@@ -114,7 +115,7 @@ export function registerSchedule(program: Command, shell: Shell): void {
     .description('run it now, besides its times')
     .argument('<name>')
     .action(async (name: string) => {
-      const after = await (await shell.client()).post<ScheduleView>(`${path(name)}/run`);
+      const after = await shell.api.post('/schedules/{schedule}/run', { schedule: name });
       shell.answer(after, ({ lastOutcome, lastDetail, lastOperation }) => {
         const follow = lastOperation === null ? '' : `\nfollow it: drvs op wait ${lastOperation}`;
         return `${lastOutcome}: ${lastDetail}${follow}\n`;
@@ -127,7 +128,7 @@ export function registerSchedule(program: Command, shell: Shell): void {
     .description('forget a schedule')
     .argument('<name>')
     .action(async (name: string) => {
-      await (await shell.client()).delete(path(name));
+      await shell.api.delete('/schedules/{schedule}', { schedule: name });
       shell.answer({ name }, () => `${name} deleted\n`);
     });
 }

@@ -7,7 +7,6 @@ export function registerSetting(program: Command, shell: Shell): void {
   const setting = program
     .command('setting')
     .description('limits and servers that hold for the whole cluster');
-  const path = (key: string): string => `/settings/${encodeURIComponent(key)}`;
   const line = ({ key, value }: SettingView): string => `${key} = ${JSON.stringify(value)}\n`;
 
   setting
@@ -15,7 +14,7 @@ export function registerSetting(program: Command, shell: Shell): void {
     .alias('ls')
     .description('what may be set, and what holds now')
     .action(async () => {
-      const { items } = await (await shell.client()).get<{ items: SettingView[] }>('/settings');
+      const { items } = await shell.api.get('/settings');
       shell.table(
         items,
         {
@@ -34,10 +33,7 @@ export function registerSetting(program: Command, shell: Shell): void {
     .argument('<key>')
     .argument('<value>', 'in JSON; a word by itself is a text')
     .action(async (key: string, value: string) => {
-      const answer = await (await shell.client()).send<SettingView>('PUT', path(key), {
-        body: { value: jsonOrText(value) },
-      });
-      shell.answer(answer.value, line);
+      shell.answer(await shell.api.put('/settings/{key}', { key, body: { value: jsonOrText(value) } }), line);
     });
 
   setting
@@ -45,6 +41,6 @@ export function registerSetting(program: Command, shell: Shell): void {
     .description('go back to what holds without it')
     .argument('<key>')
     .action(async (key: string) => {
-      shell.answer(await (await shell.client()).delete<SettingView>(path(key)), line);
+      shell.answer(await shell.api.delete('/settings/{key}', { key }), line);
     });
 }

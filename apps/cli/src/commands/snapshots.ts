@@ -1,11 +1,7 @@
 import type { SnapshotView } from '@drvs/contracts';
 import type { Command } from 'commander';
-import { drvmPath } from '../api/drvm-path.js';
 import { Failure } from '../failure.js';
 import type { Shell } from '../shell.js';
-
-const pathOf = (drvm: string, snapshot?: string): string =>
-  `${drvmPath(drvm)}/snapshots${snapshot === undefined ? '' : `/${encodeURIComponent(snapshot)}`}`;
 
 /** All files of a DRVM as they were at one moment. */
 export function registerSnapshots(drvm: Command, shell: Shell): void {
@@ -15,8 +11,10 @@ export function registerSnapshots(drvm: Command, shell: Shell): void {
     .argument('<drvm>')
     .option('--name <name>', 'what to call it; the time when left out')
     .action(async (name: string, options: { name?: string }) => {
-      const client = await shell.client();
-      shell.answer(await client.post<SnapshotView>(pathOf(name), options), (made) => `${made.name}\n`);
+      shell.answer(
+        await shell.api.post('/drvms/{drvm}/snapshots', { drvm: name, body: options }),
+        (made) => `${made.name}\n`,
+      );
     });
 
   drvm
@@ -47,8 +45,7 @@ export function registerSnapshots(drvm: Command, shell: Shell): void {
         `Make all files of ${name} what they were in ${snapshot}? What was written since is lost.`,
         options.yes,
       );
-      const client = await shell.client();
-      await client.post(`${pathOf(name, snapshot)}/restore`);
+      await shell.api.post('/drvms/{drvm}/snapshots/{name}/restore', { drvm: name, name: snapshot });
       shell.answer<SnapshotView>({ name: snapshot }, () => `the files of ${name} are those of ${snapshot}\n`);
     });
 
@@ -60,11 +57,11 @@ export function registerSnapshots(drvm: Command, shell: Shell): void {
     .option('-y, --yes', 'do not ask')
     .action(async (name: string, snapshot: string, options: { yes?: boolean }) => {
       await shell.confirm(`Delete the snapshot ${snapshot} of ${name}?`, options.yes);
-      await (await shell.client()).delete(pathOf(name, snapshot));
+      await shell.api.delete('/drvms/{drvm}/snapshots/{name}', { drvm: name, name: snapshot });
       shell.answer<SnapshotView>({ name: snapshot }, () => `${snapshot} is deleted\n`);
     });
 }
 
 async function list(shell: Shell, drvm: string): Promise<SnapshotView[]> {
-  return (await shell.client()).list(pathOf(drvm));
+  return shell.api.list('/drvms/{drvm}/snapshots', { drvm });
 }

@@ -1,7 +1,7 @@
-import { text } from 'node:stream/consumers';
+import type { RouteQuery } from '@drvs/client';
 import { TELEMETRY_METRICS, type TelemetryView } from '@drvs/contracts';
 import { type Command, Option } from 'commander';
-import type { ApiClient, Query } from '../api/client.js';
+
 import { renderTable } from '../output/table.js';
 import { parseDurationSeconds } from '../quantities.js';
 import type { Shell } from '../shell.js';
@@ -21,11 +21,10 @@ export function registerTelemetry(program: Command, shell: Shell): void {
     .option('--from <time>', 'since when')
     .option('--to <time>', 'until when')
     .option('--step <duration>', 'time between two points', parseDurationSeconds)
-    .action(async ({ last, from, ...query }: { last?: number; from?: string; step?: number } & Query) => {
+    .action(async ({ last, from, ...query }: { last?: number } & RouteQuery<'get', '/telemetry'>) => {
       const since =
         from ?? (last === undefined ? undefined : new Date(Date.now() - last * 1_000).toISOString());
-      const client = await shell.client();
-      const view = await client.get<TelemetryView>('/telemetry', { query: { ...query, from: since } });
+      const view = await shell.api.get('/telemetry', { query: { ...query, from: since } });
       shell.answer(view, render);
     });
 }
@@ -45,9 +44,4 @@ function render({ series }: TelemetryView): string {
       }),
     ]),
   );
-}
-
-/** An answer that is not JSON. */
-export async function readText(client: ApiClient, path: string, query: Query): Promise<string> {
-  return text(await client.open('GET', path, { query }));
 }

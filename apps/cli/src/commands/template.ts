@@ -1,4 +1,3 @@
-import type { TemplateView } from '@drvs/contracts';
 import type { Command } from 'commander';
 import { parseDurationSeconds } from '../quantities.js';
 import type { Shell } from '../shell.js';
@@ -7,7 +6,6 @@ import { addPlacementOptions, type PlacementOptions, placementBody } from './pla
 
 export function registerTemplate(program: Command, shell: Shell): void {
   const template = program.command('template').description('what the DRVMs of a course have in common');
-  const path = (name: string): string => `/templates/${encodeURIComponent(name)}`;
 
   addPlacementOptions(template.command('create').description('make a template').argument('<name>'))
     .option('--description <text>', 'for people')
@@ -17,11 +15,13 @@ export function registerTemplate(program: Command, shell: Shell): void {
     .option('--idle <action>', 'stop:2h, shrink:30m or notify:1d')
     .action(async (name: string, options: PlacementOptions & LeaseOptions & { description?: string }) => {
       const { tenant, ...said } = placementBody(options);
-      const made = await (await shell.client()).post<TemplateView>('/templates', {
-        name,
-        tenant,
-        description: options.description,
-        body: { ...said, lease: leaseBody(options) },
+      const made = await shell.api.post('/templates', {
+        body: {
+          name,
+          tenant,
+          description: options.description,
+          body: { ...said, lease: leaseBody(options) },
+        },
       });
       shell.answer(made, () => `${name} made\n`);
     });
@@ -31,7 +31,7 @@ export function registerTemplate(program: Command, shell: Shell): void {
     .alias('ls')
     .description('the templates that you may use')
     .action(async () => {
-      const { items } = await (await shell.client()).get<{ items: TemplateView[] }>('/templates');
+      const { items } = await shell.api.get('/templates');
       shell.table(
         items,
         {
@@ -49,7 +49,7 @@ export function registerTemplate(program: Command, shell: Shell): void {
     .description('one template')
     .argument('<name>')
     .action(async (name: string) => {
-      const view = await (await shell.client()).get<TemplateView>(path(name));
+      const view = await shell.api.get('/templates/{template}', { template: name });
       shell.facts(view, [
         ['Name', view.name],
         ['Id', view.id],
@@ -68,7 +68,7 @@ export function registerTemplate(program: Command, shell: Shell): void {
     .option('-y, --yes', 'do not ask')
     .action(async (name: string, options: { yes?: boolean }) => {
       await shell.confirm(`Delete the template ${name}?`, options.yes);
-      await (await shell.client()).delete(path(name));
+      await shell.api.delete('/templates/{template}', { template: name });
       shell.answer({ name }, () => `${name} deleted\n`);
     });
 }

@@ -1,4 +1,4 @@
-import { type Amounts, DrvsError, ROLES, type TenantView, type UserView } from '@drvs/contracts';
+import { type Amounts, DrvsError, ROLES, type Role, type TenantView } from '@drvs/contracts';
 import { type Command, Option } from 'commander';
 import { usage } from '../failure.js';
 import { formatCpu, formatMiB, parseAmounts } from '../quantities.js';
@@ -6,7 +6,6 @@ import type { Shell } from '../shell.js';
 
 export function registerTenant(program: Command, shell: Shell): void {
   const tenant = program.command('tenant').description('departments: who may use how much');
-  const path = (name: string): string => `/tenants/${encodeURIComponent(name)}`;
 
   tenant
     .command('create')
@@ -18,7 +17,7 @@ export function registerTenant(program: Command, shell: Shell): void {
     )
     .action(async (name: string, words: string[]) => {
       const quota = withoutNulls(parseAmounts(words));
-      const made = await (await shell.client()).post<TenantView>('/tenants', { name, quota });
+      const made = await shell.api.post('/tenants', { body: { name, quota } });
       shell.answer(made, () => `${name} created\n`);
     });
 
@@ -28,7 +27,7 @@ export function registerTenant(program: Command, shell: Shell): void {
     .description('all departments with quota and use')
     .action(async () => {
       shell.table(
-        await (await shell.client()).list<TenantView>('/tenants'),
+        await shell.api.list('/tenants'),
         {
           NAME: ({ name }) => name,
           CPU: ({ used, quota }) => share(formatCpu(used.cpu), quota.cpu, formatCpu),
@@ -47,7 +46,7 @@ export function registerTenant(program: Command, shell: Shell): void {
     .description('one department')
     .argument('<name>')
     .action(async (name: string) => {
-      const view = await (await shell.client()).get<TenantView>(path(name));
+      const view = await shell.api.get('/tenants/{tenant}', { tenant: name });
       shell.facts(view, [
         ['Name', view.name],
         ['Id', view.id],
@@ -71,9 +70,9 @@ export function registerTenant(program: Command, shell: Shell): void {
     .action(async (name: string, words: string[]) => {
       const devices = parseDeviceLimits(words.filter((word) => word.startsWith('devices.')));
       const quota = parseAmounts(words.filter((word) => !word.startsWith('devices.')));
-      const after = await (await shell.client()).patch<TenantView>(path(name), {
-        quota,
-        devices: Object.keys(devices).length === 0 ? undefined : devices,
+      const after = await shell.api.patch('/tenants/{tenant}', {
+        tenant: name,
+        body: { quota, devices: Object.keys(devices).length === 0 ? undefined : devices },
       });
       shell.answer(after, () => `${name}: ${words.join(' ')}\n`);
     });
@@ -88,7 +87,10 @@ export function registerTenant(program: Command, shell: Shell): void {
       const weight = /^weight=(\d+(?:\.\d+)?)$/.exec(word ?? '')?.[1];
       if (words.length !== 1 || weight === undefined)
         throw usage(`"${words.join(' ')}" is not a setting`, 'Write weight=2.');
-      const after = await (await shell.client()).patch<TenantView>(path(name), { weight: Number(weight) });
+      const after = await shell.api.patch('/tenants/{tenant}', {
+        tenant: name,
+        body: { weight: Number(weight) },
+      });
       shell.answer(after, () => `${name}: weight ${after.weight}\n`);
     });
 
@@ -100,7 +102,7 @@ export function registerTenant(program: Command, shell: Shell): void {
     .option('-y, --yes', 'do not ask')
     .action(async (name: string, options: { yes?: boolean }) => {
       await shell.confirm(`Remove department ${name}?`, options.yes);
-      await (await shell.client()).delete(path(name));
+      await shell.api.delete('/tenants/{tenant}', { tenant: name });
       shell.answer({ name }, () => `${name} removed\n`);
     });
 
@@ -111,10 +113,10 @@ export function registerTenant(program: Command, shell: Shell): void {
     .argument('<tenant>')
     .argument('<user>')
     .addOption(new Option('--role <role>', 'what the user may do there').choices(ROLES).default('member'))
-    .action(async (name: string, user: string, options: { role: string }) => {
-      const view = await (await shell.client()).patch<UserView>(`/users/${encodeURIComponent(user)}`, {
-        tenant: name,
-        role: options.role,
+    .action(async (name: string, user: string, options: { role: Role }) => {
+      const view = await shell.api.patch('/users/{user}', {
+        user,
+        body: { tenant: name, role: options.role },
       });
       shell.answer(view, () => `${user} is ${view.role} of ${name}\n`);
     });
@@ -126,11 +128,11 @@ export function registerTenant(program: Command, shell: Shell): void {
     .argument('<user>')
     .option('-y, --yes', 'do not ask')
     .action(async (name: string, user: string, options: { yes?: boolean }) => {
-      const client = await shell.client();
-      const view = await client.get<UserView>(`/users/${encodeURIComponent(user)}`);
+      const { api } = shell;
+      const view = await api.get('/users/{user}', { user });
       if (view.tenant !== name) throw new DrvsError('NotFound', `${user} does not belong to ${name}`);
       await shell.confirm(`Remove user ${user} of ${name}?`, options.yes);
-      await client.delete(`/users/${encodeURIComponent(user)}`);
+      await api.delete('/users/{user}', { user });
       shell.answer({ tenant: name, user }, () => `${user} removed from ${name}\n`);
     });
 }

@@ -1,4 +1,4 @@
-import { type NewTokenView, ROLES, type TokenView } from '@drvs/contracts';
+import { ROLES, type Role } from '@drvs/contracts';
 import { type Command, Option } from 'commander';
 import { formatAgo, parseDurationSeconds } from '../quantities.js';
 import type { Shell } from '../shell.js';
@@ -15,12 +15,14 @@ export function registerToken(program: Command, shell: Shell): void {
     .option('--tenant <tenant>', 'the department it is limited to')
     .addOption(new Option('--role <role>', 'what it may do').choices(ROLES).makeOptionMandatory())
     .option('--expires <duration>', 'how long it is good, such as 30d or 12h', parseDurationSeconds)
-    .action(async (name: string, options: { tenant?: string; role: string; expires?: number }) => {
-      const made = await (await shell.client()).post<NewTokenView>('/tokens', {
-        name,
-        tenant: options.tenant ?? null,
-        role: options.role,
-        expiresInDays: options.expires === undefined ? undefined : options.expires / DAY_SECONDS,
+    .action(async (name: string, options: { tenant?: string; role: Role; expires?: number }) => {
+      const made = await shell.api.post('/tokens', {
+        body: {
+          name,
+          tenant: options.tenant ?? null,
+          role: options.role,
+          expiresInDays: options.expires === undefined ? undefined : options.expires / DAY_SECONDS,
+        },
       });
       if (!shell.isJson) {
         shell.note(
@@ -36,7 +38,7 @@ export function registerToken(program: Command, shell: Shell): void {
     .description('all tokens, without their secrets')
     .action(async () => {
       shell.table(
-        await (await shell.client()).list<TokenView>('/tokens'),
+        await shell.api.list('/tokens'),
         {
           ID: ({ id }) => id,
           NAME: ({ name }) => name,
@@ -55,7 +57,7 @@ export function registerToken(program: Command, shell: Shell): void {
     .description('revoke a token and every token created with it')
     .argument('<id>')
     .action(async (id: string) => {
-      await (await shell.client()).delete(`/tokens/${encodeURIComponent(id)}`);
+      await shell.api.delete('/tokens/{id}', { id });
       shell.answer({ id }, () => `${id} revoked\n`);
     });
 }

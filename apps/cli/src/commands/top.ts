@@ -1,7 +1,6 @@
-import type { DrvmView, NodeView, ProcessRow } from '@drvs/contracts';
+import type { NodeView, ProcessRow } from '@drvs/contracts';
 import type { Command } from 'commander';
 import { sleep } from '../api/client.js';
-import { drvmPath } from '../api/drvm-path.js';
 import { renderTable } from '../output/table.js';
 import { formatBytes, formatCpu, formatMiB, formatMs } from '../quantities.js';
 import type { Shell } from '../shell.js';
@@ -36,18 +35,18 @@ export function registerTop(program: Command, shell: Shell): void {
     });
 
   async function look(only: string | undefined): Promise<Snapshot> {
-    const client = await shell.client();
+    const { api } = shell;
     const [nodes, drvms] = await Promise.all([
-      client.list<NodeView>('/nodes'),
+      api.list('/nodes'),
       only === undefined
-        ? client.list<DrvmView>('/drvms')
-        : client.get<DrvmView>(drvmPath(only)).then((view) => [view]),
+        ? api.list('/drvms')
+        : api.get('/drvms/{drvm}', { drvm: only }).then((view) => [view]),
     ]);
     const processes: Snapshot['processes'] = [];
     for (const { id, name, state } of drvms) {
       if (state !== 'running' && state !== 'degraded') continue;
       try {
-        const rows = await client.list<ProcessRow>(`${drvmPath(id)}/processes`);
+        const rows = await api.list('/drvms/{drvm}/processes', { drvm: id });
         processes.push(...rows.map((row) => ({ ...row, drvm: name })));
       } catch (error) {
         if (only !== undefined) throw error; // Of many, one that does not answer must not hide the others.

@@ -1,8 +1,9 @@
+import { text } from 'node:stream/consumers';
+import type { RouteQuery } from '@drvs/client';
 import type { UsageView } from '@drvs/contracts';
 import { type Command, Option } from 'commander';
 import { renderTable } from '../output/table.js';
 import type { Shell } from '../shell.js';
-import { readText } from './telemetry.js';
 
 export function registerUsage(program: Command, shell: Shell): void {
   program
@@ -15,14 +16,13 @@ export function registerUsage(program: Command, shell: Shell): void {
       new Option('--by <what>', 'one row for each').choices(['tenant', 'drvm', 'day']).default('tenant'),
     )
     .option('--csv', 'as comma-separated values')
-    .action(async (options: { tenant?: string; from?: string; to?: string; by: string; csv?: boolean }) => {
-      const { csv, ...query } = options;
-      const client = await shell.client();
+    .action(async ({ csv, ...query }: RouteQuery<'get', '/usage'> & { csv?: boolean }) => {
+      const { api } = shell;
       if (csv) {
-        shell.out(await readText(client, '/usage', { ...query, format: 'csv' }));
+        shell.out(await text(await api.open('get', '/usage', { query: { ...query, format: 'csv' } })));
         return;
       }
-      shell.answer(await client.get<UsageView>('/usage', { query }), render);
+      shell.answer(await api.get('/usage', { query }), render);
     });
 }
 

@@ -1,8 +1,7 @@
 import { createHmac, randomBytes } from 'node:crypto';
 import { readFile } from 'node:fs/promises';
-import { DrvsError, ROLES, type UserView } from '@drvs/contracts';
+import { DrvsError, ROLES, type Role, type UserView } from '@drvs/contracts';
 import { type Command, Option } from 'commander';
-import { credentials } from '../config-file.js';
 import { usage } from '../failure.js';
 import { formatAgo } from '../quantities.js';
 import type { Shell } from '../shell.js';
@@ -19,7 +18,6 @@ interface PasswordOptions {
 
 export function registerUser(program: Command, shell: Shell): void {
   const user = program.command('user').description('people who sign in');
-  const path = (name: string): string => `/users/${encodeURIComponent(name)}`;
   const passwordFromStdin = async (): Promise<string> =>
     (await shell.readStdin(4096)).toString('utf8').replace(/\r?\n$/, '');
 
@@ -30,12 +28,14 @@ export function registerUser(program: Command, shell: Shell): void {
     .option('--tenant <tenant>', 'the department; none for those who manage all of it')
     .addOption(new Option('--role <role>', 'what the user may do').choices(ROLES).default('member'))
     .option('--password-stdin', 'read the password from standard input')
-    .action(async (name: string, options: { tenant?: string; role: string; passwordStdin?: boolean }) => {
-      const made = await (await shell.client()).post<UserView>('/users', {
-        name,
-        tenant: options.tenant ?? null,
-        role: options.role,
-        password: options.passwordStdin ? await passwordFromStdin() : undefined,
+    .action(async (name: string, options: { tenant?: string; role: Role; passwordStdin?: boolean }) => {
+      const made = await shell.api.post('/users', {
+        body: {
+          name,
+          tenant: options.tenant ?? null,
+          role: options.role,
+          password: options.passwordStdin ? await passwordFromStdin() : undefined,
+        },
       });
       if (made.password && !shell.isJson) shell.note('the password; it is not shown again:');
       shell.answer(made, ({ password }) => (password ? `${password}\n` : `${name} created\n`));
@@ -47,7 +47,7 @@ export function registerUser(program: Command, shell: Shell): void {
     .description('all users')
     .action(async () => {
       shell.table(
-        await (await shell.client()).list<UserView>('/users'),
+        await shell.api.list('/users'),
         {
           NAME: ({ name }) => name,
           ROLE: ({ role }) => role,
@@ -79,15 +79,15 @@ export function registerUser(program: Command, shell: Shell): void {
     });
 
   async function change(name: string, password: string, options: PasswordOptions): Promise<UserView> {
-    const client = await shell.client();
+    const { api } = shell;
     const body = { password, keepTokens: options.keepTokens };
     try {
-      return await client.patch<UserView>(path(name), body);
+      return await api.patch('/users/{user}', { user: name, body });
     } catch (error) {
       const isOwn = error instanceof DrvsError && error.field === 'currentPassword';
       const proof = isOwn ? await accountProof(name, options) : null;
       if (proof === null) throw error;
-      return client.patch<UserView>(path(name), { ...body, ...proof });
+      return api.patch('/users/{user}', { user: name, body: { ...body, ...proof } });
     }
   }
 
@@ -99,7 +99,7 @@ export function registerUser(program: Command, shell: Shell): void {
     }
     const secretFile = options.secretFile ?? (await localSecretFile(shell));
     if (secretFile !== null) {
-      const { id, generation } = await (await shell.client()).get<UserView>(path(name));
+      const { id, generation } = await shell.api.get('/users/{user}', { user: name });
       const hmac = createHmac('sha256', await readSecret(secretFile));
       return { recoveryCode: hmac.update(`password-recovery/${id}/${generation}`).digest('hex') };
     }
@@ -116,7 +116,7 @@ export function registerUser(program: Command, shell: Shell): void {
     .option('-y, --yes', 'do not ask')
     .action(async (name: string, options: { yes?: boolean }) => {
       await shell.confirm(`Remove user ${name}?`, options.yes);
-      await (await shell.client()).delete(path(name));
+      await shell.api.delete('/users/{user}', { user: name });
       shell.answer({ name }, () => `${name} removed\n`);
     });
 }
@@ -129,7 +129,7 @@ function readSecret(file: string): Promise<Buffer> {
 
 /** The secret file of this checkout's stack, if the CLI is signed in with that stack's own token. */
 async function localSecretFile(shell: Shell): Promise<string | null> {
-  const { token } = await credentials(shell.env);
+  const { token } = shell.api.credentials;
   if (token === null || !isCheckout()) return null;
   const folder = dataFolder(defaultData(repositoryRoot()));
   return token === (await adminToken(folder)) ? folder.apiSecretFile : null;

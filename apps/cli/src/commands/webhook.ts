@@ -1,4 +1,4 @@
-import type { NewWebhookView, WebhookDeliveryView, WebhookTestView, WebhookView } from '@drvs/contracts';
+import type { WebhookDeliveryView } from '@drvs/contracts';
 import { type Command, Option } from 'commander';
 import { Exit } from '../failure.js';
 import { formatAgo } from '../quantities.js';
@@ -8,7 +8,6 @@ const LISTED = 100;
 
 export function registerWebhook(program: Command, shell: Shell): void {
   const webhook = program.command('webhook').description('send events to addresses of your own, signed');
-  const path = (id: string): string => `/webhooks/${encodeURIComponent(id)}`;
   const words = (text: string): string[] => text.split(',').map((word) => word.trim());
 
   webhook
@@ -27,7 +26,7 @@ export function registerWebhook(program: Command, shell: Shell): void {
         url: string,
         options: { events?: string[]; tenant?: string; secret?: string; description?: string },
       ) => {
-        const made = await (await shell.client()).post<NewWebhookView>('/webhooks', { url, ...options });
+        const made = await shell.api.post('/webhooks', { body: { url, ...options } });
         if (!shell.isJson) shell.note(`webhook ${made.id}; its secret is not shown again:`);
         shell.answer(made, ({ secret }) => `${secret}\n`);
       },
@@ -39,7 +38,7 @@ export function registerWebhook(program: Command, shell: Shell): void {
     .description('where events are sent to')
     .action(async () => {
       shell.table(
-        await (await shell.client()).list<WebhookView>('/webhooks'),
+        await shell.api.list('/webhooks'),
         {
           ID: ({ id }) => id,
           URL: ({ url }) => url,
@@ -59,7 +58,7 @@ export function registerWebhook(program: Command, shell: Shell): void {
     .description('one webhook')
     .argument('<id>')
     .action(async (id: string) => {
-      const view = await (await shell.client()).get<WebhookView>(path(id));
+      const view = await shell.api.get('/webhooks/{id}', { id });
       shell.facts(view, [
         ['Id', view.id],
         ['Url', view.url],
@@ -81,7 +80,7 @@ export function registerWebhook(program: Command, shell: Shell): void {
     .description('send a test event at once; exit 1 when it is not taken')
     .argument('<id>')
     .action(async (id: string) => {
-      const outcome = await (await shell.client()).post<WebhookTestView>(`${path(id)}/test`);
+      const outcome = await shell.api.post('/webhooks/{id}/test', { id });
       shell.answer(outcome, ({ delivered, status, error, milliseconds }) =>
         delivered ? `delivered: ${status} in ${milliseconds} ms\n` : `not delivered: ${error}\n`,
       );
@@ -97,7 +96,7 @@ export function registerWebhook(program: Command, shell: Shell): void {
       .description(description)
       .argument('<id>')
       .action(async (id: string) => {
-        const view = await (await shell.client()).patch<WebhookView>(path(id), { enabled });
+        const view = await shell.api.patch('/webhooks/{id}', { id, body: { enabled } });
         shell.answer(view, ({ state }) => `${id}: ${state}\n`);
       });
   }
@@ -108,7 +107,7 @@ export function registerWebhook(program: Command, shell: Shell): void {
     .description('send nothing there any more; what waits is not sent')
     .argument('<id>')
     .action(async (id: string) => {
-      await (await shell.client()).delete(path(id));
+      await shell.api.delete('/webhooks/{id}', { id });
       shell.answer({ id }, () => `${id} deleted\n`);
     });
 
@@ -117,9 +116,9 @@ export function registerWebhook(program: Command, shell: Shell): void {
     .description('what was sent and what waits, the newest first')
     .argument('<id>')
     .addOption(new Option('--state <state>').choices(['pending', 'delivered', 'dead']))
-    .action(async (id: string, options: { state?: string }) => {
+    .action(async (id: string, options: { state?: WebhookDeliveryView['state'] }) => {
       shell.table(
-        await (await shell.client()).list<WebhookDeliveryView>(`${path(id)}/deliveries`, options, LISTED),
+        await shell.api.list('/webhooks/{id}/deliveries', { id, query: options, max: LISTED }),
         {
           ID: (row) => row.id,
           EVENT: ({ event }) => event,
@@ -140,9 +139,7 @@ export function registerWebhook(program: Command, shell: Shell): void {
     .argument('<id>')
     .argument('<delivery>', 'its number, or all-dead')
     .action(async (id: string, delivery: string) => {
-      const answer = await (await shell.client()).post<{ queued: number }>(
-        `${path(id)}/deliveries/${encodeURIComponent(delivery)}/redeliver`,
-      );
+      const answer = await shell.api.post('/webhooks/{id}/deliveries/{delivery}/redeliver', { id, delivery });
       shell.answer(answer, ({ queued }) => `${queued} put back in the line\n`);
     });
 }

@@ -1,3 +1,4 @@
+import type { RouteBody } from '@drvs/client';
 import type { SupposedClusterView, WhatIfView } from '@drvs/contracts';
 import { type Command, Option } from 'commander';
 import { usage } from '../failure.js';
@@ -15,7 +16,7 @@ interface WhatIfOptions {
   cpu?: number;
   memory?: number;
   withoutDrvms: string[];
-  planner: string;
+  planner: RouteBody<'post', '/what-if'>['planner'];
 }
 
 const count = (text: string): number => {
@@ -58,13 +59,18 @@ export function registerWhatIf(plan: Command, shell: Shell): void {
         throw usage('new nodes are like one that is there', 'Name it with --like.');
       if (moreDrvms !== undefined && (tenant === undefined || cpu === undefined || memory === undefined))
         throw usage('new DRVMs belong to somebody and have a size', 'Give --tenant, --cpu and --memory.');
-      const view = await (await shell.client()).post<WhatIfView>('/what-if', {
-        load: options.load,
-        addNodes: moreNodes === undefined ? [] : [{ like, count: moreNodes }],
-        removeNodes: options.withoutNodes,
-        addDrvms: moreDrvms === undefined ? [] : [{ tenant, cpu, memoryMiB: memory, count: moreDrvms }],
-        removeDrvms: options.withoutDrvms,
-        planner: options.planner,
+      const view = await shell.api.post('/what-if', {
+        body: {
+          load: options.load,
+          addNodes: moreNodes === undefined ? [] : [{ like: like!, count: moreNodes }],
+          removeNodes: options.withoutNodes,
+          addDrvms:
+            moreDrvms === undefined
+              ? []
+              : [{ tenant: tenant!, cpu: cpu!, memoryMiB: memory!, count: moreDrvms }],
+          removeDrvms: options.withoutDrvms,
+          planner: options.planner,
+        },
       });
       shell.answer(view, render);
     });

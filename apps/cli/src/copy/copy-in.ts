@@ -14,29 +14,23 @@ import {
 } from 'node:fs';
 import { posix } from 'node:path';
 import { Readable } from 'node:stream';
-import {
-  encodeFrame,
-  type FileStat,
-  TREE_BATCH_BYTES,
-  TreeBatchBuilder,
-  type TreeEntry,
-} from '@drvs/contracts';
+import { encodeFrame, TREE_BATCH_BYTES, TreeBatchBuilder, type TreeEntry } from '@drvs/contracts';
 import { statInside } from '../api/upload.js';
 import { Failure } from '../failure.js';
 import { copiedMode, nameOf, type Transfer } from './transfer.js';
 
 export async function copyIn(transfer: Transfer, source: string, target: string): Promise<void> {
-  const { client, drvm, signal } = transfer;
+  const { api, drvm, signal } = transfer;
   const stats = statSource(source);
   if (stats.isDirectory()) transfer.assertRecursive(source);
-  const existing = await statInside(client, drvm, target);
+  const existing = await statInside(api, drvm, target);
   if (existing?.kind === 'device')
     throw new Failure('NotAFile', `${target} is a device and cannot be replaced`);
   const isInto = existing?.kind === 'directory' || (target.endsWith('/') && nameOf(source) !== null);
   const root = isInto ? target : posix.dirname(target);
   const name = isInto ? nameOf(source) : posix.basename(target);
   if (existing === null && stats.isDirectory())
-    await client.post(`${drvm}/files/directories`, { path: root, parents: true }, { signal });
+    await api.post('/drvms/{drvm}/files/directories', { drvm, body: { path: root, parents: true }, signal });
   const upload = new TreeUpload(transfer, root);
   if (name === null) await upload.addContents(source, '');
   else await upload.add(source, name, stats);
@@ -105,9 +99,14 @@ class TreeUpload {
     const { entries, contents } = this.#batch;
     if (entries.length === 0) return;
     this.#batch = new TreeBatchBuilder();
-    const { client, drvm, signal } = this.transfer;
+    const { api, drvm, signal } = this.transfer;
     const body = Buffer.concat([encodeFrame({ entries }), ...contents]);
-    await client.send('PUT', `${drvm}/files/tree`, { query: { path: this.root }, bytes: () => body, signal });
+    await api.put('/drvms/{drvm}/files/tree', {
+      drvm,
+      query: { path: this.root },
+      bytes: () => body,
+      signal,
+    });
   }
 
   async #push(entry: Omit<TreeEntry, 'inline'>, content?: Buffer): Promise<void> {
@@ -118,8 +117,9 @@ class TreeUpload {
   async #stream(local: string, entry: Omit<TreeEntry, 'inline'>, stats: Stats): Promise<void> {
     // After this, the directories above the file exist and are not links.
     await this.flush();
-    const { client, drvm, signal } = this.transfer;
-    const { value } = await client.send<FileStat>('PUT', `${drvm}/files/content`, {
+    const { api, drvm, signal } = this.transfer;
+    const { size } = await api.put('/drvms/{drvm}/files/content', {
+      drvm,
       query: { path: posix.join(this.root, entry.path), mode: entry.mode.toString(8) },
       bytes: () => Readable.from(this.transfer.withProgress(createReadStream(local), local, stats.size)),
       // A pipe cannot be read a second time.
@@ -127,7 +127,7 @@ class TreeUpload {
       signal,
     });
     await this.#push(entry);
-    this.transfer.copied(value.size);
+    this.transfer.copied(size);
   }
 
   #reading<T>(local: string, read: () => T): T | null {

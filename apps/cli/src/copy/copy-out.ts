@@ -101,12 +101,16 @@ function endsCopy(error: unknown): boolean {
 }
 
 async function* entriesBelow(
-  { client, drvm, signal }: Transfer,
+  { api, drvm, signal }: Transfer,
   path: string,
 ): AsyncGenerator<[TreeEntry, Uint8Array | null]> {
   let after: string | null = null;
   do {
-    const response = await client.open('GET', `${drvm}/files/tree`, { query: { path, after }, signal });
+    const response = await api.open('get', '/drvms/{drvm}/files/tree', {
+      drvm,
+      query: { path, after },
+      signal,
+    });
     const { header, body } = decodeFrame(await buffer(response));
     const page = TreePage.safeParse(header).data;
     const entries = page && splitContents(page.entries, body);
@@ -117,8 +121,8 @@ async function* entriesBelow(
 }
 
 async function* download(transfer: Transfer, path: string, size: number): AsyncGenerator<Buffer> {
-  const { client, drvm, signal } = transfer;
-  const response = await client.open('GET', `${drvm}/files/content`, { query: { path }, signal });
+  const { api, drvm, signal } = transfer;
+  const response = await api.open('get', '/drvms/{drvm}/files/content', { drvm, query: { path }, signal });
   yield* transfer.withProgress(response, path, size);
 }
 

@@ -11,10 +11,9 @@ export class Transfer {
   readonly progress: Progress;
   #failures = 0;
 
-  /** @param drvm its path in the API */
   constructor(
     readonly shell: Shell,
-    readonly client: ApiClient,
+    readonly api: ApiClient,
     readonly drvm: string,
     readonly isRecursive: boolean,
     readonly signal: AbortSignal,

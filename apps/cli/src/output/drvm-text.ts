@@ -1,21 +1,7 @@
+import type { Schema } from '@drvs/client';
 import type { DrvmView } from '@drvs/contracts';
 import { formatAgo, formatCpu, formatMiB } from '../quantities.js';
 import { renderFacts, renderTable } from './table.js';
-
-/** What is planned of one DRVM, as REST answers a dry run. */
-export interface DrvmPlanView {
-  id: string;
-  kind: string;
-  steps: {
-    action: string;
-    node?: string;
-    cpu?: number;
-    memoryMiB?: number;
-    diskGiB?: number;
-    reason: string;
-  }[];
-  rejected: { what: string; reason: string }[];
-}
 
 export function renderDrvm(view: DrvmView): string {
   return (
@@ -60,7 +46,7 @@ function cpuWords({ cpu, heldCpu, ceilingCpu }: DrvmView['nodes'][number]): stri
   return `${formatCpu(cpu)}${held}${ceiling}`;
 }
 
-export function renderDrvmPlan(plan: DrvmPlanView): string {
+export function renderDrvmPlan(plan: Schema<'Plan'>): string {
   return (
     renderTable(
       ['STEP', 'NODE', 'CPU', 'MEMORY', 'DISK', 'REASON'],

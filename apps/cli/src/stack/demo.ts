@@ -1,13 +1,13 @@
 /** What a first look finds: a department, its DRVM over all nodes, and a program that computes in it. */
+
 import { createReadStream, existsSync } from 'node:fs';
+import type { Schema } from '@drvs/client';
 import {
   type DrvmView,
   DrvsError,
   MIN_SLICE_CPU_MILLI,
   MIN_SLICE_MEMORY_MIB,
   type NodeView,
-  type OperationView,
-  type ProcessRow,
 } from '@drvs/contracts';
 import type { ApiClient } from '../api/client.js';
 import { Uploads } from '../api/upload.js';
@@ -24,60 +24,65 @@ const memoryMiBOf = ({ capacity }: NodeView): number =>
   Math.max(256, MIN_SLICE_MEMORY_MIB, Math.min(1_024, Math.floor(capacity.memoryMiB / 4)));
 const DISK_GIB_EACH = 1;
 
-const DRVM_PATH = `/drvms/${encodeURIComponent(`${DEMO_TENANT}~${DEMO_DRVM}`)}`;
+const DEMO_ID = `${DEMO_TENANT}~${DEMO_DRVM}`;
 
 /** Makes what is missing of it; done twice it is the same as once. */
 export async function makeDemo(
-  client: ApiClient,
+  api: ApiClient,
   nodes: number,
   program: string,
   onProgress: (text: string, fraction: number | null) => void,
 ): Promise<{ pid: number; node: string }> {
   onProgress(`department ${DEMO_TENANT}`, null);
-  await client.post('/tenants', { name: DEMO_TENANT, quota: {} }).catch(unlessItExists);
-  let drvm = await find(client);
+  await api.post('/tenants', { body: { name: DEMO_TENANT, quota: {} } }).catch(unlessItExists);
+  let drvm = await find(api);
   if (drvm === null) {
-    const memoryMiBEach = Math.min(...(await client.list<NodeView>('/nodes')).map(memoryMiBOf));
-    const { operation } = await client.post<{ operation: OperationView }>('/drvms', {
-      name: DEMO_DRVM,
-      tenant: DEMO_TENANT,
-      dvos: 'mol',
-      cpu: (CPU_MILLI_EACH * nodes) / 1000,
-      memoryMiB: memoryMiBEach * nodes,
-      diskGiB: DISK_GIB_EACH * nodes,
-      nodes,
-      policy: 'spread',
+    const memoryMiBEach = Math.min(...(await api.list('/nodes')).map(memoryMiBOf));
+    const created = await api.post('/drvms', {
+      body: {
+        name: DEMO_DRVM,
+        tenant: DEMO_TENANT,
+        dvos: 'mol',
+        cpu: (CPU_MILLI_EACH * nodes) / 1000,
+        memoryMiB: memoryMiBEach * nodes,
+        diskGiB: DISK_GIB_EACH * nodes,
+        nodes,
+        policy: 'spread',
+      },
     });
-    const ended = await client.wait(operation.id, {
+    const ended = await api.wait((created as Schema<'DrvmOperation'>).operation.id, {
       pollSeconds: 1,
       onProgress: ({ progress }) => onProgress(`DRVM ${DEMO_DRVM} over ${nodes} nodes`, progress),
     });
     assertSucceeded(ended);
-    drvm = await find(client);
+    drvm = await find(api);
   }
   if (drvm === null) throw new Failure('NotFound', `the DRVM ${DEMO_DRVM} was made and is gone`);
   onProgress(`program ${DEMO_PROGRAM}`, null);
-  return startProgram(client, program);
+  return startProgram(api, program);
 }
 
 /** A stack that comes up again has its DRVM running again, and its program is started anew when it is not there. */
-export async function keepDemo(client: ApiClient, program: string): Promise<void> {
-  const drvm = await find(client);
+export async function keepDemo(api: ApiClient, program: string): Promise<void> {
+  const drvm = await find(api);
   if (drvm === null || drvm.state !== 'running') return;
-  const rows = await client.list<ProcessRow>(`${DRVM_PATH}/processes`);
-  if (!rows.some(({ command }) => command.includes(DEMO_PROGRAM))) await startProgram(client, program);
+  const rows = await api.list('/drvms/{drvm}/processes', { drvm: DEMO_ID });
+  if (!rows.some(({ command }) => command.includes(DEMO_PROGRAM))) await startProgram(api, program);
 }
 
-async function startProgram(client: ApiClient, program: string): Promise<{ pid: number; node: string }> {
+async function startProgram(api: ApiClient, program: string): Promise<{ pid: number; node: string }> {
   if (!existsSync(program))
     throw new Failure('NotFound', `the demonstration program ${program} is not built`);
-  const path = await new Uploads(client, DRVM_PATH).add(() => createReadStream(program), '.wasm');
-  return client.post(`${DRVM_PATH}/processes`, { program: path, temporaryFiles: [path], name: DEMO_PROGRAM });
+  const path = await new Uploads(api, DEMO_ID).add(() => createReadStream(program), '.wasm');
+  return api.post('/drvms/{drvm}/processes', {
+    drvm: DEMO_ID,
+    body: { program: path, temporaryFiles: [path], name: DEMO_PROGRAM },
+  });
 }
 
-async function find(client: ApiClient): Promise<DrvmView | null> {
+async function find(api: ApiClient): Promise<DrvmView | null> {
   try {
-    return await client.get<DrvmView>(DRVM_PATH);
+    return await api.get('/drvms/{drvm}', { drvm: DEMO_ID });
   } catch (error) {
     if (error instanceof DrvsError && error.code === 'NotFound') return null;
     throw error;

@@ -7,7 +7,6 @@ import { closeSync, existsSync } from 'node:fs';
 import { statfs } from 'node:fs/promises';
 import { availableParallelism, totalmem } from 'node:os';
 import { dirname } from 'node:path';
-import type { DrvmView } from '@drvs/contracts';
 import { ApiClient } from '../api/client.js';
 import { writeConfig } from '../config-file.js';
 import { EXIT_INTERRUPTED, Exit, Failure, usage } from '../failure.js';
@@ -446,10 +445,10 @@ async function waitUntilHealthy(
 }
 
 /** DRVMs that ran when the stack was stopped run again; `up` is done when they do. */
-async function waitForDrvms(shell: Shell, client: ApiClient, progress: Progress): Promise<void> {
+async function waitForDrvms(shell: Shell, api: ApiClient, progress: Progress): Promise<void> {
   const deadline = performance.now() + DRVMS_WITHIN_MS;
   for (;;) {
-    const waiting = (await client.list<DrvmView>('/drvms')).filter(({ state }) => state === 'degraded');
+    const waiting = (await api.list('/drvms')).filter(({ state }) => state === 'degraded');
     if (waiting.length === 0) return;
     if (performance.now() > deadline) {
       progress.clear();
@@ -484,18 +483,17 @@ async function finish(
     );
   }
   await writeConfig(shell.env, { url, token });
-  using client = new ApiClient({ url, token, session: null });
+  using api = new ApiClient({ url, token, session: null });
   const progress = shell.progress();
   try {
-    await waitForDrvms(shell, client, progress);
+    await waitForDrvms(shell, api, progress);
     if (options.demo && stack.demo === null) {
-      await makeDemo(client, stack.nodes.length, programs(root).demo, (text, fraction) =>
+      await makeDemo(api, stack.nodes.length, programs(root).demo, (text, fraction) =>
         progress.show(`demonstration: ${text}`, fraction),
       );
       await writeStack(folder, { ...stack, demo: { drvm: DEMO_DRVM, tenant: DEMO_TENANT } });
-      await waitForDrvms(shell, client, progress);
-    } else if (stack.demo !== null && options.restore === undefined)
-      await keepDemo(client, programs(root).demo);
+      await waitForDrvms(shell, api, progress);
+    } else if (stack.demo !== null && options.restore === undefined) await keepDemo(api, programs(root).demo);
   } catch (error) {
     if (error instanceof Exit) throw error;
     progress.clear();
