@@ -12,6 +12,7 @@ import {
   type RpcContext,
   type RpcPeer,
 } from '@drvs/contracts';
+import { LOADER_VERSION } from '@drvs/dvos';
 import type { z } from 'zod';
 import { Channel } from './channel/channel.js';
 import { ReconnectPolicy } from './channel/reconnect-policy.js';
@@ -97,7 +98,6 @@ export class Agent {
     const privileges = detectPrivileges([containerMain, loaderMain], [data.path, data.drvms]);
     limitNode(cgroups, offered.cpuMilli, log);
     const loader = new LazyInstrumentService(async () => {
-      const { LOADER_VERSION } = await import('@drvs/dvos');
       const cache = new ModuleCache(data.modules, LOADER_VERSION);
       await cache.open();
       return new InstrumentService({ cache, loaderMain, tree: cgroups.tree, privileges, log });

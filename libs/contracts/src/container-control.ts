@@ -1,6 +1,7 @@
 import { z } from 'zod';
 import { Attach, AttachmentMethods } from './attachment.js';
 import { ArchiveMethods } from './backups.js';
+import { DvosKind } from './dvos.js';
 import { FileTreeMethods } from './file-tree.js';
 import { ResourceAmounts } from './resources.js';
 import { StorageSpec, StorageStatus, StorageVersion } from './storage.js';
@@ -63,10 +64,6 @@ export const Quorum = z.object({
   reachable: z.array(z.int()),
 });
 export type Quorum = z.infer<typeof Quorum>;
-
-/** `mol`: processes, files, consoles. `batch`: a job queue and shared objects, for thousands of short programs. */
-export const DvosKind = z.enum(['mol', 'batch']);
-export type DvosKind = z.infer<typeof DvosKind>;
 
 /** Ports of a node that one DRVM can be given. */
 export const PORTS_PER_CONTAINER = 64;

@@ -4,6 +4,7 @@ export * from './audit-archive.js';
 export * from './backups.js';
 export * from './certificate-names.js';
 export * from './container-control.js';
+export * from './dvos.js';
 export * from './errors.js';
 export * from './event-data.js';
 export * from './file-tree.js';

@@ -16,8 +16,8 @@ export type ResourceClass = (typeof RESOURCE_CLASSES)[number];
 export const NO_RESOURCES: ResourceAmounts = { cpuMilli: 0, memoryMiB: 0, diskGiB: 0, networkMbps: 0 };
 
 /**
- * Memory of a slice that the DVOS itself needs on a node (its container process), in MiB; what is left is for
- * guest processes, as in any virtual machine the system takes its part of the memory.
+ * Memory of a slice that the container of a `mol` or `batch` DRVM needs for itself, in MiB. For a given DRVM, ask
+ * `capabilitiesOf(dvos).memoryOverheadMiB`.
  */
 export const DVOS_MEMORY_MIB = 160;
 /** The smallest slice of memory that a node can give to a DRVM. */

@@ -63,15 +63,15 @@ const NO_BYTES = new Uint8Array(0);
 const encoder = new TextEncoder();
 const decoder = new TextDecoder('utf-8', { fatal: true });
 
-class WithBody {
+export class WithBody<Result = unknown> {
   constructor(
-    readonly result: unknown,
+    readonly result: Result,
     readonly body: Uint8Array,
   ) {}
 }
 
 /** A handler's result together with bytes. */
-export function withBody(result: unknown, body: Uint8Array): unknown {
+export function withBody<Result>(result: Result, body: Uint8Array): WithBody<Result> {
   return new WithBody(result, body);
 }
 

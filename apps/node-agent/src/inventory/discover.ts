@@ -1,6 +1,7 @@
 import { statfsSync } from 'node:fs';
 import { arch, availableParallelism, cpus, hostname, platform, release, totalmem } from 'node:os';
 import { DrvsError, MIN_SLICE_MEMORY_MIB, type NodeInventory, type ResourceAmounts } from '@drvs/contracts';
+import { fingerprintHost } from '@drvs/dvos';
 import type { AgentConfig } from '../config.js';
 import { type DeclaredDevice, discoverDevices } from './devices.js';
 import { discoverInterfaces } from './interfaces.js';
@@ -52,7 +53,7 @@ export function discoverHost(dataFolder: string, declared: readonly DeclaredDevi
     diskFreeGiB: (disk.bavail * disk.bsize) / GIB,
     interfaces,
     devices: discoverDevices(declared),
-    traits: hostTraits(),
+    traits: [...hostTraits(), ...fingerprintHost()],
     notes,
   };
 }

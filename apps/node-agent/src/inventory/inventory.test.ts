@@ -21,6 +21,7 @@ test("this host's own resources are found, as the inventory's schema wants them"
   });
   expect(inventory.host.cpuMilli).toBeLessThanOrEqual(cpus().length * 1_000);
   expect(inventory.host.memoryMiB).toBe(Math.floor(totalmem() / 1_048_576));
+  expect(inventory.traits).toEqual(expect.arrayContaining(['dvos:mol', 'dvos:batch', 'wasm:simd']));
   expect(inventory.offered.cpuMilli).toBeLessThan(inventory.host.cpuMilli);
 });
 

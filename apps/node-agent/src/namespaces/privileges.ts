@@ -124,7 +124,7 @@ export function detectPrivileges(mustRead: readonly string[], mustEnter: readonl
   }
   notes.push(
     "Containers share the host's network: they talk TCP to their DRVM's other containers under its key; " +
-      'their rate is not limited.',
+      "each limits what it sends to its slice's network rate, if one is set.",
   );
   return {
     namespaces: found?.namespaces ?? [],

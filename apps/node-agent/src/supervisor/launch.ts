@@ -1,4 +1,5 @@
-import type { ResourceAmounts } from '@drvs/contracts';
+import type { ContainerSpec } from '@drvs/contracts';
+import { DVOS_DRIVERS, type Launch } from '@drvs/dvos';
 import type { Cgroup } from '../limits/cgroup-tree.js';
 import { giveUpPrivileges, type Privileges } from '../namespaces/privileges.js';
 import { FOLDER_ARGUMENT, LISTEN_ARGUMENT } from './drvm-folder.js';
@@ -10,8 +11,6 @@ import { FOLDER_ARGUMENT, LISTEN_ARGUMENT } from './drvm-folder.js';
  *     sh -c '…join…; exec "$@"' sh N procs-file… unshare … -- setpriv … -- node … container.js …
  */
 
-/** Threads and processes of a container: node's own are about a dozen; a guest cannot make any. */
-export const CONTAINER_PIDS_MAX = 256;
 /** Guests' files are in one process; each host file of the DVOS may be open. */
 const OPEN_FILES_MAX = 65_536;
 
@@ -25,27 +24,13 @@ export function joinAndBecome(group: Cgroup | null, command: readonly string[]):
   return ['/bin/sh', '-c', JOIN_AND_BECOME, 'sh', String(files.length), ...files, ...command];
 }
 
-/**
- * V8's heap holds the DVOS's own objects only: guests' memories and file contents lie outside of it. A fixed part of
- * the slice is plenty, and keeps the collector from growing the heap at the guests' expense.
- */
-function heapMiB(memoryMiB: number): number {
-  return Math.max(64, Math.min(1_024, Math.floor(memoryMiB / 3)));
-}
-
-function nodeFlags(limits: ResourceAmounts): string[] {
-  return [
-    `--max-old-space-size=${heapMiB(limits.memoryMiB)}`,
-    // Small young generation: the paths that run all the time allocate nothing.
-    '--max-semi-space-size=1',
-  ];
-}
+export const launchOf = ({ dvos, limits }: ContainerSpec): Launch => DVOS_DRIVERS[dvos].launch(limits);
 
 export interface LaunchPlan {
   privileges: Privileges;
   group: Cgroup | null;
   uid: number | null;
-  limits: ResourceAmounts;
+  spec: ContainerSpec;
   /** The container's program. */
   main: string;
   folder: string;
@@ -59,7 +44,7 @@ export function containerCommand(plan: LaunchPlan): string[] {
     ...(privileges.unshare.length > 0 ? [...privileges.unshare, '--'] : []),
     ...(privileges.canGiveUpPrivileges ? giveUpPrivileges(uid) : []),
     process.execPath,
-    ...nodeFlags(plan.limits),
+    ...launchOf(plan.spec).nodeFlags,
     plan.main,
     FOLDER_ARGUMENT,
     plan.folder,
@@ -70,11 +55,12 @@ export function containerCommand(plan: LaunchPlan): string[] {
 
 /** What ContainerState.isolation says. */
 export function describeIsolation(
-  plan: Pick<LaunchPlan, 'privileges' | 'uid' | 'limits'>,
+  plan: Pick<LaunchPlan, 'privileges' | 'uid' | 'spec'>,
   versions: { cpu: 1 | 2 | null; memory: 1 | 2 | null; pids: 1 | 2 | null },
   cpus: readonly number[],
 ): string {
-  const { privileges, uid, limits } = plan;
+  const { privileges, uid, spec } = plan;
+  const { limits } = spec;
   const parts = [
     versions.cpu === null
       ? `cpu: fuel only (${limits.cpuMilli}m)`
@@ -84,7 +70,7 @@ export function describeIsolation(
       : `memory: cgroup-v${versions.memory} (${limits.memoryMiB} MiB)`,
   ];
   if (cpus.length > 0) parts.push(`pinned to CPUs ${cpus.join('+')}`);
-  if (versions.pids !== null) parts.push(`pids: cgroup-v${versions.pids} (${CONTAINER_PIDS_MAX})`);
+  if (versions.pids !== null) parts.push(`pids: cgroup-v${versions.pids} (${launchOf(spec).maxPids})`);
   parts.push(
     privileges.namespaces.length > 0 ? `${privileges.namespaces.join('+')} namespaces` : "host's namespaces",
   );

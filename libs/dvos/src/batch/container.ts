@@ -2,7 +2,6 @@ import { mkdirSync } from 'node:fs';
 import {
   type ContainerEvent,
   type ContainerMethod,
-  ContainerMethods,
   type ContainerSpec,
   DrvsError,
   type ExitStatus,
@@ -27,17 +26,26 @@ import { SIGKILL, SIGTERM, signalNamed } from '../abi/signals.js';
 import {
   type ContainerOptions,
   type ContainerStatus,
+  callContainer,
   type DvosContainer,
   guestMemoryBytes,
-  parseParameters,
 } from '../driver/container.js';
+import {
+  type DrvmMethod,
+  type DrvmMethods,
+  forward,
+  invoke,
+  type Params,
+  type Reply,
+  serveForwarded,
+} from '../driver/methods.js';
+import { commonStatus, type LifecycleState } from '../driver/status.js';
 import { heedBranchHints } from '../loader/engine.js';
-import { isArchiveMethod } from '../storage/backup/archives.js';
 import { ColdStart, type ColdStartHost } from '../storage/durability/cold-start.js';
-import { HomeRecord } from '../storage/durability/primary-record.js';
+import { PrimaryRecord } from '../storage/durability/primary-record.js';
 import { Scrubber } from '../storage/durability/scrubber.js';
 import { Versions } from '../storage/durability/versions.js';
-import { performOnFiles } from '../storage/files/file-methods.js';
+import { fileMethods } from '../storage/files/file-methods.js';
 import { TemporaryFiles } from '../storage/files/temporary-files.js';
 import { openStorage, type Storage } from '../storage/storage.js';
 import { argumentsFor } from '../storage/vfs/program-file.js';
@@ -99,7 +107,7 @@ export class BatchContainer implements DvosContainer {
   /** Why files cannot be stored at present, if they cannot. */
   #trouble: string | null = null;
   #spec: ContainerSpec;
-  #state: 'starting' | 'running' | 'stopping' = 'starting';
+  #state: LifecycleState = 'starting';
   #queue = new JobQueue();
   #storage: Storage | null = null;
   #journal: JobJournal | null = null;
@@ -152,7 +160,7 @@ export class BatchContainer implements DvosContainer {
     return {
       dataFolder,
       emit,
-      record: new HomeRecord(dataFolder, { index: this.#spec.home, epoch: 0 }),
+      record: new PrimaryRecord(dataFolder, { index: this.#spec.home, epoch: 0 }),
       spec: () => this.#spec,
       control: (peer) => transport.control(peer),
       incarnationOf: () => null,
@@ -224,110 +232,63 @@ export class BatchContainer implements DvosContainer {
   }
 
   status(): ContainerStatus {
-    const { transport, incarnation } = this.#o;
     const { kernel } = this.#runner;
-    const links = this.#spec.peers
-      .filter(({ index }) => index !== this.#spec.index)
-      .map(({ index }) => ({ index, state: transport.isUp(index) ? ('up' as const) : ('down' as const) }));
-    const silent = links
-      .filter(({ state }) => state === 'down')
-      .map(({ index }) => `no link to ${this.#nameOf(index)}`);
-    const blocking = [...silent, this.#coldStart.trouble].filter((problem) => problem !== null);
-    const problems = [...blocking, this.#trouble, this.#scrubber.trouble].filter(
-      (problem) => problem !== null,
-    );
-    const { user, system } = process.cpuUsage();
     return {
-      drvmId: this.#spec.drvmId,
-      index: this.#spec.index,
-      state: this.#state === 'running' && problems.length > 0 ? 'degraded' : this.#state,
-      detail: problems.join('; '),
-      isReady: this.#state === 'running' && blocking.length === 0,
+      ...commonStatus(this.#o, this.#spec, this.#state, {
+        blocking: [this.#coldStart.trouble],
+        other: [this.#trouble, this.#scrubber.trouble],
+      }),
       storage: { version: this.#versions.committed, isLost: this.#coldStart.isLost },
-      incarnation,
-      osPid: process.pid,
       processes: kernel.size,
       guestMemoryBytes: kernel.memoryBytes,
-      residentBytes: process.memoryUsage.rss(),
-      cpuMs: Math.round((user + system) / 1000),
-      links,
-      network: { ...transport.sent, receivedBytes: transport.receivedBytes },
-      refused: { ...transport.refused, frames: this.#ipc.counters.framesDropped },
+      refused: { ...this.#o.transport.refused, frames: this.#ipc.counters.framesDropped },
       ipc: this.#ipc.usage,
       disk: { readBytes: 0, writtenBytes: 0, operations: 0 },
       home: { index: this.#spec.home, epoch: this.#spec.homeEpoch ?? 0 },
     };
   }
 
-  async call(method: ContainerMethod, params: unknown, context: RpcContext): Promise<unknown> {
-    const parsed = parseParameters(method, params);
-    if (method === 'container.status') return this.status();
-    if (method === 'container.update') return this.#update(parsed as ContainerSpec);
-    if (method === 'container.stop')
-      return this.stop((parsed as { graceMs: number }).graceMs).then(() => ({}));
-    if (this.#isHome) return this.#perform(method, parsed, context);
-    const home = this.#o.transport.control(this.#spec.home);
-    if (home === undefined) {
-      throw new DrvsError(
-        'ContainerUnreachable',
-        `the DRVM’s home node ${this.#nameOf(this.#spec.home)} does not answer`,
-        {
-          hint: 'Look at `drvs node list`; jobs and objects are managed there.',
-        },
-      );
-    }
-    const { result, body } = await home.call(method, parsed, {
-      body: context.body,
-      signal: context.signal,
-      timeoutMs: NO_TIMEOUT_MS,
-      onChunk: (chunk, bytes) => context.chunk(chunk, bytes),
-    });
-    return body.length > 0 ? withBody(result, body) : result;
+  call(method: ContainerMethod, params: unknown, context: RpcContext): Promise<unknown> {
+    return callContainer(this, method, params, context);
   }
 
-  #perform(method: ContainerMethod, params: unknown, context: RpcContext): unknown {
+  async request<M extends DrvmMethod>(method: M, params: Params<M>, context: RpcContext): Promise<Reply<M>> {
+    if (this.#isHome) return invoke('batch', this.#methods(), method, params, context);
+    const primary = this.#o.transport.control(this.#spec.home);
+    if (primary !== undefined) return forward(primary, method, params, context);
+    throw new DrvsError(
+      'ContainerUnreachable',
+      `the DRVM’s home node ${this.#nameOf(this.#spec.home)} does not answer`,
+      { hint: 'Look at `drvs node list`; jobs and objects are managed there.' },
+    );
+  }
+
+  #methods(): DrvmMethods {
     this.#coldStart.requireStorage();
     if (this.#storage === null)
       throw new DrvsError(
         'ContainerUnreachable',
         `the DRVM has not opened its files: ${this.#coldStart.trouble}`,
       );
-    const p = <M extends ContainerMethod>(_method: M) =>
-      params as z.output<(typeof ContainerMethods)[M]['params']>;
-    if (isArchiveMethod(method))
-      return this.#storage!.archives.perform(this.#storage!.vfs, method, params, context.body);
-    if (method.startsWith('file.')) return performOnFiles(this.#storage!.vfs, method, params, context.body);
-    switch (method) {
-      case 'process.start':
-        return this.#submit(p(method));
-      case 'process.list':
-        return this.#rowsOf([...this.#queue.present()]);
-      case 'process.listEnded': {
+    const { vfs, archives } = this.#storage;
+    return {
+      ...fileMethods(vfs),
+      ...archives.methods(vfs),
+      'process.start': (params) => this.#submit(params),
+      'process.list': () => this.#rowsOf([...this.#queue.present()]),
+      'process.listEnded': ({ limit }) => {
         const ended = [...this.#queue.all()].filter(({ ending }) => ending !== null);
-        return this.#rowsOf(ended.slice(-p(method).limit).reverse());
-      }
-      case 'process.kill':
-        return this.#kill(p(method).pid, p(method).signal);
-      case 'process.wait':
-        return this.#wait(p(method).pid, context.signal);
-      case 'process.output':
-        return this.#output(p(method), context);
-      case 'process.acknowledge':
-      case 'process.detach':
-        return {};
-      case 'home.move':
-        return this.#copyTo(p(method).to);
-      case 'console.list':
-        return [];
-      default:
-        throw new DrvsError(
-          'StateConflict',
-          `a DRVM of the batch kind has jobs and objects alone, and no ${method}`,
-          {
-            hint: 'Submit jobs with `drvs run`; for consoles and migration, create a DRVM with `--dvos mol`.',
-          },
-        );
-    }
+        return this.#rowsOf(ended.slice(-limit).reverse());
+      },
+      'process.kill': ({ pid, signal }) => this.#kill(pid, signal),
+      'process.wait': ({ pid }, { signal }) => this.#wait(pid, signal),
+      'process.output': (params, context) => this.#output(params, context),
+      // A job's output is stored whole, so no client is waited for.
+      'process.acknowledge': () => ({}),
+      'process.detach': () => ({}),
+      'home.move': ({ to }) => this.#copyTo(to),
+      'console.list': () => [],
+    };
   }
 
   /** @returns the primary that the next specs may name */
@@ -627,17 +588,14 @@ export class BatchContainer implements DvosContainer {
       this.#endHere(id, endingOfSignal(signal));
       return {};
     });
-    for (const method of Object.keys(ContainerMethods) as ContainerMethod[]) {
-      if (method.startsWith('container.')) continue;
-      rpc.handle(method, async (params, context) => {
-        if (!this.#isHome) throw new DrvsError('ContainerUnreachable', 'this container is not home');
-        return this.#perform(method, parseParameters(method, params), context);
-      });
-    }
+    serveForwarded(rpc, async (method, params, context) => {
+      if (!this.#isHome) throw new DrvsError('ContainerUnreachable', 'this container is not home');
+      return this.request(method, params, context);
+    });
   }
 
-  #update(spec: ContainerSpec): Record<string, never> {
-    if (spec.generation < this.#spec.generation) return {};
+  async update(spec: ContainerSpec): Promise<void> {
+    if (spec.generation < this.#spec.generation) return;
     if (spec.home !== this.#spec.home) {
       throw new DrvsError('StateConflict', 'the home of a batch DRVM stays where it is', {
         hint: 'Stop the DRVM first.',
@@ -650,7 +608,6 @@ export class BatchContainer implements DvosContainer {
     this.#storage?.vfs.setLimit(spec.limits.diskGiB * GIB);
     this.#o.transport.setPeers(spec.peers);
     this.#dispatch();
-    return {};
   }
 
   /** What waits or runs is begun again when the DRVM is. */

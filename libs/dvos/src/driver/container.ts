@@ -1,14 +1,14 @@
 import {
   type ContainerEvent,
   type ContainerMethod,
-  ContainerMethods,
+  type ContainerMethods,
   type ContainerSpec,
-  DrvsError,
-  DVOS_MEMORY_MIB,
+  capabilitiesOf,
   type RpcContext,
 } from '@drvs/contracts';
 import type { Transport } from '@drvs/drvmm-core';
-import { z } from 'zod';
+import type { z } from 'zod';
+import { type DrvmMethod, type Params, parseParameters, type Reply } from './methods.js';
 
 const MIB = 1_048_576;
 
@@ -31,35 +31,44 @@ export interface ContainerOptions {
 
 export type ContainerStatus = z.infer<(typeof ContainerMethods)['container.status']['result']>;
 
-/**
- * What stands between a container and the DVOS in it: whatever does this can run in a DRVM. The methods are ContainerMethods; a
- * DVOS that has no use for one refuses it.
- */
+/** The running half of a driver: one DRVM's share of one node, inside the process that the agent has launched. */
 export interface DvosContainer {
   /** @throws DrvsError when the data folder is damaged, Error when the port is taken. */
   start(): Promise<void>;
-  /** Parameters are not validated yet. */
-  call(method: ContainerMethod, params: unknown, context: RpcContext): Promise<unknown>;
   status(): ContainerStatus;
+  /** Applies a newer spec and ignores an older one. @throws DrvsError, and then nothing was changed */
+  update(spec: ContainerSpec): Promise<void>;
   /** Ends the guests (SIGTERM, after `graceMs` SIGKILL), makes all durable, closes the links. */
   stop(graceMs: number): Promise<void>;
+  /** Runs one of the DrvmMethods on the primary, which may be another container. */
+  request<M extends DrvmMethod>(method: M, params: Params<M>, context: RpcContext): Promise<Reply<M>>;
+  /** `callContainer` on this container. */
+  call(method: ContainerMethod, params: unknown, context: RpcContext): Promise<unknown>;
+}
+
+/** Validates a call as it comes over the wire, and passes it to the typed method. */
+export async function callContainer(
+  container: DvosContainer,
+  method: ContainerMethod,
+  params: unknown,
+  context: RpcContext,
+): Promise<unknown> {
+  switch (method) {
+    case 'container.status':
+      parseParameters(method, params);
+      return container.status();
+    case 'container.update':
+      await container.update(parseParameters(method, params));
+      return {};
+    case 'container.stop':
+      await container.stop(parseParameters(method, params).graceMs);
+      return {};
+    default:
+      return container.request(method, parseParameters(method, params), context);
+  }
 }
 
 /** Of a container's memory, what its guests may have. */
-export function guestMemoryBytes({ limits }: ContainerSpec): number {
-  return Math.max(0, limits.memoryMiB - DVOS_MEMORY_MIB) * MIB;
-}
-
-/** @throws DrvsError InvalidInput */
-export function parseParameters<M extends ContainerMethod>(
-  method: M,
-  params: unknown,
-): z.output<(typeof ContainerMethods)[M]['params']> {
-  const shape = ContainerMethods[method];
-  if (shape === undefined) throw new DrvsError('NotFound', `a container has no method ${String(method)}`);
-  const parsed = (shape.params as z.ZodType).safeParse(params ?? {});
-  if (parsed.success) return parsed.data as z.output<(typeof ContainerMethods)[M]['params']>;
-  const [issue] = parsed.error.issues;
-  const field = issue?.path.join('.');
-  throw new DrvsError('InvalidInput', `${method}: ${field ? `${field}: ` : ''}${issue?.message}`, { field });
+export function guestMemoryBytes({ limits, dvos }: ContainerSpec): number {
+  return Math.max(0, limits.memoryMiB - capabilitiesOf(dvos).memoryOverheadMiB) * MIB;
 }

@@ -8,13 +8,13 @@ const GIB = 1_024 * MIB;
 export interface ContainerUse {
   readonly spec: ContainerSpec;
   readonly before: ContainerSpec;
-  /** The index of the container that is home. */
+  /** The index of the primary. */
   readonly home: number;
   readonly memoryBytes: number;
   readonly fileBytes: number;
   nameOf(index: number): string;
   processesOn(index: number): number;
-  /** Home is moving there. */
+  /** The primary is moving there. */
   isGoingTo(index: number): boolean;
 }
 

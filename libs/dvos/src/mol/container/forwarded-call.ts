@@ -1,14 +1,7 @@
-/** Calls about a whole DRVM, which are made to any of its containers and answered by the one that is home. */
+/** Calls about a whole DRVM, which are made to any of its containers and served by the primary. */
 import { type ContainerMethod, DrvsError, type RpcContext } from '@drvs/contracts';
 
-/** Methods that are about this container, not about the DRVM. */
-export const OWN_METHODS: ReadonlySet<ContainerMethod> = new Set([
-  'container.status',
-  'container.update',
-  'container.stop',
-]);
-
-/** These wait for processes, and may take for ever: home does not wait for them when it moves, they are asked again. */
+/** These wait for processes, and may take for ever: a switchover does not wait for them, and they are retried. */
 export const WAITING_METHODS: ReadonlySet<ContainerMethod> = new Set([
   'process.wait',
   'process.awaitInputRoom',
@@ -16,7 +9,7 @@ export const WAITING_METHODS: ReadonlySet<ContainerMethod> = new Set([
   'console.attach',
   'home.move',
 ]);
-/** Doing these a second time does no harm: they are asked again when the former home is gone before it answered. */
+/** Doing these a second time does no harm: they are retried when the former primary is gone before it answered. */
 const REPEATABLE_METHODS: ReadonlySet<ContainerMethod> = new Set([
   'process.wait',
   'process.output',
@@ -40,8 +33,8 @@ const REPEATABLE_METHODS: ReadonlySet<ContainerMethod> = new Set([
   'file.writeTree',
 ]);
 
-/** There is no link to home: the call was not made. */
-export class HomeSilent extends DrvsError {
+/** There is no link to the primary: the call was not made. */
+export class PrimaryUnreachable extends DrvsError {
   constructor(name: string) {
     super('ContainerUnreachable', `the DRVM’s home node ${name} does not answer`, {
       hint: 'Look at `drvs node list`; files and processes are managed there.',
@@ -52,8 +45,8 @@ export class HomeSilent extends DrvsError {
 /** Their chunks have offsets. */
 const STREAMING_METHODS: ReadonlySet<ContainerMethod> = new Set(['process.output', 'console.attach']);
 
-/** What a call for home is, when it is made again: output goes on where it was. */
-export class AskedCall {
+/** A call to the primary across its retries: output continues where it was. */
+export class ForwardedCall {
   params: unknown;
   readonly context: RpcContext;
   /** Doing it a second time does no harm. */

@@ -1,10 +1,10 @@
 /** Whoever goes on running into a limit is named so often. */
 const EVERY_MS = 60_000;
 /** A thousand programs that do so fill no log either. */
-const KNOWN_MOST = 1_000;
+const MAX_KNOWN = 1_000;
 
 /** Tells which processes run into limits, each once a minute for each limit. */
-export class Complaints {
+export class LimitWarnings {
   readonly #at = new Map<string, number>();
 
   constructor(
@@ -21,7 +21,7 @@ export class Complaints {
       if (now - at < EVERY_MS) break;
       this.#at.delete(oldest);
     }
-    if (this.#at.size >= KNOWN_MOST) return;
+    if (this.#at.size >= MAX_KNOWN) return;
     this.#at.delete(key);
     this.#at.set(key, now);
     this.tell(pid, `process ${pid} (${command}) ${text}`);

@@ -1,62 +1,44 @@
-import type { ContainerMethod, ContainerMethods, RpcContext } from '@drvs/contracts';
-import type { z } from 'zod';
-import { isArchiveMethod } from '../../storage/backup/archives.js';
-import { performOnFiles } from '../../storage/files/file-methods.js';
-import type { HomeMoves, HomeSeat } from '../switchover/switchover.js';
+import type { DrvmMethods, OptionalMethods, ProcessMethods } from '../../driver/methods.js';
+import { fileMethods } from '../../storage/files/file-methods.js';
+import type { PrimarySeat, Switchover } from '../switchover/switchover.js';
+import type { Primary } from './primary.js';
 
-/** Carries out a call about the whole DRVM, whose parameters are valid. */
-export function performAtHome(
-  { home, storage }: HomeSeat,
-  moves: HomeMoves,
-  method: ContainerMethod,
-  params: unknown,
-  context: RpcContext,
-): unknown {
-  const p = <M extends ContainerMethod>(_method: M) =>
-    params as z.output<(typeof ContainerMethods)[M]['params']>;
-  if (isArchiveMethod(method)) return storage.archives.perform(storage.vfs, method, params, context.body);
-  switch (method) {
-    case 'home.move':
-      return moves.move(p(method).to, p(method).requestKey);
-    case 'process.list':
-      return home.list();
-    case 'process.listEnded':
-      return home.listEnded(p(method).limit);
-    case 'process.start':
-      return home.start(p(method));
-    case 'process.kill':
-      return home.kill(p(method).pid, p(method).signal);
-    case 'process.wait':
-      return home.wait(p(method).pid, context.signal);
-    case 'process.output':
-      return home.streams.output(p(method), context);
-    case 'process.acknowledge':
-      home.streams.acknowledge(p(method));
-      return {};
-    case 'process.input':
-      return home.streams.input(p(method), context.body);
-    case 'process.awaitInputRoom':
-      return home.streams.awaitInputRoom(p(method).pid, context.signal).then(() => ({}));
-    case 'process.detach':
-      home.streams.detach(p(method).pid);
-      return {};
-    case 'process.migrate':
-      return home.migrateTo(p(method));
-    case 'console.open':
-      return home.consoles.open(p(method));
-    case 'console.list':
-      return home.consoles.list();
-    case 'console.attach':
-      return home.consoles.attach(p(method), context);
-    case 'console.input':
-      return home.consoles.input(p(method).console, context.body);
-    case 'console.resize':
-      return home.consoles.resize(p(method));
-    case 'console.close':
-      return home.consoles.close(p(method).console);
-    case 'device.move':
-      return storage.vfs.moveDevice(p(method).from, p(method).to);
-    default:
-      return performOnFiles(storage.vfs, method, params, context.body);
-  }
-}
+/** `mol` has every capability. */
+export const molMethods = ({ primary, storage }: PrimarySeat, moves: Switchover): Required<DrvmMethods> => ({
+  ...processMethods(primary),
+  ...consoleMethods(primary),
+  ...fileMethods(storage.vfs),
+  ...storage.archives.methods(storage.vfs),
+  'process.input': (params, { body }) => primary.streams.input(params, body),
+  'process.awaitInputRoom': ({ pid }, { signal }) =>
+    primary.streams.awaitInputRoom(pid, signal).then(() => ({})),
+  'process.migrate': (params) => primary.migrateTo(params),
+  'device.move': ({ from, to }) => storage.vfs.moveDevice(from, to),
+  'home.move': ({ to, requestKey }) => moves.move(to, requestKey),
+});
+
+const processMethods = (primary: Primary): ProcessMethods => ({
+  'process.start': (params) => primary.start(params),
+  'process.list': () => primary.list(),
+  'process.listEnded': ({ limit }) => primary.listEnded(limit),
+  'process.kill': ({ pid, signal }) => primary.kill(pid, signal),
+  'process.wait': ({ pid }, { signal }) => primary.wait(pid, signal),
+  'process.output': (params, context) => primary.streams.output(params, context),
+  'process.acknowledge'(params) {
+    primary.streams.acknowledge(params);
+    return {};
+  },
+  'process.detach'({ pid }) {
+    primary.streams.detach(pid);
+    return {};
+  },
+});
+
+const consoleMethods = ({ consoles }: Primary): OptionalMethods['consoles'] => ({
+  'console.open': (params) => consoles.open(params),
+  'console.list': () => consoles.list(),
+  'console.attach': (params, context) => consoles.attach(params, context),
+  'console.input': (params, { body }) => consoles.input(params.console, body),
+  'console.resize': (params) => consoles.resize(params),
+  'console.close': (params) => consoles.close(params.console),
+});

@@ -10,7 +10,7 @@ import type { Terminal } from '../../storage/tty/terminal.js';
 import type { VfsControl } from '../../storage/vfs/control.js';
 import { argumentsFor, type ProgramFile } from '../../storage/vfs/program-file.js';
 import { FIRST_TERMINAL_LINE } from '../../storage/vfs/terminal-files.js';
-import type { Complaints } from '../container/limit-warnings.js';
+import type { LimitWarnings } from '../container/limit-warnings.js';
 import type { Nodes } from '../nodes/nodes.js';
 import type { SystaskPort } from '../nodes/systask.js';
 import type { ProcessOrigins, ProgramRequest, SpawnRequest } from '../servers/pm/state.js';
@@ -41,7 +41,7 @@ export interface ProcessMakerOptions {
   /** Reads again once damage that the read has met is repaired. */
   repairing<T>(read: () => T): Promise<T>;
   readonly tty: TtyControl;
-  readonly complaints: Complaints;
+  readonly limitWarnings: LimitWarnings;
   readonly signals: SignalDelivery;
   /** Migrates a process that is starting. @throws DrvsError when it stays where it is */
   move(entry: ProcessEntry, to: number): Promise<unknown>;
@@ -177,7 +177,7 @@ export class ProcessMaker implements ProcessOrigins {
         return typeof child === 'number' ? child : child.pid;
       } catch (error) {
         if (isShortage(error))
-          this.#o.complaints.about(parent.origin, parent.command, `may start no more: ${error.message}`);
+          this.#o.limitWarnings.about(parent.origin, parent.command, `may start no more: ${error.message}`);
         throw error;
       }
     });

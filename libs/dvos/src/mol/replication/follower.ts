@@ -4,10 +4,10 @@ import type { ServerPort } from '../../abi/server.js';
 import type { Storage } from '../../storage/storage.js';
 import type { Stamp } from '../../storage/vfs/metadata-record.js';
 import { READS } from '../../storage/vfs/reads.js';
-import type { Household } from '../primary/primary.js';
+import type { PrimaryTables } from '../primary/primary-state.js';
 import { Answers, NO_BYTES } from './answers.js';
 import type { AskedEntry, ControlEntry, LogEntry } from './log.js';
-import { HomeRows } from './primary-rows.js';
+import { PrimaryRows } from './primary-rows.js';
 
 /** Calls of PM that its rows answer. */
 const READS_OF_PM: ReadonlySet<number> = new Set([PM_GETPID, PM_GETPGID]);
@@ -24,7 +24,7 @@ export class Follower {
   readonly answers = new Answers();
   /** Calls of programs that were answered here, in the place of home. */
   readonly reads = { vfs: 0, pm: 0 };
-  readonly #rows = new HomeRows();
+  readonly #rows = new PrimaryRows();
   readonly #request = new Message();
   readonly #storage: Storage;
   /** Of the latest call of each process. */
@@ -37,10 +37,10 @@ export class Follower {
   /** Syncs of the batches taken so far that have not ended. */
   #syncing: Promise<boolean> | null = null;
 
-  constructor(open: (port: (endpoint: Endpoint) => ServerPort) => Storage, household: Household) {
+  constructor(open: (port: (endpoint: Endpoint) => ServerPort) => Storage, tables: PrimaryTables) {
     this.#storage = open((endpoint) => this.#portOf(endpoint));
     this.#storage.deferSyncs();
-    this.#rows.update(household);
+    this.#rows.update(tables);
   }
 
   /** @throws Error when the servers here answer otherwise than those at home: they are not in the same state. */
@@ -169,11 +169,11 @@ export class Follower {
    * From now on the servers speak through these ports. Calls that wait in them are forgotten: they come again.
    * @returns what home knew.
    */
-  succeed(portOf: (endpoint: Endpoint) => ServerPort): { storage: Storage; household: Household } {
+  succeed(portOf: (endpoint: Endpoint) => ServerPort): { storage: Storage; tables: PrimaryTables } {
     this.#storage.vfs.putBackWaiting();
     this.#storage.ds.putBackWaiting();
     this.#live = portOf;
-    return { storage: this.#storage, household: this.#rows.read() };
+    return { storage: this.#storage, tables: this.#rows.read() };
   }
 
   /** The copy stays on disk, where a cold start may need it. */

@@ -2,7 +2,7 @@ import { DrvsError, type RpcPeer } from '@drvs/contracts';
 import { CharterCommand } from '@drvs/drvmm-core';
 import { z } from 'zod';
 
-/** What the containers of a replicated DRVM say to each other, over the control lane, besides HomeMethods. */
+/** What the containers of a replicated DRVM say to each other, over the control lane, besides SwitchoverMethods. */
 export const ReplicaMethods = {
   /** Body: a frame of the consensus group. May be lost. */
   'replica.frame': z.object({}),

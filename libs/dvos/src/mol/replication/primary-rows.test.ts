@@ -1,9 +1,9 @@
 import { World } from '@drvs/drvmm-core';
 import { expect, test } from '@jest/globals';
 import { endingOfExit } from '../../abi/ending.js';
-import type { Household } from '../primary/primary.js';
+import type { PrimaryTables } from '../primary/primary-state.js';
 import { ENDED_KEPT, ENDED_MOST, ProcessTable } from '../servers/pm/table.js';
-import { HomeRows } from './primary-rows.js';
+import { PrimaryRows } from './primary-rows.js';
 
 test('a follower has every row of the table, though home looks at no ended process twice', () => {
   const { random } = new World(1, 0, 0);
@@ -11,13 +11,13 @@ test('a follower has every row of the table, though home looks at no ended proce
   const fields = { command: 'sh', programHash: '', startedAt: 0, index: 0 };
   const others = { places: [], starts: [], migrations: { results: [] }, terminals: { terminals: [] } };
   let lookedAt = 0;
-  const household = (isDamaged?: boolean, history?: Iterable<number>) => {
+  const tables = (isDamaged?: boolean, history?: Iterable<number>) => {
     const snapshot = table.snapshot(isDamaged, history);
     lookedAt = snapshot.entries.length;
-    return { ...others, table: snapshot } as unknown as Household;
+    return { ...others, table: snapshot } as unknown as PrimaryTables;
   };
-  const [home, follower] = [new HomeRows(), new HomeRows()];
-  const send = () => follower.take(home.follow({ table, household }));
+  const [home, follower] = [new PrimaryRows(), new PrimaryRows()];
+  const send = () => follower.take(home.follow({ table, tables }));
   const shell = table.add(fields)!;
   let now = 0;
   const runCommands = (count: number, between: () => void) => {
@@ -38,8 +38,8 @@ test('a follower has every row of the table, though home looks at no ended proce
 
   runCommands(ENDED_KEPT + 200, () => random.pick([true, false, false]) && send());
   expect(lookedAt).toBeLessThan(20);
-  expect(follower.update(household())).toEqual([]);
+  expect(follower.update(tables())).toEqual([]);
 
   runCommands(ENDED_MOST + 1, () => {});
-  expect(follower.update(household())).toEqual([]);
+  expect(follower.update(tables())).toEqual([]);
 });

@@ -1,7 +1,8 @@
-import { type Home, HomeState, type Household } from '../primary/primary.js';
+import type { Primary } from '../primary/primary.js';
+import { PrimaryState, type PrimaryTables } from '../primary/primary-state.js';
 import { ENDED_MOST, type ProcessEntry, type ProcessTable } from '../servers/pm/table.js';
 
-const HouseholdShape = HomeState.omit({ vfs: true, ds: true });
+const TablesShape = PrimaryState.omit({ vfs: true, ds: true });
 
 /** Lists that grow long, each item of which is a row. */
 const LISTS = ['entry', 'place', 'start', 'result', 'terminal'] as const;
@@ -27,7 +28,7 @@ function isUnchanged<Item extends object>(item: Item, before: Item): boolean {
 }
 
 /** The state of home as rows, so that only those that have changed need to be sent. */
-export class HomeRows {
+export class PrimaryRows {
   readonly #rows = new Map<string, string>();
   /** The items as they were last seen, and in which round: comparing one is much quicker than writing it down. */
   readonly #seen = new Map(LISTS.map((name) => [name, new Map<Id, { item: object; round: number }>()]));
@@ -37,19 +38,19 @@ export class HomeRows {
   readonly #history = new Set<number>();
 
   /** As `update`, in a time that does not grow with the number of processes that have ended. */
-  follow(home: Pick<Home, 'table' | 'household'>): Change[] {
-    const { table } = home;
-    const changed = table === this.#table ? this.#catchUp(home) : this.update(home.household());
+  follow(primary: Pick<Primary, 'table' | 'tables'>): Change[] {
+    const { table } = primary;
+    const changed = table === this.#table ? this.#catchUp(primary) : this.update(primary.tables());
     this.#history.clear();
     this.#table = table;
     table.onHistory = this.#noteHistory;
     return changed;
   }
 
-  #catchUp(home: Pick<Home, 'table' | 'household'>): Change[] {
+  #catchUp(primary: Pick<Primary, 'table' | 'tables'>): Change[] {
     const changed: Change[] = [];
-    this.#compare(home.household(false, this.#history), changed);
-    for (const pid of this.#history) if (!home.table.byPid(pid)) this.#put(`entry ${pid}`, null, changed);
+    this.#compare(primary.tables(false, this.#history), changed);
+    for (const pid of this.#history) if (!primary.table.byPid(pid)) this.#put(`entry ${pid}`, null, changed);
     return changed;
   }
 
@@ -60,7 +61,7 @@ export class HomeRows {
   };
 
   /** @returns what is new since the last time. */
-  update(state: Household): Change[] {
+  update(state: PrimaryTables): Change[] {
     const changed: Change[] = [];
     for (const seen of this.#seen.values()) seen.clear();
     this.#compare(state, changed);
@@ -70,7 +71,7 @@ export class HomeRows {
     return changed;
   }
 
-  #compare(state: Household, changed: Change[]): void {
+  #compare(state: PrimaryTables, changed: Change[]): void {
     const { table, migrations, terminals } = state;
     this.#round++;
     this.#compareList('entry', table.entries, ({ pid }) => pid, changed);
@@ -134,11 +135,11 @@ export class HomeRows {
   }
 
   /** @throws ZodError when rows are missing or not well formed. */
-  read(): Household {
+  read(): PrimaryTables {
     const list = (name: string): unknown[] =>
       [...this.#rows].filter(([key]) => key.startsWith(`${name} `)).map(([, row]) => JSON.parse(row));
-    const rest = JSON.parse(this.#rows.get(REST) ?? 'null') as Household;
-    const state = HouseholdShape.parse({
+    const rest = JSON.parse(this.#rows.get(REST) ?? 'null') as PrimaryTables;
+    const state = TablesShape.parse({
       ...rest,
       table: { ...rest?.table, entries: list('entry') },
       migrations: { ...rest?.migrations, results: list('result') },

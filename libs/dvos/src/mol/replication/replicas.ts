@@ -27,8 +27,9 @@ import type { Stamp } from '../../storage/vfs/metadata-record.js';
 import type { GuestProcess } from '../../wasm/kernel/process.js';
 import type { Programs } from '../../wasm/programs.js';
 import type { FileCaching } from '../cache/file-caching.js';
-import type { Home, HomeState, Household } from '../primary/primary.js';
-import type { HomeMoves, HomeSeat } from '../switchover/switchover.js';
+import type { Primary } from '../primary/primary.js';
+import type { PrimaryState, PrimaryTables } from '../primary/primary-state.js';
+import type { PrimarySeat, Switchover } from '../switchover/switchover.js';
 import { Answers } from './answers.js';
 import { BatchChannel } from './batch-channel.js';
 import type { EarlyWrites } from './early-writes.js';
@@ -36,7 +37,7 @@ import { Follower, mayBeRead } from './follower.js';
 import { CharterGroup, type GroupHost } from './group.js';
 import { decodeEntries, encodeEntries } from './log.js';
 import { callReplica, type ReplicaMethod, ReplicaMethods } from './methods.js';
-import { HomeRows } from './primary-rows.js';
+import { PrimaryRows } from './primary-rows.js';
 import { Probes } from './probes.js';
 import { LEASE_MS, ReadLease } from './read-lease.js';
 import { Recorder } from './recorder.js';
@@ -64,7 +65,7 @@ export interface ReplicasHost extends GroupHost {
   readonly life: string;
   readonly ipc: IpcKernel;
   readonly programs: Programs;
-  readonly moves: HomeMoves;
+  readonly moves: Switchover;
   readonly caching: FileCaching;
   readonly versions: Versions;
   readonly earlyWrites: EarlyWrites;
@@ -73,11 +74,11 @@ export interface ReplicasHost extends GroupHost {
   incarnationOf(peer: number): string | null;
   /** Whether the process of a peer that does not respond still exists. */
   isAlive(peer: number): Promise<boolean>;
-  seat(): HomeSeat | null;
+  seat(): PrimarySeat | null;
   openStorage(folder: string, portOf: (endpoint: Endpoint) => ServerPort, handover: StorageHandover): Storage;
   portOf(endpoint: Endpoint): ServerPort;
   /** This container is home, with what its follower had. */
-  succeed(epoch: number, storage: Storage, household: Household): void;
+  succeed(epoch: number, storage: Storage, tables: PrimaryTables): void;
   /** No home has come: processes here end. */
   giveUp(): void;
 }
@@ -103,7 +104,7 @@ export class Replicas {
   #group: CharterGroup | null = null;
   #probes: Probes | null = null;
   #answers = new Answers();
-  #rows = new HomeRows();
+  #rows = new PrimaryRows();
   #following: { readonly home: CharterMember; readonly seat: Follower; readonly lease: ReadLease } | null =
     null;
   /** When this follower took its latest batch. */
@@ -374,9 +375,9 @@ export class Replicas {
     const entries = this.recorder.takeEntries();
     if (this.#isHomeTouched) {
       this.#isHomeTouched = false;
-      const rows = this.#rows.follow(seat.home);
+      const rows = this.#rows.follow(seat.primary);
       if (rows.length > 0) entries.push({ kind: 'home', rows });
-      this.#sendPrograms(seat.home);
+      this.#sendPrograms(seat.primary);
     }
     if (this.#stamp !== null) entries.push({ ...this.#stamp, kind: 'stamp' });
     this.#stamp = null;
@@ -412,7 +413,7 @@ export class Replicas {
   }
 
   /** A process that migrates later may need its program again. */
-  #sendPrograms({ table }: Home): void {
+  #sendPrograms({ table }: Primary): void {
     for (const { programHash: hash } of table.alive()) {
       if (this.#sentPrograms.has(hash)) continue;
       this.#sentPrograms.add(hash);
@@ -521,8 +522,8 @@ export class Replicas {
     this.#isHomeTouched = true;
     if (this.recorder.isOn) this.#flush();
     else {
-      const { home, storage } = this.#host.seat()!;
-      this.#rows.follow(home);
+      const { primary, storage } = this.#host.seat()!;
+      this.#rows.follow(primary);
       this.#stamp = null;
       this.#lastChange = { batch: 0, count: storage.files.changeCount };
     }
@@ -542,12 +543,12 @@ export class Replicas {
   // ── followers
 
   /** A copy of home is whole here; it is kept in step from now on. `epoch`: that under which it would be home. */
-  follow(from: number, epoch: number, folder: string, state: HomeState, batches: number): void {
+  follow(from: number, epoch: number, folder: string, state: PrimaryState, batches: number): void {
     this.unfollow();
     const life = this.#host.incarnationOf(from);
     if (life === null) throw new DrvsError('ContainerUnreachable', 'home is gone');
-    const { vfs, ds, ...household } = state;
-    const seat = new Follower((portOf) => this.#host.openStorage(folder, portOf, { vfs, ds }), household);
+    const { vfs, ds, ...tables } = state;
+    const seat = new Follower((portOf) => this.#host.openStorage(folder, portOf, { vfs, ds }), tables);
     this.#following = { home: { index: from, life }, seat, lease: new ReadLease() };
     this.#tookAt = performance.now();
     this.#changedBy = batches;
@@ -671,7 +672,7 @@ export class Replicas {
   }
 
   /** Home is lost. @returns whether another one is to be expected, so that processes wait for it. */
-  awaitsHome(): boolean {
+  awaitsPrimary(): boolean {
     if (this.#settings === null || this.#isClosed) return false;
     this.#giveUp ??= setTimeout(() => {
       this.#giveUp = null;
@@ -681,7 +682,7 @@ export class Replicas {
   }
 
   /** There is a home. */
-  hasHome(): void {
+  hasPrimary(): void {
     if (this.#giveUp !== null) clearTimeout(this.#giveUp);
     this.#giveUp = null;
   }
@@ -770,9 +771,9 @@ export class Replicas {
     const { seat } = this.#following!;
     this.#following = null;
     this.#answers = seat.answers;
-    const { storage, household } = seat.succeed((endpoint) => this.#host.portOf(endpoint));
-    this.#rows = new HomeRows();
-    this.#host.succeed(epoch, storage, household);
+    const { storage, tables } = seat.succeed((endpoint) => this.#host.portOf(endpoint));
+    this.#rows = new PrimaryRows();
+    this.#host.succeed(epoch, storage, tables);
   }
 
   #leave(): void {

@@ -18,7 +18,7 @@ export interface LocalForksHost {
   /** At home, asking PM is a function call. */
   isHome(): boolean;
   /** Rejects when home does not answer, or is elsewhere. */
-  askHome(request: SlotRequest): Promise<SlotAnswer>;
+  askPrimary(request: SlotRequest): Promise<SlotAnswer>;
 }
 
 /**
@@ -109,8 +109,8 @@ export class LocalForks {
   }
 
   /** Home is another, or is heard again. */
-  homeChanged(): void {
-    this.#stock.homeChanged();
+  primaryChanged(): void {
+    this.#stock.primaryChanged();
     this.#sendSoon();
   }
 
@@ -130,7 +130,7 @@ export class LocalForks {
   #send(): void {
     const request = this.#stock.request();
     if (request === null) return;
-    this.#host.askHome(request).then(
+    this.#host.askPrimary(request).then(
       (answer) => {
         for (const child of this.#stock.answered(request, answer))
           this.#host.kernel().signal(child, SIGKILL, REFUSED);

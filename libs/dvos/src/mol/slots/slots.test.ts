@@ -149,7 +149,7 @@ class Simulation {
       this.#table = ProcessTable.restore(TableSnapshot.parse(this.#table.snapshot()));
       for (const each of this.#members)
         world.after(world.random.between(0, 20), () => {
-          each.stock.homeChanged();
+          each.stock.primaryChanged();
           this.#send(each);
         });
     }
@@ -188,7 +188,7 @@ describe('process slots', () => {
   test.each(
     Object.entries({
       'keeps its slots when it was given up': class extends SlotStock {
-        override homeChanged(): void {}
+        override primaryChanged(): void {}
       },
       'does not send births again': class extends SlotStock {
         override failed(request: SlotRequest): void {

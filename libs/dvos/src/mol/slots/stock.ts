@@ -62,7 +62,7 @@ export class SlotStock {
   }
 
   /** Home is another, or is heard again, and may have inherited the free slots: only its next answer counts. */
-  homeChanged(): void {
+  primaryChanged(): void {
     this.#wantsSlots ||= this.#free.length > 0;
     this.#free = [];
     this.#underWay = null;
@@ -70,7 +70,7 @@ export class SlotStock {
 
   /** Home has given up the processes of this node. */
   clear(): void {
-    this.homeChanged();
+    this.primaryChanged();
     this.#births = [];
   }
 }

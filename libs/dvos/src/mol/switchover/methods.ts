@@ -24,7 +24,7 @@ const Offset = z.number().int().min(0);
  *       (commit: its own record, durable)
  *       activate ───────────────────────────────▶ its own record, durable; goes on; tells all
  */
-export const HomeMethods = {
+export const SwitchoverMethods = {
   /** Each to each when a session begins, and from the new home to all: who is home. The answer says the same. */
   'home.known': { params: Known, result: Known },
   'home.receive': {
@@ -50,7 +50,7 @@ export const HomeMethods = {
   /** What has come so far is on the disk. */
   'home.sync': { params: Move, result: z.object({}) },
   /**
-   * Body: HomeState as JSON. Answers when it could be home at once. With `batches` it is a copy: home stays where it is,
+   * Body: PrimaryState as JSON. Answers when it could be home at once. With `batches` it is a copy: home stays where it is,
    * and tells what it does from the batch after that on (replication).
    */
   'home.install': { params: Move.extend({ batches: z.int().optional() }), result: z.object({}) },
@@ -68,30 +68,30 @@ export const HomeMethods = {
   },
   'home.callOff': { params: Move, result: z.object({}) },
 } as const;
-export type HomeMethod = keyof typeof HomeMethods;
-export type HomeParams<M extends HomeMethod> = z.output<(typeof HomeMethods)[M]['params']>;
-type Result<M extends HomeMethod> = z.output<(typeof HomeMethods)[M]['result']>;
+export type SwitchoverMethod = keyof typeof SwitchoverMethods;
+export type SwitchoverParams<M extends SwitchoverMethod> = z.output<(typeof SwitchoverMethods)[M]['params']>;
+type Result<M extends SwitchoverMethod> = z.output<(typeof SwitchoverMethods)[M]['result']>;
 
 /** One call; the answer is checked. */
-export async function callHome<M extends HomeMethod>(
+export async function callSwitchover<M extends SwitchoverMethod>(
   rpc: RpcPeer,
   method: M,
-  params: HomeParams<M>,
+  params: SwitchoverParams<M>,
   options: { body?: Uint8Array; timeoutMs?: number } = {},
 ): Promise<Result<M>> {
   const { result } = await rpc.call(method, params, options);
-  return HomeMethods[method].result.parse(result) as Result<M>;
+  return SwitchoverMethods[method].result.parse(result) as Result<M>;
 }
 
 /** Told to who asks a container that is not home (any more): ask that one. */
-export function homeIsElsewhere(place: HomePlace, name: string): DrvsError {
+export function redirectTo(place: HomePlace, name: string): DrvsError {
   return new DrvsError('ContainerUnreachable', `the DRVM’s home is ${name} now`, {
     hint: 'Ask again.',
     details: { home: place.index, homeEpoch: place.epoch },
   });
 }
 
-/** What `homeIsElsewhere` said; null for any other error. */
+/** What `redirectTo` said; null for any other error. */
 export function elsewhere(error: unknown): HomePlace | null {
   if (!(error instanceof DrvsError) || error.code !== 'ContainerUnreachable') return null;
   const { home: index, homeEpoch: epoch } = error.details ?? {};

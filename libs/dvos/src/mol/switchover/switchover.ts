@@ -1,16 +1,22 @@
 import { randomUUID } from 'node:crypto';
 import { DrvsError, type HomeMoveResult, type HomePlace, type RpcPeer } from '@drvs/contracts';
 import type { IpcKernel } from '@drvs/drvmm-core';
-import type { HomeRecord } from '../../storage/durability/primary-record.js';
+import type { PrimaryRecord } from '../../storage/durability/primary-record.js';
 import type { Storage } from '../../storage/storage.js';
 import { ArrivingFolder } from '../../storage/transfer/arrival.js';
 import { type CopyTarget, FolderCopy } from '../../storage/transfer/folder-copy.js';
 import type { Programs } from '../../wasm/programs.js';
 import type { Nodes } from '../nodes/nodes.js';
-import { type Home, type HomeState, parseState } from '../primary/primary.js';
+import type { Primary } from '../primary/primary.js';
+import { type PrimaryState, parseState } from '../primary/primary-state.js';
 import type { ProcessJournal } from '../processes/process-journal.js';
 import type { Pm } from '../servers/pm/pm.js';
-import { callHome, type HomeMethod, HomeMethods, type HomeParams } from './methods.js';
+import {
+  callSwitchover,
+  type SwitchoverMethod,
+  SwitchoverMethods,
+  type SwitchoverParams,
+} from './methods.js';
 
 /** Rounds of copying while everything runs. */
 const ROUNDS_MOST = 6;
@@ -39,15 +45,15 @@ const RECONCILE_AFTER_MS = 3_000;
 const RESULTS_MOST = 100;
 
 /** What makes a container home. */
-export interface HomeSeat {
-  readonly home: Home;
+export interface PrimarySeat {
+  readonly primary: Primary;
   readonly pm: Pm;
   readonly storage: Storage;
   readonly journal: ProcessJournal;
 }
 
 /** At the present home: received … decided, left; at the next one: prepared, became. */
-export type HomeStep =
+export type SwitchoverStep =
   | 'received'
   | 'copied'
   | 'frozen'
@@ -57,7 +63,7 @@ export type HomeStep =
   | 'prepared'
   | 'became';
 
-export interface HomeHost {
+export interface SwitchoverHost {
   readonly index: number;
   readonly ipc: IpcKernel;
   readonly nodes: Nodes;
@@ -67,21 +73,21 @@ export interface HomeHost {
   incarnationOf(peer: number): string | null;
   /** What files may occupy, were this container home. */
   diskBytes(): number;
-  seat(): HomeSeat | null;
+  seat(): PrimarySeat | null;
   /** Opens a home from what is in the folder and from the state, its servers bound. */
-  open(folder: string, former: HomeState): HomeSeat;
+  open(folder: string, former: PrimaryState): PrimarySeat;
   /** This container is home from now on; `incarnations` are those of the sessions when the state was packed. */
-  take(seat: HomeSeat, incarnations: ReadonlyMap<number, string | null>): void;
+  take(seat: PrimarySeat, incarnations: ReadonlyMap<number, string | null>): void;
   /** It is home no longer: `place` says who is. */
   leave(place: HomePlace): void;
   /** Another home than before is known now. */
-  homeChanged(place: HomePlace): void;
+  primaryChanged(place: HomePlace): void;
   /** The same container is home in a new life. */
-  homeResumed(): void;
+  primaryRestarted(): void;
   /** The containers agree that home goes to `to`. @throws DrvsError when they do not. */
   hand(to: number): Promise<void>;
   /** A copy of home is whole in the folder, and is to be kept in step from the batch after `batches` on. */
-  follow(from: number, epoch: number, folder: string, state: HomeState, batches: number): void;
+  follow(from: number, epoch: number, folder: string, state: PrimaryState, batches: number): void;
   /** The copy that is here is needed no more. */
   unfollow(): void;
   /** Verifies the files, and repairs what other copies still have. */
@@ -89,7 +95,7 @@ export interface HomeHost {
   /** The freeze is over, whichever way it went. */
   thawed(): void;
   /** Told of each step as it has been taken, before the next one. */
-  onStep(step: HomeStep): void;
+  onStep(step: SwitchoverStep): void;
   /** This process must end and start anew. */
   restart(reason: string): void;
 }
@@ -99,7 +105,11 @@ interface Arrival {
   readonly epoch: number;
   readonly from: number;
   readonly folder: ArrivingFolder;
-  installed: { seat: HomeSeat; state: HomeState; incarnations: ReadonlyMap<number, string | null> } | null;
+  installed: {
+    seat: PrimarySeat;
+    state: PrimaryState;
+    incarnations: ReadonlyMap<number, string | null>;
+  } | null;
   /** The session with the former home has ended since: whether it decided is not known here. */
   isUncertain: boolean;
 }
@@ -128,7 +138,7 @@ interface Departure {
  * `activate`, or when the two meet again, by `home.known`: an epoch as high as its own means yes, and a lower one, from
  * the former home in a later session, means that this never decided, and never will.
  */
-export class HomeMoves {
+export class Switchover {
   #gate: { readonly opened: Promise<void>; open(): void } | null = null;
   #departure: Departure | null = null;
   #arrival: Arrival | null = null;
@@ -141,8 +151,8 @@ export class HomeMoves {
   isPacking = false;
 
   constructor(
-    private readonly host: HomeHost,
-    private readonly record: HomeRecord,
+    private readonly host: SwitchoverHost,
+    private readonly record: PrimaryRecord,
   ) {
     this.#undecided = record.sweep();
   }
@@ -164,7 +174,7 @@ export class HomeMoves {
     return this.#arrival !== null;
   }
 
-  get #known(): HomeParams<'home.known'> {
+  get #known(): SwitchoverParams<'home.known'> {
     return { ...this.place, isServing: this.host.seat() !== null };
   }
 
@@ -199,12 +209,12 @@ export class HomeMoves {
 
   /** Answers a peer, and exchanges with it who is home. */
   serve(peer: number, rpc: RpcPeer): void {
-    const handle = <M extends HomeMethod>(
+    const handle = <M extends SwitchoverMethod>(
       method: M,
-      work: (params: HomeParams<M>, body: Uint8Array) => unknown,
+      work: (params: SwitchoverParams<M>, body: Uint8Array) => unknown,
     ) =>
       rpc.handle(method, (params, { body }) =>
-        work(HomeMethods[method].params.parse(params) as HomeParams<M>, body),
+        work(SwitchoverMethods[method].params.parse(params) as SwitchoverParams<M>, body),
       );
     handle('home.known', (place) => {
       this.#heard(peer, place);
@@ -250,7 +260,7 @@ export class HomeMoves {
   }
 
   #tell(peer: number, rpc: RpcPeer): void {
-    callHome(rpc, 'home.known', this.#known).then(
+    callSwitchover(rpc, 'home.known', this.#known).then(
       (place) => this.#heard(peer, place),
       // The session is over: the next one begins with it again.
       () => undefined,
@@ -264,7 +274,7 @@ export class HomeMoves {
     }
   }
 
-  #heard(peer: number, { isServing, ...place }: HomeParams<'home.known'>): void {
+  #heard(peer: number, { isServing, ...place }: SwitchoverParams<'home.known'>): void {
     this.#decide(peer, place);
     this.learn(place);
     // Said by home itself: it has taken over, and what it took over is not needed here any more.
@@ -300,7 +310,7 @@ export class HomeMoves {
     const former = this.place.index;
     if (!record.learn(place)) return;
     if (place.index === former) {
-      if (place.index !== host.index) host.homeResumed();
+      if (place.index !== host.index) host.primaryRestarted();
       return;
     }
     host.unfollow();
@@ -313,7 +323,7 @@ export class HomeMoves {
       return;
     }
     host.ipc.setHome(place.index);
-    host.homeChanged(place);
+    host.primaryChanged(place);
   }
 
   peerLost(peer: number): void {
@@ -448,7 +458,7 @@ export class HomeMoves {
   /** Copies what home has, at last at a standstill: it is whole at the other one then, and everything here still waits. */
   async #bring(
     departure: Departure,
-    seat: HomeSeat,
+    seat: PrimarySeat,
     sending: Sending,
     epoch: number,
     isFrozen: (() => number) | null,
@@ -462,9 +472,9 @@ export class HomeMoves {
       .map(({ index }) => index)
       .filter((index) => index !== to && index !== host.index);
     const { usedBytes } = seat.storage.vfs.usage();
-    const { hasFiles } = await callHome(rpc, 'home.receive', { move, epoch, usedBytes, linked });
+    const { hasFiles } = await callSwitchover(rpc, 'home.receive', { move, epoch, usedBytes, linked });
     await host.scrub();
-    const copy = new FolderCopy(record.homeFolder, sending, seat.storage.files.seals, hasFiles);
+    const copy = new FolderCopy(record.primaryFolder, sending, seat.storage.files.seals, hasFiles);
     host.onStep('received');
     seat.storage.noteChanges(copy);
     for (let sent = Number.POSITIVE_INFINITY; rounds < ROUNDS_MOST && sent > SMALL_ROUND_BYTES; rounds++) {
@@ -472,7 +482,7 @@ export class HomeMoves {
       await this.#sendPrograms(seat, sending);
       sent = await copy.round();
       await sending.settled();
-      await callHome(rpc, 'home.sync', { move }, { timeoutMs: SYNC_TIMEOUT_MS });
+      await callSwitchover(rpc, 'home.sync', { move }, { timeoutMs: SYNC_TIMEOUT_MS });
     }
     host.onStep('copied');
     await this.#freeze(seat, departure);
@@ -484,25 +494,25 @@ export class HomeMoves {
     await this.#sendPrograms(seat, sending);
     await copy.round();
     await sending.settled();
-    const body = Buffer.from(JSON.stringify(seat.home.pack()));
+    const body = Buffer.from(JSON.stringify(seat.primary.pack()));
     sending.bytes += body.length;
-    await callHome(rpc, 'home.install', { move, batches }, { body, timeoutMs: INSTALL_TIMEOUT_MS });
+    await callSwitchover(rpc, 'home.install', { move, batches }, { body, timeoutMs: INSTALL_TIMEOUT_MS });
     host.onStep('installed');
     return { files: copy.files, rounds: rounds + 1, frozenAt };
   }
 
   /** It came to nothing: everything goes on here. */
-  #stay(seat: HomeSeat, sending: Sending): void {
+  #stay(seat: PrimarySeat, sending: Sending): void {
     seat.storage.noteChanges(null);
     this.#thaw();
-    callHome(sending.rpc, 'home.callOff', { move: sending.move }).catch(() => undefined);
+    callSwitchover(sending.rpc, 'home.callOff', { move: sending.move }).catch(() => undefined);
   }
 
   /** A lost answer is asked for again; a lost session is made up for by `home.known` at the next. */
-  async #sendActivate(rpc: RpcPeer, params: HomeParams<'home.activate'>): Promise<HomeMoveResult> {
+  async #sendActivate(rpc: RpcPeer, params: SwitchoverParams<'home.activate'>): Promise<HomeMoveResult> {
     for (let attempt = 1; ; attempt++) {
       try {
-        return await callHome(rpc, 'home.activate', params, { timeoutMs: ACTIVATE_TIMEOUT_MS });
+        return await callSwitchover(rpc, 'home.activate', params, { timeoutMs: ACTIVATE_TIMEOUT_MS });
       } catch (error) {
         if (DrvsError.from(error).code === 'Timeout' && attempt < ACTIVATE_TRIES) continue;
         throw new DrvsError(
@@ -515,8 +525,8 @@ export class HomeMoves {
   }
 
   /** Programs of processes that live: a process that migrates later may need its program again. */
-  async #sendPrograms(seat: HomeSeat, sending: Sending): Promise<void> {
-    for (const { programHash: hash } of [...seat.home.table.alive()]) {
+  async #sendPrograms(seat: PrimarySeat, sending: Sending): Promise<void> {
+    for (const { programHash: hash } of [...seat.primary.table.alive()]) {
       if (sending.programs.has(hash)) continue;
       const body = await this.host.programs.instrumented(hash, null).catch(() => null);
       if (body !== null) await sending.program(hash, body);
@@ -527,19 +537,19 @@ export class HomeMoves {
    * Nothing that users have asked for is under way, guests' calls wait, and every answer given has arrived.
    * @throws DrvsError when it does not come to that; then everything goes on.
    */
-  async #freeze(seat: HomeSeat, departure: Departure): Promise<void> {
+  async #freeze(seat: PrimarySeat, departure: Departure): Promise<void> {
     const { ipc } = this.host;
     for (let attempt = 1; attempt <= QUIET_TRIES && !this.#isClosed; attempt++) {
       this.#closeGate();
       departure.disturbed = null;
-      if (await within(QUIET_WITHIN_MS, () => seat.home.isQuiet)) {
+      if (await within(QUIET_WITHIN_MS, () => seat.primary.isQuiet)) {
         ipc.pauseServers();
         seat.storage.vfs.putBackWaiting();
         seat.storage.ds.putBackWaiting();
         seat.pm.putBackWaiting();
         const isAnswered = await within(BARRIER_WITHIN_MS, () => ipc.owedByServers() === 0);
         // Twice: an answer whose receiver had moved away comes back here and is sent on between the two.
-        if (isAnswered && seat.home.isQuiet && (await this.#barrier()) && (await this.#barrier())) {
+        if (isAnswered && seat.primary.isQuiet && (await this.#barrier()) && (await this.#barrier())) {
           if (departure.disturbed === null) return;
         }
       }
@@ -565,7 +575,7 @@ export class HomeMoves {
     this.#closeGate();
     try {
       ipc.pauseServers();
-      const isQuiet = await within(QUIET_WITHIN_MS, () => seat()!.home.isQuiet);
+      const isQuiet = await within(QUIET_WITHIN_MS, () => seat()!.primary.isQuiet);
       handBack();
       // What they are about to answer (that a file is durable) they may; one that hangs does not.
       await within(ANSWERED_WITHIN_MS, () => ipc.owedByServers() === 0);
@@ -605,7 +615,7 @@ export class HomeMoves {
 
   // ── arriving
 
-  #receive(peer: number, params: HomeParams<'home.receive'>): object {
+  #receive(peer: number, params: SwitchoverParams<'home.receive'>): object {
     const { host } = this;
     const { move, epoch, usedBytes, linked } = params;
     if (peer !== this.place.index || epoch <= this.place.epoch || host.seat() !== null) {
@@ -667,7 +677,7 @@ export class HomeMoves {
     return {};
   }
 
-  #activated(peer: number, params: HomeParams<'home.activate'>): HomeMoveResult {
+  #activated(peer: number, params: SwitchoverParams<'home.activate'>): HomeMoveResult {
     const began = performance.now();
     const { move, requestKey, bytes, files, rounds, frozenMs, sinceMs } = params;
     const arrival = this.#arrival;
@@ -701,8 +711,8 @@ export class HomeMoves {
   /** This container is home from now on: its servers are bound, and wait. */
   succeed(
     epoch: number,
-    seat: HomeSeat,
-    places: HomeState['places'],
+    seat: PrimarySeat,
+    places: PrimaryState['places'],
     incarnations: ReadonlyMap<number, string | null>,
   ): void {
     const { host, record } = this;
@@ -742,14 +752,14 @@ export class HomeMoves {
       const seat = this.host.seat();
       if (seat === null || this.#isClosed) return;
       try {
-        const missing = new Set(await seat.home.missingOn(index));
-        const strangers = new Set(await seat.home.strangersOn(index));
+        const missing = new Set(await seat.primary.reconciler.missingOn(index));
+        const strangers = new Set(await seat.primary.reconciler.strangersOn(index));
         if (missing.size + strangers.size === 0) continue;
         await pause(RECONCILE_AFTER_MS);
-        for (const entry of await seat.home.missingOn(index))
-          if (missing.has(entry)) seat.home.endMissing(entry);
-        for (const endpoint of await seat.home.strangersOn(index))
-          if (strangers.has(endpoint)) await seat.home.endStranger(index, endpoint);
+        for (const entry of await seat.primary.reconciler.missingOn(index))
+          if (missing.has(entry)) seat.primary.reconciler.endMissing(entry);
+        for (const endpoint of await seat.primary.reconciler.strangersOn(index))
+          if (strangers.has(endpoint)) await seat.primary.reconciler.endStranger(index, endpoint);
       } catch {
         // Lost meanwhile: its processes are ended for that.
       }
@@ -766,7 +776,7 @@ export class HomeMoves {
 }
 
 /** Lets go of files that do not count here: another container's are the DRVM's. */
-export function abandonSeat({ storage, journal }: HomeSeat): void {
+export function abandonSeat({ storage, journal }: PrimarySeat): void {
   storage.abandon();
   journal.close();
 }
@@ -791,7 +801,7 @@ class Sending implements CopyTarget {
     const { rpc, move } = this;
     const params = { move, path, size, offset };
     const options = { body: digests, timeoutMs: PART_TIMEOUT_MS };
-    return (await callHome(rpc, 'home.offer', params, options)).missing;
+    return (await callSwitchover(rpc, 'home.offer', params, options)).missing;
   }
 
   part(path: string, offset: number, bytes: Uint8Array): Promise<void> {
@@ -819,8 +829,12 @@ class Sending implements CopyTarget {
     this.#underWay = [];
   }
 
-  async #call<M extends HomeMethod>(method: M, params: HomeParams<M>, body?: Uint8Array): Promise<void> {
-    const call = callHome(this.rpc, method, params, { body, timeoutMs: PART_TIMEOUT_MS });
+  async #call<M extends SwitchoverMethod>(
+    method: M,
+    params: SwitchoverParams<M>,
+    body?: Uint8Array,
+  ): Promise<void> {
+    const call = callSwitchover(this.rpc, method, params, { body, timeoutMs: PART_TIMEOUT_MS });
     // Awaited in turn; one that fails before its turn must not count as a failure that nobody looks at.
     call.catch(() => undefined);
     this.#underWay.push(call);

@@ -75,7 +75,7 @@ export class ColdStart {
     if (committed === null && this.#best() === undefined) return true;
     return (
       this.host.spec().replication === undefined &&
-      isCurrent(this.#inspect(this.host.record.homeFolder), committed)
+      isCurrent(this.#inspect(this.host.record.primaryFolder), committed)
     );
   }
 

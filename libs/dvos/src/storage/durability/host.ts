@@ -1,12 +1,12 @@
 import { type ContainerEvent, type ContainerSpec, type RpcPeer, StorageVersion } from '@drvs/contracts';
 import { z } from 'zod';
 import type { Storage } from '../storage.js';
-import type { HomeRecord } from './primary-record.js';
+import type { PrimaryRecord } from './primary-record.js';
 
 /** What versions, scrubbing and cold starts need of their container. */
 export interface StorageHost {
   readonly dataFolder: string;
-  readonly record: HomeRecord;
+  readonly record: PrimaryRecord;
   spec(): ContainerSpec;
   /** The link to a peer that responds. */
   control(peer: number): RpcPeer | undefined;

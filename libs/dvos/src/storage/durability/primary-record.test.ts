@@ -2,7 +2,7 @@ import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
-import { HomeRecord } from './primary-record.js';
+import { PrimaryRecord } from './primary-record.js';
 
 let folder: string;
 beforeEach(() => {
@@ -12,7 +12,7 @@ afterEach(() => {
   rmSync(folder, { recursive: true, force: true });
 });
 
-const open = (index = 0, epoch = 0) => new HomeRecord(folder, { index, epoch });
+const open = (index = 0, epoch = 0) => new PrimaryRecord(folder, { index, epoch });
 
 describe('the record of a home', () => {
   it('says what the spec says until something later is learnt, and that outlives the process', () => {
@@ -32,16 +32,16 @@ describe('the record of a home', () => {
   it('keeps its files when a higher epoch names the same container again', () => {
     mkdirSync(join(folder, 'vfs'));
     const named = open(0, 3);
-    expect([named.place, named.homeFolder]).toEqual([{ index: 0, epoch: 3 }, folder]);
+    expect([named.place, named.primaryFolder]).toEqual([{ index: 0, epoch: 3 }, folder]);
     const record = open();
     record.learn({ index: 0, epoch: 4 });
     record.dropFormer();
     expect(existsSync(join(folder, 'vfs'))).toBe(true);
-    expect(open().homeFolder).toBe(folder);
+    expect(open().primaryFolder).toBe(folder);
     record.learn({ index: 1, epoch: 5 });
     record.learn({ index: 0, epoch: 6 });
     record.learn({ index: 0, epoch: 9 });
-    expect(open().homeFolder).toBe(record.folderOf(6));
+    expect(open().primaryFolder).toBe(record.folderOf(6));
   });
 
   it('sweeps what was begun, and keeps what is whole and undecided', () => {
@@ -66,7 +66,7 @@ describe('the record of a home', () => {
   });
 
   it('keeps its last complete copy until the next one is complete', () => {
-    const record = new HomeRecord(folder, { index: 0, epoch: 0 }, true);
+    const record = new PrimaryRecord(folder, { index: 0, epoch: 0 }, true);
     mkdirSync(join(folder, 'vfs'));
     writeFileSync(join(folder, 'vfs', 'metadata'), 'first');
     record.learn({ index: 1, epoch: 1 });
@@ -74,14 +74,14 @@ describe('the record of a home', () => {
     expect(existsSync(join(folder, 'vfs'))).toBe(false);
     const kept = (from = record) =>
       from.copies().map((copy) => readFileSync(join(copy, 'vfs', 'metadata'), 'utf8'));
-    const receive = (into: HomeRecord) => {
+    const receive = (into: PrimaryRecord) => {
       const arriving = into.begin(2);
       mkdirSync(join(arriving, 'vfs'));
       writeFileSync(join(arriving, 'vfs', 'metadata'), 'second');
     };
     receive(record);
     expect(kept()).toEqual(['first']);
-    const restarted = new HomeRecord(folder, { index: 0, epoch: 0 }, true);
+    const restarted = new PrimaryRecord(folder, { index: 0, epoch: 0 }, true);
     expect(restarted.sweep()).toBe(null);
     expect(kept(restarted)).toEqual(['first']);
     receive(restarted);

@@ -38,7 +38,7 @@ const folderAfter = (before: Known, after: HomePlace): number =>
  *     data/home-<epoch>/prepared.json   it is whole, and the former home is to say whether it counts
  *     data/former/              the last complete copy here; it stays until a newer one is complete and verified
  */
-export class HomeRecord {
+export class PrimaryRecord {
   #place: Known;
   readonly #inspector = new CopyInspector();
 
@@ -63,7 +63,7 @@ export class HomeRecord {
   }
 
   /** Where this container keeps what it keeps while it is home. */
-  get homeFolder(): string {
+  get primaryFolder(): string {
     return this.folderOf(this.#place.folder);
   }
 
@@ -109,7 +109,7 @@ export class HomeRecord {
   /** The folders that may hold a complete copy of the files. */
   copies(): string[] {
     const folders = [
-      this.homeFolder,
+      this.primaryFolder,
       ...this.#epochs().map((epoch) => this.folderOf(epoch)),
       join(this.dataFolder, FORMER),
     ];
@@ -130,7 +130,7 @@ export class HomeRecord {
   promote(place: HomePlace, source: string | null): void {
     let { folder } = this.#place;
     if (source === null || source === this.dataFolder) folder = 0;
-    else if (source !== this.homeFolder) {
+    else if (source !== this.primaryFolder) {
       folder = place.epoch;
       if (source !== this.folderOf(folder)) {
         this.#doom(`home-${folder}`);

@@ -32,7 +32,7 @@ export class ArrivingFolder {
     return this.former !== null;
   }
 
-  /** The file is that long now. @returns which of these blocks have to be sent (HomeMethods). */
+  /** The file is that long now. @returns which of these blocks have to be sent (SwitchoverMethods). */
   async offer(path: string, size: number, offset: number, digests: Uint8Array): Promise<number[]> {
     ftruncateSync(this.#file(path), size);
     const missing: number[] = [];

@@ -17,7 +17,7 @@ const OFFERS_UNDER_WAY = 8;
 
 /** Where the copy goes. Calls keep their order; each waits only while too much is under way. */
 export interface CopyTarget {
-  /** Asks which blocks of a file it has not got, by their digests (HomeMethods). */
+  /** Asks which blocks of a file it has not got, by their digests (SwitchoverMethods). */
   offer(path: string, size: number, offset: number, digests: Uint8Array): Promise<readonly number[]>;
   part(path: string, offset: number, bytes: Uint8Array): Promise<void>;
   cut(path: string, size: number): Promise<void>;

@@ -109,7 +109,7 @@ test('the processes of a user share a quota, which follows a change of user and 
   await start(machine, large, 3, of(8));
   await start(machine, program('', '(call $exit (memory.grow (i32.const 16)))'), 4, of(7));
   expect((await machine.ended(4)).exitCode).toBe(255);
-  expect(machine.complaints).toEqual([
+  expect(machine.limitWarnings).toEqual([
     '4 asks for 2 MiB of memory, and its user may have 3 MiB on this node',
   ]);
   machine.kernel.end(endpointOf(1), endingOfExit(0));

@@ -73,11 +73,11 @@ describe('kernel', () => {
       (drop (call $number (memory.size) (i32.const 0)))))`;
     await start(machine, hog, 2, limited({ memory: { soft: 2 ** 20, hard: null } }));
     await machine.ended(2);
-    expect(machine.complaints).toEqual([]);
+    expect(machine.limitWarnings).toEqual([]);
     await start(machine, hog, 3);
     await machine.ended(3);
     expect(machine.lines).toEqual(['16', '255']);
-    expect(machine.complaints).toEqual([
+    expect(machine.limitWarnings).toEqual([
       '3 asks for 16 MiB of memory, and the DRVM has no more on this node',
     ]);
   });

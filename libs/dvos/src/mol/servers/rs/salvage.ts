@@ -3,9 +3,9 @@ import { DEFAULT_TERMS } from '../../../abi/process-terms.js';
 import { type DsControl, DsHandover } from '../../../storage/ds/ds.js';
 import { VfsHandover } from '../../../storage/vfs/handover.js';
 import { MendedSockets } from '../../../storage/vfs/socket-handover.js';
-import { HomeState } from '../../primary/primary.js';
+import { PrimaryState } from '../../primary/primary-state.js';
 import { LedgerSnapshot, type LedgerStart, SlotLedger } from '../../slots/ledger.js';
-import type { HomeSeat } from '../../switchover/switchover.js';
+import type { PrimarySeat } from '../../switchover/switchover.js';
 import { TableSnapshot } from '../pm/table.js';
 
 /** Rows that are as they should be, by themselves. */
@@ -75,15 +75,18 @@ function soundStore(ds: DsControl): { store: DsHandover; mayGoOn(endpoint: numbe
  * nothing is believed: rows of processes that are damaged are left out. `isWhole`: none was.
  * @throws Error when there is too little left to go on with
  */
-export function salvage({ home, storage, journal }: HomeSeat): { state: HomeState; isWhole: boolean } {
+export function salvage({ primary, storage, journal }: PrimarySeat): {
+  state: PrimaryState;
+  isWhole: boolean;
+} {
   try {
-    return { state: HomeState.parse(carried(home.pack())), isWhole: true };
+    return { state: PrimaryState.parse(carried(primary.pack())), isWhole: true };
   } catch {
     // One row is enough: the others are looked at one by one.
   }
-  const household = carried(home.household(true));
-  const entries = sound(MendedRow, carried(household.table).entries);
-  const table = { ...mendedLedger(household.table, journal), entries };
+  const tables = carried(primary.tables(true));
+  const entries = sound(MendedRow, carried(tables.table).entries);
+  const table = { ...mendedLedger(tables.table, journal), entries };
   const { store, mayGoOn } = soundStore(storage.ds);
   const vfs = carried(storage.vfs.handover(true));
   const files = z.array(z.unknown()).parse(vfs.files);
@@ -99,7 +102,7 @@ export function salvage({ home, storage, journal }: HomeSeat): { state: HomeStat
   );
   vfs.attachments = sound(VfsHandover.shape.attachments.unwrap().element, vfs.attachments);
   vfs.sockets = MendedSockets.parse(vfs.sockets);
-  const places = sound(HomeState.shape.places.element, household.places);
-  const state = HomeState.parse({ ...household, table, places, vfs, ds: store });
+  const places = sound(PrimaryState.shape.places.element, tables.places);
+  const state = PrimaryState.parse({ ...tables, table, places, vfs, ds: store });
   return { state, isWhole: false };
 }

@@ -56,7 +56,7 @@ export interface Machine {
   lines: string[];
   endings: Map<number, Ending>;
   /** What was said of processes that ran into limits. */
-  complaints: string[];
+  limitWarnings: string[];
   ended(pid: number): Promise<Ending>;
 }
 
@@ -64,7 +64,7 @@ const machines: Machine[] = [];
 
 export function makeMachine(memoryMiB = 64, lines: string[] = [], liveMachinesMost?: number): Machine {
   const endings = new Map<number, Ending>();
-  const complaints: string[] = [];
+  const limitWarnings: string[] = [];
   const waiters = new Map<number, (ending: Ending) => void>();
   const ipc = new IpcKernel({ index: 0, network: { send: () => {} } });
   const kernel = new Kernel({
@@ -78,7 +78,7 @@ export function makeMachine(memoryMiB = 64, lines: string[] = [], liveMachinesMo
     modules: new Modules(),
     memoryLimitBytes: memoryMiB * 1_048_576,
     liveMachinesMost,
-    onLimited: ({ pid }, text) => complaints.push(`${pid} ${text}`),
+    onLimited: ({ pid }, text) => limitWarnings.push(`${pid} ${text}`),
     onEnded: ({ pid }, ending) => {
       endings.set(pid, ending);
       waiters.get(pid)?.(ending);
@@ -88,7 +88,7 @@ export function makeMachine(memoryMiB = 64, lines: string[] = [], liveMachinesMo
     kernel,
     lines,
     endings,
-    complaints,
+    limitWarnings,
     ended: (pid) =>
       new Promise((resolve) => {
         const ending = endings.get(pid);

@@ -1,0 +1,326 @@
+import { type ChildProcess, spawn } from 'node:child_process';
+import { closeSync, openSync } from 'node:fs';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { type ContainerSpec, DrvsError } from '@drvs/contracts';
+import type { Confinement } from './confinement.js';
+import { ContainerLink, type ContainerStatus } from './container-link.js';
+import { logTail, rotateLog } from './container-log.js';
+import type { SupervisorSettings } from './container-supervisor.js';
+import { API_HOST_VARIABLE } from './drvm-folder.js';
+import type { DrvmStore, Place, Runtime } from './drvm-store.js';
+import { bootId, findContainers, isAlive, type ProcessIdentity, signal } from './host-processes.js';
+import { containerCommand } from './launch.js';
+
+/** A container with the smallest share of CPU needs many seconds to load its code. */
+const START_TIMEOUT_MS = 100_000;
+export const POLL_MS = 20;
+const POLL_SLOW_MS = 250;
+/** After its grace a container gets this long to write its files and exit. */
+export const FLUSH_MS = 5_000;
+const KILLED_WITHIN_MS = 10_000;
+const EXIT_EVENT_MS = 500;
+const REAPED_WITHIN_MS = 500;
+
+/** A process that runs a container. */
+export interface Running {
+  process: ProcessIdentity;
+  wrapper: ProcessIdentity | null;
+  /** The host user that it runs as; null: the agent's. */
+  uid: number | null;
+  isolation: string;
+  startedAtMs: number;
+  link: ContainerLink | null;
+  status: ContainerStatus | null;
+  /** The spec that the process has. */
+  applied: ContainerSpec | null;
+  /** Set while it is a child of this very agent. */
+  exit: Exit | null;
+}
+
+interface Exit {
+  /** Why the child has ended, once it has. */
+  reason: string | null;
+}
+
+/** Launches, adopts and ends the host process of one container. When to do so is the supervisor's decision. */
+export class ContainerProcess {
+  constructor(
+    private readonly store: DrvmStore,
+    private readonly settings: SupervisorSettings,
+    private readonly confinement: Confinement,
+    /** The latest one, which may change during a launch. */
+    private readonly spec: () => ContainerSpec,
+  ) {}
+
+  /** A container that an earlier agent started and that still runs, or null. */
+  async adopt(aborted: AbortSignal): Promise<Running | null> {
+    const runtime = this.store.runtime(bootId());
+    const place = this.store.place();
+    if (!runtime || !place || !isAlive(runtime.process)) return null;
+    const running: Running = {
+      process: runtime.process,
+      wrapper: runtime.wrapper,
+      uid: runtime.uid,
+      isolation: runtime.isolation,
+      startedAtMs: Date.parse(runtime.startedAt),
+      link: null,
+      status: null,
+      applied: null,
+      exit: null,
+    };
+    try {
+      await this.#connect(running, aborted);
+      this.settings.log.info(
+        { drvm: this.store.drvmId, pid: running.process.pid },
+        'running container taken up again',
+      );
+      return running;
+    } catch (error) {
+      if (aborted.aborted) throw error;
+      this.settings.log.warn(
+        { drvm: this.store.drvmId, err: error },
+        'container found running is not usable',
+      );
+      running.link?.peer.close();
+      await this.kill(running);
+      return null;
+    }
+  }
+
+  async launch(aborted: AbortSignal): Promise<Running> {
+    const { settings, store } = this;
+    const spec = this.spec();
+    const place = store.place() as Place;
+    const uid = this.confinement.uid(place);
+    await this.killStrays();
+    store.clearRuntime();
+    store.handTo(uid);
+    const group = this.confinement.group();
+    group?.create();
+    this.confinement.limit(spec);
+    // A small share of CPU would make the start take many times as long. No guest runs yet.
+    group?.clearCpu();
+    rotateLog(store.folder.log);
+    const [file, ...args] = containerCommand({
+      privileges: settings.privileges,
+      group,
+      uid,
+      spec,
+      main: settings.containerMain,
+      folder: store.folder.root,
+      host: place.host,
+      port: place.port,
+    });
+    const memoryKills = group?.usage().memoryKills ?? 0;
+    await settings.ports.release(place.port);
+    aborted.throwIfAborted();
+    const log = openSync(store.folder.log, 'a', 0o600);
+    let child: ChildProcess;
+    try {
+      child = spawn(file as string, args, {
+        cwd: '/',
+        detached: true,
+        stdio: ['ignore', log, log],
+        env: {
+          PATH: process.env.PATH,
+          LANG: 'C.UTF-8',
+          NODE_ENV: 'production',
+          [API_HOST_VARIABLE]: settings.apiHost,
+        },
+      });
+    } finally {
+      closeSync(log);
+    }
+    child.unref();
+    const exit: Exit = { reason: null };
+    child.once('error', (error) => {
+      exit.reason = error.message;
+    });
+    child.once('exit', (code, signalName) => {
+      exit.reason = this.#explainExit(code, signalName, memoryKills);
+    });
+    try {
+      const running = await this.#identify(child, spec, aborted, exit);
+      this.writeRuntime(running);
+      await this.#connect(running, aborted);
+      settings.log.info({ drvm: this.store.drvmId, pid: running.process.pid }, 'container started');
+      return running;
+    } catch (error) {
+      // Aborted while starting (stop, or the agent goes): the process must not be left half started.
+      await this.killStrays();
+      throw error;
+    }
+  }
+
+  /** Waits until the shell has become the container (inside its namespaces) and learns who it is. */
+  async #identify(
+    child: ChildProcess,
+    spec: ContainerSpec,
+    aborted: AbortSignal,
+    exit: Exit,
+  ): Promise<Running> {
+    const isWrapped = this.settings.privileges.unshare.includes('--fork');
+    const deadline = performance.now() + START_TIMEOUT_MS;
+    for (;;) {
+      aborted.throwIfAborted();
+      if (exit.reason !== null) throw new Error(exit.reason);
+      const found = findContainers(this.store.folder.root);
+      const wrapper = found.find(({ pid, role }) => role === 'wrapper' && pid === child.pid) ?? null;
+      const inner = found.find(
+        ({ pid, role }) => role === 'container' && (isWrapped ? wrapper : pid === child.pid),
+      );
+      if (inner) {
+        return {
+          process: { pid: inner.pid, startTicks: inner.startTicks },
+          wrapper: wrapper && { pid: wrapper.pid, startTicks: wrapper.startTicks },
+          uid: this.confinement.uid(this.store.place() as Place),
+          isolation: this.confinement.describe(spec, this.store.place() as Place),
+          startedAtMs: Date.now(),
+          link: null,
+          status: null,
+          // Its devices and CPUs are handed to it when it is up.
+          applied: spec.devices?.length || spec.tuning?.cpus ? null : spec,
+          exit,
+        };
+      }
+      if (performance.now() > deadline) throw new Error(`no process after ${START_TIMEOUT_MS} ms`);
+      await sleep(POLL_MS);
+    }
+  }
+
+  /** Opens the control socket and waits until the container says that it is up. */
+  async #connect(running: Running, aborted: AbortSignal): Promise<void> {
+    const deadline = performance.now() + START_TIMEOUT_MS;
+    let trouble = 'it has not opened its control socket';
+    let pauseMs = POLL_MS;
+    while (performance.now() < deadline) {
+      aborted.throwIfAborted();
+      if (!isAlive(running.process)) throw new Error(await this.explainDeath(running, 0));
+      try {
+        if (!running.link || running.link.peer.isClosed) {
+          running.link = await this.openLink(running);
+        }
+        running.status = await running.link.status();
+        if (running.status.state !== 'starting') {
+          const group = this.confinement.group();
+          group?.create();
+          group?.set({ cpuMilli: this.spec().limits.cpuMilli });
+          return;
+        }
+        trouble = `it is still starting: ${running.status.detail}`;
+      } catch (error) {
+        if ((error as NodeJS.ErrnoException).code !== 'ENOENT') trouble = (error as Error).message;
+      }
+      await sleep(pauseMs);
+      pauseMs = Math.min(POLL_SLOW_MS, pauseMs * 1.5);
+    }
+    throw new Error(`it was not up after ${START_TIMEOUT_MS / 1_000} s: ${trouble}`);
+  }
+
+  /** Asks it to stop, then signals it, then kills it. `onStatus` gets its last counters. */
+  async terminate(
+    running: Running,
+    graceMs: number,
+    onStatus: (status: ContainerStatus) => void,
+  ): Promise<void> {
+    const { process: identity } = running;
+    if (isAlive(identity) && graceMs > 0) {
+      const limitMs = graceMs + FLUSH_MS;
+      const { link } = running;
+      const asked = link !== null && !link.peer.isClosed;
+      if (asked) {
+        // Before it stops it says what it has counted. One that hangs is not waited for twice.
+        const told = link.status().then(onStatus, () => undefined);
+        const stopped = link.peer
+          .call('container.stop', { graceMs }, { timeoutMs: limitMs })
+          .catch((error) => {
+            this.settings.log.warn({ drvm: this.store.drvmId, err: error }, 'container.stop failed');
+            signal(identity, 'SIGTERM');
+          });
+        await Promise.all([told, stopped]);
+      } else signal(identity, 'SIGTERM');
+      await untilGone(identity, asked ? FLUSH_MS : limitMs);
+    }
+    running.link?.peer.close('stopped');
+    await this.kill(running);
+  }
+
+  async kill(running: Pick<Running, 'process' | 'wrapper'>): Promise<void> {
+    signal(running.process, 'SIGKILL');
+    if (!(await untilGone(running.process, KILLED_WITHIN_MS))) {
+      throw new DrvsError(
+        'Internal',
+        `process ${running.process.pid} of DRVM ${this.store.drvmId} does not die`,
+        {
+          hint: 'It waits for the host (a disk that does not answer?). Look at the host.',
+        },
+      );
+    }
+  }
+
+  /** Ends every process of this folder. A wrapper ends by itself when it has reaped what it wraps. */
+  async killStrays(): Promise<void> {
+    for (let round = 0; round < KILLED_WITHIN_MS / POLL_MS; round++) {
+      const found = findContainers(this.store.folder.root);
+      if (found.length === 0) return;
+      for (const stray of found) {
+        if (stray.role !== 'wrapper' || round * POLL_MS >= REAPED_WITHIN_MS) signal(stray, 'SIGKILL');
+      }
+      await sleep(POLL_MS);
+    }
+    throw new Error('a process of an earlier start does not die');
+  }
+
+  writeRuntime(running: Running): void {
+    const runtime: Runtime = {
+      boot: bootId(),
+      process: running.process,
+      wrapper: running.wrapper,
+      uid: running.uid,
+      isolation: running.isolation,
+      startedAt: new Date(running.startedAtMs).toISOString(),
+    };
+    this.store.setRuntime(runtime);
+  }
+
+  async explainDeath(running: Running, memoryKills: number): Promise<string> {
+    // A child's exit event, which says more, is on its way.
+    for (
+      let waited = 0;
+      running.exit && running.exit.reason === null && waited < EXIT_EVENT_MS;
+      waited += POLL_MS
+    ) {
+      await sleep(POLL_MS);
+    }
+    if (running.exit?.reason) return running.exit.reason;
+    if (this.#wasKilledForMemory(memoryKills)) return this.#memoryText();
+    return `the container ended${logTail(this.store.folder.log)}`;
+  }
+
+  #explainExit(code: number | null, signalName: NodeJS.Signals | null, memoryKills: number): string {
+    if (this.#wasKilledForMemory(memoryKills)) return this.#memoryText();
+    const how = code === null ? `ended by ${signalName}` : `exit ${code}`;
+    return `the container ended (${how})${logTail(this.store.folder.log)}`;
+  }
+
+  #wasKilledForMemory(before: number): boolean {
+    return (this.confinement.group()?.usage().memoryKills ?? 0) > before;
+  }
+
+  #memoryText(): string {
+    return `the kernel killed it for going over its ${this.spec().limits.memoryMiB} MiB of memory`;
+  }
+
+  openLink({ uid }: Running): Promise<ContainerLink> {
+    return ContainerLink.open(this.store.folder.socket, this.store.drvmId, uid, this.settings.hooks);
+  }
+}
+
+async function untilGone(identity: ProcessIdentity, withinMs: number): Promise<boolean> {
+  const deadline = performance.now() + withinMs;
+  while (isAlive(identity)) {
+    if (performance.now() > deadline) return false;
+    await sleep(POLL_MS);
+  }
+  return true;
+}

@@ -1,0 +1,116 @@
+/** The kinds of DVOS and what each can do. The API, the planners and the CLI ask here; the drivers are in libs/dvos. */
+import { z } from 'zod';
+import { DrvsError, type ErrorCode } from './errors.js';
+import { DVOS_MEMORY_MIB } from './resources.js';
+
+/** `mol`: processes, files, consoles. `batch`: a job queue and shared objects, for thousands of short programs. */
+export const DvosKind = z.enum(['mol', 'batch']);
+export type DvosKind = z.infer<typeof DvosKind>;
+
+export const DEFAULT_DVOS = 'mol' satisfies DvosKind;
+
+/** Enough for a client to reject a wrong file before it uploads it. */
+export interface ProgramFormat {
+  /** With its article, for messages. */
+  readonly name: string;
+  readonly extension: string;
+  /** The first bytes of such a file, in Latin-1. */
+  readonly magic: string;
+  readonly errorCode: ErrorCode;
+  /** How to make one. */
+  readonly hint: string;
+}
+
+export interface MigrationCapability {
+  /** What moves as a whole, under one pid: a process, or a task with all its processes. */
+  readonly unit: 'process' | 'task';
+  /** It pauses for `pauseMsFixed`, plus `pauseMsPerMiB` for its memory up to `preCopyFromMiB`. */
+  readonly cost: {
+    readonly pauseMsFixed: number;
+    readonly pauseMsPerMiB: number;
+    readonly preCopyFromMiB: number;
+  };
+}
+
+export interface DvosCapabilities {
+  readonly programFormat: ProgramFormat;
+  /** Of each slice, for the DVOS itself. The rest is for programs. */
+  readonly memoryOverheadMiB: number;
+  /** Null: a running program stays on its node. */
+  readonly migration: MigrationCapability | null;
+  /** The primary can move while the DRVM runs; otherwise only while it is stopped. */
+  readonly switchover: boolean;
+  readonly replicas: boolean;
+  readonly consoles: boolean;
+  readonly snapshots: boolean;
+  /** Standard input can be sent to a running program; otherwise it is a file. */
+  readonly streamedInput: boolean;
+  readonly deviceMoves: boolean;
+}
+
+const WASI_MODULE: ProgramFormat = {
+  name: 'a WebAssembly module',
+  extension: '.wasm',
+  magic: '\0asm',
+  errorCode: 'NotWebAssembly',
+  hint: 'Compile it for WASI preview 1, for instance with `clang --target=wasm32-wasi`.',
+};
+
+export const DVOS_CAPABILITIES = {
+  mol: {
+    programFormat: WASI_MODULE,
+    memoryOverheadMiB: DVOS_MEMORY_MIB,
+    migration: { unit: 'process', cost: { pauseMsFixed: 1.5, pauseMsPerMiB: 1.6, preCopyFromMiB: 32 } },
+    switchover: true,
+    replicas: true,
+    consoles: true,
+    snapshots: true,
+    streamedInput: true,
+    deviceMoves: true,
+  },
+  batch: {
+    programFormat: WASI_MODULE,
+    memoryOverheadMiB: DVOS_MEMORY_MIB,
+    migration: null,
+    switchover: false,
+    replicas: false,
+    consoles: false,
+    snapshots: true,
+    streamedInput: false,
+    deviceMoves: false,
+  },
+} as const satisfies Record<DvosKind, DvosCapabilities>;
+
+/** @throws DrvsError InvalidInput for a kind that this version does not know */
+export function capabilitiesOf(kind: string = DEFAULT_DVOS): DvosCapabilities {
+  if (Object.hasOwn(DVOS_CAPABILITIES, kind)) return DVOS_CAPABILITIES[kind as DvosKind];
+  throw new DrvsError('InvalidInput', `there is no DVOS named ${kind}`, {
+    field: 'dvos',
+    hint: `This version has ${DvosKind.options.join(', ')}.`,
+  });
+}
+
+const FEATURE_NAMES = {
+  migration: 'migration',
+  replicas: 'replicas',
+  consoles: 'consoles',
+  snapshots: 'snapshots',
+  streamedInput: 'streamed input',
+  deviceMoves: 'device moves',
+} as const;
+export type DvosFeature = keyof typeof FEATURE_NAMES;
+
+/**
+ * @param field of the request that asks for the feature, if one does
+ * @throws DrvsError naming the kinds that have the feature: InvalidInput with `field`, otherwise StateConflict
+ */
+export function requireFeature(kind: string, feature: DvosFeature, field?: string): void {
+  if (capabilitiesOf(kind)[feature]) return;
+  const others = DvosKind.options.filter((other) => capabilitiesOf(other)[feature]);
+  const create = `a DRVM with ${others.map((other) => `\`--dvos ${other}\``).join(' or ')}`;
+  throw new DrvsError(
+    field === undefined ? 'StateConflict' : 'InvalidInput',
+    `a ${kind} DRVM does not support ${FEATURE_NAMES[feature]}`,
+    { field, hint: field === undefined ? `Create ${create}.` : `Omit ${field}, or create ${create}.` },
+  );
+}

@@ -1,0 +1,116 @@
+/**
+ * What a DVOS does for a whole DRVM, in groups. Its primary implements them; parameters arrive validated. Names, parameters
+ * and results are those of ContainerMethods, so the compiler checks each kind against the wire contract.
+ */
+import {
+  type ContainerMethod,
+  ContainerMethods,
+  DrvsError,
+  type DvosFeature,
+  type DvosKind,
+  type RpcContext,
+  type RpcPeer,
+  requireFeature,
+  type WithBody,
+  withBody,
+} from '@drvs/contracts';
+import type { z } from 'zod';
+
+/** All but the lifecycle of a single container. */
+export type DrvmMethod = Exclude<ContainerMethod, `container.${string}`>;
+
+export type Params<M extends ContainerMethod> = z.output<(typeof ContainerMethods)[M]['params']>;
+type Result<M extends ContainerMethod> = z.input<(typeof ContainerMethods)[M]['result']>;
+export type Reply<M extends ContainerMethod> = Result<M> | WithBody<Result<M>>;
+
+type Group<Names extends string> = {
+  [M in Extract<DrvmMethod, Names>]: (params: Params<M>, context: RpcContext) => Reply<M> | Promise<Reply<M>>;
+};
+
+export type ProcessMethods =
+  Group<`process.${'start' | 'list' | 'listEnded' | 'kill' | 'wait' | 'output' | 'acknowledge' | 'detach'}`>;
+export type FileMethods = Group<`file.${string}`>;
+export type ArchiveMethods = Group<`archive.${string}`>;
+export type PrimaryMethods = Group<'home.move'>;
+
+/** The groups that a kind implements if it declares the capability of that name. */
+export interface OptionalMethods {
+  streamedInput: Group<'process.input' | 'process.awaitInputRoom'>;
+  migration: Group<'process.migrate'>;
+  consoles: Group<`console.${string}`>;
+  deviceMoves: Group<'device.move'>;
+}
+
+export type DrvmMethods = ProcessMethods &
+  FileMethods &
+  ArchiveMethods &
+  PrimaryMethods &
+  Partial<Group<DrvmMethod>>;
+
+const FEATURE_OF: Partial<Record<DrvmMethod, DvosFeature & keyof OptionalMethods>> = {
+  'process.input': 'streamedInput',
+  'process.awaitInputRoom': 'streamedInput',
+  'process.migrate': 'migration',
+  'console.open': 'consoles',
+  'console.list': 'consoles',
+  'console.attach': 'consoles',
+  'console.input': 'consoles',
+  'console.resize': 'consoles',
+  'console.close': 'consoles',
+  'device.move': 'deviceMoves',
+};
+
+/** @throws DrvsError StateConflict when the kind lacks the method's capability */
+export function invoke<M extends DrvmMethod>(
+  kind: DvosKind,
+  methods: DrvmMethods,
+  method: M,
+  params: Params<M>,
+  context: RpcContext,
+): Reply<M> | Promise<Reply<M>> {
+  const handler = methods[method] as
+    | ((params: Params<M>, context: RpcContext) => Reply<M> | Promise<Reply<M>>)
+    | undefined;
+  if (handler !== undefined) return handler(params, context);
+  const feature = FEATURE_OF[method];
+  if (feature !== undefined) requireFeature(kind, feature);
+  throw new DrvsError('Internal', `the ${kind} driver does not implement ${method}`);
+}
+
+/** Passes a request to another container, with its body, chunks and cancellation. It may wait as long as a process runs. */
+export async function forward<M extends DrvmMethod>(
+  peer: RpcPeer,
+  method: M,
+  params: Params<M>,
+  context: RpcContext,
+): Promise<Reply<M>> {
+  const { result, body } = await peer.call(method, params, {
+    body: context.body,
+    signal: context.signal,
+    timeoutMs: Number.POSITIVE_INFINITY,
+    onChunk: (chunk, bytes) => context.chunk(chunk, bytes),
+  });
+  return (body.length > 0 ? withBody(result, body) : result) as Reply<M>;
+}
+
+/** Serves the requests that another container forwards. */
+export function serveForwarded(
+  peer: RpcPeer,
+  serve: <M extends DrvmMethod>(method: M, params: Params<M>, context: RpcContext) => Promise<Reply<M>>,
+): void {
+  for (const method of Object.keys(ContainerMethods) as DrvmMethod[]) {
+    if (method.startsWith('container.')) continue;
+    peer.handle(method, (params, context) => serve(method, parseParameters(method, params), context));
+  }
+}
+
+/** @throws DrvsError InvalidInput */
+export function parseParameters<M extends ContainerMethod>(method: M, params: unknown): Params<M> {
+  const shape = ContainerMethods[method];
+  if (shape === undefined) throw new DrvsError('NotFound', `a container has no method ${String(method)}`);
+  const parsed = (shape.params as z.ZodType).safeParse(params ?? {});
+  if (parsed.success) return parsed.data as Params<M>;
+  const [issue] = parsed.error.issues;
+  const field = issue?.path.join('.');
+  throw new DrvsError('InvalidInput', `${method}: ${field ? `${field}: ` : ''}${issue?.message}`, { field });
+}

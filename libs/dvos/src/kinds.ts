@@ -1,0 +1,28 @@
+/** The registration of the kinds of DVOS. There are two tables, so that the agent's bundle holds no container. */
+import type { DvosKind } from '@drvs/contracts';
+import { BatchContainer } from './batch/container.js';
+import type { ContainerOptions, DvosContainer } from './driver/container.js';
+import type { DvosDriver } from './driver/driver.js';
+import { MolContainer } from './mol/container/container.js';
+import type { MolContainerOptions } from './mol/container/parts.js';
+import { wasmDriver } from './wasm/driver.js';
+
+export const DVOS_DRIVERS: Record<DvosKind, DvosDriver> = { mol: wasmDriver, batch: wasmDriver };
+
+const CONTAINERS: Record<DvosKind, new (options: ContainerOptions) => DvosContainer> = {
+  mol: MolContainer,
+  batch: BatchContainer,
+};
+
+/** Of the kind that the spec names. */
+export const createContainer = (options: ContainerOptions | MolContainerOptions): DvosContainer =>
+  new CONTAINERS[options.spec.dvos](options);
+
+/** `dvos:KIND` for each kind that can run on this host, and the traits that its driver has found. */
+export function fingerprintHost(): string[] {
+  const traits = Object.entries(DVOS_DRIVERS).flatMap(([kind, driver]) => {
+    const found = driver.fingerprint();
+    return found === null ? [] : [`dvos:${kind}`, ...found];
+  });
+  return [...new Set(traits)];
+}

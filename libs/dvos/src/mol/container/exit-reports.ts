@@ -1,0 +1,63 @@
+import { type Endpoint, PM } from '@drvs/drvmm-core';
+import { type Ending, endingOfSignal } from '../../abi/ending.js';
+import { SIGKILL, SIGTERM } from '../../abi/signals.js';
+import type { ProcessIdentity } from '../../wasm/kernel/process.js';
+import type { EndedReport } from '../nodes/systask.js';
+import type { Primary } from '../primary/primary.js';
+import type { ContainerParts } from './parts.js';
+
+/** After a stop, exit reports get this long to reach the primary. */
+const REPORTS_GRACE_MS = 2_000;
+const POLL_MS = 20;
+
+/** Takes the exits of this node's guests to the primary. */
+export class ExitReports {
+  /** Exits that came while the primary, which is here, was frozen or damaged. */
+  #held: EndedReport[] = [];
+
+  constructor(private readonly parts: ContainerParts) {}
+
+  ended({ endpoint, pid }: ProcessIdentity, ending: Ending, cpuMs: number): void {
+    const report = { endpoint, pid, ending: { ...ending }, cpuMs };
+    // The primary has packed its state already: it gets the report when it continues, here or elsewhere.
+    if (this.parts.seat !== null && this.parts.switchover.isFrozen) this.#held.push(report);
+    else if (this.parts.seat !== null) this.record(this.parts.seat.primary, report);
+    else this.#report(report);
+  }
+
+  releaseHeld(): void {
+    const held = this.#held;
+    this.#held = [];
+    for (const report of held) this.#report(report);
+  }
+
+  #report(report: EndedReport): void {
+    if (this.parts.seat !== null) this.parts.seat.primary.exits.ended(report);
+    else this.parts.reports.add(report.endpoint, report.pid, report.ending, report.cpuMs);
+  }
+
+  /** An end goes through the tables of all servers, outside of any message: if it meets damage, their next instances get it. */
+  record(primary: Primary, report: EndedReport): void {
+    try {
+      primary.exits.ended(report);
+    } catch (error) {
+      this.#held.push(report);
+      this.parts.rs.crashed(PM, `the end of process ${report.pid}`, error);
+    }
+  }
+
+  /** The guests of this node alone: the DRVM goes on without it. */
+  async endGuests(graceMs: number): Promise<void> {
+    const reason = `the DRVM was stopped on ${this.parts.nodes.nameOf(this.parts.spec.index)}`;
+    const deadline = performance.now() + graceMs;
+    for (const { endpoint } of this.parts.kernel.counters()) {
+      this.parts.kernel.signal(endpoint as Endpoint, SIGTERM, reason);
+    }
+    while (this.parts.kernel.size > 0 && performance.now() < deadline) await pause(POLL_MS);
+    this.parts.kernel.endAll(endingOfSignal(SIGKILL, reason));
+    const until = performance.now() + REPORTS_GRACE_MS;
+    while (this.parts.reports.size > 0 && performance.now() < until) await pause(POLL_MS);
+  }
+}
+
+const pause = (ms: number): Promise<void> => new Promise((resolve) => setTimeout(resolve, ms));

@@ -1,0 +1,350 @@
+import type { ContainerEvent, ContainerSpec, DiskCounters, DrvsError, HomePlace } from '@drvs/contracts';
+import { IpcKernel } from '@drvs/drvmm-core';
+import { ROOT_UID } from '../../abi/credentials.js';
+import { endingOfSignal } from '../../abi/ending.js';
+import type { Server, ServerPort } from '../../abi/server.js';
+import { SIGKILL } from '../../abi/signals.js';
+import { type ContainerOptions, guestMemoryBytes } from '../../driver/container.js';
+import type { LifecycleState } from '../../driver/status.js';
+import { heedBranchHints } from '../../loader/engine.js';
+import { ColdStart, type ColdStartHost } from '../../storage/durability/cold-start.js';
+import { PrimaryRecord } from '../../storage/durability/primary-record.js';
+import { Scrubber } from '../../storage/durability/scrubber.js';
+import { Versions } from '../../storage/durability/versions.js';
+import { dvosCalls } from '../../wasm/kernel/dvos-calls.js';
+import { Kernel } from '../../wasm/kernel/kernel.js';
+import { Modules } from '../../wasm/kernel/modules.js';
+import type { GuestProcess } from '../../wasm/kernel/process.js';
+import { Processor } from '../../wasm/kernel/processor.js';
+import { Programs } from '../../wasm/programs.js';
+import { wasiCalls, wasiUnstableCalls } from '../../wasm/wasi/index.js';
+import { FileCaching } from '../cache/file-caching.js';
+import { DEVICE_PATIENCE_MS, DeviceTask, DRIVER_FAILURES_MOST } from '../devices/device-task.js';
+import { InetTask } from '../inet/inet-task.js';
+import { Nodes } from '../nodes/nodes.js';
+import { EndReports, remoteSystask, Systask } from '../nodes/systask.js';
+import { EarlyWrites, isContained } from '../replication/early-writes.js';
+import { Replicas } from '../replication/replicas.js';
+import { ReincarnationServer, SUPERVISION, type Supervision } from '../servers/rs/rs.js';
+import { type SupervisorHost, TaskSupervisor } from '../servers/rs/task-supervisor.js';
+import { LocalForks } from '../slots/local-forks.js';
+import { redirectTo } from '../switchover/methods.js';
+import { type PrimarySeat, Switchover, type SwitchoverStep } from '../switchover/switchover.js';
+import { DiskGate } from './disk-gate.js';
+import { ExitReports } from './exit-reports.js';
+import { LimitWarnings } from './limit-warnings.js';
+import { PeerSessions, PRIMARY_RESTARTED } from './peer-sessions.js';
+import { PrimaryRole } from './primary-role.js';
+import { Requests } from './requests.js';
+import { Servers } from './servers.js';
+
+const GIB = 2 ** 30;
+/** Of a limit given in Mbit/s. */
+export const BYTES_PER_SECOND_OF_MBPS = 125_000;
+
+export interface MolContainerOptions extends ContainerOptions {
+  /** Called after each step of a switchover. */
+  readonly onHomeStep?: (step: SwitchoverStep) => void;
+  /** Puts something between a server and its messages: tests, which make servers fail. */
+  readonly dress?: (server: Server, port: ServerPort) => Server;
+  /** The least time between two scrubs. */
+  readonly scrubRestMs?: number;
+  /** How RS looks after the servers, and for how long a device may not answer. */
+  readonly supervision?: Supervision & { readonly patienceMs?: number };
+}
+
+/** The components of one container, wired to each other, and the state that they share. */
+export class ContainerParts {
+  readonly options: MolContainerOptions;
+  readonly ipc: IpcKernel;
+  readonly kernel: Kernel;
+  readonly systask: Systask;
+  readonly nodes: Nodes;
+  readonly reports: EndReports;
+  readonly forks: LocalForks = new LocalForks({
+    kernel: () => this.kernel,
+    isHome: () => this.seat !== null,
+    askPrimary: (request) => this.requests.askForSlots(request),
+  });
+  readonly devices: DeviceTask;
+  readonly inet: InetTask;
+  readonly programs: Programs;
+  readonly switchover: Switchover;
+  readonly record: PrimaryRecord;
+  readonly replicas: Replicas;
+  readonly caching: FileCaching;
+  readonly versions: Versions;
+  readonly scrubber: Scrubber;
+  readonly coldStart: ColdStart;
+  readonly rs: ReincarnationServer;
+  readonly schedSupervisor: TaskSupervisor;
+  /** Since this process started, in all the times that it was the primary. */
+  readonly disk: DiskCounters = { readBytes: 0, writtenBytes: 0, operations: 0 };
+  readonly diskGate: DiskGate;
+  readonly limitWarnings: LimitWarnings = new LimitWarnings((pid, text) =>
+    this.options.emit(this.event('process.limited', pid, this.spec.index, text)),
+  );
+  spec: ContainerSpec;
+  /** While this container is the primary. */
+  seat: PrimarySeat | null = null;
+  state: LifecycleState = 'starting';
+  readonly peers: PeerSessions = new PeerSessions(this);
+  readonly role: PrimaryRole = new PrimaryRole(this);
+  readonly servers: Servers = new Servers(this);
+  readonly exits: ExitReports = new ExitReports(this);
+  readonly requests: Requests = new Requests(this);
+
+  constructor(options: MolContainerOptions) {
+    const { spec, transport } = options;
+    this.options = options;
+    this.spec = spec;
+    this.record = new PrimaryRecord(options.dataFolder, placeIn(spec), spec.replication !== undefined);
+    this.ipc = new IpcKernel({
+      index: spec.index,
+      home: this.record.place.index,
+      nowMs: () => performance.now(),
+      network: {
+        send: (peer, frame) => {
+          if (!transport.sendIpc(peer, frame)) this.inet.behind(peer);
+        },
+      },
+    });
+    this.diskGate = new DiskGate(
+      this.ipc,
+      this.disk,
+      (process, fd) => this.seat?.storage.vfs.isStored(process, fd) ?? false,
+    );
+    const supervision: Supervision & SupervisorHost = {
+      ...(options.supervision ?? SUPERVISION),
+      say: (text) => this.options.emit(this.event('server.restarted', null, spec.index, text)),
+      giveUp: (reason) => this.restart(reason),
+    };
+    this.schedSupervisor = new TaskSupervisor('SCHED', supervision, () => this.seat?.primary.sched.renew());
+    this.inet = new InetTask({
+      supervision,
+      peers: () => this.peers.incarnations.keys(),
+      ipc: this.ipc,
+      gate: transport.gate,
+      listenOn: spec.peers.find(({ index }) => index === spec.index)?.host ?? '127.0.0.1',
+      forbidden: options.forbiddenHosts ?? [],
+      isUp: (place) => this.ipc.isUp(place),
+      countReceived: (bytes) => transport.countReceived(bytes),
+      rouse: (endpoint) => this.kernel.rouse(endpoint),
+    });
+    const container = this;
+    heedBranchHints();
+    this.caching = new FileCaching({
+      index: spec.index,
+      isHome: () => this.seat !== null,
+      locate: (endpoint) => this.ipc.locate(endpoint),
+      control: (peer) => transport.control(peer),
+      recalled: () => this.replicas.recalled(),
+    });
+    const earlyWrites = new EarlyWrites({
+      isContained: (caller) => isContained(caller as GuestProcess),
+      rouse: (endpoint) => this.kernel.rouse(endpoint),
+    });
+    const calls = this.forks.wrap({
+      wasi_snapshot_preview1: wasiCalls,
+      wasi_unstable: wasiUnstableCalls,
+      dvos: dvosCalls({
+        index: spec.index,
+        get name() {
+          return container.nodes.nameOf(spec.index);
+        },
+        get count() {
+          return container.nodes.count;
+        },
+      }),
+    });
+    const cached = this.caching.calls.wrap(calls);
+    const processor = new Processor(spec.replication === undefined ? cached : earlyWrites.guard(cached));
+    this.kernel = new Kernel({
+      ipc: this.ipc,
+      processor,
+      modules: new Modules(),
+      streams: this.inet.guests,
+      answerHere: (process, server, data) => this.replicas.read(process, server, data),
+      memoryLimitBytes: guestMemoryBytes(spec),
+      onEnded: (identity, ending, cpuMs) =>
+        earlyWrites.ended(identity.endpoint, () =>
+          this.forks.whenRegistered(identity.endpoint, () => this.exits.ended(identity, ending, cpuMs)),
+        ),
+      onLimited: ({ pid, args }, text) => this.limitWarnings.about(pid, args.join(' '), text),
+    });
+    this.kernel.scheduler.cpuMilli = spec.limits.cpuMilli;
+    transport.setSendLimit(spec.limits.networkMbps * BYTES_PER_SECOND_OF_MBPS);
+    this.systask = new Systask({
+      index: spec.index,
+      kernel: this.kernel,
+      forks: this.forks,
+      cpuMilli: () => this.spec.limits.cpuMilli,
+      drivers: () => this.devices.record,
+      tasks: () => [
+        ...(this.seat === null ? [] : [this.schedSupervisor.record]),
+        this.inet.supervisor.record,
+      ],
+      reads: () => this.replicas.reads,
+      control: (peer) => transport.control(peer),
+    });
+    this.nodes = new Nodes(
+      (index, name) =>
+        index === spec.index ? this.systask.local : remoteSystask(() => transport.control(index), name),
+      (index) => index === spec.index || transport.isUp(index),
+      (index) => this.replicas.isSilent(index),
+    );
+    this.nodes.setPeers(spec.peers);
+    this.rs = new ReincarnationServer({
+      ipc: this.ipc,
+      ...supervision,
+      serve: (server, message, data) => {
+        if (this.diskGate.admits(server.endpoint, message, data))
+          this.replicas.recorder.serve(server, message, data);
+      },
+      cancelled: (server, caller) => this.replicas.recorder.cancelled(server, caller),
+      released: () => this.replicas.dismiss(),
+      renew: () => this.servers.restart(),
+      isStill: () => this.switchover.isFrozen || this.seat === null,
+      isRoot: (endpoint) => this.seat?.primary.table.byEndpoint(endpoint)?.credentials.euid === ROOT_UID,
+      setInstances: (count) => this.replicas.setInstances(count),
+    });
+    this.reports = new EndReports(() => transport.control(this.switchover.place.index));
+    this.devices = new DeviceTask({
+      ipc: this.ipc,
+      life: options.incarnation,
+      failuresMost: options.supervision?.failuresMost ?? DRIVER_FAILURES_MOST,
+      patienceMs: options.supervision?.patienceMs ?? DEVICE_PATIENCE_MS,
+      others: (message, data) =>
+        this.replicas.batches.receive(message, data) || this.inet.take(message, data),
+      say: (text) => this.options.emit(this.event('server.restarted', null, spec.index, text)),
+    });
+    this.programs = new Programs(options.dataFolder, options.instrument, this.kernel.memory);
+    const storageHost = this.#storageHost();
+    this.versions = new Versions(storageHost, (stamp) => this.replicas.replicate(stamp));
+    this.scrubber = new Scrubber(storageHost, options.scrubRestMs);
+    this.coldStart = new ColdStart(storageHost, this.versions);
+    this.switchover = new Switchover(
+      {
+        index: spec.index,
+        ipc: this.ipc,
+        nodes: this.nodes,
+        programs: this.programs,
+        control: (peer) => transport.control(peer),
+        incarnationOf: (peer) => this.peers.incarnationOf(peer),
+        diskBytes: () => this.diskBytes,
+        seat: () => this.seat,
+        open: (folder, former) => this.servers.open(folder, former),
+        take: (seat, incarnations) => this.role.take(seat, incarnations),
+        leave: () => this.role.leave(),
+        primaryChanged: () => this.peers.primaryChanged(),
+        primaryRestarted: () => this.peers.primaryRestarted(),
+        hand: (to) => this.replicas.hand(to),
+        follow: (...copy) => this.replicas.follow(...copy),
+        unfollow: () => this.replicas.unfollow(),
+        scrub: () => this.scrubber.scrub(),
+        thawed: () => this.exits.releaseHeld(),
+        onStep: (step) => options.onHomeStep?.(step),
+        restart: (reason) => this.restart(reason),
+      },
+      this.record,
+    );
+    this.replicas = new Replicas(
+      {
+        index: spec.index,
+        life: options.incarnation,
+        dataFolder: options.dataFolder,
+        ipc: this.ipc,
+        nodes: this.nodes,
+        programs: this.programs,
+        moves: this.switchover,
+        earlyWrites,
+        caching: this.caching,
+        peers: () => this.spec.peers,
+        isAlive: async (peer) => transport.isAlive?.(peer) ?? false,
+        control: (peer) => transport.control(peer),
+        incarnationOf: (peer) => this.peers.incarnationOf(peer),
+        seat: () => this.seat,
+        openStorage: (...parts) => this.servers.openStorage(...parts),
+        portOf: (endpoint) => this.servers.portOf(endpoint),
+        succeed: (epoch, storage, tables) => this.role.takeOver(epoch, storage, tables),
+        versions: this.versions,
+        giveUp: () => this.abandonGuests('node lost: the DRVM has no home'),
+        restart: (reason) => this.restart(reason),
+      },
+      spec.replication,
+    );
+  }
+
+  #storageHost(): ColdStartHost {
+    const { dataFolder, transport, emit } = this.options;
+    return {
+      dataFolder,
+      emit,
+      record: this.record,
+      spec: () => this.spec,
+      control: (peer) => (this.replicas.isSilent(peer) ? undefined : transport.control(peer)),
+      incarnationOf: (peer) => this.peers.incarnationOf(peer),
+      primary: () => this.seat?.storage ?? null,
+      replica: () => this.replicas.storage,
+      isPacking: () => this.switchover.isPacking,
+      isReceiving: () => this.switchover.isReceiving,
+      askGroup: (command) => this.replicas.askGroup(command),
+      endProcesses: () => this.abandonGuests(PRIMARY_RESTARTED),
+      resume: () => this.role.resume(),
+      serves: ({ index }) => {
+        this.ipc.setHome(index);
+        this.peers.primaryChanged();
+      },
+      restart: (reason) => this.restart(reason),
+    };
+  }
+
+  get primaryIndex(): number {
+    return this.switchover.place.index;
+  }
+
+  redirect(): DrvsError {
+    return redirectTo(this.switchover.place, this.nodes.nameOf(this.primaryIndex));
+  }
+
+  /** Processes may ask for the nodes by name. */
+  tellNodes(): void {
+    this.seat?.storage.vfs.setNodes(this.spec.peers.map(({ index, nodeName }) => [index, nodeName]));
+  }
+
+  /** To the primary, whenever it has changed or is reachable again. */
+  announce(): void {
+    this.devices.announce();
+    this.inet.announce();
+    this.forks.primaryChanged();
+  }
+
+  abandonGuests(reason: string): void {
+    this.kernel.endAll(endingOfSignal(SIGKILL, reason));
+    this.inet.clear();
+    this.forks.clear();
+    this.reports.clear();
+  }
+
+  restart(reason: string): void {
+    if (this.options.restart !== undefined) this.options.restart(reason);
+    else
+      setImmediate(() => {
+        throw new Error(reason);
+      });
+  }
+
+  event(kind: ContainerEvent['kind'], pid: number | null, index: number, text: string): ContainerEvent {
+    const node = this.nodes.nameOf(index);
+    return { kind, drvmId: this.spec.drvmId, pid, node, text, at: new Date().toISOString() };
+  }
+
+  /** What the DRVM's files may occupy. */
+  get diskBytes(): number {
+    return this.spec.limits.diskGiB * GIB;
+  }
+}
+
+export function placeIn({ home, homeEpoch = 0 }: ContainerSpec): HomePlace {
+  return { index: home, epoch: homeEpoch };
+}

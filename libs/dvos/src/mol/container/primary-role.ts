@@ -1,0 +1,92 @@
+import type { Storage } from '../../storage/storage.js';
+import type { PrimaryTables } from '../primary/primary-state.js';
+import { ProcessJournal } from '../processes/process-journal.js';
+import { redirectTo } from '../switchover/methods.js';
+import { abandonSeat, type PrimarySeat } from '../switchover/switchover.js';
+import type { ContainerParts } from './parts.js';
+
+/** This container becomes the primary, by cold start, failover or switchover, and ceases to be it. */
+export class PrimaryRole {
+  constructor(private readonly parts: ContainerParts) {}
+
+  /** This container was elected at a cold start: its record names it, and its copy. */
+  resume(): void {
+    const { index, epoch } = this.parts.record.place;
+    this.parts.peers.isPrimaryLost = true;
+    const seat = this.parts.servers.open(this.parts.record.primaryFolder);
+    this.parts.ipc.pauseServers();
+    this.parts.record.dropFormer();
+    this.parts.switchover.succeed(
+      epoch,
+      seat,
+      [],
+      new Map(this.parts.peers.incarnations).set(index, this.parts.options.incarnation),
+    );
+    this.reportRestart();
+  }
+
+  /** The primary was lost, and this container is an in-sync replica. */
+  takeOver(epoch: number, storage: Storage, tables: PrimaryTables): void {
+    const journal = new ProcessJournal(this.parts.record.folderOf(epoch));
+    const { table, places } = tables;
+    journal.catchUp(table.entries, { lastPid: table.lastPid, lastGeneration: table.generation });
+    const seat = this.parts.servers.bindAll(journal, storage, tables);
+    this.parts.ipc.pauseServers();
+    this.parts.switchover.succeed(
+      epoch,
+      seat,
+      places,
+      new Map(this.parts.peers.incarnations).set(this.parts.spec.index, this.parts.options.incarnation),
+    );
+    void seat.primary.recover(tables);
+  }
+
+  take(seat: PrimarySeat, incarnations: ReadonlyMap<number, string | null>): void {
+    this.parts.seat = seat;
+    this.parts.versions.opened(seat.storage.files);
+    this.parts.replicas.serve();
+    this.parts.replicas.hasPrimary();
+    this.parts.peers.primaryIncarnation = this.parts.options.incarnation;
+    seat.storage.vfs.setLimit(this.parts.diskBytes);
+    for (const report of this.parts.reports.takeAll()) seat.primary.exits.ended(report);
+    for (const { index } of this.parts.nodes.all()) {
+      const now = this.parts.peers.incarnationOf(index);
+      if (now === null || now !== incarnations.get(index)) {
+        seat.primary.nodeLost(index);
+        seat.storage.vfs.nodeLost(index);
+      }
+    }
+    this.parts.tellNodes();
+    this.parts.announce();
+    const name = this.parts.nodes.nameOf(this.parts.spec.index);
+    const event = this.parts.event(
+      'home.moved',
+      null,
+      this.parts.spec.index,
+      `the home of the DRVM is ${name} now`,
+    );
+    this.parts.options.emit(
+      this.parts.peers.isPrimaryLost ? { ...event, takeoverEpoch: this.parts.switchover.place.epoch } : event,
+    );
+  }
+
+  leave(): void {
+    const seat = this.parts.seat;
+    this.parts.seat = null;
+    this.parts.replicas.left();
+    this.parts.servers.trouble = null;
+    this.parts.ipc.dropServers(this.parts.primaryIndex);
+    seat?.primary.leave(
+      redirectTo(this.parts.switchover.place, this.parts.nodes.nameOf(this.parts.primaryIndex)),
+    );
+    if (seat) abandonSeat(seat);
+    this.parts.peers.primaryChanged();
+  }
+
+  reportRestart(): void {
+    if (this.parts.seat === null || this.parts.seat.journal.former.length === 0) return;
+    this.parts.options.emit(
+      this.parts.event('system.restarted', null, this.parts.spec.index, 'the home container was restarted'),
+    );
+  }
+}

@@ -1,0 +1,118 @@
+import { DrvsError, type RpcContext, type RpcPeer } from '@drvs/contracts';
+import {
+  type DrvmMethod,
+  forward,
+  invoke,
+  type Params,
+  type Reply,
+  serveForwarded,
+} from '../../driver/methods.js';
+import { EndedReport, PM_ENDED } from '../nodes/systask.js';
+import { molMethods } from '../primary/methods.js';
+import type { Primary } from '../primary/primary.js';
+import { PM_SLOTS, SlotAnswer, SlotRequest } from '../slots/protocol.js';
+import { elsewhere } from '../switchover/methods.js';
+import { ForwardedCall, PrimaryUnreachable, WAITING_METHODS } from './forwarded-call.js';
+import type { ContainerParts } from './parts.js';
+
+/** For a request that finds no primary, because that is moving. */
+const MAX_ATTEMPTS = 100;
+const RETRY_MS = 100;
+
+/** Routes requests about the whole DRVM to the primary, and serves those of other containers. */
+export class Requests {
+  constructor(private readonly parts: ContainerParts) {}
+
+  /** Retries while the primary moves or fails over. */
+  async request<M extends DrvmMethod>(method: M, params: Params<M>, context: RpcContext): Promise<Reply<M>> {
+    const asked = new ForwardedCall(method, params, context);
+    for (let attempt = 1; ; attempt++) {
+      await this.parts.switchover.passGate();
+      this.parts.coldStart.requireStorage();
+      const { epoch } = this.parts.switchover.place;
+      try {
+        const answer =
+          this.parts.seat !== null
+            ? await this.#execute(method, asked.params as Params<M>, asked.context)
+            : await this.#forward(method, asked.params as Params<M>, asked.context);
+        return asked.answer(answer) as Reply<M>;
+      } catch (error) {
+        context.signal.throwIfAborted();
+        const place = elsewhere(error);
+        if (place !== null && place.index !== this.parts.spec.index) this.parts.switchover.learn(place);
+        const hasMoved = this.parts.switchover.place.epoch > epoch;
+        const { code } = DrvsError.from(error);
+        const isGone = code === 'NodeUnreachable' && asked.isRepeatable;
+        // A failover is to come.
+        const isAwaited = this.parts.replicas.isOn && (isGone || error instanceof PrimaryUnreachable);
+        if (attempt > MAX_ATTEMPTS || (place === null && !isAwaited && !(isGone && hasMoved))) throw error;
+        if (!hasMoved) await pause(RETRY_MS);
+      }
+    }
+  }
+
+  async #forward<M extends DrvmMethod>(method: M, params: Params<M>, context: RpcContext): Promise<Reply<M>> {
+    const primary = this.parts.options.transport.control(this.parts.primaryIndex);
+    if (primary === undefined) throw new PrimaryUnreachable(this.parts.nodes.nameOf(this.parts.primaryIndex));
+    return forward(primary, method, params, context);
+  }
+
+  /** A request is forwarded only once: if the primary is elsewhere, the error says where. */
+  async #serveForwarded<M extends DrvmMethod>(
+    method: M,
+    params: Params<M>,
+    context: RpcContext,
+  ): Promise<Reply<M>> {
+    await this.parts.switchover.passGate();
+    if (this.parts.seat === null) throw this.parts.redirect();
+    return this.#execute(method, params, context);
+  }
+
+  #execute<M extends DrvmMethod>(method: M, params: Params<M>, context: RpcContext): Promise<Reply<M>> {
+    const { primary } = this.parts.seat!;
+    const work = async () => {
+      const answer = await this.parts.scrubber.retrying(() =>
+        invoke('mol', molMethods(this.parts.seat!, this.parts.switchover), method, params, context),
+      );
+      await this.parts.versions.fence();
+      await this.parts.replicas.settled();
+      return answer;
+    };
+    return WAITING_METHODS.has(method) ? work() : primary.whileUnderWay(work);
+  }
+
+  serve(peer: number, rpc: RpcPeer): void {
+    this.parts.systask.serve(rpc);
+    rpc.handle(PM_ENDED, async (params) => {
+      await this.#onPrimary((primary) => this.parts.exits.record(primary, EndedReport.parse(params)));
+      return {};
+    });
+    rpc.handle(PM_SLOTS, (params) =>
+      this.#onPrimary((primary) => primary.origins.register(peer, SlotRequest.parse(params))),
+    );
+    serveForwarded(rpc, (method, params, context) => this.#serveForwarded(method, params, context));
+    this.parts.replicas.serveMethods(peer, rpc);
+    this.parts.switchover.serve(peer, rpc);
+    this.parts.caching.serve(rpc);
+    for (const part of [this.parts.versions, this.parts.scrubber, this.parts.coldStart]) part.serve(rpc);
+  }
+
+  /** Answers when what `work` has done survives the loss of this container. @throws DrvsError when the primary is elsewhere */
+  async #onPrimary<T>(work: (primary: Primary) => T): Promise<T> {
+    await this.parts.switchover.passGate();
+    if (this.parts.seat === null) throw this.parts.redirect();
+    const answer = work(this.parts.seat.primary);
+    await this.parts.replicas.settled();
+    return answer;
+  }
+
+  async askForSlots(request: SlotRequest): Promise<SlotAnswer> {
+    const rpc = this.parts.options.transport.control(this.parts.primaryIndex);
+    // This container may have become the primary since the forks.
+    if (rpc === undefined)
+      return this.#onPrimary((primary) => primary.origins.register(this.parts.spec.index, request));
+    return SlotAnswer.parse((await rpc.call(PM_SLOTS, request)).result);
+  }
+}
+
+const pause = (ms: number): Promise<void> => new Promise((resolve) => setTimeout(resolve, ms));

@@ -1,0 +1,31 @@
+/** Why the DVOS ends a process, and how an exit is reported. */
+import { type ContainerEvent, DrvsError } from '@drvs/contracts';
+import { type Ending, endingOfSignal } from '../../abi/ending.js';
+import { SIGKILL } from '../../abi/signals.js';
+import type { ProcessEntry } from '../servers/pm/table.js';
+
+export const endText = (command: string, { signal, exitCode, reason }: Ending): string =>
+  `${command} ended: ${signal ?? `exit code ${exitCode}`}${reason ? `, ${reason}` : ''}`;
+
+/** Whether the process was ended by the failure of a container, and not by itself or a user. */
+export const isLost = ({ reason }: Ending): boolean =>
+  reason !== null &&
+  (reason.startsWith(NODE_LOST) || [FORMER_LIFE.reason, JUST_STARTING, DAMAGED].includes(reason));
+
+export const endData = (command: string, ending: Ending): ContainerEvent['data'] => ({
+  command,
+  ending: ending.signal ?? String(ending.exitCode),
+  ...(isLost(ending) && { lost: ending.reason! }),
+});
+
+export const JUST_STARTING = 'it was only just starting when the home of the DRVM was lost';
+export const DAMAGED = 'what a server of the DRVM knew of it was damaged when that was started again';
+export const NODE_LOST = 'node lost';
+export const MISSING = endingOfSignal(
+  SIGKILL,
+  'node lost: it ended while the home of the DRVM moved or began anew, and how was not told',
+);
+export const FORMER_LIFE = endingOfSignal(SIGKILL, 'the DRVM’s home container was restarted');
+
+export const alreadyEnded = ({ pid, ending }: ProcessEntry): DrvsError =>
+  new DrvsError('NotFound', `process ${pid} has ended already (exit code ${ending?.exitCode})`);

@@ -1,0 +1,99 @@
+import { DrvsError, type MigrationMode, type MigrationResult } from '@drvs/contracts';
+import { type Ending, endingOfSignal } from '../../abi/ending.js';
+import { SIGKILL } from '../../abi/signals.js';
+import type { Nodes } from '../nodes/nodes.js';
+import type { SystaskPort } from '../nodes/systask.js';
+import type { MigrationOutcome, Migrations } from '../processes/migrations.js';
+import type { SignalDelivery } from '../processes/signal-delivery.js';
+import type { ProcessEntry } from '../servers/pm/table.js';
+import type { Sched } from '../servers/sched/sched.js';
+import { alreadyEnded, NODE_LOST } from './exit-reasons.js';
+import type { EmitProcessEvent, ProcessExits } from './process-exits.js';
+
+interface MoverOptions {
+  readonly nodes: Nodes;
+  readonly migrations: Migrations;
+  readonly sched: Sched;
+  readonly signals: SignalDelivery;
+  readonly exits: ProcessExits;
+  readonly say: EmitProcessEvent;
+}
+
+/** Migrates processes, and keeps a migration and other work on the same image apart. */
+export class ProcessMover {
+  /** Those who wait for the end of a process's migration. */
+  #landings: { entry: ProcessEntry; resolve: () => void }[] = [];
+  /** What a kernel does with the image of a process at present, by its pid: the process does not move meanwhile. */
+  readonly #restUntil = new Map<number, Promise<void>>();
+
+  constructor(private readonly o: MoverOptions) {}
+
+  /**
+   * Does `work` at the node that has the process, which does not move meanwhile. It begins when the process has been set
+   * aside in the call that asks for it.
+   */
+  async atRest<T>(entry: ProcessEntry, work: (systask: SystaskPort) => Promise<T>): Promise<T> {
+    await Promise.resolve();
+    while (entry.state === 'migrating') {
+      await new Promise<void>((resolve) => this.#landings.push({ entry, resolve }));
+    }
+    if (entry.ending !== null) throw alreadyEnded(entry);
+    const working = work(this.o.nodes.at(entry.index).systask);
+    const settled = working.then(
+      () => undefined,
+      () => undefined,
+    );
+    this.#restUntil.set(entry.pid, settled);
+    try {
+      return await working;
+    } finally {
+      if (this.#restUntil.get(entry.pid) === settled) this.#restUntil.delete(entry.pid);
+    }
+  }
+
+  async move(
+    entry: ProcessEntry,
+    to: number,
+    requestKey: string,
+    mode?: MigrationMode,
+  ): Promise<MigrationResult> {
+    if (entry.state === 'starting')
+      throw new DrvsError('StateConflict', `process ${entry.pid} is only just starting`);
+    const earlier = this.o.migrations.resultOf(requestKey);
+    if (earlier !== undefined) return earlier;
+    await this.#restUntil.get(entry.pid);
+    if (entry.ending !== null) throw alreadyEnded(entry);
+    try {
+      return await this.o.migrations.move(entry, to, requestKey, mode);
+    } catch (error) {
+      // Lost with its node: the migration's own error says so. Otherwise it came to its end before it could be frozen.
+      const ending = this.#endingOf(entry);
+      if (ending === null || ending.reason?.startsWith(NODE_LOST)) throw error;
+      throw alreadyEnded(entry);
+    }
+  }
+
+  /** As it is now: it may have ended during an await. */
+  #endingOf(entry: ProcessEntry): Ending | null {
+    return entry.ending;
+  }
+
+  migrated(entry: ProcessEntry, outcome: MigrationOutcome): void {
+    // The child of a fork onto another node: its parent hears how it went.
+    if (entry.state === 'starting') return;
+    const landed = this.#landings.filter((landing) => landing.entry === entry);
+    this.#landings = this.#landings.filter((landing) => landing.entry !== entry);
+    if (outcome.kind === 'moved') {
+      this.o.sched.migrated(outcome.result);
+      const { from, to, pauseMs, bytes } = outcome.result;
+      const text = `moved from ${from} to ${to}: ${bytes} bytes, ${pauseMs.toFixed(1)} ms pause`;
+      this.o.say('process.migrated', entry.pid, entry.index, text, { from, to, pauseMs, bytes });
+    } else {
+      this.o.say('process.migration-failed', entry.pid, entry.index, outcome.reason);
+      if (outcome.kind === 'lost')
+        this.o.exits.end(entry, endingOfSignal(SIGKILL, `${NODE_LOST}: ${outcome.reason}`));
+    }
+    for (const { resolve } of landed) resolve();
+    this.o.signals.release(entry);
+  }
+}
