@@ -1,4 +1,4 @@
-import { DrvsError } from '@drvs/contracts';
+import { DEFAULT_DVOS, DrvsError, DVOS_CAPABILITIES } from '@drvs/contracts';
 
 /**
  * All that the planners let an administrator decide. Shares are of the capacity, 0 to 1; the marks and the two hold
@@ -83,9 +83,7 @@ export const DEFAULT_POLICY: PlannerPolicy = {
   migration: {
     streamMbps: 1000,
     fixedSeconds: 0.05,
-    pauseMsFixed: 1.5,
-    pauseMsPerMiB: 1.6,
-    preCopyFromMiB: 32,
+    ...DVOS_CAPABILITIES[DEFAULT_DVOS].migration.cost,
     coreSecondsPerGiB: 6,
   },
 };

@@ -28,7 +28,7 @@ export function planProcessDrain(input: PlanInput, nodeId: string): Plan {
       const { drvmId, pid, imageBytes, cpuMilli, isPinned } = snapshot.processes[process];
       const what = `${ledger.drvms[ledger.sliceDrvm[source]].name}/${pid}`;
       if (isPinned) {
-        rejections.add(what, 'pinned-process');
+        rejections.add(what, ledger.whyPinned(source));
         continue;
       }
       const target = targetFor(ledger, process, source, rejections, what);

@@ -80,6 +80,20 @@ describe('drain', () => {
     ]);
   });
 
+  it('waits for the running jobs of a DVOS without migration, and moves its idle slices', () => {
+    const snapshot = aCluster(
+      [aNode('a'), aNode('b')],
+      [
+        { drvm: 'busy', node: 'a', wants: [10], process: { isPinned: true } },
+        { drvm: 'idle', node: 'a' },
+      ],
+      { busy: { dvos: 'batch' }, idle: { dvos: 'batch' } },
+    );
+    const { steps, rejected } = planDrain(inputFor(snapshot), 'a');
+    expect(steps).toMatchObject([{ action: 'cordon' }, { action: 'move-slice', drvm: 'idle' }]);
+    expect(rejected).toMatchObject([{ what: 'busy@a', rule: 'no-migration', when: 'not-now' }]);
+  });
+
   it('refuses a node that is not up', () => {
     const snapshot = aCluster([aNode('a', { state: 'down' })], []);
     expect(() => planDrain(inputFor(snapshot), 'a')).toThrow('only a node that is up');

@@ -54,5 +54,6 @@ const FIRST = {
   'pinned-process': 'give the device back, or stop the process',
   'stopped-home': 'start it, so that its files move with it',
   'batch-primary': 'stop it',
+  'no-migration': 'wait until its programs there have ended',
   'replica-down': 'bring that node back or evacuate it',
 } as const;

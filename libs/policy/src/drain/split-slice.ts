@@ -1,4 +1,4 @@
-import { DVOS_MEMORY_MIB, RESOURCE_CLASSES } from '@drvs/contracts';
+import { RESOURCE_CLASSES } from '@drvs/contracts';
 import { MIN_SLICE } from '../placement/placement-request.js';
 import { splitEvenly } from '../placement/split.js';
 import { CLASS_COUNT, MEMORY } from '../snapshot/amounts.js';
@@ -69,10 +69,11 @@ function cut(
   const sizeMiB = (process: number): number => Math.ceil(processes[process].imageBytes / MIB);
   const inside = ledger.processesIn[slice];
   const images = inside.reduce((sum, process) => sum + sizeMiB(process), 0);
+  const { memoryOverheadMiB } = ledger.capabilitiesOf(slice);
   // What is in use besides images stays with the part that goes last.
-  const rest = Math.max(DVOS_MEMORY_MIB, ledger.sliceUsedMiB[slice] - images);
+  const rest = Math.max(memoryOverheadMiB, ledger.sliceUsedMiB[slice] - images);
   const room = parts.map(({ amounts }, place) =>
-    place === parts.length - 1 ? amounts[MEMORY] - rest : amounts[MEMORY] - DVOS_MEMORY_MIB,
+    place === parts.length - 1 ? amounts[MEMORY] - rest : amounts[MEMORY] - memoryOverheadMiB,
   );
   for (const process of [...inside].sort((a, b) => sizeMiB(b) - sizeMiB(a) || a - b)) {
     const place = room.indexOf(Math.max(...room));

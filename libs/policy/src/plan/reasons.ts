@@ -46,6 +46,7 @@ export type RejectionRule =
   | 'busy'
   | 'stopped-home'
   | 'batch-primary'
+  | 'no-migration'
   | 'quorum'
   | 'replica-down'
   | 'home-lost';
@@ -78,6 +79,7 @@ const RULE_WORDS: Record<RejectionRule, string> = {
   busy: 'its DRVM is being changed, or does not answer',
   'stopped-home': 'its DRVM is stopped, and its files are there',
   'batch-primary': 'the queue and files of a batch DRVM cannot move while it runs',
+  'no-migration': 'its DVOS cannot migrate running programs',
   quorum: 'its replicated DRVM would have too few nodes to fail over',
   'replica-down': 'another node of its replicated DRVM is down',
   'home-lost': 'the servers and files of its DRVM were there',
@@ -109,6 +111,7 @@ const ADVICE: Partial<Record<RejectionRule, string>> = {
   'stopped-home': 'start the DRVM (`drvs drvm start`), or delete it',
   'home-lost': 'bring the node back, or restore a snapshot of the DRVM (`drvs drvm restore`)',
   'batch-primary': 'stop the DRVM (`drvs drvm stop`); its jobs stay queued',
+  'no-migration': 'wait until its programs on that node have ended, or stop them (`drvs kill`)',
   quorum:
     'add or open a node that the DRVM is not on, or accept the risk (`drvs node drain NODE --allow-unprotected`)',
   'replica-down': 'bring that node back, or replace it (`drvs plan evacuate NODE`)',

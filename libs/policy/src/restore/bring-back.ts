@@ -1,4 +1,4 @@
-import { DrvsError, DVOS_MEMORY_MIB, RESOURCE_CLASSES, type ResourceAmounts } from '@drvs/contracts';
+import { capabilitiesOf, DrvsError, RESOURCE_CLASSES, type ResourceAmounts } from '@drvs/contracts';
 import { MIN_SLICE } from '../placement/placement-request.js';
 import type { ClusterState } from '../plan/cluster-state.js';
 import { migrationCost } from '../plan/migration-cost.js';
@@ -44,9 +44,10 @@ export function bringBack(
   const isWhole = !departure.merges && amountsFit(slice.guaranteed, departure.guaranteed);
   if (isWhole && state.findSlice(drvm, home) && !state.hasQuorumWithout(drvm, away))
     return { rule: 'quorum', words: '' };
+  const { memoryOverheadMiB } = capabilitiesOf(state.drvms.get(drvm)?.dvos);
   const part = isWhole
     ? { guaranteed: slice.guaranteed, ceiling: slice.ceiling, held: slice.held, processes: here }
-    : partOf(slice, departure, here, state.findSlice(drvm, home) === undefined);
+    : partOf(slice, departure, here, state.findSlice(drvm, home) === undefined, memoryOverheadMiB);
   if (part === null) return { rule: 'moved-on', words: 'too little of it would be left behind' };
   const free = state.freeOn(home);
   const least = mapAmounts((name) =>
@@ -94,6 +95,7 @@ function partOf(
   departure: Departure,
   here: readonly ProcessRecord[],
   isNew: boolean,
+  memoryOverheadMiB: number,
 ): {
   guaranteed: ResourceAmounts;
   ceiling: ResourceAmounts;
@@ -111,7 +113,7 @@ function partOf(
   const wanted = new Set(departure.pids);
   const mayGo = here.filter(({ pid, isPinned }) => wanted.has(pid) && !isPinned);
   // The part needs memory of its own besides the images; and as little as stays must hold what stays in use.
-  let room = guaranteed.memoryMiB - (isNew ? DVOS_MEMORY_MIB : 0);
+  let room = guaranteed.memoryMiB - (isNew ? memoryOverheadMiB : 0);
   const processes: ProcessRecord[] = [];
   for (const process of mayGo) {
     const memoryMiB = Math.ceil(process.imageBytes / MIB);

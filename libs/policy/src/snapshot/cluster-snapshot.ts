@@ -59,6 +59,8 @@ export interface DrvmRecord {
   id: string;
   name: string;
   tenant: string;
+  /** Its kind, for `capabilitiesOf`; without it, the default one. */
+  dvos?: string;
   /** Share of what is lent, relative to others'. */
   weight: number;
   /** No other DRVM on its nodes. */
@@ -92,9 +94,9 @@ export interface SliceRecord {
   movedAtMs: number | null;
   /**
    * Why it cannot move for now, whatever is in it: it has a device of its node, its DRVM is busy or silent, it holds
-   * files that cannot be moved, or its DRVM is replicated and has another node down.
+   * files or programs that cannot be moved, or its DRVM is replicated and has another node down.
    */
-  stays?: 'pinned-process' | 'busy' | 'stopped-home' | 'batch-primary' | 'replica-down';
+  stays?: 'pinned-process' | 'busy' | 'stopped-home' | 'batch-primary' | 'no-migration' | 'replica-down';
   /** The servers and files of its DRVM are in it: they are lost with its node. */
   isHome?: boolean;
   /** Bytes that go with it besides its processes, where they are more than SLICE_STATE_BYTES: the files of a home. */
@@ -112,7 +114,7 @@ export interface ProcessRecord {
   imageBytes: number;
   /** Replicas of one group stay apart. */
   replicaGroup: string | null;
-  /** A process that holds a device of its node stays there. */
+  /** It stays on its node: it holds a device there, or its DVOS has no migration. */
   isPinned: boolean;
   movedAtMs: number | null;
 }

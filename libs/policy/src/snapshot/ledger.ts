@@ -1,4 +1,4 @@
-import { DrvsError, type ResourceAmounts } from '@drvs/contracts';
+import { capabilitiesOf, DrvsError, type DvosCapabilities, type ResourceAmounts } from '@drvs/contracts';
 import { CLASS_COUNT, CPU, capacityOf, floorOf, MEMORY } from './amounts.js';
 import type { ClusterSnapshot, DrvmRecord, NodeRecord, SliceRecord } from './cluster-snapshot.js';
 import { minNodesFor } from './replication.js';
@@ -340,7 +340,16 @@ export class Ledger {
     const { stays } = this.snapshot.slices[slice] ?? {};
     if (stays !== undefined) return stays;
     const isPinned = this.processesIn[slice].some((process) => this.snapshot.processes[process].isPinned);
-    return isPinned ? 'pinned-process' : null;
+    return isPinned ? this.whyPinned(slice) : null;
+  }
+
+  /** Why a pinned process of this slice stays. */
+  whyPinned(slice: number): 'pinned-process' | 'no-migration' {
+    return this.capabilitiesOf(slice).migration === null ? 'no-migration' : 'pinned-process';
+  }
+
+  capabilitiesOf(slice: number): DvosCapabilities {
+    return capabilitiesOf(this.drvms[this.sliceDrvm[slice]].dvos);
   }
 
   /**
