@@ -13,7 +13,7 @@ import { Refusal } from '@/parts/refusal';
 import { ScreenHead } from '@/parts/screen-head';
 import { useAddress } from '@/parts/use-address';
 import { useViewer } from '@/session/session';
-import { isWhole } from './request-words';
+import { DEFAULT_DVOS, isWhole } from './request-words';
 
 const NAME = /^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$/;
 /** Comes after the form, which is typed in first. */
@@ -22,6 +22,7 @@ const Preview = dynamic(() => import('./preview').then((loaded) => loaded.Previe
   loading: () => <Skeleton h={260} />,
 });
 const REPLICAS = ['1', '2', '3', '4', '5'];
+const DVOS_KINDS = ['mol', 'batch'] as const;
 
 /** A DRVM asked for by what it needs; the placement that the same request would get is shown as one types. */
 export function NewDrvmScreen() {
@@ -37,6 +38,7 @@ export function NewDrvmScreen() {
   const [memoryMiB, setMemory] = useState<number | string>(Number(written('memory')) || 768);
   const [diskGiB, setDisk] = useState<number | string>(3);
   const [nodeCount, setNodeCount] = useState<number | string>('');
+  const [dvos, setDvos] = useState(DEFAULT_DVOS);
   const [replicas, setReplicas] = useState('1');
   const [policy, setPolicy] = useState('spread');
   const [created, create] = useMutation(CreateDrvmMutation);
@@ -52,6 +54,7 @@ export function NewDrvmScreen() {
     nodeCount: nodeCount === '' ? null : Number(nodeCount),
     replicas: Number(replicas),
     policy,
+    dvos,
   };
   const department = data?.tenants.nodes.find((each) => each.name === tenant);
   const isComplete = isWhole(input);
@@ -148,6 +151,13 @@ export function NewDrvmScreen() {
                 ]}
                 value={policy}
                 onChange={(event) => setPolicy(event.currentTarget.value)}
+              />
+              <NativeSelect
+                label={t('dvos')}
+                description={t(`dvosHints.${dvos}`)}
+                data={DVOS_KINDS.map((kind) => ({ value: kind, label: t(`dvosKinds.${kind}`) }))}
+                value={dvos}
+                onChange={(event) => setDvos(event.currentTarget.value)}
               />
             </SimpleGrid>
           </Paper>

@@ -43,6 +43,13 @@ describe('the request of the form', () => {
     expect(asCommand({ ...wished, replicas: 3 })).toContain('--nodes 2 --replicas 3 --policy');
   });
 
+  test('names the kind of DVOS', () => {
+    const batch = { ...wished, dvos: 'batch' };
+    expect(asCommand(batch)).toContain('--tenant fisica --dvos batch --cpu');
+    expect(asRest(batch, 'http://x')).toContain('"dvos":"batch"');
+    expect(asGraphql(batch)).toContain('dvos: "batch"');
+  });
+
   test('says nothing of what is left to the planner', () => {
     const free = { ...wished, tenant: null, nodeCount: null, diskGiB: 0 };
     expect(asCommand(free)).toBe('drvs drvm create aula --cpu 0.6 --memory 768Mi --policy spread');

@@ -1,3 +1,5 @@
+export const DEFAULT_DVOS: string = 'mol';
+
 /** What is asked for, as the form has it. */
 export interface WishedDrvm {
   name: string;
@@ -10,14 +12,16 @@ export interface WishedDrvm {
   /** On so many nodes its home is kept. */
   replicas: number;
   policy: string;
+  dvos?: string;
 }
 
 /** The request that the form would make, as a command line of `drvs`. Names are of letters, digits and hyphens. */
 export function asCommand(wished: WishedDrvm): string {
-  const { name, tenant, cpu, memoryMiB, diskGiB, nodeCount, replicas, policy } = wished;
+  const { name, tenant, cpu, memoryMiB, diskGiB, nodeCount, replicas, policy, dvos = DEFAULT_DVOS } = wished;
   return [
     `drvs drvm create ${name}`,
     ...(tenant === null ? [] : [`--tenant ${tenant}`]),
+    ...(dvos === DEFAULT_DVOS ? [] : [`--dvos ${dvos}`]),
     `--cpu ${cpu}`,
     `--memory ${memoryMiB}Mi`,
     ...(diskGiB > 0 ? [`--disk ${diskGiB}Gi`] : []),
