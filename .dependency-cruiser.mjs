@@ -58,7 +58,7 @@ const apiLayers = {
     'placement',
     'state',
   ],
-  cluster: ['enrolment', 'power', 'agents', 'nodes'],
+  cluster: ['enrolment', 'power', 'agents', 'nodes', 'slices'],
   operations: [],
   identity: [
     'viewer',

@@ -3,11 +3,13 @@ import type { ContainerEvent, ContainerState, Heartbeat, NodeInventory } from '@
 import { Injectable } from '@nestjs/common';
 import { applyInventory } from '../../cluster/enrolment/enrolment.service.js';
 import { HeartbeatEnergy } from '../../cluster/power/heartbeat-energy.js';
+import { sliceRepository } from '../../cluster/slices/slice.repository.js';
 import type { Prisma } from '../../gen/client.js';
 import { recordLostProcess } from '../../operations/lost-processes.js';
 import { Database } from '../../platform/database/database.js';
 import { aboutDrvm } from '../../platform/events/about-drvm.js';
 import { type NewEvent, recordEvent } from '../../platform/events/record-event.js';
+import { drvmRepository } from '../state/drvm.repository.js';
 import { DrvmConditions } from '../state/drvm-conditions.js';
 import { HeartbeatBatch } from './heartbeat-batch.js';
 import { recordReplicaReports } from './replica-reports.js';
@@ -41,62 +43,6 @@ const SEEN = {
     FROM jsonb_to_recordset($1::jsonb) AS beat (node_id uuid, used jsonb) WHERE node.id = beat.node_id
     RETURNING node.id::text`,
 };
-/**
- * One statement for all slices of these nodes; answers the DRVMs that are to be judged again. What came in before the
- * ledger learned better is passed over.
- */
-const CONTAINERS = {
-  name: 'heartbeats-containers',
-  text: `WITH beats AS (
-      SELECT node_id, statement_timestamp() - make_interval(secs => age_ms / 1000) AS received_at
-      FROM jsonb_to_recordset($1::jsonb) AS b (node_id uuid, age_ms float8)
-    ), reports AS (
-      SELECT * FROM jsonb_to_recordset($2::jsonb)
-        AS r (node_id uuid, drvm_id uuid, state text, isolation text, used_cpu_milli int, used_memory_mib int,
-          processes int, applied_generation bigint, detail text, is_storage_lost boolean)
-    ), seen AS (
-      SELECT s.id, s.drvm_id, s.container_state AS was, coalesce(r.state, 'absent') AS state,
-        coalesce(r.isolation, s.isolation) AS isolation, coalesce(r.used_cpu_milli, 0) AS used_cpu_milli,
-        coalesce(r.used_memory_mib, 0) AS used_memory_mib, coalesce(r.processes, 0) AS processes,
-        coalesce(r.applied_generation, 0) AS applied_generation, b.received_at,
-        coalesce(r.detail, '') AS detail, coalesce(r.is_storage_lost, false) AS is_storage_lost
-      FROM slice s JOIN beats b ON b.node_id = s.node_id
-        LEFT JOIN reports r ON r.drvm_id = s.drvm_id AND r.node_id = s.node_id
-      WHERE s.reported_at <= b.received_at
-    ), written AS (
-      UPDATE slice SET container_state = seen.state, isolation = seen.isolation,
-        used_cpu_milli = seen.used_cpu_milli, used_memory_mib = seen.used_memory_mib, processes = seen.processes,
-        applied_generation = seen.applied_generation, reported_at = seen.received_at,
-        container_detail = seen.detail, is_storage_lost = seen.is_storage_lost
-      FROM seen WHERE slice.id = seen.id AND slice.reported_at <= seen.received_at
-        AND (slice.container_state, slice.isolation, slice.used_cpu_milli, slice.used_memory_mib, slice.processes, slice.applied_generation, slice.container_detail)
-          IS DISTINCT FROM (seen.state, seen.isolation, seen.used_cpu_milli, seen.used_memory_mib, seen.processes, seen.applied_generation, seen.detail)
-    )
-    SELECT DISTINCT seen.drvm_id::text FROM seen JOIN drvm d ON d.id = seen.drvm_id
-    WHERE seen.was <> seen.state
-      OR d.wanted_state::text <> d.state::text`,
-};
-
-/**
- * Homes that are kept several times move by themselves when a node is lost. A home is believed about itself, and the later
- * one of two.
- */
-const HOMES = {
-  name: 'heartbeats-homes',
-  text: `WITH homes AS (
-      SELECT r.* FROM jsonb_to_recordset($1::jsonb)
-          AS r (node_id uuid, drvm_id uuid, home_index int, home_epoch int, in_step jsonb)
-        JOIN slice s ON s.drvm_id = r.drvm_id AND s.node_id = r.node_id AND s.slice_index = r.home_index
-        JOIN drvm d ON d.id = r.drvm_id AND d.home_epoch <= r.home_epoch
-    ), moved AS (
-      UPDATE drvm SET home_index = homes.home_index, home_epoch = homes.home_epoch
-      FROM homes WHERE drvm.id = homes.drvm_id AND drvm.home_epoch < homes.home_epoch
-    )
-    UPDATE slice SET is_in_step = homes.in_step @> to_jsonb(slice.slice_index)
-    FROM homes WHERE slice.drvm_id = homes.drvm_id
-      AND slice.is_in_step <> (homes.in_step @> to_jsonb(slice.slice_index))`,
-};
-
 /** Writes what agents tell into the ledger. */
 @Injectable()
 export class NodeReports {
@@ -164,16 +110,13 @@ export class NodeReports {
     );
     // Ages are taken when a connection is there: the wait for one is a part of them.
     const client = await this.database.pool.connect();
-    let changed: { drvm_id: string }[];
+    let changed: string[];
     try {
       const ages = beats.map(([node_id, { receivedAt }]) => ({
         node_id,
         age_ms: performance.now() - receivedAt,
       }));
-      ({ rows: changed } = await client.query<{ drvm_id: string }>({
-        ...CONTAINERS,
-        values: [JSON.stringify(ages), JSON.stringify(reports)],
-      }));
+      changed = await sliceRepository.recordContainers(client, ages, reports);
     } finally {
       client.release();
     }
@@ -187,7 +130,7 @@ export class NodeReports {
         ),
       ),
     );
-    await this.conditions.refresh(changed.map(({ drvm_id }) => drvm_id));
+    await this.conditions.refresh(changed);
   }
 
   async #writeHomes(beats: readonly (readonly [string, Report])[]): Promise<void> {
@@ -198,7 +141,7 @@ export class NodeReports {
           : [],
       ),
     );
-    if (homes.length > 0) await this.database.pool.query({ ...HOMES, values: [JSON.stringify(homes)] });
+    if (homes.length > 0) await drvmRepository.recordPrimaries(this.database.pool, homes);
   }
 
   /**
@@ -263,9 +206,9 @@ export class NodeReports {
     await recordLostProcess(this.database.unrestricted, slice.drvm.name, event);
     if (event.takeoverEpoch !== undefined) {
       const { drvmId: id, takeoverEpoch: homeEpoch } = event;
-      await this.database.unrestricted.drvm.updateMany({
-        where: { id, homeEpoch: { lt: homeEpoch } },
-        data: { homeIndex: slice.index, homeEpoch },
+      await drvmRepository.advancePrimary(this.database.unrestricted, id, {
+        homeIndex: slice.index,
+        homeEpoch,
       });
       await this.database.unrestricted
         .$executeRaw`SELECT pg_notify('drvs_takeover', ${`${id}/${slice.index}`})`;

@@ -2,6 +2,7 @@ import { type ContainerState, DrvsError, NODE_DOWN_AFTER_MS } from '@drvs/contra
 import { Injectable, Logger } from '@nestjs/common';
 import type { AgentLink } from '../../cluster/agents/agent-link.js';
 import { NodeSlices } from '../../cluster/agents/node-slices.js';
+import { sliceRepository } from '../../cluster/slices/slice.repository.js';
 import { OperationsService } from '../../operations/operations.service.js';
 import { SYSTEM } from '../../platform/access/actor.js';
 import { Database } from '../../platform/database/database.js';
@@ -111,9 +112,7 @@ export class Reconciliation {
   }
 
   async #readdress(drvmId: string, index: number, host: string): Promise<void> {
-    await this.database.unrestricted.$executeRaw`UPDATE slice
-      SET host = CASE WHEN slice_index = ${index} THEN ${host} ELSE host END, spec_generation = nextval('slice_spec_generation')
-      WHERE drvm_id = ${drvmId}::uuid`;
+    await sliceRepository.setHost(this.database.unrestricted, drvmId, index, host);
   }
 
   async #startAgain(drvmId: string, name: string, nodeName: string): Promise<void> {

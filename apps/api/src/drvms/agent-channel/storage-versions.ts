@@ -1,22 +1,7 @@
 import type { StorageVersion } from '@drvs/contracts';
+import { sliceRepository } from '../../cluster/slices/slice.repository.js';
 import type { Database } from '../../platform/database/database.js';
-
-/**
- * Versions only grow (jsonb compares arrays of one length by their elements). A primary that reports less than is
- * recorded may run on a rolled-back disk: it gets a new spec, which has the recorded version, and checks its copy.
- */
-const RECORD = {
-  name: 'storage-versions',
-  text: `WITH reports AS (
-      SELECT s.id, s.drvm_id, r.version FROM jsonb_to_recordset($1::jsonb) AS r ("nodeId" uuid, "drvmId" uuid, version jsonb)
-        JOIN slice s ON s.drvm_id = r."drvmId" AND s.node_id = r."nodeId"
-    ), raised AS (
-      UPDATE drvm SET storage_version = latest.version
-      FROM (SELECT DISTINCT ON (drvm_id) drvm_id, version FROM reports ORDER BY drvm_id, version DESC) latest
-      WHERE drvm.id = latest.drvm_id AND (storage_version IS NULL OR storage_version < latest.version)
-    )
-    SELECT reports.id::text FROM reports JOIN drvm d ON d.id = reports.drvm_id WHERE reports.version < d.storage_version`,
-};
+import { drvmRepository } from '../state/drvm.repository.js';
 
 export interface VersionReport {
   nodeId: string;
@@ -30,11 +15,7 @@ export async function recordStorageVersions(
   reports: readonly VersionReport[],
 ): Promise<void> {
   if (reports.length === 0) return;
-  const behind = await pool.query<{ id: string }>({ ...RECORD, values: [JSON.stringify(reports)] });
-  if (behind.rows.length === 0) return;
-  await pool.query(
-    `UPDATE slice SET spec_generation = nextval('slice_spec_generation')
-      WHERE id = ANY($1::uuid[]) AND spec_generation = applied_generation AND container_state IN ('running', 'degraded')`,
-    [behind.rows.map(({ id }) => id)],
-  );
+  const behind = await drvmRepository.recordStorageVersions(pool, reports);
+  if (behind.length === 0) return;
+  await sliceRepository.renewAppliedSpecs(pool, behind);
 }

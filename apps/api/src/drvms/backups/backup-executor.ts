@@ -16,6 +16,7 @@ import { SettingsService } from '../../platform/settings/settings.service.js';
 import { LifecycleExecutor } from '../lifecycle/lifecycle-executor.js';
 import { refuseUnfinishedRestore } from '../lifecycle/start-request.js';
 import { CONTROL_PLANE } from '../state/backup-work.js';
+import { drvmRepository } from '../state/drvm.repository.js';
 import { BackupCatalog } from './backup-catalog.js';
 import { BackupStep } from './backup-step.js';
 import { BACKUP_OPERATIONS, type BackupPlannedStep, backupSteps, DEADLINE_MS } from './backup-steps.js';
@@ -85,10 +86,7 @@ export class BackupExecutor implements StepExecutor<BackupPlannedStep> {
       context.log(`${(error as Error).message}; the nodes are told again when they report`);
     }
     return async (tx) => {
-      await tx.drvm.updateMany({
-        where: { id: context.drvmId },
-        data: { wantedState: shouldRun ? 'running' : 'stopped' },
-      });
+      await drvmRepository.setWantedState(tx, context.drvmId, shouldRun ? 'running' : 'stopped');
     };
   }
 

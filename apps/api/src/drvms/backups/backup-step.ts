@@ -2,7 +2,6 @@ import { randomUUID } from 'node:crypto';
 import { setTimeout as delay } from 'node:timers/promises';
 import { DrvsError } from '@drvs/contracts';
 import type { AgentLinks } from '../../cluster/agents/agent-links.js';
-import type { Prisma } from '../../gen/client.js';
 import { phasesOf } from '../../operations/operation-plan.js';
 import type { OperationContext } from '../../operations/step-executor.js';
 import type { Database } from '../../platform/database/database.js';
@@ -10,6 +9,7 @@ import { TRANSIENT_ERRORS } from '../../platform/jobs/transient-errors.js';
 import type { LifecycleExecutor } from '../lifecycle/lifecycle-executor.js';
 import { type LifecycleStep, lifecycleSteps } from '../lifecycle/lifecycle-steps.js';
 import { BackupWork } from '../state/backup-work.js';
+import { drvmRepository, type RestoreColumns } from '../state/drvm.repository.js';
 import { type DrvmRow, WITH_SLICES } from '../state/drvm-view.js';
 import { primarySliceOf } from '../state/primary-slice.js';
 import type { Primary } from './drvm-archive.js';
@@ -45,8 +45,8 @@ export class BackupStep {
     throw new DrvsError('NotFound', 'the DRVM has been deleted');
   }
 
-  async updateDrvm(data: Prisma.DrvmUpdateManyMutationInput): Promise<void> {
-    await this.database.unrestricted.drvm.updateMany({ where: { id: this.context.drvmId }, data });
+  async updateDrvm(data: RestoreColumns): Promise<void> {
+    await drvmRepository.setRestore(this.database.unrestricted, this.context.drvmId, data);
   }
 
   async primary(): Promise<Primary> {

@@ -6,6 +6,7 @@ import { newApiToken } from '../../platform/access/secrets.js';
 import type { Config } from '../../platform/config/config.js';
 import { SecretBox } from '../../platform/config/secret-box.js';
 import type { RepositorySetting } from '../../platform/settings/backup-settings.js';
+import { STOP_IMPORTED_DRVMS } from '../state/drvm.repository.js';
 import { AUDIT_FOLDER, DUMP_NAME, SECRET_NAME, withScratchFolder } from './control-plane.js';
 import { runPostgresClient } from './postgres-client.js';
 import { Restic } from './restic.js';
@@ -139,8 +140,7 @@ function adjustments(
     -- No node counts as connected, so that a replacement can enrol under its name at once.
     UPDATE node SET last_seen_at = last_seen_at - interval '1 minute';
     UPDATE backup_state SET location = NULL, schedule = NULL, next_run_at = NULL, run_started_at = NULL;
-    UPDATE drvm SET state = 'stopped', wanted_state = 'stopped' WHERE id IN (
-      SELECT drvm_id FROM operation WHERE state IN ('queued', 'running') AND kind = 'drvm.import');
+    ${STOP_IMPORTED_DRVMS};
     UPDATE operation SET state = 'cancelled', ended_at = now(),
         error = '{"code": "Cancelled", "message": "The control plane was restored from a backup"}'
       WHERE state IN ('queued', 'running') AND (kind LIKE 'backup.%' OR kind IN ('drvm.backup', 'drvm.restore', 'drvm.import'));

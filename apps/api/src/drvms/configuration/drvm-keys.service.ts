@@ -4,6 +4,7 @@ import { Injectable } from '@nestjs/common';
 import { z } from 'zod';
 import { AgentLinks } from '../../cluster/agents/agent-links.js';
 import { IS_BUSY } from '../../cluster/agents/node-slices.js';
+import { sliceRepository } from '../../cluster/slices/slice.repository.js';
 import { Prisma } from '../../gen/client.js';
 import type { Actor } from '../../platform/access/actor.js';
 import { requirePermission } from '../../platform/access/permissions.js';
@@ -12,6 +13,7 @@ import { createAuthority, signMember } from '../../platform/certificates/authori
 import { SecretBox } from '../../platform/config/secret-box.js';
 import { Database, type Transaction } from '../../platform/database/database.js';
 import { type SpecifiedDrvm, specOf, WITH_SPEC } from '../state/container-spec.js';
+import { drvmRepository } from '../state/drvm.repository.js';
 import { findDrvm } from '../state/drvm-view.js';
 import { openAuthority, sealedAuthority } from '../state/sealed-authority.js';
 
@@ -54,7 +56,7 @@ export class DrvmKeys {
       if (pemBlocks(former).length > 1) return;
       const next = await createAuthority(id);
       const both = { ...next, certificate: `${next.certificate}\n${former}` };
-      await tx.drvm.update({ where: { id }, data: sealedAuthority(this.secrets, id, both) });
+      await drvmRepository.setAuthority(tx, id, sealedAuthority(this.secrets, id, both));
     });
     const { certificate: both, privateKey } = openAuthority(this.secrets, drvm);
     const certificate = (pemBlocks(both)[0] as string).trim();
@@ -69,13 +71,12 @@ export class DrvmKeys {
     }
     drvm = await this.#step(drvm, async (tx) => {
       for (const [sliceId, own] of signed) {
-        await tx.$executeRaw`UPDATE slice SET certificate = ${own}, spec_generation = nextval('slice_spec_generation')
-          WHERE id = ${sliceId}::uuid`;
+        await sliceRepository.replaceCertificate(tx, sliceId, own);
       }
     });
     const fingerprint = new X509Certificate(certificate).fingerprint256;
     await this.#step(drvm, async (tx) => {
-      await tx.drvm.update({ where: { id }, data: { authorityCertificate: certificate } });
+      await drvmRepository.setAuthority(tx, id, { authorityCertificate: certificate });
       await this.audit.append(tx, actor, 'drvm.rotate-keys', `drvm/${name}`, tenantId, { fingerprint });
     });
     return { drvm: name, fingerprint };

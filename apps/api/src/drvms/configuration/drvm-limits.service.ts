@@ -8,6 +8,7 @@ import { AuditService } from '../../platform/audit/audit.service.js';
 import { Database } from '../../platform/database/database.js';
 import { requireGeneration } from '../../platform/http/etag.js';
 import { tuningOf, WITH_SPEC } from '../state/container-spec.js';
+import { drvmRepository } from '../state/drvm.repository.js';
 import { findDrvm } from '../state/drvm-view.js';
 import { SpecPush } from '../state/spec-push.js';
 
@@ -45,8 +46,7 @@ export class DrvmLimits {
     const { cpus, ...amounts } = change;
     const pinnedCpus = cpus === undefined ? undefined : [...new Set(cpus)].sort((a, b) => a - b);
     const { slices } = await this.database.system(async (tx) => {
-      const data = { ...amounts, pinnedCpus, generation: { increment: 1 } };
-      const drvm = await tx.drvm.update({ where: { id }, data, include: { slices: true } });
+      const drvm = await drvmRepository.setLimits(tx, id, { ...amounts, pinnedCpus });
       requireGeneration(`the DRVM ${name}`, generation, drvm.generation - 1);
       await this.audit.append(tx, actor, 'drvm.limits', `drvm/${name}`, tenantId, change);
       return drvm;

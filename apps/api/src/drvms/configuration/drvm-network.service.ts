@@ -9,6 +9,7 @@ import { sqlState, UNIQUE_VIOLATION } from '../../platform/database/sql-state.js
 import { aboutDrvm } from '../../platform/events/about-drvm.js';
 import { recordEvent } from '../../platform/events/record-event.js';
 import { requireGeneration } from '../../platform/http/etag.js';
+import { drvmRepository } from '../state/drvm.repository.js';
 import { type DrvmRow, findDrvm } from '../state/drvm-view.js';
 import { SpecPush } from '../state/spec-push.js';
 
@@ -55,10 +56,7 @@ export class DrvmNetwork {
         await tx.$queryRaw`SELECT 1 FROM drvm WHERE id = ${id}::uuid FOR UPDATE`;
         const drvm = await findDrvm(tx, id);
         requireGeneration(`the DRVM ${drvm.name}`, generation, drvm.generation);
-        await tx.drvm.update({
-          where: { id },
-          data: { generation: { increment: 1 }, ...(outbound && { outbound: [...new Set(outbound)] }) },
-        });
+        await drvmRepository.revise(tx, id, outbound ? { outbound: [...new Set(outbound)] } : {});
         if (publish !== undefined) {
           await tx.publishedPort.deleteMany({ where: { drvmId: id } });
           await tx.publishedPort.createMany({

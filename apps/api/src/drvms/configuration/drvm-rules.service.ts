@@ -10,6 +10,7 @@ import { requireGeneration } from '../../platform/http/etag.js';
 import { clusterSnapshot } from '../placement/cluster-snapshot.js';
 import type { Affinities } from '../placement/placement-terms.js';
 import { resolveAffinities } from '../placement/placement-writes.js';
+import { drvmRepository } from '../state/drvm.repository.js';
 import { type DrvmRow, findDrvm } from '../state/drvm-view.js';
 import {
   type AffinityRule,
@@ -60,10 +61,7 @@ export class DrvmRules {
         ...(drvm.request as Prisma.JsonObject),
         ...(JSON.parse(JSON.stringify(terms)) as Prisma.JsonObject),
       };
-      await tx.drvm.update({
-        where: { id },
-        data: { request: request as Prisma.InputJsonObject, generation: { increment: 1 } },
-      });
+      await drvmRepository.revise(tx, id, { request: request as Prisma.InputJsonObject });
       await recordEvent(tx, {
         kind: 'drvm.rules-changed',
         tenantId: drvm.tenantId,

@@ -1,5 +1,6 @@
 import { DrvsError } from '@drvs/contracts';
 import { Injectable } from '@nestjs/common';
+import { sliceRepository } from '../../cluster/slices/slice.repository.js';
 import { Prisma, type SliceChange } from '../../gen/client.js';
 import { requireNotQuarantined } from '../../operations/quarantine-guard.js';
 import { Database, type Transaction } from '../../platform/database/database.js';
@@ -78,15 +79,16 @@ export class ChangeRecords {
 
   /** A slice on its way out is no peer any more. */
   async setLeaving(sliceId: string, leaving: boolean): Promise<void> {
-    await this.database.unrestricted.slice.updateMany({
-      where: { id: sliceId },
-      data: { leaving, retiring: false },
-    });
+    await sliceRepository.setDeparture(
+      this.database.unrestricted,
+      { id: sliceId },
+      { leaving, retiring: false },
+    );
   }
 
   /** A retiring slice is still a peer, but gets no replica and no vote. */
   async setRetiring(sliceId: string, retiring: boolean): Promise<void> {
-    await this.database.unrestricted.slice.updateMany({ where: { id: sliceId }, data: { retiring } });
+    await sliceRepository.setDeparture(this.database.unrestricted, { id: sliceId }, { retiring });
   }
 
   async note(change: SliceChange, stage: string, details?: object): Promise<void> {

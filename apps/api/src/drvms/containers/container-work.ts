@@ -13,12 +13,14 @@ import { Injectable } from '@nestjs/common';
 import type { ContainerParams, ContainerResult } from '../../cluster/agents/agent-link.js';
 import { AgentLinks } from '../../cluster/agents/agent-links.js';
 import { isDown, unlessDown } from '../../cluster/nodes/while-up.js';
+import { sliceRepository } from '../../cluster/slices/slice.repository.js';
 import { signMember } from '../../platform/certificates/authority.js';
 import { SecretBox } from '../../platform/config/secret-box.js';
 import { Database } from '../../platform/database/database.js';
 import { JobsService } from '../../platform/jobs/jobs.service.js';
 import type { NodeJobOptions } from '../../platform/jobs/node-jobs.js';
 import { type SpecifiedDrvm, specOf, WITH_SPEC } from '../state/container-spec.js';
+import { drvmRepository } from '../state/drvm.repository.js';
 import { primarySliceOf } from '../state/primary-slice.js';
 import { openAuthority } from '../state/sealed-authority.js';
 import { describeCopy } from '../state/stored-copy.js';
@@ -76,10 +78,7 @@ export class ContainerWork {
     const { certificateRequest, host, port } = AgentMethods['drvm.prepare'].result.parse(answer);
     const authority = openAuthority(this.secrets, await this.drvm(drvmId));
     const certificate = await signMember(authority, drvmId, index, certificateRequest);
-    await this.database.unrestricted.slice.update({
-      where: { id: sliceId },
-      data: { host, port, certificate },
-    });
+    await sliceRepository.setContainer(this.database.unrestricted, sliceId, { host, port, certificate });
     const spec = specFor(await this.drvm(drvmId), index);
     const started = await this.jobs.nodes.run(
       nodeId,
@@ -117,8 +116,7 @@ export class ContainerWork {
    * (the specification that its container should run under is newer then than the one that it has).
    */
   async announce(drvmId: string, options: SliceChangeOptions): Promise<void> {
-    await this.database.unrestricted
-      .$executeRaw`UPDATE slice SET spec_generation = nextval('slice_spec_generation') WHERE drvm_id = ${drvmId}::uuid`;
+    await sliceRepository.renewSpecsOfDrvm(this.database.unrestricted, drvmId);
     const { slices } = await this.drvm(drvmId);
     const told = slices.filter(({ leaving, certificate }) => !leaving && certificate !== null);
     let hasNewPorts = false;
@@ -165,10 +163,7 @@ export class ContainerWork {
         ),
       ),
     );
-    await this.database.unrestricted.slice.updateMany({
-      where: { id: { in: slices.map(({ id }) => id) } },
-      data: { containerState: 'stopped', usedCpuMilli: 0, usedMemoryMiB: 0, processes: 0 },
-    });
+    await sliceRepository.markStopped(this.database.unrestricted, { id: { in: slices.map(({ id }) => id) } });
   }
 
   /** The status of the container that the database has as primary. If that knows of a later one, the database is corrected. */
@@ -179,10 +174,12 @@ export class ContainerWork {
     const { nodeId } = primarySliceOf(await this.drvm(drvmId));
     const status = await this.call(nodeId, drvmId, 'container.status', {}, soon(options));
     const { index: homeIndex, epoch: homeEpoch } = status.home;
-    await this.database.unrestricted.drvm.updateMany({
-      where: { id: drvmId, homeEpoch: { lt: homeEpoch }, slices: { some: { index: homeIndex } } },
-      data: { homeIndex, homeEpoch },
-    });
+    await drvmRepository.advancePrimary(
+      this.database.unrestricted,
+      drvmId,
+      { homeIndex, homeEpoch },
+      { slices: { some: { index: homeIndex } } },
+    );
     return status;
   }
 
@@ -204,10 +201,7 @@ export class ContainerWork {
       }
       await delay(STATUS_EVERY_MS, undefined, { signal: options.signal });
     }
-    await this.database.unrestricted.slice.update({
-      where: { id: sliceId },
-      data: { containerState: 'running' },
-    });
+    await sliceRepository.setContainer(this.database.unrestricted, sliceId, { containerState: 'running' });
   }
 
   /** A peer on a node that is lost is never reached: nobody is to wait for it, least of all who comes in its place. */
@@ -244,10 +238,7 @@ export class ContainerWork {
     const { home, homeEpoch, bytes, pauseMs } = answer;
     // A batch DRVM has only copied its files: its primary changes while no container runs.
     if (drvm.dvos === 'batch') await this.stopAll(drvm.id, options);
-    await this.database.unrestricted.drvm.updateMany({
-      where: { id: drvm.id, homeEpoch: { lt: homeEpoch } },
-      data: { homeIndex: home, homeEpoch },
-    });
+    await drvmRepository.advancePrimary(this.database.unrestricted, drvm.id, { homeIndex: home, homeEpoch });
     return { bytes, pauseMs };
   }
 
@@ -293,10 +284,11 @@ export class ContainerWork {
   }
 
   async #note(sliceId: string, { state, isolation, generation }: ContainerState): Promise<void> {
-    await this.database.unrestricted.slice.updateMany({
-      where: { id: sliceId },
-      data: { containerState: state, isolation, appliedGeneration: generation },
-    });
+    await sliceRepository.setContainers(
+      this.database.unrestricted,
+      { id: sliceId },
+      { containerState: state, isolation, appliedGeneration: generation },
+    );
   }
 
   /** Each call is a job of its own: none is to be given the outcome of an earlier one. */

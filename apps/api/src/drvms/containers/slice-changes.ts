@@ -8,6 +8,7 @@ import {
 } from '@drvs/contracts';
 import { Injectable, Logger } from '@nestjs/common';
 import { z } from 'zod';
+import { sliceRepository } from '../../cluster/slices/slice.repository.js';
 import type { SliceChange } from '../../gen/client.js';
 import type { Transaction } from '../../platform/database/database.js';
 import { CAPACITY_EXCEEDED, EXCLUSIVITY_VIOLATED, sqlState } from '../../platform/database/sql-state.js';
@@ -20,6 +21,7 @@ import {
   termsOf,
   WITH_SPEC,
 } from '../state/container-spec.js';
+import { drvmRepository } from '../state/drvm.repository.js';
 import { primarySliceOf } from '../state/primary-slice.js';
 import { isReplicated } from '../state/protection.js';
 import { ChangeRecords, type SliceChangeKind } from './change-records.js';
@@ -300,10 +302,11 @@ export class SliceChanges {
   async #abandon(record: SliceChange): Promise<void> {
     const { sliceId, sourceId = sliceId } = Details.parse(record.details);
     await this.records.end(record, 'given-back', null, async (tx) => {
-      await tx.slice.updateMany({
-        where: { id: { in: [sliceId, sourceId] } },
-        data: { leaving: false, retiring: false },
-      });
+      await sliceRepository.setDeparture(
+        tx,
+        { id: { in: [sliceId, sourceId] } },
+        { leaving: false, retiring: false },
+      );
     });
   }
 
@@ -382,11 +385,12 @@ export class SliceChanges {
     const result = Details.parse(record.details).moved ?? NOTHING_MOVED;
     await this.records.end(record, 'done', result, async (tx) => {
       if (details.keepsLedger) {
-        await tx.slice.updateMany({
-          where: { id: goes.id },
-          data: { host: null, port: null, certificate: null, containerState: 'absent', processes: 0 },
-        });
-      } else await tx.slice.deleteMany({ where: { id: goes.id } });
+        await sliceRepository.setContainers(
+          tx,
+          { id: goes.id },
+          { host: null, port: null, certificate: null, containerState: 'absent', processes: 0 },
+        );
+      } else await sliceRepository.remove(tx, { id: goes.id });
     });
     return result;
   }
@@ -597,7 +601,7 @@ export class SliceChanges {
     await this.#stopAgain(record, options);
     await this.work.delete(drvmId, nodeId, options);
     await this.records.end(record, 'given-back', null, async (tx) => {
-      await tx.slice.deleteMany({ where: { id: sliceId } });
+      await sliceRepository.remove(tx, { id: sliceId });
     });
   }
 
@@ -722,16 +726,13 @@ export async function insertSlice(
   exclusive = drvm.slices.some((slice) => slice.exclusive),
 ): Promise<string> {
   const index = await takeIndex(tx, drvm);
-  const { id } = await tx.slice.create({
-    data: {
-      drvmId: drvm.id,
-      tenantId: drvm.tenantId,
-      nodeId,
-      index,
-      ...termColumns({ guaranteed, ceiling, held: guaranteed }),
-      exclusive,
-    },
-    select: { id: true },
+  const { id } = await sliceRepository.create(tx, {
+    drvmId: drvm.id,
+    tenantId: drvm.tenantId,
+    nodeId,
+    index,
+    ...termColumns({ guaranteed, ceiling, held: guaranteed }),
+    exclusive,
   });
   return id;
 }
@@ -752,22 +753,20 @@ export async function takeIndex(tx: Transaction, drvm: SpecifiedDrvm): Promise<n
       },
     );
   }
-  await tx.drvm.update({ where: { id: drvm.id }, data: { nextSliceIndex: index + 1 } });
+  await drvmRepository.setNextSliceIndex(tx, drvm.id, index + 1);
   return index;
 }
 
 export async function writeTerms(tx: Transaction, sliceId: string, terms: SliceTerms): Promise<void> {
-  await tx.slice.updateMany({ where: { id: sliceId }, data: termColumns(terms) });
+  await sliceRepository.setTerms(tx, sliceId, termColumns(terms));
   // Also where nothing grows: what the container is given next must count as newer than what it has.
-  await tx.$executeRaw`UPDATE slice SET spec_generation = nextval('slice_spec_generation') WHERE id = ${sliceId}::uuid`;
+  await sliceRepository.renewSpec(tx, sliceId);
 }
 
 /** What is lent of a node's CPU and network goes back: whoever needs it gets it again, from what is free then. */
 export async function endLoansOn(tx: Transaction, nodeId: string): Promise<void> {
   await tx.$queryRaw`SELECT 1 FROM inventory WHERE node_id = ${nodeId}::uuid ORDER BY class FOR UPDATE`;
-  await tx.$executeRaw`UPDATE slice SET held_cpu_milli = least(held_cpu_milli, cpu_milli),
-      held_network_mbps = least(held_network_mbps, network_mbps)
-    WHERE node_id = ${nodeId}::uuid AND (held_cpu_milli > cpu_milli OR held_network_mbps > network_mbps)`;
+  await sliceRepository.recallLoans(tx, nodeId);
 }
 
 const each = (amount: (name: (typeof RESOURCE_CLASSES)[number]) => number): ResourceAmounts => ({

@@ -54,6 +54,7 @@ import { leaseColumns } from '../placement/lease-request.js';
 import { type Affinities, devicesAsked, NO_AFFINITIES } from '../placement/placement-terms.js';
 import { resolveAffinities, writeDevices, writeLease } from '../placement/placement-writes.js';
 import type { BackupWork } from '../state/backup-work.js';
+import { drvmRepository } from '../state/drvm.repository.js';
 import { DrvmReads } from '../state/drvm-reads.js';
 import { type DrvmRow, drvmViewOf, findDrvm, WITH_SLICES } from '../state/drvm-view.js';
 import {
@@ -378,14 +379,9 @@ export class DrvmsService {
           hint: `Start it with \`drvs drvm start ${drvm.name}\`.`,
         });
       }
-      await tx.drvm.update({
-        where: { id },
-        data: {
-          wantedState: kind === 'drvm.start' ? 'running' : 'stopped',
-          generation: { increment: 1 },
-          ...(request.fresh && { awaitsRestore: false }),
-        },
-        select: { id: true },
+      await drvmRepository.revise(tx, id, {
+        wantedState: kind === 'drvm.start' ? 'running' : 'stopped',
+        ...(request.fresh && { awaitsRestore: false }),
       });
       const operation = await this.operations.start(tx, {
         kind,

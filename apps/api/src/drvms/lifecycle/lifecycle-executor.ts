@@ -14,6 +14,7 @@ import {
 import { Injectable, Logger } from '@nestjs/common';
 import { AgentLinks } from '../../cluster/agents/agent-links.js';
 import { unlessDown, whileUp } from '../../cluster/nodes/while-up.js';
+import { sliceRepository } from '../../cluster/slices/slice.repository.js';
 import { OperationHandlers } from '../../operations/operation-handlers.js';
 import type { PlannedSlice } from '../../operations/operation-plan.js';
 import type {
@@ -24,12 +25,13 @@ import type {
 } from '../../operations/step-executor.js';
 import { createAuthority, isIssuedFor, signMember } from '../../platform/certificates/authority.js';
 import { SecretBox } from '../../platform/config/secret-box.js';
-import { Database, type Transaction } from '../../platform/database/database.js';
+import { Database } from '../../platform/database/database.js';
 import { JobsService } from '../../platform/jobs/jobs.service.js';
 import type { AgentJobData, NodeJobOptions } from '../../platform/jobs/node-jobs.js';
 import { ContainerWork } from '../containers/container-work.js';
 import { ReplicaHandover } from '../containers/replica-handover.js';
 import { specOf, WITH_SPEC } from '../state/container-spec.js';
+import { drvmRepository } from '../state/drvm.repository.js';
 import { primarySliceOf } from '../state/primary-slice.js';
 import { openAuthority, sealedAuthority } from '../state/sealed-authority.js';
 import { recordDeletion, recordFailedCreation } from '../state/tombstones.js';
@@ -129,13 +131,10 @@ export class LifecycleExecutor implements StepExecutor<LifecycleStep> {
         }
       }),
     );
-    if (creation) return (tx) => this.#removeDrvm(tx, context.drvmId);
+    if (creation) return (tx) => drvmRepository.remove(tx, context.drvmId);
     return async (tx) => {
-      await tx.drvm.update({
-        where: { id: context.drvmId },
-        data: { wantedState: 'stopped', state: 'stopped' },
-      });
-      await tx.slice.updateMany({ where: { drvmId: context.drvmId }, data: STOPPED_SLICE });
+      await drvmRepository.setState(tx, context.drvmId, { wantedState: 'stopped', state: 'stopped' });
+      await sliceRepository.markStopped(tx, { drvmId: context.drvmId });
     };
   }
 
@@ -143,10 +142,11 @@ export class LifecycleExecutor implements StepExecutor<LifecycleStep> {
     const drvm = await this.#drvm(drvmId);
     if (drvm.authorityCertificate !== null) return {};
     const authority = await createAuthority(drvmId);
-    await this.database.unrestricted.drvm.updateMany({
-      where: { id: drvmId, authorityCertificate: null },
-      data: sealedAuthority(this.secrets, drvmId, authority),
-    });
+    await drvmRepository.setFirstAuthority(
+      this.database.unrestricted,
+      drvmId,
+      sealedAuthority(this.secrets, drvmId, authority),
+    );
     return {};
   }
 
@@ -162,7 +162,7 @@ export class LifecycleExecutor implements StepExecutor<LifecycleStep> {
     return {
       output: prepared,
       settle: async (tx) => {
-        await tx.slice.update({ where: { id: slice.sliceId }, data: { host, port } });
+        await sliceRepository.setContainer(tx, slice.sliceId, { host, port });
       },
     };
   }
@@ -192,13 +192,10 @@ export class LifecycleExecutor implements StepExecutor<LifecycleStep> {
     return {
       settle: async (tx) => {
         for (const { sliceId, certificate } of signed) {
-          await tx.slice.update({ where: { id: sliceId }, data: { certificate } });
+          await sliceRepository.setContainer(tx, sliceId, { certificate });
         }
         // The containers start anew: what the former primary reported holds no longer.
-        await tx.drvm.update({
-          where: { id: context.drvmId },
-          data: { generation: { increment: 1 }, replicaReport: {} },
-        });
+        await drvmRepository.revise(tx, context.drvmId, { replicaReport: {} });
       },
     };
   }
@@ -216,7 +213,7 @@ export class LifecycleExecutor implements StepExecutor<LifecycleStep> {
     const state = AgentMethods['drvm.start'].result.parse(answer);
     return {
       settle: async (tx) => {
-        await tx.slice.update({ where: { id: slice.sliceId }, data: stateColumns(state) });
+        await sliceRepository.setContainer(tx, slice.sliceId, stateColumns(state));
       },
     };
   }
@@ -291,14 +288,12 @@ export class LifecycleExecutor implements StepExecutor<LifecycleStep> {
     const state = started.length < context.slices.length ? 'degraded' : 'running';
     return {
       settle: async (tx) => {
-        await tx.slice.updateMany({
-          where: { id: { in: started.map(({ sliceId }) => sliceId) } },
-          data: { containerState: 'running' },
-        });
-        await tx.drvm.update({
-          where: { id: context.drvmId },
-          data: { state, wantedState: 'running', detail: '' },
-        });
+        await sliceRepository.setContainers(
+          tx,
+          { id: { in: started.map(({ sliceId }) => sliceId) } },
+          { containerState: 'running' },
+        );
+        await drvmRepository.setState(tx, context.drvmId, { state, wantedState: 'running', detail: '' });
       },
       result: { drvm: name, drvmId: context.drvmId, nodes },
       event: {
@@ -318,11 +313,8 @@ export class LifecycleExecutor implements StepExecutor<LifecycleStep> {
     const { name } = await this.#drvm(drvmId);
     return {
       settle: async (tx) => {
-        await tx.slice.updateMany({ where: { drvmId }, data: STOPPED_SLICE });
-        await tx.drvm.update({
-          where: { id: drvmId },
-          data: { state: 'stopped', wantedState: 'stopped', detail: '' },
-        });
+        await sliceRepository.markStopped(tx, { drvmId });
+        await drvmRepository.setState(tx, drvmId, { state: 'stopped', wantedState: 'stopped', detail: '' });
       },
       result: { drvm: name, drvmId },
       event: { kind: 'drvm.stopped', text: `${name} is stopped` },
@@ -343,7 +335,7 @@ export class LifecycleExecutor implements StepExecutor<LifecycleStep> {
   async #release({ drvmId }: OperationContext): Promise<StepOutcome> {
     const { name } = await this.#drvm(drvmId);
     return {
-      settle: (tx) => this.#removeDrvm(tx, drvmId),
+      settle: (tx) => drvmRepository.remove(tx, drvmId),
       result: { drvm: name, drvmId },
       event: { kind: 'drvm.deleted', text: `${name} is deleted and its resources are free` },
     };
@@ -391,10 +383,6 @@ export class LifecycleExecutor implements StepExecutor<LifecycleStep> {
     return isDone ? {} : { skipped: reason };
   }
 
-  async #removeDrvm(tx: Transaction, drvmId: string): Promise<void> {
-    await tx.drvm.deleteMany({ where: { id: drvmId } });
-  }
-
   async #drvm(drvmId: string) {
     const drvm = await this.database.unrestricted.drvm.findUnique({
       where: { id: drvmId },
@@ -404,8 +392,6 @@ export class LifecycleExecutor implements StepExecutor<LifecycleStep> {
     return drvm;
   }
 }
-
-const STOPPED_SLICE = { containerState: 'stopped', usedCpuMilli: 0, usedMemoryMiB: 0, processes: 0 };
 
 const ids = ({ operationId, drvmId }: OperationContext) => ({ operationId, drvmId });
 

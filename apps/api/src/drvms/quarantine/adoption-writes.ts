@@ -1,9 +1,11 @@
 import { X509Certificate } from 'node:crypto';
 import { type ContainerSpec, pemBlocks } from '@drvs/contracts';
+import { sliceRepository } from '../../cluster/slices/slice.repository.js';
 import { Prisma } from '../../gen/client.js';
 import type { SecretBox } from '../../platform/config/secret-box.js';
 import type { Transaction } from '../../platform/database/database.js';
 import { type SpecifiedDrvm, termColumns } from '../state/container-spec.js';
+import { drvmRepository } from '../state/drvm.repository.js';
 import { replacementAuthority } from '../state/sealed-authority.js';
 import type { AdoptionPlan, Candidate } from './adoption-plan.js';
 
@@ -32,8 +34,8 @@ export async function writeAdoption(
   const replaced = { drvmId, ...(!latest && { nodeId: { in: nodeIds } }) };
   await tx.publishedPort.deleteMany({ where: replaced });
   await tx.deviceAllocation.deleteMany({ where: replaced });
-  await tx.slice.deleteMany({ where: replaced });
-  await tx.slice.deleteMany({ where: { drvmId, index: { in: adopted.map(({ spec }) => spec.index) } } });
+  await sliceRepository.remove(tx, replaced);
+  await sliceRepository.remove(tx, { drvmId, index: { in: adopted.map(({ spec }) => spec.index) } });
   await tx.drvmTombstone.deleteMany({
     where: { drvmId, OR: [{ nodeId: null }, { nodeId: { in: nodeIds } }] },
   });
@@ -44,32 +46,30 @@ export async function writeAdoption(
     const { spec, nodeId, wanted } = member;
     const { host, port } = spec.peers.find(({ index }) => index === spec.index) ?? {};
     const certificate = isSignedBy(spec.certificate, authority) ? spec.certificate : null;
-    await tx.slice.create({
-      data: {
-        drvmId,
-        tenantId,
-        nodeId,
-        index: spec.index,
-        host,
-        port,
-        certificate,
-        containerState: wanted === 'running' ? 'starting' : 'stopped',
-        ...termsIn(spec),
-      },
+    await sliceRepository.create(tx, {
+      drvmId,
+      tenantId,
+      nodeId,
+      index: spec.index,
+      host,
+      port,
+      certificate,
+      containerState: wanted === 'running' ? 'starting' : 'stopped',
+      ...termsIn(spec),
     });
     warnings.push(...(await writeGrants(tx, adoption, member)));
   }
   if (latest) {
     for (const slice of wiped) {
       const { host, port } = latest.peers.find(({ index }) => index === slice.index) ?? {};
-      await tx.slice.create({ data: { drvmId, tenantId, ...slice, host, port, ...termsIn(latest) } });
+      await sliceRepository.create(tx, { drvmId, tenantId, ...slice, host, port, ...termsIn(latest) });
     }
     // The lease may have been extended since the dump, and its end would delete the DRVM.
     const { count } = await tx.lease.deleteMany({ where: { drvmId, endsAt: { lte: new Date() } } });
     if (count > 0) warnings.push('its lease had ended according to the database, and was removed');
   }
-  await tx.$executeRaw`UPDATE drvm SET adopted_generation = nextval('slice_spec_generation') WHERE id = ${drvmId}::uuid`;
-  await tx.$executeRaw`UPDATE slice SET spec_generation = nextval('slice_spec_generation') WHERE drvm_id = ${drvmId}::uuid`;
+  await drvmRepository.markAdopted(tx, drvmId);
+  await sliceRepository.renewSpecsOfDrvm(tx, drvmId);
   await tx.quarantinedCopy.deleteMany({ where: { drvmId, nodeId: { in: nodeIds } } });
   await tx.quarantinedCopy.updateMany({
     where: { drvmId, reason: { in: ['newer', 'unknown'] } },
@@ -110,7 +110,7 @@ async function writeDrvm(tx: Transaction, secrets: SecretBox, adoption: Adoption
         (await replacementAuthority(secrets, id, latest.authorityCertificate))),
     }),
   };
-  const row = await tx.drvm.upsert({ where: { id }, create: { id, tenantId, ...data }, update: data });
+  const row = await drvmRepository.adopt(tx, id, tenantId, data);
   return row.authorityCertificate ?? '';
 }
 

@@ -3,6 +3,7 @@ import type { ContainerSpec, QuarantinedCopy, StoredCopy } from '@drvs/contracts
 import { Injectable } from '@nestjs/common';
 import type { AgentCalls } from '../../cluster/agents/agent-link.js';
 import { AgentLinks } from '../../cluster/agents/agent-links.js';
+import { sliceRepository } from '../../cluster/slices/slice.repository.js';
 import { Database } from '../../platform/database/database.js';
 import { type SpecifiedDrvm, specOf, WITH_SPEC } from '../state/container-spec.js';
 import { describeCopy, roleOf } from '../state/stored-copy.js';
@@ -80,11 +81,7 @@ export class CopyVerdicts {
     )
       return true;
     // A container that was created anew has another key and port, which its peers must keep.
-    await this.database.unrestricted
-      .$executeRaw`UPDATE slice SET spec_generation = nextval('slice_spec_generation'),
-        certificate = CASE WHEN id = ${slice.id}::uuid THEN ${certificate} ELSE certificate END,
-        port = CASE WHEN id = ${slice.id}::uuid THEN ${own.port} ELSE port END
-      WHERE drvm_id = ${drvm.id}::uuid`;
+    await sliceRepository.takeOverCopy(this.database.unrestricted, drvm.id, slice.id, certificate, own.port);
     return true;
   }
 

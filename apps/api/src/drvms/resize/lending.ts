@@ -1,5 +1,6 @@
 import { type CpuChange, type CpuSlice, isIdle, planLending } from '@drvs/policy';
 import { Injectable, Logger } from '@nestjs/common';
+import { sliceRepository } from '../../cluster/slices/slice.repository.js';
 import { Database, type Transaction } from '../../platform/database/database.js';
 import { CAPACITY_EXCEEDED, sqlState } from '../../platform/database/sql-state.js';
 import { recordEvent } from '../../platform/events/record-event.js';
@@ -171,16 +172,12 @@ export class Lending extends RecurringService {
         // What is given back first makes room for what is given.
         for (const change of [...changes].sort((a, b) => a.to - a.from - (b.to - b.from))) {
           const row = rows.get(change.id)!;
-          const { count } = await tx.slice.updateMany({
-            where: {
-              id: change.id,
-              heldCpuMilli: change.from,
-              cpuMilli: row.guaranteed,
-              ceilingCpuMilli: row.ceiling,
-              leaving: false,
-            },
-            data: { heldCpuMilli: change.to },
-          });
+          const { count } = await sliceRepository.setHeldCpu(
+            tx,
+            change.id,
+            { held: change.from, guaranteed: row.guaranteed, ceiling: row.ceiling },
+            change.to,
+          );
           if (count === 0) throw new Overtaken();
           await tell(tx, row, change);
         }

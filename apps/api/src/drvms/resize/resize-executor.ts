@@ -1,5 +1,6 @@
 import { DrvsError, type OperationKind } from '@drvs/contracts';
 import { Injectable, Logger } from '@nestjs/common';
+import { sliceRepository } from '../../cluster/slices/slice.repository.js';
 import { OperationHandlers } from '../../operations/operation-handlers.js';
 import type { PlannedSlice } from '../../operations/operation-plan.js';
 import type { OperationContext, StepExecutor, StepOutcome } from '../../operations/step-executor.js';
@@ -9,6 +10,7 @@ import { sumAmounts, toAmounts } from '../../platform/resources/amounts.js';
 import { ContainerWork, type SliceChangeOptions } from '../containers/container-work.js';
 import { SliceChanges, takeIndex, writeTerms } from '../containers/slice-changes.js';
 import { guaranteedOf, WITH_SPEC } from '../state/container-spec.js';
+import { drvmRepository } from '../state/drvm.repository.js';
 import { DEADLINE_MS, type ResizeStep, resizeSteps } from './resize-steps.js';
 import { changesOf, type ResizeChange } from './resize-work.js';
 
@@ -81,9 +83,9 @@ export class ResizeExecutor implements StepExecutor<ResizeStep> {
       settle: async (tx) => {
         for (const change of changes) {
           if (change.kind === 'resize') await writeTerms(tx, change.sliceId, change.after);
-          if (change.kind === 'remove') await tx.slice.deleteMany({ where: { id: change.sliceId } });
+          if (change.kind === 'remove') await sliceRepository.remove(tx, { id: change.sliceId });
         }
-        await tx.drvm.update({ where: { id: drvmId }, data: { generation: { increment: 1 } } });
+        await drvmRepository.revise(tx, drvmId);
       },
       result: { drvm: drvm.name, drvmId, ...total, nodes },
       event: {
@@ -131,7 +133,7 @@ export class ResizeExecutor implements StepExecutor<ResizeStep> {
       for (const change of changes) {
         if (change.kind === 'resize') await writeTerms(tx, change.sliceId, change.before);
         if (change.kind === 'add')
-          await tx.slice.deleteMany({ where: { id: change.sliceId, certificate: null } });
+          await sliceRepository.remove(tx, { id: change.sliceId, certificate: null });
       }
     };
   }
@@ -163,7 +165,7 @@ export class ResizeExecutor implements StepExecutor<ResizeStep> {
       const slice = drvm?.slices.find(({ id }) => id === sliceId);
       if (!drvm || !slice?.leaving) return;
       const index = await takeIndex(tx, drvm);
-      await tx.slice.update({ where: { id: sliceId }, data: { index, leaving: false } });
+      await sliceRepository.readmit(tx, sliceId, index);
     });
   }
 

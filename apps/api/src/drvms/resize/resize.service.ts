@@ -34,6 +34,7 @@ import { requireNothingUnderWay } from '../containers/change-records.js';
 import { endLoansOn, insertSlice, largest, writeTerms } from '../containers/slice-changes.js';
 import { clusterSnapshot } from '../placement/cluster-snapshot.js';
 import { ceilingOf, guaranteedOf, termsOf, WITH_SPEC } from '../state/container-spec.js';
+import { drvmRepository } from '../state/drvm.repository.js';
 import { type DrvmRow, findDrvm } from '../state/drvm-view.js';
 import { primarySliceOf } from '../state/primary-slice.js';
 import { type ResizeDrvm, totalsOf } from './resize-request.js';
@@ -85,7 +86,7 @@ export class ResizeService {
     const operationId = await this.database.system(async (tx) => {
       const { drvm, plan } = await this.#prepare(tx, actor, id, input, generation, use);
       const changes = await takeGrowth(tx, id, plan);
-      await tx.drvm.update({ where: { id }, data: { generation: { increment: 1 } } });
+      await drvmRepository.revise(tx, id);
       const isElsewhere = changes.some(({ kind }) => kind !== 'resize');
       const kind = isElsewhere ? 'drvm.reconfigure' : 'drvm.resize';
       const operation = await this.operations.start(tx, {

@@ -3,6 +3,7 @@ import { Injectable } from '@nestjs/common';
 import { Database, type Transaction } from '../../platform/database/database.js';
 import { aboutDrvm } from '../../platform/events/about-drvm.js';
 import { recordEvent } from '../../platform/events/record-event.js';
+import { drvmRepository } from './drvm.repository.js';
 import { drvmCondition, type SliceCondition } from './drvm-condition.js';
 
 /** Keeps each DRVM's state in the ledger true to what its nodes report. */
@@ -47,7 +48,7 @@ export class DrvmConditions {
     }));
     const { state, detail } = drvmCondition(drvm.wantedState, slices);
     if (state === drvm.state && detail === drvm.detail) return;
-    await tx.drvm.update({ where: { id: drvmId }, data: { state, detail } });
+    await drvmRepository.setState(tx, drvmId, { state, detail });
     if (state === drvm.state) return;
     const off = slices.filter(({ condition }) => condition !== 'running').map(({ node }) => node);
     await recordEvent(tx, {

@@ -4,6 +4,7 @@ import { NodesModule } from '../../cluster/nodes/nodes.module.js';
 import { NodesService } from '../../cluster/nodes/nodes.service.js';
 import { OperationHandlers } from '../../operations/operation-handlers.js';
 import { OperationsModule } from '../../operations/operations.module.js';
+import { drvmRepository } from './drvm.repository.js';
 import { DrvmConditions } from './drvm-conditions.js';
 import { loseSlices } from './lost-slices.js';
 import { SpecPush } from './spec-push.js';
@@ -17,9 +18,7 @@ import { SpecPush } from './spec-push.js';
 export class DrvmStateModule {
   constructor(conditions: DrvmConditions, operations: OperationHandlers, nodes: NodesService) {
     operations.registerDrvms({
-      restoreWantedState: async (tx, id, wantedState) => {
-        await tx.drvm.updateMany({ where: { id }, data: { wantedState } });
-      },
+      restoreWantedState: drvmRepository.setWantedState,
       refreshState: (tx, id) => conditions.refreshOne(tx, id),
     });
     nodes.onLostNodeRemoved(loseSlices);

@@ -1,11 +1,13 @@
 import type { NodeRow } from '../../cluster/nodes/node-view.js';
+import { sliceRepository } from '../../cluster/slices/slice.repository.js';
 import type { Transaction } from '../../platform/database/database.js';
 import { aboutDrvm } from '../../platform/events/about-drvm.js';
 import { recordEvent } from '../../platform/events/record-event.js';
+import { drvmRepository } from './drvm.repository.js';
 
 /** What the DRVMs had on the node is gone: they are told, and those that lost their home have failed. */
 export async function loseSlices(tx: Transaction, node: NodeRow, by: string): Promise<void> {
-  await tx.slice.deleteMany({ where: { nodeId: node.id } });
+  await sliceRepository.remove(tx, { nodeId: node.id });
   for (const drvmId of new Set(node.slices.map((slice) => slice.drvmId))) {
     const drvm = await tx.drvm.findUnique({
       where: { id: drvmId },
@@ -14,13 +16,9 @@ export async function loseSlices(tx: Transaction, node: NodeRow, by: string): Pr
     if (!drvm) continue;
     const hasHome = drvm.slices.some(({ index }) => index === drvm.homeIndex);
     const what = hasHome ? 'a part of it' : 'its home, with its servers and files,';
-    await tx.drvm.update({
-      where: { id: drvmId },
-      data: {
-        generation: { increment: 1 },
-        ...(hasHome ? {} : { state: 'failed' as const }),
-        detail: `${what} was lost with the node ${node.name}`,
-      },
+    await drvmRepository.revise(tx, drvmId, {
+      ...(hasHome ? {} : { state: 'failed' as const }),
+      detail: `${what} was lost with the node ${node.name}`,
     });
     await recordEvent(tx, {
       kind: 'drvm.slice-lost',

@@ -1,5 +1,6 @@
 import type { PlannerPolicy } from '@drvs/policy';
 import { Injectable } from '@nestjs/common';
+import { sliceRepository } from '../../cluster/slices/slice.repository.js';
 import { Database } from '../../platform/database/database.js';
 
 /**
@@ -29,14 +30,6 @@ export class LoadMarks {
       UPDATE node SET hot_since = marks.hot_since, cold_since = marks.cold_since FROM marks
       WHERE node.id = marks.id
         AND (node.hot_since, node.cold_since) IS DISTINCT FROM (marks.hot_since, marks.cold_since)`;
-    await this.database.unrestricted.$executeRaw`
-      WITH marks AS (
-        SELECT id, CASE
-          WHEN used_cpu_milli * (1 + ${reallocate.margin}::float8) + ${reallocate.cpuStepMilli}::float8 < held_cpu_milli
-          THEN coalesce(idle_since, now()) END AS idle_since
-        FROM slice
-      )
-      UPDATE slice SET idle_since = marks.idle_since FROM marks
-      WHERE slice.id = marks.id AND slice.idle_since IS DISTINCT FROM marks.idle_since`;
+    await sliceRepository.markIdle(this.database.unrestricted, reallocate);
   }
 }

@@ -1,5 +1,6 @@
 import { CLUSTER_AUTHORITY_CONTEXT } from '../../cluster/agents/cluster-members.js';
 import { secretContext } from '../../cluster/power/power-config.js';
+import { drvmRepository } from '../../drvms/state/drvm.repository.js';
 import { authorityContext, replacementAuthority } from '../../drvms/state/sealed-authority.js';
 import { webhookSecretContext } from '../../monitoring/webhooks/webhooks.service.js';
 import { newSecret } from '../../platform/access/secrets.js';
@@ -52,10 +53,7 @@ async function authorities(tx: Transaction): Promise<SealedValue[]> {
       context: authorityContext(id),
       sealed: authorityKey,
       replace: async (secrets) =>
-        tx.drvm.update({
-          where: { id },
-          data: await replacementAuthority(secrets, id, authorityCertificate),
-        }),
+        drvmRepository.setAuthority(tx, id, await replacementAuthority(secrets, id, authorityCertificate)),
     });
   }
   return values;

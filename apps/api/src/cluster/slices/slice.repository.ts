@@ -1,0 +1,201 @@
+import type pg from 'pg';
+import type { Prisma } from '../../gen/client.js';
+import type { Transaction } from '../../platform/database/database.js';
+
+/** A transaction, or the client itself for a write that stands alone. */
+type Writer = Pick<Transaction, 'slice' | '$executeRaw'>;
+type Where = Prisma.SliceWhereInput;
+type Data = Prisma.SliceUpdateManyMutationInput;
+type ContainerColumns = Pick<
+  Data,
+  | 'host'
+  | 'port'
+  | 'certificate'
+  | 'containerState'
+  | 'isolation'
+  | 'appliedGeneration'
+  | 'usedMemoryMiB'
+  | 'processes'
+>;
+type TermColumns = Pick<Data, Extract<keyof Data, `${string}${'Milli' | 'MiB' | 'GiB' | 'Mbps'}`>>;
+
+/**
+ * One statement for all slices of these nodes; returns the DRVMs whose state may have changed. What came in before the
+ * ledger learned better is passed over.
+ */
+const CONTAINERS = {
+  name: 'heartbeats-containers',
+  text: `WITH beats AS (
+      SELECT node_id, statement_timestamp() - make_interval(secs => age_ms / 1000) AS received_at
+      FROM jsonb_to_recordset($1::jsonb) AS b (node_id uuid, age_ms float8)
+    ), reports AS (
+      SELECT * FROM jsonb_to_recordset($2::jsonb)
+        AS r (node_id uuid, drvm_id uuid, state text, isolation text, used_cpu_milli int, used_memory_mib int,
+          processes int, applied_generation bigint, detail text, is_storage_lost boolean)
+    ), seen AS (
+      SELECT s.id, s.drvm_id, s.container_state AS was, coalesce(r.state, 'absent') AS state,
+        coalesce(r.isolation, s.isolation) AS isolation, coalesce(r.used_cpu_milli, 0) AS used_cpu_milli,
+        coalesce(r.used_memory_mib, 0) AS used_memory_mib, coalesce(r.processes, 0) AS processes,
+        coalesce(r.applied_generation, 0) AS applied_generation, b.received_at,
+        coalesce(r.detail, '') AS detail, coalesce(r.is_storage_lost, false) AS is_storage_lost
+      FROM slice s JOIN beats b ON b.node_id = s.node_id
+        LEFT JOIN reports r ON r.drvm_id = s.drvm_id AND r.node_id = s.node_id
+      WHERE s.reported_at <= b.received_at
+    ), written AS (
+      UPDATE slice SET container_state = seen.state, isolation = seen.isolation,
+        used_cpu_milli = seen.used_cpu_milli, used_memory_mib = seen.used_memory_mib, processes = seen.processes,
+        applied_generation = seen.applied_generation, reported_at = seen.received_at,
+        container_detail = seen.detail, is_storage_lost = seen.is_storage_lost
+      FROM seen WHERE slice.id = seen.id AND slice.reported_at <= seen.received_at
+        AND (slice.container_state, slice.isolation, slice.used_cpu_milli, slice.used_memory_mib, slice.processes, slice.applied_generation, slice.container_detail)
+          IS DISTINCT FROM (seen.state, seen.isolation, seen.used_cpu_milli, seen.used_memory_mib, seen.processes, seen.applied_generation, seen.detail)
+    )
+    SELECT DISTINCT seen.drvm_id::text FROM seen JOIN drvm d ON d.id = seen.drvm_id
+    WHERE seen.was <> seen.state
+      OR d.wanted_state::text <> d.state::text`,
+};
+
+/**
+ * The writes to the table `slice`. Two statements that write a DRVM together with its slices are elsewhere: the SQL function
+ * `ledger_create`, and `drvmRepository.recordPrimaries`. The caller owns the transaction.
+ *
+ * To renew a spec is to give it a new generation, so that the node is sent it again.
+ */
+export const sliceRepository = {
+  create(tx: Writer, data: Prisma.SliceUncheckedCreateInput): Promise<{ id: string }> {
+    return tx.slice.create({ data, select: { id: true } });
+  },
+
+  async remove(tx: Writer, where: Where): Promise<void> {
+    await tx.slice.deleteMany({ where });
+  },
+
+  async setTerms(tx: Writer, id: string, data: TermColumns): Promise<void> {
+    await tx.slice.updateMany({ where: { id }, data });
+  },
+
+  /** Changes nothing when the slice is leaving, or is no longer as it was seen. */
+  setHeldCpu(
+    tx: Writer,
+    id: string,
+    seen: { held: number; guaranteed: number; ceiling: number },
+    heldCpuMilli: number,
+  ): Promise<{ count: number }> {
+    return tx.slice.updateMany({
+      where: {
+        id,
+        heldCpuMilli: seen.held,
+        cpuMilli: seen.guaranteed,
+        ceilingCpuMilli: seen.ceiling,
+        leaving: false,
+      },
+      data: { heldCpuMilli },
+    });
+  },
+
+  async recallLoans(tx: Writer, nodeId: string): Promise<void> {
+    await tx.$executeRaw`UPDATE slice SET held_cpu_milli = least(held_cpu_milli, cpu_milli),
+      held_network_mbps = least(held_network_mbps, network_mbps)
+    WHERE node_id = ${nodeId}::uuid AND (held_cpu_milli > cpu_milli OR held_network_mbps > network_mbps)`;
+  },
+
+  /** Records since when each slice has used less CPU than it holds. */
+  async markIdle(tx: Writer, reallocate: { margin: number; cpuStepMilli: number }): Promise<void> {
+    await tx.$executeRaw`
+      WITH marks AS (
+        SELECT id, CASE
+          WHEN used_cpu_milli * (1 + ${reallocate.margin}::float8) + ${reallocate.cpuStepMilli}::float8 < held_cpu_milli
+          THEN coalesce(idle_since, now()) END AS idle_since
+        FROM slice
+      )
+      UPDATE slice SET idle_since = marks.idle_since FROM marks
+      WHERE slice.id = marks.id AND slice.idle_since IS DISTINCT FROM marks.idle_since`;
+  },
+
+  async setDeparture(tx: Writer, where: Where, data: Pick<Data, 'leaving' | 'retiring'>): Promise<void> {
+    await tx.slice.updateMany({ where, data });
+  },
+
+  /** A slice that was leaving stays, under a new index. */
+  async readmit(tx: Writer, id: string, index: number): Promise<void> {
+    await tx.slice.update({ where: { id }, data: { index, leaving: false } });
+  },
+
+  /** Fails when the slice is gone. */
+  async setContainer(tx: Writer, id: string, data: ContainerColumns): Promise<void> {
+    await tx.slice.update({ where: { id }, data });
+  },
+
+  async setContainers(tx: Writer, where: Where, data: ContainerColumns): Promise<void> {
+    await tx.slice.updateMany({ where, data });
+  },
+
+  async markStopped(tx: Writer, where: Where): Promise<void> {
+    await tx.slice.updateMany({
+      where,
+      data: { containerState: 'stopped', usedCpuMilli: 0, usedMemoryMiB: 0, processes: 0 },
+    });
+  },
+
+  /** @returns the ids of the DRVMs whose state may have changed */
+  async recordContainers(
+    client: pg.PoolClient,
+    beats: readonly object[],
+    reports: readonly object[],
+  ): Promise<string[]> {
+    const { rows } = await client.query<{ drvm_id: string }>({
+      ...CONTAINERS,
+      values: [JSON.stringify(beats), JSON.stringify(reports)],
+    });
+    return rows.map(({ drvm_id }) => drvm_id);
+  },
+
+  /** Renews its spec. */
+  async replaceCertificate(tx: Writer, sliceId: string, certificate: string): Promise<void> {
+    await tx.$executeRaw`UPDATE slice SET certificate = ${certificate}, spec_generation = nextval('slice_spec_generation')
+          WHERE id = ${sliceId}::uuid`;
+  },
+
+  /** Renews the specs of all slices of the DRVM. */
+  async setHost(tx: Writer, drvmId: string, index: number, host: string): Promise<void> {
+    await tx.$executeRaw`UPDATE slice
+      SET host = CASE WHEN slice_index = ${index} THEN ${host} ELSE host END, spec_generation = nextval('slice_spec_generation')
+      WHERE drvm_id = ${drvmId}::uuid`;
+  },
+
+  /** Takes the certificate and port of the copy on its node, and renews the specs of all slices of the DRVM. */
+  async takeOverCopy(
+    tx: Writer,
+    drvmId: string,
+    sliceId: string,
+    certificate: string,
+    port: number,
+  ): Promise<void> {
+    await tx.$executeRaw`UPDATE slice SET spec_generation = nextval('slice_spec_generation'),
+        certificate = CASE WHEN id = ${sliceId}::uuid THEN ${certificate} ELSE certificate END,
+        port = CASE WHEN id = ${sliceId}::uuid THEN ${port} ELSE port END
+      WHERE drvm_id = ${drvmId}::uuid`;
+  },
+
+  async renewSpec(tx: Writer, sliceId: string): Promise<void> {
+    await tx.$executeRaw`UPDATE slice SET spec_generation = nextval('slice_spec_generation') WHERE id = ${sliceId}::uuid`;
+  },
+
+  async renewSpecsOfDrvm(tx: Writer, drvmId: string): Promise<void> {
+    await tx.$executeRaw`UPDATE slice SET spec_generation = nextval('slice_spec_generation') WHERE drvm_id = ${drvmId}::uuid`;
+  },
+
+  async renewSpecsOfDrvmsOn(tx: Writer, nodeId: string): Promise<void> {
+    await tx.$executeRaw`UPDATE slice SET spec_generation = nextval('slice_spec_generation')
+    WHERE drvm_id IN (SELECT drvm_id FROM slice WHERE node_id = ${nodeId}::uuid)`;
+  },
+
+  /** Only of running containers that have applied their current spec. */
+  async renewAppliedSpecs(pool: pg.Pool, ids: readonly string[]): Promise<void> {
+    await pool.query(
+      `UPDATE slice SET spec_generation = nextval('slice_spec_generation')
+      WHERE id = ANY($1::uuid[]) AND spec_generation = applied_generation AND container_state IN ('running', 'degraded')`,
+      [ids],
+    );
+  },
+};

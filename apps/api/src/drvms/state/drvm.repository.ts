@@ -1,0 +1,178 @@
+import type pg from 'pg';
+import type { Drvm, DrvmState, DrvmWantedState, Prisma, Slice } from '../../gen/client.js';
+import type { Transaction } from '../../platform/database/database.js';
+import type { sealedAuthority } from './sealed-authority.js';
+
+/** A transaction, or the client itself for a write that stands alone. */
+type Writer = Pick<Transaction, 'drvm'>;
+type Columns<Name extends keyof Prisma.DrvmUpdateManyMutationInput> = Pick<
+  Prisma.DrvmUpdateManyMutationInput,
+  Name
+>;
+type SealedAuthority = ReturnType<typeof sealedAuthority>;
+
+const NEXT_GENERATION = { generation: { increment: 1 } };
+
+/**
+ * A replicated DRVM fails over by itself when a node is lost. A primary is believed about itself; of two, the later one.
+ */
+const PRIMARIES = {
+  name: 'heartbeats-homes',
+  text: `WITH homes AS (
+      SELECT r.* FROM jsonb_to_recordset($1::jsonb)
+          AS r (node_id uuid, drvm_id uuid, home_index int, home_epoch int, in_step jsonb)
+        JOIN slice s ON s.drvm_id = r.drvm_id AND s.node_id = r.node_id AND s.slice_index = r.home_index
+        JOIN drvm d ON d.id = r.drvm_id AND d.home_epoch <= r.home_epoch
+    ), moved AS (
+      UPDATE drvm SET home_index = homes.home_index, home_epoch = homes.home_epoch
+      FROM homes WHERE drvm.id = homes.drvm_id AND drvm.home_epoch < homes.home_epoch
+    )
+    UPDATE slice SET is_in_step = homes.in_step @> to_jsonb(slice.slice_index)
+    FROM homes WHERE slice.drvm_id = homes.drvm_id
+      AND slice.is_in_step <> (homes.in_step @> to_jsonb(slice.slice_index))`,
+};
+
+/** Only the current primary is believed. */
+const REPLICA_REPORTS = {
+  name: 'heartbeats-replicas',
+  text: `UPDATE drvm SET replica_report = r.report
+    FROM jsonb_to_recordset($1::jsonb) AS r (node_id uuid, drvm_id uuid, report jsonb)
+      JOIN slice s ON s.drvm_id = r.drvm_id AND s.node_id = r.node_id AND s.is_home
+    WHERE drvm.id = r.drvm_id AND drvm.home_epoch = (r.report ->> 'epoch')::int
+      AND drvm.replica_report IS DISTINCT FROM r.report`,
+};
+
+/**
+ * Versions only grow (jsonb compares arrays of one length by their elements). A primary that reports less than is
+ * recorded may run on a rolled-back disk: it gets a new spec, which has the recorded version, and checks its copy.
+ */
+const STORAGE_VERSIONS = {
+  name: 'storage-versions',
+  text: `WITH reports AS (
+      SELECT s.id, s.drvm_id, r.version FROM jsonb_to_recordset($1::jsonb) AS r ("nodeId" uuid, "drvmId" uuid, version jsonb)
+        JOIN slice s ON s.drvm_id = r."drvmId" AND s.node_id = r."nodeId"
+    ), raised AS (
+      UPDATE drvm SET storage_version = latest.version
+      FROM (SELECT DISTINCT ON (drvm_id) drvm_id, version FROM reports ORDER BY drvm_id, version DESC) latest
+      WHERE drvm.id = latest.drvm_id AND (storage_version IS NULL OR storage_version < latest.version)
+    )
+    SELECT reports.id::text FROM reports JOIN drvm d ON d.id = reports.drvm_id WHERE reports.version < d.storage_version`,
+};
+
+/** Part of the script that adjusts a restored database: an import that was under way will not finish. */
+export const STOP_IMPORTED_DRVMS = `UPDATE drvm SET state = 'stopped', wanted_state = 'stopped' WHERE id IN (
+      SELECT drvm_id FROM operation WHERE state IN ('queued', 'running') AND kind = 'drvm.import')`;
+
+/**
+ * Every write to the table `drvm`, except the insert, which the SQL function `ledger_create` does together with the slices.
+ * The caller owns the transaction. A method fails when the DRVM is gone, unless it says otherwise.
+ */
+export const drvmRepository = {
+  /** A change that clients and containers must notice: it raises the generation. */
+  async revise(
+    tx: Writer,
+    id: string,
+    data: Columns<
+      'wantedState' | 'state' | 'detail' | 'awaitsRestore' | 'request' | 'outbound' | 'replicaReport'
+    > = {},
+  ): Promise<void> {
+    await tx.drvm.update({ where: { id }, data: { ...data, ...NEXT_GENERATION }, select: { id: true } });
+  },
+
+  /** Raises the generation. */
+  setLimits(
+    tx: Writer,
+    id: string,
+    limits: Columns<'cpuWeight' | 'pinnedCpus' | 'diskMiBps'>,
+  ): Promise<Drvm & { slices: Slice[] }> {
+    return tx.drvm.update({
+      where: { id },
+      data: { ...limits, ...NEXT_GENERATION },
+      include: { slices: true },
+    });
+  },
+
+  async setState(
+    tx: Writer,
+    id: string,
+    data: { state: DrvmState; wantedState?: DrvmWantedState; detail?: string },
+  ): Promise<void> {
+    await tx.drvm.update({ where: { id }, data });
+  },
+
+  /** Does nothing when the DRVM is gone. */
+  async setWantedState(tx: Writer, id: string, wantedState: DrvmWantedState): Promise<void> {
+    await tx.drvm.updateMany({ where: { id }, data: { wantedState } });
+  },
+
+  /** Whether a restore is unfinished, and the grants that it brings. Does nothing when the DRVM is gone. */
+  async setRestore(tx: Writer, id: string, data: RestoreColumns): Promise<void> {
+    await tx.drvm.updateMany({ where: { id }, data });
+  },
+
+  async setNextSliceIndex(tx: Writer, id: string, nextSliceIndex: number): Promise<void> {
+    await tx.drvm.update({ where: { id }, data: { nextSliceIndex } });
+  },
+
+  async setAuthority(
+    tx: Writer,
+    id: string,
+    data: SealedAuthority | Pick<SealedAuthority, 'authorityCertificate'>,
+  ): Promise<void> {
+    await tx.drvm.update({ where: { id }, data });
+  },
+
+  /** Does nothing when the DRVM has an authority already, or is gone. */
+  async setFirstAuthority(tx: Writer, id: string, data: SealedAuthority): Promise<void> {
+    await tx.drvm.updateMany({ where: { id, authorityCertificate: null }, data });
+  },
+
+  /** Does nothing unless the epoch is later than the recorded one and `condition` holds. */
+  async advancePrimary(
+    tx: Writer,
+    id: string,
+    data: { homeIndex: number; homeEpoch: number },
+    condition: Prisma.DrvmWhereInput = {},
+  ): Promise<void> {
+    await tx.drvm.updateMany({ where: { id, homeEpoch: { lt: data.homeEpoch }, ...condition }, data });
+  },
+
+  /** Records the primaries that heartbeats report, and which slices are in sync with them. */
+  async recordPrimaries(pool: pg.Pool, reports: readonly object[]): Promise<void> {
+    await pool.query({ ...PRIMARIES, values: [JSON.stringify(reports)] });
+  },
+
+  async recordReplicaReports(pool: pg.Pool, reports: readonly object[]): Promise<void> {
+    await pool.query({ ...REPLICA_REPORTS, values: [JSON.stringify(reports)] });
+  },
+
+  /** @returns the ids of the slices that reported less than the recorded version */
+  async recordStorageVersions(pool: pg.Pool, reports: readonly object[]): Promise<string[]> {
+    const { rows } = await pool.query<{ id: string }>({
+      ...STORAGE_VERSIONS,
+      values: [JSON.stringify(reports)],
+    });
+    return rows.map(({ id }) => id);
+  },
+
+  /** Creates or overwrites the row from the copy that the nodes hold. */
+  adopt(
+    tx: Writer,
+    id: string,
+    tenantId: string,
+    data: Omit<Prisma.DrvmUncheckedCreateInput, 'id' | 'tenantId'>,
+  ): Promise<Drvm> {
+    return tx.drvm.upsert({ where: { id }, create: { id, tenantId, ...data }, update: data });
+  },
+
+  async markAdopted(tx: Transaction, id: string): Promise<void> {
+    await tx.$executeRaw`UPDATE drvm SET adopted_generation = nextval('slice_spec_generation') WHERE id = ${id}::uuid`;
+  },
+
+  /** Does nothing when the DRVM is gone. */
+  async remove(tx: Writer, id: string): Promise<void> {
+    await tx.drvm.deleteMany({ where: { id } });
+  },
+};
+
+export type RestoreColumns = Columns<'awaitsRestore' | 'outbound' | 'cpuWeight' | 'diskMiBps'>;
