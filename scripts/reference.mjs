@@ -6,7 +6,7 @@ import { fileURLToPath } from 'node:url';
 
 const root = join(dirname(fileURLToPath(import.meta.url)), '..');
 const tests = [
-  'apps/api/src/server/openapi/print-document.test.ts',
+  'apps/api/src/print-openapi.test.ts',
   'apps/api/src/server/graphql/print-schema.test.ts',
   'apps/api/src/server/openapi/reference.test.ts',
   'apps/cli/src/reference.test.ts',

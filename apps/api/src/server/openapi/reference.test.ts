@@ -3,8 +3,8 @@ import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { beforeAll, describe, expect, test } from '@jest/globals';
 import type { ApiDocument } from '../../platform/openapi/whole-document.js';
+import { printedDocument } from '../../print-openapi.js';
 import { printedSchema } from '../graphql/print-schema.js';
-import { printedDocument } from './print-document.js';
 import { referencePages } from './reference.js';
 
 const folder = fileURLToPath(new URL('../../../../../docs/api/', import.meta.url));

@@ -2,11 +2,11 @@ import 'reflect-metadata';
 import { randomBytes } from 'node:crypto';
 import { NestFactory } from '@nestjs/core';
 import { FastifyAdapter, type NestFastifyApplication } from '@nestjs/platform-fastify';
-import { AppModule } from '../../app.module.js';
-import { readConfig } from '../../platform/config/config.js';
-import { SecretBox } from '../../platform/config/secret-box.js';
-import { apiDocument } from '../../platform/openapi/document.js';
-import type { ApiDocument } from '../../platform/openapi/whole-document.js';
+import { AppModule } from './app.module.js';
+import { readConfig } from './platform/config/config.js';
+import { SecretBox } from './platform/config/secret-box.js';
+import { apiDocument } from './platform/openapi/document.js';
+import type { ApiDocument } from './platform/openapi/whole-document.js';
 
 /** The controllers without anything behind them: nothing is connected, nothing listens. */
 export function previewedApp(): Promise<NestFastifyApplication> {

@@ -4,10 +4,10 @@ import { RequestMethod } from '@nestjs/common';
 import { METHOD_METADATA, PATH_METADATA } from '@nestjs/common/constants.js';
 import { ModulesContainer } from '@nestjs/core';
 import { Ajv2020 } from 'ajv/dist/2020.js';
-import type { ApiDocument, RouteOperation } from '../../platform/openapi/whole-document.js';
-import { previewedApp, printedDocument } from './print-document.js';
+import type { ApiDocument, RouteOperation } from './platform/openapi/whole-document.js';
+import { previewedApp, printedDocument } from './print-openapi.js';
 
-const file = new URL('../../../openapi.json', import.meta.url);
+const file = new URL('../openapi.json', import.meta.url);
 
 let document: ApiDocument;
 let routes: [route: string, operation: RouteOperation][];
