@@ -63,11 +63,11 @@ test.each([
   ['blocking calls', interpreter(700)],
   ['blocking calls and many locals', interpreter(200, 400)],
   [
-    'branches and unused locals',
-    program(
-      3_000,
-      times(300, (at) => when(load(at), [...load(at), ...load(1), ...STORE])),
-    ),
+    'branches and unassigned locals',
+    program(3_000, [
+      ...times(300, (at) => when(load(at), [...load(at), ...load(1), ...STORE])),
+      ...useAll(3_000),
+    ]),
   ],
   [
     'branches out of one block',
@@ -146,10 +146,7 @@ test('a function is optimized where there is memory for that, which is then char
 
 test('a function that is too much for the baseline compiler is refused, on this node or everywhere', async () => {
   const branchy = (count: number) =>
-    program(
-      19_000,
-      times(count, (at) => when(load(at), [])),
-    );
+    program(19_000, [...times(count, (at) => when(load(at), [])), ...useAll(19_000)]);
   expect(() => instrument(branchy(5_000))).toThrow(/Compiling function 1 would need about \d+ MiB/);
   const { kernel } = makeMachine(96);
   await expect(kernel.modules.add('a', instrument(branchy(300)).module)).rejects.toMatchObject({

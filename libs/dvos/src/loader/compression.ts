@@ -6,7 +6,7 @@
 import { promisify } from 'node:util';
 import { constants, type ZstdOptions, zstdCompressSync, zstdDecompress, zstdDecompressSync } from 'node:zlib';
 import { BinaryWriter } from './binary.js';
-import { COMPRESSED_VERSION, META_SECTION, type ModuleMeta, readMeta } from './meta.js';
+import { META_SECTION, type ModuleMeta, readMeta } from './meta.js';
 
 const MAX_UNCOMPRESSED_BYTES = 8 * 1024 * 1024;
 const DATA_SECTION = 'drvs.zstd';
@@ -16,7 +16,6 @@ export function compressIfLarge(module: Uint8Array): Uint8Array {
   const data = zstdCompressSync(module, { params: { [constants.ZSTD_c_checksumFlag]: 1 } });
   const meta: ModuleMeta = {
     ...readMeta(module),
-    loaderVersion: COMPRESSED_VERSION,
     compressed: { dataBytes: data.length, moduleBytes: module.length },
   };
   const out = new BinaryWriter().raw(module, 0, 8);

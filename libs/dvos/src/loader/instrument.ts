@@ -4,7 +4,9 @@ import { type CompileCost, estimateCompileCost } from './compile-cost.js';
 import { DRVS_MODULE, knownImport, SAFEPOINT } from './imports.js';
 import { instanceBytes } from './instance-bytes.js';
 import { UnsupportedInstruction } from './instructions.js';
+import { mergeLocals } from './merge-locals.js';
 import { LOADER_VERSION, META_SECTION, type ModuleMeta } from './meta.js';
+import { parseModule } from './module.js';
 import { rewriteModule } from './rewrite.js';
 import { makeUnwindable } from './unwinding.js';
 import { refusal, unsupported, validate } from './validate.js';
@@ -36,7 +38,10 @@ export function instrument(module: Uint8Array): Instrumented {
   const notes: string[] = [];
   let written: ReturnType<typeof rewriteModule>;
   try {
-    written = rewriteModule(parsed, (index) => imports[index]?.kind === 'immediate');
+    written = rewriteModule(
+      parseModule(mergeLocals(parsed)),
+      (index) => imports[index]?.kind === 'immediate',
+    );
   } catch (error) {
     throw refusal(error);
   }

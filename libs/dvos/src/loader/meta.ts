@@ -6,9 +6,7 @@ import type { ImportKind, ImportModule, ValueType } from './imports.js';
  * Names the transformation that the loader makes: part of every cache key, and checked when an image is restored,
  * because an unwound stack fits only the module whose code wrote it. Raise it with each change of the code.
  */
-export const LOADER_VERSION = 'drvs-loader-6';
-/** Marks the compressed form, so that a container that cannot decompress refuses it. */
-export const COMPRESSED_VERSION = `${LOADER_VERSION}+zstd`;
+export const LOADER_VERSION = 'drvs-loader-7';
 
 /** The custom section of an instrumented module that holds its `ModuleMeta` as JSON. */
 export const META_SECTION = 'drvs.meta';
@@ -33,8 +31,7 @@ export interface ModuleMeta {
   hasStartSection: boolean;
   /** Bytes that a slot of `drvs.stack_memory` should have, its 8-byte header included. */
   stackBytes: number;
-  /** Missing in modules that an earlier release cached. */
-  cost?: CompileCost;
+  cost: CompileCost;
   /** Only in the compressed form (compression.ts). */
   compressed?: { dataBytes: number; moduleBytes: number };
 }
@@ -57,11 +54,11 @@ export function readMeta(module: Uint8Array): ModuleMeta {
       },
     );
   const meta = JSON.parse(text) as ModuleMeta;
-  if (meta.loaderVersion !== LOADER_VERSION && meta.loaderVersion !== COMPRESSED_VERSION)
+  if (meta.loaderVersion !== LOADER_VERSION)
     throw new DrvsError(
       'UnsupportedModule',
       `The module was instrumented by ${meta.loaderVersion}, this is ${LOADER_VERSION}`,
-      { hint: 'Instrument the program again.' },
+      { hint: 'After an upgrade, stop and start the DRVM.' },
     );
   return meta;
 }

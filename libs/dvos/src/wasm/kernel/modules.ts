@@ -1,4 +1,3 @@
-import { estimateCompileCost } from '../../loader/compile-cost.js';
 import { decompress, decompressSync } from '../../loader/compression.js';
 import { compileRestricted, limitCompilerThreads } from '../../loader/engine.js';
 import { type ModuleMeta, readMeta } from '../../loader/meta.js';
@@ -132,7 +131,7 @@ export class Modules {
 
   async #compile(hash: string, bytes: Uint8Array): Promise<CompiledModule> {
     const meta = readMeta(bytes);
-    const plan = planCompilation(meta.cost ?? estimateCompileCost(bytes), this.#freeBytes);
+    const plan = planCompilation(meta.cost, this.#freeBytes);
     const module: CompiledModule = {
       hash,
       meta,
