@@ -63,7 +63,21 @@ const SHELL: string = "/bin/sh";
 
 /** After a start that has failed: whether the file is a script without `#!`, which the shell reads, as with POSIX's execvp. */
 function isForShell(path: string): bool {
-  return errno == ENOEXEC && path != SHELL;
+  if (errno != ENOEXEC || path == SHELL) return false;
+  const isScript = !isBinary(path);
+  succeeded(ENOEXEC);
+  return isScript;
+}
+
+/** A NUL in the first line marks a program, such as a native one or a module that the loader refused. */
+function isBinary(path: string): bool {
+  const fd = open(path, READ);
+  if (fd < 0) return false;
+  const input = new Input(fd, 128);
+  let byte = input.byte();
+  while (byte > 0 && byte != 10) byte = input.byte();
+  close(fd);
+  return byte == 0;
 }
 
 function shellWords(path: string, words: string[]): string[] {
