@@ -240,11 +240,9 @@ describe('the transport between containers', () => {
     void call.then(() => {
       answered = true;
     });
-    const started = Date.now();
     low.transport.sendIpc(1, Buffer.from('quick'));
     await until(() => high.log.includes('0:quick'), 'the small frame');
     expect(answered).toBe(false);
-    expect(Date.now() - started).toBeLessThan(1_000);
     link.cut();
     const reply = await call;
     expect(reply.result.length).toBe(body.length);

@@ -8,17 +8,17 @@ const VERSION = '13.5.0';
 /** It now and then misses how the page began, says so by this code, and asks to be run again. */
 const MISSED_BEGINNING = 'NO_NAVSTART';
 
-export async function lighthouse(url, cookie) {
-  const { stdout } = await run(url, cookie).catch((error) => {
+export async function lighthouse(url, cookie, only = ['performance', 'accessibility', 'best-practices']) {
+  const { stdout } = await run(url, cookie, only).catch((error) => {
     if (!String(error.stderr).includes(MISSED_BEGINNING)) throw error;
-    return run(url, cookie);
+    return run(url, cookie, only);
   });
   const { categories, audits } = JSON.parse(stdout);
   const scores = Object.values(categories).map(({ id, score }) => [id, Math.round(score * 100)]);
   return { scores: Object.fromEntries(scores), audits };
 }
 
-const run = (url, cookie) =>
+const run = (url, cookie, only) =>
   promisify(execFile)(
     'npx',
     [
@@ -30,7 +30,7 @@ const run = (url, cookie) =>
       '--output=json',
       '--chrome-flags=--headless=new --no-sandbox --disable-gpu',
       `--extra-headers=${JSON.stringify({ Cookie: cookie })}`,
-      '--only-categories=performance,accessibility,best-practices',
+      `--only-categories=${only.join()}`,
     ],
     { maxBuffer: 1 << 28, env: { CHROME_PATH: '/usr/bin/chromium', ...process.env } },
   );

@@ -346,13 +346,13 @@ describe('a hostile program', () => {
 describe('a program made to keep the loader busy', () => {
   const takes = (text: string): number => {
     const module = assemble(text);
-    const start = performance.now();
+    const start = process.threadCpuUsage();
     try {
       instrument(module);
     } catch (error) {
       expect(error).toBeInstanceOf(DrvsError);
     }
-    return performance.now() - start;
+    return process.threadCpuUsage(start).user / 1_000;
   };
   const program = (code: string) => `(module ${WRITE} (func (export "_start") (local $i i32) ${code}))`;
   const LIMIT_MS = 5000; // seconds less than what a quadratic step would take

@@ -79,7 +79,7 @@ describe('a change with an Idempotency-Key', () => {
     ).expect(201);
     const rows = await api.app.get(Database).unrestricted.idempotencyKey.findMany();
     expect(rows.map(({ answer }) => Buffer.from(answer ?? []).toString('latin1')).join()).not.toContain(
-      made.token.split('_')[2],
+      made.token.split('_').slice(2).join('_'),
     );
   });
 });
