@@ -4,13 +4,15 @@ import { isInSkippedBlock } from './skipped-blocks.mjs';
 
 const { describe, expect } = globalThis;
 const SECOND_MS = 1000;
+/** Limits are written for an idle machine. The whole suite runs several clusters at once, even on two processors. */
+const LOAD_FACTOR = 3;
 /** A test waits for what it wants to see: this only ends what hangs, on a machine that does much else, too. */
 let limitMs = 60 * SECOND_MS;
 
 /** `run`, refused after `ownLimitMs` (or the file's limit). Takes any arguments, so that Jest never waits for a callback. */
 function limited(run, ownLimitMs) {
   return async (...values) => {
-    const ms = ownLimitMs ?? limitMs;
+    const ms = LOAD_FACTOR * (ownLimitMs ?? limitMs);
     let timer;
     const late = new Promise((_, reject) => {
       timer = setTimeout(() => reject(new Error(`not done after ${ms / SECOND_MS} s`)), ms);

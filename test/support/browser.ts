@@ -6,15 +6,20 @@ import { join } from 'node:path';
 import { type Browser, type BrowserContext, chromium, type Page } from 'playwright-core';
 import { ROOT } from './stack.js';
 
-/** The Chromium on PATH, headless; TEST_CHROMIUM names another. */
+/** The Chromium on PATH; its headless shell if there is one, which takes less CPU. TEST_CHROMIUM names another. */
 const CHROMIUM =
   process.env.TEST_CHROMIUM ??
-  spawnSync('/bin/sh', ['-c', 'command -v chromium'], { encoding: 'utf8' }).stdout.trim();
+  spawnSync('/bin/sh', ['-c', 'command -v chromium-headless-shell || command -v chromium'], {
+    encoding: 'utf8',
+  }).stdout.trim();
 const AXE = readFileSync(createRequire(import.meta.url).resolve('axe-core/axe.min.js'), 'utf8');
 const ARTIFACTS = join(ROOT, 'test/artifacts');
 
-export function launchBrowser(): Promise<Browser> {
-  return chromium.launch({
+/** For each step in a page, on a machine that runs other tests too. */
+const STEP_TIMEOUT_MS = 90_000;
+
+export async function launchBrowser(): Promise<Browser> {
+  const browser = await chromium.launch({
     executablePath: CHROMIUM,
     args: [
       '--no-sandbox',
@@ -25,6 +30,7 @@ export function launchBrowser(): Promise<Browser> {
       '--no-first-run',
     ],
   });
+  return browser.on('context', (context) => context.setDefaultTimeout(STEP_TIMEOUT_MS));
 }
 
 /** With TEST_SCREENSHOTS=1 keeps what the page looks like, for a person to look at: `test/artifacts/<name>.png`. */

@@ -181,7 +181,7 @@ export const words = (line: string): string[] => line.split(' ');
 export async function eventually<T>(
   what: string,
   condition: () => Promise<T | null | undefined | false>,
-  timeoutMs = 30_000,
+  timeoutMs = 90_000,
 ): Promise<T> {
   const deadline = Date.now() + timeoutMs;
   let last: unknown = null;
