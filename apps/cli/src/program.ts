@@ -48,10 +48,10 @@ export function buildProgram(shell: Shell): Command {
   const program = new Command('drvs')
     .description('virtual machines larger than any node of the cluster')
     .version(version)
-    .option('--json', 'the answer as one JSON value on standard output, errors as one on standard error')
+    .option('--json', 'print the result as one JSON value on standard output, and errors as JSON on standard error')
     .option(
       '--deadline <duration>',
-      'what a command starts must have ended by then, else it is undone; such as 10m',
+      'roll back the operation if it has not finished within this time, such as 10m',
       parseDurationSeconds,
     )
     .configureHelp({ showGlobalOptions: true })

@@ -19,12 +19,12 @@ interface RuleOptions {
 }
 
 export function registerAlert(program: Command, shell: Shell): void {
-  const alert = program.command('alert').description('rules that watch over the cluster, and what they find');
+  const alert = program.command('alert').description('manage alert rules and alerts');
 
   alert
     .command('list')
     .alias('ls')
-    .description('alerts that are not resolved')
+    .description('list unresolved alerts')
     .addOption(new Option('--state <state>').choices(['pending', 'firing', 'resolved']))
     .action(async (options: { state?: AlertView['state'] }) => {
       shell.table(
@@ -45,7 +45,7 @@ export function registerAlert(program: Command, shell: Shell): void {
 
   alert
     .command('rules')
-    .description('what is watched')
+    .description('list alert rules')
     .action(async () => {
       shell.table(
         await shell.api.list('/alert-rules'),
@@ -67,22 +67,22 @@ export function registerAlert(program: Command, shell: Shell): void {
 
   const fields = (command: Command): Command =>
     command
-      .option('--clear <number>', 'it ends past this; without it past the threshold', number)
-      .option('--for <duration>', 'how long it must be so, such as 5m', parseDurationSeconds)
+      .option('--clear <number>', 'resolve the alert past this value (default: the threshold)', number)
+      .option('--for <duration>', 'how long the condition must hold, such as 5m', parseDurationSeconds)
       .addOption(new Option('--severity <severity>').choices(ALERT_SEVERITIES))
-      .option('--mail <addresses>', 'whom to write to, with commas between them', words)
-      .option('--webhook <ids>', 'webhooks that are told whatever they listen to', words);
+      .option('--mail <addresses>', 'email recipients, comma-separated', words)
+      .option('--webhook <ids>', 'webhooks to notify, regardless of their event filters', words);
 
   fields(
     alert
       .command('create')
-      .description('watch something')
+      .description('create an alert rule')
       .argument('<name>')
       .addOption(new Option('--metric <metric>').choices(ALERT_METRICS).makeOptionMandatory())
-      .option('--above <number>', 'it fires while the value is above this', number)
-      .option('--below <number>', 'it fires while the value is below this', number)
-      .option('--subject <subject>', 'only this one, such as node/node1 or drvm/physics/fisica')
-      .option('--tenant <tenant>', 'the department whose rule it is'),
+      .option('--above <number>', 'fire while the value is above this', number)
+      .option('--below <number>', 'fire while the value is below this', number)
+      .option('--subject <subject>', 'watch only this subject, such as node/node1 or drvm/physics/fisica')
+      .option('--tenant <tenant>', 'the department that owns the rule'),
   ).action(
     async (
       name: string,
@@ -115,11 +115,11 @@ export function registerAlert(program: Command, shell: Shell): void {
   fields(
     alert
       .command('change')
-      .description('change a rule, or switch it on or off')
+      .description('change, enable or disable a rule')
       .argument('<name>')
-      .option('--threshold <number>', 'it fires past this', number)
-      .option('--on', 'watch')
-      .option('--off', 'do not watch'),
+      .option('--threshold <number>', 'fire past this value', number)
+      .option('--on', 'enable the rule')
+      .option('--off', 'disable the rule'),
   ).action(async (name: string, options: RuleOptions & { on?: boolean; off?: boolean }) => {
     const enabled = options.on ? true : options.off ? false : undefined;
     const rule = await shell.api.patch('/alert-rules/{rule}', {
@@ -135,7 +135,7 @@ export function registerAlert(program: Command, shell: Shell): void {
   alert
     .command('delete')
     .alias('remove')
-    .description('watch it no more')
+    .description('delete a rule')
     .argument('<name>')
     .action(async (name: string) => {
       await shell.api.delete('/alert-rules/{rule}', { rule: name });
@@ -144,10 +144,10 @@ export function registerAlert(program: Command, shell: Shell): void {
 
   alert
     .command('silence')
-    .description('tell nobody of an alert for a time')
+    .description('suppress the notifications of an alert for a time')
     .argument('<id>')
     .option('--for <duration>', 'how long, such as 2h', parseDurationSeconds, 3_600)
-    .option('--end', 'tell again')
+    .option('--end', 'end the silence')
     .action(async (id: string, options: { for: number; end?: boolean }) => {
       const seconds = options.end ? 0 : options.for;
       const view = await shell.api.post('/alerts/{id}/silence', { id, body: { seconds } });

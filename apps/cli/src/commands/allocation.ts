@@ -28,10 +28,10 @@ export function registerAllocation(program: Command, shell: Shell): void {
   const drvm = program.commands.find((command) => command.name() === 'drvm') as Command;
 
   addPlacementOptions(
-    drvm.command('candidates').description('ways of holding a DRVM, the best first; nothing is changed'),
+    drvm.command('candidates').description('list possible placements of a DRVM, best first, without changing anything'),
   )
-    .option('--seed <number>', 'decides between equals', Number)
-    .option('--limit <count>', 'how many', Number)
+    .option('--seed <number>', 'random seed for breaking ties', Number)
+    .option('--limit <count>', 'maximum number of candidates', Number)
     .action(async (options: PlacementOptions & { seed?: number; limit?: number }) => {
       const body = { ...hypothetical(options), seed: options.seed, limit: options.limit };
       const list = await shell.api.post('/allocation-candidates', { body });
@@ -39,7 +39,7 @@ export function registerAllocation(program: Command, shell: Shell): void {
     });
 
   addPlacementOptions(
-    drvm.command('explain').description('whether a DRVM would fit, and if not, why and what would change it'),
+    drvm.command('explain').description('check whether a DRVM would fit; if not, show why and what to change'),
   ).action(async (options: PlacementOptions) => {
     shell.answer(
       await shell.api.post('/allocation-explanations', { body: hypothetical(options) }),
@@ -49,7 +49,7 @@ export function registerAllocation(program: Command, shell: Shell): void {
 
   drvm
     .command('attach')
-    .description('give a DRVM a device of a node on which it has a slice')
+    .description("attach a device to a DRVM that has a slice on the device's node")
     .argument('<drvm>')
     .argument('<device>', 'its id, or NODE/KEY')
     .action(async (name: string, device: string) => {
@@ -59,7 +59,7 @@ export function registerAllocation(program: Command, shell: Shell): void {
 
   drvm
     .command('detach')
-    .description('take a device from a DRVM')
+    .description('detach a device from a DRVM')
     .argument('<drvm>')
     .argument('<device>', 'its id, or NODE/KEY')
     .action(async (name: string, device: string) => {
@@ -69,10 +69,10 @@ export function registerAllocation(program: Command, shell: Shell): void {
 
   drvm
     .command('move-device')
-    .description('move a disk or a character device of a DRVM to one of another node, while programs use it')
+    .description("move a DRVM's disk or character device to a device on another node while it is in use")
     .argument('<drvm>')
     .argument('<device>', 'its id, or NODE/KEY')
-    .argument('<to>', 'the device that it goes to: free, of the same kind, and as large')
+    .argument('<to>', 'the target device: free, of the same type and at least as large')
     .action(async (name: string, device: string, to: string) => {
       const { api } = shell;
       const progress = shell.progress();
@@ -92,14 +92,14 @@ export function registerAllocation(program: Command, shell: Shell): void {
 
   drvm
     .command('lease')
-    .description('show, set, extend or take away the lease of a DRVM')
+    .description('show, set, extend or remove the lease of a DRVM')
     .argument('<drvm>')
-    .option('--for <duration>', 'from now on for so long: 30d', parseDurationSeconds)
-    .option('--until <time>', 'until then')
-    .option('--keep <duration>', 'keep its files so long after the end', parseDurationSeconds)
-    .option('--idle <action>', 'stop:2h, shrink:30m or notify:1d')
-    .option('--extend <duration>', 'for so much longer', parseDurationSeconds)
-    .option('--none', 'let it be had without end')
+    .option('--for <duration>', 'lease duration from now, such as 30d', parseDurationSeconds)
+    .option('--until <time>', 'end time of the lease')
+    .option('--keep <duration>', 'how long to keep its files after the lease ends', parseDurationSeconds)
+    .option('--idle <action>', 'action when idle: stop:2h, shrink:30m or notify:1d')
+    .option('--extend <duration>', 'extend the lease by this duration', parseDurationSeconds)
+    .option('--none', 'remove the lease, so that the DRVM never expires')
     .action(
       async (
         name: string,
@@ -126,10 +126,10 @@ export function registerAllocation(program: Command, shell: Shell): void {
 
   drvm
     .command('import')
-    .description('make several DRVMs from a template, one for each line of a CSV file')
-    .argument('<file>', 'with a line of names first: name,cpu,memory,…')
-    .requiredOption('--template <template>', 'what they have in common')
-    .option('--dry-run', 'only say what would be done, each line on what the lines before it leave')
+    .description('create DRVMs from a template, one per row of a CSV file')
+    .argument('<file>', 'CSV file with a header row: name,cpu,memory,…')
+    .requiredOption('--template <template>', 'the template with their common settings')
+    .option('--dry-run', 'show the outcome without creating anything; each row is planned after the rows before it')
     .action(async (file: string, options: { template: string; dryRun?: boolean }) => {
       const rows = rowsOf(await readFile(file, 'utf8'), file);
       const answer = await shell.api.post('/templates/{template}/import', {
@@ -148,11 +148,11 @@ export function registerAllocation(program: Command, shell: Shell): void {
 }
 
 function registerQueue(program: Command, shell: Shell): void {
-  const queue = program.command('queue').description('creations that wait for room');
+  const queue = program.command('queue').description('manage DRVM creation requests that wait for capacity');
   queue
     .command('list')
     .alias('ls')
-    .description('who waits, in the order in which they would be let in')
+    .description('list queued requests in admission order')
     .action(async () => {
       const { items } = await shell.api.get('/queue');
       shell.table(
@@ -171,7 +171,7 @@ function registerQueue(program: Command, shell: Shell): void {
     });
   queue
     .command('show')
-    .description('one of them')
+    .description('show a queued request')
     .argument('<id>')
     .action(async (id: string) => {
       const view = await shell.api.get('/queue/{request}', { request: id });
@@ -190,7 +190,7 @@ function registerQueue(program: Command, shell: Shell): void {
     });
   queue
     .command('cancel')
-    .description('take a request out of the queue')
+    .description('cancel a queued request')
     .argument('<id>')
     .action(async (id: string) => {
       const view = await shell.api.delete('/queue/{request}', { request: id });

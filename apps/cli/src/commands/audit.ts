@@ -12,8 +12,8 @@ const LISTED = 100;
 export function registerAudit(program: Command, shell: Shell): void {
   program
     .command('audit')
-    .description('who did what')
-    .option('--verify', 'check the chain of hashes over all entries: was anything changed or left out?')
+    .description('show, verify or archive the audit log')
+    .option('--verify', 'verify the hash chain to detect altered or missing entries')
     .option('--files <file...>', 'verify these archive files too')
     .addOption(
       new Option('--archive <age>', "move entries older than this, such as 365d, to files on the API's host")

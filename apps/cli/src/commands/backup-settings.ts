@@ -15,7 +15,7 @@ export function parseWholeNumber(text: string): number {
 
 /** Where backups go, and when they are made. */
 export function registerBackupSettings(backup: Command, shell: Shell): void {
-  const repository = backup.command('repository').description('where backups are stored');
+  const repository = backup.command('repository').description('manage the backup repository');
   const show = (view: BackupRepositoryView): void =>
     shell.facts(view, [
       ['Location', view.location],
@@ -42,7 +42,7 @@ export function registerBackupSettings(backup: Command, shell: Shell): void {
     .argument('<location>', 'an absolute path on the API host, or s3:https://HOST/BUCKET[/PREFIX]')
     .option(
       '--password-file <file>',
-      'its password (or RESTIC_PASSWORD); without one, a folder keeps a generated password',
+      'file with the repository password (or set RESTIC_PASSWORD); without one, a local repository stores a generated password',
     )
     .action(
       async (
@@ -62,18 +62,18 @@ export function registerBackupSettings(backup: Command, shell: Shell): void {
 
   repository
     .command('scan')
-    .description('read the list of backups from the repository again')
+    .description('reload the list of backups from the repository')
     .action(async () => show(await shell.api.post('/backups/repository/scan')));
 
   backup
     .command('schedule')
-    .description('show or change when everything is backed up, and the retention')
-    .argument('[cron]', 'five fields, @daily or the like; or "off"')
-    .option('--time-zone <zone>', 'of the cron expression and of days (UTC)')
-    .option('--keep-last <count>', 'keep this many of the newest backups (3)', parseWholeNumber)
-    .option('--keep-daily <count>', 'and the last one of this many days (7)', parseWholeNumber)
-    .option('--keep-weekly <count>', 'and of this many weeks (4)', parseWholeNumber)
-    .option('--keep-monthly <count>', 'and of this many months (6)', parseWholeNumber)
+    .description('show or change the schedule and retention of cluster-wide backups')
+    .argument('[cron]', 'a five-field cron expression, a macro such as @daily, or "off"')
+    .option('--time-zone <zone>', 'time zone of the cron expression and of day boundaries (default: UTC)')
+    .option('--keep-last <count>', 'number of most recent backups to keep (default: 3)', parseWholeNumber)
+    .option('--keep-daily <count>', 'also keep the last backup of this many days (default: 7)', parseWholeNumber)
+    .option('--keep-weekly <count>', 'also keep the last backup of this many weeks (default: 4)', parseWholeNumber)
+    .option('--keep-monthly <count>', 'also keep the last backup of this many months (default: 6)', parseWholeNumber)
     .action(async (cron: string | undefined, options: Schedule) => {
       const { api } = shell;
       let setting = (await api.get('/settings')).items.find(({ key }) => key === SCHEDULE);

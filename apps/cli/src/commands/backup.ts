@@ -8,7 +8,7 @@ import { noWait } from './no-wait.js';
 import { parseNodes } from './placement-options.js';
 
 const ID = /^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$/i;
-const WHICH = 'the id of a backup, or the name of a DRVM for its newest one';
+const WHICH = 'a backup id, or a DRVM name for its newest backup';
 
 interface RestoreOptions {
   as?: string;
@@ -25,13 +25,13 @@ interface RestoreOptions {
 }
 
 export function registerBackup(program: Command, shell: Shell): void {
-  const backup = program.command('backup').description('backups of DRVMs and of the control plane');
+  const backup = program.command('backup').description('back up and restore DRVMs and the control plane');
   registerCreate(backup, shell);
 
   backup
     .command('list')
     .alias('ls')
-    .description('list backups, the newest first')
+    .description('list backups, newest first')
     .argument('[drvm]')
     .action(async (drvm?: string) => {
       showBackups(shell, await shell.api.list('/backups', { query: { drvm } }));
@@ -40,7 +40,7 @@ export function registerBackup(program: Command, shell: Shell): void {
   backup
     .command('verify')
     .description('read backups in full and check their hashes; exit 1 if one is damaged')
-    .argument('[backup]', `${WHICH}; all when left out`)
+    .argument('[backup]', `${WHICH}; default: all backups`)
     .addOption(noWait())
     .action(async (which: string | undefined, { wait }: { wait: boolean }) => {
       const { api } = shell;
@@ -66,7 +66,7 @@ export function registerBackup(program: Command, shell: Shell): void {
     .command('delete')
     .description('delete a backup and free its space')
     .argument('<id>')
-    .option('-y, --yes', 'do not ask')
+    .option('-y, --yes', 'do not ask for confirmation')
     .addOption(noWait())
     .action(async (id: string, { yes, wait }: { yes?: boolean; wait: boolean }) => {
       await shell.confirm(`Delete the backup ${id}?`, yes);
@@ -76,7 +76,7 @@ export function registerBackup(program: Command, shell: Shell): void {
 
   backup
     .command('prune')
-    .description('apply the retention of the schedule now')
+    .description("apply the schedule's retention policy now")
     .addOption(noWait())
     .action(async ({ wait }: { wait: boolean }) => {
       const ended = await shell.ended(await shell.api.post('/backups/prune'), wait);
@@ -92,9 +92,9 @@ function registerCreate(backup: Command, shell: Shell): void {
     .command('create')
     .description('back up a DRVM, running or stopped, or the control plane')
     .argument('[drvm]')
-    .option('--control-plane', 'the database and the secret: users, departments, nodes, definitions of DRVMs')
-    .option('--all', 'every DRVM that you see and, for a supra-administrator, the control plane')
-    .option('--verify', 'read it back afterwards')
+    .option('--control-plane', 'back up the database and the secret: users, departments, nodes and DRVM definitions')
+    .option('--all', 'back up every DRVM you can see and, for a supra-administrator, the control plane')
+    .option('--verify', 'verify the backup afterwards')
     .addOption(noWait())
     .action(
       async (
@@ -134,18 +134,18 @@ function registerCreate(backup: Command, shell: Shell): void {
 function registerRestore(backup: Command, shell: Shell): void {
   backup
     .command('restore')
-    .description('restore a DRVM in place, which ends its programs, or as a new DRVM')
+    .description('restore a DRVM in place, which terminates its programs, or as a new DRVM')
     .argument('[backup]', WHICH)
-    .option('--as <name>', 'as a new DRVM of this name')
+    .option('--as <name>', 'restore as a new DRVM with this name')
     .option('--into <drvm>', 'replace the files of this DRVM instead of the original')
-    .option('--lost', 'every DRVM whose storage is lost, from its newest backup; others are left alone')
+    .option('--lost', 'restore only the DRVMs whose storage is lost, each from its newest backup')
     .option('--tenant <tenant>', 'the department of the new DRVM')
-    .option('--cpu <vcpus>', 'of the new DRVM', parseCpu)
-    .option('--memory <size>', 'of the new DRVM', parseMemoryMiB)
-    .option('--disk <size>', 'of the new DRVM', parseDiskGiB)
-    .option('--nodes <nodes>', 'of the new DRVM: how many, or which', parseNodes)
-    .option('--replicas <nodes>', 'of the new DRVM', parseWholeNumber)
-    .option('-y, --yes', 'do not ask')
+    .option('--cpu <vcpus>', 'vCPUs of the new DRVM', parseCpu)
+    .option('--memory <size>', 'memory of the new DRVM', parseMemoryMiB)
+    .option('--disk <size>', 'disk size of the new DRVM', parseDiskGiB)
+    .option('--nodes <nodes>', 'nodes of the new DRVM: a count or a list of names', parseNodes)
+    .option('--replicas <nodes>', 'replica count of the new DRVM', parseWholeNumber)
+    .option('-y, --yes', 'do not ask for confirmation')
     .addOption(noWait())
     .action(async (which: string | undefined, { lost, yes, wait, ...options }: RestoreOptions) => {
       if (lost && which === undefined && Object.keys(options).length === 0) {

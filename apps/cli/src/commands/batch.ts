@@ -30,24 +30,24 @@ function parseJob(text: string): number {
 
 /** Jobs of DRVMs whose DVOS is `batch`: they are its processes. */
 export function registerBatch(program: Command, shell: Shell): void {
-  const batch = program.command('batch').description('jobs of a DRVM that was made with --dvos batch');
+  const batch = program.command('batch').description('manage the jobs of a DRVM created with --dvos batch');
 
   batch
     .command('submit')
-    .description('have a program run when there is room for it; prints the number of the job')
+    .description('queue a program to run when capacity is free, and print the job number')
     .argument('<drvm>')
-    .argument('<program>', 'a .wasm file of this machine, or a path inside the DRVM')
+    .argument('<program>', 'a local .wasm file, or a path inside the DRVM')
     .argument('[args...]')
     .usage('<drvm> [options] <program.wasm | /path/inside> [args...]')
-    .option('--node <node>', 'only there; otherwise wherever there is room')
+    .option('--node <node>', 'run only on this node (default: any node with free capacity)')
     .option(
       '-e, --env <K=V>',
-      'a variable of its environment (K alone: as it is here)',
+      'set an environment variable (K alone passes its local value)',
       collectEnv(shell),
       {},
     )
-    .option('--stdin <file>', 'its standard input: a file here or an object of the DRVM')
-    .option('--each', 'a job for each line of standard input, whose words are added to its arguments')
+    .option('--stdin <file>', 'standard input: a local file or an object in the DRVM')
+    .option('--each', 'submit one job per line of standard input, appending its words to the arguments')
     .action(async (drvm: string, file: string, args: string[], options: SubmitOptions) => {
       if (options.each && options.stdin === '-')
         throw usage('standard input cannot be both the jobs and what they read', 'Leave out --stdin -.');
@@ -96,7 +96,7 @@ export function registerBatch(program: Command, shell: Shell): void {
   batch
     .command('list')
     .alias('ls')
-    .description('the jobs that wait or run')
+    .description('list queued and running jobs')
     .argument('<drvm>')
     .action(async (drvm: string) => {
       const rows = await shell.api.list('/drvms/{drvm}/processes', { drvm });
@@ -105,9 +105,9 @@ export function registerBatch(program: Command, shell: Shell): void {
 
   batch
     .command('get')
-    .description("wait for a job; its output and exit code are this command's own")
+    .description('wait for a job, print its output and exit with its exit code')
     .argument('<drvm>')
-    .argument('<job>', 'its number', parseJob)
+    .argument('<job>', 'the job number', parseJob)
     .action(async (drvm: string, job: number) => {
       const end = await followOutput(shell.api, { drvm, pid: job }, sinkOf(shell), { follow: true });
       const exitCode = exitCodeOf(shell, job, end.exit);

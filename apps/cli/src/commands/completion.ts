@@ -47,7 +47,7 @@ complete -c drvs -f -a '(__drvs_complete)'
 export function registerCompletion(program: Command, shell: Shell): void {
   program
     .command('completion')
-    .description('a script that completes commands: drvs completion bash >> ~/.bashrc')
+    .description('print a shell completion script: drvs completion bash >> ~/.bashrc')
     .addArgument(new Argument('<shell>').choices(Object.keys(SCRIPTS)))
     .action((name: keyof typeof SCRIPTS) => shell.out(SCRIPTS[name]));
 

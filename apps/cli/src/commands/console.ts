@@ -19,14 +19,14 @@ export function registerConsole(program: Command, shell: Shell): void {
   program
     .command('console')
     .description(
-      'a terminal in a DRVM, with a shell or another program of it; it stays when you leave it by ~.',
+      'open a terminal in a DRVM with a shell or another program; type ~. to detach and leave it running',
     )
     .argument('<drvm>')
-    .argument('[command...]', 'a path inside the DRVM and its arguments; without it, a login shell')
+    .argument('[command...]', 'a path inside the DRVM and its arguments (default: a login shell)')
     .usage('<drvm> [options] [command...]')
-    .option('-l, --list', 'the consoles that are open')
-    .option('-a, --attach <console>', 'go on in one of them', parseConsole)
-    .option('--node <node>', 'start the program there; otherwise the DRVM chooses')
+    .option('-l, --list', 'list open consoles')
+    .option('-a, --attach <console>', 'attach to an open console', parseConsole)
+    .option('--node <node>', 'start the program on this node (default: the DRVM chooses)')
     .action(async (drvm: string, command: string[], options: ConsoleOptions) => {
       if (options.list) {
         shell.table(await shell.api.list('/drvms/{drvm}/consoles', { drvm }), COLUMNS, 'no consoles');

@@ -23,10 +23,10 @@ export function parsePlace(text: string): Place {
 export function registerCopy(program: Command, shell: Shell): void {
   program
     .command('cp')
-    .description('copy files into a DRVM or out of it, keeping links, modes and times')
+    .description('copy files to or from a DRVM, preserving links, modes and times')
     .argument('<source>', 'FILE, or DRVM:/path')
     .argument('<target>', 'DRVM:/path, or FILE (- for standard output)')
-    .option('-r, --recursive', 'directories with all that is in them')
+    .option('-r, --recursive', 'copy directories recursively')
     .action(async (sourceText: string, targetText: string, options: { recursive?: boolean }) => {
       const source = parsePlace(sourceText);
       const target = parsePlace(targetText);

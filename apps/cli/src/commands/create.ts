@@ -33,24 +33,24 @@ interface CreateOptions extends PlacementOptions {
 }
 
 export function registerCreate(drvm: Command, shell: Shell): void {
-  const command = drvm.command('create').description('make a DRVM and start it').argument('[name]');
+  const command = drvm.command('create').description('create and start a DRVM').argument('[name]');
   addPlacementOptions(command)
     .option('--dvos <kind>', 'its operating system (default: mol)')
-    .option('--template <template>', 'what the template says, where nothing else is said')
-    .option('--candidate <id>', 'the candidate to take (`drvs drvm candidates`)')
-    .option('--lease <duration>', 'for so long: 12h, 30d', parseDurationSeconds)
-    .option('--lease-start <time>', 'from then on: 2026-12-01T08:00:00-03:00')
-    .option('--lease-end <time>', 'until then')
-    .option('--keep <duration>', 'keep its files so long after the end (default 7d)', parseDurationSeconds)
-    .option('--idle <action>', 'what to do when it is idle: stop:2h, shrink:30m or notify:1d')
-    .option('--dry-run', 'only say what would be done, and why')
-    .option('--count <drvms>', 'so many of them, all or none: NAME-1, NAME-2, …', parseCount)
+    .option('--template <template>', 'take defaults from this template')
+    .option('--candidate <id>', 'use this placement from `drvs drvm candidates`')
+    .option('--lease <duration>', 'lease duration, such as 12h or 30d', parseDurationSeconds)
+    .option('--lease-start <time>', 'start time of the lease, such as 2026-12-01T08:00:00-03:00')
+    .option('--lease-end <time>', 'end time of the lease')
+    .option('--keep <duration>', 'how long to keep its files after the lease ends (default: 7d)', parseDurationSeconds)
+    .option('--idle <action>', 'action when idle: stop:2h, shrink:30m or notify:1d')
+    .option('--dry-run', 'show the plan and its reasons without applying it')
+    .option('--count <drvms>', 'create this many DRVMs, all or none: NAME-1, NAME-2, …', parseCount)
     .option(
       '--from <file>',
-      'those of a file of JSON (- is standard input), all or none: [{name, cpu, memoryMiB, …}]',
+      'create the DRVMs in a JSON file (- for standard input), all or none: [{name, cpu, memoryMiB, …}]',
     )
-    .option('--wait', 'when it does not fit now, wait in the queue until there is room')
-    .option('--queue', 'the same, but do not stay here meanwhile')
+    .option('--wait', 'if it does not fit now, queue the request and wait for capacity')
+    .option('--queue', 'if it does not fit now, queue the request and return')
     .option('--no-wait', "do not wait; print the operation's id")
     .action(async (name: string | undefined, options: CreateOptions) => {
       if (options.from !== undefined || options.count !== undefined)

@@ -11,14 +11,14 @@ import { registerRules } from './rules.js';
 import { registerSnapshots } from './snapshots.js';
 
 export function registerDrvm(program: Command, shell: Shell): void {
-  const drvm = program.command('drvm').description('virtual machines over one or more nodes');
+  const drvm = program.command('drvm').description('manage DRVMs, virtual machines that span one or more nodes');
 
   registerCreate(drvm, shell);
 
   drvm
     .command('list')
     .alias('ls')
-    .description('all DRVMs that you may see')
+    .description('list the DRVMs you can see')
     .action(async () => {
       shell.table(
         await shell.api.list('/drvms'),
@@ -37,7 +37,7 @@ export function registerDrvm(program: Command, shell: Shell): void {
 
   drvm
     .command('show')
-    .description('one DRVM: its slices on each node, and why it is not as wanted')
+    .description('show a DRVM, its slices and why it is not in its desired state')
     .argument('<drvm>')
     .action(async (name: string) => {
       shell.answer(await shell.api.get('/drvms/{drvm}', { drvm: name }), renderDrvm);
@@ -56,7 +56,7 @@ export function registerDrvm(program: Command, shell: Shell): void {
     const command = drvm
       .command(action)
       .description(
-        action === 'start' ? 'start a stopped DRVM' : 'end its processes and stop it; its files stay',
+        action === 'start' ? 'start a stopped DRVM' : 'stop a DRVM and terminate its processes; its files are kept',
       )
       .argument('<drvm>')
       .addOption(noWait())
@@ -72,16 +72,16 @@ export function registerDrvm(program: Command, shell: Shell): void {
       });
     if (action === 'stop') continue;
     command
-      .option('--fresh', 'if its storage is lost, start empty; what remains is kept aside')
-      .option('--accept-stale', 'if its storage is lost, start from the newest outdated copy');
+      .option('--fresh', 'if its storage is lost, start empty; any remaining data is set aside')
+      .option('--accept-stale', 'if its storage is lost, start from the newest stale copy');
   }
 
   drvm
     .command('delete')
     .alias('rm')
-    .description('end a DRVM and remove its files')
+    .description('delete a DRVM and its files')
     .argument('<drvm>')
-    .option('-y, --yes', 'do not ask')
+    .option('-y, --yes', 'do not ask for confirmation')
     .addOption(noWait())
     .action(async (name: string, options: { yes?: boolean; wait: boolean }) => {
       await shell.confirm(`Delete DRVM ${name} with all its files and processes?`, options.yes);

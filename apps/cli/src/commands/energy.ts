@@ -6,8 +6,8 @@ import type { Shell } from '../shell.js';
 export function registerEnergy(program: Command, shell: Shell): void {
   program
     .command('energy')
-    .description('what the cluster draws, for whom, and what was saved')
-    .option('--advice', 'also what could be switched off now; looks at the running cluster first')
+    .description('show energy use and savings by node, department and DRVM')
+    .option('--advice', 'also check the running cluster for nodes that could be powered off now')
     .action(async (options: { advice?: boolean }) => {
       const { api } = shell;
       const report = await api.get('/energy');

@@ -11,9 +11,9 @@ const RECONNECT_PAUSE_MS = 500;
 export function registerEvent(program: Command, shell: Shell): void {
   program
     .command('events')
-    .description(`what happened: nodes, DRVMs, processes, migrations; the last ${LISTED}`)
-    .option('-f, --follow', 'go on with what happens from now')
-    .option('--since <id>', 'only those after this event')
+    .description(`list the last ${LISTED} events of nodes, DRVMs, processes and migrations`)
+    .option('-f, --follow', 'stream new events')
+    .option('--since <id>', 'only events after this one')
     .action(async (options: { follow?: boolean; since?: string }) => {
       const { api } = shell;
       if (!options.follow) {

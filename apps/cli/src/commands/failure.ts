@@ -9,12 +9,12 @@ const MODES = ['off', 'manual', 'automatic'] as const;
 export function registerFailure(node: Command, shell: Shell): void {
   node
     .command('failures')
-    .description('nodes that fell silent, with the evidence; what is done about them')
+    .description('show unresponsive nodes and the evidence, or set the failure handling mode')
     .argument('[node]')
     .addOption(
       new Option(
         '--mode <mode>',
-        'off: they are only shown as down; manual: an operator fences and evacuates; automatic: both are done once proven',
+        'off: only mark nodes as down; manual: an operator fences and evacuates; automatic: fence and evacuate once the failure is confirmed',
       ).choices(MODES),
     )
     .action(async (name: string | undefined, options: { mode?: (typeof MODES)[number] }) => {
@@ -41,10 +41,10 @@ export function registerFailure(node: Command, shell: Shell): void {
 
   node
     .command('fence')
-    .description('cut the power of a node that is lost, or confirm that it is off')
+    .description('power off a lost node, or confirm that it is off')
     .argument('<node>')
-    .option('--confirmed', 'you have seen that it is off: what it had may run elsewhere')
-    .option('-y, --yes', 'do not ask')
+    .option('--confirmed', 'confirm that you checked it is off, so that its workloads may run elsewhere')
+    .option('-y, --yes', 'do not ask for confirmation')
     .action(async (name: string, options: { confirmed?: boolean; yes?: boolean }) => {
       await shell.confirm(
         options.confirmed
@@ -61,7 +61,7 @@ export function registerFailure(node: Command, shell: Shell): void {
 
   node
     .command('release')
-    .description('let a node in again that is held out or quarantined')
+    .description('readmit a node that is quarantined or cordoned for flapping')
     .argument('<node>')
     .action(async (name: string) => {
       const after = await shell.api.post('/nodes/{node}/release', { node: name });

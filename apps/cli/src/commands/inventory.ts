@@ -20,7 +20,7 @@ export function registerInventory(program: Command, shell: Shell): void {
   node
     .command('inventory')
     .description(
-      'what a node offers of each class; with `set`, change what is held back, the ratio, the step',
+      "show a node's inventory by resource class; with `set`, change the reserved amount, overcommit ratio or step",
     )
     .argument('<node>')
     .argument('[words...]', 'set cpu.reserved=500 cpu.ratio=1.5 memory.step=64Mi')
@@ -34,11 +34,11 @@ export function registerInventory(program: Command, shell: Shell): void {
       shell.answer(after, renderInventory);
     });
 
-  const trait = node.command('trait').description('traits of a node that are set by hand');
+  const trait = node.command('trait').description('manage the manually set traits of a node');
   for (const verb of ['add', 'remove'] as const) {
     trait
       .command(verb)
-      .description(verb === 'add' ? 'ssd, rack=r1, site=centro, …' : 'take them away')
+      .description(verb === 'add' ? 'add traits, such as ssd, rack=r1 or site=centro' : 'remove traits')
       .argument('<node>')
       .argument('<traits...>')
       .action(async (name: string, words: string[]) => {
@@ -49,9 +49,9 @@ export function registerInventory(program: Command, shell: Shell): void {
 
   node
     .command('taint')
-    .description('keep new DRVMs off that do not tolerate it')
+    .description('taint a node to keep off new DRVMs that do not tolerate the taint')
     .argument('<node>')
-    .argument('<taints...>', 'key=value:NoSchedule, or key- to take it away')
+    .argument('<taints...>', 'key=value:NoSchedule to add a taint, or key- to remove it')
     .action(async (name: string, words: string[]) => {
       const remove = words.filter((word) => word.endsWith('-')).map((word) => word.slice(0, -1));
       const add = words.filter((word) => !word.endsWith('-'));
@@ -60,9 +60,9 @@ export function registerInventory(program: Command, shell: Shell): void {
     });
 
   for (const [verb, description, done] of [
-    ['cordon', 'close a node to what is new; what is on it stays', 'takes nothing new'],
-    ['uncordon', 'open a node again', 'takes new programs and DRVMs'],
-    ['accept', 'let a node have DRVMs though its check failed', 'takes new programs and DRVMs'],
+    ['cordon', 'stop placing new work on a node; existing work stays', 'takes nothing new'],
+    ['uncordon', 'allow new work on a node again', 'takes new programs and DRVMs'],
+    ['accept', 'allow DRVMs on a node that failed its burn-in check', 'takes new programs and DRVMs'],
   ] as const) {
     node
       .command(verb)
@@ -76,10 +76,10 @@ export function registerInventory(program: Command, shell: Shell): void {
 
   node
     .command('check')
-    .description('make the burn-in check of a node again, and show what came of it')
+    .description('rerun the burn-in check of a node and show the result')
     .argument('<node>')
-    .option('--no-wait', 'do not wait for it')
-    .option('--last', 'only show what came of the last one')
+    .option('--no-wait', 'do not wait for the result')
+    .option('--last', 'show the last result without rerunning the check')
     .action(async (name: string, options: { wait: boolean; last?: boolean }) => {
       const { api } = shell;
       let view = options.last
@@ -97,7 +97,7 @@ export function registerInventory(program: Command, shell: Shell): void {
 
   program
     .command('topology')
-    .description('sites, racks and nodes')
+    .description('show sites, racks and nodes')
     .action(async () => {
       shell.answer(await shell.api.get('/topology'), renderTopology);
     });
@@ -106,13 +106,13 @@ export function registerInventory(program: Command, shell: Shell): void {
 }
 
 function registerDevices(program: Command, shell: Shell): void {
-  const device = program.command('device').description('devices of nodes, each given to one DRVM at most');
+  const device = program.command('device').description('manage node devices; each is attached to at most one DRVM');
   device
     .command('list')
     .alias('ls')
-    .description('all devices and who has them')
-    .option('--node <node>', 'of this node')
-    .option('--drvm <drvm>', 'that this DRVM has')
+    .description('list devices and the DRVMs they are attached to')
+    .option('--node <node>', 'only devices of this node')
+    .option('--drvm <drvm>', 'only devices attached to this DRVM')
     .option('--type <type>', 'gpu, usb, block, pci, character or folder')
     .action(async (query: { node?: string; drvm?: string; type?: string }) => {
       const { items } = await shell.api.get('/devices', { query });

@@ -9,11 +9,11 @@ type LimitsOptions = Partial<Record<'cpuWeight' | 'cpus' | 'diskRate', string>>;
 export function registerLimits(drvm: Command, shell: Shell): void {
   drvm
     .command('limits')
-    .description('show its load and which limits hold it; change its CPU weight, pinning and disk rate')
+    .description("show a DRVM's load and throttling, or change its CPU weight, CPU pinning and disk rate")
     .argument('<drvm>')
-    .option('--cpu-weight <weight>', 'its share of CPUs that are short, 1 to 10000; default is 100 a vCPU')
-    .option('--cpus <list>', 'the CPUs of each host that it runs on: 0-3,8; default is all')
-    .option('--disk-rate <MiB/s>', 'of reading and writing its files; default is no limit')
+    .option('--cpu-weight <weight>', 'CPU share under contention, 1 to 10000; default is 100 per vCPU')
+    .option('--cpus <list>', 'host CPUs to pin it to, such as 0-3,8; default is all')
+    .option('--disk-rate <MiB/s>', 'limit on file reads and writes; default is no limit')
     .action(async (name: string, { cpuWeight, cpus, diskRate }: LimitsOptions) => {
       const change = {
         cpuWeight: setting(cpuWeight, parseWhole),

@@ -5,12 +5,12 @@ import type { Shell } from '../shell.js';
 export function registerLoan(program: Command, shell: Shell): void {
   program
     .command('loan')
-    .description('CPU that idle DRVMs lend to those that want more')
+    .description('inspect the CPU that idle DRVMs lend to busy ones')
     .command('list')
     .alias('ls')
-    .description('what is lent and borrowed now')
-    .option('--node <node>', 'only on one node')
-    .option('--drvm <drvm>', 'only of one DRVM')
+    .description('list current loans')
+    .option('--node <node>', 'only loans on this node')
+    .option('--drvm <drvm>', 'only loans of this DRVM')
     .action(async ({ node, drvm }: { node?: string; drvm?: string }) => {
       const { items } = await shell.api.get('/loans', { query: { node, drvm } });
       shell.table(
@@ -35,7 +35,7 @@ export function registerLoan(program: Command, shell: Shell): void {
 export function registerLending(policy: Command, shell: Shell): void {
   policy
     .command('lending')
-    .description('whether idle DRVMs lend their CPU to those that want more')
+    .description('enable or disable CPU lending from idle DRVMs to busy ones')
     .addArgument(new Argument('<state>').choices(['on', 'off']))
     .action(async (state: 'on' | 'off') => {
       const value = await shell.api.put('/settings/{key}', {

@@ -10,9 +10,9 @@ type Me = Schema<'Viewer'>;
 export function registerLogin(program: Command, shell: Shell): void {
   program
     .command('login')
-    .description('sign in to a DRVS and remember it for the commands after')
-    .argument('[url]', 'address of the DRVS, such as https://drvs.example.org')
-    .option('--user <name>', 'name of the user (asked for otherwise)')
+    .description('sign in to a cluster and save the credentials for later commands')
+    .argument('[url]', 'URL of the cluster, such as https://drvs.example.org')
+    .option('--user <name>', 'user name (prompted for if omitted)')
     .option('--password-stdin', 'read the password from standard input')
     .option('--token <token>', 'sign in with an API token instead')
     .action(async (address: string | undefined, options: LoginOptions) => {
@@ -55,7 +55,7 @@ export function registerLogin(program: Command, shell: Shell): void {
 
   program
     .command('logout')
-    .description('end the session here and forget it')
+    .description('sign out and remove the saved credentials')
     .action(async () => {
       const config = readConfig(shell.env);
       if (config?.session) {
@@ -71,7 +71,7 @@ export function registerLogin(program: Command, shell: Shell): void {
 
   program
     .command('whoami')
-    .description('who you are, and where')
+    .description('show the current user and cluster URL')
     .action(async () => {
       const me = await shell.api.get('/auth/me');
       const { url } = shell.api;

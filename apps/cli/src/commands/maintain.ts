@@ -27,25 +27,25 @@ export function registerMaintain(node: Command, shell: Shell): void {
   node
     .command('maintain')
     .description(
-      'drain nodes, have something done to them, and restore them; with --rolling one after another',
+      'drain nodes, run maintenance on them and restore them; one at a time with --rolling',
     )
     .argument('<nodes...>')
-    .option('--rolling', 'each node is restored before the next is drained')
-    .option('--parallel <nodes>', 'so many at a time', parseAtOnce)
+    .option('--rolling', 'restore each node before draining the next')
+    .option('--parallel <nodes>', 'number of nodes to maintain at a time', parseAtOnce)
     .option(
       '--run <command>',
-      'what is done, by a shell here, with the node in DRVS_NODE; without it you are asked',
+      'local shell command to run for each node, with its name in DRVS_NODE (default: prompt when the work is done)',
     )
-    .option('--power-cycle', 'what is done: each is switched off and on again')
+    .option('--power-cycle', 'power each node off and on as its maintenance')
     .option(
       '--within <duration>',
-      'how long each waits to hear that the work is done (1d)',
+      'how long each node waits for the work to be reported done (default: 1d)',
       parseDurationSeconds,
     )
-    .option('-y, --yes', 'restore at once, without asking')
+    .option('-y, --yes', 'restore immediately, without prompting')
     .option(
       '--no-wait',
-      "do not wait; print the operation's id. It is told of the work by `drvs op continue`",
+      "do not wait; print the operation's id. Report the finished work with `drvs op continue`",
     )
     .addOption(restoreMode())
     .addOption(unprotectedOption())

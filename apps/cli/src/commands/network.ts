@@ -15,18 +15,18 @@ interface NetworkOptions {
 export function registerNetwork(drvm: Command, shell: Shell): void {
   drvm
     .command('network')
-    .description('show or change which hosts its programs reach, and which ports of nodes lead to them')
+    .description("show or change a DRVM's outbound access and published ports")
     .argument('<drvm>')
-    .option('--outbound <ranges>', 'hosts that they may connect to: internet, 10.1.0.0/16', parseRanges)
-    .option('--no-outbound', 'none')
+    .option('--outbound <ranges>', 'address ranges its programs may connect to, such as internet or 10.1.0.0/16', parseRanges)
+    .option('--no-outbound', 'block all outbound connections')
     .option(
       '--publish <node:port:port>',
-      'a port of a node, and that of the DRVM: node1:8080:80',
+      'forward a node port to a DRVM port, such as node1:8080:80',
       parsePublished,
     )
     .option(
       '--unpublish <node:port>',
-      'a port of a node that is to lead nowhere: node1:8080',
+      'stop forwarding a node port, such as node1:8080',
       parseUnpublished,
     )
     .action(
@@ -50,7 +50,7 @@ export function registerNetwork(drvm: Command, shell: Shell): void {
 
   drvm
     .command('rotate-keys')
-    .description('replace the keys under which its nodes speak to each other; programs go on')
+    .description("rotate the keys that secure traffic between a DRVM's nodes; programs keep running")
     .argument('<drvm>')
     .action(async (name: string) => {
       shell.answer(await shell.api.post('/drvms/{drvm}/rotate-keys', { drvm: name }), ({ fingerprint }) =>

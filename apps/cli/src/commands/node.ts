@@ -15,7 +15,7 @@ import { registerPower } from './power.js';
 const of = (used: string, total: string): string => `${used}/${total}`;
 
 export function registerNode(program: Command, shell: Shell): void {
-  const node = program.command('node').description('the nodes of the cluster and their resources');
+  const node = program.command('node').description('manage cluster nodes and their resources');
 
   registerPower(node, shell);
   registerFailure(node, shell);
@@ -23,7 +23,7 @@ export function registerNode(program: Command, shell: Shell): void {
   node
     .command('list')
     .alias('ls')
-    .description('all nodes: state, use and capacity')
+    .description('list nodes with their state, usage and capacity')
     .action(async () => {
       const nodes = await shell.api.list('/nodes');
       shell.table(
@@ -43,7 +43,7 @@ export function registerNode(program: Command, shell: Shell): void {
 
   node
     .command('show')
-    .description('one node: resources, devices, what it gives to whom')
+    .description("show a node's resources, devices and allocations")
     .argument('<node>')
     .action(async (name: string) => {
       const { api } = shell;
@@ -56,8 +56,8 @@ export function registerNode(program: Command, shell: Shell): void {
 
   node
     .command('enroll-token')
-    .description('a token with which one agent joins, once')
-    .option('--expires <duration>', 'how long it may be used', parseDurationSeconds)
+    .description('create a single-use token for an agent to join the cluster')
+    .option('--expires <duration>', 'how long the token is valid', parseDurationSeconds)
     .action(async (options: { expires?: number }) => {
       const answer = await shell.api.post('/nodes/enroll-tokens', { body: { expiresIn: options.expires } });
       if (!shell.isJson) shell.note(`for one agent, until ${answer.expiresAt}; it is not shown again`);
@@ -66,7 +66,7 @@ export function registerNode(program: Command, shell: Shell): void {
 
   node
     .command('label')
-    .description('set labels of a node (k=v), or take them away (k-)')
+    .description('set (k=v) or remove (k-) labels of a node')
     .argument('<node>')
     .argument('<labels...>', 'k=v, or k- to remove')
     .action(async (name: string, words: string[]) => {
@@ -96,7 +96,7 @@ export function registerNode(program: Command, shell: Shell): void {
 
   node
     .command('drain')
-    .description('close a node to what is new, and move everything on it elsewhere')
+    .description('cordon a node and move all its work to other nodes')
     .argument('<node>')
     .addOption(noWait())
     .addOption(unprotectedOption())
@@ -111,7 +111,7 @@ export function registerNode(program: Command, shell: Shell): void {
 
   node
     .command('restore')
-    .description('open a drained node again; what left it comes back')
+    .description('uncordon a drained node and move its work back')
     .argument('<node>')
     .addOption(restoreMode())
     .addOption(noWait())
@@ -126,14 +126,14 @@ export function registerNode(program: Command, shell: Shell): void {
   node
     .command('remove')
     .alias('rm')
-    .description('forget a node that holds nothing of any DRVM, or that is lost')
+    .description('remove a node that is empty or lost')
     .argument('<node>')
-    .option('--drain', 'move everything off it first')
+    .option('--drain', 'drain the node first')
     .option(
       '--force',
-      'it is down for good: its DRVMs lose their slices there; nothing on its disk is erased',
+      'remove a permanently lost node: DRVMs lose their slices on it; its disk is not erased',
     )
-    .option('-y, --yes', 'do not ask')
+    .option('-y, --yes', 'do not ask for confirmation')
     .action(async (name: string, options: { yes?: boolean; drain?: boolean; force?: boolean }) => {
       if (options.drain && options.force)
         throw usage(

@@ -12,19 +12,19 @@ const LISTED = 50;
 const FOLLOW_SECONDS = 20;
 
 export function registerOperation(program: Command, shell: Shell): void {
-  const op = program.command('op').description('operations: work that goes on in the background');
+  const op = program.command('op').description('manage background operations');
 
   op.command('list')
     .alias('ls')
-    .description(`the last ${LISTED} operations`)
-    .option('--drvm <drvm>', 'only those of one DRVM')
+    .description(`list the last ${LISTED} operations`)
+    .option('--drvm <drvm>', 'only operations on this DRVM')
     .option('--state <state>', 'queued, running, succeeded, failed, cancelled or compensated')
     .option('--kind <kind>', 'such as drvm.create or plan.apply')
-    .option('--subject <subject>', 'what it works on, or the beginning of it, such as drvm/fisica')
-    .option('--actor <who>', 'who asked for it')
-    .option('--from <time>', 'asked for since then')
-    .option('--to <time>', 'asked for before then')
-    .option('--all', 'all of them')
+    .option('--subject <subject>', 'the subject or a prefix of it, such as drvm/fisica')
+    .option('--actor <who>', 'only operations requested by this actor')
+    .option('--from <time>', 'only operations requested since this time')
+    .option('--to <time>', 'only operations requested before this time')
+    .option('--all', 'list all operations')
     .action(async ({ all, ...filter }: RouteQuery<'get', '/operations'> & { all?: boolean }) => {
       const views = await shell.api.list('/operations', {
         query: filter,
@@ -46,12 +46,12 @@ export function registerOperation(program: Command, shell: Shell): void {
     });
 
   op.command('show')
-    .description('one operation with its steps')
+    .description('show an operation and its steps')
     .argument('<id>')
     .action(async (id: string) => shell.answer(await shell.api.get('/operations/{id}', { id }), render));
 
   op.command('wait')
-    .description('wait until an operation has ended; exit 1 when it did not succeed')
+    .description('wait for an operation to finish; exit 1 unless it succeeds')
     .argument('<id>')
     .action(async (id: string) => {
       const view = await shell.follow(await shell.api.get('/operations/{id}', { id }));
@@ -59,9 +59,9 @@ export function registerOperation(program: Command, shell: Shell): void {
     });
 
   op.command('logs')
-    .description('what an operation did, line by line')
+    .description('show the log of an operation')
     .argument('<id>')
-    .option('-f, --follow', 'go on until it has ended')
+    .option('-f, --follow', 'stream the log until the operation finishes')
     .action(async (id: string, options: { follow?: boolean }) => {
       const { api } = shell;
       for (let cursor: string | null = null; ; ) {
@@ -79,10 +79,10 @@ export function registerOperation(program: Command, shell: Shell): void {
     });
 
   op.command('continue')
-    .description('say that the work on nodes that an operation waits for is done, or why it failed')
+    .description('report that the node maintenance an operation is waiting for is done or has failed')
     .argument('<id>')
-    .argument('[nodes...]', 'without them all that are waited for')
-    .option('--failed <reason>', 'it was not done: they stay drained, and no other nodes are begun')
+    .argument('[nodes...]', 'default: all nodes that the operation is waiting for')
+    .option('--failed <reason>', 'report a failure: the nodes stay drained, and no further nodes are started')
     .action(async (id: string, nodes: string[], { failed }: { failed?: string }) => {
       const body = { nodes: nodes.length > 0 ? nodes : undefined, failure: failed };
       const view = await shell.api.post('/operations/{id}/continue', { id, body });
@@ -90,8 +90,8 @@ export function registerOperation(program: Command, shell: Shell): void {
     });
 
   for (const [action, description] of [
-    ['cancel', 'stop an operation and undo what it did'],
-    ['retry', 'take up a failed operation again'],
+    ['cancel', 'cancel an operation and roll it back'],
+    ['retry', 'retry a failed operation'],
   ] as const) {
     op.command(action)
       .description(description)

@@ -37,34 +37,34 @@ const words = (text: string, before: string[] = []): string[] => [
 
 export function addPlacementOptions(command: Command): Command {
   return command
-    .option('--tenant <tenant>', 'the department (yours, when you belong to one)')
-    .option('--cpu <cpus>', 'vCPUs in all: 2, 0.5, 500m', parseCpu)
-    .option('--memory <size>', 'memory in all: 512Mi, 4Gi', parseMemoryMiB)
-    .option('--disk <size>', 'disk in all: 4Gi (default 1Gi on each node)', parseDiskGiB)
-    .option('--network <bandwidth>', 'network in all, Mbit/s: 100, 1G', parseNetworkMbps)
-    .option('--nodes <nodes>', 'over how many nodes (2), or over which (node1,node2)', parseNodes)
-    .option('--exclusive', 'share its nodes with no other DRVM')
+    .option('--tenant <tenant>', 'the department (default: your own, if you have one)')
+    .option('--cpu <cpus>', 'total vCPUs, such as 2, 0.5 or 500m', parseCpu)
+    .option('--memory <size>', 'total memory, such as 512Mi or 4Gi', parseMemoryMiB)
+    .option('--disk <size>', 'total disk, such as 4Gi (default: 1Gi per node)', parseDiskGiB)
+    .option('--network <bandwidth>', 'total bandwidth in Mbit/s, such as 100 or 1G', parseNetworkMbps)
+    .option('--nodes <nodes>', 'number of nodes (2), or their names (node1,node2)', parseNodes)
+    .option('--exclusive', 'do not share its nodes with other DRVMs')
     .option(
       '--replicas <nodes>',
-      'keep its home on so many nodes, to survive the loss of any (needs 3)',
+      'replicate the primary on this many nodes to survive the loss of any one (needs 3 nodes)',
       parseReplicas,
     )
-    .addOption(new Option('--policy <policy>', 'how to choose nodes').choices(['spread', 'pack']))
-    .option('--max-cpu <cpus>', 'up to so many vCPUs in all it may borrow', parseCpu)
-    .option('--ceiling <amounts>', 'up to which it may borrow: cpu=4,memory=8Gi')
+    .addOption(new Option('--policy <policy>', 'placement policy').choices(['spread', 'pack']))
+    .option('--max-cpu <cpus>', 'total vCPUs it may reach by borrowing', parseCpu)
+    .option('--ceiling <amounts>', 'totals it may reach by borrowing, such as cpu=4,memory=8Gi')
     .option('--require <traits>', 'traits that its nodes must have: ssd,arch=x64', words)
     .option('--forbid <traits>', 'traits that its nodes must not have', words)
-    .option('--tolerate <taints>', 'taints that it puts up with: key, key=value, or *', words)
+    .option('--tolerate <taints>', 'taints to tolerate: key, key=value or *', words)
     .addOption(
-      new Option('--spread <domain>', 'no two of its slices in one of these').choices([
+      new Option('--spread <domain>', 'place at most one slice in each failure domain of this type').choices([
         'node',
         'rack',
         'site',
       ]),
     )
-    .option('--affinity <drvm>', 'only on nodes that hold this DRVM', words)
-    .option('--anti-affinity <drvm>', 'on no node that holds this DRVM', words)
-    .option('--device <need>', 'devices: type=gpu,count=1,trait=large', parseDevice);
+    .option('--affinity <drvm>', 'place it only on nodes that host this DRVM', words)
+    .option('--anti-affinity <drvm>', 'avoid nodes that host this DRVM', words)
+    .option('--device <need>', 'devices to attach, such as type=gpu,count=1,trait=large', parseDevice);
 }
 
 /** The body of a request; what was not said is left out. */

@@ -17,8 +17,8 @@ interface MakeOptions {
 }
 
 export function registerPlan(program: Command, shell: Shell): void {
-  const plan = program.command('plan').description('what to move where, and why; --apply does it');
-  const apply = new Option('--apply', 'carry it out');
+  const plan = program.command('plan').description('compute plans that move work between nodes; --apply executes them');
+  const apply = new Option('--apply', 'execute the plan');
 
   const carryOut = async (made: ClusterPlanView, again: string, options: MakeOptions): Promise<void> => {
     if (!options.apply) {
@@ -52,10 +52,10 @@ export function registerPlan(program: Command, shell: Shell): void {
   };
 
   for (const [kind, description] of [
-    ['balance', 'move load from where it waits for a CPU to where it need not'],
-    ['consolidate', 'empty nodes that the others can do without, and switch them off'],
-    ['reallocate', 'lend what is idle to whoever wants more, and give it back'],
-    ['power', 'switch nodes on before they are missed'],
+    ['balance', 'move load from CPU-contended nodes to nodes with spare CPU'],
+    ['consolidate', 'drain and power off nodes that are not needed'],
+    ['reallocate', 'lend idle resources to busy DRVMs, and return loans'],
+    ['power', 'power on nodes ahead of demand'],
   ] as const) {
     plan
       .command(kind)
@@ -67,7 +67,7 @@ export function registerPlan(program: Command, shell: Shell): void {
 
   plan
     .command('drain')
-    .description('close a node to what is new and move everything on it elsewhere')
+    .description('cordon a node and move all its work to other nodes')
     .argument('<node>')
     .addOption(apply)
     .addOption(noWait())
@@ -78,7 +78,7 @@ export function registerPlan(program: Command, shell: Shell): void {
 
   plan
     .command('restore')
-    .description('open a node again and bring back what a drain moved off it')
+    .description('uncordon a node and move back the work that was drained from it')
     .argument('<node>')
     .addOption(restoreMode())
     .addOption(apply)
@@ -89,7 +89,7 @@ export function registerPlan(program: Command, shell: Shell): void {
 
   plan
     .command('evacuate')
-    .description('make anew elsewhere what was on a node that is lost and fenced')
+    .description('rebuild the slices of a lost, fenced node on other nodes')
     .argument('<node>')
     .addOption(apply)
     .addOption(noWait())
@@ -97,7 +97,7 @@ export function registerPlan(program: Command, shell: Shell): void {
 
   plan
     .command('undo')
-    .description('the way back from what was carried out of a plan')
+    .description('plan the reversal of the executed steps of a plan')
     .argument('<id>')
     .addOption(apply)
     .addOption(noWait())
@@ -108,7 +108,7 @@ export function registerPlan(program: Command, shell: Shell): void {
 
   plan
     .command('apply')
-    .description('carry out a plan that was made')
+    .description('execute an existing plan')
     .argument('<id>')
     .addOption(noWait())
     .action(async (id: string, options: { wait: boolean }) => {
@@ -121,7 +121,7 @@ export function registerPlan(program: Command, shell: Shell): void {
   plan
     .command('list')
     .alias('ls')
-    .description(`the last ${LISTED} plans`)
+    .description(`list the last ${LISTED} plans`)
     .action(async () => {
       const plans = await shell.api.list('/plans', { max: LISTED });
       shell.table(
@@ -140,7 +140,7 @@ export function registerPlan(program: Command, shell: Shell): void {
 
   plan
     .command('show')
-    .description('one plan')
+    .description('show a plan')
     .argument('<id>')
     .action(async (id: string) => {
       shell.answer(await shell.api.get('/plans/{id}', { id }), renderPlan);
@@ -183,6 +183,6 @@ export const unprotectedOption = (): Option =>
 export type RestoreMode = (typeof RESTORE_MODES)[number];
 
 export const restoreMode = (): Option =>
-  new Option('--mode <mode>', 'what left the node comes back, stays where it went, or load is balanced anew')
+  new Option('--mode <mode>', 'move the drained work back, leave it where it is, or rebalance the load')
     .choices(RESTORE_MODES)
     .default('return');

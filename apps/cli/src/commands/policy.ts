@@ -10,22 +10,22 @@ import { registerLending } from './loan.js';
 export function registerPolicy(program: Command, shell: Shell): void {
   const policy = program
     .command('policy')
-    .description('what the planners go by: which act by themselves, when, and by which values');
+    .description('manage planner policy: modes, time windows and parameters');
 
   policy
     .command('show')
-    .description('modes, values and windows')
+    .description('show planner modes, parameters and time windows')
     .action(async () => {
       shell.answer(await shell.api.get('/planner'), render);
     });
 
   policy
     .command('set')
-    .description('balance=automatic, hotUtilisation=0.75, power.nodesMin=2; VALUE= puts the default back')
-    .argument('[changes...]', 'kind=off|manual|automatic, or value=number')
+    .description('set modes or parameters, such as balance=automatic, hotUtilisation=0.75 or power.nodesMin=2; NAME= restores the default')
+    .argument('[changes...]', 'kind=off|manual|automatic, or parameter=number')
     .option(
       '--windows <file>',
-      'when plans may be carried out by themselves, as a JSON list; all of them anew',
+      'JSON list of time windows for automatic plans; replaces all existing windows',
     )
     .action(async (words: string[], options: { windows?: string }) => {
       if (words.length === 0 && options.windows === undefined)

@@ -40,7 +40,7 @@ const collect = (word: string, before: string[]): string[] => [...before, word];
 export function registerPower(node: Command, shell: Shell): void {
   const power = node
     .command('power')
-    .description('switch nodes off and on; how each is switched, and what it draws');
+    .description('power nodes off and on, and manage their power drivers and consumption models');
 
   const turn = async (name: string, to: 'on' | 'off', options: SwitchOptions): Promise<void> => {
     if (options.force) {
@@ -60,24 +60,24 @@ export function registerPower(node: Command, shell: Shell): void {
 
   power
     .command('off')
-    .description('switch a drained node off')
+    .description('power off a drained node')
     .argument('<node>')
-    .option('--force', 'also with what is on it: it stops there')
-    .option('-y, --yes', 'do not ask')
+    .option('--force', 'power off even if it is not drained, which stops its work')
+    .option('-y, --yes', 'do not ask for confirmation')
     .addOption(noWait())
     .action((name: string, options: SwitchOptions) => turn(name, 'off', options));
 
   power
     .command('on')
-    .description('switch a node on, and wait until its agent has joined')
+    .description('power on a node and wait for its agent to join')
     .argument('<node>')
-    .option('--open', 'it takes new work again at once; without, when it is restored')
+    .option('--open', 'uncordon it immediately (default: when it is restored)')
     .addOption(noWait())
     .action((name: string, options: SwitchOptions) => turn(name, 'on', options));
 
   power
     .command('status')
-    .description('the power of a node, or of all')
+    .description('show the power state of one node or all nodes')
     .argument('[node]')
     .action(async (name?: string) => {
       const { api } = shell;
@@ -100,20 +100,20 @@ export function registerPower(node: Command, shell: Shell): void {
 
   power
     .command('set')
-    .description('how a node is switched, and what it draws')
+    .description("configure a node's power driver and consumption model")
     .argument('<node>')
-    .addOption(new Option('--driver <name>', 'what switches it').choices([...POWER_DRIVERS]))
-    .option('--mac <address>', 'wol: of the card that listens')
-    .option('--host <name>', 'ipmi, redfish: of the management controller')
-    .option('--user <name>', 'ipmi, redfish')
-    .option('--pin <sha256>', "redfish: of the service's certificate")
-    .option('--set <k=v>', 'any setting of the driver; the value is JSON, or text as it is', collect, [])
-    .option('--password-file <file>', 'the password for the driver; - is standard input')
-    .option('--env-file <file>', 'command: NAME=value lines for its environment')
+    .addOption(new Option('--driver <name>', 'the power driver').choices([...POWER_DRIVERS]))
+    .option('--mac <address>', 'wol: MAC address of the listening interface')
+    .option('--host <name>', 'ipmi, redfish: host of the management controller')
+    .option('--user <name>', 'ipmi, redfish: user name')
+    .option('--pin <sha256>', "redfish: fingerprint of the service's certificate")
+    .option('--set <k=v>', 'any driver setting; the value is JSON or plain text', collect, [])
+    .option('--password-file <file>', "file with the driver's password (- for standard input)")
+    .option('--env-file <file>', 'command: file of NAME=value lines for its environment')
     .option('--forget-secret', 'remove the password or environment')
-    .option('--automatic <yes|no>', 'whether planners may switch it by themselves')
+    .option('--automatic <yes|no>', 'whether planners may power it off and on automatically')
     .option('--model <k=v>', 'idleWatts, fullWatts, offWatts, bootSeconds, restWatts, curve', collect, [])
-    .option('--stated-model', 'what it draws is as stated for a machine of its size')
+    .option('--stated-model', 'use the default consumption model for a machine of its size')
     .action(async (name: string, options: SetOptions) => {
       const body = await changeOf(shell, options);
       shell.answer(await shell.api.patch('/nodes/{node}/power', { node: name, body }), renderPower);
@@ -121,7 +121,7 @@ export function registerPower(node: Command, shell: Shell): void {
 
   power
     .command('test')
-    .description("read a node's power by its driver; nothing is switched")
+    .description("read a node's power state through its driver without changing it")
     .argument('<node>')
     .action(async (name: string) => {
       const reading = await shell.api.post('/nodes/{node}/power/test', { node: name });
@@ -137,9 +137,9 @@ export function registerPower(node: Command, shell: Shell): void {
     .command('switch', { isDefault: true, hidden: true })
     .argument('<node>')
     .argument('<on|off>')
-    .option('--force', 'also with what is on it')
-    .option('-y, --yes', 'do not ask')
-    .option('--open', 'it takes new work again at once')
+    .option('--force', 'power off even if it is not drained')
+    .option('-y, --yes', 'do not ask for confirmation')
+    .option('--open', 'uncordon it immediately')
     .addOption(noWait())
     .action((name: string, to: string, options: SwitchOptions) => {
       if (to !== 'on' && to !== 'off') {

@@ -17,9 +17,9 @@ function parsePid(text: string): number {
 export function registerProcess(program: Command, shell: Shell): void {
   program
     .command('ps')
-    .description('the processes of a DRVM, on all its nodes')
+    .description('list the processes of a DRVM on all its nodes')
     .argument('<drvm>')
-    .option('--ended', 'the last 20 programs that have ended instead; `drvs logs` shows their output')
+    .option('--ended', 'list the last 20 programs that exited instead; `drvs logs` shows their output')
     .action(async (drvm: string, { ended }: { ended?: boolean }) => {
       const rows = await shell.api.list('/drvms/{drvm}/processes', { drvm, query: { ended } });
       shell.table(rows, ended ? ENDED_COLUMNS : PROCESS_COLUMNS, 'no processes');
@@ -27,10 +27,10 @@ export function registerProcess(program: Command, shell: Shell): void {
 
   program
     .command('kill')
-    .description('send a signal to a process, wherever it is')
+    .description('send a signal to a process on any node')
     .argument('<drvm>')
-    .argument('<pid>', 'its number in `drvs ps`', parsePid)
-    .argument('[signal]', 'a name or a number', 'SIGTERM')
+    .argument('<pid>', 'the process id from `drvs ps`', parsePid)
+    .argument('[signal]', 'signal name or number', 'SIGTERM')
     .action(async (drvm: string, pid: number, signal: string) => {
       const answer = await shell.api.post('/drvms/{drvm}/processes/{pid}/kill', {
         drvm,
@@ -45,16 +45,16 @@ export function registerProcess(program: Command, shell: Shell): void {
 
   program
     .command('migrate')
-    .description('move a running process to another node of its DRVM')
+    .description('migrate a running process to another node of its DRVM')
     .argument('<drvm>')
-    .argument('<pid>', 'its number in `drvs ps`', parsePid)
-    .requiredOption('--to <node>', 'where it goes on')
+    .argument('<pid>', 'the process id from `drvs ps`', parsePid)
+    .requiredOption('--to <node>', 'the target node')
     .addOption(
-      new Option('--mode <mode>', 'when its memory travels; pre-copy unless said otherwise').choices(
+      new Option('--mode <mode>', 'how memory is transferred (default: pre-copy)').choices(
         MigrationMode.options,
       ),
     )
-    .option('--dry-run', 'only say what it would take, and what speaks against it')
+    .option('--dry-run', 'show the estimated cost and any obstacles without migrating')
     .addOption(noWait())
     .action(
       async (
@@ -83,10 +83,10 @@ export function registerProcess(program: Command, shell: Shell): void {
 
   program
     .command('logs')
-    .description('the output kept of a program')
+    .description('show the retained output of a program')
     .argument('<drvm>')
-    .argument('<pid>', 'its number in `drvs ps`', parsePid)
-    .option('-f, --follow', 'go on until it ends')
+    .argument('<pid>', 'the process id from `drvs ps`', parsePid)
+    .option('-f, --follow', 'stream the output until the program exits')
     .action(async (drvm: string, pid: number, options: { follow?: boolean }) => {
       const { api } = shell;
       const sink = shell.isJson ? collecting() : sinkOf(shell);

@@ -18,15 +18,15 @@ interface ProtocolWords {
 export function registerProtocols(program: Command, shell: Shell): void {
   const sim =
     program.commands.find((command) => command.name() === 'sim') ??
-    program.command('sim').description('the cluster in virtual time, with no cluster at hand');
+    program.command('sim').description('run simulations in virtual time; no cluster is needed');
   sim
     .command('protocols')
-    .description('the protocols of the monitor under faults; exit 1 when a promise of theirs is broken')
-    .option('--nodes <count>', 'nodes of the cluster, five to each consensus group', '20')
-    .option('--seed <number>', 'repeats a run exactly; a new one each time without it')
-    .option('--seeds <count>', 'so many runs, with this seed and those that follow it', '1')
-    .option('--events <count>', 'events of a run until its faults end', '500000')
-    .option('--faults <kinds>', 'all, none, or some, separated by commas', 'all')
+    .description("simulate the monitor's protocols under faults; exit 1 if an invariant is violated")
+    .option('--nodes <count>', 'number of nodes, five per consensus group', '20')
+    .option('--seed <number>', 'seed that reproduces a run exactly (default: random)')
+    .option('--seeds <count>', 'number of runs, with consecutive seeds', '1')
+    .option('--events <count>', 'number of events per run before fault injection stops', '500000')
+    .option('--faults <kinds>', 'all, none or a comma-separated list', 'all')
     .action(async (words: ProtocolWords) => {
       // Only here: the other commands need none of it.
       const { FAULT_KINDS, MAX_SIMULATED_NODES, NODES_PER_GROUP, simulateProtocols } = await import(

@@ -13,12 +13,12 @@ interface AdoptOptions {
 export function registerQuarantine(program: Command, shell: Shell): void {
   const quarantine = program
     .command('quarantine')
-    .description('copies of DRVMs on nodes that the database cannot account for');
+    .description('manage DRVM copies on nodes that the database cannot account for');
 
   quarantine
     .command('list')
     .alias('ls')
-    .description('the quarantined copies, and why')
+    .description('list quarantined copies and the reasons')
     .action(async () => {
       shell.table(
         await shell.api.get('/quarantine'),
@@ -38,12 +38,12 @@ export function registerQuarantine(program: Command, shell: Shell): void {
 
   quarantine
     .command('adopt')
-    .description('record a quarantined DRVM as its nodes have it; its processes keep running')
+    .description('register a quarantined DRVM as found on its nodes; its processes keep running')
     .argument('[drvm]', 'name or id')
-    .option('--all', 'every quarantined DRVM')
-    .option('--tenant <tenant>', 'instead of its former tenant')
-    .option('--name <name>', 'instead of its former name')
-    .option('--partial', 'leave out its slices on nodes that are not connected')
+    .option('--all', 'adopt every quarantined DRVM')
+    .option('--tenant <tenant>', 'assign it to this tenant instead of its former one')
+    .option('--name <name>', 'use this name instead of its former one')
+    .option('--partial', 'omit its slices on disconnected nodes')
     .action(
       async (drvm: string | undefined, { all = false, ...options }: AdoptOptions & { all?: boolean }) => {
         if (all === (drvm !== undefined))
@@ -60,10 +60,10 @@ export function registerQuarantine(program: Command, shell: Shell): void {
 
   quarantine
     .command('purge')
-    .description('erase the quarantined copies of a DRVM for good')
+    .description('permanently erase the quarantined copies of a DRVM')
     .argument('<drvm>', 'name or id')
     .option('--node <node>', 'only the copy on this node')
-    .option('-y, --yes', 'do not ask')
+    .option('-y, --yes', 'do not ask for confirmation')
     .action(async (drvm: string, { node, yes }: { node?: string; yes?: boolean }) => {
       await shell.confirm(
         `Erase what is quarantined of ${drvm} on ${node ?? 'all nodes'}? It may be the only copy of its files.`,

@@ -8,14 +8,14 @@ const AMOUNTS = 'cpu=2 memory=4Gi disk=20Gi network=1G';
 
 /** Departments that ask for more than their quota allows, and the answers. */
 export function registerQuota(program: Command, shell: Shell): void {
-  const quota = program.command('quota').description('ask for more than the quota allows, and answer');
+  const quota = program.command('quota').description('request and review quota increases');
 
   quota
     .command('request')
-    .description('ask for more; the supra-administrators decide')
-    .argument('<amounts...>', `by how much the quota is to grow: ${AMOUNTS}`)
-    .requiredOption('--reason <text>', 'what it is needed for')
-    .option('--tenant <tenant>', 'the department; left out, your own')
+    .description('request a quota increase from the supra-administrators')
+    .argument('<amounts...>', `the increase, such as ${AMOUNTS}`)
+    .requiredOption('--reason <text>', 'why the increase is needed')
+    .option('--tenant <tenant>', 'the department (default: your own)')
     .action(async (words: string[], { reason, tenant }: { reason: string; tenant?: string }) => {
       const more = parseMore(words);
       const made = await shell.api.post('/quota-requests', { body: { more, reason, tenant } });
@@ -25,8 +25,8 @@ export function registerQuota(program: Command, shell: Shell): void {
   quota
     .command('list')
     .alias('ls')
-    .description('who asked for more, and what was answered; the newest first')
-    .addOption(new Option('--state <state>', 'only those').choices(QUOTA_REQUEST_STATES))
+    .description('list quota requests and decisions, newest first')
+    .addOption(new Option('--state <state>', 'only requests in this state').choices(QUOTA_REQUEST_STATES))
     .action(async ({ state }: { state?: QuotaRequestView['state'] }) => {
       shell.table(
         await shell.api.list('/quota-requests', { query: { state } }),
@@ -46,10 +46,10 @@ export function registerQuota(program: Command, shell: Shell): void {
 
   quota
     .command('approve')
-    .description('raise the quota by what was asked, or by a part of it')
+    .description('approve a request in full or in part')
     .argument('<id>')
-    .argument('[amounts...]', `a part of it: ${AMOUNTS}; left out, all that was asked`)
-    .option('--answer <text>', 'what the department is told')
+    .argument('[amounts...]', `the amounts to grant, such as ${AMOUNTS} (default: all that was requested)`)
+    .option('--answer <text>', 'message to the department')
     .action(async (id: string, words: string[], { answer }: { answer?: string }) => {
       const granted = words.length === 0 ? undefined : parseMore(words);
       const view = await shell.api.post('/quota-requests/{id}/approve', { id, body: { granted, answer } });
@@ -58,9 +58,9 @@ export function registerQuota(program: Command, shell: Shell): void {
 
   quota
     .command('refuse')
-    .description('leave the quota as it is, and say why')
+    .description('reject a request with a reason')
     .argument('<id>')
-    .requiredOption('--reason <text>', 'what the department is told')
+    .requiredOption('--reason <text>', 'message to the department')
     .action(async (id: string, { reason }: { reason: string }) => {
       const view = await shell.api.post('/quota-requests/{id}/refuse', { id, body: { reason } });
       shell.answer(view, () => `the quota of ${view.tenant} stays as it is\n`);
@@ -68,7 +68,7 @@ export function registerQuota(program: Command, shell: Shell): void {
 
   quota
     .command('withdraw')
-    .description('take a request back that has not been answered')
+    .description('withdraw an open request')
     .argument('<id>')
     .action(async (id: string) => {
       const view = await shell.api.post('/quota-requests/{id}/withdraw', { id });

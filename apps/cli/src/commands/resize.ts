@@ -23,13 +23,13 @@ const isAmount = (name: string): name is AmountName => Object.hasOwn(AMOUNTS, na
 export function registerResize(drvm: Command, shell: Shell): void {
   drvm
     .command('resize')
-    .description('make a DRVM larger or smaller, or bring it to other nodes, as it runs')
+    .description('resize a running DRVM or change its nodes')
     .argument('<drvm>')
     .argument(
       '<changes...>',
-      'new sums: cpu=2 memory=1Gi disk=8Gi network=100; up to which it may borrow: max-cpu=4; nodes=3 or nodes=+node4,-node2',
+      'new totals: cpu=2 memory=1Gi disk=8Gi network=100; borrowing ceiling: max-cpu=4; nodes=3 or nodes=+node4,-node2',
     )
-    .option('--dry-run', 'only say what would be done, and why')
+    .option('--dry-run', 'show the plan and its reasons without applying it')
     .addOption(noWait())
     .action(async (name: string, words: string[], options: { dryRun?: boolean; wait: boolean }) => {
       const body = { ...parseResize(words), dryRun: options.dryRun };

@@ -16,11 +16,11 @@ const RULES: Readonly<Record<string, string>> = {
 export function registerRules(drvm: Command, shell: Shell): void {
   drvm
     .command('rules')
-    .description('show or change on which nodes a DRVM may be; nothing moves because of it')
+    .description("show or change a DRVM's placement rules; existing slices do not move")
     .argument('<drvm>')
     .argument(
       '[changes...]',
-      'lists that replace those before: affinity=aula anti-affinity=banco,cine require=ssd forbid=old tolerate=; empty takes a rule away',
+      'lists that replace the current ones: affinity=aula anti-affinity=banco,cine require=ssd forbid=old tolerate=; an empty list removes the rule',
     )
     .action(async (name: string, words: string[]) => {
       const { api } = shell;
@@ -33,7 +33,7 @@ export function registerRules(drvm: Command, shell: Shell): void {
 
   drvm
     .command('mend')
-    .description('move what breaks its rules to nodes that keep them')
+    .description('fix placement rule violations by moving slices to compliant nodes')
     .argument('<drvm>')
     .addOption(noWait())
     .action(async (name: string, options: { wait: boolean }) => {

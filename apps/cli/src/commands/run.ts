@@ -27,33 +27,33 @@ interface RunOptions {
 export function registerRun(program: Command, shell: Shell): void {
   program
     .command('run')
-    .description("run a program in a DRVM; attached, its output and exit code are this command's own")
+    .description('run a program in a DRVM; unless detached, print its output and exit with its exit code')
     .argument('<drvm>')
-    .argument('<program>', 'a .wasm file of this machine, or a path inside the DRVM')
+    .argument('<program>', 'a local .wasm file, or a path inside the DRVM')
     .argument('[args...]')
     .usage('<drvm> [options] <program.wasm | /path/inside> [args...]')
-    .option('--node <node>', 'start it there; otherwise the DRVM chooses')
+    .option('--node <node>', 'start it on this node (default: the DRVM chooses)')
     .option('-d, --detach', 'print its pid and return; `drvs logs` shows its output')
     .option(
       '-e, --env <K=V>',
-      'a variable of its environment (K alone: as it is here)',
+      'set an environment variable (K alone passes its local value)',
       collectEnv(shell),
       {},
     )
     .option(
       '--dir <path>',
-      'open a directory of the DRVM to it: PATH or PATH::AS (without: /)',
+      'give it access to a directory of the DRVM: PATH or PATH::AS (default: /)',
       collectDirectory,
       [],
     )
     .option(
       '--stdin <file>',
-      'its standard input: a file here or inside the DRVM, or - for this standard input',
+      "standard input: a local file, a file in the DRVM, or - for this command's standard input",
     )
-    .option('-i, --interactive', 'stream this standard input to it; the same as --stdin -')
-    .option('-t, --tty', 'have it treat its output as a terminal (line-buffered) even when redirected')
+    .option('-i, --interactive', 'stream standard input to the program; same as --stdin -')
+    .option('-t, --tty', 'make the program treat its output as a terminal (line-buffered) even when redirected')
     .option('--name <name>', 'its argv[0]')
-    .option('--restart', 'should its node be lost, begin again on another, from the beginning')
+    .option('--restart', 'restart it from the beginning on another node if its node is lost')
     .action(async (drvm: string, file: string, args: string[], options: RunOptions) => {
       await run(shell, drvm, file, args, options);
     });

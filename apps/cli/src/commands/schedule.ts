@@ -28,12 +28,12 @@ interface CreateOptions {
 export function registerSchedule(program: Command, shell: Shell): void {
   const schedule = program
     .command('schedule')
-    .description('plans that are made and carried out at given times');
+    .description('manage plans that run on a schedule');
 
   schedule
     .command('list')
     .alias('ls')
-    .description('all schedules, and when each runs next')
+    .description('list schedules and their next runs')
     .action(async () => {
       const schedules = await shell.api.list('/schedules');
       shell.table(
@@ -53,7 +53,7 @@ export function registerSchedule(program: Command, shell: Shell): void {
 
   schedule
     .command('show')
-    .description('one schedule, with the times to come')
+    .description('show a schedule and its upcoming runs')
     .argument('<name>')
     .action(async (name: string) => {
       shell.answer(await shell.api.get('/schedules/{schedule}', { schedule: name }), render);
@@ -61,19 +61,19 @@ export function registerSchedule(program: Command, shell: Shell): void {
 
   schedule
     .command('create')
-    .description('have a plan carried out at the times of an expression of cron')
+    .description('schedule a plan with a cron expression')
     .argument('<name>')
     .argument('<kind>', Object.keys(KINDS).join(', '))
-    .argument('[node]', 'of a drain, a restore or an evacuation')
+    .argument('[node]', 'the node to drain, restore or evacuate')
     .requiredOption('--cron <expression>', 'minute, hour, day of the month, month, day of the week')
-    .option('--time-zone <zone>', 'on whose clock, for instance America/Argentina/Buenos_Aires', 'UTC')
-    .addOption(new Option('--mode <mode>', 'of a restore').choices(RESTORE_MODES))
+    .option('--time-zone <zone>', 'time zone of the cron expression, such as America/Argentina/Buenos_Aires', 'UTC')
+    .addOption(new Option('--mode <mode>', 'restore mode').choices(RESTORE_MODES))
     .addOption(
-      new Option('--missed <rule>', 'what becomes of times that pass while nobody is there')
+      new Option('--missed <rule>', 'how to handle runs missed while the API was down')
         .choices(['skip', 'run-once'])
         .default('skip'),
     )
-    .option('--disabled', 'do not run it yet')
+    .option('--disabled', 'create the schedule paused')
     .action(async (name: string, kind: string, node: string | undefined, options: CreateOptions) => {
       const namesNode = KINDS[kind];
       if (namesNode === undefined)
@@ -95,8 +95,8 @@ export function registerSchedule(program: Command, shell: Shell): void {
     });
 
   for (const [word, enabled, text] of [
-    ['stop', false, 'run it no more until it is resumed'],
-    ['resume', true, 'run it again at its times'],
+    ['stop', false, 'pause a schedule'],
+    ['resume', true, 'resume a paused schedule'],
   ] as const) {
     schedule
       .command(word)
@@ -112,7 +112,7 @@ export function registerSchedule(program: Command, shell: Shell): void {
 
   schedule
     .command('run')
-    .description('run it now, besides its times')
+    .description('run a schedule now, in addition to its regular runs')
     .argument('<name>')
     .action(async (name: string) => {
       const after = await shell.api.post('/schedules/{schedule}/run', { schedule: name });
@@ -125,7 +125,7 @@ export function registerSchedule(program: Command, shell: Shell): void {
   schedule
     .command('delete')
     .alias('rm')
-    .description('forget a schedule')
+    .description('delete a schedule')
     .argument('<name>')
     .action(async (name: string) => {
       await shell.api.delete('/schedules/{schedule}', { schedule: name });

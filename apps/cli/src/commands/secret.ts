@@ -7,16 +7,16 @@ import { defaultData, repositoryRoot } from '../stack/repository.js';
 export function registerSecret(program: Command, shell: Shell): void {
   program
     .command('secret')
-    .description('the secret that seals keys and passwords in the database')
+    .description('manage the secret that encrypts keys and passwords in the database')
     .command('rekey')
     .description(
-      'replace a lost secret, on the API’s host while the API is stopped; DRVMs and their files are kept',
+      'replace a lost secret; run on the API host while the API is stopped. DRVMs and their files are kept',
     )
     .option(
       '--data <dir>',
-      'the data folder of `up`; else DATABASE_URL and DRVS_SECRET_FILE, else .drvs in the repository',
+      'the data folder of `up` (default: use DATABASE_URL and DRVS_SECRET_FILE if set, else .drvs in the repository)',
     )
-    .option('-y, --yes', 'do not ask')
+    .option('-y, --yes', 'do not ask for confirmation')
     .action(async ({ data, yes }: { data?: string; yes?: boolean }) => {
       const root = repositoryRoot();
       const { env } = shell;

@@ -6,13 +6,13 @@ import { jsonOrText } from './json-or-text.js';
 export function registerSetting(program: Command, shell: Shell): void {
   const setting = program
     .command('setting')
-    .description('limits and servers that hold for the whole cluster');
+    .description('manage cluster-wide limits and server settings');
   const line = ({ key, value }: SettingView): string => `${key} = ${JSON.stringify(value)}\n`;
 
   setting
     .command('list')
     .alias('ls')
-    .description('what may be set, and what holds now')
+    .description('list settings and their current values')
     .action(async () => {
       const { items } = await shell.api.get('/settings');
       shell.table(
@@ -29,16 +29,16 @@ export function registerSetting(program: Command, shell: Shell): void {
 
   setting
     .command('set')
-    .description('set one')
+    .description('change a setting')
     .argument('<key>')
-    .argument('<value>', 'in JSON; a word by itself is a text')
+    .argument('<value>', 'a JSON value; anything else is taken as a string')
     .action(async (key: string, value: string) => {
       shell.answer(await shell.api.put('/settings/{key}', { key, body: { value: jsonOrText(value) } }), line);
     });
 
   setting
     .command('unset')
-    .description('go back to what holds without it')
+    .description('reset a setting to its default')
     .argument('<key>')
     .action(async (key: string) => {
       shell.answer(await shell.api.delete('/settings/{key}', { key }), line);

@@ -18,21 +18,21 @@ interface DayWords {
 }
 
 export function registerSim(program: Command, shell: Shell): void {
-  const sim = program.command('sim').description('the cluster in virtual time, with no cluster at hand');
+  const sim = program.command('sim').description('run simulations in virtual time; no cluster is needed');
   sim
     .command('day')
-    .description('a day of load under the planners, against doing nothing and simple placement rules')
-    .option('--nodes <count>', 'nodes of the cluster', '1000')
-    .option('--hours <count>', 'length of the day', '24')
-    .option('--seed <number>', 'the same seed gives the same day', '1')
-    .option('--policy <file>', 'planner policy in JSON: values in place of the defaults')
+    .description('simulate a day of load and compare the planners with no action and with simple placement rules')
+    .option('--nodes <count>', 'number of nodes', '1000')
+    .option('--hours <count>', 'simulated duration in hours', '24')
+    .option('--seed <number>', 'seed that reproduces a run exactly', '1')
+    .option('--policy <file>', 'JSON file of planner parameters that override the defaults')
     .option(
       '--trace <file>',
-      'load from a public cluster trace (CSV, also .gz) in place of the synthetic laws',
+      'use a public cluster trace (CSV, optionally .gz) instead of synthetic load',
     )
-    .option('--trace-format <name>', 'its kind, where the first line does not tell it')
-    .option('--trace-from <hours>', 'begin so many hours after the beginning of the trace', '0')
-    .option('--trace-share <part>', 'take a part of it, 0 to 1, for a smaller cluster', '1')
+    .option('--trace-format <name>', 'trace format, if it cannot be detected from the first line')
+    .option('--trace-from <hours>', 'start this many hours into the trace', '0')
+    .option('--trace-share <part>', 'fraction of the trace to use, 0 to 1, for a smaller cluster', '1')
     .action(async (words: DayWords) => {
       const { plannerPolicy, simulateDay } = await import('@drvs/policy');
       const policy = plannerPolicy(words.policy === undefined ? {} : await readPolicy(words.policy));

@@ -7,9 +7,9 @@ import type { Shell } from '../shell.js';
 export function registerSnapshots(drvm: Command, shell: Shell): void {
   drvm
     .command('snapshot')
-    .description('keep all files as they are now')
+    .description('take a snapshot of all files of a DRVM')
     .argument('<drvm>')
-    .option('--name <name>', 'what to call it; the time when left out')
+    .option('--name <name>', 'snapshot name (default: the current time)')
     .action(async (name: string, options: { name?: string }) => {
       shell.answer(
         await shell.api.post('/drvms/{drvm}/snapshots', { drvm: name, body: options }),
@@ -19,7 +19,7 @@ export function registerSnapshots(drvm: Command, shell: Shell): void {
 
   drvm
     .command('snapshots')
-    .description('the snapshots that there are')
+    .description('list the snapshots of a DRVM')
     .argument('<drvm>')
     .action(async (name: string) => {
       const found = await list(shell, name);
@@ -32,10 +32,10 @@ export function registerSnapshots(drvm: Command, shell: Shell): void {
 
   drvm
     .command('restore')
-    .description('make all files what they were in a snapshot; programs go on')
+    .description('restore all files from a snapshot; programs keep running')
     .argument('<drvm>')
     .argument('<snapshot>')
-    .option('-y, --yes', 'do not ask')
+    .option('-y, --yes', 'do not ask for confirmation')
     .action(async (name: string, snapshot: string, options: { yes?: boolean }) => {
       if (!(await list(shell, name)).some((each) => each.name === snapshot))
         throw new Failure('NotFound', `${name} has no snapshot ${snapshot}`, {
@@ -54,7 +54,7 @@ export function registerSnapshots(drvm: Command, shell: Shell): void {
     .description('delete a snapshot and free its space')
     .argument('<drvm>')
     .argument('<snapshot>')
-    .option('-y, --yes', 'do not ask')
+    .option('-y, --yes', 'do not ask for confirmation')
     .action(async (name: string, snapshot: string, options: { yes?: boolean }) => {
       await shell.confirm(`Delete the snapshot ${snapshot} of ${name}?`, options.yes);
       await shell.api.delete('/drvms/{drvm}/snapshots/{name}', { drvm: name, name: snapshot });

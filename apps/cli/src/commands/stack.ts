@@ -30,16 +30,16 @@ export function registerStack(program: Command, shell: Shell): void {
 
   program
     .command('up')
-    .description('build and start a whole DRVS on this machine')
-    .option('--nodes <count>', 'how many nodes this machine is divided into (3)', parseCount)
-    .option('--port <port>', 'where portal and API listen (3000)', parsePort)
-    .option('--data <dir>', 'where its data is kept (.drvs in the repository)')
-    .option('-d, --detach', 'return when all is healthy; `drvs down` stops it')
-    .option('--demo', 'with a department, its DRVM and a program computing in it (the default)', true)
-    .option('--no-demo', 'without them')
-    .option('--no-portal', 'without the web portal')
-    .option('--restore <repository>', 'take the database and the secret from a backup repository')
-    .option('--backup <id>', 'with --restore: this backup of the control plane, not the newest')
+    .description('build and start a complete cluster on this machine')
+    .option('--nodes <count>', 'number of nodes to run on this machine (default: 3)', parseCount)
+    .option('--port <port>', 'port of the portal and the API (default: 3000)', parsePort)
+    .option('--data <dir>', 'data folder (default: .drvs in the repository)')
+    .option('-d, --detach', 'return once everything is healthy; `drvs down` stops it')
+    .option('--demo', 'create a demo department and DRVM with a running program (the default)', true)
+    .option('--no-demo', 'do not create the demo')
+    .option('--no-portal', 'do not start the web portal')
+    .option('--restore <repository>', 'restore the database and the secret from a backup repository')
+    .option('--backup <id>', 'with --restore: the control plane backup to use (default: the newest)')
     .action(
       async (options: {
         nodes?: number;
@@ -62,9 +62,9 @@ export function registerStack(program: Command, shell: Shell): void {
   program
     .command('down')
     .description('stop what `up` started')
-    .option('--data <dir>', 'its data folder (.drvs in the repository)')
-    .option('--purge', 'remove its data, too')
-    .option('-y, --yes', 'do not ask before data is removed')
+    .option('--data <dir>', 'data folder (default: .drvs in the repository)')
+    .option('--purge', 'also delete its data')
+    .option('-y, --yes', 'do not ask for confirmation before deleting data')
     .action(async (options: { data?: string; purge?: boolean; yes?: boolean }) => {
       const root = repositoryRoot();
       const folder = folderOf(options);
@@ -90,8 +90,8 @@ export function registerStack(program: Command, shell: Shell): void {
 
   program
     .command('status')
-    .description('each part of the DRVS on this machine, healthy or why not; exit 1 unless all are healthy')
-    .option('--data <dir>', 'its data folder (.drvs in the repository)')
+    .description('show the health of each local component; exit 1 unless all are healthy')
+    .option('--data <dir>', 'data folder (default: .drvs in the repository)')
     .action((options: { data?: string }) => {
       const folder = folderOf(options);
       const status = statusOf(folder);

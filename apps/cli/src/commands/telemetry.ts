@@ -9,18 +9,18 @@ import type { Shell } from '../shell.js';
 export function registerTelemetry(program: Command, shell: Shell): void {
   program
     .command('telemetry')
-    .description('what was measured over time, of nodes or of a DRVM on its nodes')
-    .option('--node <node>', 'one node only')
-    .option('--drvm <drvm>', 'a DRVM, on each of its nodes')
+    .description('show metrics over time for nodes, or for a DRVM on each of its nodes')
+    .option('--node <node>', 'only this node')
+    .option('--drvm <drvm>', 'this DRVM, on each of its nodes')
     .addOption(
-      new Option('--metric <metrics>', `with commas between them: ${TELEMETRY_METRICS.join(', ')}`).default(
+      new Option('--metric <metrics>', `comma-separated list of ${TELEMETRY_METRICS.join(', ')}`).default(
         'cpu',
       ),
     )
-    .option('--last <duration>', 'how far back, such as 6h', parseDurationSeconds)
-    .option('--from <time>', 'since when')
-    .option('--to <time>', 'until when')
-    .option('--step <duration>', 'time between two points', parseDurationSeconds)
+    .option('--last <duration>', 'time range up to now, such as 6h', parseDurationSeconds)
+    .option('--from <time>', 'start time')
+    .option('--to <time>', 'end time')
+    .option('--step <duration>', 'interval between data points', parseDurationSeconds)
     .action(async ({ last, from, ...query }: { last?: number } & RouteQuery<'get', '/telemetry'>) => {
       const since =
         from ?? (last === undefined ? undefined : new Date(Date.now() - last * 1_000).toISOString());

@@ -5,14 +5,14 @@ import { type LeaseOptions, leaseBody } from './create.js';
 import { addPlacementOptions, type PlacementOptions, placementBody } from './placement-options.js';
 
 export function registerTemplate(program: Command, shell: Shell): void {
-  const template = program.command('template').description('what the DRVMs of a course have in common');
+  const template = program.command('template').description('manage templates of common DRVM settings, such as for a course');
 
-  addPlacementOptions(template.command('create').description('make a template').argument('<name>'))
-    .option('--description <text>', 'for people')
-    .option('--lease <duration>', 'each for so long: 12h, 120d', parseDurationSeconds)
-    .option('--lease-end <time>', 'all until then')
-    .option('--keep <duration>', 'keep files so long after the end', parseDurationSeconds)
-    .option('--idle <action>', 'stop:2h, shrink:30m or notify:1d')
+  addPlacementOptions(template.command('create').description('create a template').argument('<name>'))
+    .option('--description <text>', 'a description of the template')
+    .option('--lease <duration>', 'lease duration of each DRVM, such as 12h or 120d', parseDurationSeconds)
+    .option('--lease-end <time>', 'end time of all leases')
+    .option('--keep <duration>', 'how long to keep files after the lease ends', parseDurationSeconds)
+    .option('--idle <action>', 'action when idle: stop:2h, shrink:30m or notify:1d')
     .action(async (name: string, options: PlacementOptions & LeaseOptions & { description?: string }) => {
       const { tenant, ...said } = placementBody(options);
       const made = await shell.api.post('/templates', {
@@ -29,7 +29,7 @@ export function registerTemplate(program: Command, shell: Shell): void {
   template
     .command('list')
     .alias('ls')
-    .description('the templates that you may use')
+    .description('list the templates you can use')
     .action(async () => {
       const { items } = await shell.api.get('/templates');
       shell.table(
@@ -46,7 +46,7 @@ export function registerTemplate(program: Command, shell: Shell): void {
 
   template
     .command('show')
-    .description('one template')
+    .description('show a template')
     .argument('<name>')
     .action(async (name: string) => {
       const view = await shell.api.get('/templates/{template}', { template: name });
@@ -63,9 +63,9 @@ export function registerTemplate(program: Command, shell: Shell): void {
   template
     .command('delete')
     .alias('rm')
-    .description('delete a template; DRVMs that were made from it stay')
+    .description('delete a template; DRVMs created from it are kept')
     .argument('<name>')
-    .option('-y, --yes', 'do not ask')
+    .option('-y, --yes', 'do not ask for confirmation')
     .action(async (name: string, options: { yes?: boolean }) => {
       await shell.confirm(`Delete the template ${name}?`, options.yes);
       await shell.api.delete('/templates/{template}', { template: name });

@@ -5,15 +5,15 @@ import { formatCpu, formatMiB, parseAmounts } from '../quantities.js';
 import type { Shell } from '../shell.js';
 
 export function registerTenant(program: Command, shell: Shell): void {
-  const tenant = program.command('tenant').description('departments: who may use how much');
+  const tenant = program.command('tenant').description('manage departments, their quotas and members');
 
   tenant
     .command('create')
-    .description('make a department')
+    .description('create a department')
     .argument('<name>')
     .argument(
       '[quota...]',
-      'cpu=4 memory=4Gi disk=20Gi network=1G; without it there is no limit but the cluster',
+      'cpu=4 memory=4Gi disk=20Gi network=1G (default: limited only by cluster capacity)',
     )
     .action(async (name: string, words: string[]) => {
       const quota = withoutNulls(parseAmounts(words));
@@ -24,7 +24,7 @@ export function registerTenant(program: Command, shell: Shell): void {
   tenant
     .command('list')
     .alias('ls')
-    .description('all departments with quota and use')
+    .description('list departments with their quota and usage')
     .action(async () => {
       shell.table(
         await shell.api.list('/tenants'),
@@ -43,7 +43,7 @@ export function registerTenant(program: Command, shell: Shell): void {
 
   tenant
     .command('show')
-    .description('one department')
+    .description('show a department')
     .argument('<name>')
     .action(async (name: string) => {
       const view = await shell.api.get('/tenants/{tenant}', { tenant: name });
@@ -61,11 +61,11 @@ export function registerTenant(program: Command, shell: Shell): void {
 
   tenant
     .command('quota')
-    .description('limit what a department may hold in all')
+    .description('set the quota of a department')
     .argument('<name>')
     .argument(
       '<amounts...>',
-      'cpu=4 memory=4Gi disk=20Gi network=1G devices.gpu=2; cpu=none takes that limit away',
+      'cpu=4 memory=4Gi disk=20Gi network=1G devices.gpu=2; cpu=none removes that limit',
     )
     .action(async (name: string, words: string[]) => {
       const devices = parseDeviceLimits(words.filter((word) => word.startsWith('devices.')));
@@ -79,7 +79,7 @@ export function registerTenant(program: Command, shell: Shell): void {
 
   tenant
     .command('set')
-    .description('how much a department is due of what all want: weight=2 twice as much as weight=1')
+    .description("set a department's fair-share weight: under contention, weight=2 gets twice the share of weight=1")
     .argument('<name>')
     .argument('<settings...>', 'weight=2')
     .action(async (name: string, words: string[]) => {
@@ -97,22 +97,22 @@ export function registerTenant(program: Command, shell: Shell): void {
   tenant
     .command('remove')
     .alias('rm')
-    .description('remove a department that holds no DRVM')
+    .description('remove a department that has no DRVMs')
     .argument('<name>')
-    .option('-y, --yes', 'do not ask')
+    .option('-y, --yes', 'do not ask for confirmation')
     .action(async (name: string, options: { yes?: boolean }) => {
       await shell.confirm(`Remove department ${name}?`, options.yes);
       await shell.api.delete('/tenants/{tenant}', { tenant: name });
       shell.answer({ name }, () => `${name} removed\n`);
     });
 
-  const member = tenant.command('member').description('who belongs to a department');
+  const member = tenant.command('member').description('manage the members of a department');
   member
     .command('add')
-    .description('give a user a place in the department')
+    .description('add a user to a department')
     .argument('<tenant>')
     .argument('<user>')
-    .addOption(new Option('--role <role>', 'what the user may do there').choices(ROLES).default('member'))
+    .addOption(new Option('--role <role>', "the user's role in the department").choices(ROLES).default('member'))
     .action(async (name: string, user: string, options: { role: Role }) => {
       const view = await shell.api.patch('/users/{user}', {
         user,
@@ -126,7 +126,7 @@ export function registerTenant(program: Command, shell: Shell): void {
     .description('remove a user who belongs to the department')
     .argument('<tenant>')
     .argument('<user>')
-    .option('-y, --yes', 'do not ask')
+    .option('-y, --yes', 'do not ask for confirmation')
     .action(async (name: string, user: string, options: { yes?: boolean }) => {
       const { api } = shell;
       const view = await api.get('/users/{user}', { user });

@@ -6,15 +6,15 @@ import type { Shell } from '../shell.js';
 const DAY_SECONDS = 86_400;
 
 export function registerToken(program: Command, shell: Shell): void {
-  const token = program.command('token').description('API tokens for programs');
+  const token = program.command('token').description('manage API tokens');
 
   token
     .command('create')
-    .description('make a token; it is shown once')
+    .description('create a token; it is shown only once')
     .argument('<name>')
-    .option('--tenant <tenant>', 'the department it is limited to')
-    .addOption(new Option('--role <role>', 'what it may do').choices(ROLES).makeOptionMandatory())
-    .option('--expires <duration>', 'how long it is good, such as 30d or 12h', parseDurationSeconds)
+    .option('--tenant <tenant>', 'restrict the token to this department')
+    .addOption(new Option('--role <role>', "the token's role").choices(ROLES).makeOptionMandatory())
+    .option('--expires <duration>', 'how long the token is valid, such as 30d or 12h', parseDurationSeconds)
     .action(async (name: string, options: { tenant?: string; role: Role; expires?: number }) => {
       const made = await shell.api.post('/tokens', {
         body: {
@@ -35,7 +35,7 @@ export function registerToken(program: Command, shell: Shell): void {
   token
     .command('list')
     .alias('ls')
-    .description('all tokens, without their secrets')
+    .description('list tokens, without their secrets')
     .action(async () => {
       shell.table(
         await shell.api.list('/tokens'),

@@ -16,9 +16,9 @@ interface Snapshot {
 export function registerTop(program: Command, shell: Shell): void {
   program
     .command('top')
-    .description('live use by node and process; one picture with --json or --once')
+    .description('show live usage by node and process; a single sample with --json or --once')
     .argument('[drvm]')
-    .option('--once', 'one picture')
+    .option('--once', 'print a single sample')
     .action(async (drvm: string | undefined, options: { once?: boolean }) => {
       const isLive = shell.stdout.isTTY === true && !shell.isJson && !options.once;
       if (!isLive)

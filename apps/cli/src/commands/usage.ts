@@ -8,14 +8,14 @@ import type { Shell } from '../shell.js';
 export function registerUsage(program: Command, shell: Shell): void {
   program
     .command('usage')
-    .description('what departments or DRVMs held and used, since the first of this month')
-    .option('--tenant <tenant>', 'one department only')
-    .option('--from <time>', 'since when, such as 2026-11-01')
-    .option('--to <time>', 'until when, which is not part of it')
+    .description('show allocated and used resources by department or DRVM, by default for this month')
+    .option('--tenant <tenant>', 'only this department')
+    .option('--from <time>', 'start time, such as 2026-11-01')
+    .option('--to <time>', 'end time (exclusive)')
     .addOption(
-      new Option('--by <what>', 'one row for each').choices(['tenant', 'drvm', 'day']).default('tenant'),
+      new Option('--by <what>', 'group rows by this').choices(['tenant', 'drvm', 'day']).default('tenant'),
     )
-    .option('--csv', 'as comma-separated values')
+    .option('--csv', 'print CSV')
     .action(async ({ csv, ...query }: RouteQuery<'get', '/usage'> & { csv?: boolean }) => {
       const { api } = shell;
       if (csv) {

@@ -17,16 +17,16 @@ interface PasswordOptions {
 }
 
 export function registerUser(program: Command, shell: Shell): void {
-  const user = program.command('user').description('people who sign in');
+  const user = program.command('user').description('manage users');
   const passwordFromStdin = async (): Promise<string> =>
     (await shell.readStdin(4096)).toString('utf8').replace(/\r?\n$/, '');
 
   user
     .command('create')
-    .description('make a user; prints the password when the system makes it')
+    .description('create a user; prints the password if it is generated')
     .argument('<name>')
-    .option('--tenant <tenant>', 'the department; none for those who manage all of it')
-    .addOption(new Option('--role <role>', 'what the user may do').choices(ROLES).default('member'))
+    .option('--tenant <tenant>', 'the department; omit for cluster-wide roles')
+    .addOption(new Option('--role <role>', "the user's role").choices(ROLES).default('member'))
     .option('--password-stdin', 'read the password from standard input')
     .action(async (name: string, options: { tenant?: string; role: Role; passwordStdin?: boolean }) => {
       const made = await shell.api.post('/users', {
@@ -44,7 +44,7 @@ export function registerUser(program: Command, shell: Shell): void {
   user
     .command('list')
     .alias('ls')
-    .description('all users')
+    .description('list users')
     .action(async () => {
       shell.table(
         await shell.api.list('/users'),
@@ -60,7 +60,7 @@ export function registerUser(program: Command, shell: Shell): void {
 
   user
     .command('password')
-    .description('give a user a new password, random unless it is read from standard input')
+    .description("set a user's password, random unless read from standard input")
     .argument('<name>')
     .option('--password-stdin', 'read the password from standard input')
     .option('--current-password-file <file>', 'your current password, to change your own without a terminal')
@@ -111,9 +111,9 @@ export function registerUser(program: Command, shell: Shell): void {
   user
     .command('remove')
     .alias('rm')
-    .description('remove a user; its sessions end')
+    .description('remove a user and end their sessions')
     .argument('<name>')
-    .option('-y, --yes', 'do not ask')
+    .option('-y, --yes', 'do not ask for confirmation')
     .action(async (name: string, options: { yes?: boolean }) => {
       await shell.confirm(`Remove user ${name}?`, options.yes);
       await shell.api.delete('/users/{user}', { user: name });

@@ -7,20 +7,20 @@ import type { Shell } from '../shell.js';
 const LISTED = 100;
 
 export function registerWebhook(program: Command, shell: Shell): void {
-  const webhook = program.command('webhook').description('send events to addresses of your own, signed');
+  const webhook = program.command('webhook').description('manage webhooks, which send signed events to your URLs');
   const words = (text: string): string[] => text.split(',').map((word) => word.trim());
 
   webhook
     .command('create')
-    .description('send events to an address; the secret that signs them is shown once')
+    .description('create a webhook; its signing secret is shown only once')
     .argument('<url>')
-    .option('--events <kinds>', "kinds of events with commas between them, such as 'drvm.*,node.down'", words)
+    .option('--events <kinds>', "comma-separated event kinds, such as 'drvm.*,node.down'", words)
     .option(
       '--tenant <tenant>',
-      'the department whose events they are; of a supra-administrator all without it',
+      'the department whose events are sent (default for a supra-administrator: all)',
     )
-    .option('--secret <secret>', 'one of your own, of 16 characters at least')
-    .option('--description <text>', 'what it is for')
+    .option('--secret <secret>', 'your own signing secret, at least 16 characters')
+    .option('--description <text>', 'a description of the webhook')
     .action(
       async (
         url: string,
@@ -35,7 +35,7 @@ export function registerWebhook(program: Command, shell: Shell): void {
   webhook
     .command('list')
     .alias('ls')
-    .description('where events are sent to')
+    .description('list webhooks')
     .action(async () => {
       shell.table(
         await shell.api.list('/webhooks'),
@@ -55,7 +55,7 @@ export function registerWebhook(program: Command, shell: Shell): void {
 
   webhook
     .command('show')
-    .description('one webhook')
+    .description('show a webhook')
     .argument('<id>')
     .action(async (id: string) => {
       const view = await shell.api.get('/webhooks/{id}', { id });
@@ -77,7 +77,7 @@ export function registerWebhook(program: Command, shell: Shell): void {
 
   webhook
     .command('test')
-    .description('send a test event at once; exit 1 when it is not taken')
+    .description('send a test event now; exit 1 if delivery fails')
     .argument('<id>')
     .action(async (id: string) => {
       const outcome = await shell.api.post('/webhooks/{id}/test', { id });
@@ -88,8 +88,8 @@ export function registerWebhook(program: Command, shell: Shell): void {
     });
 
   for (const [name, enabled, description] of [
-    ['enable', true, 'send to it again, with what happens from now'],
-    ['disable', false, 'send nothing to it for now'],
+    ['enable', true, 'enable a webhook for events from now on'],
+    ['disable', false, 'disable a webhook'],
   ] as const) {
     webhook
       .command(name)
@@ -104,7 +104,7 @@ export function registerWebhook(program: Command, shell: Shell): void {
   webhook
     .command('delete')
     .alias('remove')
-    .description('send nothing there any more; what waits is not sent')
+    .description('delete a webhook and discard its pending deliveries')
     .argument('<id>')
     .action(async (id: string) => {
       await shell.api.delete('/webhooks/{id}', { id });
@@ -113,7 +113,7 @@ export function registerWebhook(program: Command, shell: Shell): void {
 
   webhook
     .command('deliveries')
-    .description('what was sent and what waits, the newest first')
+    .description('list past and pending deliveries, newest first')
     .argument('<id>')
     .addOption(new Option('--state <state>').choices(['pending', 'delivered', 'dead']))
     .action(async (id: string, options: { state?: WebhookDeliveryView['state'] }) => {
@@ -135,9 +135,9 @@ export function registerWebhook(program: Command, shell: Shell): void {
 
   webhook
     .command('redeliver')
-    .description('send a delivery again; all-dead: all that were given up')
+    .description('retry a delivery, or all dead-lettered deliveries with all-dead')
     .argument('<id>')
-    .argument('<delivery>', 'its number, or all-dead')
+    .argument('<delivery>', 'the delivery number, or all-dead')
     .action(async (id: string, delivery: string) => {
       const answer = await shell.api.post('/webhooks/{id}/deliveries/{delivery}/redeliver', { id, delivery });
       shell.answer(answer, ({ queued }) => `${queued} put back in the line\n`);

@@ -33,23 +33,23 @@ const percent = (text: string): number => {
 export function registerWhatIf(plan: Command, shell: Shell): void {
   plan
     .command('what-if')
-    .description('the cluster as it would be with other nodes, DRVMs or load; nothing is changed')
+    .description('preview the cluster with different nodes, DRVMs or load, without changing anything')
     .option(
       '--load <percent>',
-      'programs want so much of the CPU that they want now, such as 150%',
+      'CPU demand relative to now, such as 150%',
       percent,
       1,
     )
-    .option('--more-nodes <number>', 'so many nodes more', count)
-    .option('--like <node>', 'which the new nodes are like')
-    .option('--without-nodes <nodes...>', 'nodes that are no more', [])
-    .option('--more-drvms <number>', 'so many DRVMs more, each with --tenant, --cpu and --memory', count)
-    .option('--tenant <tenant>', 'whose the new DRVMs are')
-    .option('--cpu <amount>', 'of each new DRVM', parseCpu)
-    .option('--memory <size>', 'of each new DRVM', parseMemoryMiB)
-    .option('--without-drvms <drvms...>', 'DRVMs that are no more', [])
+    .option('--more-nodes <number>', 'number of nodes to add', count)
+    .option('--like <node>', 'existing node that the added nodes copy')
+    .option('--without-nodes <nodes...>', 'nodes to remove', [])
+    .option('--more-drvms <number>', 'number of DRVMs to add, described by --tenant, --cpu and --memory', count)
+    .option('--tenant <tenant>', 'department of the added DRVMs')
+    .option('--cpu <amount>', 'vCPUs of each added DRVM', parseCpu)
+    .option('--memory <size>', 'memory of each added DRVM', parseMemoryMiB)
+    .option('--without-drvms <drvms...>', 'DRVMs to remove', [])
     .addOption(
-      new Option('--planner <planner>', 'what may be done afterwards')
+      new Option('--planner <planner>', 'planner to run afterwards')
         .choices(['none', 'balance', 'consolidate'])
         .default('none'),
     )
