@@ -40,7 +40,7 @@ export function readConfig(env: Environment): ConfigFile | null {
   try {
     return ConfigFile.parse(JSON.parse(text));
   } catch (error) {
-    throw new Failure('ConfigDamaged', `${path} is not a configuration of drvs`, {
+    throw new Failure('ConfigDamaged', `${path} is not a valid configuration file`, {
       hint: 'Remove it, then run `drvs login URL` (or `./drvs up` for a stack on this machine).',
       cause: error,
     });
@@ -63,7 +63,7 @@ export const removeConfig = (env: Environment): Promise<void> => rm(configPath(e
 export function credentials(env: Environment): Credentials {
   const fromEnv = { url: env.DRVS_URL || null, token: env.DRVS_TOKEN || null };
   if (fromEnv.url && !URL.canParse(fromEnv.url)) {
-    throw new Failure('WrongUsage', `DRVS_URL is not an address: ${fromEnv.url}`, {
+    throw new Failure('WrongUsage', `DRVS_URL is not a valid URL: ${fromEnv.url}`, {
       hint: 'It looks like http://127.0.0.1:3000.',
       exitCode: 2,
     });
@@ -71,7 +71,7 @@ export function credentials(env: Environment): Credentials {
   const config = fromEnv.url && fromEnv.token ? null : readConfig(env);
   const url = fromEnv.url ?? config?.url;
   if (!url) {
-    throw new Failure('NotSignedIn', 'no DRVS is known here', {
+    throw new Failure('NotSignedIn', 'no cluster is configured', {
       hint: 'Start one with `./drvs up`, or sign in with `drvs login URL`, or set DRVS_URL and DRVS_TOKEN.',
     });
   }

@@ -62,7 +62,7 @@ export function bodyOf(thrown: unknown): FailureBody {
   return {
     code: 'Internal',
     message,
-    hint: 'This is a fault of the command line itself; DRVS_DEBUG=1 shows where.',
+    hint: 'This is a bug in the CLI; DRVS_DEBUG=1 prints the stack trace.',
   };
 }
 

@@ -48,7 +48,10 @@ export function buildProgram(shell: Shell): Command {
   const program = new Command('drvs')
     .description('virtual machines larger than any node of the cluster')
     .version(version)
-    .option('--json', 'print the result as one JSON value on standard output, and errors as JSON on standard error')
+    .option(
+      '--json',
+      'print the result as one JSON value on standard output, and errors as JSON on standard error',
+    )
     .option(
       '--deadline <duration>',
       'roll back the operation if it has not finished within this time, such as 10m',

@@ -27,7 +27,7 @@ describe('amounts as people write them', () => {
   );
 
   test.each(['2.00005', '0.1234'])('"%s" is finer than what is counted, and not rounded', (text) =>
-    expect(() => parseCpu(text)).toThrow(/not counted in thousandths/),
+    expect(() => parseCpu(text)).toThrow(/not a whole number of thousandths/),
   );
 
   test.each([

@@ -171,7 +171,7 @@ export class Shell {
     const progress = this.progress();
     using _ = this.interrupts.take((_signal, _count) => {
       progress.clear();
-      this.note(`${operation.kind} of ${operation.subject} goes on as operation ${operation.id}`);
+      this.note(`${operation.kind} of ${operation.subject} continues as operation ${operation.id}`);
       this.note(
         `follow it with \`drvs op wait ${operation.id}\`, stop it with \`drvs op cancel ${operation.id}\``,
       );

@@ -68,7 +68,7 @@ export class ApiClient {
     private readonly deadlineSeconds: number | null = null,
   ) {
     this.#retries = new Retries((isSilent) =>
-      onSilence(isSilent && `${this.url} does not answer; trying again`),
+      onSilence(isSilent && `${this.url} is not responding; retrying`),
     );
   }
 
@@ -140,8 +140,8 @@ export class ApiClient {
     try {
       return JSON.parse(text) as T;
     } catch {
-      throw new Failure('NotDrvs', `${this.url} answered something that is not JSON`, {
-        hint: 'Is this the address of a DRVS? `drvs login URL` sets another.',
+      throw new Failure('NotDrvs', `${this.url} returned a response that is not JSON`, {
+        hint: 'Check that this is the URL of a DRVS cluster. `drvs login URL` changes it.',
       });
     }
   }
@@ -229,7 +229,7 @@ export class ApiClient {
 function unreachable(url: string, cause: unknown): Failure {
   const reason = cause instanceof AggregateError ? cause.errors[0] : cause;
   const text = (reason as NodeJS.ErrnoException).code ?? (reason as Error).message;
-  return new Failure('ApiUnreachable', `${url} does not answer (${text})`, {
+  return new Failure('ApiUnreachable', `${url} is not responding (${text})`, {
     hint: 'Is it running? See `./drvs status`; start it with `./drvs up`, or sign in elsewhere with `drvs login URL`.',
     cause,
   });
@@ -243,7 +243,7 @@ async function readAll(body: Readable): Promise<string> {
     size += chunk.length;
     if (size > JSON_BYTES_MAX) {
       body.destroy();
-      throw new Failure('NotDrvs', `the answer is larger than ${JSON_BYTES_MAX} bytes`);
+      throw new Failure('NotDrvs', `the response is larger than ${JSON_BYTES_MAX} bytes`);
     }
     chunks.push(chunk);
   }
@@ -262,10 +262,10 @@ async function problemOf(response: IncomingMessage, url: string): Promise<Error>
     return new NotReady(`status ${statusCode}`);
   }
   if (statusCode === 401) {
-    return new DrvsError('NotAuthenticated', `${url} does not know you`, { hint: signInHint });
+    return new DrvsError('NotAuthenticated', `${url} rejected the credentials`, { hint: signInHint });
   }
-  return new Failure('NotDrvs', `${url} answered with status ${statusCode}`, {
-    hint: 'Is this the address of a DRVS of this version? `drvs login URL` sets another.',
+  return new Failure('NotDrvs', `${url} returned status ${statusCode}`, {
+    hint: 'Check that this is the URL of a DRVS cluster of this version. `drvs login URL` changes it.',
     details: { body: text.slice(0, 500) },
   });
 }

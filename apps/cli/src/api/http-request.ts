@@ -35,10 +35,10 @@ export class HttpConnections {
       };
       request.on('socket', (socket) => {
         if (!socket.connecting) return;
-        const timer = setTimeout(() => giveUp('no connection in time'), CONNECT_TIMEOUT_MS);
+        const timer = setTimeout(() => giveUp('connection timed out'), CONNECT_TIMEOUT_MS);
         socket.once('connect', () => clearTimeout(timer)).once('close', () => clearTimeout(timer));
       });
-      request.setTimeout(silenceMs ?? SILENCE_MAX_MS, () => giveUp('no answer in time'));
+      request.setTimeout(silenceMs ?? SILENCE_MAX_MS, () => giveUp('response timed out'));
       request.on('response', (response) => {
         request.setTimeout(0);
         resolve(response);

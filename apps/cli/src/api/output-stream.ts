@@ -104,8 +104,8 @@ export async function followOutput(
     }
     if (performance.now() - openedAt > HEALTHY_AFTER_MS) lastByteAt = performance.now();
     if (performance.now() - lastByteAt > FOLLOW_RETRY_MS) {
-      throw new Failure('ApiUnreachable', 'the output could not be followed any longer', {
-        hint: 'The process goes on. When the API is back: `drvs logs DRVM PID --follow`.',
+      throw new Failure('ApiUnreachable', 'lost the connection to the output stream', {
+        hint: 'The process is still running. When the API is back: `drvs logs DRVM PID --follow`.',
       });
     }
     await sleep(RECONNECT_PAUSE_MS, signal);
@@ -131,7 +131,8 @@ export async function* linesOf(body: AsyncIterable<Buffer>): AsyncGenerator<stri
       yield rest.slice(0, at);
       rest = rest.slice(at + 1);
     }
-    if (rest.length > LINE_BYTES_MAX) throw new Failure('NotDrvs', 'the answer holds a line without end');
+    if (rest.length > LINE_BYTES_MAX)
+      throw new Failure('NotDrvs', 'the response contains a line that is too long');
   }
   // What is left was cut off: it is asked for again.
 }

@@ -44,7 +44,7 @@ export async function assertWebAssembly(path: string): Promise<void> {
     const { buffer, bytesRead } = await file.read(Buffer.alloc(4), 0, 4, 0);
     if (bytesRead === 4 && buffer.equals(WASM_MAGIC)) return;
     const looksLike = buffer.toString('latin1').startsWith('\x7fELF')
-      ? 'it is a program for Linux (ELF)'
+      ? 'it is a Linux executable (ELF)'
       : buffer.toString('latin1').startsWith('#!')
         ? 'it is a script'
         : bytesRead === 0

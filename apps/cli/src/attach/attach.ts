@@ -49,11 +49,11 @@ export async function attach(
     });
   }
   if (end.exit === null) {
-    throw new Failure('StillRunning', `process ${pid} has not ended, but its output has`, {
+    throw new Failure('StillRunning', `process ${pid} is still running, but its output stream has ended`, {
       hint: `See \`drvs ps ${drvm}\`.`,
     });
   }
-  if (end.exit.reason) shell.note(`drvs: process ${pid} was ended: ${end.exit.reason}`);
+  if (end.exit.reason) shell.note(`drvs: process ${pid} was terminated: ${end.exit.reason}`);
   assertComplete(end, end.exit.exitCode);
   return end.exit.exitCode;
 }
@@ -83,7 +83,7 @@ function forwardSignals(shell: Shell, api: ApiClient, id: ProcessId, ended: Abor
       }
     } else if (count === 2) {
       kill('SIGKILL');
-      if (shell.stderr.isTTY) shell.note(`\ndrvs: process ${id.pid} killed; ^C again leaves without waiting`);
+      if (shell.stderr.isTTY) shell.note(`\ndrvs: process ${id.pid} killed; ^C again exits without waiting`);
     } else shell.exit(EXIT_INTERRUPTED);
   });
 }

@@ -16,7 +16,7 @@ export function sinkOf(shell: Shell): {
       writers[stream](bytes).catch((error: NodeJS.ErrnoException) => {
         if (error.code === 'EPIPE' || error.code === 'ECONNRESET') throw new Exit(EXIT_BROKEN_PIPE);
         throw new Failure('OutputLost', `${stream} cannot be written: ${error.message}`, {
-          hint: 'The output is incomplete. Make room, or redirect it elsewhere.',
+          hint: 'The output is incomplete. Free some disk space, or redirect it elsewhere.',
         });
       }),
   };

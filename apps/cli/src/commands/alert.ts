@@ -53,13 +53,13 @@ export function registerAlert(program: Command, shell: Shell): void {
           NAME: ({ name }) => name,
           METRIC: ({ metric }) => metric,
           FIRES: ({ comparison, threshold }) => `${comparison} ${threshold}`,
-          ENDS: ({ clearThreshold }) => String(clearThreshold),
+          CLEARS: ({ clearThreshold }) => String(clearThreshold),
           FOR: ({ forSeconds }) => `${forSeconds}s`,
           SEVERITY: ({ severity }) => severity,
           SUBJECT: ({ subject }) => subject ?? '*',
           DEPARTMENT: ({ tenant }) => tenant ?? '-',
-          TELLS: ({ mailTo, webhooks }) => [...mailTo, ...webhooks].join(',') || '-',
-          ON: ({ enabled }) => (enabled ? 'yes' : 'no'),
+          NOTIFIES: ({ mailTo, webhooks }) => [...mailTo, ...webhooks].join(',') || '-',
+          ENABLED: ({ enabled }) => (enabled ? 'yes' : 'no'),
         },
         'no rules',
       );
@@ -96,7 +96,7 @@ export function registerAlert(program: Command, shell: Shell): void {
     ) => {
       const { above, below, metric, subject, tenant } = options;
       if ((above === undefined) === (below === undefined))
-        throw usage('a rule fires above a value or below one', 'Give --above or --below.');
+        throw usage('a rule needs exactly one of --above and --below', 'Give --above or --below.');
       const rule = await shell.api.post('/alert-rules', {
         body: {
           name,
@@ -108,7 +108,7 @@ export function registerAlert(program: Command, shell: Shell): void {
           ...bodyOf(options),
         },
       });
-      shell.answer(rule, () => `${name} watches ${metric}\n`);
+      shell.answer(rule, () => `${name} created for ${metric}\n`);
     },
   );
 
@@ -152,7 +152,9 @@ export function registerAlert(program: Command, shell: Shell): void {
       const seconds = options.end ? 0 : options.for;
       const view = await shell.api.post('/alerts/{id}/silence', { id, body: { seconds } });
       shell.answer(view, ({ silencedUntil }) =>
-        silencedUntil === null ? `${id} is told of again\n` : `${id} is silent until ${silencedUntil}\n`,
+        silencedUntil === null
+          ? `${id} is no longer silenced\n`
+          : `${id} is silenced until ${silencedUntil}\n`,
       );
     });
 }

@@ -28,7 +28,9 @@ export function registerAllocation(program: Command, shell: Shell): void {
   const drvm = program.commands.find((command) => command.name() === 'drvm') as Command;
 
   addPlacementOptions(
-    drvm.command('candidates').description('list possible placements of a DRVM, best first, without changing anything'),
+    drvm
+      .command('candidates')
+      .description('list possible placements of a DRVM, best first, without changing anything'),
   )
     .option('--seed <number>', 'random seed for breaking ties', Number)
     .option('--limit <count>', 'maximum number of candidates', Number)
@@ -39,7 +41,9 @@ export function registerAllocation(program: Command, shell: Shell): void {
     });
 
   addPlacementOptions(
-    drvm.command('explain').description('check whether a DRVM would fit; if not, show why and what to change'),
+    drvm
+      .command('explain')
+      .description('check whether a DRVM would fit; if not, show why and what to change'),
   ).action(async (options: PlacementOptions) => {
     shell.answer(
       await shell.api.post('/allocation-explanations', { body: hypothetical(options) }),
@@ -54,7 +58,7 @@ export function registerAllocation(program: Command, shell: Shell): void {
     .argument('<device>', 'its id, or NODE/KEY')
     .action(async (name: string, device: string) => {
       const view = await shell.api.post('/drvms/{drvm}/devices', { drvm: name, body: { device } });
-      shell.answer(view, () => `${view.node}/${view.key} belongs to ${name}\n`);
+      shell.answer(view, () => `${view.node}/${view.key} is attached to ${name}\n`);
     });
 
   drvm
@@ -84,7 +88,7 @@ export function registerAllocation(program: Command, shell: Shell): void {
         });
         if (view.isDone) {
           progress.clear();
-          return shell.answer(view, () => `${name} goes on with ${to}; ${device} is free\n`);
+          return shell.answer(view, () => `${name} now uses ${to}; ${device} is free\n`);
         }
         progress.show(`${formatBytes(view.copiedBytes)} of ${formatBytes(view.sizeBytes)} copied`);
       }
@@ -108,7 +112,7 @@ export function registerAllocation(program: Command, shell: Shell): void {
         const { api } = shell;
         if (options.none) {
           await api.delete('/drvms/{drvm}/lease', { drvm: name });
-          return shell.answer({ drvm: name, lease: null }, () => `${name} may be had without end\n`);
+          return shell.answer({ drvm: name, lease: null }, () => `${name} no longer has a lease\n`);
         }
         const terms = leaseBody({ ...options, lease: options.for, leaseEnd: options.until });
         const lease =
@@ -129,7 +133,10 @@ export function registerAllocation(program: Command, shell: Shell): void {
     .description('create DRVMs from a template, one per row of a CSV file')
     .argument('<file>', 'CSV file with a header row: name,cpu,memory,…')
     .requiredOption('--template <template>', 'the template with their common settings')
-    .option('--dry-run', 'show the outcome without creating anything; each row is planned after the rows before it')
+    .option(
+      '--dry-run',
+      'show the outcome without creating anything; each row is planned after the rows before it',
+    )
     .action(async (file: string, options: { template: string; dryRun?: boolean }) => {
       const rows = rowsOf(await readFile(file, 'utf8'), file);
       const answer = await shell.api.post('/templates/{template}/import', {
@@ -139,8 +146,8 @@ export function registerAllocation(program: Command, shell: Shell): void {
       shell.answer(answer.rows, renderImport);
       const refused = answer.rows.filter(({ outcome }) => outcome === 'refused').length;
       if (refused > 0)
-        throw new Failure('OperationFailed', `${refused} of ${answer.rows.length} lines were refused`, {
-          hint: 'The others stand. Mend these lines, and import them alone.',
+        throw new Failure('OperationFailed', `${refused} of ${answer.rows.length} rows were rejected`, {
+          hint: 'The other rows are unaffected. Fix the rejected rows and import only those.',
         });
     });
 
@@ -166,7 +173,7 @@ function registerQueue(program: Command, shell: Shell): void {
           SINCE: ({ createdAt }) => formatAgo(createdAt, Date.now()),
           REASON: ({ reason }) => reason,
         },
-        'nothing waits',
+        'the queue is empty',
       );
     });
   queue
@@ -183,8 +190,8 @@ function registerQueue(program: Command, shell: Shell): void {
         ['Position', view.position === null ? null : String(view.position)],
         ['Reason', view.reason],
         ['Not before', view.notBefore],
-        ['Looked at', `${view.attempts} times`],
-        ['Asked for by', view.requestedBy],
+        ['Attempts', String(view.attempts)],
+        ['Requested by', view.requestedBy],
         ['Operation', view.operation],
       ]);
     });
@@ -194,13 +201,13 @@ function registerQueue(program: Command, shell: Shell): void {
     .argument('<id>')
     .action(async (id: string) => {
       const view = await shell.api.delete('/queue/{request}', { request: id });
-      shell.answer(view, () => `${view.name} no longer waits\n`);
+      shell.answer(view, () => `${view.name} was removed from the queue\n`);
     });
 }
 
 function hypothetical(options: PlacementOptions): Placement & { cpu: number; memoryMiB: number } {
   const { cpu, memory } = options;
-  if (cpu === undefined || memory === undefined) throw usage('say how much: --cpu and --memory');
+  if (cpu === undefined || memory === undefined) throw usage('--cpu and --memory are required');
   return { ...placementBody(options), cpu, memoryMiB: memory, diskGiB: defaultDisk(options) };
 }
 
@@ -208,7 +215,10 @@ function hypothetical(options: PlacementOptions): Placement & { cpu: number; mem
 function rowsOf(text: string, file: string): Record<string, unknown>[] {
   const [head, ...lines] = parseCsv(text);
   if (!head?.includes('name'))
-    throw usage(`${file} does not begin with the names of its columns`, 'Begin it with name,cpu,memory.');
+    throw usage(
+      `${file} has no header row with a name column`,
+      'Start it with a row such as name,cpu,memory.',
+    );
   return lines.map((cells) => {
     const row: Record<string, unknown> = {};
     for (const [place, column] of head.entries()) {
@@ -240,8 +250,8 @@ function columnOf(column: string, cell: string): Record<string, unknown> {
       return { [column]: list };
     default:
       throw usage(
-        `the column "${column}" is not known`,
-        'Known are name, tenant, cpu, memory, disk, network, nodes, lease, require, forbid and tolerate.',
+        `unknown column "${column}"`,
+        'Valid columns are name, tenant, cpu, memory, disk, network, nodes, lease, require, forbid and tolerate.',
       );
   }
 }
@@ -264,20 +274,20 @@ function renderCandidates({ seed, expiresAt, candidates, rules }: CandidatesView
     }),
   );
   const left = rules.map(({ rule, nodes }) => `${nodes} ${rule}`).join(', ');
-  return `${table}\nseed ${seed}; good until ${expiresAt}${left === '' ? '' : `; left out: ${left}`}\n`;
+  return `${table}\nseed ${seed}; valid until ${expiresAt}${left === '' ? '' : `; excluded: ${left}`}\n`;
 }
 
 function renderExplanation(view: ExplanationView): string {
   const { verdict, message, hint, rules, best } = view;
   const facts = renderFacts([
     ['Fits', verdict],
-    ['Because', message],
+    ['Reason', message],
     ['Hint', hint],
     ['Best', best && sliceWords(best)],
   ]);
   if (rules.length === 0) return facts;
   return `${facts}\n${renderTable(
-    ['NODES', 'ARE', 'WOULD CHANGE IT'],
+    ['NODES', 'REASON', 'REMEDY'],
     rules.map(({ nodes, words, change }) => [String(nodes), words, change]),
   )}`;
 }

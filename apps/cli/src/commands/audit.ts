@@ -30,7 +30,7 @@ async function list(shell: Shell): Promise<void> {
   const entries = await shell.api.list('/audit', { max: LISTED });
   shell.answer(entries, () =>
     renderTable(
-      ['AT', 'WHO', 'DID', 'TO', 'DEPARTMENT', 'TOKEN', 'OWNER'],
+      ['AT', 'ACTOR', 'ACTION', 'OBJECT', 'DEPARTMENT', 'TOKEN', 'OWNER'],
       entries.map(({ at, actor, action, object, tenant, tokenId, tokenOwner }) =>
         [at, actor, action, object, tenant, tokenId, tokenOwner].map((cell) => cell ?? '-'),
       ),
@@ -46,7 +46,7 @@ async function verify(shell: Shell, files: string[] | undefined): Promise<void> 
     : archived;
   shell.answer({ ...result, unchecked }, () =>
     intact
-      ? `${files ? entries + archived - unchecked : entries} entries, the chain is whole; newest hash ${headHash}\n`
+      ? `${files ? entries + archived - unchecked : entries} entries, the chain is intact; newest hash ${headHash}\n`
       : `the chain is broken at entry ${firstBroken}\n`,
   );
   if (unchecked > 0) shell.note(`archived entries 1 to ${unchecked} were not checked: add them with --files`);

@@ -22,7 +22,7 @@ export function registerBackupSettings(backup: Command, shell: Shell): void {
       [
         'Password',
         view.passwordFile === null
-          ? 'set by hand: keep a copy outside the cluster'
+          ? 'set manually: keep a copy outside the cluster'
           : `in ${view.passwordFile}`,
       ],
       ['Backups', String(view.backups)],
@@ -71,9 +71,21 @@ export function registerBackupSettings(backup: Command, shell: Shell): void {
     .argument('[cron]', 'a five-field cron expression, a macro such as @daily, or "off"')
     .option('--time-zone <zone>', 'time zone of the cron expression and of day boundaries (default: UTC)')
     .option('--keep-last <count>', 'number of most recent backups to keep (default: 3)', parseWholeNumber)
-    .option('--keep-daily <count>', 'also keep the last backup of this many days (default: 7)', parseWholeNumber)
-    .option('--keep-weekly <count>', 'also keep the last backup of this many weeks (default: 4)', parseWholeNumber)
-    .option('--keep-monthly <count>', 'also keep the last backup of this many months (default: 6)', parseWholeNumber)
+    .option(
+      '--keep-daily <count>',
+      'also keep the last backup of this many days (default: 7)',
+      parseWholeNumber,
+    )
+    .option(
+      '--keep-weekly <count>',
+      'also keep the last backup of this many weeks (default: 4)',
+      parseWholeNumber,
+    )
+    .option(
+      '--keep-monthly <count>',
+      'also keep the last backup of this many months (default: 6)',
+      parseWholeNumber,
+    )
     .action(async (cron: string | undefined, options: Schedule) => {
       const { api } = shell;
       let setting = (await api.get('/settings')).items.find(({ key }) => key === SCHEDULE);

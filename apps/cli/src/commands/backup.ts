@@ -92,7 +92,10 @@ function registerCreate(backup: Command, shell: Shell): void {
     .command('create')
     .description('back up a DRVM, running or stopped, or the control plane')
     .argument('[drvm]')
-    .option('--control-plane', 'back up the database and the secret: users, departments, nodes and DRVM definitions')
+    .option(
+      '--control-plane',
+      'back up the database and the secret: users, departments, nodes and DRVM definitions',
+    )
     .option('--all', 'back up every DRVM you can see and, for a supra-administrator, the control plane')
     .option('--verify', 'verify the backup afterwards')
     .addOption(noWait())
@@ -158,7 +161,7 @@ function registerRestore(backup: Command, shell: Shell): void {
       const { id, drvm, createdAt } = await findBackup(shell, which);
       if (name === undefined && drvm !== null)
         await shell.confirm(
-          `Restore ${rest.into ?? drvm} to ${createdAt}? Its programs end, and what was written since is lost.`,
+          `Restore ${rest.into ?? drvm} to ${createdAt}? Its programs are terminated and later changes are lost.`,
           yes,
         );
       const body = { ...rest, name, memoryMiB, diskGiB, ifLost: lost };
@@ -286,6 +289,6 @@ function showBackups(shell: Shell, backups: readonly BackupView[]): void {
       ORIGIN: ({ isForeign, isScheduled }) =>
         isForeign ? 'other cluster' : isScheduled ? 'schedule' : 'manual',
     },
-    'no backups; make one with `drvs backup create DRVM`',
+    'no backups; create one with `drvs backup create DRVM`',
   );
 }

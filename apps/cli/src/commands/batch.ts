@@ -24,7 +24,7 @@ interface SubmitOptions {
 
 function parseJob(text: string): number {
   const job = Number(text);
-  if (!/^\d+$/.test(text) || job < 1) throw new InvalidArgumentError('It is not the number of a job.');
+  if (!/^\d+$/.test(text) || job < 1) throw new InvalidArgumentError('It is not a job number.');
   return job;
 }
 
@@ -50,7 +50,10 @@ export function registerBatch(program: Command, shell: Shell): void {
     .option('--each', 'submit one job per line of standard input, appending its words to the arguments')
     .action(async (drvm: string, file: string, args: string[], options: SubmitOptions) => {
       if (options.each && options.stdin === '-')
-        throw usage('standard input cannot be both the jobs and what they read', 'Leave out --stdin -.');
+        throw usage(
+          "standard input cannot supply both the job list and the jobs' input",
+          'Leave out --stdin -.',
+        );
       const { api } = shell;
       await using uploads = new Uploads(api, drvm);
       const path = await resolveProgram(uploads, file);
@@ -117,8 +120,9 @@ export function registerBatch(program: Command, shell: Shell): void {
 }
 
 function exitCodeOf(shell: Shell, job: number, exit: ExitStatus | null): number {
-  if (exit === null) throw new Failure('StillRunning', `job ${job} has not ended, but its output has`);
-  if (exit.reason) shell.note(`drvs: job ${job} was ended: ${exit.reason}`);
+  if (exit === null)
+    throw new Failure('StillRunning', `job ${job} is still running, but its output stream has ended`);
+  if (exit.reason) shell.note(`drvs: job ${job} was terminated: ${exit.reason}`);
   return exit.exitCode;
 }
 

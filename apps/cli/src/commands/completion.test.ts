@@ -72,7 +72,7 @@ describe('arguments', () => {
   test('nodes are a number or names', () => {
     expect(parseNodes('2')).toBe(2);
     expect(parseNodes('node1,node2')).toEqual(['node1', 'node2']);
-    expect(() => parseNodes('node1,node1')).toThrow(/does not name nodes/);
+    expect(() => parseNodes('node1,node1')).toThrow(/is not a valid node list/);
     expect(() => parseNodes('0')).toThrow(/at least one/);
   });
 

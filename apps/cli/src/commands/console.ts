@@ -40,7 +40,7 @@ export function registerConsole(program: Command, shell: Shell): void {
 }
 
 function parseConsole(text: string): number {
-  if (!/^[1-9]\d?$/.test(text)) throw new InvalidArgumentError('It is not the number of a console.');
+  if (!/^[1-9]\d?$/.test(text)) throw new InvalidArgumentError('It is not a console number.');
   return Number(text);
 }
 
@@ -111,7 +111,7 @@ async function attach(shell: Shell, id: ConsoleId, again: string, offset: number
     }
     const { bytes, isLeaving, wantsHelp } = keys.take(typed);
     if (bytes.length > 0) link.type(bytes);
-    if (wantsHelp) shell.note('\r\n~. leaves the console, which goes on; ~~ types a ~\r');
+    if (wantsHelp) shell.note('\r\n~. detaches and leaves the console running; ~~ types a ~\r');
     if (isLeaving) leave(0);
   };
   const onEnd = (): void => {
@@ -127,7 +127,7 @@ async function attach(shell: Shell, id: ConsoleId, again: string, offset: number
     const exit = await link.follow(leaving.signal);
     return exit?.exitCode ?? 0;
   } catch (error) {
-    if (error instanceof Exit && isTerminal) shell.note(`\r\ndrvs: left; it goes on: ${again}\r`);
+    if (error instanceof Exit && isTerminal) shell.note(`\r\ndrvs: detached; reattach with: ${again}\r`);
     if (DrvsError.from(error).code === 'NotFound' && isBroken) return 0;
     throw error;
   } finally {

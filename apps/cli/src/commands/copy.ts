@@ -33,7 +33,7 @@ export function registerCopy(program: Command, shell: Shell): void {
       if ((source.drvm === null) === (target.drvm === null)) {
         throw usage(
           source.drvm === null ? 'neither side is in a DRVM' : 'both sides are in a DRVM',
-          'One side is a file here, the other DRVM:/path.',
+          'One side must be a local path and the other DRVM:/path.',
         );
       }
       if (source.path === '' || target.path === '')

@@ -12,7 +12,7 @@ describe('many DRVMs at once', () => {
 
   test('are refused when there are none, too many, or it is something else', () => {
     for (const text of ['', '[]', '{}', 'null', '[1]', '"a"'])
-      expect(() => parseBatch(text, 'f')).toThrow(/^f (is not JSON|holds no list)/);
+      expect(() => parseBatch(text, 'f')).toThrow(/^f (is not JSON|does not contain a list)/);
     expect(() => parseBatch(JSON.stringify(Array(501).fill({ name: 'a' })), 'f')).toThrow('501 DRVMs');
     expect(() => numbered('a', 501, {})).toThrow('501 DRVMs');
   });

@@ -47,7 +47,10 @@ export function parseBatch(text: string, file: string): Batch {
     drvms.length === 0 ||
     drvms.some((one) => typeof one !== 'object' || one === null)
   )
-    throw usage(`${file} holds no list of DRVMs`, 'Write [{"name": "a1", "cpu": 0.5, "memoryMiB": 256}].');
+    throw usage(
+      `${file} does not contain a list of DRVMs`,
+      'Write [{"name": "a1", "cpu": 0.5, "memoryMiB": 256}].',
+    );
   requireBound(drvms.length);
   return { drvms, ...(typeof tenant === 'string' ? { tenant } : {}) };
 }
@@ -68,7 +71,7 @@ export function numbered(
 
 function requireBound(count: number): void {
   if (count <= BATCH_MAX) return;
-  throw usage(`${count} DRVMs are too many for once`, `At most ${BATCH_MAX} are made together.`);
+  throw usage(`${count} DRVMs are too many for one request`, `At most ${BATCH_MAX} can be created together.`);
 }
 
 /** All or none is accepted; then each comes up by an operation of its own, and what became of each is the answer. */
@@ -98,9 +101,9 @@ export async function createBatch(shell: Shell, batch: Batch, wait: boolean): Pr
   if (failed.length === 0) return;
   throw new Failure(
     'OperationFailed',
-    `${failed.length} of ${results.length} did not come up: ${failed.map(({ name }) => name).join(', ')}`,
+    `${failed.length} of ${results.length} failed to start: ${failed.map(({ name }) => name).join(', ')}`,
     {
-      hint: 'See each with `drvs op show ID`. Those that came up stay.',
+      hint: 'See each with `drvs op show ID`. The DRVMs that started are kept.',
       details: { failed: failed.map(({ operation }) => operation) },
     },
   );

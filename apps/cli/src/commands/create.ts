@@ -41,7 +41,11 @@ export function registerCreate(drvm: Command, shell: Shell): void {
     .option('--lease <duration>', 'lease duration, such as 12h or 30d', parseDurationSeconds)
     .option('--lease-start <time>', 'start time of the lease, such as 2026-12-01T08:00:00-03:00')
     .option('--lease-end <time>', 'end time of the lease')
-    .option('--keep <duration>', 'how long to keep its files after the lease ends (default: 7d)', parseDurationSeconds)
+    .option(
+      '--keep <duration>',
+      'how long to keep its files after the lease ends (default: 7d)',
+      parseDurationSeconds,
+    )
     .option('--idle <action>', 'action when idle: stop:2h, shrink:30m or notify:1d')
     .option('--dry-run', 'show the plan and its reasons without applying it')
     .option('--count <drvms>', 'create this many DRVMs, all or none: NAME-1, NAME-2, …', parseCount)
@@ -55,7 +59,7 @@ export function registerCreate(drvm: Command, shell: Shell): void {
     .action(async (name: string | undefined, options: CreateOptions) => {
       if (options.from !== undefined || options.count !== undefined)
         return createBatch(shell, await batchOf(shell, name, options), options.wait !== false);
-      if (name === undefined) throw usage('say how it is to be called: drvs drvm create NAME');
+      if (name === undefined) throw usage('a name is required: drvs drvm create NAME');
       const { api } = shell;
       const whole = options.candidate ? { ...(await candidateRequest(shell, options.candidate)) } : {};
       const tenant = options.tenant ?? (await api.get('/auth/me')).tenant;
@@ -73,17 +77,17 @@ export function registerCreate(drvm: Command, shell: Shell): void {
       } as RouteBody<'post', '/templates/{template}/drvms'>;
       if (options.template === undefined && options.candidate === undefined) {
         if (options.cpu === undefined || options.memory === undefined)
-          throw usage('say how much: --cpu and --memory', 'Or name a template: --template T.');
+          throw usage('--cpu and --memory are required', 'Or name a template: --template T.');
         body.diskGiB = defaultDisk(options);
       }
       if (body.tenant === null || body.tenant === undefined)
-        throw usage('say whose it is: --tenant DEPARTMENT', 'See `drvs tenant list`.');
+        throw usage('a department is required: --tenant DEPARTMENT', 'See `drvs tenant list`.');
       const created = await (options.template === undefined
         ? api.post('/drvms', { body: body as RouteBody<'post', '/drvms'> })
         : api.post('/templates/{template}/drvms', { template: options.template, body }));
       if ('steps' in created) return shell.answer(created, renderDrvmPlan);
       if ('waiting' in created && (options.queue || options.wait === false))
-        return shell.answer(created.waiting, ({ id, reason }) => `${id} waits: ${reason}\n`);
+        return shell.answer(created.waiting, ({ id, reason }) => `${id} is queued: ${reason}\n`);
       const operation = 'waiting' in created ? await letIn(shell, created.waiting) : created.operation;
       if (options.wait === false) return shell.answer(operation, ({ id }) => `${id}\n`);
       const ended = await shell.follow(operation);
@@ -113,19 +117,22 @@ async function batchOf(shell: Shell, name: string | undefined, options: CreateOp
   if (alone.length > 0 || options.wait === true) {
     const said = [...alone, ...(options.wait === true ? ['wait'] : [])].map(dashed).join(', ');
     throw usage(
-      `${said}: not of several at once`,
-      'Make them one by one, or from a template: drvs drvm import.',
+      `${said}: not supported when creating several DRVMs`,
+      'Create them one by one, or from a template: drvs drvm import.',
     );
   }
   if (options.from !== undefined) {
     if (name !== undefined || options.count !== undefined)
-      throw usage('a file says the names and how many', 'Give --from alone, or NAME and --count.');
+      throw usage(
+        '--from cannot be combined with a name or --count',
+        'Give --from alone, or NAME and --count.',
+      );
     const { tenant, drvms } = await batchFrom(shell, options.from);
     return { tenant: options.tenant ?? tenant, drvms };
   }
-  if (name === undefined) throw usage('say how they are to be called: drvs drvm create NAME --count N');
+  if (name === undefined) throw usage('a name is required: drvs drvm create NAME --count N');
   if (options.cpu === undefined || options.memory === undefined)
-    throw usage('say how much each has: --cpu and --memory');
+    throw usage('--cpu and --memory are required for each DRVM');
   const { tenant, ...body } = placementBody(options);
   const each = {
     ...body,
@@ -159,7 +166,7 @@ async function letIn(shell: Shell, waiting: WaitingView): Promise<OperationView>
   using _ = shell.interrupts.take(() => {
     progress.clear();
     shell.note(
-      `${waiting.name} goes on waiting: \`drvs queue show ${waiting.id}\`, \`drvs queue cancel ${waiting.id}\``,
+      `${waiting.name} remains queued: \`drvs queue show ${waiting.id}\`, \`drvs queue cancel ${waiting.id}\``,
     );
     shell.exit(130);
   });
@@ -191,7 +198,7 @@ export interface LeaseOptions {
 export function leaseBody({ lease, leaseStart, leaseEnd, keep, idle }: LeaseOptions): Lease | undefined {
   if (lease === undefined && leaseEnd === undefined) {
     if (leaseStart === undefined && keep === undefined && idle === undefined) return undefined;
-    throw usage('say how long the lease is: --lease 30d, or --lease-end TIME');
+    throw usage('the lease needs a duration or an end: --lease 30d, or --lease-end TIME');
   }
   const [action, after] = idle === undefined ? [] : idle.split(':', 2);
   if (action !== undefined && !['stop', 'shrink', 'notify'].includes(action))

@@ -11,5 +11,5 @@ test('fields in quotes may hold commas, quotes and line ends; empty lines do not
 });
 
 test('a quote that is not closed is told', () => {
-  expect(() => parseCsv('name\n"ana')).toThrow('does not end with one');
+  expect(() => parseCsv('name\n"ana')).toThrow('without a closing quote');
 });

@@ -27,7 +27,7 @@ export function parseCsv(text: string): string[][] {
     else if (letter === '\n') endRow();
     else if (letter !== '\r') field += letter;
   }
-  if (isQuoted) throw usage('a field of the CSV file begins with a quote and does not end with one');
+  if (isQuoted) throw usage('the CSV file has a quoted field without a closing quote');
   if (field !== '' || row.length > 0) endRow();
   return rows;
 }

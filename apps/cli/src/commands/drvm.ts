@@ -11,7 +11,9 @@ import { registerRules } from './rules.js';
 import { registerSnapshots } from './snapshots.js';
 
 export function registerDrvm(program: Command, shell: Shell): void {
-  const drvm = program.command('drvm').description('manage DRVMs, virtual machines that span one or more nodes');
+  const drvm = program
+    .command('drvm')
+    .description('manage DRVMs, virtual machines that span one or more nodes');
 
   registerCreate(drvm, shell);
 
@@ -31,7 +33,7 @@ export function registerDrvm(program: Command, shell: Shell): void {
           DISK: ({ nodes }) => `${sum(nodes, ({ diskGiB }) => diskGiB)} GiB`,
           NODES: ({ nodes }) => nodes.map(({ node }) => node).join(','),
         },
-        'no DRVMs; make one with `drvs drvm create NAME --tenant T --cpu 1 --memory 512Mi`',
+        'no DRVMs; create one with `drvs drvm create NAME --tenant T --cpu 1 --memory 512Mi`',
       );
     });
 
@@ -50,13 +52,15 @@ export function registerDrvm(program: Command, shell: Shell): void {
   registerSnapshots(drvm, shell);
 
   for (const [action, done] of [
-    ['start', 'runs'],
+    ['start', 'is running'],
     ['stop', 'is stopped'],
   ] as const) {
     const command = drvm
       .command(action)
       .description(
-        action === 'start' ? 'start a stopped DRVM' : 'stop a DRVM and terminate its processes; its files are kept',
+        action === 'start'
+          ? 'start a stopped DRVM'
+          : 'stop a DRVM and terminate its processes; its files are kept',
       )
       .argument('<drvm>')
       .addOption(noWait())

@@ -40,8 +40,8 @@ function renderReport(report: EnergyReportView): string {
       ['Now', nodes.length > 0 ? `${now.watts} W; ${now.nodesOn} nodes on, ${now.nodesOff} off` : null],
       ['Today', span(report.today)],
       ['This month', span(report.month)],
-      ['CO2 of it', report.gramsCO2PerKWh > 0 ? co2(report) : null],
-      ["Nobody's this month", nodes.length > 0 ? formatKWh(report.unallocatedKWh) : null],
+      ['CO2 this month', report.gramsCO2PerKWh > 0 ? co2(report) : null],
+      ['Unallocated this month', nodes.length > 0 ? formatKWh(report.unallocatedKWh) : null],
     ]) +
     part(
       'Nodes',
@@ -71,7 +71,7 @@ function renderReport(report: EnergyReportView): string {
     ) +
     part(
       'Expected demand',
-      ['FROM', 'CPU', 'BY'],
+      ['FROM', 'CPU', 'BASIS'],
       forecast.slice(0, 6).map(({ at, cpu, basis }) => [at, cpu.toFixed(1), basis]),
     ) +
     `\n${report.formula}\n`
@@ -83,7 +83,7 @@ function renderAdvice({ recommendations, rejected, summary }: EnergyRecommendati
     recommendations.length === 0
       ? '\nNothing to switch off now.\n'
       : `\nCould be switched off now: drvs plan consolidate --apply\n${renderTable(
-          ['NODE', 'SAVES', 'MOVES', 'BECAUSE'],
+          ['NODE', 'SAVES', 'MOVES', 'REASON'],
           recommendations.map(({ node, savedWatts, moves, reason }) => [
             node,
             `${savedWatts} W`,
@@ -95,7 +95,7 @@ function renderAdvice({ recommendations, rejected, summary }: EnergyRecommendati
     rejected.length === 0
       ? ''
       : `\nNot now\n${renderTable(
-          ['WHAT', 'BECAUSE'],
+          ['WHAT', 'REASON'],
           rejected.map(({ what, reason }) => [what, reason]),
         )}`;
   return could + stays;

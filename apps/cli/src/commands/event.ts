@@ -49,10 +49,7 @@ export function registerEvent(program: Command, shell: Shell): void {
           if (!isPassing(error)) throw error;
         }
         if (performance.now() - lastHeardAt > FOLLOW_RETRY_MS) {
-          throw new Failure(
-            'ApiUnreachable',
-            'events cannot be followed any longer: the API does not answer',
-          );
+          throw new Failure('ApiUnreachable', 'lost the event stream: the API is not responding');
         }
         await sleep(RECONNECT_PAUSE_MS);
       }

@@ -21,7 +21,7 @@ export function registerFailure(node: Command, shell: Shell): void {
       const { api } = shell;
       if (options.mode !== undefined) {
         const after = await api.put('/failures/settings', { body: { mode: options.mode } });
-        return shell.answer(after, ({ mode }) => `nodes that fall silent: ${mode}\n`);
+        return shell.answer(after, ({ mode }) => `failure handling mode: ${mode}\n`);
       }
       if (name !== undefined) {
         return shell.answer(await api.get('/nodes/{node}/failure', { node: name }), renderFailure);
@@ -32,10 +32,10 @@ export function registerFailure(node: Command, shell: Shell): void {
           NODE: (view) => view.node,
           STATE: ({ phase }) => phase,
           SINCE: ({ since }) => formatAgo(since, Date.now()),
-          'HELD UNTIL': ({ heldUntil }) => heldUntil ?? '-',
+          'CORDONED UNTIL': ({ heldUntil }) => heldUntil ?? '-',
           REASON: ({ reason }) => reason,
         },
-        'all nodes are well',
+        'no node failures',
       );
     });
 
@@ -48,8 +48,8 @@ export function registerFailure(node: Command, shell: Shell): void {
     .action(async (name: string, options: { confirmed?: boolean; yes?: boolean }) => {
       await shell.confirm(
         options.confirmed
-          ? `Have you seen that ${name} is off? If it still runs, what it has runs twice.`
-          : `Cut the power of ${name}?`,
+          ? `Have you checked that ${name} is off? If it is still running, its workloads will run twice.`
+          : `Power off ${name}?`,
         options.yes,
       );
       const after = await shell.api.post('/nodes/{node}/fence', {
@@ -75,16 +75,16 @@ function renderFailure(view: NodeFailureView): string {
       ['Node', view.node],
       ['State', view.phase],
       ['Since', formatAgo(view.since, Date.now())],
-      ['Because', view.reason || null],
+      ['Reason', view.reason || null],
       ['Until', view.deadline],
-      ['Held out until', view.heldUntil],
-      ['Came back', view.returns.length === 0 ? null : `${view.returns.length} times lately`],
+      ['Cordoned until', view.heldUntil],
+      ['Rejoined', view.returns.length === 0 ? null : `${view.returns.length} times recently`],
       ['Operation', view.operation],
     ]) +
     (view.evidence.length === 0
       ? ''
       : `\nEvidence\n${renderTable(
-          ['AT', 'BY', 'SAYS'],
+          ['AT', 'SOURCE', 'OBSERVATION'],
           view.evidence.map(({ at, by, says }) => [at, by, says]),
         )}`)
   );

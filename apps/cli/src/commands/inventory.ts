@@ -29,7 +29,10 @@ export function registerInventory(program: Command, shell: Shell): void {
       const before = await api.get('/nodes/{node}/inventory', { node: name });
       if (verb === undefined) return shell.answer(before, renderInventory);
       if (verb !== 'set' || words.length === 0)
-        throw usage(`"${verb}" is not known here`, 'Write: drvs node inventory NODE set cpu.reserved=500');
+        throw usage(
+          `"${verb}" is not a complete inventory change`,
+          'Write: drvs node inventory NODE set cpu.reserved=500',
+        );
       const after = await api.patch('/nodes/{node}/inventory', { node: name, body: inventoryChange(words) });
       shell.answer(after, renderInventory);
     });
@@ -60,9 +63,9 @@ export function registerInventory(program: Command, shell: Shell): void {
     });
 
   for (const [verb, description, done] of [
-    ['cordon', 'stop placing new work on a node; existing work stays', 'takes nothing new'],
-    ['uncordon', 'allow new work on a node again', 'takes new programs and DRVMs'],
-    ['accept', 'allow DRVMs on a node that failed its burn-in check', 'takes new programs and DRVMs'],
+    ['cordon', 'stop placing new work on a node; existing work stays', 'is cordoned'],
+    ['uncordon', 'allow new work on a node again', 'accepts new programs and DRVMs'],
+    ['accept', 'allow DRVMs on a node that failed its burn-in check', 'accepts new programs and DRVMs'],
   ] as const) {
     node
       .command(verb)
@@ -106,7 +109,9 @@ export function registerInventory(program: Command, shell: Shell): void {
 }
 
 function registerDevices(program: Command, shell: Shell): void {
-  const device = program.command('device').description('manage node devices; each is attached to at most one DRVM');
+  const device = program
+    .command('device')
+    .description('manage node devices; each is attached to at most one DRVM');
   device
     .command('list')
     .alias('ls')
@@ -124,7 +129,7 @@ function registerDevices(program: Command, shell: Shell): void {
           NAME: ({ name }) => name,
           SIZE: ({ sizeBytes }) => (sizeBytes === null ? '-' : formatBytes(sizeBytes)),
           STATE: ({ present, reserved, total, drvm }) =>
-            drvm !== null ? 'given' : !present ? 'gone' : reserved >= total ? 'out of service' : 'free',
+            drvm !== null ? 'attached' : !present ? 'missing' : reserved >= total ? 'out of service' : 'free',
           DRVM: ({ tenant, drvm }) => (drvm === null ? '-' : `${tenant}/${drvm}`),
           TRAITS: ({ traits }) => traits.join(','),
         },
@@ -163,7 +168,7 @@ export function inventoryChange(words: readonly string[]): Record<string, Record
     const match = /^(cpu|memory|disk|network)\.(reserved|ratio|step)=(.+)$/.exec(word);
     if (!match) {
       throw usage(
-        `"${word}" does not say what to change`,
+        `"${word}" is not an inventory setting`,
         'Write cpu.reserved=500, memory.ratio=1.2 or disk.step=4.',
       );
     }
@@ -176,7 +181,7 @@ export function inventoryChange(words: readonly string[]): Record<string, Record
 
 function renderInventory({ classes }: NodeInventoryView): string {
   return renderTable(
-    ['CLASS', 'TOTAL', 'RESERVED', 'RATIO', 'STEP', 'CAPACITY', 'GIVEN', 'FREE', 'GENERATION'],
+    ['CLASS', 'TOTAL', 'RESERVED', 'RATIO', 'STEP', 'CAPACITY', 'ALLOCATED', 'FREE', 'GENERATION'],
     classes.map((row: InventoryView) => [
       row.class,
       ...[
@@ -196,8 +201,8 @@ function renderInventory({ classes }: NodeInventoryView): string {
 function renderRules(view: NodeRulesView): string {
   const facts = renderFacts([
     ['Node', view.node],
-    ['Found', view.found.join(', ')],
-    ['Set', view.set.join(', ')],
+    ['Detected traits', view.found.join(', ')],
+    ['Manual traits', view.set.join(', ')],
     ['Taints', view.taints.join(', ')],
     ['Site', view.site],
     ['Rack', view.rack],

@@ -38,7 +38,7 @@ function setting<T>(text: string | undefined, parse: (text: string) => T): T | n
 
 function parseWhole(text: string): number {
   if (!/^\d{1,9}$/.test(text))
-    throw usage(`"${text}" is no whole number`, 'Write one such as 50, or default.');
+    throw usage(`"${text}" is not a whole number`, 'Write one such as 50, or default.');
   return Number(text);
 }
 
@@ -46,7 +46,7 @@ function parseCpus(text: string): number[] {
   return text.split(',').flatMap((range) => {
     const [, first, last = first] = /^(\d{1,4})(?:-(\d{1,4}))?$/.exec(range) ?? [];
     const length = Number(last) - Number(first) + 1;
-    if (!(length > 0)) throw usage(`"${text}" is no list of CPUs`, 'Write one such as 0-3,8, or default.');
+    if (!(length > 0)) throw usage(`"${text}" is not a list of CPUs`, 'Write one such as 0-3,8, or default.');
     return Array.from({ length }, (_, at) => Number(first) + at);
   });
 }
@@ -54,11 +54,11 @@ function parseCpus(text: string): number[] {
 function renderLimits({ drvm, cpuWeight, cpus, diskMiBps, slices }: DrvmLimitsView): string {
   const facts = renderFacts([
     ['DRVM', drvm],
-    ['CPU weight', String(cpuWeight ?? '100 a vCPU')],
+    ['CPU weight', String(cpuWeight ?? '100 per vCPU')],
     ['CPUs', cpus?.join(',') ?? 'all'],
     ['Disk rate', diskMiBps === null ? 'no limit' : `${diskMiBps} MiB/s`],
   ]);
-  const columns = ['CPU', 'DISK', 'NETWORK', 'IPC', 'LATENCY', 'HELD BY'];
+  const columns = ['CPU', 'DISK', 'NETWORK', 'IPC', 'LATENCY', 'THROTTLED BY'];
   const rows = slices.map(({ node, load }) => [node, ...(load ? cellsOf(load) : columns.map(() => '-'))]);
   return `${facts}\n${renderTable(['NODE', ...columns], rows)}`;
 }

@@ -26,7 +26,7 @@ export function registerLoan(program: Command, shell: Shell): void {
           CEILING: ({ ceilingCpu }) => formatCpu(ceilingCpu),
           SINCE: ({ since }) => formatAgo(since, Date.now()),
         },
-        'nothing is lent',
+        'no loans',
       );
     });
 }
@@ -43,7 +43,7 @@ export function registerLending(policy: Command, shell: Shell): void {
         body: { value: state === 'on' },
       });
       shell.answer(value, () =>
-        state === 'on' ? 'lending is on\n' : 'lending is off; what is lent goes back now\n',
+        state === 'on' ? 'lending is on\n' : 'lending is off; current loans are being returned\n',
       );
     });
 }

@@ -17,10 +17,10 @@ export function registerLogin(program: Command, shell: Shell): void {
     .option('--token <token>', 'sign in with an API token instead')
     .action(async (address: string | undefined, options: LoginOptions) => {
       const url = (address ?? shell.env.DRVS_URL ?? readConfig(shell.env)?.url)?.replace(/\/+$/, '');
-      if (!url) throw usage('say the address to sign in to', 'drvs login http://127.0.0.1:3000');
+      if (!url) throw usage('a URL to sign in to is required', 'drvs login http://127.0.0.1:3000');
       if (!URL.canParse(url) || !/^https?:/.test(url)) {
         throw usage(
-          `${url} is not an address`,
+          `${url} is not a valid URL`,
           'It looks like https://drvs.example.org or http://127.0.0.1:3000.',
         );
       }
@@ -37,7 +37,7 @@ export function registerLogin(program: Command, shell: Shell): void {
 
   async function withPassword(url: string, options: LoginOptions): Promise<Me> {
     if (!options.user && !shell.stdin.isTTY)
-      throw usage('say who signs in: --user NAME --password-stdin, or --token');
+      throw usage('credentials are required: --user NAME --password-stdin, or --token');
     const name = options.user ?? (await shell.ask('user: '));
     const password = options.passwordStdin
       ? (await shell.readStdin(4096)).toString('utf8').replace(/\r?\n$/, '')
@@ -45,7 +45,7 @@ export function registerLogin(program: Command, shell: Shell): void {
     using api = new ApiClient({ url, token: null, session: null });
     const { value, headers } = await api.send('post', '/auth/login', { body: { name, password } });
     const cookies = [headers['set-cookie'] ?? []].flat().map((cookie) => cookie.split(';')[0]!);
-    if (cookies.length === 0) throw new Failure('NotDrvs', `${url} gave no session`);
+    if (cookies.length === 0) throw new Failure('NotDrvs', `${url} returned no session cookie`);
     await writeConfig(shell.env, {
       url,
       session: { cookie: cookies.join('; '), csrfToken: value.csrfToken },
@@ -61,7 +61,7 @@ export function registerLogin(program: Command, shell: Shell): void {
       if (config?.session) {
         await shell.api
           .post('/auth/logout')
-          .catch((error: unknown) => shell.note(`not ended there: ${String(error)}`));
+          .catch((error: unknown) => shell.note(`could not end the session on the server: ${String(error)}`));
       }
       await removeConfig(shell.env);
       shell.answer({ url: config?.url ?? null }, () =>

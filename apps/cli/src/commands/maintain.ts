@@ -26,9 +26,7 @@ interface MaintainOptions {
 export function registerMaintain(node: Command, shell: Shell): void {
   node
     .command('maintain')
-    .description(
-      'drain nodes, run maintenance on them and restore them; one at a time with --rolling',
-    )
+    .description('drain nodes, run maintenance on them and restore them; one at a time with --rolling')
     .argument('<nodes...>')
     .option('--rolling', 'restore each node before draining the next')
     .option('--parallel <nodes>', 'number of nodes to maintain at a time', parseAtOnce)
@@ -99,7 +97,7 @@ async function isDone(shell: Shell, question: string): Promise<boolean> {
 }
 
 function stay(shell: Shell, id: string, nodes: readonly string[]): never {
-  shell.note(`${nodes.join(', ')}: drained, and waited for. When the work is done: drvs op continue ${id}`);
+  shell.note(`${nodes.join(', ')}: drained and waiting. When the work is done: drvs op continue ${id}`);
   return shell.exit(1);
 }
 
@@ -108,11 +106,11 @@ function requireSense(nodes: readonly string[], options: MaintainOptions, isAske
   if (options.rolling && options.parallel !== undefined && options.parallel !== 1)
     throw usage('--rolling is one at a time', 'Give --rolling or --parallel, not both.');
   if (options.run !== undefined && options.powerCycle)
-    throw usage('--run and --power-cycle are two ways to say what is done', 'Give one of them.');
+    throw usage('--run and --power-cycle are mutually exclusive', 'Give one of them.');
   const isTold = options.run !== undefined || options.powerCycle || options.yes || options.wait === false;
   if (isTold || isAsked) return;
   throw usage(
-    'nobody is there to say when the work is done',
+    'there is no terminal to confirm that the work is done',
     'Give --run COMMAND, --power-cycle, --yes to restore at once, or --no-wait.',
   );
 }

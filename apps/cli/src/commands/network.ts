@@ -17,18 +17,18 @@ export function registerNetwork(drvm: Command, shell: Shell): void {
     .command('network')
     .description("show or change a DRVM's outbound access and published ports")
     .argument('<drvm>')
-    .option('--outbound <ranges>', 'address ranges its programs may connect to, such as internet or 10.1.0.0/16', parseRanges)
+    .option(
+      '--outbound <ranges>',
+      'address ranges its programs may connect to, such as internet or 10.1.0.0/16',
+      parseRanges,
+    )
     .option('--no-outbound', 'block all outbound connections')
     .option(
       '--publish <node:port:port>',
       'forward a node port to a DRVM port, such as node1:8080:80',
       parsePublished,
     )
-    .option(
-      '--unpublish <node:port>',
-      'stop forwarding a node port, such as node1:8080',
-      parseUnpublished,
-    )
+    .option('--unpublish <node:port>', 'stop forwarding a node port, such as node1:8080', parseUnpublished)
     .action(
       async (name: string, { outbound, publish = [], unpublish = [] }: NetworkOptions, command: Command) => {
         const { api } = shell;
@@ -56,7 +56,7 @@ export function registerNetwork(drvm: Command, shell: Shell): void {
       shell.answer(await shell.api.post('/drvms/{drvm}/rotate-keys', { drvm: name }), ({ fingerprint }) =>
         renderFacts([
           ['DRVM', name],
-          ['New authority', fingerprint],
+          ['New certificate authority', fingerprint],
         ]),
       );
     });
@@ -67,22 +67,22 @@ const parseRanges = (text: string): string[] => text.split(',').map((range) => r
 export function parsePublished(text: string, before: PublishedPort[] = []): PublishedPort[] {
   const [, node, port, to] = /^([^:]+):(\d+):(\d+)$/.exec(text) ?? [];
   if (node === undefined)
-    throw usage(`"${text}" is no port to publish`, 'Write NODE:PORT:PORT, as node1:8080:80.');
+    throw usage(`"${text}" is not a port mapping`, 'Write NODE:PORT:PORT, as node1:8080:80.');
   return [...before, { node, port: Number(port), to: Number(to) }];
 }
 
 function parseUnpublished(text: string, before: { node: string; port: number }[] = []) {
   const [, node, port] = /^([^:]+):(\d+)$/.exec(text) ?? [];
-  if (node === undefined) throw usage(`"${text}" is no published port`, 'Write NODE:PORT, as node1:8080.');
+  if (node === undefined) throw usage(`"${text}" is not a published port`, 'Write NODE:PORT, as node1:8080.');
   return [...before, { node, port: Number(port) }];
 }
 
 function renderNetwork({ drvm, outbound, publish }: DrvmNetworkView): string {
   const facts = renderFacts([
     ['DRVM', drvm],
-    ['Reaches', outbound.join(', ') || 'its own programs only'],
+    ['Outbound access', outbound.join(', ') || 'its own programs only'],
   ]);
   if (publish.length === 0) return facts;
   const rows = publish.map(({ node, port, to }) => [node, String(port), String(to)]);
-  return `${facts}\n${renderTable(['NODE', 'PORT', 'LEADS TO'], rows)}`;
+  return `${facts}\n${renderTable(['NODE', 'PORT', 'DRVM PORT'], rows)}`;
 }

@@ -37,7 +37,7 @@ export function registerNode(program: Command, shell: Shell): void {
           EXCLUSIVE: ({ exclusiveTo }) => exclusiveTo ?? '-',
           SEEN: ({ lastSeenAt }) => formatAgo(lastSeenAt, Date.now()),
         },
-        'no nodes yet; `drvs node enroll-token` makes the token with which an agent joins',
+        'no nodes yet; `drvs node enroll-token` creates a token for an agent to join with',
       );
     });
 
@@ -60,7 +60,7 @@ export function registerNode(program: Command, shell: Shell): void {
     .option('--expires <duration>', 'how long the token is valid', parseDurationSeconds)
     .action(async (options: { expires?: number }) => {
       const answer = await shell.api.post('/nodes/enroll-tokens', { body: { expiresIn: options.expires } });
-      if (!shell.isJson) shell.note(`for one agent, until ${answer.expiresAt}; it is not shown again`);
+      if (!shell.isJson) shell.note(`valid for one agent until ${answer.expiresAt}; it is not shown again`);
       shell.answer(answer, ({ token }) => `${token}\n`);
     });
 
@@ -137,7 +137,7 @@ export function registerNode(program: Command, shell: Shell): void {
     .action(async (name: string, options: { yes?: boolean; drain?: boolean; force?: boolean }) => {
       if (options.drain && options.force)
         throw usage(
-          '--drain and --force exclude each other',
+          '--drain and --force are mutually exclusive',
           'Drain a node that is up; force one that is lost.',
         );
       await shell.confirm(
@@ -158,7 +158,7 @@ export function registerNode(program: Command, shell: Shell): void {
 export function parseLabel(word: string): { key: string; value: string | null } {
   if (/^[^=]+-$/.test(word)) return { key: word.slice(0, -1), value: null };
   const at = word.indexOf('=');
-  if (at < 1) throw usage(`"${word}" is not a label`, 'Write rack=a1 to set one, rack- to take it away.');
+  if (at < 1) throw usage(`"${word}" is not a label`, 'Write rack=a1 to set one, rack- to remove it.');
   return { key: word.slice(0, at), value: word.slice(at + 1) };
 }
 
@@ -199,7 +199,10 @@ function renderNode(node: NodeDetailView & Omit<NeighboursView, 'node'>): string
       node.host &&
         `${formatCpu(node.host.cpu)} CPUs, ${formatMiB(node.host.memoryMiB)}, ${node.host.diskGiB} GiB`,
     ],
-    ['Limits by', enforcement && `cpu ${enforcement.cpu}, memory ${enforcement.memory}, ${enforcement.user}`],
+    [
+      'Enforcement',
+      enforcement && `cpu ${enforcement.cpu}, memory ${enforcement.memory}, ${enforcement.user}`,
+    ],
     ['Namespaces', enforcement?.namespaces.join(', ')],
     ['Notes', enforcement?.notes.join('; ')],
     ['Traits', node.traits?.join(', ')],
@@ -217,7 +220,7 @@ function renderNode(node: NodeDetailView & Omit<NeighboursView, 'node'>): string
       : '';
   return (
     facts +
-    part('Given to DRVMs', node.allocations, {
+    part('Allocations', node.allocations, {
       DRVM: ({ tenant, drvm }) => `${tenant}/${drvm}`,
       CPU: ({ cpu }) => formatCpu(cpu),
       MEMORY: ({ memoryMiB }) => formatMiB(memoryMiB),

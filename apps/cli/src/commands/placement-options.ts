@@ -63,7 +63,7 @@ export function addPlacementOptions(command: Command): Command {
       ]),
     )
     .option('--affinity <drvm>', 'place it only on nodes that host this DRVM', words)
-    .option('--anti-affinity <drvm>', 'avoid nodes that host this DRVM', words)
+    .option('--anti-affinity <drvm>', 'never place it on a node that hosts this DRVM', words)
     .option('--device <need>', 'devices to attach, such as type=gpu,count=1,trait=large', parseDevice);
 }
 
@@ -111,14 +111,17 @@ export function parseNodes(text: string): number | string[] {
   }
   const names = text.split(',').map((name) => name.trim());
   if (names.some((name) => name === '') || new Set(names).size !== names.length) {
-    throw usage(`"${text}" does not name nodes`, 'Write how many (2), or different names (node1,node2).');
+    throw usage(
+      `"${text}" is not a valid node list`,
+      'Give a count (2) or distinct node names (node1,node2).',
+    );
   }
   return names;
 }
 
 function parseReplicas(text: string): number {
   if (/^[1-5]$/.test(text)) return Number(text);
-  throw usage(`"${text}" is no number of replicas`, 'Write 1 to 5.');
+  throw usage(`"${text}" is not a valid replica count`, 'Write 1 to 5.');
 }
 
 type DeviceNeed = { type: string; count: number; traits: string[] };
@@ -131,8 +134,8 @@ export function parseDevice(text: string, before: DeviceNeed[] = []): DeviceNeed
     if (key === 'type') need.type = value;
     else if (key === 'count' && /^\d+$/.test(value)) need.count = Number(value);
     else if (key === 'trait') need.traits.push(value);
-    else throw usage(`"${word}" does not say anything of a device`, 'Write type=gpu,count=1,trait=large.');
+    else throw usage(`"${word}" is not a device property`, 'Write type=gpu,count=1,trait=large.');
   }
-  if (need.type === '') throw usage(`"${text}" does not say which type of device`, 'Write type=gpu,count=1.');
+  if (need.type === '') throw usage(`"${text}" has no device type`, 'Write type=gpu,count=1.');
   return [...before, need];
 }

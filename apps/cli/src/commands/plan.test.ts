@@ -113,9 +113,9 @@ test('a dry run says each step with its reason, the gain, the cost, what is not 
   expect(stdout.split('\n')).toEqual([
     'drain node2: 2 steps',
     '',
-    'STEP    WHAT                  WHERE            CPU    SIZE    REASON',
-    'close   node2                 -                -      -       node2 is to be emptied and gets nothing new',
-    'move    aula/12 /bin/primes   node2 -> node3   0.25   2 MiB   node2 is drained; node3 is the least busy node of its DRVM with room for it',
+    'STEP     WHAT                  WHERE            CPU    SIZE    REASON',
+    'cordon   node2                 -                -      -       node2 is to be emptied and gets nothing new',
+    'move     aula/12 /bin/primes   node2 -> node3   0.25   2 MiB   node2 is drained; node3 is the least busy node of its DRVM with room for it',
     '',
     'Gain: no change of load or power',
     'Cost: 1 move, 2.0 MiB, 5 ms of pauses in all',
@@ -123,7 +123,7 @@ test('a dry run says each step with its reason, the gain, the cost, what is not 
     'NOT DONE     REASON                     WHAT TO CHANGE',
     'aula@node2   too little is free there   add a node',
     '',
-    'Nothing has been done. To do it: drvs plan drain node2 --apply',
+    'Nothing has been done. To apply this plan: drvs plan drain node2 --apply',
     '',
   ]);
 });
@@ -140,7 +140,7 @@ test('a drain says what moved, what was not needed and what stays; a restore ope
   const { code, stdout } = await run('node', 'drain', 'node2');
   expect(code).toBe(1);
   expect(stdout.split('\n')).toEqual([
-    'node2 takes nothing new',
+    'node2 is cordoned',
     'labo moved from node2 to node1: 2 processes, 4 MiB, longest pause 6.0 ms, its servers and files too',
     'aula/12 moved from node2 to node3: 2 MiB, downtime 3.4 ms',
     'not needed: move process 13 of aula from node2 to node1: process 13 has ended',
@@ -151,6 +151,6 @@ test('a drain says what moved, what was not needed and what stays; a restore ope
   ]);
   expect((await run('node', 'drain', 'node2', '--no-wait')).stdout).toBe('o1\n');
   expect((await run('node', 'restore', 'node2')).stdout).toBe(
-    'node2 is up and takes new programs and DRVMs\n',
+    'node2 is up and accepts new programs and DRVMs\n',
   );
 });

@@ -17,12 +17,15 @@ interface MakeOptions {
 }
 
 export function registerPlan(program: Command, shell: Shell): void {
-  const plan = program.command('plan').description('compute plans that move work between nodes; --apply executes them');
+  const plan = program
+    .command('plan')
+    .description('compute plans that move work between nodes; --apply executes them');
   const apply = new Option('--apply', 'execute the plan');
 
   const carryOut = async (made: ClusterPlanView, again: string, options: MakeOptions): Promise<void> => {
     if (!options.apply) {
-      const hint = made.steps.length === 0 ? '' : `\nNothing has been done. To do it: ${again} --apply\n`;
+      const hint =
+        made.steps.length === 0 ? '' : `\nNothing has been done. To apply this plan: ${again} --apply\n`;
       return shell.answer(made, (view) => renderPlan(view) + hint);
     }
     if (!shell.isJson) shell.out(renderPlan(made));
@@ -130,11 +133,11 @@ export function registerPlan(program: Command, shell: Shell): void {
           ID: ({ id }) => id,
           KIND: ({ kind, node }) => (node === null ? kind : `${kind} ${node}`),
           MOVES: ({ cost }) => String(cost.moves),
-          MADE: ({ createdAt }) => formatAgo(createdAt, Date.now()),
+          CREATED: ({ createdAt }) => formatAgo(createdAt, Date.now()),
           BY: ({ requestedBy }) => requestedBy,
           OPERATION: ({ operation }) => operation ?? '-',
         },
-        'no plans; make one with `drvs plan balance`',
+        'no plans; create one with `drvs plan balance`',
       );
     });
 

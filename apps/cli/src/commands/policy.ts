@@ -21,7 +21,9 @@ export function registerPolicy(program: Command, shell: Shell): void {
 
   policy
     .command('set')
-    .description('set modes or parameters, such as balance=automatic, hotUtilisation=0.75 or power.nodesMin=2; NAME= restores the default')
+    .description(
+      'set modes or parameters, such as balance=automatic, hotUtilisation=0.75 or power.nodesMin=2; NAME= restores the default',
+    )
     .argument('[changes...]', 'kind=off|manual|automatic, or parameter=number')
     .option(
       '--windows <file>',
@@ -45,7 +47,11 @@ export function parseChanges(words: readonly string[]): PolicyChange {
   const change: PolicyChange = {};
   for (const word of words) {
     const at = word.indexOf('=');
-    if (at < 1) throw usage(`"${word}" sets nothing`, 'Write name=value, for instance hotUtilisation=0.75.');
+    if (at < 1)
+      throw usage(
+        `"${word}" is not of the form name=value`,
+        'Write name=value, for instance hotUtilisation=0.75.',
+      );
     const name = word.slice(0, at);
     const value = word.slice(at + 1);
     if ((PLANNER_KINDS as readonly string[]).includes(name)) {
@@ -71,10 +77,14 @@ async function readWindows(path: string): Promise<PolicyChange['windows']> {
   try {
     return JSON.parse(await readFile(path, 'utf8'));
   } catch (error) {
-    throw new Failure('InvalidInput', `the windows of ${path} cannot be read: ${(error as Error).message}`, {
-      field: 'windows',
-      hint: 'For instance [{"kinds": ["consolidate"], "effect": "only", "from": "22:00", "to": "06:00"}].',
-    });
+    throw new Failure(
+      'InvalidInput',
+      `the time windows in ${path} cannot be read: ${(error as Error).message}`,
+      {
+        field: 'windows',
+        hint: 'For instance [{"kinds": ["consolidate"], "effect": "only", "from": "22:00", "to": "06:00"}].',
+      },
+    );
   }
 }
 
@@ -87,7 +97,7 @@ function render({ modes, policy, changed, windows, updatedBy, updatedAt }: Setti
   const parts = [
     renderTable(['PLANNER', 'MODE'], Object.entries(modes)),
     renderTable(
-      ['VALUE', 'IS', ''],
+      ['PARAMETER', 'VALUE', ''],
       values.map(([name, value]) => [name, String(value), changed.includes(name) ? 'changed' : '']),
     ),
   ];

@@ -95,7 +95,7 @@ describe('drvs node power', () => {
   test('shows what is, and why', async () => {
     const { text } = await run(['node', 'power', 'status', 'node2'], (_, response) => json(response, view));
     expect(text).toMatch(/Power: +off/);
-    expect(text).toMatch(/Because: +its driver reads that it is off/);
+    expect(text).toMatch(/Reason: +its driver reads that it is off/);
     const all = await run(['node', 'power', 'status'], (_, response) => json(response, [view]));
     expect(all.text).toMatch(/node2 +off +ipmi +2 \(model\)/);
   });

@@ -44,7 +44,10 @@ export function registerPower(node: Command, shell: Shell): void {
 
   const turn = async (name: string, to: 'on' | 'off', options: SwitchOptions): Promise<void> => {
     if (options.force) {
-      await shell.confirm(`Switch ${name} off with what is on it? What runs there stops.`, options.yes);
+      await shell.confirm(
+        `Power off ${name} without draining it? Everything running on it stops.`,
+        options.yes,
+      );
     }
     const operation = await shell.api.post('/nodes/{node}/power', {
       node: name,
@@ -205,12 +208,12 @@ function renderPower(view: NodePowerView): string {
       ['Power', view.state],
       ['Since', formatAgo(view.since, Date.now())],
       ['Until', view.deadline],
-      ['Because', view.reason || null],
+      ['Reason', view.reason || null],
       ['Failures', view.failures > 0 ? `${view.failures} in a row` : null],
       ['Driver', view.driver],
       ['Secret', view.hasSecret ? 'set' : null],
-      ['Planners may switch it', view.automatic ? 'yes' : 'no'],
-      ['Draws', `${view.watts} W (${view.source})`],
+      ['Automatic power control', view.automatic ? 'yes' : 'no'],
+      ['Power draw', `${view.watts} W (${view.source})`],
       [
         'Model',
         `${model.idleWatts} W idle, ${model.fullWatts} W busy, ${model.offWatts} W off (${model.origin})`,

@@ -118,7 +118,7 @@ const ENDED_COLUMNS: typeof PROCESS_COLUMNS = {
 };
 
 function renderPreview({ to, bytes, pauseMs, checks }: MigrationPreview): string {
-  const against = checks.map(({ isStop, text }) => `${isStop ? 'not possible' : 'mind'}: ${text}\n`);
+  const against = checks.map(({ isStop, text }) => `${isStop ? 'not possible' : 'warning'}: ${text}\n`);
   return `to ${to}: ${formatBytes(bytes)}, paused for about ${formatMs(pauseMs)}\n${against.join('')}`;
 }
 
@@ -126,7 +126,7 @@ function renderMigration(result: MigrationResult): string {
   return (
     `process ${result.pid} moved from ${result.from} to ${result.to}: ` +
     `${result.bytes} bytes (${formatBytes(result.bytes)}), ` +
-    `downtime ${result.pauseMs.toFixed(1)} ms, ${result.totalMs.toFixed(1)} ms in all\n`
+    `downtime ${result.pauseMs.toFixed(1)} ms, ${result.totalMs.toFixed(1)} ms in total\n`
   );
 }
 

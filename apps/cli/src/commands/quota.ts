@@ -40,7 +40,7 @@ export function registerQuota(program: Command, shell: Shell): void {
           REASON: ({ reason }) => reason,
           ANSWER: ({ answer }) => answer || '-',
         },
-        'nobody has asked for more',
+        'no quota requests',
       );
     });
 
@@ -63,7 +63,7 @@ export function registerQuota(program: Command, shell: Shell): void {
     .requiredOption('--reason <text>', 'message to the department')
     .action(async (id: string, { reason }: { reason: string }) => {
       const view = await shell.api.post('/quota-requests/{id}/refuse', { id, body: { reason } });
-      shell.answer(view, () => `the quota of ${view.tenant} stays as it is\n`);
+      shell.answer(view, () => `the quota of ${view.tenant} is unchanged\n`);
     });
 
   quota
@@ -72,14 +72,14 @@ export function registerQuota(program: Command, shell: Shell): void {
     .argument('<id>')
     .action(async (id: string) => {
       const view = await shell.api.post('/quota-requests/{id}/withdraw', { id });
-      shell.answer(view, () => `${view.tenant} no longer asks for ${amountsText(view.more)}\n`);
+      shell.answer(view, () => `${view.tenant} withdrew its request for ${amountsText(view.more)}\n`);
     });
 }
 
 function parseMore(words: readonly string[]): Partial<Amounts> {
   const amounts = parseAmounts(words);
   const [without] = Object.entries(amounts).find(([, value]) => value === null) ?? [];
-  if (without) throw usage('"none" is no amount to ask for', `Write ${AMOUNTS}.`);
+  if (without) throw usage('"none" is not an amount that can be requested', `Write ${AMOUNTS}.`);
   return amounts as Partial<Amounts>;
 }
 

@@ -59,7 +59,7 @@ export function parseResize(words: readonly string[]): ResizeBody {
       body.ceiling = { ...body.ceiling, [field]: parse(value) };
     } else {
       throw usage(
-        `"${word}" is no change of a DRVM`,
+        `"${word}" is not a valid resize argument`,
         'Write cpu=2, memory=1Gi, disk=8Gi, network=100, max-cpu=4, nodes=3 or nodes=+node4,-node2.',
       );
     }
@@ -78,8 +78,8 @@ function parseNodeChanges(text: string): number | { add: string[]; remove: strin
     const node = part.slice(1).trim();
     if (node === '' || !/^[+-]/.test(part)) {
       throw usage(
-        `"${text}" does not say which nodes come and go`,
-        'Write how many in all (nodes=3), or which: nodes=+node4,-node2.',
+        `"${text}" is not a valid node change`,
+        'Give the total count (nodes=3), or the nodes to add and remove: nodes=+node4,-node2.',
       );
     }
     (part.startsWith('+') ? changes.add : changes.remove).push(node);

@@ -11,8 +11,8 @@ describe('rules on the command line', () => {
   });
 
   test('are refused when they are not known or said twice', () => {
-    expect(() => parseRules(['near=banco'])).toThrow('no rule of a DRVM');
-    expect(() => parseRules(['ssd'])).toThrow('no rule of a DRVM');
+    expect(() => parseRules(['near=banco'])).toThrow('is not a placement rule');
+    expect(() => parseRules(['ssd'])).toThrow('is not a placement rule');
     expect(() => parseRules(['require=a', 'require=b'])).toThrow('given twice');
   });
 });

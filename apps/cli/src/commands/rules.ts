@@ -51,7 +51,7 @@ export function parseRules(words: readonly string[]): Record<string, string[]> {
     const field = RULES[word.slice(0, Math.max(at, 0))];
     if (field === undefined) {
       throw usage(
-        `"${word}" is no rule of a DRVM`,
+        `"${word}" is not a placement rule`,
         `Write one of ${Object.keys(RULES).join(', ')}, as require=ssd.`,
       );
     }
@@ -70,16 +70,16 @@ function renderRules(rules: DrvmRulesView): string {
   const list = (words: readonly string[]): string | null => (words.length === 0 ? null : words.join(', '));
   const facts = renderFacts([
     ['DRVM', rules.drvm],
-    ['Only with', list(rules.affinity)],
-    ['Apart from', list(rules.antiAffinity)],
-    ['Nodes have', list(rules.require)],
-    ['Nodes have not', list(rules.forbid)],
+    ['Affinity', list(rules.affinity)],
+    ['Anti-affinity', list(rules.antiAffinity)],
+    ['Required traits', list(rules.require)],
+    ['Forbidden traits', list(rules.forbid)],
     ['Tolerates', list(rules.tolerate)],
   ]);
-  if (rules.broken.length === 0) return `${facts}\nIts slices keep them.\n`;
+  if (rules.broken.length === 0) return `${facts}\nAll slices satisfy these rules.\n`;
   const table = renderTable(
-    ['BROKEN ON', 'RULE', 'WHY'],
+    ['VIOLATED ON', 'RULE', 'REASON'],
     rules.broken.map(({ node, rule, reason }) => [node, rule, reason]),
   );
-  return `${facts}\n${table}\nNothing moves by itself for it. To mend it: drvs drvm mend ${rules.drvm}\n`;
+  return `${facts}\n${table}\nViolations are not fixed automatically. To fix them: drvs drvm mend ${rules.drvm}\n`;
 }

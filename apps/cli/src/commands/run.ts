@@ -51,7 +51,10 @@ export function registerRun(program: Command, shell: Shell): void {
       "standard input: a local file, a file in the DRVM, or - for this command's standard input",
     )
     .option('-i, --interactive', 'stream standard input to the program; same as --stdin -')
-    .option('-t, --tty', 'make the program treat its output as a terminal (line-buffered) even when redirected')
+    .option(
+      '-t, --tty',
+      'make the program treat its output as a terminal (line-buffered) even when redirected',
+    )
     .option('--name <name>', 'its argv[0]')
     .option('--restart', 'restart it from the beginning on another node if its node is lost')
     .action(async (drvm: string, file: string, args: string[], options: RunOptions) => {
@@ -130,8 +133,8 @@ export async function resolveProgram(uploads: Uploads, file: string): Promise<st
   if (file.startsWith('/') && (await statInside(api, drvm, file))?.kind === 'file') return file;
   if (!(await isLocalFile(file))) {
     if (!file.startsWith('/')) await api.get('/drvms/{drvm}', { drvm }); // An unknown DRVM is the more useful thing to hear of.
-    throw new Failure('NotFound', `there is no program ${file}, neither here nor inside the DRVM`, {
-      hint: 'Give a .wasm file of this machine, or the absolute path of one inside the DRVM (`drvs cp` puts it there).',
+    throw new Failure('NotFound', `there is no program ${file}, locally or inside the DRVM`, {
+      hint: 'Give a local .wasm file, or the absolute path of one inside the DRVM (`drvs cp` puts it there).',
     });
   }
   await assertWebAssembly(file);
@@ -146,7 +149,7 @@ export async function resolveStdin(shell: Shell, uploads: Uploads, file: string)
   }
   if (file.startsWith('/') && (await statInside(api, drvm, file))?.kind === 'file') return file;
   if (!(await isLocalFile(file)))
-    throw new Failure('NotFound', `there is no file ${file}, neither here nor inside the DRVM`);
+    throw new Failure('NotFound', `there is no file ${file}, locally or inside the DRVM`);
   return uploads.add(() => createReadStream(file), '.stdin');
 }
 

@@ -103,6 +103,6 @@ test('a policy is set by name, in groups, and put back to its default', async ()
     expect(() => parseChanges([word])).toThrow();
   const { stdout, changes } = await run('policy', 'set', 'power.nodesMin=2');
   expect(changes).toEqual([['PATCH', '/planner', '{"policy":{"power":{"nodesMin":2}}}']]);
-  expect(stdout).toContain('power.nodesMin   2     changed');
+  expect(stdout).toContain('power.nodesMin   2       changed');
   expect(stdout).toContain('quiet    balance    mon    08:00   18:00   UTC');
 });

@@ -26,9 +26,7 @@ interface CreateOptions {
 }
 
 export function registerSchedule(program: Command, shell: Shell): void {
-  const schedule = program
-    .command('schedule')
-    .description('manage plans that run on a schedule');
+  const schedule = program.command('schedule').description('manage plans that run on a schedule');
 
   schedule
     .command('list')
@@ -66,7 +64,11 @@ export function registerSchedule(program: Command, shell: Shell): void {
     .argument('<kind>', Object.keys(KINDS).join(', '))
     .argument('[node]', 'the node to drain, restore or evacuate')
     .requiredOption('--cron <expression>', 'minute, hour, day of the month, month, day of the week')
-    .option('--time-zone <zone>', 'time zone of the cron expression, such as America/Argentina/Buenos_Aires', 'UTC')
+    .option(
+      '--time-zone <zone>',
+      'time zone of the cron expression, such as America/Argentina/Buenos_Aires',
+      'UTC',
+    )
     .addOption(new Option('--mode <mode>', 'restore mode').choices(RESTORE_MODES))
     .addOption(
       new Option('--missed <rule>', 'how to handle runs missed while the API was down')
@@ -77,9 +79,9 @@ export function registerSchedule(program: Command, shell: Shell): void {
     .action(async (name: string, kind: string, node: string | undefined, options: CreateOptions) => {
       const namesNode = KINDS[kind];
       if (namesNode === undefined)
-        throw usage(`there are no plans of the kind ${kind}`, `One of ${Object.keys(KINDS).join(', ')}.`);
+        throw usage(`unknown plan kind ${kind}`, `One of ${Object.keys(KINDS).join(', ')}.`);
       if (namesNode !== (node !== undefined))
-        throw usage(namesNode ? `${kind} needs a node` : `${kind} is about no single node`);
+        throw usage(namesNode ? `${kind} needs a node` : `${kind} does not take a node`);
       const { cron, timeZone, mode, missed, disabled } = options;
       const made = await shell.api.post('/schedules', {
         body: {
@@ -146,5 +148,5 @@ const render = (schedule: ScheduleView): string =>
     ['Last', formatAgo(schedule.lastRunAt, Date.now())],
     ['Outcome', schedule.lastOutcome && `${schedule.lastOutcome}: ${schedule.lastDetail}`],
     ['Operation', schedule.lastOperation],
-    ['Made by', schedule.createdBy],
+    ['Created by', schedule.createdBy],
   ]);

@@ -37,6 +37,6 @@ export function registerSecret(program: Command, shell: Shell): void {
 function renderRekeyed({ secretFile, isNewSecret, replaced, actions }: Rekeyed): string {
   const secret = isNewSecret
     ? `new secret in ${secretFile}: back it up, and copy it to every API host`
-    : `${secretFile} is the secret of this database, and stays`;
-  return `${[secret, `${replaced} sealed values replaced`, ...actions].join('\n')}\n`;
+    : `${secretFile} matches this database and is kept`;
+  return `${[secret, `${replaced} encrypted values replaced`, ...actions].join('\n')}\n`;
 }

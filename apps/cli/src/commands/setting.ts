@@ -4,9 +4,7 @@ import type { Shell } from '../shell.js';
 import { jsonOrText } from './json-or-text.js';
 
 export function registerSetting(program: Command, shell: Shell): void {
-  const setting = program
-    .command('setting')
-    .description('manage cluster-wide limits and server settings');
+  const setting = program.command('setting').description('manage cluster-wide limits and server settings');
   const line = ({ key, value }: SettingView): string => `${key} = ${JSON.stringify(value)}\n`;
 
   setting
@@ -21,7 +19,7 @@ export function registerSetting(program: Command, shell: Shell): void {
           KEY: ({ key }) => key,
           VALUE: ({ value }) => JSON.stringify(value),
           SET: ({ isDefault }) => (isDefault ? 'no' : 'yes'),
-          WHAT: ({ about }) => about,
+          DESCRIPTION: ({ about }) => about,
         },
         'no settings',
       );

@@ -21,15 +21,14 @@ export function registerSim(program: Command, shell: Shell): void {
   const sim = program.command('sim').description('run simulations in virtual time; no cluster is needed');
   sim
     .command('day')
-    .description('simulate a day of load and compare the planners with no action and with simple placement rules')
+    .description(
+      'simulate a day of load and compare the planners with no action and with simple placement rules',
+    )
     .option('--nodes <count>', 'number of nodes', '1000')
     .option('--hours <count>', 'simulated duration in hours', '24')
     .option('--seed <number>', 'seed that reproduces a run exactly', '1')
     .option('--policy <file>', 'JSON file of planner parameters that override the defaults')
-    .option(
-      '--trace <file>',
-      'use a public cluster trace (CSV, optionally .gz) instead of synthetic load',
-    )
+    .option('--trace <file>', 'use a public cluster trace (CSV, optionally .gz) instead of synthetic load')
     .option('--trace-format <name>', 'trace format, if it cannot be detected from the first line')
     .option('--trace-from <hours>', 'start this many hours into the trace', '0')
     .option('--trace-share <part>', 'fraction of the trace to use, 0 to 1, for a smaller cluster', '1')
@@ -43,7 +42,7 @@ export function registerSim(program: Command, shell: Shell): void {
         policy,
       };
       const trace = words.trace === undefined ? undefined : await traceOf(words.trace, words, options);
-      shell.progress().show(`living through ${options.hours} hours of ${options.nodes} nodes …`);
+      shell.progress().show(`simulating ${options.hours} hours of ${options.nodes} nodes …`);
       const report = simulateDay({ ...options, trace });
       shell.progress().clear();
       shell.answer(report, render);
@@ -120,11 +119,11 @@ function render(report: DayReport): string {
   ];
   return [
     `${nodes} nodes, ${virtualSeconds / 3600} hours, seed ${seed}: ${drvms.residents} DRVMs all day, ${drvms.batches} batches, ${failures} nodes fail\n`,
-    trace ? `load of a trace (${trace.format}, ${trace.lines} lines, ${trace.unused} of no use)\n\n` : '\n',
+    trace ? `load of a trace (${trace.format}, ${trace.lines} lines, ${trace.unused} unused)\n\n` : '\n',
     renderTable(head, rows),
     '\nUSED of the nodes that were on; DELIVERED of the CPU wanted up to ceilings; MISSED vCPU hours within guarantees;\n',
     'MOVES of slices and of processes; BATCHES placed and refused.\n',
-    ...violations.map((violation) => `broken: ${violation}\n`),
+    ...violations.map((violation) => `violation: ${violation}\n`),
   ].join('');
 }
 

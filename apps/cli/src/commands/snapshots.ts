@@ -26,7 +26,7 @@ export function registerSnapshots(drvm: Command, shell: Shell): void {
       shell.table(
         found,
         { NAME: (snapshot) => snapshot.name },
-        `no snapshots; make one with \`drvs drvm snapshot ${name}\``,
+        `no snapshots; create one with \`drvs drvm snapshot ${name}\``,
       );
     });
 
@@ -42,11 +42,14 @@ export function registerSnapshots(drvm: Command, shell: Shell): void {
           hint: `See \`drvs drvm snapshots ${name}\`.`,
         });
       await shell.confirm(
-        `Make all files of ${name} what they were in ${snapshot}? What was written since is lost.`,
+        `Restore all files of ${name} from ${snapshot}? Later changes are lost.`,
         options.yes,
       );
       await shell.api.post('/drvms/{drvm}/snapshots/{name}/restore', { drvm: name, name: snapshot });
-      shell.answer<SnapshotView>({ name: snapshot }, () => `the files of ${name} are those of ${snapshot}\n`);
+      shell.answer<SnapshotView>(
+        { name: snapshot },
+        () => `the files of ${name} are restored from ${snapshot}\n`,
+      );
     });
 
   drvm

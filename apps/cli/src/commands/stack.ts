@@ -76,7 +76,7 @@ export function registerStack(program: Command, shell: Shell): void {
         );
       }
       using _ = shell.interrupts.take((_signal, count) => {
-        if (count === 1) shell.note('it is being stopped; ^C again leaves it half stopped');
+        if (count === 1) shell.note('stopping; another ^C exits before everything has stopped');
         else shell.exit(EXIT_INTERRUPTED);
       });
       const ran = await stopStack(root, folder, (text) => shell.note(text));
@@ -84,7 +84,9 @@ export function registerStack(program: Command, shell: Shell): void {
       if (options.purge && existsSync(folder.backups))
         shell.note(`the backups in ${folder.backups} are kept`);
       shell.answer({ stopped: ran, purged: options.purge === true, data: folder.root }, () =>
-        [ran ? 'stopped' : 'nothing ran', options.purge ? `, ${folder.root} removed` : '', '\n'].join(''),
+        [ran ? 'stopped' : 'nothing was running', options.purge ? `, ${folder.root} removed` : '', '\n'].join(
+          '',
+        ),
       );
     });
 
@@ -96,7 +98,8 @@ export function registerStack(program: Command, shell: Shell): void {
       const folder = folderOf(options);
       const status = statusOf(folder);
       shell.answer(status, () => {
-        if (status.parts.length === 0) return `nothing runs (${folder.root}); start it with \`drvs up\`\n`;
+        if (status.parts.length === 0)
+          return `nothing is running (${folder.root}); start it with \`drvs up\`\n`;
         const table = renderTable(
           ['PART', 'STATE', 'PID', 'DETAIL'],
           status.parts.map(({ name, state, pid, detail }) => [
@@ -114,7 +117,7 @@ export function registerStack(program: Command, shell: Shell): void {
 
 function renderUp(result: UpResult): string {
   const lines = [
-    result.wasRunning ? 'DRVS runs already' : 'DRVS is up',
+    result.wasRunning ? 'DRVS is already running' : 'DRVS is up',
     '',
     `  portal and API   ${result.url}`,
     ...(result.user ? [`  user             ${result.user}`] : []),
@@ -139,7 +142,7 @@ async function stayInForeground(shell: Shell, root: string, folder: DataFolder):
   using _ = shell.interrupts.take((_signal, count) => {
     if (count > 1) {
       if (count > 2) shell.exit(EXIT_INTERRUPTED);
-      shell.note('it is being stopped; ^C again leaves it half stopped');
+      shell.note('stopping; another ^C exits before everything has stopped');
       return;
     }
     isStopping = true;
@@ -160,8 +163,12 @@ async function stayInForeground(shell: Shell, root: string, folder: DataFolder):
       shell.note('it was stopped');
       return;
     }
-    throw new Failure('SupervisorEnded', 'the supervisor was killed; the parts go on without it', {
-      hint: '`./drvs up` takes them up again, `./drvs down` stops them.',
-    });
+    throw new Failure(
+      'SupervisorEnded',
+      'the supervisor was killed; the components keep running without it',
+      {
+        hint: '`./drvs up` resumes supervising them, `./drvs down` stops them.',
+      },
+    );
   }
 }

@@ -5,7 +5,9 @@ import { type LeaseOptions, leaseBody } from './create.js';
 import { addPlacementOptions, type PlacementOptions, placementBody } from './placement-options.js';
 
 export function registerTemplate(program: Command, shell: Shell): void {
-  const template = program.command('template').description('manage templates of common DRVM settings, such as for a course');
+  const template = program
+    .command('template')
+    .description('manage templates of common DRVM settings, such as for a course');
 
   addPlacementOptions(template.command('create').description('create a template').argument('<name>'))
     .option('--description <text>', 'a description of the template')
@@ -23,7 +25,7 @@ export function registerTemplate(program: Command, shell: Shell): void {
           body: { ...said, lease: leaseBody(options) },
         },
       });
-      shell.answer(made, () => `${name} made\n`);
+      shell.answer(made, () => `${name} created\n`);
     });
 
   template
@@ -37,10 +39,10 @@ export function registerTemplate(program: Command, shell: Shell): void {
         {
           NAME: ({ name }) => name,
           DEPARTMENT: ({ tenant }) => tenant ?? '(all)',
-          SAYS: ({ body }) => JSON.stringify(body),
+          SETTINGS: ({ body }) => JSON.stringify(body),
           DESCRIPTION: ({ description }) => description,
         },
-        'no templates; make one with `drvs template create NAME --cpu 1 --memory 512Mi`',
+        'no templates; create one with `drvs template create NAME --cpu 1 --memory 512Mi`',
       );
     });
 
@@ -55,8 +57,8 @@ export function registerTemplate(program: Command, shell: Shell): void {
         ['Id', view.id],
         ['Department', view.tenant ?? '(all)'],
         ['Description', view.description],
-        ['Says', JSON.stringify(view.body)],
-        ['Made by', view.createdBy],
+        ['Settings', JSON.stringify(view.body)],
+        ['Created by', view.createdBy],
       ]);
     });
 

@@ -37,7 +37,7 @@ export function registerTenant(program: Command, shell: Shell): void {
           WEIGHT: ({ weight }) => String(weight),
           SHARE: ({ dominantShare }) => renderShare(dominantShare),
         },
-        'no departments yet; make one with `drvs tenant create NAME`',
+        'no departments yet; create one with `drvs tenant create NAME`',
       );
     });
 
@@ -79,7 +79,9 @@ export function registerTenant(program: Command, shell: Shell): void {
 
   tenant
     .command('set')
-    .description("set a department's fair-share weight: under contention, weight=2 gets twice the share of weight=1")
+    .description(
+      "set a department's fair-share weight: under contention, weight=2 gets twice the share of weight=1",
+    )
     .argument('<name>')
     .argument('<settings...>', 'weight=2')
     .action(async (name: string, words: string[]) => {
@@ -112,7 +114,9 @@ export function registerTenant(program: Command, shell: Shell): void {
     .description('add a user to a department')
     .argument('<tenant>')
     .argument('<user>')
-    .addOption(new Option('--role <role>', "the user's role in the department").choices(ROLES).default('member'))
+    .addOption(
+      new Option('--role <role>', "the user's role in the department").choices(ROLES).default('member'),
+    )
     .action(async (name: string, user: string, options: { role: Role }) => {
       const view = await shell.api.patch('/users/{user}', {
         user,
@@ -144,8 +148,7 @@ function parseDeviceLimits(words: readonly string[]): Record<string, number | nu
   const limits: Record<string, number | null> = {};
   for (const word of words) {
     const match = /^devices\.([a-z][a-z0-9-]*)=(\d+|none)$/.exec(word);
-    if (!match)
-      throw usage(`"${word}" is not a limit of devices`, 'Write devices.gpu=2, or devices.gpu=none.');
+    if (!match) throw usage(`"${word}" is not a device limit`, 'Write devices.gpu=2, or devices.gpu=none.');
     limits[match[1] as string] = match[2] === 'none' ? null : Number(match[2]);
   }
   return limits;

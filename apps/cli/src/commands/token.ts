@@ -26,7 +26,7 @@ export function registerToken(program: Command, shell: Shell): void {
       });
       if (!shell.isJson) {
         shell.note(
-          `the token ${made.id}, ${made.expiresAt ? `until ${made.expiresAt}` : 'without an end'}; it is not shown again:`,
+          `the token ${made.id}, ${made.expiresAt ? `until ${made.expiresAt}` : 'no expiry'}; it is not shown again:`,
         );
       }
       shell.answer(made, () => `${made.token}\n`);

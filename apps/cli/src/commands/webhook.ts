@@ -7,7 +7,9 @@ import type { Shell } from '../shell.js';
 const LISTED = 100;
 
 export function registerWebhook(program: Command, shell: Shell): void {
-  const webhook = program.command('webhook').description('manage webhooks, which send signed events to your URLs');
+  const webhook = program
+    .command('webhook')
+    .description('manage webhooks, which send signed events to your URLs');
   const words = (text: string): string[] => text.split(',').map((word) => word.trim());
 
   webhook
@@ -67,7 +69,7 @@ export function registerWebhook(program: Command, shell: Shell): void {
         ['Description', view.description],
         ['State', view.state],
         ['Waiting', String(view.pending)],
-        ['Given up', String(view.dead)],
+        ['Dead-lettered', String(view.dead)],
         ['Failed attempts', view.failures === 0 ? null : `${view.failures}, the last: ${view.lastError}`],
         ['Delivered last', view.lastSuccessAt],
         ['By', view.createdBy],
@@ -140,6 +142,6 @@ export function registerWebhook(program: Command, shell: Shell): void {
     .argument('<delivery>', 'the delivery number, or all-dead')
     .action(async (id: string, delivery: string) => {
       const answer = await shell.api.post('/webhooks/{id}/deliveries/{delivery}/redeliver', { id, delivery });
-      shell.answer(answer, ({ queued }) => `${queued} put back in the line\n`);
+      shell.answer(answer, ({ queued }) => `${queued} queued for redelivery\n`);
     });
 }

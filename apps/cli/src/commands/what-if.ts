@@ -25,7 +25,7 @@ const count = (text: string): number => {
 };
 const percent = (text: string): number => {
   const match = /^(\d+)%?$/.exec(text);
-  if (!match) throw usage(`"${text}" is not a load`, 'Write 150% for half as much again as now.');
+  if (!match) throw usage(`"${text}" is not a load`, 'Write 150% for 1.5 times the current load.');
   return Number(match[1]) / 100;
 };
 
@@ -34,16 +34,15 @@ export function registerWhatIf(plan: Command, shell: Shell): void {
   plan
     .command('what-if')
     .description('preview the cluster with different nodes, DRVMs or load, without changing anything')
-    .option(
-      '--load <percent>',
-      'CPU demand relative to now, such as 150%',
-      percent,
-      1,
-    )
+    .option('--load <percent>', 'CPU demand relative to now, such as 150%', percent, 1)
     .option('--more-nodes <number>', 'number of nodes to add', count)
     .option('--like <node>', 'existing node that the added nodes copy')
     .option('--without-nodes <nodes...>', 'nodes to remove', [])
-    .option('--more-drvms <number>', 'number of DRVMs to add, described by --tenant, --cpu and --memory', count)
+    .option(
+      '--more-drvms <number>',
+      'number of DRVMs to add, described by --tenant, --cpu and --memory',
+      count,
+    )
     .option('--tenant <tenant>', 'department of the added DRVMs')
     .option('--cpu <amount>', 'vCPUs of each added DRVM', parseCpu)
     .option('--memory <size>', 'memory of each added DRVM', parseMemoryMiB)
@@ -56,9 +55,9 @@ export function registerWhatIf(plan: Command, shell: Shell): void {
     .action(async (options: WhatIfOptions) => {
       const { moreNodes, like, moreDrvms, tenant, cpu, memory } = options;
       if (moreNodes !== undefined && like === undefined)
-        throw usage('new nodes are like one that is there', 'Name it with --like.');
+        throw usage('--more-nodes needs an existing node to copy', 'Name it with --like.');
       if (moreDrvms !== undefined && (tenant === undefined || cpu === undefined || memory === undefined))
-        throw usage('new DRVMs belong to somebody and have a size', 'Give --tenant, --cpu and --memory.');
+        throw usage('--more-drvms needs a department and a size', 'Give --tenant, --cpu and --memory.');
       const view = await shell.api.post('/what-if', {
         body: {
           load: options.load,
@@ -86,7 +85,7 @@ function render({ before, after, steps, violations, plans }: WhatIfView): string
   const rows: [string, (cluster: SupposedClusterView) => string][] = [
     ['nodes on', ({ nodesOn }) => String(nodesOn)],
     ['offered', (cluster) => sum(cluster, 'capacity')],
-    ['given', (cluster) => sum(cluster, 'allocated')],
+    ['allocated', (cluster) => sum(cluster, 'allocated')],
     ['used', (cluster) => sum(cluster, 'used')],
     ['programs waiting', ({ strain }) => strain.toFixed(1)],
     ['watts', ({ watts }) => watts.toFixed(0)],
@@ -101,8 +100,8 @@ function render({ before, after, steps, violations, plans }: WhatIfView): string
     .join('');
   return [
     lines,
-    wrong === '' ? '\nEverything would have its place.\n' : `\nNot right:\n${wrong}`,
-    `\n${steps.length} step${steps.length === 1 ? '' : 's'} would lead there.\n`,
-    next === '' ? '' : `To do it:\n${next}`,
+    wrong === '' ? '\nEverything would fit.\n' : `\nViolations:\n${wrong}`,
+    `\n${steps.length} step${steps.length === 1 ? '' : 's'} would be needed.\n`,
+    next === '' ? '' : `To apply:\n${next}`,
   ].join('');
 }

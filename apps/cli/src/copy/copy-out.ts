@@ -40,7 +40,7 @@ export async function copyOut(
   const { path, kind } = source;
   if (kind === 'device') throw new Failure('NotAFile', `${path} is a device, not a file`);
   if (target === '-') {
-    if (kind === 'directory') throw usage('a directory does not fit into standard output');
+    if (kind === 'directory') throw usage('a directory cannot be copied to standard output');
     const sink = sinkOf(transfer.shell);
     for await (const chunk of download(transfer, path, source.size)) await sink.write('stdout', chunk);
     return;

@@ -40,7 +40,7 @@ export class Transfer {
   }
 
   skipSpecial(path: string): void {
-    this.#note(`${path} is a special file: left out`);
+    this.#note(`${path} is a special file: skipped`);
   }
 
   /** The copy continues, and fails at its end. */
@@ -51,8 +51,7 @@ export class Transfer {
   }
 
   assertRecursive(path: string): void {
-    if (!this.isRecursive)
-      throw usage(`${path} is a directory`, 'Add --recursive to copy all that is in it.');
+    if (!this.isRecursive) throw usage(`${path} is a directory`, 'Add --recursive to copy its contents.');
   }
 
   assertComplete(): void {

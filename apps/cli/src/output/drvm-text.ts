@@ -20,7 +20,11 @@ export function renderDrvm(view: DrvmView): string {
       : `\n${renderTable(
           ['NODE', 'CPU', 'MEMORY', 'DISK', 'STATE', 'ISOLATION'],
           view.nodes.map((slice) => [
-            slice.isHome ? `${slice.node} (home)` : slice.isInStep ? `${slice.node} (in step)` : slice.node,
+            slice.isHome
+              ? `${slice.node} (primary)`
+              : slice.isInStep
+                ? `${slice.node} (in sync)`
+                : slice.node,
             cpuWords(slice),
             formatMiB(slice.memoryMiB),
             `${slice.diskGiB} GiB`,
@@ -35,7 +39,7 @@ export function renderDrvm(view: DrvmView): string {
 function protection({ replicas, nodes, protection: verdict }: DrvmView): string {
   if (verdict?.isProtected === false) return `no: ${verdict.detail}`;
   const inStep = nodes.filter(({ isInStep }) => isInStep).length;
-  if (inStep === 0) return 'no: no other node is in step with its home yet';
+  if (inStep === 0) return 'no: no replica is in sync with the primary yet';
   return inStep + 1 < replicas ? `yes, by ${inStep} of ${replicas - 1} nodes` : 'yes';
 }
 

@@ -26,9 +26,9 @@ function describe(step: ClusterPlanStep): string[] {
   const { reason } = step;
   switch (step.action) {
     case 'cordon':
-      return ['close', step.node, '-', '-', '-', reason];
+      return ['cordon', step.node, '-', '-', '-', reason];
     case 'uncordon':
-      return ['open', step.node, '-', '-', '-', reason];
+      return ['uncordon', step.node, '-', '-', '-', reason];
     case 'remove-node':
       return ['remove', step.node, '-', '-', '-', reason];
     case 'power-off':
@@ -51,7 +51,7 @@ function describe(step: ClusterPlanStep): string[] {
     case 'move-slice':
     case 'rebuild-slice': {
       const { drvm, from, to, guaranteed, pids, isPart, bytes } = step;
-      const verb = step.action === 'rebuild-slice' ? 'make anew' : isPart ? 'move part' : 'move slice';
+      const verb = step.action === 'rebuild-slice' ? 'rebuild' : isPart ? 'move part' : 'move slice';
       const inside = pids.length === 0 ? '' : `, ${pids.length} process${pids.length === 1 ? '' : 'es'}`;
       const what = `${drvm} (${formatMiB(guaranteed.memoryMiB)}${inside})`;
       return [verb, what, `${from} -> ${to}`, formatCpu(guaranteed.cpu), formatBytes(bytes), reason];
@@ -111,7 +111,7 @@ export function renderMoves(outcome: PlanOutcome): string {
 export function renderDrained(outcome: PlanOutcome): string {
   const { node, stays } = outcome;
   return (
-    `${node} takes nothing new\n${renderMoves(outcome)}` +
+    `${node} is cordoned\n${renderMoves(outcome)}` +
     (stays.length === 0 ? '' : `\n${renderRejected('STAYS', stays)}`)
   );
 }
@@ -121,7 +121,7 @@ export function renderRestored(outcome: PlanOutcome): string {
   const { node, slices, moved, skipped, notDone, stays } = outcome;
   const isQuiet = slices.length + moved.length + skipped.length + notDone.length === 0;
   return (
-    `${node} is up and takes new programs and DRVMs\n${isQuiet ? '' : renderMoves(outcome)}` +
-    (stays.length === 0 ? '' : `\n${renderRejected('STAYS AWAY', stays)}`)
+    `${node} is up and accepts new programs and DRVMs\n${isQuiet ? '' : renderMoves(outcome)}` +
+    (stays.length === 0 ? '' : `\n${renderRejected('NOT RETURNED', stays)}`)
   );
 }

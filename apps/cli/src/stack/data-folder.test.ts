@@ -58,7 +58,7 @@ describe('the data folder', () => {
 
   test.each([
     ['not JSON', '{"format":'],
-    ['not as it was written', `{"format":${DATA_FORMAT}}`],
+    ['stack.json is invalid', `{"format":${DATA_FORMAT}}`],
     ['without a format', '[]'],
   ])('a stack.json that is %s is damaged, and left as it is', async (_, text) => {
     await setUp();

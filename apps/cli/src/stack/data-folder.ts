@@ -92,8 +92,8 @@ export function dataFolder(path: string): DataFolder {
 const damaged = (folder: DataFolder, what: string, cause?: unknown): Failure =>
   new Failure('DataFolderDamaged', `the data folder ${folder.root} is damaged: ${what}`, {
     hint:
-      'Nothing was changed. Restore it from a backup, or start anew in another folder (--data DIR), ' +
-      'or give up what is in it: `./drvs down --purge`.',
+      'Nothing was changed. Restore it from a backup, or start over in another folder (--data DIR), ' +
+      'or delete its contents: `./drvs down --purge`.',
     cause,
   });
 
@@ -114,11 +114,11 @@ export async function readStack(folder: DataFolder): Promise<StackFile | null> {
     const foreign = found.filter((name) => name !== 'up.lock');
     if (foreign.length === 0) return null;
     if (foreign.some((name) => ['postgres', 'secrets', 'nodes'].includes(name))) {
-      throw damaged(folder, 'stack.json, which says what was set up in it, is missing');
+      throw damaged(folder, 'stack.json, which records its setup, is missing');
     }
     throw new Failure(
       'NotADataFolder',
-      `${folder.root} holds files that are not of a DRVS (${foreign[0]}, …)`,
+      `${folder.root} contains files that do not belong to DRVS (${foreign[0]}, …)`,
       {
         hint: 'Nothing was changed. Name an empty or a new folder: --data DIR.',
       },
@@ -141,10 +141,7 @@ export async function readStack(folder: DataFolder): Promise<StackFile | null> {
   const parsed = StackFile.safeParse(json);
   if (!parsed.success) {
     const issue = parsed.error.issues[0];
-    throw damaged(
-      folder,
-      `stack.json is not as it was written (${issue?.path.join('.') || 'it'}: ${issue?.message})`,
-    );
+    throw damaged(folder, `stack.json is invalid (${issue?.path.join('.') || 'it'}: ${issue?.message})`);
   }
   return parsed.data;
 }

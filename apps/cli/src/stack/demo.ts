@@ -57,7 +57,7 @@ export async function makeDemo(
     assertSucceeded(ended);
     drvm = await find(api);
   }
-  if (drvm === null) throw new Failure('NotFound', `the DRVM ${DEMO_DRVM} was made and is gone`);
+  if (drvm === null) throw new Failure('NotFound', `the DRVM ${DEMO_DRVM} was created but no longer exists`);
   onProgress(`program ${DEMO_PROGRAM}`, null);
   return startProgram(api, program);
 }

@@ -44,7 +44,7 @@ export async function stopStack(
     }
   for (const process of markedProcesses(folder.root)) {
     ran = true;
-    say(`process ${process.pid} was left over: ended`);
+    say(`process ${process.pid} was left over and has been terminated`);
     await endProcess(process, 'SIGTERM', LEFTOVER_GRACE_MS);
   }
   await removeRunFile(folder);
@@ -67,7 +67,7 @@ async function stopBySupervisor(
       }
     }
     if (performance.now() > deadline) {
-      say(`the supervisor (pid ${run.supervisor.pid}) does not stop: killed`);
+      say(`the supervisor (pid ${run.supervisor.pid}) did not stop and was killed`);
       signalProcess(run.supervisor, 'SIGKILL');
       await waitUntilGone(run.supervisor, LEFTOVER_GRACE_MS);
       return;

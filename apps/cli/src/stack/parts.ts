@@ -111,7 +111,7 @@ function postgresPart(settings: StackSettings, database: { folder: string; port:
     },
     async health() {
       const server = findPostmaster(database.folder);
-      if (server === null) return { isHealthy: false, detail: 'it does not run' };
+      if (server === null) return { isHealthy: false, detail: 'it is not running' };
       return server.isReady
         ? {
             isHealthy: true,
@@ -192,7 +192,7 @@ function portalPart(settings: StackSettings, port: number): Part {
       const { status, text } = await probe(`${urlOf(port)}${settings.env.DRVS_BASE_PATH ?? ''}/`);
       if (status !== null && status < 500)
         return { isHealthy: true, detail: `behind the API, on 127.0.0.1:${port}` };
-      return { isHealthy: false, detail: status === null ? text : `it answers with status ${status}` };
+      return { isHealthy: false, detail: status === null ? text : `it responds with status ${status}` };
     },
   };
 }
@@ -257,7 +257,7 @@ function leftContainers(agentData: string): boolean {
 /** What the API says of the nodes, asked once for all agents. */
 class NodeStates {
   #askedAt = Number.NEGATIVE_INFINITY;
-  #answer: Promise<Map<string, NodeView> | string> = Promise.resolve('not asked yet');
+  #answer: Promise<Map<string, NodeView> | string> = Promise.resolve('not checked yet');
 
   constructor(readonly settings: StackSettings) {}
 
@@ -273,13 +273,13 @@ class NodeStates {
     if (node === undefined) return { isHealthy: false, detail: 'it has not joined yet' };
     const { state, probation } = node;
     if (state === 'up' && probation === 'pending')
-      return { isHealthy: false, detail: 'its check is under way' };
+      return { isHealthy: false, detail: 'its burn-in check is in progress' };
     if (state === 'up' && probation === 'failed')
       return { isHealthy: true, detail: `up, but its check failed: see drvs node check ${name}` };
     return state === 'down' || state === 'off'
       ? {
           isHealthy: false,
-          detail: state === 'down' ? 'the API does not hear of it' : 'it has not joined again yet',
+          detail: state === 'down' ? 'the API receives no heartbeats from it' : 'it has not rejoined yet',
         }
       : { isHealthy: true, detail: state === 'up' ? 'up' : `up (${state})` };
   }
@@ -289,8 +289,8 @@ class NodeStates {
     if (token === null) return 'there is no administrator token yet';
     const { status, text } = await probe(`${urlOf(this.settings.stack.port)}/api/v1/nodes?limit=500`, token);
     if (status === 401)
-      return 'its state cannot be asked: the token in secrets/admin-token is revoked or expired';
-    if (status !== 200) return `its state cannot be asked: ${status ?? text}`;
+      return 'its state cannot be queried: the token in secrets/admin-token is revoked or expired';
+    if (status !== 200) return `its state cannot be queried: ${status ?? text}`;
     const page = JSON.parse(text) as { items: NodeView[] };
     return new Map(page.items.map((node) => [node.name, node]));
   }
@@ -321,7 +321,7 @@ async function enrolmentToken({ folder, stack }: StackSettings): Promise<string>
   const token = await adminToken(folder);
   if (token === null) {
     throw new Error(
-      'the database has users already, and no administrator is known here who lets it join; ' +
+      'the database has users already, and there is no administrator token here to enrol the node with; ' +
         'set DRVS_TOKEN to a token with the role supra-admin',
     );
   }
@@ -351,9 +351,9 @@ async function probe(url: string, token?: string): Promise<{ status: number | nu
       status: null,
       text:
         reason === 'ECONNREFUSED'
-          ? 'nobody listens yet'
+          ? 'it is not listening yet'
           : reason === 'TimeoutError'
-            ? 'it does not answer'
+            ? 'it is not responding'
             : reason,
     };
   }

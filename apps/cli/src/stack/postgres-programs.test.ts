@@ -27,7 +27,7 @@ describe('the programs of PostgreSQL', () => {
     try {
       await expect(findPostgres(cluster)).rejects.toMatchObject({
         code: 'NoPostgres',
-        message: `the database in ${cluster} is of PostgreSQL 9, which is not on this machine`,
+        message: `the database in ${cluster} was created by PostgreSQL 9, which is not on this machine`,
         hint: expect.stringContaining('apt install postgresql-9'),
       });
     } finally {

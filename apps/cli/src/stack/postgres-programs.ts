@@ -67,7 +67,7 @@ export async function findPostgres(
     'NoPostgres',
     made === null
       ? `there is no PostgreSQL on this machine${tried.length > 0 ? `, and none could be fetched (${tried.join('; ')})` : ''}`
-      : `the database in ${cluster} is of PostgreSQL ${made}, which is not on this machine${tried.length > 0 ? ` and could not be fetched (${tried.join('; ')})` : ''}`,
+      : `the database in ${cluster} was created by PostgreSQL ${made}, which is not on this machine${tried.length > 0 ? ` and could not be fetched (${tried.join('; ')})` : ''}`,
     {
       hint:
         `Install it (apt install postgresql${made === null ? '' : `-${made}`}, or micromamba, which is then used to fetch it), ` +
@@ -94,7 +94,7 @@ async function programsIn(
 ): Promise<PostgresPrograms> {
   const { stdout } = await execute(join(bin, 'postgres'), ['--version'], { env: { ...process.env, ...env } });
   const version = /(\d+(\.\d+)?)/.exec(stdout)?.[1];
-  if (version === undefined) throw new Error(`${join(bin, 'postgres')} does not say its version`);
+  if (version === undefined) throw new Error(`${join(bin, 'postgres')} does not report its version`);
   return { bin, version, env };
 }
 

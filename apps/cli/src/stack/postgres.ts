@@ -58,15 +58,15 @@ async function unprivilegedUser(): Promise<PostgresUser> {
   } catch (error) {
     throw new Failure(
       'NoPostgresUser',
-      `PostgreSQL does not run as root, and the user ${name} cannot be made`,
+      `PostgreSQL does not run as root, and the user ${name} cannot be created`,
       {
-        hint: `Make it by hand (useradd --system ${name}), or run as an ordinary user, or set DATABASE_URL.`,
+        hint: `Create it manually (useradd --system ${name}), or run as an ordinary user, or set DATABASE_URL.`,
         cause: error,
       },
     );
   }
   const user = userNamed(name);
-  if (!user) throw new Failure('NoPostgresUser', `the user ${name} was made, and is not in /etc/passwd`);
+  if (!user) throw new Failure('NoPostgresUser', `the user ${name} was created but is not in /etc/passwd`);
   return user;
 }
 
@@ -155,9 +155,9 @@ export async function initialise(
     const stderr = (error as { stderr?: string }).stderr?.trim();
     throw new Failure(
       'PostgresFailed',
-      `the PostgreSQL cluster could not be made: ${stderr || (error as Error).message}`,
+      `the PostgreSQL cluster could not be created: ${stderr || (error as Error).message}`,
       {
-        hint: 'Is the disk full, is /dev/shm there? DATABASE_URL uses a PostgreSQL of your own instead.',
+        hint: 'Check that the disk has free space and /dev/shm exists. DATABASE_URL uses a PostgreSQL of your own instead.',
         cause: error,
       },
     );

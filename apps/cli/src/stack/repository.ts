@@ -13,7 +13,7 @@ export const isCheckout = (): boolean =>
 export function repositoryRoot(): string {
   if (isCheckout()) return here;
   throw new Failure('NotACheckout', 'this command needs a checkout of the DRVS repository', {
-    hint: 'Run ./drvs from the root of the repository. An installed drvs works with a DRVS elsewhere: `drvs login URL`.',
+    hint: 'Run ./drvs from the root of the repository. An installed drvs works with a remote cluster: `drvs login URL`.',
   });
 }
 

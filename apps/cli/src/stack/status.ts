@@ -18,11 +18,11 @@ export function statusOf(folder: DataFolder): StackStatus {
     if (isWatched) {
       return alive || state !== 'healthy'
         ? { name, state, pid: alive ? process.pid : null, detail }
-        : { name, state: 'restarting', pid: null, detail: 'it has just ended' };
+        : { name, state: 'restarting', pid: null, detail: 'it has just exited' };
     }
     return alive
-      ? { name, state: 'unhealthy', pid: process.pid, detail: 'it runs, but nobody looks after it' }
-      : { name, state: 'stopped', pid: null, detail: 'it does not run' };
+      ? { name, state: 'unhealthy', pid: process.pid, detail: 'it is running without supervision' }
+      : { name, state: 'stopped', pid: null, detail: 'it is not running' };
   });
   parts.unshift({
     name: 'supervisor',
@@ -31,8 +31,8 @@ export function statusOf(folder: DataFolder): StackStatus {
     detail: isWatched
       ? run.state === 'failed'
         ? run.reason
-        : 'restarts parts that end'
-      : 'it ended without stopping the others; `drvs up` takes them up again',
+        : 'restarts components that exit'
+      : 'it exited without stopping the other components; `drvs up` resumes supervising them',
   });
   const isAsWanted = parts.every(({ state }) => state === 'healthy' || state === 'off');
   return { healthy: isWatched && isAsWanted, url: run.url, parts };

@@ -18,7 +18,7 @@ const folder = dataFolder(data);
 // Held as long as this process lives.
 const lock = await takeLock('stack', folder.root);
 if (lock === null) {
-  say('another supervisor looks after this data folder');
+  say('another supervisor manages this data folder');
   process.exit(1);
 }
 const stack = await readStack(folder);

@@ -149,7 +149,7 @@ describe('the supervisor', () => {
   test('gives up a start that fails again and again, with the end of its log', async () => {
     const supervisor = supervise([shellPart('api', 'echo no such luck; exit 3')]);
     const run = await until(() => (readRunFile(folder)?.state === 'failed' ? readRunFile(folder) : null));
-    expect(run.reason).toMatch(/api ended with exit code 3.*no such luck/s);
+    expect(run.reason).toMatch(/api exited with code 3.*no such luck/s);
     expect(order).toHaveLength(3);
     await supervisor.stop();
   });

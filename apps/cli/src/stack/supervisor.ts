@@ -91,7 +91,7 @@ class Keeper {
       }
       this.status.restarts++;
       const pause = pauseBefore(failures);
-      this.#set('restarting', `${exit}; started again in ${(pause / 1000).toFixed(1)} s`, null);
+      this.#set('restarting', `${exit}; restarting in ${(pause / 1000).toFixed(1)} s`, null);
       await this.#pause(pause);
     }
   }
@@ -125,7 +125,7 @@ class Keeper {
           ended = `could not be started: ${error.message}`;
         });
         child.on('exit', (code, signal) => {
-          ended = signal ? `was ended by ${signal}` : `ended with exit code ${code}`;
+          ended = signal ? `was terminated by ${signal}` : `exited with code ${code}`;
         });
         child.unref();
         identity = child.pid === undefined ? null : identify(child.pid);
@@ -135,7 +135,7 @@ class Keeper {
       // The events come when the loop turns.
       if (identity === null) await sleep(20);
     }
-    if (identity === null) return ended ?? 'ended at once';
+    if (identity === null) return ended ?? 'exited immediately';
     this.#set('starting', 'it is starting', identity);
     await this.#watch(identity);
     await sleep(20);
@@ -174,7 +174,7 @@ class Keeper {
   async switch(power: 'on' | 'off'): Promise<void> {
     if (this.status.state === 'failed') {
       throw new Error(
-        `${this.part.name} could not be started and is given up: ${this.status.detail}; start the stack anew`,
+        `${this.part.name} could not be started and will not be retried: ${this.status.detail}; restart the stack`,
       );
     }
     this.isOff = power === 'off';
@@ -283,7 +283,7 @@ export class Supervisor implements LocalNodes {
 
   status(node: string): { power: 'on' | 'off'; detail: string } {
     const { state, process, detail } = this.#keeperOf(node).status;
-    if (state === 'off') return { power: 'off', detail: 'no process of it is left' };
+    if (state === 'off') return { power: 'off', detail: 'none of its processes is running' };
     return {
       power: 'on',
       detail: `${state}${process ? `, process ${process.pid}` : ''}${detail ? `: ${detail}` : ''}`,

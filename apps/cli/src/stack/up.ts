@@ -71,7 +71,7 @@ const DRVMS_POLL_MS = 250;
 export async function up(shell: Shell, root: string, options: UpOptions): Promise<UpResult> {
   const folder = dataFolder(options.data);
   if (options.backup !== undefined && options.restore === undefined)
-    throw usage('--backup goes with --restore');
+    throw usage('--backup requires --restore');
   const lock = await waitForLock(shell, folder);
   try {
     return await upLocked(shell, root, folder, options);
@@ -102,7 +102,7 @@ async function upLocked(
     else return joinRunning(shell, folder, run, options);
   }
   if (isSupervised(run) && run.state === 'stopping') {
-    shell.note('it is being stopped; waiting for that');
+    shell.note('the stack is stopping; waiting for it');
     await stopStack(root, folder, () => undefined);
   }
 
@@ -194,13 +194,13 @@ async function joinRunning(
 ): Promise<UpResult> {
   const found = await readStack(folder);
   if (options.restore !== undefined) {
-    throw new Failure('StateConflict', `a DRVS runs in ${folder.root}; nothing was restored`, {
+    throw new Failure('StateConflict', `DRVS is running in ${folder.root}; nothing was restored`, {
       hint: 'Restore into a new data folder: --data DIR.',
     });
   }
   if (options.port !== undefined && found !== null && options.port !== found.port) {
-    throw new Failure('StateConflict', `it runs already, at ${run.url}`, {
-      hint: `To have it on port ${options.port}: ./drvs down, then ./drvs up --port ${options.port}.`,
+    throw new Failure('StateConflict', `DRVS is already running at ${run.url}`, {
+      hint: `To move it to port ${options.port}: ./drvs down, then ./drvs up --port ${options.port}.`,
     });
   }
   if (found) await assertSetting(folder, found, options, found.database.kind === 'external' ? '' : null);
@@ -259,7 +259,7 @@ async function assertPortFree(port: number, found: StackFile | null, run: RunFil
   if (ours !== null && found?.port === port && (holder === null || holder.pid === ours.pid)) return;
   if (why === 'EACCES') {
     throw new Failure('PortNotAllowed', `port ${port} may only be used by root`, {
-      hint: 'Choose one from 1024 on: --port 3000.',
+      hint: 'Choose port 1024 or higher: --port 3000.',
     });
   }
   throw new Failure(
@@ -349,7 +349,7 @@ async function build(shell: Shell, root: string, options: UpOptions): Promise<vo
     programs(root).agent,
     ...(options.portal ? [programs(root).portal] : []),
   ].find((path) => !existsSync(path));
-  if (missing) throw new Failure('BuildFailed', `the build did not make ${missing}`);
+  if (missing) throw new Failure('BuildFailed', `the build did not produce ${missing}`);
 }
 
 async function startSupervisor(
@@ -432,12 +432,12 @@ async function waitUntilHealthy(
           ? run.reason
           : isOver
             ? waiting.map(({ name, state, detail }) => `${name} is ${state}: ${detail}`).join('; ')
-            : 'the supervisor ended';
+            : 'the supervisor exited';
       const sick = run?.parts.find(({ state }) => state === 'failed') ?? waiting[0];
       const logPath = folder.logOf(sick?.name ?? 'supervisor');
       if (root !== '') await stopStack(root, folder, () => undefined);
-      throw new Failure('StartFailed', `it does not come up: ${reason}`, {
-        hint: `See ${logPath}. What was started is stopped again; nothing is lost.`,
+      throw new Failure('StartFailed', `startup failed: ${reason}`, {
+        hint: `See ${logPath}. The started components were stopped; no data was lost.`,
       });
     }
     await new Promise((resolve) => setTimeout(resolve, 100));
@@ -452,7 +452,8 @@ async function waitForDrvms(shell: Shell, api: ApiClient, progress: Progress): P
     if (waiting.length === 0) return;
     if (performance.now() > deadline) {
       progress.clear();
-      for (const { name, detail } of waiting) shell.note(`warning: DRVM ${name} does not run yet: ${detail}`);
+      for (const { name, detail } of waiting)
+        shell.note(`warning: DRVM ${name} is not running yet: ${detail}`);
       return;
     }
     progress.show(
@@ -476,7 +477,7 @@ async function finish(
   if (token === null) {
     throw new Failure(
       'NoAdministrator',
-      'the database has users already, and no token of an administrator is known here',
+      'the database has users already, and there is no administrator token here',
       {
         hint: 'Set DRVS_TOKEN to a token with the role supra-admin and run `up` again.',
       },
@@ -497,7 +498,7 @@ async function finish(
   } catch (error) {
     if (error instanceof Exit) throw error;
     progress.clear();
-    shell.note(`warning: the demonstration is not there: ${(error as Error).message}`);
+    shell.note(`warning: the demo could not be set up: ${(error as Error).message}`);
     const { hint } = error as { hint?: string };
     if (hint) shell.note(`hint:    ${hint}`);
   } finally {
