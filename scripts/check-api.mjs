@@ -7,7 +7,7 @@ import { copyFile, readFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { buildSchema, findBreakingChanges } from 'graphql';
-import { breakingChanges } from '../apps/api/src/server/openapi/breaking-changes.js';
+import { breakingChanges } from '../apps/api/src/server/openapi/breaking-changes.ts';
 
 const root = join(dirname(fileURLToPath(import.meta.url)), '..');
 const documents = ['openapi.json', 'schema.graphql'];
