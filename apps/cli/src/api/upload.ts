@@ -2,12 +2,10 @@
 import { randomBytes } from 'node:crypto';
 import { access, constants, open, stat } from 'node:fs/promises';
 import type { Readable } from 'node:stream';
+import type { ProgramFormat } from '@drvs/contracts';
 import { DrvsError, type FileStat, UPLOAD_FOLDER, UPLOAD_MODE } from '@drvs/contracts';
 import { Failure } from '../failure.js';
 import type { ApiClient } from './client.js';
-
-/** A first look keeps a text or a picture from travelling to the DRVM only to be refused there. */
-const WASM_MAGIC = Buffer.from([0, 0x61, 0x73, 0x6d]);
 
 export async function statInside(api: ApiClient, drvm: string, path: string): Promise<FileStat | null> {
   try {
@@ -37,21 +35,25 @@ export async function isLocalFile(path: string): Promise<boolean> {
   return true;
 }
 
-/** @throws DrvsError NotWebAssembly with what the file looks like instead */
-export async function assertWebAssembly(path: string): Promise<void> {
+/**
+ * Keeps a text or a picture from travelling to the DRVM only to be refused there.
+ * @throws DrvsError with the format's code, and what the file looks like instead
+ */
+export async function assertFormat(path: string, format: ProgramFormat): Promise<void> {
   const file = await open(path);
   try {
-    const { buffer, bytesRead } = await file.read(Buffer.alloc(4), 0, 4, 0);
-    if (bytesRead === 4 && buffer.equals(WASM_MAGIC)) return;
-    const looksLike = buffer.toString('latin1').startsWith('\x7fELF')
+    const { buffer, bytesRead } = await file.read(Buffer.alloc(16), 0, 16, 0);
+    const head = buffer.toString('latin1', 0, bytesRead);
+    if (head.startsWith(format.magic)) return;
+    const looksLike = head.startsWith('\x7fELF')
       ? 'it is a Linux executable (ELF)'
-      : buffer.toString('latin1').startsWith('#!')
+      : head.startsWith('#!')
         ? 'it is a script'
         : bytesRead === 0
           ? 'it is empty'
-          : 'it does not begin with \\0asm';
-    throw new DrvsError('NotWebAssembly', `${path} is not a WebAssembly module: ${looksLike}`, {
-      hint: 'Compile it for WASI preview 1, for instance with `clang --target=wasm32-wasi`.',
+          : `it does not begin with ${format.magic.replaceAll('\0', '\\0')}`;
+    throw new DrvsError(format.errorCode, `${path} is not ${format.name}: ${looksLike}`, {
+      hint: format.hint,
     });
   } finally {
     await file.close();

@@ -2,9 +2,10 @@ import { randomUUID } from 'node:crypto';
 import { createReadStream } from 'node:fs';
 import { basename } from 'node:path';
 import type { Attach } from '@drvs/contracts';
+import { capabilitiesOf } from '@drvs/contracts';
 import type { Command } from 'commander';
 import { startProcess } from '../api/start-process.js';
-import { assertWebAssembly, isLocalFile, statInside, Uploads } from '../api/upload.js';
+import { assertFormat, isLocalFile, statInside, Uploads } from '../api/upload.js';
 import { attach } from '../attach/attach.js';
 import { EXIT_INTERRUPTED, Exit, Failure, usage } from '../failure.js';
 import type { Shell } from '../shell.js';
@@ -78,7 +79,7 @@ async function run(
     stdin === '-' &&
     !options.detach &&
     !options.restart &&
-    (await api.get('/drvms/{drvm}', { drvm })).dvos !== 'batch';
+    capabilitiesOf((await api.get('/drvms/{drvm}', { drvm })).dvos).streamedInput;
   const abort = new AbortController();
   let started: { pid: number; node: string };
   {
@@ -131,14 +132,15 @@ function attachmentOf(shell: Shell, isStreamed: boolean, forcesTerminal: boolean
 export async function resolveProgram(uploads: Uploads, file: string): Promise<string> {
   const { api, drvm } = uploads;
   if (file.startsWith('/') && (await statInside(api, drvm, file))?.kind === 'file') return file;
-  if (!(await isLocalFile(file))) {
-    if (!file.startsWith('/')) await api.get('/drvms/{drvm}', { drvm }); // An unknown DRVM is the more useful thing to hear of.
+  const isLocal = await isLocalFile(file);
+  const { programFormat } = capabilitiesOf((await api.get('/drvms/{drvm}', { drvm })).dvos);
+  if (!isLocal) {
     throw new Failure('NotFound', `there is no program ${file}, locally or inside the DRVM`, {
-      hint: 'Give a local .wasm file, or the absolute path of one inside the DRVM (`drvs cp` puts it there).',
+      hint: `Give a local ${programFormat.extension} file, or the absolute path of one inside the DRVM (\`drvs cp\` puts it there).`,
     });
   }
-  await assertWebAssembly(file);
-  return uploads.add(() => createReadStream(file), '.wasm');
+  await assertFormat(file, programFormat);
+  return uploads.add(() => createReadStream(file), programFormat.extension);
 }
 
 export async function resolveStdin(shell: Shell, uploads: Uploads, file: string): Promise<string> {

@@ -1,4 +1,5 @@
 import type { ResourceAmounts } from '@drvs/contracts';
+import { capabilitiesOf } from '@drvs/contracts';
 import { z } from 'zod';
 import { sumAmounts, toAmounts } from '../../platform/resources/amounts.js';
 import { NewDrvm } from '../placement/drvm-request.js';
@@ -56,6 +57,8 @@ export function requestFrom(definition: Definition, overrides: Overrides, isFore
     name: definition.name,
     tenant: definition.tenant,
     ...definition.request,
+    // Earlier versions recorded replicas for a DVOS that keeps none.
+    ...(capabilitiesOf(NewDrvm.shape.dvos.parse(definition.request.dvos)).replicas ? {} : { replicas: 1 }),
     ...(isForeign || overrides.nodes !== undefined ? {} : definition.placement),
     ...(isResized ? { ceiling: undefined } : {}),
     ...overrides,

@@ -4,6 +4,7 @@ import {
   type ContainerMethod,
   type ContainerSpec,
   type ContainerState,
+  capabilitiesOf,
   DrvsError,
   type ProcessRow,
   type ResourceAmounts,
@@ -236,8 +237,8 @@ export class ContainerWork {
     const { nodeId } = primarySliceOf(drvm);
     const answer = await this.call(nodeId, drvm.id, 'home.move', { to, requestKey }, options);
     const { home, homeEpoch, bytes, pauseMs } = answer;
-    // A batch DRVM has only copied its files: its primary changes while no container runs.
-    if (drvm.dvos === 'batch') await this.stopAll(drvm.id, options);
+    // Without switchover the files were only copied: the primary changes while no container runs.
+    if (!capabilitiesOf(drvm.dvos).switchover) await this.stopAll(drvm.id, options);
     await drvmRepository.advancePrimary(this.database.unrestricted, drvm.id, { homeIndex: home, homeEpoch });
     return { bytes, pauseMs };
   }

@@ -1,7 +1,7 @@
 import { setTimeout as delay } from 'node:timers/promises';
 import {
+  capabilitiesOf,
   DrvsError,
-  DVOS_MEMORY_MIB,
   MigrationResult,
   RESOURCE_CLASSES,
   type ResourceAmounts,
@@ -445,7 +445,7 @@ export class SliceChanges {
           cpuMilli: slice.heldCpuMilli,
           processes: there.length,
           freeBytes:
-            (slice.heldMemoryMiB - DVOS_MEMORY_MIB) * MIB -
+            (slice.heldMemoryMiB - capabilitiesOf(drvm.dvos).memoryOverheadMiB) * MIB -
             there.reduce((sum, { memoryBytes }) => sum + memoryBytes, 0),
         };
       });
@@ -518,7 +518,7 @@ export class SliceChanges {
       others.sort((a, b) => b.heldDiskGiB - a.heldDiskGiB || b.heldMemoryMiB - a.heldMemoryMiB)[0];
     if (!target) return;
     const { bytes, pauseMs } = await this.work.moveHome(drvm, target.index, record.id, options);
-    if (drvm.dvos === 'batch') await this.#hasContainers(record, options);
+    if (!capabilitiesOf(drvm.dvos).switchover) await this.#hasContainers(record, options);
     moved.home = true;
     moved.bytes += bytes;
     moved.pauseMs = Math.max(moved.pauseMs, pauseMs);
@@ -619,7 +619,7 @@ export class SliceChanges {
       const target = drvm.slices.find(({ id }) => id === sliceId);
       if (source && target?.index === drvm.homeIndex)
         await this.work.moveHome(drvm, source.index, `${record.id}.back`, options);
-      if (drvm.dvos === 'batch') await this.#hasContainers(record, options);
+      if (!capabilitiesOf(drvm.dvos).switchover) await this.#hasContainers(record, options);
       const processes = await this.work.processes(record.drvmId, options);
       // One that was sent on its way before the change was ended arrives, or stays: only then is it known where it is.
       if (processes.some(({ state }) => state === 'migrating')) {
@@ -686,10 +686,10 @@ function needsOf(
   goes?: number,
 ): Pick<Details, 'starts' | 'hadReplicas'> {
   const movesFiles = goes === drvm.homeIndex;
-  if (movesFiles && drvm.dvos === 'batch' && drvm.wantedState === 'running') {
+  if (movesFiles && !capabilitiesOf(drvm.dvos).switchover && drvm.wantedState === 'running') {
     throw new DrvsError(
       'StateConflict',
-      `the queue and files of the batch DRVM ${drvm.name} cannot move while it runs`,
+      `the queue and files of the ${drvm.dvos} DRVM ${drvm.name} cannot move while it runs`,
       {
         hint: `Stop it first (\`drvs drvm stop ${drvm.name}\`); its jobs stay queued.`,
       },

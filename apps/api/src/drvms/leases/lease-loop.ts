@@ -153,7 +153,7 @@ export class LeaseLoop extends RecurringService {
     const said = `${name} has been idle since ${since}`;
     if (action === 'stop') await this.drvms.stop(SYSTEM, lease.drvmId, null);
     if (action === 'shrink') {
-      const target = shrunkTo(lease.drvm.slices);
+      const target = shrunkTo(lease.drvm.slices, lease.drvm.dvos);
       if (target !== null) await this.resizes.resize(SYSTEM, lease.drvmId, target, null);
     }
     const done = {

@@ -1,4 +1,4 @@
-import { DVOS_MEMORY_MIB, MIN_SLICE_CPU_MILLI, MIN_SLICE_MEMORY_MIB } from '@drvs/contracts';
+import { capabilitiesOf, MIN_SLICE_CPU_MILLI, MIN_SLICE_MEMORY_MIB } from '@drvs/contracts';
 import type { Slice } from '../../gen/client.js';
 import type { ResizeDrvm } from '../resize/resize-request.js';
 
@@ -16,12 +16,14 @@ export function shrunkTo(
     Slice,
     'cpuMilli' | 'memoryMiB' | 'usedMemoryMiB' | 'ceilingCpuMilli' | 'ceilingMemoryMiB'
   >[],
+  dvos?: string,
 ): ResizeDrvm | null {
+  const { memoryOverheadMiB } = capabilitiesOf(dvos);
   const sum = (of: (slice: (typeof slices)[number]) => number) =>
     slices.reduce((all, slice) => all + of(slice), 0);
   const cpuMilli = MIN_SLICE_CPU_MILLI * slices.length;
   const memoryMiB = sum(({ memoryMiB: held, usedMemoryMiB }) =>
-    Math.min(held, Math.max(MIN_SLICE_MEMORY_MIB, Math.ceil((usedMemoryMiB + DVOS_MEMORY_MIB) * HEADROOM))),
+    Math.min(held, Math.max(MIN_SLICE_MEMORY_MIB, Math.ceil((usedMemoryMiB + memoryOverheadMiB) * HEADROOM))),
   );
   const isWorthIt = sum((slice) => slice.cpuMilli) * (1 - GAIN_LEAST) > cpuMilli;
   if (!isWorthIt) return null;

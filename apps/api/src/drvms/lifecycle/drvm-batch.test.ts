@@ -65,6 +65,20 @@ describe('DRVMs created together', () => {
     expect(await count()).toBe(before);
   });
 
+  it('are refused with replicas on a DVOS that keeps none, as a single one and its dry run are', async () => {
+    const [asked] = named(1, { dvos: 'batch', replicas: 3, cpu: 0.3, memoryMiB: 600 }, 40);
+    const refusal = {
+      code: 'InvalidInput',
+      detail: expect.stringContaining('a batch DRVM does not support replicas'),
+      hint: expect.stringContaining('--dvos mol'),
+    };
+    expect((await batch([asked])).expect(400)).toMatchObject(refusal);
+    for (const dryRun of [false, true]) {
+      const response = await api.admin.post('/drvms', { ...asked, tenant: 'fisica', dryRun });
+      expect(response.expect(400)).toMatchObject({ ...refusal, field: 'replicas' });
+    }
+  });
+
   it('never take together more than there is, however many batches come at once', async () => {
     await api.app.get(Database).unrestricted.drvm.deleteMany();
     (await api.admin.patch('/tenants/fisica', { quota: { cpu: null } })).expect(200);

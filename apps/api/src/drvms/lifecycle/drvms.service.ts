@@ -166,11 +166,11 @@ export class DrvmsService {
     requirePermission(actor, 'drvm:write');
     const tenant = await this.#tenantFor(actor, input);
     const affinities = await resolveAffinities(this.database, actor, input);
+    const request = placementRequestOf(input, affinities);
     return this.database.system(async (tx) => {
       await refuseTakenName(tx, tenant, input.name);
       await this.#requireQuota(tx, tenant.id, fromAmounts(input));
       await requireDeviceQuota(tx, tenant.id, devicesAsked(input));
-      const request = placementRequestOf(input, affinities);
       const snapshot = await clusterSnapshot(tx, undefined, Date.now(), deviceTypesOf(request));
       return planViewOf(place(actor, request, snapshot), snapshot, seesWholeCluster(actor));
     });

@@ -1,4 +1,10 @@
-import { type DrvmView, DrvsError, type OperationView, type WaitingView } from '@drvs/contracts';
+import {
+  type DrvmView,
+  DrvsError,
+  type OperationView,
+  requireFeature,
+  type WaitingView,
+} from '@drvs/contracts';
 import { fairOrder, type PlacementRefusal, type WaitingDemand } from '@drvs/policy';
 import { Injectable, Logger } from '@nestjs/common';
 import type { Prisma, WaitingRequest } from '../../gen/client.js';
@@ -60,6 +66,7 @@ export class QueueService extends RecurringService {
     const startsAt = input.lease ? leaseColumns(input.lease, new Date()).startsAt : null;
     if (startsAt !== null && startsAt.getTime() > Date.now()) {
       requirePermission(actor, 'drvm:write');
+      if (input.replicas > 1) requireFeature(input.dvos, 'replicas', 'replicas');
       return {
         waiting: await this.#enqueue(actor, input, startsAt, `its lease begins at ${startsAt.toISOString()}`),
       };

@@ -1,5 +1,12 @@
 import { randomUUID } from 'node:crypto';
-import { DrvsError, DvosKind, MIN_SLICE_CPU_MILLI, MIN_SLICE_MEMORY_MIB } from '@drvs/contracts';
+import {
+  DEFAULT_DVOS,
+  DrvsError,
+  DvosKind,
+  MIN_SLICE_CPU_MILLI,
+  MIN_SLICE_MEMORY_MIB,
+  requireFeature,
+} from '@drvs/contracts';
 import {
   MAX_SLICES,
   minNodesFor,
@@ -22,7 +29,7 @@ export const NewDrvm = z.strictObject({
   name: Name,
   /** By name or id; without it the actor's own. */
   tenant: z.string().max(100).optional(),
-  dvos: DvosKind.default('mol'),
+  dvos: DvosKind.default(DEFAULT_DVOS),
   /** vCPUs over all nodes. */
   cpu: z
     .number()
@@ -57,6 +64,7 @@ export function tenantAsked({ tenantId }: Actor, { tenant }: Pick<NewDrvm, 'tena
 }
 
 export function placementRequestOf(input: NewDrvm, affinities = NO_AFFINITIES): PlacementRequest {
+  if (input.replicas > 1) requireFeature(input.dvos, 'replicas', 'replicas');
   const total = fromAmounts(input);
   const nodes = nodesFor(input);
   const { replicas } = input;

@@ -1,17 +1,14 @@
-import { DrvsError, type StartProcess } from '@drvs/contracts';
+import { DrvsError, requireFeature, type StartProcess } from '@drvs/contracts';
 
 /** @throws DrvsError InvalidInput for options of a start that contradict each other */
 export function checkStart(request: StartProcess, dvos: string): void {
   const { program, stdinPath, restart, attach, temporaryFiles = [] } = request;
-  if (attach?.stdin && (stdinPath !== null || restart || dvos === 'batch')) {
-    throw new DrvsError(
-      'InvalidInput',
-      'Input cannot be streamed with stdinPath, with restart, or to a batch job',
-      {
-        field: 'attach.stdin',
-        hint: 'Upload the input, and name it in stdinPath alone.',
-      },
-    );
+  if (attach?.stdin) requireFeature(dvos, 'streamedInput', 'attach.stdin');
+  if (attach?.stdin && (stdinPath !== null || restart)) {
+    throw new DrvsError('InvalidInput', 'Input cannot be streamed with stdinPath or with restart', {
+      field: 'attach.stdin',
+      hint: 'Upload the input, and name it in stdinPath alone.',
+    });
   }
   if (temporaryFiles.some((path) => path !== program && path !== stdinPath)) {
     throw new DrvsError('InvalidInput', 'Only program and stdinPath can be temporary files', {

@@ -1,6 +1,6 @@
 import {
+  capabilitiesOf,
   DrvsError,
-  DVOS_MEMORY_MIB,
   NO_RESOURCES,
   type OperationView,
   type ProcessRow,
@@ -171,8 +171,9 @@ export class ResizeService {
       {},
       { timeoutMs: LIST_TIMEOUT_MS },
     );
+    const { memoryOverheadMiB } = capabilitiesOf(drvm.dvos);
     const use = new Map(
-      drvm.slices.map(({ node }) => [node.name, { memoryMiB: DVOS_MEMORY_MIB, processes: 0 }]),
+      drvm.slices.map(({ node }) => [node.name, { memoryMiB: memoryOverheadMiB, processes: 0 }]),
     );
     for (const { node, memoryBytes, state } of result as ProcessRow[]) {
       const there = use.get(node);

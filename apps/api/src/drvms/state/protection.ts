@@ -1,4 +1,4 @@
-import { NODE_DOWN_AFTER_MS, type Protection, Quorum } from '@drvs/contracts';
+import { capabilitiesOf, NODE_DOWN_AFTER_MS, type Protection, Quorum } from '@drvs/contracts';
 import { minNodesFor } from '@drvs/policy';
 import { z } from 'zod';
 import type { Drvm, Node, Slice } from '../../gen/client.js';
@@ -22,7 +22,7 @@ type ProtectedDrvm = Pick<Drvm, 'name' | 'dvos' | 'state' | 'replicas' | 'homeEp
 };
 
 export const isReplicated = ({ replicas, dvos }: Pick<Drvm, 'replicas' | 'dvos'>): boolean =>
-  replicas > 1 && dvos === 'mol';
+  replicas > 1 && capabilitiesOf(dvos).replicas;
 
 export const majorityOf = (voters: readonly number[]): number => Math.floor(voters.length / 2) + 1;
 

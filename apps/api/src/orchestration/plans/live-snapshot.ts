@@ -1,5 +1,5 @@
 import { createHash } from 'node:crypto';
-import { DVOS_MEMORY_MIB, NO_RESOURCES } from '@drvs/contracts';
+import { capabilitiesOf, NO_RESOURCES } from '@drvs/contracts';
 import {
   type ClusterSnapshot,
   type DrvmRecord,
@@ -81,7 +81,7 @@ export function liveSnapshot(state: LiveState): ClusterSnapshot {
   const places = new Set(
     nodes.flatMap(({ slices }) => slices.map(({ drvmId, nodeId }) => `${drvmId}/${nodeId}`)),
   );
-  const records = drvms.flatMap(({ id: drvmId }) =>
+  const records = drvms.flatMap(({ id: drvmId, dvos }) =>
     (processes.get(drvmId) ?? []).flatMap(({ pid, node, cpuMilli, memoryBytes }) => {
       const nodeId = idOf.get(node);
       if (nodeId === undefined || !places.has(`${drvmId}/${nodeId}`)) return [];
@@ -92,7 +92,7 @@ export function liveSnapshot(state: LiveState): ClusterSnapshot {
         cpuMilli,
         imageBytes: memoryBytes,
         replicaGroup: null,
-        isPinned: false,
+        isPinned: capabilitiesOf(dvos).migration === null,
         movedAtMs: movedAtMs.get(`${drvmId}/${pid}`) ?? null,
       };
     }),
@@ -122,6 +122,7 @@ export function liveSnapshot(state: LiveState): ClusterSnapshot {
         id: drvm.id,
         name: drvm.name,
         tenant: drvm.tenantId,
+        dvos: drvm.dvos,
         weight: drvm.tenant.weight,
         isExclusive: nodes.some(({ slices }) =>
           slices.some((slice) => slice.drvmId === drvm.id && slice.exclusive),
@@ -162,17 +163,18 @@ function sliceRecord(
   const ceiling = eachClass((name) => Math.max(guaranteed[name], slice[CEILING[name]]));
   // An idle owner may hold less than it is guaranteed. It can wake at any moment, so plans reckon with the guarantee.
   const held = eachClass((name) => Math.min(ceiling[name], Math.max(guaranteed[name], slice[HELD[name]])));
+  const { memoryOverheadMiB } = capabilitiesOf(drvm?.dvos);
   const isKnown = processes.has(drvmId);
   const used = {
     ...NO_RESOURCES,
     cpuMilli: isKnown ? inside.reduce((sum, process) => sum + process.cpuMilli, 0) : slice.usedCpuMilli,
     // As the DVOS itself reckons when it decides whether a program has room.
     memoryMiB: isKnown
-      ? inside.reduce((sum, { imageBytes }) => sum + Math.ceil(imageBytes / MIB), DVOS_MEMORY_MIB)
+      ? inside.reduce((sum, { imageBytes }) => sum + Math.ceil(imageBytes / MIB), memoryOverheadMiB)
       : Math.min(slice.usedMemoryMiB, held.memoryMiB),
   };
   const isHome = drvm?.homeIndex === slice.index;
-  const stays = busy.has(drvmId) ? 'busy' : whyItStays(slice, drvm, hasNodeDown);
+  const stays = busy.has(drvmId) ? 'busy' : whyItStays(slice, drvm, hasNodeDown, inside.length > 0);
   return {
     drvmId,
     nodeId,
@@ -195,10 +197,13 @@ function whyItStays(
   { nodeId, index }: Slice,
   drvm: LiveDrvm | undefined,
   hasNodeDown: boolean,
+  hasProcesses: boolean,
 ): NonNullable<SliceRecord['stays']> | null {
   if (drvm === undefined) return null;
   if (drvm.devices.some((device) => device.nodeId === nodeId)) return 'pinned-process';
-  if (drvm.dvos === 'batch' && drvm.state !== 'stopped' && drvm.homeIndex === index) return 'batch-primary';
+  const { switchover, migration } = capabilitiesOf(drvm.dvos);
+  if (!switchover && drvm.state !== 'stopped' && drvm.homeIndex === index) return 'batch-primary';
+  if (migration === null && hasProcesses) return 'no-migration';
   return isReplicated(drvm) && hasNodeDown ? 'replica-down' : null;
 }
 
