@@ -88,6 +88,8 @@ beforeAll(async () => {
           };
         case 'file.list':
           return [{ path: '/tmp', kind: 'directory', size: 0, mode: 0o755, modifiedAt: ps.startedAt }];
+        case 'file.stat':
+          return { path: params.path, kind: 'directory', size: 0, mode: 0o755, modifiedAt: ps.startedAt };
         default:
           return withBody({}, new Uint8Array(0));
       }
@@ -113,6 +115,71 @@ afterAll(async () => {
   cluster?.stop();
   await api?.stop();
   await postgres?.stop();
+});
+
+describe('the configuration of DRVMs and nodes', () => {
+  const codeOf = async (query: string, token: string) =>
+    (await ask(query, by(token))).errors?.[0]?.extensions.code;
+
+  test('the network is set by a supra-administrator, and read as over REST', async () => {
+    const set = (network: string) => `mutation{setDrvmNetwork(drvm:"fisica",network:${network}){outbound}}`;
+    const grant = set('{outbound:["internet"],publish:[{node:"node1",port:18080,to:80}]}');
+    expect(await codeOf(grant, member)).toBe('NotAllowed');
+    expect(await codeOf(set('{outbound:["nowhere"]}'), admin)).toBe('InvalidInput');
+    expect(await ask(grant, by(admin))).toEqual({ data: { setDrvmNetwork: { outbound: ['internet'] } } });
+    const show = '{drvmNetwork(drvm:"fisica"){drvm drvmId outbound publish{node port to} generation}}';
+    expect((await ask(show, by(member))).data).toEqual({
+      drvmNetwork: await cluster.rest(admin, 'GET', 'drvms/fisica/network'),
+    });
+    expect(await codeOf(show, stranger)).toBe('NotFound');
+    expect(await codeOf(set('{outbound:[],publish:[]}'), admin)).toBeUndefined();
+  });
+
+  test('a limit that is left out stays, and null restores the default', async () => {
+    const set = async (limits: string) =>
+      (
+        await ask(
+          `mutation{limits:setDrvmLimits(drvm:"fisica",limits:${limits}){cpuWeight diskMiBps}}`,
+          by(admin),
+        )
+      ).data;
+    expect(await set('{cpuWeight:300,diskMiBps:20}')).toEqual({ limits: { cpuWeight: 300, diskMiBps: 20 } });
+    expect(await set('{cpuWeight:null}')).toEqual({ limits: { cpuWeight: null, diskMiBps: 20 } });
+    expect(await set('{diskMiBps:null}')).toEqual({ limits: { cpuWeight: null, diskMiBps: null } });
+    expect(await codeOf('mutation{rotateDrvmKeys(drvm:"fisica"){fingerprint}}', member)).toBe('NotAllowed');
+  });
+
+  test('directories are made, renamed and removed', async () => {
+    const changes = `mutation{makeDirectory(drvm:"fisica",path:"/a"){path} renameFile(drvm:"fisica",from:"/a",to:"/b"){path}
+      removeFile(drvm:"fisica",path:"/b",recursive:true)}`;
+    expect(await ask(changes, by(member))).toEqual({
+      data: { makeDirectory: { path: '/a' }, renameFile: { path: '/b' }, removeFile: '/b' },
+    });
+    expect(await codeOf(changes, stranger)).toBe('NotFound');
+    expect(await codeOf('{file(drvm:"fisica",path:"relative"){kind}}', member)).toBe('InvalidInput');
+  });
+
+  test('a label is set and removed, and a node that holds slices stays', async () => {
+    const label = async (value: string) =>
+      (
+        await ask(
+          `mutation{setNodeLabels(node:"node1",labels:[{key:"rack",value:${value}}]){labels{key value}}}`,
+          by(admin),
+        )
+      ).data;
+    expect(await label('"a"')).toEqual({ setNodeLabels: { labels: [{ key: 'rack', value: 'a' }] } });
+    expect(await label('null')).toEqual({ setNodeLabels: { labels: [] } });
+    expect(await codeOf('mutation{removeNode(node:"node1")}', admin)).toBe('StateConflict');
+    expect(await ask('{nodeNeighbours(node:"node1"){node}}', by(admin))).toEqual({
+      data: { nodeNeighbours: { node: 'node1' } },
+    });
+  });
+
+  test('the audit log is verified', async () => {
+    expect((await ask('mutation{verifyAudit{intact firstBroken}}', by(admin))).data).toEqual({
+      verifyAudit: { intact: true, firstBroken: null },
+    });
+  });
 });
 
 describe('many DRVMs at once', () => {

@@ -1,4 +1,4 @@
-import { Args, Query, Resolver } from '@nestjs/graphql';
+import { Args, ID, Mutation, Query, Resolver } from '@nestjs/graphql';
 import type { Actor } from '../../platform/access/actor.js';
 import {
   type Connection,
@@ -6,14 +6,21 @@ import {
   connection,
   pageQuery,
 } from '../../platform/graphql/connections.js';
-import { Reader } from '../../platform/graphql/current-actor.js';
+import { Changer, Reader } from '../../platform/graphql/current-actor.js';
+import { generationArgument } from '../../platform/graphql/generation-argument.js';
 import { encodeCursor } from '../../platform/http/paging.js';
+import { NeighboursService } from './neighbours.service.js';
 import { NodeObjects } from './node-objects.js';
-import { Node, NodeConnection } from './nodes.types.js';
+import { NodeChange, NodesService } from './nodes.service.js';
+import { LabelInput, Neighbours, Node, NodeConnection } from './nodes.types.js';
 
 @Resolver()
 export class NodesResolver {
-  constructor(private readonly reads: NodeObjects) {}
+  constructor(
+    private readonly reads: NodeObjects,
+    private readonly service: NodesService,
+    private readonly neighbours: NeighboursService,
+  ) {}
 
   @Query(() => NodeConnection)
   async nodes(@Reader() actor: Actor, @Args() args: ConnectionArgs): Promise<Connection<Node>> {
@@ -27,5 +34,41 @@ export class NodesResolver {
   @Query(() => Node, { nullable: true })
   node(@Reader() actor: Actor, @Args('name') name: string): Promise<Node | null> {
     return this.reads.node(actor, name);
+  }
+
+  @Query(() => Neighbours, { description: 'What other nodes know of this one, and it of them' })
+  nodeNeighbours(
+    @Reader() actor: Actor,
+    @Args('node', { type: () => ID }) node: string,
+  ): Promise<Neighbours> {
+    return this.neighbours.of(actor, node);
+  }
+
+  @Mutation(() => Node, { nullable: true })
+  async setNodeLabels(
+    @Changer() actor: Actor,
+    @Args('node', { type: () => ID }) node: string,
+    @Args('labels', { type: () => [LabelInput] }) labels: LabelInput[],
+    @Args('generation', generationArgument) generation?: number | null,
+  ): Promise<Node | null> {
+    const change = NodeChange.parse({
+      labels: Object.fromEntries(labels.map(({ key, value }) => [key, value ?? null])),
+    });
+    await this.service.change(actor, node, change, generation ?? null);
+    return this.reads.node(actor, node);
+  }
+
+  @Mutation(() => String, {
+    description: 'Removes an empty node; a lost one needs force, and its name again in confirm',
+  })
+  async removeNode(
+    @Changer() actor: Actor,
+    @Args('node', { type: () => ID }) node: string,
+    @Args('force', { type: () => Boolean, defaultValue: false }) force: boolean,
+    @Args('confirm', { type: () => String, nullable: true }) confirm?: string | null,
+    @Args('generation', generationArgument) generation?: number | null,
+  ): Promise<string> {
+    await this.service.remove(actor, node, generation ?? null, { force, confirm: confirm ?? null });
+    return node;
   }
 }

@@ -1,4 +1,4 @@
-import { Field, Float, ID, Int, ObjectType } from '@nestjs/graphql';
+import { Field, Float, ID, InputType, Int, ObjectType } from '@nestjs/graphql';
 import { Amounts, Label } from '../../platform/graphql/common.types.js';
 import { connectionOf } from '../../platform/graphql/connections.js';
 
@@ -67,3 +67,43 @@ export class Node {
 }
 
 export const NodeConnection = connectionOf(Node);
+
+@InputType()
+export class LabelInput {
+  @Field() key!: string;
+  @Field(() => String, { nullable: true, description: 'Null removes the label' }) value?: string | null;
+}
+
+@ObjectType({ description: 'What one node knows of another from gossip' })
+class Neighbour {
+  @Field() node!: string;
+  @Field({ description: 'alive, suspect or dead' }) state!: string;
+  @Field(() => String, { nullable: true }) heardAt!: string | null;
+  @Field(() => Float, { nullable: true }) roundTripMs!: number | null;
+}
+
+@ObjectType()
+class NeighbourLoad {
+  @Field(() => Float) cpu!: number;
+  @Field(() => Float) memoryMiB!: number;
+  @Field() at!: string;
+}
+
+@ObjectType()
+class SeenNeighbour extends Neighbour {
+  @Field(() => NeighbourLoad, { nullable: true }) load!: NeighbourLoad | null;
+}
+
+@ObjectType({ description: "The agents' Raft group" })
+class AgentConsensus {
+  @Field() leader!: string;
+  @Field(() => [String]) voters!: string[];
+}
+
+@ObjectType()
+export class Neighbours {
+  @Field() node!: string;
+  @Field(() => AgentConsensus, { nullable: true }) consensus?: AgentConsensus;
+  @Field(() => [Neighbour]) seenBy!: Neighbour[];
+  @Field(() => [SeenNeighbour]) sees!: SeenNeighbour[];
+}

@@ -24,16 +24,10 @@ import { hangUpSignal } from '../../platform/http/hang-up.js';
 import { ZodPipe } from '../../platform/http/zod.pipe.js';
 import { Endpoint } from '../../platform/openapi/endpoint.js';
 import { THROUGH_CONTAINER } from '../../platform/openapi/problems.js';
+import { MakeDirectory, Path, Rename } from './file-requests.js';
 import { FilesService } from './files.service.js';
 
 const STREAM = 'application/octet-stream';
-
-const Path = z
-  .string()
-  .min(1)
-  .max(4_096)
-  .startsWith('/', 'a path inside the DRVM begins with /')
-  .refine((path) => !path.includes('\0'), 'a path holds no NUL');
 const LookQuery = z.object({
   path: Path,
   list: z.stringbool().default(false),
@@ -49,8 +43,6 @@ const WriteQuery = z.object({
     .default('644')
     .transform((octal) => Number.parseInt(octal.replace(/^0o/, ''), 8)),
 });
-const MakeDirectory = z.object({ path: Path, parents: z.boolean().default(false) });
-const Rename = z.object({ from: Path, to: Path });
 const RemoveQuery = z.object({ path: Path, recursive: z.stringbool().default(false) });
 const FileList = z.object({ items: z.array(FileStat), nextCursor: z.null() });
 const PROBLEMS = [...THROUGH_CONTAINER, 'AlreadyExists', 'InsufficientResources'] as const;

@@ -1,6 +1,7 @@
-import { Args, ID, Query, Resolver } from '@nestjs/graphql';
+import { Args, ID, Mutation, Query, Resolver } from '@nestjs/graphql';
 import type { Actor } from '../../platform/access/actor.js';
-import { Reader } from '../../platform/graphql/current-actor.js';
+import { Changer, Reader } from '../../platform/graphql/current-actor.js';
+import { Path, Rename } from './file-requests.js';
 import { FilesService } from './files.service.js';
 import { FileStat } from './files.types.js';
 
@@ -15,5 +16,46 @@ export class FilesResolver {
     @Args('path') path: string,
   ): Promise<FileStat[]> {
     return this.fileService.list(actor, drvm, path);
+  }
+
+  @Query(() => FileStat)
+  file(
+    @Reader() actor: Actor,
+    @Args('drvm', { type: () => ID }) drvm: string,
+    @Args('path') path: string,
+  ): Promise<FileStat> {
+    return this.fileService.stat(actor, drvm, Path.parse(path));
+  }
+
+  @Mutation(() => FileStat)
+  makeDirectory(
+    @Changer() actor: Actor,
+    @Args('drvm', { type: () => ID }) drvm: string,
+    @Args('path') path: string,
+    @Args('parents', { type: () => Boolean, defaultValue: false }) parents: boolean,
+  ): Promise<FileStat> {
+    return this.fileService.makeDirectory(actor, drvm, Path.parse(path), parents);
+  }
+
+  @Mutation(() => FileStat)
+  renameFile(
+    @Changer() actor: Actor,
+    @Args('drvm', { type: () => ID }) drvm: string,
+    @Args('from') from: string,
+    @Args('to') to: string,
+  ): Promise<FileStat> {
+    const names = Rename.parse({ from, to });
+    return this.fileService.rename(actor, drvm, names.from, names.to);
+  }
+
+  @Mutation(() => String, { description: 'Returns the path that was removed' })
+  async removeFile(
+    @Changer() actor: Actor,
+    @Args('drvm', { type: () => ID }) drvm: string,
+    @Args('path') path: string,
+    @Args('recursive', { type: () => Boolean, defaultValue: false }) recursive: boolean,
+  ): Promise<string> {
+    await this.fileService.remove(actor, drvm, Path.parse(path), recursive);
+    return path;
   }
 }

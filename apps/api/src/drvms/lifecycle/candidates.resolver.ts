@@ -2,7 +2,13 @@ import { Args, ID, Mutation, Query, Resolver } from '@nestjs/graphql';
 import type { Actor } from '../../platform/access/actor.js';
 import { Changer, Reader } from '../../platform/graphql/current-actor.js';
 import { CandidateQuery, CandidatesService, HypotheticalDrvm } from '../placement/candidates.service.js';
-import { AllocationInput, Candidates, Explanation, WaitingRequest } from '../placement/candidates.types.js';
+import {
+  AllocationInput,
+  Candidate,
+  Candidates,
+  Explanation,
+  WaitingRequest,
+} from '../placement/candidates.types.js';
 import { newDrvm, requestParts } from '../placement/create-drvm-input.js';
 import { CreateDrvmInput } from '../placement/placement.types.js';
 import { QueueService } from './queue.service.js';
@@ -71,5 +77,13 @@ export class CandidatesResolver {
   @Mutation(() => WaitingRequest)
   cancelQueued(@Changer() actor: Actor, @Args('id', { type: () => ID }) id: string): Promise<WaitingRequest> {
     return this.queue.cancel(actor, id);
+  }
+
+  @Query(() => Candidate, { description: 'A candidate that allocationCandidates has listed' })
+  async allocationCandidate(
+    @Reader() actor: Actor,
+    @Args('id', { type: () => ID }) id: string,
+  ): Promise<Candidate> {
+    return (await this.candidates.show(actor, id)).candidate;
   }
 }

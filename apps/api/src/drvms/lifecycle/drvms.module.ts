@@ -35,6 +35,15 @@ import { QueueService } from './queue.service.js';
     QueueService,
     LifecycleExecutor,
   ],
-  exports: [DrvmsService, DrvmRules, CandidatesService, QueueService, LifecycleExecutor],
+  exports: [
+    DrvmsService,
+    DrvmRules,
+    DrvmNetwork,
+    DrvmLimits,
+    DrvmKeys,
+    CandidatesService,
+    QueueService,
+    LifecycleExecutor,
+  ],
 })
 export class DrvmsModule {}

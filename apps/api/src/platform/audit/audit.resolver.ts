@@ -9,7 +9,7 @@ import {
 } from '../graphql/connections.js';
 import { Changer, Reader } from '../graphql/current-actor.js';
 import { encodeCursor } from '../http/paging.js';
-import { AuditService } from './audit.service.js';
+import { AuditService, type AuditVerification } from './audit.service.js';
 import { ArchiveRequest, AuditArchive } from './audit-archive.js';
 
 @ObjectType()
@@ -39,6 +39,16 @@ class AuditArchiveFile {
   @Field({ description: 'The file is full: repeat the mutation for the rest' }) hasMore!: boolean;
 }
 
+@ObjectType('AuditVerification')
+class AuditVerificationObject implements AuditVerification {
+  @Field() intact!: boolean;
+  @Field(() => Int) entries!: number;
+  @Field(() => String, { nullable: true }) headHash!: string | null;
+  @Field(() => ID, { nullable: true }) firstBroken!: string | null;
+  @Field(() => Int) archived!: number;
+  @Field(() => String, { nullable: true }) archivedHash!: string | null;
+}
+
 const AuditConnection = connectionOf(AuditEntry);
 
 /** Who did what. */
@@ -63,5 +73,11 @@ export class AuditResolver {
       ({ id }) => encodeCursor(id),
       (entry) => ({ ...entry, details: JSON.stringify(entry.details) }),
     );
+  }
+
+  // A mutation, so that several in one request run one after another: each reads the whole log.
+  @Mutation(() => AuditVerificationObject, { description: 'Recomputes the hash chain of the audit log' })
+  verifyAudit(@Changer() actor: Actor): Promise<AuditVerificationObject> {
+    return this.audit.verify(actor);
   }
 }

@@ -45,6 +45,9 @@ export interface RouteOperation {
 export interface ApiDocument {
   openapi: string;
   info: { title: string; version: string; description?: string };
+  servers: { url: string }[];
+  /** Empty: a route is public unless it names its own. */
+  security: [];
   tags?: { name: string; description?: string }[];
   paths: Record<string, Record<string, RouteOperation>>;
   components: {
@@ -114,6 +117,8 @@ export function wholeDocument(gathered: OpenAPIObject, names: ReadonlyMap<string
   return {
     openapi,
     info: { title: info.title, version: info.version, description: info.description },
+    servers: [{ url: '/' }],
+    security: [],
     tags: [...tags].map((name) => ({ name, description: TAGS[name] })),
     paths,
     components: {

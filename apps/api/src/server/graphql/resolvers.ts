@@ -2,6 +2,8 @@ import { EnrolmentTokensResolver } from '../../cluster/nodes/enrolment-tokens.re
 import { InventoryResolver } from '../../cluster/nodes/inventory.resolver.js';
 import { NodesResolver } from '../../cluster/nodes/nodes.resolver.js';
 import { BackupsResolver } from '../../drvms/backups/backups.resolver.js';
+import { DrvmContainersResolver } from '../../drvms/configuration/drvm-containers.resolver.js';
+import { DrvmNetworkResolver } from '../../drvms/configuration/drvm-network.resolver.js';
 import { DrvmRulesResolver } from '../../drvms/configuration/drvm-rules.resolver.js';
 import { ConsolesResolver } from '../../drvms/consoles/consoles.resolver.js';
 import { DevicesResolver } from '../../drvms/devices/devices.resolver.js';
@@ -76,4 +78,6 @@ export const RESOLVERS = [
   DevicesResolver,
   MaintenanceResolver,
   FilesResolver,
+  DrvmNetworkResolver,
+  DrvmContainersResolver,
 ];
