@@ -12,7 +12,9 @@ test.each([
   ['drvm', ['drvms/state/drvm.repository.ts']],
   // One statement records a failover in both tables.
   ['slice', ['cluster/slices/slice.repository.ts', 'drvms/state/drvm.repository.ts']],
-])('only a repository writes to the table %s', (table, repositories) => {
+  // The platform layer, which lies below the repository, extends the nodes' grace period after an outage of the API.
+  ['node', ['cluster/nodes/node.repository.ts', 'platform/api-processes/api-processes.ts']],
+])('only its owners write to the table %s', (table, repositories) => {
   const write = new RegExp(
     `\\.${table}\\s*\\.(create|update|upsert|delete)\\w*\\(|(INSERT INTO|UPDATE|DELETE FROM)\\s+"?${table}\\b`,
   );

@@ -5,6 +5,7 @@ import { Database } from '../../platform/database/database.js';
 import { recordEvent } from '../../platform/events/record-event.js';
 import { Recurring } from '../../platform/jobs/recurring.js';
 import { RecurringService } from '../../platform/jobs/recurring-service.js';
+import { nodeRepository } from '../nodes/node.repository.js';
 import type { AgentLink } from './agent-link.js';
 import { AgentLinks } from './agent-links.js';
 
@@ -93,14 +94,12 @@ export class BurnIn extends RecurringService {
     const probation = failed.length === 0 ? 'passed' : 'failed';
     await this.database.system(async (tx) => {
       // Somebody may have accepted the node meanwhile: the result is kept, and the acceptance stands.
-      await tx.node.updateMany({
-        where: { id: nodeId },
-        data: { checkResult: items as unknown as Prisma.InputJsonArray, checkedAt: new Date() },
-      });
-      const { count } = await tx.node.updateMany({
-        where: { id: nodeId, probation: 'pending' },
-        data: { probation, generation: { increment: 1 } },
-      });
+      await nodeRepository.setCheckResult(tx, nodeId, items as unknown as Prisma.InputJsonArray);
+      const { count } = await nodeRepository.reviseIf(
+        tx,
+        { id: nodeId, probation: 'pending' },
+        { probation },
+      );
       if (count === 0) return;
       const text =
         failed.length === 0

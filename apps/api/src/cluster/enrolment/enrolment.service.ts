@@ -15,6 +15,7 @@ import { Database, type Transaction } from '../../platform/database/database.js'
 import { recordEvent } from '../../platform/events/record-event.js';
 import { AgentLinks } from '../agents/agent-links.js';
 import { recordFound } from '../nodes/found-devices.js';
+import { nodeRepository } from '../nodes/node.repository.js';
 
 /**
  * Lets an agent join the cluster, once per token. Under a name that is known the node keeps its id and what it holds,
@@ -76,10 +77,7 @@ export class EnrolmentService {
     const known = await tx.node.findUnique({ where: { name }, select: { id: true, lastSeenAt: true } });
     const shared = { credentialHash, inventory: asJson(inventory), agentVersion: inventory.agentVersion };
     if (!known) {
-      const { id } = await tx.node.create({
-        data: { name, ...shared, probation: 'pending' },
-        select: { id: true },
-      });
+      const { id } = await nodeRepository.create(tx, { name, ...shared, probation: 'pending' });
       await applyInventory(tx, id, inventory);
       return id;
     }
@@ -91,7 +89,7 @@ export class EnrolmentService {
         field: 'name',
       });
     }
-    await tx.node.update({ where: { id: known.id }, data: { ...shared, generation: { increment: 1 } } });
+    await nodeRepository.revise(tx, known.id, shared);
     await applyInventory(tx, known.id, inventory);
     return known.id;
   }

@@ -1,6 +1,7 @@
 import type { Transaction } from '../../platform/database/database.js';
 import { recordEvent } from '../../platform/events/record-event.js';
 import { announceNode } from './announce-node.js';
+import { nodeRepository } from './node.repository.js';
 
 /**
  * Closes a node to what is new; what is on it stays. Placements that counted on the node have ended when this goes on,
@@ -10,10 +11,11 @@ import { announceNode } from './announce-node.js';
  */
 export async function cordon(tx: Transaction, nodeId: string, by: string): Promise<boolean> {
   await tx.$queryRaw`SELECT 1 FROM inventory WHERE node_id = ${nodeId}::uuid ORDER BY class FOR UPDATE`;
-  const { count } = await tx.node.updateMany({
-    where: { id: nodeId, wantedState: 'active' },
-    data: { wantedState: 'drained', generation: { increment: 1 } },
-  });
+  const { count } = await nodeRepository.reviseIf(
+    tx,
+    { id: nodeId, wantedState: 'active' },
+    { wantedState: 'drained' },
+  );
   if (count === 0) return false;
   await announceNode(tx, nodeId);
   const { name } = await tx.node.findUniqueOrThrow({ where: { id: nodeId }, select: { name: true } });

@@ -1,5 +1,6 @@
 import type { Device, NodeInventory } from '@drvs/contracts';
 import type { Transaction } from '../../platform/database/database.js';
+import { nodeRepository } from './node.repository.js';
 import { foundTraits } from './node-rules.js';
 
 /**
@@ -13,11 +14,7 @@ const IN_SERVICE_AT_ONCE: readonly Device['kind'][] = ['gpu', 'usb', 'character'
  * as long as a DRVM holds it.
  */
 export async function recordFound(tx: Transaction, nodeId: string, inventory: NodeInventory): Promise<void> {
-  await tx.node.update({
-    where: { id: nodeId },
-    data: { foundTraits: foundTraits(inventory) },
-    select: { id: true },
-  });
+  await nodeRepository.setFoundTraits(tx, nodeId, foundTraits(inventory));
   const host = inventory.hostId ?? inventory.hostname;
   const rows = inventory.devices
     .filter(({ traits }) => !traits.includes('virtual') && !traits.includes('hub'))

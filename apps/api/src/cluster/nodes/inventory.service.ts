@@ -24,6 +24,7 @@ import {
   type TaintChange,
   type TraitChange,
 } from './inventory-request.js';
+import { nodeRepository } from './node.repository.js';
 import { placeOf, probationOf } from './node-rules.js';
 import { type NodeRow, nodeState, occupies } from './node-view.js';
 import { findNode } from './nodes.service.js';
@@ -264,7 +265,7 @@ export class InventoryService {
       const node = await findNode(tx, id);
       requireGeneration(`the node ${node.name}`, generation, node.generation);
       const { data, text, details } = change(node);
-      await tx.node.update({ where: { id }, data: { ...data, generation: { increment: 1 } } });
+      await nodeRepository.revise(tx, id, data);
       await this.#tell(tx, actor, action, node, text, details);
       return rulesViewOf(await findNode(tx, id));
     });

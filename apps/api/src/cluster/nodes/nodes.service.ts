@@ -12,6 +12,7 @@ import { requireGeneration } from '../../platform/http/etag.js';
 import { decodeCursor, type PageQuery, pageOf } from '../../platform/http/paging.js';
 import { byReference } from '../../platform/http/reference.js';
 import { requireLost } from './lost-node.js';
+import { nodeRepository } from './node.repository.js';
 import { NodeReads } from './node-reads.js';
 import { labelsOf, type NodeRow, nodeDetailViewOf, WITH_LEDGER } from './node-view.js';
 
@@ -133,7 +134,7 @@ export class NodesService {
       if (Object.keys(after).length > MAX_LABELS) {
         throw new DrvsError('InvalidInput', `a node has at most ${MAX_LABELS} labels`, { field: 'labels' });
       }
-      await tx.node.update({ where: { id }, data: { labels: after, generation: { increment: 1 } } });
+      await nodeRepository.revise(tx, id, { labels: after });
       await this.audit.append(tx, actor, 'node.label', `node/${before.name}`, null, { labels });
       return nodeDetailViewOf(await findNode(tx, id), actor);
     });
@@ -165,7 +166,7 @@ export class NodesService {
         requireLost(row, holders, loss);
         for (const handler of this.#lostNodeHandlers) await handler(tx, row, actorLabel(actor));
       }
-      await tx.node.delete({ where: { id } });
+      await nodeRepository.remove(tx, id);
       await recordEvent(tx, {
         kind: 'node.removed',
         nodeId: id,

@@ -1,6 +1,7 @@
 import type { Transaction } from '../../platform/database/database.js';
 import { recordEvent } from '../../platform/events/record-event.js';
 import { announceNode } from './announce-node.js';
+import { nodeRepository } from './node.repository.js';
 
 /**
  * Opens a node again that was closed to what is new. A transaction of the system.
@@ -8,10 +9,11 @@ import { announceNode } from './announce-node.js';
  * @returns false when it was not closed
  */
 export async function uncordon(tx: Transaction, nodeId: string, by: string): Promise<boolean> {
-  const { count } = await tx.node.updateMany({
-    where: { id: nodeId, wantedState: 'drained' },
-    data: { wantedState: 'active', generation: { increment: 1 } },
-  });
+  const { count } = await nodeRepository.reviseIf(
+    tx,
+    { id: nodeId, wantedState: 'drained' },
+    { wantedState: 'active' },
+  );
   if (count === 0) return false;
   await announceNode(tx, nodeId);
   const { name } = await tx.node.findUniqueOrThrow({ where: { id: nodeId }, select: { name: true } });

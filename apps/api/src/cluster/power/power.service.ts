@@ -10,6 +10,7 @@ import { JobsService } from '../../platform/jobs/jobs.service.js';
 import { LedgerSession } from '../../platform/jobs/ledger-session.js';
 import type { NodeJobOptions } from '../../platform/jobs/node-jobs.js';
 import { cordon } from '../nodes/cordon.js';
+import { nodeRepository } from '../nodes/node.repository.js';
 import { nodeState, occupies } from '../nodes/node-view.js';
 import { CALL_WITHIN_MS, type PowerDriver, type PowerReading } from './drivers/power-driver.js';
 import { LocalNodes } from './local-nodes.js';
@@ -417,17 +418,14 @@ async function entering(
   const tell = (kind: PowerEvent, text: string) => recordEvent(tx, { kind, nodeId: id, node: name, text });
   switch (state) {
     case 'off':
-      await tx.node.update({ where: { id }, data: { wantedState: 'off', generation: { increment: 1 } } });
+      await nodeRepository.revise(tx, id, { wantedState: 'off' });
       // What it tells from now on, it tells after it was switched on again.
       await tx.nodePower.update({ where: { nodeId: id }, data: { inventoryAt: null } });
       await tell('node.powered-off', `${name} is off: ${reason}`);
       return;
     case 'on': {
       const wantedState = row.reopens ? ('active' as const) : ('drained' as const);
-      const { count } = await tx.node.updateMany({
-        where: { id, wantedState: 'off' },
-        data: { wantedState, generation: { increment: 1 } },
-      });
+      const { count } = await nodeRepository.reviseIf(tx, { id, wantedState: 'off' }, { wantedState });
       const after =
         count === 0
           ? ''

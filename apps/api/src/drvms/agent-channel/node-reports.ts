@@ -2,6 +2,7 @@ import { isDeepStrictEqual } from 'node:util';
 import type { ContainerEvent, ContainerState, Heartbeat, NodeInventory } from '@drvs/contracts';
 import { Injectable } from '@nestjs/common';
 import { applyInventory } from '../../cluster/enrolment/enrolment.service.js';
+import { nodeRepository } from '../../cluster/nodes/node.repository.js';
 import { HeartbeatEnergy } from '../../cluster/power/heartbeat-energy.js';
 import { sliceRepository } from '../../cluster/slices/slice.repository.js';
 import type { Prisma } from '../../gen/client.js';
@@ -37,12 +38,6 @@ interface Report {
   receivedAt: number;
 }
 
-const SEEN = {
-  name: 'heartbeats-nodes',
-  text: `UPDATE node SET last_seen_at = $2, heard_at = NULL, used = beat.used
-    FROM jsonb_to_recordset($1::jsonb) AS beat (node_id uuid, used jsonb) WHERE node.id = beat.node_id
-    RETURNING node.id::text`,
-};
 /** Writes what agents tell into the ledger. */
 @Injectable()
 export class NodeReports {
@@ -56,10 +51,7 @@ export class NodeReports {
   ) {}
 
   async seen(nodeId: string): Promise<void> {
-    await this.database.unrestricted.node.updateMany({
-      where: { id: nodeId },
-      data: { lastSeenAt: new Date(), heardAt: null },
-    });
+    await nodeRepository.markSeen(this.database.unrestricted, nodeId);
   }
 
   /** False when there is no such node any more. */
@@ -77,11 +69,7 @@ export class NodeReports {
 
   async #write(beats: ReadonlyMap<string, Beat>): Promise<ReadonlySet<string>> {
     const nodes = [...beats].map(([node_id, { used }]) => ({ node_id, used }));
-    const { rows } = await this.database.pool.query<{ id: string }>({
-      ...SEEN,
-      values: [JSON.stringify(nodes), new Date()],
-    });
-    const known = new Set(rows.map(({ id }) => id));
+    const known = new Set(await nodeRepository.recordHeartbeats(this.database.pool, nodes));
     const reports = [...beats].map(([nodeId, { report }]) => [nodeId, report] as const);
     await this.#writeReports(reports.filter(([nodeId]) => known.has(nodeId)));
     return known;
@@ -169,13 +157,9 @@ export class NodeReports {
     await this.database.system(async (tx) => {
       const node = await tx.node.findUnique({ where: { id: nodeId }, select: { inventory: true } });
       if (!node || isDeepStrictEqual(node.inventory, JSON.parse(JSON.stringify(inventory)))) return;
-      await tx.node.update({
-        where: { id: nodeId },
-        data: {
-          inventory: inventory as unknown as Prisma.InputJsonObject,
-          agentVersion: inventory.agentVersion,
-          generation: { increment: 1 },
-        },
+      await nodeRepository.revise(tx, nodeId, {
+        inventory: inventory as unknown as Prisma.InputJsonObject,
+        agentVersion: inventory.agentVersion,
       });
       const short = await applyInventory(tx, nodeId, inventory);
       if (short.length === 0) return;

@@ -2,6 +2,7 @@ import { appendFile, cp, mkdir, open, readFile, rename, writeFile } from 'node:f
 import { dirname, join } from 'node:path';
 import { DrvsError } from '@drvs/contracts';
 import pg from 'pg';
+import { DISCONNECT_NODES } from '../../cluster/nodes/node.repository.js';
 import { newApiToken } from '../../platform/access/secrets.js';
 import type { Config } from '../../platform/config/config.js';
 import { SecretBox } from '../../platform/config/secret-box.js';
@@ -137,8 +138,7 @@ function adjustments(
     RESET search_path;
     INSERT INTO setting (key, value) VALUES ('backup.repository', ${setting})
       ON CONFLICT (key) DO UPDATE SET value = excluded.value;
-    -- No node counts as connected, so that a replacement can enrol under its name at once.
-    UPDATE node SET last_seen_at = last_seen_at - interval '1 minute';
+    ${DISCONNECT_NODES};
     UPDATE backup_state SET location = NULL, schedule = NULL, next_run_at = NULL, run_started_at = NULL;
     ${STOP_IMPORTED_DRVMS};
     UPDATE operation SET state = 'cancelled', ended_at = now(),

@@ -9,6 +9,7 @@ import {
 import { Injectable } from '@nestjs/common';
 import { AgentLinks } from '../../cluster/agents/agent-links.js';
 import { cordon } from '../../cluster/nodes/cordon.js';
+import { nodeRepository } from '../../cluster/nodes/node.repository.js';
 import { uncordon } from '../../cluster/nodes/uncordon.js';
 import { PowerService } from '../../cluster/power/power.service.js';
 import type { Prisma } from '../../gen/client.js';
@@ -179,7 +180,7 @@ export class PlanExecutor implements StepExecutor<ApplyStep> {
     }
     return {
       settle: async (tx) => {
-        await tx.node.delete({ where: { id: nodeId } });
+        await nodeRepository.remove(tx, nodeId);
         await recordEvent(tx, {
           kind: 'node.removed',
           nodeId,

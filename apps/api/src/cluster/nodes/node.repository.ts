@@ -1,0 +1,90 @@
+import type pg from 'pg';
+import type { Prisma } from '../../gen/client.js';
+import type { Transaction } from '../../platform/database/database.js';
+
+/** A transaction, or the client itself for a write that stands alone. */
+type Writer = Pick<Transaction, 'node' | '$executeRaw'>;
+type Change = Omit<Prisma.NodeUpdateManyMutationInput, 'id' | 'generation'>;
+
+const NEXT_GENERATION = { generation: { increment: 1 } };
+
+const SEEN = {
+  name: 'heartbeats-nodes',
+  text: `UPDATE node SET last_seen_at = $2, heard_at = NULL, used = beat.used
+    FROM jsonb_to_recordset($1::jsonb) AS beat (node_id uuid, used jsonb) WHERE node.id = beat.node_id
+    RETURNING node.id::text`,
+};
+
+/** Part of the script that adjusts a restored database: a replacement can then enrol under a node's name at once. */
+export const DISCONNECT_NODES = `UPDATE node SET last_seen_at = last_seen_at - interval '1 minute'`;
+
+/** The writes to the table `node`, except the grace period that `ApiProcesses` grants after an outage. The caller owns the transaction. */
+export const nodeRepository = {
+  create(tx: Writer, data: Prisma.NodeCreateInput): Promise<{ id: string }> {
+    return tx.node.create({ data, select: { id: true } });
+  },
+
+  /** A change that clients and planners must notice: it raises the generation. Fails when the node is gone. */
+  async revise(tx: Writer, id: string, change: Change): Promise<void> {
+    await tx.node.update({ where: { id }, data: { ...change, ...NEXT_GENERATION } });
+  },
+
+  /** As `revise`, but changes nothing unless the node matches. */
+  reviseIf(
+    tx: Writer,
+    where: Prisma.NodeWhereInput & { id: string },
+    change: Change,
+  ): Promise<{ count: number }> {
+    return tx.node.updateMany({ where, data: { ...change, ...NEXT_GENERATION } });
+  },
+
+  async setFoundTraits(tx: Writer, id: string, foundTraits: string[]): Promise<void> {
+    await tx.node.update({ where: { id }, data: { foundTraits }, select: { id: true } });
+  },
+
+  setCheckResult(tx: Writer, id: string, checkResult: Prisma.InputJsonArray): Promise<{ count: number }> {
+    return tx.node.updateMany({ where: { id }, data: { checkResult, checkedAt: new Date() } });
+  },
+
+  async markSeen(tx: Writer, id: string): Promise<void> {
+    await tx.node.updateMany({ where: { id }, data: { lastSeenAt: new Date(), heardAt: null } });
+  },
+
+  /** @returns the ids of those nodes that still exist */
+  async recordHeartbeats(
+    pool: pg.Pool,
+    beats: readonly { node_id: string; used: object }[],
+  ): Promise<string[]> {
+    const { rows } = await pool.query<{ id: string }>({
+      ...SEEN,
+      values: [JSON.stringify(beats), new Date()],
+    });
+    return rows.map(({ id }) => id);
+  },
+
+  /** Records since when each node has been above or below these CPU utilisations. */
+  async markLoad(tx: Writer, hotUtilisation: number, coldUtilisation: number): Promise<void> {
+    await tx.$executeRaw`
+      WITH load AS (
+        SELECT n.id, n.hot_since, n.cold_since,
+          coalesce(sum(s.used_cpu_milli), 0)
+            / greatest(1, floor((i.total - i.reserved) * i.allocation_ratio)) AS utilisation
+        FROM node n
+        JOIN inventory i ON i.node_id = n.id AND i.class = 'cpuMilli'
+        LEFT JOIN slice s ON s.node_id = n.id
+        GROUP BY n.id, i.total, i.reserved, i.allocation_ratio
+      ), marks AS (
+        SELECT id,
+          CASE WHEN utilisation > ${hotUtilisation} THEN coalesce(hot_since, now()) END AS hot_since,
+          CASE WHEN utilisation < ${coldUtilisation} THEN coalesce(cold_since, now()) END AS cold_since
+        FROM load
+      )
+      UPDATE node SET hot_since = marks.hot_since, cold_since = marks.cold_since FROM marks
+      WHERE node.id = marks.id
+        AND (node.hot_since, node.cold_since) IS DISTINCT FROM (marks.hot_since, marks.cold_since)`;
+  },
+
+  async remove(tx: Writer, id: string): Promise<void> {
+    await tx.node.delete({ where: { id } });
+  },
+};
