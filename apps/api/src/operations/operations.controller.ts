@@ -49,7 +49,7 @@ export class OperationsController {
   @Endpoint({
     summary: 'Operations, the newest first',
     query: ListQuery,
-    answer: pageResponse(OperationResponse),
+    response: pageResponse(OperationResponse),
   })
   list(
     @CurrentActor() actor: Actor,
@@ -59,7 +59,7 @@ export class OperationsController {
   }
 
   @Get(':id')
-  @Endpoint({ summary: 'One operation with its steps', answer: OperationResponse })
+  @Endpoint({ summary: 'One operation with its steps', response: OperationResponse })
   show(@CurrentActor() actor: Actor, @Param('id') id: string): Promise<OperationView> {
     return this.operations.show(actor, id);
   }
@@ -70,7 +70,7 @@ export class OperationsController {
     description:
       'With `waitSeconds` an empty page is answered only when that time is over or the operation has ended.',
     query: LogQuery,
-    answer: OperationLogResponse,
+    response: OperationLogResponse,
   })
   readLogs(
     @CurrentActor() actor: Actor,
@@ -85,7 +85,7 @@ export class OperationsController {
   @Endpoint({
     summary: 'Wait until it has ended; answers it as it is when the time is over',
     query: WaitQuery,
-    answer: OperationResponse,
+    response: OperationResponse,
   })
   wait(
     @CurrentActor() actor: Actor,
@@ -100,7 +100,7 @@ export class OperationsController {
   @HttpCode(202)
   @Endpoint({
     summary: 'Ask for it to be cancelled; what it did is undone',
-    answer: OperationResponse,
+    response: OperationResponse,
     status: 202,
     idempotent: true,
   })
@@ -112,7 +112,7 @@ export class OperationsController {
   @HttpCode(202)
   @Endpoint({
     summary: 'Try a failed operation again',
-    answer: OperationResponse,
+    response: OperationResponse,
     status: 202,
     idempotent: true,
   })

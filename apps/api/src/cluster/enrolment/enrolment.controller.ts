@@ -18,7 +18,7 @@ export class EnrolmentController {
   @Endpoint({
     summary: 'Join the cluster with a one-time token; answers the credential for the channel',
     body: Enrolment,
-    answer: EnrolmentAnswer,
+    response: EnrolmentAnswer,
     status: 201,
     problems: ['NotAuthenticated', 'NotAllowed', 'AlreadyExists', 'StateConflict'],
     isPublic: true,

@@ -19,7 +19,7 @@ export class InventoryController {
   @Get(':node/inventory')
   @Endpoint({
     summary: 'What a node offers of each class: total, held back, ratio, step',
-    answer: NodeInventoryResponse,
+    response: NodeInventoryResponse,
   })
   show(@CurrentActor() actor: Actor, @Param('node') reference: string): Promise<NodeInventoryView> {
     return this.inventory.show(actor, reference);
@@ -29,7 +29,7 @@ export class InventoryController {
   @Endpoint({
     summary: 'Set what is held back, the allocation ratio and the step of classes',
     body: InventoryChange,
-    answer: NodeInventoryResponse,
+    response: NodeInventoryResponse,
     problems: ['StateConflict'],
     ifMatch: true,
     idempotent: true,
@@ -46,7 +46,7 @@ export class InventoryController {
   @Get(':node/rules')
   @Endpoint({
     summary: 'Its traits, taints, rack and site, and its burn-in check',
-    answer: NodeRulesResponse,
+    response: NodeRulesResponse,
   })
   rules(@CurrentActor() actor: Actor, @Param('node') reference: string): Promise<NodeRulesView> {
     return this.inventory.rules(actor, reference);
@@ -56,7 +56,7 @@ export class InventoryController {
   @Endpoint({
     summary: 'Add and remove traits that are set by hand; rack=… and site=… say where it stands',
     body: TraitChange,
-    answer: NodeRulesResponse,
+    response: NodeRulesResponse,
     problems: ['StateConflict'],
     ifMatch: true,
     idempotent: true,
@@ -74,7 +74,7 @@ export class InventoryController {
   @Endpoint({
     summary: 'Add and remove taints, key=value:NoSchedule',
     body: TaintChange,
-    answer: NodeRulesResponse,
+    response: NodeRulesResponse,
     ifMatch: true,
     idempotent: true,
   })
@@ -91,7 +91,7 @@ export class InventoryController {
   @HttpCode(200)
   @Endpoint({
     summary: 'Close it to what is new; what is on it stays',
-    answer: NodeRulesResponse,
+    response: NodeRulesResponse,
     problems: ['StateConflict'],
     idempotent: true,
   })
@@ -103,7 +103,7 @@ export class InventoryController {
   @HttpCode(200)
   @Endpoint({
     summary: 'Open it again',
-    answer: NodeRulesResponse,
+    response: NodeRulesResponse,
     problems: ['StateConflict'],
     idempotent: true,
   })
@@ -115,7 +115,7 @@ export class InventoryController {
   @HttpCode(200)
   @Endpoint({
     summary: 'Let it have DRVMs though its burn-in check failed, or was not made',
-    answer: NodeRulesResponse,
+    response: NodeRulesResponse,
     problems: ['StateConflict'],
     ifMatch: true,
     idempotent: true,
@@ -132,7 +132,7 @@ export class InventoryController {
   @HttpCode(202)
   @Endpoint({
     summary: 'Ask for its burn-in check to be made again; until it has passed it gets nothing new',
-    answer: NodeRulesResponse,
+    response: NodeRulesResponse,
     status: 202,
     ifMatch: true,
     idempotent: true,

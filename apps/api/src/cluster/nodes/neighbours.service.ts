@@ -8,7 +8,7 @@ import { findNode } from './nodes.service.js';
 
 /** What was told longer ago says nothing of now. */
 const FRESH_MS = 30_000;
-const SEEN_BY_MOST = 16;
+const MAX_SEEN_BY = 16;
 
 /** What agents know of each other without the API. */
 @Injectable()
@@ -48,7 +48,7 @@ export class NeighboursService {
       SELECT n.name AS witness, k AS known, m.known_at AS at
       FROM cluster_member m JOIN node n ON n.id = m.node_id, jsonb_array_elements(m.known) AS k
       WHERE m.known_at > ${new Date(Date.now() - FRESH_MS)}::timestamptz AND k->>'node' = ${name}
-      ORDER BY (k->>'heardAgoMs')::float8 NULLS LAST, n.name LIMIT ${SEEN_BY_MOST}`;
+      ORDER BY (k->>'heardAgoMs')::float8 NULLS LAST, n.name LIMIT ${MAX_SEEN_BY}`;
     return rows.map(({ witness, known, at }) => ({ witness, sight: sightOf(KnownNode.parse(known), at) }));
   }
 }

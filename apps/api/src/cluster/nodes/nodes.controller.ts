@@ -31,7 +31,7 @@ export class NodesController {
   @Endpoint({
     summary: 'The nodes; a department sees those that hold its DRVMs, and of these its own share',
     query: PageQuery,
-    answer: pageResponse(NodeResponse),
+    response: pageResponse(NodeResponse),
   })
   list(
     @CurrentActor() actor: Actor,
@@ -46,7 +46,7 @@ export class NodesController {
   @Endpoint({
     summary: 'Make a token with which one agent can join; it is shown this once',
     body: EnrolmentRequest,
-    answer: EnrolmentTokenResponse,
+    response: EnrolmentTokenResponse,
     status: 201,
     idempotent: true,
   })
@@ -58,7 +58,7 @@ export class NodesController {
   }
 
   @Get(':node')
-  @Endpoint({ summary: 'A node, by name or id', answer: NodeDetailResponse })
+  @Endpoint({ summary: 'A node, by name or id', response: NodeDetailResponse })
   show(@CurrentActor() actor: Actor, @Param('node') reference: string): Promise<NodeDetailView> {
     return this.nodes.show(actor, reference);
   }
@@ -67,7 +67,7 @@ export class NodesController {
   @Endpoint({
     summary:
       'What other nodes know of it, and it of them, without this API: who hears whom, round trips, loads',
-    answer: NeighboursResponse,
+    response: NeighboursResponse,
   })
   seen(@CurrentActor() actor: Actor, @Param('node') reference: string): Promise<NeighboursView> {
     return this.neighbours.of(actor, reference);
@@ -77,7 +77,7 @@ export class NodesController {
   @Endpoint({
     summary: 'Set labels (null removes one)',
     body: NodeChange,
-    answer: NodeDetailResponse,
+    response: NodeDetailResponse,
     ifMatch: true,
     idempotent: true,
   })

@@ -18,7 +18,7 @@ export class AllocationsController {
   @Endpoint({
     summary: 'What each DRVM holds on each node',
     query: AllocationQuery,
-    answer: pageResponse(AllocationResponse),
+    response: pageResponse(AllocationResponse),
   })
   list(
     @CurrentActor() actor: Actor,

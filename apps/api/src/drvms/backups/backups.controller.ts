@@ -12,7 +12,7 @@ import { BackupQuery, NewBackup, RestoreRequest } from './backup-requests.js';
 import { BackupsService } from './backups.service.js';
 
 const problems = ['BackupFailed', 'NotFound', 'OperationUnderWay', 'StateConflict'] as const;
-const OPERATION = { status: 202, answer: OperationResponse, problems, idempotent: true };
+const OPERATION = { status: 202, response: OperationResponse, problems, idempotent: true };
 
 @ApiTags('backups')
 @Controller('api/v1/backups')
@@ -26,7 +26,7 @@ export class BackupsController {
   @Endpoint({
     summary: 'List backups, the newest first',
     query: BackupQuery,
-    answer: pageResponse(BackupView),
+    response: pageResponse(BackupView),
     problems: ['BackupFailed'],
   })
   list(
@@ -52,7 +52,7 @@ export class BackupsController {
   }
 
   @Get('repository')
-  @Endpoint({ summary: 'Show the backup repository', answer: BackupRepositoryView })
+  @Endpoint({ summary: 'Show the backup repository', response: BackupRepositoryView })
   showRepository(@CurrentActor() actor: Actor): Promise<BackupRepositoryView> {
     return this.repository.show(actor);
   }
@@ -61,7 +61,7 @@ export class BackupsController {
   @Endpoint({
     summary: 'Use another repository; it is made if it does not exist',
     body: RepositorySetting,
-    answer: BackupRepositoryView,
+    response: BackupRepositoryView,
     problems,
     idempotent: true,
   })
@@ -76,7 +76,7 @@ export class BackupsController {
   @HttpCode(200)
   @Endpoint({
     summary: 'Read the list of backups from the repository again',
-    answer: BackupRepositoryView,
+    response: BackupRepositoryView,
     problems,
     idempotent: true,
   })
@@ -92,7 +92,7 @@ export class BackupsController {
   }
 
   @Get(':id')
-  @Endpoint({ summary: 'Show a backup', answer: BackupView, problems: ['BackupFailed'] })
+  @Endpoint({ summary: 'Show a backup', response: BackupView, problems: ['BackupFailed'] })
   show(@CurrentActor() actor: Actor, @Param('id') id: string): Promise<BackupView> {
     return this.backups.show(actor, id);
   }

@@ -22,7 +22,7 @@ export class SnapshotsController {
   @Get()
   @Endpoint({
     summary: 'List the snapshots of a DRVM',
-    answer: pageResponse(SnapshotView),
+    response: pageResponse(SnapshotView),
     problems: THROUGH_CONTAINER,
   })
   async list(@CurrentActor() actor: Actor, @Param('drvm') drvm: string): Promise<Page<SnapshotView>> {
@@ -31,7 +31,7 @@ export class SnapshotsController {
 
   @Post()
   @HttpCode(201)
-  @Endpoint({ summary: 'Take a snapshot', body: NewSnapshot, answer: SnapshotView, status: 201, ...CHANGE })
+  @Endpoint({ summary: 'Take a snapshot', body: NewSnapshot, response: SnapshotView, status: 201, ...CHANGE })
   create(
     @CurrentActor() actor: Actor,
     @Param('drvm') drvm: string,
@@ -42,7 +42,11 @@ export class SnapshotsController {
 
   @Post(':name/restore')
   @HttpCode(200)
-  @Endpoint({ summary: 'Roll all files back to a snapshot; programs go on', answer: SnapshotView, ...CHANGE })
+  @Endpoint({
+    summary: 'Roll all files back to a snapshot; programs go on',
+    response: SnapshotView,
+    ...CHANGE,
+  })
   restore(
     @CurrentActor() actor: Actor,
     @Param('drvm') drvm: string,

@@ -21,7 +21,7 @@ export class DrvmContainersController {
   @Get('limits')
   @Endpoint({
     summary: 'Its CPU weight, pinning and disk rate; its load on each node, and how long limits have held it',
-    answer: DrvmLimitsView,
+    response: DrvmLimitsView,
   })
   showLimits(@CurrentActor() actor: Actor, @Param('drvm') reference: string): Promise<DrvmLimitsView> {
     return this.limits.show(actor, reference);
@@ -32,7 +32,7 @@ export class DrvmContainersController {
     summary: 'Change its CPU weight, pinning or disk rate, as it runs; supra-administrators only',
     description: 'They hold on each of its nodes. What is left out stays; null is the default.',
     body: DrvmLimitsChange,
-    answer: DrvmLimitsView,
+    response: DrvmLimitsView,
     ifMatch: true,
     idempotent: true,
   })
@@ -51,7 +51,7 @@ export class DrvmContainersController {
     summary: 'Replace its authority and the keys of its containers, as it runs; supra-administrators only',
     description:
       'All its nodes must answer. A rotation that was cut short does no harm, and the next one finishes it.',
-    answer: RotatedKeys,
+    response: RotatedKeys,
     problems: ['StateConflict', 'NodeUnreachable'],
     idempotent: true,
   })

@@ -17,7 +17,7 @@ export class DrvmNetworkController {
   @Get()
   @Endpoint({
     summary: 'Which hosts outside its programs may connect to, and which ports of nodes lead to them',
-    answer: DrvmNetworkResponse,
+    response: DrvmNetworkResponse,
   })
   show(@CurrentActor() actor: Actor, @Param('drvm') reference: string): Promise<DrvmNetworkView> {
     return this.network.show(actor, reference);
@@ -29,7 +29,7 @@ export class DrvmNetworkController {
     description:
       'Each list that is given replaces the one before. `internet` is every public address besides those of the cluster; private ranges are named.',
     body: DrvmNetworkChange,
-    answer: DrvmNetworkResponse,
+    response: DrvmNetworkResponse,
     problems: ['StateConflict'],
     ifMatch: true,
     idempotent: true,

@@ -18,7 +18,7 @@ export class DrvmRulesController {
   @Get()
   @Endpoint({
     summary: 'On which nodes it may be, and which of these rules its slices break where they are',
-    answer: DrvmRulesResponse,
+    response: DrvmRulesResponse,
   })
   show(@CurrentActor() actor: Actor, @Param('drvm') reference: string): Promise<DrvmRulesView> {
     return this.rules.show(actor, reference);
@@ -31,7 +31,7 @@ export class DrvmRulesController {
     description:
       'Each list that is given replaces the one before. What comes from then on keeps the rules; a balance moves what breaks them.',
     body: DrvmRulesChange,
-    answer: DrvmRulesResponse,
+    response: DrvmRulesResponse,
     ifMatch: true,
     idempotent: true,
   })

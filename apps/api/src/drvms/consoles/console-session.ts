@@ -6,7 +6,7 @@ import type { PrimaryService } from '../processes/primary.service.js';
 import type { DrvmRow } from '../state/drvm-view.js';
 
 /** What is typed and not taken yet; the WebSocket is not read while there is more. */
-const TYPED_BYTES_MOST = 256 * 1024;
+const MAX_TYPED_BYTES = 256 * 1024;
 /** A program that does not read is offered the rest again so much later. */
 const RETRY_MS = 50;
 const PING_EVERY_MS = 15_000;
@@ -109,7 +109,7 @@ export class ConsoleSession {
   #type(bytes: Buffer): void {
     this.#typed.push(bytes);
     this.#typedBytes += bytes.length;
-    if (this.#typedBytes > TYPED_BYTES_MOST) this.socket.pause();
+    if (this.#typedBytes > MAX_TYPED_BYTES) this.socket.pause();
     if (this.#isTyping) return;
     this.#isTyping = true;
     this.#typeAll().catch((error) => this.end(DrvsError.from(error)));
@@ -127,7 +127,7 @@ export class ConsoleSession {
         { body },
       );
       this.#typedBytes -= result.taken;
-      if (this.#typedBytes <= TYPED_BYTES_MOST) this.socket.resume();
+      if (this.#typedBytes <= MAX_TYPED_BYTES) this.socket.resume();
       if (result.taken === body.length) continue;
       this.#typed.unshift(body.subarray(result.taken));
       await new Promise((resolve) => setTimeout(resolve, RETRY_MS));

@@ -17,14 +17,14 @@ import { ConsoleSession } from './console-session.js';
 import { ConsolesService } from './consoles.service.js';
 
 const CONSOLE_PATH = '/api/v1/console';
-const MESSAGE_BYTES_MOST = 1024 * 1024;
+const MAX_MESSAGE_BYTES = 1024 * 1024;
 
 /** The WebSockets of consoles: each needs the credentials of its user and a ticket, and comes from no other origin. */
 @Injectable()
 export class ConsoleSockets implements OnModuleInit, BeforeApplicationShutdown {
   readonly #server = new WebSocketServer({
     noServer: true,
-    maxPayload: MESSAGE_BYTES_MOST,
+    maxPayload: MAX_MESSAGE_BYTES,
     perMessageDeflate: false,
   });
 

@@ -22,7 +22,7 @@ export class ConsolesController {
   @Get()
   @Endpoint({
     summary: 'The consoles that are open in a DRVM',
-    answer: ConsoleList,
+    response: ConsoleList,
     problems: THROUGH_CONTAINER,
   })
   async list(
@@ -37,7 +37,7 @@ export class ConsolesController {
     summary: 'Open a console: a terminal with a shell, or another program, in it',
     description: 'It stays open when nobody is attached, until its program ends.',
     body: Open,
-    answer: ConsoleRow,
+    response: ConsoleRow,
     status: 201,
     problems: [
       ...THROUGH_CONTAINER,
@@ -64,7 +64,7 @@ export class ConsolesController {
       'The first message is text: `{"offset": null, "rows": 24, "columns": 80}`; `offset` is that of the last byte seen ' +
       'before, to go on there. Then binary messages are what is typed, and `{"rows", "columns"}` is a new size. Binary messages ' +
       'from the server are what the console shows; text ones say the `{"offset"}` of the next byte, and how it `{"ended"}`.',
-    answer: Ticket,
+    response: Ticket,
     status: 201,
     problems: THROUGH_CONTAINER,
   })

@@ -80,7 +80,7 @@ const GIVE_BACK_MS = 30_000;
 const RETRY_FIRST_MS = 300;
 const RETRY_LONGEST_MS = 4_000;
 /** Indexes of slices; see ContainerPeer. */
-const INDEX_MOST = 1_023;
+const MAX_INDEX = 1_023;
 const MIB = 1_048_576;
 
 const Terms: z.ZodType<SliceTerms> = z.object({
@@ -744,10 +744,10 @@ export async function takeIndex(tx: Transaction, drvm: SpecifiedDrvm): Promise<n
     select: { nextSliceIndex: true, slices: { select: { index: true } } },
   });
   const index = Math.max(now.nextSliceIndex, ...now.slices.map((slice) => slice.index + 1));
-  if (index > INDEX_MOST) {
+  if (index > MAX_INDEX) {
     throw new DrvsError(
       'StateConflict',
-      `${drvm.name} has had ${INDEX_MOST + 1} slices, and can get no more`,
+      `${drvm.name} has had ${MAX_INDEX + 1} slices, and can get no more`,
       {
         hint: 'Create a new DRVM and copy its files.',
       },

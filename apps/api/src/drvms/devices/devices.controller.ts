@@ -35,7 +35,7 @@ export class DevicesController {
   ) {}
 
   @Get('topology')
-  @Endpoint({ summary: 'Sites, racks and nodes', answer: TopologyResponse })
+  @Endpoint({ summary: 'Sites, racks and nodes', response: TopologyResponse })
   topology(@CurrentActor() actor: Actor): Promise<TopologyView> {
     return this.inventory.topology(actor);
   }
@@ -44,7 +44,7 @@ export class DevicesController {
   @Endpoint({
     summary: 'The devices of all nodes, and who has them; a department sees its own',
     query: DeviceQuery,
-    answer: DeviceListResponse,
+    response: DeviceListResponse,
   })
   async list(
     @CurrentActor() actor: Actor,
@@ -57,7 +57,7 @@ export class DevicesController {
   @Endpoint({
     summary: 'Take it out of service (reserved 1), or put it into service (0)',
     body: DeviceChange,
-    answer: DeviceResponse,
+    response: DeviceResponse,
     ifMatch: true,
     idempotent: true,
   })
@@ -75,7 +75,7 @@ export class DevicesController {
   @Endpoint({
     summary: 'Give it a device of a node on which it has a slice',
     body: DeviceReference,
-    answer: DeviceResponse,
+    response: DeviceResponse,
     problems: ['StateConflict', 'QuotaExceeded'],
     idempotent: true,
   })
@@ -93,7 +93,7 @@ export class DevicesController {
     summary:
       'Move one of its disks or character devices to one of another node, while programs use it; ask until it is done',
     body: DeviceDestination,
-    answer: DeviceMoveResponse,
+    response: DeviceMoveResponse,
     problems: ['StateConflict', 'QuotaExceeded'],
   })
   move(
@@ -106,7 +106,7 @@ export class DevicesController {
   }
 
   @Delete('drvms/:drvm/devices/:device')
-  @Endpoint({ summary: 'Take a device from it', answer: DeviceResponse, idempotent: true })
+  @Endpoint({ summary: 'Take a device from it', response: DeviceResponse, idempotent: true })
   detach(
     @CurrentActor() actor: Actor,
     @Param('drvm') reference: string,

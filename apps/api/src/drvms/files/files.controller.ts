@@ -67,7 +67,7 @@ export class FilesController implements OnModuleInit {
   @Endpoint({
     summary: 'What is in a directory (list=true), or one file (stat=true)',
     query: LookQuery,
-    answer: z.union([FileList, FileStat]),
+    response: z.union([FileList, FileStat]),
     problems: PROBLEMS,
     description: 'With list=true a page of files; else the file itself.',
   })
@@ -107,7 +107,7 @@ export class FilesController implements OnModuleInit {
   @Endpoint({
     summary: 'Write a file, whole or not at all',
     query: WriteQuery,
-    answer: FileStat,
+    response: FileStat,
     problems: [...PROBLEMS, 'PayloadTooLarge'],
   })
   async write(
@@ -146,7 +146,7 @@ export class FilesController implements OnModuleInit {
   @Endpoint({
     summary: 'Make a directory',
     body: MakeDirectory,
-    answer: FileStat,
+    response: FileStat,
     status: 201,
     problems: PROBLEMS,
     idempotent: true,
@@ -164,7 +164,7 @@ export class FilesController implements OnModuleInit {
   @Endpoint({
     summary: 'Give a file another name',
     body: Rename,
-    answer: FileStat,
+    response: FileStat,
     problems: PROBLEMS,
     idempotent: true,
   })

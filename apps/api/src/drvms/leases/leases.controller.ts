@@ -17,7 +17,7 @@ export class LeasesController {
   constructor(private readonly leases: LeasesService) {}
 
   @Get()
-  @Endpoint({ summary: 'For how long it may be had', answer: LeaseResponse })
+  @Endpoint({ summary: 'For how long it may be had', response: LeaseResponse })
   show(@CurrentActor() actor: Actor, @Param('drvm') reference: string): Promise<LeaseView> {
     return this.leases.show(actor, reference);
   }
@@ -26,7 +26,7 @@ export class LeasesController {
   @Endpoint({
     summary: 'Give it a lease, or another one',
     body: LeaseTerms,
-    answer: LeaseResponse,
+    response: LeaseResponse,
     ifMatch: true,
     idempotent: true,
   })
@@ -44,7 +44,7 @@ export class LeasesController {
   @Endpoint({
     summary: 'Let it go on for longer',
     body: LeaseExtension,
-    answer: LeaseResponse,
+    response: LeaseResponse,
     problems: ['StateConflict'],
     ifMatch: true,
     idempotent: true,

@@ -14,7 +14,7 @@ import { marksBehind } from '../placement/lease-machine.js';
 import { type LeaseExtension, type LeaseTerms, leaseColumns } from '../placement/lease-request.js';
 import { type DrvmRow, findDrvm } from '../state/drvm-view.js';
 
-const EXTENSIONS_MOST = 1_000;
+const MAX_EXTENSIONS = 1_000;
 
 /** For how long DRVMs may be had. */
 @Injectable()
@@ -72,7 +72,7 @@ export class LeasesService {
   ): Promise<LeaseView> {
     return this.#change(actor, reference, generation, async (tx, drvm, before) => {
       if (!before) throw noLease(drvm.name);
-      if (before.extensions >= EXTENSIONS_MOST) {
+      if (before.extensions >= MAX_EXTENSIONS) {
         throw new DrvsError(
           'StateConflict',
           `the lease of ${drvm.name} was extended ${before.extensions} times`,

@@ -32,7 +32,7 @@ export class CandidatesController {
     description:
       'A candidate is kept for a quarter of an hour, and claimed by `candidate` when the DRVM is created.',
     body: CandidateQuery,
-    answer: CandidatesResponse,
+    response: CandidatesResponse,
     problems: FROM_LEDGER,
   })
   list(
@@ -45,7 +45,7 @@ export class CandidatesController {
   @Get('allocation-candidates/:candidate')
   @Endpoint({
     summary: 'A candidate that was listed, and what it was listed for',
-    answer: z.object({ candidate: CandidateResponse, request: z.record(z.string(), z.unknown()) }),
+    response: z.object({ candidate: CandidateResponse, request: z.record(z.string(), z.unknown()) }),
   })
   show(
     @CurrentActor() actor: Actor,
@@ -59,7 +59,7 @@ export class CandidatesController {
   @Endpoint({
     summary: 'Whether a DRVM would fit: now, not now, or never; why, and what would change it',
     body: HypotheticalDrvm,
-    answer: ExplanationResponse,
+    response: ExplanationResponse,
   })
   explain(
     @CurrentActor() actor: Actor,
@@ -71,14 +71,14 @@ export class CandidatesController {
   @Get('queue')
   @Endpoint({
     summary: 'Creations that wait for room, in the order in which they would be let in',
-    answer: WaitingListResponse,
+    response: WaitingListResponse,
   })
   async waiting(@CurrentActor() actor: Actor): Promise<{ items: WaitingView[] }> {
     return { items: await this.queue.list(actor) };
   }
 
   @Get('queue/:request')
-  @Endpoint({ summary: 'One of them', answer: WaitingResponse })
+  @Endpoint({ summary: 'One of them', response: WaitingResponse })
   waits(@CurrentActor() actor: Actor, @Param('request') id: string): Promise<WaitingView> {
     return this.queue.show(actor, id);
   }
@@ -86,7 +86,7 @@ export class CandidatesController {
   @Delete('queue/:request')
   @Endpoint({
     summary: 'Take it out of the queue',
-    answer: WaitingResponse,
+    response: WaitingResponse,
     problems: ['StateConflict'],
     idempotent: true,
   })

@@ -10,27 +10,27 @@ import type { NewDrvm } from '../placement/drvm-request.js';
 import type { DrvmsService } from './drvms.service.js';
 import type { QueueService } from './queue.service.js';
 
-export type CreationAnswer =
+export type CreationResponse =
   | PlanView
   | { operation: OperationView; drvm: DrvmView }
   | { waiting: WaitingView };
 
 /** What a creation may answer, whatever its request was made of. */
-export const CREATION_ANSWERS = {
+export const CREATION_RESPONSES = {
   status: 202,
-  answer: DrvmOperationResponse,
+  response: DrvmOperationResponse,
   otherResponses: { 200: PlanResponse, 201: z.object({ waiting: WaitingResponse }) },
   problems: ['AlreadyExists', ...FROM_LEDGER],
   idempotent: true,
 } satisfies Partial<EndpointDescription>;
 
 /** 200 and the plan of a dry run, 201 and the place in the queue, or 202 and the operation. */
-export async function answerCreation(
+export async function respondToCreation(
   actor: Actor,
   input: NewDrvm,
   { drvms, queue }: { drvms: DrvmsService; queue: QueueService },
   reply: FastifyReply,
-): Promise<CreationAnswer> {
+): Promise<CreationResponse> {
   if (input.dryRun) {
     void reply.status(200);
     return drvms.plan(actor, input);

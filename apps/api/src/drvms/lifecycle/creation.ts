@@ -29,7 +29,7 @@ export class PlanOvertaken extends Error {}
 
 type SliceAnswer = Omit<DrvmViewRow['slices'][number], 'node' | 'isInStep'> & { nodeId: string };
 type Quota = Record<keyof ResourceAmounts, number | null>;
-export type LedgerAnswer =
+export type LedgerResult =
   | { refused: 'tenant' }
   | { refused: 'name'; name: string }
   | { refused: 'quota'; tenant: string; quota: Quota; used: ResourceAmounts }
@@ -134,7 +134,7 @@ export class Creation {
    * What was made, as it is shown.
    * @throws PlanOvertaken; DrvsError AlreadyExists, QuotaExceeded, NotFound when the ledger did not take it
    */
-  made(answer: LedgerAnswer): { operation: OperationView; drvm: DrvmView }[] {
+  made(answer: LedgerResult): { operation: OperationView; drvm: DrvmView }[] {
     switch (answer.refused) {
       case 'tenant':
         throw new DrvsError('NotFound', 'the tenant was removed meanwhile', { field: 'tenant' });

@@ -16,7 +16,7 @@ import {
   pageResponse,
 } from '../../platform/openapi/responses.js';
 import { NewDrvm } from '../placement/drvm-request.js';
-import { answerCreation, CREATION_ANSWERS, type CreationAnswer } from './creation-response.js';
+import { CREATION_RESPONSES, type CreationResponse, respondToCreation } from './creation-response.js';
 import { NewDrvms } from './drvm-batch.js';
 import { type CreatedDrvm, DrvmQuery, DrvmsService } from './drvms.service.js';
 import { QueueService } from './queue.service.js';
@@ -31,7 +31,7 @@ export class DrvmsController {
   ) {}
 
   @Get()
-  @Endpoint({ summary: 'The DRVMs', query: DrvmQuery, answer: pageResponse(DrvmResponse) })
+  @Endpoint({ summary: 'The DRVMs', query: DrvmQuery, response: pageResponse(DrvmResponse) })
   list(
     @CurrentActor() actor: Actor,
     @Query(new ZodPipe(DrvmQuery)) query: z.infer<typeof DrvmQuery>,
@@ -46,14 +46,14 @@ export class DrvmsController {
     description:
       'With whenFull `wait`, or a lease that begins later, it may be put in the queue: 201 and its place there.',
     body: NewDrvm,
-    ...CREATION_ANSWERS,
+    ...CREATION_RESPONSES,
   })
   create(
     @CurrentActor() actor: Actor,
     @Body(new ZodPipe(NewDrvm)) input: NewDrvm,
     @Res({ passthrough: true }) reply: FastifyReply,
-  ): Promise<CreationAnswer> {
-    return answerCreation(actor, input, { drvms: this.drvms, queue: this.queue }, reply);
+  ): Promise<CreationResponse> {
+    return respondToCreation(actor, input, { drvms: this.drvms, queue: this.queue }, reply);
   }
 
   @Post('batch')
@@ -62,7 +62,7 @@ export class DrvmsController {
     summary: 'Create several DRVMs of a tenant, all or none; each has an operation of its own',
     body: NewDrvms,
     status: 202,
-    answer: DrvmBatchResponse,
+    response: DrvmBatchResponse,
     problems: ['AlreadyExists', ...FROM_LEDGER],
     idempotent: true,
   })
@@ -74,7 +74,7 @@ export class DrvmsController {
   }
 
   @Get(':drvm')
-  @Endpoint({ summary: 'A DRVM, by id, name or tenant~name', answer: DrvmResponse })
+  @Endpoint({ summary: 'A DRVM, by id, name or tenant~name', response: DrvmResponse })
   show(@CurrentActor() actor: Actor, @Param('drvm') reference: string): Promise<DrvmView> {
     return this.drvms.show(actor, reference);
   }
@@ -86,7 +86,7 @@ export class DrvmsController {
     description: 'The operation fails with `StorageLost` when no node has a current copy of its files.',
     body: StartDrvm,
     status: 202,
-    answer: OperationResponse,
+    response: OperationResponse,
     ifMatch: true,
     idempotent: true,
   })
@@ -104,7 +104,7 @@ export class DrvmsController {
   @Endpoint({
     summary: 'Stop its containers; files stay',
     status: 202,
-    answer: OperationResponse,
+    response: OperationResponse,
     ifMatch: true,
     idempotent: true,
   })
@@ -121,7 +121,7 @@ export class DrvmsController {
   @Endpoint({
     summary: 'Delete it with its files and give its resources back',
     status: 202,
-    answer: OperationResponse,
+    response: OperationResponse,
     ifMatch: true,
     idempotent: true,
   })

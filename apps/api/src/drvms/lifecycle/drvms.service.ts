@@ -62,7 +62,7 @@ import {
   type CreationTenant,
   type CreatorNames,
   LEDGER_CREATE,
-  type LedgerAnswer,
+  type LedgerResult,
   nameTaken,
   PlanOvertaken,
 } from './creation.js';
@@ -268,7 +268,7 @@ export class DrvmsService {
   /** One statement, which is a transaction by itself: no lock is held while the disk turns. */
   async #write(creation: Creation, ...how: WhatWasSeen): Promise<Created[]> {
     const values = [jsonOf(creation, how)];
-    const [row] = await this.database.systemChange<{ answer: LedgerAnswer }>(LEDGER_CREATE, values);
+    const [row] = await this.database.systemChange<{ answer: LedgerResult }>(LEDGER_CREATE, values);
     const made = creation.made(row!.answer);
     this.operations.admitSoon();
     return made;
@@ -276,7 +276,7 @@ export class DrvmsService {
 
   /** The same within a transaction in which more is written. */
   async #writeIn(tx: Transaction, creation: Creation, ...how: WhatWasSeen): Promise<Created[]> {
-    const [row] = await tx.$queryRaw<{ answer: LedgerAnswer }[]>`
+    const [row] = await tx.$queryRaw<{ answer: LedgerResult }[]>`
       SELECT ledger_create(${jsonOf(creation, how)}::jsonb) AS answer`;
     const made = creation.made(row!.answer);
     this.database.afterCommit(tx, () => this.operations.admitSoon());

@@ -1,5 +1,5 @@
 import { describe, expect, it } from '@jest/globals';
-import { afterRefusal, HOLD_MS, isDue, isHolding, PASSED_OVER_MOST, type WaitingTurn } from './queue-rule.js';
+import { afterRefusal, HOLD_MS, isDue, isHolding, MAX_PASSED_OVER, type WaitingTurn } from './queue-rule.js';
 
 const fresh: WaitingTurn = { attempts: 0, passedOver: 0, nextLookAtMs: 0, holdUntilMs: null };
 
@@ -20,11 +20,11 @@ describe('the rule of the queue', () => {
 
   it('lets what was passed over often enough hold the door for a while, and no longer', () => {
     let turn = fresh;
-    for (let passed = 0; passed < PASSED_OVER_MOST; passed++) {
+    for (let passed = 0; passed < MAX_PASSED_OVER; passed++) {
       expect(isHolding(turn, passed)).toBe(false);
       turn = afterRefusal(turn, 1, passed);
     }
-    const since = PASSED_OVER_MOST - 1;
+    const since = MAX_PASSED_OVER - 1;
     expect(isHolding(turn, since + HOLD_MS - 1)).toBe(true);
     expect(isHolding(turn, since + HOLD_MS)).toBe(false);
     // Refused again while it holds, it does not hold for longer; afterwards it begins anew.

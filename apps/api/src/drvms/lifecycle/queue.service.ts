@@ -31,7 +31,7 @@ import { afterRefusal, isDue, isHolding, type WaitingTurn } from './queue-rule.j
 const LOOK_EVERY_MS = 2_000;
 /** Requests looked at in one pass; the rest is looked at in the next. */
 const LOOKS_PER_PASS = 50;
-const WAITING_PER_TENANT_MOST = 200;
+const MAX_WAITING_PER_TENANT = 200;
 /** Requests that no longer wait are shown for so long. */
 const ENDED_SHOWN_MS = 7 * 86_400_000;
 const REASON_LENGTH = 500;
@@ -144,7 +144,7 @@ export class QueueService extends RecurringService {
     try {
       const id = await this.database.as(actor, async (tx) => {
         const waiting = await tx.waitingRequest.count({ where: { tenantId: tenant.id, state: 'waiting' } });
-        if (waiting >= WAITING_PER_TENANT_MOST) {
+        if (waiting >= MAX_WAITING_PER_TENANT) {
           throw new DrvsError('StateConflict', `${waiting} requests of ${tenant.name} wait already`, {
             hint: 'Cancel some: `drvs queue list`.',
           });

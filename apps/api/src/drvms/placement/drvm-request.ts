@@ -23,7 +23,7 @@ import type { PlanView } from '../../platform/openapi/responses.js';
 import { fromAmounts, sumAmounts, toAmounts } from '../../platform/resources/amounts.js';
 import { NO_AFFINITIES, PLACEMENT_TERMS, placementRules } from './placement-terms.js';
 
-const REPLICAS_MOST = 5;
+const MAX_REPLICAS = 5;
 
 export const NewDrvm = z.strictObject({
   name: Name,
@@ -44,7 +44,7 @@ export const NewDrvm = z.strictObject({
     .optional(),
   exclusive: z.boolean().default(false),
   /** On so many nodes its home is kept, so that it survives the loss of any; more than 1 takes three nodes at least. */
-  replicas: z.int().min(1).max(REPLICAS_MOST).default(1),
+  replicas: z.int().min(1).max(MAX_REPLICAS).default(1),
   /** Without it: `spread` over the nodes asked for, `pack` into as few as suffice when none were. */
   policy: z.enum(['spread', 'pack']).optional(),
   ...PLACEMENT_TERMS,

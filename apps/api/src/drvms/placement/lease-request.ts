@@ -5,11 +5,11 @@ import { marksBehind } from './lease-machine.js';
 const MINUTE_S = 60;
 const DAY_S = 86_400;
 export const LEASE_LEAST_S = 5 * MINUTE_S;
-const LEASE_MOST_S = 5 * 366 * DAY_S;
-const KEEP_MOST_S = 5 * 366 * DAY_S;
+const MAX_LEASE_S = 5 * 366 * DAY_S;
+const MAX_KEEP_S = 5 * 366 * DAY_S;
 const KEEP_DEFAULT_S = 7 * DAY_S;
 
-const seconds = z.int().min(LEASE_LEAST_S).max(LEASE_MOST_S);
+const seconds = z.int().min(LEASE_LEAST_S).max(MAX_LEASE_S);
 
 /** How long a DRVM may be had: until a time, or for so long from its start. */
 export const LeaseTerms = z.strictObject({
@@ -18,10 +18,10 @@ export const LeaseTerms = z.strictObject({
   endsAt: z.iso.datetime({ offset: true }).optional(),
   forSeconds: seconds.optional(),
   /** Files stay so long after the end. */
-  keepSeconds: z.int().min(0).max(KEEP_MOST_S).default(KEEP_DEFAULT_S),
+  keepSeconds: z.int().min(0).max(MAX_KEEP_S).default(KEEP_DEFAULT_S),
   /** What is done when it has been idle for `idleAfterSeconds`. */
   idleAction: z.enum(IDLE_ACTIONS).optional(),
-  idleAfterSeconds: z.int().min(MINUTE_S).max(LEASE_MOST_S).optional(),
+  idleAfterSeconds: z.int().min(MINUTE_S).max(MAX_LEASE_S).optional(),
 });
 export type LeaseTerms = z.infer<typeof LeaseTerms>;
 
@@ -54,7 +54,7 @@ export function leaseColumns(terms: LeaseTerms, now: Date): LeaseColumns {
       ? new Date(startsAt.getTime() + (terms.forSeconds ?? 0) * 1000)
       : new Date(terms.endsAt);
   const lasts = (endsAt.getTime() - startsAt.getTime()) / 1000;
-  if (lasts < LEASE_LEAST_S || lasts > LEASE_MOST_S) {
+  if (lasts < LEASE_LEAST_S || lasts > MAX_LEASE_S) {
     throw wrong(
       'lease.endsAt',
       `a lease lasts from ${LEASE_LEAST_S / MINUTE_S} minutes to 5 years; this one lasts ${Math.round(lasts)} s`,

@@ -47,7 +47,7 @@ export class AttachmentController {
     description:
       'The body is up to 256 KiB of input from `offset` on; `end` closes the input after it. Bytes sent twice are read once.',
     query: InputQuery,
-    answer: InputStatus,
+    response: InputStatus,
     problems: [...THROUGH_CONTAINER, 'PayloadTooLarge'],
   })
   async input(

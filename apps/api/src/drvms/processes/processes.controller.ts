@@ -13,7 +13,7 @@ import { z } from 'zod';
 import type { Actor } from '../../platform/access/actor.js';
 import { CurrentActor } from '../../platform/access/current-actor.js';
 import { hangUpSignal } from '../../platform/http/hang-up.js';
-import { StreamedAnswer } from '../../platform/http/streamed-response.js';
+import { StreamedResponse } from '../../platform/http/streamed-response.js';
 import { ZodPipe } from '../../platform/http/zod.pipe.js';
 import { Endpoint } from '../../platform/openapi/endpoint.js';
 import { THROUGH_CONTAINER } from '../../platform/openapi/problems.js';
@@ -67,7 +67,7 @@ export class ProcessesController {
     summary: 'The processes of a DRVM, on all its nodes',
     description: 'With `ended`, the last 20 programs that have ended instead, newest first.',
     query: ListQuery,
-    answer: ProcessList,
+    response: ProcessList,
     problems: THROUGH_CONTAINER,
   })
   async list(
@@ -83,7 +83,7 @@ export class ProcessesController {
   @Endpoint({
     summary: 'Start a program that is in the files of the DRVM',
     body: StartProcess,
-    answer: Started,
+    response: Started,
     status: 201,
     problems: [...THROUGH_CONTAINER, 'NotWebAssembly', 'UnsupportedModule', 'ProgramTooLarge'],
     idempotent: true,
@@ -103,7 +103,7 @@ export class ProcessesController {
   @Endpoint({
     summary: 'What moving processes to a node would take, and what speaks against it',
     query: Preview,
-    answer: MigrationPreview,
+    response: MigrationPreview,
     problems: THROUGH_CONTAINER,
   })
   previewMigration(
@@ -115,7 +115,7 @@ export class ProcessesController {
   }
 
   @Get(':pid')
-  @Endpoint({ summary: 'One process', answer: ProcessRow, problems: THROUGH_CONTAINER })
+  @Endpoint({ summary: 'One process', response: ProcessRow, problems: THROUGH_CONTAINER })
   show(
     @CurrentActor() actor: Actor,
     @Param('drvm') drvm: string,
@@ -129,7 +129,7 @@ export class ProcessesController {
   @Endpoint({
     summary: 'Send a signal to a process',
     body: Kill,
-    answer: Killed,
+    response: Killed,
     problems: THROUGH_CONTAINER,
     idempotent: true,
   })
@@ -147,7 +147,7 @@ export class ProcessesController {
   @Endpoint({
     summary: 'Move a process to another node while it runs',
     body: Migrate,
-    answer: OperationResponse,
+    response: OperationResponse,
     status: 202,
     problems: [...THROUGH_CONTAINER, 'MigrationUnderWay'],
     idempotent: true,
@@ -168,7 +168,7 @@ export class ProcessesController {
   @Endpoint({
     summary: 'Wait until a process has ended; 204 when it has not by then',
     query: Wait,
-    answer: ExitStatus,
+    response: ExitStatus,
     otherResponses: { 204: null },
     problems: THROUGH_CONTAINER,
   })
@@ -203,7 +203,7 @@ export class ProcessesController {
     @Res() reply: FastifyReply,
   ): Promise<void> {
     const signal = hangUpSignal(reply);
-    const lines = new StreamedAnswer(reply, { 'content-type': NDJSON }, signal);
+    const lines = new StreamedResponse(reply, { 'content-type': NDJSON }, signal);
     const write = (line: object): Promise<void> => lines.write(`${JSON.stringify(line)}\n`);
     const headTimer = setTimeout(() => lines.begin(), HEAD_AFTER_MS);
     const keepAlive = attached ? setInterval(() => reply.raw.write('\n'), KEEP_ALIVE_MS) : undefined;

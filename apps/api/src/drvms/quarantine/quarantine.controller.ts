@@ -20,7 +20,7 @@ export class QuarantineController {
   @Get()
   @Endpoint({
     summary: 'Copies of DRVMs on nodes that the database cannot account for',
-    answer: z.array(QuarantinedCopy),
+    response: z.array(QuarantinedCopy),
   })
   list(@CurrentActor() actor: Actor): Promise<QuarantinedCopy[]> {
     return this.quarantine.list(actor);
@@ -31,7 +31,7 @@ export class QuarantineController {
   @Endpoint({
     summary: 'Record a quarantined DRVM as its nodes have it',
     body: AdoptionRequest,
-    answer: AdoptedDrvm,
+    response: AdoptedDrvm,
     idempotent: true,
     problems: [
       'StateConflict',
@@ -54,7 +54,7 @@ export class QuarantineController {
   @Endpoint({
     summary: 'Erase the quarantined copies of a DRVM',
     body: PurgeRequest,
-    answer: z.array(QuarantinedCopy),
+    response: z.array(QuarantinedCopy),
     idempotent: true,
     problems: ['StateConflict', 'NodeUnreachable'],
   })

@@ -18,7 +18,7 @@ export class LoansController {
   @Endpoint({
     summary: 'What is lent and borrowed of the CPU of the nodes now',
     query: LoanQuery,
-    answer: z.object({ items: z.array(LoanResponse) }),
+    response: z.object({ items: z.array(LoanResponse) }),
   })
   async list(
     @CurrentActor() actor: Actor,

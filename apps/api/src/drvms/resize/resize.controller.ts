@@ -23,7 +23,7 @@ export class ResizeController {
     summary: 'Make it larger or smaller, or bring it to other nodes, as it runs; with dryRun only plan it',
     body: ResizeDrvm,
     status: 202,
-    answer: OperationResponse,
+    response: OperationResponse,
     otherResponses: { 200: PlanResponse },
     problems: ['StateConflict', 'OperationUnderWay', ...FROM_LEDGER],
     ifMatch: true,

@@ -11,7 +11,7 @@ import {
 } from '@drvs/contracts';
 import type { Prisma } from '../../gen/client.js';
 
-const NAME_MOST = 64;
+const MAX_NAME = 64;
 /** A replicated DRVM is created with three slices at least, and those are numbered from 0. */
 const FOUNDERS = [0, 1, 2];
 
@@ -101,7 +101,7 @@ export function givenOf(device: SpecifiedDrvm['devices'][number]['device']): Giv
     .replace(/^(character|block|folder):/, '')
     .replace(/[^A-Za-z0-9._+-]/g, '-')
     .replace(/^[^A-Za-z0-9]+/, '')
-    .slice(0, NAME_MOST);
+    .slice(0, MAX_NAME);
   return name === ''
     ? []
     : [{ key, name, path, ...(isDisk && { diskBytes: Number(sizeBytes) }), ...(isFolder && { isFolder }) }];

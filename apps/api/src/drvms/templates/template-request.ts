@@ -3,7 +3,7 @@ import { Name } from '../../identity/tenants/tenants.service.js';
 import { NewDrvm } from '../placement/drvm-request.js';
 
 /** Lines of one import at most: a course, not a campus. */
-const IMPORT_ROWS_MOST = 500;
+const MAX_IMPORT_ROWS = 500;
 
 /** What a creation takes, each of it optional: what is not said here is said when the template is used. */
 const Part = NewDrvm.omit({ name: true, tenant: true, dryRun: true, candidate: true });
@@ -26,7 +26,7 @@ export const TemplateUse = TemplateBody.extend({
 });
 
 export const Import = z.strictObject({
-  rows: z.array(z.record(z.string(), z.unknown())).min(1).max(IMPORT_ROWS_MOST),
+  rows: z.array(z.record(z.string(), z.unknown())).min(1).max(MAX_IMPORT_ROWS),
   /** Nothing is created: each line is planned on what the lines before it leave. */
   dryRun: z.boolean().default(false),
 });

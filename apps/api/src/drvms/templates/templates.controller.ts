@@ -14,7 +14,11 @@ import {
   TemplateResponse,
 } from '../../platform/openapi/inventory-responses.js';
 import { FROM_LEDGER } from '../../platform/openapi/problems.js';
-import { answerCreation, CREATION_ANSWERS, type CreationAnswer } from '../lifecycle/creation-response.js';
+import {
+  CREATION_RESPONSES,
+  type CreationResponse,
+  respondToCreation,
+} from '../lifecycle/creation-response.js';
 import { DrvmsService } from '../lifecycle/drvms.service.js';
 import { QueueService } from '../lifecycle/queue.service.js';
 import { Import, NewTemplate, TemplateUse } from './template-request.js';
@@ -32,7 +36,7 @@ export class TemplatesController {
   ) {}
 
   @Get()
-  @Endpoint({ summary: 'The templates that one may use', answer: TemplateListResponse })
+  @Endpoint({ summary: 'The templates that one may use', response: TemplateListResponse })
   async list(@CurrentActor() actor: Actor): Promise<{ items: TemplateView[] }> {
     return { items: await this.templates.list(actor) };
   }
@@ -42,7 +46,7 @@ export class TemplatesController {
   @Endpoint({
     summary: 'Make a template: what a creation takes, without name and department',
     body: NewTemplate,
-    answer: TemplateResponse,
+    response: TemplateResponse,
     status: 201,
     problems: ['AlreadyExists'],
     idempotent: true,
@@ -55,7 +59,7 @@ export class TemplatesController {
   }
 
   @Get(':template')
-  @Endpoint({ summary: 'A template, by name or id', answer: TemplateResponse })
+  @Endpoint({ summary: 'A template, by name or id', response: TemplateResponse })
   show(@CurrentActor() actor: Actor, @Param('template') reference: string): Promise<TemplateView> {
     return this.templates.show(actor, reference);
   }
@@ -81,16 +85,16 @@ export class TemplatesController {
   @Endpoint({
     summary: 'Create a DRVM from it; what is said here goes before what the template says',
     body: TemplateUse,
-    ...CREATION_ANSWERS,
+    ...CREATION_RESPONSES,
   })
   async use(
     @CurrentActor() actor: Actor,
     @Param('template') reference: string,
     @Body(new ZodPipe(Use)) over: Record<string, unknown>,
     @Res({ passthrough: true }) reply: FastifyReply,
-  ): Promise<CreationAnswer> {
+  ): Promise<CreationResponse> {
     const input = await this.templates.requestOf(actor, reference, over);
-    return answerCreation(actor, input, { drvms: this.drvms, queue: this.queue }, reply);
+    return respondToCreation(actor, input, { drvms: this.drvms, queue: this.queue }, reply);
   }
 
   @Post(':template/import')
@@ -99,7 +103,7 @@ export class TemplatesController {
     summary:
       'Create several DRVMs from it, a line each; with dryRun only plan them, each on what the others leave',
     body: Import,
-    answer: ImportResponse,
+    response: ImportResponse,
     problems: ['AlreadyExists', ...FROM_LEDGER],
     idempotent: true,
   })

@@ -29,7 +29,7 @@ export class AuthController {
   @Endpoint({
     summary: 'Sign in with a password; answers a session cookie and the CSRF token that goes with it',
     body: Login,
-    answer: LoginResponse,
+    response: LoginResponse,
     problems: ['NotAuthenticated', 'NotAllowed'],
     isPublic: true,
   })
@@ -57,7 +57,7 @@ export class AuthController {
   }
 
   @Get('me')
-  @Endpoint({ summary: 'Who you are', answer: ViewerResponse })
+  @Endpoint({ summary: 'Who you are', response: ViewerResponse })
   me(@Req() request: FastifyRequest): Promise<Viewer> {
     if (!request.authenticated) throw new DrvsError('NotAuthenticated', 'you are not signed in');
     return this.auth.viewer(request.authenticated);
@@ -69,7 +69,7 @@ export class AuthController {
     summary: 'See what a department or a person sees, for 15 minutes, and change nothing',
     description: 'For the session of a supra-administrator. The department finds it in its audit.',
     body: ViewAs,
-    answer: ViewerResponse,
+    response: ViewerResponse,
     problems: ['StateConflict'],
   })
   viewAs(

@@ -23,7 +23,7 @@ export class QuotaRequestsController {
   @Endpoint({
     summary: 'Who asked for more, the newest first',
     query: QuotaRequestQuery,
-    answer: pageResponse(QuotaRequestResponse),
+    response: pageResponse(QuotaRequestResponse),
   })
   list(
     @CurrentActor() actor: Actor,
@@ -37,7 +37,7 @@ export class QuotaRequestsController {
   @Endpoint({
     summary: 'Ask for more than the quota of a department allows',
     body: NewQuotaRequest,
-    answer: QuotaRequestResponse,
+    response: QuotaRequestResponse,
     status: 201,
     problems: ['StateConflict'],
     idempotent: true,
@@ -50,7 +50,7 @@ export class QuotaRequestsController {
   }
 
   @Get(':id')
-  @Endpoint({ summary: 'One request', answer: QuotaRequestResponse })
+  @Endpoint({ summary: 'One request', response: QuotaRequestResponse })
   show(@CurrentActor() actor: Actor, @Param('id') id: string): Promise<QuotaRequestView> {
     return this.requests.show(actor, id);
   }
@@ -60,7 +60,7 @@ export class QuotaRequestsController {
   @Endpoint({
     summary: 'Raise the quota by what was asked, or by a part of it',
     body: QuotaApproval,
-    answer: QuotaRequestResponse,
+    response: QuotaRequestResponse,
     problems: ['StateConflict'],
     idempotent: true,
   })
@@ -77,7 +77,7 @@ export class QuotaRequestsController {
   @Endpoint({
     summary: 'Leave the quota as it is, and say why',
     body: QuotaRefusal,
-    answer: QuotaRequestResponse,
+    response: QuotaRequestResponse,
     problems: ['StateConflict'],
     idempotent: true,
   })
@@ -93,7 +93,7 @@ export class QuotaRequestsController {
   @HttpCode(200)
   @Endpoint({
     summary: 'Take the request back',
-    answer: QuotaRequestResponse,
+    response: QuotaRequestResponse,
     problems: ['StateConflict'],
     idempotent: true,
   })

@@ -23,7 +23,7 @@ import { AMOUNT_TEXT } from '../tenants/quota.js';
 import { findTenant, quotaOf } from '../tenants/tenants.service.js';
 
 /** Of one department that wait for an answer; more would bury what matters. */
-const OPEN_MOST = 10;
+const MAX_OPEN = 10;
 /** What a quota can be at most, in the unit of its class. */
 const MAX_AMOUNT = 2_000_000_000;
 
@@ -113,7 +113,7 @@ export class QuotaRequestsService {
           hint: 'What is missing there is missing in the cluster, not in the quota.',
         });
       const open = await tx.quotaRequest.count({ where: { tenantId: row.id, state: 'open' } });
-      if (open >= OPEN_MOST)
+      if (open >= MAX_OPEN)
         throw new DrvsError('StateConflict', `${open} requests of ${row.name} wait for an answer already`, {
           hint: 'Withdraw those that are no longer needed.',
         });

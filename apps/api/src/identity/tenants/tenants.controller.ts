@@ -17,7 +17,7 @@ export class TenantsController {
   constructor(private readonly tenants: TenantsService) {}
 
   @Get()
-  @Endpoint({ summary: 'The departments', query: PageQuery, answer: pageResponse(TenantResponse) })
+  @Endpoint({ summary: 'The departments', query: PageQuery, response: pageResponse(TenantResponse) })
   list(
     @CurrentActor() actor: Actor,
     @Query(new ZodPipe(PageQuery)) page: PageQuery,
@@ -30,7 +30,7 @@ export class TenantsController {
   @Endpoint({
     summary: 'Make a department',
     body: NewTenant,
-    answer: TenantResponse,
+    response: TenantResponse,
     status: 201,
     problems: ['AlreadyExists'],
     idempotent: true,
@@ -43,7 +43,7 @@ export class TenantsController {
   }
 
   @Get(':tenant')
-  @Endpoint({ summary: 'A department, by name or id', answer: TenantResponse })
+  @Endpoint({ summary: 'A department, by name or id', response: TenantResponse })
   show(@CurrentActor() actor: Actor, @Param('tenant') reference: string): Promise<TenantView> {
     return this.tenants.show(actor, reference);
   }
@@ -52,7 +52,7 @@ export class TenantsController {
   @Endpoint({
     summary: 'Change its quota',
     body: TenantChange,
-    answer: TenantResponse,
+    response: TenantResponse,
     ifMatch: true,
     idempotent: true,
   })

@@ -19,7 +19,7 @@ export class TokensController {
   @Endpoint({
     summary: 'API tokens that are in force',
     query: PageQuery,
-    answer: pageResponse(TokenResponse),
+    response: pageResponse(TokenResponse),
   })
   list(
     @CurrentActor() actor: Actor,
@@ -34,7 +34,7 @@ export class TokensController {
   @Endpoint({
     summary: 'Make an API token; it is shown this once',
     body: NewToken,
-    answer: NewTokenResponse,
+    response: NewTokenResponse,
     status: 201,
     idempotent: true,
   })

@@ -20,7 +20,7 @@ export class UsersController {
   @Endpoint({
     summary: 'The users, or those of your department',
     query: PageQuery,
-    answer: pageResponse(UserResponse),
+    response: pageResponse(UserResponse),
   })
   list(
     @CurrentActor() actor: Actor,
@@ -34,7 +34,7 @@ export class UsersController {
   @Endpoint({
     summary: 'Make a user',
     body: NewUser,
-    answer: UserResponse,
+    response: UserResponse,
     status: 201,
     problems: ['AlreadyExists'],
     idempotent: true,
@@ -47,7 +47,7 @@ export class UsersController {
   }
 
   @Get(':user')
-  @Endpoint({ summary: 'A user, by name or id', answer: UserResponse })
+  @Endpoint({ summary: 'A user, by name or id', response: UserResponse })
   show(@CurrentActor() actor: Actor, @Param('user') reference: string): Promise<UserView> {
     return this.users.show(actor, reference);
   }
@@ -56,7 +56,7 @@ export class UsersController {
   @Endpoint({
     summary: 'Change role, department or password',
     body: UserChange,
-    answer: UserResponse,
+    response: UserResponse,
     ifMatch: true,
     idempotent: true,
   })

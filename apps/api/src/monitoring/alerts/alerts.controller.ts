@@ -26,7 +26,7 @@ export class AlertsController {
   @Endpoint({
     summary: 'Alerts, the newest first; without `state` those that are not resolved',
     query: ListQuery,
-    answer: pageResponse(AlertResponse),
+    response: pageResponse(AlertResponse),
   })
   list(
     @CurrentActor() actor: Actor,
@@ -40,7 +40,7 @@ export class AlertsController {
   @Endpoint({
     summary: 'Tell nobody of it for a time; 0 seconds: tell again',
     body: Silence,
-    answer: AlertResponse,
+    response: AlertResponse,
     problems: ['StateConflict'],
     idempotent: true,
   })
@@ -53,7 +53,7 @@ export class AlertsController {
   }
 
   @Get('alert-rules')
-  @Endpoint({ summary: 'What is watched', query: PageQuery, answer: pageResponse(AlertRuleResponse) })
+  @Endpoint({ summary: 'What is watched', query: PageQuery, response: pageResponse(AlertRuleResponse) })
   rules(
     @CurrentActor() actor: Actor,
     @Query(new ZodPipe(PageQuery)) page: PageQuery,
@@ -67,7 +67,7 @@ export class AlertsController {
     summary: 'Watch something',
     description: METRICS,
     body: NewAlertRule,
-    answer: AlertRuleResponse,
+    response: AlertRuleResponse,
     status: 201,
     problems: ['NotFound', 'AlreadyExists', 'StateConflict'],
     idempotent: true,
@@ -83,7 +83,7 @@ export class AlertsController {
   @Endpoint({
     summary: 'Change a rule, or switch it off',
     body: AlertRuleChange,
-    answer: AlertRuleResponse,
+    response: AlertRuleResponse,
     idempotent: true,
   })
   change(

@@ -19,7 +19,7 @@ export class EnergyController {
   @Endpoint({
     summary:
       'What is drawn now, was drawn today and this month, by whom, and what was saved against all nodes on',
-    answer: EnergyReportResponse,
+    response: EnergyReportResponse,
   })
   report(@CurrentActor() actor: Actor): Promise<EnergyReportView> {
     return this.energy.report(actor);
@@ -29,7 +29,7 @@ export class EnergyController {
   @Endpoint({
     summary:
       'What could be emptied and switched off now, with reasons; it looks at the running cluster first',
-    answer: EnergyRecommendationsResponse,
+    response: EnergyRecommendationsResponse,
   })
   recommendations(@CurrentActor() actor: Actor): Promise<EnergyRecommendationsView> {
     return this.energy.recommendations(actor);

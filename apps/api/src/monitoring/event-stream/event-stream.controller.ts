@@ -8,7 +8,7 @@ import { CurrentActor } from '../../platform/access/current-actor.js';
 import { EventsService } from '../../platform/events/events.service.js';
 import { hangUpSignal } from '../../platform/http/hang-up.js';
 import { decodeCursor, PageQuery, pageOf } from '../../platform/http/paging.js';
-import { StreamedAnswer } from '../../platform/http/streamed-response.js';
+import { StreamedResponse } from '../../platform/http/streamed-response.js';
 import { ZodPipe } from '../../platform/http/zod.pipe.js';
 import { Endpoint } from '../../platform/openapi/endpoint.js';
 import { RateLimits } from '../../platform/rate-limits/rate-limits.js';
@@ -51,7 +51,7 @@ export class EventStreamController {
       'event as `since`. With `Accept: text/event-stream` the events as they happen (server-sent events), going on after ' +
       '`Last-Event-ID`.',
     query: EventQuery,
-    answer: EventPage,
+    response: EventPage,
     media: { type: 'text/event-stream' },
   })
   async list(
@@ -102,7 +102,7 @@ export class EventStreamController {
     const end = new AbortController();
     const signal = AbortSignal.any([hangUpSignal(reply), end.signal]);
     const headers = { 'content-type': 'text/event-stream', 'x-accel-buffering': 'no' };
-    const answer = new StreamedAnswer(reply, headers, signal);
+    const answer = new StreamedResponse(reply, headers, signal);
     answer.begin();
     const comment = (text: string): boolean => reply.raw.write(`: ${text}\n\n`);
     comment('connected');

@@ -19,7 +19,7 @@ export class TelemetryController {
     description:
       'Without `step` about 240 points. The step becomes longer where what is asked for is kept in longer steps only.',
     query: TelemetryQuery,
-    answer: TelemetryResponse,
+    response: TelemetryResponse,
     problems: ['NotFound'],
   })
   history(

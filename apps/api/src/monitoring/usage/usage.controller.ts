@@ -21,7 +21,7 @@ export class UsageController {
     summary: 'What departments or DRVMs held and used',
     description: 'Without `from` since the first of this month. `format=csv` answers text/csv.',
     query: UsageQuery,
-    answer: UsageResponse,
+    response: UsageResponse,
     media: { type: 'text/csv' },
     problems: ['NotFound'],
   })

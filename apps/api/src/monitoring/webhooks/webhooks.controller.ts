@@ -30,7 +30,11 @@ export class WebhooksController {
   constructor(private readonly webhooks: WebhooksService) {}
 
   @Get()
-  @Endpoint({ summary: 'Where events are sent to', query: PageQuery, answer: pageResponse(WebhookResponse) })
+  @Endpoint({
+    summary: 'Where events are sent to',
+    query: PageQuery,
+    response: pageResponse(WebhookResponse),
+  })
   list(
     @CurrentActor() actor: Actor,
     @Query(new ZodPipe(PageQuery)) page: PageQuery,
@@ -44,7 +48,7 @@ export class WebhooksController {
   @Endpoint({
     summary: 'Send events to an address; the secret that signs them is shown this once',
     body: NewWebhook,
-    answer: NewWebhookResponse,
+    response: NewWebhookResponse,
     status: 201,
     problems: ['NotFound', 'StateConflict'],
     idempotent: true,
@@ -57,13 +61,13 @@ export class WebhooksController {
   }
 
   @Get(':id')
-  @Endpoint({ summary: 'One webhook', answer: WebhookResponse })
+  @Endpoint({ summary: 'One webhook', response: WebhookResponse })
   show(@CurrentActor() actor: Actor, @Param('id') id: string): Promise<WebhookView> {
     return this.webhooks.show(actor, id);
   }
 
   @Patch(':id')
-  @Endpoint({ summary: 'Change it', body: WebhookChange, answer: WebhookResponse, idempotent: true })
+  @Endpoint({ summary: 'Change it', body: WebhookChange, response: WebhookResponse, idempotent: true })
   change(
     @CurrentActor() actor: Actor,
     @Param('id') id: string,
@@ -81,7 +85,7 @@ export class WebhooksController {
 
   @Post(':id/test')
   @HttpCode(200)
-  @Endpoint({ summary: 'Send a test event at once', answer: WebhookTestResponse })
+  @Endpoint({ summary: 'Send a test event at once', response: WebhookTestResponse })
   test(@CurrentActor() actor: Actor, @Param('id') id: string): Promise<WebhookTestView> {
     return this.webhooks.test(actor, id);
   }
@@ -90,7 +94,7 @@ export class WebhooksController {
   @Endpoint({
     summary: 'What was sent and what waits, the newest first',
     query: DeliveriesQuery,
-    answer: pageResponse(WebhookDeliveryResponse),
+    response: pageResponse(WebhookDeliveryResponse),
   })
   deliveries(
     @CurrentActor() actor: Actor,
@@ -104,7 +108,7 @@ export class WebhooksController {
   @HttpCode(202)
   @Endpoint({
     summary: 'Send a delivery again; `all-dead`: all that were given up',
-    answer: z.object({ queued: z.int() }),
+    response: z.object({ queued: z.int() }),
     status: 202,
     idempotent: true,
   })

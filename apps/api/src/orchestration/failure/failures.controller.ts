@@ -21,14 +21,14 @@ export class FailuresController {
   @Get('failures')
   @Endpoint({
     summary: 'Nodes that are not well, or came back lately, with the evidence',
-    answer: z.array(NodeFailureResponse),
+    response: z.array(NodeFailureResponse),
   })
   list(@CurrentActor() actor: Actor): Promise<NodeFailureView[]> {
     return this.failures.list(actor);
   }
 
   @Get('failures/settings')
-  @Endpoint({ summary: 'What is done about nodes that fall silent', answer: FailureSettingsInput })
+  @Endpoint({ summary: 'What is done about nodes that fall silent', response: FailureSettingsInput })
   shown(@CurrentActor() actor: Actor): Promise<FailureSettingsInput> {
     return this.settings.show(actor);
   }
@@ -37,7 +37,7 @@ export class FailuresController {
   @Endpoint({
     summary: 'Decide what is done about nodes that fall silent: off, manual or automatic',
     body: FailureSettingsInput,
-    answer: FailureSettingsInput,
+    response: FailureSettingsInput,
     idempotent: true,
   })
   set(
@@ -48,7 +48,7 @@ export class FailuresController {
   }
 
   @Get('nodes/:node/failure')
-  @Endpoint({ summary: 'What is known of a node that fell silent', answer: NodeFailureResponse })
+  @Endpoint({ summary: 'What is known of a node that fell silent', response: NodeFailureResponse })
   show(@CurrentActor() actor: Actor, @Param('node') reference: string): Promise<NodeFailureView> {
     return this.failures.show(actor, reference);
   }
@@ -59,7 +59,7 @@ export class FailuresController {
     summary:
       'Cut the power of a silent node, or confirm that it is off; then what it had may be made anew elsewhere',
     body: FenceRequest,
-    answer: NodeFailureResponse,
+    response: NodeFailureResponse,
     idempotent: true,
     problems: ['StateConflict', 'StaleGeneration'],
   })
@@ -75,7 +75,7 @@ export class FailuresController {
   @HttpCode(200)
   @Endpoint({
     summary: 'Let a node in again that is held out or quarantined',
-    answer: NodeFailureResponse,
+    response: NodeFailureResponse,
     idempotent: true,
     problems: ['StateConflict'],
   })

@@ -230,7 +230,7 @@ export class MaintenanceExecutor implements StepExecutor<MaintenanceStep> {
       const answer = WorkAnswers.parse(row.answers)[node.id];
       if (answer?.failure !== undefined) {
         // It has been heard: when this is tried again, somebody is waited for again.
-        await this.#forgetAnswer(operationId, node.id);
+        await this.#forgetResponse(operationId, node.id);
         throw new DrvsError('StateConflict', `the work on ${node.name} failed: ${answer.failure}`, {
           hint: `${node.name} stays drained, and no other group is begun. When it is well: drvs op retry ${operationId}, or drvs node restore ${node.name}`,
         });
@@ -506,7 +506,7 @@ export class MaintenanceExecutor implements StepExecutor<MaintenanceStep> {
     if (child.state !== 'succeeded') throw notDone(`${node.name} could not be restored`, child);
   }
 
-  async #forgetAnswer(operationId: string, nodeId: string): Promise<void> {
+  async #forgetResponse(operationId: string, nodeId: string): Promise<void> {
     await this.database.unrestricted
       .$executeRaw`UPDATE operation SET answers = answers - ${nodeId} WHERE id = ${operationId}::uuid`;
   }

@@ -21,7 +21,7 @@ export class MaintenanceController {
     description:
       'With the work `wait` the operation names the nodes on which somebody may work under `awaits`, and goes on when it is told so (`operations/{id}/continue`).',
     body: MaintenanceRequest,
-    answer: OperationResponse,
+    response: OperationResponse,
     status: 202,
     idempotent: true,
     problems: ['NotFound', 'StateConflict', 'OperationUnderWay'],
@@ -38,7 +38,7 @@ export class MaintenanceController {
   @Endpoint({
     summary: 'Tell an operation that waits for it that the work on nodes is done, or why it failed',
     body: ContinueRequest,
-    answer: OperationResponse,
+    response: OperationResponse,
     status: 202,
     idempotent: true,
   })

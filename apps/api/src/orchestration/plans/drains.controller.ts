@@ -30,7 +30,7 @@ export class DrainsController {
   @Endpoint({
     summary: 'Close a node to what is new, and move everything on it elsewhere',
     body: DrainRequest,
-    answer: OperationResponse,
+    response: OperationResponse,
     status: 202,
     idempotent: true,
     problems: ['StaleGeneration'],
@@ -47,7 +47,7 @@ export class DrainsController {
   @HttpCode(202)
   @Endpoint({
     summary: 'Drain a node, and remove it for good once it is empty',
-    answer: OperationResponse,
+    response: OperationResponse,
     status: 202,
     idempotent: true,
     problems: ['StaleGeneration'],
@@ -62,7 +62,7 @@ export class DrainsController {
     summary:
       'Open a drained node again; with a mode, what left it comes back, stays, or load is balanced anew',
     body: RestoreRequest,
-    answer: NodeDetailResponse,
+    response: NodeDetailResponse,
     otherResponses: { [ACCEPTED]: OperationResponse },
     idempotent: true,
     problems: ['StaleGeneration'],

@@ -16,7 +16,7 @@ export class MendingController {
   @HttpCode(202)
   @Endpoint({
     summary: 'Move what breaks its rules to nodes that keep them; nothing of other DRVMs moves',
-    answer: OperationResponse,
+    response: OperationResponse,
     status: 202,
     idempotent: true,
     problems: ['StateConflict', 'StaleGeneration', 'OperationUnderWay'],

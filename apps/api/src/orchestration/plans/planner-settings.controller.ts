@@ -18,7 +18,7 @@ export class PlannerSettingsController {
   @Get()
   @Endpoint({
     summary: 'What the planners go by: which act by themselves, when, and by which values',
-    answer: PlannerSettingsResponse,
+    response: PlannerSettingsResponse,
   })
   show(@CurrentActor() actor: Actor): Promise<PlannerSettingsView> {
     return this.settings.show(actor);
@@ -28,7 +28,7 @@ export class PlannerSettingsController {
   @Endpoint({
     summary: 'Change some of it; null puts a value back to its default. What contradicts itself is refused',
     body: PlannerChange,
-    answer: PlannerSettingsResponse,
+    response: PlannerSettingsResponse,
     ifMatch: true,
     idempotent: true,
   })

@@ -20,7 +20,7 @@ export class PlansController {
     summary:
       'Plan how to balance, consolidate, reallocate or wake, or how to drain, restore or evacuate a node; nothing is changed',
     body: PlanRequest,
-    answer: ClusterPlanResponse,
+    response: ClusterPlanResponse,
     status: 201,
     idempotent: true,
   })
@@ -35,7 +35,7 @@ export class PlansController {
   @Endpoint({
     summary: 'Plans, the newest first',
     query: PageQuery,
-    answer: pageResponse(ClusterPlanResponse),
+    response: pageResponse(ClusterPlanResponse),
   })
   list(
     @CurrentActor() actor: Actor,
@@ -45,7 +45,7 @@ export class PlansController {
   }
 
   @Get(':id')
-  @Endpoint({ summary: 'One plan', answer: ClusterPlanResponse })
+  @Endpoint({ summary: 'One plan', response: ClusterPlanResponse })
   show(@CurrentActor() actor: Actor, @Param('id') id: string): Promise<ClusterPlanView> {
     return this.plans.show(actor, id);
   }
@@ -54,7 +54,7 @@ export class PlansController {
   @HttpCode(202)
   @Endpoint({
     summary: 'Carry it out, unless it is older than ten minutes or what it counts on has changed',
-    answer: OperationResponse,
+    response: OperationResponse,
     status: 202,
     idempotent: true,
     problems: ['StaleGeneration'],
@@ -67,7 +67,7 @@ export class PlansController {
   @HttpCode(201)
   @Endpoint({
     summary: 'Plan the way back from what was carried out of it; nothing is changed',
-    answer: ClusterPlanResponse,
+    response: ClusterPlanResponse,
     status: 201,
     idempotent: true,
   })

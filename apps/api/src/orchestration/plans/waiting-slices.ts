@@ -5,8 +5,8 @@ import type { Database } from '../../platform/database/database.js';
 import { cpuToMilli } from '../../platform/resources/amounts.js';
 
 /** Requests that are looked at, those that have waited longest first. */
-const WAITING_MOST = 50;
-const NODES_MOST = 64;
+const MAX_WAITING = 50;
+const MAX_NODES = 64;
 
 const Asked = z.object({
   cpu: z.number().positive(),
@@ -24,7 +24,7 @@ export async function waitingSlices(
   const rows = await tx.waitingRequest.findMany({
     where: { state: 'waiting' },
     orderBy: { createdAt: 'asc' },
-    take: WAITING_MOST,
+    take: MAX_WAITING,
     select: { input: true },
   });
   return rows.map(({ input }) => slicesOf(input)).filter((slices) => slices.length > 0);
@@ -34,7 +34,7 @@ function slicesOf(input: unknown): ResourceAmounts[] {
   const asked = Asked.safeParse(input);
   if (!asked.success) return [];
   const { cpu, memoryMiB, diskGiB, networkMbps, replicas, nodes = minNodesFor(replicas) } = asked.data;
-  const count = Math.min(NODES_MOST, typeof nodes === 'number' ? nodes : nodes.length);
+  const count = Math.min(MAX_NODES, typeof nodes === 'number' ? nodes : nodes.length);
   const share = (amount: number): number => Math.ceil(amount / count);
   const one = {
     cpuMilli: share(cpuToMilli(cpu)),

@@ -19,7 +19,7 @@ export class WhatIfController {
   @Endpoint({
     summary: 'The cluster as it would be with other nodes, DRVMs or load; nothing is changed',
     body: WhatIfRequest,
-    answer: WhatIfResponse,
+    response: WhatIfResponse,
   })
   ask(
     @CurrentActor() actor: Actor,

@@ -20,7 +20,7 @@ export class PowerController {
   @Get('power')
   @Endpoint({
     summary: 'The power of every node: its state, how it is switched, what it draws',
-    answer: z.array(NodePowerResponse),
+    response: z.array(NodePowerResponse),
   })
   list(@CurrentActor() actor: Actor): Promise<NodePowerView[]> {
     return this.power.list(actor);
@@ -29,7 +29,7 @@ export class PowerController {
   @Get('nodes/:node/power')
   @Endpoint({
     summary: 'The power of a node: its state, how it is switched, what it draws',
-    answer: NodePowerResponse,
+    response: NodePowerResponse,
   })
   show(@CurrentActor() actor: Actor, @Param('node') reference: string): Promise<NodePowerView> {
     return this.power.show(actor, reference);
@@ -39,7 +39,7 @@ export class PowerController {
   @Endpoint({
     summary: 'Set how a node is switched and what it draws; secrets are kept sealed and never shown',
     body: PowerChange,
-    answer: NodePowerResponse,
+    response: NodePowerResponse,
     ifMatch: true,
     idempotent: true,
   })
@@ -56,7 +56,7 @@ export class PowerController {
   @HttpCode(200)
   @Endpoint({
     summary: 'Read the power of a node by its driver; nothing is switched',
-    answer: PowerReadingResponse,
+    response: PowerReadingResponse,
     problems: ['StateConflict'],
   })
   test(@CurrentActor() actor: Actor, @Param('node') reference: string): Promise<PowerReadingView> {
@@ -70,7 +70,7 @@ export class PowerController {
     description:
       'With `force`, which is the name of the node written again, also one on which DRVMs have something.',
     body: PowerSwitch,
-    answer: OperationResponse,
+    response: OperationResponse,
     status: 202,
     idempotent: true,
     problems: ['StateConflict', 'OperationUnderWay'],

@@ -20,7 +20,7 @@ export class SchedulesController {
   @Endpoint({
     summary: 'Schedules, with the times to come',
     query: PageQuery,
-    answer: pageResponse(ScheduleResponse),
+    response: pageResponse(ScheduleResponse),
   })
   list(
     @CurrentActor() actor: Actor,
@@ -33,7 +33,7 @@ export class SchedulesController {
   @Endpoint({
     summary: 'Have a plan made and carried out at the times of an expression of cron',
     body: NewSchedule,
-    answer: ScheduleResponse,
+    response: ScheduleResponse,
     status: 201,
     idempotent: true,
     problems: ['AlreadyExists'],
@@ -46,7 +46,7 @@ export class SchedulesController {
   }
 
   @Get(':schedule')
-  @Endpoint({ summary: 'A schedule, by name or id', answer: ScheduleResponse })
+  @Endpoint({ summary: 'A schedule, by name or id', response: ScheduleResponse })
   show(@CurrentActor() actor: Actor, @Param('schedule') reference: string): Promise<ScheduleView> {
     return this.schedules.show(actor, reference);
   }
@@ -55,7 +55,7 @@ export class SchedulesController {
   @Endpoint({
     summary: 'Change it, or stop it for a while',
     body: ScheduleChange,
-    answer: ScheduleResponse,
+    response: ScheduleResponse,
     ifMatch: true,
     idempotent: true,
   })
@@ -81,7 +81,7 @@ export class SchedulesController {
 
   @Post(':schedule/run')
   @HttpCode(200)
-  @Endpoint({ summary: 'Run it now, besides its times', answer: ScheduleResponse, idempotent: true })
+  @Endpoint({ summary: 'Run it now, besides its times', response: ScheduleResponse, idempotent: true })
   run(@CurrentActor() actor: Actor, @Param('schedule') reference: string): Promise<ScheduleView> {
     return this.schedules.run(actor, reference);
   }

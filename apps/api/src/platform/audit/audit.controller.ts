@@ -23,7 +23,7 @@ export class AuditController {
   @Endpoint({
     summary: 'Who did what, the newest first',
     query: PageQuery,
-    answer: pageResponse(AuditResponse),
+    response: pageResponse(AuditResponse),
   })
   list(
     @CurrentActor() actor: Actor,
@@ -37,7 +37,7 @@ export class AuditController {
   @Endpoint({
     summary: "Move the entries before a time to a file on the API's host; repeat while hasMore",
     body: ArchiveRequest,
-    answer: AuditArchiveView,
+    response: AuditArchiveView,
     problems: ['StateConflict'],
     idempotent: true,
   })
@@ -49,7 +49,7 @@ export class AuditController {
   }
 
   @Get('verify')
-  @Endpoint({ summary: 'Compute the chain of hashes again', answer: AuditVerificationResponse })
+  @Endpoint({ summary: 'Compute the chain of hashes again', response: AuditVerificationResponse })
   verify(@CurrentActor() actor: Actor): Promise<AuditVerification> {
     return this.audit.verify(actor);
   }

@@ -13,7 +13,7 @@ const MAX_KEY_LENGTH = 200;
 const UNDER_WAY_FOR_MS = 120_000;
 const KEPT_HEADERS = ['etag', 'location', 'content-type'] as const;
 
-interface KeptAnswer {
+interface StoredResponse {
   headers: Record<string, string>;
   body: unknown;
 }
@@ -75,7 +75,7 @@ export class IdempotencyInterceptor implements NestInterceptor {
         const value = reply.getHeader(name);
         if (typeof value === 'string') headers[name] = value;
       }
-      const kept: KeptAnswer = { headers, body: body ?? null };
+      const kept: StoredResponse = { headers, body: body ?? null };
       const answer = this.secretBox.seal(Buffer.from(JSON.stringify(kept)), `idempotency/${owner}/${key}`);
       await unrestricted.idempotencyKey.update({ where: id, data: { status: reply.statusCode, answer } });
       return body;
@@ -109,7 +109,7 @@ export class IdempotencyInterceptor implements NestInterceptor {
     }
     const { headers, body } = JSON.parse(
       this.secretBox.open(kept.answer, `idempotency/${id.actor}/${id.key}`).toString('utf8'),
-    ) as KeptAnswer;
+    ) as StoredResponse;
     void reply.status(kept.status).headers(headers).header('idempotency-replayed', 'true');
     return body;
   }

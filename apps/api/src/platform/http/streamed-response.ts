@@ -2,7 +2,7 @@ import { once } from 'node:events';
 import type { FastifyReply } from 'fastify';
 
 /** An answer whose parts are written as they come, no faster than they are read. Until it has begun, an error can still be told. */
-export class StreamedAnswer {
+export class StreamedResponse {
   hasBegun = false;
 
   constructor(

@@ -20,12 +20,12 @@ export interface EndpointDescription {
   description?: string;
   body?: z.ZodType;
   query?: z.ZodObject;
-  /** What a success answers. */
-  answer?: z.ZodType;
+  /** The body of a successful response. */
+  response?: z.ZodType;
   status?: number;
   /** Other successes, for instance the plan of a dry run; null for one without a body. */
   otherResponses?: Record<number, z.ZodType | null>;
-  /** An answer that is not JSON, or besides JSON: its media type, and the schema of a line or event of it. */
+  /** A response that is not JSON, or besides JSON: its media type, and the schema of a line or event of it. */
   media?: { type: string; schema?: z.ZodType };
   /**
    * Error codes of its own, beside those that follow from what it takes (problems.ts). Tests refuse an answer with a
@@ -58,7 +58,7 @@ export function Endpoint(description: EndpointDescription): MethodDecorator {
     summary,
     body,
     query,
-    answer,
+    response,
     status = 200,
     otherResponses = {},
     media,
@@ -70,7 +70,7 @@ export function Endpoint(description: EndpointDescription): MethodDecorator {
   const decorators: MethodDecorator[] = [
     ApiOperation({ summary, description: description.description }),
     ApiExtension(OWN_PROBLEMS, problems),
-    ApiResponse({ status, description: 'Success', ...contentOf(answer, media) }),
+    ApiResponse({ status, description: 'Success', ...contentOf(response, media) }),
     ApiResponse({
       status: 'default',
       description: 'An error, with its stable code',
@@ -126,11 +126,11 @@ export function Endpoint(description: EndpointDescription): MethodDecorator {
 const written = (schema: JsonSchema): Record<string, unknown> => schema as Record<string, unknown>;
 
 function contentOf(
-  answer: z.ZodType | undefined,
+  response: z.ZodType | undefined,
   media?: EndpointDescription['media'],
 ): { content?: Record<string, { schema: Record<string, unknown> }> } {
   const content: Record<string, { schema: Record<string, unknown> }> = {};
-  if (answer) content['application/json'] = { schema: written(openApiSchema(answer, 'output')) };
+  if (response) content['application/json'] = { schema: written(openApiSchema(response, 'output')) };
   if (media) {
     const schema: JsonSchema = media.schema ? openApiSchema(media.schema, 'output') : { type: 'string' };
     content[media.type] = { schema: written(schema) };

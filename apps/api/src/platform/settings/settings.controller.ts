@@ -20,14 +20,14 @@ export class SettingsController {
   @Get()
   @Endpoint({
     summary: 'What may be set, and what holds now',
-    answer: z.object({ items: z.array(SettingResponse) }),
+    response: z.object({ items: z.array(SettingResponse) }),
   })
   async list(@CurrentActor() actor: Actor): Promise<{ items: SettingView[] }> {
     return { items: await this.settings.list(actor) };
   }
 
   @Put(':key')
-  @Endpoint({ summary: 'Set it', body: NewValue, answer: SettingResponse, idempotent: true })
+  @Endpoint({ summary: 'Set it', body: NewValue, response: SettingResponse, idempotent: true })
   set(
     @CurrentActor() actor: Actor,
     @Param('key') key: string,
@@ -37,7 +37,7 @@ export class SettingsController {
   }
 
   @Delete(':key')
-  @Endpoint({ summary: 'Go back to what holds without it', answer: SettingResponse, idempotent: true })
+  @Endpoint({ summary: 'Go back to what holds without it', response: SettingResponse, idempotent: true })
   unset(@CurrentActor() actor: Actor, @Param('key') key: string): Promise<SettingView> {
     return this.settings.unset(actor, key);
   }

@@ -12,7 +12,7 @@ export interface RedfishEndpoint {
   authority?: string;
 }
 
-export interface RedfishAnswer {
+export interface RedfishResponse {
   status: number;
   headers: Readonly<Record<string, string | string[] | undefined>>;
   body: Record<string, unknown>;
@@ -30,12 +30,12 @@ export async function redfishRequest(
   headers: Readonly<Record<string, string>>,
   body: unknown,
   signal: AbortSignal,
-): Promise<RedfishAnswer> {
+): Promise<RedfishResponse> {
   const either = AbortSignal.any([signal, AbortSignal.timeout(CONNECT_MS + ANSWER_MS)]);
   const socket = await proven(endpoint, either);
   const text = body === undefined ? '' : JSON.stringify(body);
   try {
-    return await new Promise<RedfishAnswer>((resolve, reject) => {
+    return await new Promise<RedfishResponse>((resolve, reject) => {
       const outgoing = request(
         {
           method,

@@ -1,7 +1,7 @@
 import { setTimeout as delay } from 'node:timers/promises';
 import { z } from 'zod';
 import { driverFailed, type PowerDriver, type PowerReading, unread } from './power-driver.js';
-import { type RedfishAnswer, type RedfishEndpoint, redfishRequest } from './redfish-client.js';
+import { type RedfishEndpoint, type RedfishResponse, redfishRequest } from './redfish-client.js';
 
 export const RedfishSettings = z.strictObject({
   host: z.string().regex(/^[A-Za-z0-9:._-]{1,253}$/, 'is a name or an address'),
@@ -197,7 +197,7 @@ class Service {
     );
   }
 
-  async #system(): Promise<RedfishAnswer> {
+  async #system(): Promise<RedfishResponse> {
     const systems = linkOf(this.#root.Systems) ?? `${ROOT}Systems`;
     const { body } = await this.#ask('GET', systems);
     const members = ((body.Members ?? []) as unknown[]).flatMap((member) => linkOf(member) ?? []);
@@ -256,7 +256,7 @@ class Service {
     }
   }
 
-  async #ask(method: string, path: string, body?: unknown): Promise<RedfishAnswer> {
+  async #ask(method: string, path: string, body?: unknown): Promise<RedfishResponse> {
     const answer = await this.#send(method, path, body, {});
     if (answer.status >= 200 && answer.status < 300) return answer;
     throw refused(answer, `${method} ${path}`);
@@ -268,7 +268,7 @@ class Service {
     path: string,
     body: unknown,
     headers: Record<string, string>,
-  ): Promise<RedfishAnswer> {
+  ): Promise<RedfishResponse> {
     for (let attempt = 1; ; attempt++) {
       const all = { ...this.#authorization, ...headers };
       const answer = await redfishRequest(this.endpoint, method, path, all, body, this.signal);
@@ -294,7 +294,7 @@ function samePlace(value: unknown): string | null {
   return path.startsWith('/') && !path.startsWith('//') ? path : null;
 }
 
-function refused({ status, body }: RedfishAnswer, what: string): Error {
+function refused({ status, body }: RedfishResponse, what: string): Error {
   const error = body.error as Resource | undefined;
   const more = (error?.['@Message.ExtendedInfo'] ?? []) as Resource[];
   // iLO sends a message's id and arguments without its text.
