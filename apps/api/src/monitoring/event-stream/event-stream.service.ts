@@ -1,6 +1,9 @@
+import { setTimeout as delay } from 'node:timers/promises';
 import type { EventView } from '@drvs/contracts';
 import { Injectable } from '@nestjs/common';
 import type { Actor } from '../../platform/access/actor.js';
+import { Database } from '../../platform/database/database.js';
+import { eventHorizon } from '../../platform/events/event-horizon.js';
 import { EventsService } from '../../platform/events/events.service.js';
 import { LedgerSession } from '../../platform/jobs/ledger-session.js';
 
@@ -14,7 +17,11 @@ const GATHER_MS = 50;
 /** Events as they happen. */
 @Injectable()
 export class EventStream {
+  /** Shared by all followers, so that idle ones cost the database nothing. */
+  #poll: Promise<bigint> | null = null;
+
   constructor(
+    private readonly database: Database,
     private readonly events: EventsService,
     private readonly notices: LedgerSession,
   ) {}
@@ -22,13 +29,14 @@ export class EventStream {
   /** Those that the actor may see, each once and in order, after the event `since`; without it, from now on. */
   async *follow(actor: Actor, since: string | null, signal: AbortSignal): AsyncGenerator<EventView> {
     let last = since ?? (await this.#newest(actor));
+    let horizon: bigint | null = null;
     while (!signal.aborted) {
       const batch = await this.events.since(actor, last, BATCH);
       for (const event of batch) {
         yield event;
         last = event.id;
       }
-      if (batch.length < BATCH) await this.#next(signal);
+      if (batch.length < BATCH) horizon = await this.#horizonAfter(horizon, signal);
     }
   }
 
@@ -37,8 +45,23 @@ export class EventStream {
     return newest?.id ?? '0';
   }
 
-  async #next(signal: AbortSignal): Promise<void> {
-    await this.notices.nextOf('drvs_event', LOOK_EVERY_MS, signal);
-    await new Promise((resolve) => setTimeout(resolve, GATHER_MS));
+  /** Waits until events have settled beyond `horizon`. */
+  async #horizonAfter(horizon: bigint | null, signal: AbortSignal): Promise<bigint> {
+    for (;;) {
+      this.#poll ??= this.#pollHorizon();
+      const next = await this.#poll;
+      signal.throwIfAborted();
+      if (next !== horizon) return next;
+    }
+  }
+
+  async #pollHorizon(): Promise<bigint> {
+    try {
+      await this.notices.nextOf('drvs_event', LOOK_EVERY_MS, new AbortController().signal);
+      await delay(GATHER_MS);
+    } finally {
+      this.#poll = null;
+    }
+    return eventHorizon(this.database);
   }
 }
