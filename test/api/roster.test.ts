@@ -10,6 +10,8 @@ import { type StartedCluster, startCluster, until } from '../support/cluster.js'
 const NAMES = ['node1', 'node2', 'node3', 'node4'];
 const WITHIN_MS = 120_000;
 const agents = new Map<string, AgentWorld>();
+/** A restarted agent has its spent token: with a new one, a removed agent would enrol again. */
+const tokens = new Map<string, string>();
 let started: StartedCluster;
 
 beforeAll(async () => {
@@ -22,9 +24,11 @@ afterAll(async () => {
 });
 
 async function start(name: string, apiUrl = started.api.url): Promise<void> {
-  if (!agents.has(name)) agents.set(name, await AgentWorld.create());
-  const token = await started.cluster.enrolToken();
-  agents.get(name)!.spawn({ DRVS_NODE_NAME: name, DRVS_API_URL: apiUrl, DRVS_ENROL_TOKEN: token });
+  if (!agents.has(name)) {
+    agents.set(name, await AgentWorld.create());
+    tokens.set(name, await started.cluster.enrolToken());
+  }
+  agents.get(name)!.spawn({ DRVS_NODE_NAME: name, DRVS_API_URL: apiUrl, DRVS_ENROL_TOKEN: tokens.get(name) });
 }
 
 const kill = (name: string) => agents.get(name)!.kill('SIGKILL');
