@@ -22,3 +22,21 @@ test('unacknowledged output outlasts rotation and newer logs', () => {
     rmSync(dataFolder, { recursive: true });
   }
 });
+
+test('a late call to a closed store leaves the files of its successor open', () => {
+  const dataFolder = mkdtempSync(join(tmpdir(), 'drvs-logs-'));
+  const former = new HostOutputStore({ dataFolder });
+  former.create(1);
+  former.close();
+  const next = new HostOutputStore({ dataFolder });
+  try {
+    next.create(2);
+    former.finish(1);
+    next.append(2, 'stdout', Buffer.from('kept'));
+    next.finish(2);
+    expect(next.read(2, 0, 10).map(({ bytes }) => Buffer.from(bytes).toString())).toEqual(['kept']);
+  } finally {
+    next.close();
+    rmSync(dataFolder, { recursive: true });
+  }
+});

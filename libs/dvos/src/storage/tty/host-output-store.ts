@@ -226,8 +226,8 @@ export class HostOutputStore implements OutputStore {
   abandon(): void {
     if (this.#timer) clearTimeout(this.#timer);
     this.#timer = null;
-    for (const segment of this.#open) closeSync(segment.fd);
-    this.#open.clear();
+    // A late call must not find a descriptor that the host has given to another file since.
+    for (const segment of this.#open) this.#shut(segment);
   }
 
   #trouble(what: string, error: unknown): void {
