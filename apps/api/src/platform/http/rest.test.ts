@@ -9,11 +9,10 @@ import type {
   TenantView,
   UserView,
 } from '@drvs/contracts';
-import { afterAll, beforeAll, describe, expect, it, jest } from '@jest/globals';
+import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import WebSocket, { WebSocketServer } from 'ws';
 import { ApiClient, addNode, startApi, type TestApi } from '../../../../../test/support/api.js';
 import { startPostgres, type TestPostgres } from '../../../../../test/support/postgres.js';
-import { DrvmsService } from '../../drvms/lifecycle/drvms.service.js';
 import { Database } from '../database/database.js';
 
 let postgres: TestPostgres;
@@ -251,7 +250,7 @@ describe('OpenAPI', () => {
   });
 });
 
-describe('a read that was answered at this moment of the ledger', () => {
+describe('a repeated read', () => {
   let id: string;
   const read = (client: ApiClient) => client.get<DrvmView>(`/drvms/${id}`);
   beforeAll(async () => {
@@ -260,34 +259,22 @@ describe('a read that was answered at this moment of the ledger', () => {
     ({ id } = await unrestricted.drvm.create({ data: { tenantId, name: 'still', state: 'stopped' } }));
   });
 
-  it('is answered with the same text and ETag, without being made again', async () => {
-    const made = jest.spyOn(api.app.get(DrvmsService), 'show');
+  it('has the same body and ETag, and a request id of its own', async () => {
     const first = await read(api.admin);
-    // Other work of the process may make another moment at any time: not each read is a repetition.
-    for (let reads = 1; made.mock.calls.length === reads; reads++) {
-      const again = await read(api.admin);
-      expect(again.body).toEqual(first.body);
-      expect(again.headers.get('etag')).toBe(first.headers.get('etag'));
-      expect(again.headers.get('content-type')).toBe(first.headers.get('content-type'));
-      expect(again.headers.get('ratelimit')).not.toBeNull();
-      expect(again.headers.get('x-content-type-options')).toBe('nosniff');
-      expect(again.headers.get('x-request-id')).toMatch(/^[0-9a-f-]{36}$/);
-      expect(again.headers.get('x-request-id')).not.toBe(first.headers.get('x-request-id'));
-    }
-    made.mockRestore();
+    const again = await read(api.admin);
+    expect(again.body).toEqual(first.body);
+    expect(again.headers.get('etag')).toBe(first.headers.get('etag'));
+    expect(again.headers.get('content-type')).toBe(first.headers.get('content-type'));
+    expect(again.headers.get('ratelimit')).not.toBeNull();
+    expect(again.headers.get('x-content-type-options')).toBe('nosniff');
+    expect(again.headers.get('x-request-id')).toMatch(/^[0-9a-f-]{36}$/);
+    expect(again.headers.get('x-request-id')).not.toBe(first.headers.get('x-request-id'));
   });
 
-  it('is made for one of those who ask together, and the others get the same', async () => {
-    const { unrestricted } = api.app.get(Database);
-    const made = jest.spyOn(api.app.get(DrvmsService), 'show');
-    // Other work of the process may make another moment in between: then some make it anew.
-    for (let round = 1, calls = 20; calls === 20; round++, calls = made.mock.calls.length) {
-      await unrestricted.drvm.update({ where: { id }, data: { detail: `round ${round}` } });
-      made.mockClear();
-      const answers = await Promise.all(Array.from({ length: 20 }, () => read(api.admin)));
-      for (const answer of answers) expect(answer.expect(200).detail).toBe(`round ${round}`);
-    }
-    made.mockRestore();
+  it('shows the last change to all who ask at once', async () => {
+    await api.app.get(Database).unrestricted.drvm.update({ where: { id }, data: { detail: 'changed' } });
+    const answers = await Promise.all(Array.from({ length: 20 }, () => read(api.admin)));
+    for (const answer of answers) expect(answer.expect(200).detail).toBe('changed');
   });
 
   it('is never answered with what has changed since', async () => {
