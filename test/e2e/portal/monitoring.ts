@@ -1,0 +1,70 @@
+import { readFile } from 'node:fs/promises';
+import { expect, it } from '@jest/globals';
+import { axeViolations, keepScreenshot } from '../../support/browser.js';
+import { open, stack, supra } from './site.js';
+
+export function monitoringTests() {
+  it('tells of an alert in the header, and keeps it quiet when told', async () => {
+    const page = await open(supra);
+    const bell = page.getByRole('link', { name: /^[1-9]\d* alerts? (is|are) firing$/ });
+    await bell.waitFor({ timeout: 60_000 });
+    await bell.click();
+    await page
+      .getByRole('row', { name: /always/ })
+      .first()
+      .waitFor();
+    await keepScreenshot(page, 'alerts-light-en');
+    await page.getByRole('button', { name: /^Silence always · node\/node1/ }).click();
+    await page.getByRole('menuitem', { name: 'for an hour' }).click();
+    await page.getByRole('button', { name: /^Be told again of always · node\/node1/ }).waitFor();
+  }, 120_000);
+
+  it('shows usage, which may be taken along as CSV', async () => {
+    const page = await open(supra, '/usage');
+    await page.getByRole('row', { name: /^demo/ }).waitFor();
+    const [download] = await Promise.all([
+      page.waitForEvent('download'),
+      page.getByRole('link', { name: 'Export as CSV' }).click(),
+    ]);
+    expect(download.suggestedFilename()).toBe('usage-tenant-month.csv');
+    expect(await readFile(await download.path(), 'utf8')).toMatch(/demo/);
+  }, 60_000);
+
+  it('changes what is watched, who is told, what is done by itself, and the settings', async () => {
+    const page = await open(supra, '/alerts/rules');
+    const dialog = page.getByRole('dialog');
+    await page.getByRole('button', { name: 'New webhook' }).click();
+    await dialog.getByLabel('Address').fill('https://chat.example.org/hooks/drvs');
+    await dialog.getByRole('button', { name: 'New webhook' }).click();
+    expect(await dialog.getByTestId('secret').textContent()).toMatch(/^whsec_/);
+    await dialog.getByRole('button', { name: 'Done' }).click();
+    await page.getByRole('button', { name: 'New rule' }).click();
+    await dialog.getByLabel('Name').fill('hot');
+    await dialog.getByLabel('What is watched').selectOption('node.cpu');
+    await dialog.getByLabel('Mail to').fill('ana@example.org, jose@example.org');
+    await dialog.getByLabel('https://chat.example.org/hooks/drvs').check();
+    expect(await axeViolations(page)).toEqual([]);
+    await dialog.getByRole('button', { name: 'New rule' }).click();
+    const rule = page.getByRole('row', { name: /^hot/ });
+    await rule.getByText('ana@example.org, jose@example.org, chat.example.org').waitFor();
+    await rule.getByRole('button').click();
+    await page.getByRole('menuitem', { name: 'Do not watch' }).click();
+    await rule.getByText('not watched').waitFor();
+
+    await page.goto(`${stack.url}/plans`);
+    await page.getByRole('button', { name: 'New schedule' }).click();
+    await dialog.getByLabel('Name').fill('night');
+    await dialog.getByRole('button', { name: 'New schedule' }).click();
+    await page.getByRole('row', { name: /^night Consolidate 0 2 \* \* \*/ }).waitFor();
+
+    await page.goto(`${stack.url}/settings`);
+    await page.getByRole('button', { name: 'Change: Days that ended operations are kept' }).click();
+    await dialog.getByLabel('Value').fill('120');
+    await dialog.getByRole('button', { name: 'Keep' }).click();
+    await page.getByRole('row', { name: /operations\.keptDays 120/ }).waitFor();
+
+    await page.goto(`${stack.url}/`);
+    await page.getByRole('button', { name: 'Add a node' }).click();
+    await dialog.getByText(/DRVS_ENROL_TOKEN=\S+/).waitFor();
+  }, 120_000);
+}

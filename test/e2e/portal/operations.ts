@@ -1,0 +1,164 @@
+import { expect, it } from '@jest/globals';
+import { axeViolations, keepScreenshot } from '../../support/browser.js';
+import { eventually } from '../../support/stack.js';
+import { aula, open, processes, stack, supra } from './site.js';
+
+export function operationTests() {
+  it('plans the draining of a node, carries it out, and tells of it', async () => {
+    const page = await open(supra, '/plans');
+    const [demo] = await processes();
+    const node = demo!.node;
+    await page.getByText('Drain', { exact: true }).click();
+    await page.getByRole('combobox', { name: 'Node' }).selectOption(node);
+    await page.getByRole('button', { name: 'Make the plan' }).click();
+    const plan = page.getByRole('region', { name: 'Plan' });
+    await plan.getByText(`Close ${node} to what is new`).waitFor();
+    await plan
+      .getByText(new RegExp(`Move process ${demo?.pid} of aula|Move what aula holds`))
+      .first()
+      .waitFor();
+    await keepScreenshot(page, 'plan-light-en');
+    expect(await axeViolations(page)).toEqual([]);
+    await plan.getByRole('button', { name: /Carry out/ }).click();
+    await plan.locator('[role=status][data-state=succeeded]').waitFor({ timeout: 60_000 });
+    await plan.getByRole('button', { name: 'Plan the way back' }).click();
+    await plan.getByText('Undo', { exact: false }).first().waitFor();
+    await page.getByRole('button', { name: /^(Operations|\d+ operations? goe?s? on)$/ }).click();
+    const drawer = page.getByRole('dialog', { name: 'Operations' });
+    await drawer.getByText('Carry out a plan').first().waitFor();
+    await keepScreenshot(page, 'operations-drawer-light-en');
+    expect(await axeViolations(page)).toEqual([]);
+    await page.keyboard.press('Escape');
+    await page.goto(`${stack.url}/activity?q=${node}`);
+    await page
+      .getByRole('row', { name: new RegExp(node) })
+      .first()
+      .waitFor();
+    await keepScreenshot(page, 'activity-light-en');
+    await stack.rest('POST', `nodes/${node}/restore`, { mode: 'stay' });
+  }, 120_000);
+
+  it('shows what would be with other nodes, and leads to the plan', async () => {
+    const page = await open(supra, '/what-if');
+    await page.getByRole('combobox', { name: 'Without these nodes' }).click();
+    const removed = page.getByRole('listbox', { name: 'Without these nodes' });
+    await removed.getByRole('option', { name: 'node3' }).click();
+    await page.getByLabel('Nodes more').fill('1');
+    await page.getByRole('button', { name: 'Show me' }).click();
+    const result = page.getByRole('region', { name: 'What would be' });
+    await result.getByRole('row', { name: /^node3 gone/ }).waitFor();
+    await result.getByRole('row', { name: /^new-node-1 new/ }).waitFor();
+    await keepScreenshot(page, 'what-if-light-en');
+    expect(await axeViolations(page)).toEqual([]);
+    await result.getByRole('link', { name: 'Plan: Drain · node3' }).click();
+    await page.waitForURL(/\/plans\?kind=drain&node=node3$/);
+  }, 60_000);
+
+  it('maintains nodes one after another, and shows how it goes', async () => {
+    const page = await open(supra, '/plans');
+    await page.getByRole('button', { name: 'Maintain nodes…' }).click();
+    const dialog = page.getByRole('dialog');
+    const begin = dialog.getByRole('button', { name: /^Begin/ });
+    expect(await begin.isDisabled()).toBe(true);
+    await dialog.getByRole('checkbox', { name: 'node2' }).check();
+    await dialog.getByRole('radio', { name: 'Give it back at once' }).check();
+    expect(await axeViolations(page)).toEqual([]);
+    await begin.click();
+    await dialog.locator('[role=status][data-state=succeeded]').waitFor({ timeout: 90_000 });
+  }, 120_000);
+
+  it('drains a node by its button, and brings back what left it', async () => {
+    const page = await open(supra, '/nodes/node2');
+    const dialog = page.getByRole('dialog');
+    const done = dialog.locator('[role=status][data-state=succeeded]');
+    await page.getByRole('button', { name: 'Drain' }).click();
+    await dialog.getByText('node2 is closed to what is new').waitFor();
+    await dialog.getByRole('button', { name: 'Drain' }).click();
+    await done.waitFor({ timeout: 90_000 });
+    await keepScreenshot(page, 'node-drained-light-en');
+    await dialog.getByRole('button', { name: 'Close' }).last().click();
+    await page.getByRole('button', { name: 'Restore' }).click();
+    await dialog.getByRole('radio', { name: 'Comes back' }).check();
+    await dialog.getByRole('button', { name: 'Restore' }).click();
+    await done.waitFor({ timeout: 90_000 });
+    await dialog.getByRole('button', { name: 'Close' }).last().click();
+    await page.getByRole('button', { name: 'Drain' }).waitFor();
+    await page.getByRole('button', { name: 'Power off' }).click();
+    await dialog.getByText('It is not drained').waitFor();
+    expect(await dialog.getByRole('button', { name: 'Power off' }).isDisabled()).toBe(true);
+    await dialog.getByRole('button', { name: 'Cancel' }).click();
+  }, 240_000);
+
+  it('resizes a DRVM that runs, after a look at what would come of it', async () => {
+    const page = await open(supra, '/drvms/aula');
+    await page.getByRole('button', { name: 'Actions' }).click();
+    await page.getByRole('menuitem', { name: 'Resize…' }).click();
+    const dialog = page.getByRole('dialog');
+    const resize = dialog.getByRole('button', { name: 'Resize' });
+    expect(await resize.isDisabled()).toBe(true);
+    await dialog.getByLabel('CPU', { exact: true }).fill('0.75');
+    await dialog.getByRole('region', { name: 'What would happen' }).getByRole('listitem').first().waitFor();
+    await keepScreenshot(page, 'resize-light-en');
+    expect(await axeViolations(page)).toEqual([]);
+    await resize.click();
+    await dialog.locator('[role=status][data-state=succeeded]').waitFor({ timeout: 90_000 });
+    await dialog.getByRole('button', { name: 'Close' }).last().click();
+    const { nodes } = await stack.json<{ nodes: { cpu: number }[] }>('drvm', 'show', 'aula');
+    expect(nodes.reduce((sum, { cpu }) => sum + cpu, 0)).toBeCloseTo(0.75);
+    await page.getByRole('img', { name: /^CPU used.* over the last hour/ }).waitFor();
+    // The remaining tests need its row, but not its load.
+    const stopped = await stack.rest('POST', 'drvms/aula/processes/1/kill', { signal: 'SIGSTOP' });
+    expect(stopped.status).toBeLessThan(300);
+  }, 150_000);
+
+  it('says where a DRVM may be and until when, and brings it where it may be', async () => {
+    const page = await open(supra, '/drvms/aula');
+    await page.getByRole('button', { name: 'Actions', exact: true }).click();
+    await page.getByRole('menuitem', { name: 'Settings…' }).click();
+    const dialog = page.getByRole('dialog');
+    await dialog.getByText('It has no end.').waitFor();
+    await dialog.getByRole('button', { name: 'End it then' }).click();
+    await dialog.getByText(/It ends on .* its files are kept/).waitFor();
+    await dialog.getByRole('button', { name: 'Without an end' }).click();
+    await dialog.getByText('It has no end.').waitFor();
+    const keep = dialog.getByRole('button', { name: 'Keep the rules' });
+    await dialog.getByLabel('Nodes with', { exact: true }).fill('golden');
+    // Another administrator was faster: nothing of that is lost, and nothing that was typed.
+    const others = await stack.graphql(
+      `mutation { setDrvmRules(drvm: "${(await aula()).id}", rules: { forbid: ["slow"] }) { generation } }`,
+    );
+    expect(others.errors).toBeUndefined();
+    await keep.click();
+    await dialog.getByText(/and you read/).waitFor();
+    await eventually('it shows both', async () => {
+      const fields = ['Nodes with', 'Nodes without'].map((name) => dialog.getByLabel(name, { exact: true }));
+      const [required, forbidden] = await Promise.all(fields.map((field) => field.inputValue()));
+      return required === 'golden' && forbidden === 'slow';
+    });
+    await keep.click();
+    await dialog.getByText('It is where these rules do not let it be').waitFor();
+    expect(await axeViolations(page)).toEqual([]);
+    await keepScreenshot(page, 'drvm-settings-light-en');
+    await dialog.getByRole('button', { name: 'Bring it where it may be' }).click();
+    await dialog.getByRole('alert').last().waitFor();
+    await dialog.getByLabel('Nodes with', { exact: true }).fill('');
+    await dialog.getByLabel('Nodes without', { exact: true }).fill('');
+    await dialog.getByRole('button', { name: 'Keep the rules' }).click();
+    await dialog.getByText('It is where these rules do not let it be').waitFor({ state: 'detached' });
+  }, 60_000);
+
+  it('changes what the planners go by, and says what contradicts itself', async () => {
+    const page = await open(supra, '/energy');
+    await page.getByRole('heading', { name: 'What the planners go by' }).waitFor();
+    await page.getByRole('radiogroup', { name: 'Consolidate' }).getByText('Off', { exact: true }).click();
+    await page.getByLabel('Nodes are filled up to').fill('95');
+    await page.getByRole('button', { name: 'Save' }).click();
+    await page.getByText(/the policy contradicts itself/).waitFor();
+    expect(await page.getByLabel('Nodes are filled up to').inputValue()).toBe('95 %');
+    await page.getByLabel('Nodes are filled up to').fill('70');
+    await page.getByRole('button', { name: 'Save' }).click();
+    await page.getByText('The planners go by this now').waitFor();
+    await page.getByText('Last changed by').waitFor();
+    await keepScreenshot(page, 'energy-light-en');
+  }, 60_000);
+}

@@ -1,0 +1,307 @@
+import { readFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { expect, it } from '@jest/globals';
+import { type ProcessSearch, processPage } from '../../../apps/api/src/drvms/processes/process-page.js';
+import { axeViolations, keepScreenshot } from '../../support/browser.js';
+import { cCompiler, compileC } from '../../support/c-program.js';
+import { testWith } from '../../support/requirements.js';
+import { eventually, ROOT } from '../../support/stack.js';
+import { browser, create, member, open, processes, stack, supra } from './site.js';
+
+/** Of the protocol graphql-transport-ws, what the browser sends. */
+interface ClientMessage {
+  id?: string;
+  type: string;
+  payload?: { query: string; variables: Omit<ProcessSearch, 'pid'> };
+}
+
+export function programTests() {
+  it("shows the demo program's output growing, and migrates it by its button", async () => {
+    const page = await open(supra);
+    await page.getByRole('link', { name: 'aula', exact: true }).click();
+    const output = page.getByTestId('output');
+    await eventually('the output grows', async () => {
+      const first = (await output.textContent()) ?? '';
+      await page.waitForTimeout(500);
+      const second = (await output.textContent()) ?? '';
+      return first.length > 60 && second.length > first.length && second.startsWith(first.slice(0, 40));
+    });
+    await keepScreenshot(page, 'drvm-light-en');
+    expect(await axeViolations(page)).toEqual([]);
+
+    const [demo] = await processes();
+    const target = ['node1', 'node2', 'node3'].find((name) => name !== demo?.node)!;
+    await page.getByRole('button', { name: `Migrate process ${demo?.pid}` }).click();
+    const dialog = page.getByRole('dialog');
+    await dialog.getByRole('radio', { name: target }).click();
+    await dialog.getByRole('button', { name: 'Migrate', exact: true }).click();
+    await dialog
+      .getByText(new RegExp(`Moved from ${demo?.node} to ${target}: .* sent, paused for`))
+      .waitFor();
+    await keepScreenshot(page, 'migrated-light-en');
+    const row = page.locator(`tr[data-pid="${demo?.pid}"]`);
+    await row.getByText(target, { exact: true }).waitFor();
+    await dialog.getByRole('button', { name: `Move it back to ${demo?.node}` }).click();
+    await row.getByText(demo!.node, { exact: true }).waitFor();
+    await dialog.getByText(new RegExp(`Moved from ${target} to ${demo?.node}`)).waitFor();
+    await dialog.getByRole('button', { name: 'Close' }).last().click();
+
+    // Dragged, it is asked about in the same dialog; and so by its key.
+    await row.dragTo(page.locator(`[data-node="${target}"]`));
+    await dialog.getByRole('radio', { name: target }).waitFor();
+    expect(await dialog.getByRole('radio', { name: target }).isChecked()).toBe(true);
+    await dialog.getByRole('button', { name: 'Cancel' }).click();
+    await dialog.waitFor({ state: 'hidden' });
+    await row.getByRole('button', { name: /primes/ }).focus();
+    await page.keyboard.press('m');
+    await dialog.getByText(`Migrate process ${demo?.pid} from ${demo?.node}`).waitFor();
+    await page.keyboard.press('Escape');
+    const after = ((await output.textContent()) ?? '').length;
+    await eventually('it prints on', async () => ((await output.textContent()) ?? '').length > after);
+  }, 90_000);
+
+  it('finds its way among ten thousand processes', async () => {
+    const rows = Array.from({ length: 10_001 }, (_, at) => ({
+      pid: at + 1,
+      node: `node${(at % 3) + 1}`,
+      state: 'waiting',
+      cpuMs: at === 7_776 ? 90_000 : 4,
+      memoryBytes: 65_536,
+      command: at === 0 ? '/bin/crowd' : `worker ${at}`,
+    }));
+    const context = await browser.newContext({
+      locale: 'en-GB',
+      viewport: { width: 1360, height: 900 },
+      storageState: await (await open(supra)).context().storageState(),
+    });
+    const page = await context.newPage();
+    // All is as ever but for the processes, which the API's own function looks up among these.
+    await page.routeWebSocket(/\/graphql$/, (socket) => {
+      const server = socket.connectToServer();
+      socket.onMessage((message) => {
+        const { id, type, payload } = JSON.parse(String(message)) as ClientMessage;
+        if (type !== 'subscribe' || !payload?.query.includes('processPage')) return server.send(message);
+        const data = { processPage: processPage(rows, { ...payload.variables, pid: null }) };
+        socket.send(JSON.stringify({ id, type: 'next', payload: { data } }));
+      });
+    });
+    await page.goto(`${stack.url}/drvms/aula`);
+    const shown = page.locator('tr[data-pid]');
+    await page.getByText('1–25 of 10,001').waitFor();
+    expect(await shown.count()).toBe(25);
+    expect(await axeViolations(page)).toEqual([]);
+    await keepScreenshot(page, 'crowd-light-en');
+
+    await page.getByRole('button', { name: 'Next' }).click();
+    await page.getByText('26–50 of 10,001').waitFor();
+    expect(await shown.first().getAttribute('data-pid')).toBe('26');
+    await page.getByRole('combobox', { name: 'Sorted by' }).selectOption('CPU time');
+    await page.locator('tr[data-pid="7777"]').waitFor();
+    expect(await shown.first().getAttribute('data-pid')).toBe('7777');
+    await page.getByRole('searchbox').fill('worker 999');
+    await page.getByText('1–11 of 11').waitFor();
+    await page.getByRole('searchbox').fill('nothing like it');
+    await page.getByText('No process has these words.').waitFor();
+    await context.close();
+  }, 60_000);
+
+  it('moves several processes at once, after a look at what it takes, and back', async () => {
+    const { pid } = await create<{ pid: number }>('drvms/aula/processes', {
+      program: '/bin/primes',
+      node: 'node2',
+    });
+    const page = await open(member, '/drvms/aula');
+    const here = (await processes()).filter(({ state }) => state !== 'zombie');
+    for (const each of here) await page.getByLabel(`Choose process ${each.pid}`, { exact: true }).check();
+    await page.getByRole('button', { name: `Migrate ${here.length} processes` }).click();
+    const dialog = page.getByRole('dialog');
+    await dialog.getByRole('radio', { name: 'node2' }).click();
+    await dialog.getByText(`Process ${pid} is there already`).waitFor();
+    expect(await dialog.getByRole('button', { name: 'Migrate' }).isDisabled()).toBe(true);
+    await dialog.getByRole('radio', { name: 'node3' }).click();
+    await dialog.getByText(/^About .* would move, with a pause of/).waitFor();
+    await dialog.getByRole('button', { name: 'Migrate' }).click();
+    const nodes = async () => new Set((await processes()).map(({ node }) => node));
+    await eventually('all are there', async () => [...(await nodes())].join() === 'node3');
+    await dialog.getByRole('button', { name: 'Move all back' }).click();
+    await eventually('they are apart again', async () => (await nodes()).size === 2);
+    await stack.rest('POST', `drvms/aula/processes/${pid}/kill`, { signal: 'SIGKILL' });
+  }, 90_000);
+
+  it('runs a program and shows its end', async () => {
+    const page = await open(member, '/drvms/aula');
+    await page.getByRole('button', { name: 'Run a program' }).click();
+    const dialog = page.getByRole('dialog');
+    await dialog.getByLabel('Program').fill('/bin/hello');
+    await dialog.getByRole('button', { name: 'Run a program' }).click();
+    await page.getByText('exit code 0').waitFor();
+  }, 60_000);
+
+  it('shows progress while a program loads', async () => {
+    const page = await open(member, '/drvms/aula');
+    const loaded = Promise.withResolvers<void>();
+    await page.route('**/graphql', async (route) => {
+      if (route.request().postData()?.includes('runProgram')) await loaded.promise;
+      await route.continue();
+    });
+    await page.getByRole('button', { name: 'Run a program' }).click();
+    const dialog = page.getByRole('dialog');
+    await dialog.getByLabel('Program').fill('/bin/hello');
+    await dialog.getByRole('button', { name: 'Run a program' }).click();
+    expect(await dialog.getByRole('timer').textContent()).toMatch(/Loading the program: \d+ s/);
+    await keepScreenshot(page, 'run-loading');
+    loaded.resolve();
+    await page.getByText('exit code 0').waitFor();
+    await page.unrouteAll({ behavior: 'wait' });
+  }, 60_000);
+
+  it('takes files in, shows them, gives them out, and runs a program that came so', async () => {
+    const page = await open(member, '/drvms/aula');
+    await page.getByRole('link', { name: 'Files' }).click();
+    await page.getByRole('button', { name: 'New folder' }).click();
+    const dialog = page.getByRole('dialog');
+    await dialog.getByLabel('Name').fill('día 1');
+    await dialog.getByRole('button', { name: 'Make it' }).click();
+    await page.getByRole('button', { name: 'día 1', exact: true }).click();
+    await page.getByText('This folder is empty').waitFor();
+
+    const hello = await readFile(join(ROOT, 'libs/dvos/dist/guest/hello.wasm'));
+    const files = [
+      { name: 'mío.wasm', mimeType: 'application/wasm', buffer: hello },
+      { name: 'notas.txt', mimeType: 'text/plain', buffer: Buffer.from('primero\n') },
+    ];
+    const upload = page.locator('input[type=file]');
+    await upload.setInputFiles(files);
+    const link = page.getByRole('link', { name: 'notas.txt' });
+    await link.waitFor();
+    await page.getByRole('link', { name: 'mío.wasm' }).waitFor();
+    expect(await axeViolations(page)).toEqual([]);
+    await keepScreenshot(page, 'files-light-en');
+    const textOf = async () => {
+      const [download] = await Promise.all([page.waitForEvent('download'), link.click()]);
+      return readFile(await download.path(), 'utf8');
+    };
+    expect(await textOf()).toBe('primero\n');
+
+    await upload.setInputFiles({ ...files[1]!, buffer: Buffer.from('segundo\n') });
+    await dialog.getByText('Replace notas.txt?').waitFor();
+    await dialog.getByRole('button', { name: 'Replace' }).click();
+    await eventually('it is the new one', async () => (await textOf()) === 'segundo\n');
+
+    await page.getByRole('button', { name: 'Actions for mío.wasm' }).click();
+    await page.getByRole('menuitem', { name: 'Rename' }).click();
+    await dialog.getByLabel('Name').fill('saludo.wasm');
+    await dialog.getByRole('button', { name: 'Rename' }).click();
+    await page.getByRole('link', { name: 'saludo.wasm' }).waitFor();
+    const { body } = await stack.rest<{ pid: number }>('POST', 'drvms/aula/processes', {
+      program: '/día 1/saludo.wasm',
+    });
+    await eventually('it greets', async () => /Hello/.test(await stack.printed('aula', body.pid)));
+
+    await page
+      .getByRole('navigation', { name: 'Folders above' })
+      .getByRole('button', { name: 'All' })
+      .click();
+    await page.getByRole('button', { name: 'Actions for día 1' }).click();
+    await page.getByRole('menuitem', { name: 'Delete' }).click();
+    await dialog.getByRole('button', { name: 'Delete' }).click();
+    await page.getByRole('button', { name: 'día 1', exact: true }).waitFor({ state: 'detached' });
+  }, 90_000);
+
+  it('keeps the output of a program that has ended, also after a reload', async () => {
+    const page = await open(member, '/drvms/aula');
+    await page.getByRole('button', { name: 'Run a program' }).click();
+    await page.getByRole('dialog').getByLabel('Program').fill('/bin/hello');
+    await page.getByRole('dialog').getByRole('button', { name: 'Run a program' }).click();
+    for (const _load of [1, 2]) {
+      await page.getByText('exit code 0').waitFor();
+      await page.getByRole('button', { name: /hello/, pressed: true }).waitFor();
+      expect((await page.getByTestId('output').textContent())!.match(/Hello/g)).toHaveLength(1);
+      await page.reload();
+    }
+  }, 90_000);
+
+  testWith('clang')(
+    'shows the output of a program that ended earlier, with colours and overwritten lines',
+    async () => {
+      const program = join(stack.data, '../colours.wasm');
+      await compileC((await cCompiler())!, join(ROOT, 'test/e2e/programs/colours.c'), program);
+      expect(await stack.drvs('run', 'aula', program)).toMatchObject({ code: 0 });
+      expect((await stack.drvs('ps', 'aula', '--ended')).stdout).toMatch(/exit 0 .* colours/);
+      const page = await open(member, '/drvms/aula');
+      await page.getByRole('button', { name: /colours/ }).click();
+      await page.getByText('exit code 0').waitFor();
+      expect(await page.getByTestId('output').textContent()).toBe('año π ROJO\n100%\nok\n');
+      expect(await page.getByText('ROJO').getAttribute('style')).toContain('rgb(255, 107, 107)');
+      expect(await axeViolations(page)).toEqual([]);
+      await keepScreenshot(page, 'ended-output');
+    },
+    90_000,
+  );
+
+  it('says that the API is away, keeps what was typed, and goes on when it is back', async () => {
+    const page = await open(member, '/drvms/aula');
+    await page.getByRole('button', { name: 'Run a program' }).click();
+    const dialog = page.getByRole('dialog');
+    await dialog.getByLabel('Program').fill('/bin/hello');
+    const lines = async () => (await page.getByTestId('output').textContent())!.split('\n');
+    await eventually('the demo program has printed', async () => (await lines()).length > 3);
+    const before = (await lines()).length;
+    const api = (await stack.parts()).find(({ name }) => name === 'api');
+    process.kill(api!.pid!, 'SIGKILL');
+    const run = dialog.getByRole('button', { name: 'Run a program' });
+    await run.click();
+    await dialog.getByText('The API does not answer').waitFor();
+    expect(await dialog.getByLabel('Program').inputValue()).toBe('/bin/hello');
+    // Behind the dialog all goes on where it was, without a line lost or told twice.
+    const after = await eventually('more is printed', async () => {
+      const now = await lines();
+      return now.length > before + 1 && now;
+    });
+    expect(new Set(after).size).toBe(after.length);
+    await run.click();
+    await page.getByText('exit code 0').waitFor();
+  }, 90_000);
+
+  it('joins a console, which goes on as it was after the page was left', async () => {
+    await stack.rest('POST', 'drvms/aula/consoles', { command: ['/bin/cat'] });
+    const page = await open(member, '/drvms/aula');
+    await page.getByRole('link', { name: 'Consoles' }).click();
+    const join = async () => {
+      await page.getByRole('tab', { name: /cat/ }).click();
+      await page.locator('[role=status][data-state=live]').waitFor();
+    };
+    const screen = page.locator('.xterm-rows');
+    const shows = (text: string) => screen.getByText(text).first().waitFor();
+    await join();
+    await page.keyboard.type('buen día\n');
+    await shows('buen día');
+    await keepScreenshot(page, 'console-light-en');
+
+    await page.reload();
+    await join();
+    await shows('buen día');
+    const paste = () =>
+      page.evaluate(`{
+        const clipboardData = new DataTransfer();
+        clipboardData.setData('text/plain', 'first\\nsecond\\n');
+        const event = new ClipboardEvent('paste', { clipboardData, bubbles: true, cancelable: true });
+        document.querySelector('.xterm-helper-textarea').dispatchEvent(event);
+      }`);
+    const dialog = page.getByRole('dialog');
+    await paste();
+    await dialog.getByRole('button', { name: 'Cancel' }).click();
+    await dialog.waitFor({ state: 'hidden' });
+    await paste();
+    await dialog.getByText('Paste 2 lines that will run at once?').waitFor();
+    await dialog.getByRole('button', { name: 'Paste' }).click();
+    await shows('second');
+    await page.getByRole('switch', { name: 'For screen readers' }).click();
+    expect(await axeViolations(page)).toEqual([]);
+    await page.emulateMedia({ colorScheme: 'dark' });
+    await keepScreenshot(page, 'console-dark-en');
+    await page.emulateMedia({ colorScheme: null });
+    await page.getByRole('button', { name: 'Hang up' }).click();
+    await page.locator('[role=status][data-state=ended]').waitFor();
+  }, 90_000);
+}

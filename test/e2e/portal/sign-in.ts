@@ -1,0 +1,119 @@
+import { expect, it } from '@jest/globals';
+import { axeViolations } from '../../support/browser.js';
+import { startIdentityProvider } from '../../support/identity-provider.js';
+import { browser, create, member, open, pages, stack, supra } from './site.js';
+
+export function signInTests() {
+  it('asks who one is, and says so when it is wrong', async () => {
+    const page = await browser.newPage({ locale: 'en-GB' });
+    await page.goto(`${stack.url}/drvms`);
+    await page.waitForURL(/\/login\?next=/);
+    await page.locator('input[autocomplete=username]').fill('supra');
+    await page.locator('input[autocomplete=current-password]').fill('not it');
+    await page.locator('button[type=submit]').click();
+    await page.getByText('User name or password is wrong.').waitFor();
+    await page.locator('input[autocomplete=current-password]').fill(supra.password);
+    await page.locator('button[type=submit]').click();
+    await page.waitForURL(/\/drvms$/);
+    pages.set(supra.name, page);
+    await page.setViewportSize({ width: 1360, height: 900 });
+  }, 60_000);
+
+  it('gives a person tokens for programs, and another password', async () => {
+    const { password } = await create<{ password: string }>('users', {
+      name: 'paula',
+      role: 'member',
+      tenant: 'demo',
+    });
+    const page = await open({ name: 'paula', password });
+    await page.getByRole('button', { name: 'paula' }).click();
+    await page.getByRole('menuitem', { name: 'Your account' }).click();
+    await page.getByRole('button', { name: 'New token' }).click();
+    const dialog = page.getByRole('dialog');
+    await dialog.getByLabel('Name').fill('nightly');
+    await dialog.getByRole('button', { name: 'Make the token' }).click();
+    const token = await dialog.getByTestId('secret').textContent();
+    await dialog.getByRole('button', { name: 'Done' }).click();
+    const whoAmI = async () => {
+      const headers = { authorization: `Bearer ${token}` };
+      return (await fetch(`${stack.url}/api/v1/auth/me`, { headers })).status;
+    };
+    expect(await whoAmI()).toBe(200);
+    await page.getByRole('button', { name: 'Revoke nightly' }).click();
+    await dialog.getByRole('button', { name: 'Revoke' }).click();
+    await page.getByText('No token is in force.').waitFor();
+    expect(await whoAmI()).toBe(401);
+
+    const change = async (present: string) => {
+      await page.getByLabel('Present password').fill(present);
+      await page.getByLabel('New password').fill('another one of mine');
+      await page.getByRole('button', { name: 'Change the password' }).click();
+    };
+    await change('not it');
+    await page.getByRole('main').getByRole('alert').waitFor();
+    await change(password);
+    await page.waitForURL(/\/login/);
+    await page.locator('input[autocomplete=username]').fill('paula');
+    await page.locator('input[autocomplete=current-password]').fill('another one of mine');
+    await page.locator('button[type=submit]').click();
+    await page.getByRole('heading', { name: 'Cluster' }).waitFor();
+    await page.context().close();
+    pages.delete('paula');
+  }, 90_000);
+
+  it('lets people sign in by the identity provider of their institution', async () => {
+    const provider = await startIdentityProvider(`${stack.url}/api/v1/auth/oidc/callback`);
+    try {
+      const page = await open(supra, '/settings');
+      await page.getByRole('button', { name: /^Change: Identity provider/ }).click();
+      const dialog = page.getByRole('dialog');
+      await dialog.getByLabel('People may sign in by it').click();
+      await dialog.getByLabel('Name on the button').fill('Campus');
+      await dialog.getByLabel('Issuer').fill(provider.issuer);
+      await dialog.getByLabel('Client ID').fill(provider.clientId);
+      await dialog.getByLabel('Client secret').fill(provider.clientSecret);
+      expect(await axeViolations(page)).toEqual([]);
+      await dialog.getByRole('button', { name: 'Keep' }).click();
+      await page.getByText(`Campus (${provider.issuer})`).waitFor();
+      await create('users', { name: 'ines', role: 'member', tenant: 'demo' });
+
+      const signInAs = async (name: string) => {
+        const context = await browser.newContext({ locale: 'en-GB' });
+        const hers = await context.newPage();
+        await hers.goto(`${stack.url}/login?next=%2Fdrvms`);
+        await hers.getByRole('link', { name: 'Sign in by Campus' }).click();
+        await hers.locator('input[name=login]').fill(name);
+        await hers.locator('input[name=password]').fill('hers alone');
+        await hers.locator('button[type=submit]').click();
+        await hers.getByRole('button', { name: 'Continue' }).click();
+        return hers;
+      };
+      const hers = await signInAs('ines');
+      await hers.waitForURL(/\/drvms$/);
+      await hers.getByRole('link', { name: 'aula' }).waitFor();
+      await hers.context().close();
+      // Neither who was not added, nor who has the name of an administrator.
+      for (const [name, refusal] of [
+        ['nobody', 'You are not known here yet'],
+        ['supra', 'Your name is somebody else’s here'],
+      ] as const) {
+        const his = await signInAs(name);
+        await his.getByText(refusal).waitFor();
+        await his.context().close();
+      }
+    } finally {
+      await provider.stop();
+    }
+  }, 120_000);
+
+  it('stays on the site after a sign-in whose return path names another host', async () => {
+    await using context = await browser.newContext();
+    const page = await context.newPage();
+    await page.goto(`${stack.url}/login?next=/%09/localhost:${new URL(stack.url).port}/drvms`);
+    await page.locator('input[autocomplete=username]').fill(member.name);
+    await page.locator('input[autocomplete=current-password]').fill(member.password);
+    await page.locator('button[type=submit]').click();
+    await page.waitForURL((url) => !url.search.includes('localhost'));
+    expect(page.url()).toBe(`${stack.url}/`);
+  });
+}
