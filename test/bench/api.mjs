@@ -1,17 +1,19 @@
 // The API against its peers, each beside ours in the same round:
-// - a DRVM read over REST with a token, against NestJS on Express that says hello;
+// - reads of different DRVMs over REST and over GraphQL, while heartbeats and writes go on, against a bare Fastify route
+//   that runs the SQL of the REST read;
 // - a quota changed over REST (validated, in one transaction with its audit entry), against pgbench's simple update;
-// - a GraphQL query of one field, signed in, against bare Mercurius;
 // - a page of 50 nodes with 50 callers;
 // - a job for a node through our queues, against bare BullMQ on the same PostgreSQL.
 // PostgreSQL is one for all of it and writes to its disk. `-- api read write` runs only those parts.
 import { execFile } from 'node:child_process';
 import { randomUUID } from 'node:crypto';
 import { dirname, join } from 'node:path';
+import { setTimeout as delay } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import autocannon from 'autocannon';
 import pg from 'pg';
+import { startAgents } from './support/agents.mjs';
 import { startApi, startServer } from './support/api-process.mjs';
 import { insertDrvms, insertNodes } from './support/cluster-rows.mjs';
 import { startPostgres } from './support/postgres.mjs';
@@ -26,15 +28,19 @@ const WRITERS = 8;
 const NODES = 100;
 const DRVMS = 500;
 const TENANTS = 200;
+/** During reads, a quota is changed this often. */
+const WRITE_EVERY_MS = 20;
 const JOBS = 300;
 const JOBS_AT_ONCE = 8;
+const DRVM_QUERY =
+  'query ($id: ID) { drvm(id: $id) { name tenant state slices { node cpu memoryMiB state } } }';
 const run = promisify(execFile);
 const peers = join(dirname(fileURLToPath(import.meta.url)), 'peers');
 
 const parts = process.argv.slice(2).filter((word) => !word.startsWith('-'));
 const wants = (part) => parts.length === 0 || parts.includes(part);
 
-/** Requests answered with 2xx in a second, and the latency that 99 of 100 stay below. */
+/** Requests answered with 2xx in a second, and the p99 latency. */
 async function load(options) {
   const { requests, latency, non2xx, errors } = await autocannon({ connections: CALLERS, ...options });
   if (non2xx > 0 || errors > 0) throw new Error(`${options.url}: ${non2xx} refused, ${errors} failed`);
@@ -117,30 +123,6 @@ const drvms = await insertDrvms(client, tenants[0], nodeIds, DRVMS, 2, {
 await client.query('ANALYZE');
 
 try {
-  if (wants('read')) {
-    const express = await startServer(join(peers, 'express.mjs'));
-    const requests = drvms.map((id) => ({ method: 'GET', path: `/api/v1/drvms/${id}`, headers }));
-    // All callers go through the 500 side by side: hardly one is asked for again before the ledger has changed.
-    for (const [name, asked] of [
-      ['a DRVM read over REST with a token', [requests[0]]],
-      ['500 DRVMs read so, each for the first time', requests],
-    ]) {
-      const { own, other } = await inTurn(
-        async (duration) => (await load({ url: api.url, requests: asked, duration })).rate,
-        async (duration) => (await load({ url: express.url, duration })).rate,
-      );
-      report.add({
-        name,
-        unit: 'requests/s',
-        ours: own,
-        peer: 'Nest on Express, hello',
-        peers: other,
-        wanted: { least: 1 },
-      });
-    }
-    await express.stop();
-  }
-
   if (wants('write')) {
     const hasPgbench = await run('pgbench', ['--version']).then(
       () => true,
@@ -178,29 +160,6 @@ try {
     });
   }
 
-  if (wants('graphql')) {
-    const mercurius = await startServer(join(peers, 'mercurius.mjs'), {}, '/graphql?query={hello}');
-    const query = (url, text, more = {}) => ({
-      url: `${url}/graphql`,
-      method: 'POST',
-      headers: { 'content-type': 'application/json', ...more },
-      body: JSON.stringify({ query: text }),
-    });
-    const { own, other } = await inTurn(
-      async (duration) => (await load({ ...query(api.url, '{ me { name } }', headers), duration })).rate,
-      async (duration) => (await load({ ...query(mercurius.url, '{ hello }'), duration })).rate,
-    );
-    await mercurius.stop();
-    report.add({
-      name: 'a GraphQL query of one field, signed in',
-      unit: 'requests/s',
-      ours: own,
-      peer: 'Mercurius',
-      peers: other,
-      wanted: { least: 0.6 },
-    });
-  }
-
   if (wants('page')) {
     const ours = [];
     const rates = [];
@@ -212,7 +171,7 @@ try {
       rates.push(rate);
     }
     report.add({
-      name: 'a page of 50 nodes, 50 callers, 99th of 100',
+      name: 'a page of 50 nodes, 50 callers, p99',
       unit: 'ms',
       ours,
       wanted: { most: 100 },
@@ -272,6 +231,67 @@ try {
       peers: other,
       wanted: { least: 0.5 },
     });
+  }
+
+  // Last: once the simulated agents have reported, their nodes count as up only while they send heartbeats.
+  if (wants('read')) {
+    const { TOKENS } = await source('apps/api/src/identity/auth/auth.service.ts');
+    const { DRVMS_BY_ID } = await source('apps/api/src/drvms/state/drvm-reads.ts');
+    const [{ id: tokenId }] = (await client.query('SELECT id FROM api_token')).rows;
+    const bare = await startServer(join(peers, 'bare-read.mjs'), {
+      DATABASE_URL: postgres.url,
+      STATEMENTS: JSON.stringify({ token: TOKENS, tokenId, drvm: DRVMS_BY_ID }),
+    });
+    const { rows: held } = await client.query(
+      'SELECT node_id, array_agg(drvm_id::text) AS drvm_ids FROM slice GROUP BY node_id',
+    );
+    const stopAgents = await startAgents(
+      api.url,
+      client,
+      held.map((row) => [row.node_id, row.drvm_ids]),
+    );
+    let isReading = true;
+    const writes = (async () => {
+      for (let n = 1; isReading; n++) {
+        await api.rest('PATCH', `/tenants/${tenants[1 + (n % (TENANTS - 1))]}`, { quota: { memoryMiB: n } });
+        await delay(WRITE_EVERY_MS);
+      }
+    })();
+    const rest = (id) => ({ method: 'GET', path: `/api/v1/drvms/${id}`, headers });
+    const graphql = (id) => ({
+      method: 'POST',
+      path: '/graphql',
+      headers: { ...headers, 'content-type': 'application/json' },
+      body: JSON.stringify({ query: DRVM_QUERY, variables: { id } }),
+    });
+    const answer = await (await fetch(`${api.url}/graphql`, graphql(drvms[0]))).json();
+    if (!answer.data?.drvm) throw new Error(`the GraphQL query fails: ${JSON.stringify(answer)}`);
+    // Each request picks its own DRVM: callers that walked one list side by side would share their rows.
+    const rateOf = (url, requestOf) => async (duration) => {
+      const setupRequest = (request) => ({
+        ...request,
+        ...requestOf(drvms[Math.floor(Math.random() * DRVMS)]),
+      });
+      return (await load({ url, requests: [{ setupRequest }], duration })).rate;
+    };
+    for (const [name, requestOf] of [
+      ['REST', rest],
+      ['GraphQL', graphql],
+    ]) {
+      const { own, other } = await inTurn(rateOf(api.url, requestOf), rateOf(bare.url, rest));
+      report.add({
+        name: `reads of ${DRVMS} DRVMs over ${name}, during heartbeats and writes`,
+        unit: 'requests/s',
+        ours: own,
+        peer: 'bare Fastify route',
+        peers: other,
+        wanted: { least: 0.5 },
+      });
+    }
+    isReading = false;
+    await writes;
+    stopAgents();
+    await bare.stop();
   }
 } finally {
   await client.end();

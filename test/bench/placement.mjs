@@ -309,7 +309,7 @@ for (const [name, once] of [
     if (r >= 0) times.push(performance.now() - begun);
   }
   report.add({
-    name: `${name} among 1,000 nodes, 99th of 100`,
+    name: `${name} among 1,000 nodes, p99`,
     unit: 'ms',
     ours: [quantile(times, 0.99)],
     wanted: { most: 10 },

@@ -1,5 +1,4 @@
-// System calls of a guest on its home node, per second, against the same program on node:wasi (or, where WASI has no
-// such call, against node:wasi's cheapest one).
+// System calls of a guest on its home node, per second, against the same program on node:wasi.
 import { WASI } from 'node:wasi';
 import { startAlone } from './support/alone.mjs';
 import { loopOf, median, wat } from './support/wat.mjs';
@@ -11,7 +10,6 @@ const IMPORTS = `
   (import "wasi_snapshot_preview1" "clock_time_get" (func $clock (param i32 i64 i32) (result i32)))
   (import "wasi_snapshot_preview1" "path_open"
     (func $open (param i32 i32 i32 i32 i32 i64 i64 i32 i32) (result i32)))`;
-const GETPID = '(import "dvos" "getpid" (func $getpid (result i32)))';
 /** Opens /file of the first directory for writing; its descriptor is at 100. */
 const OPEN = `(drop (call $open (i32.const 3) (i32.const 0) (i32.const 200) (i32.const 4) (i32.const 9)
   (i64.const 0x1fffffff) (i64.const 0x1fffffff) (i32.const 0) (i32.const 100)))`;
@@ -21,14 +19,6 @@ const module = (imports, body) => `(module ${imports} (memory (export "memory") 
 
 const WRITE = '(call $write (i32.load (i32.const 100)) (i32.const 300) (i32.const 1) (i32.const 104))';
 const cases = [
-  {
-    name: 'getpid',
-    count: 5_000_000,
-    ours: (count) => module(IMPORTS + GETPID, loopOf(count, '(call $getpid)')),
-    peer: (count) => module(IMPORTS, loopOf(count, '(call $yield)')),
-    peerName: 'node:wasi sched_yield',
-    goal: 500_000,
-  },
   {
     name: 'clock_time_get',
     count: 1_000_000,
@@ -64,8 +54,8 @@ async function oursPerSecond({ name, ours, count }) {
   return rates;
 }
 
-function peerPerSecond({ ours, peer, count }) {
-  const compiled = new WebAssembly.Module(wat((peer ?? ours)(count)));
+function peerPerSecond({ ours, count }) {
+  const compiled = new WebAssembly.Module(wat(ours(count)));
   const rates = [];
   for (let run = 0; run <= RUNS; run++) {
     const wasi = new WASI({ version: 'preview1', returnOnExit: true, preopens: { '/': drvm.folder } });

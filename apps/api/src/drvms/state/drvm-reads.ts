@@ -15,7 +15,7 @@ type SliceColumns = Omit<DrvmViewRow['slices'][number], 'node'> & {
 type Found = DrvmColumns & (SliceColumns | { drvmId: null });
 
 /** One statement for both, so that what is shown of them is of one moment. */
-const DRVMS = {
+export const DRVMS_BY_ID = {
   name: 'drvms-by-id',
   text: `SELECT ${columnsOf('drvm', 'd', DRVM_FIELDS)}, t.name AS "tenantName",
       ${columnsOf('slice', 's', SLICE_FIELDS)}, n.name AS "nodeName", n.last_seen_at AS "nodeSeenAt"
@@ -30,7 +30,7 @@ export class DrvmReads {
 
   constructor(database: Database) {
     this.#gathered = new Gathered(async (actor, ids) =>
-      viewsOf(await database.read<Found>(actor, DRVMS, [ids])),
+      viewsOf(await database.read<Found>(actor, DRVMS_BY_ID, [ids])),
     );
   }
 

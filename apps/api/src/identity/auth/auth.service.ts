@@ -86,7 +86,7 @@ interface SessionRow {
   viewedTenantId: string | null;
   viewUntil: Date | null;
 }
-const TOKENS = {
+export const TOKENS = {
   name: 'auth-tokens',
   text: `SELECT id, hash, name, tenant_id AS "tenantId", role, created_by_id AS "createdById", expires_at AS "expiresAt",
       revoked_at AS "revokedAt", last_used_at AS "lastUsedAt",
