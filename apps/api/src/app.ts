@@ -18,6 +18,7 @@ import { proxyPortal } from './platform/http/portal-proxy.js';
 import { ProblemFilter, sendProblem } from './platform/http/problem.filter.js';
 import { sendSecurityHeaders } from './platform/http/security-headers.js';
 import { serveOpenApi } from './platform/openapi/document.js';
+import { REFERENCE_PATH, serveReference } from './platform/openapi/swagger-ui.js';
 import { openSecret } from './server/secret/installation-secret.js';
 
 /** JSON bodies; files have a limit and a parser of their own. */
@@ -53,7 +54,7 @@ export async function createApp(config: Config): Promise<NestFastifyApplication>
   closeIdleConnections(fastify);
   if (config.basePath !== '') serveBelow(fastify, config.basePath, config.trustProxy);
   acceptDeadlines(fastify);
-  sendSecurityHeaders(fastify);
+  sendSecurityHeaders(fastify, REFERENCE_PATH);
   sendETags(fastify);
   validateInput(fastify);
   await fastify.register(cookie);
@@ -63,7 +64,8 @@ export async function createApp(config: Config): Promise<NestFastifyApplication>
   logAccess(fastify, logger.pino);
   app.get(MetricsService).observe(fastify);
   app.useGlobalFilters(new ProblemFilter());
-  serveOpenApi(app, config.version);
+  serveOpenApi(app, config.version, config.basePath);
+  serveReference(fastify);
   if (config.portalUrl !== null) await proxyPortal(app, `${config.portalUrl}${config.basePath}`);
   return app;
 }

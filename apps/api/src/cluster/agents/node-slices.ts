@@ -1,7 +1,7 @@
 import { Injectable } from '@nestjs/common';
 import type { DrvmState, DrvmWantedState } from '../../gen/client.js';
+import { BatchLoader } from '../../platform/database/batch-loader.js';
 import { Database } from '../../platform/database/database.js';
-import { Gathered } from '../../platform/database/gathered.js';
 
 /** What a node should hold, as far as its reports are compared with it. */
 export interface ExpectedSlice {
@@ -48,7 +48,7 @@ const SLICES = {
 /** Reads what nodes should hold; those that report at the same moment are read together. */
 @Injectable()
 export class NodeSlices {
-  readonly #slices = new Gathered<null, ExpectedSlice[]>(async (_, nodeIds) => {
+  readonly #slices = new BatchLoader<null, ExpectedSlice[]>(async (_, nodeIds) => {
     const { rows } = await this.database.pool.query<Row>({ ...SLICES, values: [nodeIds] });
     const byNode = Map.groupBy(rows, ({ node_id }) => node_id);
     return new Map([...byNode].map(([nodeId, found]) => [nodeId, found.map(expectedOf)]));

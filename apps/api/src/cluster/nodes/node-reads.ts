@@ -1,9 +1,9 @@
 import type { NodeView, Page } from '@drvs/contracts';
 import type { Actor } from '../../platform/access/actor.js';
 import { scopeOf } from '../../platform/database/actor-statements.js';
+import { BatchLoader } from '../../platform/database/batch-loader.js';
 import { columnsOf } from '../../platform/database/columns.js';
 import type { Database } from '../../platform/database/database.js';
-import { Gathered } from '../../platform/database/gathered.js';
 import { pageOf } from '../../platform/http/paging.js';
 import { NODE_FIELDS, type NodeSummary, nodeViewOf } from './node-view.js';
 
@@ -29,10 +29,10 @@ const NODES = {
 
 /** Pages of nodes. The same one asked for by many at once is read, and made, once for all of them. */
 export class NodeReads {
-  readonly #pages: Gathered<Actor, Page<NodeView>>;
+  readonly #pages: BatchLoader<Actor, Page<NodeView>>;
 
   constructor(database: Database) {
-    this.#pages = new Gathered(async (actor, keys) => {
+    this.#pages = new BatchLoader(async (actor, keys) => {
       const pages = new Map<string, Page<NodeView>>();
       for (const key of keys) {
         const [limit, after] = JSON.parse(key) as [number, string | null];

@@ -1,9 +1,9 @@
 import type { DrvmView } from '@drvs/contracts';
 import type { Actor } from '../../platform/access/actor.js';
 import { scopeOf } from '../../platform/database/actor-statements.js';
+import { BatchLoader } from '../../platform/database/batch-loader.js';
 import { columnsOf } from '../../platform/database/columns.js';
 import type { Database } from '../../platform/database/database.js';
-import { Gathered } from '../../platform/database/gathered.js';
 import { DRVM_FIELDS, type DrvmViewRow, drvmViewOf, SLICE_FIELDS } from './drvm-view.js';
 
 type DrvmColumns = Omit<DrvmViewRow, 'tenant' | 'slices'> & { tenantName: string };
@@ -26,17 +26,17 @@ export const DRVMS_BY_ID = {
 
 /** DRVMs by id, as they are shown: what is asked most often. Those asked for at the same moment are read together. */
 export class DrvmReads {
-  readonly #gathered: Gathered<Actor, DrvmView>;
+  readonly #loader: BatchLoader<Actor, DrvmView>;
 
   constructor(database: Database) {
-    this.#gathered = new Gathered(async (actor, ids) =>
+    this.#loader = new BatchLoader(async (actor, ids) =>
       viewsOf(await database.read<Found>(actor, DRVMS_BY_ID, [ids])),
     );
   }
 
   /** Undefined when there is none that the actor may see. */
   view(actor: Actor, id: string): Promise<DrvmView | undefined> {
-    return this.#gathered.load(scopeOf(actor), actor, id.toLowerCase());
+    return this.#loader.load(scopeOf(actor), actor, id.toLowerCase());
   }
 }
 

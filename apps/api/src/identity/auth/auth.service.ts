@@ -7,8 +7,8 @@ import { mayDo, requirePermission } from '../../platform/access/permissions.js';
 import { isSecretOf, newSecret, parseApiToken, sameSecret, sha256 } from '../../platform/access/secrets.js';
 import { AuditService } from '../../platform/audit/audit.service.js';
 import type { Statement } from '../../platform/database/actor-statements.js';
+import { BatchLoader } from '../../platform/database/batch-loader.js';
 import { Database } from '../../platform/database/database.js';
-import { Gathered } from '../../platform/database/gathered.js';
 import { clientNetwork } from '../../platform/http/client-network.js';
 import { byReference } from '../../platform/http/reference.js';
 import { LoginThrottle } from './login-throttle.js';
@@ -108,8 +108,8 @@ const SESSIONS = {
  */
 @Injectable()
 export class AuthService {
-  readonly #tokens = this.#gathered<TokenRow>(TOKENS, ({ id }) => id);
-  readonly #sessions = this.#gathered<SessionRow>(SESSIONS, ({ hash }) => hash);
+  readonly #tokens = this.#loader<TokenRow>(TOKENS, ({ id }) => id);
+  readonly #sessions = this.#loader<SessionRow>(SESSIONS, ({ hash }) => hash);
 
   constructor(
     private readonly database: Database,
@@ -276,11 +276,11 @@ export class AuthService {
   }
 
   /** Rows by key, those of requests that arrive together in one query. */
-  #gathered<Row extends pg.QueryResultRow>(
+  #loader<Row extends pg.QueryResultRow>(
     statement: Statement,
     keyOf: (row: Row) => string,
-  ): Gathered<null, Row> {
-    return new Gathered(async (_, keys) => {
+  ): BatchLoader<null, Row> {
+    return new BatchLoader(async (_, keys) => {
       const rows = await this.database.readSystem<Row>(statement, [keys]);
       return new Map(rows.map((row) => [keyOf(row), row]));
     });

@@ -1,4 +1,5 @@
 import type { UsageRow, UsageView } from '@drvs/contracts';
+import { stringify } from 'csv-stringify/sync';
 
 const COLUMNS: readonly (keyof UsageRow)[] = [
   'tenant',
@@ -20,13 +21,10 @@ const COLUMNS: readonly (keyof UsageRow)[] = [
 
 /** RFC 4180. A cell that a spreadsheet would take for a formula is made text. */
 export function usageCsv({ items }: UsageView): string {
-  const lines = items.map((row) => COLUMNS.map((column) => cell(row[column])).join(','));
-  return `${[COLUMNS.join(','), ...lines].join('\r\n')}\r\n`;
-}
-
-function cell(value: string | number | null): string {
-  if (value === null) return '';
-  if (typeof value === 'number') return String(value);
-  const text = /^[=+\-@\t\r]/.test(value) ? `'${value}` : value;
-  return /[",\r\n]/.test(text) ? `"${text.replaceAll('"', '""')}"` : text;
+  return stringify(items, {
+    columns: [...COLUMNS],
+    header: true,
+    record_delimiter: 'windows',
+    escape_formulas: true,
+  });
 }

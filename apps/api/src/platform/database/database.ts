@@ -6,7 +6,7 @@ import { type Prisma, PrismaClient } from '../../gen/client.js';
 import type { Actor } from '../access/actor.js';
 import { CONFIG, type Config } from '../config/config.js';
 import { ActorStatements, ANSWER_WITHIN_MS, type Statement } from './actor-statements.js';
-import { Gathered } from './gathered.js';
+import { BatchLoader } from './batch-loader.js';
 import { CONNECTION_WAIT_MS, openPool } from './pool.js';
 import { BIND_ACTOR, requireBound } from './row-security.js';
 import { isRetryable } from './sql-state.js';
@@ -42,7 +42,7 @@ export class Database implements OnApplicationShutdown {
   readonly #systemChanges: pg.Pool;
   /** Of its own: who waits for the disk does not wait behind transactions too. One flush is under way at a time. */
   readonly #flusher: pg.Pool;
-  readonly #flushed = new Gathered<null, true>(async (_, keys) => {
+  readonly #flushed = new BatchLoader<null, true>(async (_, keys) => {
     await this.#flusher.query(FLUSH);
     return new Map(keys.map((key) => [key, true]));
   });

@@ -1,55 +1,41 @@
 import type { FastifyInstance } from 'fastify';
+import helmet from 'helmet';
 import { isOwnPath } from './own-paths.js';
 
 /** The portal's framework writes small inline scripts and its components inline styles, so these are allowed. */
-const CONTENT_SECURITY_POLICY = [
-  "default-src 'self'",
-  "script-src 'self' 'unsafe-inline'",
-  "style-src 'self' 'unsafe-inline'",
-  "img-src 'self' data: blob:",
-  "font-src 'self' data:",
-  "connect-src 'self'",
-  "worker-src 'self' blob:",
-  "object-src 'none'",
-  "base-uri 'self'",
-  "form-action 'self'",
-  "frame-ancestors 'none'",
-].join(';');
+const PAGE_POLICY = {
+  defaultSrc: ["'self'"],
+  scriptSrc: ["'self'", "'unsafe-inline'"],
+  styleSrc: ["'self'", "'unsafe-inline'"],
+  imgSrc: ["'self'", 'data:', 'blob:'],
+  fontSrc: ["'self'", 'data:'],
+  connectSrc: ["'self'"],
+  workerSrc: ["'self'", 'blob:'],
+  objectSrc: ["'none'"],
+  baseUri: ["'self'"],
+  formAction: ["'self'"],
+  frameAncestors: ["'none'"],
+};
+/** The API's responses are data: should a browser take one for a page, that page may do nothing at all. */
+const DATA_POLICY = { defaultSrc: ["'none'"], frameAncestors: ["'none'"] };
+
+const headersWith = (directives: Record<string, string[]>): ReturnType<typeof helmet> =>
+  helmet({
+    contentSecurityPolicy: { useDefaults: false, directives },
+    referrerPolicy: { policy: 'same-origin' },
+    strictTransportSecurity: { maxAge: 15_552_000, includeSubDomains: false },
+    xFrameOptions: { action: 'deny' },
+  });
 
 /**
- * Nothing may come from, or go to, another origin, be framed, or be taken for what it does not say it is (OWASP Secure
- * Headers). The same for every answer of a kind, so each kind is written once.
+ * Calls helmet directly: @fastify/helmet would build its middleware again for every request.
+ * @param ownPage the one path of the API that is a page
  */
-const OF_ALL = {
-  'cross-origin-resource-policy': 'same-origin',
-  // Browsers heed it over TLS only; there it is right.
-  'strict-transport-security': 'max-age=15552000',
-  'x-content-type-options': 'nosniff',
-  'x-frame-options': 'DENY',
-} as const;
-
-/** What the portal shows. */
-const OF_PAGES = {
-  ...OF_ALL,
-  'content-security-policy': CONTENT_SECURITY_POLICY,
-  'cross-origin-opener-policy': 'same-origin',
-  'origin-agent-cluster': '?1',
-  'referrer-policy': 'same-origin',
-  'x-dns-prefetch-control': 'off',
-  'x-download-options': 'noopen',
-  'x-permitted-cross-domain-policies': 'none',
-  'x-xss-protection': '0',
-} as const;
-
-/** What the API answers is data: should a browser take some of it for a page, that page may do nothing at all. */
-const OF_DATA = {
-  ...OF_ALL,
-  'content-security-policy': "default-src 'none';frame-ancestors 'none'",
-} as const;
-
-export function sendSecurityHeaders(fastify: FastifyInstance): void {
-  fastify.addHook('onRequest', (request, reply, done) => {
-    void reply.headers(isOwnPath(request.url) ? OF_DATA : OF_PAGES);
-    done();
+export function sendSecurityHeaders(fastify: FastifyInstance, ownPage: string): void {
+  const ofPages = headersWith(PAGE_POLICY);
+  const ofData = headersWith(DATA_POLICY);
+  fastify.addHook('onRequest', ({ url, routeOptions, raw }, reply, done) => {
+    const setHeaders = isOwnPath(url) && routeOptions.url !== ownPage ? ofData : ofPages;
+    setHeaders(raw, reply.raw, (error) => done(error as Error | undefined));
   });
 }

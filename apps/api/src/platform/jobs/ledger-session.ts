@@ -11,7 +11,7 @@ import {
 } from '@nestjs/common';
 import pg from 'pg';
 import { CONFIG, type Config } from '../config/config.js';
-import { Gathered } from '../database/gathered.js';
+import { BatchLoader } from '../database/batch-loader.js';
 import { configureSession } from '../database/session-settings.js';
 
 const CHANNELS = ['drvs_operation', 'drvs_event', 'drvs_job', 'drvs_frame', 'drvs_takeover'] as const;
@@ -49,8 +49,8 @@ export class LedgerSession implements OnModuleInit, BeforeApplicationShutdown, O
   readonly #working = new Set<string>();
   readonly #asking = new Set<string>();
   /** Who takes up a hundred operations asks once for all their locks. */
-  readonly #taking = new Gathered<null, boolean>((_, names) => this.#ask(TRY_LOCKS, names));
-  readonly #freeing = new Gathered<null, boolean>((_, names) => this.#ask(UNLOCKS, names));
+  readonly #taking = new BatchLoader<null, boolean>((_, names) => this.#ask(TRY_LOCKS, names));
+  readonly #freeing = new BatchLoader<null, boolean>((_, names) => this.#ask(UNLOCKS, names));
   #client: pg.Client | null = null;
   #last: Promise<unknown> = Promise.resolve();
   #supervisor: Promise<void> = Promise.resolve();

@@ -47,11 +47,11 @@ export function apiDocument(app: INestApplication, version: string): ApiDocument
 }
 
 /** Serves the description. It is made when somebody first asks for it: most starts of the API see nobody who does. */
-export function serveOpenApi(app: NestFastifyApplication, version: string): void {
+export function serveOpenApi(app: NestFastifyApplication, version: string, basePath: string): void {
   let document: string | null = null;
   const fastify = app.getHttpAdapter().getInstance() as unknown as FastifyInstance;
   fastify.get(OPENAPI_PATH, (_request, reply) => {
-    document ??= JSON.stringify(apiDocument(app, version));
+    document ??= JSON.stringify({ ...apiDocument(app, version), servers: [{ url: basePath || '/' }] });
     return reply.type('application/json; charset=utf-8').send(document);
   });
 }

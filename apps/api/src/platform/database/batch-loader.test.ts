@@ -1,11 +1,11 @@
 import { setImmediate as turn } from 'node:timers/promises';
 import { describe, expect, it } from '@jest/globals';
-import { Gathered } from './gathered.js';
+import { BatchLoader } from './batch-loader.js';
 
 /** Reads that end when the test says so. */
 function gathering() {
   const batches: { scope: string; keys: readonly string[]; end(values?: Map<string, string>): void }[] = [];
-  const gathered = new Gathered<string, string>(
+  const gathered = new BatchLoader<string, string>(
     (scope, keys) =>
       new Promise((resolve) => {
         batches.push({
@@ -53,7 +53,7 @@ describe('reads gathered', () => {
 
   it('hand an error to everybody who waits for it, and go on', async () => {
     let fails = true;
-    const gathered = new Gathered<null, number>(async (_, keys) => {
+    const gathered = new BatchLoader<null, number>(async (_, keys) => {
       if (fails) throw new Error('away');
       return new Map(keys.map((key) => [key, 1]));
     });
@@ -65,7 +65,7 @@ describe('reads gathered', () => {
 
   it('take no more than 256 keys at once', async () => {
     const sizes: number[] = [];
-    const gathered = new Gathered<null, number>(async (_, keys) => {
+    const gathered = new BatchLoader<null, number>(async (_, keys) => {
       sizes.push(keys.length);
       return new Map(keys.map((key) => [key, Number(key)]));
     });
