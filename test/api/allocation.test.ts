@@ -10,7 +10,7 @@ import type {
   TenantView,
   WaitingView,
 } from '@drvs/contracts';
-import { afterAll, beforeAll, beforeEach, describe, expect, it } from '@jest/globals';
+import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from '@jest/globals';
 import { LeaseLoop } from '../../apps/api/src/drvms/leases/lease-loop.js';
 import { QueueService } from '../../apps/api/src/drvms/lifecycle/queue.service.js';
 import { Database } from '../../apps/api/src/platform/database/database.js';
@@ -164,21 +164,28 @@ describe('shares', () => {
 });
 
 describe('leases', () => {
+  let cluster: TestCluster;
   beforeEach(async () => {
     // What looks at leases remembers the time of its last look, which each test sets.
     await api.stop();
     api = await startApi(await postgres.createDatabase());
-    await addNode(api, 'node1');
+    // Only the looks of the tests, by the tests' time.
+    await api.app.get(LeaseLoop).stop();
+    cluster = new TestCluster(api);
+    await cluster.node('node1');
     (await api.admin.post('/tenants', { name: 'fisica' })).expect(201);
     (await create(drvm('aula', 'fisica', 0.5, { lease: { forSeconds: 86_400, keepSeconds: 3_600 } }))).expect(
       202,
     );
-    // No agent is there to build it: it is as if it had been built.
-    await db().operation.updateMany({ data: { state: 'succeeded', endedAt: new Date() } });
-    await db().drvm.updateMany({ data: { state: 'running' } });
-    // Only the looks of the tests, by the tests' time.
-    await api.app.get(LeaseLoop).stop();
+    await settlesAs('running');
   });
+  afterEach(() => cluster.stop());
+
+  const settlesAs = (state: string) =>
+    until(`aula is ${state}`, async () => {
+      const isBusy = (await db().operation.count({ where: { endedAt: null } })) > 0;
+      return !isBusy && (await api.admin.get<DrvmView>('/drvms/aula')).expect(200).state === state;
+    });
 
   const events = async () =>
     (await api.admin.get<Page<{ kind: string }>>('/events?limit=500'))
@@ -201,11 +208,7 @@ describe('leases', () => {
     expect(ended.filesUntil).not.toBeNull();
     const stops = (await api.admin.get<Page<OperationView>>('/operations?drvm=aula')).expect(200).items;
     expect(stops[0]?.kind).toBe('drvm.stop');
-    await db().operation.updateMany({
-      where: { endedAt: null },
-      data: { state: 'succeeded', endedAt: new Date() },
-    });
-    await db().drvm.updateMany({ data: { state: 'stopped', wantedState: 'stopped' } });
+    await settlesAs('stopped');
     expect((await api.admin.post<Problem>('/drvms/aula/start')).expect(409).detail).toBe(
       'the lease of aula has ended',
     );
@@ -220,14 +223,10 @@ describe('leases', () => {
     await loop.look(new Date());
     expect((await api.admin.get<LeaseView>('/drvms/aula/lease')).expect(200).state).toBe('active');
     await later(86_400 + 60);
-    await db().operation.updateMany({
-      where: { endedAt: null },
-      data: { state: 'succeeded', endedAt: new Date() },
-    });
-    await db().drvm.updateMany({ data: { state: 'stopped', wantedState: 'stopped' } });
+    await settlesAs('stopped');
     await later(86_400 + 7_200);
-    const [last] = (await api.admin.get<Page<OperationView>>('/operations?drvm=aula')).expect(200).items;
-    expect(last?.kind).toBe('drvm.delete');
+    await until('aula is deleted', async () => (await api.admin.get('/drvms/aula')).status === 404);
+    expect(await events()).toContain('lease.files-deleted');
   });
 
   it('are set, shown and taken away under their generation', async () => {
