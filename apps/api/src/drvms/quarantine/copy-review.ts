@@ -2,7 +2,7 @@ import type { ContainerState, QuarantinedCopy } from '@drvs/contracts';
 import { Injectable, Logger } from '@nestjs/common';
 import type { AgentLink } from '../../cluster/agents/agent-link.js';
 import type { ExpectedSlice } from '../../cluster/agents/node-slices.js';
-import { Database } from '../../platform/database/database.js';
+import { Database, type Transaction } from '../../platform/database/database.js';
 import { AGENT_CALL, describeCopy, roleOf } from '../state/stored-copy.js';
 import { CopyVerdicts, type FoundCopy, type Verdict } from './copy-verdicts.js';
 
@@ -56,7 +56,9 @@ export class CopyReview {
     return quarantined;
   }
 
-  async #settle(link: AgentLink, { drvmId, generation, state }: ContainerState): Promise<Verdict> {
+  async #settle(link: AgentLink, container: ContainerState): Promise<Verdict> {
+    const { drvmId, generation, state } = container;
+    const adoption = await lastAdoptionOf(this.database.unrestricted, drvmId);
     const copy = await describeCopy(link, drvmId);
     if (copy === null) return 'erase';
     const found = { drvmId, nodeId: link.nodeId, generation: copy?.spec?.generation ?? generation, copy };
@@ -67,15 +69,19 @@ export class CopyReview {
       link
         .call('drvm.delete', { drvmId }, AGENT_CALL)
         .catch((error: Error) => this.#logger.warn(error.message));
-    } else if (verdict !== 'current') await this.#quarantine(found, verdict, state);
+    } else if (verdict !== 'current' && !(await this.#quarantine(found, verdict, state, adoption))) {
+      return this.#settle(link, container);
+    }
     return verdict;
   }
 
+  /** @returns false if an adoption later than `adoption` has outdated the verdict */
   async #quarantine(
     { drvmId, nodeId, copy }: FoundCopy,
     reason: QuarantinedCopy['reason'],
     state: string,
-  ): Promise<void> {
+    adoption: bigint | undefined,
+  ): Promise<boolean> {
     const update = {
       reason,
       state,
@@ -84,12 +90,20 @@ export class CopyReview {
       role: roleOf(copy),
       folder: copy?.folder,
     };
-    await this.database.unrestricted.quarantinedCopy.upsert({
-      where: { drvmId_nodeId: { drvmId, nodeId } },
-      create: { drvmId, nodeId, ...update },
-      update,
+    const where = { drvmId_nodeId: { drvmId, nodeId } };
+    return this.database.system(async (tx) => {
+      // This waits for an adoption in progress, which has locked the row.
+      await tx.quarantinedCopy.upsert({ where, create: { drvmId, nodeId, ...update }, update });
+      if ((await lastAdoptionOf(tx, drvmId)) === adoption) return true;
+      await tx.quarantinedCopy.delete({ where });
+      return false;
     });
   }
+}
+
+async function lastAdoptionOf(tx: Pick<Transaction, 'drvm'>, id: string): Promise<bigint | undefined> {
+  const drvm = await tx.drvm.findUnique({ where: { id }, select: { adoptedGeneration: true } });
+  return drvm?.adoptedGeneration;
 }
 
 const quarantinedIn = (reviewed: ReadonlyMap<string, Reviewed>): string[] =>
