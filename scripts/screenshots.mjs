@@ -104,7 +104,7 @@ const SCREENS = {
     path: '/plans?kind=drain&node=node2',
     async act(page, say) {
       await page.getByRole('button', { name: say('plans.make') }).click();
-      await page.getByRole('region', { name: say('plans.plan') }).waitFor();
+      await page.getByRole('region', { name: say('plans.plan'), exact: true }).waitFor();
     },
   },
   'what-if': {

@@ -13,7 +13,7 @@ export function clusterTests() {
     await keepScreenshot(page, 'cluster-light-en');
     await page.getByText('Graph', { exact: true }).click();
     await page
-      .getByRole('region', { name: 'DRVMs and the nodes that serve them' })
+      .getByRole('region', { name: 'DRVMs and their nodes' })
       .getByRole('link', { name: /^aula/ })
       .waitFor();
     await page.waitForURL(/view=graph/);
@@ -24,7 +24,7 @@ export function clusterTests() {
 
     // Before this stack was there; and a moment ago.
     await page.getByRole('slider', { name: 'Time shown' }).press('Home');
-    await page.getByText('Nothing was measured then').waitFor();
+    await page.getByText('No data for this time').waitFor();
     await page.waitForURL(/at=/);
     await page.getByRole('button', { name: 'Back to now' }).click();
     await page.getByRole('link', { name: /aula on node2: 0.2 vCPU/ }).waitFor();
@@ -38,7 +38,7 @@ export function clusterTests() {
       return data?.clusterAt.nodes.every(({ state, slices }) => state === 'up' && slices.length === 1) && at;
     });
     await page.goto(`${stack.url}/?at=${moment}`);
-    await page.getByRole('status').getByText('as it was').waitFor();
+    await page.getByRole('status').getByText('state at').waitFor();
     await page.getByRole('link', { name: /aula on node2: 0.2 vCPU/ }).waitFor();
     expect(await page.getByText('live', { exact: true }).count()).toBe(0);
     expect(await axeViolations(page)).toEqual([]);

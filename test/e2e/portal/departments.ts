@@ -6,9 +6,9 @@ import { create, open, stack, stranger, supra } from './site.js';
 export function departmentTests() {
   it("shows a department's user nothing of another department", async () => {
     const page = await open(stranger, '/drvms');
-    await page.getByText('No DRVM yet').waitFor();
+    await page.getByText('No DRVMs yet').waitFor();
     await page.goto(`${stack.url}/drvms/aula`);
-    await page.getByText('There is no DRVM aula that you may see').waitFor();
+    await page.getByText('DRVM aula not found').waitFor();
     await page.goto(`${stack.url}/`);
     await page.getByRole('heading', { name: 'Cluster' }).waitFor();
     expect(await page.content()).not.toContain('aula');
@@ -25,11 +25,11 @@ export function departmentTests() {
     await dialog.getByLabel('vCPU').fill('2');
     await dialog.getByRole('button', { name: 'Create a department' }).click();
     await page.getByRole('row', { name: /^historia/ }).waitFor();
-    await page.getByRole('button', { name: 'Add a person' }).click();
+    await page.getByRole('button', { name: 'Add a user' }).click();
     await dialog.getByLabel('Name').fill('hector');
     await dialog.getByRole('combobox', { name: 'Department' }).click();
     await page.getByRole('option', { name: 'historia' }).click();
-    await dialog.getByRole('button', { name: 'Add a person' }).click();
+    await dialog.getByRole('button', { name: 'Add a user' }).click();
     const password = (await dialog.getByTestId('secret').textContent()) ?? '';
     await keepScreenshot(page, 'departments-light-en');
     await dialog.getByRole('button', { name: 'Done' }).click();
@@ -43,22 +43,22 @@ export function departmentTests() {
     const page = await open(supra, '/departments');
     const dialog = page.getByRole('dialog');
     const choose = async (name: string, action: string) => {
-      await page.getByRole('button', { name: `What may be done with ${name}` }).click();
+      await page.getByRole('button', { name: `Actions for ${name}` }).click();
       await page.getByRole('menuitem', { name: action }).click();
     };
-    await choose('musica', 'Change the quota');
+    await choose('musica', 'Change quota');
     await dialog.getByLabel('vCPU').fill('3');
-    await dialog.getByRole('button', { name: 'Change the quota' }).click();
+    await dialog.getByRole('button', { name: 'Change quota' }).click();
     await page.getByRole('row', { name: /^musica.*0 \/ 3 vCPU/ }).waitFor();
 
-    await choose('clara', 'Change the role');
+    await choose('clara', 'Change role');
     await dialog.getByRole('combobox', { name: 'Role' }).click();
     await page.getByRole('option', { name: 'Auditor' }).click();
-    await dialog.getByRole('button', { name: 'Change the role' }).click();
+    await dialog.getByRole('button', { name: 'Change role' }).click();
     await page.getByRole('row', { name: /^clara musica Auditor/ }).waitFor();
 
-    await choose('clara', 'New password');
-    await dialog.getByRole('button', { name: 'New password' }).click();
+    await choose('clara', 'Reset password');
+    await dialog.getByRole('button', { name: 'Reset password' }).click();
     const password = (await dialog.getByTestId('secret').textContent()) ?? '';
     await dialog.getByRole('button', { name: 'Done' }).click();
     expect((await stack.rest('POST', 'auth/login', { name: 'clara', password })).status).toBe(200);
@@ -77,24 +77,24 @@ export function departmentTests() {
 
   it('lets a department ask for more, also when the session ends meanwhile, and be answered', async () => {
     const his = await open(stranger, '/departments');
-    await his.getByRole('button', { name: 'Ask for more' }).click();
-    const asking = his.getByRole('dialog', { name: 'Ask for more' });
+    await his.getByRole('button', { name: 'Request more quota' }).click();
+    const asking = his.getByRole('dialog', { name: 'Request more quota' });
     await asking.getByLabel('vCPU').fill('2');
     await asking.getByLabel('Reason').fill('Más alumnos · 更多学生 · طلاب');
     await his.context().clearCookies();
-    await asking.getByRole('button', { name: 'Ask for more' }).click();
+    await asking.getByRole('button', { name: 'Request more quota' }).click();
     const ended = his.getByRole('dialog', { name: 'Your session has ended' });
-    await ended.getByLabel('Password of carlos').fill(stranger.password);
+    await ended.getByLabel('Password for carlos').fill(stranger.password);
     await ended.getByRole('button', { name: 'Sign in' }).click();
     await ended.waitFor({ state: 'hidden' });
-    await asking.getByRole('button', { name: 'Ask for more' }).click();
+    await asking.getByRole('button', { name: 'Request more quota' }).click();
     await his.getByRole('row', { name: /Más alumnos · 更多学生 · طلاب/ }).waitFor();
 
     const page = await open(supra, '/departments');
-    await page.getByRole('button', { name: 'Answer quimica' }).click();
+    await page.getByRole('button', { name: 'Review request from quimica' }).click();
     const dialog = page.getByRole('dialog');
     await dialog.getByLabel('vCPU').fill('1');
-    await dialog.getByRole('textbox', { name: 'Answer' }).fill('one until March');
+    await dialog.getByRole('textbox', { name: 'Response' }).fill('one until March');
     await keepScreenshot(page, 'quota-request-light-en');
     expect(await axeViolations(page)).toEqual([]);
     await dialog.getByRole('button', { name: 'Approve' }).click();
@@ -110,29 +110,29 @@ export function departmentTests() {
       tenant: 'quimica',
     });
     const page = await open({ name: 'nadia', password: nadia.body.password }, '/departments');
-    await page.getByRole('button', { name: 'Ask for more' }).click();
-    const reason = page.getByRole('dialog', { name: 'Ask for more' }).getByLabel('Reason');
+    await page.getByRole('button', { name: 'Request more quota' }).click();
+    const reason = page.getByRole('dialog', { name: 'Request more quota' }).getByLabel('Reason');
     await reason.fill('Two more courses');
     await stack.rest('PATCH', `users/${nadia.body.id}`, { role: 'member' });
     const ended = page.getByRole('dialog', { name: 'Your session has ended' });
-    await ended.getByLabel('Password of nadia').fill(nadia.body.password);
+    await ended.getByLabel('Password for nadia').fill(nadia.body.password);
     await ended.getByRole('button', { name: 'Sign in' }).click();
-    const said = page.getByRole('alert').filter({ hasText: 'Your rights have changed' });
-    await said.getByText('You are now Member of quimica.').waitFor();
+    const said = page.getByRole('alert').filter({ hasText: 'Your permissions have changed' });
+    await said.getByText('Your role is now Member in quimica.').waitFor();
     expect(await reason.inputValue()).toBe('Two more courses');
     expect(await axeViolations(page)).toEqual([]);
-    await said.getByRole('button', { name: 'Show the page anew' }).click();
+    await said.getByRole('button', { name: 'Reload page' }).click();
     await said.waitFor({ state: 'detached' });
   }, 60_000);
 
   it('shows the supra-administrator what a department sees, and lets nothing be changed', async () => {
     const page = await open(supra, '/departments');
-    await page.getByRole('button', { name: 'See as quimica' }).click();
+    await page.getByRole('button', { name: 'View as quimica' }).click();
     await page.waitForURL(`${stack.url}/`);
-    await page.getByText(/^You see what quimica sees, and can change nothing, until /).waitFor();
+    await page.getByText(/^Viewing as quimica \(read-only\) until /).waitFor();
     await page.getByRole('link', { name: 'Departments' }).click();
     await page.getByRole('heading', { name: 'Department quimica' }).waitFor();
-    expect(await page.getByRole('button', { name: /Create|Add|Ask/ }).count()).toBe(0);
+    expect(await page.getByRole('button', { name: /Create|Add|Request/ }).count()).toBe(0);
     await keepScreenshot(page, 'view-as-light-en');
     expect(await axeViolations(page)).toEqual([]);
     expect(await page.getByRole('link', { name: 'Settings' }).count()).toBe(0);
@@ -144,12 +144,12 @@ export function departmentTests() {
       .first()
       .waitFor();
     await keepScreenshot(page, 'audit-light-en');
-    await page.getByRole('button', { name: 'Be yourself again' }).click();
+    await page.getByRole('button', { name: 'Exit read-only view' }).click();
     await page.getByRole('button', { name: 'Create a department' }).waitFor();
 
     // A person's menus and buttons, which do nothing.
-    await page.getByRole('button', { name: 'See as marta' }).click();
-    await page.getByText(/^You see what marta sees, and can change nothing, until /).waitFor();
+    await page.getByRole('button', { name: 'View as marta' }).click();
+    await page.getByText(/^Viewing as marta \(read-only\) until /).waitFor();
     expect(await page.getByRole('link', { name: 'Usage' }).count()).toBe(0);
     await page.goto(`${stack.url}/drvms/aula`);
     await page.getByRole('button', { name: 'Run a program' }).click();
@@ -158,13 +158,13 @@ export function departmentTests() {
     await dialog.getByRole('button', { name: 'Run a program' }).click();
     await dialog.getByText(/you see what marta sees, and can change nothing/i).waitFor();
     await page.goto(`${stack.url}/departments`);
-    await page.getByRole('button', { name: 'Be yourself again' }).click();
+    await page.getByRole('button', { name: 'Exit read-only view' }).click();
     await page.getByRole('button', { name: 'Create a department' }).waitFor();
   }, 60_000);
 
   it('leads a department from nothing to a program of its own', async () => {
     const page = await open(stranger);
-    const steps = page.getByRole('region', { name: 'First steps' });
+    const steps = page.getByRole('region', { name: 'Getting started' });
     await steps.waitFor();
     await keepScreenshot(page, 'first-steps-light-en');
     expect(await axeViolations(page)).toEqual([]);
@@ -174,9 +174,9 @@ export function departmentTests() {
     await page.getByRole('textbox', { name: 'Memory' }).fill('192');
     await page.getByRole('textbox', { name: 'Disk' }).fill('1');
     await page.getByRole('textbox', { name: 'Number of nodes' }).fill('1');
-    const quota = page.getByRole('region', { name: 'Of the department’s quota' });
+    const quota = page.getByRole('region', { name: 'Department quota' });
     await quota.getByText(/0.1 \/ 5 vCPU/).waitFor();
-    await page.getByText('The same request by CLI, REST and GraphQL').click();
+    await page.getByText('Equivalent CLI, REST and GraphQL requests').click();
     await page.getByText('drvs drvm create lab --tenant quimica --cpu 0.1 --memory 192Mi').waitFor();
     await page.getByRole('row', { name: /^node\d 0\.1 vCPU/ }).waitFor();
     await keepScreenshot(page, 'new-drvm-light-en');
@@ -197,13 +197,13 @@ export function departmentTests() {
     await page.getByText('exit code 0').waitFor();
     await page.goto(stack.url);
     await steps.getByText('Create a DRVM · done').waitFor();
-    await steps.getByRole('button', { name: 'Put the first steps aside' }).click();
+    await steps.getByRole('button', { name: 'Dismiss this guide' }).click();
     await page.reload();
     await page.getByRole('heading', { name: 'Cluster' }).waitFor();
     expect(await steps.count()).toBe(0);
-    await page.getByRole('link', { name: 'Show this alone, for a display on a wall' }).click();
+    await page.getByRole('link', { name: 'Enter kiosk mode' }).click();
     await page.getByRole('navigation', { name: 'Main navigation' }).waitFor({ state: 'hidden' });
-    await page.getByRole('link', { name: 'Leave' }).click();
+    await page.getByRole('link', { name: 'Exit kiosk mode' }).click();
     await page.getByRole('navigation', { name: 'Main navigation' }).waitFor();
   }, 240_000);
 }

@@ -16,7 +16,7 @@ export function monitoringTests() {
     await keepScreenshot(page, 'alerts-light-en');
     await page.getByRole('button', { name: /^Silence always · node\/node1/ }).click();
     await page.getByRole('menuitem', { name: 'for an hour' }).click();
-    await page.getByRole('button', { name: /^Be told again of always · node\/node1/ }).waitFor();
+    await page.getByRole('button', { name: /^Unsilence always · node\/node1/ }).waitFor();
   }, 120_000);
 
   it('shows usage, which may be taken along as CSV', async () => {
@@ -34,22 +34,22 @@ export function monitoringTests() {
     const page = await open(supra, '/alerts/rules');
     const dialog = page.getByRole('dialog');
     await page.getByRole('button', { name: 'New webhook' }).click();
-    await dialog.getByLabel('Address').fill('https://chat.example.org/hooks/drvs');
+    await dialog.getByLabel('URL').fill('https://chat.example.org/hooks/drvs');
     await dialog.getByRole('button', { name: 'New webhook' }).click();
     expect(await dialog.getByTestId('secret').textContent()).toMatch(/^whsec_/);
     await dialog.getByRole('button', { name: 'Done' }).click();
     await page.getByRole('button', { name: 'New rule' }).click();
     await dialog.getByLabel('Name').fill('hot');
-    await dialog.getByLabel('What is watched').selectOption('node.cpu');
-    await dialog.getByLabel('Mail to').fill('ana@example.org, jose@example.org');
+    await dialog.getByLabel('Metric').selectOption('node.cpu');
+    await dialog.getByLabel('Email to').fill('ana@example.org, jose@example.org');
     await dialog.getByLabel('https://chat.example.org/hooks/drvs').check();
     expect(await axeViolations(page)).toEqual([]);
     await dialog.getByRole('button', { name: 'New rule' }).click();
     const rule = page.getByRole('row', { name: /^hot/ });
     await rule.getByText('ana@example.org, jose@example.org, chat.example.org').waitFor();
     await rule.getByRole('button').click();
-    await page.getByRole('menuitem', { name: 'Do not watch' }).click();
-    await rule.getByText('not watched').waitFor();
+    await page.getByRole('menuitem', { name: 'Disable' }).click();
+    await rule.getByText('disabled').waitFor();
 
     await page.goto(`${stack.url}/plans`);
     await page.getByRole('button', { name: 'New schedule' }).click();
@@ -58,9 +58,9 @@ export function monitoringTests() {
     await page.getByRole('row', { name: /^night Consolidate 0 2 \* \* \*/ }).waitFor();
 
     await page.goto(`${stack.url}/settings`);
-    await page.getByRole('button', { name: 'Change: Days that ended operations are kept' }).click();
+    await page.getByRole('button', { name: 'Edit: Finished operation retention (days)' }).click();
     await dialog.getByLabel('Value').fill('120');
-    await dialog.getByRole('button', { name: 'Keep' }).click();
+    await dialog.getByRole('button', { name: 'Save' }).click();
     await page.getByRole('row', { name: /operations\.keptDays 120/ }).waitFor();
 
     await page.goto(`${stack.url}/`);

@@ -10,22 +10,22 @@ export function operationTests() {
     const node = demo!.node;
     await page.getByText('Drain', { exact: true }).click();
     await page.getByRole('combobox', { name: 'Node' }).selectOption(node);
-    await page.getByRole('button', { name: 'Make the plan' }).click();
-    const plan = page.getByRole('region', { name: 'Plan' });
-    await plan.getByText(`Close ${node} to what is new`).waitFor();
+    await page.getByRole('button', { name: 'Create plan' }).click();
+    const plan = page.getByRole('region', { name: 'Plan', exact: true });
+    await plan.getByText(`Cordon ${node}`).waitFor();
     await plan
-      .getByText(new RegExp(`Move process ${demo?.pid} of aula|Move what aula holds`))
+      .getByText(new RegExp(`Move process ${demo?.pid} of aula|Move the slice of aula`))
       .first()
       .waitFor();
     await keepScreenshot(page, 'plan-light-en');
     expect(await axeViolations(page)).toEqual([]);
-    await plan.getByRole('button', { name: /Carry out/ }).click();
+    await plan.getByRole('button', { name: /^Apply/ }).click();
     await plan.locator('[role=status][data-state=succeeded]').waitFor({ timeout: 60_000 });
-    await plan.getByRole('button', { name: 'Plan the way back' }).click();
+    await plan.getByRole('button', { name: 'Plan a rollback' }).click();
     await plan.getByText('Undo', { exact: false }).first().waitFor();
-    await page.getByRole('button', { name: /^(Operations|\d+ operations? goe?s? on)$/ }).click();
+    await page.getByRole('button', { name: /^(Operations|\d+ operations? in progress)$/ }).click();
     const drawer = page.getByRole('dialog', { name: 'Operations' });
-    await drawer.getByText('Carry out a plan').first().waitFor();
+    await drawer.getByText('Apply plan').first().waitFor();
     await keepScreenshot(page, 'operations-drawer-light-en');
     expect(await axeViolations(page)).toEqual([]);
     await page.keyboard.press('Escape');
@@ -40,13 +40,13 @@ export function operationTests() {
 
   it('shows what would be with other nodes, and leads to the plan', async () => {
     const page = await open(supra, '/what-if');
-    await page.getByRole('combobox', { name: 'Without these nodes' }).click();
-    const removed = page.getByRole('listbox', { name: 'Without these nodes' });
+    await page.getByRole('combobox', { name: 'Remove nodes' }).click();
+    const removed = page.getByRole('listbox', { name: 'Remove nodes' });
     await removed.getByRole('option', { name: 'node3' }).click();
-    await page.getByLabel('Nodes more').fill('1');
-    await page.getByRole('button', { name: 'Show me' }).click();
-    const result = page.getByRole('region', { name: 'What would be' });
-    await result.getByRole('row', { name: /^node3 gone/ }).waitFor();
+    await page.getByLabel('Add nodes').fill('1');
+    await page.getByRole('button', { name: 'Simulate' }).click();
+    const result = page.getByRole('region', { name: 'Simulation result' });
+    await result.getByRole('row', { name: /^node3 removed/ }).waitFor();
     await result.getByRole('row', { name: /^new-node-1 new/ }).waitFor();
     await keepScreenshot(page, 'what-if-light-en');
     expect(await axeViolations(page)).toEqual([]);
@@ -56,12 +56,12 @@ export function operationTests() {
 
   it('maintains nodes one after another, and shows how it goes', async () => {
     const page = await open(supra, '/plans');
-    await page.getByRole('button', { name: 'Maintain nodes…' }).click();
+    await page.getByRole('button', { name: 'Rolling maintenance…' }).click();
     const dialog = page.getByRole('dialog');
-    const begin = dialog.getByRole('button', { name: /^Begin/ });
+    const begin = dialog.getByRole('button', { name: /^Start/ });
     expect(await begin.isDisabled()).toBe(true);
     await dialog.getByRole('checkbox', { name: 'node2' }).check();
-    await dialog.getByRole('radio', { name: 'Give it back at once' }).check();
+    await dialog.getByRole('radio', { name: 'Restore immediately' }).check();
     expect(await axeViolations(page)).toEqual([]);
     await begin.click();
     await dialog.locator('[role=status][data-state=succeeded]').waitFor({ timeout: 90_000 });
@@ -72,19 +72,19 @@ export function operationTests() {
     const dialog = page.getByRole('dialog');
     const done = dialog.locator('[role=status][data-state=succeeded]');
     await page.getByRole('button', { name: 'Drain' }).click();
-    await dialog.getByText('node2 is closed to what is new').waitFor();
+    await dialog.getByText('node2 is cordoned').waitFor();
     await dialog.getByRole('button', { name: 'Drain' }).click();
     await done.waitFor({ timeout: 90_000 });
     await keepScreenshot(page, 'node-drained-light-en');
     await dialog.getByRole('button', { name: 'Close' }).last().click();
     await page.getByRole('button', { name: 'Restore' }).click();
-    await dialog.getByRole('radio', { name: 'Comes back' }).check();
+    await dialog.getByRole('radio', { name: 'Move back' }).check();
     await dialog.getByRole('button', { name: 'Restore' }).click();
     await done.waitFor({ timeout: 90_000 });
     await dialog.getByRole('button', { name: 'Close' }).last().click();
     await page.getByRole('button', { name: 'Drain' }).waitFor();
     await page.getByRole('button', { name: 'Power off' }).click();
-    await dialog.getByText('It is not drained').waitFor();
+    await dialog.getByText('This node is not drained').waitFor();
     expect(await dialog.getByRole('button', { name: 'Power off' }).isDisabled()).toBe(true);
     await dialog.getByRole('button', { name: 'Cancel' }).click();
   }, 240_000);
@@ -97,7 +97,7 @@ export function operationTests() {
     const resize = dialog.getByRole('button', { name: 'Resize' });
     expect(await resize.isDisabled()).toBe(true);
     await dialog.getByLabel('CPU', { exact: true }).fill('0.75');
-    await dialog.getByRole('region', { name: 'What would happen' }).getByRole('listitem').first().waitFor();
+    await dialog.getByRole('region', { name: 'Preview' }).getByRole('listitem').first().waitFor();
     await keepScreenshot(page, 'resize-light-en');
     expect(await axeViolations(page)).toEqual([]);
     await resize.click();
@@ -116,13 +116,13 @@ export function operationTests() {
     await page.getByRole('button', { name: 'Actions', exact: true }).click();
     await page.getByRole('menuitem', { name: 'Settings…' }).click();
     const dialog = page.getByRole('dialog');
-    await dialog.getByText('It has no end.').waitFor();
-    await dialog.getByRole('button', { name: 'End it then' }).click();
-    await dialog.getByText(/It ends on .* its files are kept/).waitFor();
-    await dialog.getByRole('button', { name: 'Without an end' }).click();
-    await dialog.getByText('It has no end.').waitFor();
-    const keep = dialog.getByRole('button', { name: 'Keep the rules' });
-    await dialog.getByLabel('Nodes with', { exact: true }).fill('golden');
+    await dialog.getByText('This DRVM does not expire.').waitFor();
+    await dialog.getByRole('button', { name: 'Set expiry' }).click();
+    await dialog.getByText(/Expires on .* Its files are kept/).waitFor();
+    await dialog.getByRole('button', { name: 'Remove expiry' }).click();
+    await dialog.getByText('This DRVM does not expire.').waitFor();
+    const keep = dialog.getByRole('button', { name: 'Save rules' });
+    await dialog.getByLabel('Required traits', { exact: true }).fill('golden');
     // Another administrator was faster: nothing of that is lost, and nothing that was typed.
     const others = await stack.graphql(
       `mutation { setDrvmRules(drvm: "${(await aula()).id}", rules: { forbid: ["slow"] }) { generation } }`,
@@ -131,33 +131,35 @@ export function operationTests() {
     await keep.click();
     await dialog.getByText(/and you read/).waitFor();
     await eventually('it shows both', async () => {
-      const fields = ['Nodes with', 'Nodes without'].map((name) => dialog.getByLabel(name, { exact: true }));
+      const fields = ['Required traits', 'Forbidden traits'].map((name) =>
+        dialog.getByLabel(name, { exact: true }),
+      );
       const [required, forbidden] = await Promise.all(fields.map((field) => field.inputValue()));
       return required === 'golden' && forbidden === 'slow';
     });
     await keep.click();
-    await dialog.getByText('It is where these rules do not let it be').waitFor();
+    await dialog.getByText('The current placement violates these rules').waitFor();
     expect(await axeViolations(page)).toEqual([]);
     await keepScreenshot(page, 'drvm-settings-light-en');
-    await dialog.getByRole('button', { name: 'Bring it where it may be' }).click();
+    await dialog.getByRole('button', { name: 'Fix placement' }).click();
     await dialog.getByRole('alert').last().waitFor();
-    await dialog.getByLabel('Nodes with', { exact: true }).fill('');
-    await dialog.getByLabel('Nodes without', { exact: true }).fill('');
-    await dialog.getByRole('button', { name: 'Keep the rules' }).click();
-    await dialog.getByText('It is where these rules do not let it be').waitFor({ state: 'detached' });
+    await dialog.getByLabel('Required traits', { exact: true }).fill('');
+    await dialog.getByLabel('Forbidden traits', { exact: true }).fill('');
+    await dialog.getByRole('button', { name: 'Save rules' }).click();
+    await dialog.getByText('The current placement violates these rules').waitFor({ state: 'detached' });
   }, 60_000);
 
   it('changes what the planners go by, and says what contradicts itself', async () => {
     const page = await open(supra, '/energy');
-    await page.getByRole('heading', { name: 'What the planners go by' }).waitFor();
+    await page.getByRole('heading', { name: 'Planner policy' }).waitFor();
     await page.getByRole('radiogroup', { name: 'Consolidate' }).getByText('Off', { exact: true }).click();
-    await page.getByLabel('Nodes are filled up to').fill('95');
+    await page.getByLabel('Target utilization').fill('95');
     await page.getByRole('button', { name: 'Save' }).click();
     await page.getByText(/the policy contradicts itself/).waitFor();
-    expect(await page.getByLabel('Nodes are filled up to').inputValue()).toBe('95 %');
-    await page.getByLabel('Nodes are filled up to').fill('70');
+    expect(await page.getByLabel('Target utilization').inputValue()).toBe('95 %');
+    await page.getByLabel('Target utilization').fill('70');
     await page.getByRole('button', { name: 'Save' }).click();
-    await page.getByText('The planners go by this now').waitFor();
+    await page.getByText('Planner policy saved').waitFor();
     await page.getByText('Last changed by').waitFor();
     await keepScreenshot(page, 'energy-light-en');
   }, 60_000);

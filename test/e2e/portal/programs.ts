@@ -41,7 +41,7 @@ export function programTests() {
     await keepScreenshot(page, 'migrated-light-en');
     const row = page.locator(`tr[data-pid="${demo?.pid}"]`);
     await row.getByText(target, { exact: true }).waitFor();
-    await dialog.getByRole('button', { name: `Move it back to ${demo?.node}` }).click();
+    await dialog.getByRole('button', { name: `Move back to ${demo?.node}` }).click();
     await row.getByText(demo!.node, { exact: true }).waitFor();
     await dialog.getByText(new RegExp(`Moved from ${target} to ${demo?.node}`)).waitFor();
     await dialog.getByRole('button', { name: 'Close' }).last().click();
@@ -95,13 +95,13 @@ export function programTests() {
     await page.getByRole('button', { name: 'Next' }).click();
     await page.getByText('26–50 of 10,001').waitFor();
     expect(await shown.first().getAttribute('data-pid')).toBe('26');
-    await page.getByRole('combobox', { name: 'Sorted by' }).selectOption('CPU time');
+    await page.getByRole('combobox', { name: 'Sort by' }).selectOption('CPU time');
     await page.locator('tr[data-pid="7777"]').waitFor();
     expect(await shown.first().getAttribute('data-pid')).toBe('7777');
     await page.getByRole('searchbox').fill('worker 999');
     await page.getByText('1–11 of 11').waitFor();
     await page.getByRole('searchbox').fill('nothing like it');
-    await page.getByText('No process has these words.').waitFor();
+    await page.getByText('No matching processes.').waitFor();
     await context.close();
   }, 60_000);
 
@@ -112,14 +112,14 @@ export function programTests() {
     });
     const page = await open(member, '/drvms/aula');
     const here = (await processes()).filter(({ state }) => state !== 'zombie');
-    for (const each of here) await page.getByLabel(`Choose process ${each.pid}`, { exact: true }).check();
+    for (const each of here) await page.getByLabel(`Select process ${each.pid}`, { exact: true }).check();
     await page.getByRole('button', { name: `Migrate ${here.length} processes` }).click();
     const dialog = page.getByRole('dialog');
     await dialog.getByRole('radio', { name: 'node2' }).click();
-    await dialog.getByText(`Process ${pid} is there already`).waitFor();
+    await dialog.getByText(`Process ${pid} is already on this node`).waitFor();
     expect(await dialog.getByRole('button', { name: 'Migrate' }).isDisabled()).toBe(true);
     await dialog.getByRole('radio', { name: 'node3' }).click();
-    await dialog.getByText(/^About .* would move, with a pause of/).waitFor();
+    await dialog.getByText(/^About .* will be transferred, with a pause of/).waitFor();
     await dialog.getByRole('button', { name: 'Migrate' }).click();
     const nodes = async () => new Set((await processes()).map(({ node }) => node));
     await eventually('all are there', async () => [...(await nodes())].join() === 'node3');
@@ -161,7 +161,7 @@ export function programTests() {
     await page.getByRole('button', { name: 'New folder' }).click();
     const dialog = page.getByRole('dialog');
     await dialog.getByLabel('Name').fill('día 1');
-    await dialog.getByRole('button', { name: 'Make it' }).click();
+    await dialog.getByRole('button', { name: 'Create' }).click();
     await page.getByRole('button', { name: 'día 1', exact: true }).click();
     await page.getByText('This folder is empty').waitFor();
 
@@ -198,10 +198,7 @@ export function programTests() {
     });
     await eventually('it greets', async () => /Hello/.test(await stack.printed('aula', body.pid)));
 
-    await page
-      .getByRole('navigation', { name: 'Folders above' })
-      .getByRole('button', { name: 'All' })
-      .click();
+    await page.getByRole('navigation', { name: 'Folder path' }).getByRole('button', { name: 'Root' }).click();
     await page.getByRole('button', { name: 'Actions for día 1' }).click();
     await page.getByRole('menuitem', { name: 'Delete' }).click();
     await dialog.getByRole('button', { name: 'Delete' }).click();
@@ -251,7 +248,7 @@ export function programTests() {
     process.kill(api!.pid!, 'SIGKILL');
     const run = dialog.getByRole('button', { name: 'Run a program' });
     await run.click();
-    await dialog.getByText('The API does not answer').waitFor();
+    await dialog.getByText('The API is not responding').waitFor();
     expect(await dialog.getByLabel('Program').inputValue()).toBe('/bin/hello');
     // Behind the dialog all goes on where it was, without a line lost or told twice.
     const after = await eventually('more is printed', async () => {
@@ -293,15 +290,15 @@ export function programTests() {
     await dialog.getByRole('button', { name: 'Cancel' }).click();
     await dialog.waitFor({ state: 'hidden' });
     await paste();
-    await dialog.getByText('Paste 2 lines that will run at once?').waitFor();
+    await dialog.getByText('Paste 2 lines that will run immediately?').waitFor();
     await dialog.getByRole('button', { name: 'Paste' }).click();
     await shows('second');
-    await page.getByRole('switch', { name: 'For screen readers' }).click();
+    await page.getByRole('switch', { name: 'Screen reader mode' }).click();
     expect(await axeViolations(page)).toEqual([]);
     await page.emulateMedia({ colorScheme: 'dark' });
     await keepScreenshot(page, 'console-dark-en');
     await page.emulateMedia({ colorScheme: null });
-    await page.getByRole('button', { name: 'Hang up' }).click();
+    await page.getByRole('button', { name: 'Close console' }).click();
     await page.locator('[role=status][data-state=ended]').waitFor();
   }, 90_000);
 }

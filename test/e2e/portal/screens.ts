@@ -41,7 +41,7 @@ export function screenTests() {
     await page.keyboard.press('d');
     await page.waitForURL(/\/drvms$/);
     await page.keyboard.press('Control+k');
-    const search = page.getByPlaceholder('Go to a screen, a node or a DRVM…');
+    const search = page.getByPlaceholder('Go to a page, node or DRVM…');
     await search.waitFor();
     await page.keyboard.type('node2');
     await page.getByText('node2', { exact: true }).first().waitFor();
@@ -50,7 +50,7 @@ export function screenTests() {
     await page.waitForURL(/\/nodes\/node2$/);
     await search.waitFor({ state: 'hidden' });
     await page.keyboard.press('?');
-    await page.getByRole('dialog', { name: 'Keys' }).waitFor();
+    await page.getByRole('dialog', { name: 'Keyboard shortcuts' }).waitFor();
   }, 60_000);
 
   const screens = [

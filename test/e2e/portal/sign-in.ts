@@ -11,7 +11,7 @@ export function signInTests() {
     await page.locator('input[autocomplete=username]').fill('supra');
     await page.locator('input[autocomplete=current-password]').fill('not it');
     await page.locator('button[type=submit]').click();
-    await page.getByText('User name or password is wrong.').waitFor();
+    await page.getByText('Incorrect username or password.').waitFor();
     await page.locator('input[autocomplete=current-password]').fill(supra.password);
     await page.locator('button[type=submit]').click();
     await page.waitForURL(/\/drvms$/);
@@ -31,7 +31,7 @@ export function signInTests() {
     await page.getByRole('button', { name: 'New token' }).click();
     const dialog = page.getByRole('dialog');
     await dialog.getByLabel('Name').fill('nightly');
-    await dialog.getByRole('button', { name: 'Make the token' }).click();
+    await dialog.getByRole('button', { name: 'Create token' }).click();
     const token = await dialog.getByTestId('secret').textContent();
     await dialog.getByRole('button', { name: 'Done' }).click();
     const whoAmI = async () => {
@@ -41,13 +41,13 @@ export function signInTests() {
     expect(await whoAmI()).toBe(200);
     await page.getByRole('button', { name: 'Revoke nightly' }).click();
     await dialog.getByRole('button', { name: 'Revoke' }).click();
-    await page.getByText('No token is in force.').waitFor();
+    await page.getByText('No active tokens.').waitFor();
     expect(await whoAmI()).toBe(401);
 
     const change = async (present: string) => {
-      await page.getByLabel('Present password').fill(present);
+      await page.getByLabel('Current password').fill(present);
       await page.getByLabel('New password').fill('another one of mine');
-      await page.getByRole('button', { name: 'Change the password' }).click();
+      await page.getByRole('button', { name: 'Change password' }).click();
     };
     await change('not it');
     await page.getByRole('main').getByRole('alert').waitFor();
@@ -65,15 +65,15 @@ export function signInTests() {
     const provider = await startIdentityProvider(`${stack.url}/api/v1/auth/oidc/callback`);
     try {
       const page = await open(supra, '/settings');
-      await page.getByRole('button', { name: /^Change: Identity provider/ }).click();
+      await page.getByRole('button', { name: /^Edit: Identity provider/ }).click();
       const dialog = page.getByRole('dialog');
-      await dialog.getByLabel('People may sign in by it').click();
-      await dialog.getByLabel('Name on the button').fill('Campus');
+      await dialog.getByLabel('Enable single sign-on').click();
+      await dialog.getByLabel('Button label').fill('Campus');
       await dialog.getByLabel('Issuer').fill(provider.issuer);
       await dialog.getByLabel('Client ID').fill(provider.clientId);
       await dialog.getByLabel('Client secret').fill(provider.clientSecret);
       expect(await axeViolations(page)).toEqual([]);
-      await dialog.getByRole('button', { name: 'Keep' }).click();
+      await dialog.getByRole('button', { name: 'Save' }).click();
       await page.getByText(`Campus (${provider.issuer})`).waitFor();
       await create('users', { name: 'ines', role: 'member', tenant: 'demo' });
 
@@ -81,7 +81,7 @@ export function signInTests() {
         const context = await browser.newContext({ locale: 'en-GB' });
         const hers = await context.newPage();
         await hers.goto(`${stack.url}/login?next=%2Fdrvms`);
-        await hers.getByRole('link', { name: 'Sign in by Campus' }).click();
+        await hers.getByRole('link', { name: 'Sign in with Campus' }).click();
         await hers.locator('input[name=login]').fill(name);
         await hers.locator('input[name=password]').fill('hers alone');
         await hers.locator('button[type=submit]').click();
@@ -94,8 +94,8 @@ export function signInTests() {
       await hers.context().close();
       // Neither who was not added, nor who has the name of an administrator.
       for (const [name, refusal] of [
-        ['nobody', 'You are not known here yet'],
-        ['supra', 'Your name is somebody else’s here'],
+        ['nobody', 'You do not have an account yet'],
+        ['supra', 'Your username belongs to another account'],
       ] as const) {
         const his = await signInAs(name);
         await his.getByText(refusal).waitFor();

@@ -11,8 +11,8 @@ export interface Said {
 /** Told by notices, too, which no component renders: hence in the language that the page says it has. */
 const AWAY: Record<Locale, Omit<Said, 'code'>> = {
   en: {
-    message: 'The API does not answer',
-    hint: 'DRVMs go on running without it. Check it with ./drvs status, or try again in a moment.',
+    message: 'The API is not responding',
+    hint: 'DRVMs keep running without it. Check it with ./drvs status, or try again in a moment.',
   },
   es: {
     message: 'La API no responde',
