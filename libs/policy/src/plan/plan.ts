@@ -59,7 +59,7 @@ export type PlanStep = Explained &
         merges: boolean;
       } & Priced)
     | ({
-        /** The slice of a node that is lost is made anew; its processes start from their last saved state. */
+        /** The slice of a lost node is created again on another node, without its processes. */
         action: 'rebuild-slice';
         drvm: string;
         from: string;
