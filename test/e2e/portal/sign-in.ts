@@ -45,7 +45,7 @@ export function signInTests() {
     expect(await whoAmI()).toBe(401);
 
     const change = async (present: string) => {
-      await page.getByLabel('Current password').fill(present);
+      await page.getByRole('textbox', { name: 'Current password' }).fill(present);
       await page.getByLabel('New password').fill('another one of mine');
       await page.getByRole('button', { name: 'Change password' }).click();
     };
