@@ -22,7 +22,8 @@ describe('containers are killed or stopped while home moves', () => {
   let moves = 0;
 
   beforeAll(async () => {
-    drvm = await startDrvm({ nodes: 3 });
+    // Long enough that a container which only waits for a processor is not taken for lost.
+    drvm = await startDrvm({ nodes: 3, lostAfterMs: 6_000 });
     // It is there before any kill: what a program has created in the last moments before one may be lost.
     await drvm.call('file.write', { path: '/out/lines', parents: true, mode: 0o644 });
     for (let offset = 0; offset < DATA.length; offset += SHARE) {

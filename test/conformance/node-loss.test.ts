@@ -14,7 +14,7 @@ describe('when containers are killed', () => {
 
   beforeAll(async () => {
     expected = await underNode(LARGE);
-    drvm = await startDrvm({ nodes: 3 });
+    drvm = await startDrvm({ nodes: 3, lostAfterMs: 6_000 });
     await drvm.call('file.write', { path: '/bin/large', parents: true, mode: 0o755 }, { body: LARGE });
   }, 60_000);
 
