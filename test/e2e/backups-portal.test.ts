@@ -41,7 +41,7 @@ describeWith('restic', 'chromium')('Backups in the portal', () => {
       await choose(/Actions for \d/, 'Roll back');
       await putFile(stack, 'aula', '/home/notes', 'second');
       await click('Roll back');
-      await page.getByText('Rolled back to').waitFor();
+      await page.getByText(/^Rolled back to/).waitFor();
       expect(await describeFiles(stack, 'aula')).toEqual(files);
       await keepScreenshot(page, 'backups-of-drvm');
 
