@@ -11,6 +11,7 @@ import { recordEvent } from '../../platform/events/record-event.js';
 import { requireGeneration } from '../../platform/http/etag.js';
 import { drvmRepository } from '../state/drvm.repository.js';
 import { type DrvmRow, findDrvm } from '../state/drvm-view.js';
+import { portRepository } from '../state/port.repository.js';
 import { SpecPush } from '../state/spec-push.js';
 
 const Port = z.int().min(1).max(65_535);
@@ -58,16 +59,12 @@ export class DrvmNetwork {
         requireGeneration(`the DRVM ${drvm.name}`, generation, drvm.generation);
         await drvmRepository.revise(tx, id, outbound ? { outbound: [...new Set(outbound)] } : {});
         if (publish !== undefined) {
-          await tx.publishedPort.deleteMany({ where: { drvmId: id } });
-          await tx.publishedPort.createMany({
-            data: publish.map(({ node, port, to }) => ({
-              nodeId: nodeOf(drvm, node),
-              port,
-              target: to,
-              drvmId: id,
-              tenantId: drvm.tenantId,
-            })),
-          });
+          const owner = { drvmId: id, tenantId: drvm.tenantId };
+          await portRepository.unpublish(tx, { drvmId: id });
+          await portRepository.publish(
+            tx,
+            publish.map(({ node, port, to }) => ({ ...owner, nodeId: nodeOf(drvm, node), port, target: to })),
+          );
         }
         const after = await viewOf(tx, await findDrvm(tx, id));
         await recordEvent(tx, {

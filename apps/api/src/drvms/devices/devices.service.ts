@@ -15,6 +15,7 @@ import { recordEvent } from '../../platform/events/record-event.js';
 import { requireGeneration } from '../../platform/http/etag.js';
 import { isId } from '../../platform/http/reference.js';
 import { givenOf } from '../state/container-spec.js';
+import { deviceRepository } from '../state/device.repository.js';
 import { findDrvm } from '../state/drvm-view.js';
 import { SpecPush } from '../state/spec-push.js';
 
@@ -105,10 +106,8 @@ export class DevicesService {
           });
         }
         await requireDeviceQuota(tx, drvm.tenantId, { [device.type]: 1 });
-        await tx.deviceAllocation.create({
-          data: { deviceId: device.id, nodeId: device.nodeId, drvmId: drvm.id, tenantId: drvm.tenantId },
-          select: { id: true },
-        });
+        const { id: deviceId, nodeId } = device;
+        await deviceRepository.attach(tx, { deviceId, nodeId, drvmId: drvm.id, tenantId: drvm.tenantId });
         await this.#tell(tx, actor, 'device.attached', drvm, device, 'attached', 'to');
         return deviceViewOf(await requireDevice(tx, device.id));
       });
@@ -131,10 +130,7 @@ export class DevicesService {
     const taken = await this.database.system(async (tx) => {
       const drvm = await findDrvm(tx, id);
       const device = await requireDevice(tx, reference);
-      const { count } = await tx.deviceAllocation.deleteMany({
-        where: { deviceId: device.id, drvmId: drvm.id },
-      });
-      if (count === 0) {
+      if (!(await deviceRepository.detach(tx, { deviceId: device.id, drvmId: drvm.id }))) {
         throw new DrvsError('NotFound', `${drvm.name} does not have the device ${reference}`, {
           hint: `See \`drvs device list --drvm ${drvm.name}\`.`,
         });

@@ -18,6 +18,7 @@ import {
   readLeaseClock,
 } from '../placement/lease-machine.js';
 import { ResizeService } from '../resize/resize.service.js';
+import { type LeaseChange, leaseRepository } from '../state/lease.repository.js';
 import { shrunkTo } from './shrink.js';
 
 const LOOK_EVERY_MS = 5_000;
@@ -136,12 +137,11 @@ export class LeaseLoop extends RecurringService {
           kind: 'lease.files-deleted',
           text: `the files of ${name} were kept for as long as its lease said, and are deleted`,
         });
-      case 'idle-since':
-        await this.database.unrestricted.lease.updateMany({
-          where: { drvmId: lease.drvmId },
-          data: { idleSince: effect.atMs === null ? null : new Date(effect.atMs) },
-        });
+      case 'idle-since': {
+        const since = effect.atMs === null ? null : new Date(effect.atMs);
+        await leaseRepository.setIdleSince(this.database.unrestricted, lease.drvmId, since);
         return;
+      }
       case 'idle':
         return this.#idle(lease, effect.action, at);
     }
@@ -169,14 +169,11 @@ export class LeaseLoop extends RecurringService {
   }
 
   /** The lease's change and its event, in one transaction. */
-  async #note(lease: LeaseRow, data: Prisma.LeaseUpdateInput, words: EventWords): Promise<void> {
+  async #note(lease: LeaseRow, data: LeaseChange, words: EventWords): Promise<void> {
     await this.database.system(async (tx) => {
-      const { count } = await tx.lease.updateMany({
-        // Extended meanwhile: then nothing of it is true any more, and the next look decides.
-        where: { drvmId: lease.drvmId, generation: lease.generation },
-        data: data as Prisma.LeaseUpdateManyMutationInput,
-      });
-      if (count > 0) await recordEvent(tx, { ...aboutDrvm(lease.drvm), ...words });
+      // If it was extended meanwhile, the change no longer applies, and the next check decides.
+      const isUpdated = await leaseRepository.updateIfUnchanged(tx, lease, data);
+      if (isUpdated) await recordEvent(tx, { ...aboutDrvm(lease.drvm), ...words });
     });
   }
 

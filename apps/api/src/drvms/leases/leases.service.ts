@@ -13,6 +13,7 @@ import { requireGeneration } from '../../platform/http/etag.js';
 import { marksBehind } from '../placement/lease-machine.js';
 import { type LeaseExtension, type LeaseTerms, leaseColumns } from '../placement/lease-request.js';
 import { type DrvmRow, findDrvm } from '../state/drvm-view.js';
+import { leaseRepository } from '../state/lease.repository.js';
 
 const MAX_EXTENSIONS = 1_000;
 
@@ -48,12 +49,8 @@ export class LeasesService {
       if (columns.endsAt <= now) {
         throw new DrvsError('InvalidInput', 'the lease would have ended already', { field: 'endsAt' });
       }
-      const fresh = { ...columns, state: 'active', endedAt: null, idleSince: null, idleActedAt: null };
-      await tx.lease.upsert({
-        where: { drvmId: drvm.id },
-        create: { drvmId: drvm.id, tenantId: drvm.tenantId, ...columns },
-        update: { ...fresh, startsAt: before?.startsAt ?? columns.startsAt, generation: { increment: 1 } },
-      });
+      const startsAt = before?.startsAt ?? columns.startsAt;
+      await leaseRepository.set(tx, { drvmId: drvm.id, tenantId: drvm.tenantId, ...columns }, startsAt);
       const until = columns.endsAt.toISOString();
       return {
         kind: 'lease.set',
@@ -82,17 +79,7 @@ export class LeasesService {
         );
       }
       const endsAt = new Date(Math.max(before.endsAt.getTime(), Date.now()) + bySeconds * 1000);
-      await tx.lease.update({
-        where: { drvmId: drvm.id },
-        data: {
-          endsAt,
-          state: 'active',
-          endedAt: null,
-          warnedSeconds: marksBehind((endsAt.getTime() - Date.now()) / 1000),
-          extensions: { increment: 1 },
-          generation: { increment: 1 },
-        },
-      });
+      await leaseRepository.extend(tx, drvm.id, endsAt, marksBehind((endsAt.getTime() - Date.now()) / 1000));
       return {
         kind: 'lease.extended',
         text: `extended the lease of ${drvm.name} until ${endsAt.toISOString()}`,
@@ -109,7 +96,7 @@ export class LeasesService {
       const before = await tx.lease.findUnique({ where: { drvmId: drvm.id } });
       if (!before) throw noLease(drvm.name);
       requireGeneration(`the lease of ${drvm.name}`, generation, before.generation);
-      await tx.lease.delete({ where: { drvmId: drvm.id } });
+      await leaseRepository.remove(tx, drvm.id);
       await this.#tell(tx, actor, drvm, {
         kind: 'lease.removed',
         text: `took the lease of ${drvm.name} away: it has no end`,

@@ -52,11 +52,12 @@ import {
 } from '../placement/drvm-request.js';
 import { leaseColumns } from '../placement/lease-request.js';
 import { type Affinities, devicesAsked, NO_AFFINITIES } from '../placement/placement-terms.js';
-import { resolveAffinities, writeDevices, writeLease } from '../placement/placement-writes.js';
+import { resolveAffinities, writeDevices } from '../placement/placement-writes.js';
 import type { BackupWork } from '../state/backup-work.js';
 import { drvmRepository } from '../state/drvm.repository.js';
 import { DrvmReads } from '../state/drvm-reads.js';
 import { type DrvmRow, drvmViewOf, findDrvm, WITH_SLICES } from '../state/drvm-view.js';
+import { leaseRepository } from '../state/lease.repository.js';
 import {
   Creation,
   type CreationTenant,
@@ -245,7 +246,8 @@ export class DrvmsService {
       const [made] = await this.#writeIn(tx, creation, now, affinities, namesOf(plan));
       const drvm = { id: made!.drvm.id, tenantId: tenant.id };
       await writeDevices(tx, drvm, plan);
-      await writeLease(tx, drvm, input);
+      const lease = input.lease && leaseColumns(input.lease, new Date());
+      if (lease) await leaseRepository.create(tx, { drvmId: drvm.id, tenantId: drvm.tenantId, ...lease });
       return made!;
     });
   }

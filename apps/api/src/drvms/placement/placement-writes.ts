@@ -2,8 +2,8 @@ import { DrvsError, type ResourceAmounts } from '@drvs/contracts';
 import type { PlacementPlan } from '@drvs/policy';
 import type { Actor } from '../../platform/access/actor.js';
 import type { Database, Transaction } from '../../platform/database/database.js';
+import { deviceRepository } from '../state/device.repository.js';
 import { findDrvm } from '../state/drvm-view.js';
-import { leaseColumns } from './lease-request.js';
 import type { Affinities, PlacementTerms } from './placement-terms.js';
 
 /** @throws DrvsError NotFound for a DRVM that the actor may not see */
@@ -42,19 +42,8 @@ export async function writeDevices(tx: Transaction, drvm: NewRow, plan: Placemen
     .flatMap(({ nodeId, devices = [] }) => devices.map(({ id }) => ({ nodeId, deviceId: id })))
     .sort((a, b) => (a.deviceId < b.deviceId ? -1 : 1));
   for (const { nodeId, deviceId } of given) {
-    await tx.deviceAllocation.create({
-      data: { deviceId, nodeId, drvmId: drvm.id, tenantId: drvm.tenantId },
-      select: { id: true },
-    });
+    await deviceRepository.attach(tx, { deviceId, nodeId, drvmId: drvm.id, tenantId: drvm.tenantId });
   }
-}
-
-export async function writeLease(tx: Transaction, drvm: NewRow, { lease }: PlacementTerms): Promise<void> {
-  if (!lease) return;
-  await tx.lease.create({
-    data: { drvmId: drvm.id, tenantId: drvm.tenantId, ...leaseColumns(lease, new Date()) },
-    select: { drvmId: true },
-  });
 }
 
 export function ceilingColumns(ceiling: ResourceAmounts | undefined) {

@@ -5,9 +5,14 @@ import { Prisma } from '../../gen/client.js';
 import type { SecretBox } from '../../platform/config/secret-box.js';
 import type { Transaction } from '../../platform/database/database.js';
 import { type SpecifiedDrvm, termColumns } from '../state/container-spec.js';
+import { deviceRepository } from '../state/device.repository.js';
 import { drvmRepository } from '../state/drvm.repository.js';
+import { leaseRepository } from '../state/lease.repository.js';
+import { portRepository } from '../state/port.repository.js';
 import { replacementAuthority } from '../state/sealed-authority.js';
+import { recordAdoption } from '../state/tombstones.js';
 import type { AdoptionPlan, Candidate } from './adoption-plan.js';
+import { quarantineRepository } from './quarantine.repository.js';
 
 export interface Adoption extends AdoptionPlan {
   drvmId: string;
@@ -32,16 +37,11 @@ export async function writeAdoption(
   const adopted = members.filter(({ reason }) => latest || reason !== null);
   const nodeIds = adopted.map(({ nodeId }) => nodeId);
   const replaced = { drvmId, ...(!latest && { nodeId: { in: nodeIds } }) };
-  await tx.publishedPort.deleteMany({ where: replaced });
-  await tx.deviceAllocation.deleteMany({ where: replaced });
+  await portRepository.unpublish(tx, replaced);
+  await deviceRepository.detach(tx, replaced);
   await sliceRepository.remove(tx, replaced);
   await sliceRepository.remove(tx, { drvmId, index: { in: adopted.map(({ spec }) => spec.index) } });
-  await tx.drvmTombstone.deleteMany({
-    where: { drvmId, OR: [{ nodeId: null }, { nodeId: { in: nodeIds } }] },
-  });
-  await tx.drvmTombstone.createMany({
-    data: adoption.leftovers.map((leftover) => ({ drvmId, ...leftover })),
-  });
+  await recordAdoption(tx, drvmId, nodeIds, adoption.leftovers);
   for (const member of adopted) {
     const { spec, nodeId, wanted } = member;
     const { host, port } = spec.peers.find(({ index }) => index === spec.index) ?? {};
@@ -65,16 +65,13 @@ export async function writeAdoption(
       await sliceRepository.create(tx, { drvmId, tenantId, ...slice, host, port, ...termsIn(latest) });
     }
     // The lease may have been extended since the dump, and its end would delete the DRVM.
-    const { count } = await tx.lease.deleteMany({ where: { drvmId, endsAt: { lte: new Date() } } });
-    if (count > 0) warnings.push('its lease had ended according to the database, and was removed');
+    const hadExpired = await leaseRepository.removeIfExpired(tx, drvmId);
+    if (hadExpired) warnings.push('its lease had ended according to the database, and was removed');
   }
   await drvmRepository.markAdopted(tx, drvmId);
   await sliceRepository.renewSpecsOfDrvm(tx, drvmId);
-  await tx.quarantinedCopy.deleteMany({ where: { drvmId, nodeId: { in: nodeIds } } });
-  await tx.quarantinedCopy.updateMany({
-    where: { drvmId, reason: { in: ['newer', 'unknown'] } },
-    data: { reason: 'detached' },
-  });
+  await quarantineRepository.remove(tx, { drvmId, nodeId: { in: nodeIds } });
+  await quarantineRepository.markDetached(tx, drvmId);
   return warnings;
 }
 
@@ -128,21 +125,13 @@ async function writeGrants(
   const warnings: string[] = [];
   const owner = { drvmId, tenantId, nodeId };
   for (const { port, to } of spec.network?.publish ?? []) {
-    const { count } = await tx.publishedPort.createMany({
-      data: { ...owner, port, target: to },
-      skipDuplicates: true,
-    });
-    if (count === 0) warnings.push(`port ${port} of ${node} is published by another DRVM`);
+    const isPublished = await portRepository.publishIfFree(tx, { ...owner, port, target: to });
+    if (!isPublished) warnings.push(`port ${port} of ${node} is published by another DRVM`);
   }
   for (const key of spec.definition?.deviceKeys ?? spec.devices?.map((device) => device.key) ?? []) {
     const device = await tx.providedDevice.findFirst({ where: { nodeId, key, present: true, reserved: 0 } });
-    const given =
-      device &&
-      (await tx.deviceAllocation.createMany({
-        data: { ...owner, deviceId: device.id },
-        skipDuplicates: true,
-      }));
-    if (!given?.count) warnings.push(`device ${key} of ${node} is not available`);
+    const isAttached = device && (await deviceRepository.attachIfFree(tx, { ...owner, deviceId: device.id }));
+    if (!isAttached) warnings.push(`device ${key} of ${node} is not available`);
   }
   return warnings;
 }

@@ -5,6 +5,7 @@ import type { ExpectedSlice } from '../../cluster/agents/node-slices.js';
 import { Database, type Transaction } from '../../platform/database/database.js';
 import { AGENT_CALL, describeCopy, roleOf } from '../state/stored-copy.js';
 import { CopyVerdicts, type FoundCopy, type Verdict } from './copy-verdicts.js';
+import { quarantineRepository } from './quarantine.repository.js';
 
 /** A quarantined copy is judged again this often: its DRVM may have been deleted, or its primary have returned. */
 const REVIEW_EVERY_MS = 5_000;
@@ -48,9 +49,8 @@ export class CopyReview {
     }
     const quarantined = quarantinedIn(now);
     if (!before || quarantinedIn(before).some((id) => !quarantined.includes(id))) {
-      await this.database.unrestricted.quarantinedCopy.deleteMany({
-        where: { nodeId: link.nodeId, drvmId: { notIn: quarantined } },
-      });
+      const released = { nodeId: link.nodeId, drvmId: { notIn: quarantined } };
+      await quarantineRepository.remove(this.database.unrestricted, released);
     }
     this.#reviewed.set(link, now);
     return quarantined;
@@ -82,7 +82,7 @@ export class CopyReview {
     state: string,
     adoption: bigint | undefined,
   ): Promise<boolean> {
-    const update = {
+    const details = {
       reason,
       state,
       name: copy?.spec?.drvmName,
@@ -90,12 +90,11 @@ export class CopyReview {
       role: roleOf(copy),
       folder: copy?.folder,
     };
-    const where = { drvmId_nodeId: { drvmId, nodeId } };
     return this.database.system(async (tx) => {
       // This waits for an adoption in progress, which has locked the row.
-      await tx.quarantinedCopy.upsert({ where, create: { drvmId, nodeId, ...update }, update });
+      await quarantineRepository.record(tx, { drvmId, nodeId, ...details });
       if ((await lastAdoptionOf(tx, drvmId)) === adoption) return true;
-      await tx.quarantinedCopy.delete({ where });
+      await quarantineRepository.remove(tx, { drvmId, nodeId });
       return false;
     });
   }

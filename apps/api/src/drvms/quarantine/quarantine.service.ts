@@ -10,6 +10,7 @@ import { Database, type Transaction } from '../../platform/database/database.js'
 import { isId } from '../../platform/http/reference.js';
 import { AGENT_CALL, describeCopy } from '../state/stored-copy.js';
 import { CopyVerdicts } from './copy-verdicts.js';
+import { quarantineRepository } from './quarantine.repository.js';
 
 export const PurgeRequest = z.strictObject({
   node: z.string().max(100).optional().describe('Only the copy on this node'),
@@ -61,7 +62,7 @@ export class QuarantineService {
         }),
       );
       await (await this.links.reach(nodeId, nodeName)).call('drvm.delete', { drvmId }, AGENT_CALL);
-      await this.database.unrestricted.quarantinedCopy.deleteMany({ where: { drvmId, nodeId } });
+      await quarantineRepository.remove(this.database.unrestricted, { drvmId, nodeId });
     }
     return rows.map(viewOf);
   }

@@ -23,3 +23,16 @@ export async function recordFailedCreation(tx: Transaction, drvmId: string): Pro
   if (restarts === 0) return recordDeletion(tx, drvmId);
   for (const { nodeId } of drvm.slices) await recordSliceRemoval(tx, drvmId, nodeId);
 }
+
+/** Protects the adopted copies on `nodeIds` from erasure, and allows that of the leftovers. */
+export async function recordAdoption(
+  tx: Transaction,
+  drvmId: string,
+  nodeIds: string[],
+  leftovers: { nodeId: string; sliceIndex: number }[],
+): Promise<void> {
+  await tx.drvmTombstone.deleteMany({
+    where: { drvmId, OR: [{ nodeId: null }, { nodeId: { in: nodeIds } }] },
+  });
+  await tx.drvmTombstone.createMany({ data: leftovers.map((leftover) => ({ drvmId, ...leftover })) });
+}

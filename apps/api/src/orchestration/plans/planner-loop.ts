@@ -75,7 +75,7 @@ export class PlannerLoop extends RecurringService {
       const plan = await this.plans.make(PLANNER, { kind }, 'automatic');
       if (plan.steps.length === 0) {
         // Plans that nobody asked for and that say nothing are not kept: there would be one a minute.
-        await this.database.unrestricted.plan.deleteMany({ where: { id: plan.id, appliedAt: null } });
+        await this.plans.discardUnapplied(plan.id);
         return;
       }
       const { id } = await this.plans.apply(PLANNER, plan.id);

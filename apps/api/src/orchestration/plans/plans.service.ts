@@ -407,6 +407,10 @@ export class PlansService {
     }));
   }
 
+  async discardUnapplied(id: string): Promise<void> {
+    await this.database.unrestricted.plan.deleteMany({ where: { id, appliedAt: null } });
+  }
+
   async #keep(
     actor: Actor,
     { kind, node, tenantId, request, origin }: Question,

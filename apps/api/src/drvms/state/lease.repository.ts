@@ -1,0 +1,39 @@
+import type { Lease, Prisma } from '../../gen/client.js';
+import type { Transaction } from '../../platform/database/database.js';
+
+type Writer = Pick<Transaction, 'lease'>;
+type NewLease = Prisma.LeaseUncheckedCreateInput;
+export type LeaseChange = Prisma.LeaseUpdateManyMutationInput;
+
+const REACTIVATED = { state: 'active', endedAt: null, generation: { increment: 1 } };
+
+/** Every write to the table `lease`. The caller owns the transaction. */
+export const leaseRepository = {
+  create: (tx: Writer, data: NewLease): Promise<unknown> =>
+    tx.lease.create({ data, select: { drvmId: true } }),
+
+  /** Creates the lease, or replaces its terms and resets its idle time. `startsAt` applies to a replaced one. */
+  set(tx: Writer, { drvmId, tenantId, ...terms }: NewLease, startsAt: Date): Promise<Lease> {
+    const update = { ...terms, ...REACTIVATED, startsAt, idleSince: null, idleActedAt: null };
+    return tx.lease.upsert({ where: { drvmId }, create: { drvmId, tenantId, ...terms }, update });
+  },
+
+  extend(tx: Writer, drvmId: string, endsAt: Date, warnedSeconds: number | null): Promise<Lease> {
+    const data = { endsAt, warnedSeconds, extensions: { increment: 1 }, ...REACTIVATED };
+    return tx.lease.update({ where: { drvmId }, data });
+  },
+
+  setIdleSince: (tx: Writer, drvmId: string, idleSince: Date | null): Promise<unknown> =>
+    tx.lease.updateMany({ where: { drvmId }, data: { idleSince } }),
+
+  /** @returns false if the lease was changed or removed since it was read */
+  async updateIfUnchanged(tx: Writer, { drvmId, generation }: Lease, data: LeaseChange): Promise<boolean> {
+    return (await tx.lease.updateMany({ where: { drvmId, generation }, data })).count > 0;
+  },
+
+  remove: (tx: Writer, drvmId: string): Promise<Lease> => tx.lease.delete({ where: { drvmId } }),
+
+  async removeIfExpired(tx: Writer, drvmId: string): Promise<boolean> {
+    return (await tx.lease.deleteMany({ where: { drvmId, endsAt: { lte: new Date() } } })).count > 0;
+  },
+};
