@@ -4,7 +4,7 @@ import { mkdir } from 'node:fs/promises';
 import { createRequire } from 'node:module';
 import { join } from 'node:path';
 import { type Browser, type BrowserContext, chromium, type Page } from 'playwright-core';
-import { ROOT } from './stack.js';
+import { eventually, ROOT } from './stack.js';
 
 /** The Chromium on PATH; its headless shell if there is one, which takes less CPU. TEST_CHROMIUM names another. */
 const CHROMIUM =
@@ -33,6 +33,22 @@ export async function launchBrowser(): Promise<Browser> {
   return browser.on('context', (context) => context.setDefaultTimeout(STEP_TIMEOUT_MS));
 }
 
+/** Controls that the server rendered ignore clicks and lose typed text until React has attached to them. */
+export const untilHydrated = (page: Page) =>
+  eventually('the page is hydrated', () =>
+    page.evaluate(() =>
+      [...document.querySelectorAll('button, input')].every((control) =>
+        Object.keys(control).some((key) => key.startsWith('__reactProps$')),
+      ),
+    ),
+  );
+
+/** Loads a page of the portal and waits until it takes input. */
+export async function visit(page: Page, url: string): Promise<void> {
+  await page.goto(url);
+  await untilHydrated(page);
+}
+
 /** With TEST_SCREENSHOTS=1 keeps what the page looks like, for a person to look at: `test/artifacts/<name>.png`. */
 export async function keepScreenshot(page: Page, name: string): Promise<void> {
   if (!process.env.TEST_SCREENSHOTS) return;
@@ -50,6 +66,12 @@ export interface AxeViolation {
 export async function axeViolations(page: Page, only: readonly string[] = []): Promise<AxeViolation[]> {
   // While the address changes, the page has no title for a moment.
   await page.locator('head > title').first().waitFor({ state: 'attached' });
+  // Text that fades in or out, as in a notification, has too little contrast on its way.
+  await page.emulateMedia({ reducedMotion: 'reduce' });
+  await page.evaluate(() => {
+    for (const animation of document.getAnimations())
+      if (animation instanceof CSSTransition) animation.finish();
+  });
   // By the browser's own debugger: a strict content security policy keeps a script tag out.
   if (!(await page.evaluate(() => 'axe' in globalThis))) await page.evaluate(AXE);
   return page.evaluate(async (rules) => {
@@ -77,7 +99,7 @@ export async function signIn(
   path = '/',
 ): Promise<Page> {
   const page = await context.newPage();
-  await page.goto(`${url}/login?next=${encodeURIComponent(path)}`);
+  await visit(page, `${url}/login?next=${encodeURIComponent(path)}`);
   await page.locator('input[autocomplete=username]').fill(name);
   await page.locator('input[autocomplete=current-password]').fill(password);
   await page.locator('button[type=submit]').click();

@@ -174,6 +174,16 @@ export async function startStackFrom(checkout: string, args: string[], variables
   };
 }
 
+/** Waits until every node has reported anew. Call it once the process that was killed is gone. */
+export async function untilNodesReport(stack: Stack): Promise<void> {
+  const since = Date.now();
+  await eventually('every node reports', async () =>
+    (await stack.list<{ lastSeenAt: string }>('nodes')).every(
+      ({ lastSeenAt }) => Date.parse(lastSeenAt) > since,
+    ),
+  );
+}
+
 /** The words of a command line, parted by blanks. */
 export const words = (line: string): string[] => line.split(' ');
 

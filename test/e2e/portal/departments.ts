@@ -1,5 +1,5 @@
 import { expect, it } from '@jest/globals';
-import { axeViolations, keepScreenshot } from '../../support/browser.js';
+import { axeViolations, keepScreenshot, untilHydrated, visit } from '../../support/browser.js';
 import { eventually } from '../../support/stack.js';
 import { create, open, stack, stranger, supra } from './site.js';
 
@@ -82,7 +82,8 @@ export function departmentTests() {
     await asking.getByLabel('vCPU').fill('2');
     await asking.getByLabel('Reason').fill('Más alumnos · 更多学生 · طلاب');
     await his.context().clearCookies();
-    await asking.getByRole('button', { name: 'Request more quota' }).click();
+    // A poll may notice the end first, and cover the button with the next dialog.
+    await asking.getByRole('button', { name: 'Request more quota' }).dispatchEvent('click');
     const ended = his.getByRole('dialog', { name: 'Your session has ended' });
     await ended.getByLabel('Password for carlos').fill(stranger.password);
     await ended.getByRole('button', { name: 'Sign in' }).click();
@@ -130,6 +131,7 @@ export function departmentTests() {
     await page.getByRole('button', { name: 'View as quimica' }).click();
     await page.waitForURL(`${stack.url}/`);
     await page.getByText(/^Viewing as quimica \(read-only\) until /).waitFor();
+    await untilHydrated(page);
     await page.getByRole('link', { name: 'Departments' }).click();
     await page.getByRole('heading', { name: 'Department quimica' }).waitFor();
     expect(await page.getByRole('button', { name: /Create|Add|Request/ }).count()).toBe(0);
@@ -137,7 +139,7 @@ export function departmentTests() {
     expect(await axeViolations(page)).toEqual([]);
     expect(await page.getByRole('link', { name: 'Settings' }).count()).toBe(0);
     // The department is told who looked.
-    await page.goto(`${stack.url}/activity?view=audit`);
+    await visit(page, `${stack.url}/activity?view=audit`);
     await page.getByRole('row', { name: /user\/supra auth\.view-as tenant\/quimica/ }).waitFor();
     await page
       .getByText(/^admin · [0-9a-f]{16}$/)
@@ -157,7 +159,7 @@ export function departmentTests() {
     await dialog.getByLabel('Program').fill('/bin/hello');
     await dialog.getByRole('button', { name: 'Run a program' }).click();
     await dialog.getByText(/you see what marta sees, and can change nothing/i).waitFor();
-    await page.goto(`${stack.url}/departments`);
+    await visit(page, `${stack.url}/departments`);
     await page.getByRole('button', { name: 'Exit read-only view' }).click();
     await page.getByRole('button', { name: 'Create a department' }).waitFor();
   }, 60_000);
@@ -182,23 +184,21 @@ export function departmentTests() {
     await keepScreenshot(page, 'new-drvm-light-en');
     await page.getByRole('button', { name: 'Create', exact: true }).click();
     await page.waitForURL(/\/drvms\/lab\?id=/);
-    await page.getByRole('button', { name: 'Run a program' }).click({ timeout: 60_000 });
+    await eventually(
+      'lab runs',
+      async () => (await stack.rest<{ state: string }>('GET', 'drvms/lab')).body.state === 'running',
+    );
+    await page.getByRole('button', { name: 'Run a program' }).click();
     const dialog = page.getByRole('dialog');
     await dialog.getByLabel('Program').fill('/bin/hello');
-    await eventually(
-      'it is started',
-      async () => {
-        await dialog.getByRole('button', { name: 'Run a program' }).click({ timeout: 2_000 });
-        await dialog.waitFor({ state: 'hidden', timeout: 5_000 });
-        return true;
-      },
-      90_000,
-    );
+    await dialog.getByRole('button', { name: 'Run a program' }).click();
+    await dialog.waitFor({ state: 'hidden' });
     await page.getByText('exit code 0').waitFor();
-    await page.goto(stack.url);
+    await visit(page, stack.url);
     await steps.getByText('Create a DRVM · done').waitFor();
     await steps.getByRole('button', { name: 'Dismiss this guide' }).click();
     await page.reload();
+    await untilHydrated(page);
     await page.getByRole('heading', { name: 'Cluster' }).waitFor();
     expect(await steps.count()).toBe(0);
     await page.getByRole('link', { name: 'Enter kiosk mode' }).click();

@@ -18,7 +18,9 @@ export function failoverTests() {
           const { body } = await stack.rest<DrvmView>('GET', 'drvms/taller');
           const home = body.nodes.find(({ isHome }) => isHome)?.node;
           const hasCopy = body.nodes.some(({ isInStep, isHome }) => isInStep && !isHome);
-          return body.state === 'running' && hasCopy && home !== former && home;
+          return (
+            body.state === 'running' && body.protection?.isProtected && hasCopy && home !== former && home
+          );
         },
         90_000,
       );

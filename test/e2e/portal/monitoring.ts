@@ -1,6 +1,6 @@
 import { readFile } from 'node:fs/promises';
 import { expect, it } from '@jest/globals';
-import { axeViolations, keepScreenshot } from '../../support/browser.js';
+import { axeViolations, keepScreenshot, visit } from '../../support/browser.js';
 import { open, stack, supra } from './site.js';
 
 export function monitoringTests() {
@@ -51,19 +51,19 @@ export function monitoringTests() {
     await page.getByRole('menuitem', { name: 'Disable' }).click();
     await rule.getByText('disabled').waitFor();
 
-    await page.goto(`${stack.url}/plans`);
+    await visit(page, `${stack.url}/plans`);
     await page.getByRole('button', { name: 'New schedule' }).click();
     await dialog.getByLabel('Name').fill('night');
     await dialog.getByRole('button', { name: 'New schedule' }).click();
     await page.getByRole('row', { name: /^night Consolidate 0 2 \* \* \*/ }).waitFor();
 
-    await page.goto(`${stack.url}/settings`);
+    await visit(page, `${stack.url}/settings`);
     await page.getByRole('button', { name: 'Edit: Finished operation retention (days)' }).click();
     await dialog.getByLabel('Value').fill('120');
     await dialog.getByRole('button', { name: 'Save' }).click();
     await page.getByRole('row', { name: /operations\.keptDays 120/ }).waitFor();
 
-    await page.goto(`${stack.url}/`);
+    await visit(page, `${stack.url}/`);
     await page.getByRole('button', { name: 'Add a node' }).click();
     await dialog.getByText(/DRVS_ENROL_TOKEN=\S+/).waitFor();
   }, 120_000);

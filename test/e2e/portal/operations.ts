@@ -1,5 +1,6 @@
 import { expect, it } from '@jest/globals';
 import { axeViolations, keepScreenshot } from '../../support/browser.js';
+import { operate } from '../../support/drvm-files.js';
 import { eventually } from '../../support/stack.js';
 import { aula, open, processes, stack, supra } from './site.js';
 
@@ -35,7 +36,7 @@ export function operationTests() {
       .first()
       .waitFor();
     await keepScreenshot(page, 'activity-light-en');
-    await stack.rest('POST', `nodes/${node}/restore`, { mode: 'stay' });
+    await operate(stack, 'POST', `nodes/${node}/restore`, { mode: 'stay' });
   }, 120_000);
 
   it('shows what would be with other nodes, and leads to the plan', async () => {

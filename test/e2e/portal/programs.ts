@@ -2,10 +2,12 @@ import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { expect, it } from '@jest/globals';
 import { type ProcessSearch, processPage } from '../../../apps/api/src/drvms/processes/process-page.js';
+import { dataFolder } from '../../../apps/cli/src/stack/data-folder.js';
+import { readRunFile } from '../../../apps/cli/src/stack/run-file.js';
 import { axeViolations, keepScreenshot } from '../../support/browser.js';
 import { cCompiler, compileC } from '../../support/c-program.js';
 import { testWith } from '../../support/requirements.js';
-import { eventually, ROOT } from '../../support/stack.js';
+import { eventually, ROOT, untilNodesReport } from '../../support/stack.js';
 import { browser, create, member, open, processes, stack, supra } from './site.js';
 
 /** Of the protocol graphql-transport-ws, what the browser sends. */
@@ -123,7 +125,14 @@ export function programTests() {
     await dialog.getByRole('button', { name: 'Migrate' }).click();
     const nodes = async () => new Set((await processes()).map(({ node }) => node));
     await eventually('all are there', async () => [...(await nodes())].join() === 'node3');
+    const untilAllReport = (text: RegExp) =>
+      dialog
+        .getByText(text)
+        .nth(here.length - 1)
+        .waitFor();
+    await untilAllReport(/Moved from node\d to node3/);
     await dialog.getByRole('button', { name: 'Move all back' }).click();
+    await untilAllReport(/Moved from node3 to/);
     await eventually('they are apart again', async () => (await nodes()).size === 2);
     await stack.rest('POST', `drvms/aula/processes/${pid}/kill`, { signal: 'SIGKILL' });
   }, 90_000);
@@ -212,7 +221,7 @@ export function programTests() {
     await page.getByRole('dialog').getByRole('button', { name: 'Run a program' }).click();
     for (const _load of [1, 2]) {
       await page.getByText('exit code 0').waitFor();
-      await page.getByRole('button', { name: /hello/, pressed: true }).waitFor();
+      await page.getByRole('group').getByRole('button', { name: /hello/, pressed: true }).waitFor();
       expect((await page.getByTestId('output').textContent())!.match(/Hello/g)).toHaveLength(1);
       await page.reload();
     }
@@ -243,12 +252,21 @@ export function programTests() {
     await dialog.getByLabel('Program').fill('/bin/hello');
     const lines = async () => (await page.getByTestId('output').textContent())!.split('\n');
     await eventually('the demo program has printed', async () => (await lines()).length > 3);
-    const before = (await lines()).length;
     const api = (await stack.parts()).find(({ name }) => name === 'api');
-    process.kill(api!.pid!, 'SIGKILL');
     const run = dialog.getByRole('button', { name: 'Run a program' });
-    await run.click();
-    await dialog.getByText('The API is not responding').waitFor();
+    // The API stays away for as long as its supervisor is paused.
+    const { supervisor } = readRunFile(dataFolder(stack.data))!;
+    process.kill(supervisor.pid, 'SIGSTOP');
+    let before: number;
+    try {
+      process.kill(api!.pid!, 'SIGKILL');
+      await run.click();
+      await dialog.getByText('The API is not responding').waitFor();
+      before = (await lines()).length;
+    } finally {
+      process.kill(supervisor.pid, 'SIGCONT');
+    }
+    await untilNodesReport(stack);
     expect(await dialog.getByLabel('Program').inputValue()).toBe('/bin/hello');
     // Behind the dialog all goes on where it was, without a line lost or told twice.
     const after = await eventually('more is printed', async () => {

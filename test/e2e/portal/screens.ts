@@ -37,14 +37,20 @@ export function screenTests() {
   it('is walked through by keys alone', async () => {
     const page = await open(supra);
     await page.getByRole('heading', { name: 'Cluster' }).waitFor();
-    await page.keyboard.press('g');
-    await page.keyboard.press('d');
+    await page.getByText('live', { exact: true }).waitFor();
+    // With one timestamp: the second key counts only shortly after the first, however busy the machine is.
+    const devtools = await page.context().newCDPSession(page);
+    const timestamp = Date.now() / 1000;
+    for (const key of ['g', 'd'])
+      for (const type of ['keyDown', 'keyUp'] as const)
+        await devtools.send('Input.dispatchKeyEvent', { type, key, timestamp });
+    await devtools.detach();
     await page.waitForURL(/\/drvms$/);
     await page.keyboard.press('Control+k');
     const search = page.getByPlaceholder('Go to a page, node or DRVM…');
-    await search.waitFor();
+    await search.and(page.locator(':focus')).waitFor();
     await page.keyboard.type('node2');
-    await page.getByText('node2', { exact: true }).first().waitFor();
+    await page.getByRole('dialog').getByText('node2', { exact: true }).first().waitFor();
     await page.keyboard.press('ArrowDown');
     await page.keyboard.press('Enter');
     await page.waitForURL(/\/nodes\/node2$/);

@@ -1,5 +1,5 @@
 import { expect, it } from '@jest/globals';
-import { axeViolations } from '../../support/browser.js';
+import { axeViolations, untilHydrated, visit } from '../../support/browser.js';
 import { startIdentityProvider } from '../../support/identity-provider.js';
 import { browser, create, member, open, pages, stack, supra } from './site.js';
 
@@ -53,6 +53,7 @@ export function signInTests() {
     await page.getByRole('main').getByRole('alert').waitFor();
     await change(password);
     await page.waitForURL(/\/login/);
+    await untilHydrated(page);
     await page.locator('input[autocomplete=username]').fill('paula');
     await page.locator('input[autocomplete=current-password]').fill('another one of mine');
     await page.locator('button[type=submit]').click();
@@ -109,7 +110,7 @@ export function signInTests() {
   it('stays on the site after a sign-in whose return path names another host', async () => {
     await using context = await browser.newContext();
     const page = await context.newPage();
-    await page.goto(`${stack.url}/login?next=/%09/localhost:${new URL(stack.url).port}/drvms`);
+    await visit(page, `${stack.url}/login?next=/%09/localhost:${new URL(stack.url).port}/drvms`);
     await page.locator('input[autocomplete=username]').fill(member.name);
     await page.locator('input[autocomplete=current-password]').fill(member.password);
     await page.locator('button[type=submit]').click();

@@ -1,7 +1,7 @@
 import type { DrvmView, ProcessRow } from '@drvs/contracts';
 import { afterAll, afterEach, beforeAll } from '@jest/globals';
 import type { Browser, Page } from 'playwright-core';
-import { launchBrowser, signIn } from '../../support/browser.js';
+import { launchBrowser, signIn, visit } from '../../support/browser.js';
 import { type Stack, startStack } from '../../support/stack.js';
 
 /** Nothing on the page stands for what is still on its way. */
@@ -24,7 +24,7 @@ export const pages = new Map<string, Page>();
 export const open = async (person: Person, path = '/'): Promise<Page> => {
   const known = pages.get(person.name);
   if (known) {
-    await known.goto(`${stack.url}${path}`);
+    await visit(known, `${stack.url}${path}`);
     return known;
   }
   const context = await browser.newContext({ locale: 'en-GB', viewport: { width: 1360, height: 900 } });
