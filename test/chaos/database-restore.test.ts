@@ -96,7 +96,7 @@ test(
       site.create('moved', ['a']),
     ]);
     const primary = nodes.find(({ isHome }) => isHome)!.node;
-    await soon('a replica', async () => (await site.drvm('lab')).nodes.some(({ isInStep }) => isInStep));
+    await site.untilProtected('lab');
     const restore = await site.dump();
 
     await site.operate('PATCH', 'drvms/moved', { nodes: { add: ['b'], remove: ['a'] } });

@@ -2,7 +2,7 @@ import { readFile } from 'node:fs/promises';
 import type { AllocationView, DrvmView, NodeDetailView, OperationView, ProcessRow } from '@drvs/contracts';
 import { afterAll, beforeAll, expect, it } from '@jest/globals';
 import { describeWith } from '../support/requirements.js';
-import { eventually, type Stack, startStack } from '../support/stack.js';
+import { eventually, type Stack, startStack, untilNodesReport } from '../support/stack.js';
 
 const ENDED = ['succeeded', 'failed', 'cancelled', 'compensated'];
 
@@ -57,6 +57,14 @@ describeWith('ps')('kill -9 in the middle of a creation and of a migration', () 
     return found.pid;
   };
 
+  /** Kills a part, and waits until its successor runs and the agents are connected. */
+  async function killPart(part: string): Promise<void> {
+    const pid = await pidOf(part);
+    process.kill(pid, 'SIGKILL');
+    await eventually(`${part} runs again`, async () => (await pidOf(part)) !== pid);
+    await untilNodesReport(stack);
+  }
+
   /** Node name → operating-system pid of a DRVM's container, read from the host's process list. */
   async function containers(name: string): Promise<Map<string, number>> {
     const drvm = (await drvms()).find((each) => each.name === name);
@@ -107,7 +115,7 @@ describeWith('ps')('kill -9 in the middle of a creation and of a migration', () 
     async (_, victim, name) => {
       const request = { name, tenant: 'fisica', dvos: 'mol', cpu: 0.2, memoryMiB: 600, diskGiB: 3, nodes: 3 };
       const { operation } = (await stack.rest<{ operation: OperationView }>('POST', 'drvms', request)).body;
-      process.kill(await pidOf(victim), 'SIGKILL');
+      await killPart(victim);
       const end = await ended(operation.id);
       const there = (await drvms()).find((drvm) => drvm.name === name);
       if (end.state === 'succeeded') await running(name);
@@ -145,7 +153,7 @@ describeWith('ps')('kill -9 in the middle of a creation and of a migration', () 
     it('of the API: the process runs on one node, and only there', async () => {
       const pid = await aProcess('node2');
       const id = await migrate(pid, 'node3');
-      process.kill(await pidOf('api'), 'SIGKILL');
+      await killPart('api');
       const end = await ended(id);
       expect((await rowOf(pid)).node).toBe(end.state === 'succeeded' ? 'node3' : 'node2');
       await expectUndisturbedWitness();
@@ -157,7 +165,7 @@ describeWith('ps')('kill -9 in the middle of a creation and of a migration', () 
       async (victim) => {
         const pid = await aProcess('node2');
         const id = await migrate(pid, 'node3');
-        process.kill(await pidOf(victim), 'SIGKILL');
+        await killPart(victim);
         const end = await ended(id);
         expect((await rowOf(pid)).node).toBe(end.state === 'succeeded' ? 'node3' : 'node2');
         await expectUndisturbedWitness();

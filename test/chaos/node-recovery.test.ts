@@ -13,7 +13,7 @@ afterAll(() => site.stop(), TIMEOUT_MS);
 
 async function createReplicated(name: string) {
   const drvm = await site.create(name, ['a', 'b', 'c'], { replicas: 2 });
-  await soon('a replica', async () => (await site.drvm(name)).nodes.some(({ isInStep }) => isInStep));
+  await site.untilProtected(name);
   return drvm;
 }
 

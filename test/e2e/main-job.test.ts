@@ -106,13 +106,15 @@ describe('a cluster of three nodes, as ./drvs up makes it', () => {
       const run = stack.spawn(['run', 'fondo', program, ROUNDS]);
       const output = Promise.all([text(run.stdout!), text(run.stderr!)]);
       const ended = new Promise<number | null>((resolve) => run.on('close', resolve));
+      // Not by the command line, which starts too slowly beside a program that will end.
+      const rows = () => stack.list<ProcessRow>('drvms/fondo/processes');
       const { pid } = await eventually('the program runs', async () =>
-        (await processes('fondo')).find((row) => row.state !== 'starting'),
+        (await rows()).find((row) => row.state !== 'starting'),
       );
 
       const moves: MigrationResult[] = [];
       for (let move = 0; move < 5; move++) {
-        const here = (await processes('fondo')).find((row) => row.pid === pid)?.node;
+        const here = (await rows()).find((row) => row.pid === pid)?.node;
         const to = ['node1', 'node2', 'node3'].filter((name) => name !== here)[move % 2]!;
         moves.push(await stack.json<MigrationResult>('migrate', 'fondo', String(pid), '--to', to));
       }

@@ -10,7 +10,7 @@ import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
 import { guestPath } from '../conformance/drvm.js';
 import { cCompiler, compileC } from '../support/c-program.js';
 import { testWith } from '../support/requirements.js';
-import { eventually, ROOT, type Stack, startStack, words } from '../support/stack.js';
+import { eventually, ROOT, type Stack, startStack, untilNodesReport, words } from '../support/stack.js';
 
 const LONG_MS = 180_000;
 const CLI = join(ROOT, 'apps/cli/dist/main.js');
@@ -107,10 +107,7 @@ describe('drvs run, attached', () => {
       const [received, stderr] = await Promise.all([buffer(child.stdout), text(child.stderr)]);
       expect([stderr, received.length, sha256(received)]).toEqual(['', input.length, sha256(input)]);
       expect(await exit).toEqual([0, null]);
-      await eventually(
-        'both agents are back',
-        async () => (await stack.rest('GET', 'drvms/jobs/processes')).status === 200,
-      );
+      await untilNodesReport(stack);
     },
     LONG_MS,
   );

@@ -1,6 +1,6 @@
 import type { Server } from 'node:http';
-import type { AddressInfo } from 'node:net';
 import Provider from 'oidc-provider';
+import { freePort } from './ports.js';
 
 /** An institution's identity provider, which takes whatever name is typed for true. */
 export async function startIdentityProvider(redirectUri: string) {
@@ -27,13 +27,4 @@ export async function startIdentityProvider(redirectUri: string) {
       server.closeAllConnections();
     });
   return { issuer, clientId, clientSecret, stop };
-}
-
-async function freePort(): Promise<number> {
-  const { createServer } = await import('node:net');
-  const server = createServer();
-  await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
-  const { port } = server.address() as AddressInfo;
-  await new Promise((resolve) => server.close(resolve));
-  return port;
 }

@@ -98,6 +98,11 @@ export class Site {
     }
   }
 
+  /** Until the DRVM has a replica in sync, and a quorum without any one node. */
+  untilProtected(name: string) {
+    return soon(`${name} is protected`, async () => (await this.drvm(name)).protection?.isProtected);
+  }
+
   untilDown(node: string) {
     return soon(
       `${node} is down`,

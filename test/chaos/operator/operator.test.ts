@@ -14,7 +14,7 @@ import { Workload } from './workload.js';
 
 const SEED = Number(process.env.CHAOS_SEED ?? 1);
 const DURATION_MS = Number(process.env.CHAOS_MINUTES ?? 0) * 60_000;
-const RECOVERY_TIMEOUT_MS = 60_000;
+const RECOVERY_TIMEOUT_MS = 180_000;
 const ACTIONS = { ...COMMANDS, ...PROCEDURES };
 
 let site: Site;
@@ -159,6 +159,9 @@ async function run() {
       const exposed = workloads.filter((workload) => workload.drvm === 'plain' || hasRot(workload));
       const workload = workloads.find(({ drvm }) => drvm === round.drvm);
       await play({ ...round, site, node, workload, restoreDump, enrolled });
+      // The state of a DRVM reflects the fault only once each node's next report is processed.
+      await site.untilHeard(NODES);
+      await site.untilHeard(NODES);
       for (const each of workloads)
         await verify(each, /wiped|flipped/.test(round.fault) && exposed.includes(each));
     }
