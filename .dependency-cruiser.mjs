@@ -28,9 +28,9 @@ const dvosMayImport = {
 const apiLayers = {
   server: ['graphql', 'openapi', 'secret'],
   monitoring: [
-    'mail',
     'telemetry',
     'alerts',
+    'mail',
     'cluster-map',
     'energy',
     'event-stream',

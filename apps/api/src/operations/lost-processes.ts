@@ -1,7 +1,7 @@
 import { type ContainerEvent, DrvsError, type LostProcess } from '@drvs/contracts';
 import type { Transaction } from '../platform/database/database.js';
+import { MAX_LOST_PROCESSES, operationRepository } from './operation.repository.js';
 
-const MAX_RECORDED = 1_000;
 const MAX_COMMAND_LENGTH = 200;
 /** In the error message; `drvs op show` lists all. */
 const MAX_NAMED = 10;
@@ -11,7 +11,7 @@ const MAX_NAMED = 10;
  * finds lost on the failed node is not its doing, nor is what a stopped DRVM had lost before its files are moved.
  */
 export async function recordLostProcess(
-  tx: Pick<Transaction, '$executeRaw'>,
+  tx: Transaction,
   drvm: string,
   { kind, drvmId, pid, node, data }: ContainerEvent,
 ): Promise<void> {
@@ -27,13 +27,7 @@ export async function recordLostProcess(
     reason: String(data.lost),
     isRestarted: kind === 'process.restarted',
   };
-  await tx.$executeRaw`
-    UPDATE operation SET lost_processes = lost_processes || ${JSON.stringify([lost])}::jsonb
-    WHERE state = 'running' AND jsonb_array_length(lost_processes) < ${MAX_RECORDED}
-      AND EXISTS (SELECT FROM drvm WHERE id = ${drvmId}::uuid AND wanted_state = 'running')
-      AND ((drvm_id = ${drvmId}::uuid AND kind IN ('drvm.resize', 'drvm.reconfigure', 'process.migrate'))
-        OR (kind = 'plan.apply' AND params @> ${JSON.stringify({ work: [{ drvmId }] })}::jsonb
-          AND NOT params @> ${JSON.stringify({ kind: 'evacuate', node })}::jsonb))`;
+  await operationRepository.addLostProcess(tx, drvmId, lost);
 }
 
 /** The error of an operation that has lost processes; null if it has lost none. Locks its row: no loss is added unseen. */
@@ -45,7 +39,7 @@ export async function lossOf(tx: Transaction, operationId: string): Promise<Drvs
   const count =
     lost.length === 1
       ? '1 process was'
-      : `${lost.length}${lost.length < MAX_RECORDED ? '' : ' or more'} processes were`;
+      : `${lost.length}${lost.length < MAX_LOST_PROCESSES ? '' : ' or more'} processes were`;
   const named = lost.slice(0, MAX_NAMED).map(({ drvm, pid, node }) => `${drvm}/${pid} on ${node}`);
   return new DrvsError(
     'ProcessesLost',

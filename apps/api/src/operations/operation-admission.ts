@@ -2,6 +2,7 @@ import { Injectable } from '@nestjs/common';
 import { Database } from '../platform/database/database.js';
 import { SettingsService } from '../platform/settings/settings.service.js';
 import { admit } from './admission.js';
+import { operationRepository } from './operation.repository.js';
 
 /** Of each tenant so many more are looked at than there are places: those that wait for a busy node take none. */
 const LOOKED_AT_MORE = 32;
@@ -73,9 +74,7 @@ export class OperationAdmission {
         underWay.map((row) => ({ tenantId: row.tenant_id, nodeIds: row.node_ids })),
         places,
       );
-      if (ids.length > 0) {
-        await tx.$executeRaw`UPDATE operation SET admitted_at = clock_timestamp() WHERE id = ANY(${ids}::uuid[])`;
-      }
+      if (ids.length > 0) await operationRepository.markAdmitted(tx, ids);
       return ids;
     });
   }

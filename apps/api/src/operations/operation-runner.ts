@@ -8,17 +8,11 @@ import { LedgerSession } from '../platform/jobs/ledger-session.js';
 import { TRANSIENT_ERRORS } from '../platform/jobs/transient-errors.js';
 import { deadlinePassed } from './deadline.js';
 import { lossOf } from './lost-processes.js';
+import { operationRepository } from './operation.repository.js';
 import { OperationHandlers } from './operation-handlers.js';
 import { type LogLine, logLine, MAX_LOG_LINES } from './operation-logs.js';
 import { type PlannedStep, phasesOf } from './operation-plan.js';
-import {
-  hasEnded,
-  progressOf,
-  ROLLBACK_MODES,
-  type RollbackMode,
-  type StepState,
-  statesBefore,
-} from './state-machine.js';
+import { hasEnded, progressOf, ROLLBACK_MODES, type RollbackMode, type StepState } from './state-machine.js';
 import type {
   OperationClosing,
   OperationContext,
@@ -75,7 +69,9 @@ export class OperationRunner {
     let row = await this.#load(operationId);
     if (!row || hasEnded(row.state)) return;
     if (row.state === 'queued') {
-      await this.#become(this.database.unrestricted, operationId, 'running', { startedAt: new Date() });
+      await operationRepository.transition(this.database.unrestricted, operationId, 'running', {
+        startedAt: new Date(),
+      });
       row = await this.#load(operationId);
       if (row?.state !== 'running') return;
     }
@@ -108,10 +104,7 @@ export class OperationRunner {
       );
       if (error.code === 'Internal')
         this.#logger.error(error.cause instanceof Error ? error.cause.stack : error.stack);
-      await this.database.unrestricted.operation.update({
-        where: { id: run.row.id },
-        data: { error: errorColumn(error) },
-      });
+      await operationRepository.setError(this.database.unrestricted, run.row.id, errorColumn(error));
       return error;
     }
   }
@@ -124,13 +117,13 @@ export class OperationRunner {
       error.code === 'Cancelled' ? 'cancelled' : undone ? 'compensated' : 'failed';
     await this.database.system(async (tx) => {
       if (undone && run.rollbackMode === 'whole') {
-        await tx.operationStep.updateMany({
-          where: { operationId: run.row.id, state: { in: ['succeeded', 'failed'] } },
-          data: { state: 'compensated' },
+        await operationRepository.compensateSteps(tx, {
+          operationId: run.row.id,
+          state: { in: ['succeeded', 'failed'] },
         });
       }
       const loss = await lossOf(tx, run.row.id);
-      const ended = await this.#become(tx, run.row.id, state, {
+      const ended = await operationRepository.transition(tx, run.row.id, state, {
         endedAt: new Date(),
         error: errorColumn(
           loss ? new DrvsError(error.code, `${error.message}; ${loss.message}`, error) : error,
@@ -157,20 +150,6 @@ export class OperationRunner {
       where: { id: operationId },
       include: operationRow,
     });
-  }
-
-  /** False when the state machine does not allow it from where the operation is now. */
-  async #become(
-    tx: Pick<Transaction, 'operation'>,
-    id: string,
-    state: OperationState,
-    data: Prisma.OperationUpdateManyMutationInput,
-  ): Promise<boolean> {
-    const { count } = await tx.operation.updateMany({
-      where: { id, state: { in: statesBefore(state) } },
-      data: { ...data, state },
-    });
-    return count === 1;
   }
 }
 
@@ -431,15 +410,12 @@ class OperationRun {
     this.#states[position] = 'running';
     const attempt = this.#attempts[position]!;
     this.note(position, 'info', attempt === 1 ? 'begun' : `begun, attempt ${attempt}`);
-    await this.database.unrestricted.operationStep.update({
-      where: { operationId_position: { operationId: this.row.id, position } },
-      data: {
-        state: 'running',
-        startedAt: this.row.steps[position]?.startedAt ?? new Date(),
-        endedAt: null,
-        error: null,
-        attempts: this.#attempts[position]!,
-      },
+    await operationRepository.updateStep(this.database.unrestricted, this.row.id, position, {
+      state: 'running',
+      startedAt: this.row.steps[position]?.startedAt ?? new Date(),
+      endedAt: null,
+      error: null,
+      attempts: this.#attempts[position]!,
     });
   }
 
@@ -451,25 +427,16 @@ class OperationRun {
     this.note(position, 'info', outcome.skipped === undefined ? 'done' : `nothing to do: ${outcome.skipped}`);
     const lines = this.#takeLines();
     await this.database.system(async (tx) => {
-      await tx.operationStep.update({
-        where: { operationId_position: { operationId: this.row.id, position } },
-        data: {
-          state,
-          endedAt: new Date(),
-          error: outcome.skipped ?? null,
-          output: (outcome.output ?? Prisma.DbNull) as Prisma.InputJsonValue,
-        },
+      await operationRepository.updateStep(tx, this.row.id, position, {
+        state,
+        endedAt: new Date(),
+        error: outcome.skipped ?? null,
+        output: (outcome.output ?? Prisma.DbNull) as Prisma.InputJsonValue,
       });
       await this.#writeLines(tx, lines);
       await outcome.settle?.(tx);
       if (isLast) await this.#finish(tx, outcome);
-      else {
-        const progress = progressOf(this.#states);
-        await tx.operation.updateMany({
-          where: { id: this.row.id, progress: { lt: progress } },
-          data: { progress },
-        });
-      }
+      else await operationRepository.raiseProgress(tx, this.row.id, progressOf(this.#states));
     });
   }
 
@@ -480,15 +447,11 @@ class OperationRun {
     const state = loss ? 'failed' : 'succeeded';
     if (loss) this.note(null, 'error', `${loss.message} (${loss.code})`);
     await this.noteIn(tx, null, loss ? 'error' : 'info', `ended: ${state}`);
-    await tx.operation.updateMany({
-      where: { id, state: { in: statesBefore(state) } },
-      data: {
-        state,
-        progress: 1,
-        endedAt: new Date(),
-        result: (result ?? Prisma.DbNull) as Prisma.InputJsonValue,
-        ...(loss && { error: errorColumn(loss) }),
-      },
+    await operationRepository.transition(tx, id, state, {
+      progress: 1,
+      endedAt: new Date(),
+      result: (result ?? Prisma.DbNull) as Prisma.InputJsonValue,
+      ...(loss && { error: errorColumn(loss) }),
     });
     if (event) await recordEvent(tx, { ...this.about, ...event });
     if (!loss) return;
@@ -503,9 +466,10 @@ class OperationRun {
   async #fail({ position }: PlannedStep, error: DrvsError): Promise<void> {
     this.#states[position] = 'failed';
     this.note(position, 'error', `${error.message} (${error.code})`);
-    await this.database.unrestricted.operationStep.update({
-      where: { operationId_position: { operationId: this.row.id, position } },
-      data: { state: 'failed', endedAt: new Date(), error: error.message },
+    await operationRepository.updateStep(this.database.unrestricted, this.row.id, position, {
+      state: 'failed',
+      endedAt: new Date(),
+      error: error.message,
     });
   }
 

@@ -7,7 +7,7 @@ import {
 } from '@drvs/contracts';
 import { Injectable, Logger } from '@nestjs/common';
 import { z } from 'zod';
-import { type DrvmWantedState, type Operation, Prisma } from '../gen/client.js';
+import type { DrvmWantedState, Operation, Prisma } from '../gen/client.js';
 import { type Actor, actorLabel } from '../platform/access/actor.js';
 import { requirePermission } from '../platform/access/permissions.js';
 import { AuditService } from '../platform/audit/audit.service.js';
@@ -17,6 +17,7 @@ import { decodeCursor, type PageQuery, pageOf } from '../platform/http/paging.js
 import { isId } from '../platform/http/reference.js';
 import { LedgerSession } from '../platform/jobs/ledger-session.js';
 import { requestedDeadline } from './deadline.js';
+import { operationRepository } from './operation.repository.js';
 import { OperationHandlers } from './operation-handlers.js';
 import type { PlannedSlice } from './operation-plan.js';
 import { OperationQueue } from './operation-queue.js';
@@ -92,19 +93,17 @@ export class OperationsService {
       index,
     }));
     const executor = this.handlers.executorOf(kind);
-    const operation = await tx.operation.create({
-      data: {
-        kind,
-        subject,
-        tenantId,
-        drvmId,
-        params: { wantedBefore: drvm?.wantedState ?? null, ...params },
-        requestedBy: actorLabel(actor),
-        deadlineAt: requestedDeadline(Date.now()),
-        nodeIds: await nodesOf(tx, kind, slices, params, executor.nodeNames?.(params) ?? []),
-        steps: {
-          create: executor.plan(kind, slices, params).map(({ position, name }) => ({ position, name })),
-        },
+    const operation = await operationRepository.create(tx, {
+      kind,
+      subject,
+      tenantId,
+      drvmId,
+      params: { wantedBefore: drvm?.wantedState ?? null, ...params },
+      requestedBy: actorLabel(actor),
+      deadlineAt: requestedDeadline(Date.now()),
+      nodeIds: await nodesOf(tx, kind, slices, params, executor.nodeNames?.(params) ?? []),
+      steps: {
+        create: executor.plan(kind, slices, params).map(({ position, name }) => ({ position, name })),
       },
     });
     this.database.afterCommit(tx, () => this.#admit());
@@ -230,7 +229,7 @@ export class OperationsService {
     const now = new Date();
     const count =
       ROLLBACK_MODES[before.kind] !== 'none'
-        ? await this.#askRunner(actor, id, now)
+        ? await this.database.as(actor, (tx) => operationRepository.requestCancel(tx, { id }, now))
         : await this.#cancelQueued(actor, id, now);
     // One that waits for its place does not wait to be told.
     await this.#admit();
@@ -239,23 +238,10 @@ export class OperationsService {
     return after;
   }
 
-  async #askRunner(actor: Actor, id: string, now: Date): Promise<number> {
-    const { count } = await this.database.as(actor, (tx) =>
-      tx.operation.updateMany({
-        where: { id, state: { in: ['queued', 'running'] } },
-        data: { cancelRequestedAt: now },
-      }),
-    );
-    return count;
-  }
-
   /** With the request, what it wanted of the DRVM is taken back too. */
   #cancelQueued(actor: Actor, id: string, now: Date): Promise<number> {
     return this.database.as(actor, async (tx) => {
-      const { count } = await tx.operation.updateMany({
-        where: { id, state: 'queued' },
-        data: { state: 'cancelled', cancelRequestedAt: now, endedAt: now, error: CANCELLED },
-      });
+      const count = await operationRepository.cancelQueued(tx, id, now);
       const operation = await tx.operation.findUnique({ where: { id } });
       const before = (operation?.params as { wantedBefore?: DrvmWantedState } | null)?.wantedBefore;
       if (count === 1 && operation?.drvmId && operation.kind.startsWith('drvm.') && before) {
@@ -272,24 +258,9 @@ export class OperationsService {
     if (before.error?.code === 'ProcessesLost')
       throw conflict(before, 'All its steps are done. Start the processes that were lost again.');
     await this.database.as(actor, async (tx) => {
-      const { count } = await tx.operation.updateMany({
-        where: { id, state: 'failed' },
-        data: {
-          state: 'queued',
-          error: Prisma.DbNull,
-          endedAt: null,
-          cancelRequestedAt: null,
-          admittedAt: null,
-          deadlineAt: requestedDeadline(Date.now()),
-        },
-      });
-      if (count === 0) {
+      if (!(await operationRepository.requeue(tx, id, requestedDeadline(Date.now())))) {
         throw conflict(before, 'Only a failed operation can be tried again; ask for it anew.');
       }
-      await tx.operationStep.updateMany({
-        where: { operationId: id, state: { in: ['failed', 'running', 'skipped'] } },
-        data: { state: 'pending', error: null, endedAt: null },
-      });
       await this.#record(tx, actor, 'operation.retry', id);
       this.database.afterCommit(tx, () => this.#admit());
     });
@@ -360,8 +331,6 @@ function aboutDrvm(reference: string): Prisma.OperationWhereInput {
     ...(tenant === undefined ? {} : { tenant: { name: tenant } }),
   };
 }
-
-const CANCELLED = { code: 'Cancelled', message: 'It was cancelled before it began' };
 
 const notFound = (id: string) =>
   new DrvsError('NotFound', `There is no operation ${id.slice(0, 64)}`, { hint: 'See `drvs op list`.' });

@@ -2,7 +2,7 @@ import { agentName, DrvsError, type KnownNode, NODE_DOWN_AFTER_MS } from '@drvs/
 import { Injectable } from '@nestjs/common';
 import { type Authority, createAuthority, signAs } from '../../platform/certificates/authority.js';
 import { SecretBox } from '../../platform/config/secret-box.js';
-import { Database } from '../../platform/database/database.js';
+import { Database, type Transaction } from '../../platform/database/database.js';
 import type { AgentLink } from './agent-link.js';
 
 export const CLUSTER_AUTHORITY_CONTEXT = 'cluster/authority';
@@ -93,4 +93,15 @@ export class ClusterMembers {
       privateKey: this.secrets.open(kept.key, CLUSTER_AUTHORITY_CONTEXT),
     };
   }
+}
+
+/** Agents drop their roster with the former authority, so their group is founded anew. */
+export async function replaceClusterAuthority(
+  tx: Transaction,
+  id: number,
+  secrets: SecretBox,
+): Promise<void> {
+  const { certificate, privateKey } = await createAuthority('cluster');
+  const data = { certificate, key: secrets.seal(privateKey, CLUSTER_AUTHORITY_CONTEXT), ledAt: null };
+  await tx.clusterAuthority.update({ where: { id }, data });
 }

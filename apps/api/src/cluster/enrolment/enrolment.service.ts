@@ -8,6 +8,7 @@ import {
 } from '@drvs/contracts';
 import { Injectable } from '@nestjs/common';
 import type { Prisma } from '../../gen/client.js';
+import { credentialRepository } from '../../identity/auth/credential.repository.js';
 import { type Actor, systemActor } from '../../platform/access/actor.js';
 import { newSecret, sha256 } from '../../platform/access/secrets.js';
 import { AuditService } from '../../platform/audit/audit.service.js';
@@ -15,6 +16,7 @@ import { Database, type Transaction } from '../../platform/database/database.js'
 import { recordEvent } from '../../platform/events/record-event.js';
 import { AgentLinks } from '../agents/agent-links.js';
 import { recordFound } from '../nodes/found-devices.js';
+import { inventoryRepository } from '../nodes/inventory.repository.js';
 import { nodeRepository } from '../nodes/node.repository.js';
 
 /**
@@ -35,7 +37,7 @@ export class EnrolmentService {
     const nodeId = await this.database.system(async (tx) => {
       await this.#useToken(tx, token);
       const node = await this.#join(tx, name, sha256(credential), inventory);
-      await tx.enrolmentToken.update({ where: { hash: sha256(token) }, data: { nodeId: node } });
+      await credentialRepository.setEnrolledNode(tx, sha256(token), node);
       await this.audit.append(tx, agentActor(name), 'node.enrol', `node/${name}`, null, {
         hostname: inventory.hostname,
       });
@@ -52,12 +54,7 @@ export class EnrolmentService {
   }
 
   async #useToken(tx: Transaction, token: string): Promise<void> {
-    const now = new Date();
-    const { count } = await tx.enrolmentToken.updateMany({
-      where: { hash: sha256(token), usedAt: null, expiresAt: { gt: now } },
-      data: { usedAt: now },
-    });
-    if (count === 1) return;
+    if (await credentialRepository.useEnrolmentToken(tx, sha256(token))) return;
     throw new DrvsError(
       'NotAuthenticated',
       'The enrolment token is not known, was used already, or has expired',
@@ -118,15 +115,12 @@ export async function applyInventory(
     const total = inventory.offered[resourceClass];
     const row = await tx.inventory.findUnique({ where: { nodeId_class: { nodeId, class: resourceClass } } });
     if (!row) {
-      await tx.inventory.create({ data: { nodeId, class: resourceClass, total } });
+      await inventoryRepository.create(tx, nodeId, resourceClass, total);
       continue;
     }
     if (row.used > Math.floor((total - row.reserved) * row.allocationRatio)) short.push(resourceClass);
     if (row.total === total) continue;
-    await tx.inventory.update({
-      where: { nodeId_class: { nodeId, class: resourceClass } },
-      data: { total, generation: { increment: 1 } },
-    });
+    await inventoryRepository.revise(tx, nodeId, resourceClass, { total });
   }
   return short;
 }

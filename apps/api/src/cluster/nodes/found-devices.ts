@@ -53,3 +53,8 @@ export async function recordFound(tx: Transaction, nodeId: string, inventory: No
     WHERE d.id = a.device_id AND d.node_id = ${nodeId}::uuid AND a.identity <> d.host || '/' || d.key
       AND NOT EXISTS (SELECT FROM device_allocation o WHERE o.identity = d.host || '/' || d.key)`;
 }
+
+/** @param reserved 1 takes the device out of service, 0 puts it into service */
+export async function setDeviceReserved(tx: Transaction, id: string, reserved: number): Promise<void> {
+  await tx.providedDevice.update({ where: { id }, data: { reserved, generation: { increment: 1 } } });
+}

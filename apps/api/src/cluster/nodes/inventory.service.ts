@@ -17,6 +17,7 @@ import { Database, type Transaction } from '../../platform/database/database.js'
 import { recordEvent } from '../../platform/events/record-event.js';
 import { requireGeneration } from '../../platform/http/etag.js';
 import { cordon } from './cordon.js';
+import { inventoryRepository } from './inventory.repository.js';
 import {
   type InventoryChange,
   MAX_TAINTS,
@@ -72,10 +73,7 @@ export class InventoryService {
           step: wanted.step ?? row.step,
         };
         requireNotWorse(node.name, row, { ...row, ...after });
-        await tx.inventory.update({
-          where: { nodeId_class: { nodeId: id, class: name } },
-          data: { ...after, generation: { increment: 1 } },
-        });
+        await inventoryRepository.revise(tx, id, name, after);
       }
       await this.#tell(tx, actor, 'node.inventory', node, `changed what ${node.name} offers`, { ...change });
       return inventoryViewOf(await findNode(tx, id));

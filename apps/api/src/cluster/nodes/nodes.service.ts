@@ -1,6 +1,7 @@
 import { DrvsError, type NodeDetailView, type NodeView, type Page } from '@drvs/contracts';
 import { Injectable } from '@nestjs/common';
 import { z } from 'zod';
+import { credentialRepository } from '../../identity/auth/credential.repository.js';
 import { earliest, lockIssuer } from '../../identity/auth/token-lineage.js';
 import { type Actor, actorLabel } from '../../platform/access/actor.js';
 import { requirePermission } from '../../platform/access/permissions.js';
@@ -106,7 +107,7 @@ export class NodesService {
     return this.database.as(actor, async (tx) => {
       const expiresAt = earliest(new Date(Date.now() + expiresIn * 1000), await lockIssuer(tx, actor));
       const issuer = { createdBy: actorLabel(actor), createdById: actor.userId, parentId: actor.tokenId };
-      await tx.enrolmentToken.create({ data: { hash, expiresAt, ...issuer } });
+      await credentialRepository.createEnrolmentTokens(tx, [{ hash, expiresAt, ...issuer }]);
       await this.audit.append(tx, actor, 'node.enrolment-token', 'node', null, {
         expiresAt: expiresAt.toISOString(),
       });

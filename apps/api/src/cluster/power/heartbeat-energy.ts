@@ -1,6 +1,7 @@
 import type { Heartbeat } from '@drvs/contracts';
 import { Injectable } from '@nestjs/common';
 import { Database } from '../../platform/database/database.js';
+import { powerRepository } from './power.repository.js';
 import { cpusOf, modelOf } from './power-model.js';
 
 const WRITE_EVERY_MS = 10_000;
@@ -46,11 +47,6 @@ export class HeartbeatEnergy {
       power?.wattsSource === 'driver' && Date.now() - (power.wattsAt?.getTime() ?? 0) < DRIVER_FRESH_MS;
     if (isDriver) return;
     const rest = source === 'rapl' ? modelOf(power, cpusOf(node.inventory)).restWatts : 0;
-    const data = { watts: watts + rest, wattsSource: source, wattsAt: new Date() };
-    await this.database.unrestricted.nodePower.upsert({
-      where: { nodeId },
-      create: { nodeId, ...data },
-      update: data,
-    });
+    await powerRepository.recordWatts(this.database.unrestricted, nodeId, watts + rest, source);
   }
 }

@@ -1,5 +1,5 @@
 import type { PowerState } from '@drvs/contracts';
-import type { NodePower, Prisma } from '../../gen/client.js';
+import type { NodePower } from '../../gen/client.js';
 import type { PowerRecord } from './power-state.js';
 
 /** The state machine's record as the ledger keeps it. */
@@ -12,17 +12,5 @@ export function recordOf(row: NodePower): PowerRecord {
     attempts: row.attempts,
     failures: row.failures,
     reason: row.reason,
-  };
-}
-
-export function columnsOf(record: PowerRecord): Prisma.NodePowerUncheckedUpdateInput {
-  return {
-    state: record.state,
-    since: new Date(record.sinceMs),
-    lookedAt: new Date(record.lookedAtMs),
-    leftMs: record.leftMs === null ? null : Math.round(record.leftMs),
-    attempts: record.attempts,
-    failures: record.failures,
-    reason: record.reason.slice(0, 1_000),
   };
 }

@@ -14,9 +14,10 @@ import { nodeRepository } from '../nodes/node.repository.js';
 import { nodeState, occupies } from '../nodes/node-view.js';
 import { CALL_WITHIN_MS, type PowerDriver, type PowerReading } from './drivers/power-driver.js';
 import { LocalNodes } from './local-nodes.js';
+import { powerRepository } from './power.repository.js';
 import { driverOf, noDriverError } from './power-config.js';
 import { cpusOf, modelOf } from './power-model.js';
-import { columnsOf, recordOf } from './power-rows.js';
+import { recordOf } from './power-rows.js';
 import {
   actionFailed,
   askedOff,
@@ -118,17 +119,10 @@ export class PowerService {
     throw new DrvsError('NotFound', 'The node was removed meanwhile', { hint: 'See `drvs node list`.' });
   }
 
-  /** Takes the node's row, with what it has if nothing is known yet. */
-  async rowOf(tx: Transaction, nodeId: string): Promise<NodePower> {
-    await tx.$executeRaw`INSERT INTO node_power (node_id) VALUES (${nodeId}::uuid) ON CONFLICT DO NOTHING`;
-    await tx.$queryRaw`SELECT 1 FROM node_power WHERE node_id = ${nodeId}::uuid FOR UPDATE`;
-    return tx.nodePower.findUniqueOrThrow({ where: { nodeId } });
-  }
-
   async #ask(nodeId: string, options: PowerOptions, to: 'on' | 'off'): Promise<void> {
     const { driver } = await this.driver(nodeId);
     await this.database.system(async (tx) => {
-      const row = await this.rowOf(tx, nodeId);
+      const row = await powerRepository.lock(tx, nodeId);
       const node = await this.node(tx, nodeId);
       const record = recordOf(row);
       const asked =
@@ -139,16 +133,11 @@ export class PowerService {
       if (asked === 'refused') throw refusedIn(node.name, record);
       if (driver.name === 'none') throw noDriverError(node.name);
       if (to === 'off') requireMayGoOff(node, options.force === true);
-      await tx.nodePower.update({
-        where: { nodeId },
-        data: {
-          ...columnsOf(asked),
-          operationId: options.operationId,
-          forced: to === 'off' && options.force === true,
-          ...(options.reopens === undefined && to === 'on' ? {} : { reopens: options.reopens ?? false }),
-          inventoryAt: null,
-          generation: { increment: 1 },
-        },
+      await powerRepository.setState(tx, nodeId, asked, {
+        operationId: options.operationId,
+        forced: to === 'off' && options.force === true,
+        ...(options.reopens === undefined && to === 'on' ? {} : { reopens: options.reopens ?? false }),
+        inventoryAt: null,
       });
       if (to === 'off') await cordon(tx, nodeId, options.by);
       const kind = to === 'off' ? 'node.powering-off' : 'node.powering-on';
@@ -260,15 +249,9 @@ export class PowerService {
     entered: PowerState | null,
   ): Promise<boolean> {
     return this.database.system(async (tx) => {
-      const { count } = await tx.nodePower.updateMany({
-        where: { nodeId: row.nodeId, generation: row.generation },
-        data: {
-          ...columnsOf(record),
-          generation: { increment: 1 },
-        } as Prisma.NodePowerUpdateManyMutationInput,
-      });
-      if (count === 1 && entered !== null) await entering(tx, node, row, record);
-      return count === 1;
+      const isWritten = await powerRepository.advanceState(tx, row, record);
+      if (isWritten && entered !== null) await entering(tx, node, row, record);
+      return isWritten;
     });
   }
 
@@ -335,7 +318,7 @@ export class PowerService {
       const { power, detail } = await driver.status(signal);
       if (power === 'off') {
         await this.database.system(async (tx) => {
-          const row = await this.rowOf(tx, nodeId);
+          const row = await powerRepository.lock(tx, nodeId);
           const record = {
             ...recordOf(row),
             state: 'off' as const,
@@ -344,10 +327,7 @@ export class PowerService {
             attempts: 0,
           };
           const reason = 'its power was cut after it was lost';
-          await tx.nodePower.update({
-            where: { nodeId },
-            data: { ...columnsOf({ ...record, reason }), inventoryAt: null, generation: { increment: 1 } },
-          });
+          await powerRepository.setState(tx, nodeId, { ...record, reason }, { inventoryAt: null });
         });
         return { isOff: true, says: `${driver.name}: ${detail}` };
       }
@@ -358,15 +338,12 @@ export class PowerService {
 
   /** An operator has looked at a node that failed or is quarantined. @returns what it counts as now */
   async release(tx: Transaction, nodeId: string, by: string): Promise<PowerState> {
-    const row = await this.rowOf(tx, nodeId);
+    const row = await powerRepository.lock(tx, nodeId);
     const node = await this.node(tx, nodeId);
     const record = recordOf(row);
     const isHeard = nodeState({ ...node, wantedState: 'active' }, 0, Date.now()) === 'up';
     const after = released(record, isHeard, `released by ${by}`, Date.now());
-    await tx.nodePower.update({
-      where: { nodeId },
-      data: { ...columnsOf(after), generation: { increment: 1 } },
-    });
+    await powerRepository.setState(tx, nodeId, after);
     return after.state;
   }
 }
@@ -420,7 +397,7 @@ async function entering(
     case 'off':
       await nodeRepository.revise(tx, id, { wantedState: 'off' });
       // What it tells from now on, it tells after it was switched on again.
-      await tx.nodePower.update({ where: { nodeId: id }, data: { inventoryAt: null } });
+      await powerRepository.setInventoryAt(tx, id, null);
       await tell('node.powered-off', `${name} is off: ${reason}`);
       return;
     case 'on': {

@@ -11,6 +11,7 @@ import { BatchLoader } from '../../platform/database/batch-loader.js';
 import { Database } from '../../platform/database/database.js';
 import { clientNetwork } from '../../platform/http/client-network.js';
 import { byReference } from '../../platform/http/reference.js';
+import { credentialRepository } from './credential.repository.js';
 import { LoginThrottle } from './login-throttle.js';
 import { verifyPassword } from './password.js';
 import { lockIssuer } from './token-lineage.js';
@@ -21,7 +22,6 @@ export const CSRF_HEADER = 'x-csrf-token';
 const SESSION_IDLE_MS = 12 * 3_600_000;
 /** Sessions and tokens write down that they were used at most this often. */
 const TOUCH_EVERY_MS = 60_000;
-const MAX_SESSIONS_PER_USER = 50;
 /** So long one sees what others see; then one is oneself again. */
 const VIEW_AS_MS = 15 * 60_000;
 
@@ -168,14 +168,12 @@ export class AuthService {
     const actor: Actor = { userId: user.id, tokenId: null, name: user.name, role, tenantId: user.tenantId };
     await this.database.system(async (tx) => {
       await lockIssuer(tx, { ...actor, userGeneration: user.generation });
-      await tx.session.create({ data: { hash: sha256(cookie), userId: user.id, csrfToken, expiresAt } });
-      const surplus = await tx.session.findMany({
-        where: { userId: user.id },
-        orderBy: { createdAt: 'desc' },
-        skip: MAX_SESSIONS_PER_USER,
-        select: { hash: true },
+      await credentialRepository.createSession(tx, {
+        hash: sha256(cookie),
+        userId: user.id,
+        csrfToken,
+        expiresAt,
       });
-      await tx.session.deleteMany({ where: { hash: { in: surplus.map(({ hash }) => hash) } } });
       await this.audit.append(tx, actor, 'auth.login', `user/${user.name}`, user.tenantId, how);
     });
     const viewer: Viewer = {
@@ -197,7 +195,7 @@ export class AuthService {
       });
     }
     await this.database.system(async (tx) => {
-      await tx.session.deleteMany({ where: { hash: sessionHash } });
+      await credentialRepository.endSessions(tx, { hash: sessionHash });
       await this.audit.append(tx, actor, 'auth.logout', `user/${actor.name}`, actor.tenantId, {});
     });
   }
@@ -231,9 +229,10 @@ export class AuthService {
           hint: `See \`drvs ${field} list\`.`,
         });
       const viewAsTenantId = person === null ? found.id : person.tenantId;
-      await tx.session.update({
-        where: { hash },
-        data: { viewAsTenantId, viewAsUserId: person?.id ?? null, viewUntil: until },
+      await credentialRepository.setSessionView(tx, hash, {
+        viewAsTenantId,
+        viewAsUserId: person?.id ?? null,
+        viewUntil: until,
       });
       await this.audit.append(tx, actor, 'auth.view-as', `${field}/${found.name}`, viewAsTenantId, {
         until: until.toISOString(),
@@ -249,9 +248,10 @@ export class AuthService {
     const { actor, sessionHash: hash, viewUntil, viewed } = authenticated;
     if (hash === null || viewUntil === null) return;
     await this.database.system(async (tx) => {
-      await tx.session.update({
-        where: { hash },
-        data: { viewAsTenantId: null, viewAsUserId: null, viewUntil: null },
+      await credentialRepository.setSessionView(tx, hash, {
+        viewAsTenantId: null,
+        viewAsUserId: null,
+        viewUntil: null,
       });
       const tenant = actor.tenantId && (await tx.tenant.findFirst({ where: { id: actor.tenantId } }));
       const object = viewed === null ? `tenant/${tenant ? tenant.name : actor.tenantId}` : `user/${viewed}`;
@@ -293,10 +293,7 @@ export class AuthService {
     if (row.revokedAt !== null) throw staleToken('has been revoked');
     if (row.expiresAt !== null && row.expiresAt <= new Date()) throw staleToken('has expired');
     if (row.lastUsedAt === null || Date.now() - row.lastUsedAt.getTime() > TOUCH_EVERY_MS) {
-      await this.database.unrestricted.apiToken.updateMany({
-        where: { id: row.id },
-        data: { lastUsedAt: new Date() },
-      });
+      await credentialRepository.markTokenUsed(this.database.unrestricted, row.id);
     }
     const { createdById: userId, tenantId, name } = row;
     return {
@@ -316,7 +313,7 @@ export class AuthService {
     }
     const expiresAt = new Date(Date.now() + SESSION_IDLE_MS);
     if (expiresAt.getTime() - session.expiresAt.getTime() > TOUCH_EVERY_MS) {
-      await this.database.unrestricted.session.updateMany({ where: { hash }, data: { expiresAt } });
+      await credentialRepository.extendSession(this.database.unrestricted, hash, expiresAt);
     }
     const { userId, userName: name, userRole, userTenantId: tenantId, viewAsTenantId, viewedRole } = session;
     const actor: Actor = {

@@ -1,6 +1,7 @@
 import { DrvsError } from '@drvs/contracts';
 import type { Actor } from '../../platform/access/actor.js';
 import type { Transaction } from '../../platform/database/database.js';
+import { credentialRepository } from './credential.repository.js';
 
 /** Orders all issuing and revoking of one user's credentials, so that none slips past a concurrent revocation. */
 export async function lockCredentials(tx: Transaction, userId: string | null): Promise<void> {
@@ -42,21 +43,6 @@ export async function lineageOf(tx: Transaction, id: string): Promise<string[]> 
 /** Under `lockCredentials`. @returns the ids of the descendants that were revoked with it */
 export async function revokeLineage(tx: Transaction, id: string): Promise<string[]> {
   const ids = await lineageOf(tx, id);
-  await tx.apiToken.updateMany({ where: { id: { in: ids } }, data: { revokedAt: new Date() } });
-  await tx.enrolmentToken.deleteMany({ where: { parentId: { in: ids }, usedAt: null } });
+  await credentialRepository.revokeTokens(tx, ids);
   return ids.filter((each) => each !== id);
-}
-
-/**
- * Under `lockCredentials`. Spares the bootstrap token: the local stack supervises itself with it, and it was never
- * obtained with a password.
- * @returns how many API tokens were revoked
- */
-export async function revokeTokensOf(tx: Transaction, userId: string): Promise<number> {
-  await tx.enrolmentToken.deleteMany({ where: { createdById: userId, usedAt: null } });
-  const { count } = await tx.apiToken.updateMany({
-    where: { createdById: userId, revokedAt: null, isBootstrap: false },
-    data: { revokedAt: new Date() },
-  });
-  return count;
 }

@@ -5,7 +5,9 @@ import { newApiToken, newEnrolmentToken, newPassword } from '../../platform/acce
 import { AuditService } from '../../platform/audit/audit.service.js';
 import { CONFIG, type Config } from '../../platform/config/config.js';
 import { Database } from '../../platform/database/database.js';
+import { credentialRepository } from '../auth/credential.repository.js';
 import { hashPassword } from '../auth/password.js';
+import { userRepository } from '../users/user.repository.js';
 
 const FIRST_USER = 'admin';
 const ENROLMENT_MS = 24 * 3_600_000;
@@ -32,26 +34,23 @@ export class FirstStart implements OnApplicationBootstrap {
     const made = await this.database.system(async (tx) => {
       await tx.$queryRaw`SELECT 1 FROM pg_advisory_xact_lock(${FIRST_START_LOCK}::bigint)`;
       if ((await tx.user.count()) > 0) return false;
-      const user = await tx.user.create({ data: { name: FIRST_USER, role: 'supra-admin', passwordHash } });
+      const user = await userRepository.create(tx, { name: FIRST_USER, role: 'supra-admin', passwordHash });
       await this.audit.append(tx, SYSTEM, 'user.create', `user/${FIRST_USER}`, null, { role: 'supra-admin' });
       const { bootstrapFile, bootstrapNodes } = this.config;
       if (bootstrapFile === null) return true;
       const token = newApiToken();
-      await tx.apiToken.create({
-        data: {
-          id: token.id,
-          hash: token.hash,
-          name: 'first start',
-          isBootstrap: true,
-          role: 'supra-admin',
-          createdById: user.id,
-        },
+      await credentialRepository.createToken(tx, {
+        id: token.id,
+        hash: token.hash,
+        name: 'first start',
+        isBootstrap: true,
+        role: 'supra-admin',
+        createdById: user.id,
       });
       const enrolment = Array.from({ length: bootstrapNodes }, newEnrolmentToken);
       const expiresAt = new Date(Date.now() + ENROLMENT_MS);
-      await tx.enrolmentToken.createMany({
-        data: enrolment.map(({ hash }) => ({ hash, expiresAt, createdBy: 'system' })),
-      });
+      const rows = enrolment.map(({ hash }) => ({ hash, expiresAt, createdBy: 'system' }));
+      await credentialRepository.createEnrolmentTokens(tx, rows);
       // Written before the commit: were it the other way round, a crash between the two would lose the only copy.
       // A file left by a start that was rolled back is replaced.
       await rm(bootstrapFile, { force: true });

@@ -20,12 +20,11 @@ import { decodeCursor, PageQuery, pageOf } from '../../platform/http/paging.js';
 import { isId } from '../../platform/http/reference.js';
 import { cpuToMilli, toAmounts } from '../../platform/resources/amounts.js';
 import { AMOUNT_TEXT } from '../tenants/quota.js';
+import { MAX_AMOUNT, tenantRepository } from '../tenants/tenant.repository.js';
 import { findTenant, quotaOf } from '../tenants/tenants.service.js';
 
 /** Of one department that wait for an answer; more would bury what matters. */
 const MAX_OPEN = 10;
-/** What a quota can be at most, in the unit of its class. */
-const MAX_AMOUNT = 2_000_000_000;
 
 const amount = z.int().min(0).max(MAX_AMOUNT).default(0);
 const More = z.strictObject({
@@ -154,7 +153,7 @@ export class QuotaRequestsService {
           field: 'granted',
           hint: 'Refuse the request, and say why.',
         });
-      await raiseQuota(tx, request.tenantId, given);
+      await tenantRepository.raiseQuota(tx, request.tenantId, given);
       const isWhole = RESOURCE_CLASSES.every((name) => given[name] === asked[name]);
       return {
         data: { state: 'approved', granted: { ...toAmounts(given) }, answer },
@@ -237,24 +236,6 @@ export class QuotaRequestsService {
     });
     await this.audit.append(tx, actor, `quota.${what}`, `quota-request/${id}`, tenant.id, details);
   }
-}
-
-/** A class whose limit was taken away since has none afterwards, either. */
-async function raiseQuota(tx: Transaction, tenantId: string, by: ResourceAmounts): Promise<void> {
-  const most = (name: keyof ResourceAmounts) => MAX_AMOUNT - by[name];
-  const raised = await tx.$executeRaw`
-    UPDATE tenant SET
-      quota_cpu_milli = quota_cpu_milli + ${by.cpuMilli},
-      quota_memory_mib = quota_memory_mib + ${by.memoryMiB},
-      quota_disk_gib = quota_disk_gib + ${by.diskGiB},
-      quota_network_mbps = quota_network_mbps + ${by.networkMbps},
-      generation = generation + 1
-    WHERE id = ${tenantId}::uuid
-      AND coalesce(quota_cpu_milli, 0) <= ${most('cpuMilli')}
-      AND coalesce(quota_memory_mib, 0) <= ${most('memoryMiB')}
-      AND coalesce(quota_disk_gib, 0) <= ${most('diskGiB')}
-      AND coalesce(quota_network_mbps, 0) <= ${most('networkMbps')}`;
-  if (raised === 0) throw new DrvsError('InvalidInput', 'no quota is that large', { field: 'granted' });
 }
 
 async function find(tx: Transaction, id: string): Promise<Row> {

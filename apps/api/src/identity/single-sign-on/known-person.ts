@@ -1,9 +1,9 @@
 import { DrvsError } from '@drvs/contracts';
-import type { Tenant, User } from '../../gen/client.js';
 import { newSecret } from '../../platform/access/secrets.js';
 import type { Transaction } from '../../platform/database/database.js';
 import { hashPassword } from '../auth/password.js';
 import { findTenant } from '../tenants/tenants.service.js';
+import { type UserRow, userRepository, WITH_TENANT } from '../users/user.repository.js';
 import { UserName } from '../users/users.service.js';
 
 /** Whom the identity provider has proven it to be. */
@@ -23,25 +23,21 @@ export async function knownPerson(
   tx: Transaction,
   { subject, name }: ProvenPerson,
   newcomersTo: string | null,
-): Promise<User & { tenant: Tenant | null }> {
-  const include = { tenant: true } as const;
-  const linked = await tx.user.findUnique({ where: { oidcSubject: subject }, include });
+): Promise<UserRow> {
+  const linked = await tx.user.findUnique({ where: { oidcSubject: subject }, include: WITH_TENANT });
   if (linked) return linked;
   const named = await tx.user.findUnique({ where: { name } });
   if (named) {
     if (named.oidcSubject !== null || named.role === 'supra-admin')
       throw refused('taken', `${name} is the name of somebody else here`);
-    return tx.user.update({ where: { id: named.id }, data: { oidcSubject: subject }, include });
+    return userRepository.linkIdentity(tx, named.id, subject);
   }
   if (newcomersTo === null) throw refused('unknown', `nobody here is called ${name}`);
   if (!UserName.safeParse(name).success) throw refused('unnameable', `${name} cannot be a user's name here`);
   const { id: tenantId } = await findTenant(tx, newcomersTo);
   // Nobody knows it: an administrator can give a password later.
   const passwordHash = await hashPassword(newSecret());
-  return tx.user.create({
-    data: { name, role: 'member', tenantId, passwordHash, oidcSubject: subject },
-    include,
-  });
+  return userRepository.create(tx, { name, role: 'member', tenantId, passwordHash, oidcSubject: subject });
 }
 
 const refused = (why: string, message: string): DrvsError =>

@@ -20,9 +20,9 @@ import { requireGeneration } from '../../platform/http/etag.js';
 import { decodeCursor, type PageQuery, pageOf } from '../../platform/http/paging.js';
 import { byReference, isId } from '../../platform/http/reference.js';
 import { cpuToMilli, toAmounts } from '../../platform/resources/amounts.js';
-import { CHANGE_QUOTA, type ChangedTenant } from './change-quota.js';
 import { clusterTotals } from './cluster-totals.js';
 import { DeviceQuota, deviceQuotaOf, devicesByTenant, MAX_DEVICE_TYPES } from './device-quota.js';
+import { CHANGE_QUOTA, type ChangedTenant, tenantRepository } from './tenant.repository.js';
 
 const NAME_PATTERN = /^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$/;
 export const Name = z
@@ -109,7 +109,7 @@ export class TenantsService {
     try {
       return await this.database.as(actor, async (tx) => {
         const data = { name, ...quotaColumns(quota), quotaDevices: devices, weight };
-        const row = await tx.tenant.create({ data });
+        const row = await tenantRepository.create(tx, data);
         await this.audit.append(tx, actor, 'tenant.create', `tenant/${name}`, row.id, {
           quota,
           devices,
@@ -174,14 +174,10 @@ export class TenantsService {
       await tx.$queryRaw`SELECT 1 FROM tenant WHERE id = ${id}::uuid FOR UPDATE`;
       const before = await tx.tenant.findUniqueOrThrow({ where: { id } });
       requireGeneration(`the tenant ${before.name}`, generation, before.generation);
-      const row = await tx.tenant.update({
-        where: { id },
-        data: {
-          ...(quota ? quotaColumns(quota) : {}),
-          ...(devices ? { quotaDevices: changedDeviceQuota(deviceQuotaOf(before), devices) } : {}),
-          weight,
-          generation: { increment: 1 },
-        },
+      const row = await tenantRepository.revise(tx, id, {
+        ...(quota ? quotaColumns(quota) : {}),
+        ...(devices ? { quotaDevices: changedDeviceQuota(deviceQuotaOf(before), devices) } : {}),
+        weight,
       });
       await this.audit.append(tx, actor, 'tenant.set', `tenant/${row.name}`, id, { quota, devices, weight });
       return this.#view(tx, row);
@@ -231,7 +227,7 @@ export class TenantsService {
           },
         );
       }
-      await tx.tenant.delete({ where: { id: row.id } });
+      await tenantRepository.remove(tx, row.id);
       await this.audit.append(tx, actor, 'tenant.delete', `tenant/${row.name}`, null, {});
     });
   }

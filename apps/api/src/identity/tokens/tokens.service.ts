@@ -9,6 +9,7 @@ import { AuditService } from '../../platform/audit/audit.service.js';
 import { Database, type Transaction } from '../../platform/database/database.js';
 import { decodeCursor, type PageQuery, pageOf } from '../../platform/http/paging.js';
 import { roleOf } from '../auth/auth.service.js';
+import { credentialRepository } from '../auth/credential.repository.js';
 import { earliest, lineageOf, lockCredentials, lockIssuer, revokeLineage } from '../auth/token-lineage.js';
 import { findTenant } from '../tenants/tenants.service.js';
 
@@ -71,17 +72,15 @@ export class TokensService {
           hint: 'Revoke those that are not used: `drvs token list`, `drvs token revoke ID`.',
         });
       }
-      await tx.apiToken.create({
-        data: {
-          id,
-          hash,
-          name: input.name,
-          role: input.role,
-          tenantId,
-          expiresAt,
-          createdById: actor.userId,
-          parentId: actor.tokenId,
-        },
+      await credentialRepository.createToken(tx, {
+        id,
+        hash,
+        name: input.name,
+        role: input.role,
+        tenantId,
+        expiresAt,
+        createdById: actor.userId,
+        parentId: actor.tokenId,
       });
       await this.audit.append(tx, actor, 'token.create', `token/${id}`, tenantId, {
         name: input.name,

@@ -1,7 +1,6 @@
 import { DrvsError, type Page, ROLES, type UserView } from '@drvs/contracts';
 import { Injectable } from '@nestjs/common';
 import { z } from 'zod';
-import type { Tenant, User } from '../../gen/client.js';
 import type { Actor } from '../../platform/access/actor.js';
 import { requireGrantable, requirePermission } from '../../platform/access/permissions.js';
 import { newPassword } from '../../platform/access/secrets.js';
@@ -12,10 +11,12 @@ import { requireGeneration } from '../../platform/http/etag.js';
 import { decodeCursor, type PageQuery, pageOf } from '../../platform/http/paging.js';
 import { byReference } from '../../platform/http/reference.js';
 import { roleOf } from '../auth/auth.service.js';
+import { credentialRepository } from '../auth/credential.repository.js';
 import { hashPassword, MAX_PASSWORD_LENGTH, MIN_PASSWORD_LENGTH } from '../auth/password.js';
-import { lockCredentials, revokeTokensOf } from '../auth/token-lineage.js';
+import { lockCredentials } from '../auth/token-lineage.js';
 import { findTenant } from '../tenants/tenants.service.js';
 import { AccountProof } from './account-proof.js';
+import { type UserRow, userRepository, WITH_TENANT } from './user.repository.js';
 
 const Password = z.string().min(MIN_PASSWORD_LENGTH).max(MAX_PASSWORD_LENGTH);
 export const UserName = z
@@ -49,9 +50,6 @@ export const UserChange = z.strictObject({
     .optional()
     .describe("A new password revokes the user's tokens unless this is true."),
 });
-
-type UserRow = User & { tenant: Tenant | null };
-const WITH_TENANT = { tenant: true } as const;
 
 @Injectable()
 export class UsersService {
@@ -89,9 +87,11 @@ export class UsersService {
       return await this.database.as(actor, async (tx) => {
         const tenantId = await this.#tenantId(tx, actor, input.tenant, input.role);
         requireGrantable(actor, input.role, tenantId);
-        const row = await tx.user.create({
-          data: { name: input.name, role: input.role, tenantId, passwordHash },
-          include: WITH_TENANT,
+        const row = await userRepository.create(tx, {
+          name: input.name,
+          role: input.role,
+          tenantId,
+          passwordHash,
         });
         await this.audit.append(tx, actor, 'user.create', `user/${row.name}`, tenantId, { role: input.role });
         return { ...viewOf(row), ...(made === undefined ? {} : { password: made }) };
@@ -127,7 +127,7 @@ export class UsersService {
       if (passwordHash !== undefined)
         requireGeneration(`the user ${row.name}`, before.generation, row.generation);
       const revokesTokens = changesRole || (passwordHash !== undefined && !change.keepTokens);
-      const revokedTokens = revokesTokens ? await revokeTokensOf(tx, row.id) : 0;
+      const revokedTokens = revokesTokens ? await credentialRepository.revokeTokensOf(tx, row.id) : 0;
       const role = change.role ?? roleOf(row.role);
       const tenantId = changesRole
         ? await this.#tenantId(tx, actor, change.tenant === undefined ? row.tenantId : change.tenant, role)
@@ -136,15 +136,11 @@ export class UsersService {
         requireGrantable(actor, roleOf(row.role), row.tenantId);
         requireGrantable(actor, role, tenantId);
         if (row.role === 'supra-admin' && role !== 'supra-admin') await requireAnotherSupraAdmin(tx, row.id);
-        await tx.apiToken.deleteMany({ where: { createdById: row.id } });
+        await credentialRepository.deleteTokensOf(tx, row.id);
       }
-      const after = await tx.user.update({
-        where: { id: row.id },
-        data: { role, tenantId, passwordHash, generation: { increment: 1 } },
-        include: WITH_TENANT,
-      });
+      const after = await userRepository.revise(tx, row.id, { role, tenantId, passwordHash });
       if (changesRole || passwordHash !== undefined)
-        await tx.session.deleteMany({ where: { userId: row.id } });
+        await credentialRepository.endSessions(tx, { userId: row.id });
       await this.audit.append(tx, actor, 'user.change', `user/${row.name}`, tenantId, {
         role,
         password: passwordHash === undefined ? 'kept' : 'changed',
@@ -164,8 +160,8 @@ export class UsersService {
       requireGeneration(`the user ${row.name}`, generation, row.generation);
       if (actor.role !== 'supra-admin') requireGrantable(actor, roleOf(row.role), row.tenantId);
       if (row.role === 'supra-admin') await requireAnotherSupraAdmin(tx, row.id);
-      await revokeTokensOf(tx, row.id);
-      await tx.user.delete({ where: { id: row.id } });
+      await credentialRepository.revokeTokensOf(tx, row.id);
+      await userRepository.remove(tx, row.id);
       await this.audit.append(tx, actor, 'user.delete', `user/${row.name}`, row.tenantId, {});
     });
   }

@@ -2,11 +2,13 @@ import type { AlertMetric, AlertRuleView, AlertSeverity, AlertView } from '@drvs
 import type { Alert, AlertRule } from '../../gen/client.js';
 
 type Named = { tenant: { name: string } | null };
+export type AlertRow = Alert & Named;
+export type RuleRow = AlertRule & Named;
 export const WITH_TENANT = { tenant: { select: { name: true } } } as const;
 
 const iso = (at: Date | null): string | null => at?.toISOString() ?? null;
 
-export function ruleView(row: AlertRule & Named): AlertRuleView {
+export function ruleView(row: RuleRow): AlertRuleView {
   return {
     id: row.id,
     name: row.name,
@@ -27,7 +29,7 @@ export function ruleView(row: AlertRule & Named): AlertRuleView {
   };
 }
 
-export function alertView(row: Alert & Named, rule: AlertRule): AlertView {
+export function alertView(row: AlertRow, rule: AlertRule): AlertView {
   return {
     id: row.id,
     rule: rule.name,

@@ -1,20 +1,22 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { AlertMetric } from '@drvs/contracts';
 import { Injectable, Logger } from '@nestjs/common';
-import type { Alert, AlertRule } from '../../gen/client.js';
+import type { Alert } from '../../gen/client.js';
 import { Database, type Transaction } from '../../platform/database/database.js';
 import { recordEvent } from '../../platform/events/record-event.js';
 import { LedgerSession } from '../../platform/jobs/ledger-session.js';
 import { Recurring } from '../../platform/jobs/recurring.js';
 import { RecurringService } from '../../platform/jobs/recurring-service.js';
+import { queueMail } from '../mail/mail-dispatcher.js';
+import { webhookRepository } from '../webhooks/webhook.repository.js';
+import { alertRepository } from './alert.repository.js';
+import type { RuleRow } from './alert-view.js';
 import { DEFAULT_RULES } from './default-rules.js';
 import { type AlertStep, evaluate, type OpenAlert } from './evaluate.js';
 import { type Measurement, measure } from './measurements.js';
 
 const LOOK_EVERY_MS = 5_000;
 const LOCK = 'alerts';
-
-type Rule = AlertRule & { tenant: { name: string } | null };
 
 /**
  * Looks at what the rules watch, in one API process at a time. What a rule finds changes, is told and is sent in one
@@ -46,16 +48,14 @@ export class AlertWatch extends RecurringService {
     const present = await this.database.unrestricted.alertRule.findMany({ where: { tenantId: null } });
     const isSuffixed = (name: string): boolean =>
       present.some((rule) => rule.name === (rule.isDefault ? `${name}-default` : name));
-    await this.database.unrestricted.alertRule.createMany({
-      data: DEFAULT_RULES.map((rule) => ({
-        ...rule,
-        name: isSuffixed(rule.name) ? `${rule.name}-default` : rule.name,
-        comparison: 'above',
-        isDefault: true,
-        createdBy: 'system',
-      })),
-      skipDuplicates: true,
-    });
+    const rules = DEFAULT_RULES.map((rule) => ({
+      ...rule,
+      name: isSuffixed(rule.name) ? `${rule.name}-default` : rule.name,
+      comparison: 'above',
+      isDefault: true,
+      createdBy: 'system',
+    }));
+    await alertRepository.addMissingRules(this.database.unrestricted, rules);
   }
 
   /** @param now milliseconds since 1970 */
@@ -72,10 +72,10 @@ export class AlertWatch extends RecurringService {
         held?.throwIfAborted();
       });
     }
-    await this.#closeDisabled(now);
+    await alertRepository.resolveOfDisabledRules(this.database.unrestricted, new Date(now));
   }
 
-  async #judge(tx: Transaction, rule: Rule, all: readonly Measurement[], now: number): Promise<void> {
+  async #judge(tx: Transaction, rule: RuleRow, all: readonly Measurement[], now: number): Promise<void> {
     const mine = all.filter(
       ({ subject, tenantId }) =>
         (rule.tenantId === null || rule.tenantId === tenantId) &&
@@ -99,7 +99,7 @@ export class AlertWatch extends RecurringService {
 
   async #take(
     tx: Transaction,
-    rule: Rule,
+    rule: RuleRow,
     {
       subject,
       alert,
@@ -116,13 +116,13 @@ export class AlertWatch extends RecurringService {
   ): Promise<void> {
     const value = measurement?.value ?? alert?.value ?? null;
     if (step.to === 'none') {
-      if (alert) await tx.alert.delete({ where: { id: alert.id } });
+      if (alert) await alertRepository.discard(tx, alert.id);
       return;
     }
     if (step.to === 'resolved') {
       if (!alert) return;
       const at = new Date(Math.max(now, alert.since.getTime()));
-      await tx.alert.update({ where: { id: alert.id }, data: { state: 'resolved', resolvedAt: at, value } });
+      await alertRepository.update(tx, alert.id, { state: 'resolved', resolvedAt: at, value });
       await tell(tx, rule, alert, subject, value, 'resolved', now);
       return;
     }
@@ -141,25 +141,11 @@ export class AlertWatch extends RecurringService {
         value: alert.value,
       });
     if (isSame) return;
+    const tenantId = rule.tenantId ?? measurement?.tenantId ?? null;
     const row = alert
-      ? await tx.alert.update({ where: { id: alert.id }, data })
-      : await tx.alert.create({
-          data: {
-            ...data,
-            ruleId: rule.id,
-            subject,
-            tenantId: rule.tenantId ?? measurement?.tenantId ?? null,
-          },
-        });
+      ? await alertRepository.update(tx, alert.id, data)
+      : await alertRepository.open(tx, { ...data, ruleId: rule.id, subject, tenantId });
     if (step.to === 'firing' && step.isNew) await tell(tx, rule, row, subject, value, 'raised', now);
-  }
-
-  /** A rule that is switched off watches nothing: what it found is over, without a word. */
-  async #closeDisabled(now: number): Promise<void> {
-    await this.database.unrestricted.alert.updateMany({
-      where: { rule: { enabled: false }, state: { not: 'resolved' } },
-      data: { state: 'resolved', resolvedAt: new Date(now) },
-    });
   }
 }
 
@@ -174,7 +160,7 @@ function openAlert({ state, since, firedAt }: Alert): OpenAlert {
 /** The event goes to webhooks that listen to alerts by itself; those of the rule get it whatever they listen to. */
 async function tell(
   tx: Transaction,
-  rule: Rule,
+  rule: RuleRow,
   alert: Alert,
   subject: string,
   value: number | null,
@@ -204,15 +190,7 @@ async function tell(
       threshold: rule.threshold,
     },
   });
-  if (rule.webhookIds.length > 0) {
-    await tx.$executeRaw`
-      INSERT INTO webhook_delivery (webhook_id, tenant_id, event_id, kind, event)
-      SELECT w.id, w.tenant_id, e.id, e.kind, jsonb_build_object('id', e.id::text,
-        'at', to_char(e.at AT TIME ZONE 'UTC', 'YYYY-MM-DD"T"HH24:MI:SS.MS"Z"'), 'kind', e.kind,
-        'tenant', e.tenant, 'drvm', e.drvm, 'node', e.node, 'text', e.text, 'data', e.data)
-      FROM webhook w, event e WHERE w.id = ANY(${rule.webhookIds}::uuid[]) AND w.enabled AND e.id = ${event.id}
-      ON CONFLICT (webhook_id, event_id) DO NOTHING`;
-  }
+  if (rule.webhookIds.length > 0) await webhookRepository.queueEvent(tx, rule.webhookIds, event.id);
   if (rule.mailTo.length > 0) {
     const lines = [
       text,
@@ -221,8 +199,6 @@ async function tell(
       `Subject: ${subject}`,
       `Since: ${alert.since.toISOString()}`,
     ];
-    await tx.$executeRaw`
-      INSERT INTO mail_outbox (tenant_id, recipients, subject, body)
-      VALUES (${alert.tenantId}::uuid, ${rule.mailTo}::text[], ${`[DRVS] ${text}`.slice(0, 200)}, ${lines.join('\n')})`;
+    await queueMail(tx, alert.tenantId, rule.mailTo, `[DRVS] ${text}`, lines.join('\n'));
   }
 }

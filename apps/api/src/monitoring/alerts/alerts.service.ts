@@ -17,6 +17,7 @@ import { Database, type Transaction } from '../../platform/database/database.js'
 import { sqlState, UNIQUE_VIOLATION } from '../../platform/database/sql-state.js';
 import { decodeCursor, type PageQuery, pageOf } from '../../platform/http/paging.js';
 import { isId } from '../../platform/http/reference.js';
+import { alertRepository } from './alert.repository.js';
 import { alertView, ruleView, WITH_TENANT } from './alert-view.js';
 
 const MAX_RULES_PER_TENANT = 100;
@@ -133,9 +134,12 @@ export class AlertsService {
         }
         await requireWebhooks(tx, input.webhooks, tenantId);
         const { webhooks, tenant: _, ...fields } = input;
-        const row = await tx.alertRule.create({
-          data: { ...fields, clearThreshold, tenantId, webhookIds: webhooks, createdBy: actorLabel(actor) },
-          include: WITH_TENANT,
+        const row = await alertRepository.createRule(tx, {
+          ...fields,
+          clearThreshold,
+          tenantId,
+          webhookIds: webhooks,
+          createdBy: actorLabel(actor),
         });
         await this.#audit(tx, actor, 'alert-rule.create', row, {
           metric: row.metric,
@@ -161,10 +165,9 @@ export class AlertsService {
       const after = { ...before, ...fields };
       requireSides(before.comparison, after.threshold, after.clearThreshold);
       if (webhooks) await requireWebhooks(tx, webhooks, before.tenantId);
-      const row = await tx.alertRule.update({
-        where: { id: before.id },
-        data: { ...fields, ...(webhooks ? { webhookIds: webhooks } : {}) },
-        include: WITH_TENANT,
+      const row = await alertRepository.changeRule(tx, before.id, {
+        ...fields,
+        ...(webhooks ? { webhookIds: webhooks } : {}),
       });
       await this.#audit(tx, actor, 'alert-rule.change', row, change);
       return ruleView(row);
@@ -182,7 +185,7 @@ export class AlertsService {
           hint: `Switch it off: \`drvs alert change ${row.name} --off\`.`,
         });
       }
-      await tx.alertRule.delete({ where: { id: row.id } });
+      await alertRepository.removeRule(tx, row.id);
       await this.#audit(tx, actor, 'alert-rule.delete', row, {});
     });
   }
@@ -201,11 +204,7 @@ export class AlertsService {
         throw new DrvsError('StateConflict', 'the alert is resolved: there is nothing to silence');
       }
       const silencedUntil = seconds === 0 ? null : new Date(now + seconds * 1_000);
-      const row = await tx.alert.update({
-        where: { id },
-        data: { silencedUntil, silencedBy: silencedUntil && actorLabel(actor) },
-        include: WITH_TENANT,
-      });
+      const row = await alertRepository.silence(tx, id, silencedUntil, actorLabel(actor));
       await this.audit.append(tx, actor, 'alert.silence', `alert/${id}`, row.tenantId, { seconds });
       return row;
     });

@@ -2,6 +2,7 @@ import { Injectable, Logger } from '@nestjs/common';
 import { CALL_WITHIN_MS } from '../../cluster/power/drivers/power-driver.js';
 import { byHour, energyOf } from '../../cluster/power/energy-account.js';
 import { NodeDraws, type SeenHolder, type SeenNode } from '../../cluster/power/node-draws.js';
+import { powerRepository } from '../../cluster/power/power.repository.js';
 import { PowerService } from '../../cluster/power/power.service.js';
 import { Database } from '../../platform/database/database.js';
 import { eachAtMost } from '../../platform/jobs/each-at-most.js';
@@ -136,9 +137,6 @@ export class EnergySampler extends RecurringService {
     const within = AbortSignal.any([signal, AbortSignal.timeout(CALL_WITHIN_MS)]);
     const { watts } = await driver.status(within);
     if (watts === null) return;
-    await this.database.unrestricted.nodePower.updateMany({
-      where: { nodeId },
-      data: { watts, wattsSource: 'driver', wattsAt: new Date() },
-    });
+    await powerRepository.recordWatts(this.database.unrestricted, nodeId, watts, 'driver');
   }
 }

@@ -1,6 +1,6 @@
 import { Injectable, Logger } from '@nestjs/common';
 import { createTransport } from 'nodemailer';
-import { Database } from '../../platform/database/database.js';
+import { Database, type Transaction } from '../../platform/database/database.js';
 import { LedgerSession } from '../../platform/jobs/ledger-session.js';
 import { Recurring } from '../../platform/jobs/recurring.js';
 import { RecurringService } from '../../platform/jobs/recurring-service.js';
@@ -96,4 +96,15 @@ export class MailDispatcher extends RecurringService {
       transport.close();
     }
   }
+}
+
+export async function queueMail(
+  tx: Transaction,
+  tenantId: string | null,
+  to: string[],
+  subject: string,
+  body: string,
+): Promise<void> {
+  await tx.$executeRaw`INSERT INTO mail_outbox (tenant_id, recipients, subject, body)
+    VALUES (${tenantId}::uuid, ${to}::text[], ${subject.slice(0, 200)}, ${body})`;
 }

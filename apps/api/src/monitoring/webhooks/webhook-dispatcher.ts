@@ -12,6 +12,7 @@ import { recordEvent } from '../../platform/events/record-event.js';
 import { LedgerSession } from '../../platform/jobs/ledger-session.js';
 import { SettingsService } from '../../platform/settings/settings.service.js';
 import { MAX_ATTEMPTS, pauseMs } from './retry.js';
+import { type Delivered, webhookRepository } from './webhook.repository.js';
 import { type PostOutcome, post } from './webhook-client.js';
 import { deliveryBody, deliveryHeaders, webhookSecretContext } from './webhooks.service.js';
 
@@ -36,10 +37,6 @@ interface DeliveryRow {
   kind: string;
   event: unknown;
   attempts: number;
-}
-interface Delivered {
-  id: bigint;
-  status: number | null;
 }
 interface Hook {
   id: string;
@@ -124,7 +121,8 @@ export class WebhookDispatcher implements OnApplicationBootstrap, BeforeApplicat
 
   /** False when there is nothing more to do now. */
   async #batch(id: string, signal: AbortSignal): Promise<boolean> {
-    const row = await this.database.unrestricted.webhook.findUnique({
+    const { unrestricted } = this.database;
+    const row = await unrestricted.webhook.findUnique({
       where: { id },
       include: { tenant: { select: { name: true } } },
     });
@@ -133,7 +131,7 @@ export class WebhookDispatcher implements OnApplicationBootstrap, BeforeApplicat
     const secret = this.secrets.open(hook.secret, webhookSecretContext(hook.id)).toString('utf8');
     const allowPrivate = await this.settings.get('webhooks.allowPrivateAddresses');
     const horizon = await eventHorizon(this.database);
-    const batch = await this.database.unrestricted.$queryRaw<DeliveryRow[]>`
+    const batch = await unrestricted.$queryRaw<DeliveryRow[]>`
       SELECT id, kind, event, attempts FROM webhook_delivery
       WHERE webhook_id = ${id}::uuid AND state = 'pending' AND event_id <= ${horizon}
       ORDER BY event_id LIMIT ${BATCH}`;
@@ -144,18 +142,18 @@ export class WebhookDispatcher implements OnApplicationBootstrap, BeforeApplicat
         const outcome = await this.#post(hook, delivery, secret, allowPrivate, signal);
         if (!outcome.isDelivered) {
           // First, or noting them would cancel the pause that this failure sets.
-          await this.#noteDelivered(hook, delivered.splice(0));
+          await webhookRepository.markDelivered(unrestricted, id, delivered.splice(0));
           // Whether it arrived is not known: it goes out again.
           if (signal.aborted || !(await this.#failed(hook, delivery, outcome))) return false;
           continue;
         }
         delivered.push({ id: delivery.id, status: outcome.status });
         if (delivered.length < NOTED_TOGETHER) continue;
-        await this.#noteDelivered(hook, delivered);
+        await webhookRepository.markDelivered(unrestricted, id, delivered);
         delivered = [];
       }
     } finally {
-      await this.#noteDelivered(hook, delivered);
+      await webhookRepository.markDelivered(unrestricted, id, delivered);
     }
     return batch.length === BATCH;
   }
@@ -176,44 +174,13 @@ export class WebhookDispatcher implements OnApplicationBootstrap, BeforeApplicat
     });
   }
 
-  /** Several in one transaction: a process that dies before it sends only these again. */
-  async #noteDelivered(hook: Hook, delivered: readonly Delivered[]): Promise<void> {
-    if (delivered.length === 0) return;
-    const ids = delivered.map(({ id }) => id);
-    const statuses = delivered.map(({ status }) => status ?? 0);
-    await this.database.unrestricted.$executeRaw`
-      WITH noted AS (
-        UPDATE webhook_delivery d SET state = 'delivered', attempts = d.attempts + 1, status = n.status, error = NULL,
-          ended_at = clock_timestamp()
-        FROM unnest(${ids}::bigint[], ${statuses}::int[]) AS n (id, status) WHERE d.id = n.id AND d.state = 'pending'
-      )
-      UPDATE webhook SET failures = 0, retry_at = NULL, last_success_at = clock_timestamp(), last_error = NULL
-      WHERE id = ${hook.id}::uuid`;
-  }
-
   /** False when it is to be tried again later; true when it is given up. */
   async #failed(hook: Hook, delivery: DeliveryRow, outcome: PostOutcome): Promise<boolean> {
     const attempts = delivery.attempts + 1;
-    const now = new Date();
     const isDead = attempts >= MAX_ATTEMPTS;
     await this.database.system(async (tx) => {
-      await tx.webhookDelivery.updateMany({
-        where: { id: delivery.id, state: 'pending' },
-        data: {
-          attempts,
-          status: outcome.status,
-          error: outcome.error,
-          ...(isDead ? { state: 'dead', endedAt: now } : {}),
-        },
-      });
-      await tx.webhook.updateMany({
-        where: { id: hook.id },
-        data: {
-          failures: { increment: 1 },
-          retryAt: isDead ? null : new Date(now.getTime() + pauseMs(attempts, Math.random())),
-          lastError: outcome.error,
-        },
-      });
+      const retryAt = isDead ? null : new Date(Date.now() + pauseMs(attempts, Math.random()));
+      await webhookRepository.recordFailure(tx, hook.id, { id: delivery.id, attempts }, outcome, retryAt);
       await this.#trim(tx, hook);
       if (!isDead || delivery.kind.startsWith('webhook.')) return;
       await this.#tell(
@@ -226,11 +193,7 @@ export class WebhookDispatcher implements OnApplicationBootstrap, BeforeApplicat
   }
 
   async #trim(tx: Transaction, hook: Hook): Promise<void> {
-    const dropped = await tx.$executeRaw`
-      UPDATE webhook_delivery SET state = 'dead', ended_at = now(), error = 'too many were waiting'
-      WHERE webhook_id = ${hook.id}::uuid AND state = 'pending' AND event_id <= (
-        SELECT event_id FROM webhook_delivery WHERE webhook_id = ${hook.id}::uuid AND state = 'pending'
-        ORDER BY event_id DESC OFFSET ${MAX_BACKLOG} LIMIT 1)`;
+    const dropped = await webhookRepository.trimBacklog(tx, hook.id, MAX_BACKLOG);
     if (dropped > 0) {
       await this.#tell(
         tx,

@@ -7,6 +7,7 @@ export interface Backlog {
 }
 
 export type WebhookRow = Webhook & { tenant: { name: string } | null };
+export const WITH_TENANT = { tenant: { select: { name: true } } } as const;
 
 export function webhookView(row: WebhookRow, { pending, dead }: Backlog): WebhookView {
   return {

@@ -19,8 +19,9 @@ import { decodeCursor, type PageQuery, pageOf } from '../../platform/http/paging
 import { isId } from '../../platform/http/reference.js';
 import { SettingsService } from '../../platform/settings/settings.service.js';
 import { newWebhookSecret, signedHeaders } from './signature.js';
+import { webhookRepository } from './webhook.repository.js';
 import { post } from './webhook-client.js';
-import { type Backlog, deliveryView, type WebhookRow, webhookView } from './webhook-view.js';
+import { type Backlog, deliveryView, type WebhookRow, WITH_TENANT, webhookView } from './webhook-view.js';
 
 const MAX_PER_TENANT = 50;
 const MAX_URL_CHARACTERS = 2_000;
@@ -65,7 +66,6 @@ export interface DeliveryFilter extends PageQuery {
 }
 
 export const webhookSecretContext = (id: string): string => `webhook/${id}`;
-const WITH_TENANT = { tenant: { select: { name: true } } } as const;
 
 /** Where events are sent to. */
 @Injectable()
@@ -125,22 +125,16 @@ export class WebhooksService {
           hint: 'Delete those that are not used: `drvs webhook list`.',
         });
       }
-      const made = await tx.webhook.create({
-        data: {
-          tenantId,
-          url: input.url,
-          events: input.events,
-          description: input.description,
-          // With the id in it, what is sealed cannot be moved to another row; the id comes with the row.
-          secret: new Uint8Array(),
-          createdBy: actorLabel(actor),
-        },
-        include: WITH_TENANT,
+      const { url, events, description } = input;
+      const made = await webhookRepository.create(tx, {
+        tenantId,
+        url,
+        events,
+        description,
+        createdBy: actorLabel(actor),
       });
-      await tx.webhook.update({
-        where: { id: made.id },
-        data: { secret: this.secrets.seal(Buffer.from(secret), webhookSecretContext(made.id)) },
-      });
+      const sealed = this.secrets.seal(Buffer.from(secret), webhookSecretContext(made.id));
+      await webhookRepository.update(tx, made.id, { secret: sealed });
       await this.#audit(tx, actor, 'webhook.create', made, { url: made.url, events: made.events });
       return { ...webhookView(made, NOTHING), secret };
     });
@@ -150,12 +144,8 @@ export class WebhooksService {
     requirePermission(actor, 'webhook:write');
     return this.database.as(actor, async (tx) => {
       await find(tx, id);
-      const row = await tx.webhook.update({
-        where: { id },
-        // What was changed may be what kept it from succeeding.
-        data: { ...change, retryAt: null },
-        include: WITH_TENANT,
-      });
+      // What was changed may be what kept it from succeeding.
+      const row = await webhookRepository.update(tx, id, { ...change, retryAt: null });
       await this.#audit(tx, actor, 'webhook.change', row, change);
       return webhookView(row, (await backlogsOf(tx, [row])).get(row.id) ?? NOTHING);
     });
@@ -166,7 +156,7 @@ export class WebhooksService {
     requirePermission(actor, 'webhook:write');
     await this.database.as(actor, async (tx) => {
       const row = await find(tx, id);
-      await tx.webhook.delete({ where: { id } });
+      await webhookRepository.remove(tx, id);
       await this.#audit(tx, actor, 'webhook.delete', row, { url: row.url });
     });
   }
@@ -228,10 +218,7 @@ export class WebhooksService {
       const row = await find(tx, id);
       const which: Prisma.WebhookDeliveryWhereInput =
         delivery === 'all-dead' ? { state: 'dead' } : { id: numberOf(delivery), state: { not: 'pending' } };
-      const { count } = await tx.webhookDelivery.updateMany({
-        where: { AND: [{ webhookId: id }, which] },
-        data: { state: 'pending', attempts: 0, endedAt: null, status: null, error: null },
-      });
+      const count = await webhookRepository.requeue(tx, id, which);
       if (count === 0 && delivery !== 'all-dead') {
         throw new DrvsError(
           'NotFound',
@@ -241,7 +228,7 @@ export class WebhooksService {
           },
         );
       }
-      await tx.webhook.update({ where: { id }, data: { retryAt: null } });
+      await webhookRepository.update(tx, id, { retryAt: null });
       await this.#audit(tx, actor, 'webhook.redeliver', row, { delivery, count });
       await tx.$executeRaw`SELECT pg_notify('drvs_event', '0')`;
       return { queued: count };

@@ -10,6 +10,7 @@ import { findNode } from '../../cluster/nodes/nodes.service.js';
 import { CALL_WITHIN_MS } from '../../cluster/power/drivers/power-driver.js';
 import { LocalNodes } from '../../cluster/power/local-nodes.js';
 import { NodeDraws, type SeenNode } from '../../cluster/power/node-draws.js';
+import { powerRepository } from '../../cluster/power/power.repository.js';
 import { type PoweredNode, PowerService, requireMayGoOff } from '../../cluster/power/power.service.js';
 import {
   checkedSecret,
@@ -68,7 +69,7 @@ export class PowerAdmin {
   ): Promise<NodePowerView> {
     const node = await this.#find(actor, reference, 'power:write');
     await this.database.system(async (tx) => {
-      const row = await this.power.rowOf(tx, node.id);
+      const row = await powerRepository.lock(tx, node.id);
       requireGeneration(`the power of ${node.name}`, generation, row.generation);
       if (row.state === 'powering-off' || row.state === 'powering-on') {
         throw new DrvsError('StateConflict', `${node.name} is ${row.state}; its driver is at work`, {
@@ -81,16 +82,15 @@ export class PowerAdmin {
         change.settings !== undefined || isOther
           ? checkedSettings(driver, change.settings)
           : (row.settings as Record<string, unknown>);
-      const data: Prisma.NodePowerUpdateInput = {
+      const data: Prisma.NodePowerUpdateManyMutationInput = {
         driver,
         settings: settings as Prisma.InputJsonObject,
-        generation: { increment: 1 },
       };
       if (change.automatic !== undefined) data.automatic = change.automatic;
       if (change.model !== undefined) data.model = change.model ?? Prisma.DbNull;
       if (change.secret) data.secret = this.#sealed(node.id, driver, change.secret);
       else if (change.secret === null || isOther) data.secret = null;
-      await tx.nodePower.update({ where: { nodeId: node.id }, data });
+      await powerRepository.revise(tx, node.id, data);
       const { secret, ...told } = change;
       await recordEvent(tx, {
         kind: 'node.power-set',
@@ -140,7 +140,7 @@ export class PowerAdmin {
     if (driver.name === 'none') throw noDriverError(name);
     if (power === 'off') requireMayGoOff(node, force !== undefined);
     const operationId = await this.database.system(async (tx) => {
-      await this.power.rowOf(tx, id);
+      await powerRepository.lock(tx, id);
       await requireAlone(tx, name);
       const operation = await this.operations.start(tx, {
         kind: power === 'off' ? 'node.power-off' : 'node.power-on',

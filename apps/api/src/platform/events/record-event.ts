@@ -17,3 +17,7 @@ export type NewEvent = EventAbout & EventWords & { at?: Date };
 export function recordEvent(tx: Pick<Transaction, 'event'>, event: NewEvent): Promise<{ id: bigint }> {
   return tx.event.create({ data: event, select: { id: true } });
 }
+
+export async function recordEvents(tx: Pick<Transaction, 'event'>, events: NewEvent[]): Promise<void> {
+  await tx.event.createMany({ data: events });
+}

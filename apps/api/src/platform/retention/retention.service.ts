@@ -3,18 +3,28 @@ import { Database } from '../database/database.js';
 import { Recurring } from '../jobs/recurring.js';
 import { RecurringService } from '../jobs/recurring-service.js';
 import { SettingsService } from '../settings/settings.service.js';
-import { removeExpired } from './retention.js';
 
 const SWEEP_EVERY_MS = 10 * 60_000;
-const IDEMPOTENCY_KEPT_MS = 24 * 3_600_000;
-const EVENTS_KEPT_MS = 90 * 86_400_000;
-const PLANS_KEPT_MS = 30 * 86_400_000;
-const DEAD_TOKENS_KEPT_MS = 30 * 86_400_000;
-/** Three years and a bit: a year can be compared with the one before. The forecast looks back four weeks. */
-const ENERGY_KEPT_MS = 1_100 * 86_400_000;
-const DEMAND_KEPT_MS = 35 * 86_400_000;
+const DAY_MS = 86_400_000;
+/** Retention in days of what has no setting. */
+const KEPT_DAYS = {
+  idempotencyKeys: 1,
+  deadTokens: 30,
+  plans: 30,
+  mail: 30,
+  events: 90,
+  alerts: 90,
+  /** A counter that returns after this starts at zero. */
+  usageCounters: 90,
+  /** A year can be compared with the ones before. */
+  energy: 1_100,
+  /** The forecast looks back four weeks. */
+  demand: 35,
+  /** Longer than any of their samples. */
+  telemetrySubjects: 410,
+};
 
-/** Removes what has run out: sessions, keys of idempotency, tokens, old events and plans. The audit stays. */
+/** Deletes expired rows. The audit log is kept. */
 @Injectable()
 export class RetentionService extends RecurringService {
   readonly #logger = new Logger('Maintenance');
@@ -33,18 +43,28 @@ export class RetentionService extends RecurringService {
 
   async sweep(now = Date.now()): Promise<void> {
     const { unrestricted } = this.database;
-    const before = (age: number) => ({ lt: new Date(now - age) });
-    await unrestricted.session.deleteMany({ where: { expiresAt: before(0) } });
-    await unrestricted.idempotencyKey.deleteMany({ where: { createdAt: before(IDEMPOTENCY_KEPT_MS) } });
-    await unrestricted.enrolmentToken.deleteMany({ where: { expiresAt: before(DEAD_TOKENS_KEPT_MS) } });
-    await unrestricted.apiToken.deleteMany({
-      where: { OR: [{ revokedAt: before(DEAD_TOKENS_KEPT_MS) }, { expiresAt: before(DEAD_TOKENS_KEPT_MS) }] },
-    });
-    await unrestricted.plan.deleteMany({ where: { createdAt: before(PLANS_KEPT_MS) } });
-    await unrestricted.event.deleteMany({ where: { at: before(EVENTS_KEPT_MS) } });
-    await unrestricted.energyHour.deleteMany({ where: { hour: before(ENERGY_KEPT_MS) } });
-    await unrestricted.energyShare.deleteMany({ where: { hour: before(ENERGY_KEPT_MS) } });
-    await unrestricted.demandHour.deleteMany({ where: { hour: before(DEMAND_KEPT_MS) } });
-    await removeExpired(this.database, this.settings, now);
+    const before = (days: number) => new Date(now - days * DAY_MS);
+    const older = (days: number) => ({ lt: before(days) });
+    const dead = older(KEPT_DAYS.deadTokens);
+    await unrestricted.session.deleteMany({ where: { expiresAt: older(0) } });
+    await unrestricted.idempotencyKey.deleteMany({ where: { createdAt: older(KEPT_DAYS.idempotencyKeys) } });
+    await unrestricted.enrolmentToken.deleteMany({ where: { expiresAt: dead } });
+    await unrestricted.apiToken.deleteMany({ where: { OR: [{ revokedAt: dead }, { expiresAt: dead }] } });
+    await unrestricted.plan.deleteMany({ where: { createdAt: older(KEPT_DAYS.plans) } });
+    await unrestricted.event.deleteMany({ where: { at: older(KEPT_DAYS.events) } });
+    await unrestricted.energyHour.deleteMany({ where: { hour: older(KEPT_DAYS.energy) } });
+    await unrestricted.energyShare.deleteMany({ where: { hour: older(KEPT_DAYS.energy) } });
+    await unrestricted.demandHour.deleteMany({ where: { hour: older(KEPT_DAYS.demand) } });
+    const operations = older(await this.settings.get('operations.keptDays'));
+    const deliveries = older(await this.settings.get('webhooks.keptDays'));
+    const usage = before(await this.settings.get('usage.keptDays'));
+    await unrestricted.operation.deleteMany({ where: { endedAt: operations } });
+    await unrestricted.webhookDelivery.deleteMany({ where: { endedAt: deliveries } });
+    await unrestricted.alert.deleteMany({ where: { resolvedAt: older(KEPT_DAYS.alerts) } });
+    await unrestricted.$executeRaw`DELETE FROM mail_outbox WHERE created_at < ${before(KEPT_DAYS.mail)}`;
+    await unrestricted.$executeRaw`DELETE FROM usage_span WHERE to_at < ${usage}`;
+    await unrestricted.$executeRaw`DELETE FROM usage_measured WHERE hour < ${usage}`;
+    await unrestricted.$executeRaw`DELETE FROM usage_counter WHERE at < ${before(KEPT_DAYS.usageCounters)}`;
+    await unrestricted.$executeRaw`DELETE FROM telemetry_subject WHERE last_at < ${before(KEPT_DAYS.telemetrySubjects)}`;
   }
 }

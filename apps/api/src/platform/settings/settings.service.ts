@@ -7,6 +7,7 @@ import { requirePermission } from '../access/permissions.js';
 import { AuditService } from '../audit/audit.service.js';
 import { SecretBox } from '../config/secret-box.js';
 import { Database } from '../database/database.js';
+import { settingRepository } from './setting.repository.js';
 import { SETTING_KEYS, SETTINGS, type SettingKey, type SettingValue } from './settings.js';
 
 /** A value set in another API process holds here after this at the latest. */
@@ -66,7 +67,7 @@ export class SettingsService {
     }
     const value = this.#toStore(key, parsed.data);
     await this.database.system(async (tx) => {
-      await tx.setting.upsert({ where: { key }, create: { key, value }, update: { value } });
+      await settingRepository.put(tx, key, value);
       await this.audit.append(tx, actor, 'setting.set', `setting/${key}`, null, {
         value: shown(shape, parsed.data) as Prisma.InputJsonValue,
       });
@@ -79,7 +80,7 @@ export class SettingsService {
     requirePermission(actor, 'setting:write');
     const key = requireKey(name);
     await this.database.system(async (tx) => {
-      await tx.setting.deleteMany({ where: { key } });
+      await settingRepository.remove(tx, key);
       await this.audit.append(tx, actor, 'setting.unset', `setting/${key}`, null, {});
     });
     this.#forget(key);

@@ -1,12 +1,14 @@
-import { CLUSTER_AUTHORITY_CONTEXT } from '../../cluster/agents/cluster-members.js';
+import { CLUSTER_AUTHORITY_CONTEXT, replaceClusterAuthority } from '../../cluster/agents/cluster-members.js';
+import { powerRepository } from '../../cluster/power/power.repository.js';
 import { secretContext } from '../../cluster/power/power-config.js';
 import { drvmRepository } from '../../drvms/state/drvm.repository.js';
 import { authorityContext, replacementAuthority } from '../../drvms/state/sealed-authority.js';
+import { webhookRepository } from '../../monitoring/webhooks/webhook.repository.js';
 import { webhookSecretContext } from '../../monitoring/webhooks/webhooks.service.js';
 import { newSecret } from '../../platform/access/secrets.js';
-import { createAuthority } from '../../platform/certificates/authority.js';
 import type { SecretBox } from '../../platform/config/secret-box.js';
 import type { Transaction } from '../../platform/database/database.js';
+import { settingRepository } from '../../platform/settings/setting.repository.js';
 
 export interface SealedValue {
   context: string;
@@ -39,12 +41,7 @@ async function authorities(tx: Transaction): Promise<SealedValue[]> {
     values.push({
       context: CLUSTER_AUTHORITY_CONTEXT,
       sealed: key,
-      async replace(secrets) {
-        const { certificate, privateKey } = await createAuthority('cluster');
-        // Agents drop their roster with the former authority, so their group is founded anew.
-        const data = { certificate, key: secrets.seal(privateKey, CLUSTER_AUTHORITY_CONTEXT), ledAt: null };
-        await tx.clusterAuthority.update({ where: { id }, data });
-      },
+      replace: (secrets) => replaceClusterAuthority(tx, id, secrets),
     });
   }
   for (const { id, authorityKey, authorityCertificate } of await tx.drvm.findMany()) {
@@ -69,9 +66,10 @@ async function credentials(tx: Transaction): Promise<SealedValue[]> {
       sealed: secret,
       action: `webhook ${id} is disabled: create it again with \`drvs webhook create\``,
       replace: (secrets) =>
-        tx.webhook.update({
-          where: { id },
-          data: { enabled: false, lastError, secret: secrets.seal(Buffer.from(newSecret()), context) },
+        webhookRepository.update(tx, id, {
+          enabled: false,
+          lastError,
+          secret: secrets.seal(Buffer.from(newSecret()), context),
         }),
     });
   }
@@ -83,7 +81,7 @@ async function credentials(tx: Transaction): Promise<SealedValue[]> {
       context: secretContext(nodeId),
       sealed: secret,
       action: `the power driver of ${node.name} needs its password again: \`drvs node power set ${node.name}\``,
-      replace: () => tx.nodePower.update({ where: { nodeId }, data: { secret: null } }),
+      replace: () => powerRepository.clearSecret(tx, nodeId),
     });
   }
   for (const { key, value } of await tx.setting.findMany()) {
@@ -93,7 +91,7 @@ async function credentials(tx: Transaction): Promise<SealedValue[]> {
       context: `setting/${key}`,
       sealed: Buffer.from(sealed, 'base64'),
       action: `the setting ${key} has its default again: \`drvs setting set ${key}\``,
-      replace: () => tx.setting.delete({ where: { key } }),
+      replace: () => settingRepository.remove(tx, key),
     });
   }
   return values;

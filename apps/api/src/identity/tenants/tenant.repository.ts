@@ -1,5 +1,10 @@
+import { DrvsError, type ResourceAmounts } from '@drvs/contracts';
 import { Prisma, type Tenant } from '../../gen/client.js';
 import { columnsOf } from '../../platform/database/columns.js';
+import type { Transaction } from '../../platform/database/database.js';
+
+/** The largest quota, in the unit of its class. */
+export const MAX_AMOUNT = 2_000_000_000;
 
 /** A tenant after its quota was changed, or as it was when somebody else had changed it before. */
 export type ChangedTenant = Tenant & {
@@ -55,3 +60,37 @@ export const CHANGE_QUOTA = {
       ) AS by_type
     ) AS held`,
 } as const;
+
+/** With `CHANGE_QUOTA`, the writes to the table `tenant`. The caller owns the transaction. */
+export const tenantRepository = {
+  create(tx: Transaction, data: Prisma.TenantCreateManyInput): Promise<Tenant> {
+    return tx.tenant.create({ data });
+  },
+
+  /** Raises the generation. */
+  revise(tx: Transaction, id: string, change: Prisma.TenantUpdateManyMutationInput): Promise<Tenant> {
+    return tx.tenant.update({ where: { id }, data: { ...change, generation: { increment: 1 } } });
+  },
+
+  /** A class without a limit keeps none. */
+  async raiseQuota(tx: Transaction, tenantId: string, by: ResourceAmounts): Promise<void> {
+    const most = (name: keyof ResourceAmounts) => MAX_AMOUNT - by[name];
+    const raised = await tx.$executeRaw`
+      UPDATE tenant SET
+        quota_cpu_milli = quota_cpu_milli + ${by.cpuMilli},
+        quota_memory_mib = quota_memory_mib + ${by.memoryMiB},
+        quota_disk_gib = quota_disk_gib + ${by.diskGiB},
+        quota_network_mbps = quota_network_mbps + ${by.networkMbps},
+        generation = generation + 1
+      WHERE id = ${tenantId}::uuid
+        AND coalesce(quota_cpu_milli, 0) <= ${most('cpuMilli')}
+        AND coalesce(quota_memory_mib, 0) <= ${most('memoryMiB')}
+        AND coalesce(quota_disk_gib, 0) <= ${most('diskGiB')}
+        AND coalesce(quota_network_mbps, 0) <= ${most('networkMbps')}`;
+    if (raised === 0) throw new DrvsError('InvalidInput', 'no quota is that large', { field: 'granted' });
+  },
+
+  async remove(tx: Transaction, id: string): Promise<void> {
+    await tx.tenant.delete({ where: { id } });
+  },
+};
