@@ -4,6 +4,7 @@ import { Injectable } from '@nestjs/common';
 import { applyInventory } from '../../cluster/enrolment/enrolment.service.js';
 import { nodeRepository } from '../../cluster/nodes/node.repository.js';
 import { HeartbeatEnergy } from '../../cluster/power/heartbeat-energy.js';
+import { powerRepository } from '../../cluster/power/power.repository.js';
 import { sliceRepository } from '../../cluster/slices/slice.repository.js';
 import type { Prisma } from '../../gen/client.js';
 import { recordLostProcess } from '../../operations/lost-processes.js';
@@ -150,10 +151,7 @@ export class NodeReports {
 
   async inventory(nodeId: string, nodeName: string, inventory: NodeInventory): Promise<void> {
     // An agent tells it at each connection: a node that was switched on has joined.
-    await this.database.unrestricted.nodePower.updateMany({
-      where: { nodeId },
-      data: { inventoryAt: new Date() },
-    });
+    await powerRepository.setInventoryAt(this.database.unrestricted, nodeId, new Date());
     await this.database.system(async (tx) => {
       const node = await tx.node.findUnique({ where: { id: nodeId }, select: { inventory: true } });
       if (!node || isDeepStrictEqual(node.inventory, JSON.parse(JSON.stringify(inventory)))) return;

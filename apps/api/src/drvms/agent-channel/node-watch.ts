@@ -1,7 +1,7 @@
 import { NODE_DOWN_AFTER_MS } from '@drvs/contracts';
 import { Injectable, Logger } from '@nestjs/common';
 import { Database } from '../../platform/database/database.js';
-import type { NewEvent } from '../../platform/events/record-event.js';
+import { type NewEvent, recordEvents } from '../../platform/events/record-event.js';
 import { Recurring } from '../../platform/jobs/recurring.js';
 import { RecurringService } from '../../platform/jobs/recurring-service.js';
 import { DrvmConditions } from '../state/drvm-conditions.js';
@@ -59,18 +59,17 @@ export class NodeWatch extends RecurringService {
           SELECT kind FROM event WHERE node_id = n.id AND kind IN ('node.up', 'node.down') ORDER BY event.id DESC LIMIT 1
         ) AS last`;
       const told = new Map(rows.map(({ id, kind }) => [id, kind]));
-      await tx.event.createMany({
-        data: changed
-          .filter(({ id, now }) => told.get(id) !== KINDS[now])
-          .map(
-            ({ id, name, now }): NewEvent => ({
-              kind: KINDS[now],
-              nodeId: id,
-              node: name,
-              text: textOf(name, now),
-            }),
-          ),
-      });
+      const events = changed
+        .filter(({ id, now }) => told.get(id) !== KINDS[now])
+        .map(
+          ({ id, name, now }): NewEvent => ({
+            kind: KINDS[now],
+            nodeId: id,
+            node: name,
+            text: textOf(name, now),
+          }),
+        );
+      await recordEvents(tx, events);
     });
     const slices = await this.database.unrestricted.slice.findMany({
       where: { nodeId: { in: ids } },

@@ -2,6 +2,7 @@ import { randomUUID } from 'node:crypto';
 import { setTimeout as delay } from 'node:timers/promises';
 import { DrvsError } from '@drvs/contracts';
 import type { AgentLinks } from '../../cluster/agents/agent-links.js';
+import { operationRepository } from '../../operations/operation.repository.js';
 import { phasesOf } from '../../operations/operation-plan.js';
 import type { OperationContext } from '../../operations/step-executor.js';
 import type { Database } from '../../platform/database/database.js';
@@ -62,10 +63,7 @@ export class BackupStep {
       if (performance.now() - writtenAt < PROGRESS_EVERY_MS) return;
       writtenAt = performance.now();
       const progress = from + (to - from) * Math.min(fraction, 0.99);
-      await this.database.unrestricted.operation.updateMany({
-        where: { id: this.context.operationId, progress: { lt: progress } },
-        data: { progress },
-      });
+      await operationRepository.raiseProgress(this.database.unrestricted, this.context.operationId, progress);
     };
   }
 

@@ -3,6 +3,7 @@ import { type DeviceMoveView, type DeviceView, DrvsError } from '@drvs/contracts
 import { Injectable } from '@nestjs/common';
 import type { z } from 'zod';
 import { AgentLinks } from '../../cluster/agents/agent-links.js';
+import { setDeviceReserved } from '../../cluster/nodes/found-devices.js';
 import type { DeviceQuery } from '../../cluster/nodes/inventory-request.js';
 import { requireDeviceQuota } from '../../identity/tenants/device-quota.js';
 import { type Actor, actorLabel } from '../../platform/access/actor.js';
@@ -72,10 +73,7 @@ export class DevicesService {
       await tx.$queryRaw`SELECT 1 FROM device WHERE id = ${before.id}::uuid FOR UPDATE`;
       const device = await requireDevice(tx, before.id);
       requireGeneration(`the device ${reference}`, generation, device.generation);
-      await tx.providedDevice.update({
-        where: { id: device.id },
-        data: { reserved, generation: { increment: 1 } },
-      });
+      await setDeviceReserved(tx, device.id, reserved);
       const what = `${device.node.name}/${device.key}`;
       const text = `${actorLabel(actor)} ${reserved > 0 ? `took ${what} out of service` : `put ${what} into service`}`;
       await recordEvent(tx, {

@@ -9,6 +9,7 @@ import { recordEvent } from '../../platform/events/record-event.js';
 import { LedgerSession } from '../../platform/jobs/ledger-session.js';
 import { Recurring } from '../../platform/jobs/recurring.js';
 import { RecurringService } from '../../platform/jobs/recurring-service.js';
+import { settingRepository } from '../../platform/settings/setting.repository.js';
 import { DrvmsService } from '../lifecycle/drvms.service.js';
 import {
   type DrvmFacts,
@@ -93,12 +94,7 @@ export class LeaseLoop extends RecurringService {
       (kept?.value as unknown as LeaseClock | undefined) ?? null,
       (row?.now ?? new Date()).getTime(),
     );
-    const value = { ...reading.clock };
-    await unrestricted.setting.upsert({
-      where: { key: CLOCK_SETTING },
-      create: { key: CLOCK_SETTING, value },
-      update: { value },
-    });
+    await settingRepository.put(unrestricted, CLOCK_SETTING, { ...reading.clock });
     return reading;
   }
 

@@ -7,6 +7,7 @@ import { recordEvent } from '../../platform/events/record-event.js';
 import { LedgerSession } from '../../platform/jobs/ledger-session.js';
 import { Recurring } from '../../platform/jobs/recurring.js';
 import { RecurringService } from '../../platform/jobs/recurring-service.js';
+import { settingRepository } from '../../platform/settings/setting.repository.js';
 import { SettingsService } from '../../platform/settings/settings.service.js';
 import { SliceChanges } from '../containers/slice-changes.js';
 import { SpecPush } from '../state/spec-push.js';
@@ -111,14 +112,13 @@ export class Lending extends RecurringService {
 
   async #mark(): Promise<void> {
     if (this.#isMarked) return;
-    const row = { key: LENDS, value: true };
-    await this.database.unrestricted.setting.upsert({ where: { key: LENDS }, create: row, update: row });
+    await settingRepository.put(this.database.unrestricted, LENDS, true);
     this.#isMarked = true;
   }
 
   async #unmark(): Promise<void> {
     this.#isMarked = false;
-    await this.database.unrestricted.setting.deleteMany({ where: { key: LENDS } });
+    await settingRepository.remove(this.database.unrestricted, LENDS);
   }
 
   async #mayHaveLent(): Promise<boolean> {

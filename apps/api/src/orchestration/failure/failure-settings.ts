@@ -4,6 +4,7 @@ import type { Actor } from '../../platform/access/actor.js';
 import { requirePermission } from '../../platform/access/permissions.js';
 import { AuditService } from '../../platform/audit/audit.service.js';
 import { Database } from '../../platform/database/database.js';
+import { settingRepository } from '../../platform/settings/setting.repository.js';
 
 const KEY = 'failure';
 
@@ -40,7 +41,7 @@ export class FailureSettings {
   async set(actor: Actor, value: FailureSettingsInput): Promise<FailureSettingsInput> {
     requirePermission(actor, 'power:write');
     await this.database.system(async (tx) => {
-      await tx.setting.upsert({ where: { key: KEY }, create: { key: KEY, value }, update: { value } });
+      await settingRepository.put(tx, KEY, value);
       await this.audit.append(tx, actor, 'failure.set', 'cluster', null, value);
     });
     return value;

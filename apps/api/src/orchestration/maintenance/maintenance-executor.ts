@@ -5,6 +5,7 @@ import { cordon } from '../../cluster/nodes/cordon.js';
 import { nodeState, OCCUPYING } from '../../cluster/nodes/node-view.js';
 import { PowerService } from '../../cluster/power/power.service.js';
 import type { Operation, OperationStep, Prisma } from '../../gen/client.js';
+import { operationRepository } from '../../operations/operation.repository.js';
 import { OperationHandlers } from '../../operations/operation-handlers.js';
 import type { PlannedSlice } from '../../operations/operation-plan.js';
 import type { OperationWithSteps } from '../../operations/operation-view.js';
@@ -132,13 +133,10 @@ export class MaintenanceExecutor implements StepExecutor<MaintenanceStep> {
       }
     }
     return async (tx) => {
-      await tx.operationStep.updateMany({
-        where: {
-          operationId: context.operationId,
-          position: { in: undone },
-          state: { in: ['succeeded', 'failed', 'running'] },
-        },
-        data: { state: 'compensated' },
+      await operationRepository.compensateSteps(tx, {
+        operationId: context.operationId,
+        position: { in: undone },
+        state: { in: ['succeeded', 'failed', 'running'] },
       });
     };
   }
@@ -475,10 +473,11 @@ export class MaintenanceExecutor implements StepExecutor<MaintenanceStep> {
   async #endChild(cause: string, { operationId }: OperationContext, signal: AbortSignal): Promise<void> {
     const id = await this.#childOf(cause, operationId);
     if (id === null) return;
-    await this.database.unrestricted.operation.updateMany({
-      where: { id, state: { in: ['queued', 'running'] }, cancelRequestedAt: null },
-      data: { cancelRequestedAt: new Date() },
-    });
+    await operationRepository.requestCancel(
+      this.database.unrestricted,
+      { id, cancelRequestedAt: null },
+      new Date(),
+    );
     await this.#ended(id, signal);
   }
 
@@ -507,8 +506,7 @@ export class MaintenanceExecutor implements StepExecutor<MaintenanceStep> {
   }
 
   async #forgetResponse(operationId: string, nodeId: string): Promise<void> {
-    await this.database.unrestricted
-      .$executeRaw`UPDATE operation SET answers = answers - ${nodeId} WHERE id = ${operationId}::uuid`;
+    await operationRepository.removeAnswer(this.database.unrestricted, operationId, nodeId);
   }
 
   /** When this run of the step began, in milliseconds: a retry gives the whole time again, a crash does not. */

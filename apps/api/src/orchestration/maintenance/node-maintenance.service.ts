@@ -4,6 +4,7 @@ import { nodeState } from '../../cluster/nodes/node-view.js';
 import { findNode } from '../../cluster/nodes/nodes.service.js';
 import { PowerService } from '../../cluster/power/power.service.js';
 import type { Prisma } from '../../gen/client.js';
+import { operationRepository } from '../../operations/operation.repository.js';
 import { OperationsService } from '../../operations/operations.service.js';
 import { type Actor, actorLabel } from '../../platform/access/actor.js';
 import { requirePermission } from '../../platform/access/permissions.js';
@@ -123,8 +124,7 @@ export class NodeMaintenance {
         at: new Date().toISOString(),
         ...(failure === undefined ? {} : { failure }),
       };
-      const answers = JSON.stringify(Object.fromEntries(told.map((node) => [node.id, answer])));
-      await tx.$executeRaw`UPDATE operation SET answers = answers || ${answers}::jsonb WHERE id = ${id}::uuid`;
+      await operationRepository.addAnswers(tx, id, Object.fromEntries(told.map((node) => [node.id, answer])));
       await this.audit.append(tx, actor, 'operation.continue', `operation/${id}`, null, {
         nodes: told.map(({ name }) => name),
         ...(failure === undefined ? {} : { failure }),

@@ -12,6 +12,7 @@ import { MIGRATIONS_AT_ONCE, SliceChanges } from '../../drvms/containers/slice-c
 import { ceilingOf, guaranteedOf, heldOf } from '../../drvms/state/container-spec.js';
 import { primarySliceOf } from '../../drvms/state/primary-slice.js';
 import { Prisma } from '../../gen/client.js';
+import { operationRepository } from '../../operations/operation.repository.js';
 import type { OperationContext, StepOutcome } from '../../operations/step-executor.js';
 import { Database } from '../../platform/database/database.js';
 import { recordEvent } from '../../platform/events/record-event.js';
@@ -226,10 +227,8 @@ export class PlanSlices {
           { ...own, operationId },
         );
     });
-    await this.database.unrestricted.operationStep.update({
-      where: { operationId_position: { operationId, position } },
-      data: { output: Prisma.DbNull },
-    });
+    const output = Prisma.DbNull;
+    await operationRepository.updateStep(this.database.unrestricted, operationId, position, { output });
   }
 
   async #processes(
@@ -289,10 +288,8 @@ export class PlanSlices {
   }
 
   async #remember(operationId: string, position: number, aims: Aims): Promise<void> {
-    await this.database.unrestricted.operationStep.update({
-      where: { operationId_position: { operationId, position } },
-      data: { output: JSON.parse(JSON.stringify({ aims })) },
-    });
+    const output = JSON.parse(JSON.stringify({ aims }));
+    await operationRepository.updateStep(this.database.unrestricted, operationId, position, { output });
   }
 
   /** A crash after the change and before the step was written down: the change itself remembers. */

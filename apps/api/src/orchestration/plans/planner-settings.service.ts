@@ -7,6 +7,7 @@ import { AuditService } from '../../platform/audit/audit.service.js';
 import { Database } from '../../platform/database/database.js';
 import { recordEvent } from '../../platform/events/record-event.js';
 import { requireGeneration } from '../../platform/http/etag.js';
+import { settingRepository } from '../../platform/settings/setting.repository.js';
 import { changed, KeptSettings, type PlannerChange, requireKept, settingsView } from './planner-settings.js';
 
 const KEY = 'planner';
@@ -50,8 +51,7 @@ export class PlannerSettings {
         updatedBy: actorLabel(actor),
         updatedAt: new Date().toISOString(),
       };
-      const value = after as unknown as Prisma.InputJsonObject;
-      await tx.setting.upsert({ where: { key: KEY }, create: { key: KEY, value }, update: { value } });
+      await settingRepository.put(tx, KEY, after as unknown as Prisma.InputJsonObject);
       await recordEvent(tx, {
         kind: 'policy.changed',
         text: `${actorLabel(actor)} changed what the planners go by`,
