@@ -137,7 +137,8 @@ export class UsageMeter extends RecurringService {
     const key = `${reading.nodeId}/${reading.drvmId}`;
     const before = this.#readings.get(key) ?? [];
     if (before.at(-1)?.incarnation === reading.incarnation) before.pop();
-    const receivedAt = Math.max(reading.receivedAt, (before.at(-1)?.receivedAt ?? 0) + APART_MS);
+    const previousAt = before.at(-1)?.receivedAt ?? Number.NEGATIVE_INFINITY;
+    const receivedAt = Math.max(reading.receivedAt, previousAt + APART_MS);
     this.#readings.set(key, [...before, { ...reading, receivedAt }].slice(-PROCESSES_WAITING));
   }
 
