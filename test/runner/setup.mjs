@@ -5,6 +5,7 @@ import { registerHooks, setSourceMapsSupport } from 'node:module';
 import { join } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 import { transformSync } from '@swc/core';
+import fc from 'fast-check';
 
 const root = fileURLToPath(new URL('../..', import.meta.url));
 const cache = join(root, '.cache/test-modules');
@@ -36,6 +37,9 @@ function compiled(url) {
     return code;
   }
 }
+
+// Property tests try the same cases in every run, unless another seed is given.
+fc.configureGlobal({ seed: Number(process.env.PROPERTY_SEED ?? 1) });
 
 setSourceMapsSupport(true);
 registerHooks({
