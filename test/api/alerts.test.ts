@@ -29,6 +29,8 @@ beforeAll(async () => {
   api = await startApi(await postgres.createDatabase());
   database = api.app.get(Database);
   watch = api.app.get(AlertWatch, { strict: false });
+  // Only the tests evaluate rules: a periodic pass would write the same alerts, by another clock.
+  await watch.stop();
   nodeId = await addNode(api, 'node1', { diskGiB: 100 });
   physics = (await database.unrestricted.tenant.create({ data: { name: 'physics', quotaCpuMilli: 1_000 } }))
     .id;

@@ -73,6 +73,19 @@ const reaches = (phase: string) =>
     return now.phase === phase && now;
   });
 
+/** An operator's request between two passes of the watch, each of which writes the node's failure record. */
+async function betweenPasses(path: string, body?: object) {
+  const { rounds } = watch;
+  const pass = rounds.now;
+  rounds.now = async () => undefined;
+  try {
+    await pass.call(rounds);
+    return await cluster.rest<NodeFailureView>(admin, 'POST', path, body);
+  } finally {
+    rounds.now = pass;
+  }
+}
+
 /** The power of n1 is cut without being asked for, and does not come back. */
 async function fencedByItself(): Promise<Machine> {
   const mains = await Machine.behind(agents[0]!);
@@ -141,9 +154,7 @@ describe('a node that fell silent', () => {
       await expect(
         cluster.rest(await cluster.token('auditor'), 'POST', 'nodes/n1/fence', { confirmed: true }),
       ).rejects.toMatchObject({ code: 'NotAllowed' });
-      const fenced = await cluster.rest<NodeFailureView>(admin, 'POST', 'nodes/n1/fence', {
-        confirmed: true,
-      });
+      const fenced = await betweenPasses('nodes/n1/fence', { confirmed: true });
       expect(fenced).toMatchObject({ phase: 'fenced' });
       expect(fenced.evidence.at(-1)?.says).toBe('confirmed that it is off');
       // Its files are there: that is told plainly.
@@ -157,7 +168,7 @@ describe('a node that fell silent', () => {
       const back = await reaches('held-out');
       expect(back.heldUntil).not.toBeNull();
       expect((await node()).state).toBe('draining');
-      await cluster.rest(admin, 'POST', 'nodes/n1/release');
+      await betweenPasses('nodes/n1/release');
       expect((await failure()).phase).toBe('well');
       expect((await node()).state).toBe('up');
       await expect(cluster.rest(admin, 'POST', 'nodes/n1/release')).rejects.toMatchObject({
@@ -175,6 +186,10 @@ describe('a node that fell silent', () => {
         await database.unrestricted.clusterMember.create({ data: { nodeId, address: '127.0.0.1:1' } });
       const load = { cpuMilli: 250, memoryMiB: 100, agoMs: 50 };
       agents[1]!.known = [{ node: 'n1', state: 'alive', heardAgoMs: 100, roundTripMs: 0.4, load }];
+      await until('n2 has reported it', async () => {
+        const { seenBy } = await cluster.rest(admin, 'GET', 'nodes/n1/neighbours');
+        return seenBy.length > 0;
+      });
       agents[0]!.disconnect();
       await inTime('it is said why', async () => (await failure()).reason.startsWith('n2 reached it'));
       expect(await cluster.rest(admin, 'GET', 'nodes/n1/neighbours')).toMatchObject({

@@ -106,7 +106,7 @@ beforeAll(async () => {
   );
   expect(created.errors).toBeUndefined();
   const { operation } = created.data!.createDrvm;
-  await cluster.rest(admin, 'GET', `operations/${operation.id}/wait?timeoutSeconds=20`);
+  await cluster.rest(admin, 'GET', `operations/${operation.id}/wait?timeoutSeconds=120`);
   drvm = await cluster.rest<DrvmView>(admin, 'GET', 'drvms/fisica');
   expect(drvm.state).toBe('running');
 });

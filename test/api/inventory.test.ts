@@ -161,6 +161,11 @@ describe('what a node offers', () => {
   it('is removed for good when empty, and with what it holds only when lost and confirmed', async () => {
     (await create(small('a', { nodes: ['node1', 'node2'], memoryMiB: 500 }))).expect(202);
     (await create(small('b', { nodes: ['node1'] }))).expect(202);
+    // A creation that began only after the removal would fail at once, and delete its DRVM.
+    await until(
+      'both creations wait for their nodes',
+      async () => (await db().operationStep.count({ where: { position: 0, state: 'succeeded' } })) === 2,
+    );
     expect((await api.admin.delete<Problem>('/nodes/node1')).expect(409).hint).toContain('drain');
     (await api.admin.delete<Problem>('/nodes/node1?force=true&confirm=node1')).expect(409);
     await db().node.update({ where: { name: 'node1' }, data: { lastSeenAt: new Date(0) } });

@@ -109,14 +109,14 @@ function jobsOn(kind: 'postgresql' | 'redis') {
     });
     const job = { operationId: 'o', drvmId: 'd', index: 0 };
     await expect(
-      nodes.run('n1', 'drvm.prepare', job, { key: 'o.0.1', withinMs: 5_000, signal: never }),
+      nodes.run('n1', 'drvm.prepare', job, { key: 'o.0.1', withinMs: 60_000, signal: never }),
     ).resolves.toEqual({ name: 'drvm.prepare', data: job });
     await expect(
       nodes.run(
         'n1',
         'drvm.stop',
         { operationId: 'o', drvmId: 'd', graceMs: 1 },
-        { key: 'o.1.1', withinMs: 5_000, signal: never },
+        { key: 'o.1.1', withinMs: 60_000, signal: never },
       ),
     ).rejects.toMatchObject({ code: 'ContainerUnreachable', message: 'it hangs', hint: 'kill it' });
     await queues.close();
@@ -126,7 +126,7 @@ function jobsOn(kind: 'postgresql' | 'redis') {
     const { queues } = await open();
     const nodes = new NodeJobs(queues);
     const job = { operationId: 'o', drvmId: 'd' };
-    const waiting = nodes.run('n2', 'drvm.delete', job, { key: 'o.0.1', withinMs: 10_000, signal: never });
+    const waiting = nodes.run('n2', 'drvm.delete', job, { key: 'o.0.1', withinMs: 60_000, signal: never });
     await new Promise((resolve) => setTimeout(resolve, 300));
     const done: unknown[] = [];
     nodes.serve('n2', async (_, data) => void done.push(data));

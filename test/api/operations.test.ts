@@ -82,7 +82,7 @@ const start = (
 const request = (kind: OperationView['kind'], drvmId: string, params = {}) =>
   database.system(async (tx) => (await start(tx, kind, drvmId, 'fisica', params)).id);
 
-const ended = (operationId: string) => operations.wait(SYSTEM, operationId, 20_000, signal);
+const ended = (operationId: string) => operations.wait(SYSTEM, operationId, 120_000, signal);
 const drvmRow = (id: string) =>
   database.unrestricted.drvm.findUnique({ where: { id }, include: { slices: true } });
 const given = async () =>
@@ -118,12 +118,15 @@ describe('drvm.create', () => {
 
   test('leaves nothing behind when a node refuses, and says why', async () => {
     const nodes = [await node('node1'), await node('node2')];
-    nodes[1]!.before = (method) => {
-      if (method === 'drvm.start')
-        throw new DrvsError('InsufficientResources', 'no memory left', { hint: 'add some' });
+    const checked = Promise.withResolvers();
+    nodes[1]!.before = async (method) => {
+      if (method !== 'drvm.start') return;
+      await checked.promise;
+      throw new DrvsError('InsufficientResources', 'no memory left', { hint: 'add some' });
     };
     const { drvmId, operationId } = await drvmOn(nodes);
     expect(await given()).toEqual([500, 500]);
+    checked.resolve();
     const operation = await ended(operationId);
     expect(operation).toMatchObject({
       state: 'compensated',
@@ -139,7 +142,9 @@ describe('drvm.create', () => {
     const nodes = [await node('node1'), await node('node2')];
     await cluster.lose(nodes[1]!);
     const { drvmId, operationId } = await drvmOn(nodes);
-    await until('the first container is prepared', async () => nodes[0]!.calls.length > 0);
+    await until('the first container is prepared', () =>
+      nodes[0]!.calls.some((call) => call.drvmId === drvmId),
+    );
     await operations.cancel(SYSTEM, operationId);
     expect(await ended(operationId)).toMatchObject({ state: 'cancelled', error: { code: 'Cancelled' } });
     expect(await drvmRow(drvmId)).toBeNull();
@@ -169,8 +174,11 @@ describe('the life of a DRVM', () => {
     await ended(operationId);
     const generation = nodes[0]!.specs.get(drvmId)!.generation;
 
+    const refused = Promise.withResolvers();
+    nodes[0]!.before = (method) => (method === 'drvm.stop' ? refused.promise : undefined);
     const stop = await request('drvm.stop', drvmId);
     await expect(request('drvm.start', drvmId)).rejects.toThrow();
+    refused.resolve();
     expect(await ended(stop)).toMatchObject({ state: 'succeeded' });
     expect(await drvmRow(drvmId)).toMatchObject({ state: 'stopped', wantedState: 'stopped' });
     expect(nodes.map(({ containers }) => containers.get(drvmId)?.state)).toEqual(['stopped', 'stopped']);

@@ -276,7 +276,8 @@ describe('what was on a node that is lost', () => {
     await database.unrestricted.nodeFailure.upsert({
       where: { nodeId: lost.nodeId },
       create: { nodeId: lost.nodeId, phase: 'fenced' },
-      update: { phase: 'fenced' },
+      // A new generation, or a concurrent pass of the failure watch would overwrite it.
+      update: { phase: 'fenced', generation: { increment: 1 } },
     });
     const made = await plan({ kind: 'evacuate', node: 'node3' });
     expect(actions(made)).toEqual(['rebuild-slice']);

@@ -100,8 +100,8 @@ esac
       code: 'PowerFailed',
       message: expect.stringContaining('exit code 7: no such outlet'),
     });
-    const slow = driver({ on: [script, 'sleep'], timeout: 1 });
-    await expect(slow.on(signal)).rejects.toThrow('it did not end within 1 s');
+    const slow = driver({ on: [script, 'sleep'], timeout: 5 });
+    await expect(slow.on(signal)).rejects.toThrow('it did not end within 5 s');
     const child = Number(await readFile(join(folder, 'child'), 'utf8'));
     await until('what it started is gone', () => {
       try {

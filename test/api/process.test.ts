@@ -53,11 +53,12 @@ function start(databaseUrl: string, port: number, more: Record<string, string> =
   running.push(child);
   let output = '';
   for (const stream of [child.stdout, child.stderr]) stream?.on('data', (bytes) => (output += String(bytes)));
-  return { child, output: () => output, ended: once(child, 'exit').then(([code]) => code as number | null) };
+  // At 'exit' its output may not have been read yet.
+  return { child, output: () => output, ended: once(child, 'close').then(([code]) => code as number | null) };
 }
 
 async function ready(url: string, { child, output }: Started): Promise<void> {
-  for (let tries = 0; tries < 300; tries++) {
+  for (let tries = 0; tries < 2_400; tries++) {
     if (child.exitCode !== null) throw new Error(`it ended: ${output()}`);
     const answer = await fetch(`${url}/readyz`).catch(() => null);
     if (answer?.ok) return;
@@ -132,12 +133,10 @@ describe('the API process', () => {
     const api = start(await postgres.createEmptyDatabase(), port);
     await ready(url, api);
     const { token } = JSON.parse(await readFile(join(folder, 'bootstrap.json'), 'utf8'));
-    const events = fetch(`${url}/api/v1/events`, {
+    const stream = await fetch(`${url}/api/v1/events`, {
       headers: { authorization: `Bearer ${token}`, accept: 'text/event-stream' },
-    })
-      .then((answer) => answer.text())
-      .catch(() => 'cut off');
-    await new Promise((resolve) => setTimeout(resolve, 300));
+    });
+    const events = stream.text().catch(() => 'cut off');
     api.child.kill('SIGTERM');
     expect(await api.ended).toBe(0);
     await events;

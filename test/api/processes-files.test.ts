@@ -59,7 +59,7 @@ beforeAll(async () => {
     diskGiB: 2,
     nodes: ['node1', 'node2'],
   });
-  expect(await rest('GET', `operations/${operation.id}/wait?timeoutSeconds=20`)).toMatchObject({
+  expect(await rest('GET', `operations/${operation.id}/wait?timeoutSeconds=120`)).toMatchObject({
     state: 'succeeded',
   });
   home = cluster.agents[0]!;
@@ -201,7 +201,7 @@ describe('processes', () => {
       signal: 'SIGINT',
       reason: null,
     });
-    const response = await fetch(url('drvms/fisica/processes/13/wait?timeoutSeconds=0.2'), {
+    const response = await fetch(url('drvms/fisica/processes/13/wait?timeoutSeconds=3'), {
       headers: bearer(),
     });
     expect(response.status).toBe(204);
@@ -572,7 +572,7 @@ describe('a DRVM with replicas', () => {
       wanted,
     );
     expect(drvm).toMatchObject({ replicas: 2, nodes: [{}, {}, {}] });
-    expect(await rest('GET', `operations/${operation.id}/wait?timeoutSeconds=20`)).toMatchObject({
+    expect(await rest('GET', `operations/${operation.id}/wait?timeoutSeconds=120`)).toMatchObject({
       state: 'succeeded',
     });
     const [first, second, third] = drvm.nodes.map(

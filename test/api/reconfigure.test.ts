@@ -13,6 +13,8 @@ import { afterAll, afterEach, beforeAll, describe, expect, test } from '@jest/gl
 import { SliceChanges } from '../../apps/api/src/drvms/containers/slice-changes.js';
 import { Lending } from '../../apps/api/src/drvms/resize/lending.js';
 import type { Database } from '../../apps/api/src/platform/database/database.js';
+import { newId } from '../../apps/api/src/platform/database/new-id.js';
+import { LedgerSession } from '../../apps/api/src/platform/jobs/ledger-session.js';
 import { AgentPeer } from '../support/agent-peer.js';
 import { type ApiAnswer, ApiClient, startApi, type TestApi } from '../support/api.js';
 import { TestCluster, until } from '../support/cluster.js';
@@ -571,8 +573,12 @@ describe('a slice that moves', () => {
 
   /** An operation of which the changes are part, as a plan that is carried out. */
   async function runningOperation(): Promise<string> {
-    const { id } = await database.unrestricted.operation.create({
+    const id = newId();
+    // Without its lock held, the sweep would take it for abandoned and end it, and its changes would be rolled back.
+    expect(await api.app.get(LedgerSession, { strict: false }).tryLock(`operation/${id}`)).toBe(true);
+    await database.unrestricted.operation.create({
       data: {
+        id,
         kind: 'plan.apply',
         state: 'running',
         subject: 'cluster',

@@ -100,8 +100,11 @@ describe('a webhook', () => {
     to.behave = (response) => response.writeHead(refusals-- > 0 ? 500 : 200).end();
     const { id } = await webhook(to);
     await happens('drvm.created', '1');
-    await until('it failed', async () => (await show(id)).failures > 0, PATIENT_MS);
-    expect(await show(id)).toMatchObject({ state: 'retrying', lastError: 'answered 500' });
+    const failing = await until('it failed', async () => {
+      const view = await show(id);
+      return view.failures > 0 && view;
+    });
+    expect(failing).toMatchObject({ state: 'retrying', lastError: 'answered 500' });
     await until('it came', () => to.received.length >= 3, PATIENT_MS);
     expect(new Set(to.received.map((received) => received.id)).size).toBe(1);
     await until('noted', async () => (await show(id)).pending === 0, PATIENT_MS);
@@ -121,14 +124,17 @@ describe('a webhook', () => {
     const { id } = await webhook(to, { tenant: 'physics', events: ['drvm.*', 'webhook.failed'] });
     await happens('drvm.created', 'lost?', physics);
     await until('it failed', async () => (await show(id)).failures > 0, PATIENT_MS);
-    await database.unrestricted.webhookDelivery.updateMany({
-      where: { webhookId: id },
-      data: { attempts: MAX_ATTEMPTS - 1 },
-    });
-    await hurry(id);
     const dead = await until(
       'given up',
-      async () => (await deliveries(id)).find(({ state }) => state === 'dead'),
+      async () => {
+        // In every round: an attempt that is in flight writes back the count that it has read.
+        await database.unrestricted.webhookDelivery.updateMany({
+          where: { webhookId: id, kind: 'drvm.created', state: 'pending' },
+          data: { attempts: MAX_ATTEMPTS - 1 },
+        });
+        await hurry(id);
+        return (await deliveries(id)).find(({ state }) => state === 'dead');
+      },
       PATIENT_MS,
     );
     expect(dead).toMatchObject({ kind: 'drvm.created', attempts: MAX_ATTEMPTS, status: 503 });

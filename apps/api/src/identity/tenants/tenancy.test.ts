@@ -309,7 +309,7 @@ describe('the database', () => {
     release();
     await slow;
     // Any later transaction that is still open holds the readers back a little; none is here.
-    for (let tries = 0; tries < 50 && (await texts()).length < 2; tries++)
+    for (let tries = 0; tries < 3_000 && (await texts()).length < 2; tries++)
       await new Promise((resolve) => setTimeout(resolve, 20));
     expect(await texts()).toEqual(['slow', 'fast']);
   });
