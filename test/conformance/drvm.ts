@@ -33,7 +33,7 @@ export interface DrvmOptions {
   dvos?: DvosKind;
   /** Kept across restarts when given. */
   dataFolder?: string;
-  /** Silence after which a container is lost. Tests that lose none say a long one: a busy machine is silent, too. */
+  /** Silence after which a container is lost. Long by default: a busy machine is silent, too. */
   lostAfterMs?: number;
   supervision?: Supervision;
 }
@@ -69,7 +69,7 @@ export class Drvm {
     nodes = 3,
     memoryMiB = 512,
     dvos = 'mol',
-    lostAfterMs = 1_500,
+    lostAfterMs = 30_000,
     supervision,
   }: DrvmOptions = {}): Promise<Drvm> {
     const id = randomUUID();

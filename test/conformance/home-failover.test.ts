@@ -65,9 +65,9 @@ describe('a DRVM of three nodes that keeps its home twice', () => {
     await writeFile(join(shared, 'text'), TEXT);
     const devices = [{ key: 'folder:shared', name: 'shared', path: shared, isFolder: true }];
     drvm = await startDrvm({ nodes: 3, replicas: 2, lostAfterMs: 30_000, devices });
-    // The second writes a file of its own: two writers of one file would overwrite each other.
-    for (const name of ['scribe', 'other']) {
-      const body = scribe({ path: `out/${name}`, lines: LINES, sleepMs: 10 });
+    // The second writes a file of its own: two writers of one file would overwrite each other. It runs until it is killed.
+    for (const [name, lines] of Object.entries({ scribe: LINES, other: 100_000 })) {
+      const body = scribe({ path: `out/${name}`, lines, sleepMs: 10 });
       await drvm.call('file.write', { path: `/bin/${name}`, parents: true, mode: 0o755 }, { body });
     }
     await drvm.call('file.write', { path: '/out/scribe', parents: true, mode: 0o644 });
@@ -204,15 +204,15 @@ describe('a DRVM of three nodes that keeps its home twice', () => {
       const bystander = [0, 1, 2].find((index) => index !== home)!;
       const { followers } = await drvm.call('container.status', {}, { at: home });
       expect(followers).toMatchObject({ wanted: 1 });
-      const { pid } = await drvm.call('process.start', {
-        program: '/bin/scribe',
-        node: `node${bystander + 1}`,
-      });
       const doomed = await drvm.call(
         'process.start',
         { program: '/bin/other', node: `node${home + 1}` },
         { at: bystander },
       );
+      const { pid } = await drvm.call('process.start', {
+        program: '/bin/scribe',
+        node: `node${bystander + 1}`,
+      });
       await until(
         'it writes',
         async () => (await drvm.call('process.output', { pid }, { at: bystander })).nextOffset > 70,

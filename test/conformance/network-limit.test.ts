@@ -18,7 +18,7 @@ describe('the rate at which a container may send to its peers', () => {
   let drvm: Drvm;
 
   beforeAll(async () => {
-    drvm = await Drvm.start({ nodes: 2 });
+    drvm = await Drvm.start({ nodes: 2, lostAfterMs: 1_500 });
     await drvm.upload('/small', DATA.subarray(0, 2 * MIB));
     for (let offset = 0; offset < DATA.length; offset += MIB) {
       await drvm.call(

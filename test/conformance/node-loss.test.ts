@@ -5,6 +5,8 @@ import { underNode, walker } from './programs.js';
 
 /** A process of 24 MiB: its migration takes long enough to be hit in the middle. */
 const LARGE = walker({ mib: 24, lines: 100, rounds: 20_000, sleepMs: 15 });
+/** The same output over 100 s: it still runs when its node is killed. */
+const SLOW = walker({ mib: 24, lines: 100, rounds: 20_000, sleepMs: 1_000 });
 
 const pause = (ms: number) => new Promise((resolve) => setTimeout(resolve, ms));
 
@@ -16,6 +18,7 @@ describe('when containers are killed', () => {
     expected = await underNode(LARGE);
     drvm = await startDrvm({ nodes: 3, lostAfterMs: 6_000 });
     await drvm.call('file.write', { path: '/bin/large', parents: true, mode: 0o755 }, { body: LARGE });
+    await drvm.call('file.write', { path: '/bin/slow', mode: 0o755 }, { body: SLOW });
   }, 60_000);
 
   afterAll(async () => drvm?.stop());
@@ -32,8 +35,8 @@ describe('when containers are killed', () => {
     await bringBack(1);
   });
 
-  const startLarge = async (node: string): Promise<number> => {
-    const { pid } = await drvm.call('process.start', { program: '/bin/large', node });
+  const startLarge = async (node: string, program = '/bin/large'): Promise<number> => {
+    const { pid } = await drvm.call('process.start', { program, node });
     while ((await outputOf(pid)) === '') await pause(20);
     return pid;
   };
@@ -112,7 +115,7 @@ describe('when containers are killed', () => {
   );
 
   test('a node dies: its processes end with the reason, those of other nodes go on', async () => {
-    const lost = await startLarge('node3');
+    const lost = await startLarge('node3', '/bin/slow');
     const kept = await startLarge('node2');
     await drvm.kill(2);
     expect(await drvm.call('process.wait', { pid: lost })).toEqual({
@@ -131,7 +134,7 @@ describe('when containers are killed', () => {
   }, 60_000);
 
   test('home dies: all processes are told dead, files, output and pids are not forgotten', async () => {
-    const pid = await startLarge('node2');
+    const pid = await startLarge('node2', '/bin/slow');
     await drvm.kill(0);
     await bringBack(0);
     expect(await drvm.call('process.wait', { pid })).toMatchObject({

@@ -231,6 +231,8 @@ describe('kernel', () => {
     await start(machine, walk(2_000_000_000, 1_000_000));
     while (machine.lines.length < 2) await new Promise((resolve) => setImmediate(resolve));
     machine.kernel.signal(endpoint, 19);
+    while (machine.kernel.counters()[0]?.state !== 'stopped')
+      await new Promise((resolve) => setImmediate(resolve));
     await new Promise((resolve) => setTimeout(resolve, 20));
     const printed = machine.lines.length;
     expect(machine.kernel.counters()[0]?.state).toBe('stopped');
