@@ -348,7 +348,9 @@ describe('usage', () => {
     // From an API process that the agent has left meanwhile.
     take('second', 450, before);
     await meter.flush();
-    const [usage] = (await api.admin.get<UsageView>('/usage?tenant=physics')).expect(200).items;
+    // The default period begins with the month, which may be less than a minute old.
+    const from = new Date(Date.now() - 3 * 3_600_000).toISOString();
+    const [usage] = (await api.admin.get<UsageView>(`/usage?tenant=physics&from=${from}`)).expect(200).items;
     expect(usage).toMatchObject({ sentBytes: 2_600, receivedBytes: 5_200, ioOperations: 260 });
   });
 

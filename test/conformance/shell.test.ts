@@ -121,9 +121,18 @@ describe('the shell of a DRVM over two nodes', () => {
     };
     const prompt = '$ ';
     await type('', prompt);
+    // A key that is pressed before the job has the terminal does not reach it.
+    const jobRuns = () =>
+      drvm.until(async () =>
+        (await drvm.call('process.list', {})).some(
+          ({ command, state }) => command === 'sleep 100' && state !== 'stopped',
+        ),
+      );
     await type('sleep 100\r', '\r\n');
+    await jobRuns();
     await type('\u001a', 'Stopped', prompt);
     await type('fg\r', 'sleep 100\r\n');
+    await jobRuns();
     await type('\u0003', prompt);
     await type('while :; do :; done\r', '\r\n');
     await type('\u0003', prompt);

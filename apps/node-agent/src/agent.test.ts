@@ -42,7 +42,9 @@ test('an agent enrols once, keeps its credential to itself, and says what its ho
 
 test('a token that is not valid ends the agent with the reason and the remedy', async () => {
   world = await AgentWorld.create();
-  world.spawn({ DRVS_ENROL_TOKEN: 'used before' });
+  const agent = world.spawn({ DRVS_ENROL_TOKEN: 'used before' });
+  // At 'exit' its output may not have been read yet.
+  await new Promise((resolve) => agent.once('close', resolve));
   expect(await world.exitCode()).toBe(1);
   const error = JSON.parse(world.output.join('').trim().split('\n').at(-1) as string);
   expect(error).toMatchObject({ code: 'NotAuthenticated', message: expect.stringContaining('not valid') });
@@ -63,7 +65,7 @@ test('two agents on one data folder are refused', async () => {
   world = await AgentWorld.connected();
   const first = world.agentPid;
   const second = world.spawn();
-  const code = await new Promise((resolve) => second.once('exit', resolve));
+  const code = await new Promise((resolve) => second.once('close', resolve));
   expect(code).toBe(1);
   expect(world.output.join('')).toContain(`another agent (process ${first}) uses the data folder`);
   process.kill(first, 'SIGKILL');

@@ -57,7 +57,7 @@ function supervise(parts: Part[]): Supervisor {
 }
 
 async function until<T>(look: () => T | null | undefined | false): Promise<T> {
-  for (const deadline = performance.now() + 15_000; ; ) {
+  for (const deadline = performance.now() + 60_000; ; ) {
     const found = look();
     if (found) return found;
     if (performance.now() > deadline) throw new Error(`it did not happen: ${look}`);

@@ -1,10 +1,13 @@
 import { expect, test } from '@jest/globals';
 import { PortHolder } from './ports.js';
 
+/** Tests that run at the same time take ports of this range on 127.0.0.1. */
+const HOST = '127.0.0.2';
+
 test('two agents of one host never choose the same port, and a full range is said', async () => {
   const first = 21_000 + Math.floor(Math.random() * 8_000);
   const range = { first, last: first + 3 };
-  const agents = [new PortHolder('127.0.0.1', range), new PortHolder('127.0.0.1', range)] as const;
+  const agents = [new PortHolder(HOST, range), new PortHolder(HOST, range)] as const;
   try {
     const ports = new Set<number>();
     for (let turn = 0; turn < 4; turn++) {
@@ -19,7 +22,7 @@ test('two agents of one host never choose the same port, and a full range is sai
 
 test('ports of DRVMs that do not run now are not given to others', async () => {
   const first = 21_000 + Math.floor(Math.random() * 8_000);
-  const holder = new PortHolder('127.0.0.1', { first, last: first + 1 });
+  const holder = new PortHolder(HOST, { first, last: first + 1 });
   try {
     expect(await holder.choose(new Set([first]))).toBe(first + 1);
   } finally {

@@ -1,6 +1,7 @@
 import type { DrvmView, OperationView, Page, Problem } from '@drvs/contracts';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { addNode, startApi, type TestApi } from '../../../../../test/support/api.js';
+import { exclusively } from '../../../../../test/support/exclusive-database.js';
 import { startPostgres, type TestPostgres } from '../../../../../test/support/postgres.js';
 import { Database } from '../../platform/database/database.js';
 
@@ -80,7 +81,7 @@ describe('DRVMs created together', () => {
   });
 
   it('never take together more than there is, however many batches come at once', async () => {
-    await api.app.get(Database).unrestricted.drvm.deleteMany();
+    await exclusively(api.app.get(Database), (tx) => tx.drvm.deleteMany());
     (await api.admin.patch('/tenants/fisica', { quota: { cpu: null } })).expect(200);
     // Three nodes of 1 vCPU and 1024 MiB hold fifteen of these.
     const answers = await Promise.all(Array.from({ length: 6 }, (_, n) => batch(named(4, {}, 100 + n * 4))));
