@@ -26,7 +26,7 @@ const placeholders = (message: string): string[] =>
 describe('Events in other languages than English', () => {
   it('are written in one place only, which takes no kind that is not in EVENT_DATA', () => {
     const writers = sources.filter(([, text]) => /\.event\.create(Many)?\(/.test(text)).map(([path]) => path);
-    expect(writers.sort()).toEqual(['drvms/agent-channel/node-watch.ts', 'platform/events/record-event.ts']);
+    expect(writers.sort()).toEqual(['platform/events/record-event.ts']);
   });
 
   it.each(Object.keys(EVENT_DATA) as EventKind[])('%s has its words, of what it tells', (kind) => {

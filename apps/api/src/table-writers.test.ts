@@ -4,20 +4,68 @@ import { fileURLToPath } from 'node:url';
 import { expect, test } from '@jest/globals';
 
 const folder = fileURLToPath(new URL('.', import.meta.url));
-const sources = globSync('**/*.ts', { cwd: folder })
+const read = (path) => readFileSync(join(folder, path), 'utf8');
+
+/** Files that write to tables of other owners, and to which. */
+const EXCEPTIONS = {
+  // Deletes expired rows, and lies below their owners.
+  'platform/retention/retention.service.ts': /./,
+  // One SQL script adjusts a restored database before any API process starts.
+  'drvms/backups/restore-control-plane.ts': /^(setting|backup_state|operation|api_token)$/,
+  // Re-keying discards the stored responses, which are encrypted with the old secret.
+  'server/secret/installation-secret.ts': /^idempotency_key$/,
+  // Extends the nodes' grace period after an outage of the API, and lies below their repository.
+  'platform/api-processes/api-processes.ts': /^node$/,
+  // One statement records a failover in both tables.
+  'drvms/state/drvm.repository.ts': /^slice$/,
+  // Updates the identity of attached devices with the devices themselves, and lies below their repository.
+  'cluster/nodes/found-devices.ts': /^device_allocation$/,
+  // The only row also holds the state of the agents' Raft group; the two files share no other column.
+  'cluster/agents/cluster-roster.ts': /^cluster_authority$/,
+  // The only row holds the schedule beside the catalog's location; the two files share no column.
+  'drvms/backups/backup-scheduler.ts': /^backup_state$/,
+};
+
+const tableOfModel = new Map(
+  [...read('../../../prisma/schema.prisma').matchAll(/^model (\w+) \{[\s\S]*?@@map\("(\w+)"\)/gm)].map(
+    ([, model, table]) => [model[0].toLowerCase() + model.slice(1), table],
+  ),
+);
+
+function tablesWrittenBy(text) {
+  const calls = text.matchAll(/\b(\w+)\s*\.(?:create|update|upsert|delete)(?:Many|ManyAndReturn)?\(/g);
+  const statements = text.matchAll(/(?:INSERT INTO|UPDATE|DELETE FROM)\s+"?([a-z_]\w*)/g);
+  return new Set([
+    ...[...calls].flatMap(([, model]) => tableOfModel.get(model) ?? []),
+    ...[...statements].map(([, table]) => table),
+  ]);
+}
+
+const writes = globSync('**/*.ts', { cwd: folder })
   .filter((path) => !path.startsWith('gen/') && !path.endsWith('.test.ts'))
-  .map((path) => [path, readFileSync(join(folder, path), 'utf8')] as const);
+  .flatMap((path) => [...tablesWrittenBy(read(path))].map((table) => ({ path, table })));
+const isException = ({ path, table }) => EXCEPTIONS[path]?.test(table) ?? false;
+const owners = Object.groupBy(
+  writes.filter((write) => !isException(write)),
+  ({ table }) => table,
+);
+
+test('one file writes to each table', () => {
+  expect(Object.values(owners).filter((writers) => writers.length > 1)).toEqual([]);
+});
 
 test.each([
-  ['drvm', ['drvms/state/drvm.repository.ts']],
-  // One statement records a failover in both tables.
-  ['slice', ['cluster/slices/slice.repository.ts', 'drvms/state/drvm.repository.ts']],
-  // The platform layer, which lies below the repository, extends the nodes' grace period after an outage of the API.
-  ['node', ['cluster/nodes/node.repository.ts', 'platform/api-processes/api-processes.ts']],
-])('only its owners write to the table %s', (table, repositories) => {
-  const write = new RegExp(
-    `\\.${table}\\s*\\.(create|update|upsert|delete)\\w*\\(|(INSERT INTO|UPDATE|DELETE FROM)\\s+"?${table}\\b`,
+  ['drvm', 'drvms/state/drvm.repository.ts'],
+  ['slice', 'cluster/slices/slice.repository.ts'],
+  ['node', 'cluster/nodes/node.repository.ts'],
+  ['app_user', 'identity/users/user.repository.ts'],
+  ['mail_outbox', 'monitoring/mail/mail-dispatcher.ts'],
+])('the table %s belongs to %s', (table, path) => {
+  expect(owners[table]).toEqual([{ path, table }]);
+});
+
+test('every exception is in use', () => {
+  expect(new Set(writes.filter(isException).map(({ path }) => path))).toEqual(
+    new Set(Object.keys(EXCEPTIONS)),
   );
-  const writers = sources.filter(([, text]) => write.test(text)).map(([path]) => path);
-  expect(writers.sort()).toEqual(repositories);
 });
