@@ -12,7 +12,6 @@ import { startRedis } from './support/redis.mjs';
 import { quantile, Report } from './support/report.mjs';
 
 const NODES = 1_000;
-const SETTLE_MS = 4_000;
 const ROUNDS = 3;
 const ROUND_MS = 5_000;
 /** Enough for a p99 that is not simply the slowest. */
@@ -52,7 +51,6 @@ try {
     client,
     ids.map((id, nth) => [id, [drvms[nth]]]),
   );
-  await pause(SETTLE_MS);
   const cores = [];
   for (let round = 0; round < ROUNDS; round++) {
     const before = cpuSeconds(api.pid);

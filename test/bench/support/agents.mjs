@@ -1,5 +1,6 @@
 // Simulated agents: each is a real WebSocket of the agents' channel and sends a heartbeat every second.
 import { createHash, randomBytes } from 'node:crypto';
+import { setTimeout as delay } from 'node:timers/promises';
 import { RpcPeer } from '@drvs/contracts';
 import { WebSocket } from 'ws';
 import { source } from './source.mjs';
@@ -7,6 +8,22 @@ import { source } from './source.mjs';
 const { websocketPipe } = await source('apps/api/src/cluster/agents/websocket-pipe.ts');
 
 const CONNECT_AT_ONCE = 20;
+const QUIET_MS = 3_000;
+const SETTLE_WITHIN_MS = 120_000;
+
+/** Nodes that connect change the state of every DRVM. That work is no part of a running cluster's load. */
+async function untilSettled(client) {
+  for (const until = Date.now() + SETTLE_WITHIN_MS; Date.now() < until; await delay(500)) {
+    const { rowCount } = await client.query(
+      `SELECT FROM drvm WHERE state <> 'running'
+       UNION ALL SELECT FROM slice WHERE container_state <> 'running'
+       UNION ALL SELECT FROM event WHERE at > now() - $1 * interval '1 ms'`,
+      [QUIET_MS],
+    );
+    if (rowCount === 0) return;
+  }
+  throw new Error('the simulated cluster does not settle');
+}
 
 /**
  * @param {[nodeId: string, drvmIds: string[]][]} nodes with the DRVMs whose containers each reports
@@ -66,6 +83,7 @@ export async function startAgents(apiUrl, client, nodes) {
       for (let nth = next++; nth < nodes.length; nth = next++) await connect(nodes[nth]);
     }),
   );
+  await untilSettled(client);
   return () => {
     for (const timer of beats) clearInterval(timer);
   };
