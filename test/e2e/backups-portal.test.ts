@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, expect, it } from '@jest/globals';
-import { axeViolations, keepScreenshot, launchBrowser, signIn } from '../support/browser.js';
+import { axeViolations, keepScreenshot, launchBrowser, signIn, visit } from '../support/browser.js';
 import { describeFiles, putFile, succeed } from '../support/drvm-files.js';
 import { describeWith } from '../support/requirements.js';
 import { eventually, type Stack, startStack, words } from '../support/stack.js';
@@ -45,7 +45,7 @@ describeWith('restic', 'chromium')('Backups in the portal', () => {
       expect(await describeFiles(stack, 'aula')).toEqual(files);
       await keepScreenshot(page, 'backups-of-drvm');
 
-      await page.goto(`${stack.url}/backups`);
+      await visit(page, `${stack.url}/backups`);
       await choose(/Actions for aula/, 'Restore as a new DRVM');
       await page.getByRole('dialog').getByLabel('Name').fill('copia');
       await click('Restore as a new DRVM');

@@ -53,10 +53,13 @@ async function containerOf(name: string, node: string): Promise<number> {
 
 const agentOf = async (node: string) => (await stack.parts()).find(({ name }) => name.endsWith(node))!.pid!;
 
-async function stall(pids: number[]) {
+async function stall(pids: number[], until?: Promise<unknown>) {
   for (const pid of pids) process.kill(pid, 'SIGSTOP');
-  await delay(STALL_MS);
-  for (const pid of pids) process.kill(pid, 'SIGCONT');
+  try {
+    await Promise.all([delay(STALL_MS), until]);
+  } finally {
+    for (const pid of pids) process.kill(pid, 'SIGCONT');
+  }
 }
 
 /** The primary's node loses its container and cannot start another: the others alone must fail over. */
@@ -138,7 +141,11 @@ describe('a DRVM without replicas', () => {
       const operation = async () => (await stack.rest<OperationView>('GET', `operations/${id}`)).body;
       await eventually('the drain runs', async () => (await operation()).state === 'running');
       process.kill(crashing, 'SIGKILL');
-      await stall([stalling]);
+      const noticed = eventually(
+        'the crash is noticed',
+        async () => (await operation()).lostProcesses?.length,
+      );
+      await stall([stalling], noticed);
       expect(await stack.drvs('op', 'wait', id)).toMatchObject({
         code: 1,
         stderr: expect.stringContaining(`1 process was lost during the operation: aula/${doomed} on node3`),
