@@ -29,8 +29,6 @@ afterAll(() => started?.stop());
 beforeEach(async () => {
   machine = null;
   agents = [await cluster.node('n1'), await cluster.node('n2'), await cluster.node('n3')];
-  // Nobody is met at n1, whatever stands there.
-  for (const agent of agents) agent.witness = async (target) => ({ ...target, met: 'timed-out' });
 });
 
 afterEach(async () => {

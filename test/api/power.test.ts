@@ -299,7 +299,7 @@ describe('switching a node', () => {
 
 describe('how a node is switched', () => {
   test('keeps secrets sealed, shows none, and forgets them with their driver', async () => {
-    const settings = { host: '192.0.2.9', user: 'admin' };
+    const settings = { host: '127.0.0.9', user: 'admin' };
     const after = await set({ driver: 'ipmi', settings, secret: { password: 'hunter2' } });
     expect(after).toMatchObject({ driver: 'ipmi', hasSecret: true, settings: { ...settings, port: 623 } });
     expect(JSON.stringify(after)).not.toContain('hunter2');

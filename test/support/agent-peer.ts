@@ -19,7 +19,6 @@ import {
 import * as x509 from '@peculiar/x509';
 import { WebSocket } from 'ws';
 import { websocketPipe } from '../../apps/api/src/cluster/agents/websocket-pipe.js';
-import { witness } from '../../apps/node-agent/src/power/witness.js';
 
 const EC = { name: 'ECDSA', namedCurve: 'P-256', hash: 'SHA-256' } as const;
 
@@ -52,8 +51,11 @@ export class AgentPeer {
   shutdown: () => void | Promise<void> = () => {
     throw new DrvsError('StateConflict', 'this agent may not switch its host off');
   };
-  /** Tries to reach another node, for real. */
-  witness: (target: { host: string; port: number }, timeoutMs: number) => Promise<WitnessMark> = witness;
+  /** The result of a probe of another node. Their addresses are made up, so none is dialled. */
+  witness = async (target: { host: string; port: number }): Promise<WitnessMark> => ({
+    ...target,
+    met: 'timed-out',
+  });
   /** What its host has drawn since the agent started. */
   energy: Heartbeat['energy'];
   /** What it says of other agents. */
@@ -252,8 +254,8 @@ export class AgentPeer {
         await this.shutdown();
         return {};
       case 'node.witness': {
-        const { targets, timeoutMs } = AgentMethods[method].params.parse(raw);
-        return Promise.all(targets.map((target) => this.witness(target, timeoutMs)));
+        const { targets } = AgentMethods[method].params.parse(raw);
+        return Promise.all(targets.map((target) => this.witness(target)));
       }
       case 'drvm.list':
         return [...this.containers.values()];

@@ -34,7 +34,7 @@ export function monitoringTests() {
     const page = await open(supra, '/alerts/rules');
     const dialog = page.getByRole('dialog');
     await page.getByRole('button', { name: 'New webhook' }).click();
-    await dialog.getByLabel('URL').fill('https://chat.example.org/hooks/drvs');
+    await dialog.getByLabel('URL').fill('https://127.0.0.9/hooks/drvs');
     await dialog.getByRole('button', { name: 'New webhook' }).click();
     expect(await dialog.getByTestId('secret').textContent()).toMatch(/^whsec_/);
     await dialog.getByRole('button', { name: 'Done' }).click();
@@ -42,11 +42,11 @@ export function monitoringTests() {
     await dialog.getByLabel('Name').fill('hot');
     await dialog.getByLabel('Metric').selectOption('node.cpu');
     await dialog.getByLabel('Email to').fill('ana@example.org, jose@example.org');
-    await dialog.getByLabel('https://chat.example.org/hooks/drvs').check();
+    await dialog.getByLabel('https://127.0.0.9/hooks/drvs').check();
     expect(await axeViolations(page)).toEqual([]);
     await dialog.getByRole('button', { name: 'New rule' }).click();
     const rule = page.getByRole('row', { name: /^hot/ });
-    await rule.getByText('ana@example.org, jose@example.org, chat.example.org').waitFor();
+    await rule.getByText('ana@example.org, jose@example.org, 127.0.0.9').waitFor();
     await rule.getByRole('button').click();
     await page.getByRole('menuitem', { name: 'Disable' }).click();
     await rule.getByText('disabled').waitFor();

@@ -19,9 +19,9 @@ describe('a witness', () => {
     expect(await witness({ host, port }, 20_000)).toEqual({ host, port, met: 'connected' });
     await new Promise((resolve) => server.close(resolve));
     expect((await witness({ host, port }, 20_000)).met).toBe('refused');
-    expect((await witness({ host: 'no-such-host.invalid', port }, 20_000)).met).toBe('unreachable');
-    // Documentation's network (RFC 5737): whatever the gateway makes of it, nobody listens there.
-    expect((await witness({ host: '192.0.2.1', port: 9 }, 200)).met).not.toBe('connected');
+    // Neither leaves the machine: a label of 64 characters cannot be looked up, and TCP has no broadcast.
+    for (const nowhere of [`${'a'.repeat(64)}.invalid`, '127.255.255.255'])
+      expect((await witness({ host: nowhere, port }, 20_000)).met).toBe('unreachable');
   });
 });
 
