@@ -1,3 +1,5 @@
+import { readdirSync } from 'node:fs';
+
 /** Imports go one way: apps -> libs/dvos -> libs/drvmm-core -> libs/contracts; libs/policy and libs/client -> libs/contracts; apps never import each other. */
 const mayImport = {
   'libs/contracts': [],
@@ -8,11 +10,13 @@ const mayImport = {
 };
 const libraries = ['contracts', 'policy', 'drvmm-core', 'dvos', 'client'];
 
-/** The folders of libs/dvos/src, from the top. No kind of DVOS imports another. */
+/** The folders of libs/dvos/src, from the top. Each other folder of source is a kind of DVOS, and no kind imports another. */
 const belowKinds = ['storage', 'wasm', 'sockets', 'loader', 'abi', 'driver'];
+const kinds = readdirSync(new URL('libs/dvos/src', import.meta.url), { withFileTypes: true })
+  .filter((entry) => entry.isDirectory() && ![...belowKinds, 'guest', 'testing'].includes(entry.name))
+  .map(({ name }) => name);
 const dvosMayImport = {
-  mol: belowKinds,
-  batch: belowKinds,
+  ...Object.fromEntries(kinds.map((kind) => [kind, belowKinds])),
   storage: ['sockets', 'abi', 'driver'],
   wasm: ['sockets', 'loader', 'abi', 'driver'],
   sockets: ['abi'],
