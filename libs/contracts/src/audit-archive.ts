@@ -18,13 +18,10 @@ export type ArchivedAuditEntry = z.infer<typeof ArchivedAuditEntry>;
 
 export const AuditArchiveView = z.object({
   entries: z.int(),
-  /** The last entry archived so far. */
-  lastId: z.string(),
+  lastId: z.string().describe('The last entry archived so far'),
   lastHash: z.string(),
   host: z.string(),
-  /** On `host`; null when no entry was old enough. */
-  file: z.string().nullable(),
-  /** The file is full: repeat the request for the rest. */
-  hasMore: z.boolean(),
+  file: z.string().nullable().describe('A path on the host; null when no entry was old enough'),
+  hasMore: z.boolean().describe('The file is full: repeat the request for the rest'),
 });
 export type AuditArchiveView = z.infer<typeof AuditArchiveView>;

@@ -14,17 +14,14 @@ export type MigrationCheckCode = (typeof MIGRATION_CHECKS)[number];
 /** What moving processes to a node would take, before any is moved. */
 export const MigrationPreview = z.object({
   to: z.string(),
-  /** Of all their images. */
-  bytes: z.number(),
-  /** Expected, of all pauses together; each process pauses by itself. */
-  pauseMs: z.number(),
+  bytes: z.number().describe('The total size of their images'),
+  pauseMs: z.number().describe('The expected sum of all pauses; each process pauses separately'),
   seconds: z.number(),
   checks: z.array(
     z.object({
       code: z.enum(MIGRATION_CHECKS),
-      /** Null: it is about the node. */
-      pid: z.int().nullable(),
-      isStop: z.boolean(),
+      pid: z.int().nullable().describe('Null for a check of the node'),
+      isStop: z.boolean().describe('It blocks the migration; otherwise it is a warning'),
       text: z.string(),
     }),
   ),

@@ -2,12 +2,26 @@ import { z } from 'zod';
 
 /** Limits of each container of a DRVM that no inventory counts. Null: the default. */
 export const Tuning = z.object({
-  /** Its share where the CPUs of a node do not suffice for all quotas. By default 100 for each vCPU that it holds there. */
-  cpuWeight: z.int().min(1).max(10_000).nullable(),
-  /** The CPUs of the host that it runs on. By default, and on a host that has none of them, all. */
-  cpus: z.array(z.int().min(0).max(4_095)).min(1).max(4_096).nullable(),
-  /** Reads and writes of its files that reach the disk. By default there is no limit. */
-  diskMiBps: z.int().min(1).max(1_000_000).nullable(),
+  cpuWeight: z
+    .int()
+    .min(1)
+    .max(10_000)
+    .nullable()
+    .describe(
+      'Its share when the CPUs of a node cannot meet all quotas; null: 100 per vCPU that it holds there',
+    ),
+  cpus: z
+    .array(z.int().min(0).max(4_095))
+    .min(1)
+    .max(4_096)
+    .nullable()
+    .describe('The host CPUs that it is pinned to; all if null, or if the host has none of them'),
+  diskMiBps: z
+    .int()
+    .min(1)
+    .max(1_000_000)
+    .nullable()
+    .describe('Limits the reads and writes that reach the disk; null: no limit'),
 });
 export type Tuning = z.infer<typeof Tuning>;
 
@@ -20,14 +34,22 @@ export const ContainerLoad = z.object({
   /** Of requests that cross to another node or queue. */
   ipcLatencyUs: z.number().min(0),
   /** Since its process started; of CPU, since its agent did, if that was later. */
-  limitedMs: z.object({ cpu: z.number().min(0), disk: z.number().min(0), network: z.number().min(0) }),
+  limitedMs: z
+    .object({ cpu: z.number().min(0), disk: z.number().min(0), network: z.number().min(0) })
+    .describe('Milliseconds for which each limit has throttled the container'),
 });
 export type ContainerLoad = z.infer<typeof ContainerLoad>;
 
 export const DrvmLimitsView = Tuning.extend({
   drvm: z.string(),
   generation: z.int(),
-  /** `load` is null where no container runs, or the node does not answer. */
-  slices: z.array(z.object({ node: z.string(), load: ContainerLoad.nullable() })),
+  slices: z.array(
+    z.object({
+      node: z.string(),
+      load: ContainerLoad.nullable().describe(
+        'Decaying averages; null when no container runs or the node does not respond',
+      ),
+    }),
+  ),
 });
 export type DrvmLimitsView = z.infer<typeof DrvmLimitsView>;

@@ -1,8 +1,8 @@
 import {
   OPERATION_KINDS,
   OPERATION_STATES,
-  type OperationLogPage,
-  type OperationView,
+  OperationLogPage,
+  OperationView,
   type Page,
 } from '@drvs/contracts';
 import { Controller, Get, HttpCode, Param, Post, Query, Res } from '@nestjs/common';
@@ -14,9 +14,7 @@ import { CurrentActor } from '../platform/access/current-actor.js';
 import { hangUpSignal } from '../platform/http/hang-up.js';
 import { PageQuery } from '../platform/http/paging.js';
 import { ZodPipe } from '../platform/http/zod.pipe.js';
-import { Endpoint } from '../platform/openapi/endpoint.js';
-import { OperationLogResponse } from '../platform/openapi/monitoring-responses.js';
-import { OperationResponse, pageResponse } from '../platform/openapi/responses.js';
+import { Endpoint, pageResponse } from '../platform/openapi/endpoint.js';
 import { OperationLogs } from './operation-logs.js';
 import { OperationsService } from './operations.service.js';
 
@@ -49,7 +47,7 @@ export class OperationsController {
   @Endpoint({
     summary: 'Operations, the newest first',
     query: ListQuery,
-    response: pageResponse(OperationResponse),
+    response: pageResponse(OperationView),
   })
   list(
     @CurrentActor() actor: Actor,
@@ -59,7 +57,7 @@ export class OperationsController {
   }
 
   @Get(':id')
-  @Endpoint({ summary: 'One operation with its steps', response: OperationResponse })
+  @Endpoint({ summary: 'One operation with its steps', response: OperationView })
   show(@CurrentActor() actor: Actor, @Param('id') id: string): Promise<OperationView> {
     return this.operations.show(actor, id);
   }
@@ -70,7 +68,7 @@ export class OperationsController {
     description:
       'With `waitSeconds` an empty page is answered only when that time is over or the operation has ended.',
     query: LogQuery,
-    response: OperationLogResponse,
+    response: OperationLogPage,
   })
   readLogs(
     @CurrentActor() actor: Actor,
@@ -85,7 +83,7 @@ export class OperationsController {
   @Endpoint({
     summary: 'Wait until it has ended; answers it as it is when the time is over',
     query: WaitQuery,
-    response: OperationResponse,
+    response: OperationView,
   })
   wait(
     @CurrentActor() actor: Actor,
@@ -100,7 +98,7 @@ export class OperationsController {
   @HttpCode(202)
   @Endpoint({
     summary: 'Ask for it to be cancelled; what it did is undone',
-    response: OperationResponse,
+    response: OperationView,
     status: 202,
     idempotent: true,
   })
@@ -112,7 +110,7 @@ export class OperationsController {
   @HttpCode(202)
   @Endpoint({
     summary: 'Try a failed operation again',
-    response: OperationResponse,
+    response: OperationView,
     status: 202,
     idempotent: true,
   })

@@ -1,14 +1,12 @@
-import { Args, Field, Int, Mutation, ObjectType, Resolver } from '@nestjs/graphql';
+import { EnrolmentTokenView } from '@drvs/contracts';
+import { Args, Int, Mutation, Resolver } from '@nestjs/graphql';
 import type { Actor } from '../../platform/access/actor.js';
 import { Changer } from '../../platform/graphql/current-actor.js';
+import { objectType } from '../../platform/graphql/derived-types.js';
 import { withoutNulls } from '../../platform/graphql/without-nulls.js';
 import { EnrolmentRequest, NodesService } from './nodes.service.js';
 
-@ObjectType({ description: 'With it one agent can join; it is shown this once' })
-class EnrolmentToken {
-  @Field() token!: string;
-  @Field() expiresAt!: string;
-}
+const EnrolmentToken = objectType('EnrolmentToken', EnrolmentTokenView);
 
 @Resolver()
 export class EnrolmentTokensResolver {
@@ -18,7 +16,7 @@ export class EnrolmentTokensResolver {
   createEnrolmentToken(
     @Changer() actor: Actor,
     @Args('expiresIn', { type: () => Int, nullable: true, description: 'Seconds' }) expiresIn?: number,
-  ): Promise<EnrolmentToken> {
+  ): Promise<EnrolmentTokenView> {
     return this.nodes.createEnrolmentToken(actor, EnrolmentRequest.parse(withoutNulls({ expiresIn })));
   }
 }

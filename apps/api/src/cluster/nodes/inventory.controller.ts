@@ -1,4 +1,4 @@
-import type { NodeInventoryView, NodeRulesView } from '@drvs/contracts';
+import { NodeInventoryView, NodeRulesView } from '@drvs/contracts';
 import { Body, Controller, Get, HttpCode, Param, Patch, Post } from '@nestjs/common';
 import { ApiTags } from '@nestjs/swagger';
 import type { z } from 'zod';
@@ -7,7 +7,6 @@ import { CurrentActor } from '../../platform/access/current-actor.js';
 import { IfMatch } from '../../platform/http/etag.js';
 import { ZodPipe } from '../../platform/http/zod.pipe.js';
 import { Endpoint } from '../../platform/openapi/endpoint.js';
-import { NodeInventoryResponse, NodeRulesResponse } from '../../platform/openapi/inventory-responses.js';
 import { InventoryService } from './inventory.service.js';
 import { InventoryChange, TaintChange, TraitChange } from './inventory-request.js';
 
@@ -19,7 +18,7 @@ export class InventoryController {
   @Get(':node/inventory')
   @Endpoint({
     summary: 'What a node offers of each class: total, held back, ratio, step',
-    response: NodeInventoryResponse,
+    response: NodeInventoryView,
   })
   show(@CurrentActor() actor: Actor, @Param('node') reference: string): Promise<NodeInventoryView> {
     return this.inventory.show(actor, reference);
@@ -29,7 +28,7 @@ export class InventoryController {
   @Endpoint({
     summary: 'Set what is held back, the allocation ratio and the step of classes',
     body: InventoryChange,
-    response: NodeInventoryResponse,
+    response: NodeInventoryView,
     problems: ['StateConflict'],
     ifMatch: true,
     idempotent: true,
@@ -46,7 +45,7 @@ export class InventoryController {
   @Get(':node/rules')
   @Endpoint({
     summary: 'Its traits, taints, rack and site, and its burn-in check',
-    response: NodeRulesResponse,
+    response: NodeRulesView,
   })
   rules(@CurrentActor() actor: Actor, @Param('node') reference: string): Promise<NodeRulesView> {
     return this.inventory.rules(actor, reference);
@@ -56,7 +55,7 @@ export class InventoryController {
   @Endpoint({
     summary: 'Add and remove traits that are set by hand; rack=… and site=… say where it stands',
     body: TraitChange,
-    response: NodeRulesResponse,
+    response: NodeRulesView,
     problems: ['StateConflict'],
     ifMatch: true,
     idempotent: true,
@@ -74,7 +73,7 @@ export class InventoryController {
   @Endpoint({
     summary: 'Add and remove taints, key=value:NoSchedule',
     body: TaintChange,
-    response: NodeRulesResponse,
+    response: NodeRulesView,
     ifMatch: true,
     idempotent: true,
   })
@@ -91,7 +90,7 @@ export class InventoryController {
   @HttpCode(200)
   @Endpoint({
     summary: 'Close it to what is new; what is on it stays',
-    response: NodeRulesResponse,
+    response: NodeRulesView,
     problems: ['StateConflict'],
     idempotent: true,
   })
@@ -103,7 +102,7 @@ export class InventoryController {
   @HttpCode(200)
   @Endpoint({
     summary: 'Open it again',
-    response: NodeRulesResponse,
+    response: NodeRulesView,
     problems: ['StateConflict'],
     idempotent: true,
   })
@@ -115,7 +114,7 @@ export class InventoryController {
   @HttpCode(200)
   @Endpoint({
     summary: 'Let it have DRVMs though its burn-in check failed, or was not made',
-    response: NodeRulesResponse,
+    response: NodeRulesView,
     problems: ['StateConflict'],
     ifMatch: true,
     idempotent: true,
@@ -132,7 +131,7 @@ export class InventoryController {
   @HttpCode(202)
   @Endpoint({
     summary: 'Ask for its burn-in check to be made again; until it has passed it gets nothing new',
-    response: NodeRulesResponse,
+    response: NodeRulesView,
     status: 202,
     ifMatch: true,
     idempotent: true,

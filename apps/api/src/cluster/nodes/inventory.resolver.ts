@@ -1,17 +1,48 @@
-import type { NodeRulesView } from '@drvs/contracts';
-import { Args, Int, Mutation, Query, Resolver } from '@nestjs/graphql';
+import { NodeCheckItem, NodeInventoryView, NodeRulesView, TopologyView } from '@drvs/contracts';
+import { Args, Field, Float, InputType, Int, Mutation, Query, Resolver } from '@nestjs/graphql';
+import { z } from 'zod';
 import type { Actor } from '../../platform/access/actor.js';
 import { Changer, Reader } from '../../platform/graphql/current-actor.js';
+import { jsonText, objectType } from '../../platform/graphql/derived-types.js';
+import { generationArgument } from '../../platform/graphql/generation-argument.js';
 import { withoutNulls } from '../../platform/graphql/without-nulls.js';
 import { InventoryService } from './inventory.service.js';
-import { InventoryInput, NodeInventory, NodeRules, TopologySite } from './inventory.types.js';
 import { InventoryChange, TaintChange, TraitChange } from './inventory-request.js';
 
-export const generationArgument = {
-  type: () => Int,
-  nullable: true,
-  description: 'That was read; refused when it is another',
-};
+const NodeInventory = objectType('NodeInventory', NodeInventoryView.extend({ generation: z.number() }), {
+  classes: 'Inventory',
+  total: Float,
+  reserved: Float,
+  capacity: Float,
+  given: Float,
+  free: Float,
+});
+type NodeInventory = InstanceType<typeof NodeInventory>;
+
+const NodeRules = objectType(
+  'NodeRules',
+  NodeRulesView.omit({ check: true }).extend({
+    checkedAt: z.string().nullable().describe('The time of the last burn-in check'),
+    checks: z.array(NodeCheckItem.extend({ figures: jsonText('The measurements by name') })),
+  }),
+  { checks: 'NodeCheckItem' },
+);
+type NodeRules = InstanceType<typeof NodeRules>;
+
+const TopologySite = objectType('TopologySite', TopologyView.shape.sites.element, {
+  racks: 'TopologyRack',
+  nodes: 'TopologyNode',
+});
+type TopologySite = InstanceType<typeof TopologySite>;
+
+@InputType({ description: 'What is left out stays' })
+class InventoryInput {
+  @Field({ description: 'cpuMilli, memoryMiB, diskGiB or networkMbps' }) class!: string;
+  @Field(() => Int, { nullable: true }) reserved?: number;
+  @Field(() => Float, { nullable: true }) ratio?: number;
+  @Field(() => Int, { nullable: true }) step?: number;
+}
+
 const words = { type: () => [String], defaultValue: [] as string[] };
 
 /** What nodes offer, by which rules, and their devices. */

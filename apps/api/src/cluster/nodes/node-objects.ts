@@ -11,11 +11,10 @@ import { findNode, NodesService } from './nodes.service.js';
 import type { Node, Slice } from './nodes.types.js';
 
 export function nodeObject(row: NodeRow, actor: Actor): Node {
-  const { interfaces, devices, enforcement, ...view } = nodeDetailViewOf(row, actor);
+  const { enforcement, ...view } = nodeDetailViewOf(row, actor);
   const { cpu, memory, namespaces, user, notes } = enforcement;
   return {
     ...view,
-    allocated: view.allocated ?? view.reserved,
     labels: Object.entries(view.labels).map(([key, value]) => ({ key, value })),
     isolation: [
       `cpu: ${cpu}`,
@@ -24,8 +23,6 @@ export function nodeObject(row: NodeRow, actor: Actor): Node {
       user,
       ...notes,
     ].join(', '),
-    interfaces,
-    devices,
     slices: row.slices.map((slice) => sliceObject(slice, row.name, slice.drvm.name, slice.tenant.name)),
   };
 }

@@ -1,4 +1,4 @@
-import type { NeighboursView, NodeDetailView, NodeView, Page } from '@drvs/contracts';
+import { EnrolmentTokenView, NeighboursView, NodeDetailView, NodeView, type Page } from '@drvs/contracts';
 import { Body, Controller, Delete, Get, Header, HttpCode, Param, Patch, Post, Query } from '@nestjs/common';
 import { ApiTags } from '@nestjs/swagger';
 import type { z } from 'zod';
@@ -7,14 +7,7 @@ import { CurrentActor } from '../../platform/access/current-actor.js';
 import { IfMatch } from '../../platform/http/etag.js';
 import { PageQuery } from '../../platform/http/paging.js';
 import { ZodPipe } from '../../platform/http/zod.pipe.js';
-import { Endpoint } from '../../platform/openapi/endpoint.js';
-import {
-  EnrolmentTokenResponse,
-  NeighboursResponse,
-  NodeDetailResponse,
-  NodeResponse,
-  pageResponse,
-} from '../../platform/openapi/responses.js';
+import { Endpoint, pageResponse } from '../../platform/openapi/endpoint.js';
 import { NodeRemoval } from './lost-node.js';
 import { NeighboursService } from './neighbours.service.js';
 import { EnrolmentRequest, NodeChange, NodesService } from './nodes.service.js';
@@ -31,7 +24,7 @@ export class NodesController {
   @Endpoint({
     summary: 'The nodes; a department sees those that hold its DRVMs, and of these its own share',
     query: PageQuery,
-    response: pageResponse(NodeResponse),
+    response: pageResponse(NodeView),
   })
   list(
     @CurrentActor() actor: Actor,
@@ -46,7 +39,7 @@ export class NodesController {
   @Endpoint({
     summary: 'Make a token with which one agent can join; it is shown this once',
     body: EnrolmentRequest,
-    response: EnrolmentTokenResponse,
+    response: EnrolmentTokenView,
     status: 201,
     idempotent: true,
   })
@@ -58,7 +51,7 @@ export class NodesController {
   }
 
   @Get(':node')
-  @Endpoint({ summary: 'A node, by name or id', response: NodeDetailResponse })
+  @Endpoint({ summary: 'A node, by name or id', response: NodeDetailView })
   show(@CurrentActor() actor: Actor, @Param('node') reference: string): Promise<NodeDetailView> {
     return this.nodes.show(actor, reference);
   }
@@ -67,7 +60,7 @@ export class NodesController {
   @Endpoint({
     summary:
       'What other nodes know of it, and it of them, without this API: who hears whom, round trips, loads',
-    response: NeighboursResponse,
+    response: NeighboursView,
   })
   seen(@CurrentActor() actor: Actor, @Param('node') reference: string): Promise<NeighboursView> {
     return this.neighbours.of(actor, reference);
@@ -77,7 +70,7 @@ export class NodesController {
   @Endpoint({
     summary: 'Set labels (null removes one)',
     body: NodeChange,
-    response: NodeDetailResponse,
+    response: NodeDetailView,
     ifMatch: true,
     idempotent: true,
   })

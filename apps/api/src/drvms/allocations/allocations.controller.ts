@@ -1,12 +1,11 @@
-import type { AllocationView, Page } from '@drvs/contracts';
+import { AllocationView, type Page } from '@drvs/contracts';
 import { Controller, Get, Query } from '@nestjs/common';
 import { ApiTags } from '@nestjs/swagger';
 import type { z } from 'zod';
 import type { Actor } from '../../platform/access/actor.js';
 import { CurrentActor } from '../../platform/access/current-actor.js';
 import { ZodPipe } from '../../platform/http/zod.pipe.js';
-import { Endpoint } from '../../platform/openapi/endpoint.js';
-import { AllocationResponse, pageResponse } from '../../platform/openapi/responses.js';
+import { Endpoint, pageResponse } from '../../platform/openapi/endpoint.js';
 import { AllocationQuery, AllocationsService } from './allocations.service.js';
 
 @ApiTags('allocations')
@@ -18,7 +17,7 @@ export class AllocationsController {
   @Endpoint({
     summary: 'What each DRVM holds on each node',
     query: AllocationQuery,
-    response: pageResponse(AllocationResponse),
+    response: pageResponse(AllocationView),
   })
   list(
     @CurrentActor() actor: Actor,

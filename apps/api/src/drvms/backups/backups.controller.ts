@@ -1,18 +1,17 @@
-import { BackupRepositoryView, BackupView, type OperationView, type Page } from '@drvs/contracts';
+import { BackupRepositoryView, BackupView, OperationView, type Page } from '@drvs/contracts';
 import { Body, Controller, Delete, Get, HttpCode, Param, Post, Put, Query } from '@nestjs/common';
 import { ApiTags } from '@nestjs/swagger';
 import type { Actor } from '../../platform/access/actor.js';
 import { CurrentActor } from '../../platform/access/current-actor.js';
 import { ZodPipe } from '../../platform/http/zod.pipe.js';
-import { Endpoint } from '../../platform/openapi/endpoint.js';
-import { OperationResponse, pageResponse } from '../../platform/openapi/responses.js';
+import { Endpoint, pageResponse } from '../../platform/openapi/endpoint.js';
 import { RepositorySetting } from '../../platform/settings/backup-settings.js';
 import { BackupRepositoryService } from './backup-repository.service.js';
 import { BackupQuery, NewBackup, RestoreRequest } from './backup-requests.js';
 import { BackupsService } from './backups.service.js';
 
 const problems = ['BackupFailed', 'NotFound', 'OperationUnderWay', 'StateConflict'] as const;
-const OPERATION = { status: 202, response: OperationResponse, problems, idempotent: true };
+const OPERATION = { status: 202, response: OperationView, problems, idempotent: true };
 
 @ApiTags('backups')
 @Controller('api/v1/backups')

@@ -89,7 +89,7 @@ export class BackupsResolver {
   @Mutation(() => BackupRepository)
   setBackupRepository(
     @Changer() actor: Actor,
-    @Args('input') input: BackupRepositoryInput,
+    @Args('input', { type: () => BackupRepositoryInput }) input: BackupRepositoryInput,
   ): Promise<BackupRepository> {
     return this.repository.set(actor, RepositorySetting.parse(withoutNulls(input)));
   }

@@ -4,9 +4,8 @@ import { ApiTags } from '@nestjs/swagger';
 import type { Actor } from '../../platform/access/actor.js';
 import { CurrentActor } from '../../platform/access/current-actor.js';
 import { ZodPipe } from '../../platform/http/zod.pipe.js';
-import { Endpoint } from '../../platform/openapi/endpoint.js';
+import { Endpoint, pageResponse } from '../../platform/openapi/endpoint.js';
 import { THROUGH_CONTAINER } from '../../platform/openapi/problems.js';
-import { pageResponse } from '../../platform/openapi/responses.js';
 import { NewSnapshot, SnapshotsService } from './snapshots.service.js';
 
 const CHANGE = {

@@ -1,75 +1,25 @@
-import type { ContainerLoad, DrvmLimitsView } from '@drvs/contracts';
-import {
-  Args,
-  Field,
-  Float,
-  ID,
-  InputType,
-  Int,
-  Mutation,
-  ObjectType,
-  Query,
-  Resolver,
-} from '@nestjs/graphql';
+import { DrvmLimitsView } from '@drvs/contracts';
+import { Args, ID, Mutation, Query, Resolver } from '@nestjs/graphql';
 import type { Actor } from '../../platform/access/actor.js';
 import { Changer, Reader } from '../../platform/graphql/current-actor.js';
+import { inputType, objectType } from '../../platform/graphql/derived-types.js';
 import { generationArgument } from '../../platform/graphql/generation-argument.js';
-import { DrvmKeys, type RotatedKeys } from './drvm-keys.service.js';
+import { DrvmKeys, RotatedKeys } from './drvm-keys.service.js';
 import { DrvmLimits, DrvmLimitsChange } from './drvm-limits.service.js';
 
-@ObjectType({ description: 'Milliseconds for which each limit has throttled the container' })
-class ThrottledTime {
-  @Field(() => Float) cpu!: number;
-  @Field(() => Float) disk!: number;
-  @Field(() => Float) network!: number;
-}
+const DrvmLimitsObject = objectType('DrvmLimits', DrvmLimitsView, {
+  slices: 'SliceLoad',
+  load: 'ContainerLoad',
+  limitedMs: 'ThrottledTime',
+});
 
-@ObjectType('ContainerLoad', { description: 'Decaying averages' })
-class ContainerLoadObject implements ContainerLoad {
-  @Field(() => Float) cpuMilli!: number;
-  @Field(() => Float) diskKiBps!: number;
-  @Field(() => Float) networkKiBps!: number;
-  @Field(() => Float) ipcPerSecond!: number;
-  @Field(() => Float) ipcLatencyUs!: number;
-  @Field(() => ThrottledTime) limitedMs!: ThrottledTime;
-}
+const DrvmLimitsInput = inputType(
+  'DrvmLimitsInput',
+  DrvmLimitsChange.describe('An omitted field is unchanged; null restores the default'),
+);
+type DrvmLimitsInput = InstanceType<typeof DrvmLimitsInput>;
 
-@ObjectType()
-class SliceLoad {
-  @Field() node!: string;
-  @Field(() => ContainerLoadObject, {
-    nullable: true,
-    description: 'Null when no container runs, or the node does not respond',
-  })
-  load!: ContainerLoadObject | null;
-}
-
-@ObjectType('DrvmLimits', { description: 'Null stands for the default' })
-class DrvmLimitsObject implements DrvmLimitsView {
-  @Field() drvm!: string;
-  @Field(() => Int) generation!: number;
-  @Field(() => Int, { nullable: true }) cpuWeight!: number | null;
-  @Field(() => [Int], { nullable: true, description: 'The CPUs of the host that it is pinned to' }) cpus!:
-    | number[]
-    | null;
-  @Field(() => Int, { nullable: true }) diskMiBps!: number | null;
-  @Field(() => [SliceLoad]) slices!: SliceLoad[];
-}
-
-@InputType({ description: 'A field that is left out stays as it is; null restores the default' })
-class DrvmLimitsInput implements DrvmLimitsChange {
-  @Field(() => Int, { nullable: true }) cpuWeight?: number | null;
-  @Field(() => [Int], { nullable: true, description: 'The CPUs of the host that it is pinned to' }) cpus?:
-    | number[]
-    | null;
-  @Field(() => Int, { nullable: true }) diskMiBps?: number | null;
-}
-
-@ObjectType('RotatedKeys')
-class RotatedKeysObject implements RotatedKeys {
-  @Field() drvm!: string;
-  @Field({ description: 'SHA-256 of the certificate of the new authority' }) fingerprint!: string;
-}
+const RotatedKeysObject = objectType('RotatedKeys', RotatedKeys);
 
 @Resolver()
 export class DrvmContainersResolver {
@@ -84,7 +34,7 @@ export class DrvmContainersResolver {
   drvmLimits(
     @Reader() actor: Actor,
     @Args('drvm', { type: () => ID }) drvm: string,
-  ): Promise<DrvmLimitsObject> {
+  ): Promise<DrvmLimitsView> {
     return this.limits.show(actor, drvm);
   }
 
@@ -92,9 +42,9 @@ export class DrvmContainersResolver {
   setDrvmLimits(
     @Changer() actor: Actor,
     @Args('drvm', { type: () => ID }) drvm: string,
-    @Args('limits') limits: DrvmLimitsInput,
+    @Args('limits', { type: () => DrvmLimitsInput }) limits: DrvmLimitsInput,
     @Args('generation', generationArgument) generation?: number | null,
-  ): Promise<DrvmLimitsObject> {
+  ): Promise<DrvmLimitsView> {
     return this.limits.change(actor, drvm, DrvmLimitsChange.parse({ ...limits }), generation ?? null);
   }
 
@@ -105,7 +55,7 @@ export class DrvmContainersResolver {
   rotateDrvmKeys(
     @Changer() actor: Actor,
     @Args('drvm', { type: () => ID }) drvm: string,
-  ): Promise<RotatedKeysObject> {
+  ): Promise<RotatedKeys> {
     return this.keys.rotate(actor, drvm);
   }
 }

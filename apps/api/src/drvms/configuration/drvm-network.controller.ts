@@ -1,4 +1,4 @@
-import type { DrvmNetworkView } from '@drvs/contracts';
+import { DrvmNetworkView } from '@drvs/contracts';
 import { Body, Controller, Get, Param, Patch } from '@nestjs/common';
 import { ApiTags } from '@nestjs/swagger';
 import type { Actor } from '../../platform/access/actor.js';
@@ -6,7 +6,6 @@ import { CurrentActor } from '../../platform/access/current-actor.js';
 import { IfMatch } from '../../platform/http/etag.js';
 import { ZodPipe } from '../../platform/http/zod.pipe.js';
 import { Endpoint } from '../../platform/openapi/endpoint.js';
-import { DrvmNetworkResponse } from '../../platform/openapi/responses.js';
 import { DrvmNetwork, DrvmNetworkChange } from './drvm-network.service.js';
 
 @ApiTags('drvms')
@@ -17,7 +16,7 @@ export class DrvmNetworkController {
   @Get()
   @Endpoint({
     summary: 'Which hosts outside its programs may connect to, and which ports of nodes lead to them',
-    response: DrvmNetworkResponse,
+    response: DrvmNetworkView,
   })
   show(@CurrentActor() actor: Actor, @Param('drvm') reference: string): Promise<DrvmNetworkView> {
     return this.network.show(actor, reference);
@@ -29,7 +28,7 @@ export class DrvmNetworkController {
     description:
       'Each list that is given replaces the one before. `internet` is every public address besides those of the cluster; private ranges are named.',
     body: DrvmNetworkChange,
-    response: DrvmNetworkResponse,
+    response: DrvmNetworkView,
     problems: ['StateConflict'],
     ifMatch: true,
     idempotent: true,

@@ -1,34 +1,22 @@
-import type { DrvmNetworkView } from '@drvs/contracts';
-import { Args, Field, ID, InputType, Int, Mutation, ObjectType, Query, Resolver } from '@nestjs/graphql';
+import { DrvmNetworkView } from '@drvs/contracts';
+import { Args, ID, Mutation, Query, Resolver } from '@nestjs/graphql';
 import type { Actor } from '../../platform/access/actor.js';
 import { Changer, Reader } from '../../platform/graphql/current-actor.js';
+import { inputType, objectType } from '../../platform/graphql/derived-types.js';
 import { generationArgument } from '../../platform/graphql/generation-argument.js';
 import { withoutNulls } from '../../platform/graphql/without-nulls.js';
 import { DrvmNetwork, DrvmNetworkChange } from './drvm-network.service.js';
 
-@ObjectType()
-@InputType('PublishedPortInput')
-class PublishedPort {
-  @Field() node!: string;
-  @Field(() => Int, { description: 'Of the node' }) port!: number;
-  @Field(() => Int, { description: 'Inside the DRVM' }) to!: number;
-}
+const DrvmNetworkObject = objectType('DrvmNetwork', DrvmNetworkView, { publish: 'PublishedPort' });
 
-@ObjectType('DrvmNetwork')
-class DrvmNetworkObject implements DrvmNetworkView {
-  @Field() drvm!: string;
-  @Field(() => ID) drvmId!: string;
-  @Field(() => [String], { description: 'Address ranges that its programs may connect to' })
-  outbound!: string[];
-  @Field(() => [PublishedPort]) publish!: PublishedPort[];
-  @Field(() => Int) generation!: number;
-}
-
-@InputType({ description: 'Each list that is given replaces the current one' })
-class DrvmNetworkInput {
-  @Field(() => [String], { nullable: true }) outbound?: string[];
-  @Field(() => [PublishedPort], { nullable: true }) publish?: PublishedPort[];
-}
+const DrvmNetworkInput = inputType(
+  'DrvmNetworkInput',
+  DrvmNetworkView.pick({ outbound: true, publish: true })
+    .partial()
+    .describe('Each list that is given replaces the current one'),
+  { publish: 'PublishedPortInput' },
+);
+type DrvmNetworkInput = InstanceType<typeof DrvmNetworkInput>;
 
 @Resolver()
 export class DrvmNetworkResolver {
@@ -38,7 +26,7 @@ export class DrvmNetworkResolver {
   drvmNetwork(
     @Reader() actor: Actor,
     @Args('drvm', { type: () => ID }) drvm: string,
-  ): Promise<DrvmNetworkObject> {
+  ): Promise<DrvmNetworkView> {
     return this.network.show(actor, drvm);
   }
 
@@ -46,9 +34,9 @@ export class DrvmNetworkResolver {
   setDrvmNetwork(
     @Changer() actor: Actor,
     @Args('drvm', { type: () => ID }) drvm: string,
-    @Args('network') network: DrvmNetworkInput,
+    @Args('network', { type: () => DrvmNetworkInput }) network: DrvmNetworkInput,
     @Args('generation', generationArgument) generation?: number | null,
-  ): Promise<DrvmNetworkObject> {
+  ): Promise<DrvmNetworkView> {
     return this.network.change(
       actor,
       drvm,

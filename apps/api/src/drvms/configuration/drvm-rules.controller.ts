@@ -1,4 +1,4 @@
-import type { DrvmRulesView } from '@drvs/contracts';
+import { DrvmRulesView } from '@drvs/contracts';
 import { Body, Controller, Get, Param, Patch } from '@nestjs/common';
 import { ApiTags } from '@nestjs/swagger';
 import type { Actor } from '../../platform/access/actor.js';
@@ -6,7 +6,6 @@ import { CurrentActor } from '../../platform/access/current-actor.js';
 import { IfMatch } from '../../platform/http/etag.js';
 import { ZodPipe } from '../../platform/http/zod.pipe.js';
 import { Endpoint } from '../../platform/openapi/endpoint.js';
-import { DrvmRulesResponse } from '../../platform/openapi/responses.js';
 import { DrvmRulesChange } from './drvm-rules.js';
 import { DrvmRules } from './drvm-rules.service.js';
 
@@ -18,7 +17,7 @@ export class DrvmRulesController {
   @Get()
   @Endpoint({
     summary: 'On which nodes it may be, and which of these rules its slices break where they are',
-    response: DrvmRulesResponse,
+    response: DrvmRulesView,
   })
   show(@CurrentActor() actor: Actor, @Param('drvm') reference: string): Promise<DrvmRulesView> {
     return this.rules.show(actor, reference);
@@ -31,7 +30,7 @@ export class DrvmRulesController {
     description:
       'Each list that is given replaces the one before. What comes from then on keeps the rules; a balance moves what breaks them.',
     body: DrvmRulesChange,
-    response: DrvmRulesResponse,
+    response: DrvmRulesView,
     ifMatch: true,
     idempotent: true,
   })

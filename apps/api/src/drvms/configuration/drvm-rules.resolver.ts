@@ -1,11 +1,20 @@
+import { DrvmRulesView } from '@drvs/contracts';
 import { Args, ID, Mutation, Query, Resolver } from '@nestjs/graphql';
 import type { Actor } from '../../platform/access/actor.js';
 import { Changer, Reader } from '../../platform/graphql/current-actor.js';
+import { inputType, objectType } from '../../platform/graphql/derived-types.js';
 import { generationArgument } from '../../platform/graphql/generation-argument.js';
 import { withoutNulls } from '../../platform/graphql/without-nulls.js';
 import { DrvmRulesChange } from './drvm-rules.js';
 import { DrvmRules } from './drvm-rules.service.js';
-import { DrvmRuleSet, DrvmRulesInput } from './drvm-rules.types.js';
+
+const DrvmRuleSet = objectType('DrvmRuleSet', DrvmRulesView, { broken: 'BrokenRule' });
+
+const DrvmRulesInput = inputType(
+  'DrvmRulesInput',
+  DrvmRulesChange.describe('Each list that is given replaces the current one'),
+);
+type DrvmRulesInput = InstanceType<typeof DrvmRulesInput>;
 
 @Resolver()
 export class DrvmRulesResolver {
@@ -15,7 +24,7 @@ export class DrvmRulesResolver {
     name: 'drvmRules',
     description: 'On which nodes it may be, and what it breaks',
   })
-  rulesOf(@Reader() actor: Actor, @Args('drvm', { type: () => ID }) drvm: string): Promise<DrvmRuleSet> {
+  rulesOf(@Reader() actor: Actor, @Args('drvm', { type: () => ID }) drvm: string): Promise<DrvmRulesView> {
     return this.rules.show(actor, drvm);
   }
 
@@ -23,9 +32,9 @@ export class DrvmRulesResolver {
   setDrvmRules(
     @Changer() actor: Actor,
     @Args('drvm', { type: () => ID }) drvm: string,
-    @Args('rules') rules: DrvmRulesInput,
+    @Args('rules', { type: () => DrvmRulesInput }) rules: DrvmRulesInput,
     @Args('generation', generationArgument) generation?: number | null,
-  ): Promise<DrvmRuleSet> {
+  ): Promise<DrvmRulesView> {
     return this.rules.change(actor, drvm, DrvmRulesChange.parse(withoutNulls(rules)), generation ?? null);
   }
 }

@@ -1,4 +1,4 @@
-import { ConsoleRow, OpenConsole } from '@drvs/contracts';
+import { ConsoleRow, ConsoleTicket, OpenConsole } from '@drvs/contracts';
 import { Body, Controller, Delete, Get, HttpCode, Param, Post } from '@nestjs/common';
 import { ApiTags } from '@nestjs/swagger';
 import { z } from 'zod';
@@ -7,12 +7,11 @@ import { CurrentActor } from '../../platform/access/current-actor.js';
 import { ZodPipe } from '../../platform/http/zod.pipe.js';
 import { Endpoint } from '../../platform/openapi/endpoint.js';
 import { THROUGH_CONTAINER } from '../../platform/openapi/problems.js';
-import { ConsolesService, type ConsoleTicket } from './consoles.service.js';
+import { ConsolesService } from './consoles.service.js';
 
 const Console = z.coerce.number().int().min(1).max(63);
 const Open = OpenConsole.omit({ user: true, avoid: true });
 const ConsoleList = z.object({ items: z.array(ConsoleRow), nextCursor: z.null() });
-const Ticket = z.object({ ticket: z.string(), expiresAt: z.iso.datetime() });
 
 @ApiTags('consoles')
 @Controller('api/v1/drvms/:drvm/consoles')
@@ -64,7 +63,7 @@ export class ConsolesController {
       'The first message is text: `{"offset": null, "rows": 24, "columns": 80}`; `offset` is that of the last byte seen ' +
       'before, to go on there. Then binary messages are what is typed, and `{"rows", "columns"}` is a new size. Binary messages ' +
       'from the server are what the console shows; text ones say the `{"offset"}` of the next byte, and how it `{"ended"}`.',
-    response: Ticket,
+    response: ConsoleTicket,
     status: 201,
     problems: THROUGH_CONTAINER,
   })

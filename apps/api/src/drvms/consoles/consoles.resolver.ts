@@ -1,16 +1,23 @@
-import { OpenConsole } from '@drvs/contracts';
+import { ConsoleRow, ConsoleTicket as ConsoleTicketView, OpenConsole } from '@drvs/contracts';
 import { Args, ID, Int, Mutation, Query, Resolver } from '@nestjs/graphql';
 import type { Actor } from '../../platform/access/actor.js';
 import { Changer, Reader } from '../../platform/graphql/current-actor.js';
+import { objectType } from '../../platform/graphql/derived-types.js';
 import { ConsolesService } from './consoles.service.js';
-import { Console, ConsoleTicket } from './consoles.types.js';
+
+const Console = objectType(
+  'Console',
+  ConsoleRow.describe('A terminal in a DRVM; it stays open when nobody is attached'),
+);
+
+const ConsoleTicket = objectType('ConsoleTicket', ConsoleTicketView);
 
 @Resolver(() => Console)
 export class ConsolesResolver {
   constructor(private readonly service: ConsolesService) {}
 
   @Query(() => [Console])
-  consoles(@Reader() actor: Actor, @Args('drvm', { type: () => ID }) drvm: string): Promise<Console[]> {
+  consoles(@Reader() actor: Actor, @Args('drvm', { type: () => ID }) drvm: string): Promise<ConsoleRow[]> {
     return this.service.list(actor, drvm);
   }
 
@@ -19,7 +26,7 @@ export class ConsolesResolver {
     @Changer() actor: Actor,
     @Args('drvm', { type: () => ID }) drvm: string,
     @Args('command', { type: () => [String], nullable: true }) command: string[] | null,
-  ): Promise<Console> {
+  ): Promise<ConsoleRow> {
     return this.service.open(actor, drvm, OpenConsole.parse({ command: command ?? [] }));
   }
 
@@ -28,7 +35,7 @@ export class ConsolesResolver {
     @Changer() actor: Actor,
     @Args('drvm', { type: () => ID }) drvm: string,
     @Args('console', { type: () => Int }) console: number,
-  ): Promise<ConsoleTicket> {
+  ): Promise<ConsoleTicketView> {
     return this.service.ticket(actor, drvm, console);
   }
 

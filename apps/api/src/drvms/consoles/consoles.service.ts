@@ -1,4 +1,4 @@
-import { type ConsoleRow, DrvsError, type OpenConsole } from '@drvs/contracts';
+import { type ConsoleRow, type ConsoleTicket, DrvsError, type OpenConsole } from '@drvs/contracts';
 import { Injectable } from '@nestjs/common';
 import { type Actor, actorLabel } from '../../platform/access/actor.js';
 import { requirePermission } from '../../platform/access/permissions.js';
@@ -13,11 +13,6 @@ import type { DrvmRow } from '../state/drvm-view.js';
 const TICKET_FOR_MS = 30_000;
 /** The shell may have to be instrumented first. */
 const OPEN_TIMEOUT_MS = 180_000;
-
-export interface ConsoleTicket {
-  ticket: string;
-  expiresAt: string;
-}
 
 /** Consoles of DRVMs. Who may run programs may use them, those of others too: they are the DRVM's. */
 @Injectable()

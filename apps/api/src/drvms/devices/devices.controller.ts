@@ -1,4 +1,4 @@
-import type { DeviceMoveView, DeviceView, TopologyView } from '@drvs/contracts';
+import { DeviceMoveView, DeviceView, TopologyView } from '@drvs/contracts';
 import { Body, Controller, Delete, Get, HttpCode, Param, Patch, Post, Query } from '@nestjs/common';
 import { ApiTags } from '@nestjs/swagger';
 import { z } from 'zod';
@@ -8,13 +8,7 @@ import type { Actor } from '../../platform/access/actor.js';
 import { CurrentActor } from '../../platform/access/current-actor.js';
 import { IfMatch } from '../../platform/http/etag.js';
 import { ZodPipe } from '../../platform/http/zod.pipe.js';
-import { Endpoint } from '../../platform/openapi/endpoint.js';
-import {
-  DeviceListResponse,
-  DeviceMoveResponse,
-  DeviceResponse,
-  TopologyResponse,
-} from '../../platform/openapi/inventory-responses.js';
+import { Endpoint, listResponse } from '../../platform/openapi/endpoint.js';
 import { DevicesService } from './devices.service.js';
 
 const DeviceDestination = z.strictObject({
@@ -35,7 +29,7 @@ export class DevicesController {
   ) {}
 
   @Get('topology')
-  @Endpoint({ summary: 'Sites, racks and nodes', response: TopologyResponse })
+  @Endpoint({ summary: 'Sites, racks and nodes', response: TopologyView })
   topology(@CurrentActor() actor: Actor): Promise<TopologyView> {
     return this.inventory.topology(actor);
   }
@@ -44,7 +38,7 @@ export class DevicesController {
   @Endpoint({
     summary: 'The devices of all nodes, and who has them; a department sees its own',
     query: DeviceQuery,
-    response: DeviceListResponse,
+    response: listResponse(DeviceView),
   })
   async list(
     @CurrentActor() actor: Actor,
@@ -57,7 +51,7 @@ export class DevicesController {
   @Endpoint({
     summary: 'Take it out of service (reserved 1), or put it into service (0)',
     body: DeviceChange,
-    response: DeviceResponse,
+    response: DeviceView,
     ifMatch: true,
     idempotent: true,
   })
@@ -75,7 +69,7 @@ export class DevicesController {
   @Endpoint({
     summary: 'Give it a device of a node on which it has a slice',
     body: DeviceReference,
-    response: DeviceResponse,
+    response: DeviceView,
     problems: ['StateConflict', 'QuotaExceeded'],
     idempotent: true,
   })
@@ -93,7 +87,7 @@ export class DevicesController {
     summary:
       'Move one of its disks or character devices to one of another node, while programs use it; ask until it is done',
     body: DeviceDestination,
-    response: DeviceMoveResponse,
+    response: DeviceMoveView,
     problems: ['StateConflict', 'QuotaExceeded'],
   })
   move(
@@ -106,7 +100,7 @@ export class DevicesController {
   }
 
   @Delete('drvms/:drvm/devices/:device')
-  @Endpoint({ summary: 'Take a device from it', response: DeviceResponse, idempotent: true })
+  @Endpoint({ summary: 'Take a device from it', response: DeviceView, idempotent: true })
   detach(
     @CurrentActor() actor: Actor,
     @Param('drvm') reference: string,

@@ -1,11 +1,16 @@
+import { DeviceMoveView, DeviceView } from '@drvs/contracts';
 import { Args, ID, Int, Mutation, Query, Resolver } from '@nestjs/graphql';
-import { generationArgument } from '../../cluster/nodes/inventory.resolver.js';
 import { DeviceChange } from '../../cluster/nodes/inventory-request.js';
 import type { Actor } from '../../platform/access/actor.js';
 import { Changer, Reader } from '../../platform/graphql/current-actor.js';
+import { objectType } from '../../platform/graphql/derived-types.js';
+import { generationArgument } from '../../platform/graphql/generation-argument.js';
 import { withoutNulls } from '../../platform/graphql/without-nulls.js';
 import { DevicesService } from './devices.service.js';
-import { DeviceMove, ProvidedDevice } from './devices.types.js';
+
+const ProvidedDevice = objectType('ProvidedDevice', DeviceView);
+
+const DeviceMove = objectType('DeviceMove', DeviceMoveView);
 
 @Resolver()
 export class DevicesResolver {
@@ -17,7 +22,7 @@ export class DevicesResolver {
     @Args('node', { type: () => String, nullable: true }) node?: string,
     @Args('drvm', { type: () => ID, nullable: true }) drvm?: string,
     @Args('type', { type: () => String, nullable: true }) type?: string,
-  ): Promise<ProvidedDevice[]> {
+  ): Promise<DeviceView[]> {
     return this.devices.list(actor, withoutNulls({ node, drvm, type }));
   }
 
@@ -27,7 +32,7 @@ export class DevicesResolver {
     @Args('device', { type: () => ID, description: 'Its id, or NODE/KEY' }) device: string,
     @Args('reserved', { type: () => Int, description: '1 takes it out of service' }) reserved: number,
     @Args('generation', generationArgument) generation: number | null,
-  ): Promise<ProvidedDevice> {
+  ): Promise<DeviceView> {
     return this.devices.change(actor, device, DeviceChange.parse({ reserved }), generation ?? null);
   }
 
@@ -36,7 +41,7 @@ export class DevicesResolver {
     @Changer() actor: Actor,
     @Args('drvm', { type: () => ID }) drvm: string,
     @Args('device', { type: () => ID, description: 'Its id, or NODE/KEY' }) device: string,
-  ): Promise<ProvidedDevice> {
+  ): Promise<DeviceView> {
     return this.devices.attach(actor, drvm, device);
   }
 
@@ -45,7 +50,7 @@ export class DevicesResolver {
     @Changer() actor: Actor,
     @Args('drvm', { type: () => ID }) drvm: string,
     @Args('device', { type: () => ID }) device: string,
-  ): Promise<ProvidedDevice> {
+  ): Promise<DeviceView> {
     return this.devices.detach(actor, drvm, device);
   }
 
@@ -56,7 +61,7 @@ export class DevicesResolver {
     @Args('device', { type: () => ID }) device: string,
     @Args('to', { type: () => ID, description: 'A free device of the same kind, as large at least' })
     to: string,
-  ): Promise<DeviceMove> {
+  ): Promise<DeviceMoveView> {
     return this.devices.move(actor, drvm, device, to);
   }
 }

@@ -1,9 +1,12 @@
+import { FileStat as FileStatView } from '@drvs/contracts';
 import { Args, ID, Mutation, Query, Resolver } from '@nestjs/graphql';
 import type { Actor } from '../../platform/access/actor.js';
 import { Changer, Reader } from '../../platform/graphql/current-actor.js';
+import { objectType } from '../../platform/graphql/derived-types.js';
 import { Path, Rename } from './file-requests.js';
 import { FilesService } from './files.service.js';
-import { FileStat } from './files.types.js';
+
+const FileStat = objectType('FileStat', FileStatView);
 
 @Resolver()
 export class FilesResolver {
@@ -14,7 +17,7 @@ export class FilesResolver {
     @Reader() actor: Actor,
     @Args('drvm', { type: () => ID }) drvm: string,
     @Args('path') path: string,
-  ): Promise<FileStat[]> {
+  ): Promise<FileStatView[]> {
     return this.fileService.list(actor, drvm, path);
   }
 
@@ -23,7 +26,7 @@ export class FilesResolver {
     @Reader() actor: Actor,
     @Args('drvm', { type: () => ID }) drvm: string,
     @Args('path') path: string,
-  ): Promise<FileStat> {
+  ): Promise<FileStatView> {
     return this.fileService.stat(actor, drvm, Path.parse(path));
   }
 
@@ -33,7 +36,7 @@ export class FilesResolver {
     @Args('drvm', { type: () => ID }) drvm: string,
     @Args('path') path: string,
     @Args('parents', { type: () => Boolean, defaultValue: false }) parents: boolean,
-  ): Promise<FileStat> {
+  ): Promise<FileStatView> {
     return this.fileService.makeDirectory(actor, drvm, Path.parse(path), parents);
   }
 
@@ -43,7 +46,7 @@ export class FilesResolver {
     @Args('drvm', { type: () => ID }) drvm: string,
     @Args('from') from: string,
     @Args('to') to: string,
-  ): Promise<FileStat> {
+  ): Promise<FileStatView> {
     const names = Rename.parse({ from, to });
     return this.fileService.rename(actor, drvm, names.from, names.to);
   }

@@ -1,4 +1,4 @@
-import type { LeaseView } from '@drvs/contracts';
+import { LeaseView } from '@drvs/contracts';
 import { Body, Controller, Delete, Get, HttpCode, Param, Post, Put } from '@nestjs/common';
 import { ApiTags } from '@nestjs/swagger';
 import type { z } from 'zod';
@@ -7,7 +7,6 @@ import { CurrentActor } from '../../platform/access/current-actor.js';
 import { IfMatch } from '../../platform/http/etag.js';
 import { ZodPipe } from '../../platform/http/zod.pipe.js';
 import { Endpoint } from '../../platform/openapi/endpoint.js';
-import { LeaseResponse } from '../../platform/openapi/inventory-responses.js';
 import { LeaseExtension, LeaseTerms } from '../placement/lease-request.js';
 import { LeasesService } from './leases.service.js';
 
@@ -17,7 +16,7 @@ export class LeasesController {
   constructor(private readonly leases: LeasesService) {}
 
   @Get()
-  @Endpoint({ summary: 'For how long it may be had', response: LeaseResponse })
+  @Endpoint({ summary: 'For how long it may be had', response: LeaseView })
   show(@CurrentActor() actor: Actor, @Param('drvm') reference: string): Promise<LeaseView> {
     return this.leases.show(actor, reference);
   }
@@ -26,7 +25,7 @@ export class LeasesController {
   @Endpoint({
     summary: 'Give it a lease, or another one',
     body: LeaseTerms,
-    response: LeaseResponse,
+    response: LeaseView,
     ifMatch: true,
     idempotent: true,
   })
@@ -44,7 +43,7 @@ export class LeasesController {
   @Endpoint({
     summary: 'Let it go on for longer',
     body: LeaseExtension,
-    response: LeaseResponse,
+    response: LeaseView,
     problems: ['StateConflict'],
     ifMatch: true,
     idempotent: true,

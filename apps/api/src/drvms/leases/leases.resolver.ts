@@ -1,20 +1,25 @@
-import { DrvsError } from '@drvs/contracts';
+import { DrvsError, LeaseView } from '@drvs/contracts';
 import { Args, ID, Int, Mutation, Query, Resolver } from '@nestjs/graphql';
 import type { Actor } from '../../platform/access/actor.js';
 import { Changer, Reader } from '../../platform/graphql/current-actor.js';
+import { objectType } from '../../platform/graphql/derived-types.js';
 import { generationArgument } from '../../platform/graphql/generation-argument.js';
 import { withoutNulls } from '../../platform/graphql/without-nulls.js';
 import { LeaseExtension, LeaseTerms } from '../placement/lease-request.js';
 import { LeaseInput } from '../placement/placement.types.js';
 import { LeasesService } from './leases.service.js';
-import { Lease } from './leases.types.js';
+
+const Lease = objectType('Lease', LeaseView);
 
 @Resolver()
 export class LeasesResolver {
   constructor(private readonly leases: LeasesService) {}
 
   @Query(() => Lease, { nullable: true })
-  async lease(@Reader() actor: Actor, @Args('drvm', { type: () => ID }) drvm: string): Promise<Lease | null> {
+  async lease(
+    @Reader() actor: Actor,
+    @Args('drvm', { type: () => ID }) drvm: string,
+  ): Promise<LeaseView | null> {
     try {
       return await this.leases.show(actor, drvm);
     } catch (error) {
@@ -27,9 +32,9 @@ export class LeasesResolver {
   setLease(
     @Changer() actor: Actor,
     @Args('drvm', { type: () => ID }) drvm: string,
-    @Args('lease') lease: LeaseInput,
+    @Args('lease', { type: () => LeaseInput }) lease: LeaseInput,
     @Args('generation', generationArgument) generation?: number | null,
-  ): Promise<Lease> {
+  ): Promise<LeaseView> {
     return this.leases.set(actor, drvm, LeaseTerms.parse(withoutNulls(lease)), generation ?? null);
   }
 
@@ -39,7 +44,7 @@ export class LeasesResolver {
     @Args('drvm', { type: () => ID }) drvm: string,
     @Args('bySeconds', { type: () => Int }) bySeconds: number,
     @Args('generation', generationArgument) generation?: number | null,
-  ): Promise<Lease> {
+  ): Promise<LeaseView> {
     return this.leases.extend(actor, drvm, LeaseExtension.parse({ bySeconds }), generation ?? null);
   }
 

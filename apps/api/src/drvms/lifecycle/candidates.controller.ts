@@ -1,18 +1,11 @@
-import type { CandidatesView, CandidateView, ExplanationView, WaitingView } from '@drvs/contracts';
+import { CandidatesView, CandidateView, ExplanationView, WaitingView } from '@drvs/contracts';
 import { Body, Controller, Delete, Get, HttpCode, Param, Post } from '@nestjs/common';
 import { ApiTags } from '@nestjs/swagger';
 import { z } from 'zod';
 import type { Actor } from '../../platform/access/actor.js';
 import { CurrentActor } from '../../platform/access/current-actor.js';
 import { ZodPipe } from '../../platform/http/zod.pipe.js';
-import { Endpoint } from '../../platform/openapi/endpoint.js';
-import {
-  CandidateResponse,
-  CandidatesResponse,
-  ExplanationResponse,
-  WaitingListResponse,
-  WaitingResponse,
-} from '../../platform/openapi/inventory-responses.js';
+import { Endpoint, listResponse } from '../../platform/openapi/endpoint.js';
 import { FROM_LEDGER } from '../../platform/openapi/problems.js';
 import { CandidateQuery, CandidatesService, HypotheticalDrvm } from '../placement/candidates.service.js';
 import { QueueService } from './queue.service.js';
@@ -32,7 +25,7 @@ export class CandidatesController {
     description:
       'A candidate is kept for a quarter of an hour, and claimed by `candidate` when the DRVM is created.',
     body: CandidateQuery,
-    response: CandidatesResponse,
+    response: CandidatesView,
     problems: FROM_LEDGER,
   })
   list(
@@ -45,7 +38,7 @@ export class CandidatesController {
   @Get('allocation-candidates/:candidate')
   @Endpoint({
     summary: 'A candidate that was listed, and what it was listed for',
-    response: z.object({ candidate: CandidateResponse, request: z.record(z.string(), z.unknown()) }),
+    response: z.object({ candidate: CandidateView, request: z.record(z.string(), z.unknown()) }),
   })
   show(
     @CurrentActor() actor: Actor,
@@ -59,7 +52,7 @@ export class CandidatesController {
   @Endpoint({
     summary: 'Whether a DRVM would fit: now, not now, or never; why, and what would change it',
     body: HypotheticalDrvm,
-    response: ExplanationResponse,
+    response: ExplanationView,
   })
   explain(
     @CurrentActor() actor: Actor,
@@ -71,14 +64,14 @@ export class CandidatesController {
   @Get('queue')
   @Endpoint({
     summary: 'Creations that wait for room, in the order in which they would be let in',
-    response: WaitingListResponse,
+    response: listResponse(WaitingView),
   })
   async waiting(@CurrentActor() actor: Actor): Promise<{ items: WaitingView[] }> {
     return { items: await this.queue.list(actor) };
   }
 
   @Get('queue/:request')
-  @Endpoint({ summary: 'One of them', response: WaitingResponse })
+  @Endpoint({ summary: 'One of them', response: WaitingView })
   waits(@CurrentActor() actor: Actor, @Param('request') id: string): Promise<WaitingView> {
     return this.queue.show(actor, id);
   }
@@ -86,7 +79,7 @@ export class CandidatesController {
   @Delete('queue/:request')
   @Endpoint({
     summary: 'Take it out of the queue',
-    response: WaitingResponse,
+    response: WaitingView,
     problems: ['StateConflict'],
     idempotent: true,
   })

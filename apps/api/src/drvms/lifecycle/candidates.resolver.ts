@@ -59,7 +59,7 @@ export class CandidatesResolver {
       reason: 'there was room',
       attempts: 0,
       notBefore: null,
-    };
+    } as const;
     return {
       ...ended,
       id,

@@ -1,11 +1,9 @@
-import type { DrvmView, OperationView, WaitingView } from '@drvs/contracts';
+import { DrvmOperationView, type DrvmView, type OperationView, PlanView, WaitingView } from '@drvs/contracts';
 import type { FastifyReply } from 'fastify';
 import { z } from 'zod';
 import type { Actor } from '../../platform/access/actor.js';
 import type { EndpointDescription } from '../../platform/openapi/endpoint.js';
-import { WaitingResponse } from '../../platform/openapi/inventory-responses.js';
 import { FROM_LEDGER } from '../../platform/openapi/problems.js';
-import { DrvmOperationResponse, PlanResponse, type PlanView } from '../../platform/openapi/responses.js';
 import type { NewDrvm } from '../placement/drvm-request.js';
 import type { DrvmsService } from './drvms.service.js';
 import type { QueueService } from './queue.service.js';
@@ -18,8 +16,8 @@ export type CreationResponse =
 /** What a creation may answer, whatever its request was made of. */
 export const CREATION_RESPONSES = {
   status: 202,
-  response: DrvmOperationResponse,
-  otherResponses: { 200: PlanResponse, 201: z.object({ waiting: WaitingResponse }) },
+  response: DrvmOperationView,
+  otherResponses: { 200: PlanView, 201: z.object({ waiting: WaitingView }) },
   problems: ['AlreadyExists', ...FROM_LEDGER],
   idempotent: true,
 } satisfies Partial<EndpointDescription>;

@@ -15,7 +15,7 @@ import { sumAmounts } from '../../platform/resources/amounts.js';
 import type { SealedNode } from '../placement/cluster-snapshot.js';
 import type { Affinities } from '../placement/placement-terms.js';
 import { ceilingColumns } from '../placement/placement-writes.js';
-import { type DrvmViewRow, drvmViewOf } from '../state/drvm-view.js';
+import { type DrvmViewRow, drvmViewOf } from '../state/drvm.repository.js';
 import type { PlacedMember } from './drvm-batch.js';
 
 /** The statement that writes planned DRVMs down: the function of the database says what it looks at before. */

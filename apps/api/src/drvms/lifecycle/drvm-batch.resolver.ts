@@ -1,15 +1,43 @@
-import { Args, Mutation, Parent, ResolveField, Resolver } from '@nestjs/graphql';
+import {
+  Args,
+  Field,
+  ID,
+  InputType,
+  Mutation,
+  ObjectType,
+  OmitType,
+  Parent,
+  ResolveField,
+  Resolver,
+} from '@nestjs/graphql';
 import { OperationsService } from '../../operations/operations.service.js';
 import { Operation, operationObject } from '../../operations/operations.types.js';
 import type { Actor } from '../../platform/access/actor.js';
 import { Changer, Reader } from '../../platform/graphql/current-actor.js';
 import { withoutNulls } from '../../platform/graphql/without-nulls.js';
 import { requestParts } from '../placement/create-drvm-input.js';
+import { CreateDrvmInput } from '../placement/placement.types.js';
 import { Drvm } from '../state/drvms.types.js';
 import { NewDrvms } from './drvm-batch.js';
-import { BatchDrvmInput, CreatedDrvm } from './drvm-batch.types.js';
 import { DrvmObjects } from './drvm-objects.js';
 import { DrvmsService } from './drvms.service.js';
+
+@InputType({ description: 'A DRVM among several that are made together' })
+class BatchDrvmInput extends OmitType(CreateDrvmInput, [
+  'tenant',
+  'affinity',
+  'antiAffinity',
+  'devices',
+  'candidate',
+  'lease',
+] as const) {}
+
+@ObjectType()
+class CreatedDrvm {
+  @Field(() => ID) operationId!: string;
+  @Field(() => ID) drvmId!: string;
+  @Field() name!: string;
+}
 
 /** Many DRVMs at once; what is asked of each is read only where somebody asks for it. */
 @Resolver(() => CreatedDrvm)

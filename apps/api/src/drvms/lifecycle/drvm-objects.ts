@@ -6,24 +6,16 @@ import { requirePermission } from '../../platform/access/permissions.js';
 import { Database } from '../../platform/database/database.js';
 import { orNull } from '../../platform/graphql/or-null.js';
 import { decodeCursor, type PageQuery, pageOf } from '../../platform/http/paging.js';
+import { drvmViewOf } from '../state/drvm.repository.js';
 import { type DrvmRow, WITH_SLICES } from '../state/drvm-view.js';
 import type { Drvm } from '../state/drvms.types.js';
-import { protectionOf } from '../state/protection.js';
 import { DrvmsService } from './drvms.service.js';
 
 export function drvmObject(row: DrvmRow): Drvm {
+  const { nodes: _, ...view } = drvmViewOf(row);
   return {
-    id: row.id,
-    name: row.name,
-    tenant: row.tenant.name,
+    ...view,
     tenantId: row.tenantId,
-    dvos: row.dvos,
-    state: row.state,
-    detail: row.detail,
-    createdAt: row.createdAt.toISOString(),
-    generation: row.generation,
-    replicas: row.replicas,
-    protection: protectionOf(row, Date.now()),
     slices: row.slices.map((slice) => sliceObject(slice, slice.node.name, row.name, row.tenant.name)),
   };
 }

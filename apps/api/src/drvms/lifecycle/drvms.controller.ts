@@ -1,20 +1,14 @@
-import type { DrvmView, OperationView, Page } from '@drvs/contracts';
+import { DrvmView, OperationView, type Page } from '@drvs/contracts';
 import { Body, Controller, Delete, Get, HttpCode, Param, Post, Query, Res } from '@nestjs/common';
 import { ApiTags } from '@nestjs/swagger';
 import type { FastifyReply } from 'fastify';
-import type { z } from 'zod';
+import { z } from 'zod';
 import type { Actor } from '../../platform/access/actor.js';
 import { CurrentActor } from '../../platform/access/current-actor.js';
 import { IfMatch } from '../../platform/http/etag.js';
 import { ZodPipe } from '../../platform/http/zod.pipe.js';
-import { Endpoint } from '../../platform/openapi/endpoint.js';
+import { Endpoint, listResponse, pageResponse } from '../../platform/openapi/endpoint.js';
 import { FROM_LEDGER } from '../../platform/openapi/problems.js';
-import {
-  DrvmBatchResponse,
-  DrvmResponse,
-  OperationResponse,
-  pageResponse,
-} from '../../platform/openapi/responses.js';
 import { NewDrvm } from '../placement/drvm-request.js';
 import { CREATION_RESPONSES, type CreationResponse, respondToCreation } from './creation-response.js';
 import { NewDrvms } from './drvm-batch.js';
@@ -31,7 +25,7 @@ export class DrvmsController {
   ) {}
 
   @Get()
-  @Endpoint({ summary: 'The DRVMs', query: DrvmQuery, response: pageResponse(DrvmResponse) })
+  @Endpoint({ summary: 'The DRVMs', query: DrvmQuery, response: pageResponse(DrvmView) })
   list(
     @CurrentActor() actor: Actor,
     @Query(new ZodPipe(DrvmQuery)) query: z.infer<typeof DrvmQuery>,
@@ -62,7 +56,7 @@ export class DrvmsController {
     summary: 'Create several DRVMs of a tenant, all or none; each has an operation of its own',
     body: NewDrvms,
     status: 202,
-    response: DrvmBatchResponse,
+    response: listResponse(z.object({ operationId: z.string(), drvm: DrvmView })),
     problems: ['AlreadyExists', ...FROM_LEDGER],
     idempotent: true,
   })
@@ -74,7 +68,7 @@ export class DrvmsController {
   }
 
   @Get(':drvm')
-  @Endpoint({ summary: 'A DRVM, by id, name or tenant~name', response: DrvmResponse })
+  @Endpoint({ summary: 'A DRVM, by id, name or tenant~name', response: DrvmView })
   show(@CurrentActor() actor: Actor, @Param('drvm') reference: string): Promise<DrvmView> {
     return this.drvms.show(actor, reference);
   }
@@ -86,7 +80,7 @@ export class DrvmsController {
     description: 'The operation fails with `StorageLost` when no node has a current copy of its files.',
     body: StartDrvm,
     status: 202,
-    response: OperationResponse,
+    response: OperationView,
     ifMatch: true,
     idempotent: true,
   })
@@ -104,7 +98,7 @@ export class DrvmsController {
   @Endpoint({
     summary: 'Stop its containers; files stay',
     status: 202,
-    response: OperationResponse,
+    response: OperationView,
     ifMatch: true,
     idempotent: true,
   })
@@ -121,7 +115,7 @@ export class DrvmsController {
   @Endpoint({
     summary: 'Delete it with its files and give its resources back',
     status: 202,
-    response: OperationResponse,
+    response: OperationView,
     ifMatch: true,
     idempotent: true,
   })

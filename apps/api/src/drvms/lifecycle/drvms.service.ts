@@ -4,6 +4,7 @@ import {
   NODE_DOWN_AFTER_MS,
   type OperationView,
   type Page,
+  type PlanView,
   type ResourceAmounts,
 } from '@drvs/contracts';
 import {
@@ -38,7 +39,6 @@ import { recordEvent } from '../../platform/events/record-event.js';
 import { requireGeneration } from '../../platform/http/etag.js';
 import { decodeCursor, PageQuery, pageOf } from '../../platform/http/paging.js';
 import { isId } from '../../platform/http/reference.js';
-import type { PlanView } from '../../platform/openapi/responses.js';
 import { fromAmounts, sumAmounts } from '../../platform/resources/amounts.js';
 import { requireNothingUnderWay } from '../containers/change-records.js';
 import { claimedPlan } from '../placement/candidate-store.js';
@@ -54,9 +54,9 @@ import { leaseColumns } from '../placement/lease-request.js';
 import { type Affinities, devicesAsked, NO_AFFINITIES } from '../placement/placement-terms.js';
 import { resolveAffinities, writeDevices } from '../placement/placement-writes.js';
 import type { BackupWork } from '../state/backup-work.js';
-import { drvmRepository } from '../state/drvm.repository.js';
+import { drvmRepository, drvmViewOf } from '../state/drvm.repository.js';
 import { DrvmReads } from '../state/drvm-reads.js';
-import { type DrvmRow, drvmViewOf, findDrvm, WITH_SLICES } from '../state/drvm-view.js';
+import { type DrvmRow, findDrvm, WITH_SLICES } from '../state/drvm-view.js';
 import { leaseRepository } from '../state/lease.repository.js';
 import {
   Creation,

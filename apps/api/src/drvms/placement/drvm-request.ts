@@ -5,6 +5,7 @@ import {
   DvosKind,
   MIN_SLICE_CPU_MILLI,
   MIN_SLICE_MEMORY_MIB,
+  type PlanView,
   requireFeature,
 } from '@drvs/contracts';
 import {
@@ -19,7 +20,6 @@ import {
 import { z } from 'zod';
 import { Name } from '../../identity/tenants/tenants.service.js';
 import type { Actor } from '../../platform/access/actor.js';
-import type { PlanView } from '../../platform/openapi/responses.js';
 import { fromAmounts, sumAmounts, toAmounts } from '../../platform/resources/amounts.js';
 import { NO_AFFINITIES, PLACEMENT_TERMS, placementRules } from './placement-terms.js';
 

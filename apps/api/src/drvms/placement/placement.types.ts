@@ -1,45 +1,25 @@
-import { Field, Float, ID, InputType, Int, ObjectType } from '@nestjs/graphql';
+import { Amounts, PlanRejectionView, PlanStepWhy as PlanStepWhyView, PlanView } from '@drvs/contracts';
+import { Field, Float, ID, InputType, Int } from '@nestjs/graphql';
+import { z } from 'zod';
+import { INTEGER_AMOUNTS, inputType, objectType } from '../../platform/graphql/derived-types.js';
+import { LeaseTerms } from './lease-request.js';
 
-@ObjectType()
-export class PlanStepWhy {
-  @Field({ description: 'A word of a closed vocabulary' }) code!: string;
-}
+export const PlanStepWhy = objectType('PlanStepWhy', PlanStepWhyView);
 
-@ObjectType()
-export class PlanStep {
-  @Field() action!: string;
-  @Field() node!: string;
-  @Field(() => Float) cpu!: number;
-  @Field(() => Int) memoryMiB!: number;
-  @Field(() => Int) diskGiB!: number;
-  @Field() reason!: string;
-  @Field(() => PlanStepWhy, { nullable: true, description: 'The reason, for programs' }) why?: PlanStepWhy;
-}
+export const PlanRejection = objectType('PlanRejection', PlanRejectionView);
 
-@ObjectType()
-export class PlanRejection {
-  @Field() what!: string;
-  @Field() reason!: string;
-  @Field(() => String, { nullable: true }) rule?: string;
-  @Field(() => String, { nullable: true, description: 'not-now or never' }) when?: string;
-  @Field(() => String, { nullable: true, description: 'What somebody could change' }) advice?: string;
-}
+export const Plan = objectType(
+  'Plan',
+  PlanView.omit({ gain: true, cost: true }).extend({
+    steps: z.array(PlanView.shape.steps.element.partial({ why: true })),
+    rejected: z.array(PlanRejection.schema),
+  }),
+  { steps: 'PlanStep' },
+);
+export type Plan = InstanceType<typeof Plan>;
 
-@ObjectType()
-export class Plan {
-  @Field(() => ID) id!: string;
-  @Field() kind!: string;
-  @Field(() => [PlanStep]) steps!: PlanStep[];
-  @Field(() => [PlanRejection]) rejected!: PlanRejection[];
-}
-
-@InputType()
-export class CeilingInput {
-  @Field(() => Float, { nullable: true }) cpu?: number;
-  @Field(() => Int, { nullable: true }) memoryMiB?: number;
-  @Field(() => Int, { nullable: true }) diskGiB?: number;
-  @Field(() => Int, { nullable: true }) networkMbps?: number;
-}
+export const CeilingInput = inputType('CeilingInput', Amounts.partial(), INTEGER_AMOUNTS);
+export type CeilingInput = InstanceType<typeof CeilingInput>;
 
 @InputType()
 export class DeviceNeedInput {
@@ -48,16 +28,8 @@ export class DeviceNeedInput {
   @Field(() => [String], { nullable: true, defaultValue: [] }) traits!: string[];
 }
 
-@InputType({ description: 'It says either when it ends or for how long it is' })
-export class LeaseInput {
-  @Field(() => String, { nullable: true }) startsAt?: string;
-  @Field(() => String, { nullable: true }) endsAt?: string;
-  @Field(() => Int, { nullable: true }) forSeconds?: number;
-  @Field(() => Int, { nullable: true, description: 'Files are kept so long after the end' })
-  keepSeconds?: number;
-  @Field(() => String, { nullable: true, description: 'stop, shrink or notify' }) idleAction?: string;
-  @Field(() => Int, { nullable: true }) idleAfterSeconds?: number;
-}
+export const LeaseInput = inputType('LeaseInput', LeaseTerms.describe('Give either the end or the duration'));
+export type LeaseInput = InstanceType<typeof LeaseInput>;
 
 @InputType()
 export class CreateDrvmInput {

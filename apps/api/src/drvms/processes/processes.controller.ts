@@ -2,7 +2,7 @@ import {
   ExitStatus,
   MigrationMode,
   MigrationPreview,
-  type OperationView,
+  OperationView,
   ProcessRow,
   StartProcess,
 } from '@drvs/contracts';
@@ -17,7 +17,6 @@ import { StreamedResponse } from '../../platform/http/streamed-response.js';
 import { ZodPipe } from '../../platform/http/zod.pipe.js';
 import { Endpoint } from '../../platform/openapi/endpoint.js';
 import { THROUGH_CONTAINER } from '../../platform/openapi/problems.js';
-import { OperationResponse } from '../../platform/openapi/responses.js';
 import { AttachmentService } from './attachment.service.js';
 import { ProcessesService } from './processes.service.js';
 
@@ -147,7 +146,7 @@ export class ProcessesController {
   @Endpoint({
     summary: 'Move a process to another node while it runs',
     body: Migrate,
-    response: OperationResponse,
+    response: OperationView,
     status: 202,
     problems: [...THROUGH_CONTAINER, 'MigrationUnderWay'],
     idempotent: true,

@@ -1,35 +1,14 @@
+import { MigrationPreview as MigrationPreviewView, ProcessRow } from '@drvs/contracts';
 import { Field, Float, InputType, Int, ObjectType } from '@nestjs/graphql';
+import { objectType } from '../../platform/graphql/derived-types.js';
 
-@ObjectType()
-export class Process {
-  @Field(() => Int) pid!: number;
-  @Field(() => Int) ppid!: number;
-  @Field() node!: string;
-  @Field() state!: string;
-  @Field(() => Float) cpuMs!: number;
-  @Field(() => Float) memoryBytes!: number;
-  @Field() command!: string;
-  @Field() startedAt!: string;
-  @Field(() => Int, { nullable: true }) exitCode!: number | null;
-  @Field(() => String, { nullable: true }) signal!: string | null;
-}
+export const Process = objectType('Process', ProcessRow.omit({ endpoint: true }));
+export type Process = InstanceType<typeof Process>;
 
-@ObjectType()
-class MigrationCheck {
-  @Field({ description: 'gone, already-there, not-running, closed, no-memory or busy' }) code!: string;
-  @Field(() => Int, { nullable: true, description: 'Null: it is about the node' }) pid!: number | null;
-  @Field({ description: 'Nothing moves while it is so; else it is only a warning' }) isStop!: boolean;
-  @Field() text!: string;
-}
-
-@ObjectType({ description: 'What moving processes to a node would take, before any is moved' })
-export class MigrationPreview {
-  @Field() to!: string;
-  @Field(() => Float) bytes!: number;
-  @Field(() => Float, { description: 'Expected, of all pauses together' }) pauseMs!: number;
-  @Field(() => Float) seconds!: number;
-  @Field(() => [MigrationCheck]) checks!: MigrationCheck[];
-}
+export const MigrationPreview = objectType('MigrationPreview', MigrationPreviewView, {
+  checks: 'MigrationCheck',
+});
+export type MigrationPreview = InstanceType<typeof MigrationPreview>;
 
 @ObjectType({ description: 'Some of the processes of a DRVM' })
 export class ProcessPage {

@@ -1,33 +1,18 @@
-import { Args, Field, ID, Mutation, ObjectType, Query, Resolver } from '@nestjs/graphql';
+import { AdoptedDrvm, QuarantinedCopy } from '@drvs/contracts';
+import { Args, Mutation, Query, Resolver } from '@nestjs/graphql';
 import type { Actor } from '../../platform/access/actor.js';
 import { Changer, Reader } from '../../platform/graphql/current-actor.js';
+import { objectType } from '../../platform/graphql/derived-types.js';
 import { fromZod } from '../../platform/http/problem.filter.js';
 import { AdoptionRequest, AdoptionService } from './adoption.service.js';
 import { QuarantineService } from './quarantine.service.js';
 
-@ObjectType('QuarantinedCopy', {
-  description: 'A copy of a DRVM on a node that the database cannot account for',
-})
-class QuarantinedCopyObject {
-  @Field(() => ID) drvmId!: string;
-  @Field(() => String, { nullable: true }) name!: string | null;
-  @Field(() => String, { nullable: true }) tenant!: string | null;
-  @Field() node!: string;
-  @Field({ description: 'unknown, newer, detached or superseded' }) reason!: string;
-  @Field({ description: 'primary, replica, compute or unknown' }) role!: string;
-  @Field() state!: string;
-  @Field(() => String, { nullable: true }) folder!: string | null;
-  @Field() since!: string;
-}
+const QuarantinedCopyObject = objectType(
+  'QuarantinedCopy',
+  QuarantinedCopy.describe('A copy of a DRVM on a node that the database cannot account for'),
+);
 
-@ObjectType('AdoptedDrvm')
-class AdoptedDrvmObject {
-  @Field(() => ID) drvmId!: string;
-  @Field() name!: string;
-  @Field() tenant!: string;
-  @Field(() => [String]) nodes!: string[];
-  @Field(() => [String], { description: 'What could not be restored' }) warnings!: string[];
-}
+const AdoptedDrvmObject = objectType('AdoptedDrvm', AdoptedDrvm);
 
 const OPTIONAL = { type: () => String, nullable: true };
 
@@ -39,7 +24,7 @@ export class QuarantineResolver {
   ) {}
 
   @Query(() => [QuarantinedCopyObject])
-  quarantine(@Reader() actor: Actor): Promise<QuarantinedCopyObject[]> {
+  quarantine(@Reader() actor: Actor): Promise<QuarantinedCopy[]> {
     return this.copies.list(actor);
   }
 
@@ -50,7 +35,7 @@ export class QuarantineResolver {
     @Args('tenant', OPTIONAL) tenant: string | null,
     @Args('name', OPTIONAL) name: string | null,
     @Args('partial', { type: () => Boolean, defaultValue: false }) partial: boolean,
-  ): Promise<AdoptedDrvmObject> {
+  ): Promise<AdoptedDrvm> {
     const request = AdoptionRequest.safeParse({
       tenant: tenant ?? undefined,
       name: name ?? undefined,
@@ -65,7 +50,7 @@ export class QuarantineResolver {
     @Changer() actor: Actor,
     @Args('drvm') drvm: string,
     @Args('node', OPTIONAL) node: string | null,
-  ): Promise<QuarantinedCopyObject[]> {
+  ): Promise<QuarantinedCopy[]> {
     return this.copies.purge(actor, drvm, { node: node ?? undefined });
   }
 }

@@ -1,12 +1,10 @@
-import type { LoanView } from '@drvs/contracts';
+import { LoanView } from '@drvs/contracts';
 import { Controller, Get, Query } from '@nestjs/common';
 import { ApiTags } from '@nestjs/swagger';
-import { z } from 'zod';
 import type { Actor } from '../../platform/access/actor.js';
 import { CurrentActor } from '../../platform/access/current-actor.js';
 import { ZodPipe } from '../../platform/http/zod.pipe.js';
-import { Endpoint } from '../../platform/openapi/endpoint.js';
-import { LoanResponse } from '../../platform/openapi/responses.js';
+import { Endpoint, listResponse } from '../../platform/openapi/endpoint.js';
 import { LoanQuery, LoansService } from './loans.service.js';
 
 @ApiTags('loans')
@@ -18,7 +16,7 @@ export class LoansController {
   @Endpoint({
     summary: 'What is lent and borrowed of the CPU of the nodes now',
     query: LoanQuery,
-    response: z.object({ items: z.array(LoanResponse) }),
+    response: listResponse(LoanView),
   })
   async list(
     @CurrentActor() actor: Actor,

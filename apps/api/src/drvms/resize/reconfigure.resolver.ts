@@ -1,14 +1,29 @@
-import type { LoanView } from '@drvs/contracts';
-import { Args, ID, Int, Mutation, Query, Resolver } from '@nestjs/graphql';
+import { LoanView } from '@drvs/contracts';
+import { Args, Field, Float, ID, InputType, Int, Mutation, Query, Resolver } from '@nestjs/graphql';
 import { Operation, operationObject } from '../../operations/operations.types.js';
 import type { Actor } from '../../platform/access/actor.js';
 import { Changer, Reader } from '../../platform/graphql/current-actor.js';
+import { objectType } from '../../platform/graphql/derived-types.js';
 import { withoutNulls } from '../../platform/graphql/without-nulls.js';
-import { Plan } from '../placement/placement.types.js';
+import { CeilingInput, Plan } from '../placement/placement.types.js';
 import { LoansService } from './loans.service.js';
 import { ResizeService } from './resize.service.js';
-import { Loan, ResizeDrvmInput } from './resize.types.js';
 import { ResizeDrvm } from './resize-request.js';
+
+@InputType({ description: 'New sums over the DRVM; what is left out stays as it is' })
+class ResizeDrvmInput {
+  @Field(() => Float, { nullable: true }) cpu?: number;
+  @Field(() => Int, { nullable: true }) memoryMiB?: number;
+  @Field(() => Int, { nullable: true }) diskGiB?: number;
+  @Field(() => Int, { nullable: true }) networkMbps?: number;
+  @Field(() => CeilingInput, { nullable: true, description: 'Up to these sums it may borrow' })
+  ceiling?: CeilingInput;
+  @Field(() => Int, { nullable: true, description: 'On how many nodes' }) nodeCount?: number;
+  @Field(() => [String], { nullable: true, description: 'Nodes that come' }) addNodes?: string[];
+  @Field(() => [String], { nullable: true, description: 'Nodes that go' }) removeNodes?: string[];
+}
+
+const Loan = objectType('Loan', LoanView);
 
 /** Changes of running DRVMs, and what they lend to each other. */
 @Resolver()

@@ -1,4 +1,4 @@
-import type { OperationView } from '@drvs/contracts';
+import { OperationView, PlanView } from '@drvs/contracts';
 import { Body, Controller, HttpCode, Param, Patch, Res } from '@nestjs/common';
 import { ApiTags } from '@nestjs/swagger';
 import type { FastifyReply } from 'fastify';
@@ -8,7 +8,6 @@ import { IfMatch } from '../../platform/http/etag.js';
 import { ZodPipe } from '../../platform/http/zod.pipe.js';
 import { Endpoint } from '../../platform/openapi/endpoint.js';
 import { FROM_LEDGER } from '../../platform/openapi/problems.js';
-import { OperationResponse, PlanResponse, type PlanView } from '../../platform/openapi/responses.js';
 import { ResizeService } from './resize.service.js';
 import { ResizeDrvm } from './resize-request.js';
 
@@ -23,8 +22,8 @@ export class ResizeController {
     summary: 'Make it larger or smaller, or bring it to other nodes, as it runs; with dryRun only plan it',
     body: ResizeDrvm,
     status: 202,
-    response: OperationResponse,
-    otherResponses: { 200: PlanResponse },
+    response: OperationView,
+    otherResponses: { 200: PlanView },
     problems: ['StateConflict', 'OperationUnderWay', ...FROM_LEDGER],
     ifMatch: true,
     idempotent: true,

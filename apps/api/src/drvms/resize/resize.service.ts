@@ -3,6 +3,7 @@ import {
   DrvsError,
   NO_RESOURCES,
   type OperationView,
+  type PlanView,
   type ProcessRow,
   RESOURCE_CLASSES,
   type ResourceAmounts,
@@ -28,7 +29,6 @@ import { Database, type Transaction } from '../../platform/database/database.js'
 import { aboutDrvm } from '../../platform/events/about-drvm.js';
 import { recordEvent } from '../../platform/events/record-event.js';
 import { requireGeneration } from '../../platform/http/etag.js';
-import type { PlanView } from '../../platform/openapi/responses.js';
 import { sumAmounts, toAmounts } from '../../platform/resources/amounts.js';
 import { requireNothingUnderWay } from '../containers/change-records.js';
 import { endLoansOn, insertSlice, largest, writeTerms } from '../containers/slice-changes.js';

@@ -4,7 +4,7 @@ import { scopeOf } from '../../platform/database/actor-statements.js';
 import { BatchLoader } from '../../platform/database/batch-loader.js';
 import { columnsOf } from '../../platform/database/columns.js';
 import type { Database } from '../../platform/database/database.js';
-import { DRVM_FIELDS, type DrvmViewRow, drvmViewOf, SLICE_FIELDS } from './drvm-view.js';
+import { DRVM_FIELDS, type DrvmViewRow, drvmViewOf, SLICE_FIELDS } from './drvm.repository.js';
 
 type DrvmColumns = Omit<DrvmViewRow, 'tenant' | 'slices'> & { tenantName: string };
 type SliceColumns = Omit<DrvmViewRow['slices'][number], 'node'> & {

@@ -1,6 +1,8 @@
+import type { DrvmView } from '@drvs/contracts';
 import type pg from 'pg';
-import type { Drvm, DrvmState, DrvmWantedState, Prisma, Slice } from '../../gen/client.js';
+import type { Drvm, DrvmState, DrvmWantedState, Node, Prisma, Slice, Tenant } from '../../gen/client.js';
 import type { Transaction } from '../../platform/database/database.js';
+import { protectionOf } from './protection.js';
 import type { sealedAuthority } from './sealed-authority.js';
 
 /** A transaction, or the client itself for a write that stands alone. */
@@ -10,6 +12,67 @@ type Columns<Name extends keyof Prisma.DrvmUpdateManyMutationInput> = Pick<
   Name
 >;
 type SealedAuthority = ReturnType<typeof sealedAuthority>;
+
+/** The columns that `drvmViewOf` needs; the most frequent reads select only these. */
+export const DRVM_FIELDS = [
+  'id',
+  'name',
+  'dvos',
+  'state',
+  'detail',
+  'createdAt',
+  'generation',
+  'replicas',
+  'homeEpoch',
+  'replicaReport',
+] as const;
+export const SLICE_FIELDS = [
+  'drvmId',
+  'index',
+  'cpuMilli',
+  'memoryMiB',
+  'diskGiB',
+  'containerState',
+  'isolation',
+  'isHome',
+  'isInStep',
+  'ceilingCpuMilli',
+  'heldCpuMilli',
+] as const;
+export type DrvmViewRow = Pick<Drvm, (typeof DRVM_FIELDS)[number]> & {
+  tenant: Pick<Tenant, 'name'>;
+  slices: (Pick<Slice, (typeof SLICE_FIELDS)[number]> & {
+    node: Pick<Node, 'name'> & Partial<Pick<Node, 'lastSeenAt'>>;
+  })[];
+};
+
+export function drvmViewOf(row: DrvmViewRow): DrvmView {
+  return {
+    name: row.name,
+    id: row.id,
+    tenant: row.tenant.name,
+    dvos: row.dvos,
+    state: row.state,
+    detail: row.detail,
+    nodes: row.slices.map((slice) => ({
+      node: slice.node.name,
+      index: slice.index,
+      cpu: slice.cpuMilli / 1000,
+      memoryMiB: slice.memoryMiB,
+      diskGiB: slice.diskGiB,
+      state: slice.containerState,
+      isolation: slice.isolation,
+      isHome: slice.isHome,
+      isInStep: slice.isInStep,
+      ceilingCpu: slice.ceilingCpuMilli / 1000,
+      heldCpu: slice.heldCpuMilli / 1000,
+    })),
+    replicas: row.replicas,
+    protection: protectionOf(row, Date.now()),
+    createdAt: row.createdAt.toISOString(),
+    generation: row.generation,
+  };
+}
 
 const NEXT_GENERATION = { generation: { increment: 1 } };
 

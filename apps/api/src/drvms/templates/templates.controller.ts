@@ -1,4 +1,4 @@
-import type { ImportRowView, TemplateView } from '@drvs/contracts';
+import { ImportRowView, TemplateView } from '@drvs/contracts';
 import { Body, Controller, Delete, Get, HttpCode, Param, Post, Res } from '@nestjs/common';
 import { ApiTags } from '@nestjs/swagger';
 import type { FastifyReply } from 'fastify';
@@ -7,12 +7,7 @@ import type { Actor } from '../../platform/access/actor.js';
 import { CurrentActor } from '../../platform/access/current-actor.js';
 import { IfMatch } from '../../platform/http/etag.js';
 import { ZodPipe } from '../../platform/http/zod.pipe.js';
-import { Endpoint } from '../../platform/openapi/endpoint.js';
-import {
-  ImportResponse,
-  TemplateListResponse,
-  TemplateResponse,
-} from '../../platform/openapi/inventory-responses.js';
+import { Endpoint, listResponse } from '../../platform/openapi/endpoint.js';
 import { FROM_LEDGER } from '../../platform/openapi/problems.js';
 import {
   CREATION_RESPONSES,
@@ -36,7 +31,7 @@ export class TemplatesController {
   ) {}
 
   @Get()
-  @Endpoint({ summary: 'The templates that one may use', response: TemplateListResponse })
+  @Endpoint({ summary: 'The templates that one may use', response: listResponse(TemplateView) })
   async list(@CurrentActor() actor: Actor): Promise<{ items: TemplateView[] }> {
     return { items: await this.templates.list(actor) };
   }
@@ -46,7 +41,7 @@ export class TemplatesController {
   @Endpoint({
     summary: 'Make a template: what a creation takes, without name and department',
     body: NewTemplate,
-    response: TemplateResponse,
+    response: TemplateView,
     status: 201,
     problems: ['AlreadyExists'],
     idempotent: true,
@@ -59,7 +54,7 @@ export class TemplatesController {
   }
 
   @Get(':template')
-  @Endpoint({ summary: 'A template, by name or id', response: TemplateResponse })
+  @Endpoint({ summary: 'A template, by name or id', response: TemplateView })
   show(@CurrentActor() actor: Actor, @Param('template') reference: string): Promise<TemplateView> {
     return this.templates.show(actor, reference);
   }
@@ -103,7 +98,7 @@ export class TemplatesController {
     summary:
       'Create several DRVMs from it, a line each; with dryRun only plan them, each on what the others leave',
     body: Import,
-    response: ImportResponse,
+    response: z.object({ rows: z.array(ImportRowView) }),
     problems: ['AlreadyExists', ...FROM_LEDGER],
     idempotent: true,
   })

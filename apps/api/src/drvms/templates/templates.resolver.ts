@@ -1,13 +1,34 @@
-import type { TemplateView } from '@drvs/contracts';
-import { Args, ID, Mutation, Query, Resolver } from '@nestjs/graphql';
+import { ImportRowView, TemplateView } from '@drvs/contracts';
+import { Args, Field, Float, ID, InputType, Int, Mutation, Query, Resolver } from '@nestjs/graphql';
+import { z } from 'zod';
 import type { Actor } from '../../platform/access/actor.js';
 import { Changer, Reader } from '../../platform/graphql/current-actor.js';
+import { jsonText, objectType } from '../../platform/graphql/derived-types.js';
 import { withoutNulls } from '../../platform/graphql/without-nulls.js';
 import { parseJson } from '../../platform/http/valid-input.js';
 import { requestParts } from '../placement/create-drvm-input.js';
+import { LeaseInput } from '../placement/placement.types.js';
 import { Import, NewTemplate } from './template-request.js';
 import { TemplatesService } from './templates.service.js';
-import { ImportRow, ImportRowInput, Template } from './templates.types.js';
+
+const Template = objectType('Template', TemplateView.extend({ body: jsonText() }));
+type Template = InstanceType<typeof Template>;
+
+const ImportRow = objectType('ImportRow', ImportRowView.extend({ error: z.string().nullable() }), {
+  operation: ID,
+});
+type ImportRow = InstanceType<typeof ImportRow>;
+
+@InputType()
+class ImportRowInput {
+  @Field() name!: string;
+  @Field(() => String, { nullable: true }) tenant?: string;
+  @Field(() => Float, { nullable: true }) cpu?: number;
+  @Field(() => Int, { nullable: true }) memoryMiB?: number;
+  @Field(() => Int, { nullable: true }) diskGiB?: number;
+  @Field(() => Int, { nullable: true }) networkMbps?: number;
+  @Field(() => LeaseInput, { nullable: true }) lease?: LeaseInput;
+}
 
 @Resolver()
 export class TemplatesResolver {

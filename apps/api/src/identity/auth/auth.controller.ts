@@ -1,4 +1,4 @@
-import { DrvsError } from '@drvs/contracts';
+import { DrvsError, LoginView, ViewerView } from '@drvs/contracts';
 import { Body, Controller, Delete, Get, HttpCode, Post, Req, Res } from '@nestjs/common';
 import { ApiTags } from '@nestjs/swagger';
 import type { FastifyReply, FastifyRequest } from 'fastify';
@@ -7,8 +7,7 @@ import { Public } from '../../platform/access/public.js';
 import { cookiePath } from '../../platform/http/base-path.js';
 import { ZodPipe } from '../../platform/http/zod.pipe.js';
 import { Endpoint } from '../../platform/openapi/endpoint.js';
-import { LoginResponse, ViewerResponse } from '../../platform/openapi/responses.js';
-import { AuthService, SESSION_COOKIE, type Viewer } from './auth.service.js';
+import { AuthService, SESSION_COOKIE } from './auth.service.js';
 import { MAX_PASSWORD_LENGTH } from './password.js';
 
 const Reference = z.string().min(1).max(100);
@@ -29,7 +28,7 @@ export class AuthController {
   @Endpoint({
     summary: 'Sign in with a password; answers a session cookie and the CSRF token that goes with it',
     body: Login,
-    response: LoginResponse,
+    response: LoginView,
     problems: ['NotAuthenticated', 'NotAllowed'],
     isPublic: true,
   })
@@ -37,7 +36,7 @@ export class AuthController {
     @Body(new ZodPipe(Login)) { name, password }: z.infer<typeof Login>,
     @Req() request: FastifyRequest,
     @Res({ passthrough: true }) reply: FastifyReply,
-  ): Promise<{ user: Viewer; csrfToken: string }> {
+  ): Promise<LoginView> {
     const { viewer, csrfToken, cookie } = await this.auth.login(name, password, request.ip);
     void reply.header('cache-control', 'no-store');
     setSessionCookie(request, reply, cookie);
@@ -57,8 +56,8 @@ export class AuthController {
   }
 
   @Get('me')
-  @Endpoint({ summary: 'Who you are', response: ViewerResponse })
-  me(@Req() request: FastifyRequest): Promise<Viewer> {
+  @Endpoint({ summary: 'Who you are', response: ViewerView })
+  me(@Req() request: FastifyRequest): Promise<ViewerView> {
     if (!request.authenticated) throw new DrvsError('NotAuthenticated', 'you are not signed in');
     return this.auth.viewer(request.authenticated);
   }
@@ -69,13 +68,13 @@ export class AuthController {
     summary: 'See what a department or a person sees, for 15 minutes, and change nothing',
     description: 'For the session of a supra-administrator. The department finds it in its audit.',
     body: ViewAs,
-    response: ViewerResponse,
+    response: ViewerView,
     problems: ['StateConflict'],
   })
   viewAs(
     @Req() request: FastifyRequest,
     @Body(new ZodPipe(ViewAs)) as: z.infer<typeof ViewAs>,
-  ): Promise<Viewer> {
+  ): Promise<ViewerView> {
     if (!request.authenticated) throw new DrvsError('NotAuthenticated', 'you are not signed in');
     return this.auth.viewAs(request.authenticated, as);
   }

@@ -1,4 +1,4 @@
-import { DrvsError, ROLES, type Role } from '@drvs/contracts';
+import { DrvsError, ROLES, type Role, type ViewerView } from '@drvs/contracts';
 import { Inject, Injectable } from '@nestjs/common';
 import type pg from 'pg';
 import type { Tenant, User } from '../../gen/client.js';
@@ -30,20 +30,8 @@ export interface Credentials {
   sessionCookie?: string;
 }
 
-export interface Viewer {
-  id: string;
-  name: string;
-  role: Role;
-  tenant: string | null;
-  /** Until then one sees what others see, and changes nothing; null when one is oneself. */
-  viewUntil: string | null;
-  /** The person whose eyes these are; null for those of the department, and for one's own. */
-  viewed: string | null;
-  csrfToken?: string;
-}
-
 export interface SignedIn {
-  viewer: Viewer;
+  viewer: ViewerView;
   csrfToken: string;
   /** The session's, for the browser alone. */
   cookie: string;
@@ -176,7 +164,7 @@ export class AuthService {
       });
       await this.audit.append(tx, actor, 'auth.login', `user/${user.name}`, user.tenantId, how);
     });
-    const viewer: Viewer = {
+    const viewer: ViewerView = {
       id: user.id,
       name: user.name,
       role,
@@ -205,7 +193,7 @@ export class AuthService {
    * changes nothing meanwhile. The department finds it in its audit.
    * @throws DrvsError StateConflict for an API token, which has no session, and while one looks at another already
    */
-  async viewAs(authenticated: Authenticated, { tenant, user }: ViewedAs): Promise<Viewer> {
+  async viewAs(authenticated: Authenticated, { tenant, user }: ViewedAs): Promise<ViewerView> {
     const { actor, sessionHash: hash, viewUntil } = authenticated;
     if (viewUntil !== null)
       throw new DrvsError('StateConflict', 'you see what others see already', {
@@ -259,7 +247,7 @@ export class AuthService {
     });
   }
 
-  async viewer({ actor, csrfToken, viewUntil, viewed }: Authenticated): Promise<Viewer> {
+  async viewer({ actor, csrfToken, viewUntil, viewed }: Authenticated): Promise<ViewerView> {
     const tenant =
       actor.tenantId === null
         ? null

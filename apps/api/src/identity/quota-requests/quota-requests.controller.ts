@@ -1,11 +1,10 @@
-import type { Page, QuotaRequestView } from '@drvs/contracts';
+import { type Page, QuotaRequestView } from '@drvs/contracts';
 import { Body, Controller, Get, HttpCode, Param, Post, Query } from '@nestjs/common';
 import { ApiTags } from '@nestjs/swagger';
 import type { Actor } from '../../platform/access/actor.js';
 import { CurrentActor } from '../../platform/access/current-actor.js';
 import { ZodPipe } from '../../platform/http/zod.pipe.js';
-import { Endpoint } from '../../platform/openapi/endpoint.js';
-import { pageResponse, QuotaRequestResponse } from '../../platform/openapi/responses.js';
+import { Endpoint, pageResponse } from '../../platform/openapi/endpoint.js';
 import {
   NewQuotaRequest,
   QuotaApproval,
@@ -23,7 +22,7 @@ export class QuotaRequestsController {
   @Endpoint({
     summary: 'Who asked for more, the newest first',
     query: QuotaRequestQuery,
-    response: pageResponse(QuotaRequestResponse),
+    response: pageResponse(QuotaRequestView),
   })
   list(
     @CurrentActor() actor: Actor,
@@ -37,7 +36,7 @@ export class QuotaRequestsController {
   @Endpoint({
     summary: 'Ask for more than the quota of a department allows',
     body: NewQuotaRequest,
-    response: QuotaRequestResponse,
+    response: QuotaRequestView,
     status: 201,
     problems: ['StateConflict'],
     idempotent: true,
@@ -50,7 +49,7 @@ export class QuotaRequestsController {
   }
 
   @Get(':id')
-  @Endpoint({ summary: 'One request', response: QuotaRequestResponse })
+  @Endpoint({ summary: 'One request', response: QuotaRequestView })
   show(@CurrentActor() actor: Actor, @Param('id') id: string): Promise<QuotaRequestView> {
     return this.requests.show(actor, id);
   }
@@ -60,7 +59,7 @@ export class QuotaRequestsController {
   @Endpoint({
     summary: 'Raise the quota by what was asked, or by a part of it',
     body: QuotaApproval,
-    response: QuotaRequestResponse,
+    response: QuotaRequestView,
     problems: ['StateConflict'],
     idempotent: true,
   })
@@ -77,7 +76,7 @@ export class QuotaRequestsController {
   @Endpoint({
     summary: 'Leave the quota as it is, and say why',
     body: QuotaRefusal,
-    response: QuotaRequestResponse,
+    response: QuotaRequestView,
     problems: ['StateConflict'],
     idempotent: true,
   })
@@ -93,7 +92,7 @@ export class QuotaRequestsController {
   @HttpCode(200)
   @Endpoint({
     summary: 'Take the request back',
-    response: QuotaRequestResponse,
+    response: QuotaRequestView,
     problems: ['StateConflict'],
     idempotent: true,
   })

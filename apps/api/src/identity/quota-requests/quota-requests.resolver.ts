@@ -1,7 +1,6 @@
-import { QUOTA_REQUEST_STATES } from '@drvs/contracts';
-import { Args, ArgsType, Field, ID, Mutation, ObjectType, Query, Resolver } from '@nestjs/graphql';
+import { QuotaRequestView } from '@drvs/contracts';
+import { Args, ArgsType, Field, ID, Mutation, Query, Resolver } from '@nestjs/graphql';
 import type { Actor } from '../../platform/access/actor.js';
-import { Amounts } from '../../platform/graphql/common.types.js';
 import {
   type Connection,
   ConnectionArgs,
@@ -9,6 +8,7 @@ import {
   connectionOf,
 } from '../../platform/graphql/connections.js';
 import { Changer, Reader } from '../../platform/graphql/current-actor.js';
+import { objectType } from '../../platform/graphql/derived-types.js';
 import { withoutNulls } from '../../platform/graphql/without-nulls.js';
 import { encodeCursor } from '../../platform/http/paging.js';
 import { QuotaInput } from '../tenants/tenants.types.js';
@@ -20,22 +20,7 @@ import {
   QuotaRequestsService,
 } from './quota-requests.service.js';
 
-@ObjectType({ description: 'A department that asks for more than its quota allows, and what it was told' })
-export class QuotaRequest {
-  @Field(() => ID) id!: string;
-  @Field() tenant!: string;
-  @Field({ description: QUOTA_REQUEST_STATES.join(', ') }) state!: string;
-  @Field(() => Amounts, { description: 'By which the quota is to grow; 0 where nothing is asked' })
-  more!: Amounts;
-  @Field() reason!: string;
-  @Field() requestedBy!: string;
-  @Field() createdAt!: string;
-  @Field(() => Amounts, { nullable: true, description: 'By which it has grown; null unless approved' })
-  granted!: Amounts | null;
-  @Field({ description: 'What was said with the decision' }) answer!: string;
-  @Field(() => String, { nullable: true }) decidedBy!: string | null;
-  @Field(() => String, { nullable: true }) decidedAt!: string | null;
-}
+const QuotaRequest = objectType('QuotaRequest', QuotaRequestView);
 
 const QuotaRequestConnection = connectionOf(QuotaRequest);
 
@@ -53,7 +38,7 @@ export class QuotaRequestsResolver {
   async quotaRequests(
     @Reader() actor: Actor,
     @Args() { first, after, state }: QuotaRequestArgs,
-  ): Promise<Connection<QuotaRequest>> {
+  ): Promise<Connection<QuotaRequestView>> {
     const query = QuotaRequestQuery.parse(withoutNulls({ limit: first, cursor: after, state }));
     return connection(
       await this.requests.list(actor, query),
@@ -65,11 +50,11 @@ export class QuotaRequestsResolver {
   @Mutation(() => QuotaRequest)
   requestQuota(
     @Changer() actor: Actor,
-    @Args('more', { description: 'By which the quota is to grow' }) more: QuotaInput,
+    @Args('more', { type: () => QuotaInput, description: 'By which the quota is to grow' }) more: QuotaInput,
     @Args('reason') reason: string,
     @Args('tenant', { type: () => String, nullable: true, description: 'Left out, the own one' })
     tenant?: string,
-  ): Promise<QuotaRequest> {
+  ): Promise<QuotaRequestView> {
     const request = { more: withoutNulls(more), reason, ...withoutNulls({ tenant }) };
     return this.requests.ask(actor, NewQuotaRequest.parse(request));
   }
@@ -85,7 +70,7 @@ export class QuotaRequestsResolver {
     })
     granted?: QuotaInput,
     @Args('answer', { type: () => String, nullable: true }) answer?: string,
-  ): Promise<QuotaRequest> {
+  ): Promise<QuotaRequestView> {
     const given = granted ? { granted: withoutNulls(granted) } : {};
     return this.requests.approve(actor, id, QuotaApproval.parse({ ...given, ...withoutNulls({ answer }) }));
   }
@@ -95,7 +80,7 @@ export class QuotaRequestsResolver {
     @Changer() actor: Actor,
     @Args('id', { type: () => ID }) id: string,
     @Args('reason') reason: string,
-  ): Promise<QuotaRequest> {
+  ): Promise<QuotaRequestView> {
     return this.requests.refuse(actor, id, QuotaRefusal.parse({ reason }));
   }
 
@@ -103,7 +88,7 @@ export class QuotaRequestsResolver {
   withdrawQuotaRequest(
     @Changer() actor: Actor,
     @Args('id', { type: () => ID }) id: string,
-  ): Promise<QuotaRequest> {
+  ): Promise<QuotaRequestView> {
     return this.requests.withdraw(actor, id);
   }
 }

@@ -1,4 +1,4 @@
-import type { Page, TenantView } from '@drvs/contracts';
+import { type Page, TenantView } from '@drvs/contracts';
 import { Body, Controller, Delete, Get, HttpCode, Param, Patch, Post, Query } from '@nestjs/common';
 import { ApiTags } from '@nestjs/swagger';
 import type { z } from 'zod';
@@ -7,8 +7,7 @@ import { CurrentActor } from '../../platform/access/current-actor.js';
 import { IfMatch } from '../../platform/http/etag.js';
 import { PageQuery } from '../../platform/http/paging.js';
 import { ZodPipe } from '../../platform/http/zod.pipe.js';
-import { Endpoint } from '../../platform/openapi/endpoint.js';
-import { pageResponse, TenantResponse } from '../../platform/openapi/responses.js';
+import { Endpoint, pageResponse } from '../../platform/openapi/endpoint.js';
 import { NewTenant, TenantChange, TenantsService } from './tenants.service.js';
 
 @ApiTags('tenants')
@@ -17,7 +16,7 @@ export class TenantsController {
   constructor(private readonly tenants: TenantsService) {}
 
   @Get()
-  @Endpoint({ summary: 'The departments', query: PageQuery, response: pageResponse(TenantResponse) })
+  @Endpoint({ summary: 'The departments', query: PageQuery, response: pageResponse(TenantView) })
   list(
     @CurrentActor() actor: Actor,
     @Query(new ZodPipe(PageQuery)) page: PageQuery,
@@ -30,7 +29,7 @@ export class TenantsController {
   @Endpoint({
     summary: 'Make a department',
     body: NewTenant,
-    response: TenantResponse,
+    response: TenantView,
     status: 201,
     problems: ['AlreadyExists'],
     idempotent: true,
@@ -43,7 +42,7 @@ export class TenantsController {
   }
 
   @Get(':tenant')
-  @Endpoint({ summary: 'A department, by name or id', response: TenantResponse })
+  @Endpoint({ summary: 'A department, by name or id', response: TenantView })
   show(@CurrentActor() actor: Actor, @Param('tenant') reference: string): Promise<TenantView> {
     return this.tenants.show(actor, reference);
   }
@@ -52,7 +51,7 @@ export class TenantsController {
   @Endpoint({
     summary: 'Change its quota',
     body: TenantChange,
-    response: TenantResponse,
+    response: TenantView,
     ifMatch: true,
     idempotent: true,
   })

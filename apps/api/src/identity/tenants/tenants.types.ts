@@ -1,20 +1,17 @@
-import { Field, Float, ID, InputType, Int, ObjectType } from '@nestjs/graphql';
-import { Amounts } from '../../platform/graphql/common.types.js';
+import { TenantView } from '@drvs/contracts';
+import { Field, InputType, Int, ObjectType } from '@nestjs/graphql';
 import { connectionOf } from '../../platform/graphql/connections.js';
+import { INTEGER_AMOUNTS, inputType, objectType } from '../../platform/graphql/derived-types.js';
 
-@ObjectType()
-export class Quota {
-  @Field(() => Float, { nullable: true }) cpu?: number;
-  @Field(() => Int, { nullable: true }) memoryMiB?: number;
-  @Field(() => Int, { nullable: true }) diskGiB?: number;
-  @Field(() => Int, { nullable: true }) networkMbps?: number;
-}
+export const Tenant = objectType('Tenant', TenantView.omit({ devices: true }), {
+  ...INTEGER_AMOUNTS,
+  quota: 'Quota',
+  dominantShare: 'DominantShare',
+});
+export type Tenant = InstanceType<typeof Tenant>;
 
-@ObjectType({ description: "A tenant's largest part of any one class of what the cluster has" })
-export class DominantShare {
-  @Field(() => Float) share!: number;
-  @Field(() => String, { nullable: true }) class!: string | null;
-}
+export const QuotaInput = inputType('QuotaInput', TenantView.shape.quota, INTEGER_AMOUNTS);
+export type QuotaInput = InstanceType<typeof QuotaInput>;
 
 @ObjectType()
 export class DeviceLimit {
@@ -23,29 +20,10 @@ export class DeviceLimit {
   @Field(() => Int, { nullable: true, description: 'Null: no limit' }) quota!: number | null;
 }
 
-@ObjectType()
-export class Tenant {
-  @Field(() => ID) id!: string;
-  @Field() name!: string;
-  @Field(() => Quota) quota!: Quota;
-  @Field(() => Amounts) used!: Amounts;
-  @Field(() => Float, { description: 'Of what all want, weight 2 is due twice what weight 1 is' })
-  weight!: number;
-  @Field(() => DominantShare) dominantShare!: DominantShare;
-}
-
 @InputType()
 export class DeviceLimitInput {
   @Field() type!: string;
   @Field(() => Int, { nullable: true, description: 'Null: no limit' }) quota?: number;
-}
-
-@InputType()
-export class QuotaInput {
-  @Field(() => Float, { nullable: true }) cpu?: number;
-  @Field(() => Int, { nullable: true }) memoryMiB?: number;
-  @Field(() => Int, { nullable: true }) diskGiB?: number;
-  @Field(() => Int, { nullable: true }) networkMbps?: number;
 }
 
 export const TenantConnection = connectionOf(Tenant);

@@ -1,4 +1,4 @@
-import type { NewTokenView, Page, TokenView } from '@drvs/contracts';
+import { NewTokenView, type Page, TokenView } from '@drvs/contracts';
 import { Body, Controller, Delete, Get, Header, HttpCode, Param, Post, Query } from '@nestjs/common';
 import { ApiTags } from '@nestjs/swagger';
 import type { z } from 'zod';
@@ -6,8 +6,7 @@ import type { Actor } from '../../platform/access/actor.js';
 import { CurrentActor } from '../../platform/access/current-actor.js';
 import { PageQuery } from '../../platform/http/paging.js';
 import { ZodPipe } from '../../platform/http/zod.pipe.js';
-import { Endpoint } from '../../platform/openapi/endpoint.js';
-import { NewTokenResponse, pageResponse, TokenResponse } from '../../platform/openapi/responses.js';
+import { Endpoint, pageResponse } from '../../platform/openapi/endpoint.js';
 import { NewToken, TokensService } from './tokens.service.js';
 
 @ApiTags('tokens')
@@ -19,7 +18,7 @@ export class TokensController {
   @Endpoint({
     summary: 'API tokens that are in force',
     query: PageQuery,
-    response: pageResponse(TokenResponse),
+    response: pageResponse(TokenView),
   })
   list(
     @CurrentActor() actor: Actor,
@@ -34,7 +33,7 @@ export class TokensController {
   @Endpoint({
     summary: 'Make an API token; it is shown this once',
     body: NewToken,
-    response: NewTokenResponse,
+    response: NewTokenView,
     status: 201,
     idempotent: true,
   })

@@ -1,4 +1,5 @@
-import { Args, ArgsType, Field, Float, ID, Mutation, ObjectType, Query, Resolver } from '@nestjs/graphql';
+import { NewTokenView, TokenView } from '@drvs/contracts';
+import { Args, ArgsType, Field, Float, ID, Mutation, Query, Resolver } from '@nestjs/graphql';
 import type { Actor } from '../../platform/access/actor.js';
 import {
   type Connection,
@@ -8,33 +9,15 @@ import {
   pageQuery,
 } from '../../platform/graphql/connections.js';
 import { Changer, Reader } from '../../platform/graphql/current-actor.js';
+import { objectType } from '../../platform/graphql/derived-types.js';
 import { withoutNulls } from '../../platform/graphql/without-nulls.js';
 import { encodeCursor } from '../../platform/http/paging.js';
 import { NewToken, TokensService } from './tokens.service.js';
 
-@ObjectType()
-class Token {
-  @Field(() => ID) id!: string;
-  @Field(() => ID, {
-    nullable: true,
-    description: 'The token with which it was created, and with which it ends',
-  })
-  parentId!: string | null;
-  @Field() name!: string;
-  @Field(() => String, { nullable: true }) tenant!: string | null;
-  @Field() role!: string;
-  @Field() createdAt!: string;
-  @Field(() => String, { nullable: true }) expiresAt!: string | null;
-  @Field(() => String, { nullable: true }) lastUsedAt!: string | null;
-}
-const TokenConnection = connectionOf(Token);
+const Token = objectType('Token', TokenView);
 
-@ObjectType({ description: 'The secret is shown this once' })
-class NewTokenObject {
-  @Field(() => ID) id!: string;
-  @Field() token!: string;
-  @Field(() => String, { nullable: true }) expiresAt!: string | null;
-}
+const NewTokenObject = objectType('NewTokenObject', NewTokenView);
+const TokenConnection = connectionOf(Token);
 
 @ArgsType()
 class NewTokenArgs {
@@ -50,7 +33,7 @@ export class TokensResolver {
   constructor(private readonly tokens: TokensService) {}
 
   @Query(() => TokenConnection, { name: 'tokens', description: 'Those in force, without their secrets' })
-  async tokenList(@Reader() actor: Actor, @Args() args: ConnectionArgs): Promise<Connection<Token>> {
+  async tokenList(@Reader() actor: Actor, @Args() args: ConnectionArgs): Promise<Connection<TokenView>> {
     return connection(
       await this.tokens.list(actor, pageQuery(args)),
       ({ id }) => encodeCursor(id),
@@ -59,7 +42,7 @@ export class TokensResolver {
   }
 
   @Mutation(() => NewTokenObject)
-  createToken(@Changer() actor: Actor, @Args() input: NewTokenArgs): Promise<NewTokenObject> {
+  createToken(@Changer() actor: Actor, @Args() input: NewTokenArgs): Promise<NewTokenView> {
     return this.tokens.create(actor, NewToken.parse(withoutNulls(input)));
   }
 

@@ -1,4 +1,4 @@
-import type { Page, UserView } from '@drvs/contracts';
+import { type Page, UserView } from '@drvs/contracts';
 import { Body, Controller, Delete, Get, HttpCode, Param, Patch, Post, Query } from '@nestjs/common';
 import { ApiTags } from '@nestjs/swagger';
 import type { z } from 'zod';
@@ -7,8 +7,7 @@ import { CurrentActor } from '../../platform/access/current-actor.js';
 import { IfMatch } from '../../platform/http/etag.js';
 import { PageQuery } from '../../platform/http/paging.js';
 import { ZodPipe } from '../../platform/http/zod.pipe.js';
-import { Endpoint } from '../../platform/openapi/endpoint.js';
-import { pageResponse, UserResponse } from '../../platform/openapi/responses.js';
+import { Endpoint, pageResponse } from '../../platform/openapi/endpoint.js';
 import { NewUser, UserChange, UsersService } from './users.service.js';
 
 @ApiTags('users')
@@ -20,7 +19,7 @@ export class UsersController {
   @Endpoint({
     summary: 'The users, or those of your department',
     query: PageQuery,
-    response: pageResponse(UserResponse),
+    response: pageResponse(UserView),
   })
   list(
     @CurrentActor() actor: Actor,
@@ -34,7 +33,7 @@ export class UsersController {
   @Endpoint({
     summary: 'Make a user',
     body: NewUser,
-    response: UserResponse,
+    response: UserView,
     status: 201,
     problems: ['AlreadyExists'],
     idempotent: true,
@@ -47,7 +46,7 @@ export class UsersController {
   }
 
   @Get(':user')
-  @Endpoint({ summary: 'A user, by name or id', response: UserResponse })
+  @Endpoint({ summary: 'A user, by name or id', response: UserView })
   show(@CurrentActor() actor: Actor, @Param('user') reference: string): Promise<UserView> {
     return this.users.show(actor, reference);
   }
@@ -56,7 +55,7 @@ export class UsersController {
   @Endpoint({
     summary: 'Change role, department or password',
     body: UserChange,
-    response: UserResponse,
+    response: UserView,
     ifMatch: true,
     idempotent: true,
   })

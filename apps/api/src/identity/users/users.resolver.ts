@@ -1,41 +1,44 @@
-import { Args, Field, InputType, Mutation, Query, Resolver } from '@nestjs/graphql';
+import { UserView } from '@drvs/contracts';
+import { Args, Mutation, Query, Resolver } from '@nestjs/graphql';
 import type { Actor } from '../../platform/access/actor.js';
 import {
   byName,
   type Connection,
   ConnectionArgs,
   connection,
+  connectionOf,
   itself,
   pageQuery,
 } from '../../platform/graphql/connections.js';
 import { Changer, Reader } from '../../platform/graphql/current-actor.js';
+import { inputType, objectType } from '../../platform/graphql/derived-types.js';
 import { withoutNulls } from '../../platform/graphql/without-nulls.js';
 import { NewUser, UserChange, UsersService } from './users.service.js';
-import { CreateUserInput, User, UserConnection } from './users.types.js';
 
-@InputType({ description: 'What is left out stays as it is' })
-class UserChangeInput {
-  @Field(() => String, { nullable: true }) role?: string;
-  @Field(() => String, { nullable: true }) tenant?: string;
-  @Field(() => String, { nullable: true }) password?: string;
-  @Field(() => String, { nullable: true, description: 'To set your own password' }) currentPassword?: string;
-  @Field(() => String, { nullable: true, description: 'Replaces a forgotten currentPassword' })
-  recoveryCode?: string;
-  @Field(() => Boolean, { nullable: true, description: 'Do not revoke tokens for a new password' })
-  keepTokens?: boolean;
-}
+const User = objectType('User', UserView);
+
+const CreateUserInput = inputType('CreateUserInput', NewUser);
+type CreateUserInput = InstanceType<typeof CreateUserInput>;
+
+const UserConnection = connectionOf(User);
+
+const UserChangeInput = inputType('UserChangeInput', UserChange.describe('Omitted fields are unchanged'));
+type UserChangeInput = InstanceType<typeof UserChangeInput>;
 
 @Resolver()
 export class UsersResolver {
   constructor(private readonly users: UsersService) {}
 
   @Query(() => UserConnection, { name: 'users' })
-  async userList(@Reader() actor: Actor, @Args() args: ConnectionArgs): Promise<Connection<User>> {
+  async userList(@Reader() actor: Actor, @Args() args: ConnectionArgs): Promise<Connection<UserView>> {
     return connection(await this.users.list(actor, pageQuery(args)), byName, itself);
   }
 
   @Mutation(() => User)
-  createUser(@Changer() actor: Actor, @Args('input') input: CreateUserInput): Promise<User> {
+  createUser(
+    @Changer() actor: Actor,
+    @Args('input', { type: () => CreateUserInput }) input: CreateUserInput,
+  ): Promise<UserView> {
     return this.users.create(actor, NewUser.parse(withoutNulls(input)));
   }
 
@@ -45,8 +48,8 @@ export class UsersResolver {
   changeUser(
     @Changer() actor: Actor,
     @Args('name') name: string,
-    @Args('input') input: UserChangeInput,
-  ): Promise<User> {
+    @Args('input', { type: () => UserChangeInput }) input: UserChangeInput,
+  ): Promise<UserView> {
     return this.users.change(actor, name, UserChange.parse(withoutNulls(input)), null);
   }
 

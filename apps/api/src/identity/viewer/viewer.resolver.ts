@@ -1,11 +1,13 @@
-import { DrvsError } from '@drvs/contracts';
+import { DrvsError, ViewerView } from '@drvs/contracts';
 import { Args, Context, Mutation, Query, Resolver } from '@nestjs/graphql';
+import { objectType } from '../../platform/graphql/derived-types.js';
 import { cookiePath } from '../../platform/http/base-path.js';
 import { Login, setSessionCookie } from '../auth/auth.controller.js';
 import { AuthService, SESSION_COOKIE } from '../auth/auth.service.js';
 import type { GraphqlContext } from '../auth/graphql-session.js';
 import { SingleSignOn } from '../single-sign-on/single-sign-on.service.js';
-import { Viewer } from './viewer.types.js';
+
+const Viewer = objectType('Viewer', ViewerView);
 
 @Resolver(() => Viewer)
 export class ViewerResolver {
@@ -23,7 +25,7 @@ export class ViewerResolver {
   }
 
   @Query(() => Viewer)
-  me(@Context() { session }: GraphqlContext): Promise<Viewer> {
+  me(@Context() { session }: GraphqlContext): Promise<ViewerView> {
     return this.auth.viewer(session.requireAuthenticated());
   }
 
@@ -32,7 +34,7 @@ export class ViewerResolver {
     @Args('name') name: string,
     @Args('password') password: string,
     @Context() { session, reply }: GraphqlContext,
-  ): Promise<Viewer> {
+  ): Promise<ViewerView> {
     if (!reply) throw new DrvsError('InvalidInput', 'signing in takes a request of its own, not a WebSocket');
     Login.parse({ name, password });
     const { viewer, csrfToken, cookie } = await this.auth.login(name, password, session.request.ip);
@@ -48,7 +50,7 @@ export class ViewerResolver {
     @Context() { session }: GraphqlContext,
     @Args('tenant', { type: () => String, nullable: true }) tenant?: string | null,
     @Args('user', { type: () => String, nullable: true }) user?: string | null,
-  ): Promise<Viewer> {
+  ): Promise<ViewerView> {
     const authenticated = session.requireChanger();
     if (user && !tenant) return this.auth.viewAs(authenticated, { user });
     if (tenant && !user) return this.auth.viewAs(authenticated, { tenant });

@@ -1,4 +1,4 @@
-import type { AlertRuleView, AlertView, Page } from '@drvs/contracts';
+import { AlertRuleView, AlertView, type Page } from '@drvs/contracts';
 import { Body, Controller, Delete, Get, HttpCode, Param, Patch, Post, Query } from '@nestjs/common';
 import { ApiTags } from '@nestjs/swagger';
 import { z } from 'zod';
@@ -6,9 +6,7 @@ import type { Actor } from '../../platform/access/actor.js';
 import { CurrentActor } from '../../platform/access/current-actor.js';
 import { PageQuery } from '../../platform/http/paging.js';
 import { ZodPipe } from '../../platform/http/zod.pipe.js';
-import { Endpoint } from '../../platform/openapi/endpoint.js';
-import { AlertResponse, AlertRuleResponse } from '../../platform/openapi/monitoring-responses.js';
-import { pageResponse } from '../../platform/openapi/responses.js';
+import { Endpoint, pageResponse } from '../../platform/openapi/endpoint.js';
 import { ALERT_STATES, AlertRuleChange, AlertsService, NewAlertRule, Silence } from './alerts.service.js';
 import { METRIC_MEANING } from './measurements.js';
 
@@ -26,7 +24,7 @@ export class AlertsController {
   @Endpoint({
     summary: 'Alerts, the newest first; without `state` those that are not resolved',
     query: ListQuery,
-    response: pageResponse(AlertResponse),
+    response: pageResponse(AlertView),
   })
   list(
     @CurrentActor() actor: Actor,
@@ -40,7 +38,7 @@ export class AlertsController {
   @Endpoint({
     summary: 'Tell nobody of it for a time; 0 seconds: tell again',
     body: Silence,
-    response: AlertResponse,
+    response: AlertView,
     problems: ['StateConflict'],
     idempotent: true,
   })
@@ -53,7 +51,7 @@ export class AlertsController {
   }
 
   @Get('alert-rules')
-  @Endpoint({ summary: 'What is watched', query: PageQuery, response: pageResponse(AlertRuleResponse) })
+  @Endpoint({ summary: 'What is watched', query: PageQuery, response: pageResponse(AlertRuleView) })
   rules(
     @CurrentActor() actor: Actor,
     @Query(new ZodPipe(PageQuery)) page: PageQuery,
@@ -67,7 +65,7 @@ export class AlertsController {
     summary: 'Watch something',
     description: METRICS,
     body: NewAlertRule,
-    response: AlertRuleResponse,
+    response: AlertRuleView,
     status: 201,
     problems: ['NotFound', 'AlreadyExists', 'StateConflict'],
     idempotent: true,
@@ -83,7 +81,7 @@ export class AlertsController {
   @Endpoint({
     summary: 'Change a rule, or switch it off',
     body: AlertRuleChange,
-    response: AlertRuleResponse,
+    response: AlertRuleView,
     idempotent: true,
   })
   change(

@@ -1,3 +1,4 @@
+import { AlertRuleView, AlertView } from '@drvs/contracts';
 import { Args, ID, Int, Mutation, Query, Resolver } from '@nestjs/graphql';
 import type { Actor } from '../../platform/access/actor.js';
 import {
@@ -10,16 +11,27 @@ import {
   pageQuery,
 } from '../../platform/graphql/connections.js';
 import { Changer, Reader } from '../../platform/graphql/current-actor.js';
+import { inputType, objectType } from '../../platform/graphql/derived-types.js';
 import { StateArgs, stateOf } from '../../platform/graphql/state-args.js';
 import { withoutNulls } from '../../platform/graphql/without-nulls.js';
 import {
   ALERT_STATES,
+  AlertRuleChange,
   AlertRuleChange as AlertRuleChangeSchema,
   AlertsService,
   NewAlertRule,
   Silence,
 } from './alerts.service.js';
-import { Alert, AlertRule, AlertRuleChangeInput, NewAlertRuleInput } from './alerts.types.js';
+
+const AlertRule = objectType('AlertRule', AlertRuleView, { webhooks: ID });
+
+const Alert = objectType('Alert', AlertView);
+
+const NewAlertRuleInput = inputType('NewAlertRuleInput', NewAlertRule, { webhooks: ID });
+type NewAlertRuleInput = InstanceType<typeof NewAlertRuleInput>;
+
+const AlertRuleChangeInput = inputType('AlertRuleChangeInput', AlertRuleChange, { webhooks: ID });
+type AlertRuleChangeInput = InstanceType<typeof AlertRuleChangeInput>;
 
 const AlertConnection = connectionOf(Alert);
 const AlertRuleConnection = connectionOf(AlertRule);
@@ -32,18 +44,24 @@ export class AlertsResolver {
     name: 'alerts',
     description: 'The newest first; without a state those not resolved',
   })
-  async alertList(@Reader() actor: Actor, @Args() { state, ...args }: StateArgs): Promise<Connection<Alert>> {
+  async alertList(
+    @Reader() actor: Actor,
+    @Args() { state, ...args }: StateArgs,
+  ): Promise<Connection<AlertView>> {
     const filter = { ...pageQuery(args), state: stateOf(ALERT_STATES, state ?? undefined) };
     return connection(await this.alerts.list(actor, filter), byId, itself);
   }
 
   @Query(() => AlertRuleConnection)
-  async alertRules(@Reader() actor: Actor, @Args() args: ConnectionArgs): Promise<Connection<AlertRule>> {
+  async alertRules(@Reader() actor: Actor, @Args() args: ConnectionArgs): Promise<Connection<AlertRuleView>> {
     return connection(await this.alerts.rules(actor, pageQuery(args)), byId, itself);
   }
 
   @Mutation(() => AlertRule)
-  createAlertRule(@Changer() actor: Actor, @Args('input') input: NewAlertRuleInput): Promise<AlertRule> {
+  createAlertRule(
+    @Changer() actor: Actor,
+    @Args('input', { type: () => NewAlertRuleInput }) input: NewAlertRuleInput,
+  ): Promise<AlertRuleView> {
     return this.alerts.create(actor, NewAlertRule.parse(withoutNulls(input)));
   }
 
@@ -51,8 +69,8 @@ export class AlertsResolver {
   changeAlertRule(
     @Changer() actor: Actor,
     @Args('rule') rule: string,
-    @Args('input') input: AlertRuleChangeInput,
-  ): Promise<AlertRule> {
+    @Args('input', { type: () => AlertRuleChangeInput }) input: AlertRuleChangeInput,
+  ): Promise<AlertRuleView> {
     return this.alerts.change(actor, rule, AlertRuleChangeSchema.parse(withoutNulls(input)));
   }
 
@@ -67,7 +85,7 @@ export class AlertsResolver {
     @Changer() actor: Actor,
     @Args('id', { type: () => ID }) id: string,
     @Args('seconds', { type: () => Int }) seconds: number,
-  ): Promise<Alert> {
+  ): Promise<AlertView> {
     return this.alerts.silence(actor, id, Silence.parse({ seconds }).seconds);
   }
 }

@@ -5,7 +5,7 @@ import { NodesService } from '../../cluster/nodes/nodes.service.js';
 import type { Node } from '../../cluster/nodes/nodes.types.js';
 import type { Actor } from '../../platform/access/actor.js';
 import { Database } from '../../platform/database/database.js';
-import type { Amounts } from '../../platform/graphql/common.types.js';
+import type { Amounts } from '../../platform/graphql/derived-types.js';
 import { ClusterHistory } from './cluster-history.service.js';
 import type { ClusterMap } from './cluster-map.types.js';
 

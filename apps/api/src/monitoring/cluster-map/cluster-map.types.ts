@@ -1,6 +1,6 @@
 import { Field, Int, ObjectType } from '@nestjs/graphql';
 import { Node } from '../../cluster/nodes/nodes.types.js';
-import { Amounts } from '../../platform/graphql/common.types.js';
+import { Amounts } from '../../platform/graphql/derived-types.js';
 
 @ObjectType({ description: 'Some nodes with what is on them, and the sums of all that are up' })
 export class ClusterMap {

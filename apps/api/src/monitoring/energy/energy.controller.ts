@@ -1,13 +1,9 @@
-import type { EnergyRecommendationsView, EnergyReportView } from '@drvs/contracts';
+import { EnergyRecommendationsView, EnergyReportView } from '@drvs/contracts';
 import { Controller, Get } from '@nestjs/common';
 import { ApiTags } from '@nestjs/swagger';
 import type { Actor } from '../../platform/access/actor.js';
 import { CurrentActor } from '../../platform/access/current-actor.js';
 import { Endpoint } from '../../platform/openapi/endpoint.js';
-import {
-  EnergyRecommendationsResponse,
-  EnergyReportResponse,
-} from '../../platform/openapi/power-responses.js';
 import { EnergyService } from './energy.service.js';
 
 @ApiTags('energy')
@@ -19,7 +15,7 @@ export class EnergyController {
   @Endpoint({
     summary:
       'What is drawn now, was drawn today and this month, by whom, and what was saved against all nodes on',
-    response: EnergyReportResponse,
+    response: EnergyReportView,
   })
   report(@CurrentActor() actor: Actor): Promise<EnergyReportView> {
     return this.energy.report(actor);
@@ -29,7 +25,7 @@ export class EnergyController {
   @Endpoint({
     summary:
       'What could be emptied and switched off now, with reasons; it looks at the running cluster first',
-    response: EnergyRecommendationsResponse,
+    response: EnergyRecommendationsView,
   })
   recommendations(@CurrentActor() actor: Actor): Promise<EnergyRecommendationsView> {
     return this.energy.recommendations(actor);

@@ -1,4 +1,4 @@
-import { DrvsError, type EventView, type Page } from '@drvs/contracts';
+import { DrvsError, EventView, type Page } from '@drvs/contracts';
 import { Controller, Get, Headers, Query, Req, Res } from '@nestjs/common';
 import { ApiTags } from '@nestjs/swagger';
 import type { FastifyReply, FastifyRequest } from 'fastify';
@@ -10,7 +10,7 @@ import { hangUpSignal } from '../../platform/http/hang-up.js';
 import { decodeCursor, PageQuery, pageOf } from '../../platform/http/paging.js';
 import { StreamedResponse } from '../../platform/http/streamed-response.js';
 import { ZodPipe } from '../../platform/http/zod.pipe.js';
-import { Endpoint } from '../../platform/openapi/endpoint.js';
+import { Endpoint, pageResponse } from '../../platform/openapi/endpoint.js';
 import { RateLimits } from '../../platform/rate-limits/rate-limits.js';
 import { EventStream } from './event-stream.service.js';
 
@@ -20,17 +20,6 @@ const EventQuery = PageQuery.extend({
   since: EventNumber.optional(),
   order: z.enum(['oldest', 'newest']).default('oldest'),
 });
-const EventAnswer = z.object({
-  id: z.string(),
-  at: z.string(),
-  kind: z.string(),
-  tenant: z.string().nullable(),
-  drvm: z.string().nullable(),
-  node: z.string().nullable(),
-  text: z.string(),
-  data: z.record(z.string(), z.union([z.string(), z.number()])),
-});
-const EventPage = z.object({ items: z.array(EventAnswer), nextCursor: z.string().nullable() });
 /** A comment is sent this often, so that neither end nor what is between takes the silence for an end. */
 const COMMENT_EVERY_MS = 15_000;
 
@@ -51,7 +40,7 @@ export class EventStreamController {
       'event as `since`. With `Accept: text/event-stream` the events as they happen (server-sent events), going on after ' +
       '`Last-Event-ID`.',
     query: EventQuery,
-    response: EventPage,
+    response: pageResponse(EventView),
     media: { type: 'text/event-stream' },
   })
   async list(

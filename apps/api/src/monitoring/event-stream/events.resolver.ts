@@ -1,4 +1,4 @@
-import type { EventView } from '@drvs/contracts';
+import { EventView } from '@drvs/contracts';
 import { Args, Context, Query, Resolver, Subscription } from '@nestjs/graphql';
 import { z } from 'zod';
 import type { GraphqlContext } from '../../identity/auth/graphql-session.js';
@@ -9,12 +9,22 @@ import {
   type Connection,
   ConnectionArgs,
   connection,
+  connectionOf,
   pageQuery,
 } from '../../platform/graphql/connections.js';
 import { Reader } from '../../platform/graphql/current-actor.js';
+import { jsonText, objectType } from '../../platform/graphql/derived-types.js';
 import { decodeCursor, encodeCursor } from '../../platform/http/paging.js';
 import { EventStream } from './event-stream.service.js';
-import { Event, EventConnection, inGraph } from './events.types.js';
+
+const Event = objectType('Event', EventView.extend({ data: jsonText('The names and numbers in the text') }));
+type Event = InstanceType<typeof Event>;
+
+const EventConnection = connectionOf(Event);
+
+function inGraph(event: EventView): Event {
+  return { ...event, data: JSON.stringify(event.data) };
+}
 
 const EventNumber = z.string().regex(/^\d{1,18}$/);
 

@@ -1,11 +1,10 @@
-import type { TelemetryView } from '@drvs/contracts';
+import { TelemetryView } from '@drvs/contracts';
 import { Controller, Get, Query } from '@nestjs/common';
 import { ApiTags } from '@nestjs/swagger';
 import type { Actor } from '../../platform/access/actor.js';
 import { CurrentActor } from '../../platform/access/current-actor.js';
 import { ZodPipe } from '../../platform/http/zod.pipe.js';
 import { Endpoint } from '../../platform/openapi/endpoint.js';
-import { TelemetryResponse } from '../../platform/openapi/monitoring-responses.js';
 import { TelemetryQuery, TelemetryService } from './telemetry.service.js';
 
 @ApiTags('telemetry')
@@ -19,7 +18,7 @@ export class TelemetryController {
     description:
       'Without `step` about 240 points. The step becomes longer where what is asked for is kept in longer steps only.',
     query: TelemetryQuery,
-    response: TelemetryResponse,
+    response: TelemetryView,
     problems: ['NotFound'],
   })
   history(

@@ -1,4 +1,4 @@
-import type { UsageView } from '@drvs/contracts';
+import { UsageView } from '@drvs/contracts';
 import { Controller, Get, Header, Query, Res } from '@nestjs/common';
 import { ApiTags } from '@nestjs/swagger';
 import type { FastifyReply } from 'fastify';
@@ -7,7 +7,6 @@ import type { Actor } from '../../platform/access/actor.js';
 import { CurrentActor } from '../../platform/access/current-actor.js';
 import { ZodPipe } from '../../platform/http/zod.pipe.js';
 import { Endpoint } from '../../platform/openapi/endpoint.js';
-import { UsageResponse } from '../../platform/openapi/monitoring-responses.js';
 import { usageCsv } from './csv.js';
 import { UsageQuery, UsageService } from './usage.service.js';
 
@@ -21,7 +20,7 @@ export class UsageController {
     summary: 'What departments or DRVMs held and used',
     description: 'Without `from` since the first of this month. `format=csv` answers text/csv.',
     query: UsageQuery,
-    response: UsageResponse,
+    response: UsageView,
     media: { type: 'text/csv' },
     problems: ['NotFound'],
   })

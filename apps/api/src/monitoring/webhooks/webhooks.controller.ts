@@ -1,6 +1,6 @@
-import type {
+import {
   NewWebhookView,
-  Page,
+  type Page,
   WebhookDeliveryView,
   WebhookTestView,
   WebhookView,
@@ -12,14 +12,7 @@ import type { Actor } from '../../platform/access/actor.js';
 import { CurrentActor } from '../../platform/access/current-actor.js';
 import { PageQuery } from '../../platform/http/paging.js';
 import { ZodPipe } from '../../platform/http/zod.pipe.js';
-import { Endpoint } from '../../platform/openapi/endpoint.js';
-import {
-  NewWebhookResponse,
-  WebhookDeliveryResponse,
-  WebhookResponse,
-  WebhookTestResponse,
-} from '../../platform/openapi/monitoring-responses.js';
-import { pageResponse } from '../../platform/openapi/responses.js';
+import { Endpoint, pageResponse } from '../../platform/openapi/endpoint.js';
 import { DELIVERY_STATES, NewWebhook, WebhookChange, WebhooksService } from './webhooks.service.js';
 
 const DeliveriesQuery = PageQuery.extend({ state: z.enum(DELIVERY_STATES).optional() });
@@ -33,7 +26,7 @@ export class WebhooksController {
   @Endpoint({
     summary: 'Where events are sent to',
     query: PageQuery,
-    response: pageResponse(WebhookResponse),
+    response: pageResponse(WebhookView),
   })
   list(
     @CurrentActor() actor: Actor,
@@ -48,7 +41,7 @@ export class WebhooksController {
   @Endpoint({
     summary: 'Send events to an address; the secret that signs them is shown this once',
     body: NewWebhook,
-    response: NewWebhookResponse,
+    response: NewWebhookView,
     status: 201,
     problems: ['NotFound', 'StateConflict'],
     idempotent: true,
@@ -61,13 +54,13 @@ export class WebhooksController {
   }
 
   @Get(':id')
-  @Endpoint({ summary: 'One webhook', response: WebhookResponse })
+  @Endpoint({ summary: 'One webhook', response: WebhookView })
   show(@CurrentActor() actor: Actor, @Param('id') id: string): Promise<WebhookView> {
     return this.webhooks.show(actor, id);
   }
 
   @Patch(':id')
-  @Endpoint({ summary: 'Change it', body: WebhookChange, response: WebhookResponse, idempotent: true })
+  @Endpoint({ summary: 'Change it', body: WebhookChange, response: WebhookView, idempotent: true })
   change(
     @CurrentActor() actor: Actor,
     @Param('id') id: string,
@@ -85,7 +78,7 @@ export class WebhooksController {
 
   @Post(':id/test')
   @HttpCode(200)
-  @Endpoint({ summary: 'Send a test event at once', response: WebhookTestResponse })
+  @Endpoint({ summary: 'Send a test event at once', response: WebhookTestView })
   test(@CurrentActor() actor: Actor, @Param('id') id: string): Promise<WebhookTestView> {
     return this.webhooks.test(actor, id);
   }
@@ -94,7 +87,7 @@ export class WebhooksController {
   @Endpoint({
     summary: 'What was sent and what waits, the newest first',
     query: DeliveriesQuery,
-    response: pageResponse(WebhookDeliveryResponse),
+    response: pageResponse(WebhookDeliveryView),
   })
   deliveries(
     @CurrentActor() actor: Actor,

@@ -1,3 +1,4 @@
+import { NewWebhookView, WebhookDeliveryView, WebhookTestView, WebhookView } from '@drvs/contracts';
 import { Args, ID, Int, Mutation, Query, Resolver } from '@nestjs/graphql';
 import type { Actor } from '../../platform/access/actor.js';
 import {
@@ -10,17 +11,24 @@ import {
   pageQuery,
 } from '../../platform/graphql/connections.js';
 import { Changer, Reader } from '../../platform/graphql/current-actor.js';
+import { inputType, objectType } from '../../platform/graphql/derived-types.js';
 import { StateArgs, stateOf } from '../../platform/graphql/state-args.js';
 import { withoutNulls } from '../../platform/graphql/without-nulls.js';
 import { DELIVERY_STATES, NewWebhook, WebhookChange, WebhooksService } from './webhooks.service.js';
-import {
-  NewWebhookInput,
-  NewWebhookObject,
-  Webhook,
-  WebhookChangeInput,
-  WebhookDelivery,
-  WebhookTest,
-} from './webhooks.types.js';
+
+const Webhook = objectType('Webhook', WebhookView);
+
+const NewWebhookObject = objectType('NewWebhookObject', NewWebhookView);
+
+const WebhookDelivery = objectType('WebhookDelivery', WebhookDeliveryView, { webhook: ID, event: ID });
+
+const WebhookTest = objectType('WebhookTest', WebhookTestView);
+
+const NewWebhookInput = inputType('NewWebhookInput', NewWebhook);
+type NewWebhookInput = InstanceType<typeof NewWebhookInput>;
+
+const WebhookChangeInput = inputType('WebhookChangeInput', WebhookChange);
+type WebhookChangeInput = InstanceType<typeof WebhookChangeInput>;
 
 const WebhookConnection = connectionOf(Webhook);
 const WebhookDeliveryConnection = connectionOf(WebhookDelivery);
@@ -30,12 +38,12 @@ export class WebhooksResolver {
   constructor(private readonly webhooks: WebhooksService) {}
 
   @Query(() => WebhookConnection, { name: 'webhooks' })
-  async webhookList(@Reader() actor: Actor, @Args() args: ConnectionArgs): Promise<Connection<Webhook>> {
+  async webhookList(@Reader() actor: Actor, @Args() args: ConnectionArgs): Promise<Connection<WebhookView>> {
     return connection(await this.webhooks.list(actor, pageQuery(args)), byId, itself);
   }
 
   @Query(() => Webhook)
-  webhook(@Reader() actor: Actor, @Args('id', { type: () => ID }) id: string): Promise<Webhook> {
+  webhook(@Reader() actor: Actor, @Args('id', { type: () => ID }) id: string): Promise<WebhookView> {
     return this.webhooks.show(actor, id);
   }
 
@@ -44,13 +52,16 @@ export class WebhooksResolver {
     @Reader() actor: Actor,
     @Args('id', { type: () => ID }) id: string,
     @Args() { state, ...args }: StateArgs,
-  ): Promise<Connection<WebhookDelivery>> {
+  ): Promise<Connection<WebhookDeliveryView>> {
     const filter = { ...pageQuery(args), state: stateOf(DELIVERY_STATES, state ?? undefined) };
     return connection(await this.webhooks.deliveries(actor, id, filter), byId, itself);
   }
 
   @Mutation(() => NewWebhookObject)
-  createWebhook(@Changer() actor: Actor, @Args('input') input: NewWebhookInput): Promise<NewWebhookObject> {
+  createWebhook(
+    @Changer() actor: Actor,
+    @Args('input', { type: () => NewWebhookInput }) input: NewWebhookInput,
+  ): Promise<NewWebhookView> {
     return this.webhooks.create(actor, NewWebhook.parse(withoutNulls(input)));
   }
 
@@ -58,8 +69,8 @@ export class WebhooksResolver {
   changeWebhook(
     @Changer() actor: Actor,
     @Args('id', { type: () => ID }) id: string,
-    @Args('input') input: WebhookChangeInput,
-  ): Promise<Webhook> {
+    @Args('input', { type: () => WebhookChangeInput }) input: WebhookChangeInput,
+  ): Promise<WebhookView> {
     return this.webhooks.change(actor, id, WebhookChange.parse(withoutNulls(input)));
   }
 
@@ -70,7 +81,7 @@ export class WebhooksResolver {
   }
 
   @Mutation(() => WebhookTest, { description: 'Sends a test event at once' })
-  testWebhook(@Changer() actor: Actor, @Args('id', { type: () => ID }) id: string): Promise<WebhookTest> {
+  testWebhook(@Changer() actor: Actor, @Args('id', { type: () => ID }) id: string): Promise<WebhookTestView> {
     return this.webhooks.test(actor, id);
   }
 

@@ -1,4 +1,4 @@
-import type { NodeFailureView } from '@drvs/contracts';
+import { NodeFailureView } from '@drvs/contracts';
 import { Body, Controller, Get, HttpCode, Param, Post, Put } from '@nestjs/common';
 import { ApiTags } from '@nestjs/swagger';
 import { z } from 'zod';
@@ -6,7 +6,6 @@ import type { Actor } from '../../platform/access/actor.js';
 import { CurrentActor } from '../../platform/access/current-actor.js';
 import { ZodPipe } from '../../platform/http/zod.pipe.js';
 import { Endpoint } from '../../platform/openapi/endpoint.js';
-import { NodeFailureResponse } from '../../platform/openapi/power-responses.js';
 import { FailureSettings, FailureSettingsInput } from './failure-settings.js';
 import { FailuresService, FenceRequest } from './failures.service.js';
 
@@ -21,7 +20,7 @@ export class FailuresController {
   @Get('failures')
   @Endpoint({
     summary: 'Nodes that are not well, or came back lately, with the evidence',
-    response: z.array(NodeFailureResponse),
+    response: z.array(NodeFailureView),
   })
   list(@CurrentActor() actor: Actor): Promise<NodeFailureView[]> {
     return this.failures.list(actor);
@@ -48,7 +47,7 @@ export class FailuresController {
   }
 
   @Get('nodes/:node/failure')
-  @Endpoint({ summary: 'What is known of a node that fell silent', response: NodeFailureResponse })
+  @Endpoint({ summary: 'What is known of a node that fell silent', response: NodeFailureView })
   show(@CurrentActor() actor: Actor, @Param('node') reference: string): Promise<NodeFailureView> {
     return this.failures.show(actor, reference);
   }
@@ -59,7 +58,7 @@ export class FailuresController {
     summary:
       'Cut the power of a silent node, or confirm that it is off; then what it had may be made anew elsewhere',
     body: FenceRequest,
-    response: NodeFailureResponse,
+    response: NodeFailureView,
     idempotent: true,
     problems: ['StateConflict', 'StaleGeneration'],
   })
@@ -75,7 +74,7 @@ export class FailuresController {
   @HttpCode(200)
   @Endpoint({
     summary: 'Let a node in again that is held out or quarantined',
-    response: NodeFailureResponse,
+    response: NodeFailureView,
     idempotent: true,
     problems: ['StateConflict'],
   })

@@ -1,11 +1,16 @@
-import type { NodeFailureView } from '@drvs/contracts';
-import { Args, Mutation, Query, Resolver } from '@nestjs/graphql';
+import { NodeFailureView } from '@drvs/contracts';
+import { Args, ID, Mutation, Query, Resolver } from '@nestjs/graphql';
 import type { Actor } from '../../platform/access/actor.js';
 import { Changer, Reader } from '../../platform/graphql/current-actor.js';
+import { objectType } from '../../platform/graphql/derived-types.js';
 import { fromZod } from '../../platform/http/problem.filter.js';
 import { FailureSettings, FailureSettingsInput } from './failure-settings.js';
 import { FailuresService } from './failures.service.js';
-import { NodeFailure } from './failures.types.js';
+
+const NodeFailure = objectType('NodeFailure', NodeFailureView, {
+  evidence: 'FailureEvidence',
+  operation: ID,
+});
 
 /** Nodes that fell silent. */
 @Resolver(() => NodeFailure)

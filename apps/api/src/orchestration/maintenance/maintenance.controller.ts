@@ -1,11 +1,10 @@
-import type { OperationView } from '@drvs/contracts';
+import { OperationView } from '@drvs/contracts';
 import { Body, Controller, HttpCode, Param, Post } from '@nestjs/common';
 import { ApiTags } from '@nestjs/swagger';
 import type { Actor } from '../../platform/access/actor.js';
 import { CurrentActor } from '../../platform/access/current-actor.js';
 import { ZodPipe } from '../../platform/http/zod.pipe.js';
 import { Endpoint } from '../../platform/openapi/endpoint.js';
-import { OperationResponse } from '../../platform/openapi/responses.js';
 import { ContinueRequest, MaintenanceRequest } from './maintenance-request.js';
 import { NodeMaintenance } from './node-maintenance.service.js';
 
@@ -21,7 +20,7 @@ export class MaintenanceController {
     description:
       'With the work `wait` the operation names the nodes on which somebody may work under `awaits`, and goes on when it is told so (`operations/{id}/continue`).',
     body: MaintenanceRequest,
-    response: OperationResponse,
+    response: OperationView,
     status: 202,
     idempotent: true,
     problems: ['NotFound', 'StateConflict', 'OperationUnderWay'],
@@ -38,7 +37,7 @@ export class MaintenanceController {
   @Endpoint({
     summary: 'Tell an operation that waits for it that the work on nodes is done, or why it failed',
     body: ContinueRequest,
-    response: OperationResponse,
+    response: OperationView,
     status: 202,
     idempotent: true,
   })

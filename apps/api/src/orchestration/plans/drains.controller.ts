@@ -1,4 +1,4 @@
-import { type NodeDetailView, type OperationView, RESTORE_MODES } from '@drvs/contracts';
+import { NodeDetailView, OperationView, RESTORE_MODES } from '@drvs/contracts';
 import { Body, Controller, HttpCode, Param, Post, Res } from '@nestjs/common';
 import { ApiTags } from '@nestjs/swagger';
 import type { FastifyReply } from 'fastify';
@@ -7,7 +7,6 @@ import type { Actor } from '../../platform/access/actor.js';
 import { CurrentActor } from '../../platform/access/current-actor.js';
 import { ZodPipe } from '../../platform/http/zod.pipe.js';
 import { Endpoint } from '../../platform/openapi/endpoint.js';
-import { NodeDetailResponse, OperationResponse } from '../../platform/openapi/responses.js';
 import { AllowUnprotected } from './plan-request.js';
 import { PlansService } from './plans.service.js';
 
@@ -30,7 +29,7 @@ export class DrainsController {
   @Endpoint({
     summary: 'Close a node to what is new, and move everything on it elsewhere',
     body: DrainRequest,
-    response: OperationResponse,
+    response: OperationView,
     status: 202,
     idempotent: true,
     problems: ['StaleGeneration'],
@@ -47,7 +46,7 @@ export class DrainsController {
   @HttpCode(202)
   @Endpoint({
     summary: 'Drain a node, and remove it for good once it is empty',
-    response: OperationResponse,
+    response: OperationView,
     status: 202,
     idempotent: true,
     problems: ['StaleGeneration'],
@@ -62,8 +61,8 @@ export class DrainsController {
     summary:
       'Open a drained node again; with a mode, what left it comes back, stays, or load is balanced anew',
     body: RestoreRequest,
-    response: NodeDetailResponse,
-    otherResponses: { [ACCEPTED]: OperationResponse },
+    response: NodeDetailView,
+    otherResponses: { [ACCEPTED]: OperationView },
     idempotent: true,
     problems: ['StaleGeneration'],
   })

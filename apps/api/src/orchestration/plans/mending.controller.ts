@@ -1,10 +1,9 @@
-import type { OperationView } from '@drvs/contracts';
+import { OperationView } from '@drvs/contracts';
 import { Controller, HttpCode, Param, Post } from '@nestjs/common';
 import { ApiTags } from '@nestjs/swagger';
 import type { Actor } from '../../platform/access/actor.js';
 import { CurrentActor } from '../../platform/access/current-actor.js';
 import { Endpoint } from '../../platform/openapi/endpoint.js';
-import { OperationResponse } from '../../platform/openapi/responses.js';
 import { PlansService } from './plans.service.js';
 
 @ApiTags('drvms')
@@ -16,7 +15,7 @@ export class MendingController {
   @HttpCode(202)
   @Endpoint({
     summary: 'Move what breaks its rules to nodes that keep them; nothing of other DRVMs moves',
-    response: OperationResponse,
+    response: OperationView,
     status: 202,
     idempotent: true,
     problems: ['StateConflict', 'StaleGeneration', 'OperationUnderWay'],

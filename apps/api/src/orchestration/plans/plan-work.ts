@@ -1,16 +1,15 @@
-import type { ClusterPlanStep } from '@drvs/contracts';
+import { ClusterPlanStep, ClusterPlanView } from '@drvs/contracts';
 import { z } from 'zod';
-import { ClusterPlanResponse, ClusterPlanStepResponse } from '../../platform/openapi/responses.js';
 
 /** The parameters of a `plan.apply`: the plan as it was accepted, so that it comes out the same after a crash. */
 export const PlanWork = z.object({
   plan: z.string(),
-  kind: ClusterPlanResponse.shape.kind,
+  kind: ClusterPlanView.shape.kind,
   node: z.string().nullable(),
   nodeId: z.string().nullable().default(null),
-  work: z.array(ClusterPlanStepResponse),
-  rejected: ClusterPlanResponse.shape.rejected,
-  origin: ClusterPlanResponse.shape.origin.default('request'),
+  work: z.array(ClusterPlanStep),
+  rejected: ClusterPlanView.shape.rejected,
+  origin: ClusterPlanView.shape.origin.default('request'),
   /** The step of another operation that wanted it, where one did. */
   cause: z.string().optional(),
 });

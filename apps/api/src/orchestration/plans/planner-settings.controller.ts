@@ -1,4 +1,4 @@
-import type { PlannerSettingsView } from '@drvs/contracts';
+import { PlannerSettingsView } from '@drvs/contracts';
 import { Body, Controller, Get, Patch } from '@nestjs/common';
 import { ApiTags } from '@nestjs/swagger';
 import type { Actor } from '../../platform/access/actor.js';
@@ -6,7 +6,6 @@ import { CurrentActor } from '../../platform/access/current-actor.js';
 import { IfMatch } from '../../platform/http/etag.js';
 import { ZodPipe } from '../../platform/http/zod.pipe.js';
 import { Endpoint } from '../../platform/openapi/endpoint.js';
-import { PlannerSettingsResponse } from '../../platform/openapi/schedule-responses.js';
 import { PlannerChange } from './planner-settings.js';
 import { PlannerSettings } from './planner-settings.service.js';
 
@@ -18,7 +17,7 @@ export class PlannerSettingsController {
   @Get()
   @Endpoint({
     summary: 'What the planners go by: which act by themselves, when, and by which values',
-    response: PlannerSettingsResponse,
+    response: PlannerSettingsView,
   })
   show(@CurrentActor() actor: Actor): Promise<PlannerSettingsView> {
     return this.settings.show(actor);
@@ -28,7 +27,7 @@ export class PlannerSettingsController {
   @Endpoint({
     summary: 'Change some of it; null puts a value back to its default. What contradicts itself is refused',
     body: PlannerChange,
-    response: PlannerSettingsResponse,
+    response: PlannerSettingsView,
     ifMatch: true,
     idempotent: true,
   })

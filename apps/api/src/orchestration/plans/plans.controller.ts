@@ -1,12 +1,11 @@
-import type { ClusterPlanView, OperationView, Page } from '@drvs/contracts';
+import { ClusterPlanView, OperationView, type Page } from '@drvs/contracts';
 import { Body, Controller, Get, HttpCode, Param, Post, Query } from '@nestjs/common';
 import { ApiTags } from '@nestjs/swagger';
 import type { Actor } from '../../platform/access/actor.js';
 import { CurrentActor } from '../../platform/access/current-actor.js';
 import { PageQuery } from '../../platform/http/paging.js';
 import { ZodPipe } from '../../platform/http/zod.pipe.js';
-import { Endpoint } from '../../platform/openapi/endpoint.js';
-import { ClusterPlanResponse, OperationResponse, pageResponse } from '../../platform/openapi/responses.js';
+import { Endpoint, pageResponse } from '../../platform/openapi/endpoint.js';
 import { PlanRequest } from './plan-request.js';
 import { PlansService } from './plans.service.js';
 
@@ -20,7 +19,7 @@ export class PlansController {
     summary:
       'Plan how to balance, consolidate, reallocate or wake, or how to drain, restore or evacuate a node; nothing is changed',
     body: PlanRequest,
-    response: ClusterPlanResponse,
+    response: ClusterPlanView,
     status: 201,
     idempotent: true,
   })
@@ -35,7 +34,7 @@ export class PlansController {
   @Endpoint({
     summary: 'Plans, the newest first',
     query: PageQuery,
-    response: pageResponse(ClusterPlanResponse),
+    response: pageResponse(ClusterPlanView),
   })
   list(
     @CurrentActor() actor: Actor,
@@ -45,7 +44,7 @@ export class PlansController {
   }
 
   @Get(':id')
-  @Endpoint({ summary: 'One plan', response: ClusterPlanResponse })
+  @Endpoint({ summary: 'One plan', response: ClusterPlanView })
   show(@CurrentActor() actor: Actor, @Param('id') id: string): Promise<ClusterPlanView> {
     return this.plans.show(actor, id);
   }
@@ -54,7 +53,7 @@ export class PlansController {
   @HttpCode(202)
   @Endpoint({
     summary: 'Carry it out, unless it is older than ten minutes or what it counts on has changed',
-    response: OperationResponse,
+    response: OperationView,
     status: 202,
     idempotent: true,
     problems: ['StaleGeneration'],
@@ -67,7 +66,7 @@ export class PlansController {
   @HttpCode(201)
   @Endpoint({
     summary: 'Plan the way back from what was carried out of it; nothing is changed',
-    response: ClusterPlanResponse,
+    response: ClusterPlanView,
     status: 201,
     idempotent: true,
   })

@@ -1,5 +1,6 @@
 import {
-  type ClusterPlanView,
+  ClusterPlanStep,
+  ClusterPlanView,
   DrvsError,
   type NodeDetailView,
   type OperationView,
@@ -24,7 +25,6 @@ import { AuditService } from '../../platform/audit/audit.service.js';
 import { Database, type Transaction } from '../../platform/database/database.js';
 import { decodeCursor, type PageQuery, pageOf } from '../../platform/http/paging.js';
 import { isId } from '../../platform/http/reference.js';
-import { ClusterPlanResponse, ClusterPlanStepResponse } from '../../platform/openapi/responses.js';
 import { fromAmounts } from '../../platform/resources/amounts.js';
 import { SettingsService } from '../../platform/settings/settings.service.js';
 import { clusterPlan, type PlannedCluster, type PlanWish } from './cluster-plan.js';
@@ -178,7 +178,7 @@ export class PlansService {
       });
     }
     if (row.kind !== 'balance') requirePermission(actor, 'node:write');
-    const work = z.array(ClusterPlanStepResponse).parse(row.steps);
+    const work = z.array(ClusterPlanStep).parse(row.steps);
     const done = work.filter((_, position) => operation.steps[position]?.state === 'succeeded');
     const policy = policyOf(await this.settings.kept());
     const seen = await this.states.observe(actor);
@@ -606,7 +606,7 @@ async function requireUnclaimed(tx: Transaction, plan: ClusterPlanView): Promise
 
 function planView(row: Plan): ClusterPlanView {
   const { id, kind, node, snapshot, steps, gain, cost, rejected, requestedBy, createdAt, operationId } = row;
-  return ClusterPlanResponse.parse({
+  return ClusterPlanView.parse({
     id,
     kind,
     node,

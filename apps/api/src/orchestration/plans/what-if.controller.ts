@@ -1,11 +1,10 @@
-import type { WhatIfView } from '@drvs/contracts';
+import { WhatIfView } from '@drvs/contracts';
 import { Body, Controller, HttpCode, Post } from '@nestjs/common';
 import { ApiTags } from '@nestjs/swagger';
 import type { Actor } from '../../platform/access/actor.js';
 import { CurrentActor } from '../../platform/access/current-actor.js';
 import { ZodPipe } from '../../platform/http/zod.pipe.js';
 import { Endpoint } from '../../platform/openapi/endpoint.js';
-import { WhatIfResponse } from '../../platform/openapi/responses.js';
 import { WhatIfService } from './what-if.service.js';
 import { WhatIfRequest } from './what-if-request.js';
 
@@ -19,7 +18,7 @@ export class WhatIfController {
   @Endpoint({
     summary: 'The cluster as it would be with other nodes, DRVMs or load; nothing is changed',
     body: WhatIfRequest,
-    response: WhatIfResponse,
+    response: WhatIfView,
   })
   ask(
     @CurrentActor() actor: Actor,

@@ -1,4 +1,4 @@
-import type { NodePowerView, OperationView, PowerReadingView } from '@drvs/contracts';
+import { NodePowerView, OperationView, PowerReadingView } from '@drvs/contracts';
 import { Body, Controller, Get, HttpCode, Param, Patch, Post } from '@nestjs/common';
 import { ApiTags } from '@nestjs/swagger';
 import { z } from 'zod';
@@ -7,8 +7,6 @@ import { CurrentActor } from '../../platform/access/current-actor.js';
 import { IfMatch } from '../../platform/http/etag.js';
 import { ZodPipe } from '../../platform/http/zod.pipe.js';
 import { Endpoint } from '../../platform/openapi/endpoint.js';
-import { NodePowerResponse, PowerReadingResponse } from '../../platform/openapi/power-responses.js';
-import { OperationResponse } from '../../platform/openapi/responses.js';
 import { PowerAdmin } from './power-admin.service.js';
 import { PowerChange, PowerSwitch } from './power-requests.js';
 
@@ -20,7 +18,7 @@ export class PowerController {
   @Get('power')
   @Endpoint({
     summary: 'The power of every node: its state, how it is switched, what it draws',
-    response: z.array(NodePowerResponse),
+    response: z.array(NodePowerView),
   })
   list(@CurrentActor() actor: Actor): Promise<NodePowerView[]> {
     return this.power.list(actor);
@@ -29,7 +27,7 @@ export class PowerController {
   @Get('nodes/:node/power')
   @Endpoint({
     summary: 'The power of a node: its state, how it is switched, what it draws',
-    response: NodePowerResponse,
+    response: NodePowerView,
   })
   show(@CurrentActor() actor: Actor, @Param('node') reference: string): Promise<NodePowerView> {
     return this.power.show(actor, reference);
@@ -39,7 +37,7 @@ export class PowerController {
   @Endpoint({
     summary: 'Set how a node is switched and what it draws; secrets are kept sealed and never shown',
     body: PowerChange,
-    response: NodePowerResponse,
+    response: NodePowerView,
     ifMatch: true,
     idempotent: true,
   })
@@ -56,7 +54,7 @@ export class PowerController {
   @HttpCode(200)
   @Endpoint({
     summary: 'Read the power of a node by its driver; nothing is switched',
-    response: PowerReadingResponse,
+    response: PowerReadingView,
     problems: ['StateConflict'],
   })
   test(@CurrentActor() actor: Actor, @Param('node') reference: string): Promise<PowerReadingView> {
@@ -70,7 +68,7 @@ export class PowerController {
     description:
       'With `force`, which is the name of the node written again, also one on which DRVMs have something.',
     body: PowerSwitch,
-    response: OperationResponse,
+    response: OperationView,
     status: 202,
     idempotent: true,
     problems: ['StateConflict', 'OperationUnderWay'],

@@ -1,15 +1,26 @@
-import type { NodePowerView } from '@drvs/contracts';
+import { NodePowerView, PowerModelView, PowerReadingView } from '@drvs/contracts';
 import { Args, Int, Mutation, Query, Resolver } from '@nestjs/graphql';
 import type { z } from 'zod';
 import { Operation, operationObject } from '../../operations/operations.types.js';
 import type { Actor } from '../../platform/access/actor.js';
 import { Changer, Reader } from '../../platform/graphql/current-actor.js';
+import { jsonText, objectType } from '../../platform/graphql/derived-types.js';
 import { withoutNulls } from '../../platform/graphql/without-nulls.js';
 import { fromZod } from '../../platform/http/problem.filter.js';
 import { parseJson } from '../../platform/http/valid-input.js';
-import { NodePower, PowerReading } from './power.types.js';
 import { PowerAdmin } from './power-admin.service.js';
 import { PowerChange, PowerSwitch } from './power-requests.js';
+
+const NodePower = objectType(
+  'NodePower',
+  NodePowerView.omit({ model: true }).extend({
+    ...PowerModelView.pick({ idleWatts: true, fullWatts: true }).shape,
+    settings: jsonText("The driver's settings without secrets"),
+  }),
+);
+type NodePower = InstanceType<typeof NodePower>;
+
+const PowerReading = objectType('PowerReading', PowerReadingView);
 
 /** Power and energy of nodes. */
 @Resolver(() => NodePower)
@@ -50,7 +61,7 @@ export class PowerResolver {
   }
 
   @Mutation(() => PowerReading, { description: 'Reads it by its driver; nothing is switched' })
-  testNodePower(@Changer() actor: Actor, @Args('node') node: string): Promise<PowerReading> {
+  testNodePower(@Changer() actor: Actor, @Args('node') node: string): Promise<PowerReadingView> {
     return this.power.test(actor, node);
   }
 

@@ -1,4 +1,4 @@
-import type { Page, ScheduleView } from '@drvs/contracts';
+import { type Page, ScheduleView } from '@drvs/contracts';
 import { Body, Controller, Delete, Get, HttpCode, Param, Patch, Post, Query } from '@nestjs/common';
 import { ApiTags } from '@nestjs/swagger';
 import type { Actor } from '../../platform/access/actor.js';
@@ -6,9 +6,7 @@ import { CurrentActor } from '../../platform/access/current-actor.js';
 import { IfMatch } from '../../platform/http/etag.js';
 import { PageQuery } from '../../platform/http/paging.js';
 import { ZodPipe } from '../../platform/http/zod.pipe.js';
-import { Endpoint } from '../../platform/openapi/endpoint.js';
-import { pageResponse } from '../../platform/openapi/responses.js';
-import { ScheduleResponse } from '../../platform/openapi/schedule-responses.js';
+import { Endpoint, pageResponse } from '../../platform/openapi/endpoint.js';
 import { NewSchedule, ScheduleChange, SchedulesService } from './schedules.service.js';
 
 @ApiTags('schedules')
@@ -20,7 +18,7 @@ export class SchedulesController {
   @Endpoint({
     summary: 'Schedules, with the times to come',
     query: PageQuery,
-    response: pageResponse(ScheduleResponse),
+    response: pageResponse(ScheduleView),
   })
   list(
     @CurrentActor() actor: Actor,
@@ -33,7 +31,7 @@ export class SchedulesController {
   @Endpoint({
     summary: 'Have a plan made and carried out at the times of an expression of cron',
     body: NewSchedule,
-    response: ScheduleResponse,
+    response: ScheduleView,
     status: 201,
     idempotent: true,
     problems: ['AlreadyExists'],
@@ -46,7 +44,7 @@ export class SchedulesController {
   }
 
   @Get(':schedule')
-  @Endpoint({ summary: 'A schedule, by name or id', response: ScheduleResponse })
+  @Endpoint({ summary: 'A schedule, by name or id', response: ScheduleView })
   show(@CurrentActor() actor: Actor, @Param('schedule') reference: string): Promise<ScheduleView> {
     return this.schedules.show(actor, reference);
   }
@@ -55,7 +53,7 @@ export class SchedulesController {
   @Endpoint({
     summary: 'Change it, or stop it for a while',
     body: ScheduleChange,
-    response: ScheduleResponse,
+    response: ScheduleView,
     ifMatch: true,
     idempotent: true,
   })
@@ -81,7 +79,7 @@ export class SchedulesController {
 
   @Post(':schedule/run')
   @HttpCode(200)
-  @Endpoint({ summary: 'Run it now, besides its times', response: ScheduleResponse, idempotent: true })
+  @Endpoint({ summary: 'Run it now, besides its times', response: ScheduleView, idempotent: true })
   run(@CurrentActor() actor: Actor, @Param('schedule') reference: string): Promise<ScheduleView> {
     return this.schedules.run(actor, reference);
   }

@@ -1,45 +1,48 @@
-import type { ScheduleView } from '@drvs/contracts';
-import { Args, Field, ID, InputType, Int, Mutation, Query, Resolver } from '@nestjs/graphql';
+import { ScheduleView } from '@drvs/contracts';
+import { Args, ID, Mutation, Query, Resolver } from '@nestjs/graphql';
+import { z } from 'zod';
 import type { Actor } from '../../platform/access/actor.js';
 import {
   type Connection,
   ConnectionArgs,
   connection,
+  connectionOf,
   pageQuery,
 } from '../../platform/graphql/connections.js';
 import { Changer, Reader } from '../../platform/graphql/current-actor.js';
+import { inputType, objectType } from '../../platform/graphql/derived-types.js';
 import { withoutNulls } from '../../platform/graphql/without-nulls.js';
 import { encodeCursor } from '../../platform/http/paging.js';
 import { NewSchedule, ScheduleChange, SchedulesService } from './schedules.service.js';
-import { Schedule, ScheduleConnection } from './schedules.types.js';
 
-@InputType()
-export class ScheduledPlanInput {
-  @Field() kind!: string;
-  @Field(() => String, { nullable: true }) node?: string;
-  @Field(() => String, { nullable: true }) mode?: string;
-  @Field(() => Boolean, { nullable: true }) remove?: boolean;
-}
+const Schedule = objectType(
+  'Schedule',
+  ScheduleView.omit({ plan: true }).extend({
+    kind: z.string().describe('The kind of plan'),
+    node: z.string().nullable(),
+    mode: z.string().nullable().describe('The mode of a restore'),
+  }),
+  { lastOperation: ID },
+);
+type Schedule = InstanceType<typeof Schedule>;
 
-@InputType()
-export class CreateScheduleInput {
-  @Field() name!: string;
-  @Field({ description: 'Minute, hour, day of the month, month, day of the week' }) cron!: string;
-  @Field(() => String, { nullable: true }) timeZone?: string;
-  @Field(() => ScheduledPlanInput) plan!: ScheduledPlanInput;
-  @Field(() => String, { nullable: true, description: 'skip or run-once' }) missed?: string;
-  @Field(() => Boolean, { nullable: true }) enabled?: boolean;
-}
+const ScheduleConnection = connectionOf(Schedule);
 
-@InputType()
-export class ChangeScheduleInput {
-  @Field(() => String, { nullable: true }) cron?: string;
-  @Field(() => String, { nullable: true }) timeZone?: string;
-  @Field(() => ScheduledPlanInput, { nullable: true }) plan?: ScheduledPlanInput;
-  @Field(() => String, { nullable: true }) missed?: string;
-  @Field(() => Boolean, { nullable: true }) enabled?: boolean;
-  @Field(() => Int, { nullable: true, description: 'The generation that was read' }) generation?: number;
-}
+const { plan, cron } = ScheduleView.shape;
+
+const CreateScheduleInput = inputType('CreateScheduleInput', NewSchedule.extend({ plan, cron }), {
+  plan: 'ScheduledPlanInput',
+});
+type CreateScheduleInput = InstanceType<typeof CreateScheduleInput>;
+
+const ChangeScheduleInput = inputType(
+  'ChangeScheduleInput',
+  ScheduleChange.extend({
+    plan: plan.optional(),
+    generation: z.int().optional().describe('The generation that you read'),
+  }),
+);
+type ChangeScheduleInput = InstanceType<typeof ChangeScheduleInput>;
 
 /** What the planners go by, and when they act by themselves. */
 @Resolver(() => Schedule)
@@ -58,7 +61,7 @@ export class SchedulesResolver {
   @Mutation(() => Schedule)
   async createSchedule(
     @Changer() actor: Actor,
-    @Args('input') input: CreateScheduleInput,
+    @Args('input', { type: () => CreateScheduleInput }) input: CreateScheduleInput,
   ): Promise<Schedule> {
     const request = NewSchedule.parse(withoutNulls({ ...input, plan: withoutNulls(input.plan) }));
     return scheduleObject(await this.schedules.create(actor, request));
@@ -68,7 +71,7 @@ export class SchedulesResolver {
   async changeSchedule(
     @Changer() actor: Actor,
     @Args('name') name: string,
-    @Args('input') { generation, plan, ...input }: ChangeScheduleInput,
+    @Args('input', { type: () => ChangeScheduleInput }) { generation, plan, ...input }: ChangeScheduleInput,
   ): Promise<Schedule> {
     const change = ScheduleChange.parse(withoutNulls({ ...input, plan: plan && withoutNulls(plan) }));
     return scheduleObject(await this.schedules.change(actor, name, change, generation ?? null));

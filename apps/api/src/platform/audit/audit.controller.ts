@@ -1,4 +1,4 @@
-import { AuditArchiveView, type Page } from '@drvs/contracts';
+import { AuditArchiveView, AuditVerification, AuditView, type Page } from '@drvs/contracts';
 import { Body, Controller, Get, HttpCode, Post, Query } from '@nestjs/common';
 import { ApiTags } from '@nestjs/swagger';
 import type { z } from 'zod';
@@ -6,9 +6,8 @@ import type { Actor } from '../access/actor.js';
 import { CurrentActor } from '../access/current-actor.js';
 import { PageQuery } from '../http/paging.js';
 import { ZodPipe } from '../http/zod.pipe.js';
-import { Endpoint } from '../openapi/endpoint.js';
-import { AuditResponse, AuditVerificationResponse, pageResponse } from '../openapi/responses.js';
-import { AuditService, type AuditVerification, type AuditView } from './audit.service.js';
+import { Endpoint, pageResponse } from '../openapi/endpoint.js';
+import { AuditService } from './audit.service.js';
 import { ArchiveRequest, AuditArchive } from './audit-archive.js';
 
 @ApiTags('audit')
@@ -23,7 +22,7 @@ export class AuditController {
   @Endpoint({
     summary: 'Who did what, the newest first',
     query: PageQuery,
-    response: pageResponse(AuditResponse),
+    response: pageResponse(AuditView),
   })
   list(
     @CurrentActor() actor: Actor,
@@ -49,7 +48,7 @@ export class AuditController {
   }
 
   @Get('verify')
-  @Endpoint({ summary: 'Compute the chain of hashes again', response: AuditVerificationResponse })
+  @Endpoint({ summary: 'Compute the chain of hashes again', response: AuditVerification })
   verify(@CurrentActor() actor: Actor): Promise<AuditVerification> {
     return this.audit.verify(actor);
   }

@@ -1,4 +1,5 @@
-import { Args, Field, ID, Int, Mutation, ObjectType, Query, Resolver } from '@nestjs/graphql';
+import { AuditArchiveView, AuditVerification, AuditView } from '@drvs/contracts';
+import { Args, ID, Mutation, Query, Resolver } from '@nestjs/graphql';
 import type { Actor } from '../access/actor.js';
 import {
   type Connection,
@@ -8,46 +9,17 @@ import {
   pageQuery,
 } from '../graphql/connections.js';
 import { Changer, Reader } from '../graphql/current-actor.js';
+import { jsonText, objectType } from '../graphql/derived-types.js';
 import { encodeCursor } from '../http/paging.js';
-import { AuditService, type AuditVerification } from './audit.service.js';
+import { AuditService } from './audit.service.js';
 import { ArchiveRequest, AuditArchive } from './audit-archive.js';
 
-@ObjectType()
-export class AuditEntry {
-  @Field(() => ID) id!: string;
-  @Field() at!: string;
-  @Field({ description: 'user/NAME or token/NAME: who really did it, also while seeing as a department' })
-  actor!: string;
-  @Field(() => ID, { nullable: true }) tokenId!: string | null;
-  @Field(() => String, { nullable: true }) tokenOwner!: string | null;
-  @Field() action!: string;
-  @Field() object!: string;
-  @Field(() => String, { nullable: true }) tenant!: string | null;
-  @Field({ description: 'JSON' }) details!: string;
-  @Field({ description: 'Of this entry and the one before it' }) hash!: string;
-}
+const AuditEntry = objectType('AuditEntry', AuditView.extend({ details: jsonText() }));
+type AuditEntry = InstanceType<typeof AuditEntry>;
 
-@ObjectType()
-class AuditArchiveFile {
-  @Field(() => Int) entries!: number;
-  @Field(() => ID) lastId!: string;
-  @Field() lastHash!: string;
-  @Field() host!: string;
-  @Field(() => String, { nullable: true, description: 'Null when no entry was old enough' }) file!:
-    | string
-    | null;
-  @Field({ description: 'The file is full: repeat the mutation for the rest' }) hasMore!: boolean;
-}
+const AuditArchiveFile = objectType('AuditArchiveFile', AuditArchiveView);
 
-@ObjectType('AuditVerification')
-class AuditVerificationObject implements AuditVerification {
-  @Field() intact!: boolean;
-  @Field(() => Int) entries!: number;
-  @Field(() => String, { nullable: true }) headHash!: string | null;
-  @Field(() => ID, { nullable: true }) firstBroken!: string | null;
-  @Field(() => Int) archived!: number;
-  @Field(() => String, { nullable: true }) archivedHash!: string | null;
-}
+const AuditVerificationObject = objectType('AuditVerification', AuditVerification, { firstBroken: ID });
 
 const AuditConnection = connectionOf(AuditEntry);
 
@@ -62,7 +34,7 @@ export class AuditResolver {
   @Mutation(() => AuditArchiveFile, {
     description: "Moves the entries before a time to a file on the API's host",
   })
-  archiveAudit(@Changer() actor: Actor, @Args('before') before: string): Promise<AuditArchiveFile> {
+  archiveAudit(@Changer() actor: Actor, @Args('before') before: string): Promise<AuditArchiveView> {
     return this.archives.create(actor, ArchiveRequest.parse({ before }));
   }
 
@@ -77,7 +49,7 @@ export class AuditResolver {
 
   // A mutation, so that several in one request run one after another: each reads the whole log.
   @Mutation(() => AuditVerificationObject, { description: 'Recomputes the hash chain of the audit log' })
-  verifyAudit(@Changer() actor: Actor): Promise<AuditVerificationObject> {
+  verifyAudit(@Changer() actor: Actor): Promise<AuditVerification> {
     return this.audit.verify(actor);
   }
 }

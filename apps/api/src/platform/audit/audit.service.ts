@@ -1,4 +1,4 @@
-import { DrvsError, type Page } from '@drvs/contracts';
+import { type AuditVerification, type AuditView, DrvsError, type Page } from '@drvs/contracts';
 import { Injectable, Logger } from '@nestjs/common';
 import { z } from 'zod';
 import type { AuditEntry, Prisma } from '../../gen/client.js';
@@ -7,31 +7,6 @@ import { requirePermission } from '../access/permissions.js';
 import { Database, type Transaction } from '../database/database.js';
 import { decodeCursor, type PageQuery, pageOf } from '../http/paging.js';
 import { auditDetails, storableText, type ViaToken } from './audit-details.js';
-
-export interface AuditView {
-  id: string;
-  at: string;
-  actor: string;
-  tokenId: string | null;
-  tokenOwner: string | null;
-  action: string;
-  object: string;
-  tenant: string | null;
-  details: unknown;
-  hash: string;
-}
-
-export interface AuditVerification {
-  intact: boolean;
-  entries: number;
-  /** Of the newest entry: written down elsewhere, it proves that nothing was cut off at the end. */
-  headHash: string | null;
-  /** The first entry that does not fit the one before it. */
-  firstBroken: string | null;
-  /** Entries that moved to archive files, and the hash of the last of them. */
-  archived: number;
-  archivedHash: string | null;
-}
 
 const MAX_OBJECT_LENGTH = 512;
 const APPEND = { name: 'audit-append', text: 'SELECT audit_append($1, $2, $3, $4::uuid, $5::jsonb)' };

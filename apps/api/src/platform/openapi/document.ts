@@ -1,10 +1,10 @@
+import { Problem } from '@drvs/contracts';
 import type { INestApplication } from '@nestjs/common';
 import type { NestFastifyApplication } from '@nestjs/platform-fastify';
 import { DocumentBuilder, SwaggerModule } from '@nestjs/swagger';
 import type { FastifyInstance } from 'fastify';
 import { openApiSchema } from './endpoint.js';
 import { namedSchemas } from './named-schemas.js';
-import { ProblemResponse } from './responses.js';
 import { type ApiDocument, tidy, wholeDocument } from './whole-document.js';
 
 export const OPENAPI_PATH = '/api/v1/openapi.json';
@@ -28,7 +28,7 @@ export function apiDocument(app: INestApplication, version: string): ApiDocument
       `${controller.replace(/Controller$/, '').replace(/^./, (first) => first.toLowerCase())}.${method}`,
   });
   const document = wholeDocument(gathered, namedSchemas());
-  document.components.schemas.Problem ??= tidy(openApiSchema(ProblemResponse, 'output'), 'output');
+  document.components.schemas.Problem ??= tidy(openApiSchema(Problem, 'output'), 'output');
   document.paths[OPENAPI_PATH] = {
     get: {
       operationId: 'openapi.show',

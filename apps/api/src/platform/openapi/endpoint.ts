@@ -1,5 +1,5 @@
+import { type ErrorCode, Problem } from '@drvs/contracts';
 import 'reflect-metadata';
-import type { ErrorCode } from '@drvs/contracts';
 import { applyDecorators, UseInterceptors } from '@nestjs/common';
 import {
   ApiBody,
@@ -13,7 +13,6 @@ import {
 import { z } from 'zod';
 import { IdempotencyInterceptor } from '../http/idempotency.interceptor.js';
 import type { JsonSchema } from './examples.js';
-import { ProblemResponse } from './responses.js';
 
 export interface EndpointDescription {
   summary: string;
@@ -52,6 +51,10 @@ export function openApiSchema(schema: z.ZodType, io: 'input' | 'output' = 'input
   return rest as JsonSchema;
 }
 
+export const listResponse = (item: z.ZodType) => z.object({ items: z.array(item) });
+export const pageResponse = (item: z.ZodType) =>
+  listResponse(item).extend({ nextCursor: z.string().nullable() });
+
 /** Describes a controller's method for OpenAPI. */
 export function Endpoint(description: EndpointDescription): MethodDecorator {
   const {
@@ -74,7 +77,7 @@ export function Endpoint(description: EndpointDescription): MethodDecorator {
     ApiResponse({
       status: 'default',
       description: 'An error, with its stable code',
-      content: { 'application/problem+json': { schema: written(openApiSchema(ProblemResponse, 'output')) } },
+      content: { 'application/problem+json': { schema: written(openApiSchema(Problem, 'output')) } },
     }),
   ];
   for (const [code, schema] of Object.entries(otherResponses)) {

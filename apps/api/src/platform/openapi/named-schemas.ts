@@ -2,11 +2,17 @@ import * as contracts from '@drvs/contracts';
 import { z } from 'zod';
 import { openApiSchema } from './endpoint.js';
 import type { JsonSchema } from './examples.js';
-import * as responses from './responses.js';
 import { tidy } from './whole-document.js';
 
 /** Two objects of one field may look alike and mean different things; they stay where they are. */
 const NAMED_PROPERTIES_MIN = 2;
+/** Clients refer to these components by their full names. */
+const NAMED_WITH_SUFFIX = new Set([
+  'AuditArchiveView',
+  'BackupRepositoryView',
+  'BackupView',
+  'DrvmLimitsView',
+]);
 
 /**
  * The schemas that have a name in the code, by how they are written in the document: what looks the same there is the
@@ -15,9 +21,9 @@ const NAMED_PROPERTIES_MIN = 2;
 export function namedSchemas(): Map<string, string> {
   const names = new Map<string, string>();
   const taken = new Set<string>();
-  for (const [exported, value] of [...Object.entries(responses), ...Object.entries(contracts)]) {
+  for (const [exported, value] of Object.entries(contracts)) {
     if (!(value instanceof z.ZodType)) continue;
-    const name = exported.replace(/(.)(?:Answer|Response)$/, '$1');
+    const name = componentName(exported);
     for (const io of ['output', 'input'] as const) {
       const written = writtenSchema(value, io);
       if (!written || Object.keys(written.properties ?? {}).length < NAMED_PROPERTIES_MIN) continue;
@@ -29,6 +35,13 @@ export function namedSchemas(): Map<string, string> {
     }
   }
   return names;
+}
+
+/** `DrvmView` is the component `Drvm`, unless another schema has that name. */
+function componentName(exported: string): string {
+  if (!exported.endsWith('View')) return exported.replace(/Answer$/, '');
+  const name = exported.slice(0, -'View'.length);
+  return name in contracts || NAMED_WITH_SUFFIX.has(exported) ? exported : name;
 }
 
 /** null for one that JSON Schema cannot say (a transformation, for instance). */

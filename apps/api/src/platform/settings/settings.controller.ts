@@ -1,12 +1,11 @@
-import type { SettingView } from '@drvs/contracts';
+import { SettingView } from '@drvs/contracts';
 import { Body, Controller, Delete, Get, Param, Put } from '@nestjs/common';
 import { ApiTags } from '@nestjs/swagger';
 import { z } from 'zod';
 import type { Actor } from '../access/actor.js';
 import { CurrentActor } from '../access/current-actor.js';
 import { ZodPipe } from '../http/zod.pipe.js';
-import { Endpoint } from '../openapi/endpoint.js';
-import { SettingResponse } from '../openapi/monitoring-responses.js';
+import { Endpoint, listResponse } from '../openapi/endpoint.js';
 import { SettingsService } from './settings.service.js';
 
 const NewValue = z.strictObject({ value: z.unknown() });
@@ -20,14 +19,14 @@ export class SettingsController {
   @Get()
   @Endpoint({
     summary: 'What may be set, and what holds now',
-    response: z.object({ items: z.array(SettingResponse) }),
+    response: listResponse(SettingView),
   })
   async list(@CurrentActor() actor: Actor): Promise<{ items: SettingView[] }> {
     return { items: await this.settings.list(actor) };
   }
 
   @Put(':key')
-  @Endpoint({ summary: 'Set it', body: NewValue, response: SettingResponse, idempotent: true })
+  @Endpoint({ summary: 'Set it', body: NewValue, response: SettingView, idempotent: true })
   set(
     @CurrentActor() actor: Actor,
     @Param('key') key: string,
@@ -37,7 +36,7 @@ export class SettingsController {
   }
 
   @Delete(':key')
-  @Endpoint({ summary: 'Go back to what holds without it', response: SettingResponse, idempotent: true })
+  @Endpoint({ summary: 'Go back to what holds without it', response: SettingView, idempotent: true })
   unset(@CurrentActor() actor: Actor, @Param('key') key: string): Promise<SettingView> {
     return this.settings.unset(actor, key);
   }

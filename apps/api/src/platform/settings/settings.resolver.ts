@@ -1,10 +1,13 @@
-import type { SettingView } from '@drvs/contracts';
+import { SettingView } from '@drvs/contracts';
 import { Args, Mutation, Query, Resolver } from '@nestjs/graphql';
 import type { Actor } from '../access/actor.js';
 import { Changer, Reader } from '../graphql/current-actor.js';
+import { jsonText, objectType } from '../graphql/derived-types.js';
 import { parseJson } from '../http/valid-input.js';
 import { SettingsService } from './settings.service.js';
-import { Setting } from './settings.types.js';
+
+const Setting = objectType('Setting', SettingView.extend({ value: jsonText('The value without secrets') }));
+type Setting = InstanceType<typeof Setting>;
 
 @Resolver()
 export class SettingsResolver {

@@ -1,0 +1,37 @@
+import { z } from 'zod';
+import { Timestamp } from './common.js';
+
+export const SettingView = z.object({
+  key: z.string(),
+  value: z.unknown().describe('Without secrets'),
+  isDefault: z.boolean(),
+  about: z.string(),
+});
+export type SettingView = z.infer<typeof SettingView>;
+
+export const AuditView = z.object({
+  id: z.string(),
+  at: Timestamp,
+  actor: z.string().describe('user/NAME or token/NAME: the real actor, even while viewing as a tenant'),
+  tokenId: z.string().nullable(),
+  tokenOwner: z.string().nullable(),
+  action: z.string(),
+  object: z.string(),
+  tenant: z.string().nullable(),
+  details: z.unknown(),
+  hash: z.string().describe('Covers this entry and the hash of the previous one'),
+});
+export type AuditView = z.infer<typeof AuditView>;
+
+export const AuditVerification = z.object({
+  intact: z.boolean(),
+  entries: z.int(),
+  headHash: z
+    .string()
+    .nullable()
+    .describe('The hash of the newest entry; keep a copy elsewhere to detect truncation'),
+  firstBroken: z.string().nullable().describe('The first entry that does not match the previous one'),
+  archived: z.int().describe('The number of entries moved to archive files'),
+  archivedHash: z.string().nullable().describe('The hash of the last archived entry'),
+});
+export type AuditVerification = z.infer<typeof AuditVerification>;

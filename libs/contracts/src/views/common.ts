@@ -1,0 +1,31 @@
+import { z } from 'zod';
+
+export const Timestamp = z.iso.datetime();
+
+export const Amounts = z.object({
+  cpu: z.number().describe('vCPUs; may be a fraction'),
+  memoryMiB: z.number(),
+  diskGiB: z.number(),
+  networkMbps: z.number(),
+});
+export type Amounts = z.infer<typeof Amounts>;
+
+export const ErrorSummary = z.object({ code: z.string(), message: z.string(), hint: z.string().optional() });
+
+/** application/problem+json (RFC 9457). */
+export const Problem = z.object({
+  type: z.string(),
+  title: z.string(),
+  status: z.int(),
+  code: z.string(),
+  detail: z.string(),
+  hint: z.string().optional(),
+  field: z.string().optional(),
+  details: z.record(z.string(), z.unknown()).optional(),
+});
+export type Problem = z.infer<typeof Problem>;
+
+export interface Page<T> {
+  items: T[];
+  nextCursor: string | null;
+}

@@ -1,0 +1,26 @@
+/**
+ * What REST returns and the CLI prints with --json. Each schema gives the TypeScript type, the OpenAPI schema and the
+ * GraphQL type. Users' scripts rely on them: fields may be added, never renamed. Times are ISO 8601 in UTC.
+ *
+ * Only the API needs the schemas at run time. Other programs import the types, so their bundles leave these modules out.
+ */
+export * from './administration.js';
+export * from './alerts.js';
+export * from './allocations.js';
+export * from './common.js';
+export * from './drvms.js';
+export * from './energy.js';
+export * from './enumerations.js';
+export * from './events.js';
+export * from './inventory.js';
+export * from './nodes.js';
+export * from './operations.js';
+export * from './placement.js';
+export * from './planner.js';
+export * from './plans.js';
+export * from './power.js';
+export * from './templates.js';
+export * from './tenants.js';
+export * from './usage.js';
+export * from './users.js';
+export * from './what-if.js';

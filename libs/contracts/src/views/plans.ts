@@ -1,0 +1,158 @@
+import { z } from 'zod';
+import { Amounts, Timestamp } from './common.js';
+import { PLAN_KINDS } from './enumerations.js';
+
+export const PlanStepWhy = z.object({ code: z.string().describe('One of a fixed set of codes') });
+
+const Step = z.object({
+  reason: z.string(),
+  why: PlanStepWhy.extend({ data: z.record(z.string(), z.union([z.string(), z.number()])) })
+    .optional()
+    .describe('The reason in machine-readable form'),
+  phase: z
+    .int()
+    .optional()
+    .describe('From 0. The steps of a phase run in parallel; the next phase starts when all have ended'),
+});
+const NodeStep = z.object({ node: z.string(), nodeId: z.string(), ...Step.shape });
+
+/** A slice, with the processes in it, that moves to another node. */
+export const SliceMove = z.object({
+  drvm: z.string(),
+  drvmId: z.string(),
+  from: z.string(),
+  fromId: z.string(),
+  to: z.string(),
+  toId: z.string(),
+  guaranteed: Amounts,
+  ceiling: Amounts,
+  held: Amounts.describe('The limits after the move'),
+  pids: z.array(z.int()).describe('The processes that move with the slice'),
+  merges: z.boolean().describe('The DRVM already has a slice on the target, which grows by this one'),
+  isPart: z.boolean().describe('Only this part of the slice moves'),
+  isHome: z.boolean().describe("The slice is the primary, with the DRVM's servers and files"),
+  bytes: z.number(),
+  pauseMs: z.number(),
+  seconds: z.number(),
+});
+export type SliceMove = z.infer<typeof SliceMove>;
+
+/** Steps carry ids as well as names, because names can be reused. Stored plans are parsed with this. */
+export const ClusterPlanStep = z.discriminatedUnion('action', [
+  z.object({ action: z.enum(['cordon', 'uncordon', 'remove-node']), ...NodeStep.shape }),
+  z.object({
+    action: z.enum(['power-off', 'power-on']),
+    watts: z.number(),
+    seconds: z.number(),
+    ...NodeStep.shape,
+  }),
+  z.object({
+    action: z.literal('migrate-process'),
+    drvm: z.string(),
+    drvmId: z.string(),
+    pid: z.int(),
+    command: z.string(),
+    from: z.string(),
+    to: z.string(),
+    cpu: z.number().describe('vCPUs that the process uses or waits for'),
+    bytes: z.number(),
+    pauseMs: z.number(),
+    ...Step.shape,
+  }),
+  z.object({ action: z.enum(['move-slice', 'rebuild-slice']), ...SliceMove.shape, ...Step.shape }),
+  z.object({
+    action: z.literal('resize-slice'),
+    drvm: z.string(),
+    drvmId: z.string(),
+    before: Amounts.describe('The limits before the resize'),
+    after: Amounts.describe('The limits after the resize'),
+    ...NodeStep.shape,
+  }),
+]);
+export type ClusterPlanStep = z.infer<typeof ClusterPlanStep>;
+
+/** A change that a plan considered and rejected. */
+export const PlanRejectionView = z.object({
+  what: z.string(),
+  reason: z.string(),
+  rule: z.string().optional().describe('One of a fixed set of rules; absent when no rule is the cause'),
+  when: z
+    .enum(['not-now', 'never'])
+    .optional()
+    .describe('never: only a different cluster or request makes it possible, not a change of load'),
+  advice: z.string().optional().describe('What could be changed to allow it'),
+});
+export type PlanRejectionView = z.infer<typeof PlanRejectionView>;
+
+export const ClusterPlanView = z.object({
+  id: z.string(),
+  kind: z.enum(PLAN_KINDS),
+  node: z.string().nullable().describe('The node of a drain, restore or evacuation'),
+  snapshot: z.string().describe('Identifies the cluster state that the plan was made from'),
+  steps: z.array(ClusterPlanStep),
+  gain: z
+    .object({
+      strainBefore: z.number().describe('Processes waiting for a CPU'),
+      strainAfter: z.number(),
+      wattsBefore: z.number().default(0),
+      wattsAfter: z.number().default(0),
+      nodesOnBefore: z.number().default(0),
+      nodesOnAfter: z.number().default(0),
+      unmetCpuBefore: z.number().default(0).describe('Unmet demand in vCPUs'),
+      unmetCpuAfter: z.number().default(0),
+      summary: z.string(),
+    })
+    .describe('Estimates for before and after the plan'),
+  cost: z.object({
+    moves: z.int(),
+    bytes: z.number(),
+    pauseMs: z.number(),
+    seconds: z.number(),
+    summary: z.string(),
+  }),
+  rejected: z.array(PlanRejectionView),
+  origin: z.enum(['request', 'automatic', 'schedule']),
+  requestedBy: z.string(),
+  createdAt: Timestamp,
+  expiresAt: Timestamp.describe('After this the plan can no longer be applied'),
+  operation: z.string().nullable().describe('The operation that applies it'),
+});
+export type ClusterPlanView = z.infer<typeof ClusterPlanView>;
+
+/** The result of a `plan.apply` operation, including one that failed or was cancelled. */
+export interface PlanOutcome {
+  plan: string;
+  kind: ClusterPlanView['kind'];
+  node: string | null;
+  moved: { drvm: string; pid: number; from: string; to: string; bytes: number; pauseMs: number }[];
+  slices: {
+    drvm: string;
+    from: string;
+    to: string;
+    processes: number;
+    bytes: number;
+    pauseMs: number;
+    home: boolean;
+  }[];
+  resized: { drvm: string; node: string; before: Amounts; after: Amounts }[];
+  /** Nodes that were cordoned (closed), uncordoned (opened), powered on or off, or removed. */
+  nodes: { node: string; change: 'closed' | 'opened' | 'off' | 'on' | 'removed' }[];
+  skipped: { step: string; reason: string }[];
+  /** What failed, and what was not begun because of a cancellation. */
+  notDone: { step: string; reason: string }[];
+  /** What the plan left where it is, and why. */
+  stays: PlanRejectionView[];
+}
+
+/** The result of a `node.maintain`, of each node in the order in which they were named. */
+export interface MaintenanceOutcome {
+  nodes: {
+    node: string;
+    /** done; or as it was left: closed and not empty, drained, open again before its turn was over, or not begun. */
+    state: 'done' | 'closed' | 'drained' | 'opened' | 'untouched';
+    /** Why it was not finished. */
+    reason: string | null;
+    drained: PlanOutcome | null;
+    restored: PlanOutcome | null;
+  }[];
+}

@@ -1,0 +1,55 @@
+import { z } from 'zod';
+import { Timestamp } from './common.js';
+import { TELEMETRY_METRICS } from './enumerations.js';
+
+export const TelemetrySeries = z.object({
+  node: z.string(),
+  drvm: z.string().nullable().describe('Null for the whole node'),
+  metric: z.enum(TELEMETRY_METRICS).describe('cpu is in vCPUs, pressures in percent of the time'),
+  points: z
+    .array(z.object({ at: Timestamp, mean: z.number(), max: z.number() }))
+    .describe('The start, mean and maximum of each step that has a sample'),
+});
+export type TelemetrySeries = z.infer<typeof TelemetrySeries>;
+
+export const TelemetryView = z.object({
+  from: Timestamp,
+  to: Timestamp,
+  stepSeconds: z.number(),
+  resolutionSeconds: z.number().describe('The interval between the underlying samples'),
+  series: z.array(TelemetrySeries),
+});
+export type TelemetryView = z.infer<typeof TelemetryView>;
+
+const UsageSums = z.object({
+  coreHours: z.number(),
+  memoryGiBHours: z.number(),
+  diskGiBHours: z.number(),
+  networkMbpsHours: z.number(),
+  usedCoreHours: z.number(),
+  usedMemoryGiBHours: z.number(),
+  readBytes: z.number(),
+  writtenBytes: z.number(),
+  ioOperations: z.number(),
+  receivedBytes: z.number(),
+  sentBytes: z.number(),
+  energyKWh: z.number().nullable().describe('Null when it is neither measured nor estimated'),
+});
+
+export const UsageRow = UsageSums.extend({
+  tenant: z.string(),
+  drvm: z.string().nullable().describe('Null when summed over DRVMs'),
+  day: z.string().nullable().describe('Such as 2026-11-24, in UTC; null when summed over days'),
+});
+export type UsageRow = z.infer<typeof UsageRow>;
+
+export const UsageView = z
+  .object({
+    from: Timestamp,
+    to: Timestamp,
+    by: z.enum(['tenant', 'drvm', 'day']),
+    items: z.array(UsageRow),
+    total: UsageSums,
+  })
+  .describe('Guaranteed resources over time, and (in the used fields) their measured use');
+export type UsageView = z.infer<typeof UsageView>;
