@@ -88,7 +88,7 @@ export class DocumentedAnswers {
     if (validate(body)) return;
     throw new Error(
       `${what} is not what its description says: ${this.#ajv.errorsText(validate.errors)} ` +
-        `in ${JSON.stringify(body).slice(0, 2_000)}; mend its schema (apps/api/src/platform/openapi/responses.ts or beside it)`,
+        `in ${JSON.stringify(body).slice(0, 2_000)}; fix its schema (libs/contracts/src/views)`,
     );
   }
 }

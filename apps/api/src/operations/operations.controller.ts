@@ -45,7 +45,7 @@ export class OperationsController {
 
   @Get()
   @Endpoint({
-    summary: 'Operations, the newest first',
+    summary: 'List operations, newest first',
     query: ListQuery,
     response: pageResponse(OperationView),
   })
@@ -57,16 +57,16 @@ export class OperationsController {
   }
 
   @Get(':id')
-  @Endpoint({ summary: 'One operation with its steps', response: OperationView })
+  @Endpoint({ summary: 'Show an operation with its steps', response: OperationView })
   show(@CurrentActor() actor: Actor, @Param('id') id: string): Promise<OperationView> {
     return this.operations.show(actor, id);
   }
 
   @Get(':id/logs')
   @Endpoint({
-    summary: 'What it did, line by line, the oldest first',
+    summary: 'Read the log of an operation, oldest line first',
     description:
-      'With `waitSeconds` an empty page is answered only when that time is over or the operation has ended.',
+      'With `waitSeconds`, an empty page is returned only after that time or when the operation has ended.',
     query: LogQuery,
     response: OperationLogPage,
   })
@@ -81,7 +81,7 @@ export class OperationsController {
 
   @Get(':id/wait')
   @Endpoint({
-    summary: 'Wait until it has ended; answers it as it is when the time is over',
+    summary: 'Wait for an operation to end; on timeout, returns its current state',
     query: WaitQuery,
     response: OperationView,
   })
@@ -97,7 +97,7 @@ export class OperationsController {
   @Post(':id/cancel')
   @HttpCode(202)
   @Endpoint({
-    summary: 'Ask for it to be cancelled; what it did is undone',
+    summary: 'Cancel an operation; its changes are rolled back',
     response: OperationView,
     status: 202,
     idempotent: true,
@@ -109,7 +109,7 @@ export class OperationsController {
   @Post(':id/retry')
   @HttpCode(202)
   @Endpoint({
-    summary: 'Try a failed operation again',
+    summary: 'Retry a failed operation',
     response: OperationView,
     status: 202,
     idempotent: true,

@@ -59,7 +59,7 @@ export class OperationsResolver {
   @Subscription(() => Operation, {
     name: 'operation',
     resolve: (operation: Operation) => operation,
-    description: 'Every change of it, until it has ended',
+    description: 'Streams every change of an operation until it ends',
   })
   operationLive(
     @Context() context: GraphqlContext,
@@ -71,7 +71,7 @@ export class OperationsResolver {
     });
   }
 
-  @Query(() => OperationLog, { description: 'What an operation did, line by line, the oldest first' })
+  @Query(() => OperationLog, { description: 'The log of an operation, oldest line first' })
   async operationLog(
     @Reader() actor: Actor,
     @Args('id', { type: () => ID }) id: string,

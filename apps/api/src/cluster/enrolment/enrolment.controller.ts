@@ -16,7 +16,7 @@ export class EnrolmentController {
   @Post()
   @HttpCode(201)
   @Endpoint({
-    summary: 'Join the cluster with a one-time token; answers the credential for the channel',
+    summary: 'Join the cluster with a one-time token; returns the credential for the agent channel',
     body: Enrolment,
     response: EnrolmentAnswer,
     status: 201,

@@ -17,7 +17,7 @@ export class InventoryController {
 
   @Get(':node/inventory')
   @Endpoint({
-    summary: 'What a node offers of each class: total, held back, ratio, step',
+    summary: "Show a node's inventory by class: total, reserved, allocation ratio and step",
     response: NodeInventoryView,
   })
   show(@CurrentActor() actor: Actor, @Param('node') reference: string): Promise<NodeInventoryView> {
@@ -26,7 +26,7 @@ export class InventoryController {
 
   @Patch(':node/inventory')
   @Endpoint({
-    summary: 'Set what is held back, the allocation ratio and the step of classes',
+    summary: 'Set the reserved amount, allocation ratio and step of resource classes',
     body: InventoryChange,
     response: NodeInventoryView,
     problems: ['StateConflict'],
@@ -44,7 +44,7 @@ export class InventoryController {
 
   @Get(':node/rules')
   @Endpoint({
-    summary: 'Its traits, taints, rack and site, and its burn-in check',
+    summary: "Show a node's traits, taints, rack, site and burn-in check",
     response: NodeRulesView,
   })
   rules(@CurrentActor() actor: Actor, @Param('node') reference: string): Promise<NodeRulesView> {
@@ -53,7 +53,7 @@ export class InventoryController {
 
   @Patch(':node/traits')
   @Endpoint({
-    summary: 'Add and remove traits that are set by hand; rack=… and site=… say where it stands',
+    summary: "Add and remove a node's manual traits; rack=… and site=… set its location",
     body: TraitChange,
     response: NodeRulesView,
     problems: ['StateConflict'],
@@ -89,7 +89,7 @@ export class InventoryController {
   @Post(':node/cordon')
   @HttpCode(200)
   @Endpoint({
-    summary: 'Close it to what is new; what is on it stays',
+    summary: 'Cordon a node: it gets no new slices and keeps those it has',
     response: NodeRulesView,
     problems: ['StateConflict'],
     idempotent: true,
@@ -101,7 +101,7 @@ export class InventoryController {
   @Post(':node/uncordon')
   @HttpCode(200)
   @Endpoint({
-    summary: 'Open it again',
+    summary: 'Uncordon a node',
     response: NodeRulesView,
     problems: ['StateConflict'],
     idempotent: true,
@@ -113,7 +113,7 @@ export class InventoryController {
   @Post(':node/accept')
   @HttpCode(200)
   @Endpoint({
-    summary: 'Let it have DRVMs though its burn-in check failed, or was not made',
+    summary: 'Accept a node whose burn-in check failed or did not run',
     response: NodeRulesView,
     problems: ['StateConflict'],
     ifMatch: true,
@@ -130,7 +130,7 @@ export class InventoryController {
   @Post(':node/check')
   @HttpCode(202)
   @Endpoint({
-    summary: 'Ask for its burn-in check to be made again; until it has passed it gets nothing new',
+    summary: "Repeat a node's burn-in check; it gets no new slices until it passes",
     response: NodeRulesView,
     status: 202,
     ifMatch: true,

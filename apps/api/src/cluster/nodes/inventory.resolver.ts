@@ -35,7 +35,7 @@ const TopologySite = objectType('TopologySite', TopologyView.shape.sites.element
 });
 type TopologySite = InstanceType<typeof TopologySite>;
 
-@InputType({ description: 'What is left out stays' })
+@InputType({ description: 'Omitted fields are unchanged' })
 class InventoryInput {
   @Field({ description: 'cpuMilli, memoryMiB, diskGiB or networkMbps' }) class!: string;
   @Field(() => Int, { nullable: true }) reserved?: number;

@@ -22,7 +22,7 @@ export class NodesController {
 
   @Get()
   @Endpoint({
-    summary: 'The nodes; a department sees those that hold its DRVMs, and of these its own share',
+    summary: 'List nodes; a tenant sees those that hold its DRVMs, and only its own share of them',
     query: PageQuery,
     response: pageResponse(NodeView),
   })
@@ -37,7 +37,7 @@ export class NodesController {
   @HttpCode(201)
   @Header('cache-control', 'no-store')
   @Endpoint({
-    summary: 'Make a token with which one agent can join; it is shown this once',
+    summary: 'Create an enrolment token for one agent; it is shown only once',
     body: EnrolmentRequest,
     response: EnrolmentTokenView,
     status: 201,
@@ -51,7 +51,7 @@ export class NodesController {
   }
 
   @Get(':node')
-  @Endpoint({ summary: 'A node, by name or id', response: NodeDetailView })
+  @Endpoint({ summary: 'Show a node, by name or id', response: NodeDetailView })
   show(@CurrentActor() actor: Actor, @Param('node') reference: string): Promise<NodeDetailView> {
     return this.nodes.show(actor, reference);
   }
@@ -59,7 +59,7 @@ export class NodesController {
   @Get(':node/neighbours')
   @Endpoint({
     summary:
-      'What other nodes know of it, and it of them, without this API: who hears whom, round trips, loads',
+      "Show a node's gossip state, which does not depend on the API: reachability, round-trip times and loads",
     response: NeighboursView,
   })
   seen(@CurrentActor() actor: Actor, @Param('node') reference: string): Promise<NeighboursView> {
@@ -86,7 +86,7 @@ export class NodesController {
   @Delete(':node')
   @HttpCode(204)
   @Endpoint({
-    summary: 'Remove it for good: when it holds nothing, or by force when it is lost',
+    summary: 'Remove a node permanently: an empty one, or a lost one with force',
     query: NodeRemoval,
     status: 204,
     problems: ['StateConflict'],

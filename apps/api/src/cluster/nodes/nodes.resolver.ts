@@ -36,7 +36,7 @@ export class NodesResolver {
     return this.reads.node(actor, name);
   }
 
-  @Query(() => Neighbours, { description: 'What other nodes know of this one, and it of them' })
+  @Query(() => Neighbours, { description: 'The gossip state between this node and the others' })
   nodeNeighbours(
     @Reader() actor: Actor,
     @Args('node', { type: () => ID }) node: string,
@@ -59,7 +59,7 @@ export class NodesResolver {
   }
 
   @Mutation(() => String, {
-    description: 'Removes an empty node; a lost one needs force, and its name again in confirm',
+    description: 'Removes an empty node; a lost one needs force, and its name repeated in confirm',
   })
   async removeNode(
     @Changer() actor: Actor,

@@ -15,7 +15,7 @@ export class AllocationsController {
 
   @Get()
   @Endpoint({
-    summary: 'What each DRVM holds on each node',
+    summary: 'List what each DRVM holds on each node',
     query: AllocationQuery,
     response: pageResponse(AllocationView),
   })

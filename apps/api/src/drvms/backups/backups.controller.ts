@@ -23,7 +23,7 @@ export class BackupsController {
 
   @Get()
   @Endpoint({
-    summary: 'List backups, the newest first',
+    summary: 'List backups, newest first',
     query: BackupQuery,
     response: pageResponse(BackupView),
     problems: ['BackupFailed'],
@@ -58,7 +58,7 @@ export class BackupsController {
 
   @Put('repository')
   @Endpoint({
-    summary: 'Use another repository; it is made if it does not exist',
+    summary: 'Use another repository; it is created if it does not exist',
     body: RepositorySetting,
     response: BackupRepositoryView,
     problems,
@@ -74,7 +74,7 @@ export class BackupsController {
   @Post('repository/scan')
   @HttpCode(200)
   @Endpoint({
-    summary: 'Read the list of backups from the repository again',
+    summary: 'Reload the list of backups from the repository',
     response: BackupRepositoryView,
     problems,
     idempotent: true,

@@ -32,7 +32,7 @@ export class BackupsResolver {
     private readonly snapshotService: SnapshotsService,
   ) {}
 
-  @Query(() => BackupConnection, { description: 'The newest first' })
+  @Query(() => BackupConnection, { description: 'Newest first' })
   async backups(
     @Reader() actor: Actor,
     @Args() { first, after, drvm, kind }: BackupArgs,

@@ -42,7 +42,7 @@ export class SnapshotsController {
   @Post(':name/restore')
   @HttpCode(200)
   @Endpoint({
-    summary: 'Roll all files back to a snapshot; programs go on',
+    summary: 'Roll all files back to a snapshot; programs keep running',
     response: SnapshotView,
     ...CHANGE,
   })

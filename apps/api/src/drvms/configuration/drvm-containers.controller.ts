@@ -20,7 +20,7 @@ export class DrvmContainersController {
 
   @Get('limits')
   @Endpoint({
-    summary: 'Its CPU weight, pinning and disk rate; its load on each node, and how long limits have held it',
+    summary: "Show a DRVM's CPU weight, pinning and disk rate, and its load and throttled time on each node",
     response: DrvmLimitsView,
   })
   showLimits(@CurrentActor() actor: Actor, @Param('drvm') reference: string): Promise<DrvmLimitsView> {
@@ -29,8 +29,9 @@ export class DrvmContainersController {
 
   @Patch('limits')
   @Endpoint({
-    summary: 'Change its CPU weight, pinning or disk rate, as it runs; supra-administrators only',
-    description: 'They hold on each of its nodes. What is left out stays; null is the default.',
+    summary: "Change a DRVM's CPU weight, pinning or disk rate while it runs; supra-administrators only",
+    description:
+      'The limits apply on each of its nodes. An omitted field is unchanged; null restores the default.',
     body: DrvmLimitsChange,
     response: DrvmLimitsView,
     ifMatch: true,
@@ -48,9 +49,10 @@ export class DrvmContainersController {
   @Post('rotate-keys')
   @HttpCode(200)
   @Endpoint({
-    summary: 'Replace its authority and the keys of its containers, as it runs; supra-administrators only',
+    summary:
+      "Rotate a DRVM's certificate authority and container keys while it runs; supra-administrators only",
     description:
-      'All its nodes must answer. A rotation that was cut short does no harm, and the next one finishes it.',
+      'All its nodes must be reachable. An interrupted rotation is harmless, and the next one completes it.',
     response: RotatedKeys,
     problems: ['StateConflict', 'NodeUnreachable'],
     idempotent: true,

@@ -15,7 +15,7 @@ export class DrvmNetworkController {
 
   @Get()
   @Endpoint({
-    summary: 'Which hosts outside its programs may connect to, and which ports of nodes lead to them',
+    summary: "Show a DRVM's outbound access and published ports",
     response: DrvmNetworkView,
   })
   show(@CurrentActor() actor: Actor, @Param('drvm') reference: string): Promise<DrvmNetworkView> {
@@ -24,9 +24,10 @@ export class DrvmNetworkController {
 
   @Patch()
   @Endpoint({
-    summary: 'Grant or take away its way out and published ports, as it runs; supra-administrators only',
+    summary: "Change a DRVM's outbound access and published ports while it runs; supra-administrators only",
     description:
-      'Each list that is given replaces the one before. `internet` is every public address besides those of the cluster; private ranges are named.',
+      'Each list that is given replaces the current one. `internet` means every public address except those ' +
+      'of the cluster; private ranges must be listed explicitly.',
     body: DrvmNetworkChange,
     response: DrvmNetworkView,
     problems: ['StateConflict'],

@@ -16,7 +16,7 @@ export class DrvmRulesController {
 
   @Get()
   @Endpoint({
-    summary: 'On which nodes it may be, and which of these rules its slices break where they are',
+    summary: "Show a DRVM's placement rules, and which of them its slices violate",
     response: DrvmRulesView,
   })
   show(@CurrentActor() actor: Actor, @Param('drvm') reference: string): Promise<DrvmRulesView> {
@@ -25,10 +25,9 @@ export class DrvmRulesController {
 
   @Patch()
   @Endpoint({
-    summary:
-      'Change on which nodes it may be; nothing moves for it, and what breaks the new rules is answered',
+    summary: "Change a DRVM's placement rules; nothing moves, and the response lists the violations",
     description:
-      'Each list that is given replaces the one before. What comes from then on keeps the rules; a balance moves what breaks them.',
+      'Each list that is given replaces the current one. New slices follow the rules; a balance moves those that violate them.',
     body: DrvmRulesChange,
     response: DrvmRulesView,
     ifMatch: true,

@@ -22,13 +22,13 @@ export class DrvmRulesResolver {
 
   @Query(() => DrvmRuleSet, {
     name: 'drvmRules',
-    description: 'On which nodes it may be, and what it breaks',
+    description: "A DRVM's placement rules, and which of them it violates",
   })
   rulesOf(@Reader() actor: Actor, @Args('drvm', { type: () => ID }) drvm: string): Promise<DrvmRulesView> {
     return this.rules.show(actor, drvm);
   }
 
-  @Mutation(() => DrvmRuleSet, { description: 'On which nodes it may be from now on; nothing moves for it' })
+  @Mutation(() => DrvmRuleSet, { description: "Changes a DRVM's placement rules; nothing moves" })
   setDrvmRules(
     @Changer() actor: Actor,
     @Args('drvm', { type: () => ID }) drvm: string,

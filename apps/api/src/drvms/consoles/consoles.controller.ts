@@ -20,7 +20,7 @@ export class ConsolesController {
 
   @Get()
   @Endpoint({
-    summary: 'The consoles that are open in a DRVM',
+    summary: 'List the open consoles of a DRVM',
     response: ConsoleList,
     problems: THROUGH_CONTAINER,
   })
@@ -33,7 +33,7 @@ export class ConsolesController {
 
   @Post()
   @Endpoint({
-    summary: 'Open a console: a terminal with a shell, or another program, in it',
+    summary: 'Open a console: a terminal that runs a shell or another program',
     description: 'It stays open when nobody is attached, until its program ends.',
     body: Open,
     response: ConsoleRow,
@@ -57,12 +57,13 @@ export class ConsolesController {
 
   @Post(':console/tickets')
   @Endpoint({
-    summary: 'A ticket to attach to a console',
+    summary: 'Create a ticket for attaching to a console',
     description:
-      'Open the WebSocket `/api/v1/console?ticket=…` with it and with the same credentials, once and within half a minute. ' +
-      'The first message is text: `{"offset": null, "rows": 24, "columns": 80}`; `offset` is that of the last byte seen ' +
-      'before, to go on there. Then binary messages are what is typed, and `{"rows", "columns"}` is a new size. Binary messages ' +
-      'from the server are what the console shows; text ones say the `{"offset"}` of the next byte, and how it `{"ended"}`.',
+      'Within 30 seconds, open the WebSocket `/api/v1/console?ticket=…` with the same credentials; a ticket ' +
+      'works once. The first message is text: `{"offset": null, "rows": 24, "columns": 80}`; to resume, set ' +
+      '`offset` to that of the last byte seen. After it, binary messages are keyboard input and `{"rows", ' +
+      '"columns"}` resizes the terminal. The server sends output as binary messages; its text messages give ' +
+      'the `{"offset"}` of the next byte and how the console `{"ended"}`.',
     response: ConsoleTicket,
     status: 201,
     problems: THROUGH_CONTAINER,
@@ -78,7 +79,7 @@ export class ConsolesController {
   @Delete(':console')
   @HttpCode(204)
   @Endpoint({
-    summary: 'Hang up a console: what runs there is told by SIGHUP',
+    summary: 'Hang up a console; its programs get SIGHUP',
     status: 204,
     problems: THROUGH_CONTAINER,
   })

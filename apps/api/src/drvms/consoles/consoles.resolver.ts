@@ -39,7 +39,7 @@ export class ConsolesResolver {
     return this.service.ticket(actor, drvm, console);
   }
 
-  @Mutation(() => Boolean, { description: 'Hangs up: what runs there is told by SIGHUP' })
+  @Mutation(() => Boolean, { description: "Hangs up; the console's programs get SIGHUP" })
   async closeConsole(
     @Changer() actor: Actor,
     @Args('drvm', { type: () => ID }) drvm: string,

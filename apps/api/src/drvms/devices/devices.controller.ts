@@ -29,14 +29,14 @@ export class DevicesController {
   ) {}
 
   @Get('topology')
-  @Endpoint({ summary: 'Sites, racks and nodes', response: TopologyView })
+  @Endpoint({ summary: 'List sites, racks and nodes', response: TopologyView })
   topology(@CurrentActor() actor: Actor): Promise<TopologyView> {
     return this.inventory.topology(actor);
   }
 
   @Get('devices')
   @Endpoint({
-    summary: 'The devices of all nodes, and who has them; a department sees its own',
+    summary: 'List the devices of all nodes and the DRVMs they are attached to; a tenant sees its own',
     query: DeviceQuery,
     response: listResponse(DeviceView),
   })
@@ -49,7 +49,7 @@ export class DevicesController {
 
   @Patch('devices/:device')
   @Endpoint({
-    summary: 'Take it out of service (reserved 1), or put it into service (0)',
+    summary: 'Take a device out of service (reserved 1) or return it to service (0)',
     body: DeviceChange,
     response: DeviceView,
     ifMatch: true,
@@ -67,7 +67,7 @@ export class DevicesController {
   @Post('drvms/:drvm/devices')
   @HttpCode(200)
   @Endpoint({
-    summary: 'Give it a device of a node on which it has a slice',
+    summary: 'Attach a device from a node on which the DRVM has a slice',
     body: DeviceReference,
     response: DeviceView,
     problems: ['StateConflict', 'QuotaExceeded'],
@@ -85,7 +85,7 @@ export class DevicesController {
   @HttpCode(200)
   @Endpoint({
     summary:
-      'Move one of its disks or character devices to one of another node, while programs use it; ask until it is done',
+      "Move a DRVM's disk or character device to one on another node while it is in use; repeat until isDone",
     body: DeviceDestination,
     response: DeviceMoveView,
     problems: ['StateConflict', 'QuotaExceeded'],
@@ -100,7 +100,7 @@ export class DevicesController {
   }
 
   @Delete('drvms/:drvm/devices/:device')
-  @Endpoint({ summary: 'Take a device from it', response: DeviceView, idempotent: true })
+  @Endpoint({ summary: 'Detach a device from a DRVM', response: DeviceView, idempotent: true })
   detach(
     @CurrentActor() actor: Actor,
     @Param('drvm') reference: string,

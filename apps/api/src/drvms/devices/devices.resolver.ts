@@ -59,7 +59,7 @@ export class DevicesResolver {
     @Changer() actor: Actor,
     @Args('drvm', { type: () => ID }) drvm: string,
     @Args('device', { type: () => ID }) device: string,
-    @Args('to', { type: () => ID, description: 'A free device of the same kind, as large at least' })
+    @Args('to', { type: () => ID, description: 'A free device of the same kind and at least the same size' })
     to: string,
   ): Promise<DeviceMoveView> {
     return this.devices.move(actor, drvm, device, to);

@@ -35,7 +35,7 @@ const LookQuery = z.object({
 });
 const ReadQuery = z.object({ path: Path });
 const WriteQuery = z.object({
-  path: Path.refine((path) => !path.endsWith('/'), 'a file is wanted, not a directory'),
+  path: Path.refine((path) => !path.endsWith('/'), 'expected a file, not a directory'),
   parents: z.stringbool().default(false),
   mode: z
     .string()
@@ -65,11 +65,11 @@ export class FilesController implements OnModuleInit {
 
   @Get()
   @Endpoint({
-    summary: 'What is in a directory (list=true), or one file (stat=true)',
+    summary: 'List a directory (list=true), or show one file (stat=true)',
     query: LookQuery,
     response: z.union([FileList, FileStat]),
     problems: PROBLEMS,
-    description: 'With list=true a page of files; else the file itself.',
+    description: "Returns a page of files with list=true, otherwise the file's own entry.",
   })
   async look(
     @CurrentActor() actor: Actor,
@@ -82,7 +82,7 @@ export class FilesController implements OnModuleInit {
 
   @Get('content')
   @Endpoint({
-    summary: 'The bytes of a file',
+    summary: 'Download a file',
     query: ReadQuery,
     media: { type: STREAM },
     problems: PROBLEMS,
@@ -105,7 +105,7 @@ export class FilesController implements OnModuleInit {
   @HttpCode(200)
   @ApiConsumes(STREAM)
   @Endpoint({
-    summary: 'Write a file, whole or not at all',
+    summary: 'Write a file atomically',
     query: WriteQuery,
     response: FileStat,
     problems: [...PROBLEMS, 'PayloadTooLarge'],
@@ -144,7 +144,7 @@ export class FilesController implements OnModuleInit {
   @Post('directories')
   @HttpCode(201)
   @Endpoint({
-    summary: 'Make a directory',
+    summary: 'Create a directory',
     body: MakeDirectory,
     response: FileStat,
     status: 201,
@@ -162,7 +162,7 @@ export class FilesController implements OnModuleInit {
   @Post('rename')
   @HttpCode(200)
   @Endpoint({
-    summary: 'Give a file another name',
+    summary: 'Rename a file',
     body: Rename,
     response: FileStat,
     problems: PROBLEMS,

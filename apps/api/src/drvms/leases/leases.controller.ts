@@ -16,14 +16,14 @@ export class LeasesController {
   constructor(private readonly leases: LeasesService) {}
 
   @Get()
-  @Endpoint({ summary: 'For how long it may be had', response: LeaseView })
+  @Endpoint({ summary: "Show a DRVM's lease", response: LeaseView })
   show(@CurrentActor() actor: Actor, @Param('drvm') reference: string): Promise<LeaseView> {
     return this.leases.show(actor, reference);
   }
 
   @Put()
   @Endpoint({
-    summary: 'Give it a lease, or another one',
+    summary: "Set or replace a DRVM's lease",
     body: LeaseTerms,
     response: LeaseView,
     ifMatch: true,
@@ -41,7 +41,7 @@ export class LeasesController {
   @Post('extend')
   @HttpCode(200)
   @Endpoint({
-    summary: 'Let it go on for longer',
+    summary: "Extend a DRVM's lease",
     body: LeaseExtension,
     response: LeaseView,
     problems: ['StateConflict'],
@@ -59,7 +59,12 @@ export class LeasesController {
 
   @Delete()
   @HttpCode(204)
-  @Endpoint({ summary: 'Let it be had without end', status: 204, ifMatch: true, idempotent: true })
+  @Endpoint({
+    summary: "Remove a DRVM's lease, so that it does not expire",
+    status: 204,
+    ifMatch: true,
+    idempotent: true,
+  })
   remove(
     @CurrentActor() actor: Actor,
     @Param('drvm') reference: string,

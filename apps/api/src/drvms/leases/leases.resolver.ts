@@ -48,7 +48,7 @@ export class LeasesResolver {
     return this.leases.extend(actor, drvm, LeaseExtension.parse({ bySeconds }), generation ?? null);
   }
 
-  @Mutation(() => Boolean, { description: 'It may then be had without end' })
+  @Mutation(() => Boolean, { description: 'The DRVM then does not expire' })
   async removeLease(
     @Changer() actor: Actor,
     @Args('drvm', { type: () => ID }) drvm: string,

@@ -21,9 +21,8 @@ export class CandidatesController {
   @Post('allocation-candidates')
   @HttpCode(200)
   @Endpoint({
-    summary: 'Ways of holding a DRVM: sets of slices over several nodes, scored, the best first',
-    description:
-      'A candidate is kept for a quarter of an hour, and claimed by `candidate` when the DRVM is created.',
+    summary: 'List allocation candidates for a DRVM: scored sets of slices over several nodes, best first',
+    description: 'A candidate is kept for 15 minutes. Claim it with `candidate` when creating the DRVM.',
     body: CandidateQuery,
     response: CandidatesView,
     problems: FROM_LEDGER,
@@ -37,7 +36,7 @@ export class CandidatesController {
 
   @Get('allocation-candidates/:candidate')
   @Endpoint({
-    summary: 'A candidate that was listed, and what it was listed for',
+    summary: 'Show an allocation candidate and the request that it was listed for',
     response: z.object({ candidate: CandidateView, request: z.record(z.string(), z.unknown()) }),
   })
   show(
@@ -50,7 +49,7 @@ export class CandidatesController {
   @Post('allocation-explanations')
   @HttpCode(200)
   @Endpoint({
-    summary: 'Whether a DRVM would fit: now, not now, or never; why, and what would change it',
+    summary: 'Explain whether a DRVM would fit (now, not now or never), why, and what would change that',
     body: HypotheticalDrvm,
     response: ExplanationView,
   })
@@ -63,7 +62,7 @@ export class CandidatesController {
 
   @Get('queue')
   @Endpoint({
-    summary: 'Creations that wait for room, in the order in which they would be let in',
+    summary: 'List queued creations in admission order',
     response: listResponse(WaitingView),
   })
   async waiting(@CurrentActor() actor: Actor): Promise<{ items: WaitingView[] }> {
@@ -71,14 +70,14 @@ export class CandidatesController {
   }
 
   @Get('queue/:request')
-  @Endpoint({ summary: 'One of them', response: WaitingView })
+  @Endpoint({ summary: 'Show a queued creation', response: WaitingView })
   waits(@CurrentActor() actor: Actor, @Param('request') id: string): Promise<WaitingView> {
     return this.queue.show(actor, id);
   }
 
   @Delete('queue/:request')
   @Endpoint({
-    summary: 'Take it out of the queue',
+    summary: 'Cancel a queued creation',
     response: WaitingView,
     problems: ['StateConflict'],
     idempotent: true,

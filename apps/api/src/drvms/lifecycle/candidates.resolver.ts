@@ -21,7 +21,7 @@ export class CandidatesResolver {
   ) {}
 
   @Mutation(() => Candidates, {
-    description: 'They are kept for a quarter of an hour, and claimed by createDrvm',
+    description: 'Candidates are kept for 15 minutes; createDrvm claims one',
   })
   allocationCandidates(@Changer() actor: Actor, @Args('input') input: AllocationInput): Promise<Candidates> {
     return this.candidates.list(actor, CandidateQuery.parse(requestParts(input)));
@@ -39,13 +39,13 @@ export class CandidatesResolver {
     return { ...view, best: best?.slices ?? [] };
   }
 
-  @Query(() => [WaitingRequest], { name: 'queue', description: 'In the order in which they would be let in' })
+  @Query(() => [WaitingRequest], { name: 'queue', description: 'Queued creations in admission order' })
   waiting(@Reader() actor: Actor): Promise<WaitingRequest[]> {
     return this.queue.list(actor);
   }
 
   @Mutation(() => WaitingRequest, {
-    description: 'Puts it in the queue when it does not fit now, or begins later',
+    description: 'Queues the creation if it does not fit now or its lease starts later',
   })
   async queueDrvm(@Changer() actor: Actor, @Args('input') input: CreateDrvmInput): Promise<WaitingRequest> {
     const made = await this.queue.createOrWait(actor, newDrvm({ ...input, whenFull: 'wait' }));

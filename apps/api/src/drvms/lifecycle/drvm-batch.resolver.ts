@@ -22,7 +22,7 @@ import { NewDrvms } from './drvm-batch.js';
 import { DrvmObjects } from './drvm-objects.js';
 import { DrvmsService } from './drvms.service.js';
 
-@InputType({ description: 'A DRVM among several that are made together' })
+@InputType({ description: 'One DRVM of a batch' })
 class BatchDrvmInput extends OmitType(CreateDrvmInput, [
   'tenant',
   'affinity',
@@ -49,12 +49,12 @@ export class DrvmBatchResolver {
   ) {}
 
   @Mutation(() => [CreatedDrvm], {
-    description: 'Several of one tenant, all or none, in their order; each has an operation of its own',
+    description: 'Creates several DRVMs of one tenant in order, all or none; each has its own operation',
   })
   async createDrvms(
     @Changer() actor: Actor,
     @Args('drvms', { type: () => [BatchDrvmInput] }) drvms: BatchDrvmInput[],
-    @Args('tenant', { type: () => String, nullable: true, description: "Without it the actor's own" })
+    @Args('tenant', { type: () => String, nullable: true, description: "Default: the caller's tenant" })
     tenant?: string,
   ): Promise<CreatedDrvm[]> {
     const request = NewDrvms.parse(withoutNulls({ tenant, drvms: drvms.map(requestParts) }));

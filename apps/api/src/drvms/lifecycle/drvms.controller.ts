@@ -25,7 +25,7 @@ export class DrvmsController {
   ) {}
 
   @Get()
-  @Endpoint({ summary: 'The DRVMs', query: DrvmQuery, response: pageResponse(DrvmView) })
+  @Endpoint({ summary: 'List DRVMs', query: DrvmQuery, response: pageResponse(DrvmView) })
   list(
     @CurrentActor() actor: Actor,
     @Query(new ZodPipe(DrvmQuery)) query: z.infer<typeof DrvmQuery>,
@@ -38,7 +38,7 @@ export class DrvmsController {
   @Endpoint({
     summary: 'Create a DRVM over one or more nodes, or with dryRun only plan it',
     description:
-      'With whenFull `wait`, or a lease that begins later, it may be put in the queue: 201 and its place there.',
+      'With whenFull `wait`, or a lease that starts later, the request may be queued; the response is then 201 with its position.',
     body: NewDrvm,
     ...CREATION_RESPONSES,
   })
@@ -53,7 +53,7 @@ export class DrvmsController {
   @Post('batch')
   @HttpCode(202)
   @Endpoint({
-    summary: 'Create several DRVMs of a tenant, all or none; each has an operation of its own',
+    summary: 'Create several DRVMs of a tenant, all or none; each has its own operation',
     body: NewDrvms,
     status: 202,
     response: listResponse(z.object({ operationId: z.string(), drvm: DrvmView })),
@@ -68,7 +68,7 @@ export class DrvmsController {
   }
 
   @Get(':drvm')
-  @Endpoint({ summary: 'A DRVM, by id, name or tenant~name', response: DrvmView })
+  @Endpoint({ summary: 'Show a DRVM, by id, name or tenant~name', response: DrvmView })
   show(@CurrentActor() actor: Actor, @Param('drvm') reference: string): Promise<DrvmView> {
     return this.drvms.show(actor, reference);
   }
@@ -76,7 +76,7 @@ export class DrvmsController {
   @Post(':drvm/start')
   @HttpCode(202)
   @Endpoint({
-    summary: 'Start its containers',
+    summary: 'Start a DRVM',
     description: 'The operation fails with `StorageLost` when no node has a current copy of its files.',
     body: StartDrvm,
     status: 202,
@@ -96,7 +96,7 @@ export class DrvmsController {
   @Post(':drvm/stop')
   @HttpCode(202)
   @Endpoint({
-    summary: 'Stop its containers; files stay',
+    summary: 'Stop a DRVM; its files are kept',
     status: 202,
     response: OperationView,
     ifMatch: true,
@@ -113,7 +113,7 @@ export class DrvmsController {
   @Delete(':drvm')
   @HttpCode(202)
   @Endpoint({
-    summary: 'Delete it with its files and give its resources back',
+    summary: 'Delete a DRVM with its files, and release its resources',
     status: 202,
     response: OperationView,
     ifMatch: true,

@@ -43,10 +43,10 @@ export class DrvmsResolver {
   ): Promise<Drvm | null> {
     const reference = id ?? name;
     if (reference) return this.reads.drvm(actor, reference);
-    throw new DrvsError('InvalidInput', 'a DRVM is named by its id or its name', { field: 'id' });
+    throw new DrvsError('InvalidInput', 'give the id or the name of a DRVM', { field: 'id' });
   }
 
-  @ResolveField(() => [Operation], { description: 'The newest first' })
+  @ResolveField(() => [Operation], { description: 'Newest first' })
   async operations(
     @Reader() actor: Actor,
     @Parent() { id }: Drvm,

@@ -31,14 +31,14 @@ export type Explanation = InstanceType<typeof Explanation>;
 export const WaitingRequest = objectType('WaitingRequest', WaitingView, { operation: ID });
 export type WaitingRequest = InstanceType<typeof WaitingRequest>;
 
-@InputType({ description: 'A DRVM that may never be made' })
+@InputType({ description: 'A hypothetical DRVM' })
 export class AllocationInput extends OmitType(CreateDrvmInput, [
   'name',
   'candidate',
   'whenFull',
   'lease',
 ] as const) {
-  @Field(() => Float, { nullable: true, description: 'Decides between equals; of candidates only' })
+  @Field(() => Float, { nullable: true, description: 'Breaks ties; for allocationCandidates only' })
   seed?: number;
-  @Field(() => Int, { nullable: true, description: 'Candidates at most' }) limit?: number;
+  @Field(() => Int, { nullable: true, description: 'The maximum number of candidates' }) limit?: number;
 }

@@ -42,10 +42,14 @@ export class CreateDrvmInput {
   @Field(() => Int, { nullable: true }) networkMbps?: number;
   @Field(() => Int, { nullable: true }) nodeCount?: number;
   @Field(() => [String], { nullable: true }) nodeNames?: string[];
-  @Field(() => Int, { nullable: true, description: 'On so many nodes it keeps its home' }) replicas?: number;
+  @Field(() => Int, {
+    nullable: true,
+    description: 'The number of nodes that keep its state: the primary and its replicas',
+  })
+  replicas?: number;
   @Field(() => Boolean, { nullable: true, defaultValue: false }) exclusive!: boolean;
   @Field(() => String, { nullable: true }) policy?: string;
-  @Field(() => CeilingInput, { nullable: true, description: 'Up to which it may borrow' })
+  @Field(() => CeilingInput, { nullable: true, description: 'The totals up to which it may borrow' })
   ceiling?: CeilingInput;
   @Field(() => [String], { nullable: true }) require?: string[];
   @Field(() => [String], { nullable: true }) forbid?: string[];

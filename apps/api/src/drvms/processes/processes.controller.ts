@@ -34,7 +34,7 @@ const Migrate = z.object({ to: z.string().min(1).max(63), mode: MigrationMode.op
 const Preview = z.object({
   pids: z
     .string()
-    .regex(/^\d+(,\d+){0,999}$/, 'numbers with commas between them, 1,000 at most')
+    .regex(/^\d+(,\d+){0,999}$/, 'expected at most 1,000 comma-separated numbers')
     .transform((text) => text.split(',').map(Number)),
   to: z.string().min(1).max(63),
 });
@@ -63,7 +63,7 @@ export class ProcessesController {
 
   @Get()
   @Endpoint({
-    summary: 'The processes of a DRVM, on all its nodes',
+    summary: 'List the processes of a DRVM on all its nodes',
     description: 'With `ended`, the last 20 programs that have ended instead, newest first.',
     query: ListQuery,
     response: ProcessList,
@@ -80,7 +80,7 @@ export class ProcessesController {
 
   @Post()
   @Endpoint({
-    summary: 'Start a program that is in the files of the DRVM',
+    summary: 'Start a program from the files of the DRVM',
     body: StartProcess,
     response: Started,
     status: 201,
@@ -100,7 +100,7 @@ export class ProcessesController {
 
   @Get('migration-preview')
   @Endpoint({
-    summary: 'What moving processes to a node would take, and what speaks against it',
+    summary: 'Preview a migration of processes to a node: its cost, warnings and blockers',
     query: Preview,
     response: MigrationPreview,
     problems: THROUGH_CONTAINER,
@@ -114,7 +114,7 @@ export class ProcessesController {
   }
 
   @Get(':pid')
-  @Endpoint({ summary: 'One process', response: ProcessRow, problems: THROUGH_CONTAINER })
+  @Endpoint({ summary: 'Show a process', response: ProcessRow, problems: THROUGH_CONTAINER })
   show(
     @CurrentActor() actor: Actor,
     @Param('drvm') drvm: string,
@@ -165,7 +165,7 @@ export class ProcessesController {
 
   @Get(':pid/wait')
   @Endpoint({
-    summary: 'Wait until a process has ended; 204 when it has not by then',
+    summary: 'Wait for a process to end; 204 on timeout',
     query: Wait,
     response: ExitStatus,
     otherResponses: { 204: null },
@@ -186,10 +186,11 @@ export class ProcessesController {
 
   @Get(':pid/output')
   @Endpoint({
-    summary: 'What a process wrote',
+    summary: 'Read the output of a process',
     description:
-      'Lines of JSON: `{stream, offset, base64}` for each piece, at the end `{exit, nextOffset, lost}`. With `follow` ' +
-      'it ends when the process has. The client that started it with `attach` sets `attached`, and skips empty lines.',
+      'JSON lines: `{stream, offset, base64}` for each chunk, then `{exit, nextOffset, lost}`. With ' +
+      '`follow` the response ends when the process does. The client that started it with `attach` sets ' +
+      '`attached`, and skips empty lines.',
     query: OutputQuery,
     media: { type: NDJSON, schema: OutputLine },
     problems: THROUGH_CONTAINER,

@@ -47,13 +47,16 @@ const ProcessSearch = foundPage({ wordsLength: 200, first: 100, firstMax: ROWS_M
 class ProcessSearchArgs {
   @Field(() => String, { nullable: true, description: 'A pid, a node, or a part of a command' })
   words?: string;
-  @Field(() => String, { nullable: true, description: `${PROCESS_ORDERS.join(', ')}: who uses most first` })
+  @Field(() => String, { nullable: true, description: `${PROCESS_ORDERS.join(', ')}: highest use first` })
   order?: string;
-  @Field(() => Int, { nullable: true, description: 'So many of those found are passed over' })
+  @Field(() => Int, { nullable: true, description: 'The number of matches to skip' })
   after?: number;
-  @Field(() => Int, { nullable: true, description: `At most ${ROWS_MAX}; 100 where it is not said` })
+  @Field(() => Int, { nullable: true, description: `At most ${ROWS_MAX}; default 100` })
   first?: number;
-  @Field(() => Int, { nullable: true, description: 'One that is told of whatever is looked for' })
+  @Field(() => Int, {
+    nullable: true,
+    description: 'A process to return as chosen, whether or not it matches',
+  })
   pid?: number;
 }
 
@@ -76,7 +79,7 @@ export class ProcessesResolver {
     return this.service.list(actor, id);
   }
 
-  @Query(() => Output, { description: 'What is kept of the output of a process, from a byte offset' })
+  @Query(() => Output, { description: 'The retained output of a process, from a byte offset' })
   output(
     @Reader() actor: Actor,
     @Args('drvm', { type: () => ID }) drvm: string,
@@ -91,7 +94,9 @@ export class ProcessesResolver {
     return this.service.listEnded(actor, drvm);
   }
 
-  @Query(() => MigrationPreview, { description: 'What speaks against it is told; nothing moves' })
+  @Query(() => MigrationPreview, {
+    description: 'The cost, warnings and blockers of a migration; nothing moves',
+  })
   migrationPreview(
     @Reader() actor: Actor,
     @Args('drvm', { type: () => ID }) drvm: string,
@@ -143,7 +148,7 @@ export class ProcessesResolver {
   @Subscription(() => [Process], {
     name: 'processes',
     resolve: (processes: Process[]) => processes,
-    description: 'All processes of a DRVM, once a second at most, when something of them has changed',
+    description: 'All processes of a DRVM on each change, at most once a second',
   })
   processesLive(
     @Context() context: GraphqlContext,
@@ -156,8 +161,7 @@ export class ProcessesResolver {
   @Subscription(() => ProcessPage, {
     name: 'processPage',
     resolve: (page: ProcessPage) => page,
-    description:
-      'Of the processes of a DRVM those looked for, once a second at most, when something has changed',
+    description: 'The matching processes of a DRVM on each change, at most once a second',
   })
   processPageLive(
     @Context() context: GraphqlContext,
@@ -173,7 +177,7 @@ export class ProcessesResolver {
   @Subscription(() => OutputChunk, {
     name: 'output',
     resolve: (chunk: OutputChunk) => chunk,
-    description: 'The output of a process as it comes, until it has ended',
+    description: 'Streams the output of a process until it ends',
   })
   outputLive(
     @Context() context: GraphqlContext,

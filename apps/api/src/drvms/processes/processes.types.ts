@@ -10,12 +10,12 @@ export const MigrationPreview = objectType('MigrationPreview', MigrationPreviewV
 });
 export type MigrationPreview = InstanceType<typeof MigrationPreview>;
 
-@ObjectType({ description: 'Some of the processes of a DRVM' })
+@ObjectType({ description: 'A page of the processes of a DRVM' })
 export class ProcessPage {
-  @Field(() => Int, { description: 'So many there are' }) all!: number;
-  @Field(() => Int, { description: 'So many have the words that were looked for' }) found!: number;
+  @Field(() => Int, { description: 'The total number of processes' }) all!: number;
+  @Field(() => Int, { description: 'The number that match the search' }) found!: number;
   @Field(() => [Process]) processes!: Process[];
-  @Field(() => Process, { nullable: true, description: 'The one asked for by its pid' })
+  @Field(() => Process, { nullable: true, description: 'The process requested by pid' })
   chosen!: Process | null;
 }
 
@@ -61,7 +61,7 @@ export class RunProgramInput {
   @Field(() => [DirectoryInput], { nullable: true }) directories?: DirectoryInput[];
   @Field(() => String, { nullable: true }) stdinPath?: string;
   @Field(() => String, { nullable: true }) node?: string;
-  @Field(() => Boolean, { nullable: true, description: 'It begins again when its node is lost' })
+  @Field(() => Boolean, { nullable: true, description: 'Restart it from the beginning if its node is lost' })
   restart?: boolean;
   @Field(() => String, { nullable: true }) requestKey?: string;
 }

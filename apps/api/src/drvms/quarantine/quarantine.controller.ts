@@ -19,7 +19,7 @@ export class QuarantineController {
 
   @Get()
   @Endpoint({
-    summary: 'Copies of DRVMs on nodes that the database cannot account for',
+    summary: 'List copies of DRVMs on nodes that the database cannot account for',
     response: z.array(QuarantinedCopy),
   })
   list(@CurrentActor() actor: Actor): Promise<QuarantinedCopy[]> {

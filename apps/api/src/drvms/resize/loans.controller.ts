@@ -14,7 +14,7 @@ export class LoansController {
 
   @Get()
   @Endpoint({
-    summary: 'What is lent and borrowed of the CPU of the nodes now',
+    summary: 'List the current CPU loans on all nodes',
     query: LoanQuery,
     response: listResponse(LoanView),
   })

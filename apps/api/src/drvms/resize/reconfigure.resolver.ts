@@ -10,17 +10,17 @@ import { LoansService } from './loans.service.js';
 import { ResizeService } from './resize.service.js';
 import { ResizeDrvm } from './resize-request.js';
 
-@InputType({ description: 'New sums over the DRVM; what is left out stays as it is' })
+@InputType({ description: 'New totals for the DRVM; omitted fields are unchanged' })
 class ResizeDrvmInput {
   @Field(() => Float, { nullable: true }) cpu?: number;
   @Field(() => Int, { nullable: true }) memoryMiB?: number;
   @Field(() => Int, { nullable: true }) diskGiB?: number;
   @Field(() => Int, { nullable: true }) networkMbps?: number;
-  @Field(() => CeilingInput, { nullable: true, description: 'Up to these sums it may borrow' })
+  @Field(() => CeilingInput, { nullable: true, description: 'The totals up to which it may borrow' })
   ceiling?: CeilingInput;
-  @Field(() => Int, { nullable: true, description: 'On how many nodes' }) nodeCount?: number;
-  @Field(() => [String], { nullable: true, description: 'Nodes that come' }) addNodes?: string[];
-  @Field(() => [String], { nullable: true, description: 'Nodes that go' }) removeNodes?: string[];
+  @Field(() => Int, { nullable: true, description: 'The number of nodes' }) nodeCount?: number;
+  @Field(() => [String], { nullable: true, description: 'Nodes to add' }) addNodes?: string[];
+  @Field(() => [String], { nullable: true, description: 'Nodes to remove' }) removeNodes?: string[];
 }
 
 const Loan = objectType('Loan', LoanView);
@@ -34,7 +34,7 @@ export class ReconfigureResolver {
   ) {}
 
   @Mutation(() => Operation, {
-    description: 'Make it larger or smaller, or bring it to other nodes, as it runs',
+    description: 'Resizes a DRVM or changes its nodes while it runs',
   })
   async resizeDrvm(
     @Changer() actor: Actor,
@@ -45,7 +45,7 @@ export class ReconfigureResolver {
     return operationObject(await this.resizes.resize(actor, id, resizeOf(input), generation ?? null));
   }
 
-  @Mutation(() => Plan, { description: 'What a resize would come to now; nothing is changed' })
+  @Mutation(() => Plan, { description: 'Plans a resize; nothing is changed' })
   planResize(
     @Changer() actor: Actor,
     @Args('id', { type: () => ID }) id: string,
@@ -56,7 +56,7 @@ export class ReconfigureResolver {
 
   @Query(() => [Loan], {
     name: 'loans',
-    description: 'What is lent and borrowed of the CPU of the nodes now',
+    description: 'List the current CPU loans on all nodes',
   })
   loanList(
     @Reader() actor: Actor,

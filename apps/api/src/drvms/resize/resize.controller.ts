@@ -19,7 +19,7 @@ export class ResizeController {
   @Patch(':drvm')
   @HttpCode(202)
   @Endpoint({
-    summary: 'Make it larger or smaller, or bring it to other nodes, as it runs; with dryRun only plan it',
+    summary: 'Resize a DRVM or change its nodes while it runs; with dryRun only plan it',
     body: ResizeDrvm,
     status: 202,
     response: OperationView,

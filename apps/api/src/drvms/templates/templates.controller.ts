@@ -31,7 +31,7 @@ export class TemplatesController {
   ) {}
 
   @Get()
-  @Endpoint({ summary: 'The templates that one may use', response: listResponse(TemplateView) })
+  @Endpoint({ summary: 'List the templates that you may use', response: listResponse(TemplateView) })
   async list(@CurrentActor() actor: Actor): Promise<{ items: TemplateView[] }> {
     return { items: await this.templates.list(actor) };
   }
@@ -39,7 +39,7 @@ export class TemplatesController {
   @Post()
   @HttpCode(201)
   @Endpoint({
-    summary: 'Make a template: what a creation takes, without name and department',
+    summary: 'Create a template: a request to create a DRVM, without name and tenant',
     body: NewTemplate,
     response: TemplateView,
     status: 201,
@@ -54,7 +54,7 @@ export class TemplatesController {
   }
 
   @Get(':template')
-  @Endpoint({ summary: 'A template, by name or id', response: TemplateView })
+  @Endpoint({ summary: 'Show a template, by name or id', response: TemplateView })
   show(@CurrentActor() actor: Actor, @Param('template') reference: string): Promise<TemplateView> {
     return this.templates.show(actor, reference);
   }
@@ -62,7 +62,7 @@ export class TemplatesController {
   @Delete(':template')
   @HttpCode(204)
   @Endpoint({
-    summary: 'Delete it; DRVMs that were made from it stay',
+    summary: 'Delete a template; DRVMs created from it are kept',
     status: 204,
     ifMatch: true,
     idempotent: true,
@@ -78,7 +78,7 @@ export class TemplatesController {
   @Post(':template/drvms')
   @HttpCode(202)
   @Endpoint({
-    summary: 'Create a DRVM from it; what is said here goes before what the template says',
+    summary: "Create a DRVM from a template; fields in the request override the template's",
     body: TemplateUse,
     ...CREATION_RESPONSES,
   })
@@ -96,7 +96,7 @@ export class TemplatesController {
   @HttpCode(200)
   @Endpoint({
     summary:
-      'Create several DRVMs from it, a line each; with dryRun only plan them, each on what the others leave',
+      'Create one DRVM per row from a template; with dryRun only plan them, each on the capacity that the others leave',
     body: Import,
     response: z.object({ rows: z.array(ImportRowView) }),
     problems: ['AlreadyExists', ...FROM_LEDGER],

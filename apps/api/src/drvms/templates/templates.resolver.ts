@@ -60,7 +60,8 @@ export class TemplatesResolver {
   }
 
   @Mutation(() => [ImportRow], {
-    description: 'A DRVM for each row; with dryRun each is only planned, on what the others leave',
+    description:
+      'Creates one DRVM per row; dryRun only plans them, each on the capacity that the others leave',
   })
   async importDrvms(
     @Changer() actor: Actor,

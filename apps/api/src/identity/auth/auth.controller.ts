@@ -26,7 +26,7 @@ export class AuthController {
   @Post('login')
   @HttpCode(200)
   @Endpoint({
-    summary: 'Sign in with a password; answers a session cookie and the CSRF token that goes with it',
+    summary: 'Sign in with a password; returns a session cookie and its CSRF token',
     body: Login,
     response: LoginView,
     problems: ['NotAuthenticated', 'NotAllowed'],
@@ -56,7 +56,7 @@ export class AuthController {
   }
 
   @Get('me')
-  @Endpoint({ summary: 'Who you are', response: ViewerView })
+  @Endpoint({ summary: 'Show the current user', response: ViewerView })
   me(@Req() request: FastifyRequest): Promise<ViewerView> {
     if (!request.authenticated) throw new DrvsError('NotAuthenticated', 'you are not signed in');
     return this.auth.viewer(request.authenticated);
@@ -65,8 +65,8 @@ export class AuthController {
   @Post('view-as')
   @HttpCode(200)
   @Endpoint({
-    summary: 'See what a department or a person sees, for 15 minutes, and change nothing',
-    description: 'For the session of a supra-administrator. The department finds it in its audit.',
+    summary: 'View the cluster as a tenant or user, read-only, for 15 minutes',
+    description: "Needs the session of a supra-administrator. It is recorded in the tenant's audit log.",
     body: ViewAs,
     response: ViewerView,
     problems: ['StateConflict'],
@@ -81,7 +81,7 @@ export class AuthController {
 
   @Delete('view-as')
   @HttpCode(204)
-  @Endpoint({ summary: 'Be oneself again', status: 204 })
+  @Endpoint({ summary: 'Stop viewing as a tenant or user', status: 204 })
   async endViewAs(@Req() request: FastifyRequest): Promise<void> {
     if (!request.authenticated) throw new DrvsError('NotAuthenticated', 'you are not signed in');
     await this.auth.endViewAs(request.authenticated);

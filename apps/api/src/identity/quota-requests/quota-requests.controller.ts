@@ -20,7 +20,7 @@ export class QuotaRequestsController {
 
   @Get()
   @Endpoint({
-    summary: 'Who asked for more, the newest first',
+    summary: 'List quota requests, newest first',
     query: QuotaRequestQuery,
     response: pageResponse(QuotaRequestView),
   })
@@ -34,7 +34,7 @@ export class QuotaRequestsController {
   @Post()
   @HttpCode(201)
   @Endpoint({
-    summary: 'Ask for more than the quota of a department allows',
+    summary: 'Request a larger quota for a tenant',
     body: NewQuotaRequest,
     response: QuotaRequestView,
     status: 201,
@@ -49,7 +49,7 @@ export class QuotaRequestsController {
   }
 
   @Get(':id')
-  @Endpoint({ summary: 'One request', response: QuotaRequestView })
+  @Endpoint({ summary: 'Show a quota request', response: QuotaRequestView })
   show(@CurrentActor() actor: Actor, @Param('id') id: string): Promise<QuotaRequestView> {
     return this.requests.show(actor, id);
   }
@@ -57,7 +57,7 @@ export class QuotaRequestsController {
   @Post(':id/approve')
   @HttpCode(200)
   @Endpoint({
-    summary: 'Raise the quota by what was asked, or by a part of it',
+    summary: 'Approve a quota request in full or in part',
     body: QuotaApproval,
     response: QuotaRequestView,
     problems: ['StateConflict'],
@@ -74,7 +74,7 @@ export class QuotaRequestsController {
   @Post(':id/refuse')
   @HttpCode(200)
   @Endpoint({
-    summary: 'Leave the quota as it is, and say why',
+    summary: 'Refuse a quota request, with a reason',
     body: QuotaRefusal,
     response: QuotaRequestView,
     problems: ['StateConflict'],
@@ -91,7 +91,7 @@ export class QuotaRequestsController {
   @Post(':id/withdraw')
   @HttpCode(200)
   @Endpoint({
-    summary: 'Take the request back',
+    summary: 'Withdraw a quota request',
     response: QuotaRequestView,
     problems: ['StateConflict'],
     idempotent: true,

@@ -50,9 +50,9 @@ export class QuotaRequestsResolver {
   @Mutation(() => QuotaRequest)
   requestQuota(
     @Changer() actor: Actor,
-    @Args('more', { type: () => QuotaInput, description: 'By which the quota is to grow' }) more: QuotaInput,
+    @Args('more', { type: () => QuotaInput, description: 'The requested increase' }) more: QuotaInput,
     @Args('reason') reason: string,
-    @Args('tenant', { type: () => String, nullable: true, description: 'Left out, the own one' })
+    @Args('tenant', { type: () => String, nullable: true, description: "Default: the caller's tenant" })
     tenant?: string,
   ): Promise<QuotaRequestView> {
     const request = { more: withoutNulls(more), reason, ...withoutNulls({ tenant }) };
@@ -66,7 +66,7 @@ export class QuotaRequestsResolver {
     @Args('granted', {
       type: () => QuotaInput,
       nullable: true,
-      description: 'Left out, all that was asked',
+      description: 'Default: the whole request',
     })
     granted?: QuotaInput,
     @Args('answer', { type: () => String, nullable: true }) answer?: string,

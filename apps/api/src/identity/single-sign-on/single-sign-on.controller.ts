@@ -39,7 +39,7 @@ export class SingleSignOnController {
   @Public()
   @Get()
   @Endpoint({
-    summary: 'Send a browser to the identity provider to sign in',
+    summary: 'Redirect a browser to the identity provider to sign in',
     query: Next,
     status: 302,
     isPublic: true,
@@ -67,7 +67,7 @@ export class SingleSignOnController {
   @Public()
   @Get('callback')
   @Endpoint({
-    summary: 'Where the identity provider sends the browser back to; answers a session cookie',
+    summary: "The identity provider's callback; returns a session cookie",
     status: 302,
     isPublic: true,
   })
@@ -75,7 +75,8 @@ export class SingleSignOnController {
     const begun = request.cookies[BEGUN_COOKIE];
     void reply.clearCookie(BEGUN_COOKIE, { path: cookiePath(request.raw) });
     try {
-      if (begun === undefined) throw new DrvsError('NotAuthenticated', 'this browser began no sign-in');
+      if (begun === undefined)
+        throw new DrvsError('NotAuthenticated', 'no sign-in was started in this browser');
       const { search } = new URL(request.url, 'http://here');
       const came = new URL(`${addressOf(request)}/callback${search}`);
       const { cookie, next } = await this.singleSignOn.finish(came, begun, request.ip);

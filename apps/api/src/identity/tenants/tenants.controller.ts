@@ -16,7 +16,7 @@ export class TenantsController {
   constructor(private readonly tenants: TenantsService) {}
 
   @Get()
-  @Endpoint({ summary: 'The departments', query: PageQuery, response: pageResponse(TenantView) })
+  @Endpoint({ summary: 'List tenants', query: PageQuery, response: pageResponse(TenantView) })
   list(
     @CurrentActor() actor: Actor,
     @Query(new ZodPipe(PageQuery)) page: PageQuery,
@@ -27,7 +27,7 @@ export class TenantsController {
   @Post()
   @HttpCode(201)
   @Endpoint({
-    summary: 'Make a department',
+    summary: 'Create a tenant',
     body: NewTenant,
     response: TenantView,
     status: 201,
@@ -42,14 +42,14 @@ export class TenantsController {
   }
 
   @Get(':tenant')
-  @Endpoint({ summary: 'A department, by name or id', response: TenantView })
+  @Endpoint({ summary: 'Show a tenant, by name or id', response: TenantView })
   show(@CurrentActor() actor: Actor, @Param('tenant') reference: string): Promise<TenantView> {
     return this.tenants.show(actor, reference);
   }
 
   @Patch(':tenant')
   @Endpoint({
-    summary: 'Change its quota',
+    summary: "Change a tenant's quota",
     body: TenantChange,
     response: TenantView,
     ifMatch: true,
@@ -67,7 +67,7 @@ export class TenantsController {
   @Delete(':tenant')
   @HttpCode(204)
   @Endpoint({
-    summary: 'Remove it, when nothing belongs to it',
+    summary: 'Remove a tenant that owns nothing',
     status: 204,
     ifMatch: true,
     idempotent: true,

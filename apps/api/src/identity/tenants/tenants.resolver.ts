@@ -32,7 +32,7 @@ export class TenantsResolver {
     return this.tenants.create(actor, NewTenant.parse({ name, quota: withoutNulls(quota ?? {}) }));
   }
 
-  @Mutation(() => Tenant, { description: 'What a department may hold in all; what is left out has no limit' })
+  @Mutation(() => Tenant, { description: "Sets a tenant's quota; an omitted class has no limit" })
   setQuota(
     @Changer() actor: Actor,
     @Args('tenant') name: string,
@@ -41,13 +41,13 @@ export class TenantsResolver {
     return this.tenants.change(actor, name, TenantChange.parse({ quota: withoutNulls(quota) }), null);
   }
 
-  @Mutation(() => String, { description: 'Answers the name of what is gone' })
+  @Mutation(() => String, { description: 'Returns the name of the removed tenant' })
   async removeTenant(@Changer() actor: Actor, @Args('name') name: string): Promise<string> {
     await this.tenants.remove(actor, name, null);
     return name;
   }
 
-  @ResolveField(() => [DeviceLimit], { name: 'devices', description: 'By type: held, and the limit' })
+  @ResolveField(() => [DeviceLimit], { name: 'devices', description: 'Use and quota by device type' })
   devicesOf(
     @Parent() tenant: { devices: { quota: Record<string, number>; used: Record<string, number> } },
   ): DeviceLimit[] {
@@ -56,7 +56,7 @@ export class TenantsResolver {
     return types.map((type) => ({ type, used: used[type] ?? 0, quota: quota[type] ?? null }));
   }
 
-  @Mutation(() => Tenant, { description: 'Weight, and limits of devices; a limit of null is taken away' })
+  @Mutation(() => Tenant, { description: 'Sets the weight and the device quotas; null removes a quota' })
   setTenant(
     @Changer() actor: Actor,
     @Args('tenant', { type: () => ID }) tenant: string,

@@ -16,7 +16,7 @@ export class TokensController {
 
   @Get()
   @Endpoint({
-    summary: 'API tokens that are in force',
+    summary: 'List valid API tokens',
     query: PageQuery,
     response: pageResponse(TokenView),
   })
@@ -31,7 +31,7 @@ export class TokensController {
   @HttpCode(201)
   @Header('cache-control', 'no-store')
   @Endpoint({
-    summary: 'Make an API token; it is shown this once',
+    summary: 'Create an API token; it is shown only once',
     body: NewToken,
     response: NewTokenView,
     status: 201,
@@ -46,7 +46,7 @@ export class TokensController {
 
   @Delete(':id')
   @HttpCode(204)
-  @Endpoint({ summary: 'Revoke it, and every token created with it', status: 204, idempotent: true })
+  @Endpoint({ summary: 'Revoke a token, and every token created with it', status: 204, idempotent: true })
   revoke(@CurrentActor() actor: Actor, @Param('id') id: string): Promise<void> {
     return this.tokens.revoke(actor, id);
   }

@@ -32,7 +32,7 @@ class NewTokenArgs {
 export class TokensResolver {
   constructor(private readonly tokens: TokensService) {}
 
-  @Query(() => TokenConnection, { name: 'tokens', description: 'Those in force, without their secrets' })
+  @Query(() => TokenConnection, { name: 'tokens', description: 'Valid tokens, without their secrets' })
   async tokenList(@Reader() actor: Actor, @Args() args: ConnectionArgs): Promise<Connection<TokenView>> {
     return connection(
       await this.tokens.list(actor, pageQuery(args)),
@@ -46,7 +46,7 @@ export class TokensResolver {
     return this.tokens.create(actor, NewToken.parse(withoutNulls(input)));
   }
 
-  @Mutation(() => ID, { description: 'Answers the id that was revoked' })
+  @Mutation(() => ID, { description: 'Returns the id of the revoked token' })
   async revokeToken(@Changer() actor: Actor, @Args('id', { type: () => ID }) id: string): Promise<string> {
     await this.tokens.revoke(actor, id);
     return id;

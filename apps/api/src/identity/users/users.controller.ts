@@ -17,7 +17,7 @@ export class UsersController {
 
   @Get()
   @Endpoint({
-    summary: 'The users, or those of your department',
+    summary: 'List all users, or those of your tenant',
     query: PageQuery,
     response: pageResponse(UserView),
   })
@@ -31,7 +31,7 @@ export class UsersController {
   @Post()
   @HttpCode(201)
   @Endpoint({
-    summary: 'Make a user',
+    summary: 'Create a user',
     body: NewUser,
     response: UserView,
     status: 201,
@@ -46,14 +46,14 @@ export class UsersController {
   }
 
   @Get(':user')
-  @Endpoint({ summary: 'A user, by name or id', response: UserView })
+  @Endpoint({ summary: 'Show a user, by name or id', response: UserView })
   show(@CurrentActor() actor: Actor, @Param('user') reference: string): Promise<UserView> {
     return this.users.show(actor, reference);
   }
 
   @Patch(':user')
   @Endpoint({
-    summary: 'Change role, department or password',
+    summary: "Change a user's role, tenant or password",
     body: UserChange,
     response: UserView,
     ifMatch: true,

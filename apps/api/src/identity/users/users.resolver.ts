@@ -43,7 +43,7 @@ export class UsersResolver {
   }
 
   @Mutation(() => User, {
-    description: 'A new password, role or department ends the sessions and tokens of the user',
+    description: "A new password, role or tenant ends the user's sessions and tokens",
   })
   changeUser(
     @Changer() actor: Actor,
@@ -53,7 +53,7 @@ export class UsersResolver {
     return this.users.change(actor, name, UserChange.parse(withoutNulls(input)), null);
   }
 
-  @Mutation(() => String, { description: 'With sessions and tokens; answers the name of who is gone' })
+  @Mutation(() => String, { description: "Also removes the user's sessions and tokens; returns the name" })
   async removeUser(@Changer() actor: Actor, @Args('name') name: string): Promise<string> {
     await this.users.remove(actor, name, null);
     return name;

@@ -18,7 +18,7 @@ export class ViewerResolver {
 
   @Query(() => String, {
     nullable: true,
-    description: 'What the identity provider is called that one may sign in by; asked without signing in',
+    description: 'The name of the identity provider for single sign-on; needs no authentication',
   })
   identityProvider(): Promise<string | null> {
     return this.singleSignOn.label();
@@ -29,13 +29,13 @@ export class ViewerResolver {
     return this.auth.viewer(session.requireAuthenticated());
   }
 
-  @Mutation(() => Viewer, { description: 'Answers the session cookie, and the CSRF token that goes with it' })
+  @Mutation(() => Viewer, { description: 'Returns the session cookie and its CSRF token' })
   async login(
     @Args('name') name: string,
     @Args('password') password: string,
     @Context() { session, reply }: GraphqlContext,
   ): Promise<ViewerView> {
-    if (!reply) throw new DrvsError('InvalidInput', 'signing in takes a request of its own, not a WebSocket');
+    if (!reply) throw new DrvsError('InvalidInput', 'sign in with an HTTP request, not over a WebSocket');
     Login.parse({ name, password });
     const { viewer, csrfToken, cookie } = await this.auth.login(name, password, session.request.ip);
     setSessionCookie(session.request, reply, cookie);
@@ -43,8 +43,7 @@ export class ViewerResolver {
   }
 
   @Mutation(() => Viewer, {
-    description:
-      'A supra-administrator sees what a department or a person sees, for 15 minutes, and changes nothing',
+    description: 'Lets a supra-administrator view the cluster as a tenant or user, read-only, for 15 minutes',
   })
   viewAs(
     @Context() { session }: GraphqlContext,
@@ -54,10 +53,10 @@ export class ViewerResolver {
     const authenticated = session.requireChanger();
     if (user && !tenant) return this.auth.viewAs(authenticated, { user });
     if (tenant && !user) return this.auth.viewAs(authenticated, { tenant });
-    throw new DrvsError('InvalidInput', 'say either a tenant or a user', { field: 'tenant' });
+    throw new DrvsError('InvalidInput', 'give either a tenant or a user', { field: 'tenant' });
   }
 
-  @Mutation(() => Boolean, { description: 'One is oneself again' })
+  @Mutation(() => Boolean, { description: 'Stops viewing as a tenant or user' })
   async endViewAs(@Context() { session }: GraphqlContext): Promise<boolean> {
     await this.auth.endViewAs(session.requireChanger());
     return true;

@@ -22,7 +22,7 @@ export class AlertsController {
 
   @Get('alerts')
   @Endpoint({
-    summary: 'Alerts, the newest first; without `state` those that are not resolved',
+    summary: 'List alerts, newest first; without `state`, the unresolved ones',
     query: ListQuery,
     response: pageResponse(AlertView),
   })
@@ -36,7 +36,7 @@ export class AlertsController {
   @Post('alerts/:id/silence')
   @HttpCode(200)
   @Endpoint({
-    summary: 'Tell nobody of it for a time; 0 seconds: tell again',
+    summary: 'Silence an alert for a time; 0 seconds ends the silence',
     body: Silence,
     response: AlertView,
     problems: ['StateConflict'],
@@ -51,7 +51,7 @@ export class AlertsController {
   }
 
   @Get('alert-rules')
-  @Endpoint({ summary: 'What is watched', query: PageQuery, response: pageResponse(AlertRuleView) })
+  @Endpoint({ summary: 'List alert rules', query: PageQuery, response: pageResponse(AlertRuleView) })
   rules(
     @CurrentActor() actor: Actor,
     @Query(new ZodPipe(PageQuery)) page: PageQuery,
@@ -62,7 +62,7 @@ export class AlertsController {
   @Post('alert-rules')
   @HttpCode(201)
   @Endpoint({
-    summary: 'Watch something',
+    summary: 'Create an alert rule',
     description: METRICS,
     body: NewAlertRule,
     response: AlertRuleView,
@@ -79,7 +79,7 @@ export class AlertsController {
 
   @Patch('alert-rules/:rule')
   @Endpoint({
-    summary: 'Change a rule, or switch it off',
+    summary: 'Change or disable an alert rule',
     body: AlertRuleChange,
     response: AlertRuleView,
     idempotent: true,
@@ -94,7 +94,7 @@ export class AlertsController {
 
   @Delete('alert-rules/:rule')
   @HttpCode(204)
-  @Endpoint({ summary: 'Watch it no more', status: 204, problems: ['StateConflict'], idempotent: true })
+  @Endpoint({ summary: 'Delete an alert rule', status: 204, problems: ['StateConflict'], idempotent: true })
   remove(@CurrentActor() actor: Actor, @Param('rule') rule: string): Promise<void> {
     return this.alerts.remove(actor, rule);
   }

@@ -42,7 +42,7 @@ export class AlertsResolver {
 
   @Query(() => AlertConnection, {
     name: 'alerts',
-    description: 'The newest first; without a state those not resolved',
+    description: 'Newest first; without a state, the unresolved ones',
   })
   async alertList(
     @Reader() actor: Actor,
@@ -74,13 +74,13 @@ export class AlertsResolver {
     return this.alerts.change(actor, rule, AlertRuleChangeSchema.parse(withoutNulls(input)));
   }
 
-  @Mutation(() => String, { description: 'Answers the name of what is gone' })
+  @Mutation(() => String, { description: 'Returns the name of the removed tenant' })
   async deleteAlertRule(@Changer() actor: Actor, @Args('rule') rule: string): Promise<string> {
     await this.alerts.remove(actor, rule);
     return rule;
   }
 
-  @Mutation(() => Alert, { description: 'Nobody is told of it for so many seconds; 0: told again' })
+  @Mutation(() => Alert, { description: 'Silences an alert for this many seconds; 0 ends the silence' })
   silenceAlert(
     @Changer() actor: Actor,
     @Args('id', { type: () => ID }) id: string,

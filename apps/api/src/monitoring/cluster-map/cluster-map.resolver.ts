@@ -17,10 +17,10 @@ const NODES_SHOWN_MAX = 200;
 class ClusterMapArgs {
   @Field(() => String, { nullable: true, description: 'A part of the name of a node, or of a DRVM on it' })
   words?: string;
-  @Field(() => Int, { nullable: true, description: 'So many of those found are passed over' }) after?: number;
+  @Field(() => Int, { nullable: true, description: 'The number of matches to skip' }) after?: number;
   @Field(() => Int, {
     nullable: true,
-    description: `At most ${NODES_SHOWN_MAX}; ${NODES_SHOWN} where it is not said`,
+    description: `At most ${NODES_SHOWN_MAX}; default ${NODES_SHOWN}`,
   })
   first?: number;
 }
@@ -46,7 +46,7 @@ export class ClusterMapResolver {
   }
 
   @Query(() => ClusterMap, {
-    description: 'The map as it was at a time of the past, as far as it was measured',
+    description: 'The map at a past time, as far as telemetry recorded it',
   })
   clusterAt(@Reader() actor: Actor, @Args() { at, ...search }: ClusterAtArgs): Promise<ClusterMap> {
     return this.maps.lookBack(actor, new Date(at), MapSearchOf.parse(search));
@@ -55,7 +55,7 @@ export class ClusterMapResolver {
   @Subscription(() => ClusterMap, {
     name: 'clusterMap',
     resolve: (map: ClusterMap) => map,
-    description: 'The same once a second at most, when something of it has changed',
+    description: 'The cluster map on each change, at most once a second',
   })
   clusterMapLive(
     @Context() context: GraphqlContext,
@@ -67,8 +67,7 @@ export class ClusterMapResolver {
 
   @Subscription(() => [Node], {
     resolve: (nodes: Node[]) => nodes,
-    description:
-      'All nodes that the viewer may see, once a second at most, when something of them has changed',
+    description: 'All nodes that the viewer may see, on each change, at most once a second',
   })
   telemetry(@Context() context: GraphqlContext): AsyncIterableIterator<Node[]> {
     return live(context, (actor, signal) => changes(() => this.reads.telemetry(actor), signal));

@@ -2,15 +2,15 @@ import { Field, Int, ObjectType } from '@nestjs/graphql';
 import { Node } from '../../cluster/nodes/nodes.types.js';
 import { Amounts } from '../../platform/graphql/derived-types.js';
 
-@ObjectType({ description: 'Some nodes with what is on them, and the sums of all that are up' })
+@ObjectType({ description: 'A page of nodes with their slices, and the totals of all nodes that are up' })
 export class ClusterMap {
-  @Field(() => Int, { description: 'So many nodes the viewer may see' }) all!: number;
+  @Field(() => Int, { description: 'The number of nodes that the viewer may see' }) all!: number;
   @Field(() => Int) up!: number;
-  @Field(() => Int, { description: 'DRVMs on them' }) drvms!: number;
-  @Field(() => Int, { description: 'Nodes that have the words that were looked for, or a DRVM that has' })
+  @Field(() => Int, { description: 'The number of DRVMs on them' }) drvms!: number;
+  @Field(() => Int, { description: 'The number of nodes that match the search or hold a DRVM that does' })
   found!: number;
-  @Field(() => Int, { description: 'So many of those found come before the nodes below' }) after!: number;
-  @Field(() => [String], { description: 'Of all those found' }) names!: string[];
+  @Field(() => Int, { description: 'The number of matches before this page' }) after!: number;
+  @Field(() => [String], { description: 'The names of all matching nodes' }) names!: string[];
   @Field(() => Amounts) capacity!: Amounts;
   @Field(() => Amounts) allocated!: Amounts;
   @Field(() => Amounts) used!: Amounts;

@@ -14,7 +14,7 @@ export class EnergyController {
   @Get()
   @Endpoint({
     summary:
-      'What is drawn now, was drawn today and this month, by whom, and what was saved against all nodes on',
+      'Show the current power draw, energy use today and this month by consumer, and savings against all nodes on',
     response: EnergyReportView,
   })
   report(@CurrentActor() actor: Actor): Promise<EnergyReportView> {
@@ -24,7 +24,7 @@ export class EnergyController {
   @Get('recommendations')
   @Endpoint({
     summary:
-      'What could be emptied and switched off now, with reasons; it looks at the running cluster first',
+      'List the nodes that could be emptied and powered off now, with reasons; samples the running cluster first',
     response: EnergyRecommendationsView,
   })
   recommendations(@CurrentActor() actor: Actor): Promise<EnergyRecommendationsView> {

@@ -29,7 +29,7 @@ export class EnergyResolver {
     return this.energyService.report(actor);
   }
 
-  @Query(() => EnergyRecommendations, { description: 'It looks at the running cluster first, for a second' })
+  @Query(() => EnergyRecommendations, { description: 'Samples the running cluster for one second first' })
   energyRecommendations(@Reader() actor: Actor): Promise<EnergyRecommendationsView> {
     return this.energyService.recommendations(actor);
   }

@@ -34,11 +34,11 @@ export class EventStreamController {
 
   @Get()
   @Endpoint({
-    summary: 'What happened after an event',
+    summary: 'List or stream events',
     description:
-      'The oldest first, or with `order=newest` the newest. To ask for what has happened since, take the id of the last ' +
-      'event as `since`. With `Accept: text/event-stream` the events as they happen (server-sent events), going on after ' +
-      '`Last-Event-ID`.',
+      'Oldest first, or newest first with `order=newest`. To poll, pass the id of the last event as ' +
+      '`since`. With `Accept: text/event-stream` the response is a stream of server-sent events, which ' +
+      'resumes after `Last-Event-ID`.',
     query: EventQuery,
     response: pageResponse(EventView),
     media: { type: 'text/event-stream' },
@@ -102,7 +102,7 @@ export class EventStreamController {
         await answer.write(`id: ${event.id}\nevent: ${event.kind}\ndata: ${JSON.stringify(event)}\n\n`);
       }
     } catch (error) {
-      if (!signal.aborted) request.log.warn({ err: error }, 'a stream of events broke off');
+      if (!signal.aborted) request.log.warn({ err: error }, 'an event stream was interrupted');
     } finally {
       clearInterval(comments);
       answer.end();

@@ -35,7 +35,7 @@ export class EventsResolver {
     private readonly stream: EventStream,
   ) {}
 
-  @Query(() => EventConnection, { name: 'events', description: 'The newest first' })
+  @Query(() => EventConnection, { name: 'events', description: 'Newest first' })
   async eventList(@Reader() actor: Actor, @Args() args: ConnectionArgs): Promise<Connection<Event>> {
     const { limit, cursor } = pageQuery(args);
     const rows = await this.events.latest(actor, decodeCursor(cursor, EventNumber), limit + 1);

@@ -37,7 +37,7 @@ export class HealthController {
   async #databaseFault(): Promise<string | null> {
     let timer: NodeJS.Timeout | undefined;
     const late = new Promise<string>((resolve) => {
-      timer = setTimeout(() => resolve(`no answer within ${READY_WITHIN_MS} ms`), READY_WITHIN_MS);
+      timer = setTimeout(() => resolve(`no response within ${READY_WITHIN_MS} ms`), READY_WITHIN_MS);
     });
     try {
       return await Promise.race([this.database.ping().then(() => null), late]);

@@ -14,9 +14,9 @@ export class TelemetryController {
 
   @Get()
   @Endpoint({
-    summary: 'What was measured over time, of nodes or of a DRVM on its nodes',
+    summary: 'Show the telemetry history of nodes, or of a DRVM on its nodes',
     description:
-      'Without `step` about 240 points. The step becomes longer where what is asked for is kept in longer steps only.',
+      'Without `step`, about 240 points. The step is lengthened where the range is kept only at a coarser resolution.',
     query: TelemetryQuery,
     response: TelemetryView,
     problems: ['NotFound'],

@@ -15,7 +15,7 @@ const TelemetryHistory = objectType('TelemetryHistory', TelemetryView, {
 class TelemetryArgs {
   @Field(() => String, { nullable: true }) node?: string;
   @Field(() => String, { nullable: true }) drvm?: string;
-  @Field(() => String, { nullable: true, description: 'One, or several with commas between them' })
+  @Field(() => String, { nullable: true, description: 'One or several, comma-separated' })
   metric?: string;
   @Field(() => String, { nullable: true }) from?: string;
   @Field(() => String, { nullable: true }) to?: string;
@@ -26,7 +26,7 @@ class TelemetryArgs {
 export class TelemetryResolver {
   constructor(private readonly telemetry: TelemetryService) {}
 
-  @Query(() => TelemetryHistory, { description: 'What was measured, of nodes or of a DRVM on its nodes' })
+  @Query(() => TelemetryHistory, { description: 'The telemetry history of nodes, or of a DRVM on its nodes' })
   telemetryHistory(@Reader() actor: Actor, @Args() args: TelemetryArgs): Promise<TelemetryView> {
     return this.telemetry.history(actor, TelemetryQuery.parse(withoutNulls(args)));
   }

@@ -17,8 +17,8 @@ export class UsageController {
 
   @Get()
   @Endpoint({
-    summary: 'What departments or DRVMs held and used',
-    description: 'Without `from` since the first of this month. `format=csv` answers text/csv.',
+    summary: 'Show the allocated and used resources of tenants or DRVMs',
+    description: '`from` defaults to the first of this month. `format=csv` returns text/csv.',
     query: UsageQuery,
     response: UsageView,
     media: { type: 'text/csv' },
@@ -39,7 +39,7 @@ export class UsageController {
   @Header('content-type', 'text/plain; version=0.0.4; charset=utf-8')
   @Header('cache-control', 'no-store')
   @Endpoint({
-    summary: 'The same by department, as Prometheus reads it; with a token, for it names departments',
+    summary: 'Show usage by tenant in Prometheus format; needs a token, because it names tenants',
     media: { type: 'text/plain' },
   })
   metrics(@CurrentActor() actor: Actor): Promise<string> {

@@ -20,7 +20,7 @@ class UsageArgs {
 export class UsageResolver {
   constructor(private readonly accounting: UsageService) {}
 
-  @Query(() => Usage, { description: 'Without from since the first of this month' })
+  @Query(() => Usage, { description: 'from defaults to the first of this month' })
   usage(@Reader() actor: Actor, @Args() args: UsageArgs): Promise<UsageView> {
     return this.accounting.usage(actor, UsageQuery.parse(withoutNulls(args)));
   }

@@ -24,7 +24,7 @@ export class WebhooksController {
 
   @Get()
   @Endpoint({
-    summary: 'Where events are sent to',
+    summary: 'List webhooks',
     query: PageQuery,
     response: pageResponse(WebhookView),
   })
@@ -39,7 +39,7 @@ export class WebhooksController {
   @HttpCode(201)
   @Header('cache-control', 'no-store')
   @Endpoint({
-    summary: 'Send events to an address; the secret that signs them is shown this once',
+    summary: 'Create a webhook; its signing secret is shown only once',
     body: NewWebhook,
     response: NewWebhookView,
     status: 201,
@@ -54,13 +54,13 @@ export class WebhooksController {
   }
 
   @Get(':id')
-  @Endpoint({ summary: 'One webhook', response: WebhookView })
+  @Endpoint({ summary: 'Show a webhook', response: WebhookView })
   show(@CurrentActor() actor: Actor, @Param('id') id: string): Promise<WebhookView> {
     return this.webhooks.show(actor, id);
   }
 
   @Patch(':id')
-  @Endpoint({ summary: 'Change it', body: WebhookChange, response: WebhookView, idempotent: true })
+  @Endpoint({ summary: 'Change a webhook', body: WebhookChange, response: WebhookView, idempotent: true })
   change(
     @CurrentActor() actor: Actor,
     @Param('id') id: string,
@@ -71,7 +71,7 @@ export class WebhooksController {
 
   @Delete(':id')
   @HttpCode(204)
-  @Endpoint({ summary: 'Send nothing there any more', status: 204, idempotent: true })
+  @Endpoint({ summary: 'Delete a webhook', status: 204, idempotent: true })
   remove(@CurrentActor() actor: Actor, @Param('id') id: string): Promise<void> {
     return this.webhooks.remove(actor, id);
   }
@@ -85,7 +85,7 @@ export class WebhooksController {
 
   @Get(':id/deliveries')
   @Endpoint({
-    summary: 'What was sent and what waits, the newest first',
+    summary: "List a webhook's past and pending deliveries, newest first",
     query: DeliveriesQuery,
     response: pageResponse(WebhookDeliveryView),
   })
@@ -100,7 +100,7 @@ export class WebhooksController {
   @Post(':id/deliveries/:delivery/redeliver')
   @HttpCode(202)
   @Endpoint({
-    summary: 'Send a delivery again; `all-dead`: all that were given up',
+    summary: 'Send a delivery again; `all-dead` selects all that were given up',
     response: z.object({ queued: z.int() }),
     status: 202,
     idempotent: true,

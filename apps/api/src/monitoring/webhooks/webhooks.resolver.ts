@@ -47,7 +47,9 @@ export class WebhooksResolver {
     return this.webhooks.show(actor, id);
   }
 
-  @Query(() => WebhookDeliveryConnection, { description: 'What was sent and what waits, the newest first' })
+  @Query(() => WebhookDeliveryConnection, {
+    description: "List a webhook's past and pending deliveries, newest first",
+  })
   async webhookDeliveries(
     @Reader() actor: Actor,
     @Args('id', { type: () => ID }) id: string,
@@ -74,7 +76,7 @@ export class WebhooksResolver {
     return this.webhooks.change(actor, id, WebhookChange.parse(withoutNulls(input)));
   }
 
-  @Mutation(() => ID, { description: 'Answers the id of what is gone' })
+  @Mutation(() => ID, { description: 'Returns the id of the deleted webhook' })
   async deleteWebhook(@Changer() actor: Actor, @Args('id', { type: () => ID }) id: string): Promise<string> {
     await this.webhooks.remove(actor, id);
     return id;
@@ -85,7 +87,9 @@ export class WebhooksResolver {
     return this.webhooks.test(actor, id);
   }
 
-  @Mutation(() => Int, { description: 'Puts a delivery back in the line, or all-dead; answers how many' })
+  @Mutation(() => Int, {
+    description: 'Queues a delivery again, or with all-dead all that were given up; returns their number',
+  })
   async redeliverWebhook(
     @Changer() actor: Actor,
     @Args('id', { type: () => ID }) id: string,

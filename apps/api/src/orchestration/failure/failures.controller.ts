@@ -19,7 +19,7 @@ export class FailuresController {
 
   @Get('failures')
   @Endpoint({
-    summary: 'Nodes that are not well, or came back lately, with the evidence',
+    summary: 'List unhealthy and recently recovered nodes, with the evidence',
     response: z.array(NodeFailureView),
   })
   list(@CurrentActor() actor: Actor): Promise<NodeFailureView[]> {
@@ -27,14 +27,14 @@ export class FailuresController {
   }
 
   @Get('failures/settings')
-  @Endpoint({ summary: 'What is done about nodes that fall silent', response: FailureSettingsInput })
+  @Endpoint({ summary: 'Show the failure handling mode', response: FailureSettingsInput })
   shown(@CurrentActor() actor: Actor): Promise<FailureSettingsInput> {
     return this.settings.show(actor);
   }
 
   @Put('failures/settings')
   @Endpoint({
-    summary: 'Decide what is done about nodes that fall silent: off, manual or automatic',
+    summary: 'Set how unresponsive nodes are handled: off, manual or automatic',
     body: FailureSettingsInput,
     response: FailureSettingsInput,
     idempotent: true,
@@ -47,7 +47,7 @@ export class FailuresController {
   }
 
   @Get('nodes/:node/failure')
-  @Endpoint({ summary: 'What is known of a node that fell silent', response: NodeFailureView })
+  @Endpoint({ summary: 'Show the failure state of a node', response: NodeFailureView })
   show(@CurrentActor() actor: Actor, @Param('node') reference: string): Promise<NodeFailureView> {
     return this.failures.show(actor, reference);
   }
@@ -56,7 +56,7 @@ export class FailuresController {
   @HttpCode(200)
   @Endpoint({
     summary:
-      'Cut the power of a silent node, or confirm that it is off; then what it had may be made anew elsewhere',
+      'Fence an unresponsive node, or confirm that it is off, so that its slices can be rebuilt elsewhere',
     body: FenceRequest,
     response: NodeFailureView,
     idempotent: true,
@@ -73,7 +73,7 @@ export class FailuresController {
   @Post('nodes/:node/release')
   @HttpCode(200)
   @Endpoint({
-    summary: 'Let a node in again that is held out or quarantined',
+    summary: 'Readmit a node that is held out or quarantined',
     response: NodeFailureView,
     idempotent: true,
     problems: ['StateConflict'],

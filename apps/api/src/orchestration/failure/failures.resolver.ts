@@ -22,7 +22,7 @@ export class FailuresResolver {
 
   @Query(() => [NodeFailure], {
     name: 'failures',
-    description: 'Nodes that are not well, or came back lately',
+    description: 'Unhealthy and recently recovered nodes',
   })
   list(@Reader() actor: Actor): Promise<NodeFailureView[]> {
     return this.failures.list(actor);
@@ -46,7 +46,7 @@ export class FailuresResolver {
   }
 
   @Mutation(() => NodeFailure, {
-    description: 'Cuts the power of a silent node, or with confirmed takes your word that it is off',
+    description: 'Cuts the power of an unresponsive node; confirmed asserts that it is already off',
   })
   fenceNode(
     @Changer() actor: Actor,
@@ -56,7 +56,7 @@ export class FailuresResolver {
     return this.failures.fence(actor, node, { confirmed });
   }
 
-  @Mutation(() => NodeFailure, { description: 'Lets a node in again that is held out or quarantined' })
+  @Mutation(() => NodeFailure, { description: 'Readmits a node that is held out or quarantined' })
   releaseNode(@Changer() actor: Actor, @Args('node') node: string): Promise<NodeFailureView> {
     return this.failures.release(actor, node);
   }

@@ -16,9 +16,10 @@ export class MaintenanceController {
   @Post('maintenances')
   @HttpCode(202)
   @Endpoint({
-    summary: 'Drain nodes, have something done to them, and restore them, so many at a time',
+    summary: 'Run rolling maintenance: drain, service and restore nodes, a given number at a time',
     description:
-      'With the work `wait` the operation names the nodes on which somebody may work under `awaits`, and goes on when it is told so (`operations/{id}/continue`).',
+      'With the work `wait`, the operation lists the nodes that are ready for manual work in `awaits`, and ' +
+      'resumes on `operations/{id}/continue`.',
     body: MaintenanceRequest,
     response: OperationView,
     status: 202,
@@ -35,7 +36,7 @@ export class MaintenanceController {
   @Post('operations/:id/continue')
   @HttpCode(202)
   @Endpoint({
-    summary: 'Tell an operation that waits for it that the work on nodes is done, or why it failed',
+    summary: 'Report to a waiting operation that the work on nodes is done, or why it failed',
     body: ContinueRequest,
     response: OperationView,
     status: 202,

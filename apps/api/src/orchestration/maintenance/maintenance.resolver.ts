@@ -12,7 +12,7 @@ export class MaintenanceResolver {
 
   @Mutation(() => Operation, {
     description:
-      'Drains nodes, has something done to them, and restores them; so many at a time. work: wait, power-cycle or none',
+      'Drains, services and restores nodes, a given number at a time. work: wait, power-cycle or none',
   })
   async maintainNodes(
     @Changer() actor: Actor,
@@ -36,7 +36,7 @@ export class MaintenanceResolver {
   }
 
   @Mutation(() => Operation, {
-    description: 'Says that the work on these nodes, or on all that are awaited, is done; or why it failed',
+    description: 'Reports that the work on these nodes, or on all awaited ones, is done, or why it failed',
   })
   async continueOperation(
     @Changer() actor: Actor,

@@ -27,7 +27,7 @@ export class DrainsController {
   @Post(':node/drain')
   @HttpCode(202)
   @Endpoint({
-    summary: 'Close a node to what is new, and move everything on it elsewhere',
+    summary: 'Drain a node: cordon it and move everything on it elsewhere',
     body: DrainRequest,
     response: OperationView,
     status: 202,
@@ -45,7 +45,7 @@ export class DrainsController {
   @Post(':node/retire')
   @HttpCode(202)
   @Endpoint({
-    summary: 'Drain a node, and remove it for good once it is empty',
+    summary: 'Drain a node, and remove it permanently once it is empty',
     response: OperationView,
     status: 202,
     idempotent: true,
@@ -58,8 +58,7 @@ export class DrainsController {
   @Post(':node/restore')
   @HttpCode(200)
   @Endpoint({
-    summary:
-      'Open a drained node again; with a mode, what left it comes back, stays, or load is balanced anew',
+    summary: 'Uncordon a drained node; the mode moves its slices back, leaves them, or rebalances',
     body: RestoreRequest,
     response: NodeDetailView,
     otherResponses: { [ACCEPTED]: OperationView },

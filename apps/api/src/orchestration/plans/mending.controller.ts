@@ -14,7 +14,7 @@ export class MendingController {
   @Post()
   @HttpCode(202)
   @Endpoint({
-    summary: 'Move what breaks its rules to nodes that keep them; nothing of other DRVMs moves',
+    summary: "Move a DRVM's slices that violate its placement rules; other DRVMs do not move",
     response: OperationView,
     status: 202,
     idempotent: true,

@@ -16,7 +16,7 @@ export class PlannerSettingsController {
 
   @Get()
   @Endpoint({
-    summary: 'What the planners go by: which act by themselves, when, and by which values',
+    summary: 'Show the planner settings: modes, time windows and policy values',
     response: PlannerSettingsView,
   })
   show(@CurrentActor() actor: Actor): Promise<PlannerSettingsView> {
@@ -25,7 +25,7 @@ export class PlannerSettingsController {
 
   @Patch()
   @Endpoint({
-    summary: 'Change some of it; null puts a value back to its default. What contradicts itself is refused',
+    summary: 'Change planner settings; null restores a default, and contradictory settings are rejected',
     body: PlannerChange,
     response: PlannerSettingsView,
     ifMatch: true,

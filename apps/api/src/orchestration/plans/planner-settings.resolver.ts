@@ -16,7 +16,7 @@ export class PlannerSettingsResolver {
     return settingsObject(await this.settings.show(actor));
   }
 
-  @Mutation(() => PlannerSettings, { description: 'What contradicts itself is refused' })
+  @Mutation(() => PlannerSettings, { description: 'Contradictory settings are rejected' })
   async changePlanner(
     @Changer() actor: Actor,
     @Args('input') { modes, policy, windows, generation }: ChangePlannerInput,

@@ -32,7 +32,7 @@ export class PlansController {
 
   @Get()
   @Endpoint({
-    summary: 'Plans, the newest first',
+    summary: 'List plans, newest first',
     query: PageQuery,
     response: pageResponse(ClusterPlanView),
   })
@@ -44,7 +44,7 @@ export class PlansController {
   }
 
   @Get(':id')
-  @Endpoint({ summary: 'One plan', response: ClusterPlanView })
+  @Endpoint({ summary: 'Show a plan', response: ClusterPlanView })
   show(@CurrentActor() actor: Actor, @Param('id') id: string): Promise<ClusterPlanView> {
     return this.plans.show(actor, id);
   }
@@ -52,7 +52,7 @@ export class PlansController {
   @Post(':id/apply')
   @HttpCode(202)
   @Endpoint({
-    summary: 'Carry it out, unless it is older than ten minutes or what it counts on has changed',
+    summary: 'Apply a plan, unless it is older than ten minutes or its preconditions have changed',
     response: OperationView,
     status: 202,
     idempotent: true,
@@ -65,7 +65,7 @@ export class PlansController {
   @Post(':id/undo')
   @HttpCode(201)
   @Endpoint({
-    summary: 'Plan the way back from what was carried out of it; nothing is changed',
+    summary: 'Plan how to undo the applied steps of a plan; nothing is changed',
     response: ClusterPlanView,
     status: 201,
     idempotent: true,

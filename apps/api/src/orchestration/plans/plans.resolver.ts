@@ -25,7 +25,7 @@ export class PlansResolver {
     private readonly reads: NodeObjects,
   ) {}
 
-  @Query(() => ClusterPlanConnection, { name: 'plans', description: 'The newest first' })
+  @Query(() => ClusterPlanConnection, { name: 'plans', description: 'Newest first' })
   async planList(@Reader() actor: Actor, @Args() args: ConnectionArgs): Promise<Connection<ClusterPlan>> {
     return connection(
       await this.plans.list(actor, pageQuery(args)),
@@ -66,7 +66,7 @@ export class PlansResolver {
     });
   }
 
-  @Mutation(() => ClusterPlan, { description: 'The way back from what was carried out of a plan' })
+  @Mutation(() => ClusterPlan, { description: 'Plans how to undo the applied steps of a plan' })
   undoPlan(@Changer() actor: Actor, @Args('id', { type: () => ID }) id: string): Promise<ClusterPlan> {
     return this.plans.undo(actor, id);
   }
@@ -77,7 +77,7 @@ export class PlansResolver {
   }
 
   @Mutation(() => Operation, {
-    description: 'Moves what breaks its rules to nodes that keep them; nothing of other DRVMs moves',
+    description: "Moves a DRVM's slices that violate its placement rules; other DRVMs do not move",
   })
   async mendDrvmRules(
     @Changer() actor: Actor,
@@ -87,7 +87,7 @@ export class PlansResolver {
   }
 
   @Mutation(() => Operation, {
-    description: 'Closes it to what is new and moves everything on it elsewhere',
+    description: 'Cordons a node and moves everything on it elsewhere',
   })
   async drainNode(
     @Changer() actor: Actor,
@@ -99,19 +99,22 @@ export class PlansResolver {
     );
   }
 
-  @Mutation(() => Operation, { description: 'Drains it, and removes it for good once it is empty' })
+  @Mutation(() => Operation, { description: 'Drains a node, and removes it permanently once it is empty' })
   async retireNode(@Changer() actor: Actor, @Args('name') name: string): Promise<Operation> {
     return operationObject(await this.plans.drain(actor, name, true));
   }
 
-  @Mutation(() => Node, { nullable: true, description: 'Opens it at once; what left it stays where it is' })
+  @Mutation(() => Node, {
+    nullable: true,
+    description: 'Uncordons a node at once; slices that left it stay where they are',
+  })
   async restoreNode(@Changer() actor: Actor, @Args('name') name: string): Promise<Node | null> {
     await this.plans.open(actor, name);
     return this.reads.node(actor, name);
   }
 
   @Mutation(() => Operation, {
-    description: 'Opens it again; return: what a drain moved off it comes back; stay; rebalance',
+    description: 'Uncordons a node. Modes: return (slices that a drain moved come back), stay, rebalance',
   })
   async restoreNodeTo(
     @Changer() actor: Actor,
@@ -120,7 +123,7 @@ export class PlansResolver {
   ): Promise<Operation> {
     const known = RESTORE_MODES.find((candidate) => candidate === mode);
     if (known) return operationObject(await this.plans.restore(actor, name, known));
-    throw new DrvsError('InvalidInput', `there is no mode ${mode} of a restore`, {
+    throw new DrvsError('InvalidInput', `there is no restore mode ${mode}`, {
       field: 'mode',
       hint: `One of ${RESTORE_MODES.join(', ')}.`,
     });

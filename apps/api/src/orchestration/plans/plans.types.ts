@@ -64,5 +64,5 @@ export class ChangePlannerInput {
   @Field(() => [PlannerModeInput], { nullable: true }) modes?: PlannerModeInput[];
   @Field(() => [PolicyValueInput], { nullable: true }) policy?: PolicyValueInput[];
   @Field(() => [PlannerWindowInput], { nullable: true }) windows?: PlannerWindowInput[];
-  @Field(() => Int, { nullable: true, description: 'The generation that was read' }) generation?: number;
+  @Field(() => Int, { nullable: true, description: 'The generation that you read' }) generation?: number;
 }

@@ -16,7 +16,7 @@ export class WhatIfController {
   @Post()
   @HttpCode(200)
   @Endpoint({
-    summary: 'The cluster as it would be with other nodes, DRVMs or load; nothing is changed',
+    summary: 'Simulate the cluster with other nodes, DRVMs or load; nothing is changed',
     body: WhatIfRequest,
     response: WhatIfView,
   })

@@ -17,7 +17,7 @@ export class PowerController {
 
   @Get('power')
   @Endpoint({
-    summary: 'The power of every node: its state, how it is switched, what it draws',
+    summary: 'List the power state, driver and draw of every node',
     response: z.array(NodePowerView),
   })
   list(@CurrentActor() actor: Actor): Promise<NodePowerView[]> {
@@ -26,7 +26,7 @@ export class PowerController {
 
   @Get('nodes/:node/power')
   @Endpoint({
-    summary: 'The power of a node: its state, how it is switched, what it draws',
+    summary: 'Show the power state, driver and draw of a node',
     response: NodePowerView,
   })
   show(@CurrentActor() actor: Actor, @Param('node') reference: string): Promise<NodePowerView> {
@@ -35,7 +35,7 @@ export class PowerController {
 
   @Patch('nodes/:node/power')
   @Endpoint({
-    summary: 'Set how a node is switched and what it draws; secrets are kept sealed and never shown',
+    summary: "Set a node's power driver and power model; secrets are stored encrypted and never shown",
     body: PowerChange,
     response: NodePowerView,
     ifMatch: true,
@@ -53,7 +53,7 @@ export class PowerController {
   @Post('nodes/:node/power/test')
   @HttpCode(200)
   @Endpoint({
-    summary: 'Read the power of a node by its driver; nothing is switched',
+    summary: "Read a node's power state through its driver, without changing it",
     response: PowerReadingView,
     problems: ['StateConflict'],
   })
@@ -64,9 +64,8 @@ export class PowerController {
   @Post('nodes/:node/power')
   @HttpCode(202)
   @Endpoint({
-    summary: 'Switch a node on, or a drained one off',
-    description:
-      'With `force`, which is the name of the node written again, also one on which DRVMs have something.',
+    summary: 'Power a node on, or a drained node off',
+    description: "With `force` set to the node's name, also a node that still holds slices.",
     body: PowerSwitch,
     response: OperationView,
     status: 202,

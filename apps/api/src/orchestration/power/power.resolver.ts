@@ -60,14 +60,16 @@ export class PowerResolver {
     return powerObject(await this.power.set(actor, node, parsed(PowerChange, change), generation ?? null));
   }
 
-  @Mutation(() => PowerReading, { description: 'Reads it by its driver; nothing is switched' })
+  @Mutation(() => PowerReading, {
+    description: "Reads a node's power state through its driver, without changing it",
+  })
   testNodePower(@Changer() actor: Actor, @Args('node') node: string): Promise<PowerReadingView> {
     return this.power.test(actor, node);
   }
 
   @Mutation(() => Operation, {
     description:
-      'on, or off for a drained node; with force, which is the name again, also for one that is not',
+      "on, or off for a drained node; with force set to the node's name, also off for one that is not drained",
   })
   async switchNodePower(
     @Changer() actor: Actor,

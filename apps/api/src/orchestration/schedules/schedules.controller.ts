@@ -16,7 +16,7 @@ export class SchedulesController {
 
   @Get()
   @Endpoint({
-    summary: 'Schedules, with the times to come',
+    summary: 'List schedules with their next run times',
     query: PageQuery,
     response: pageResponse(ScheduleView),
   })
@@ -29,7 +29,7 @@ export class SchedulesController {
 
   @Post()
   @Endpoint({
-    summary: 'Have a plan made and carried out at the times of an expression of cron',
+    summary: 'Create a schedule that makes and applies a plan at the times of a cron expression',
     body: NewSchedule,
     response: ScheduleView,
     status: 201,
@@ -44,14 +44,14 @@ export class SchedulesController {
   }
 
   @Get(':schedule')
-  @Endpoint({ summary: 'A schedule, by name or id', response: ScheduleView })
+  @Endpoint({ summary: 'Show a schedule, by name or id', response: ScheduleView })
   show(@CurrentActor() actor: Actor, @Param('schedule') reference: string): Promise<ScheduleView> {
     return this.schedules.show(actor, reference);
   }
 
   @Patch(':schedule')
   @Endpoint({
-    summary: 'Change it, or stop it for a while',
+    summary: 'Change or pause a schedule',
     body: ScheduleChange,
     response: ScheduleView,
     ifMatch: true,
@@ -68,7 +68,7 @@ export class SchedulesController {
 
   @Delete(':schedule')
   @HttpCode(204)
-  @Endpoint({ summary: 'Delete it', status: 204, ifMatch: true, idempotent: true })
+  @Endpoint({ summary: 'Delete a schedule', status: 204, ifMatch: true, idempotent: true })
   remove(
     @CurrentActor() actor: Actor,
     @Param('schedule') reference: string,
@@ -79,7 +79,11 @@ export class SchedulesController {
 
   @Post(':schedule/run')
   @HttpCode(200)
-  @Endpoint({ summary: 'Run it now, besides its times', response: ScheduleView, idempotent: true })
+  @Endpoint({
+    summary: 'Run a schedule now, in addition to its regular times',
+    response: ScheduleView,
+    idempotent: true,
+  })
   run(@CurrentActor() actor: Actor, @Param('schedule') reference: string): Promise<ScheduleView> {
     return this.schedules.run(actor, reference);
   }

@@ -77,13 +77,13 @@ export class SchedulesResolver {
     return scheduleObject(await this.schedules.change(actor, name, change, generation ?? null));
   }
 
-  @Mutation(() => ID, { description: 'The name of what is deleted' })
+  @Mutation(() => ID, { description: 'Returns the name of the deleted schedule' })
   async deleteSchedule(@Changer() actor: Actor, @Args('name') name: string): Promise<string> {
     await this.schedules.remove(actor, name, null);
     return name;
   }
 
-  @Mutation(() => Schedule, { description: 'Runs it now, besides its times' })
+  @Mutation(() => Schedule, { description: 'Runs a schedule now, in addition to its regular times' })
   async runSchedule(@Changer() actor: Actor, @Args('name') name: string): Promise<Schedule> {
     return scheduleObject(await this.schedules.run(actor, name));
   }

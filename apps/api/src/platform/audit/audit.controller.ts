@@ -20,7 +20,7 @@ export class AuditController {
 
   @Get()
   @Endpoint({
-    summary: 'Who did what, the newest first',
+    summary: 'List audit log entries, newest first',
     query: PageQuery,
     response: pageResponse(AuditView),
   })
@@ -48,7 +48,7 @@ export class AuditController {
   }
 
   @Get('verify')
-  @Endpoint({ summary: 'Compute the chain of hashes again', response: AuditVerification })
+  @Endpoint({ summary: 'Verify the hash chain of the audit log', response: AuditVerification })
   verify(@CurrentActor() actor: Actor): Promise<AuditVerification> {
     return this.audit.verify(actor);
   }

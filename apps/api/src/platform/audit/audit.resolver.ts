@@ -23,7 +23,6 @@ const AuditVerificationObject = objectType('AuditVerification', AuditVerificatio
 
 const AuditConnection = connectionOf(AuditEntry);
 
-/** Who did what. */
 @Resolver()
 export class AuditResolver {
   constructor(
@@ -38,7 +37,7 @@ export class AuditResolver {
     return this.archives.create(actor, ArchiveRequest.parse({ before }));
   }
 
-  @Query(() => AuditConnection, { name: 'audit', description: 'Who did what, the newest first' })
+  @Query(() => AuditConnection, { name: 'audit', description: 'List audit log entries, newest first' })
   async auditList(@Reader() actor: Actor, @Args() args: ConnectionArgs): Promise<Connection<AuditEntry>> {
     return connection(
       await this.audit.list(actor, pageQuery(args)),

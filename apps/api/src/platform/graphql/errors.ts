@@ -53,14 +53,14 @@ function tell(error: GraphQLError, log: (message: string, cause: string) => void
   // What graphql-js and the server themselves say about a document is about the document.
   if (!originalError || originalError instanceof GraphQLError)
     return new DrvsError('InvalidInput', error.message, {
-      hint: 'See docs/api/graphql.md, or the schema by introspection, for what there is and what it takes.',
+      hint: 'See docs/api/graphql.md, or introspect the schema, for the fields and their arguments.',
     });
   const known = toDrvsError(originalError);
   if (known.code !== 'Internal') return known;
   const reference = randomUUID();
   const cause = known.cause instanceof Error ? known.cause : known;
   log(`internal error ${reference}`, cause.stack ?? cause.message);
-  return new DrvsError('Internal', `an error that DRVS did not foresee (reference ${reference})`, {
-    hint: 'Try again; if it stays, look for the reference in the log of the API and report it.',
+  return new DrvsError('Internal', `an unexpected internal error (reference ${reference})`, {
+    hint: 'Try again; if it persists, look for the reference in the API log and report it.',
   });
 }

@@ -3,5 +3,5 @@ import { Int } from '@nestjs/graphql';
 export const generationArgument = {
   type: () => Int,
   nullable: true,
-  description: 'That was read; refused when it is another',
+  description: 'The generation that you read; the change is rejected if it is stale',
 };

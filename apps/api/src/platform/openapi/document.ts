@@ -15,9 +15,9 @@ export function apiDocument(app: INestApplication, version: string): ApiDocument
     .setOpenAPIVersion('3.1.0')
     .setTitle('DRVS')
     .setDescription(
-      'Virtual machines larger than any node of the cluster. Lists are `{items, nextCursor}`; changes take `Idempotency-Key`; ' +
-        'objects carry an ETag and changes honour `If-Match`; errors are problem+json with a stable `code`. Fields may be ' +
-        'added to answers, and members to their enumerations: a client has to bear them.',
+      'Virtual machines larger than any node of the cluster. Lists are `{items, nextCursor}`; changes take ' +
+        '`Idempotency-Key`; objects carry an ETag and changes honour `If-Match`; errors are problem+json with ' +
+        'a stable `code`. Responses may gain fields and enumeration values, which clients must tolerate.',
     )
     .setVersion(version)
     .addBearerAuth({ type: 'http', scheme: 'bearer', description: 'An API token, drvs_…' }, 'token')
@@ -32,7 +32,7 @@ export function apiDocument(app: INestApplication, version: string): ApiDocument
   document.paths[OPENAPI_PATH] = {
     get: {
       operationId: 'openapi.show',
-      summary: 'This description',
+      summary: 'This OpenAPI document',
       tags: ['description'],
       responses: {
         200: {

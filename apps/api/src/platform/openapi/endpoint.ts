@@ -108,7 +108,7 @@ export function Endpoint(description: EndpointDescription): MethodDecorator {
       ApiHeader({
         name: 'Operation-Deadline',
         required: false,
-        description: 'Seconds within which the operation that it starts must have ended; else it is undone',
+        description: 'Seconds within which the operation must end; otherwise it is rolled back',
       }),
     );
   }
@@ -118,7 +118,7 @@ export function Endpoint(description: EndpointDescription): MethodDecorator {
       ApiHeader({
         name: 'Idempotency-Key',
         required: false,
-        description: 'Repeating it repeats the answer, not the change',
+        description: 'A request that repeats a key gets the first response, and the change is not repeated',
       }),
     );
   }

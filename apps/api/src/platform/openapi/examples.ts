@@ -64,7 +64,7 @@ const BY_NAME: Readonly<Record<string, readonly unknown[]>> = {
   text: ['aula was started'],
   kind: ['drvm.start'],
   code: ['NotFound'],
-  title: ['There is no such thing, or you may not see it'],
+  title: ['The resource does not exist, or you may not see it'],
   password: ['correct horse battery staple'],
   token: ['drvs_4fK2…'],
   csrfToken: ['pT9c…'],

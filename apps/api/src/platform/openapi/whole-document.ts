@@ -61,33 +61,33 @@ export interface ApiDocument {
 const TAGS: Readonly<Record<string, string>> = {
   auth: 'Signing in and out',
   nodes: 'The machines of the cluster and what they offer',
-  tenants: 'Departments and their quotas',
-  users: 'People and their roles',
-  tokens: 'Secrets for programs',
+  tenants: 'Tenants (departments) and their quotas',
+  users: 'Users and their roles',
+  tokens: 'API tokens',
   drvms: 'Virtual machines over one or more nodes',
   processes: 'Programs that run in a DRVM',
   files: 'The files of a DRVM',
-  allocations: 'Who holds what on which node',
-  plans: 'What to move where, and why',
+  allocations: 'What each DRVM holds on each node',
+  plans: 'Plans that move slices and processes, and planner settings',
   backups: 'Backups and snapshots',
-  'quota-requests': 'Departments that ask for more, and the answers',
-  power: 'How nodes are switched off and on',
-  energy: 'What nodes draw, for whom, and what was saved',
+  'quota-requests': 'Requests for larger quotas, and the decisions on them',
+  power: 'Powering nodes on and off',
+  energy: 'Energy use and savings',
   quarantine: 'Copies of DRVMs that the database cannot account for',
-  failures: 'Nodes that fell silent, and what was done',
-  operations: 'Work that takes time',
-  events: 'What happened',
-  audit: 'Who did what',
-  agents: 'How a node joins',
-  alerts: 'What is watched, and who is told',
+  failures: 'Node failure detection and recovery',
+  operations: 'Long-running operations',
+  events: 'The event log',
+  audit: 'The audit log',
+  agents: 'Enrolment of nodes',
+  alerts: 'Alerts and alert rules',
   description: 'The API itself',
-  devices: 'Single devices of nodes, sites and racks',
+  devices: 'Devices, sites and racks',
   loans: 'CPU that idle DRVMs lend to others',
-  schedules: 'Plans that are made at certain times',
-  settings: 'What may be set',
-  telemetry: 'What was measured',
-  templates: 'DRVMs that are made alike',
-  usage: 'What departments held and used',
+  schedules: 'Scheduled plans',
+  settings: 'Cluster settings',
+  telemetry: 'Telemetry history',
+  templates: 'Templates for DRVMs',
+  usage: 'Usage accounting by tenant',
   webhooks: 'Events sent to other systems',
 };
 const PATH_PARAMETERS: Readonly<Record<string, { description: string; example: string | number }>> = {
@@ -95,7 +95,7 @@ const PATH_PARAMETERS: Readonly<Record<string, { description: string; example: s
   node: { description: 'Name or id', example: 'node1' },
   tenant: { description: 'Name or id', example: 'fisica' },
   user: { description: 'Name or id', example: 'ana' },
-  pid: { description: 'Number of the process in its DRVM', example: 12 },
+  pid: { description: 'The process id within the DRVM', example: 12 },
 };
 const PROBLEM = '#/components/schemas/Problem';
 
@@ -209,7 +209,7 @@ function headersOf(
     };
   }
   if (status === '202') {
-    headers.Location = { description: 'The operation, where one was begun', schema: { type: 'string' } };
+    headers.Location = { description: 'The operation, if one was started', schema: { type: 'string' } };
   }
   return headers;
 }

@@ -18,7 +18,7 @@ export class SettingsController {
 
   @Get()
   @Endpoint({
-    summary: 'What may be set, and what holds now',
+    summary: 'List the settings and their current values',
     response: listResponse(SettingView),
   })
   async list(@CurrentActor() actor: Actor): Promise<{ items: SettingView[] }> {
@@ -26,7 +26,7 @@ export class SettingsController {
   }
 
   @Put(':key')
-  @Endpoint({ summary: 'Set it', body: NewValue, response: SettingView, idempotent: true })
+  @Endpoint({ summary: 'Change a setting', body: NewValue, response: SettingView, idempotent: true })
   set(
     @CurrentActor() actor: Actor,
     @Param('key') key: string,
@@ -36,7 +36,7 @@ export class SettingsController {
   }
 
   @Delete(':key')
-  @Endpoint({ summary: 'Go back to what holds without it', response: SettingView, idempotent: true })
+  @Endpoint({ summary: 'Reset a setting to its default', response: SettingView, idempotent: true })
   unset(@CurrentActor() actor: Actor, @Param('key') key: string): Promise<SettingView> {
     return this.settings.unset(actor, key);
   }

@@ -27,7 +27,7 @@ export class SettingsResolver {
     return settingObject(await this.settings.set(actor, key, parseJson(value, 'value')));
   }
 
-  @Mutation(() => Setting, { description: 'Back to what holds without it' })
+  @Mutation(() => Setting, { description: 'Resets a setting to its default' })
   async unsetSetting(@Changer() actor: Actor, @Args('key') key: string): Promise<Setting> {
     return settingObject(await this.settings.unset(actor, key));
   }

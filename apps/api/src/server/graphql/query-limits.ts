@@ -108,7 +108,7 @@ function judge(
       const name = selection.name.value;
       const introspects = isIntrospection || name === '__schema' || name === '__type';
       if (introspects && !mayIntrospect) {
-        throw new DrvsError('NotAuthenticated', 'introspection is for those who are signed in', {
+        throw new DrvsError('NotAuthenticated', 'introspection requires authentication', {
           hint: 'Sign in first, or send an API token.',
         });
       }
