@@ -15,7 +15,7 @@ import { sumAmounts } from '../../platform/resources/amounts.js';
 import type { SealedNode } from '../placement/cluster-snapshot.js';
 import type { Affinities } from '../placement/placement-terms.js';
 import { ceilingColumns } from '../placement/placement-writes.js';
-import { type DrvmViewRow, drvmViewOf } from '../state/drvm.repository.js';
+import { type DrvmViewRow, drvmViewOf, INITIAL_COLUMNS } from '../state/drvm.repository.js';
 import type { PlacedMember } from './drvm-batch.js';
 
 /** The statement that writes planned DRVMs down: the function of the database says what it looks at before. */
@@ -155,10 +155,19 @@ export class Creation {
         node: { name: nameOf.get(slice.nodeId) ?? '' },
         isInStep: false,
       }));
-      const row = { id, name, dvos, replicas, detail, state: 'creating' as const, createdAt, generation: 1 };
       return {
         operation: acceptedView(operation, createdAt),
-        drvm: drvmViewOf({ ...row, homeEpoch: 0, replicaReport: null, tenant: this.tenant, slices }),
+        drvm: drvmViewOf({
+          ...INITIAL_COLUMNS,
+          id,
+          name,
+          dvos,
+          replicas,
+          detail,
+          createdAt,
+          tenant: this.tenant,
+          slices,
+        }),
       };
     });
   }

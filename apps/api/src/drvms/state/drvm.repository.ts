@@ -26,6 +26,13 @@ export const DRVM_FIELDS = [
   'homeEpoch',
   'replicaReport',
 ] as const;
+/** Their values in a new row, which the response to a creation uses without reading the row back. */
+export const INITIAL_COLUMNS = {
+  state: 'creating',
+  generation: 1,
+  homeEpoch: 0,
+  replicaReport: null,
+} as const;
 export const SLICE_FIELDS = [
   'drvmId',
   'index',
