@@ -1,9 +1,8 @@
-import type { NewTokenView, Page, Problem, TokenView, UserView } from '@drvs/contracts';
+import type { NewTokenView, Page, Problem, TokenView, UserView, ViewerView } from '@drvs/contracts';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { ApiClient, startApi, type TestApi } from '../../../../../test/support/api.js';
 import { startPostgres, type TestPostgres } from '../../../../../test/support/postgres.js';
 import { Database } from '../../platform/database/database.js';
-import type { Viewer } from './auth.service.js';
 import { FAILURE_WINDOW_MS, LoginThrottle, MAX_FAILURES_PER_ACCOUNT } from './login-throttle.js';
 import { verifyPassword } from './password.js';
 
@@ -97,9 +96,11 @@ describe('a supra-administrator', () => {
     const { answer, cookie } = await login(api.bootstrap.user, api.bootstrap.password);
     const headers = { cookie, 'x-csrf-token': answer.expect(200).csrfToken };
     const browser = new ApiClient(api.url, null);
-    const me = async () => (await browser.get<Viewer>('/auth/me', headers)).expect(200);
+    const me = async () => (await browser.get<ViewerView>('/auth/me', headers)).expect(200);
     (await browser.post('/auth/view-as', { tenant: 'nobody' }, headers)).expect(404);
-    const viewer = (await browser.post<Viewer>('/auth/view-as', { tenant: 'fisica' }, headers)).expect(200);
+    const viewer = (await browser.post<ViewerView>('/auth/view-as', { tenant: 'fisica' }, headers)).expect(
+      200,
+    );
     expect(viewer).toMatchObject({ name: api.bootstrap.user, role: 'auditor', tenant: 'fisica' });
     expect(await me()).toEqual(viewer);
     (await browser.post('/tenants', { name: 'quimica' }, headers)).expect(403);
@@ -130,7 +131,7 @@ describe('a supra-administrator', () => {
     const headers = { cookie, 'x-csrf-token': answer.expect(200).csrfToken };
     const browser = new ApiClient(api.url, null);
     (await browser.post('/auth/view-as', { user: 'nobody' }, headers)).expect(404);
-    const viewer = (await browser.post<Viewer>('/auth/view-as', { user: 'nora' }, headers)).expect(200);
+    const viewer = (await browser.post<ViewerView>('/auth/view-as', { user: 'nora' }, headers)).expect(200);
     expect(viewer).toMatchObject({ role: 'member', tenant: 'fisica', viewed: 'nora' });
     (await browser.get('/users', headers)).expect(403);
     // Members may make tokens of their own; with it somebody else would act in her name.
@@ -138,7 +139,7 @@ describe('a supra-administrator', () => {
 
     // As her rights are now, not as they were.
     (await api.admin.patch('/users/nora', { role: 'tenant-admin' })).expect(200);
-    expect((await browser.get<Viewer>('/auth/me', headers)).expect(200).role).toBe('tenant-admin');
+    expect((await browser.get<ViewerView>('/auth/me', headers)).expect(200).role).toBe('tenant-admin');
     (await browser.delete('/auth/view-as', headers)).expect(204);
     const audit = (await api.admin.get<Page<{ action: string; object: string }>>('/audit')).expect(200);
     const told = audit.items.filter(({ object }) => object === 'user/nora').map(({ action }) => action);
