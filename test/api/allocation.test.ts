@@ -103,7 +103,9 @@ describe('the queue', () => {
       'AlreadyExists',
     );
     (await api.admin.delete(`/queue/${id}`)).expect(200);
-    expect((await api.admin.delete<Problem>(`/queue/${id}`)).expect(409).detail).toContain('no longer waits');
+    expect((await api.admin.delete<Problem>(`/queue/${id}`)).expect(409).detail).toContain(
+      'no longer queued',
+    );
     expect((await stateOf(id)).state).toBe('cancelled');
     // A department sees its own requests only.
     const other = await api.clientFor('tenant-admin', 'quimica');

@@ -140,7 +140,7 @@ describe('a node that fell silent', () => {
       await spreadDrvm();
       agents[0]!.disconnect();
       const lost = await reaches('confirmed');
-      expect(lost.reason).toBe('2 of 2 other nodes met nobody there');
+      expect(lost.reason).toBe('2 of 2 other nodes could not connect to it');
       expect(lost.evidence.map(({ by }) => by)).toEqual(expect.arrayContaining(['heartbeat', 'n2', 'n3']));
       const told = await database.unrestricted.event.findFirst({ where: { kind: 'drvm.home-lost' } });
       expect(told).toMatchObject({ drvm: 'fisica', tenant: 'physics', node: 'n1' });

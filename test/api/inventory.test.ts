@@ -222,7 +222,7 @@ describe('devices', () => {
     expect((await attach('a', 'node2/pci:1')).expect(409).detail).toBe('a has no slice on node2');
     expect((await attach('a', 'node1/pci:1')).expect(200)).toMatchObject({ drvm: 'a', id: first });
     (await attach('a', first)).expect(200);
-    expect((await attach('b', first)).expect(409).detail).toContain('given to another DRVM');
+    expect((await attach('b', first)).expect(409).detail).toContain('attached to another DRVM');
     (await api.admin.delete(`/drvms/a/devices/${first}`)).expect(200);
     (await api.admin.patch(`/devices/${first}`, { reserved: 1 })).expect(200);
     expect((await attach('b', first)).expect(409).detail).toContain('out of service');

@@ -163,7 +163,7 @@ describe('the maintenance of a list of nodes', () => {
     const { id } = await maintain({ nodes: ['node1'], work: { kind: 'wait', withinSeconds: 1 } });
     expect(await ended(id)).toMatchObject({
       state: 'failed',
-      error: { message: expect.stringContaining('nobody said within 1 s') },
+      error: { message: expect.stringContaining('nobody confirmed within 1 s') },
     });
     expect(await stateOf('node1')).toBe('drained');
   });
@@ -304,7 +304,7 @@ describe('the maintenance of a list of nodes', () => {
     await expect(maintain({ nodes: ['node9'] })).rejects.toMatchObject({ code: 'NotFound' });
     await expect(maintain({ nodes: ['node1'], work: { kind: 'power-cycle' } })).rejects.toMatchObject({
       code: 'StateConflict',
-      message: expect.stringContaining('no way is known to switch it'),
+      message: expect.stringContaining('no power driver can switch it'),
     });
     const member = await cluster.token('tenant-admin', tenantId);
     await expect(maintain({ nodes: ['node1'] }, member)).rejects.toMatchObject({ code: 'NotAllowed' });

@@ -182,7 +182,7 @@ describe('in one process', () => {
       );
       const texts = items.map(({ text }) => text);
       expect(texts).toContain('a cancellation was asked for: what is under way is ended');
-      expect(texts).toContainEqual(expect.stringMatching(/^node2 did not undo its part/));
+      expect(texts).toContainEqual(expect.stringMatching(/^node2 did not roll back its part/));
       // It is told again with its next report.
       nodes[1]!.before = () => undefined;
       await until('nothing is left there', () => nodes[1]!.containers.size === 0, PATIENT_MS);

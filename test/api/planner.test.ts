@@ -348,7 +348,7 @@ describe('a schedule', () => {
       [{ cron: 'at night' }, 'no expression of cron'],
       [{ cron: '99 * * * *' }, 'no expression of cron'],
       [{ timeZone: 'Mars/Olympus' }, 'no time zone'],
-      [{ name: 'No Name' }, 'a name is of'],
+      [{ name: 'No Name' }, 'a name has at most 63 characters'],
       [{ plan: { kind: 'undo' } }, ''],
       [{ plan: { kind: 'drain' } }, ''],
     ] as const) {

@@ -170,7 +170,7 @@ describe('a balance', () => {
     await setMade(3_600_000);
     await expect(apply(old.id)).rejects.toMatchObject({
       code: 'StaleGeneration',
-      message: expect.stringContaining('clock was put back'),
+      message: expect.stringContaining('clock was set back'),
     });
     const made = await plan({ kind: 'balance' });
     await database.unrestricted.drvm.update({ where: { id }, data: { generation: { increment: 1 } } });
@@ -416,7 +416,7 @@ describe('carrying a plan out', () => {
     expect(done).toMatchObject({ state: 'failed', error: { code: 'NodeNotEmpty' } });
     const { slices, skipped } = outcomeOf(done);
     expect(slices.length + skipped.length).toBe(3);
-    for (const { reason } of skipped) expect(reason).toBe(`${target} was closed meanwhile`);
+    for (const { reason } of skipped) expect(reason).toBe(`${target} was cordoned meanwhile`);
     await ledgerAddsUp();
   });
 
@@ -460,7 +460,7 @@ describe('carrying a plan out', () => {
     // As a process leaves it that is killed after the changes and before it could write down that they are done.
     await database.system(async (tx) => {
       for (const step of await tx.operationStep.findMany({ where: { operationId: id } })) {
-        if (step.name.startsWith('sum up')) {
+        if (step.name.startsWith('summarize')) {
           const last = { operationId_position: { operationId: id, position: step.position } };
           await tx.operationStep.update({ where: last, data: { state: 'pending', endedAt: null } });
         }
@@ -540,7 +540,7 @@ describe('carrying a plan out', () => {
         expect(states.has('running')).toBe(false);
         const { slices, notDone } = outcomeOf(done);
         expect(slices.length + notDone.length).toBe(3);
-        expect(notDone.every(({ reason }) => reason === 'it was not begun')).toBe(true);
+        expect(notDone.every(({ reason }) => reason === 'it was not started')).toBe(true);
       } else expect(done.state).toBe('succeeded');
       await ledgerAddsUp();
       const all = await given();
@@ -691,7 +691,7 @@ describe('the rules of a DRVM', () => {
     );
     await expect(mend(own)).rejects.toMatchObject({
       code: 'StateConflict',
-      message: expect.stringContaining('nothing to mend'),
+      message: expect.stringContaining('nothing to fix'),
     });
   });
 

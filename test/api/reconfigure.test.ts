@@ -172,9 +172,9 @@ describe('a running DRVM', () => {
     const operation = await resized({ nodes: { add: ['node3'], remove: ['node2'] } });
     expect(operation).toMatchObject({ kind: 'drvm.reconfigure', state: 'succeeded' });
     expect(operation.steps.map(({ name }) => name)).toEqual([
-      'bring it to node3',
-      'take it off node2',
-      'free what is not needed any more',
+      'add a slice on node3',
+      'remove the slice from node2',
+      'release unused resources',
     ]);
     expect(processes.some(({ node }) => node === 'node2')).toBe(false);
     expect(migrations).toBe(2);
@@ -284,7 +284,7 @@ describe('a resize is refused', () => {
     const [one] = await nodes('node1', 'node2');
     const { generation } = await create();
     expect((await ask({ cpu: 2 }, { 'if-match': `"${generation - 1}"` })).status).toBe(412);
-    expect((await refused({ cpu: 1 }, 409)).detail).toBe('fisica is as asked for already');
+    expect((await refused({ cpu: 1 }, 409)).detail).toBe('fisica already has the requested size');
     let release = (): void => undefined;
     one!.before = (method) =>
       method === 'drvm.update' ? new Promise<void>((resolve) => (release = resolve)) : undefined;
@@ -370,7 +370,7 @@ describe('a stopped DRVM', () => {
     expect(await resized({ cpu: 2, nodes: { add: [], remove: ['node2'] } })).toMatchObject({
       state: 'succeeded',
     });
-    expect((await refused({ diskGiB: 1 }, 409)).detail).toContain('how much its files take is not known');
+    expect((await refused({ diskGiB: 1 }, 409)).detail).toContain('its disk usage is unknown');
     await ended((await api.admin.post<OperationView>('/drvms/fisica/start')).expect(202));
     expect(limitsOf(one!, drvm)).toMatchObject({ cpuMilli: 2000 });
     expect(peersOf(one!, drvm)).toEqual(['node1']);

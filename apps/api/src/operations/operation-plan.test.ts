@@ -14,7 +14,7 @@ describe('the plan of an operation', () => {
   test('a creation prepares all nodes before it signs, and signs before it starts any', () => {
     const phases = phasesOf(planOperation('drvm.create', slices));
     expect(phases.map((phase) => phase.map(({ name }) => name))).toEqual([
-      ['make the authority of the DRVM'],
+      ['create the certificate authority'],
       ['prepare the container on node1', 'prepare the container on node2', 'prepare the container on node3'],
       ['sign the certificates'],
       ['start the container on node1', 'start the container on node2', 'start the container on node3'],

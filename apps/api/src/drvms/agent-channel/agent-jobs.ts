@@ -100,7 +100,10 @@ export class AgentJobProcessor {
       select: { id: true },
     });
     if (change) return;
-    throw new DrvsError('StateConflict', `operation ${operationId} is not under way: its job came too late`);
+    throw new DrvsError(
+      'StateConflict',
+      `operation ${operationId} is not in progress: its job arrived too late`,
+    );
   }
 
   async #inTurn<T>(key: string, work: () => Promise<T>): Promise<T> {

@@ -150,7 +150,7 @@ export class AgentsService implements OnApplicationBootstrap, BeforeApplicationS
       select: { id: true, name: true },
     });
     if (node) return node;
-    throw new DrvsError('NotAuthenticated', 'The credential is not that of any node', {
+    throw new DrvsError('NotAuthenticated', 'The credential does not belong to any node', {
       hint: 'The node was removed, or enrolled again elsewhere. Enrol it with a new token (`drvs node enroll-token`).',
     });
   }
@@ -224,9 +224,7 @@ export class AgentsService implements OnApplicationBootstrap, BeforeApplicationS
       const receivedAt = performance.now();
       const parsed = AgentEvents[event].safeParse(params);
       if (!parsed.success) {
-        this.#logger.warn(
-          `${link.nodeName} sent an event ${event} that is not well formed: ${parsed.error.message}`,
-        );
+        this.#logger.warn(`${link.nodeName} sent a malformed ${event} event: ${parsed.error.message}`);
         return;
       }
       if (event === 'heartbeat' && waiting > 1) return;

@@ -165,7 +165,7 @@ export class NodeReports {
         kind: 'node.overcommitted',
         nodeId,
         node: nodeName,
-        text: `${nodeName} offers less ${short.join(', ')} than it has given away; nothing more is given of it until that is freed`,
+        text: `${nodeName} offers less ${short.join(', ')} than is allocated on it; no more is allocated until the excess is freed`,
         data: { classes: short.join(', ') },
       });
     });

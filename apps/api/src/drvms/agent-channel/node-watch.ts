@@ -81,6 +81,4 @@ export class NodeWatch extends RecurringService {
 }
 
 const textOf = (node: string, now: State): string =>
-  now === 'up'
-    ? `${node} is up`
-    : `${node} is down: nothing was heard of it for ${NODE_DOWN_AFTER_MS / 1000} s`;
+  now === 'up' ? `${node} is up` : `${node} is down: no heartbeat for ${NODE_DOWN_AFTER_MS / 1000} s`;

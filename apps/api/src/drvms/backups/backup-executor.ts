@@ -83,7 +83,7 @@ export class BackupExecutor implements StepExecutor<BackupPlannedStep> {
       }
     } catch (error) {
       signal.throwIfAborted();
-      context.log(`${(error as Error).message}; the nodes are told again when they report`);
+      context.log(`${(error as Error).message}; the nodes are reconciled at their next report`);
     }
     return async (tx) => {
       await drvmRepository.setWantedState(tx, context.drvmId, shouldRun ? 'running' : 'stopped');

@@ -37,7 +37,7 @@ export class BackupRepositoryService {
       where: { kind: { in: BACKUP_KINDS }, state: 'running' },
     });
     if (busy) {
-      throw new DrvsError('OperationUnderWay', 'a backup is being written to the present repository', {
+      throw new DrvsError('OperationUnderWay', 'a backup is being written to the current repository', {
         hint: `Wait for it (\`drvs op wait ${busy.id}\`), or cancel it (\`drvs op cancel ${busy.id}\`).`,
       });
     }

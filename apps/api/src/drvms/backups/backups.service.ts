@@ -205,7 +205,7 @@ async function refuseSecondBackup(tx: Transaction, drvmId: string | null): Promi
     where: { drvmId, kind: { in: BACKUP_KINDS }, state: { in: ['queued', 'running'] } },
   });
   if (other === null) return;
-  throw new DrvsError('OperationUnderWay', `a backup of ${other.subject} is under way`, {
+  throw new DrvsError('OperationUnderWay', `a backup of ${other.subject} is in progress`, {
     hint: `Wait for it: \`drvs op wait ${other.id}\`.`,
     details: { operation: other.id },
   });

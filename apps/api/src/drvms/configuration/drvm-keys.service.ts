@@ -95,7 +95,7 @@ export class DrvmKeys {
           'StateConflict',
           `the keys of ${name} cannot be rotated while something else changes it`,
           {
-            hint: 'It runs on unharmed. Ask again when its operation has ended.',
+            hint: 'The DRVM is not affected. Try again when its operation has ended.',
           },
         );
       }

@@ -120,5 +120,5 @@ async function viewOf(tx: Transaction, drvm: DrvmRow): Promise<DrvmNetworkView> 
 
 function wordsOf({ outbound, publish }: DrvmNetworkView): string {
   const ports = publish.map(({ node, port, to }) => `${node}:${port} to ${to}`);
-  return `it reaches ${outbound.join(', ') || 'nothing outside'}; published are ${ports.join(', ') || 'no ports'}`;
+  return `outbound access: ${outbound.join(', ') || 'none'}; published ports: ${ports.join(', ') || 'none'}`;
 }

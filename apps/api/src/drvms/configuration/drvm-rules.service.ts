@@ -68,7 +68,7 @@ export class DrvmRules {
         tenant: drvm.tenant.name,
         drvmId: id,
         drvm: drvm.name,
-        text: `${actorLabel(actor)} changed on which nodes ${drvm.name} may be: ${Object.keys(change).join(', ')}`,
+        text: `${actorLabel(actor)} changed the placement rules of ${drvm.name}: ${Object.keys(change).join(', ')}`,
         data: { by: actorLabel(actor) },
       });
       await this.audit.append(tx, actor, 'drvm.rules', `drvm/${drvm.name}`, drvm.tenantId, {
@@ -154,14 +154,14 @@ async function writeAffinities(
   const together = affinity === undefined ? kept('together') : named.together;
   const apart = antiAffinity === undefined ? kept('apart') : named.apart;
   if ([...together, ...apart].includes(drvm.id)) {
-    throw new DrvsError('InvalidInput', `${drvm.name} is neither with itself nor apart from itself`, {
+    throw new DrvsError('InvalidInput', `${drvm.name} cannot have an affinity or anti-affinity to itself`, {
       field: together.includes(drvm.id) ? 'affinity' : 'antiAffinity',
     });
   }
   if (together.some((id) => apart.includes(id))) {
     throw new DrvsError('InvalidInput', 'a DRVM is named in both affinity and antiAffinity', {
       field: affinity === undefined ? 'antiAffinity' : 'affinity',
-      hint: 'It cannot be with it and apart from it: give both lists.',
+      hint: 'Give both lists, and name the DRVM in only one.',
     });
   }
   const rules: AffinityRule[] = [
@@ -177,7 +177,7 @@ async function writeAffinities(
     'the rules contradict each other: two DRVMs would be both together and apart',
     {
       field: affinity === undefined ? 'antiAffinity' : 'affinity',
-      hint: 'A DRVM that is to be with another is also with those that the other is to be with. See `drvs drvm rules` of each.',
+      hint: 'Affinity is transitive. See `drvs drvm rules` for each DRVM.',
     },
   );
 }

@@ -8,7 +8,7 @@ const { affinity, antiAffinity, require, forbid, tolerate } = PLACEMENT_TERMS;
 /** Each list anew; what is left out stays as it is, and an empty one takes the rule away. */
 export const DrvmRulesChange = z
   .strictObject({ affinity, antiAffinity, require, forbid, tolerate })
-  .refine((change) => Object.values(change).some((list) => list !== undefined), 'nothing is to be changed');
+  .refine((change) => Object.values(change).some((list) => list !== undefined), 'no change was given');
 export type DrvmRulesChange = z.infer<typeof DrvmRulesChange>;
 
 /** Of what a DRVM was asked for as, what binds its nodes by their traits and taints. */

@@ -82,7 +82,7 @@ export class ConsolesService {
     >`DELETE FROM console_ticket WHERE hash = ${sha256(ticket)} AND expires_at > now()
       RETURNING drvm_id::text, console, actor`;
     if (row === undefined || row.actor !== actorLabel(actor)) {
-      throw new DrvsError('NotAllowed', 'the ticket is not valid: it holds once, and for half a minute', {
+      throw new DrvsError('NotAllowed', 'the ticket is not valid: it can be used once, within 30 seconds', {
         hint: 'Ask for another one, and open the WebSocket with that.',
       });
     }

@@ -38,7 +38,7 @@ export class ChangeRecords {
           unknown[]
         >`SELECT 1 FROM drvm WHERE id = ${drvmId}::uuid FOR UPDATE`;
         if (locked.length === 0)
-          throw new DrvsError('NotFound', 'The DRVM is no more', { hint: 'It was deleted meanwhile.' });
+          throw new DrvsError('NotFound', 'The DRVM no longer exists', { hint: 'It was deleted meanwhile.' });
         const known = await tx.sliceChange.findFirst({
           where: { operationId, fingerprint, OR: [{ outcome: null }, { outcome: 'done' }] },
         });
@@ -59,7 +59,7 @@ export class ChangeRecords {
       });
     } catch (error) {
       if (!violates(error, 'slice_change_one_per_drvm')) throw error;
-      throw new DrvsError('OperationUnderWay', 'another change of this DRVM is under way', {
+      throw new DrvsError('OperationUnderWay', 'another change of this DRVM is in progress', {
         hint: 'Wait for it; see `drvs op list`.',
         cause: error,
       });
@@ -129,8 +129,8 @@ export class ChangeRecords {
       if (count === 1) return settle(tx);
       const now = await tx.sliceChange.findUnique({ where: { id: change.id }, select: { outcome: true } });
       if (outcome === 'given-back' || now?.outcome === 'done') return;
-      throw new DrvsError('StateConflict', `the ${change.kind} of a slice was given back meanwhile`, {
-        hint: 'Its operation had ended. Ask for it again.',
+      throw new DrvsError('StateConflict', `the ${change.kind} of a slice was rolled back meanwhile`, {
+        hint: 'Its operation had ended. Request the change again.',
       });
     });
   }
@@ -155,7 +155,7 @@ export async function requireNothingUnderWay(
   });
   const id = operation?.id ?? change?.operationId;
   if (id === undefined) return;
-  throw new DrvsError('OperationUnderWay', `${operation?.kind ?? 'a change'} of this DRVM is under way`, {
+  throw new DrvsError('OperationUnderWay', `${operation?.kind ?? 'a change'} of this DRVM is in progress`, {
     hint: `Wait for it (\`drvs op show ${id}\`), or cancel it (\`drvs op cancel ${id}\`).`,
     details: { operation: id, kind: operation?.kind ?? change?.kind },
   });

@@ -20,7 +20,7 @@ import { SecretBox } from '../../platform/config/secret-box.js';
 import { Database } from '../../platform/database/database.js';
 import { JobsService } from '../../platform/jobs/jobs.service.js';
 import type { NodeJobOptions } from '../../platform/jobs/node-jobs.js';
-import { type SpecifiedDrvm, specOf, WITH_SPEC } from '../state/container-spec.js';
+import { type SpecifiedDrvm, specifiedDrvm, specOf } from '../state/container-spec.js';
 import { drvmRepository } from '../state/drvm.repository.js';
 import { primarySliceOf } from '../state/primary-slice.js';
 import { openAuthority } from '../state/sealed-authority.js';
@@ -57,13 +57,8 @@ export class ContainerWork {
     private readonly secrets: SecretBox,
   ) {}
 
-  async drvm(drvmId: string): Promise<SpecifiedDrvm> {
-    const drvm = await this.database.unrestricted.drvm.findUnique({
-      where: { id: drvmId },
-      include: WITH_SPEC,
-    });
-    if (!drvm) throw new DrvsError('NotFound', 'The DRVM is no more', { hint: 'It was deleted meanwhile.' });
-    return drvm;
+  drvm(drvmId: string): Promise<SpecifiedDrvm> {
+    return specifiedDrvm(this.database.unrestricted, drvmId);
   }
 
   /** Key, port and certificate for the container of a slice, and the container started under them. */

@@ -17,9 +17,9 @@ import { TRANSIENT_ERRORS } from '../../platform/jobs/transient-errors.js';
 import {
   type SliceTerms,
   type SpecifiedDrvm,
+  specifiedDrvm,
   termColumns,
   termsOf,
-  WITH_SPEC,
 } from '../state/container-spec.js';
 import { drvmRepository } from '../state/drvm.repository.js';
 import { primarySliceOf } from '../state/primary-slice.js';
@@ -167,7 +167,7 @@ export class SliceChanges {
       fingerprint: `resize ${nodeId} ${JSON.stringify([change.guaranteed, change.ceiling, change.held])}`,
       take: (tx) =>
         told(async (): Promise<Details> => {
-          const slice = sliceOn(await drvmIn(tx, drvmId), nodeId);
+          const slice = sliceOn(await specifiedDrvm(tx, drvmId), nodeId);
           const before = change.before ?? termsOf(slice);
           const guaranteed = change.guaranteed ?? before.guaranteed;
           const ceiling = change.ceiling ?? shifted(before, guaranteed);
@@ -199,7 +199,7 @@ export class SliceChanges {
       fingerprint: `add ${nodeId}`,
       take: (tx) =>
         told(async (): Promise<Details> => {
-          const drvm = await drvmIn(tx, drvmId);
+          const drvm = await specifiedDrvm(tx, drvmId);
           const taken = drvm.slices.find((slice) => slice.nodeId === nodeId);
           if (taken && taken.certificate !== null && !taken.leaving) {
             throw new DrvsError('StateConflict', `${drvm.name} is on ${taken.node.name} already`);
@@ -228,11 +228,11 @@ export class SliceChanges {
       operationId: options.operationId,
       fingerprint: `remove ${nodeId}`,
       take: async (tx): Promise<Details> => {
-        const drvm = await drvmIn(tx, drvmId);
+        const drvm = await specifiedDrvm(tx, drvmId);
         const slice = sliceOn(drvm, nodeId);
         if (drvm.slices.filter(({ leaving }) => !leaving).length < 2) {
           throw new DrvsError('StateConflict', `${drvm.name} is on ${slice.node.name} only`, {
-            hint: 'Bring it to another node first, or delete it.',
+            hint: 'Add another node to it first, or delete it.',
           });
         }
         const heirId = heirNodeId && sliceOn(drvm, heirNodeId).id;
@@ -281,7 +281,7 @@ export class SliceChanges {
   /** Changes whose operation has ended without them. */
   async endOrphans(options: Omit<SliceChangeOptions, 'operationId'>): Promise<void> {
     for (const record of await this.records.orphans()) {
-      this.#logger.warn(`a ${record.kind} of a slice was left half done; giving it back`);
+      this.#logger.warn(`a ${record.kind} of a slice was left unfinished; rolling it back`);
       const { operationId } = record;
       await this.#endSomehow(record, { ...options, operationId });
     }
@@ -322,7 +322,7 @@ export class SliceChanges {
       fingerprint: `${kind} ${from} ${to}`,
       take: (tx) =>
         told(async (): Promise<Details> => {
-          const drvm = await drvmIn(tx, drvmId);
+          const drvm = await specifiedDrvm(tx, drvmId);
           const source = sliceOn(drvm, from);
           if (drvm.slices.some(({ nodeId }) => nodeId === to)) {
             throw new DrvsError('StateConflict', `${drvm.name} has a slice on the target already`, {
@@ -332,7 +332,7 @@ export class SliceChanges {
           if (kind === 'rebuild' && source.index === drvm.homeIndex && !isReplicated(drvm)) {
             throw new DrvsError(
               'StateConflict',
-              `the home of ${drvm.name}, with its files, was on ${source.node.name}, which is lost`,
+              `the primary of ${drvm.name}, with its files, was on ${source.node.name}, which is lost`,
               { hint: 'Bring the node back, or restore a snapshot of the DRVM.' },
             );
           }
@@ -428,8 +428,8 @@ export class SliceChanges {
       if (round > DRAIN_ROUNDS) {
         throw new DrvsError(
           'MigrationFailed',
-          `${leaving.length} processes stay on ${source.node.name} after ${DRAIN_ROUNDS} rounds of moving them`,
-          { hint: 'Something there starts new ones all the time; stop it, then try again.' },
+          `${leaving.length} processes remain on ${source.node.name} after ${DRAIN_ROUNDS} rounds of migration`,
+          { hint: 'A process there keeps starting new ones; stop it, then try again.' },
         );
       }
       const details = Details.parse(record.details);
@@ -553,7 +553,7 @@ export class SliceChanges {
         await this.#endSomehow(record, own).catch((failure: unknown) => {
           options.signal.throwIfAborted();
           // It stays open, and is given back once its operation has ended.
-          this.#logger.warn(`giving back a ${record.kind}: ${(failure as Error).message}`);
+          this.#logger.warn(`rolling back a ${record.kind}: ${(failure as Error).message}`);
         });
         throw error;
       }
@@ -572,7 +572,7 @@ export class SliceChanges {
         await told.catch((error: unknown) => {
           options.signal.throwIfAborted();
           // The ledger is right all the same: with its next report the container is found to be behind.
-          this.#logger.warn(`giving back a resize: ${(error as Error).message}`);
+          this.#logger.warn(`rolling back a resize: ${(error as Error).message}`);
         });
       }
       await this.records.end(record, 'given-back', null, async (tx) => {
@@ -631,8 +631,8 @@ export class SliceChanges {
       const targets = new Map(away.map(({ pid }) => [pid, to]));
       await this.#migrate(drvm, targets, { ...NOTHING_MOVED }, options);
     }
-    throw new DrvsError('MigrationUnderWay', 'processes are still on their way', {
-      hint: 'It is tried again by itself.',
+    throw new DrvsError('MigrationUnderWay', 'processes are still migrating', {
+      hint: 'The step is retried automatically.',
     });
   }
 
@@ -662,16 +662,10 @@ export class SliceChanges {
   }
 }
 
-async function drvmIn(tx: Transaction, drvmId: string): Promise<SpecifiedDrvm> {
-  const drvm = await tx.drvm.findUnique({ where: { id: drvmId }, include: WITH_SPEC });
-  if (!drvm) throw new DrvsError('NotFound', 'The DRVM is no more', { hint: 'It was deleted meanwhile.' });
-  return drvm;
-}
-
 function sliceOn(drvm: SpecifiedDrvm, nodeId: string): SpecifiedDrvm['slices'][number] {
   const slice = drvm.slices.find((candidate) => candidate.nodeId === nodeId);
   if (slice) return slice;
-  throw new DrvsError('NotFound', `${drvm.name} has nothing on that node any more`, {
+  throw new DrvsError('NotFound', `${drvm.name} no longer has a slice on that node`, {
     hint: `See \`drvs drvm show ${drvm.name}\`.`,
   });
 }
@@ -806,7 +800,7 @@ function requireSound({ guaranteed, ceiling, held }: SliceTerms): void {
       continue;
     throw new DrvsError(
       'InvalidInput',
-      `${name}: guaranteed ${guaranteed[name]}, held ${held[name]}, ceiling ${ceiling[name]} do not rise in this order`,
+      `${name}: guaranteed ${guaranteed[name]}, held ${held[name]}, ceiling ${ceiling[name]} are not in ascending order`,
       {
         field: name,
       },
@@ -823,10 +817,10 @@ async function told<T>(work: () => Promise<T>): Promise<T> {
     if (state !== CAPACITY_EXCEEDED && state !== EXCLUSIVITY_VIOLATED) throw error;
     const what =
       state === CAPACITY_EXCEEDED
-        ? 'the node no longer has what the change needs'
+        ? 'the node no longer has the resources that the change needs'
         : 'the node is exclusive to another DRVM, or others are on it';
     throw new DrvsError('InsufficientResources', what, {
-      hint: 'Look at `drvs node list`, then ask again.',
+      hint: 'See `drvs node list`, then try again.',
       cause: error,
     });
   }

@@ -114,7 +114,8 @@ export class DevicesService {
     } catch (error) {
       const state = sqlState(error);
       if (state !== UNIQUE_VIOLATION && state !== DEVICE_NOT_TO_BE_HAD) throw error;
-      const why = state === UNIQUE_VIOLATION ? 'given to another DRVM' : 'out of service, or no longer found';
+      const why =
+        state === UNIQUE_VIOLATION ? 'attached to another DRVM' : 'out of service, or no longer found';
       throw new DrvsError('StateConflict', `the device ${reference} is ${why}`, {
         hint: 'See `drvs device list`; detach it there first, or put it into service.',
         cause: error,
@@ -216,7 +217,7 @@ function movableOf(row: DeviceRow): { name: string; sizeBytes: number } {
   if (given !== undefined && !given.isFolder)
     return { name: `${row.node.name}/${given.name}`, sizeBytes: given.diskBytes ?? 0 };
   throw new DrvsError('InvalidInput', `${row.node.name}/${row.key} cannot be moved`, {
-    hint: 'Only devices of type block or character that are present can.',
+    hint: 'Only block and character devices that are present can be moved.',
   });
 }
 

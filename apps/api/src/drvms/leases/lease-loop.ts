@@ -131,7 +131,7 @@ export class LeaseLoop extends RecurringService {
         await this.drvms.remove(SYSTEM, lease.drvmId, null);
         return this.#tell(lease, {
           kind: 'lease.files-deleted',
-          text: `the files of ${name} were kept for as long as its lease said, and are deleted`,
+          text: `the files of ${name} are being deleted: the retention period of its lease is over`,
         });
       case 'idle-since': {
         const since = effect.atMs === null ? null : new Date(effect.atMs);
@@ -155,7 +155,7 @@ export class LeaseLoop extends RecurringService {
     const done = {
       stop: 'it is stopped',
       shrink: 'it is shrunk to what it needs',
-      notify: 'nothing is done about it',
+      notify: 'no action is taken',
     }[action];
     await this.#note(
       lease,

@@ -40,7 +40,7 @@ export class LeasesService {
     return this.#change(actor, reference, generation, async (tx, drvm, before) => {
       const now = new Date();
       if (terms.startsAt !== undefined && Date.parse(terms.startsAt) > now.getTime()) {
-        throw new DrvsError('InvalidInput', `${drvm.name} is there already: its lease begins now`, {
+        throw new DrvsError('InvalidInput', `${drvm.name} already exists: its lease begins now`, {
           field: 'startsAt',
           hint: 'Leave startsAt out.',
         });
@@ -99,7 +99,7 @@ export class LeasesService {
       await leaseRepository.remove(tx, drvm.id);
       await this.#tell(tx, actor, drvm, {
         kind: 'lease.removed',
-        text: `took the lease of ${drvm.name} away: it has no end`,
+        text: `removed the lease of ${drvm.name}: the DRVM no longer expires`,
         data: { by: actorLabel(actor) },
       });
     });
@@ -152,7 +152,7 @@ function leaseViewOf(lease: Lease, drvm: { id: string; name: string; tenant: { n
 }
 
 function noLease(name: string): DrvsError {
-  return new DrvsError('NotFound', `${name} has no lease: it may be had without end`, {
+  return new DrvsError('NotFound', `${name} has no lease: it does not expire`, {
     hint: `Give it one: \`drvs drvm lease ${name} --for 30d\`.`,
   });
 }

@@ -144,7 +144,7 @@ export class Creation {
         requireQuota(answer.tenant, answer.quota, answer.used, this.#total);
         throw new Error('the ledger refused what the quota allows');
       case 'overtaken':
-        throw new PlanOvertaken(`node ${answer.name} is no longer as the plan counted on`);
+        throw new PlanOvertaken(`node ${answer.name} has changed since the placement was planned`);
     }
     const createdAt = new Date(answer.createdAtMs);
     const slicesOf = Map.groupBy(answer.slices, ({ drvmId }) => drvmId);

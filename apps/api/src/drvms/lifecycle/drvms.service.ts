@@ -98,7 +98,7 @@ function isOvertaken(error: unknown): boolean {
 function candidateOvertaken(cause: unknown): DrvsError {
   return new DrvsError(
     'StateConflict',
-    'this candidate was overtaken: what it counted on has been given meanwhile',
+    'this candidate is outdated: its resources have been allocated since it was listed',
     {
       field: 'candidate',
       hint: 'List the candidates again (`drvs drvm candidates`), or create it without one.',
@@ -483,7 +483,7 @@ async function requireStillFree(
       node.free.memoryMiB >= amounts.memoryMiB &&
       Math.max(0, node.free.diskGiB) >= amounts.diskGiB &&
       Math.max(0, node.free.networkMbps) >= amounts.networkMbps;
-    if (!fits) throw new PlanOvertaken(`node ${nodeId} no longer has what the plan counted on`);
+    if (!fits) throw new PlanOvertaken(`node ${nodeId} no longer has the resources that the plan needs`);
   }
   return nodes;
 }

@@ -30,7 +30,7 @@ import { JobsService } from '../../platform/jobs/jobs.service.js';
 import type { AgentJobData, NodeJobOptions } from '../../platform/jobs/node-jobs.js';
 import { ContainerWork } from '../containers/container-work.js';
 import { ReplicaHandover } from '../containers/replica-handover.js';
-import { specOf, WITH_SPEC } from '../state/container-spec.js';
+import { specifiedDrvm, specOf } from '../state/container-spec.js';
 import { drvmRepository } from '../state/drvm.repository.js';
 import { primarySliceOf } from '../state/primary-slice.js';
 import { openAuthority, sealedAuthority } from '../state/sealed-authority.js';
@@ -124,9 +124,9 @@ export class LifecycleExecutor implements StepExecutor<LifecycleStep> {
         } catch (error) {
           if (signal.aborted) throw error;
           // Nothing is lost: what a node still holds against the ledger it is told to remove at its next heartbeat.
-          this.#logger.warn(`undoing on ${slice.nodeName}: ${(error as Error).message}`);
+          this.#logger.warn(`rolling back on ${slice.nodeName}: ${(error as Error).message}`);
           context.log(
-            `${slice.nodeName} did not undo its part (${(error as Error).message}); it is told again when it reports`,
+            `${slice.nodeName} did not roll back its part (${(error as Error).message}); it is reconciled at its next report`,
           );
         }
       }),
@@ -240,7 +240,7 @@ export class LifecycleExecutor implements StepExecutor<LifecycleStep> {
         return this.#isRunning(context);
       }
       if (Date.now() >= until) {
-        throw new DrvsError('ContainerUnreachable', `Not all containers run: ${waiting.join('; ')}`, {
+        throw new DrvsError('ContainerUnreachable', `Not all containers are running: ${waiting.join('; ')}`, {
           hint: 'Look at `drvs node list` and at the logs of the agents; then try again.',
         });
       }
@@ -383,13 +383,8 @@ export class LifecycleExecutor implements StepExecutor<LifecycleStep> {
     return isDone ? {} : { skipped: reason };
   }
 
-  async #drvm(drvmId: string) {
-    const drvm = await this.database.unrestricted.drvm.findUnique({
-      where: { id: drvmId },
-      include: WITH_SPEC,
-    });
-    if (!drvm) throw new DrvsError('NotFound', 'The DRVM is no more');
-    return drvm;
+  #drvm(drvmId: string) {
+    return specifiedDrvm(this.database.unrestricted, drvmId);
   }
 }
 

@@ -26,7 +26,7 @@ export type LifecycleStep = PlannedStep<Action>;
 
 const PHASES: Partial<Record<OperationKind, readonly Phase<Action>[]>> = {
   'drvm.create': [
-    once('authority', 'make the authority of the DRVM'),
+    once('authority', 'create the certificate authority'),
     onEachNode('prepare', 'prepare the container on'),
     once('sign', 'sign the certificates'),
     onEachNode('start', 'start the container on'),
@@ -40,12 +40,9 @@ const PHASES: Partial<Record<OperationKind, readonly Phase<Action>[]>> = {
   ],
   'drvm.stop': [
     onEachNode('stop', 'stop the container on'),
-    once('settle-stopped', 'note that it is stopped'),
+    once('settle-stopped', 'mark the DRVM as stopped'),
   ],
-  'drvm.delete': [
-    onEachNode('delete', 'delete the container on'),
-    once('release', 'give the resources back'),
-  ],
+  'drvm.delete': [onEachNode('delete', 'delete the container on'), once('release', 'release the resources')],
   'process.migrate': [once('migrate', 'migrate the process')],
 };
 export const LIFECYCLE_OPERATIONS = Object.keys(PHASES) as OperationKind[];

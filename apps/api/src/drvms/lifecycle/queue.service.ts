@@ -123,9 +123,9 @@ export class QueueService extends RecurringService {
     if (count === 0) {
       throw new DrvsError(
         'StateConflict',
-        `the request for ${before.name} is ${before.state}: it no longer waits`,
+        `the request for ${before.name} is ${before.state}: it is no longer queued`,
         {
-          hint: before.drvm ? `The DRVM is there: \`drvs drvm show ${before.drvm}\`.` : 'Ask for it anew.',
+          hint: before.drvm ? `The DRVM exists: \`drvs drvm show ${before.drvm}\`.` : 'Submit a new request.',
         },
       );
     }
@@ -134,7 +134,7 @@ export class QueueService extends RecurringService {
 
   async #enqueue(actor: Actor, input: NewDrvm, notBefore: Date | null, reason: string): Promise<WaitingView> {
     if (input.candidate !== undefined) {
-      throw new DrvsError('InvalidInput', 'a candidate is for now, and cannot wait', {
+      throw new DrvsError('InvalidInput', 'a request that names a candidate cannot be queued', {
         field: 'candidate',
         hint: 'Leave the candidate out, or do not wait.',
       });
@@ -145,7 +145,7 @@ export class QueueService extends RecurringService {
       const id = await this.database.as(actor, async (tx) => {
         const waiting = await tx.waitingRequest.count({ where: { tenantId: tenant.id, state: 'waiting' } });
         if (waiting >= MAX_WAITING_PER_TENANT) {
-          throw new DrvsError('StateConflict', `${waiting} requests of ${tenant.name} wait already`, {
+          throw new DrvsError('StateConflict', `${waiting} requests of ${tenant.name} are already queued`, {
             hint: 'Cancel some: `drvs queue list`.',
           });
         }
@@ -169,7 +169,7 @@ export class QueueService extends RecurringService {
           kind: 'drvm.queued',
           tenantId: tenant.id,
           tenant: tenant.name,
-          text: `${actorLabel(actor)} asked for ${input.name}, which waits: ${reason}`.slice(
+          text: `${actorLabel(actor)} requested ${input.name}, which is queued: ${reason}`.slice(
             0,
             REASON_LENGTH,
           ),
@@ -296,7 +296,7 @@ export class QueueService extends RecurringService {
         tenant: tenant?.name ?? null,
         drvmId,
         drvm: drvmId === null ? null : row.name,
-        text: `${row.name}, which ${row.requestedBy} asked for, was ${state === 'admitted' ? 'let in' : `given up: ${reason}`}`,
+        text: `${row.name}, requested by ${row.requestedBy}, was ${state === 'admitted' ? 'admitted' : `removed from the queue: ${reason}`}`,
         data: { by: row.requestedBy, name: row.name },
       });
     });
@@ -321,7 +321,7 @@ export class QueueService extends RecurringService {
         (!token || token.revokedAt !== null || (token.expiresAt !== null && token.expiresAt <= now)));
     if (!isGone) return actor;
     throw new DrvsError('NotAllowed', `${row.requestedBy} may no longer create it`, {
-      hint: 'Ask for it anew.',
+      hint: 'Submit a new request.',
     });
   }
 
@@ -405,7 +405,7 @@ function turnOf(row: WaitingRequest): WaitingTurn {
 }
 
 function nameWaits(tenant: string, name: string): DrvsError {
-  return new DrvsError('AlreadyExists', `${tenant} has a DRVM named ${name}, or a request for one waits`, {
+  return new DrvsError('AlreadyExists', `${tenant} has a DRVM named ${name}, or a queued request for one`, {
     field: 'name',
     hint: 'Choose another name; see `drvs drvm list` and `drvs queue list`.',
   });

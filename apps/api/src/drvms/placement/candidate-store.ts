@@ -36,10 +36,10 @@ export async function claimedPlan(
     if (offered !== request.total[name]) {
       throw new DrvsError(
         'InvalidInput',
-        `the candidate is of ${offered} ${name}, and ${request.total[name]} were asked for`,
+        `the candidate offers ${offered} ${name}, but the request is for ${request.total[name]}`,
         {
           field: 'candidate',
-          hint: 'Ask for what the candidate was listed for.',
+          hint: 'Use the request that the candidate was listed for.',
         },
       );
     }
@@ -52,7 +52,7 @@ export async function claimedPlan(
       'the candidate was listed for other devices, or for another use of its nodes',
       {
         field: 'candidate',
-        hint: 'Ask for what the candidate was listed for.',
+        hint: 'Use the request that the candidate was listed for.',
       },
     );
   }

@@ -45,7 +45,7 @@ export function leaseColumns(terms: LeaseTerms, now: Date): LeaseColumns {
   if ((terms.endsAt === undefined) === (terms.forSeconds === undefined)) {
     throw wrong(
       'lease.endsAt',
-      'a lease says either when it ends or for how long it is',
+      'a lease needs either an end time or a duration',
       'Give endsAt or forSeconds.',
     );
   }
@@ -62,11 +62,7 @@ export function leaseColumns(terms: LeaseTerms, now: Date): LeaseColumns {
     );
   }
   if (terms.idleAfterSeconds !== undefined && terms.idleAction === undefined) {
-    throw wrong(
-      'lease.idleAction',
-      'it does not say what is to be done when it is idle',
-      'Give stop, shrink or notify.',
-    );
+    throw wrong('lease.idleAction', 'idleAfterSeconds needs an idleAction', 'Give stop, shrink or notify.');
   }
   return {
     startsAt,

@@ -24,7 +24,7 @@ export async function resolveAffinities(
     if (together.some((id) => apart.includes(id))) {
       throw new DrvsError('InvalidInput', 'a DRVM is named in both affinity and antiAffinity', {
         field: 'antiAffinity',
-        hint: 'It cannot be with it and apart from it.',
+        hint: 'Name it in only one of the lists.',
       });
     }
     return { together, apart };

@@ -32,7 +32,7 @@ export function previewMigration(
   const { node } = target;
 
   if (!target.isRunning) object('not-running', null, `the DRVM does not run on ${node} now`);
-  if (target.isClosed) object('closed', null, `${node} is being drained and takes nothing new`);
+  if (target.isClosed) object('closed', null, `${node} is being drained and accepts no new work`);
   const moved: ProcessRow[] = [];
   for (const pid of new Set(pids)) {
     const process = processes.find((each) => each.pid === pid && each.state !== 'zombie');
@@ -47,7 +47,7 @@ export function previewMigration(
     object(
       'no-memory',
       null,
-      `${node} has ${freeMiB} MiB free of the ${Math.ceil(bytes / MIB)} MiB that would come`,
+      `${node} has ${freeMiB} MiB free, and the process needs ${Math.ceil(bytes / MIB)} MiB`,
     );
   if (moved.length > 0 && target.usedCpuMilli >= BUSY_SHARE * target.cpuMilli)
     object('busy', null, `${node} has hardly any CPU left for this DRVM`);

@@ -9,7 +9,7 @@ export function closedNodes({ slices }: DrvmRow): string[] {
 /** @throws DrvsError StateConflict */
 export function requireOpen(closed: readonly string[], node: string, field: string): void {
   if (!closed.includes(node)) return;
-  throw new DrvsError('StateConflict', `${node} is being drained and takes nothing new`, {
+  throw new DrvsError('StateConflict', `${node} is being drained and accepts no new work`, {
     hint: `Choose another node, or restore it first: drvs node restore ${node}`,
     field,
   });

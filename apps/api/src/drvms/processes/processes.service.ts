@@ -166,7 +166,7 @@ export class ProcessesService {
     const { state } = await this.#show(found, pid);
     if (state !== 'zombie') return;
     throw new DrvsError('StateConflict', `Process ${pid} has ended`, {
-      hint: 'Only a living process can move.',
+      hint: 'Only a process that has not exited can be migrated.',
     });
   }
 
@@ -238,7 +238,7 @@ export class ProcessesService {
 function sliceOn({ name, slices }: DrvmRow, to: string): DrvmRow['slices'][number] {
   const slice = slices.find(({ node }) => node.name === to);
   if (slice) return slice;
-  throw new DrvsError('InvalidInput', `${name} has no part of a node named ${to}`, {
+  throw new DrvsError('InvalidInput', `${name} has no slice on a node named ${to}`, {
     hint: `It is on ${slices.map(({ node }) => node.name).join(', ')}.`,
     field: 'to',
   });

@@ -239,7 +239,7 @@ async function tell(tx: Transaction, row: LendingRow, { from, to }: CpuChange): 
   };
   const ended = {
     '-1': `${drvm} has all of its ${vcpus(guaranteed)} on ${node} again`,
-    '1': `${drvm} has given back the ${vcpus(from - guaranteed)} that it had borrowed on ${node}`,
+    '1': `${drvm} has returned the ${vcpus(from - guaranteed)} that it had borrowed on ${node}`,
   }[String(side(from))];
   if (ended !== undefined) {
     const data = { cpu: Math.abs(from - guaranteed) / 1000, side: sideOf(from) };

@@ -1,4 +1,4 @@
-import { DrvsError, type OperationKind } from '@drvs/contracts';
+import type { OperationKind } from '@drvs/contracts';
 import { Injectable, Logger } from '@nestjs/common';
 import { sliceRepository } from '../../cluster/slices/slice.repository.js';
 import { OperationHandlers } from '../../operations/operation-handlers.js';
@@ -9,7 +9,7 @@ import type { NodeJobOptions } from '../../platform/jobs/node-jobs.js';
 import { sumAmounts, toAmounts } from '../../platform/resources/amounts.js';
 import { ContainerWork, type SliceChangeOptions } from '../containers/container-work.js';
 import { SliceChanges, takeIndex, writeTerms } from '../containers/slice-changes.js';
-import { guaranteedOf, WITH_SPEC } from '../state/container-spec.js';
+import { guaranteedOf, specifiedDrvm, WITH_SPEC } from '../state/container-spec.js';
 import { drvmRepository } from '../state/drvm.repository.js';
 import { DEADLINE_MS, type ResizeStep, resizeSteps } from './resize-steps.js';
 import { changesOf, type ResizeChange } from './resize-work.js';
@@ -69,11 +69,7 @@ export class ResizeExecutor implements StepExecutor<ResizeStep> {
   /** What was shrunk, and what has gone, becomes free: only now, so that until here everything can be given back. */
   async #settle({ drvmId, params }: OperationContext): Promise<StepOutcome> {
     const changes = changesOf(params);
-    const drvm = await this.database.unrestricted.drvm.findUnique({
-      where: { id: drvmId },
-      include: WITH_SPEC,
-    });
-    if (!drvm) throw new DrvsError('NotFound', 'The DRVM is no more', { hint: 'It was deleted meanwhile.' });
+    const drvm = await specifiedDrvm(this.database.unrestricted, drvmId);
     const gone = new Set(changes.flatMap((change) => (change.kind === 'remove' ? [change.sliceId] : [])));
     const after = changes.flatMap((change) => (change.kind === 'remove' ? [] : [change.after.guaranteed]));
     const untouched = drvm.slices.filter(({ id }) => !changes.some((change) => change.sliceId === id));
@@ -116,7 +112,7 @@ export class ResizeExecutor implements StepExecutor<ResizeStep> {
     await this.slices.giveBack(operationId, own('open')).catch((error: unknown) => {
       signal.throwIfAborted();
       // It stays open, and is given back once this operation has ended.
-      this.#logger.warn(`giving back: ${(error as Error).message}`);
+      this.#logger.warn(`rolling back: ${(error as Error).message}`);
     });
     const done = await this.#done(operationId);
     for (const change of [...changes].reverse()) {
@@ -126,7 +122,7 @@ export class ResizeExecutor implements StepExecutor<ResizeStep> {
       } catch (error) {
         if (signal.aborted) throw error;
         // The ledger is right all the same; the container is told at the node's next report.
-        this.#logger.warn(`giving back on ${change.node}: ${(error as Error).message}`);
+        this.#logger.warn(`rolling back on ${change.node}: ${(error as Error).message}`);
       }
     }
     return async (tx) => {

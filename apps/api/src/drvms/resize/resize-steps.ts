@@ -14,7 +14,11 @@ export interface ResizeStep extends PlannedStep<ResizeAction> {
 
 /** A DRVM has one change of a slice under way at a time: one after another, and at last all is made final. */
 export function resizeSteps(changes: readonly ResizeChange[]): ResizeStep[] {
-  const words = { add: 'bring it to', resize: 'change its slice on', remove: 'take it off' } as const;
+  const words = {
+    add: 'add a slice on',
+    resize: 'resize the slice on',
+    remove: 'remove the slice from',
+  } as const;
   const last = { slice: null, position: changes.length, phase: changes.length };
   return [
     ...changes.map(
@@ -28,6 +32,6 @@ export function resizeSteps(changes: readonly ResizeChange[]): ResizeStep[] {
         change,
       }),
     ),
-    { ...last, action: 'settle-resized', name: 'free what is not needed any more' },
+    { ...last, action: 'settle-resized', name: 'release unused resources' },
   ];
 }

@@ -131,7 +131,7 @@ export class ResizeService {
     requireGeneration(`the DRVM ${drvm.name}`, generation, drvm.generation);
     await requireNothingUnderWay(tx, id, null);
     if (drvm.authorityCertificate === null) {
-      throw new DrvsError('StateConflict', `the creation of ${drvm.name} never came to its end`, {
+      throw new DrvsError('StateConflict', `the creation of ${drvm.name} did not finish`, {
         hint: 'Delete it and create it again.',
       });
     }
@@ -148,7 +148,7 @@ export class ResizeService {
     requireKnownDisk(drvm, request.total.diskGiB, use);
     const plan = planFor(actor, () => planResize(request, slicesOf(drvm, use), nodes));
     if (plan.slices.length === 0) {
-      throw new DrvsError('StateConflict', `${drvm.name} is as asked for already`, {
+      throw new DrvsError('StateConflict', `${drvm.name} already has the requested size`, {
         hint: `See \`drvs drvm show ${drvm.name}\`.`,
       });
     }
@@ -249,7 +249,7 @@ function slicesOf(drvm: DrvmRow, use: Use): ResizableSlice[] {
 function requireKnownDisk(drvm: DrvmRow, diskGiB: number | undefined, use: Use): void {
   const now = drvm.slices.reduce((sum, slice) => sum + slice.diskGiB, 0);
   if (use !== null || diskGiB === undefined || diskGiB >= now) return;
-  throw new DrvsError('StateConflict', `${drvm.name} is stopped: how much its files take is not known`, {
+  throw new DrvsError('StateConflict', `${drvm.name} is stopped: its disk usage is unknown`, {
     field: 'diskGiB',
     hint: `Start it first, then shrink its disk. ${now} GiB or more fit now.`,
     details: { class: 'diskGiB', requested: diskGiB, fits: now },

@@ -10,6 +10,7 @@ import {
   UNVERSIONED,
 } from '@drvs/contracts';
 import type { Prisma } from '../../gen/client.js';
+import type { Transaction } from '../../platform/database/database.js';
 
 const MAX_NAME = 64;
 /** A replicated DRVM is created with three slices at least, and those are numbered from 0. */
@@ -26,6 +27,12 @@ export const WITH_SPEC = {
 } satisfies Prisma.DrvmInclude;
 
 export type SpecifiedDrvm = Prisma.DrvmGetPayload<{ include: typeof WITH_SPEC }>;
+
+export async function specifiedDrvm(tx: Pick<Transaction, 'drvm'>, id: string): Promise<SpecifiedDrvm> {
+  const drvm = await tx.drvm.findUnique({ where: { id }, include: WITH_SPEC });
+  if (drvm) return drvm;
+  throw new DrvsError('NotFound', 'The DRVM no longer exists', { hint: 'It was deleted meanwhile.' });
+}
 
 /**
  * What the container of a slice is to run under: the limits in force (with what is borrowed or lent), and as peers all

@@ -15,7 +15,7 @@ export async function loseSlices(tx: Transaction, node: NodeRow, by: string): Pr
     });
     if (!drvm) continue;
     const hasHome = drvm.slices.some(({ index }) => index === drvm.homeIndex);
-    const what = hasHome ? 'a part of it' : 'its home, with its servers and files,';
+    const what = hasHome ? 'a slice' : 'its primary, with its servers and files,';
     await drvmRepository.revise(tx, drvmId, {
       ...(hasHome ? {} : { state: 'failed' as const }),
       detail: `${what} was lost with the node ${node.name}`,

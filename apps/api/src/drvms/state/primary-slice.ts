@@ -8,7 +8,7 @@ export function primarySliceOf<S extends { index: number }>(drvm: {
 }): S {
   const home = drvm.slices.find(({ index }) => index === drvm.homeIndex);
   if (home) return home;
-  throw new DrvsError('StateConflict', `the DRVM ${drvm.name} has no home slice`, {
-    hint: `Its home was lost; see \`drvs events\`, then rebuild it or restore a snapshot of it.`,
+  throw new DrvsError('StateConflict', `the DRVM ${drvm.name} has no primary slice`, {
+    hint: `Its primary was lost; see \`drvs events\`, then rebuild it or restore a snapshot of it.`,
   });
 }

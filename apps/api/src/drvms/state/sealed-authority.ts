@@ -24,7 +24,7 @@ export function openAuthority(
       privateKey: secrets.open(authorityKey, authorityContext(id)),
     };
   }
-  throw new DrvsError('StateConflict', 'The DRVM has no authority: its creation never came that far', {
+  throw new DrvsError('StateConflict', 'The DRVM has no certificate authority: its creation did not finish', {
     hint: 'Delete it and create it again.',
   });
 }

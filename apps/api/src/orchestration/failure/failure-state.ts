@@ -121,7 +121,7 @@ export function look(
       if (!sight.isHeard && !sight.isExpectedAway && mode !== 'off')
         return suspect(record, node, sight, nowMs);
       if (record.phase === 'held-out' && sight.isHeard && record.leftMs === 0) {
-        return letIn(record, node, 'its time is over', nowMs);
+        return letIn(record, node, 'its cordon has expired', nowMs);
       }
       return stay(record);
     case 'suspect':
@@ -140,14 +140,14 @@ export function look(
 }
 
 function suspect(record: FailureRecord, node: string, sight: FailureSight, nowMs: number): FailureStep {
-  const reason = `nothing was heard of it for ${Math.round(sight.silentMs / 1_000)} s`;
+  const reason = `no heartbeat for ${Math.round(sight.silentMs / 1_000)} s`;
   const after = enter({ ...record, evidence: [] }, 'suspect', reason, nowMs, SUSPECT_MS);
   return {
     record: prove(after, { atMs: nowMs, by: 'heartbeat', says: reason }),
     actions: ['ask-witnesses'],
     told: {
       kind: 'node.suspect',
-      text: `${node} is suspected to have failed: ${reason}; other nodes are asked`,
+      text: `${node} is suspected to have failed: ${reason}; asking other nodes to probe it`,
     },
   };
 }
@@ -161,7 +161,7 @@ function lookSuspect(
 ): FailureStep {
   let record = before;
   if (sight.isExpectedAway || mode === 'off') {
-    return stay(enter(record, 'well', 'it is away on purpose', nowMs, null));
+    return stay(enter(record, 'well', 'its absence is expected', nowMs, null));
   }
   for (const each of sight.verdict?.says ?? []) record = prove(record, { atMs: nowMs, ...each });
   if (sight.isApiAlone) {
@@ -212,9 +212,12 @@ function lookConfirmed(
   if (mode !== 'automatic' || sight.isApiAlone || record.attempts > 0) return stay(record);
   if (sight.canFence) {
     return {
-      record: { ...enter(record, 'fencing', 'its power is cut', nowMs, FENCE_MS), attempts: 1 },
+      record: { ...enter(record, 'fencing', 'its power is being cut', nowMs, FENCE_MS), attempts: 1 },
       actions: ['fence'],
-      told: { kind: 'node.fencing', text: `the power of ${node} is cut, so that nothing of it runs twice` },
+      told: {
+        kind: 'node.fencing',
+        text: `fencing ${node}: its power is being cut, so that none of its containers runs twice`,
+      },
     };
   }
   const reason = `nothing can prove that it is off: confirm it with drvs node fence ${node} --confirmed`;
@@ -233,7 +236,7 @@ function lookFencing(
   nowMs: number,
 ): FailureStep {
   if (fence === null && before.leftMs !== 0) return stay(before);
-  const says = fence?.says ?? 'no answer came in time';
+  const says = fence?.says ?? 'no response in time';
   const record = prove(before, { atMs: nowMs, by: 'power driver', says });
   if (fence?.isOff) return fencedBy(record, node, says, nowMs);
   if (record.attempts >= FENCE_TRIES) {
@@ -245,7 +248,7 @@ function lookFencing(
       actions: [],
       told: {
         kind: 'node.fence-failed',
-        text: `the power of ${node} could not be cut in ${record.attempts} tries: ${says}; it waits for an operator`,
+        text: `the power of ${node} could not be cut in ${record.attempts} attempts: ${says}; waiting for an operator`,
       },
     };
   }
@@ -260,7 +263,7 @@ function fencedBy(record: FailureRecord, node: string, says: string, nowMs: numb
   return {
     record: enter(record, 'fenced', says, nowMs, null),
     actions: ['close'],
-    told: { kind: 'node.fenced', text: `${node} is proven to be off: ${says}` },
+    told: { kind: 'node.fenced', text: `${node} is confirmed to be off: ${says}` },
   };
 }
 
@@ -279,9 +282,9 @@ export function fenceAsked(
   });
   if (isConfirmed) return fencedBy(asked, node, `${by} confirmed that it is off`, nowMs);
   return {
-    record: { ...enter(asked, 'fencing', `${by} asked for it`, nowMs, FENCE_MS), attempts: 1 },
+    record: { ...enter(asked, 'fencing', `requested by ${by}`, nowMs, FENCE_MS), attempts: 1 },
     actions: ['fence'],
-    told: { kind: 'node.fencing', text: `${by} has the power of ${node} cut` },
+    told: { kind: 'node.fencing', text: `${by} asked to cut the power of ${node}` },
   };
 }
 
@@ -294,13 +297,13 @@ function lookFenced(
 ): FailureStep {
   if (isEmpty) {
     return {
-      record: enter(record, 'evacuated', 'no DRVM has anything there', nowMs, null),
+      record: enter(record, 'evacuated', 'it has no slices', nowMs, null),
       actions: [],
-      told: { kind: 'node.evacuated', text: `no DRVM has anything on ${node} any more` },
+      told: { kind: 'node.evacuated', text: `no slices remain on ${node}` },
     };
   }
   if (evacuation === 'under-way')
-    return stay(enter(record, 'evacuating', 'its slices are made anew elsewhere', nowMs, null));
+    return stay(enter(record, 'evacuating', 'its slices are being rebuilt on other nodes', nowMs, null));
   // A plan that could do nothing is made again when the cluster may have changed.
   if (mode !== 'automatic' || (record.leftMs !== null && record.leftMs > 0)) return stay(record);
   return {
@@ -319,19 +322,19 @@ function lookEvacuating(
   if (evacuation === 'under-way') return stay(record);
   if (evacuation === 'succeeded' && isEmpty) {
     return {
-      record: enter(record, 'evacuated', 'what it had is made anew elsewhere', nowMs, null),
+      record: enter(record, 'evacuated', 'its slices were rebuilt on other nodes', nowMs, null),
       actions: [],
-      told: { kind: 'node.evacuated', text: `what ${node} had is made anew elsewhere` },
+      told: { kind: 'node.evacuated', text: `the slices of ${node} were rebuilt on other nodes` },
     };
   }
   const reason =
-    evacuation === 'succeeded' ? 'some of what it had found no room elsewhere' : 'its evacuation failed';
+    evacuation === 'succeeded' ? 'some of its slices fit on no other node' : 'its evacuation failed';
   return {
     record: enter(record, 'fenced', reason, nowMs, FENCE_MS),
     actions: [],
     told: {
       kind: 'node.evacuation-incomplete',
-      text: `${node}: ${reason}; it is tried again, or restore the node`,
+      text: `${node}: ${reason}; wait for the retry, or restore the node`,
     },
   };
 }
@@ -342,9 +345,9 @@ function comesBack(record: FailureRecord, node: string, nowMs: number): FailureS
   if (!wasLost && returnsMs.length < FLAPS_MAX) {
     const wasClosed = record.phase === 'confirmed';
     return {
-      record: { ...enter(record, 'well', 'it is heard again', nowMs, null), returnsMs },
+      record: { ...enter(record, 'well', 'its heartbeats have resumed', nowMs, null), returnsMs },
       actions: wasClosed ? ['open'] : [],
-      told: { kind: 'node.returned', text: `${node} is heard again` },
+      told: { kind: 'node.returned', text: `${node} is sending heartbeats again` },
     };
   }
   const heldForMs = Math.min(
@@ -359,7 +362,7 @@ function comesBack(record: FailureRecord, node: string, nowMs: number): FailureS
     actions: ['close'],
     told: {
       kind: 'node.held-out',
-      text: `${node} is held out for ${Math.round(heldForMs / 60_000)} minutes: ${why}; earlier with drvs node release ${node}`,
+      text: `${node} is cordoned for ${Math.round(heldForMs / 60_000)} minutes: ${why}; end this early with drvs node release ${node}`,
     },
   };
 }
@@ -369,7 +372,7 @@ export function letIn(record: FailureRecord, node: string, why: string, nowMs: n
   return {
     record: { ...enter(record, 'well', why, nowMs, null), evidence: [] },
     actions: ['open'],
-    told: { kind: 'node.released', text: `${node} takes new work again: ${why}` },
+    told: { kind: 'node.released', text: `${node} accepts new work again: ${why}` },
   };
 }
 
@@ -425,7 +428,7 @@ export function judge(testimonies: readonly Testimony[]): Verdict {
   const nobody = testimonies.filter(({ marks }) => marks !== null && marks.length > 0).length;
   const asked = testimonies.length;
   if (asked > 0 && nobody * 2 > asked) {
-    return { is: 'lost', reason: `${nobody} of ${asked} other nodes met nobody there`, says };
+    return { is: 'lost', reason: `${nobody} of ${asked} other nodes could not connect to it`, says };
   }
   const why =
     asked === 0 ? 'there is no other node to ask' : `only ${nobody} of ${asked} other nodes could look`;
@@ -433,8 +436,8 @@ export function judge(testimonies: readonly Testimony[]): Verdict {
 }
 
 function inWords(marks: Testimony['marks']): string {
-  if (marks === null) return 'did not answer';
-  if (marks.length === 0) return 'had nothing to try';
+  if (marks === null) return 'did not respond';
+  if (marks.length === 0) return 'had no address to probe';
   const counts = Map.groupBy(marks, ({ met }) => met);
   return [...counts]
     .map(([met, group]) => `${group.length} × ${met} (${group[0]!.host}:${group[0]!.port})`)

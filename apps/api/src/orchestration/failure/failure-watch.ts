@@ -182,8 +182,8 @@ export class FailureWatch extends RecurringService {
         data: { ...columnsOf(step.record), generation: { increment: 1 } },
       });
       if (count === 0) return false;
-      if (step.actions.includes('close')) await cordon(tx, node.id, 'the watch over failures');
-      if (step.actions.includes('open')) await uncordon(tx, node.id, 'the watch over failures');
+      if (step.actions.includes('close')) await cordon(tx, node.id, 'the failure detector');
+      if (step.actions.includes('open')) await uncordon(tx, node.id, 'the failure detector');
       if (step.told) {
         await recordEvent(tx, { ...step.told, nodeId: node.id, node: node.name });
         if (step.told.kind === 'node.lost' || step.told.kind === 'node.fenced') {
@@ -233,7 +233,7 @@ export class FailureWatch extends RecurringService {
     const plan = await this.plans.make(SYSTEM, { kind: 'evacuate', node: nodeId }, 'automatic');
     if (plan.steps.length === 0) {
       const why = plan.rejected.map(({ what, reason }) => `${what}: ${reason}`).join('; ');
-      this.#logger.warn(`nothing of ${plan.node} can be made anew elsewhere: ${why}`);
+      this.#logger.warn(`no slice of ${plan.node} can be rebuilt on another node: ${why}`);
       return;
     }
     const { id } = await this.plans.apply(SYSTEM, plan.id);
@@ -289,8 +289,8 @@ async function tellDrvms(
     if (kind === 'node.fenced' && !isHome) continue;
     const text =
       kind === 'node.lost'
-        ? `${drvm.name} has lost what it had on ${node.name}${isHome ? ', where its servers and files are' : ''}`
-        : `the home of ${drvm.name} was on ${node.name}: its files are there. Wait until the node is back, or restore a backup on other nodes: drvs backup restore ${drvm.name} --as NAME`;
+        ? `${drvm.name} has lost its slice on ${node.name}${isHome ? ', where its servers and files are' : ''}`
+        : `the primary of ${drvm.name} was on ${node.name}: its files are there. Wait until the node is back, or restore a backup on other nodes: drvs backup restore ${drvm.name} --as NAME`;
     await recordEvent(tx, {
       kind: isHome ? 'drvm.home-lost' : 'drvm.slice-lost',
       nodeId: node.id,

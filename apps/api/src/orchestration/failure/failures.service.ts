@@ -59,17 +59,21 @@ export class FailuresService {
     const node = await this.database.as(actor, (tx) => findNode(tx, reference));
     const now = Date.now();
     if (node.lastSeenAt !== null && now - node.lastSeenAt.getTime() <= NODE_DOWN_AFTER_MS) {
-      throw new DrvsError('StateConflict', `${node.name} is heard: only a node that is silent is fenced`, {
-        hint: `To switch it off: drvs node drain ${node.name}, then drvs node power off ${node.name}`,
-      });
+      throw new DrvsError(
+        'StateConflict',
+        `${node.name} is sending heartbeats: only an unresponsive node can be fenced`,
+        {
+          hint: `To switch it off: drvs node drain ${node.name}, then drvs node power off ${node.name}`,
+        },
+      );
     }
     const { driver } = await this.power.driver(node.id);
     if (!confirmed && !driver.canCut) {
       throw new DrvsError(
         'StateConflict',
-        `nothing can cut the power of ${node.name} and read that it is off (${driver.name})`,
+        `no driver can cut the power of ${node.name} and verify that it is off (${driver.name})`,
         {
-          hint: `See for yourself that it is off, then: drvs node fence ${node.name} --confirmed`,
+          hint: `Check that it is off, then: drvs node fence ${node.name} --confirmed`,
         },
       );
     }
@@ -79,8 +83,8 @@ export class FailuresService {
     const step = fenceAsked(record, node.name, actorLabel(actor), confirmed, now);
     await this.audit.around(actor, 'node.fence', `node/${node.name}`, null, { confirmed }, async () => {
       if (await this.watch.write(node, before, step)) return;
-      throw new DrvsError('StaleGeneration', `something about ${node.name} changed at this moment`, {
-        hint: 'Ask again.',
+      throw new DrvsError('StaleGeneration', `the state of ${node.name} changed during the request`, {
+        hint: 'Try again.',
       });
     });
     for (const action of step.actions) this.watch.begin(action, node.id);
@@ -97,9 +101,13 @@ export class FailuresService {
     const isQuarantined =
       power !== null && (power.state === 'quarantined' || power.state === 'failed' || power.failures > 0);
     if (!isHeldOut && !isQuarantined) {
-      throw new DrvsError('StateConflict', `${node.name} is neither held out nor quarantined`, {
-        hint: 'See `drvs node failures`.',
-      });
+      throw new DrvsError(
+        'StateConflict',
+        `${node.name} is neither cordoned by the failure detector nor quarantined`,
+        {
+          hint: 'See `drvs node failures`.',
+        },
+      );
     }
     const by = actorLabel(actor);
     if (before && isHeldOut) {
@@ -113,7 +121,7 @@ export class FailuresService {
           kind: 'node.released',
           nodeId: node.id,
           node: node.name,
-          text: `${by} released ${node.name}; its power counts as ${state}`,
+          text: `${by} released ${node.name}; its power state is now ${state}`,
         });
       }
       await this.audit.append(tx, actor, 'node.release', `node/${node.name}`, null, {});

@@ -93,7 +93,7 @@ export class MaintenanceExecutor implements StepExecutor<MaintenanceStep> {
     const [node] = step.nodes;
     if (!node) throw new DrvsError('Internal', `${step.name} names no node`);
     const failed = await this.#failedOf(node, step, context);
-    if (failed !== null) return { skipped: `it was not to be: ${failed.name} failed` };
+    if (failed !== null) return { skipped: `the step "${failed.name}" failed` };
     switch (step.action) {
       case 'maintain-drain':
         return this.#drain(node, step, context, options);
@@ -190,11 +190,13 @@ export class MaintenanceExecutor implements StepExecutor<MaintenanceStep> {
       if (!isPassing || Date.now() >= until) {
         const told = stays.map(({ what, reason }) => `${what} (${reason})`).join(', ');
         throw new DrvsError('StateConflict', `${node.name} is not empty: ${told}`, {
-          hint: `See why: drvs plan drain ${node.name}. When that is changed: drvs op retry ${context.operationId}. To open it: drvs node restore ${node.name}`,
+          hint: `See why: drvs plan drain ${node.name}. After fixing that: drvs op retry ${context.operationId}. To uncordon it: drvs node restore ${node.name}`,
           details: { stays },
         });
       }
-      context.log(`${stays.map(({ what }) => what).join(', ')}: being changed just now; drained again`);
+      context.log(
+        `${stays.map(({ what }) => what).join(', ')}: another change is in progress; retrying the drain`,
+      );
       await delay(BUSY_PAUSE_MS, undefined, { signal: options.signal });
     }
   }
@@ -230,19 +232,19 @@ export class MaintenanceExecutor implements StepExecutor<MaintenanceStep> {
         // It has been heard: when this is tried again, somebody is waited for again.
         await this.#forgetResponse(operationId, node.id);
         throw new DrvsError('StateConflict', `the work on ${node.name} failed: ${answer.failure}`, {
-          hint: `${node.name} stays drained, and no other group is begun. When it is well: drvs op retry ${operationId}, or drvs node restore ${node.name}`,
+          hint: `${node.name} stays drained, and no other group is started. When it is healthy: drvs op retry ${operationId}, or drvs node restore ${node.name}`,
         });
       }
       if (answer) {
-        log(`${answer.by} said that the work on ${node.name} is done`);
+        log(`${answer.by} confirmed that the work on ${node.name} is done`);
         return { output: { by: answer.by, at: answer.at } };
       }
       if (Date.now() >= until) {
         throw new DrvsError(
           'StateConflict',
-          `nobody said within ${withinMs / 1_000} s that the work on ${node.name} is done`,
+          `nobody confirmed within ${withinMs / 1_000} s that the work on ${node.name} is done`,
           {
-            hint: `It stays drained: somebody may be at it. To wait on: drvs op retry ${operationId}. To open it: drvs node restore ${node.name}`,
+            hint: `It stays drained: the work may still be in progress. To keep waiting: drvs op retry ${operationId}. To uncordon it: drvs node restore ${node.name}`,
             details: { step: name },
           },
         );
@@ -308,7 +310,7 @@ export class MaintenanceExecutor implements StepExecutor<MaintenanceStep> {
       if (waiting.length === 0) return {};
       if (Date.now() >= until) {
         const told = waiting.map(({ drvm, containerState }) => `${drvm.name} is ${containerState}`);
-        throw new DrvsError('ContainerUnreachable', `${node.name} is not well: ${told.join(', ')}`, {
+        throw new DrvsError('ContainerUnreachable', `${node.name} is not healthy: ${told.join(', ')}`, {
           hint: 'Look at the log of its agent.',
         });
       }
@@ -353,7 +355,7 @@ export class MaintenanceExecutor implements StepExecutor<MaintenanceStep> {
     });
     if (failed.length === 0) return;
     throw new DrvsError('StateConflict', failed.map(({ error, name }) => error ?? name).join('; '), {
-      hint: `No other node is touched. See \`drvs op show ${operationId}\`; when it is put right: drvs op retry ${operationId}`,
+      hint: `No other node is touched. See \`drvs op show ${operationId}\`; when it is fixed: drvs op retry ${operationId}`,
       details: { steps: failed.map(({ name }) => name) },
     });
   }
@@ -463,7 +465,7 @@ export class MaintenanceExecutor implements StepExecutor<MaintenanceStep> {
         where: { id },
         select: { id: true, state: true, result: true, error: true, lostProcesses: true },
       });
-      if (!child) throw new DrvsError('NotFound', `The operation ${id} is no more`);
+      if (!child) throw new DrvsError('NotFound', `The operation ${id} no longer exists`);
       if (hasEnded(child.state)) return child;
       await changed;
     }
@@ -522,7 +524,7 @@ export class MaintenanceExecutor implements StepExecutor<MaintenanceStep> {
 function workOf({ params }: Pick<OperationContext, 'params'>): MaintenanceWork {
   const work = maintenanceOf(params);
   if (work) return work;
-  throw new DrvsError('Internal', 'the operation says no maintenance');
+  throw new DrvsError('Internal', 'the operation has no maintenance parameters');
 }
 
 const causeOf = ({ operationId }: OperationContext, position: number): string => `${operationId}.${position}`;

@@ -42,7 +42,7 @@ export function maintenanceSteps({ nodes, atOnce, work }: MaintenanceWork): Main
   };
   for (let first = 0; first < nodes.length; first += atOnce) {
     const group = nodes.slice(first, first + atOnce);
-    add('maintain-close', `close ${group.map(({ name }) => name).join(', ')} to what is new`, group);
+    add('maintain-close', `cordon ${group.map(({ name }) => name).join(', ')}`, group);
     phase++;
     oneByOne('maintain-drain', 'drain', group);
     if (work.kind === 'wait')
@@ -50,8 +50,8 @@ export function maintenanceSteps({ nodes, atOnce, work }: MaintenanceWork): Main
     if (work.kind === 'power-cycle')
       sideBySide('maintain-work', (node) => `switch ${node} off and on again`, group);
     oneByOne('maintain-restore', 'restore', group);
-    sideBySide('maintain-check', (node) => `wait until ${node} is well`, group);
+    sideBySide('maintain-check', (node) => `wait until ${node} is healthy`, group);
   }
-  add('maintain-conclude', 'sum up what was done', []);
+  add('maintain-conclude', 'summarize the results', []);
   return steps;
 }

@@ -107,17 +107,25 @@ export class NodeMaintenance {
           : nodes.map((reference) => {
               const node = awaited.find((one) => one.name === reference || one.id === reference);
               if (node) return node;
-              throw new DrvsError('StateConflict', `It does not wait for the work on ${reference}`, {
-                hint:
-                  awaited.length === 0
-                    ? `See how far it is: drvs op show ${id}`
-                    : `It waits for ${awaited.map(({ name }) => name).join(', ')}.`,
-              });
+              throw new DrvsError(
+                'StateConflict',
+                `The operation is not waiting for the work on ${reference}`,
+                {
+                  hint:
+                    awaited.length === 0
+                      ? `See its progress: drvs op show ${id}`
+                      : `It waits for ${awaited.map(({ name }) => name).join(', ')}.`,
+                },
+              );
             });
       if (told.length === 0) {
-        throw new DrvsError('StateConflict', `The operation is ${row.state} and waits for nobody`, {
-          hint: `See how far it is: drvs op show ${id}`,
-        });
+        throw new DrvsError(
+          'StateConflict',
+          `The operation is ${row.state} and is not waiting for any node`,
+          {
+            hint: `See its progress: drvs op show ${id}`,
+          },
+        );
       }
       const answer = {
         by: actorLabel(actor),
@@ -142,9 +150,9 @@ export class NodeMaintenance {
     if (without.length === 0) return;
     throw new DrvsError(
       'StateConflict',
-      `${without.join(', ')}: no way is known to switch ${without.length === 1 ? 'it' : 'them'}`,
+      `${without.join(', ')}: no power driver can switch ${without.length === 1 ? 'it' : 'them'}`,
       {
-        hint: 'Say how: drvs node power set NODE --driver …; or have the work done by hand.',
+        hint: 'Set one: drvs node power set NODE --driver …; or do the work manually.',
         details: { nodes: without },
       },
     );
@@ -167,7 +175,11 @@ async function requireNotMaintained(tx: Transaction, { nodes }: MaintenanceWork)
     });
   }
   if (open.length < UNDER_WAY_MAX) return;
-  throw new DrvsError('StateConflict', `${open.length} maintenances are under way, and more are not begun`, {
-    hint: 'Wait until one has ended: drvs op list --kind node.maintain --state running',
-  });
+  throw new DrvsError(
+    'StateConflict',
+    `${open.length} maintenance operations are in progress, which is the limit`,
+    {
+      hint: 'Wait until one has ended: drvs op list --kind node.maintain --state running',
+    },
+  );
 }

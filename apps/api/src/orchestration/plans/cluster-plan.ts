@@ -72,7 +72,7 @@ export function clusterPlan(
       action: 'remove-node',
       node: node.name,
       nodeId: node.id,
-      reason: `${node.name} is to be removed for good, once it is empty`,
+      reason: `${node.name} is to be removed permanently once it is empty`,
       phase: Math.max(-1, ...phases) + 1,
     });
   }

@@ -55,7 +55,7 @@ export class LiveStates {
       const [first, second] = [before.get(id), after.get(id)];
       if (!first || !second || first instanceof DrvsError || second instanceof DrvsError) {
         const error = second instanceof DrvsError ? second : first;
-        silent.set(id, error instanceof DrvsError ? error.message : 'it did not answer');
+        silent.set(id, error instanceof DrvsError ? error.message : 'it did not respond');
         continue;
       }
       const reach = new Map(

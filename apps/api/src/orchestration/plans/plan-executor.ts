@@ -121,7 +121,7 @@ export class PlanExecutor implements StepExecutor<ApplyStep> {
   async #cordon(nodeId: string, { requestedBy }: OperationContext): Promise<StepOutcome> {
     const node = await this.database.unrestricted.node.findUnique({ where: { id: nodeId } });
     if (!node) throw new DrvsError('NotFound', 'The node was removed meanwhile');
-    if (node.wantedState !== 'active') return { skipped: `${node.name} is closed already` };
+    if (node.wantedState !== 'active') return { skipped: `${node.name} is already cordoned` };
     return {
       settle: async (tx) => {
         await cordon(tx, nodeId, requestedBy);
@@ -132,7 +132,7 @@ export class PlanExecutor implements StepExecutor<ApplyStep> {
   async #uncordon(nodeId: string, { requestedBy }: OperationContext): Promise<StepOutcome> {
     const node = await this.database.unrestricted.node.findUnique({ where: { id: nodeId } });
     if (!node) throw new DrvsError('NotFound', 'The node was removed meanwhile');
-    if (node.wantedState !== 'drained') return { skipped: `${node.name} is not closed` };
+    if (node.wantedState !== 'drained') return { skipped: `${node.name} is not cordoned` };
     return {
       settle: async (tx) => {
         await uncordon(tx, nodeId, requestedBy);
@@ -204,7 +204,7 @@ export class PlanExecutor implements StepExecutor<ApplyStep> {
     const home = drvm.slices.find(({ index }) => index === drvm.homeIndex)?.node;
     const target = drvm.slices.find(({ node }) => node.name === move.to)?.node;
     if (!home || !target) return { skipped: `${drvm.name} is no longer on ${move.to}` };
-    if (target.wantedState !== 'active') return { skipped: `${move.to} was closed meanwhile` };
+    if (target.wantedState !== 'active') return { skipped: `${move.to} was cordoned meanwhile` };
     const needless = await this.#needless(move, home, options.signal);
     if (needless !== null) return { skipped: needless };
     try {
@@ -267,7 +267,7 @@ export class PlanExecutor implements StepExecutor<ApplyStep> {
       if (outcome.stays.length > 0) {
         const told = outcome.stays.map(({ what, reason }) => `${what} (${reason})`).join(', ');
         throw new DrvsError('NodeNotEmpty', `${work.node} is not empty: ${told}`, {
-          hint: `It stays closed. See what to change with \`drvs plan drain ${work.node}\`, or open it with \`drvs node restore ${work.node}\`.`,
+          hint: `It stays cordoned. See what to change with \`drvs plan drain ${work.node}\`, or uncordon it with \`drvs node restore ${work.node}\`.`,
         });
       }
     }
@@ -352,6 +352,6 @@ function withGrace({ cancel }: NodeJobOptions): AbortSignal | undefined {
 }
 
 const busy = ({ pid }: Move): DrvsError =>
-  new DrvsError('Timeout', `process ${pid} is only just starting, or is being moved by somebody else`, {
+  new DrvsError('Timeout', `process ${pid} is only just starting, or is already being migrated`, {
     hint: 'Wait until that has ended, then plan again.',
   });

@@ -45,7 +45,7 @@ export function outcomeOf(
     if (!step) continue;
     if (state === 'skipped') outcome.skipped.push({ step: name, reason: error ?? '' });
     else if (state !== 'succeeded') {
-      outcome.notDone.push({ step: name, reason: error ?? 'it was not begun' });
+      outcome.notDone.push({ step: name, reason: error ?? 'it was not started' });
     } else note(outcome, step, output);
   }
   return outcome;

@@ -86,9 +86,9 @@ export class PlanSlices {
       isLending ? { ...amounts, cpuMilli: guaranteed.cpuMilli } : amounts;
     const now = ours(eachClass((name) => Math.max(guaranteed[name], heldOf(slice)[name])));
     const [before, after] = [ours(fromAmounts(step.before)), ours(fromAmounts(step.after))];
-    if (same(before, after)) return { skipped: `lending decides what ${drvm} holds of CPU on ${node}` };
-    if (same(now, after)) return { skipped: `${drvm} holds that on ${node} already` };
-    if (!same(now, before)) return { skipped: `what ${drvm} holds on ${node} has changed meanwhile` };
+    if (same(before, after)) return { skipped: `lending controls the CPU limit of ${drvm} on ${node}` };
+    if (same(now, after)) return { skipped: `${drvm} already has these limits on ${node}` };
+    if (!same(now, before)) return { skipped: `the limits of ${drvm} on ${node} have changed meanwhile` };
     await this.#patiently(options, (own) =>
       this.changes.resize({ drvmId, nodeId, held: after }, { ...own, operationId: context.operationId }),
     );
@@ -111,9 +111,9 @@ export class PlanSlices {
     const isBegun = aims !== null || (await this.#hasBegun(context.operationId, step));
     if (!source && !isBegun) return { skipped: `${drvm} is no longer on ${from}` };
     const node = await this.database.unrestricted.node.findUnique({ where: { id: toId } });
-    if (!isBegun && node?.wantedState !== 'active') return { skipped: `${to} was closed meanwhile` };
+    if (!isBegun && node?.wantedState !== 'active') return { skipped: `${to} was cordoned meanwhile` };
     if (!isBegun && (target !== undefined) !== step.merges)
-      return { skipped: `whether ${drvm} is on ${to} has changed meanwhile` };
+      return { skipped: `${drvm} has gained or lost a slice on ${to} meanwhile` };
     const { operationId } = context;
     const moved =
       step.merges || step.isPart
@@ -130,7 +130,7 @@ export class PlanSlices {
       output,
       settle: async (tx) => {
         await noteMove(tx, step, { drained, operationId, position });
-        const text = `${isWhole(step) ? '' : 'a part of '}the slice of ${drvm} went from ${from} to ${to}: ${step.reason}`;
+        const text = `${isWhole(step) ? '' : 'a part of '}the slice of ${drvm} moved from ${from} to ${to}: ${step.reason}`;
         await recordEvent(tx, {
           kind: step.action === 'move-slice' ? 'slice.moved' : 'slice.rebuilt',
           tenantId: row.tenantId,
@@ -205,7 +205,7 @@ export class PlanSlices {
       where: { drvmId_nodeId: { drvmId, nodeId: toId } },
     });
     if (slice && same(guaranteedOf(slice), aim.guaranteed)) return;
-    throw new DrvsError('StateConflict', `what ${drvm} has on ${to} was changed meanwhile`, {
+    throw new DrvsError('StateConflict', `the slice of ${drvm} on ${to} was changed meanwhile`, {
       hint: 'Plan again.',
     });
   }

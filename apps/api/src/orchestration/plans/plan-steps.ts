@@ -26,17 +26,17 @@ export function planSteps(work: readonly ClusterPlanStep[]): ApplyStep[] {
   });
   const last = Math.max(-1, ...steps.map(({ phase }) => phase));
   const conclusion = { position: work.length, phase: last + 1, slice: null, work: null };
-  return [...steps, { ...conclusion, action: 'conclude', name: 'sum up what was done' }];
+  return [...steps, { ...conclusion, action: 'conclude', name: 'summarize the results' }];
 }
 
 function namedStep(work: ClusterPlanStep): { action: PlanAction; name: string } {
   switch (work.action) {
     case 'cordon':
-      return { action: 'cordon', name: `close ${work.node} to what is new` };
+      return { action: 'cordon', name: `cordon ${work.node}` };
     case 'uncordon':
-      return { action: 'open', name: `open ${work.node}` };
+      return { action: 'open', name: `uncordon ${work.node}` };
     case 'remove-node':
-      return { action: 'remove-node', name: `remove ${work.node} for good` };
+      return { action: 'remove-node', name: `remove ${work.node} permanently` };
     case 'power-off':
       return { action: 'switch', name: `switch ${work.node} off` };
     case 'power-on':
@@ -52,9 +52,9 @@ function namedStep(work: ClusterPlanStep): { action: PlanAction; name: string } 
     }
     case 'rebuild-slice': {
       const { drvm, from, to } = work;
-      return { action: 'move-slice', name: `make the slice of ${drvm} on ${from} anew on ${to}` };
+      return { action: 'move-slice', name: `rebuild the slice of ${drvm} from ${from} on ${to}` };
     }
     case 'resize-slice':
-      return { action: 'change-slice', name: `change what ${work.drvm} holds on ${work.node}` };
+      return { action: 'change-slice', name: `change the limits of ${work.drvm} on ${work.node}` };
   }
 }

@@ -54,7 +54,7 @@ export class PlannerSettings {
       await settingRepository.put(tx, KEY, after as unknown as Prisma.InputJsonObject);
       await recordEvent(tx, {
         kind: 'policy.changed',
-        text: `${actorLabel(actor)} changed what the planners go by`,
+        text: `${actorLabel(actor)} changed the planner settings`,
         data: { by: actorLabel(actor) },
       });
       await this.audit.append(tx, actor, 'policy.change', 'policy/planner', null, {

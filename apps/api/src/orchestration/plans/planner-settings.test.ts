@@ -61,17 +61,17 @@ describe('what the planners go by', () => {
   test('is refused where several quiet windows leave no time, or what acts by itself may never act', () => {
     const only = window('only', '22:00', '04:00');
     const halves = [window('quiet', '21:00', '01:00'), window('quiet', '01:00', '05:00')];
-    expect(() => change({ windows: [only, ...halves] })).toThrow('all of that is quiet');
+    expect(() => change({ windows: [only, ...halves] })).toThrow('cover all of that time');
     change({ windows: [only, halves[0]] });
     const always = [window('quiet', '00:00', '12:00'), window('quiet', '12:00', '00:00')];
     change({ windows: always });
     expect(() => change({ modes: { balance: 'automatic' }, windows: always })).toThrow(
-      'every minute of the week',
+      'cover the whole week',
     );
     const week = ['mon', 'tue', 'wed', 'thu', 'fri', 'sat'];
     change({ modes: { balance: 'automatic' }, windows: [window('quiet', '00:00', '00:00', { days: week })] });
     expect(() => change({ modes: { balance: 'automatic' }, policy: { movesPerHourPerNode: 0 } })).toThrow(
-      'no move is allowed',
+      'moves per hour is 0',
     );
     expect(() => change({ modes: { consolidate: 'automatic', power: 'off' } })).toThrow('wake them again');
     for (const policy of [

@@ -99,14 +99,14 @@ function requireSense(kept: Pick<KeptSettings, 'modes'>, { movesPerHourPerNode }
   if (modeOf(kept, 'balance') === 'automatic' && movesPerHourPerNode === 0) {
     throw contradiction(
       'movesPerHourPerNode',
-      'balance acts by itself, and no move is allowed in any hour',
+      'balance is automatic, but the limit of moves per hour is 0',
       'Let it move something (movesPerHourPerNode=4), or set balance=manual.',
     );
   }
   if (modeOf(kept, 'consolidate') === 'automatic' && modeOf(kept, 'power') === 'off') {
     throw contradiction(
       'modes.power',
-      'consolidate switches nodes off by itself, and plans that would wake them again are switched off',
+      'consolidate switches nodes off automatically, but plans that would wake them again are switched off',
       'Set power=automatic, or consolidate=manual.',
     );
   }
@@ -153,7 +153,7 @@ function requirePossible(kept: Pick<KeptSettings, 'modes' | 'windows'>): void {
     if (isLeft) continue;
     throw contradiction(
       'windows',
-      `${only.kinds.join(', ')} may run only from ${only.from} to ${only.to}, and all of that is quiet`,
+      `${only.kinds.join(', ')} may run only from ${only.from} to ${only.to}, but quiet windows cover all of that time`,
       'Make the quiet window shorter, or the other one longer.',
     );
   }
@@ -163,7 +163,7 @@ function requirePossible(kept: Pick<KeptSettings, 'modes' | 'windows'>): void {
     if (![...zones].some((zone) => quietOf(kind, zone).every((minute) => minute === 1))) continue;
     throw contradiction(
       'windows',
-      `${kind} acts by itself, and every minute of the week is quiet`,
+      `${kind} is automatic, but quiet windows cover the whole week`,
       `Leave some time, or set ${kind}=manual.`,
     );
   }

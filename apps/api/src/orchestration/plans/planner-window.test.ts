@@ -44,7 +44,9 @@ describe('a window', () => {
   test('of quiet wins over one in which it may be', () => {
     const exams = { ...night, effect: 'quiet' as const, from: '23:00', to: '23:59' };
     expect(quietBecause([night], 'consolidate', FRIDAY_NIGHT)).toBeNull();
-    expect(quietBecause([night], 'consolidate', FRIDAY_NIGHT - 2 * HOUR_MS)).toContain('not its time');
+    expect(quietBecause([night], 'consolidate', FRIDAY_NIGHT - 2 * HOUR_MS)).toContain(
+      'outside its allowed windows',
+    );
     expect(quietBecause([night, exams], 'consolidate', FRIDAY_NIGHT + HOUR_MS / 2 + 1)).toContain('quiet');
     expect(quietBecause([night, exams], 'balance', FRIDAY_NIGHT - 2 * HOUR_MS)).toBeNull();
   });

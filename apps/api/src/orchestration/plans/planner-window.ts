@@ -14,10 +14,10 @@ export function quietBecause(
 ): string | null {
   const own = windows.filter(({ kinds }) => kinds.includes(kind));
   const quiet = own.find((window) => window.effect === 'quiet' && isInside(window, atMs));
-  if (quiet) return `it is quiet time (${describe(quiet)})`;
+  if (quiet) return `inside a quiet window (${describe(quiet)})`;
   const only = own.filter(({ effect }) => effect === 'only');
   if (only.length === 0 || only.some((window) => isInside(window, atMs))) return null;
-  return `it is not its time (${only.map(describe).join('; ')})`;
+  return `outside its allowed windows (${only.map(describe).join('; ')})`;
 }
 
 /**

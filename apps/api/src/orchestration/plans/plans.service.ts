@@ -134,8 +134,8 @@ export class PlansService {
         throw new DrvsError(
           'StateConflict',
           why.length === 0
-            ? `${name} breaks none of its rules: there is nothing to mend`
-            : `${name} cannot be mended now: ${why.join('; ')}`,
+            ? `${name} breaks none of its rules: there is nothing to fix`
+            : `the rule violations of ${name} cannot be fixed now: ${why.join('; ')}`,
           { hint: `See \`drvs drvm rules ${name}\`.`, details: { reasons: why } },
         );
       }
@@ -163,13 +163,9 @@ export class PlansService {
             }),
           );
     if (!operation) {
-      throw new DrvsError(
-        'StateConflict',
-        'The plan has not been carried out: there is nothing to take back',
-        {
-          hint: 'See `drvs plan list`.',
-        },
-      );
+      throw new DrvsError('StateConflict', 'The plan has not been carried out: there is nothing to undo', {
+        hint: 'See `drvs plan list`.',
+      });
     }
     if (operation.endedAt === null) {
       throw new DrvsError('StateConflict', 'The plan is still being carried out', {
@@ -518,8 +514,8 @@ async function requireFresh(tx: Transaction, row: Plan): Promise<void> {
     throw new DrvsError(
       'StaleGeneration',
       ageMs > 0
-        ? `The plan was made ${minutes} minutes ago; one is good for 10`
-        : `By the clock the plan is made in ${minutes} minutes: the clock was put back, and its age is not known`,
+        ? `The plan was made ${minutes} minutes ago; plans expire after 10 minutes`
+        : `The plan is dated ${minutes} minutes in the future: the clock was set back, so its age is unknown`,
       { hint: again },
     );
   }
@@ -598,7 +594,7 @@ async function requireUnclaimed(tx: Transaction, plan: ClusterPlanView): Promise
     select: { id: true, kind: true, subject: true },
   });
   if (!change) return;
-  throw new DrvsError('OperationUnderWay', `${change.kind} of ${change.subject} is under way`, {
+  throw new DrvsError('OperationUnderWay', `${change.kind} of ${change.subject} is in progress`, {
     hint: `Wait for it (\`drvs op wait ${change.id}\`), then plan again.`,
     details: { operation: change.id },
   });

@@ -72,7 +72,7 @@ export class PowerAdmin {
       const row = await powerRepository.lock(tx, node.id);
       requireGeneration(`the power of ${node.name}`, generation, row.generation);
       if (row.state === 'powering-off' || row.state === 'powering-on') {
-        throw new DrvsError('StateConflict', `${node.name} is ${row.state}; its driver is at work`, {
+        throw new DrvsError('StateConflict', `${node.name} is ${row.state}; its power driver is busy`, {
           hint: 'Wait until it has ended.',
         });
       }
@@ -96,7 +96,7 @@ export class PowerAdmin {
         kind: 'node.power-set',
         nodeId: node.id,
         node: node.name,
-        text: `${actorLabel(actor)} set how ${node.name} is switched: ${driver}`,
+        text: `${actorLabel(actor)} configured the power driver of ${node.name}: ${driver}`,
         data: { by: actorLabel(actor), driver },
       });
       await this.audit.append(tx, actor, 'node.power-set', `node/${node.name}`, null, {
@@ -129,7 +129,7 @@ export class PowerAdmin {
     if (force !== undefined && force !== name) {
       throw new DrvsError(
         'InvalidInput',
-        `to switch ${name} off with what is on it, write its name, not "${force}"`,
+        `to force ${name} off while it is in use, give its name, not "${force}"`,
         {
           field: 'force',
           hint: 'What runs there stops. See `drvs node show`.',

@@ -20,7 +20,7 @@ const SHOWN_RUNS = 5;
 const MAX_SCHEDULES = 500;
 const Name = z
   .string()
-  .regex(/^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$/, 'a name is of a-z, 0-9 and -, 63 characters at most');
+  .regex(/^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$/, 'a name has at most 63 characters from a-z, 0-9 and -');
 const CRON_MAX = 200;
 
 export const NewSchedule = z.strictObject({
@@ -84,7 +84,7 @@ export class SchedulesService {
     return this.database.as(actor, async (tx) => {
       const count = await tx.schedule.count();
       if (count >= MAX_SCHEDULES) {
-        throw new DrvsError('StateConflict', `there are ${count} schedules, as many as there may be`, {
+        throw new DrvsError('StateConflict', `there are ${count} schedules, which is the limit`, {
           hint: 'Delete one: drvs schedule delete NAME',
         });
       }
@@ -245,7 +245,7 @@ export class SchedulesService {
   }
 
   async #missed(row: Schedule, dueMs: number): Promise<void> {
-    const detail = `its time ${new Date(dueMs).toISOString()} passed while nobody was there, and what is missed is not made up for`;
+    const detail = `the run due at ${new Date(dueMs).toISOString()} was missed while the scheduler was not running, and is skipped`;
     await this.database.system(async (tx) => {
       await tx.schedule.updateMany({
         where: { id: row.id },
