@@ -287,7 +287,7 @@ describe('a node that fell silent', () => {
       const asked = { name: 'nueva', tenant: 'physics', cpu: 0.1, memoryMiB: 192, nodes: ['n1'] };
       await expect(cluster.rest(admin, 'POST', 'drvms', asked)).rejects.toMatchObject({
         code: 'InsufficientResources',
-        message: expect.stringContaining('held out for coming and going'),
+        message: expect.stringContaining('cordoned for flapping'),
       });
     },
     TEST_MS,

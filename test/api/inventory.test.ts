@@ -198,7 +198,7 @@ describe('devices', () => {
     const made = (await create<{ drvm: DrvmView }>(small('a', gpu(1, ['large'])))).expect(202);
     expect(made.drvm.nodes.map(({ node }) => node)).toEqual(['node1']);
     expect((await create(small('b', gpu(1, ['large'])))).expect(422).detail).toContain(
-      '1 device gpu (large) asked for, 0 free',
+      '1 device gpu (large) requested, 0 free',
     );
     (await create(small('c', gpu(1)))).expect(202);
     await addDevice('node3', 'pci:1');
@@ -394,7 +394,7 @@ describe('candidates', () => {
     const far = (
       await create(small('far', { antiAffinity: ['first'], nodes: ['node2'], cpu: 0.1, memoryMiB: 200 }))
     ).expect(422);
-    expect(far.detail).toContain('taken by a DRVM that it is to be apart from');
+    expect(far.detail).toContain('excluded by anti-affinity');
     expect(
       (await create(small('both', { affinity: ['first'], antiAffinity: ['first'] }))).expect(400).field,
     ).toBe('antiAffinity');

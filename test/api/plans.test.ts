@@ -149,7 +149,7 @@ describe('a balance', () => {
     // It rests now: what has moved stays where it is for a while.
     expect((await plan({ kind: 'balance' })).steps).toEqual([]);
     const told = await database.unrestricted.event.findMany({ where: { kind: 'slice.moved' } });
-    expect(told.map(({ text }) => text)).toEqual([expect.stringContaining('processes fewer wait')]);
+    expect(told.map(({ text }) => text)).toEqual([expect.stringContaining('the run queue shrinks by')]);
   });
 
   test('is refused when it is old, when what it counts on has changed, and when the clock was put back', async () => {

@@ -270,7 +270,7 @@ describe('switching a node', () => {
     await drain();
     const refused = await ended(await turn('off'));
     expect(refused).toMatchObject({ state: 'failed', error: { code: 'PowerFailed' } });
-    expect(refused.error?.message).toContain('this agent may not switch its host off');
+    expect(refused.error?.message).toContain('this agent is not allowed to power off its host');
     // As a host does: it answers, and goes off a moment later.
     agent.shutdown = () => {
       setTimeout(() => void machine.press('off'), ANSWERED_MS);

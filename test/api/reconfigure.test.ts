@@ -241,7 +241,7 @@ describe('a resize is refused', () => {
     ]) {
       expect((await refused(body, 400)).code).toBe('InvalidInput');
     }
-    expect((await refused({ cpu: 0.06 }, 400)).detail).toContain('less than 2 slices of the least size');
+    expect((await refused({ cpu: 0.06 }, 400)).detail).toContain('less than 2 slices of the minimum size');
     expect(given(await show())).toEqual(given(before));
   });
 

@@ -299,7 +299,7 @@ describe('a DRVM of three nodes that keeps its home twice', () => {
     const at = (home + 1) % 3;
     drvm.signal(home, 'SIGSTOP');
     expect(await textOf('/out/scribe', at)).toBe(scribed(LINES));
-    expect(drvm.events.findLast(({ kind }) => kind === 'peer.lost')!.text).toMatch(/no node hears it/);
+    expect(drvm.events.findLast(({ kind }) => kind === 'peer.lost')!.text).toMatch(/no node can reach it/);
     await drvm.kill(home);
     await drvm.startContainer(home);
   }, 90_000);

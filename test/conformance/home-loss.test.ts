@@ -168,7 +168,7 @@ describe('containers are killed or stopped while home moves', () => {
       () => 'moved',
       (error: Error) => error.message,
     );
-    expect(await moving).toMatch(/home stays on/);
+    expect(await moving).toMatch(/the primary stays on/);
     drvm.signal(to, 'SIGCONT');
     expect(await settled()).toEqual(before);
     expect(await expectWholeOrTold(pid)).toBe('whole');

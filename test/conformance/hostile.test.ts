@@ -78,7 +78,7 @@ describe('a DRVM of two small nodes, with hostile programs', () => {
     'one signal to %s, from a new console, ends a %s that has taken all memory',
     async (_whom, name, kill) => {
       const pid = await drvm.startScript(`su ana -c 'on node2 ${name} & on node1 ${name}'`);
-      await isNamed(pid, /may start no more/);
+      await isNamed(pid, /cannot start more processes/);
       expect(await atConsole(`echo "seen $(ps | grep -c ${name})"; ${kill(pid)}`)).toMatch(/seen \d\d+/);
       await isEmpty();
     },

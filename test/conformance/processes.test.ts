@@ -162,7 +162,7 @@ describe('processes of a DRVM over three nodes', () => {
     ].entries() as IterableIterator<[number, [number, string]]>) {
       await drvm.call('process.migrate', { pid, to, requestKey: `pair-${round}` }).catch((error: Error) => {
         // On a fast machine the two may be done by then.
-        expect(error.message).toMatch(/has ended|ended already/);
+        expect(error.message).toMatch(/has ended|already exited/);
       });
     }
     expect(await drvm.call('process.wait', { pid: client })).toMatchObject({ exitCode: 0 });

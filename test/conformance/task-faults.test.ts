@@ -91,7 +91,7 @@ async function suffer(task: string, faults: Faults, recover: () => Promise<strin
       await fault();
       if (reason !== null) await drvm.until(() => restarts().some(({ text }) => reason.test(text)));
       const outcome = await recover();
-      expect(drvm.events.filter(({ text }) => /^(PM|VFS) was started/.test(text))).toEqual([]);
+      expect(drvm.events.filter(({ text }) => /^(PM|VFS) was restarted/.test(text))).toEqual([]);
       results.push(`${task}, ${kind}: ${restarts().length > 0 ? 'restarted' : 'unnoticed'}, ${outcome}`);
     }
   }
@@ -152,9 +152,9 @@ async function suffer(task: string, faults: Faults, recover: () => Promise<strin
         'crash afterwards': [atMessage(crashAfter), /injected/],
         hang: [
           atMessage((_work, streams) => void Reflect.set(streams, 'receive', () => {})),
-          /did not answer/,
+          /did not respond/,
         ],
-        nonsense: [() => inject(StreamEnd.prototype, 'take', babble, moment()), /nonsense/],
+        nonsense: [() => inject(StreamEnd.prototype, 'take', babble, moment()), /invalid reply/],
         garbage: [() => inject(StreamEnd.prototype, 'take', corrupt, moment()), null],
       },
       recover,
@@ -185,7 +185,7 @@ test(
         hang: [
           () =>
             inject(Nodes.prototype, 'responsive', () => [{ index: 0, systask: () => new Promise(() => {}) }]),
-          /did not answer/,
+          /did not respond/,
         ],
         nonsense: [
           atStep(() => [
@@ -198,7 +198,7 @@ test(
               [random.pick(['pid', 'from', 'to', 'gainMs'])]: -777_777,
             },
           ]),
-          /nonsense/,
+          /invalid reply/,
         ],
         garbage: [atStep(corrupt), null],
       },

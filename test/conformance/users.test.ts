@@ -35,7 +35,7 @@ describe('the users of a DRVM over two nodes', () => {
     const nested = 'migrate $$ node2; (echo one; (echo two); true); true';
     expect(await as('eva', nested)).toMatch(/^one\n.*cannot fork: Resource temporarily unavailable$/);
     expect(drvm.events.findLast(({ kind }) => kind === 'process.limited')?.text).toMatch(
-      /has 4 processes, and may have 4/,
+      /has 4 processes; the limit is 4/,
     );
     expect(await as('ana', nested)).toBe('one\ntwo');
     await run('pkill -u eva');
@@ -61,7 +61,7 @@ describe('the users of a DRVM over two nodes', () => {
     expect(await as('ana', 'on node2 large')).toMatch(/Resource temporarily unavailable/);
     const { pid } = (await large()).find(({ node }) => node === 'node1')!;
     await expect(drvm.call('process.migrate', { pid, to: 'node2', requestKey: 'quota' })).rejects.toThrow(
-      /its user may have 32 MiB/,
+      /its user is limited to 32 MiB/,
     );
     await run('rm /etc/limits.conf; pkill -u ana');
     await drvm.until(async () => (await drvm.call('process.list', {})).length === 0);

@@ -49,7 +49,9 @@ describe('plans over a running cluster', () => {
     );
     const dry = await stack.drvs('plan', 'balance');
     expect(dry).toMatchObject({ code: 0 });
-    expect(dry.stdout).toMatch(/move .*reactor\/\d+ .*primes.* node2 -> node[13] .* processes fewer wait/);
+    expect(dry.stdout).toMatch(
+      /move .*reactor\/\d+ .*primes.* node2 -> node[13] .* the run queue shrinks by/,
+    );
     expect(dry.stdout).toMatch(/Nothing has been done/);
     expect([...(await places()).values()]).toEqual(['node2', 'node2']);
 
@@ -93,7 +95,7 @@ describe('plans over a running cluster', () => {
     );
     expect(placed.steps.map(({ node }) => node).sort()).toEqual(['node1', 'node3']);
     expect(placed.rejected).toEqual([
-      { what: 'node2', rule: 'cordoned', reason: expect.stringMatching(/drained and takes nothing new/) },
+      { what: 'node2', rule: 'cordoned', reason: expect.stringMatching(/drained and accepts no new work/) },
     ]);
 
     const restored = await stack.json<PlanOutcome>('node', 'restore', 'node2');
@@ -139,7 +141,7 @@ describe('plans over a running cluster', () => {
       code: 0,
       stdout: expect.stringMatching(/node2 +not-apart +alumno-1 is there too/),
     });
-    expect((await stack.drvs('plan', 'balance')).stdout).toContain('breaks a rule on node2');
+    expect((await stack.drvs('plan', 'balance')).stdout).toContain('violates a placement rule on node2');
     await stack.json('plan', 'balance', '--apply');
     expect(await stack.json('drvm', 'rules', 'alumno-2')).toMatchObject({
       antiAffinity: ['alumno-1'],

@@ -49,7 +49,7 @@ export class AgentPeer {
   };
   /** Switches the host off, where it is let. */
   shutdown: () => void | Promise<void> = () => {
-    throw new DrvsError('StateConflict', 'this agent may not switch its host off');
+    throw new DrvsError('StateConflict', 'this agent is not allowed to power off its host');
   };
   /** The result of a probe of another node. Their addresses are made up, so none is dialled. */
   witness = async (target: { host: string; port: number }): Promise<WitnessMark> => ({

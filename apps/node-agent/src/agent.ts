@@ -136,7 +136,7 @@ export class Agent {
   /** Takes up the containers and stays connected to the API. Returns when `leave` was called. */
   async run(): Promise<void> {
     const { enforcement, offered } = this.#inventory;
-    this.log.info({ version: AGENT_VERSION, offered, enforcement }, 'agent starts');
+    this.log.info({ version: AGENT_VERSION, offered, enforcement }, 'agent starting');
     await this.supervisor.open();
     // Containers first: they must be up again also where the API is not to be reached.
     await this.membership.resume();
@@ -231,7 +231,7 @@ export class Agent {
     if (enrolToken === undefined) {
       throw new DrvsError('NotAuthenticated', `node ${nodeName} is not enrolled yet`, {
         field: 'DRVS_ENROL_TOKEN',
-        hint: 'Make a one-time token with `drvs node enroll-token` and start the agent with DRVS_ENROL_TOKEN.',
+        hint: 'Create a one-time token with `drvs node enroll-token` and start the agent with DRVS_ENROL_TOKEN.',
       });
     }
     return this.#enrol(enrolToken);
@@ -364,7 +364,7 @@ export class Agent {
         await work();
       } catch (error) {
         // A file of the kernel that cannot be read just now must not end the agent.
-        this.log.error({ err: error }, 'measuring failed');
+        this.log.error({ err: error }, 'measurement failed');
       }
     }
   }

@@ -90,7 +90,7 @@ const flagOf = (name: string): string =>
 
 const USAGE = `node apps/node-agent/dist/main.js [run | stop-containers] [--FLAG VALUE …]
 
-  run               look after this node (the default)
+  run               supervise this node (the default)
   stop-containers   stop the containers that an agent left running; the next agent starts them again
 
 ${NAMES.map((name) => `  --${flagOf(name).padEnd(20)} ${name}`).join('\n')}
@@ -123,7 +123,7 @@ export function parseConfig(args: readonly string[], environment: NodeJS.Process
   if (!result.success) {
     const issue = result.error.issues[0];
     const name = String(issue?.path[0]);
-    throw new DrvsError('InvalidInput', `${name} (--${flagOf(name)}) is not usable: ${issue?.message}`, {
+    throw new DrvsError('InvalidInput', `${name} (--${flagOf(name)}) is invalid: ${issue?.message}`, {
       field: name,
       hint: USAGE,
     });

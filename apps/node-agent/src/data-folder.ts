@@ -34,7 +34,7 @@ export class DataFolder {
     try {
       mkdirSync(path, { recursive: true, mode: 0o711 });
     } catch (error) {
-      throw new DrvsError('InvalidInput', `the data folder cannot be made: ${(error as Error).message}`, {
+      throw new DrvsError('InvalidInput', `the data folder cannot be created: ${(error as Error).message}`, {
         field: 'DRVS_DATA',
         hint: 'Name a folder that this user can write.',
       });

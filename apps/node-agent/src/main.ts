@@ -33,7 +33,7 @@ async function main(): Promise<void> {
   );
   if (config.command === 'stop-containers') await agent.stopContainers(STOP_GRACE_MS);
   else await agent.run();
-  log.info('agent ends');
+  log.info('agent exiting');
   await data.close();
 }
 

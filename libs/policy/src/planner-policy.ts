@@ -118,26 +118,26 @@ export function plannerPolicy(changes: Partial2<PlannerPolicy> = {}): PlannerPol
   const contradiction = (field: string, message: string): DrvsError =>
     new DrvsError('InvalidInput', `the policy contradicts itself: ${message}`, {
       field,
-      hint: 'Change these values together, or put one back to its default (`drvs policy set NAME=`).',
+      hint: 'Change these values together, or reset one to its default (`drvs policy set NAME=`).',
     });
   const { coldUtilisation, targetUtilisation, hotUtilisation, balance, power, migration, reallocate } =
     policy;
   if (!(coldUtilisation < targetUtilisation && targetUtilisation < hotUtilisation)) {
     throw contradiction(
       'targetUtilisation',
-      `cold ${coldUtilisation}, target ${targetUtilisation} and hot ${hotUtilisation} must rise in this order`,
+      `cold ${coldUtilisation}, target ${targetUtilisation} and hot ${hotUtilisation} must be in ascending order`,
     );
   }
   if (power.headroomLeast >= power.headroomKept) {
     throw contradiction(
       'power.headroomLeast',
-      `nodes are woken below ${power.headroomLeast} free, which must be less than the ${power.headroomKept} that is kept`,
+      `nodes are powered on below a headroom of ${power.headroomLeast}, which must be less than the ${power.headroomKept} that is kept`,
     );
   }
   if (power.headroomKept >= 1) {
     throw contradiction(
       'power.headroomKept',
-      'all of the cluster is to stay free, so nothing could ever be switched off',
+      'the whole cluster would have to stay free, so no node could ever be powered off',
     );
   }
   for (const [field, value] of [
@@ -159,7 +159,7 @@ interface Tree {
 
 function merge(defaults: Tree, changes: Tree, path: string): Tree {
   if (typeof changes !== 'object' || changes === null || Array.isArray(changes)) {
-    throw new DrvsError('InvalidInput', `${path === '' ? 'a policy' : path} is an object of named values`, {
+    throw new DrvsError('InvalidInput', `${path === '' ? 'a policy' : path} must be an object`, {
       ...(path === '' ? {} : { field: path }),
     });
   }
@@ -170,7 +170,7 @@ function merge(defaults: Tree, changes: Tree, path: string): Tree {
     if (usual === undefined) {
       throw new DrvsError('InvalidInput', `a policy has no ${field}`, {
         field,
-        hint: `There are ${Object.keys(defaults).join(', ')}.`,
+        hint: `Valid names are ${Object.keys(defaults).join(', ')}.`,
       });
     }
     if (value === undefined) continue;
@@ -182,14 +182,14 @@ function merge(defaults: Tree, changes: Tree, path: string): Tree {
     if (typeof value !== 'number' || !(value >= 0 && value <= most)) {
       throw new DrvsError(
         'InvalidInput',
-        `${field} is a number from 0 to ${most}, not ${JSON.stringify(value)}`,
+        `${field} must be a number from 0 to ${most}, not ${JSON.stringify(value)}`,
         { field, hint: `The default is ${usual}.` },
       );
     }
     if (WHOLE.has(name) && !Number.isInteger(value)) {
-      throw new DrvsError('InvalidInput', `${field} is a whole number, not ${value}`, {
+      throw new DrvsError('InvalidInput', `${field} must be a whole number, not ${value}`, {
         field,
-        hint: `${Math.floor(value)} or ${Math.ceil(value)} would do.`,
+        hint: `Use ${Math.floor(value)} or ${Math.ceil(value)}.`,
       });
     }
     merged[name] = value;

@@ -56,12 +56,13 @@ export function parseChanges(words: readonly string[]): PolicyChange {
     const value = word.slice(at + 1);
     if ((PLANNER_KINDS as readonly string[]).includes(name)) {
       const mode = PLANNER_MODES.find((known) => known === value);
-      if (mode === undefined) throw usage(`${name} is one of ${PLANNER_MODES.join(', ')}, not "${value}"`);
+      if (mode === undefined)
+        throw usage(`${name} must be one of ${PLANNER_MODES.join(', ')}, not "${value}"`);
       change.modes = { ...change.modes, [name]: mode };
       continue;
     }
     const number = value === '' ? null : Number(value);
-    if (number !== null && !Number.isFinite(number)) throw usage(`${name} is a number, not "${value}"`);
+    if (number !== null && !Number.isFinite(number)) throw usage(`${name} must be a number, not "${value}"`);
     const [group, inner] = name.split('.', 2) as [string, string | undefined];
     const before = change.policy?.[group];
     change.policy = {

@@ -169,7 +169,7 @@ async function changeOf(shell: Shell, options: SetOptions): Promise<PowerChange>
     body.secret = { environment: lines(await secretText(shell, options.envFile)) };
   if (options.automatic !== undefined) {
     if (!/^(yes|no)$/.test(options.automatic))
-      throw usage('--automatic is yes or no', 'Write --automatic no.');
+      throw usage('--automatic must be yes or no', 'Write --automatic no.');
     body.automatic = options.automatic === 'yes';
   }
   return body;

@@ -78,7 +78,7 @@ function render(report: ProtocolSimulationReport): string {
 function wholeNumber(option: string, word: string, min: number, max: number): number {
   const value = Number(word);
   if (!/^\d{1,16}$/.test(word) || value < min || value > max) {
-    throw usage(`${option} is a whole number from ${min} to ${max}, not ${word}`);
+    throw usage(`${option} must be a whole number from ${min} to ${max}, not ${word}`);
   }
   return value;
 }

@@ -66,7 +66,7 @@ export function registerQuarantine(program: Command, shell: Shell): void {
     .option('-y, --yes', 'do not ask for confirmation')
     .action(async (drvm: string, { node, yes }: { node?: string; yes?: boolean }) => {
       await shell.confirm(
-        `Erase what is quarantined of ${drvm} on ${node ?? 'all nodes'}? It may be the only copy of its files.`,
+        `Erase the quarantined copies of ${drvm} on ${node ?? 'all nodes'}? It may be the only copy of its files.`,
         yes,
       );
       const erased = await shell.api.post('/quarantine/{drvm}/purge', { drvm, body: { node } });

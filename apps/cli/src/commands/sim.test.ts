@@ -82,6 +82,6 @@ describe('a simulated day', () => {
   test('refuses amounts that are none', async () => {
     expect((await day('--nodes', '-5')).code).toBe(2);
     expect((await day('--seed', '1.5')).code).toBe(2);
-    expect((await day('--nodes', '0')).stderr).toContain('nodes is a whole number from 1 to 20000');
+    expect((await day('--nodes', '0')).stderr).toContain('nodes must be a whole number from 1 to 20000');
   });
 });

@@ -51,7 +51,7 @@ export function registerSim(program: Command, shell: Shell): void {
 }
 
 function wholeNumber(option: string, word: string): number {
-  if (!/^\d{1,10}$/.test(word)) throw usage(`${option} is a whole number, not ${word}`);
+  if (!/^\d{1,10}$/.test(word)) throw usage(`${option} must be a whole number, not ${word}`);
   return Number(word);
 }
 
@@ -63,9 +63,10 @@ async function traceOf(
   const { TRACE_FORMATS } = await import('@drvs/policy');
   const format = TRACE_FORMATS.find((name) => name === traceFormat) ?? null;
   if (traceFormat !== undefined && format === null)
-    throw usage(`--trace-format is one of ${TRACE_FORMATS.join(', ')}, not ${traceFormat}`);
+    throw usage(`--trace-format must be one of ${TRACE_FORMATS.join(', ')}, not ${traceFormat}`);
   const share = Number(traceShare);
-  if (!(share > 0 && share <= 1)) throw usage(`--trace-share is above 0 and at most 1, not ${traceShare}`);
+  if (!(share > 0 && share <= 1))
+    throw usage(`--trace-share must be above 0 and at most 1, not ${traceShare}`);
   const fromHours = wholeNumber('--trace-from', traceFrom);
   return readTrace(path, { format, fromHours, hours, share, seed });
 }
@@ -121,8 +122,8 @@ function render(report: DayReport): string {
     `${nodes} nodes, ${virtualSeconds / 3600} hours, seed ${seed}: ${drvms.residents} DRVMs all day, ${drvms.batches} batches, ${failures} nodes fail\n`,
     trace ? `load of a trace (${trace.format}, ${trace.lines} lines, ${trace.unused} unused)\n\n` : '\n',
     renderTable(head, rows),
-    '\nUSED of the nodes that were on; DELIVERED of the CPU wanted up to ceilings; MISSED vCPU hours within guarantees;\n',
-    'MOVES of slices and of processes; BATCHES placed and refused.\n',
+    '\nUSED: of the nodes that were on; DELIVERED: of CPU demand up to ceilings; MISSED: vCPU hours within guarantees;\n',
+    'MOVES: of slices and of processes; BATCHES: placed and rejected.\n',
     ...violations.map((violation) => `violation: ${violation}\n`),
   ].join('');
 }

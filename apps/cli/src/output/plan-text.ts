@@ -88,7 +88,7 @@ export function renderMoves(outcome: PlanOutcome): string {
   const lines = [
     ...slices.map(({ drvm, from, to, processes, bytes, pauseMs, home }) => {
       const inside = `${processes} process${processes === 1 ? '' : 'es'}`;
-      return `${drvm} moved from ${from} to ${to}: ${inside}, ${formatBytes(bytes)}, longest pause ${pauseMs.toFixed(1)} ms${home ? ', its servers and files too' : ''}`;
+      return `${drvm} moved from ${from} to ${to}: ${inside}, ${formatBytes(bytes)}, longest pause ${pauseMs.toFixed(1)} ms${home ? ', including the primary' : ''}`;
     }),
     ...moved.map(
       ({ drvm, pid, from, to, bytes, pauseMs }) =>
@@ -96,7 +96,7 @@ export function renderMoves(outcome: PlanOutcome): string {
     ),
     ...resized.map(
       ({ drvm, node, before, after }) =>
-        `${drvm} holds ${formatCpu(after.cpu)} vCPU and ${formatMiB(after.memoryMiB)} on ${node} (${formatCpu(before.cpu)} and ${formatMiB(before.memoryMiB)} before)`,
+        `${drvm} now has ${formatCpu(after.cpu)} vCPU and ${formatMiB(after.memoryMiB)} on ${node} (${formatCpu(before.cpu)} and ${formatMiB(before.memoryMiB)} before)`,
     ),
     ...nodes.flatMap(({ node, change }) =>
       change === 'closed' || change === 'opened' ? [] : [`${node} is ${change}`],

@@ -71,8 +71,7 @@ export async function keepDemo(api: ApiClient, program: string): Promise<void> {
 }
 
 async function startProgram(api: ApiClient, program: string): Promise<{ pid: number; node: string }> {
-  if (!existsSync(program))
-    throw new Failure('NotFound', `the demonstration program ${program} is not built`);
+  if (!existsSync(program)) throw new Failure('NotFound', `the demo program ${program} is not built`);
   const path = await new Uploads(api, DEMO_ID).add(() => createReadStream(program), '.wasm');
   return api.post('/drvms/{drvm}/processes', {
     drvm: DEMO_ID,

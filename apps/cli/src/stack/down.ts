@@ -141,7 +141,7 @@ export async function assertPurgeable(folder: DataFolder): Promise<void> {
   }
   const entries = readdirSync(folder.root);
   if (entries.length === 0 || existsSync(folder.stackFile) || existsSync(folder.secrets)) return;
-  throw new Failure('NotADataFolder', `${folder.root} is not the data folder of a DRVS: nothing is removed`, {
+  throw new Failure('NotADataFolder', `${folder.root} is not a DRVS data folder: nothing is removed`, {
     hint: 'Name the folder that was given to `up`: --data DIR.',
   });
 }

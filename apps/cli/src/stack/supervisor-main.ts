@@ -58,5 +58,5 @@ for (const signal of ['SIGTERM', 'SIGINT', 'SIGHUP'] as const) {
       );
   });
 }
-say(`looks after ${parts.map(({ name }) => name).join(', ')}`);
+say(`supervising ${parts.map(({ name }) => name).join(', ')}`);
 await supervisor.run();

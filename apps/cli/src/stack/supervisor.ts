@@ -100,7 +100,7 @@ class Keeper {
   async #once(adopted: ProcessIdentity | null): Promise<string> {
     let ended: string | null = null;
     let identity = adopted ?? this.part.find?.() ?? null;
-    if (identity) this.say(`${this.part.name} runs already (pid ${identity.pid}): taken up`);
+    if (identity) this.say(`${this.part.name} is already running (pid ${identity.pid}): adopted`);
     else {
       this.#set('starting', 'it is starting', null);
       let launch: Awaited<ReturnType<Part['launch']>>;
@@ -210,7 +210,8 @@ class Keeper {
   }
 }
 
-const waitsFor = (part: Part): string => (part.after.length > 0 ? `waits for ${part.after.join(', ')}` : '');
+const waitsFor = (part: Part): string =>
+  part.after.length > 0 ? `waiting for ${part.after.join(', ')}` : '';
 
 /** Ends one part, whoever started it. */
 export async function stopPart(

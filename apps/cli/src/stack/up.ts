@@ -130,7 +130,7 @@ async function upLocked(
       await writeStack(folder, stack);
     }
     if (!isInitialised(wanted)) {
-      shell.note('making the PostgreSQL cluster');
+      shell.note('creating the PostgreSQL cluster');
       await initialise(program, wanted, folder.databasePasswordFile);
     }
   }
@@ -490,7 +490,7 @@ async function finish(
     await waitForDrvms(shell, api, progress);
     if (options.demo && stack.demo === null) {
       await makeDemo(api, stack.nodes.length, programs(root).demo, (text, fraction) =>
-        progress.show(`demonstration: ${text}`, fraction),
+        progress.show(`demo: ${text}`, fraction),
       );
       await writeStack(folder, { ...stack, demo: { drvm: DEMO_DRVM, tenant: DEMO_TENANT } });
       await waitForDrvms(shell, api, progress);

@@ -76,7 +76,7 @@ export class Channel {
         log.error(
           { reason, apiUrl, retryMs: delayMs },
           'the API does not accept this node: its credential is revoked or the node was removed, or the database is older than it. ' +
-            'Containers go on running. Restart the agent with a new DRVS_ENROL_TOKEN (`drvs node enroll-token`).',
+            'Containers keep running. Restart the agent with a new DRVS_ENROL_TOKEN (`drvs node enroll-token`).',
         );
       } else log.warn({ reason, apiUrl, retryMs: delayMs }, 'not connected to the API');
       await sleep(delayMs, undefined, { signal: aborted }).catch(() => {});
@@ -87,7 +87,7 @@ export class Channel {
   async #connection(aborted: AbortSignal): Promise<string> {
     const peer = await this.#open();
     const ended = new Promise<string>((resolve) => peer.onClosed(resolve));
-    const onAbort = () => peer.close('the agent goes');
+    const onAbort = () => peer.close('the agent is shutting down');
     aborted.addEventListener('abort', onAbort, { once: true });
     if (aborted.aborted) onAbort();
     this.#peer = peer;
@@ -124,7 +124,9 @@ export class Channel {
         response.destroy();
         const wasRefused = statusCode === 401 || statusCode === 403;
         reject(
-          wasRefused ? new Refused(`answered ${statusCode}`) : new Error(`the API answered ${statusCode}`),
+          wasRefused
+            ? new Refused(`status ${statusCode}`)
+            : new Error(`the API returned status ${statusCode}`),
         );
       });
     });

@@ -238,7 +238,7 @@ export class Membership {
     } catch (error) {
       log.warn(
         { err: error, port: kept.port },
-        'the port for other agents is taken: the API is told another one',
+        'the membership port is in use: reporting another one to the API',
       );
       return;
     }

@@ -241,6 +241,6 @@ export class RosterKeeper {
   }
 
   #warn(error: unknown): void {
-    this.options.log.warn({ err: error }, 'the roster of the cluster cannot be stored here: check the disk');
+    this.options.log.warn({ err: error }, 'the cluster roster cannot be saved: check the disk');
   }
 }

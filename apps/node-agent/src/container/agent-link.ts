@@ -93,7 +93,7 @@ export class AgentLink {
   }
 
   close(): void {
-    for (const agent of [...this.#agents]) agent.close('the container ends');
+    for (const agent of [...this.#agents]) agent.close('the container is exiting');
     this.#server.close();
   }
 
@@ -104,7 +104,7 @@ export class AgentLink {
       if (agent) return agent;
       await sleep(WAIT_STEP_MS);
     }
-    throw new DrvsError('NodeUnreachable', "this node's agent is not there, and new programs need it", {
+    throw new DrvsError('NodeUnreachable', "this node's agent is not running, and new programs need it", {
       hint: 'Start the agent of this node. Programs that have run here before start without it.',
     });
   }

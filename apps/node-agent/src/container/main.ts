@@ -88,7 +88,7 @@ async function run(files: Files): Promise<void> {
     const answer = await container.call(method, params, context);
     if (method === 'container.update') rotate(ContainerSpec.parse(params));
     // Answered first, ended then: the agent's call must not end with the connection.
-    if (method === 'container.stop') setTimeout(() => end(CONTAINER_EXIT.done, 'stopped as asked'), 50);
+    if (method === 'container.stop') setTimeout(() => end(CONTAINER_EXIT.done, 'stopped on request'), 50);
     return answer;
   });
   const container = createContainer({
@@ -128,9 +128,12 @@ async function run(files: Files): Promise<void> {
   process.on('unhandledRejection', failed);
   process.on(
     'SIGTERM',
-    () => void stop(TERM_GRACE_MS, CONTAINER_EXIT.done, 'ended by SIGTERM').catch(failed),
+    () => void stop(TERM_GRACE_MS, CONTAINER_EXIT.done, 'terminated by SIGTERM').catch(failed),
   );
-  process.on('SIGINT', () => void stop(TERM_GRACE_MS, CONTAINER_EXIT.done, 'ended by SIGINT').catch(failed));
+  process.on(
+    'SIGINT',
+    () => void stop(TERM_GRACE_MS, CONTAINER_EXIT.done, 'terminated by SIGINT').catch(failed),
+  );
 
   await link.listen(files.socket);
   try {
@@ -142,7 +145,7 @@ async function run(files: Files): Promise<void> {
     end(
       CONTAINER_EXIT.unavailable,
       isPortTaken
-        ? `port ${port} on ${host}, kept for this DRVM, is used by another program: end that program`
+        ? `port ${port} on ${host}, reserved for this DRVM, is used by another program: stop that program`
         : `cannot start: ${message}`,
     );
   }

@@ -69,7 +69,7 @@ export class EnergyMeter {
       if (error || !(watts >= 0 && watts <= WATTS_MAX)) {
         this.log.warn(
           { program, reason: error?.message ?? `it printed ${JSON.stringify(stdout.slice(0, 80))}` },
-          'the meter gave no watts',
+          'the meter returned no power reading',
         );
         return;
       }

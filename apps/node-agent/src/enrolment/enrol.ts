@@ -34,7 +34,8 @@ export async function enrol(
   const code = problem.code && problem.code in ERROR_CODES ? (problem.code as ErrorCode) : 'NotAuthenticated';
   throw new EnrolmentRefused(code, message, {
     hint:
-      problem.hint ?? 'Make a new one-time token with `drvs node enroll-token` and start the agent with it.',
+      problem.hint ??
+      'Create a new one-time token with `drvs node enroll-token` and start the agent with it.',
   });
 }
 

@@ -51,8 +51,8 @@ async function checkCpu(clocks: Clocks): Promise<NodeCheckItem> {
     passed: wrong === 0,
     detail:
       wrong === 0
-        ? `${CPU_ROUNDS} digests computed, all of them right`
-        : `${wrong} of ${CPU_ROUNDS} digests came out wrong`,
+        ? `${CPU_ROUNDS} digests computed, all correct`
+        : `${wrong} of ${CPU_ROUNDS} digests were wrong`,
     figures: { mibPerSecond, wrong },
   };
 }
@@ -76,7 +76,7 @@ async function checkMemory(clocks: Clocks): Promise<NodeCheckItem> {
     detail:
       wrong === 0
         ? `${MEMORY_BLOCKS} MiB filled and read back as written`
-        : `${wrong} of ${MEMORY_BLOCKS} MiB did not keep what was written`,
+        : `${wrong} of ${MEMORY_BLOCKS} MiB did not read back as written`,
     figures: { mibPerSecond: perSecond(MEMORY_BLOCKS, clocks.steadyMs() - begun), wrong },
   };
 }
@@ -97,7 +97,7 @@ function checkDisk(folder: string, clocks: Clocks): NodeCheckItem {
     const passed = readFileSync(path).equals(written);
     const detail = passed
       ? `${DISK_BYTES >> 20} MiB written durably and read back`
-      : 'what was read back is not what was written';
+      : 'the data read back differs from the data written';
     return { name: 'disk', passed, detail, figures: { mibPerSecond } };
   } catch (error) {
     return { name: 'disk', passed: false, detail: (error as Error).message, figures: {} };
@@ -114,7 +114,7 @@ function checkClock(wallMs: number, steadyMs: number): NodeCheckItem {
     passed,
     detail: passed
       ? 'it ran steadily'
-      : `it jumped: ${Math.round(wallMs)} ms passed on it, ${Math.round(steadyMs)} ms in truth`,
+      : `it jumped: ${Math.round(wallMs)} ms passed on the wall clock, ${Math.round(steadyMs)} ms on the monotonic clock`,
     figures: { apartMs },
   };
 }

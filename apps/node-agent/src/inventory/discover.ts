@@ -113,14 +113,14 @@ export function offeredShare(facts: HostFacts, offer: AgentConfig['offer'], held
       `${setting[tooMuch]} offers ${share[tooMuch]} ${tooMuch}, but the host has ${host[tooMuch]}`,
       {
         field: setting[tooMuch],
-        hint: 'Offer at most what the host has; leave it out for all less a reserve.',
+        hint: 'Offer at most what the host has, or omit it to offer everything but a reserve.',
       },
     );
   }
   if (share.memoryMiB < MIN_SLICE_MEMORY_MIB) {
     throw new DrvsError(
       'InvalidInput',
-      `the memory offered, ${share.memoryMiB} MiB, does not hold one DRVM`,
+      `the memory offered, ${share.memoryMiB} MiB, is too little for one DRVM`,
       {
         field: 'DRVS_OFFER_MEMORY_MIB',
         hint: `Offer at least ${MIN_SLICE_MEMORY_MIB} MiB.`,

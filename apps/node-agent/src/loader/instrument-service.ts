@@ -113,9 +113,13 @@ export class InstrumentService {
 
   #tooMany(): DrvsError {
     const { length } = this.#queue;
-    return new DrvsError('TooManyRequests', `${length} programs wait to be made ready on this node`, {
-      hint: 'Try again in a minute.',
-    });
+    return new DrvsError(
+      'TooManyRequests',
+      `${length} programs are waiting to be instrumented on this node`,
+      {
+        hint: 'Try again in a minute.',
+      },
+    );
   }
 
   async #run(slot: number, module: Uint8Array): Promise<Uint8Array> {
@@ -146,9 +150,13 @@ export class InstrumentService {
         let errorBytes = 0;
         const timer = setTimeout(() => {
           reject(
-            new DrvsError('Timeout', `the program was not ready after ${INSTRUMENT_TIMEOUT_MS / 1_000} s`, {
-              hint: 'Build it smaller (-Oz), or try again when the node has less to do.',
-            }),
+            new DrvsError(
+              'Timeout',
+              `instrumenting the program timed out after ${INSTRUMENT_TIMEOUT_MS / 1_000} s`,
+              {
+                hint: 'Build it smaller (-Oz), or try again when the node is less busy.',
+              },
+            ),
           );
         }, INSTRUMENT_TIMEOUT_MS);
         child.stdout.on('data', (piece: Buffer) => {
@@ -158,7 +166,7 @@ export class InstrumentService {
             reject(
               new DrvsError(
                 'ProgramTooLarge',
-                `the program made ready has more than ${RESULT_MAX_BYTES} bytes`,
+                `the instrumented program is larger than ${RESULT_MAX_BYTES} bytes`,
               ),
             );
           }
@@ -177,7 +185,7 @@ export class InstrumentService {
             return reject(
               new DrvsError(
                 'ProgramTooLarge',
-                `making the program ready took more than ${LOADER_MEMORY_MIB} MiB of memory`,
+                `instrumenting the program took more than ${LOADER_MEMORY_MIB} MiB of memory`,
                 { hint: 'Build it smaller (-Oz, fewer inlined functions).' },
               ),
             );
@@ -201,7 +209,7 @@ function loaderError(text: string, exit: string): DrvsError {
   } catch {
     // Not an ErrorBody: it crashed.
   }
-  return new DrvsError('UnsupportedModule', `the loader ended with ${exit}: ${last.slice(0, 500)}`, {
+  return new DrvsError('UnsupportedModule', `the loader exited with ${exit}: ${last.slice(0, 500)}`, {
     hint: 'The program may be damaged or unusually nested. Build it again with fewer optimisations.',
   });
 }

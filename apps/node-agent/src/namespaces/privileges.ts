@@ -112,7 +112,7 @@ export function detectPrivileges(mustRead: readonly string[], mustEnter: readonl
     if (failure !== null) {
       notes.push(
         `All containers run as the agent's user: a user of their own cannot reach what they need (${failure}). ` +
-          'Put the program and DRVS_DATA into folders that other users may pass through (mode 711 or 755).',
+          'Put the program and DRVS_DATA into folders that other users can traverse (mode 711 or 755).',
       );
     }
   } else {

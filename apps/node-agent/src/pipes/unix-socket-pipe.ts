@@ -28,7 +28,7 @@ export class SocketPipe implements FramePipe {
       try {
         splitter.push(piece);
       } catch (error) {
-        this.close(`garbage received: ${(error as Error).message}`);
+        this.close(`malformed data received: ${(error as Error).message}`);
       }
     });
     socket.on('error', (error) => this.close(error.message));

@@ -19,7 +19,7 @@ export class WebSocketPipe implements FramePipe {
     socket.on('message', (data, isBinary) => {
       this.#heardAt = performance.now();
       if (this.#reason !== null) return;
-      if (!isBinary) this.close('garbage received: a text message');
+      if (!isBinary) this.close('malformed data received: a text message');
       else if (Array.isArray(data)) this.onFrame?.(Buffer.concat(data));
       else this.onFrame?.(data instanceof ArrayBuffer ? new Uint8Array(data) : data);
     });

@@ -13,7 +13,7 @@ const REFUSED_WITHIN_MS = 2_000;
 export async function shutDownHost(command: readonly string[] | undefined, log: Log): Promise<void> {
   requireCommand(command);
   const [program = '', ...words] = command;
-  log.warn({ command }, 'the host is shut down');
+  log.warn({ command }, 'shutting down the host');
   const child = spawn(program, words, { stdio: 'ignore', detached: true });
   const failure = await new Promise<string | null>((resolve) => {
     const timer = setTimeout(() => resolve(null), REFUSED_WITHIN_MS);
@@ -22,18 +22,18 @@ export async function shutDownHost(command: readonly string[] | undefined, log: 
       resolve(why);
     };
     child.on('error', (error) => done(error.message));
-    child.on('exit', (code) => done(code === 0 ? null : `it ended with exit code ${code}`));
+    child.on('exit', (code) => done(code === 0 ? null : `it exited with code ${code}`));
   });
   child.unref();
   if (failure === null) return;
   throw new DrvsError('PowerFailed', `${program} did not shut the host down: ${failure}`, {
-    hint: "Run it by hand as the agent's user; it needs the right to switch the host off.",
+    hint: "Run it by hand as the agent's user; it needs permission to power off the host.",
   });
 }
 
 export function requireCommand(command: readonly string[] | undefined): asserts command is readonly string[] {
   if (command !== undefined) return;
-  throw new DrvsError('StateConflict', 'this agent may not switch its host off', {
+  throw new DrvsError('StateConflict', 'this agent is not allowed to power off its host', {
     hint: 'Start it with DRVS_SHUTDOWN set to the command, for instance "systemctl poweroff".',
   });
 }

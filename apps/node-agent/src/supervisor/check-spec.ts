@@ -9,14 +9,14 @@ export function checkSpec(store: DrvmStore, present: ContainerSpec | null, spec:
   const key = store.key();
   if (!place || !key) {
     throw new DrvsError('StateConflict', `DRVM ${spec.drvmId} was not prepared on this node`, {
-      hint: 'Call drvm.prepare first and sign the certificate request that it answers.',
+      hint: 'Call drvm.prepare first and sign the certificate request that it returns.',
     });
   }
   if (present && spec.generation < present.generation) {
     throw new DrvsError(
       'StaleGeneration',
       `generation ${spec.generation} of DRVM ${spec.drvmId} is older than ${present.generation}, which this node holds`,
-      { hint: 'Read the present spec and change that.' },
+      { hint: 'Read the current spec and change that.' },
     );
   }
   if (place.index !== spec.index) {
@@ -31,7 +31,7 @@ export function checkSpec(store: DrvmStore, present: ContainerSpec | null, spec:
     throw new DrvsError(
       'StateConflict',
       `the spec says port ${own.port}, but port ${place.port} was prepared here`,
-      { hint: 'Use what drvm.prepare answers.' },
+      { hint: 'Use the port that drvm.prepare returns.' },
     );
   }
   checkCertificate(spec, key);
@@ -58,7 +58,7 @@ function checkCertificate(spec: ContainerSpec, key: string): void {
     'StateConflict',
     isOfThisKey
       ? "the certificate was not signed by the DRVM's authority"
-      : 'the certificate was issued for another key than the one kept here',
-    { hint: 'Call drvm.prepare and sign the certificate request that it answers now.' },
+      : 'the certificate was issued for a different key than the one stored here',
+    { hint: 'Call drvm.prepare again and sign the certificate request that it returns.' },
   );
 }

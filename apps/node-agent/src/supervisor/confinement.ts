@@ -29,7 +29,7 @@ export class Confinement {
         {
           hint:
             code === 'EBUSY'
-              ? 'It uses more memory than that now: end some of its processes first.'
+              ? 'It uses more memory than that now: stop some of its processes first.'
               : undefined,
         },
       );

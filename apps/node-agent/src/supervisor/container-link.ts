@@ -57,8 +57,8 @@ export class ContainerLink {
   async status(): Promise<ContainerStatus> {
     const { result } = await this.peer.call('container.status', {}, { timeoutMs: STATUS_TIMEOUT_MS });
     const status = ContainerMethods['container.status'].result.safeParse(result);
-    if (!status.success) throw new DrvsError('Internal', `container.status is not well formed`);
-    if (status.data.drvmId !== this.drvmId) throw new Error('it says that it is another DRVM');
+    if (!status.success) throw new DrvsError('Internal', 'container.status is malformed');
+    if (status.data.drvmId !== this.drvmId) throw new Error('it identifies itself as another DRVM');
     return status.data;
   }
 }

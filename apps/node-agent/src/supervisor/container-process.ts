@@ -72,15 +72,12 @@ export class ContainerProcess {
       await this.#connect(running, aborted);
       this.settings.log.info(
         { drvm: this.store.drvmId, pid: running.process.pid },
-        'running container taken up again',
+        'reattached to running container',
       );
       return running;
     } catch (error) {
       if (aborted.aborted) throw error;
-      this.settings.log.warn(
-        { drvm: this.store.drvmId, err: error },
-        'container found running is not usable',
-      );
+      this.settings.log.warn({ drvm: this.store.drvmId, err: error }, 'cannot reattach to running container');
       running.link?.peer.close();
       await this.kill(running);
       return null;
@@ -250,9 +247,9 @@ export class ContainerProcess {
     if (!(await untilGone(running.process, KILLED_WITHIN_MS))) {
       throw new DrvsError(
         'Internal',
-        `process ${running.process.pid} of DRVM ${this.store.drvmId} does not die`,
+        `process ${running.process.pid} of DRVM ${this.store.drvmId} cannot be killed`,
         {
-          hint: 'It waits for the host (a disk that does not answer?). Look at the host.',
+          hint: "It is blocked in the host's kernel, perhaps on an unresponsive disk. Check the host.",
         },
       );
     }
@@ -268,7 +265,7 @@ export class ContainerProcess {
       }
       await sleep(POLL_MS);
     }
-    throw new Error('a process of an earlier start does not die');
+    throw new Error('a process from an earlier start cannot be killed');
   }
 
   writeRuntime(running: Running): void {
@@ -294,13 +291,13 @@ export class ContainerProcess {
     }
     if (running.exit?.reason) return running.exit.reason;
     if (this.#wasKilledForMemory(memoryKills)) return this.#memoryText();
-    return `the container ended${logTail(this.store.folder.log)}`;
+    return `the container exited${logTail(this.store.folder.log)}`;
   }
 
   #explainExit(code: number | null, signalName: NodeJS.Signals | null, memoryKills: number): string {
     if (this.#wasKilledForMemory(memoryKills)) return this.#memoryText();
-    const how = code === null ? `ended by ${signalName}` : `exit ${code}`;
-    return `the container ended (${how})${logTail(this.store.folder.log)}`;
+    const how = code === null ? `terminated by ${signalName}` : `exit ${code}`;
+    return `the container exited (${how})${logTail(this.store.folder.log)}`;
   }
 
   #wasKilledForMemory(before: number): boolean {
@@ -308,7 +305,7 @@ export class ContainerProcess {
   }
 
   #memoryText(): string {
-    return `the kernel killed it for going over its ${this.spec().limits.memoryMiB} MiB of memory`;
+    return `the kernel killed it for exceeding its ${this.spec().limits.memoryMiB} MiB of memory`;
   }
 
   openLink({ uid }: Running): Promise<ContainerLink> {

@@ -217,7 +217,7 @@ export class ContainerSupervisor {
   /** Stops looking after the container and leaves it running. */
   async leave(): Promise<void> {
     await this.#endWatch();
-    this.#running?.link?.peer.close('the agent goes');
+    this.#running?.link?.peer.close('the agent is shutting down');
   }
 
   report(): ContainerState {
@@ -257,7 +257,7 @@ export class ContainerSupervisor {
     if (!link || link.peer.isClosed) {
       throw new DrvsError(
         'ContainerUnreachable',
-        `DRVM ${this.drvmId} does not run on this node (${this.#state}${this.#detail && `: ${this.#detail}`})`,
+        `DRVM ${this.drvmId} is not running on this node (${this.#state}${this.#detail && `: ${this.#detail}`})`,
         { hint: 'Start it with `drvs drvm start`, or wait until it is back.' },
       );
     }
@@ -273,8 +273,8 @@ export class ContainerSupervisor {
       if (link.peer.isClosed && error instanceof DrvsError && error.code === 'NodeUnreachable') {
         throw new DrvsError(
           'ContainerUnreachable',
-          `the container of DRVM ${this.drvmId} ended during ${method}; whether it was done is not known`,
-          { hint: 'It is being started again. Look at the present state, then try again.', cause: error },
+          `the container of DRVM ${this.drvmId} exited during ${method}; the outcome is unknown`,
+          { hint: 'It is restarting. Check the current state, then try again.', cause: error },
         );
       }
       throw error;
@@ -306,7 +306,7 @@ export class ContainerSupervisor {
       this.#confinement.group()?.create();
       await this.#updates.apply(running, this.#spec as ContainerSpec, place);
     } catch (error) {
-      this.settings.log.warn({ drvm: this.drvmId, err: error }, 'newer spec not handed over yet');
+      this.settings.log.warn({ drvm: this.drvmId, err: error }, 'newer spec not applied yet');
       this.#become('degraded', `its newer spec cannot be applied: ${(error as Error).message}`);
     }
   }
@@ -327,7 +327,7 @@ export class ContainerSupervisor {
     const ended = this.#supervise(abort.signal).catch((error: unknown) => {
       if (abort.signal.aborted) return;
       // The loop handles what can fail; this is a defect of the agent. It must not take other DRVMs with it.
-      this.settings.log.error({ drvm: this.drvmId, err: error }, 'looking after the container failed');
+      this.settings.log.error({ drvm: this.drvmId, err: error }, 'container supervision failed');
       this.#become('failed', `the agent failed: ${(error as Error).message}`);
       this.#tellWaiters(DrvsError.from(error));
       this.#watch = null;
@@ -340,7 +340,7 @@ export class ContainerSupervisor {
     this.#watch = null;
     watch?.abort.abort();
     await watch?.ended;
-    this.#tellWaiters(new DrvsError('Cancelled', 'the container was stopped while it started'));
+    this.#tellWaiters(new DrvsError('Cancelled', 'the container was stopped while starting'));
   }
 
   /** The watch. Returns only when aborted. */
@@ -360,18 +360,18 @@ export class ContainerSupervisor {
         end = (error as Error).message;
       }
       if (aborted.aborted) return;
-      this.#running?.link?.peer.close('the container has ended');
+      this.#running?.link?.peer.close('the container has exited');
       this.#running = null;
       await this.#process.killStrays();
       this.store.clearRuntime();
       this.#restarts++;
       isFirst = false;
       const { delayMs, hasGivenUp } = this.#policy.died(performance.now() - beganAt);
-      const again = `started again in ${Math.ceil(delayMs / 1_000)} s`;
-      this.settings.log.warn({ drvm: this.drvmId, end, delayMs }, 'container ended');
+      const again = `restarting in ${Math.ceil(delayMs / 1_000)} s`;
+      this.settings.log.warn({ drvm: this.drvmId, end, delayMs }, 'container exited');
       this.#become(
         hasGivenUp ? 'failed' : 'starting',
-        hasGivenUp ? `${end}; given up for now, ${again}` : `${end}; ${again}`,
+        hasGivenUp ? `${end}; too many failures, ${again}` : `${end}; ${again}`,
       );
       this.#tellWaiters(new DrvsError('ContainerUnreachable', `DRVM ${this.drvmId} did not start: ${end}`));
       await this.#delay(delayMs, aborted);
@@ -379,7 +379,7 @@ export class ContainerSupervisor {
   }
 
   #launch(aborted: AbortSignal): Promise<Running> {
-    this.#become('starting', 'the container is being started');
+    this.#become('starting', 'the container is starting');
     return this.#process.launch(aborted);
   }
 
@@ -431,15 +431,15 @@ export class ContainerSupervisor {
         const idleMs = Math.min(silentMs, performance.now() - busyAt);
         if (idleMs > HUNG_AFTER_MS || silentMs > BUSY_HUNG_AFTER_MS) {
           await this.#process.kill(running);
-          return `it did not answer for ${Math.round(silentMs / 1_000)} s (${(error as Error).message}) and was killed`;
+          return `it did not respond for ${Math.round(silentMs / 1_000)} s (${(error as Error).message}) and was killed`;
         }
         if (isAlive(running.process)) {
-          this.#become('degraded', `it does not answer: ${(error as Error).message}`);
+          this.#become('degraded', `it is not responding: ${(error as Error).message}`);
         }
       }
       trimLog(this.store.folder.log);
     }
-    return 'no longer looked after';
+    return 'no longer supervised';
   }
 
   #note(status: ContainerStatus): void {

@@ -42,22 +42,22 @@ export class DeviceAccess {
   grant(drvmId: string, devices: readonly GivenDevice[], uid: number | null): GivenDevice[] {
     return devices.filter((device) => {
       try {
-        if (this.find(device.key) !== device.path) throw new Error('this agent does not find it there');
+        if (this.find(device.key) !== device.path) throw new Error('the agent cannot find it at that path');
         const stat = statSync(device.path);
         if (device.isFolder) {
-          if (!stat.isDirectory()) throw new Error('it is no folder');
+          if (!stat.isDirectory()) throw new Error('it is not a folder');
           // It stays whose it is: the container reads what everybody may.
           return true;
         }
         const isDisk = stat.isBlockDevice() || stat.isFile();
         const isStream = stat.isCharacterDevice() || stat.isFIFO();
         if (device.diskBytes === undefined ? !isStream : !isDisk)
-          throw new Error(`it is no ${device.diskBytes === undefined ? 'character device' : 'disk'}`);
+          throw new Error(`it is not a ${device.diskBytes === undefined ? 'character device' : 'disk'}`);
         if (uid === null) requireAccess(device.path);
         else this.#own(drvmId, realpathSync(device.path), uid);
         return true;
       } catch (error) {
-        this.log.warn({ device: device.key, path: device.path, err: error }, 'device cannot be given');
+        this.log.warn({ device: device.key, path: device.path, err: error }, 'device cannot be attached');
         return false;
       }
     });
@@ -74,7 +74,7 @@ export class DeviceAccess {
         putRight(file);
         return false;
       } catch (error) {
-        this.log.warn({ path: file.path, err: error }, 'the owner of a device is not put right yet');
+        this.log.warn({ path: file.path, err: error }, 'the owner of a device is not restored yet');
         return true;
       }
     });

@@ -40,9 +40,9 @@ export class SpecUpdates {
     if (!link || link.peer.isClosed) {
       throw new DrvsError(
         'ContainerUnreachable',
-        `the container of DRVM ${this.store.drvmId} does not answer now`,
+        `the container of DRVM ${this.store.drvmId} is not responding`,
         {
-          hint: 'It is looked after; try again in some seconds.',
+          hint: 'The agent is supervising it; try again in a few seconds.',
         },
       );
     }
@@ -83,9 +83,9 @@ export class SpecUpdates {
     if (residentBytes <= limits.memoryMiB * MIB) return;
     throw new DrvsError(
       'StateConflict',
-      `the container of DRVM ${this.store.drvmId} holds ${Math.ceil(residentBytes / MIB)} MiB now; ${limits.memoryMiB} MiB are less`,
+      `the container of DRVM ${this.store.drvmId} uses ${Math.ceil(residentBytes / MIB)} MiB, more than the requested ${limits.memoryMiB} MiB`,
       {
-        hint: 'End some of its processes or move them to another node, then shrink it.',
+        hint: 'Stop some of its processes or move them to another node, then shrink it.',
         details: { class: 'memoryMiB', used: Math.ceil(residentBytes / MIB), wanted: limits.memoryMiB },
       },
     );

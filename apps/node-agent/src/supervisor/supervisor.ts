@@ -87,7 +87,7 @@ export class Supervisor {
       this.#containers.set(drvmId, new ContainerSupervisor(store, this.settings));
     } catch (error) {
       // One damaged folder must not keep the others from running.
-      this.settings.log.error({ drvm: drvmId, err: error }, 'DRVM cannot be read and is left alone');
+      this.settings.log.error({ drvm: drvmId, err: error }, 'DRVM cannot be read and is skipped');
     }
   }
 
@@ -121,7 +121,7 @@ export class Supervisor {
 
   async #prepare(drvmId: string, index: number) {
     if (!this.#containers.has(drvmId) && this.#containers.size >= DRVMS_MAX) {
-      throw new DrvsError('InsufficientResources', `this node holds ${DRVMS_MAX} DRVMs already`);
+      throw new DrvsError('InsufficientResources', `this node already has ${DRVMS_MAX} DRVMs`);
     }
     const store = new DrvmStore(join(this.root, drvmId), drvmId);
     store.create();
@@ -207,7 +207,7 @@ export class Supervisor {
   get(drvmId: string): ContainerSupervisor {
     const container = this.#containers.get(checkDrvmId(drvmId));
     if (!container) {
-      throw new DrvsError('NotFound', `this node holds nothing of a DRVM ${drvmId}`, {
+      throw new DrvsError('NotFound', `DRVM ${drvmId} does not exist on this node`, {
         hint: 'Call drvm.prepare first.',
       });
     }

@@ -165,7 +165,7 @@ export class MigrationCoordinator {
           'StateConflict',
           `the request key ${request.requestKey} was used for another migration`,
           {
-            hint: 'Give each migration a key of its own.',
+            hint: 'Use a different key for each migration.',
           },
         );
       }
@@ -199,27 +199,27 @@ export class MigrationCoordinator {
 
   #check({ endpoint, pid, from, to }: MigrationRequest): void {
     if (from === to) {
-      throw new DrvsError('InvalidInput', `process ${pid} is on that node already`, { field: 'to' });
+      throw new DrvsError('InvalidInput', `process ${pid} is already on that node`, { field: 'to' });
     }
     if (this.#byEndpoint.has(endpoint)) {
       throw new DrvsError(
         'MigrationUnderWay',
-        `process ${pid} (${formatEndpoint(endpoint)}) is migrating already`,
+        `process ${pid} (${formatEndpoint(endpoint)}) is already migrating`,
         {
-          hint: 'Wait until that migration has ended, then ask again.',
+          hint: 'Wait for that migration to finish, then try again.',
         },
       );
     }
     for (const index of [from, to]) {
       if (this.#lostContainers.has(index)) {
-        throw new DrvsError('NodeUnreachable', `container ${index} of this DRVM does not answer`, {
+        throw new DrvsError('NodeUnreachable', `container ${index} of this DRVM is not responding`, {
           hint: 'See `drvs node list`; migrate to another node meanwhile.',
         });
       }
     }
     if (this.#underWay.size >= MAX_UNDER_WAY) {
-      throw new DrvsError('TooManyRequests', `${MAX_UNDER_WAY} migrations are under way in this DRVM`, {
-        hint: 'Ask again when some have ended.',
+      throw new DrvsError('TooManyRequests', `${MAX_UNDER_WAY} migrations are in progress in this DRVM`, {
+        hint: 'Try again when some have finished.',
       });
     }
   }
@@ -324,7 +324,7 @@ export class MigrationCoordinator {
     migration.failure = {
       code,
       message: `process ${pid} was not migrated: ${reason}`,
-      hint: 'It goes on where it was.',
+      hint: 'It keeps running on its original node.',
     };
     this.#carryOn(migration, nowMs, effects);
   }
@@ -391,7 +391,7 @@ export class MigrationCoordinator {
     return {
       code: 'MigrationFailed',
       message: `process ${request.pid} has ended during its migration: ${why}`,
-      hint: 'Start it again; programs that must outlive a node are to be replicated.',
+      hint: 'Start it again; programs that must survive a node failure need replication.',
     };
   }
 

@@ -46,7 +46,7 @@ const TRAPS: readonly [pattern: RegExp, signal: number, reason: string][] = [
   [/divide by zero|remainder by zero/, SIGFPE, 'integer division by zero'],
   [/divide result unrepresentable|integer overflow/, SIGFPE, 'integer overflow in a division'],
   [/float unrepresentable/, SIGFPE, 'a floating-point number does not fit the integer type'],
-  [/signature mismatch|null function/, SIGILL, 'indirect call of a function of another type, or of none'],
+  [/signature mismatch|null function/, SIGILL, 'indirect call of a null function or one of the wrong type'],
   [/table index is out of bounds|table access|table out of bounds/, SIGSEGV, 'table index out of bounds'],
   [/unaligned/, SIGABRT, 'unaligned atomic access'],
 ];
@@ -61,10 +61,10 @@ export function endingOfTrap(thrown: unknown, duringUnwind: boolean, lacksMemory
   }
   const message = thrown instanceof Error ? thrown.message : String(thrown);
   if (duringUnwind) {
-    return endingOfSignal(SIGSEGV, 'stack overflow: the call stack is too deep to be set aside');
+    return endingOfSignal(SIGSEGV, 'stack overflow: the call stack is too deep to be saved');
   }
   if (lacksMemory && /unreachable/.test(message)) {
-    return endingOfSignal(SIGKILL, 'out of memory: the program was refused more, and gave up');
+    return endingOfSignal(SIGKILL, 'out of memory: the program aborted after an allocation failed');
   }
   for (const [pattern, signal, reason] of TRAPS) {
     if (pattern.test(message)) return endingOfSignal(signal, reason);

@@ -198,7 +198,7 @@ export class BatchContainer implements DvosContainer {
       peerLost: (peer) => {
         this.#ipc.peerLost(peer);
         if (peer === this.#spec.home)
-          this.#runner.kernel.endAll(endingOfSignal(SIGKILL, 'node lost: home does not answer'));
+          this.#runner.kernel.endAll(endingOfSignal(SIGKILL, 'node lost: the primary is not responding'));
       },
       control: (_peer, rpc) => this.#serve(rpc),
     };
@@ -258,8 +258,8 @@ export class BatchContainer implements DvosContainer {
     if (primary !== undefined) return forward(primary, method, params, context);
     throw new DrvsError(
       'ContainerUnreachable',
-      `the DRVM’s home node ${this.#nameOf(this.#spec.home)} does not answer`,
-      { hint: 'Look at `drvs node list`; jobs and objects are managed there.' },
+      `the DRVM’s primary node ${this.#nameOf(this.#spec.home)} is not responding`,
+      { hint: 'Check `drvs node list`; jobs and objects are managed on that node.' },
     );
   }
 
@@ -295,11 +295,12 @@ export class BatchContainer implements DvosContainer {
   async #copyTo(to: number): Promise<HomeMoveResult> {
     const beganMs = performance.now();
     if (!this.#spec.storageOnly)
-      throw new DrvsError('StateConflict', 'a batch DRVM moves only while it is stopped', {
+      throw new DrvsError('StateConflict', 'a batch DRVM can move only while it is stopped', {
         hint: 'Stop the DRVM first.',
       });
     const rpc = this.#o.transport.control(to);
-    if (rpc === undefined) throw new DrvsError('ContainerUnreachable', `${this.#nameOf(to)} does not answer`);
+    if (rpc === undefined)
+      throw new DrvsError('ContainerUnreachable', `${this.#nameOf(to)} is not responding`);
     // From here on nothing writes to the files.
     this.#scrubber.close();
     await this.#versions.close();
@@ -316,7 +317,7 @@ export class BatchContainer implements DvosContainer {
     const { program, name, args, env, stdinPath, node, avoid, requestKey, temporaryFiles } = params;
     const { vfs } = this.#storage!;
     if (this.#state === 'stopping')
-      throw new DrvsError('StateConflict', 'the DRVM is stopping; no job is taken');
+      throw new DrvsError('StateConflict', 'the DRVM is stopping and accepts no jobs');
     const known = requestKey === undefined ? undefined : this.#byKey.get(requestKey);
     if (known !== undefined) return { pid: known, node: '' };
     const file = vfs.program(program);
@@ -337,8 +338,8 @@ export class BatchContainer implements DvosContainer {
     };
     const job = this.#queue.add(request, Date.now());
     if (job === null) {
-      throw new DrvsError('InsufficientResources', `${QUEUED_MOST} jobs wait already`, {
-        hint: 'Submit more when some have ended.',
+      throw new DrvsError('InsufficientResources', `${QUEUED_MOST} jobs are already queued`, {
+        hint: 'Submit more when some have finished.',
       });
     }
     this.#journal!.queued(job);
@@ -410,7 +411,7 @@ export class BatchContainer implements DvosContainer {
     program: () => Promise<Uint8Array>,
   ): Promise<JobResult> {
     const rpc = this.#o.transport.control(index);
-    if (rpc === undefined) throw new DrvsError('NodeUnreachable', `${this.#nameOf(index)} does not answer`);
+    if (rpc === undefined) throw new DrvsError('NodeUnreachable', `${this.#nameOf(index)} is not responding`);
     const ask = () => rpc.call('job.run', job, { body: input, timeoutMs: NO_TIMEOUT_MS });
     const answer = await ask().catch(async (error: unknown) => {
       if (DrvsError.from(error).code !== 'NotFound') throw error;
@@ -451,7 +452,7 @@ export class BatchContainer implements DvosContainer {
         this.#say(
           'process.limited',
           job,
-          `job ${job.id}: its output was not kept: ${(error as Error).message}`,
+          `job ${job.id}: its output was not saved: ${(error as Error).message}`,
         );
       }
     }
@@ -495,7 +496,7 @@ export class BatchContainer implements DvosContainer {
     const job = this.#queue.find(id);
     if (job !== undefined) return job;
     throw new DrvsError('NotFound', `the DRVM has no job ${id}`, {
-      hint: '`drvs ps` lists those that wait or run; of those that ended, the latest ten thousand are remembered.',
+      hint: '`drvs ps` lists queued and running jobs; the last 10,000 finished jobs are retained.',
     });
   }
 
@@ -504,7 +505,7 @@ export class BatchContainer implements DvosContainer {
     if (signal === undefined)
       throw new DrvsError('InvalidInput', `there is no signal ${text}`, { field: 'signal' });
     const job = this.#known(id);
-    if (job.ending !== null) throw new DrvsError('NotFound', `job ${id} has ended already`);
+    if (job.ending !== null) throw new DrvsError('NotFound', `job ${id} has already finished`);
     // Jobs have no handlers to speak of: whatever would end a program ends the job.
     if (signal.action === 'terminate') {
       const ending = endingOfSignal(signal.number);
@@ -589,7 +590,7 @@ export class BatchContainer implements DvosContainer {
       return {};
     });
     serveForwarded(rpc, async (method, params, context) => {
-      if (!this.#isHome) throw new DrvsError('ContainerUnreachable', 'this container is not home');
+      if (!this.#isHome) throw new DrvsError('ContainerUnreachable', 'this container is not the primary');
       return this.request(method, params, context);
     });
   }
@@ -597,7 +598,7 @@ export class BatchContainer implements DvosContainer {
   async update(spec: ContainerSpec): Promise<void> {
     if (spec.generation < this.#spec.generation) return;
     if (spec.home !== this.#spec.home) {
-      throw new DrvsError('StateConflict', 'the home of a batch DRVM stays where it is', {
+      throw new DrvsError('StateConflict', 'the primary of a running batch DRVM cannot move', {
         hint: 'Stop the DRVM first.',
       });
     }

@@ -60,7 +60,7 @@ export function receiveCopies(rpc: RpcPeer, dataFolder: string, diskBytes: () =>
   let arriving: { key: string; folder: ArrivingFolder } | null = null;
   const folderOf = (key: string): ArrivingFolder => {
     if (arriving?.key === key) return arriving.folder;
-    throw new DrvsError('StateConflict', 'another copy has begun meanwhile');
+    throw new DrvsError('StateConflict', 'another copy has started in the meantime');
   };
   rpc.onClosed(() => arriving?.folder.close());
   rpc.handle('copy.begin', (params) => {
@@ -68,7 +68,7 @@ export function receiveCopies(rpc: RpcPeer, dataFolder: string, diskBytes: () =>
     if (usedBytes > diskBytes()) {
       throw new DrvsError(
         'InsufficientResources',
-        `the files of the DRVM take ${usedBytes} bytes; the slice that is to take them has ${diskBytes()}`,
+        `the files of the DRVM take ${usedBytes} bytes; the target slice has ${diskBytes()}`,
         {
           hint: 'Give the DRVM more disk, or remove files.',
         },

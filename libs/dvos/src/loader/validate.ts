@@ -35,7 +35,7 @@ export function validate(bytes: Uint8Array): ValidatedModule {
   checkHeader(bytes);
   if (bytes.length > MAXIMUM_MODULE_BYTES)
     throw unsupported(
-      `The program has ${bytes.length} bytes; at most ${MAXIMUM_MODULE_BYTES} are taken`,
+      `The program has ${bytes.length} bytes; at most ${MAXIMUM_MODULE_BYTES} are allowed`,
       'Compile for size (-Os) and leave out debugging information (wasm-strip, or -s).',
     );
   let parsed: ParsedModule;
@@ -77,7 +77,7 @@ const damaged = (reason: string): DrvsError =>
     'NotWebAssembly',
     `The file begins like a WebAssembly module but is not a valid one: ${reason}`,
     {
-      hint: 'The file may have been cut short or changed on its way; compile or copy it again.',
+      hint: 'The file may be truncated or corrupted; compile or copy it again.',
     },
   );
 
@@ -118,21 +118,21 @@ function checkValid(bytes: Uint8Array): void {
 function checkSizes(parsed: ParsedModule): void {
   if (parsed.functions.length > MAXIMUM_FUNCTIONS)
     throw unsupported(
-      `The program has ${parsed.functions.length} functions; at most ${MAXIMUM_FUNCTIONS} are taken`,
+      `The program has ${parsed.functions.length} functions; at most ${MAXIMUM_FUNCTIONS} are allowed`,
       'Compile for size (-Os) and let the linker drop what is not used (--gc-sections).',
     );
   // Each takes some 30 bytes in every process, beside its memory.
   const entries = parsed.tables.reduce((sum, { size }) => sum + size, 0);
   if (entries > MAXIMUM_FUNCTIONS)
     throw unsupported(
-      `The program's tables have ${entries} entries; at most ${MAXIMUM_FUNCTIONS} are taken`,
+      `The program's tables have ${entries} entries; at most ${MAXIMUM_FUNCTIONS} are allowed`,
       'Let the linker choose the size of the table: one entry for each function whose address is taken.',
     );
   for (const [i, { start, end }] of parsed.bodies.entries()) {
     const index = i + parsed.importedFunctions.length;
     if (end - start > MAXIMUM_FUNCTION_BYTES)
       throw unsupported(
-        `Function ${index} has ${end - start} bytes; at most ${MAXIMUM_FUNCTION_BYTES} are taken`,
+        `Function ${index} has ${end - start} bytes; at most ${MAXIMUM_FUNCTION_BYTES} are allowed`,
         'Split the function, or compile with less inlining (-Os).',
       );
     const reader = new BinaryReader(parsed.bytes, start, end);
@@ -143,7 +143,7 @@ function checkSizes(parsed: ParsedModule): void {
     }
     if (locals > MAXIMUM_LOCALS)
       throw unsupported(
-        `Function ${index} has ${locals} local variables; at most ${MAXIMUM_LOCALS} are taken`,
+        `Function ${index} has ${locals} local variables; at most ${MAXIMUM_LOCALS} are allowed`,
         'Split the function, or compile it with optimisation (-Os).',
       );
   }
@@ -182,7 +182,7 @@ function unknownImport(module: string, name: string): DrvsError {
   if (isKnownModule)
     return unsupported(
       `The program imports ${module}.${name}, which does not exist`,
-      'See docs/using/guest-programs.md for the calls that there are.',
+      'See docs/using/guest-programs.md for the available calls.',
       { module, name },
     );
   const hint =
@@ -244,7 +244,7 @@ function checkExports(parsed: ParsedModule): void {
     const { name, kind } = exported;
     if (name.startsWith('drvs.') || name === FUEL)
       throw unsupported(
-        `The program exports "${name}", a name that DRVS needs for itself`,
+        `The program exports "${name}", a name reserved by DRVS`,
         'Give the export another name.',
       );
     if (name === 'memory' && kind !== external.memory)

@@ -107,9 +107,9 @@ export function openStorage({
       if (fileStore.flush() === OK) return;
       throw new DrvsError(
         'StateConflict',
-        'the files of the DRVM cannot be written to the disk of its home node',
+        'the files of the DRVM cannot be written to the disk of its primary node',
         {
-          hint: 'Make room on the disk of that node, then try again.',
+          hint: 'Free disk space on that node, then try again.',
         },
       );
     },

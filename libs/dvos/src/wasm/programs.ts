@@ -68,13 +68,9 @@ export class Programs {
       if ((error as NodeJS.ErrnoException).code !== 'ENOENT') throw error;
     }
     if (program === null) {
-      throw new DrvsError(
-        'NotFound',
-        `the program ${hash.slice(0, 12)} is no longer kept in instrumented form`,
-        {
-          hint: 'Start the program again from its file.',
-        },
-      );
+      throw new DrvsError('NotFound', `the instrumented program ${hash.slice(0, 12)} is no longer cached`, {
+        hint: 'Start the program again from its file.',
+      });
     }
     const bytes = await this.#instrumentInTurn(hash, typeof program === 'function' ? program : () => program);
     await this.#write(hash, bytes);

@@ -88,7 +88,7 @@ describe('balance', () => {
       expect(steps).toMatchObject([
         { action: 'move-slice', drvm: 'x', from: 'a', to: 'b', why: { code: 'rule-broken' } },
       ]);
-      expect(steps[0]!.reason).toContain('it meets y');
+      expect(steps[0]!.reason).toContain('it shares the node with y');
       const state = new ClusterState(snapshot);
       for (const step of steps) state.apply(step);
       expect(planBalance(inputFor(state.snapshot())).steps).toEqual([]);
@@ -99,7 +99,11 @@ describe('balance', () => {
       const { steps, rejected } = planBalance(inputFor(snapshot));
       expect(steps).toEqual([]);
       expect(rejected).toMatchObject([
-        { what: 'y@a', rule: 'not-eligible', reason: expect.stringContaining('breaks a rule and stays') },
+        {
+          what: 'y@a',
+          rule: 'not-eligible',
+          reason: expect.stringContaining('violates a placement rule and cannot move'),
+        },
       ]);
       const better = { ...snapshot, nodes: [nodes[0]!, { ...nodes[1]!, traits: ['ssd'] }] };
       expect(planBalance(inputFor(better)).steps).toMatchObject([

@@ -32,7 +32,7 @@ export function mendRules(
     const name = sliceName(ledger, slice);
     const stays = ledger.whyItStays(slice);
     if (stays !== null) {
-      rejections.add(name, stays, `it breaks a rule and stays: ${broken}`);
+      rejections.add(name, stays, `it violates a placement rule and cannot move: ${broken}`);
       continue;
     }
     const wish: TargetWish = {
@@ -46,7 +46,7 @@ export function mendRules(
     const target = findTarget(ledger, slice, wish);
     if (target < 0) {
       const { rule, words } = explainNoTarget(ledger, slice, wish);
-      rejections.add(name, rule, `it breaks a rule and stays: ${broken}; ${words}`);
+      rejections.add(name, rule, `it violates a placement rule and cannot move: ${broken}; ${words}`);
       continue;
     }
     if (budget.moves === 0) {
@@ -55,7 +55,7 @@ export function mendRules(
     }
     budget.moves--;
     const { name: node } = ledger.nodes[ledger.sliceNode[slice]];
-    const reason = `${ledger.drvms[ledger.sliceDrvm[slice]].name} breaks a rule on ${node} (${broken}), and none on ${ledger.nodes[target].name}`;
+    const reason = `${ledger.drvms[ledger.sliceDrvm[slice]].name} violates a placement rule on ${node} (${broken}), and none on ${ledger.nodes[target].name}`;
     steps.push(
       moveSlice(ledger, slice, target, policy.migration, {
         reason,
@@ -72,11 +72,11 @@ export function mendRules(
 function brokenBy(ledger: Ledger, slice: number): string | null {
   const node = ledger.sliceNode[slice];
   const drvm = ledger.sliceDrvm[slice];
-  if (ledger.eligibleFor(drvm)[node] === 0) return 'traits, taints or the DRVMs there do not suit it';
+  if (ledger.eligibleFor(drvm)[node] === 0) return "the node's traits, taints or other DRVMs rule it out";
   if (!ledger.isKeptOut(slice, node)) return null;
   const others = ledger.slicesOn[node].filter((other) => ledger.sliceDrvm[other] !== drvm);
   const names = [...new Set(others.map((other) => ledger.drvms[ledger.sliceDrvm[other]].name))];
-  return `it meets ${names.length === 1 ? names[0] : 'a DRVM that it is to be apart from'}`;
+  return `it shares the node with ${names.length === 1 ? names[0] : 'a DRVM that it must not share a node with'}`;
 }
 
 /** 1 for the nodes on which a DRVM has a slice. */

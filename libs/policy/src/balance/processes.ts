@@ -73,7 +73,7 @@ function best(balancing: Balancing, slices: readonly number[]): PlanStep | null 
   budget.moves--;
   const from = ledger.nodes[ledger.sliceNode[source]];
   const to = ledger.nodes[ledger.sliceNode[target]];
-  const reason = `${sliceName(ledger, source)} wants ${cpu(ledger.sliceLoad, source)} of its ${cpu(ledger.sliceHeld, source)} vCPU, ${sliceName(ledger, target)} ${cpu(ledger.sliceLoad, target)} of ${cpu(ledger.sliceHeld, target)}; ${relief.toFixed(2)} processes fewer wait`;
+  const reason = `${sliceName(ledger, source)} demands ${cpu(ledger.sliceLoad, source)} of its ${cpu(ledger.sliceHeld, source)} vCPU, ${sliceName(ledger, target)} ${cpu(ledger.sliceLoad, target)} of ${cpu(ledger.sliceHeld, target)}; the run queue shrinks by ${relief.toFixed(2)}`;
   ledger.moveProcess(process, source, target);
   movedProcesses.add(process);
   movedSlices[source] = 1;

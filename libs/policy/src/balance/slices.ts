@@ -27,7 +27,7 @@ export function moveSlices(balancing: Balancing): PlanStep[] {
       rejections.add(
         ledger.nodes[node].name,
         'not-long-enough',
-        `${policy.hotHoldSeconds} s above the hot mark`,
+        `${policy.hotHoldSeconds} s above the hot threshold`,
       );
   }
   hot.sort((a, b) => ledger.nodeStrain(b) - ledger.nodeStrain(a) || rank[a] - rank[b]);
@@ -44,7 +44,7 @@ export function moveSlices(balancing: Balancing): PlanStep[] {
           return steps;
         }
         balancing.budget.moves--;
-        const reason = `${ledger.nodes[node].name} is wanted to ${percent(ledger, node)}, ${ledger.nodes[move.target].name} to ${percent(ledger, move.target)}; ${move.relief.toFixed(2)} processes fewer wait`;
+        const reason = `CPU demand on ${ledger.nodes[node].name} is ${percent(ledger, node)}, on ${ledger.nodes[move.target].name} ${percent(ledger, move.target)}; the run queue shrinks by ${move.relief.toFixed(2)}`;
         steps.push(
           moveSlice(ledger, move.slice, move.target, policy.migration, {
             reason,
@@ -61,7 +61,7 @@ export function moveSlices(balancing: Balancing): PlanStep[] {
   }
   for (const node of hot) {
     if (ledger.utilisationOf(node) > policy.hotUtilisation)
-      rejections.add(ledger.nodes[node].name, 'no-payback', 'it stays hot: no move off it earns its cost');
+      rejections.add(ledger.nodes[node].name, 'no-payback', 'it stays hot: no move is worth its cost');
   }
   return steps;
 }

@@ -87,7 +87,7 @@ function coldNodes({ ledger, snapshot, policy, rejections, except }: Emptying): 
     if (!power.isControlled) rejections.add(name, 'no-power-control');
     else if (power.hasFailedToWake) rejections.add(name, 'failed-to-wake');
     else if (!hasHeld(coldSinceMs, snapshot.atMs, policy.coldHoldSeconds))
-      rejections.add(name, 'not-long-enough', `${policy.coldHoldSeconds} s below the cold mark`);
+      rejections.add(name, 'not-long-enough', `${policy.coldHoldSeconds} s below the cold threshold`);
     else cold.push(node);
   }
   return cold;
@@ -160,7 +160,7 @@ function empty(emptying: Emptying, node: number): PlanStep[] {
   const cordon: PlanStep = {
     action: 'cordon',
     node: id,
-    reason: `${name} is to be emptied and gets nothing new`,
+    reason: `${name} is cordoned so that it can be drained`,
     why: { code: 'node-can-be-emptied', data: { slices: slices.length } },
   };
   return [
@@ -171,7 +171,7 @@ function empty(emptying: Emptying, node: number): PlanStep[] {
       node: id,
       watts: Math.round(watts),
       seconds: 0,
-      reason: `${name} is empty; the others suffice, with ${(headroom.free() * 100).toFixed(0)} % left free`,
+      reason: `${name} is empty; the other nodes suffice, with ${(headroom.free() * 100).toFixed(0)} % left free`,
       why: { code: 'empty-node', data: { savedWatts: Math.round(watts) } },
     },
   ];
@@ -227,7 +227,7 @@ function moveAll(
   for (const relocation of undo.reverse()) ledger.undo(relocation);
   return slices.map((slice, place) =>
     moveSlice(ledger, slice, targets[place], policy.migration, {
-      reason: `${name} can be emptied; ${ledger.nodes[targets[place]].name} has room and leaves the least of it unused`,
+      reason: `${name} can be drained; ${ledger.nodes[targets[place]].name} is the best fit`,
       why: {
         code: 'node-can-be-emptied',
         data: { memoryMiB: ledger.sliceFloor[slice * CLASS_COUNT + MEMORY] },

@@ -32,7 +32,8 @@ export class Headroom {
     const { nodesMin, headroomKept } = this.#policy.power;
     if (this.#sums.nodes - 1 < nodesMin) {
       const known = this.#ledger.nodeCount;
-      const words = nodesMin > known ? `${nodesMin}, and there are ${known}: all stay on` : `${nodesMin}`;
+      const words =
+        nodesMin > known ? `${nodesMin}, and the cluster has ${known}: all stay on` : `${nodesMin}`;
       return { rule: 'minimum-nodes', words };
     }
     const cpuMilli = this.#sums.cpuMilli - this.#ledger.capacity[node * CLASS_COUNT + CPU];
@@ -41,7 +42,7 @@ export class Headroom {
     if (free < headroomKept) {
       return {
         rule: 'headroom',
-        words: `${(free * 100).toFixed(1)} % would be free, ${headroomKept * 100} % are to be`,
+        words: `${(free * 100).toFixed(1)} % would be free, ${headroomKept * 100} % is required`,
       };
     }
     if (this.#demandMilli > this.#policy.targetUtilisation * cpuMilli) {

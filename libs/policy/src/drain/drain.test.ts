@@ -58,7 +58,7 @@ describe('drain', () => {
     expect(parts.map(({ to }) => to)).toEqual(['b', 'c']);
     expect(parts.reduce((sum, { guaranteed }) => sum + guaranteed.cpuMilli, 0)).toBe(3000);
     expect(parts.flatMap(({ pids }) => pids).sort()).toEqual([1, 2, 3, 4]);
-    expect(parts[0].reason).toContain('in 2 parts');
+    expect(parts[0].reason).toContain('into 2 parts');
     expect(rejected).toEqual([]);
   });
 

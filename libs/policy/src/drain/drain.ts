@@ -50,10 +50,10 @@ function drain(input: PlanInput, nodeId: string): Plan {
 
 /** What is to be done before a slice that stays can go. */
 const FIRST = {
-  busy: 'wait until that has ended',
-  'pinned-process': 'give the device back, or stop the process',
+  busy: 'wait for the operation to finish',
+  'pinned-process': 'detach the device, or stop the process',
   'stopped-home': 'start it, so that its files move with it',
   'batch-primary': 'stop it',
-  'no-migration': 'wait until its programs there have ended',
+  'no-migration': 'wait until its programs there have exited',
   'replica-down': 'bring that node back or evacuate it',
 } as const;

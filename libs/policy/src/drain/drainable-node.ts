@@ -18,8 +18,8 @@ export function drainableNode(snapshot: ClusterSnapshot, nodeId: string): Draina
     throw new DrvsError('StateConflict', `${name} is ${state}, only a node that is up can be drained`, {
       hint:
         state === 'down'
-          ? 'What was on it is replaced by an evacuation once it is fenced.'
-          : 'It is empty already.',
+          ? 'Fence it, then evacuate it to rebuild its slices elsewhere.'
+          : 'It is already empty.',
     });
   }
   const why = { code: 'maintenance' as const, data: { node: nodeId } };
@@ -27,7 +27,7 @@ export function drainableNode(snapshot: ClusterSnapshot, nodeId: string): Draina
     node,
     cordon: isCordoned
       ? []
-      : [{ action: 'cordon', node: nodeId, reason: `${name} is to be emptied and gets nothing new`, why }],
+      : [{ action: 'cordon', node: nodeId, reason: `${name} is cordoned so that it can be drained`, why }],
     because: { reason: `${name} is drained`, why },
   };
 }

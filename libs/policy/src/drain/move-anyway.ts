@@ -85,7 +85,7 @@ function moveInParts(
   because: Pick<PlanStep, 'reason' | 'why'>,
   action: 'move-slice' | 'rebuild-slice',
 ): PlanStep[] {
-  const reason = `${because.reason}; no node has room for it whole, so it goes in ${parts.length} parts`;
+  const reason = `${because.reason}; no single node has room for it, so it is split into ${parts.length} parts`;
   return parts.flatMap(({ target, amounts, processes }, place) => {
     const part = place === parts.length - 1 ? slice : ledger.splitOff(slice, amounts, processes);
     return [

@@ -29,7 +29,7 @@ export function wakeFor(
       node: id,
       watts: power.idleWatts - power.offWatts,
       seconds: power.bootSeconds,
-      reason: `no node that is on has room, ${name} is switched on for it`,
+      reason: `no running node has room, so ${name} is powered on`,
       why: { code: 'makes-room', data: { bootSeconds: power.bootSeconds } },
     },
   };

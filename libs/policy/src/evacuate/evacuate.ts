@@ -18,8 +18,8 @@ export function planEvacuation(input: PlanInput, nodeId: string): Plan {
   if (node < 0) throw new DrvsError('NotFound', `there is no node ${nodeId}`, { field: 'node' });
   const { name, state, isFenced } = snapshot.nodes[node];
   if (state !== 'down') {
-    throw new DrvsError('StateConflict', `${name} is ${state}, only a node that is down is evacuated`, {
-      hint: 'A node that is up is emptied by a drain, with nothing lost.',
+    throw new DrvsError('StateConflict', `${name} is ${state}, only a node that is down can be evacuated`, {
+      hint: 'Drain a node that is up; nothing is lost that way.',
     });
   }
   if (!isFenced) {
@@ -37,7 +37,7 @@ export function planEvacuation(input: PlanInput, nodeId: string): Plan {
       return [];
     }
     const because = {
-      reason: `${name} is lost; ${ledger.drvms[ledger.sliceDrvm[slice]].name} goes on elsewhere`,
+      reason: `${name} is lost; ${ledger.drvms[ledger.sliceDrvm[slice]].name} continues on another node`,
       why: { code: 'node-lost' as const, data: { node: nodeId } },
     };
     return moveAnyway(ledger, slice, policy, rank, because, 'rebuild-slice', refused);

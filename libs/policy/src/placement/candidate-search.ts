@@ -607,7 +607,7 @@ class NodeTable {
         ...ceilingOf(own, this.request),
         ...(attached ? { devices: attached } : {}),
         exclusive,
-        reason: isNamed ? 'asked for by name' : `best of the sets of ${this.count} that were weighed`,
+        reason: isNamed ? 'requested by name' : `part of the best ${this.count}-node set evaluated`,
         why: { code: isNamed ? 'asked-for' : 'best-set' },
       }));
   }

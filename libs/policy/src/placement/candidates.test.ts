@@ -76,7 +76,7 @@ describe('candidates', () => {
     );
     expect(plan.slices.map((slice) => slice.node).sort()).toContain('b1');
     const error = refusal(request(amounts(2000, 2000), { nodes: 3, spreadOver: 'rack' }), snapshot);
-    expect(error.message).toContain('no two slices in one rack: 3 asked for, 2 racks qualify');
+    expect(error.message).toContain('at most one slice per rack: 3 requested, 2 racks qualify');
     expect(error.details.verdict).toBe('never');
     expect(error.details.nearest).toMatchObject({ nodes: 2 });
   });
@@ -102,7 +102,7 @@ describe('candidates', () => {
     const taken = [node('a', amounts(1000, 1024), { devices: [gpu('one', [], false)] })];
     const ask = (count: number) =>
       refusal(request(amounts(500, 500), { devices: [{ type: 'gpu', count, traits: [] }] }), taken);
-    expect(ask(1).message).toContain('1 device gpu asked for, 0 free');
+    expect(ask(1).message).toContain('1 device gpu requested, 0 free');
     expect(ask(1).details.verdict).toBe('not-now');
     expect(ask(2).details.verdict).toBe('never');
     expect(ask(1).details.nearest).toMatchObject({ cpuMilli: 500, devices: [{ count: 0 }] });

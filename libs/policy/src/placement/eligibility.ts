@@ -31,16 +31,17 @@ const because = (node: NodeSnapshot, rule: RejectionRule, reason: string): Rejec
 
 function rejectNow(node: NodeSnapshot, { exclusive, apartFrom = [] }: PlacementRequest): RejectedNode | null {
   const isClosed = node.state === 'draining' || node.state === 'drained';
-  if (isClosed && node.heldOut) return because(node, 'held-out', `it is held out: ${node.heldOut}`);
+  if (isClosed && node.heldOut)
+    return because(node, 'held-out', `it is cordoned for flapping: ${node.heldOut}`);
   if (isClosed)
-    return because(node, 'cordoned', `it is ${node.state} and takes nothing new until it is restored`);
+    return because(node, 'cordoned', `it is ${node.state} and accepts no new work until it is restored`);
   if (node.state !== 'up') return because(node, 'not-up', `it is ${node.state}`);
-  if (node.isOnProbation) return because(node, 'probation', 'its burn-in check has not been passed');
+  if (node.isOnProbation) return because(node, 'probation', 'it has not passed its burn-in check');
   if (node.isExclusive) return because(node, 'exclusive-to-another', 'it is exclusive to another DRVM');
   if (exclusive && node.slices > 0)
-    return because(node, 'not-empty', 'it holds other DRVMs and cannot become exclusive');
+    return because(node, 'not-empty', 'it hosts other DRVMs and cannot become exclusive');
   if (apartFrom.some((id) => node.drvmIds?.includes(id)))
-    return because(node, 'not-apart', 'it holds a DRVM that this one is to be apart from');
+    return because(node, 'not-apart', 'it hosts a DRVM that anti-affinity excludes');
   return null;
 }
 
@@ -56,13 +57,13 @@ export function brokenTerms(
 ): RejectedNode | null {
   const traits = node.traits ?? [];
   const missing = require.filter((trait) => !traits.includes(trait));
-  if (missing.length > 0) return because(node, 'trait-missing', `it has not ${missing.join(', ')}`);
+  if (missing.length > 0) return because(node, 'trait-missing', `it lacks ${missing.join(', ')}`);
   const unwanted = forbid.filter((trait) => traits.includes(trait));
   if (unwanted.length > 0) return because(node, 'trait-forbidden', `it has ${unwanted.join(', ')}`);
   const taint = node.taints?.find((each) => !isTolerated(each, tolerate));
   if (taint !== undefined) return because(node, 'tainted', `its taint ${taint} is not tolerated`);
   if (togetherWith.some((id) => !node.drvmIds?.includes(id)))
-    return because(node, 'not-together', 'it does not hold the DRVM that this one is to be with');
+    return because(node, 'not-together', 'it does not host the DRVM that affinity requires');
   return null;
 }
 
@@ -86,7 +87,7 @@ function rejectByRoom(
       `${Math.max(0, free.memoryMiB)} MiB are free, a slice needs ${MIN_SLICE.memoryMiB}`,
     );
   }
-  if (replicas > 1 && free.diskGiB < 1) return because(node, 'disk', 'it has no disk free for a replica');
+  if (replicas > 1 && free.diskGiB < 1) return because(node, 'disk', 'it has no free disk for a replica');
   return null;
 }
 

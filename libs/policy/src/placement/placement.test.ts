@@ -38,8 +38,10 @@ describe('placement', () => {
     const nodes = three.map((each, at) => ({ ...each, ...states[at] }));
     const { details, message } = refusal(request(amounts(100, 256)), nodes);
     expect(details.rejected.map(({ rule }) => rule)).toEqual(['cordoned', 'held-out', 'not-up']);
-    expect(details.rejected[1]?.reason).toBe('it is held out: it came back 3 times within an hour');
-    expect(message).toContain('1 node is held out for coming and going');
+    expect(details.rejected[1]?.reason).toBe(
+      'it is cordoned for flapping: it came back 3 times within an hour',
+    );
+    expect(message).toContain('1 node is cordoned for flapping');
     expect(details.rules.find(({ rule }) => rule === 'held-out')?.change).toContain('drvs node release');
     // Time alone may change it.
     expect(details.verdict).not.toBe('never');
@@ -85,7 +87,7 @@ describe('placement', () => {
     const error = refusal(request(amounts(2000, 4096, 5)), three);
     expect(error.code).toBe('InsufficientResources');
     expect(error.message).toContain(
-      'short by 1024 MiB of memory: 4096 MiB of memory asked for, 3072 MiB of memory free on 3 nodes',
+      'short by 1024 MiB of memory: 4096 MiB of memory requested, 3072 MiB of memory free on 3 nodes',
     );
     expect(error.details.short).toEqual([
       { class: 'memoryMiB', requested: 4096, available: 3072, missing: 1024 },
@@ -130,7 +132,7 @@ describe('placement', () => {
       code: 'InvalidInput',
     });
     expect(refusal(request(amounts(1000, 800), { nodes: 4 }), three).message).toContain(
-      '4 nodes were asked for and 3 of 3 qualify',
+      '4 nodes were requested and 3 of 3 qualify',
     );
   });
 

@@ -53,8 +53,8 @@ export function placeDrvm(request: PlacementRequest, snapshot: readonly NodeSnap
   const isNamed = candidates !== snapshot;
   const rule = isNamed ? 'not-named' : 'not-needed';
   const reason = isNamed
-    ? 'other nodes were asked for by name'
-    : `${request.policy} prefers the nodes chosen`;
+    ? 'other nodes were requested by name'
+    : `${request.policy} prefers the chosen nodes`;
   for (const { name } of snapshot) if (!judged.has(name)) rejected.push({ node: name, rule, reason });
   return { slices, rejected };
 }
@@ -77,7 +77,7 @@ function chooseAndSplit(request: PlacementRequest, eligible: readonly NodeSnapsh
 export function requireSound({ total, nodes, ceiling }: PlacementRequest): void {
   const count = typeof nodes === 'number' ? nodes : (nodes?.length ?? 1);
   if (!Number.isInteger(count) || count < 1 || count > MAX_SLICES) {
-    throw new DrvsError('InvalidInput', `a DRVM is on 1 to ${MAX_SLICES} nodes, not on ${count}`, {
+    throw new DrvsError('InvalidInput', `a DRVM must span 1 to ${MAX_SLICES} nodes, not ${count}`, {
       field: 'nodes',
     });
   }
@@ -90,11 +90,11 @@ export function requireSound({ total, nodes, ceiling }: PlacementRequest): void 
     const most = Math.floor(total[name] / MIN_SLICE[name]);
     throw new DrvsError(
       'InvalidInput',
-      `${count === 1 ? 'a DRVM needs' : `${count} nodes need`} at least ${least} ${unit}; ${total[name]} were asked for`,
+      `${count === 1 ? 'a DRVM needs' : `${count} nodes need`} at least ${least} ${unit}; ${total[name]} were requested`,
       {
         field,
         hint:
-          most >= 1 ? `Ask for more, or for at most ${most} node${most === 1 ? '' : 's'}.` : 'Ask for more.',
+          most >= 1 ? `Request more, or use at most ${most} node${most === 1 ? '' : 's'}.` : 'Request more.',
         details: { class: name, requested: total[name], minimum: least },
       },
     );
@@ -106,7 +106,7 @@ export function requireSound({ total, nodes, ceiling }: PlacementRequest): void 
       `the ceiling of ${low}, ${ceiling[low]}, is below the ${total[low]} guaranteed`,
       {
         field: 'ceiling',
-        hint: 'A ceiling is at least what is guaranteed.',
+        hint: 'The ceiling must be at least the guarantee.',
         details: { class: low, ceiling: ceiling[low], guaranteed: total[low] },
       },
     );
@@ -122,7 +122,7 @@ export function namedNodes(
   if (new Set(nodes).size !== nodes.length) {
     throw new DrvsError('InvalidInput', 'a node is named twice', {
       field: 'nodes',
-      hint: 'A DRVM has one slice on a node; ask for a larger one instead.',
+      hint: 'A DRVM has one slice per node; request a larger slice instead.',
     });
   }
   const byName = new Map(snapshot.map((node) => [node.name, node]));
@@ -229,9 +229,12 @@ function slicesOn(chosen: NodeSnapshot[], request: PlacementRequest): PlannedSli
 /** Says nothing of what the node has besides: the plan may be shown to whoever asked for it. */
 function reasonFor(request: PlacementRequest, count: number): Pick<PlannedSlice, 'reason' | 'why'> {
   if (request.nodes !== null && typeof request.nodes !== 'number')
-    return { reason: 'asked for by name', why: { code: 'asked-for' } };
+    return { reason: 'requested by name', why: { code: 'asked-for' } };
   if (request.policy === 'pack')
-    return { reason: `pack takes the fewest nodes that suffice (${count})`, why: { code: 'fewest-nodes' } };
+    return { reason: `pack uses the fewest nodes that suffice (${count})`, why: { code: 'fewest-nodes' } };
   const nodes = `${count} node${count === 1 ? '' : 's'}`;
-  return { reason: `spread over ${nodes}, those with the most free first`, why: { code: 'most-free' } };
+  return {
+    reason: `spread over ${nodes}, those with the most free capacity first`,
+    why: { code: 'most-free' },
+  };
 }

@@ -62,21 +62,21 @@ const RULES: Record<RejectionRule, { words: string; change: string }> = {
   'not-up': { words: 'not up', change: 'bring the node back' },
   cordoned: { words: 'cordoned for a drain', change: 'restore the node' },
   'held-out': {
-    words: 'held out for coming and going',
-    change: 'wait until it has stayed for long enough, or let it in (`drvs node release`)',
+    words: 'cordoned for flapping',
+    change: 'wait until it is stable, or readmit it (`drvs node release`)',
   },
   probation: { words: 'on probation', change: 'wait for its burn-in check, or accept it' },
-  tainted: { words: 'tainted', change: 'tolerate the taint, or take it off' },
-  'trait-missing': { words: 'without a required trait', change: 'require less, or add the trait' },
-  'trait-forbidden': { words: 'of a forbidden trait', change: 'forbid less' },
-  'not-together': { words: 'without the DRVM that it is to be with', change: 'drop the affinity' },
-  'not-apart': { words: 'taken by a DRVM that it is to be apart from', change: 'drop the anti-affinity' },
-  'exclusive-to-another': { words: 'exclusive to another DRVM', change: 'wait until it is given back' },
-  'not-empty': { words: 'not empty, so not to be had exclusively', change: 'ask without --exclusive' },
-  cpu: { words: 'too little CPU free for a slice', change: 'free some CPU there' },
-  memory: { words: 'too little memory free for a slice', change: 'free some memory there' },
-  disk: { words: 'no disk free for a replica', change: 'free disk there' },
-  'not-named': { words: 'not asked for', change: 'name it' },
+  tainted: { words: 'tainted', change: 'tolerate the taint, or remove it' },
+  'trait-missing': { words: 'missing a required trait', change: 'require fewer traits, or add the trait' },
+  'trait-forbidden': { words: 'marked with a forbidden trait', change: 'forbid fewer traits' },
+  'not-together': { words: 'excluded by affinity', change: 'drop the affinity' },
+  'not-apart': { words: 'excluded by anti-affinity', change: 'drop the anti-affinity' },
+  'exclusive-to-another': { words: 'exclusive to another DRVM', change: 'wait until it is released' },
+  'not-empty': { words: 'not empty, which exclusive use requires', change: 'omit --exclusive' },
+  cpu: { words: 'short of free CPU for a slice', change: 'free some CPU there' },
+  memory: { words: 'short of free memory for a slice', change: 'free some memory there' },
+  disk: { words: 'short of free disk for a replica', change: 'free disk there' },
+  'not-named': { words: 'not requested', change: 'name it' },
   'not-needed': { words: 'not needed', change: 'nothing' },
 };
 
@@ -132,7 +132,7 @@ function messageOf(
 ): string {
   const parts: string[] = [];
   if (nodes.wanted !== null && nodes.qualify < nodes.wanted) {
-    parts.push(`${nodes.wanted} nodes were asked for and ${nodes.qualify} of ${nodes.total} qualify`);
+    parts.push(`${nodes.wanted} nodes were requested and ${nodes.qualify} of ${nodes.total} qualify`);
   } else if (nodes.qualify === 0) {
     parts.push(
       nodes.total === 0 ? 'no node has joined the cluster' : `none of ${nodes.total} nodes qualifies`,
@@ -140,37 +140,37 @@ function messageOf(
   }
   for (const { class: name, requested, available, missing } of short) {
     parts.push(
-      `short by ${UNITS[name](missing)}: ${UNITS[name](requested)} asked for, ${UNITS[name](available)} free on ${tried} node${tried === 1 ? '' : 's'}`,
+      `short by ${UNITS[name](missing)}: ${UNITS[name](requested)} requested, ${UNITS[name](available)} free on ${tried} node${tried === 1 ? '' : 's'}`,
     );
   }
   for (const { type, traits, requested, available } of shortDevices) {
     const named = traits.length === 0 ? type : `${type} (${traits.join(', ')})`;
-    parts.push(`${requested} device${requested === 1 ? '' : 's'} ${named} asked for, ${available} free`);
+    parts.push(`${requested} device${requested === 1 ? '' : 's'} ${named} requested, ${available} free`);
   }
   const domains = domainsOf(request, eligible);
   if (domains !== null && domains.size < (nodes.wanted ?? 1)) {
     parts.push(
-      `no two slices in one ${request.spreadOver}: ${nodes.wanted} asked for, ${domains.size} ${request.spreadOver}s qualify`,
+      `at most one slice per ${request.spreadOver}: ${nodes.wanted} requested, ${domains.size} ${request.spreadOver}s qualify`,
     );
   }
   for (const { nodes: count, words } of rules)
     parts.push(`${count} node${count === 1 ? ' is' : 's are'} ${words}`);
-  return parts.join('; ') || 'no set of nodes was found that keeps all that was asked for together';
+  return parts.join('; ') || 'no set of nodes was found that satisfies all the constraints';
 }
 
 function hintOf({ nearest, verdict, rules }: PlacementRefusal): string {
-  const never = verdict === 'never' ? 'This cluster could not hold it even when empty. ' : '';
+  const never = verdict === 'never' ? 'It would not fit even if the cluster were empty. ' : '';
   const changes = rules.map(({ change }) => change).filter((change) => change !== 'nothing');
   if (nearest === null) {
     const first = changes[0] === undefined ? '' : ` Or: ${[...new Set(changes)].slice(0, 3).join('; ')}.`;
-    return `${never}Nothing like it fits now: free something (\`drvs drvm list\`), or add a node.${first}`;
+    return `${never}No smaller request fits now: free resources (\`drvs drvm list\`), or add a node.${first}`;
   }
   const { nodes, devices = [], ...amounts } = nearest;
   const listed = RESOURCE_CLASSES.filter((name) => amounts[name] > 0).map((name) =>
     UNITS[name](amounts[name]),
   );
   for (const { type, count } of devices) if (count > 0) listed.push(`${count} ${type}`);
-  return `${never}This would fit: ${listed.join(', ')} on ${nodes} node${nodes === 1 ? '' : 's'}. Or free something, or add a node.`;
+  return `${never}This would fit: ${listed.join(', ')} on ${nodes} node${nodes === 1 ? '' : 's'}. Or free resources, or add a node.`;
 }
 
 function shortDevices(

@@ -179,11 +179,11 @@ export class ClusterState {
     if (isLost && !this.#node(from).isFenced) throw conflict(`${from} is not fenced`);
     if (!isLost && this.#node(from).state !== 'up') throw conflict(`${from} is ${this.#node(from).state}`);
     if (!amountsFit(step.guaranteed, source.guaranteed) || !amountsFit(step.ceiling, source.ceiling)) {
-      throw conflict(`the slice of ${drvm} on ${from} has less than is to be moved`);
+      throw conflict(`the slice of ${drvm} on ${from} is smaller than the part to move`);
     }
     // Both nodes hold it while it moves: the target must have room before the source gives anything up.
     if (!amountsFit(step.held, this.freeOn(to)))
-      throw conflict(`${to} has too little free for a slice of ${drvm}`);
+      throw conflict(`${to} has too little free capacity for a slice of ${drvm}`);
     this.#keepExclusive(drvm, to);
     const processes = step.pids.map((pid) => {
       const process = this.#of(drvm).get(pid);
@@ -197,7 +197,7 @@ export class ClusterState {
     const part = isAll ? source : partOf(source, step, processes);
     const present = this.#on(to).get(drvm);
     if ((present !== undefined) !== step.merges)
-      throw conflict(`whether ${drvm} has a slice on ${to} has changed`);
+      throw conflict(`the slice of ${drvm} on ${to} was added or removed since planning`);
     if (isAll && step.merges && !this.hasQuorumWithout(drvm, from))
       throw conflict(`${drvm} would have too few nodes to fail over`);
     const arrived: SliceRecord = {
@@ -226,7 +226,7 @@ export class ClusterState {
     const slice = this.#on(node).get(drvm);
     if (!slice) throw conflict(`${drvm} has no slice on ${node}`);
     if (!amountsFit(before, slice.held) || !amountsFit(slice.held, before)) {
-      throw conflict(`what ${drvm} holds on ${node} has changed`);
+      throw conflict(`the allocation of ${drvm} on ${node} has changed`);
     }
     if (!amountsFit(slice.guaranteed, after))
       throw conflict(`${drvm} on ${node} would fall below its guarantee`);
@@ -239,10 +239,10 @@ export class ClusterState {
         mapAmounts((name) => (more[name] > 0 ? free[name] : 0)),
       )
     ) {
-      throw conflict(`${node} has too little free for more to ${drvm}`);
+      throw conflict(`${node} has too little free capacity to grow ${drvm}`);
     }
     if (after.memoryMiB < before.memoryMiB && after.memoryMiB < slice.used.memoryMiB) {
-      throw conflict(`${drvm} on ${node} uses more memory than it would keep`);
+      throw conflict(`${drvm} on ${node} uses more memory than its new limit`);
     }
     slice.held = after;
     slice.idleSinceMs = null;
@@ -288,7 +288,7 @@ export class ClusterState {
     for (const { pid, nodeId, replicaGroup } of this.#of(drvmId).values()) {
       if (replicaGroup === null || !groups.has(replicaGroup) || pids.has(pid)) continue;
       if (place(nodeId) === place(to))
-        throw conflict(`two replicas of ${drvmId}/${replicaGroup} would meet on ${to}`);
+        throw conflict(`two replicas of ${drvmId}/${replicaGroup} would share ${to}`);
     }
   }
 

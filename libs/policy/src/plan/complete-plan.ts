@@ -66,7 +66,7 @@ function costOf(steps: readonly PlanStep[]): PlanCost {
   cost.summary =
     cost.moves === 0
       ? `${steps.length} step${steps.length === 1 ? '' : 's'}, nothing moves`
-      : `${cost.moves} move${cost.moves === 1 ? '' : 's'}, ${(cost.bytes / (1 << 20)).toFixed(1)} MiB, ${cost.pauseMs.toFixed(0)} ms of pauses in all`;
+      : `${cost.moves} move${cost.moves === 1 ? '' : 's'}, ${(cost.bytes / (1 << 20)).toFixed(1)} MiB, ${cost.pauseMs.toFixed(0)} ms of total downtime`;
   return cost;
 }
 
@@ -77,8 +77,8 @@ function summaryOf(before: ClusterScore, after: ClusterScore): string {
       parts.push(`${name} ${from.toFixed(digits)} to ${to.toFixed(digits)}`);
   };
   change('processes waiting', before.strain, after.strain, 2);
-  change('vCPU wanted and not held', before.unmetCpuMilli / 1000, after.unmetCpuMilli / 1000, 2);
+  change('unmet vCPU demand', before.unmetCpuMilli / 1000, after.unmetCpuMilli / 1000, 2);
   change('nodes on', before.nodesOn, after.nodesOn, 0);
   change('watts', before.watts, after.watts, 0);
-  return parts.length === 0 ? 'no change of load or power' : parts.join('; ');
+  return parts.length === 0 ? 'no change in load or power' : parts.join('; ');
 }

@@ -77,7 +77,7 @@ export function makeRoom(ledger: Ledger, node: number, amounts: Float64Array, of
       node: ledger.nodes[node].id,
       before: held,
       after: left,
-      reason: `${name} gives back on ${ledger.nodes[node].name} what it borrowed, to make room for a guarantee`,
+      reason: `${name} returns what it borrowed on ${ledger.nodes[node].name}, to make room for a guarantee`,
       why: {
         code: 'makes-room',
         data: { cpuMilli: held.cpuMilli - left.cpuMilli, memoryMiB: held.memoryMiB - left.memoryMiB },

@@ -46,7 +46,11 @@ describe('waking', () => {
     const nine = planWake(inputFor(cluster, { power: { nodesMin: 9 } }));
     expect(nine.steps).toHaveLength(2);
     expect(nine.rejected).toMatchObject([
-      { what: 'power.nodesMin', rule: 'minimum-nodes', reason: expect.stringContaining('there are 3: all') },
+      {
+        what: 'power.nodesMin',
+        rule: 'minimum-nodes',
+        reason: expect.stringContaining('the cluster has 3: all'),
+      },
     ]);
   });
 

@@ -68,18 +68,18 @@ export function planWake(input: WakeInput): Plan {
       wake(
         node,
         'demand-rises',
-        `${(demand / 1000).toFixed(1)} vCPU are wanted or expected of ${(on.cpuMilli / 1000).toFixed(1)} that are on; ${ledger.nodes[node].name} draws the least for its size`,
+        `current or forecast demand is ${(demand / 1000).toFixed(1)} vCPU, with ${(on.cpuMilli / 1000).toFixed(1)} powered on; ${ledger.nodes[node].name} draws the least power for its size`,
       );
     }
   }
   // So many are on whatever the load; where there are fewer in all, all of them.
   while (on.nodes < power.nodesMin && asleep.length > 0 && steps.length < power.switchesMax) {
     const node = asleep.shift() as number;
-    const reason = `${power.nodesMin} nodes are to be on, and ${on.nodes} are; ${ledger.nodes[node].name} draws the least for its size`;
+    const reason = `${power.nodesMin} nodes must be on, and ${on.nodes} are; ${ledger.nodes[node].name} draws the least power for its size`;
     wake(node, 'too-few-on', reason);
   }
   if (power.nodesMin > ledger.nodeCount) {
-    const words = `${power.nodesMin}, and there are ${ledger.nodeCount}: all are to be on`;
+    const words = `${power.nodesMin}, and the cluster has ${ledger.nodeCount}: all must be on`;
     rejections.add('power.nodesMin', 'minimum-nodes', words);
   }
   for (const request of input.waiting ?? []) {
@@ -119,7 +119,7 @@ export function planWake(input: WakeInput): Plan {
     }
     const [node] = asleep.splice(at, 1);
     ledger.isOpen[node] = 1;
-    wake(node, 'request-waits', `${describeAmounts(amounts)} are asked for and fit on no node that is on`);
+    wake(node, 'request-waits', `a request for ${describeAmounts(amounts)} fits on no running node`);
     return node;
   }
 }

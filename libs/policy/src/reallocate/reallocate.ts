@@ -191,8 +191,8 @@ function resize(
   const isMore = code === 'needs-more';
   const amount = describeAmounts(isMore ? subtractAmounts(after, before) : subtractAmounts(before, after));
   const words: Partial<Record<StepReason, string>> = {
-    'needs-more': `wants ${wanted} vCPU and gets ${amount} more`,
-    'owner-comes-first': `gives ${amount} back to those who have borrowed less`,
+    'needs-more': `demands ${wanted} vCPU and gets ${amount} more`,
+    'owner-comes-first': `returns ${amount} to DRVMs that have borrowed less`,
   };
   return {
     action: 'resize-slice',
@@ -200,7 +200,7 @@ function resize(
     node: ledger.nodes[ledger.sliceNode[slice]].id,
     before,
     after,
-    reason: `${sliceName(ledger, slice)} ${words[code] ?? `gives ${amount} back, which it does not need`}`,
+    reason: `${sliceName(ledger, slice)} ${words[code] ?? `returns ${amount}, which it does not need`}`,
     why: {
       code,
       data: { cpuMilli: after.cpuMilli - before.cpuMilli, memoryMiB: after.memoryMiB - before.memoryMiB },

@@ -85,7 +85,7 @@ describe('a resize', () => {
     );
     expect([error.code, error.message]).toEqual([
       'InsufficientResources',
-      '9000 MiB of memory asked for, and its nodes have room for 1300 MiB of memory',
+      '9000 MiB of memory requested, and its nodes have room for 1300 MiB of memory',
     ]);
     expect(error.details).toMatchObject({ class: 'memoryMiB', requested: 9000, fits: 1300 });
   });
@@ -149,7 +149,7 @@ describe('a resize', () => {
     expect(slices[0]).toMatchObject({ nodeId: 'c', before: null });
     expect(rejected).toEqual([
       { node: 'd', rule: 'cordoned', reason: 'it is drained' },
-      { node: 'b', rule: 'not-needed', reason: 'others have more CPU free' },
+      { node: 'b', rule: 'not-needed', reason: 'other nodes have more free CPU' },
     ]);
   });
 
@@ -177,12 +177,12 @@ describe('a resize', () => {
           [node('a'), node('b', undefined, { rule: 'not-up', reason: 'it is down' })],
         ),
       ).message;
-    expect(refused({ add: ['a'], remove: [] })).toContain('is on a already');
+    expect(refused({ add: ['a'], remove: [] })).toContain('is already on a');
     expect(refused({ add: ['b'], remove: [] })).toContain('it is down');
-    expect(refused({ add: ['x'], remove: [] })).toContain('not known');
+    expect(refused({ add: ['x'], remove: [] })).toContain('it is unknown');
     expect(refused({ add: [], remove: ['b'] })).toContain('not on b');
     expect(refused({ add: [], remove: ['a'] })).toContain('would have 0');
-    expect(refused(5)).toContain('4 more nodes asked for');
+    expect(refused(5)).toContain('4 more nodes requested');
   });
 
   it('spreads a ceiling over the slices, and refuses one below the guarantee or above the nodes', () => {

@@ -104,7 +104,7 @@ export function planResize(
           node: byId.get(nodeId)?.name ?? nodeId,
           before: null,
           after: terms,
-          reason: `comes with ${describeAmounts(terms.guaranteed)}, an average part; the node has room for it`,
+          reason: `added with ${describeAmounts(terms.guaranteed)}, an average share; the node has room for it`,
           why: { code: 'comes' },
         };
       }),
@@ -124,7 +124,7 @@ export function planResize(
             node,
             before: { guaranteed: has, ceiling },
             after: null,
-            reason: `goes; ${processes === 0 ? 'nothing runs there' : `its ${processes} process${processes === 1 ? '' : 'es'} move to the others first`}${isHome ? ', and the servers with the files too' : ''}`,
+            reason: `removed; ${processes === 0 ? 'nothing runs there' : `its ${processes} process${processes === 1 ? '' : 'es'} move to the other nodes first`}${isHome ? ', and the primary moves too' : ''}`,
             why: { code: 'goes' },
           }),
         ),
@@ -146,10 +146,10 @@ function chooseNodes(
     const goes = [...new Set(wish.remove)];
     for (const id of comes) {
       const node = byId.get(id);
-      if (has.has(id)) throw invalid(`the DRVM is on ${node?.name ?? id} already`);
-      if (goes.includes(id)) throw invalid(`${node?.name ?? id} is to come and to go`);
+      if (has.has(id)) throw invalid(`the DRVM is already on ${node?.name ?? id}`);
+      if (goes.includes(id)) throw invalid(`${node?.name ?? id} cannot be both added and removed`);
       if (node === undefined || node.closed !== null)
-        throw closed(node?.name ?? id, node?.closed?.reason ?? 'it is not known');
+        throw closed(node?.name ?? id, node?.closed?.reason ?? 'it is unknown');
     }
     const foreign = goes.find((id) => !has.has(id));
     if (foreign !== undefined) throw invalid(`the DRVM is not on ${byId.get(foreign)?.name ?? foreign}`);
@@ -192,16 +192,16 @@ function chooseNodes(
   if (candidates.length < missing) {
     throw new DrvsError(
       'InsufficientResources',
-      `${missing} more node${missing === 1 ? '' : 's'} asked for, ${candidates.length} of ${rejected.length + candidates.length} others can take a slice`,
+      `${missing} more node${missing === 1 ? '' : 's'} requested, ${candidates.length} of ${rejected.length + candidates.length} others can take a slice`,
       {
         field: 'nodes',
-        hint: `Ask for at most ${slices.length + candidates.length} nodes, or bring more up.`,
+        hint: `Request at most ${slices.length + candidates.length} nodes, or bring more up.`,
         details: { rejected, fits: { nodes: slices.length + candidates.length } },
       },
     );
   }
   for (const node of candidates.slice(missing))
-    rejected.push({ node: node.name, rule: 'not-needed', reason: 'others have more CPU free' });
+    rejected.push({ node: node.name, rule: 'not-needed', reason: 'other nodes have more free CPU' });
   return { comes: candidates.slice(0, missing).map(({ id }) => id), goes: [], rejected };
 }
 
@@ -246,11 +246,15 @@ function distributeClass(
       .filter(({ inUse }) => inUse[name] > LEAST[name])
       .map(({ node, inUse }) => `${describeAmounts({ ...NOTHING, [name]: inUse[name] })} on ${node}`);
     if (used.length === 0) {
-      throw new DrvsError('InvalidInput', `${words} is less than ${shares.length} slices of the least size`, {
-        field: name,
-        hint: `Ask for at least ${fits}, or for fewer nodes.`,
-        details,
-      });
+      throw new DrvsError(
+        'InvalidInput',
+        `${words} is less than ${shares.length} slices of the minimum size`,
+        {
+          field: name,
+          hint: `Request at least ${fits}, or fewer nodes.`,
+          details,
+        },
+      );
     }
     throw new DrvsError('StateConflict', `${words} is less than is in use: ${used.join(', ')}`, {
       field: name,
@@ -264,11 +268,11 @@ function distributeClass(
   throw new DrvsError(
     'InsufficientResources',
     asked === undefined
-      ? `the ${words} of the slices that go do not fit on the nodes that stay`
-      : `${words} asked for, and its nodes have room for ${fits}`,
+      ? `the ${words} of the removed slices do not fit on the remaining nodes`
+      : `${words} requested, and its nodes have room for ${fits}`,
     {
       field: name,
-      hint: `Ask for at most ${fits}, or for more nodes (nodes=+NAME).`,
+      hint: `Request at most ${fits}, or more nodes (nodes=+NAME).`,
       details: {
         ...details,
         free: Object.fromEntries(
@@ -308,7 +312,7 @@ function ceilingsOf(
       throw new DrvsError(
         'InvalidInput',
         `a ceiling of ${describeAmounts({ ...NOTHING, [name]: asked })} is below the guarantee of ${describeAmounts({ ...NOTHING, [name]: total })}`,
-        { field: `ceiling.${name}`, hint: 'A ceiling is at least what is guaranteed.' },
+        { field: `ceiling.${name}`, hint: 'The ceiling must be at least the guarantee.' },
       );
     }
     const shares = parts.map((id, index) => ({
@@ -321,10 +325,10 @@ function ceilingsOf(
     if (distributed === null) {
       throw new DrvsError(
         'InvalidInput',
-        `a ceiling of ${describeAmounts({ ...NOTHING, [name]: asked })} is more than its nodes have in all`,
+        `a ceiling of ${describeAmounts({ ...NOTHING, [name]: asked })} exceeds the total capacity of its nodes`,
         {
           field: `ceiling.${name}`,
-          hint: `Ask for at most ${describeAmounts({ ...NOTHING, [name]: most })}.`,
+          hint: `Request at most ${describeAmounts({ ...NOTHING, [name]: most })}.`,
           details: { class: name, requested: asked, fits: most },
         },
       );
@@ -353,7 +357,7 @@ function describeChange(before: Terms, after: Terms): string {
   const guarantee = part(before.guaranteed, after.guaranteed);
   const ceiling = part(before.ceiling, after.ceiling);
   return [
-    guarantee && `its part in proportion: ${guarantee}`,
+    guarantee && `its proportional share: ${guarantee}`,
     ceiling && ceiling !== guarantee && `ceiling ${ceiling}`,
   ]
     .filter(Boolean)
@@ -370,7 +374,7 @@ function requireQuorum({ replicas = 1 }: ResizeRequest, count: number): void {
     `a DRVM with ${replicas} replicas needs ${needed} nodes that are up to fail over, and it would have ${count}`,
     {
       field: 'nodes',
-      hint: 'Add a node for each that goes: nodes=+NEW,-OLD.',
+      hint: 'Add a node for each one removed: nodes=+NEW,-OLD.',
       details: { fits: { nodes: needed } },
     },
   );
@@ -390,21 +394,21 @@ function requireReplicaDisks(
     `${replicas} replicas need disk on ${replicas} nodes, and ${count} would have any`,
     {
       field: 'diskGiB',
-      hint: `Ask for at least ${after.length} GiB, on nodes that have disk free.`,
+      hint: `Request at least ${after.length} GiB, on nodes that have free disk.`,
     },
   );
 }
 
 function requireCount(count: number): void {
   if (count >= 1 && count <= MAX_SLICES) return;
-  throw invalid(`a DRVM has 1 to ${MAX_SLICES} nodes, and it would have ${count}`);
+  throw invalid(`a DRVM must span 1 to ${MAX_SLICES} nodes, and it would have ${count}`);
 }
 
 const invalid = (message: string): DrvsError =>
   new DrvsError('InvalidInput', message, { field: 'nodes', hint: 'See `drvs drvm show`.' });
 
 const closed = (node: string, why: string): DrvsError =>
-  new DrvsError('InsufficientResources', `${node} can take nothing new: ${why}`, {
+  new DrvsError('InsufficientResources', `${node} accepts no new work: ${why}`, {
     field: 'nodes',
     hint: 'Choose another node; see `drvs node list`.',
   });

@@ -48,7 +48,7 @@ export function bringBack(
   const part = isWhole
     ? { guaranteed: slice.guaranteed, ceiling: slice.ceiling, held: slice.held, processes: here }
     : partOf(slice, departure, here, state.findSlice(drvm, home) === undefined, memoryOverheadMiB);
-  if (part === null) return { rule: 'moved-on', words: 'too little of it would be left behind' };
+  if (part === null) return { rule: 'moved-on', words: 'the remaining slice would be too small' };
   const free = state.freeOn(home);
   const least = mapAmounts((name) =>
     name === 'memoryMiB' && isWhole

@@ -28,7 +28,7 @@ export function planRestore(
   if (node.state === 'down' || node.state === 'powering-on') {
     throw new DrvsError(
       'StateConflict',
-      `${name} is ${node.state}, only a node that answers is opened again`,
+      `${name} is ${node.state}, only a node that is responding can be uncordoned`,
       {
         hint: node.state === 'down' ? 'Start its agent.' : 'Wait until it is up.',
       },
@@ -42,7 +42,7 @@ export function planRestore(
       node: nodeId,
       watts: power.idleWatts - power.offWatts,
       seconds: power.bootSeconds,
-      reason: `${name} is wanted again`,
+      reason: `${name} is needed again`,
       why,
     });
   }
@@ -63,7 +63,7 @@ export function planRestore(
       const drvm = state.drvms.get(departure.drvm)?.name ?? departure.drvm;
       const where = state.nodes.get(departure.to)?.name ?? departure.to;
       const back = bringBack(state, { ...departure, from: nodeId }, policy.migration, {
-        reason: `${name} is open again; ${drvm} was on it before it was drained`,
+        reason: `${name} is uncordoned; ${drvm} was on it before it was drained`,
         why,
       });
       if ('step' in back) steps.push(back.step);

@@ -29,7 +29,7 @@ describe('a simulated day', () => {
   });
 
   it('refuses a cluster that is out of bounds', () => {
-    expect(() => simulateDay({ ...options, nodes: 0 })).toThrow('nodes is a whole number');
-    expect(() => simulateDay({ ...options, hours: 1.5 })).toThrow('hours is a whole number');
+    expect(() => simulateDay({ ...options, nodes: 0 })).toThrow('nodes must be a whole number');
+    expect(() => simulateDay({ ...options, hours: 1.5 })).toThrow('hours must be a whole number');
   });
 });

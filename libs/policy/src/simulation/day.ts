@@ -55,7 +55,7 @@ export function simulateDay(options: DayOptions): DayReport {
     const run = new DayRun(laws, contender, { hours, seed, policy });
     const result = run.run();
     if (result.overAllocations > 0)
-      violations.push(`${name} gave more than there was ${result.overAllocations} times`);
+      violations.push(`${name} over-allocated a node ${result.overAllocations} times`);
     return { name, ...result };
   });
   return {
@@ -73,7 +73,11 @@ export function simulateDay(options: DayOptions): DayReport {
 
 function requireWhole(field: string, value: number, least: number, most: number): void {
   if (Number.isInteger(value) && value >= least && value <= most) return;
-  throw new DrvsError('InvalidInput', `${field} is a whole number from ${least} to ${most}, not ${value}`, {
-    field,
-  });
+  throw new DrvsError(
+    'InvalidInput',
+    `${field} must be a whole number from ${least} to ${most}, not ${value}`,
+    {
+      field,
+    },
+  );
 }

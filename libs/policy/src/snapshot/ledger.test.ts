@@ -83,7 +83,7 @@ describe('the ledger', () => {
     for (const cpuMilli of [-1, 0.5, 1e300, Number.NaN, 5000]) {
       const [slice] = snapshot.slices;
       const broken = { ...slice, guaranteed: { ...slice.guaranteed, cpuMilli } };
-      expect(() => new Ledger({ ...snapshot, slices: [broken] })).toThrow('the slice of x on a is not sound');
+      expect(() => new Ledger({ ...snapshot, slices: [broken] })).toThrow('the slice of x on a is invalid');
     }
     expect(() => new Ledger({ ...snapshot, nodes: [aNode('a'), aNode('a')] })).toThrow('twice');
   });
@@ -108,12 +108,14 @@ describe('a policy', () => {
       headroomLeast: 0.08,
     });
     expect(() => plannerPolicy({ coldUtilisation: 0.9 })).toThrow('contradicts itself');
-    expect(() => plannerPolicy({ power: { headroomKept: 0.05 } })).toThrow('nodes are woken below');
+    expect(() => plannerPolicy({ power: { headroomKept: 0.05 } })).toThrow('nodes are powered on below');
     expect(() => plannerPolicy({ hotUtilisation: 1.5 })).toThrow('from 0 to 1');
-    expect(() => plannerPolicy({ power: { nodesMin: 1.5 } })).toThrow('power.nodesMin is a whole number');
-    expect(() => plannerPolicy({ reallocate: { cpuStepMilli: 0.5 } })).toThrow('is a whole number');
+    expect(() => plannerPolicy({ power: { nodesMin: 1.5 } })).toThrow(
+      'power.nodesMin must be a whole number',
+    );
+    expect(() => plannerPolicy({ reallocate: { cpuStepMilli: 0.5 } })).toThrow('must be a whole number');
     expect(() => plannerPolicy({ nodez: 1 } as never)).toThrow('a policy has no nodez');
-    expect(() => plannerPolicy({ power: 3 } as never)).toThrow('power is an object');
+    expect(() => plannerPolicy({ power: 3 } as never)).toThrow('power must be an object');
     expect(() => plannerPolicy({ coolDownSeconds: Number.NaN })).toThrow('coolDownSeconds');
   });
 });

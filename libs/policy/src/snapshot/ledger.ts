@@ -158,7 +158,7 @@ export class Ledger {
       if (slice === undefined) {
         throw new DrvsError(
           'InvalidInput',
-          `process ${processes[process].pid} is where its DRVM has no slice`,
+          `process ${processes[process].pid} is on a node where its DRVM has no slice`,
         );
       }
       this.processesIn[slice].push(process);
@@ -537,7 +537,7 @@ function requireSound({ drvmId, nodeId, guaranteed, held, ceiling, used, wanted 
   }
   throw new DrvsError(
     'InvalidInput',
-    `the slice of ${drvmId} on ${nodeId} is not sound: guaranteed, held and ceiling are whole numbers that rise in this order, used and wanted whole numbers from 0`,
+    `the slice of ${drvmId} on ${nodeId} is invalid: guaranteed, held and ceiling must be whole numbers in ascending order, used and wanted non-negative whole numbers`,
     { details: { guaranteed, held, ceiling, used, wanted } },
   );
 }

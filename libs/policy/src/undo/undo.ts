@@ -56,8 +56,8 @@ function reverse(
       const isClosed = state.nodes.get(node)?.isCordoned;
       if (isClosed === undefined || isClosed !== (step.action === 'cordon')) return [];
       return step.action === 'cordon'
-        ? attempt(nodeName(node), { action: 'uncordon', node, ...because(`${nodeName(node)} is opened`) })
-        : attempt(nodeName(node), { action: 'cordon', node, ...because(`${nodeName(node)} is closed`) });
+        ? attempt(nodeName(node), { action: 'uncordon', node, ...because(`${nodeName(node)} is uncordoned`) })
+        : attempt(nodeName(node), { action: 'cordon', node, ...because(`${nodeName(node)} is cordoned`) });
     }
     case 'power-off': {
       const { node, watts } = step;
@@ -83,7 +83,7 @@ function reverse(
       const after = mapAmounts((name) =>
         Math.max(slice.guaranteed[name], Math.min(slice.ceiling[name], step.before[name])),
       );
-      const back = because(`${what} holds what it held`);
+      const back = because(`${what} gets its previous allocation`);
       return attempt(what, { action: 'resize-slice', drvm, node, before: slice.held, after, ...back });
     }
     case 'migrate-process': {
@@ -114,11 +114,7 @@ function reverse(
       return [];
     }
     case 'rebuild-slice':
-      rejections.add(
-        nodeName(step.from),
-        'no-longer-so',
-        'what was on a lost node is not brought back to it',
-      );
+      rejections.add(nodeName(step.from), 'no-longer-so', 'the evacuation of a lost node cannot be undone');
       return [];
   }
 }

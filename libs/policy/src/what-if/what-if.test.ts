@@ -50,7 +50,7 @@ describe('what if', () => {
       {
         what: 'x@a',
         rule: 'would-be-lost',
-        reason: expect.stringMatching(/^x would lose what it has on a: ./),
+        reason: expect.stringMatching(/^x would lose its slice on a: ./),
       },
     ]);
     expect(nodesOf(ask({ removeNodes: ['a'] }), 'x')).toEqual(['c']);
@@ -60,7 +60,7 @@ describe('what if', () => {
     const drvm = { id: 'z', name: 'z', tenant: 'physics', request: asks(4000, 2), use: 0.5 };
     const refused = ask({ removeNodes: ['c'], addDrvms: [drvm] });
     expect(refused.violations).toEqual([
-      { what: 'z', rule: 'no-place', reason: expect.stringContaining('no place') },
+      { what: 'z', rule: 'no-place', reason: expect.stringContaining('could not be placed') },
     ]);
     const held = ask({
       removeNodes: ['c'],
@@ -82,7 +82,7 @@ describe('what if', () => {
     );
     const loaded = suppose(wide, DEFAULT_POLICY, { ...NOTHING, load: 2 });
     expect(loaded.violations).toEqual([
-      { what: 'a', rule: 'too-much-wanted', reason: '6 vCPU would be wanted of a, which has 4' },
+      { what: 'a', rule: 'too-much-wanted', reason: 'demand would be 6 vCPU on a, which has 4' },
     ]);
     const balanced = suppose(wide, DEFAULT_POLICY, { ...NOTHING, load: 2, planner: 'balance' });
     expect(balanced.steps.map(({ action }) => action)).toContain('move-slice');

@@ -82,7 +82,7 @@ export function suppose(now: ClusterSnapshot, policy: PlannerPolicy, supposition
       violations.push({
         what,
         rule: 'would-be-lost',
-        reason: `${drvm} would lose what it has on ${name}: ${why}`,
+        reason: `${drvm} would lose its slice on ${name}: ${why}`,
       });
     }
     snapshot = withoutNode(snapshot, id);
@@ -95,7 +95,7 @@ export function suppose(now: ClusterSnapshot, policy: PlannerPolicy, supposition
       violations.push({
         what: drvm.name,
         rule: 'no-place',
-        reason: `${drvm.name} would find no place: ${error.message}`,
+        reason: `${drvm.name} could not be placed: ${error.message}`,
       });
     }
   }
@@ -110,7 +110,7 @@ export function suppose(now: ClusterSnapshot, policy: PlannerPolicy, supposition
       violations.push({
         what: node.name,
         rule: 'too-much-wanted',
-        reason: `${wanted / 1000} vCPU would be wanted of ${node.name}, which has ${capacity / 1000}`,
+        reason: `demand would be ${wanted / 1000} vCPU on ${node.name}, which has ${capacity / 1000}`,
       });
   }
   return { snapshot, steps, violations };

@@ -17,7 +17,7 @@ describe('the rules of a DRVM', () => {
     expect(brokenRules(terms, others, nodes)).toEqual([
       { node: 'node1', rule: 'not-together', reason: 'cine is not there' },
       { node: 'node1', rule: 'not-apart', reason: 'banco is there too' },
-      { node: 'node2', rule: 'trait-missing', reason: 'it has not ssd' },
+      { node: 'node2', rule: 'trait-missing', reason: 'it lacks ssd' },
       { node: 'node2', rule: 'not-together', reason: 'cine is not there' },
     ]);
     expect(brokenRules({ ...terms, require: [], tolerate: [] }, [], nodes)).toEqual([

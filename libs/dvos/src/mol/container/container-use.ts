@@ -30,7 +30,7 @@ export function checkUse(use: ContainerUse): void {
       used,
       allowed / MIB,
       `the programs on ${nameOf(spec.index)} use ${used} MiB; of ${limits.memoryMiB} MiB, ${allowed / MIB} MiB would be for programs`,
-      'End some of its processes or move them to another node, then shrink it.',
+      'Stop some of its processes or move them to another node, then shrink it.',
     );
   }
   if (limits.diskGiB < before.limits.diskGiB && use.fileBytes > limits.diskGiB * GIB) {
@@ -39,7 +39,7 @@ export function checkUse(use: ContainerUse): void {
       'diskGiB',
       used,
       limits.diskGiB,
-      `the DRVM’s files take ${used.toFixed(3)} GiB; ${limits.diskGiB} GiB are less`,
+      `the DRVM’s files take ${used.toFixed(3)} GiB, more than the requested ${limits.diskGiB} GiB`,
       'Remove some files, then shrink it.',
     );
   }
@@ -48,22 +48,22 @@ export function checkUse(use: ContainerUse): void {
     const isOwn = !stay.has(spec.index);
     throw new DrvsError(
       'StateConflict',
-      `the spec leaves out ${nameOf(isOwn ? spec.index : home)}, which is ${isOwn ? 'this very container' : 'home'}`,
-      { hint: 'Move home to another node of the DRVM first.' },
+      `the spec omits ${nameOf(isOwn ? spec.index : home)}, which is ${isOwn ? 'this container' : 'the primary'}`,
+      { hint: 'Move the primary to another node of the DRVM first.' },
     );
   }
   for (const { index, nodeName } of before.peers) {
     if (stay.has(index)) continue;
     if (use.isGoingTo(index))
-      throw new DrvsError('OperationUnderWay', `home is moving to ${nodeName}, which the spec leaves out`);
+      throw new DrvsError('OperationUnderWay', `the primary is moving to ${nodeName}, which the spec omits`);
     const count = use.processesOn(index);
     if (count === 0) continue;
     throw inUse(
       'processes',
       count,
       0,
-      `${count} processes of the DRVM are on ${nodeName}, which the spec leaves out`,
-      'Move them to another node (`drvs migrate`) or end them first.',
+      `${count} processes of the DRVM are on ${nodeName}, which the spec omits`,
+      'Move them to another node (`drvs migrate`) or stop them first.',
     );
   }
 }

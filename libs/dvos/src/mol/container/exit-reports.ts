@@ -42,7 +42,7 @@ export class ExitReports {
       primary.exits.ended(report);
     } catch (error) {
       this.#held.push(report);
-      this.parts.rs.crashed(PM, `the end of process ${report.pid}`, error);
+      this.parts.rs.crashed(PM, `the exit of process ${report.pid}`, error);
     }
   }
 

@@ -36,8 +36,8 @@ const REPEATABLE_METHODS: ReadonlySet<ContainerMethod> = new Set([
 /** There is no link to the primary: the call was not made. */
 export class PrimaryUnreachable extends DrvsError {
   constructor(name: string) {
-    super('ContainerUnreachable', `the DRVM’s home node ${name} does not answer`, {
-      hint: 'Look at `drvs node list`; files and processes are managed there.',
+    super('ContainerUnreachable', `the DRVM’s primary node ${name} is not responding`, {
+      hint: 'Check `drvs node list`; files and processes are managed on that node.',
     });
   }
 }

@@ -268,7 +268,7 @@ export class ContainerParts {
         portOf: (endpoint) => this.servers.portOf(endpoint),
         succeed: (epoch, storage, tables) => this.role.takeOver(epoch, storage, tables),
         versions: this.versions,
-        giveUp: () => this.abandonGuests('node lost: the DRVM has no home'),
+        giveUp: () => this.abandonGuests('node lost: the DRVM has no primary'),
         restart: (reason) => this.restart(reason),
       },
       spec.replication,

@@ -28,7 +28,7 @@ export class PeerSessions {
     if (this.parts.seat !== null) {
       this.parts.seat.primary.nodeBack(peer);
       this.parts.options.emit(
-        this.parts.event('peer.back', null, peer, `${this.parts.nodes.nameOf(peer)} is heard`),
+        this.parts.event('peer.back', null, peer, `${this.parts.nodes.nameOf(peer)} is reachable`),
       );
     }
     if (peer !== this.parts.primaryIndex) return;
@@ -36,8 +36,7 @@ export class PeerSessions {
     if (this.parts.replicas.isOn) {
       // In a new life it says whether it is still the primary. In the same one, it has given the processes here up.
       if (!isSame) return;
-      if (this.isPrimaryLost)
-        this.parts.abandonGuests('node lost: the home node did not hear this one for a while');
+      if (this.isPrimaryLost) this.parts.abandonGuests('node lost: the primary lost contact with this node');
       this.parts.replicas.hasPrimary();
     } else if (!isSame) this.parts.abandonGuests(PRIMARY_RESTARTED);
     this.isPrimaryLost = false;
@@ -67,7 +66,9 @@ export class PeerSessions {
       this.parts.options.emit(this.parts.event('peer.lost', null, peer, text));
       this.isPrimaryLost = true;
       if (this.parts.replicas.awaitsPrimary()) return;
-      this.parts.abandonGuests(`node lost: the home node ${this.parts.nodes.nameOf(peer)} does not answer`);
+      this.parts.abandonGuests(
+        `node lost: the primary node ${this.parts.nodes.nameOf(peer)} is not responding`,
+      );
     }
   }
 
@@ -79,7 +80,7 @@ export class PeerSessions {
     if (this.primaryIncarnation !== null) return;
     // It does not hear this container, so it has given its processes up.
     this.parts.abandonGuests(
-      `node lost: the home node ${this.parts.nodes.nameOf(this.parts.primaryIndex)} does not answer`,
+      `node lost: the primary node ${this.parts.nodes.nameOf(this.parts.primaryIndex)} is not responding`,
     );
   }
 

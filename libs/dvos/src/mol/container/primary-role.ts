@@ -63,7 +63,7 @@ export class PrimaryRole {
       'home.moved',
       null,
       this.parts.spec.index,
-      `the home of the DRVM is ${name} now`,
+      `the primary of the DRVM is now ${name}`,
     );
     this.parts.options.emit(
       this.parts.peers.isPrimaryLost ? { ...event, takeoverEpoch: this.parts.switchover.place.epoch } : event,
@@ -86,7 +86,12 @@ export class PrimaryRole {
   reportRestart(): void {
     if (this.parts.seat === null || this.parts.seat.journal.former.length === 0) return;
     this.parts.options.emit(
-      this.parts.event('system.restarted', null, this.parts.spec.index, 'the home container was restarted'),
+      this.parts.event(
+        'system.restarted',
+        null,
+        this.parts.spec.index,
+        'the primary container was restarted',
+      ),
     );
   }
 }

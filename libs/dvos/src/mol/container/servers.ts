@@ -134,7 +134,7 @@ export class Servers {
           server.putBackWaiting();
         } catch (error) {
           // What it had to say of them is damaged: the kernels of the callers know, too.
-          console.error('a server that has failed cannot give its requests back:', error);
+          console.error('a failed server cannot return its pending requests:', error);
         }
       }
     };

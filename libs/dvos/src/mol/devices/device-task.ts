@@ -133,9 +133,10 @@ export class DeviceTask {
 
   readonly #reply = (answer: DeviceReply, data: Uint8Array): void => {
     const { status, readAt, writeAt } = answer;
-    if (!(readAt >= 0 && writeAt >= 0)) throw new Error(`it answered nonsense: ${readAt}, ${writeAt}`);
+    if (!(readAt >= 0 && writeAt >= 0))
+      throw new Error(`it returned an invalid reply: ${readAt}, ${writeAt}`);
     if (status !== OK && !(status < OK && statusName(status) !== String(status)))
-      throw new Error(`it answered nonsense: ${status}`);
+      throw new Error(`it returned an invalid reply: ${status}`);
     putReply(this.#message, answer);
     // To a home that is lost nothing is said: it asks again when it is back.
     this.#ipc.post(SYSTASK(this.#ipc.index), VFS, this.#message, data);
@@ -167,7 +168,7 @@ export class DeviceTask {
   readonly #vet = (path: string, diskBytes?: number): string => {
     if (this.#given.devices.some((device) => device.path === path && device.diskBytes === diskBytes))
       return path;
-    throw new Error('it tried to open a device that the DRVM was not given');
+    throw new Error('it tried to open a device that is not attached to the DRVM');
   };
 
   #begin(): void {
@@ -179,7 +180,7 @@ export class DeviceTask {
     this.#disks = new DiskBackEnd({
       open: (path, sizeBytes) => openHostDisk(this.#vet(path, sizeBytes), sizeBytes),
       reply: this.#reply,
-      failed: (error) => this.#tell('a disk', 'failed, and who asked it got EIO', error),
+      failed: (error) => this.#tell('a disk', 'failed, and the caller got EIO', error),
       renew: (device) => {
         for (const [given, { id }] of this.#plugged) if (id === device) this.#plugged.delete(given);
         this.#unplug(device);
@@ -200,13 +201,13 @@ export class DeviceTask {
     this.#restarts++;
     const isHopeless = !this.#failures.admits();
     const what = isHopeless
-      ? 'fail too often: its devices are gone until the DRVM is given others'
-      : 'were started again';
+      ? "fail too often: its devices are unavailable until the DRVM's attached devices change"
+      : 'were restarted';
     this.#tell('the drivers', what, error);
     try {
       this.#unplugAll();
     } catch (error) {
-      console.error('not all devices could be closed; they stay open until this container ends:', error);
+      console.error('not all devices could be closed; they stay open until this container exits:', error);
       this.#plugged.clear();
     }
     this.#begin();
@@ -235,8 +236,8 @@ export class DeviceTask {
     this.#calls.delete(id);
     this.#restarts++;
     const seconds = this.#host.patienceMs / 1000;
-    const why = new Error(`it has not answered for ${seconds} s`);
-    this.#tell(`the device ${device?.name}`, 'hangs, and is gone until it answers', why);
+    const why = new Error(`it has not responded for ${seconds} s`);
+    this.#tell(`the device ${device?.name}`, 'hangs, and is unavailable until it responds', why);
     this.announce();
   }
 

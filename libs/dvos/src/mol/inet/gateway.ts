@@ -211,7 +211,7 @@ class Published {
       this.trouble = null;
     });
     this.#server.on('error', (error: NodeJS.ErrnoException) => {
-      const why = error.code === 'EADDRINUSE' ? 'another process has it' : error.message;
+      const why = error.code === 'EADDRINUSE' ? 'another process is using it' : error.message;
       this.trouble = `port ${port} cannot be published on ${host}: ${why}`;
       if (!this.#server.listening) this.#timer = setTimeout(listen, LISTEN_AGAIN_MS).unref();
     });

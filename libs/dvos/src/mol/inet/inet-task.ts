@@ -121,7 +121,7 @@ export class InetTask {
         if (streams !== this.#streams || this.supervisor.isDown) return;
         if (Number.isInteger(place) && (message.type !== INET_SEGMENT || isSegment(message)))
           ipc.post(SYSTASK(ipc.index), SYSTASK(place), message, data);
-        else this.supervisor.failed(`it answered nonsense to container ${place}`);
+        else this.supervisor.failed(`it returned an invalid reply to container ${place}`);
       },
       isUp: (place) => host.isUp(place),
       isBehind: (place) => !host.isUp(place) || this.#behind.has(place),
@@ -157,7 +157,7 @@ export class InetTask {
       this.#hasAnswered = false;
       this.#streams.use({ connection: PROBE, side: 0, place: this.#host.ipc.index }, NONE);
       this.#streams.receive(probe, new Uint8Array(0));
-      if (!this.#hasAnswered) supervisor.failed('it did not answer');
+      if (!this.#hasAnswered) supervisor.failed('it did not respond');
       for (const end of this.#streams.all()) if (!end.isSound) supervisor.failed('its tables are damaged');
     });
   }

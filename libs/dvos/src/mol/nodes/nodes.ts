@@ -63,7 +63,7 @@ export class Nodes {
   at(index: number): DrvmNode {
     const node = this.#byIndex.get(index);
     if (node === undefined) {
-      throw new DrvsError('ContainerUnreachable', `the DRVM has no node of index ${index} any more`);
+      throw new DrvsError('ContainerUnreachable', `the DRVM no longer has a node with index ${index}`);
     }
     return node;
   }

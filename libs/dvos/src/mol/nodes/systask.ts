@@ -360,14 +360,14 @@ export class Systask {
 
   async #depart(id: number, endpoint: Endpoint, to: number, mode: MigrationMode): Promise<Departed> {
     if (this.#departures.has(endpoint))
-      throw new DrvsError('MigrationUnderWay', 'the process is leaving already');
+      throw new DrvsError('MigrationUnderWay', 'the process is already migrating');
     const target = this.#options.control(to);
     if (target === undefined) {
       throw new DrvsError(
         'MigrationFailed',
-        `the nodes have no link to each other (container ${to} is not heard)`,
+        `the nodes have no link to each other (container ${to} is unreachable)`,
         {
-          hint: 'The process stays where it was. Look at `drvs node list`.',
+          hint: 'The process stays where it was. Check `drvs node list`.',
         },
       );
     }
@@ -413,7 +413,7 @@ export class Systask {
     const departure = this.#departures.get(endpoint);
     // A later migration of it is under way: this is the echo of an earlier one.
     if (departure !== undefined && departure.id !== id) return;
-    departure?.abort.abort(new DrvsError('Cancelled', 'the migration was called off'));
+    departure?.abort.abort(new DrvsError('Cancelled', 'the migration was cancelled'));
     this.#departures.delete(endpoint);
     this.#kernel.thaw(endpoint);
   }
@@ -605,8 +605,8 @@ export function remoteSystask(control: () => RpcPeer | undefined, nodeName: stri
   return async (method, params, options = {}) => {
     const rpc = control();
     if (rpc === undefined) {
-      throw new DrvsError('ContainerUnreachable', `node ${nodeName} of the DRVM does not answer`, {
-        hint: 'Look at `drvs node list`, or choose another node.',
+      throw new DrvsError('ContainerUnreachable', `node ${nodeName} of the DRVM is not responding`, {
+        hint: 'Check `drvs node list`, or choose another node.',
       });
     }
     const { result } = await rpc.call(method, params, options);

@@ -23,9 +23,9 @@ export const DAMAGED = 'what a server of the DRVM knew of it was damaged when th
 export const NODE_LOST = 'node lost';
 export const MISSING = endingOfSignal(
   SIGKILL,
-  'node lost: it ended while the home of the DRVM moved or began anew, and how was not told',
+  'node lost: it exited while the primary of the DRVM moved or restarted, and its exit status is unknown',
 );
 export const FORMER_LIFE = endingOfSignal(SIGKILL, 'the DRVM’s home container was restarted');
 
 export const alreadyEnded = ({ pid, ending }: ProcessEntry): DrvsError =>
-  new DrvsError('NotFound', `process ${pid} has ended already (exit code ${ending?.exitCode})`);
+  new DrvsError('NotFound', `process ${pid} has already exited (exit code ${ending?.exitCode})`);

@@ -323,7 +323,7 @@ export class Primary implements PmActions {
     const entry = this.table.byPid(pid);
     if (entry === undefined) {
       throw new DrvsError('NotFound', `the DRVM has no process ${pid}`, {
-        hint: '`drvs ps` lists those that run; of those that ended, the latest thousand are remembered.',
+        hint: '`drvs ps` lists running processes; the last 1,000 that exited are retained.',
       });
     }
     return entry;
@@ -361,7 +361,7 @@ export class Primary implements PmActions {
     for (const entry of this.table.aliveOn(index)) {
       // One that is on its way from there may be whole at its target: its migration decides.
       if (this.#migrations.holds(entry)) continue;
-      const reason = `${NODE_LOST}: ${this.#o.nodes.nameOf(index)} does not answer`;
+      const reason = `${NODE_LOST}: ${this.#o.nodes.nameOf(index)} is not responding`;
       if (this.origins.births.has(entry.pid)) void this.whileUnderWay(() => this.#beginAgain(entry, reason));
       else this.exits.end(entry, endingOfSignal(SIGKILL, reason));
     }
@@ -374,11 +374,11 @@ export class Primary implements PmActions {
     try {
       this.#o.tty.terminals.ofSession(entry.pid)?.reset(`${reason}; this is a new shell`);
       await this.origins.beginAgain(entry);
-      const text = `${entry.command} begins again on ${this.#o.nodes.nameOf(entry.index)}: ${reason}`;
+      const text = `${entry.command} restarted on ${this.#o.nodes.nameOf(entry.index)}: ${reason}`;
       this.#say('process.restarted', entry.pid, entry.index, text, { command: entry.command, lost: reason });
     } catch (error) {
       const { message } = DrvsError.from(error);
-      this.exits.end(entry, endingOfSignal(SIGKILL, `${reason}, and it could not begin again: ${message}`));
+      this.exits.end(entry, endingOfSignal(SIGKILL, `${reason}, and it could not be restarted: ${message}`));
     } finally {
       this.#beginningAgain.delete(entry);
     }

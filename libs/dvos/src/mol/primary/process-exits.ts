@@ -154,7 +154,11 @@ export class ProcessExits {
       const data = endData(entry.command, ending);
       this.o.say('process.exited', entry.pid, entry.index, endText(entry.command, ending), data);
     } else if (isFault(ending))
-      this.o.limitWarnings.about(entry.pid, entry.command, `was ended by ${ending.signal}: ${ending.reason}`);
+      this.o.limitWarnings.about(
+        entry.pid,
+        entry.command,
+        `was terminated by ${ending.signal}: ${ending.reason}`,
+      );
     this.o.streams.ended(entry);
     const waiters = this.#endWaiters.get(entry.pid);
     this.#endWaiters.delete(entry.pid);

@@ -58,7 +58,7 @@ export class ProcessMover {
     mode?: MigrationMode,
   ): Promise<MigrationResult> {
     if (entry.state === 'starting')
-      throw new DrvsError('StateConflict', `process ${entry.pid} is only just starting`);
+      throw new DrvsError('StateConflict', `process ${entry.pid} is still starting`);
     const earlier = this.o.migrations.resultOf(requestKey);
     if (earlier !== undefined) return earlier;
     await this.#restUntil.get(entry.pid);

@@ -84,7 +84,7 @@ export class Launcher {
       const closed = nodes.names();
       throw new DrvsError(
         'StateConflict',
-        `no node of the DRVM takes programs: ${closed.join(', ')} take nothing new`,
+        `no node of the DRVM accepts programs: ${closed.join(', ')} accept no new work`,
         {
           hint: 'Restore a node (`drvs node restore NODE`), then start the program again.',
         },
@@ -163,7 +163,7 @@ export class Launcher {
     if (allowed.length === 0) {
       throw new DrvsError(
         'InsufficientResources',
-        `process ${parent.pid} may start others only on nodes that do not answer`,
+        `process ${parent.pid} may start processes only on nodes that are not responding`,
       );
     }
     const open = allowed.filter(({ node }) => this.#o.nodes.isOpen(node.index));
@@ -203,7 +203,10 @@ export class Launcher {
     if ((await ask()).started) return;
     await this.provide(systask, program.hash, program);
     if ((await ask()).started) return;
-    throw new DrvsError('Internal', `the node lost the program ${program.hash.slice(0, 12)} at once`);
+    throw new DrvsError(
+      'Internal',
+      `the node lost the program ${program.hash.slice(0, 12)} right after receiving it`,
+    );
   }
 
   /** Sends the program to a node that may not have it; without its file, from what is kept of it. */

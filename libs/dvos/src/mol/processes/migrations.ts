@@ -153,7 +153,7 @@ export class Migrations {
       throw outcome.isMoved
         ? new DrvsError(
             'StateConflict',
-            `the migration ${requestKey} was done long ago; its figures are forgotten`,
+            `the migration ${requestKey} finished long ago; its statistics are no longer retained`,
           )
         : DrvsError.fromBody(outcome.error);
     }
@@ -236,7 +236,7 @@ export class Migrations {
         case 'inquire': {
           const { isInstalled } = await systask('systask.arrived', { id }, options);
           if (isInstalled) this.#step({ kind: 'prepared', id, bytes: 0, at });
-          else this.#step({ kind: 'refused', id, reason: 'the image had not arrived whole' });
+          else this.#step({ kind: 'refused', id, reason: 'the process image arrived incomplete' });
           return;
         }
         case 'activate': {

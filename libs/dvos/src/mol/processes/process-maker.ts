@@ -177,7 +177,11 @@ export class ProcessMaker implements ProcessOrigins {
         return typeof child === 'number' ? child : child.pid;
       } catch (error) {
         if (isShortage(error))
-          this.#o.limitWarnings.about(parent.origin, parent.command, `may start no more: ${error.message}`);
+          this.#o.limitWarnings.about(
+            parent.origin,
+            parent.command,
+            `cannot start more processes: ${error.message}`,
+          );
         throw error;
       }
     });
@@ -270,7 +274,7 @@ export class ProcessMaker implements ProcessOrigins {
   }
 
   #enter(row: Parameters<ProcessTable['add']>[0], parent: ProcessEntry | null): ProcessEntry {
-    if (this.isClosed) throw new DrvsError('StateConflict', 'the DRVM is stopping; no program is started');
+    if (this.isClosed) throw new DrvsError('StateConflict', 'the DRVM is stopping and accepts no programs');
     if (parent?.ending) throw new DrvsError('StateConflict', `process ${parent.pid} has ended`);
     const entry = this.#o.table.add(row, parent);
     if (entry === null) throw new DrvsError('InsufficientResources', this.#o.table.limitReached(parent)!);
@@ -362,7 +366,7 @@ function checkArguments(args: readonly string[], env: readonly string[]): void {
   if (bytes > ARGUMENTS_BYTES_MOST) {
     throw new DrvsError(
       'InvalidInput',
-      `arguments and environment have ${bytes} bytes; ${ARGUMENTS_BYTES_MOST} are possible`,
+      `arguments and environment have ${bytes} bytes; the limit is ${ARGUMENTS_BYTES_MOST}`,
     );
   }
 }

@@ -42,5 +42,5 @@ it('brings batches of any size to a follower as they were, and its answers back'
     [1, 1, true],
     [1, 2, true],
   ]);
-  expect(() => decodeEntries(encodeEntries([request(9)]).subarray(0, -1))).toThrow('cut short');
+  expect(() => decodeEntries(encodeEntries([request(9)]).subarray(0, -1))).toThrow('truncated');
 });

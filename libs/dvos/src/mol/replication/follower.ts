@@ -88,7 +88,7 @@ export class Follower {
     this.#result = SUSPENDED;
     this.#serverOf(server).onMessage(message, data);
     if (this.#result !== result)
-      throw new Error(`call ${type} of ${source} gave ${this.#result} here and ${result} at home`);
+      throw new Error(`call ${type} of ${source} returned ${this.#result} here and ${result} on the primary`);
   }
 
   #use({ server, method, args, isDone }: ControlEntry): void {
@@ -100,7 +100,9 @@ export class Follower {
       failure = error;
     }
     if ((failure === null) !== isDone)
-      throw new Error(`${server}.${method} ${isDone ? 'failed here' : 'failed at home'}`, { cause: failure });
+      throw new Error(`${server}.${method} ${isDone ? 'failed here' : 'failed on the primary'}`, {
+        cause: failure,
+      });
     if (method === 'detach') this.#calls.delete(args[0] as Endpoint);
   }
 

@@ -58,7 +58,7 @@ export class CharterGroup {
     }
     return CharterGroup.#open(host, founders).catch((error: Error) => {
       if (error.name !== 'LogCorrupt') throw error;
-      console.error('the consensus log is damaged; this container gets it again from the others');
+      console.error('the consensus log is damaged; this container recovers it from the others');
       discardLog();
       return CharterGroup.#open(host, founders);
     });
@@ -158,7 +158,7 @@ export class CharterGroup {
       }
       if (leader === null || leader === at) await new Promise((resolve) => setTimeout(resolve, ASK_AGAIN_MS));
     }
-    throw new DrvsError('Cancelled', 'the container stops');
+    throw new DrvsError('Cancelled', 'the container is stopping');
   }
 
   close(): Promise<void> {

@@ -103,7 +103,7 @@ export function decodeEntries({ buffer, byteOffset, length }: Uint8Array): LogEn
     const isAsked = bytes[at] === ASKED;
     const from = at + (isAsked ? ASKED_BYTES : HEAD_BYTES);
     const to = from + bytes.readUInt32LE(at + 1);
-    if (to > length) throw new Error(`the entry at byte ${at} of a batch is cut short`);
+    if (to > length) throw new Error(`the entry at byte ${at} of a batch is truncated`);
     // No Buffer: servers count on `slice` to copy.
     const body = new Uint8Array(buffer, byteOffset + from, to - from);
     entries.push(

@@ -33,6 +33,6 @@ export async function callReplica<M extends ReplicaMethod>(
   params: z.input<(typeof ReplicaMethods)[M]>,
   options: { body?: Uint8Array; timeoutMs?: number } = {},
 ): Promise<unknown> {
-  if (rpc === undefined) throw new DrvsError('ContainerUnreachable', `nobody answers ${method}`);
+  if (rpc === undefined) throw new DrvsError('ContainerUnreachable', `no handler for ${method}`);
   return (await rpc.call(method, params, options)).result;
 }

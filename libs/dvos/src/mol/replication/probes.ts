@@ -51,7 +51,7 @@ export class Probes {
     this.#host = host;
     const type = isIPv6(host.self.host) ? 'udp6' : 'udp4';
     const failed = ({ message }: Error) =>
-      console.error(`probes over UDP do not work (${message}): a silent node is noticed by its link alone`);
+      console.error(`UDP probes do not work (${message}): only the link detects an unresponsive node`);
     this.#responder = new Worker(RESPONDER, { eval: true, execArgv: [], workerData: { ...host.self, type } });
     this.#responder.on('error', failed);
     this.#socket = createSocket(type, (datagram) => this.#receive(datagram)).on('error', failed);

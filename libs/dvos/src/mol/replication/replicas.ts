@@ -254,11 +254,11 @@ export class Replicas {
     await this.#host.caching.recallAll();
     if (this.#settings === null) return;
     const life = this.#host.incarnationOf(to);
-    if (life === null) throw new DrvsError('ContainerUnreachable', `container ${to} does not answer`);
+    if (life === null) throw new DrvsError('ContainerUnreachable', `container ${to} is not responding`);
     const charter = await this.#group!.ask({ kind: 'hand', home: this.#self, to: { index: to, life } });
     await this.#endLeases([]);
     if (charter !== null && charter.home.life !== life)
-      throw new DrvsError('StateConflict', 'another container has become home meanwhile');
+      throw new DrvsError('StateConflict', 'another container has become the primary in the meantime');
   }
 
   /** This container is home no more. */
@@ -436,7 +436,7 @@ export class Replicas {
       const isInStep =
         member !== undefined && this.#succession.inStep.some(({ life }) => life === member.life);
       if (!isInStep || this.#host.moves.isFrozen || this.#isDismissing)
-        throw new DrvsError('StateConflict', 'home alone answers at present');
+        throw new DrvsError('StateConflict', 'only the primary can serve this request now');
       return member;
     };
     find();
@@ -533,7 +533,7 @@ export class Replicas {
   #recruited(to: number, batches: number): void {
     const life = this.#host.incarnationOf(to);
     if (life === null || this.#succession.sent !== batches)
-      throw new DrvsError('StateConflict', 'it was disturbed');
+      throw new DrvsError('StateConflict', "the replica's synchronization was interrupted");
     this.#carryOut(this.#succession.recruited({ index: to, life }));
     // Its own slice may have another.
     const { vfs } = this.#host.seat()!.storage;
@@ -546,7 +546,7 @@ export class Replicas {
   follow(from: number, epoch: number, folder: string, state: PrimaryState, batches: number): void {
     this.unfollow();
     const life = this.#host.incarnationOf(from);
-    if (life === null) throw new DrvsError('ContainerUnreachable', 'home is gone');
+    if (life === null) throw new DrvsError('ContainerUnreachable', 'the primary is unreachable');
     const { vfs, ds, ...tables } = state;
     const seat = new Follower((portOf) => this.#host.openStorage(folder, portOf, { vfs, ds }), tables);
     this.#following = { home: { index: from, life }, seat, lease: new ReadLease() };
@@ -594,7 +594,7 @@ export class Replicas {
       if (entries.length > 0) this.#changedBy = number;
       following.seat.take(entries);
     } catch (error) {
-      console.error('the copy of home is out of step, and is made anew:', error);
+      console.error('the replica is out of sync with the primary and is being rebuilt:', error);
       this.unfollow();
       return false;
     }
@@ -644,7 +644,7 @@ export class Replicas {
   }
 
   #endSession({ index, life }: CharterMember): void {
-    if (this.#host.incarnationOf(index) === life) this.#host.control(index)?.close('no node hears it');
+    if (this.#host.incarnationOf(index) === life) this.#host.control(index)?.close('no node can reach it');
   }
 
   // ── all
@@ -778,7 +778,7 @@ export class Replicas {
 
   #leave(): void {
     if (this.#host.seat() !== null)
-      this.#host.restart('another container has become the home of the DRVM: this one starts anew');
+      this.#host.restart('another container has become the primary of the DRVM: this one restarts');
     this.unfollow();
   }
 

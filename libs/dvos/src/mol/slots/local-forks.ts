@@ -11,7 +11,7 @@ import { SlotStock } from './stock.js';
 
 /** Births that home has not answered are sent again after this. */
 const RETRY_MS = 100;
-const REFUSED = 'home had given up its parent when it heard of the fork';
+const REFUSED = 'the primary had already dropped its parent when the fork was reported';
 
 export interface LocalForksHost {
   kernel(): Kernel;

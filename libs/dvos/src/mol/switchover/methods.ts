@@ -85,8 +85,8 @@ export async function callSwitchover<M extends SwitchoverMethod>(
 
 /** Told to who asks a container that is not home (any more): ask that one. */
 export function redirectTo(place: HomePlace, name: string): DrvsError {
-  return new DrvsError('ContainerUnreachable', `the DRVM’s home is ${name} now`, {
-    hint: 'Ask again.',
+  return new DrvsError('ContainerUnreachable', `the DRVM’s primary is now ${name}`, {
+    hint: 'Try again.',
     details: { home: place.index, homeEpoch: place.epoch },
   });
 }

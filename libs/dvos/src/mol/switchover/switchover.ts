@@ -181,7 +181,7 @@ export class Switchover {
   /** Why the container is not as it should be, if it is not. */
   get trouble(): string | null {
     if (this.#undecided === null && this.#arrival?.isUncertain !== true) return null;
-    return 'it waits to hear from the former home whether it is home';
+    return 'it is waiting for the former primary to confirm the switchover';
   }
 
   /** What is here under this epoch counts, should the others agree: a container that begins anew asks them. */
@@ -319,7 +319,7 @@ export class Switchover {
     // With replicas, the cold start that follows decides whether this container's copy is current.
     if (place.index === host.index && record.keepsFormer && this.#arrival === null) return;
     if (host.seat() !== null || place.index === host.index) {
-      host.restart(`the DRVM’s home is ${host.nodes.nameOf(place.index)} now: this container starts anew`);
+      host.restart(`the DRVM’s primary is now ${host.nodes.nameOf(place.index)}: this container restarts`);
       return;
     }
     host.ipc.setHome(place.index);
@@ -327,7 +327,7 @@ export class Switchover {
   }
 
   peerLost(peer: number): void {
-    if (this.isFrozen) this.disturb(`${this.host.nodes.nameOf(peer)} was lost meanwhile`);
+    if (this.isFrozen) this.disturb(`${this.host.nodes.nameOf(peer)} was lost in the meantime`);
     const arrival = this.#arrival;
     if (arrival === null || arrival.from !== peer) return;
     if (arrival.installed === null) this.#callOff(arrival);
@@ -355,12 +355,12 @@ export class Switchover {
       if (underWay.requestKey === requestKey) return underWay.done as Promise<HomeMoveResult>;
       throw new DrvsError(
         'OperationUnderWay',
-        `the home of the DRVM is moving to ${this.host.nodes.nameOf(underWay.to)} already`,
-        { hint: 'Wait until that has ended.' },
+        `the primary of the DRVM is already moving to ${this.host.nodes.nameOf(underWay.to)}`,
+        { hint: 'Wait for that move to finish.' },
       );
     }
     if (!this.host.nodes.has(to)) {
-      throw new DrvsError('InvalidInput', `the DRVM has no node of index ${to}`, { field: 'to' });
+      throw new DrvsError('InvalidInput', `the DRVM has no node with index ${to}`, { field: 'to' });
     }
     const { promise, resolve, reject } = Promise.withResolvers<HomeMoveResult>();
     const departure: Departure = { to, requestKey, done: promise, disturbed: null };
@@ -381,8 +381,8 @@ export class Switchover {
     const seat = host.seat();
     const rpc = host.control(to);
     if (seat === null || rpc === undefined) {
-      throw new DrvsError('ContainerUnreachable', `${host.nodes.nameOf(to)} does not answer`, {
-        hint: 'Home stays where it is. Look at `drvs node list`.',
+      throw new DrvsError('ContainerUnreachable', `${host.nodes.nameOf(to)} is not responding`, {
+        hint: 'The primary stays where it is. Check `drvs node list`.',
       });
     }
     const epoch = this.place.epoch + 1;
@@ -429,7 +429,10 @@ export class Switchover {
     const seat = this.host.seat();
     const rpc = this.host.control(to);
     if (this.#departure !== null || seat === null || rpc === undefined) {
-      throw new DrvsError('StateConflict', `${this.host.nodes.nameOf(to)} cannot get a copy of home now`);
+      throw new DrvsError(
+        'StateConflict',
+        `${this.host.nodes.nameOf(to)} cannot receive a copy of the primary now`,
+      );
     }
     const { promise, resolve } = Promise.withResolvers<void>();
     const departure: Departure = { to, requestKey: null, done: promise, disturbed: null };
@@ -517,8 +520,8 @@ export class Switchover {
         if (DrvsError.from(error).code === 'Timeout' && attempt < ACTIVATE_TRIES) continue;
         throw new DrvsError(
           'ContainerUnreachable',
-          `home has moved, but its new container does not answer: ${DrvsError.from(error).message}`,
-          { hint: 'It takes over as soon as it is back. Ask again with the same key.', cause: error },
+          `the primary has moved, but its new container is not responding: ${DrvsError.from(error).message}`,
+          { hint: 'It takes over as soon as it is back. Retry with the same key.', cause: error },
         );
       }
     }
@@ -558,8 +561,8 @@ export class Switchover {
     }
     throw new DrvsError(
       'OperationUnderWay',
-      departure.disturbed ?? 'what was asked of the DRVM meanwhile did not come to an end',
-      { hint: 'Wait until starts and migrations of processes have ended, then try again.' },
+      departure.disturbed ?? "the DRVM's requests in progress did not finish in time",
+      { hint: 'Wait until process starts and migrations have finished, then try again.' },
     );
   }
 
@@ -568,7 +571,7 @@ export class Switchover {
    * `reopen` makes the next ones, while nothing that users have asked for is under way; unless that does not end, which `isQuiet` tells.
    */
   async renew(handBack: () => void, reopen: (isQuiet: boolean) => void): Promise<void> {
-    this.disturb('its servers were started again');
+    this.disturb('its servers were restarted');
     while (this.#departure !== null) await this.#departure.done.catch(() => undefined);
     const { ipc, seat } = this.host;
     if (seat() === null) return;
@@ -619,7 +622,10 @@ export class Switchover {
     const { host } = this;
     const { move, epoch, usedBytes, linked } = params;
     if (peer !== this.place.index || epoch <= this.place.epoch || host.seat() !== null) {
-      throw new DrvsError('StateConflict', `container ${peer} is not the DRVM’s home as it is known here`);
+      throw new DrvsError(
+        'StateConflict',
+        `this container does not know container ${peer} as the DRVM’s primary`,
+      );
     }
     if (usedBytes > host.diskBytes()) {
       throw new DrvsError(
@@ -636,7 +642,7 @@ export class Switchover {
       throw new DrvsError(
         'ContainerUnreachable',
         `${host.nodes.nameOf(host.index)} has no link to ${apart.map((index) => host.nodes.nameOf(index)).join(', ')}`,
-        { hint: 'Home must reach all nodes of the DRVM.' },
+        { hint: 'The primary must reach all nodes of the DRVM.' },
       );
     }
     if (this.#arrival !== null) this.#callOff(this.#arrival);
@@ -652,14 +658,14 @@ export class Switchover {
     const arrival = this.#arrival;
     if (arrival !== null && arrival.from === peer && arrival.move === move && arrival.installed === null)
       return arrival;
-    throw new DrvsError('StateConflict', 'no home is arriving here under this number');
+    throw new DrvsError('StateConflict', 'no switchover with this number is in progress here');
   }
 
   async #install(arrival: Arrival, body: Uint8Array, batches: number | null): Promise<object> {
     const { host } = this;
     const state = parseState(body);
     await arrival.folder.sync();
-    if (this.#arrival !== arrival) throw new DrvsError('Cancelled', 'the move was called off');
+    if (this.#arrival !== arrival) throw new DrvsError('Cancelled', 'the move was cancelled');
     arrival.folder.close();
     if (batches !== null) {
       this.#arrival = null;
@@ -696,7 +702,7 @@ export class Switchover {
     }
     const known = this.#lastResult;
     if (known === null || known.homeEpoch !== this.place.epoch || this.host.seat() === null) {
-      throw new DrvsError('StateConflict', 'no home has been installed here');
+      throw new DrvsError('StateConflict', 'no primary state has been installed here');
     }
     this.#keep(requestKey, known);
     return known;
@@ -783,7 +789,7 @@ export function abandonSeat({ storage, journal }: PrimarySeat): void {
 
 function staying(error: unknown, name: string): DrvsError {
   const { code, message, hint, details } = DrvsError.from(error);
-  return new DrvsError(code, `home stays on ${name}: ${message}`, { hint, details, cause: error });
+  return new DrvsError(code, `the primary stays on ${name}: ${message}`, { hint, details, cause: error });
 }
 
 /** The calls that carry a home to its next container; they keep their order. */

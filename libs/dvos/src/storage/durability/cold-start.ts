@@ -52,7 +52,8 @@ export class ColdStart {
   get trouble(): string | null {
     if (this.#verdict?.kind === 'lost') return `${this.#verdict.reason}. See \`drvs drvm start --help\``;
     return (
-      this.#verdict?.reason ?? (this.#isClaimant ? 'it asks the other nodes whether it is still home' : null)
+      this.#verdict?.reason ??
+      (this.#isClaimant ? 'it is asking the other nodes whether it is still the primary' : null)
     );
   }
 
@@ -90,7 +91,7 @@ export class ColdStart {
         });
       }
     } catch (error) {
-      if (!this.#isClosed) this.host.restart(`home cannot go on: ${DrvsError.from(error).message}`);
+      if (!this.#isClosed) this.host.restart(`the primary cannot continue: ${DrvsError.from(error).message}`);
     }
   }
 

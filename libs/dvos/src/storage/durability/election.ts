@@ -57,7 +57,7 @@ export function elect(survey: Survey): Verdict {
       (index === primary || inSync.includes(index) || (absent.length === 0 && copy!.drvmId !== null)),
   );
   if (absent.includes(primary) && reports.some(({ links }) => links.includes(primary)))
-    return { kind: 'wait', reason: `it waits for the primary on ${nameOf(primary)}` };
+    return { kind: 'wait', reason: `it is waiting for the primary on ${nameOf(primary)}` };
   if (best !== undefined) return { kind: 'promote', index: best.index, from: 'current' };
   const found =
     reports
@@ -67,7 +67,7 @@ export function elect(survey: Survey): Verdict {
   if (absent.length > 0)
     return {
       kind: 'wait',
-      reason: `it waits for ${absent.map(nameOf).join(', ')}, as no other node has a current copy of the files (${found})`,
+      reason: `it is waiting for ${absent.map(nameOf).join(', ')}, as no other node has a current copy of the files (${found})`,
     };
   const allowed = reset !== undefined && reset.lineage > (committed?.[0] ?? 0) ? reset.from : null;
   if (allowed === 'stale' && readable[0]) return { kind: 'promote', index: readable[0].index, from: 'stale' };

@@ -91,7 +91,7 @@ export class ArrivingFolder {
   }
 
   #file(path: string): number {
-    if (this.#isClosed) throw new Error('the copy was called off');
+    if (this.#isClosed) throw new Error('the copy was cancelled');
     this.#unsynced.add(path);
     const known = this.#open.get(path);
     if (known !== undefined) {

@@ -119,7 +119,7 @@ export class HostOutputStore implements OutputStore {
       // Its file is there from the beginning, so that the line is known after a crash too.
       this.#descriptor(line.segments[0]!);
     } catch (error) {
-      this.#trouble(`making ${line.segments[0]!.path}`, error);
+      this.#trouble(`creating ${line.segments[0]!.path}`, error);
     }
     this.#makeRoom();
   }

@@ -69,7 +69,7 @@ export class TtyServer implements Server, TerminalDriver {
       read: (pid, offset, max = READ_OUTPUT_MAX_BYTES) => {
         this.#extent(pid);
         if (!Number.isSafeInteger(offset) || offset < 0) {
-          throw new DrvsError('InvalidInput', `offset ${offset} is not a whole number from 0 on`);
+          throw new DrvsError('InvalidInput', `offset ${offset} is not a non-negative whole number`);
         }
         return store.read(pid, offset, Math.min(max, READ_OUTPUT_MAX_BYTES));
       },
@@ -130,7 +130,7 @@ export class TtyServer implements Server, TerminalDriver {
 
   #extent(pid: number): { start: number; end: number } {
     const extent = this.store.extent(pid);
-    if (!extent) throw new DrvsError('NotFound', `no output is kept of process ${pid}`);
+    if (!extent) throw new DrvsError('NotFound', `no output of process ${pid} is retained`);
     return extent;
   }
 }

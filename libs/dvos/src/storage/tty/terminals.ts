@@ -44,7 +44,7 @@ export class Terminals {
     while (this.#terminals.has(number) || reserved.includes(number)) number++;
     if (number > TERMINALS_MOST) {
       throw new DrvsError('InsufficientResources', `the DRVM has ${TERMINALS_MOST} consoles open`, {
-        hint: 'Attach to one of them, or end what runs there: `drvs console DRVM --list` shows them.',
+        hint: 'Attach to one of them, or stop its program: `drvs console DRVM --list` shows them.',
       });
     }
     const terminal = new Terminal(

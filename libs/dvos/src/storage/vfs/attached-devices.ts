@@ -88,7 +88,7 @@ export class AttachedDevices {
     else {
       const announcement = DeviceAnnouncement.safeParse(parse(data));
       if (announcement.success) this.#registry.announce(index, announcement.data);
-      else console.error(`container ${index} announces devices that are none: ${announcement.error.message}`);
+      else console.error(`container ${index} announced invalid devices: ${announcement.error.message}`);
     }
     return true;
   }

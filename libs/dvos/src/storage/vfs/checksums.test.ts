@@ -139,7 +139,7 @@ it('a full disk is reported as such until there is room', () => {
   free = 0;
   store.tend();
   expect(() => control.writeFile('/file', Buffer.alloc(1))).toThrow(
-    ": the disk of the DRVM's home node is full",
+    ": the disk of the DRVM's primary node is full",
   );
   free = 2 ** 30;
   store.tend();

@@ -296,7 +296,7 @@ export class VfsControl {
       this.#vfs.tree.markDirty(inode);
       return path;
     } catch (error) {
-      console.error(`the device ${path} cannot be shown: ${(error as Error).message}`);
+      console.error(`the device ${path} cannot be created: ${(error as Error).message}`);
       return null;
     }
   }
@@ -313,7 +313,7 @@ export class VfsControl {
       this.#vfs.lookup.mounts.set(place, root);
       return isNew ? path : null;
     } catch (error) {
-      console.error(`the folder ${path} cannot be shown: ${(error as Error).message}`);
+      console.error(`the folder ${path} cannot be mounted: ${(error as Error).message}`);
       return null;
     }
   }
@@ -364,7 +364,7 @@ export class VfsControl {
     }
     throw new DrvsError(
       'NodeUnreachable',
-      `the node of ${from} or that of ${to} does not answer, or cannot open its device`,
+      `the node of ${from} or of ${to} is not responding, or cannot open its device`,
       {
         hint: 'Try again when both are up.',
       },
@@ -456,7 +456,7 @@ export class VfsControl {
     const line = scriptLine(this.#vfs, inode);
     if (line === null) return programIn(this.#vfs, inode, path);
     if (depth === SCRIPTS_MOST) {
-      throw new DrvsError('InvalidInput', `${path}: too many scripts are each other's interpreters`);
+      throw new DrvsError('InvalidInput', `${path}: too many levels of script interpreters`);
     }
     try {
       return scriptOf(this.program(line[0], depth + 1), line, path);
@@ -464,7 +464,7 @@ export class VfsControl {
       if (!(error instanceof DrvsError && error.code === 'NotFound')) throw error;
       throw new DrvsError(
         'NotFound',
-        `${path} is to be read by ${line[0]}, which does not exist in the DRVM`,
+        `${path} needs the interpreter ${line[0]}, which does not exist in the DRVM`,
       );
     }
   }
@@ -480,7 +480,7 @@ export class VfsControl {
     if (inode.size > maxBytes) {
       throw new DrvsError(
         'PayloadTooLarge',
-        `${path} has ${inode.size} bytes; at most ${maxBytes} are possible here`,
+        `${path} has ${inode.size} bytes; the limit here is ${maxBytes}`,
       );
     }
     const bytes = new Uint8Array(inode.size);
@@ -612,7 +612,7 @@ export class VfsControl {
     }
     if (inode.entries.size > 0 && !recursive) {
       throw new DrvsError('StateConflict', `${path} is a directory that is not empty`, {
-        hint: 'Ask for recursive removal to remove all that is in it.',
+        hint: 'Use recursive removal to remove its contents.',
       });
     }
     if (!hasSnapshots(this.#vfs, this.#vfs.lookup.parent)) emptyDirectory(this.#vfs, inode);
@@ -660,7 +660,7 @@ export class VfsControl {
       });
     if (this.#vfs.foundImported) throw isOfHost(path);
     if (!this.#vfs.foundVirtual) return;
-    throw new DrvsError('InvalidInput', `${path} is in /proc, which shows what is so and cannot be changed`);
+    throw new DrvsError('InvalidInput', `${path} is in /proc, which is read-only`);
   }
 
   #makeParents(path: string): void {
@@ -717,22 +717,22 @@ export class VfsControl {
       case EIO:
         throw damagedFile(path, done);
       case ENOTDIR:
-        throw new DrvsError('InvalidInput', `${path}: something on the way is not a directory`);
+        throw new DrvsError('InvalidInput', `${path}: a component of the path is not a directory`);
       case ENOSPC:
         if (this.#vfs.lookup.parent.ram) {
           const text = `${path} could not be ${done}: /run has room for ${RAM_MAX_BYTES} bytes`;
           throw new DrvsError('InsufficientResources', text, { hint: 'Remove files there, or use /tmp.' });
         }
         if (this.#vfs.store.status() === ENOSPC) {
-          const text = `${path} could not be ${done}: the disk of the DRVM's home node is full`;
+          const text = `${path} could not be ${done}: the disk of the DRVM's primary node is full`;
           throw new DrvsError('InsufficientResources', text, {
-            hint: 'Make room on that node, or move the DRVM with `drvs node drain NODE`.',
+            hint: 'Free disk space on that node, or move the DRVM with `drvs node drain NODE`.',
             details: { class: 'diskGiB', usedBytes: tree.usedBytes, limitBytes },
           });
         }
         throw new DrvsError(
           'InsufficientResources',
-          `${path} could not be ${done}: ${tree.usedBytes} of the ${limitBytes} bytes of the DRVM's disk are in use, or the disk of its home node is full`,
+          `${path} could not be ${done}: ${tree.usedBytes} of the ${limitBytes} bytes of the DRVM's disk are in use, or the disk of its primary node is full`,
           {
             hint: 'Remove files, or give the DRVM more disk.',
             details: { class: 'diskGiB', usedBytes: tree.usedBytes, limitBytes },
@@ -751,12 +751,12 @@ const REASONS: Readonly<Record<string, string>> = {
   EBUSY: 'it is the root of a file system, or a name like "." or ".."',
   EFBIG: 'a file cannot be that large',
   EILSEQ: 'the name is not well-formed Unicode',
-  EINVAL: 'a directory cannot be moved into itself, and a name has no zero bytes',
+  EINVAL: 'a directory cannot be moved into itself, and a name cannot contain NUL bytes',
   EISDIR: 'it is a directory',
-  ELOOP: 'too many symbolic links follow one another',
-  EMLINK: 'there are too many directories in one',
+  ELOOP: 'too many levels of symbolic links',
+  EMLINK: 'the directory has too many subdirectories',
   ENAMETOOLONG: 'a name has more than 255 bytes, or the path more than 4096',
-  EXDEV: '/run is a file system of its own: copy the file',
+  EXDEV: '/run is a separate file system: copy the file',
   ENOTEMPTY: 'the directory is not empty',
 };
 
@@ -786,7 +786,7 @@ function notFound(path: string): DrvsError {
 function isOfHost(path: string): DrvsError {
   return new DrvsError(
     'InvalidInput',
-    `${path} is in a folder of a host, which the DRVM’s programs alone read`,
+    `${path} is in a host folder, which only the DRVM’s programs can read`,
     {
       hint: 'Start one: drvs run DRVM --dir / /bin/cat PATH',
     },

@@ -160,7 +160,7 @@ export class HostFileStore implements FileStore {
         'StateConflict',
         `the files of the DRVM cannot be read: ${(error as Error).message}`,
         {
-          hint: 'Look at owner and permissions of the data folder, and at the disk.',
+          hint: 'Check the owner and permissions of the data folder, and the disk.',
           cause: error,
         },
       );
@@ -626,7 +626,7 @@ export class HostFileStore implements FileStore {
     throw new DrvsError(
       'InsufficientResources',
       `${this.#cache.dirtyPages * PAGE_BYTES} bytes of files could not be stored in ${this.#dataFolder}: ${this.#trouble}`,
-      { hint: 'Make room on the disk of this node before the DRVM is stopped.' },
+      { hint: 'Free disk space on this node before the DRVM is stopped.' },
     );
   }
 
@@ -932,7 +932,7 @@ export class HostFileStore implements FileStore {
   #failed(error: unknown): number {
     const { code, message } = error as NodeJS.ErrnoException;
     this.#status = code === 'ENOSPC' || code === 'EDQUOT' ? ENOSPC : EIO;
-    const trouble = `${this.#status === ENOSPC ? DISK_FULL : 'the disk of the node fails'}: ${message}`;
+    const trouble = `${this.#status === ENOSPC ? DISK_FULL : 'the disk of the node is failing'}: ${message}`;
     if (this.#trouble !== trouble) {
       this.#trouble = trouble;
       this.#onTrouble(trouble);

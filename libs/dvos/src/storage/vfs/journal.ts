@@ -147,7 +147,7 @@ export class Journal {
       const record = decodeRecord(bytes.subarray(later + RECORD_HEADER_BYTES, end));
       // A journal from before there were such records says nothing: then no whole record is thrown away.
       if (record.kind === 'synced' ? record.sequence > this.#sequence : !tellsSynced)
-        throw this.#damaged(at, `the record there is not whole, but the one at byte ${later} is`);
+        throw this.#damaged(at, `the record there is incomplete, but the one at byte ${later} is intact`);
     }
     return at;
   }

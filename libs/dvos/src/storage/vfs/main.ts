@@ -171,8 +171,8 @@ export class VfsServer implements Server {
     }
     state.folders.gone(source);
     if (result === EMFILE && process)
-      this.#onLimited?.(source, `has ${process.count} files open, as many as it may`);
-    if (result === ENOSPC) this.#onLimited?.(source, 'has no space left to write to');
+      this.#onLimited?.(source, `has ${process.count} files open, which is its limit`);
+    if (result === ENOSPC) this.#onLimited?.(source, 'has no disk space left');
     answer.type = result;
     state.port.reply(source, answer, state.ride);
     return true;

@@ -156,9 +156,9 @@ describe('/proc', () => {
     expect(await ask(VFS_RMDIR, 'proc')).toBe(EROFS);
     expect(system.write(ONE, await open('proc/uptime', RIGHTS_FILE), 'x')!.type).toBe(ENOTCAPABLE);
     const { control } = system.vfs;
-    expect(() => control.writeFile('/proc/new', Buffer.from('x'))).toThrow('cannot be changed');
-    expect(() => control.remove('/proc', true)).toThrow('cannot be changed');
-    expect(() => control.rename('/tmp', '/proc/tmp')).toThrow('cannot be changed');
+    expect(() => control.writeFile('/proc/new', Buffer.from('x'))).toThrow('is read-only');
+    expect(() => control.remove('/proc', true)).toThrow('is read-only');
+    expect(() => control.rename('/tmp', '/proc/tmp')).toThrow('is read-only');
   });
 
   it('goes on being read at another home', async () => {

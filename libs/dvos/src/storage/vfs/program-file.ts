@@ -36,7 +36,7 @@ export function programIn(vfs: VfsState, inode: Inode, path: string): ProgramFil
   if (inode.size > PROGRAM_BYTES_MOST) {
     throw new DrvsError(
       'PayloadTooLarge',
-      `${path} has ${inode.size} bytes; a program has at most ${PROGRAM_BYTES_MOST}`,
+      `${path} has ${inode.size} bytes; the limit for a program is ${PROGRAM_BYTES_MOST}`,
     );
   }
   const readAll = () => {

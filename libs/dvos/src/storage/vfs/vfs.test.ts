@@ -320,7 +320,7 @@ describe('ramfs', () => {
     vfs.control.writeFile('/run/all', new Uint8Array(RAM_MAX_BYTES));
     expect(() => vfs.control.writeFile('/run/more', Buffer.from('x'))).toThrow('/run has');
     vfs.control.writeFile('/tmp/other', Buffer.from('x'));
-    expect(() => vfs.control.rename('/run/all', '/tmp/all')).toThrow('a file system of its own');
+    expect(() => vfs.control.rename('/run/all', '/tmp/all')).toThrow('a separate file system');
     vfs.control.writeFile('/run/all', Buffer.from('little'), { truncate: true });
     vfs.control.writeFile('/run/more', Buffer.from('x'));
     expect(() => vfs.control.rename('/run', '/walk')).toThrow('root of a file system');

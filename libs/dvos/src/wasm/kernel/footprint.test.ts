@@ -105,12 +105,12 @@ test('the processes of a user share a quota, which follows a change of user and 
   const large = program('', REST, 32);
   await start(machine, large, 1);
   machine.kernel.setTerms(endpointOf(1), of(7));
-  await expect(start(machine, large, 2, of(7))).rejects.toThrow(/its user may have 3 MiB/);
+  await expect(start(machine, large, 2, of(7))).rejects.toThrow(/its user is limited to 3 MiB/);
   await start(machine, large, 3, of(8));
   await start(machine, program('', '(call $exit (memory.grow (i32.const 16)))'), 4, of(7));
   expect((await machine.ended(4)).exitCode).toBe(255);
   expect(machine.limitWarnings).toEqual([
-    '4 asks for 2 MiB of memory, and its user may have 3 MiB on this node',
+    '4 asks for 2 MiB of memory, and its user is limited to 3 MiB on this node',
   ]);
   machine.kernel.end(endpointOf(1), endingOfExit(0));
   await start(machine, large, 5, of(7));

@@ -54,7 +54,7 @@ export class HeadStart {
             'MigrationFailed',
             `post-copy has failed at the target: ${cause.message}`,
             {
-              hint: 'The process stays where it was. Move it by pre-copy.',
+              hint: 'The process stays where it was. Migrate it with pre-copy.',
               cause,
             },
           );

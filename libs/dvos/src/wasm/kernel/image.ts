@@ -81,7 +81,7 @@ export function packRecord({ record, stack, reply, ipc }: PackedRecord): Uint8Ar
 export function unpackRecord(bytes: Uint8Array): PackedRecord {
   if (bytes.length < 4) throw damaged('no record');
   const headerBytes = new DataView(bytes.buffer, bytes.byteOffset, 4).getUint32(0, true);
-  if (headerBytes > HEADER_BYTES_MOST || 4 + headerBytes > bytes.length) throw damaged('a record cut short');
+  if (headerBytes > HEADER_BYTES_MOST || 4 + headerBytes > bytes.length) throw damaged('a truncated record');
   const record = JSON.parse(Buffer.from(bytes.subarray(4, 4 + headerBytes)).toString()) as ProcessRecord;
   if (record.loaderVersion !== LOADER_VERSION) {
     throw damaged(`it was made by ${record.loaderVersion}, this node has ${LOADER_VERSION}`);
@@ -89,7 +89,7 @@ export function unpackRecord(bytes: Uint8Array): PackedRecord {
   const stackAt = 4 + headerBytes;
   const replyAt = stackAt + record.stackBytes;
   const ipcAt = replyAt + record.replyBytes;
-  if (ipcAt > bytes.length) throw damaged('a record cut short');
+  if (ipcAt > bytes.length) throw damaged('a truncated record');
   return {
     record,
     stack: bytes.slice(stackAt, replyAt),

@@ -214,7 +214,7 @@ export class Kernel implements ProcessHost {
     if (!this.scheduler.makeLive(process) || !this.scheduler.makeLive(parent)) {
       this.scheduler.forget(process);
       this.#giveBack(process);
-      throw new DrvsError('InsufficientResources', `${what} has no room among the processes of the node`);
+      throw new DrvsError('InsufficientResources', `${what} does not fit in the process table of the node`);
     }
     process.copyFrom(parent);
     if (isLeaving) process.sleepUntil(Number.POSITIVE_INFINITY, true);
@@ -436,8 +436,9 @@ export class Kernel implements ProcessHost {
    * @throws DrvsError when there is no room, or the migration was called off before.
    */
   expect(id: number, outline: ProcessOutline, { hasBegun = true, isShared = false } = {}): void {
-    if (this.#calledOff.has(id)) throw new DrvsError('MigrationFailed', 'the migration was called off');
-    if (this.#arrivals.has(id)) throw new DrvsError('MigrationFailed', 'the process is arriving already');
+    if (this.#calledOff.has(id)) throw new DrvsError('MigrationFailed', 'the migration was cancelled');
+    if (this.#arrivals.has(id))
+      throw new DrvsError('MigrationFailed', 'the process is already migrating to this node');
     const { pid, programHash, memoryPages } = outline;
     const module = this.modules.get(programHash);
     if (module === undefined) {
@@ -452,7 +453,7 @@ export class Kernel implements ProcessHost {
       if (hasBegun && !isMounted) process.prepareMachine(memoryPages);
     } catch (error) {
       this.#giveBack(process);
-      throw new DrvsError('MigrationFailed', `the target cannot take on process ${pid}: ${String(error)}`, {
+      throw new DrvsError('MigrationFailed', `the target cannot accept process ${pid}: ${String(error)}`, {
         cause: error,
       });
     }
@@ -543,7 +544,7 @@ export class Kernel implements ProcessHost {
   activate(id: number, endpoint: Endpoint, epoch: number): void {
     if (!this.#arrivals.has(id) && (this.#processes.get(endpoint)?.epoch ?? 0) >= epoch) return;
     const { process, isInstalled } = this.#arriving(id);
-    if (!isInstalled) throw new DrvsError('Internal', `process ${process.pid} has not arrived whole`);
+    if (!isInstalled) throw new DrvsError('Internal', `the image of process ${process.pid} is incomplete`);
     this.#arrivals.delete(id);
     this.#processes.set(endpoint, process);
     process.epoch = epoch;

@@ -89,6 +89,6 @@ describe('memory in parts', () => {
     const [part] = Array.from(memoryParts(memory), (bytes) => bytes.slice());
     expect(() => applyPart(new Uint8Array(BLOCK_BYTES), part!)).toThrow(/beyond the memory/);
     expect(() => applyPart(memory, part!.subarray(0, 100))).toThrow(/beyond the memory/);
-    expect(() => applyPart(memory, part!.subarray(0, 5))).toThrow(/cut short/);
+    expect(() => applyPart(memory, part!.subarray(0, 5))).toThrow(/truncated/);
   });
 });

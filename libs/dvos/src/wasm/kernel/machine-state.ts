@@ -108,9 +108,9 @@ export function captureTables(
       if (name === undefined) {
         throw new DrvsError(
           'MigrationFailed',
-          `table entry ${index} holds a function that has no name to move by`,
+          `table entry ${index} holds a function that cannot be identified on another node`,
           {
-            hint: 'The program puts functions into a table that are in none at its start; it must run to its end here.',
+            hint: 'The program stores functions in a table that were in no table at startup, so it cannot migrate.',
           },
         );
       }
@@ -251,7 +251,7 @@ export function applyPart(memory: Uint8Array, part: Uint8Array): void {
   const view = new DataView(part.buffer, part.byteOffset, part.length);
   let at = 0;
   while (at < part.length) {
-    if (at + RUN_HEADER_BYTES > part.length) throw damaged('a part cut short');
+    if (at + RUN_HEADER_BYTES > part.length) throw damaged('a truncated part');
     const first = view.getUint32(at, true) * BLOCK_BYTES;
     const length = view.getUint32(at + 4, true) * BLOCK_BYTES;
     at += RUN_HEADER_BYTES;
@@ -263,6 +263,6 @@ export function applyPart(memory: Uint8Array, part: Uint8Array): void {
 
 export function damaged(what: string): DrvsError {
   return new DrvsError('MigrationFailed', `the process image is damaged: ${what}`, {
-    hint: 'The process stays where it was. Try again; if it repeats, look at the network between the nodes.',
+    hint: 'The process stays where it was. Try again; if it repeats, check the network between the nodes.',
   });
 }

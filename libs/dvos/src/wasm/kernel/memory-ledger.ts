@@ -89,7 +89,7 @@ export class MemoryLedger {
   /** Which limit a process on these terms meets first, as the end of a sentence. */
   shortage(terms: ProcessTerms): string {
     return this.#isQuotaNearer(terms)
-      ? `its user may have ${mib(terms.quota!.bytes)} on this node`
+      ? `its user is limited to ${mib(terms.quota!.bytes)} on this node`
       : 'the DRVM has no more on this node';
   }
 
@@ -103,11 +103,11 @@ export class MemoryLedger {
       });
     if (this.#isQuotaNearer(terms))
       return new DrvsError('InsufficientResources', `${needs}, and ${this.shortage(terms)}`, {
-        hint: 'End other programs of the user on that node, or raise "memory" in /etc/limits.conf and log in again.',
+        hint: 'Stop other programs of the user on that node, or raise "memory" in /etc/limits.conf and log in again.',
       });
     const free = mib(this.freeBytes);
     return new DrvsError('InsufficientResources', `${needs}; ${free} of ${limit} are free there`, {
-      hint: 'End other programs of the DRVM on that node, or choose another node.',
+      hint: 'Stop other programs of the DRVM on that node, or choose another node.',
     });
   }
 

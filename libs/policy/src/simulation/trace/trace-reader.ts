@@ -117,10 +117,10 @@ function detect(row: TraceRow): TraceFormat {
   if (format) return format;
   throw new DrvsError(
     'InvalidInput',
-    `line ${row.line} of the trace has ${row.fields.length} fields, as no trace known here`,
+    `line ${row.line} of the trace has ${row.fields.length} fields, which matches no supported format`,
     {
       field: 'trace',
-      hint: `Known are ${FORMATS.map(({ name, about }) => `${name} (${about})`).join('; ')}.`,
+      hint: `Supported formats are ${FORMATS.map(({ name, about }) => `${name} (${about})`).join('; ')}.`,
       details: { line: row.line, fields: row.fields.length },
     },
   );

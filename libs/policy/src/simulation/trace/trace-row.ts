@@ -18,7 +18,7 @@ export class TraceRow {
     const field = this.text(index, name);
     const value = Number(field);
     if (Number.isFinite(value) && value >= 0) return value;
-    throw this.fault(name, `is ${JSON.stringify(field.slice(0, 40))}, not a number from 0`);
+    throw this.fault(name, `is ${JSON.stringify(field.slice(0, 40))}, not a non-negative number`);
   }
 
   /** Null when the field is empty, which the traces allow for what was not recorded. */
@@ -29,7 +29,7 @@ export class TraceRow {
   fault(name: string, what: string): DrvsError {
     return new DrvsError('InvalidInput', `line ${this.line} of the trace: ${name} ${what}`, {
       field: 'trace',
-      hint: 'Is the format the right one? Name it with --trace-format, and correct or remove the line.',
+      hint: 'Set the format with --trace-format, or correct or remove the line.',
       details: { line: this.line, column: name },
     });
   }

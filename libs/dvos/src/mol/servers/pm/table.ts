@@ -188,7 +188,7 @@ export class ProcessTable {
   limitReached(parent: ProcessEntry | null): string | null {
     const { taken, donated } = this.#slots;
     if (taken >= PROCESSES_MOST - (parent === null ? 0 : PROCESSES_RESERVED))
-      return `the DRVM has ${this.live} processes, as many as there can be`;
+      return `the DRVM has ${this.live} processes, the maximum`;
     if (parent === null) return null;
     const {
       origin,
@@ -202,7 +202,7 @@ export class ProcessTable {
     if (uid === ROOT_UID || this.size < most) return null;
     let own = 0;
     for (const { credentials } of this.present()) if (credentials.uid === uid) own++;
-    return own >= most ? `user ${uid} has ${own} processes, and may have ${most}` : null;
+    return own >= most ? `user ${uid} has ${own} processes; the limit is ${most}` : null;
   }
 
   /**

@@ -214,7 +214,11 @@ export class ReincarnationServer implements Server {
     if (isStatus && (data === undefined || data instanceof Uint8Array)) return true;
     const service = this.#services.get(endpoint);
     if (service === undefined) return true;
-    this.#failed(service, `it answered nonsense: ${isStatus ? 'data that are no bytes' : type}`, caller);
+    this.#failed(
+      service,
+      `it returned an invalid reply: ${isStatus ? 'data that is not a byte array' : type}`,
+      caller,
+    );
     return false;
   }
 
@@ -243,7 +247,7 @@ export class ReincarnationServer implements Server {
     const status = type !== RS_RESTART ? EBADCALL : isBarred ? EPERM : wanted === undefined ? ESRCH : OK;
     answer.type = status;
     this.#host.ipc.reply(RS, source, answer);
-    if (status === OK) this.#failed(wanted!, 'somebody asked for it');
+    if (status === OK) this.#failed(wanted!, 'a restart was requested');
   }
 
   #beat(): void {
@@ -251,7 +255,7 @@ export class ReincarnationServer implements Server {
     for (const [endpoint, service] of this.#services) {
       if (endpoint === RS) continue;
       if (!service.isAlive && !isStill) {
-        this.#failed(service, 'it did not answer');
+        this.#failed(service, 'it did not respond');
         return;
       }
       service.isAlive = isStill;
@@ -288,7 +292,7 @@ export class ReincarnationServer implements Server {
     this.#isRenewing = true;
     ipc.pauseServers();
     // Not within the call at which it failed.
-    setImmediate(() => void this.#renew(`${formatEndpoint(server)} was started again: ${reason}`));
+    setImmediate(() => void this.#renew(`${formatEndpoint(server)} was restarted: ${reason}`));
   }
 
   async #renew(text: string): Promise<void> {
@@ -302,7 +306,7 @@ export class ReincarnationServer implements Server {
       await renew();
       say(text);
     } catch (error) {
-      giveUp(`${text}; that was not possible: ${reasonOf(error)}`);
+      giveUp(`${text}; the restart failed: ${reasonOf(error)}`);
     } finally {
       this.#isRenewing = false;
     }

@@ -44,7 +44,7 @@ export class TaskSupervisor {
     this.record.restarts++;
     this.record.lastFailure = reason;
     // Not within the work at which it failed.
-    queueMicrotask(() => this.#restart(`${this.record.name} was started again: ${reason}`));
+    queueMicrotask(() => this.#restart(`${this.record.name} was restarted: ${reason}`));
   }
 
   #restart(text: string): void {
@@ -54,7 +54,7 @@ export class TaskSupervisor {
       this.renew();
       this.host.say(text);
     } catch (error) {
-      this.host.giveUp(`${text}; that was not possible: ${reasonOf(error)}`);
+      this.host.giveUp(`${text}; the restart failed: ${reasonOf(error)}`);
     }
   }
 }

@@ -42,7 +42,7 @@ export function placeProcess(candidates: readonly PlacementCandidate[], bytes: n
     if (bytes > largest) {
       throw new DrvsError(
         'ProgramTooLarge',
-        `${what} asks for ${mib(bytes)} of memory; the DRVM has at most ${mib(largest)} for programs on a node`,
+        `${what} needs ${mib(bytes)} of memory; the DRVM has at most ${mib(largest)} for programs on a node`,
         { hint: 'Give the DRVM more memory, or build the program with a smaller initial memory.' },
       );
     }
@@ -52,9 +52,9 @@ export function placeProcess(candidates: readonly PlacementCandidate[], bytes: n
     );
     throw new DrvsError(
       'InsufficientResources',
-      `${what} asks for ${mib(bytes)} of memory; free are: ${free.join(', ')}`,
+      `${what} needs ${mib(bytes)} of memory; free: ${free.join(', ')}`,
       {
-        hint: 'End other programs of the DRVM, or give it more memory.',
+        hint: 'Stop other programs of the DRVM, or give it more memory.',
       },
     );
   }

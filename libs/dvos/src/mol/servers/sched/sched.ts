@@ -51,7 +51,7 @@ export class Sched {
   tick(isInCharge: () => boolean): void {
     const { nodes, supervisor } = this.#o;
     if (this.#round !== null) {
-      if (--this.#round.ticksLeft === 0) supervisor.failed('it did not answer');
+      if (--this.#round.ticksLeft === 0) supervisor.failed('it did not respond');
       return;
     }
     if (nodes.count < 2 || !isInCharge()) return;
@@ -87,7 +87,8 @@ export class Sched {
     );
     if (!this.#balancer.isSound) return supervisor.failed('its tables are damaged');
     const nonsense = moves.find((move) => !makesSense(move, samples));
-    if (nonsense !== undefined) return supervisor.failed(`it answered nonsense: ${JSON.stringify(nonsense)}`);
+    if (nonsense !== undefined)
+      return supervisor.failed(`it returned an invalid reply: ${JSON.stringify(nonsense)}`);
     for (const move of moves) {
       round.ticksLeft = MOVE_TICKS_MOST;
       if (mayMove()) await this.#carryOut(move);

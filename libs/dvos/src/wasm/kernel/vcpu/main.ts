@@ -137,7 +137,7 @@ class Vcpu implements Clocks {
   }
 
   #obey(): void {
-    if (this.#mailbox.order === Order.abandon) throw new Error('the kernel has given the process up');
+    if (this.#mailbox.order === Order.abandon) throw new Error('the kernel has abandoned the process');
   }
 
   /** Memory grows on the kernel's thread, and V8 tells the others only when it comes to it. Growing by nothing asks now. */

@@ -238,7 +238,7 @@ export class VcpuPool {
   }
 
   #failed(vcpu: number, error: unknown): void {
-    console.error(`vCPU ${vcpu} has failed; programs go on with the other threads:`, error);
+    console.error(`vCPU ${vcpu} has failed; programs continue on the other threads:`, error);
     this.#hasFailed = true;
     this.#retire(vcpu);
   }
