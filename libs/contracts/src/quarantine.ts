@@ -27,8 +27,8 @@ export const QuarantinedCopy = z.object({
         'detached: the DRVM has no such slice; superseded: the slice was removed, but the primary is not known to be intact',
     ),
   role: z.enum(['primary', 'replica', 'compute', 'unknown']).describe('A compute copy holds no files'),
-  state: z.string().describe('Of its container'),
-  folder: z.string().nullable().describe('On the node'),
+  state: z.string().describe('The state of its container'),
+  folder: z.string().nullable().describe('Its path on the node'),
   since: z.string(),
 });
 export type QuarantinedCopy = z.infer<typeof QuarantinedCopy>;

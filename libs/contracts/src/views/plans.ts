@@ -2,7 +2,9 @@ import { z } from 'zod';
 import { Amounts, Timestamp } from './common.js';
 import { PLAN_KINDS } from './enumerations.js';
 
-export const PlanStepWhy = z.object({ code: z.string().describe('One of a fixed set of codes') });
+export const PlanStepWhy = z
+  .object({ code: z.string().describe('One of a fixed set of codes') })
+  .describe('The reason in machine-readable form');
 
 const Step = z.object({
   reason: z.string(),
@@ -14,7 +16,11 @@ const Step = z.object({
     .optional()
     .describe('From 0. The steps of a phase run in parallel; the next phase starts when all have ended'),
 });
-const NodeStep = z.object({ node: z.string(), nodeId: z.string(), ...Step.shape });
+const NodeStep = z.object({
+  node: z.string().describe('The node that the step changes'),
+  nodeId: z.string(),
+  ...Step.shape,
+});
 
 /** A slice, with the processes in it, that moves to another node. */
 export const SliceMove = z.object({
@@ -24,7 +30,7 @@ export const SliceMove = z.object({
   fromId: z.string(),
   to: z.string(),
   toId: z.string(),
-  guaranteed: Amounts,
+  guaranteed: Amounts.describe('Of the slice that moves'),
   ceiling: Amounts,
   held: Amounts.describe('The limits after the move'),
   pids: z.array(z.int()).describe('The processes that move with the slice'),

@@ -17,8 +17,12 @@ export const LeaseTerms = z.strictObject({
   startsAt: z.iso.datetime({ offset: true }).optional(),
   endsAt: z.iso.datetime({ offset: true }).optional(),
   forSeconds: seconds.optional(),
-  /** Files stay so long after the end. */
-  keepSeconds: z.int().min(0).max(MAX_KEEP_S).default(KEEP_DEFAULT_S),
+  keepSeconds: z
+    .int()
+    .min(0)
+    .max(MAX_KEEP_S)
+    .default(KEEP_DEFAULT_S)
+    .describe('How long its files are kept after the lease ends'),
   /** What is done when it has been idle for `idleAfterSeconds`. */
   idleAction: z.enum(IDLE_ACTIONS).optional(),
   idleAfterSeconds: z.int().min(MINUTE_S).max(MAX_LEASE_S).optional(),

@@ -5,9 +5,13 @@ import { objectType } from '../../platform/graphql/derived-types.js';
 export const Process = objectType('Process', ProcessRow.omit({ endpoint: true }));
 export type Process = InstanceType<typeof Process>;
 
-export const MigrationPreview = objectType('MigrationPreview', MigrationPreviewView, {
-  checks: 'MigrationCheck',
-});
+export const MigrationPreview = objectType(
+  'MigrationPreview',
+  MigrationPreviewView.describe('The expected cost of a migration'),
+  {
+    checks: 'MigrationCheck',
+  },
+);
 export type MigrationPreview = InstanceType<typeof MigrationPreview>;
 
 @ObjectType({ description: 'A page of the processes of a DRVM' })

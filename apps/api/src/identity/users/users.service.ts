@@ -38,8 +38,11 @@ export const UserChange = z.strictObject({
   role: z.enum(ROLES).optional(),
   tenant: z.string().max(100).nullable().optional(),
   password: Password.optional(),
-  /** To set one's own password. */
-  currentPassword: z.string().max(MAX_PASSWORD_LENGTH).optional(),
+  currentPassword: z
+    .string()
+    .max(MAX_PASSWORD_LENGTH)
+    .optional()
+    .describe('Required to set your own password'),
   recoveryCode: z
     .string()
     .max(64)

@@ -13,11 +13,11 @@ import { inputType, objectType } from '../../platform/graphql/derived-types.js';
 
 const [, powerStep, processStep, sliceStep, resizeStep] = ClusterPlanStep.options;
 
-/** REST has one shape per action. GraphQL has one type, whose fields are null where an action lacks them. */
 const AnyStep = z
   .object({ ...powerStep.shape, ...processStep.shape, ...sliceStep.shape, ...resizeStep.shape })
   .partial()
-  .extend({ action: z.string(), reason: z.string(), why: PlanStepWhy.schema.optional() });
+  .extend({ action: z.string(), reason: z.string(), why: PlanStepWhy.schema.optional() })
+  .describe('One type for all actions; the fields that an action lacks are null');
 
 export const ClusterPlan = objectType('ClusterPlan', ClusterPlanView.extend({ steps: z.array(AnyStep) }), {
   steps: 'ClusterPlanStep',

@@ -17,11 +17,13 @@ import { NewSchedule, ScheduleChange, SchedulesService } from './schedules.servi
 
 const Schedule = objectType(
   'Schedule',
-  ScheduleView.omit({ plan: true }).extend({
-    kind: z.string().describe('The kind of plan'),
-    node: z.string().nullable(),
-    mode: z.string().nullable().describe('The mode of a restore'),
-  }),
+  ScheduleView.omit({ plan: true })
+    .extend({
+      kind: z.string().describe('The kind of plan'),
+      node: z.string().nullable(),
+      mode: z.string().nullable().describe('The mode of a restore'),
+    })
+    .describe('When a plan is made and applied automatically'),
   { lastOperation: ID },
 );
 type Schedule = InstanceType<typeof Schedule>;

@@ -87,7 +87,7 @@ function unwrap(declared: z.ZodType) {
     else if (value instanceof z.ZodArray) field.isList = true;
     else return field;
     field.value = value.unwrap() as z.ZodType;
-    if (!(field.value instanceof z.ZodObject)) field.description ??= field.value.description;
+    field.description ??= field.value.description;
   }
 }
 
