@@ -266,7 +266,7 @@ describe('alerts', () => {
     const wrong = (body: object) =>
       api.admin.post<Problem>('/alert-rules', { name: 'w', metric: 'node.cpu', ...body });
     const contrary = (await wrong({ threshold: 50, clearThreshold: 60 })).expect(400);
-    expect(contrary.detail).toBe('an alert that fires above 50 cannot end above 60 only');
+    expect(contrary.detail).toBe('the clear threshold 60 must not be above the threshold 50');
     expect((await wrong({ threshold: 50, webhooks: ['0195e0a0-0000-7000-8000-000000000000'] })).status).toBe(
       404,
     );

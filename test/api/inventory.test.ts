@@ -79,7 +79,7 @@ describe('what a node offers', () => {
     (await create(small('a', { cpu: 0.8, nodes: ['node1'] }))).expect(202);
     const set = (reserved: number) =>
       api.admin.patch<Problem>('/nodes/node1/inventory', { cpuMilli: { reserved } });
-    expect((await set(300)).expect(409).detail).toContain('has given 800 of cpuMilli');
+    expect((await set(300)).expect(409).detail).toContain('has allocated 800 of cpuMilli');
     (await set(200)).expect(200);
     // The node loses hardware: over-full, but a change that does not worsen it is let through.
     await db().inventory.updateMany({

@@ -181,7 +181,7 @@ describe('in one process', () => {
         200,
       );
       const texts = items.map(({ text }) => text);
-      expect(texts).toContain('a cancellation was asked for: what is under way is ended');
+      expect(texts).toContain('cancellation requested: stopping the steps in progress');
       expect(texts).toContainEqual(expect.stringMatching(/^node2 did not roll back its part/));
       // It is told again with its next report.
       nodes[1]!.before = () => undefined;
@@ -218,7 +218,7 @@ describe('in one process', () => {
       const { items } = (await api.admin.get<OperationLogPage>(`/operations/${operation.id}/logs`)).expect(
         200,
       );
-      return items.some(({ text }) => text === 'taken up again where it was left');
+      return items.some(({ text }) => text === 'resumed after an interruption');
     });
     held.release();
     expect((await ended(operation.id)).state).toBe('succeeded');
@@ -327,7 +327,7 @@ describe('in one process', () => {
       await held.reached;
       const first = await logs(operation.id, '?waitSeconds=30');
       expect(first.items[0]).toMatchObject({ step: null, level: 'info' });
-      expect(first.items[0]?.text).toContain('drvm.create of drvm/fisica, asked for by token/');
+      expect(first.items[0]?.text).toContain('drvm.create of drvm/fisica, requested by token/');
       expect(first.ended).toBe(false);
       nodes[1]!.before = (method) => {
         if (method !== 'drvm.start' || failures++ > 0) return;
@@ -341,7 +341,7 @@ describe('in one process', () => {
         lines.push(...page.items);
       }
       expect(new Set(lines.map(({ id }) => id)).size).toBe(lines.length);
-      expect(lines.some(({ level, text }) => level === 'warn' && text.includes('tried again in'))).toBe(true);
+      expect(lines.some(({ level, text }) => level === 'warn' && text.includes('retrying in'))).toBe(true);
       expect(lines.some(({ step, text }) => step === 'sign the certificates' && text === 'done')).toBe(true);
       expect(lines.at(-1)).toMatchObject({ step: null, text: 'ended: succeeded' });
     });

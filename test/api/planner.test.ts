@@ -345,8 +345,8 @@ describe('a schedule', () => {
   test('is checked when it is made, may be stopped, changed, run and deleted', async () => {
     const body = { name: 'noche', cron: '0 2 * * *', plan: { kind: 'consolidate' } };
     for (const [change, message] of [
-      [{ cron: 'at night' }, 'no expression of cron'],
-      [{ cron: '99 * * * *' }, 'no expression of cron'],
+      [{ cron: 'at night' }, 'not a valid cron expression'],
+      [{ cron: '99 * * * *' }, 'not a valid cron expression'],
       [{ timeZone: 'Mars/Olympus' }, 'no time zone'],
       [{ name: 'No Name' }, 'a name has at most 63 characters'],
       [{ plan: { kind: 'undo' } }, ''],

@@ -579,9 +579,7 @@ describe('carrying a plan out', () => {
     expect(done.state).toBe('cancelled');
     expect(outcomeOf(done).notDone).toMatchObject([{ reason: 'It was cancelled' }]);
     const { items } = await rest<{ items: { text: string }[] }>('GET', `operations/${operation}/logs`);
-    expect(items.map(({ text }) => text)).toContain(
-      'a cancellation was asked for: what is under way is ended',
-    );
+    expect(items.map(({ text }) => text)).toContain('cancellation requested: stopping the steps in progress');
     await ledgerAddsUp();
     expect(await given()).toEqual({ a1: { node2: 0.5 } });
     expect(guests.places(id)).toEqual({ 1: 'node2' });

@@ -50,7 +50,7 @@ describe('wake-on-LAN', () => {
     await driver.off('gently', signal);
     expect(shutdowns).toBe(1);
     expect((await driver.status(signal)).power).toBe('unknown');
-    expect(() => driver.off('at-once', signal)).toThrow('cannot take its power away');
+    expect(() => driver.off('at-once', signal)).toThrow('can power a node on but not off');
     await expect(driver.cycle(signal)).rejects.toMatchObject({ code: 'PowerFailed' });
   });
 });
@@ -101,7 +101,7 @@ esac
       message: expect.stringContaining('exit code 7: no such outlet'),
     });
     const slow = driver({ on: [script, 'sleep'], timeout: 5 });
-    await expect(slow.on(signal)).rejects.toThrow('it did not end within 5 s');
+    await expect(slow.on(signal)).rejects.toThrow('it did not exit within 5 s');
     const child = Number(await readFile(join(folder, 'child'), 'utf8'));
     await until('what it started is gone', () => {
       try {
@@ -241,7 +241,7 @@ describe('Redfish', () => {
     service.power = 'On';
     await expect(driver().cycle(signal)).rejects.toThrow('it allows ForceOn, ForceOff, PushPowerButton');
     service.faults.add('no-reset');
-    await expect(driver().cycle(signal)).rejects.toThrow('the system has no action Reset');
+    await expect(driver().cycle(signal)).rejects.toThrow('the system has no Reset action');
   });
 
   describe.each(['iDRAC 9', 'iDRAC 10', 'iLO'])('as %s responds', (vendor) => {
@@ -280,7 +280,7 @@ describe('Redfish', () => {
     expect(service.requests).not.toContain('POST /redfish/v1/SessionService/Sessions');
     await expect(driver({}, 'wrong').on(signal)).rejects.toMatchObject({
       message: expect.stringContaining('status 401: The user name or the password is wrong.'),
-      hint: 'Look at the user and the password.',
+      hint: 'Check the user and the password.',
     });
     await expect(driver({ login: 'basic' }, 'wrong').on(signal)).rejects.toThrow('status 401');
     expect((await driver({}, 'wrong').status(signal)).power).toBe('unknown');
@@ -306,7 +306,7 @@ describe('Redfish', () => {
   test('wants one of several systems to be named', async () => {
     service.systems = ['blade1', 'blade2'];
     await expect(driver().on(signal)).rejects.toThrow(
-      'looks after 2 systems (blade1, blade2), and none is named',
+      'manages 2 systems (blade1, blade2), and none is selected',
     );
     await expect(driver({ system: 'blade3' }).on(signal)).rejects.toThrow('no system blade3');
     await driver({ system: 'blade2' }).on(signal);
@@ -315,7 +315,7 @@ describe('Redfish', () => {
 
   test('believes the certificate that is pinned and no other; sends no password before', async () => {
     await expect(driver({ pin: 'ab'.repeat(32) }).on(signal)).rejects.toThrow(
-      'another certificate than the one',
+      'does not match the pinned one',
     );
     await expect(driver({ pin: undefined }).on(signal)).rejects.toMatchObject({
       code: 'PowerFailed',

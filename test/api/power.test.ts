@@ -131,10 +131,10 @@ describe('switching a node', () => {
     expect(told).toEqual([
       expect.stringContaining('node.power-set: token/'),
       expect.stringContaining('node.powering-off: token/'),
-      'node.powered-off: node1 is off: its driver reads that it is off',
+      'node.powered-off: node1 is off: its driver reports that it is off',
       expect.stringContaining('node.powering-on: token/'),
       expect.stringContaining(
-        'node.powered-on: node1 is on: its agent is connected and has told what it offers; it takes nothing new',
+        'node.powered-on: node1 is on: its agent is connected and has reported its inventory; it accepts no new work',
       ),
     ]);
   });
@@ -147,7 +147,7 @@ describe('switching a node', () => {
     expect((await node()).state).toBe('up');
   });
 
-  test('off is refused while it takes new work, and while a DRVM has something there', async () => {
+  test('off is refused while it takes new work, and while a DRVM has slices there', async () => {
     await useMachine();
     await expect(turn('off')).rejects.toMatchObject({
       code: 'StateConflict',
@@ -155,7 +155,7 @@ describe('switching a node', () => {
     });
     await holdSlice();
     await drain();
-    await expect(turn('off')).rejects.toThrow('node1 is not empty: fisica has something there');
+    await expect(turn('off')).rejects.toThrow('node1 is not empty: fisica has slices there');
     expect(await machine.asked()).toEqual([]);
     expect(await power()).toMatchObject({ state: 'on' });
   });
@@ -293,7 +293,7 @@ describe('switching a node', () => {
       WITHIN_MS,
     );
     expect(end).toMatchObject({ state: 'succeeded', error: null });
-    expect((await power()).reason).toContain('nothing can read its power');
+    expect((await power()).reason).toContain('its power state cannot be read');
   });
 });
 

@@ -167,7 +167,7 @@ describe('the API process', () => {
   it('says what is wrong with its database, its port and its environment, and ends with 1', async () => {
     const noDatabase = start('postgresql://nobody@127.0.0.1:1/none', 0);
     expect(await noDatabase.ended).toBe(1);
-    expect(noDatabase.output()).toContain('PostgreSQL does not let us in at 127.0.0.1:1/none');
+    expect(noDatabase.output()).toContain('cannot connect to PostgreSQL at 127.0.0.1:1/none');
     const noEnvironment = start('', 0, { PORT: 'none' });
     expect(await noEnvironment.ended).toBe(1);
     expect(noEnvironment.output()).toMatch(/DATABASE_URL: .*PORT: /);

@@ -104,7 +104,7 @@ describe('a webhook', () => {
       const view = await show(id);
       return view.failures > 0 && view;
     });
-    expect(failing).toMatchObject({ state: 'retrying', lastError: 'answered 500' });
+    expect(failing).toMatchObject({ state: 'retrying', lastError: 'HTTP 500' });
     await until('it came', () => to.received.length >= 3, PATIENT_MS);
     expect(new Set(to.received.map((received) => received.id)).size).toBe(1);
     await until('noted', async () => (await show(id)).pending === 0, PATIENT_MS);

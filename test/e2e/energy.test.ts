@@ -36,7 +36,7 @@ describe('the power of six local nodes', () => {
     const before = await part('node6');
     const refused = await stack.drvs('node', 'power', 'off', 'node6');
     expect(refused.code).toBe(1);
-    expect(refused.stderr).toContain('only a drained node is switched off');
+    expect(refused.stderr).toContain('only a drained node can be switched off');
     expect((await stack.drvs('node', 'drain', 'node6')).code).toBe(0);
     expect((await stack.drvs('node', 'power', 'node6', 'off')).code).toBe(0);
     expect(isAlive(before!.pid!)).toBe(false);

@@ -158,7 +158,7 @@ export function departmentTests() {
     const dialog = page.getByRole('dialog');
     await dialog.getByLabel('Program').fill('/bin/hello');
     await dialog.getByRole('button', { name: 'Run a program' }).click();
-    await dialog.getByText(/you see what marta sees, and can change nothing/i).waitFor();
+    await dialog.getByText(/you are viewing as marta, which is read-only/i).waitFor();
     await visit(page, `${stack.url}/departments`);
     await page.getByRole('button', { name: 'Exit read-only view' }).click();
     await page.getByRole('button', { name: 'Create a department' }).waitFor();

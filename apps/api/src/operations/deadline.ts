@@ -37,9 +37,9 @@ export function requestedDeadline(now: number): Date | null {
 export const deadlinePassed = (deadline: Date, cause?: unknown): DrvsError =>
   new DrvsError(
     'Timeout',
-    `It had not ended by its deadline, ${deadline.toISOString()}${cause instanceof Error ? `: ${cause.message}` : ''}`,
+    `It did not finish by its deadline, ${deadline.toISOString()}${cause instanceof Error ? `: ${cause.message}` : ''}`,
     {
-      hint: 'See its log for what took so long; ask for it again with a later deadline, or without one.',
+      hint: 'See its log for what took so long; request it again with a later deadline, or without one.',
       cause,
     },
   );

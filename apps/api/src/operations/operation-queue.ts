@@ -54,7 +54,7 @@ export class OperationQueue extends RecurringService {
     );
     this.#worker.on('failed', (job, error) => {
       if (!this.rounds.signal.aborted)
-        this.#logger.error(`operation ${job?.id} will be taken up again: ${error.message}`, error.stack);
+        this.#logger.error(`operation ${job?.id} will be resumed: ${error.message}`, error.stack);
     });
     super.onApplicationBootstrap();
   }

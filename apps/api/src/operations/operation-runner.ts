@@ -78,10 +78,10 @@ export class OperationRunner {
     const run = new OperationRun(row, this.database, this.handlers, this.notices, shutdown);
     try {
       if (row._count.logs === 0) {
-        const until = row.deadlineAt ? `, to end by ${row.deadlineAt.toISOString()}` : '';
-        run.note(null, 'info', `${row.kind} of ${row.subject}, asked for by ${row.requestedBy}${until}`);
+        const until = row.deadlineAt ? `, deadline ${row.deadlineAt.toISOString()}` : '';
+        run.note(null, 'info', `${row.kind} of ${row.subject}, requested by ${row.requestedBy}${until}`);
       } else {
-        run.note(null, 'warn', 'taken up again where it was left');
+        run.note(null, 'warn', 'resumed after an interruption');
       }
       const error =
         row.error === null ? await this.#forward(run) : DrvsError.fromBody(row.error as unknown as ErrorBody);
@@ -96,7 +96,7 @@ export class OperationRunner {
       await run.forward();
       return null;
     } catch (thrown) {
-      if (run.isShuttingDown) throw new ShuttingDown('the process is going down', { cause: thrown });
+      if (run.isShuttingDown) throw new ShuttingDown('the process is shutting down', { cause: thrown });
       const error = run.isLate(thrown) ? deadlinePassed(run.row.deadlineAt!, thrown) : DrvsError.from(thrown);
       run.note(null, 'error', `${error.message} (${error.code})`);
       this.#logger.warn(
@@ -204,7 +204,7 @@ class OperationRun {
     this.#linesLeft--;
     this.#lines.push(
       this.#linesLeft === 0
-        ? logLine(null, 'warn', `what comes after ${MAX_LOG_LINES} lines is not kept`)
+        ? logLine(null, 'warn', `the log is truncated at ${MAX_LOG_LINES} lines`)
         : logLine(position, level, text),
     );
     this.#flushTimer ??= setTimeout(() => {
@@ -280,16 +280,16 @@ class OperationRun {
 
   async forward(): Promise<void> {
     if (!this.row.drvm && /^(drvm|process)\./.test(this.kind)) {
-      throw new DrvsError('NotFound', `${this.row.subject} is no more`, {
+      throw new DrvsError('NotFound', `${this.row.subject} no longer exists`, {
         hint: 'It was deleted meanwhile.',
       });
     }
     if (this.plan.length !== this.row.steps.length) {
       throw new DrvsError(
         'StateConflict',
-        `The nodes of ${this.row.subject} have changed since this was asked for`,
+        `The nodes of ${this.row.subject} have changed since this was requested`,
         {
-          hint: 'Ask for it again.',
+          hint: 'Request it again.',
         },
       );
     }
@@ -316,7 +316,7 @@ class OperationRun {
         ? error.code === 'Cancelled'
         : this.rollbackMode === 'whole' && this.row.drvm !== null;
     if (!isUndone) return null;
-    this.note(null, 'info', 'undoing what was done');
+    this.note(null, 'info', 'rolling back');
     return this.#executor.undo?.(this.#context, this.shutdown) ?? null;
   }
 
@@ -387,7 +387,7 @@ class OperationRun {
           this.note(
             step.position,
             'warn',
-            `${error.message} (${error.code}); tried again in ${pause / 1_000} s`,
+            `${error.message} (${error.code}); retrying in ${pause / 1_000} s`,
           );
           await delay(pause, undefined, { signal: ended }).catch(() => undefined);
           continue;
@@ -409,7 +409,7 @@ class OperationRun {
     this.#attempts[position] = this.#attempts[position]! + 1;
     this.#states[position] = 'running';
     const attempt = this.#attempts[position]!;
-    this.note(position, 'info', attempt === 1 ? 'begun' : `begun, attempt ${attempt}`);
+    this.note(position, 'info', attempt === 1 ? 'started' : `started, attempt ${attempt}`);
     await operationRepository.updateStep(this.database.unrestricted, this.row.id, position, {
       state: 'running',
       startedAt: this.row.steps[position]?.startedAt ?? new Date(),
@@ -503,7 +503,7 @@ class OperationRun {
     } catch (error) {
       if (stop.signal.aborted) return;
       if (DrvsError.from(error).code === 'Cancelled')
-        this.note(null, 'warn', 'a cancellation was asked for: what is under way is ended');
+        this.note(null, 'warn', 'cancellation requested: stopping the steps in progress');
       stop.abort(error);
     }
   }

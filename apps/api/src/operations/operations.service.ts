@@ -234,7 +234,7 @@ export class OperationsService {
     // One that waits for its place does not wait to be told.
     await this.#admit();
     const after = await this.show(actor, id);
-    if (count === 0) throw conflict(after, `A ${after.kind} that has begun is finished.`);
+    if (count === 0) throw conflict(after, `A ${after.kind} cannot be cancelled once it has started.`);
     return after;
   }
 
@@ -259,7 +259,7 @@ export class OperationsService {
       throw conflict(before, 'All its steps are done. Start the processes that were lost again.');
     await this.database.as(actor, async (tx) => {
       if (!(await operationRepository.requeue(tx, id, requestedDeadline(Date.now())))) {
-        throw conflict(before, 'Only a failed operation can be tried again; ask for it anew.');
+        throw conflict(before, 'Only a failed operation can be retried; send a new request instead.');
       }
       await this.#record(tx, actor, 'operation.retry', id);
       this.database.afterCommit(tx, () => this.#admit());

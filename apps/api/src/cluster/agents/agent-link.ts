@@ -112,12 +112,8 @@ export class AgentLink extends AgentCalls {
 function parsed(shape: z.ZodType, value: unknown, method: string, node: string): unknown {
   const outcome = shape.safeParse(value);
   if (outcome.success) return outcome.data;
-  throw new DrvsError(
-    'Internal',
-    `The agent of ${node} answered ${method} in a shape that is not known here`,
-    {
-      hint: 'Agent and API should be of the same version.',
-      details: { issues: outcome.error.issues.slice(0, 5) },
-    },
-  );
+  throw new DrvsError('Internal', `The agent of ${node} returned an unrecognized response to ${method}`, {
+    hint: 'The agent and the API should run the same version.',
+    details: { issues: outcome.error.issues.slice(0, 5) },
+  });
 }

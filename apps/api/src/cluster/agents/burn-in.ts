@@ -82,9 +82,7 @@ export class BurnIn extends RecurringService {
       if (link.peer.isClosed) throw error;
       // An agent of an older version does not know the check; one that takes too long is not sound.
       const { message } = DrvsError.from(error);
-      items = [
-        { name: 'cpu', passed: false, detail: `the check could not be made: ${message}`, figures: {} },
-      ];
+      items = [{ name: 'cpu', passed: false, detail: `the check could not run: ${message}`, figures: {} }];
     }
     await this.#record(link, items);
   }
@@ -103,8 +101,8 @@ export class BurnIn extends RecurringService {
       if (count === 0) return;
       const text =
         failed.length === 0
-          ? `${nodeName} passed its check and takes DRVMs`
-          : `${nodeName} failed its check and gets nothing new: ${failed.map(({ name, detail }) => `${name}: ${detail}`).join('; ')}`;
+          ? `${nodeName} passed its check and accepts DRVMs`
+          : `${nodeName} failed its check and accepts no new work: ${failed.map(({ name, detail }) => `${name}: ${detail}`).join('; ')}`;
       await recordEvent(tx, {
         kind: `node.check-${probation}`,
         nodeId,
@@ -125,7 +123,9 @@ function withSkew({ at, items }: NodeCheck, sentAt: number, onTheWayMs: number):
     return {
       ...item,
       passed: item.passed && !isFar,
-      detail: isFar ? `it is ${skewMs} ms off the API's; set it by NTP` : item.detail,
+      detail: isFar
+        ? `it differs from the API's clock by ${skewMs} ms; synchronize it with NTP`
+        : item.detail,
       figures: { ...item.figures, skewMs },
     };
   });

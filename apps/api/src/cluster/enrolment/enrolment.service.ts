@@ -59,7 +59,7 @@ export class EnrolmentService {
       'NotAuthenticated',
       'The enrolment token is not known, was used already, or has expired',
       {
-        hint: 'Make a new one with `drvs node enroll-token`; each is good for one agent.',
+        hint: 'Create a new one with `drvs node enroll-token`; each is valid for one agent.',
         field: 'token',
       },
     );

@@ -23,7 +23,7 @@ export async function cordon(tx: Transaction, nodeId: string, by: string): Promi
     kind: 'node.cordoned',
     nodeId,
     node: name,
-    text: `${by} closed ${name} to what is new`,
+    text: `${by} cordoned ${name}`,
     data: { by },
   });
   return true;

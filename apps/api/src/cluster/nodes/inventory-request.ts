@@ -12,7 +12,7 @@ const ClassChange = z
     ratio: z.number().gt(0).max(MAX_RATIO).optional(),
     step: z.int().min(1).max(MAX_AMOUNT).optional(),
   })
-  .refine((change) => Object.keys(change).length > 0, 'nothing is changed');
+  .refine((change) => Object.keys(change).length > 0, 'no change is given');
 /** In each class's own unit; what is left out stays. */
 export const InventoryChange = z
   .strictObject(
@@ -21,7 +21,7 @@ export const InventoryChange = z
       z.ZodOptional<typeof ClassChange>
     >,
   )
-  .refine((change) => Object.values(change).some((each) => each !== undefined), 'no class is named');
+  .refine((change) => Object.values(change).some((each) => each !== undefined), 'no resource class is given');
 export type InventoryChange = z.infer<typeof InventoryChange>;
 
 export const Trait = z

@@ -75,7 +75,9 @@ export class InventoryService {
         requireNotWorse(node.name, row, { ...row, ...after });
         await inventoryRepository.revise(tx, id, name, after);
       }
-      await this.#tell(tx, actor, 'node.inventory', node, `changed what ${node.name} offers`, { ...change });
+      await this.#tell(tx, actor, 'node.inventory', node, `changed the inventory of ${node.name}`, {
+        ...change,
+      });
       return inventoryViewOf(await findNode(tx, id));
     });
   }
@@ -98,7 +100,7 @@ export class InventoryService {
         const isFound = node.foundTraits.includes(missing);
         throw new DrvsError(
           isFound ? 'StateConflict' : 'NotFound',
-          `${node.name} ${isFound ? `has ${missing} by itself: its agent found it` : `has no trait ${missing}`}`,
+          `${node.name} ${isFound ? `has ${missing} as a trait detected by its agent` : `has no trait ${missing}`}`,
           { field: 'remove', hint: `See \`drvs node show ${node.name}\`.` },
         );
       }
@@ -158,7 +160,7 @@ export class InventoryService {
       }
       return {
         data: { probation: 'accepted' },
-        text: `accepted ${node.name} though its check was ${probation}`,
+        text: `accepted ${node.name} although its check was ${probation}`,
         details: { probation },
       };
     });
@@ -168,7 +170,7 @@ export class InventoryService {
   recheck(actor: Actor, reference: string, generation: number | null): Promise<NodeRulesView> {
     return this.#change(actor, reference, generation, 'node.check', (node) => ({
       data: { probation: 'pending' },
-      text: `asked for the check of ${node.name}`,
+      text: `requested a check of ${node.name}`,
       details: {},
     }));
   }
@@ -191,7 +193,7 @@ export class InventoryService {
     requirePermission(actor, 'node:write');
     const { id, name, wantedState } = await this.database.as(actor, (tx) => findNode(tx, reference));
     if (wantedState === 'off') {
-      throw new DrvsError('StateConflict', `${name} is to be off`, {
+      throw new DrvsError('StateConflict', `${name} is set to be powered off`, {
         hint: `Switch it on first: \`drvs node power ${name} on\`.`,
       });
     }
@@ -296,20 +298,20 @@ function requireNotWorse(node: string, before: Inventory, after: Inventory): voi
   if (after.reserved > after.total && after.reserved > before.reserved) {
     throw new DrvsError(
       'InvalidInput',
-      `${after.reserved} of ${after.class} cannot be held back of ${after.total}`,
+      `cannot reserve ${after.reserved} of ${after.class}: the total is ${after.total}`,
       {
         field: `${after.class}.reserved`,
-        hint: 'Hold back at most all of it.',
+        hint: 'Reserve at most the total.',
       },
     );
   }
   if (capacity >= after.used || capacity >= capacityOf(before)) return;
   throw new DrvsError(
     'StateConflict',
-    `${node} has given ${after.used} of ${after.class}; with this change it could give ${Math.max(0, capacity)}`,
+    `${node} has allocated ${after.used} of ${after.class}; with this change its capacity would be ${Math.max(0, capacity)}`,
     {
       field: after.class,
-      hint: 'Move something off the node first (`drvs plan drain`), or change less.',
+      hint: 'Move something off the node first (`drvs plan drain`), or make a smaller change.',
       details: { class: after.class, given: after.used, capacity },
     },
   );

@@ -26,14 +26,14 @@ export function requireLost(
   const state = nodeState(node, node.slices.filter(occupies).length, Date.now());
   if (state !== 'down' && state !== 'off') {
     throw new DrvsError('StateConflict', `${held}, and it is ${state}`, {
-      hint: 'By force only a node is removed that is down or off: stop its agent first.',
+      hint: 'Only a node that is down or off can be removed by force: stop its agent first.',
       details,
     });
   }
   if (confirm === node.name) return;
   throw new DrvsError('InvalidInput', `${held}, which would be lost`, {
     field: 'confirm',
-    hint: `Say that you mean it by naming the node once more: confirm=${node.name}.`,
+    hint: `Confirm by repeating the name of the node: confirm=${node.name}.`,
     details,
   });
 }

@@ -172,7 +172,7 @@ export class NodesService {
         kind: 'node.removed',
         nodeId: id,
         node: row.name,
-        text: `${actorLabel(actor)} removed the node ${row.name}${holders.length > 0 ? `, with what was left there of ${holders.join(', ')}` : ''}`,
+        text: `${actorLabel(actor)} removed the node ${row.name}${holders.length > 0 ? `, with the remaining slices of ${holders.join(', ')}` : ''}`,
         data: { by: actorLabel(actor) },
       });
       await this.audit.append(tx, actor, 'node.remove', `node/${row.name}`, null, {

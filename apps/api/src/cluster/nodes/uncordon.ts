@@ -21,7 +21,7 @@ export async function uncordon(tx: Transaction, nodeId: string, by: string): Pro
     kind: 'node.restored',
     nodeId,
     node: name,
-    text: `${by} opened ${name} again`,
+    text: `${by} uncordoned ${name}`,
     data: { by },
   });
   return true;

@@ -86,7 +86,7 @@ function noDriver(node: string): PowerDriver {
   const cannot = async (): Promise<never> => {
     throw driverFailed(
       'none',
-      `nothing is set that switches ${node}`,
+      `no power driver is set for ${node}`,
       `Set it: drvs node power set ${node} --driver …`,
     );
   };
@@ -101,6 +101,6 @@ function noDriver(node: string): PowerDriver {
 }
 
 export const noDriverError = (node: string): DrvsError =>
-  new DrvsError('StateConflict', `nothing is set that switches ${node}`, {
+  new DrvsError('StateConflict', `no power driver is set for ${node}`, {
     hint: `Set it: drvs node power set ${node} --driver wol|ipmi|redfish|command …`,
   });

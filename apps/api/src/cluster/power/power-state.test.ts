@@ -77,7 +77,7 @@ describe('switching off', () => {
   it('cuts the power of one that does not end by itself, and says so when that fails too', () => {
     const { record, actions } = run(askedOff(at('on'), 'anna', 0) as PowerRecord, ALIVE);
     expect(actions).toEqual(['ask-off', 'cut', 'cut']);
-    expect(record).toMatchObject({ state: 'failed', reason: 'it did not go off in 3 tries' });
+    expect(record).toMatchObject({ state: 'failed', reason: 'it did not power off after 3 attempts' });
   });
 
   it('takes the silence of one that was asked for off where nothing reads its power', () => {
@@ -98,7 +98,7 @@ describe('switching off', () => {
     expect(early.entered).toBeNull();
     const late = look(early.record, { ...MUTE, reading: 'unknown', silentMs: SILENT_FOR_MS }, 200, blind);
     expect(late.record).toMatchObject({ state: 'off' });
-    expect(late.record.reason).toContain('nothing can read its power');
+    expect(late.record.reason).toContain('its power state cannot be read');
   });
 
   it('never takes the silence of one that could not be asked for off', () => {

@@ -144,10 +144,10 @@ export function look(before: PowerRecord, sight: PowerSight, nowMs: number, limi
 
 function lookOff(record: PowerRecord, sight: PowerSight, nowMs: number, limits: PowerLimits): PowerStep {
   if (sight.reading === 'off')
-    return come(enter(record, 'off', 'its driver reads that it is off', nowMs), null, 0);
+    return come(enter(record, 'off', 'its driver reports that it is off', nowMs), null, 0);
   const wasAsked = record.attempts > 0;
   if (wasAsked && sight.reading === 'unknown' && sight.silentMs >= SILENT_FOR_MS) {
-    const reason = `it was asked to shut down and has been silent for ${Math.round(sight.silentMs / 1000)} s; nothing can read its power`;
+    const reason = `it was asked to shut down and has been silent for ${Math.round(sight.silentMs / 1000)} s; its power state cannot be read`;
     return come(enter(record, 'off', reason, nowMs), null, 0);
   }
   if (!wasAsked) return act(record, 'ask-off', limits.gracefulMs);
@@ -155,7 +155,7 @@ function lookOff(record: PowerRecord, sight: PowerSight, nowMs: number, limits: 
   if (limits.canCut && record.attempts <= CUTS_MAX) return act(record, 'cut', limits.cutMs);
   return fail(
     record,
-    `it did not go off in ${record.attempts} ${record.attempts === 1 ? 'try' : 'tries'}`,
+    `it did not power off after ${record.attempts} ${record.attempts === 1 ? 'attempt' : 'attempts'}`,
     nowMs,
   );
 }
@@ -163,18 +163,18 @@ function lookOff(record: PowerRecord, sight: PowerSight, nowMs: number, limits: 
 function lookOn(record: PowerRecord, sight: PowerSight, nowMs: number, limits: PowerLimits): PowerStep {
   const wasSwitched = record.attempts > 0;
   if (wasSwitched && sight.isHeard) {
-    return come(enter(record, 'joining', 'its agent is heard', nowMs), limits.joinMs, record.attempts);
+    return come(
+      enter(record, 'joining', 'its agent is sending heartbeats', nowMs),
+      limits.joinMs,
+      record.attempts,
+    );
   }
   // On its way down nobody knows when it is: that is cut short, where it can be.
   const isGoingDown = record.leftMs === 0 && sight.reading === 'on' && limits.canCut;
   if (!wasSwitched) return act(record, isGoingDown ? 'cycle' : 'switch-on', limits.bootMs);
   if (record.leftMs !== null && record.leftMs > 0) return stay(record);
   if (record.attempts >= SWITCH_ONS_MAX) {
-    return failToCome(
-      record,
-      `it was switched on ${record.attempts} times and nothing was heard of it`,
-      nowMs,
-    );
+    return failToCome(record, `it was switched on ${record.attempts} times and sent no heartbeat`, nowMs);
   }
   // On and silent: it hangs.
   return act(record, sight.reading === 'on' && limits.canCut ? 'cycle' : 'switch-on', limits.bootMs);
@@ -183,14 +183,14 @@ function lookOn(record: PowerRecord, sight: PowerSight, nowMs: number, limits: P
 function lookJoining(record: PowerRecord, sight: PowerSight, nowMs: number, limits: PowerLimits): PowerStep {
   if (sight.isHeard && sight.hasInventory) {
     return come(
-      { ...enter(record, 'on', 'its agent is connected and has told what it offers', nowMs), failures: 0 },
+      { ...enter(record, 'on', 'its agent is connected and has reported its inventory', nowMs), failures: 0 },
       null,
       0,
     );
   }
   if (record.leftMs !== null && record.leftMs > 0) return stay(record);
   if (record.attempts >= SWITCH_ONS_MAX) {
-    return failToCome(record, `it was heard and did not join within ${limits.joinMs / 1000} s`, nowMs);
+    return failToCome(record, `it sent a heartbeat but did not join within ${limits.joinMs / 1000} s`, nowMs);
   }
   const again = { ...enter(record, 'powering-on', 'it did not join', nowMs), attempts: record.attempts };
   return { ...act(again, limits.canCut ? 'cycle' : 'switch-on', limits.bootMs), entered: 'powering-on' };

@@ -141,7 +141,7 @@ export class PowerService {
       });
       if (to === 'off') await cordon(tx, nodeId, options.by);
       const kind = to === 'off' ? 'node.powering-off' : 'node.powering-on';
-      const text = `${options.by} switches ${node.name} ${to} (${driver.name})`;
+      const text = `${options.by} is switching ${node.name} ${to} (${driver.name})`;
       await recordEvent(tx, { kind, nodeId, node: node.name, text, data: { by: options.by } });
     });
   }
@@ -161,13 +161,15 @@ export class PowerService {
   async #turnBack(nodeId: string, to: 'on' | 'off', options: PowerOptions): Promise<void> {
     const { node, driver } = await this.driver(nodeId);
     if (to === 'on' && !driver.canCut) {
-      options.log(`${node.name} comes up all the same: nothing can cut its power while its agent is away`);
+      options.log(
+        `${node.name} will still start: its driver cannot power it off while its agent is disconnected`,
+      );
       return;
     }
     const back = to === 'on' ? 'off' : 'on';
     await this.#ask(nodeId, { ...options, force: true }, back).then(
-      () => options.log(`${node.name} is switched ${back} again`),
-      ({ message }: Error) => options.log(`${node.name} is not switched ${back} again: ${message}`),
+      () => options.log(`${node.name} is being switched back ${back}`),
+      ({ message }: Error) => options.log(`${node.name} cannot be switched back ${back}: ${message}`),
     );
   }
 
@@ -179,9 +181,13 @@ export class PowerService {
       if (state === to) return;
       if (row && (state === 'failed' || state === 'quarantined')) throw await this.#failed(row);
       if (!IN_TRANSIT.has(state) || (to === 'off') !== (state === 'powering-off')) {
-        throw new DrvsError('StateConflict', `Somebody else switched the node: it is ${state}`, {
-          hint: 'See `drvs events`.',
-        });
+        throw new DrvsError(
+          'StateConflict',
+          `The power state of the node was changed by someone else: it is ${state}`,
+          {
+            hint: 'See `drvs events`.',
+          },
+        );
       }
       if (Date.now() >= until) {
         throw new DrvsError('Timeout', `The node is still ${state}`, {
@@ -195,7 +201,7 @@ export class PowerService {
   async #failed({ nodeId, state, reason }: NodePower): Promise<DrvsError> {
     const { name } = await this.node(this.database.unrestricted, nodeId);
     return new DrvsError('PowerFailed', `${name} is ${state}: ${reason}`, {
-      hint: `Try the driver: drvs node power test ${name}${state === 'quarantined' ? `; then: drvs node release ${name}` : ''}`,
+      hint: `Test the driver: drvs node power test ${name}${state === 'quarantined' ? `; then: drvs node release ${name}` : ''}`,
     });
   }
 
@@ -301,7 +307,7 @@ export class PowerService {
   async #shutDown(node: PoweredNode, signal: AbortSignal): Promise<void> {
     const row = await this.database.unrestricted.nodePower.findUnique({ where: { nodeId: node.id } });
     if (!row?.operationId)
-      throw new DrvsError('StateConflict', `no operation asked for ${node.name} to go off`);
+      throw new DrvsError('StateConflict', `no operation requested the shutdown of ${node.name}`);
     const key = `${row.operationId}.shutdown.${node.id}.${row.attempts}.${row.since.getTime()}`;
     const options = { key, signal, withinMs: CALL_WITHIN_MS };
     await this.jobs.nodes.run(node.id, 'node.shutdown', { operationId: row.operationId }, options);
@@ -331,7 +337,7 @@ export class PowerService {
         });
         return { isOff: true, says: `${driver.name}: ${detail}` };
       }
-      if (round >= FENCE_READS) return { isOff: false, says: `${driver.name} reads ${power}: ${detail}` };
+      if (round >= FENCE_READS) return { isOff: false, says: `${driver.name} reports ${power}: ${detail}` };
       await delay(FENCE_READ_EVERY_MS, undefined, { signal });
     }
   }
@@ -368,8 +374,8 @@ export function requireMayGoOff(node: PoweredNode, isForced: boolean): void {
   throw new DrvsError(
     'StateConflict',
     node.wantedState === 'active'
-      ? `${node.name} takes new work: only a drained node is switched off`
-      : `${node.name} is not empty: ${names.join(', ')} ${names.length === 1 ? 'has' : 'have'} something there`,
+      ? `${node.name} accepts new work: only a drained node can be switched off`
+      : `${node.name} is not empty: ${names.join(', ')} ${names.length === 1 ? 'has' : 'have'} slices there`,
     { hint: `Drain it first: drvs node drain ${node.name}`, details: { drvms: names } },
   );
 }
@@ -407,8 +413,8 @@ async function entering(
         count === 0
           ? ''
           : row.reopens
-            ? ' and takes new work'
-            : '; it takes nothing new until it is restored';
+            ? ' and accepts new work'
+            : '; it accepts no new work until it is restored';
       await tell('node.powered-on', `${name} is on: ${reason}${after}`);
       return;
     }
@@ -418,7 +424,7 @@ async function entering(
         state === 'failed' ? 'node.power-failed' : 'node.quarantined',
         state === 'failed'
           ? `${name} could not be switched: ${reason}`
-          : `${name} failed to come back again and is left alone until an operator releases it: ${reason}`,
+          : `${name} repeatedly failed to power on and is quarantined until an operator releases it: ${reason}`,
       );
       return;
     default:

@@ -123,7 +123,7 @@ describe('fifty creations at once for the last free resources', () => {
     const refused = answers.find(({ status }) => status === 422)?.body;
     expect(refused?.code).toBe('QuotaExceeded');
     expect(refused?.detail).toBe(
-      'the quota of fisica does not suffice: 0.25 vCPU asked for, 1 vCPU of 1 vCPU held',
+      'the quota of fisica is insufficient: 0.25 vCPU requested, 1 vCPU of 1 vCPU allocated',
     );
     await api.stop();
   });

@@ -117,7 +117,7 @@ export class AuthService {
     if (authenticated.csrfToken === null) return;
     if (header !== undefined && sameSecret(header, authenticated.csrfToken)) return;
     throw new DrvsError('NotAllowed', `the header ${CSRF_HEADER} is missing or wrong`, {
-      hint: 'Send the csrfToken that the sign-in (or auth/me) answered; programs should use an API token instead.',
+      hint: 'Send the csrfToken from the sign-in (or auth/me) response; programs should use an API token instead.',
       field: CSRF_HEADER,
     });
   }
@@ -196,14 +196,18 @@ export class AuthService {
   async viewAs(authenticated: Authenticated, { tenant, user }: ViewedAs): Promise<ViewerView> {
     const { actor, sessionHash: hash, viewUntil } = authenticated;
     if (viewUntil !== null)
-      throw new DrvsError('StateConflict', 'you see what others see already', {
-        hint: 'End that first.',
+      throw new DrvsError('StateConflict', 'you are already viewing as another user or department', {
+        hint: 'End that view first.',
       });
     requirePermission(actor, 'tenant:write');
     if (hash === null)
-      throw new DrvsError('StateConflict', 'an API token has no session that could see as others', {
-        hint: 'Make a token that does: `drvs token create NAME --tenant TENANT --role auditor --expires 15m`.',
-      });
+      throw new DrvsError(
+        'StateConflict',
+        'viewing as another user or department needs a session, not an API token',
+        {
+          hint: 'Create a read-only token instead: `drvs token create NAME --tenant TENANT --role auditor --expires 15m`.',
+        },
+      );
     const until = new Date(Date.now() + VIEW_AS_MS);
     const [eyes, viewed] = await this.database.system(async (tx) => {
       const field = user === undefined ? 'tenant' : 'user';
@@ -277,7 +281,7 @@ export class AuthService {
   async #byToken(authorization: string): Promise<Authenticated> {
     const token = parseApiToken(/^Bearer +(\S+)$/i.exec(authorization)?.[1] ?? '');
     const row = token && (await this.#tokens.load('', null, token.id));
-    if (!token || !row || !isSecretOf(row.hash, token.secret)) throw staleToken('is not known here');
+    if (!token || !row || !isSecretOf(row.hash, token.secret)) throw staleToken('is unknown');
     if (row.revokedAt !== null) throw staleToken('has been revoked');
     if (row.expiresAt !== null && row.expiresAt <= new Date()) throw staleToken('has expired');
     if (row.lastUsedAt === null || Date.now() - row.lastUsedAt.getTime() > TOUCH_EVERY_MS) {
@@ -341,6 +345,6 @@ export function roleOf(text: string): Role {
 
 function staleToken(why: string): DrvsError {
   return new DrvsError('NotAuthenticated', `the API token ${why}`, {
-    hint: 'Make a new one with `drvs token create`, or sign in again with `drvs login URL`.',
+    hint: 'Create a new one with `drvs token create`, or sign in again with `drvs login URL`.',
   });
 }

@@ -28,7 +28,7 @@ test('an account guessed from many addresses gives each one try, and still admit
 
 test('the queue of an address is bounded', async () => {
   const throttle = new LoginThrottle(() => 0);
-  await expect(times(257, (n) => throttle.attempt(`user${n}`, 'nat', right))).rejects.toThrow('at once');
+  await expect(times(257, (n) => throttle.attempt(`user${n}`, 'nat', right))).rejects.toThrow('concurrent');
 });
 
 test.each([

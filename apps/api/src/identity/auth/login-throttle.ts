@@ -32,7 +32,8 @@ export class LoginThrottle {
   async attempt(name: string, address: string, verify: () => Promise<boolean>): Promise<boolean> {
     this.check(name, address);
     const queue = this.#queues.get(address) ?? { length: 0, last: Promise.resolve() };
-    if (queue.length >= MAX_QUEUED_PER_ADDRESS) throw tooMany('too many sign-ins at once from here', 5_000);
+    if (queue.length >= MAX_QUEUED_PER_ADDRESS)
+      throw tooMany('too many concurrent sign-ins from this address', 5_000);
     this.#queues.set(address, queue);
     const run = (): Promise<boolean> => this.#run(name, address, verify);
     const turn = queue.last.then(run, run);
@@ -52,7 +53,7 @@ export class LoginThrottle {
       this.#waitMs(pair, MAX_FAILURES_PER_ACCOUNT),
       Math.min(this.#waitMs(pair, 1), this.#waitMs(`account:${name}`, SUSPICIOUS_FAILURES)),
     );
-    if (waitMs > 0) throw tooMany('too many failed sign-ins to this account from here', waitMs);
+    if (waitMs > 0) throw tooMany('too many failed sign-ins to this account from this address', waitMs);
   }
 
   failed(name: string, address: string): void {

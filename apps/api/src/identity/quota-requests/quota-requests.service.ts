@@ -39,18 +39,18 @@ const More = z.strictObject({
   networkMbps: amount,
 });
 const Words = z.string().trim().max(1_000);
-const Reason = Words.min(1, 'a reason has to be given');
+const Reason = Words.min(1, 'a reason is required');
 
 export const QuotaRequestQuery = PageQuery.extend({ state: z.enum(QUOTA_REQUEST_STATES).optional() });
 export type QuotaRequestQuery = z.infer<typeof QuotaRequestQuery>;
 export const NewQuotaRequest = z.strictObject({
-  tenant: z.string().max(100).optional().describe('Left out, the own one'),
-  more: More.describe('By which the quota is to grow'),
+  tenant: z.string().max(100).optional().describe('Default: your own department'),
+  more: More.describe('The requested increase of the quota'),
   reason: Reason,
 });
 export type NewQuotaRequest = z.infer<typeof NewQuotaRequest>;
 export const QuotaApproval = z.strictObject({
-  granted: More.optional().describe('Left out, all that was asked'),
+  granted: More.optional().describe('Default: the full amount requested'),
   answer: Words.default(''),
 });
 export type QuotaApproval = z.infer<typeof QuotaApproval>;
@@ -98,7 +98,7 @@ export class QuotaRequestsService {
       });
     const asked = columnsOf(more);
     if (RESOURCE_CLASSES.every((name) => asked[name] === 0))
-      throw new DrvsError('InvalidInput', 'nothing is asked for', {
+      throw new DrvsError('InvalidInput', 'no increase is requested', {
         field: 'more',
         hint: 'Say how much more of cpu, memoryMiB, diskGiB or networkMbps is needed.',
       });
@@ -107,13 +107,13 @@ export class QuotaRequestsService {
       const quota = quotaOf(row);
       const unlimited = RESOURCE_CLASSES.filter((name) => asked[name] > 0 && quota[name] === null);
       if (unlimited.length > 0)
-        throw new DrvsError('StateConflict', `${row.name} has no limit of ${unlimited.join(', ')}`, {
+        throw new DrvsError('StateConflict', `${row.name} has no limit on ${unlimited.join(', ')}`, {
           field: 'more',
-          hint: 'What is missing there is missing in the cluster, not in the quota.',
+          hint: 'A shortage of these comes from the capacity of the cluster, not from the quota.',
         });
       const open = await tx.quotaRequest.count({ where: { tenantId: row.id, state: 'open' } });
       if (open >= MAX_OPEN)
-        throw new DrvsError('StateConflict', `${open} requests of ${row.name} wait for an answer already`, {
+        throw new DrvsError('StateConflict', `${open} requests of ${row.name} are already pending`, {
           hint: 'Withdraw those that are no longer needed.',
         });
       const made = await tx.quotaRequest.create({
@@ -128,7 +128,7 @@ export class QuotaRequestsService {
         },
         include: { tenant: true },
       });
-      await this.#tell(tx, actor, made, 'requested', `asks for ${sentence(asked)} more for ${row.name}`, {
+      await this.#tell(tx, actor, made, 'requested', `requested ${sentence(asked)} more for ${row.name}`, {
         more,
         reason,
       });
@@ -144,9 +144,9 @@ export class QuotaRequestsService {
       const given = granted === undefined ? asked : columnsOf(granted);
       const above = RESOURCE_CLASSES.filter((name) => given[name] > asked[name]);
       if (above.length > 0)
-        throw new DrvsError('InvalidInput', `more ${above.join(', ')} than was asked for`, {
+        throw new DrvsError('InvalidInput', `more ${above.join(', ')} than was requested`, {
           field: 'granted',
-          hint: `It asks for ${sentence(asked)}. A quota can be set to anything by itself: \`drvs tenant quota\`.`,
+          hint: `The request is for ${sentence(asked)}. To set any other quota, use \`drvs tenant quota\`.`,
         });
       if (RESOURCE_CLASSES.every((name) => given[name] === 0))
         throw new DrvsError('InvalidInput', 'nothing is granted', {
@@ -157,7 +157,7 @@ export class QuotaRequestsService {
       const isWhole = RESOURCE_CLASSES.every((name) => given[name] === asked[name]);
       return {
         data: { state: 'approved', granted: { ...toAmounts(given) }, answer },
-        said: `grants ${request.tenant.name} ${sentence(given)} more${isWhole ? '' : `, of ${sentence(asked)} asked for`}`,
+        said: `granted ${request.tenant.name} ${sentence(given)} more${isWhole ? '' : `, of ${sentence(asked)} requested`}`,
       };
     });
   }
@@ -166,7 +166,7 @@ export class QuotaRequestsService {
     requirePermission(actor, 'quota:decide');
     return this.#decide(actor, id, async (_, request) => ({
       data: { state: 'refused', answer: reason },
-      said: `does not grant ${request.tenant.name} ${sentence(moreOf(request))} more`,
+      said: `refused ${request.tenant.name} ${sentence(moreOf(request))} more`,
     }));
   }
 
@@ -174,7 +174,7 @@ export class QuotaRequestsService {
     requirePermission(actor, 'quota:request');
     return this.#decide(actor, id, async (_, request) => ({
       data: { state: 'withdrawn' },
-      said: `no longer asks for ${sentence(moreOf(request))} more for ${request.tenant.name}`,
+      said: `withdrew the request for ${sentence(moreOf(request))} more for ${request.tenant.name}`,
     }));
   }
 

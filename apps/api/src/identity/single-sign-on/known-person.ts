@@ -29,11 +29,11 @@ export async function knownPerson(
   const named = await tx.user.findUnique({ where: { name } });
   if (named) {
     if (named.oidcSubject !== null || named.role === 'supra-admin')
-      throw refused('taken', `${name} is the name of somebody else here`);
+      throw refused('taken', `${name} is already the name of another user`);
     return userRepository.linkIdentity(tx, named.id, subject);
   }
-  if (newcomersTo === null) throw refused('unknown', `nobody here is called ${name}`);
-  if (!UserName.safeParse(name).success) throw refused('unnameable', `${name} cannot be a user's name here`);
+  if (newcomersTo === null) throw refused('unknown', `there is no user ${name}`);
+  if (!UserName.safeParse(name).success) throw refused('unnameable', `${name} is not a valid user name`);
   const { id: tenantId } = await findTenant(tx, newcomersTo);
   // Nobody knows it: an administrator can give a password later.
   const passwordHash = await hashPassword(newSecret());

@@ -85,8 +85,8 @@ export class SingleSignOn {
     const { iss, sub, [provider.claim]: told } = tokens.claims()!;
     const name = told ?? (await oidc.fetchUserInfo(configuration, tokens.access_token, sub))[provider.claim];
     if (typeof name !== 'string')
-      throw new DrvsError('NotAllowed', `the identity provider tells no ${provider.claim}`, {
-        hint: 'A supra-administrator names another claim in the setting signIn.provider.',
+      throw new DrvsError('NotAllowed', `the identity provider returned no ${provider.claim} claim`, {
+        hint: 'A supra-administrator can choose another claim in the setting signIn.provider.',
       });
     const person = { subject: `${iss}|${sub}`, name: name.toLowerCase() };
     const user = await this.database
@@ -101,7 +101,7 @@ export class SingleSignOn {
 
   async #provider(): Promise<{ provider: IdentityProvider; configuration: oidc.Configuration }> {
     const provider = await this.settings.get('signIn.provider');
-    if (provider === null) throw new DrvsError('NotFound', 'nobody signs in by an identity provider here');
+    if (provider === null) throw new DrvsError('NotFound', 'single sign-on is not configured');
     const key = JSON.stringify(provider);
     if (this.#discovered?.key !== key) this.#discovered = { key, configuration: discover(provider) };
     const { configuration } = this.#discovered;

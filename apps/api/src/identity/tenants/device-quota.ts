@@ -53,9 +53,9 @@ export async function requireDeviceQuota(
   if (over.length === 0) return;
   const said = over.map(
     ({ class: type, quota: most, used: held, requested }) =>
-      `${requested} ${type} asked for, ${held} of ${most} held`,
+      `${requested} ${type} requested, ${held} of ${most} allocated`,
   );
-  throw new DrvsError('QuotaExceeded', `the quota of ${tenant.name} does not suffice: ${said.join('; ')}`, {
+  throw new DrvsError('QuotaExceeded', `the quota of ${tenant.name} is insufficient: ${said.join('; ')}`, {
     hint: 'Ask for less, detach a device, or have the quota raised.',
     details: { over },
   });

@@ -31,9 +31,9 @@ export function requireQuota(
   if (over.length === 0) return;
   const said = over.map(
     ({ class: name, quota: most, used: held, requested }) =>
-      `${AMOUNT_TEXT[name](requested)} asked for, ${AMOUNT_TEXT[name](held)} of ${AMOUNT_TEXT[name](most)} held`,
+      `${AMOUNT_TEXT[name](requested)} requested, ${AMOUNT_TEXT[name](held)} of ${AMOUNT_TEXT[name](most)} allocated`,
   );
-  throw new DrvsError('QuotaExceeded', `the quota of ${tenant} does not suffice: ${said.join('; ')}`, {
+  throw new DrvsError('QuotaExceeded', `the quota of ${tenant} is insufficient: ${said.join('; ')}`, {
     hint: `${over.map(({ class: name, left }) => AMOUNT_TEXT[name](left)).join(', ')} left. Ask for less, delete a DRVM, or have the quota raised.`,
     details: { over },
   });

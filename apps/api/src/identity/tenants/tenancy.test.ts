@@ -182,7 +182,7 @@ describe('a quota that does not suffice', () => {
   it('grows by what was asked for and granted, once, and both read of it', async () => {
     const more = { cpu: 2, diskGiB: 5 };
     const unlimited = await fisica.post<Problem>('/quota-requests', { more, reason: 'more students' });
-    expect(unlimited.expect(409).detail).toBe('fisica has no limit of cpuMilli, diskGiB');
+    expect(unlimited.expect(409).detail).toBe('fisica has no limit on cpuMilli, diskGiB');
     (await api.admin.patch('/tenants/fisica', { quota: { cpu: 1, diskGiB: 5 } })).expect(200);
     (await ask(fisica, { more: {}, reason: 'nothing' })).expect(400);
     (await ask(fisica, { more, reason: ' ' })).expect(400);
@@ -213,8 +213,10 @@ describe('a quota that does not suffice', () => {
     ]);
     const events = await api.app.get(EventsService).latest(SYSTEM, null, 2);
     expect(events.map(({ text }) => text)).toEqual([
-      expect.stringMatching(/ grants fisica 1.5 vCPU more, of 2 vCPU, 5 GiB of disk asked for: until March$/),
-      expect.stringMatching(/ asks for 2 vCPU, 5 GiB of disk more for fisica: more students$/),
+      expect.stringMatching(
+        / granted fisica 1.5 vCPU more, of 2 vCPU, 5 GiB of disk requested: until March$/,
+      ),
+      expect.stringMatching(/ requested 2 vCPU, 5 GiB of disk more for fisica: more students$/),
     ]);
   });
 

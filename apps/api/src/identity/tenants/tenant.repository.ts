@@ -87,7 +87,8 @@ export const tenantRepository = {
         AND coalesce(quota_memory_mib, 0) <= ${most('memoryMiB')}
         AND coalesce(quota_disk_gib, 0) <= ${most('diskGiB')}
         AND coalesce(quota_network_mbps, 0) <= ${most('networkMbps')}`;
-    if (raised === 0) throw new DrvsError('InvalidInput', 'no quota is that large', { field: 'granted' });
+    if (raised === 0)
+      throw new DrvsError('InvalidInput', 'the quota would exceed the maximum', { field: 'granted' });
   },
 
   async remove(tx: Transaction, id: string): Promise<void> {

@@ -119,7 +119,7 @@ export class TenantsService {
       });
     } catch (error) {
       if (sqlState(error) !== UNIQUE_VIOLATION) throw error;
-      throw new DrvsError('AlreadyExists', `there is a tenant named ${name}`, {
+      throw new DrvsError('AlreadyExists', `there is already a tenant named ${name}`, {
         field: 'name',
         cause: error,
       });

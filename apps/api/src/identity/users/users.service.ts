@@ -200,7 +200,7 @@ async function requireAnotherSupraAdmin(tx: Transaction, id: string): Promise<vo
     SELECT id FROM app_user WHERE role = 'supra-admin' ORDER BY id FOR UPDATE`;
   if (rows.some((row) => row.id !== id)) return;
   throw new DrvsError('StateConflict', 'this is the last supra-administrator', {
-    hint: 'Make another one first: nobody could administer the cluster.',
+    hint: 'Create another one first; otherwise nobody could administer the cluster.',
   });
 }
 

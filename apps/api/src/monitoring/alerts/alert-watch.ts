@@ -28,7 +28,7 @@ export class AlertWatch extends RecurringService {
   protected readonly rounds = new Recurring(
     LOOK_EVERY_MS,
     () => this.session.alone(LOCK, (held) => this.look(Date.now(), held)),
-    ({ message }) => this.#logger.warn(`alerts were not judged: ${message}`),
+    ({ message }) => this.#logger.warn(`alert rules were not evaluated: ${message}`),
   );
 
   constructor(
@@ -171,7 +171,7 @@ async function tell(
   const measured =
     value === null ? 'no longer measured' : `${rule.metric} is ${Math.round(value * 100) / 100}`;
   const limit =
-    what === 'raised' ? `, ${rule.comparison} ${rule.threshold}` : `, it ends at ${rule.clearThreshold}`;
+    what === 'raised' ? `, ${rule.comparison} ${rule.threshold}` : `, clear threshold ${rule.clearThreshold}`;
   const text = `${what === 'raised' ? rule.severity : 'resolved'}: ${rule.name} of ${subject}: ${measured}${limit}`;
   const tenant = alert.tenantId
     ? await tx.tenant.findUnique({ where: { id: alert.tenantId }, select: { name: true } })

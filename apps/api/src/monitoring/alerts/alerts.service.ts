@@ -125,9 +125,13 @@ export class AlertsService {
         const tenantId = input.tenant ? (await findTenant(tx, input.tenant)).id : actor.tenantId;
         if (tenantId === null && actor.role !== 'supra-admin') requirePermission(actor, 'setting:write');
         if (tenantId !== null && /^(node|power)\./.test(input.metric)) {
-          throw new DrvsError('InvalidInput', `${input.metric} is of nodes, which no department has`, {
-            field: 'metric',
-          });
+          throw new DrvsError(
+            'InvalidInput',
+            `${input.metric} is a node metric, which a department's rule cannot use`,
+            {
+              field: 'metric',
+            },
+          );
         }
         if ((await tx.alertRule.count({ where: { tenantId } })) >= MAX_RULES_PER_TENANT) {
           throw new DrvsError('StateConflict', `there are ${MAX_RULES_PER_TENANT} rules already`);
@@ -181,8 +185,8 @@ export class AlertsService {
       const row = await findRule(tx, reference);
       requireWritable(actor, row);
       if (row.isDefault) {
-        throw new DrvsError('StateConflict', `${row.name} is a rule that every installation has`, {
-          hint: `Switch it off: \`drvs alert change ${row.name} --off\`.`,
+        throw new DrvsError('StateConflict', `${row.name} is a default rule and cannot be deleted`, {
+          hint: `Disable it: \`drvs alert change ${row.name} --off\`.`,
         });
       }
       await alertRepository.removeRule(tx, row.id);
@@ -240,7 +244,7 @@ function requireSides(comparison: string, threshold: number, clearThreshold: num
   if (comparison === 'above' ? clearThreshold <= threshold : clearThreshold >= threshold) return;
   throw new DrvsError(
     'InvalidInput',
-    `an alert that fires ${comparison} ${threshold} cannot end ${comparison} ${clearThreshold} only`,
+    `the clear threshold ${clearThreshold} must not be ${comparison} the threshold ${threshold}`,
     { field: 'clearThreshold' },
   );
 }

@@ -15,20 +15,20 @@ export interface Measurement {
 const WINDOW = '15 minutes';
 /** The metrics, and what each value means. Those of nodes are for rules of the cluster; a tenant has no nodes. */
 export const METRIC_MEANING: Readonly<Record<AlertMetric, string>> = {
-  'node.down': 'seconds since the node was heard last, if it is to be on',
+  'node.down': 'seconds since the last heartbeat of a node that should be on',
   'node.cpu': 'per cent of its vCPUs in use',
   'node.memory': 'per cent of its memory in use',
   'node.disk': 'per cent of its disk in use',
   'node.quarantine': 'quarantined copies of DRVMs on the node',
-  'tenant.quota': 'per cent of the quota that is given, of the class of which the most is',
+  'tenant.quota': 'per cent of the quota that is allocated, in the resource class where that is highest',
   'drvm.cpu': 'per cent of its guaranteed vCPUs in use',
   'drvm.memory': 'per cent of its guaranteed memory in use',
   'drvm.degraded': '1 while it is degraded or has failed, else 0',
   'drvm.unprotected': '1 while a DRVM with replicas would not survive the loss of one node, else 0',
   'operation.failed': 'operations that failed within 15 minutes',
-  'power.failed': 'times within 15 minutes that a node was not switched as it should',
+  'power.failed': 'failed power actions within 15 minutes',
   'backup.failed': '1 while the latest backup or prune has failed, plus the backups found damaged',
-  'webhook.dead': 'deliveries given up and not sent again',
+  'webhook.dead': 'dead deliveries that have not been redelivered',
 };
 
 const SQL: Readonly<Record<Exclude<AlertMetric, 'drvm.unprotected'>, string>> = {

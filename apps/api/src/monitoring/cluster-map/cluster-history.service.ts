@@ -48,9 +48,9 @@ export class ClusterHistory {
   async at(actor: Actor, at: Date): Promise<Node[]> {
     requirePermission(actor, 'telemetry:read');
     if (Number.isNaN(at.getTime()) || at.getTime() > Date.now())
-      throw new DrvsError('InvalidInput', 'that time is not over yet, or is none', {
+      throw new DrvsError('InvalidInput', 'the time is invalid or in the future', {
         field: 'at',
-        hint: 'Write a time of the past such as 2026-12-20T14:30:00Z.',
+        hint: 'Give a time in the past, such as 2026-12-20T14:30:00Z.',
       });
     const table = at.getTime() > Date.now() - DAY_MS ? 'telemetry_10s' : 'telemetry_5min';
     const { spans, subjects } = await this.database.as(actor, async (tx) => ({

@@ -91,7 +91,7 @@ export class MailDispatcher extends RecurringService {
           state = ${isDead ? 'dead' : 'pending'}, ended_at = CASE WHEN ${isDead} THEN now() END,
           retry_at = now() + make_interval(secs => ${pause}::float8)
         WHERE id = ${mail.id}`;
-      this.#logger.warn(`mail ${mail.id} ${isDead ? 'is given up' : 'is sent again later'}: ${message}`);
+      this.#logger.warn(`mail ${mail.id} ${isDead ? 'failed permanently' : 'will be retried'}: ${message}`);
     } finally {
       transport.close();
     }

@@ -11,7 +11,7 @@ export class MetricsService {
   readonly registry = new Registry();
   readonly #requests = new Histogram({
     name: 'drvs_http_request_seconds',
-    help: 'Time to answer, by method, route and status',
+    help: 'Response time, by method, route and status',
     labelNames: ['method', 'route', 'status'],
     buckets: [0.002, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 10, 30],
     registers: [this.registry],
@@ -21,12 +21,16 @@ export class MetricsService {
   readonly #nodes = this.#gauge('drvs_nodes', 'Nodes by state', ['state']);
   readonly #drvms = this.#gauge('drvs_drvms', 'DRVMs by state', ['state']);
   readonly #operations = this.#gauge('drvs_operations', 'Operations by kind and state', ['kind', 'state']);
-  readonly #capacity = this.#gauge('drvs_capacity', 'What all nodes offer, by class', ['class']);
-  readonly #allocated = this.#gauge('drvs_allocated', 'What DRVMs hold, by class', ['class']);
+  readonly #capacity = this.#gauge('drvs_capacity', 'Total capacity of all nodes, by resource class', [
+    'class',
+  ]);
+  readonly #allocated = this.#gauge('drvs_allocated', 'Resources allocated to DRVMs, by resource class', [
+    'class',
+  ]);
 
   readonly #refused = new Counter({
     name: 'drvs_refused_total',
-    help: 'Connections, streams and frames (IPC, Raft, membership) that containers and agents did not take: strangers, garbage, forgeries',
+    help: 'Connections, streams and frames (IPC, Raft, membership) that containers and agents rejected as unauthenticated, malformed or forged',
     labelNames: ['what'],
     registers: [this.registry],
   });

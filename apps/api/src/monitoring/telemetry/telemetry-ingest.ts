@@ -73,7 +73,7 @@ export class TelemetryIngest extends RecurringService {
   protected readonly rounds = new Recurring(
     FLUSH_EVERY_MS,
     () => this.flush(),
-    ({ message }) => this.#logger.warn(`a second was not written: ${message}`),
+    ({ message }) => this.#logger.warn(`one second of telemetry was not written: ${message}`),
   );
 
   constructor(

@@ -42,7 +42,7 @@ export function planQuery(
   upto: (resolution: Resolution) => number,
 ): QueryPlan {
   if (!(from < to)) {
-    throw new DrvsError('InvalidInput', 'the time asked for ends before it begins', { field: 'from' });
+    throw new DrvsError('InvalidInput', 'the time range ends before it begins', { field: 'from' });
   }
   const wanted = stepSeconds ?? Math.max(1, Math.ceil((to - from) / USUAL_POINTS));
   // The finest that is still kept at the beginning; an older beginning is what the coarsest has.
@@ -54,7 +54,7 @@ export function planQuery(
     throw new DrvsError(
       'InvalidInput',
       `a step of ${step} s over ${Math.round(to - from)} s gives more than ${MAX_POINTS} points`,
-      { field: 'step', hint: 'Ask for a longer step or a shorter time.' },
+      { field: 'step', hint: 'Use a longer step or a shorter time range.' },
     );
   }
   const begin = Math.floor(from / step) * step;

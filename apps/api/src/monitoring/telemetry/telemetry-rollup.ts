@@ -19,7 +19,7 @@ export class TelemetryRollup extends RecurringService {
   protected readonly rounds = new Recurring(
     EVERY_MS,
     () => this.run(),
-    ({ message }) => this.#logger.warn(`telemetry is not rolled up: ${message}`),
+    ({ message }) => this.#logger.warn(`the telemetry rollup failed: ${message}`),
   );
   #cutAt = Number.NEGATIVE_INFINITY;
 

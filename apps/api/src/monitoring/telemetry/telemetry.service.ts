@@ -87,7 +87,7 @@ export class TelemetryService {
     if (subjects.length * wanted.length > MAX_SERIES) {
       throw new DrvsError(
         'InvalidInput',
-        `that is ${subjects.length * wanted.length} series; ${MAX_SERIES} are answered at most`,
+        `the query selects ${subjects.length * wanted.length} series; the limit is ${MAX_SERIES}`,
         {
           field: 'metric',
           hint: 'Name a node, a DRVM or one metric.',
@@ -120,12 +120,16 @@ export class TelemetryService {
         ORDER BY s.id LIMIT ${MAX_SERIES + 1}`,
     );
     if (found.length > 0 || (node === undefined && drvm === undefined)) return found;
-    throw new DrvsError('NotFound', `nothing was measured of ${[drvm, node].filter(Boolean).join(' on ')}`, {
-      hint:
-        isWhole && actor.tenantId !== null
-          ? 'Name one of your DRVMs.'
-          : 'See `drvs node list` and `drvs drvm list`.',
-    });
+    throw new DrvsError(
+      'NotFound',
+      `there is no telemetry for ${[drvm, node].filter(Boolean).join(' on ')}`,
+      {
+        hint:
+          isWhole && actor.tenantId !== null
+            ? 'Name one of your DRVMs.'
+            : 'See `drvs node list` and `drvs drvm list`.',
+      },
+    );
   }
 
   async #plan({ from, to, step }: TelemetryQuery): Promise<QueryPlan> {
@@ -194,9 +198,9 @@ function metricsOf(text: string | undefined): TelemetryMetric[] {
   return text.split(',').map((name) => {
     const metric = TELEMETRY_METRICS.find((known) => known === name.trim());
     if (metric) return metric;
-    throw new DrvsError('InvalidInput', `${name.slice(0, 40)} is not measured`, {
+    throw new DrvsError('InvalidInput', `there is no metric ${name.slice(0, 40)}`, {
       field: 'metric',
-      hint: `Measured are ${TELEMETRY_METRICS.join(', ')}.`,
+      hint: `The metrics are ${TELEMETRY_METRICS.join(', ')}.`,
     });
   });
 }

@@ -158,7 +158,7 @@ export class UsageMeter extends RecurringService {
   }
 
   #failed({ message }: Error): void {
-    this.#logger.warn(`usage is written later: ${message}`);
+    this.#logger.warn(`writing usage failed and will be retried: ${message}`);
   }
 
   async #add(containers: readonly (readonly Reading[])[]): Promise<void> {

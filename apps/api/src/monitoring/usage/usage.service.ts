@@ -141,7 +141,11 @@ export class UsageService {
     gauge('drvs_tenant_network_sent_bytes', 'To peers, over 90 days', (row) => row.sentBytes);
     gauge('drvs_tenant_disk_read_bytes', 'Over 90 days', (row) => row.readBytes);
     gauge('drvs_tenant_disk_written_bytes', 'Over 90 days', (row) => row.writtenBytes);
-    gauge('drvs_tenant_energy_kwh', 'Its share of what the nodes drew, over 90 days', (row) => row.energyKWh);
+    gauge(
+      'drvs_tenant_energy_kwh',
+      'Share of the energy that the nodes used, over 90 days',
+      (row) => row.energyKWh,
+    );
     const held = await this.database.as(
       actor,
       (tx) => tx.$queryRaw<
@@ -191,7 +195,7 @@ async function windowOf(tx: Transaction, { from, to, tenant }: UsageQuery): Prom
   const end = to ?? now;
   const begin = from ?? new Date(Date.UTC(end.getUTCFullYear(), end.getUTCMonth(), 1));
   if (begin >= end)
-    throw new DrvsError('InvalidInput', 'the time asked for ends before it begins', { field: 'from' });
+    throw new DrvsError('InvalidInput', 'the time range ends before it begins', { field: 'from' });
   if (end.getTime() - begin.getTime() > MAX_DAYS * DAY_MS) {
     throw new DrvsError('InvalidInput', `usage is summed over ${MAX_DAYS} days at most`, { field: 'from' });
   }

@@ -52,7 +52,7 @@ export function post(url: URL, posting: Posting): Promise<PostOutcome> {
       },
     );
     request.on('error', (error) => {
-      const message = timeout.aborted ? `no answer within ${timeoutMs / 1_000} s` : error.message;
+      const message = timeout.aborted ? `no response within ${timeoutMs / 1_000} s` : error.message;
       settle(failed(null, message));
     });
     request.end(body);
@@ -63,7 +63,7 @@ function outcomeOf({ statusCode: status = 0 }: IncomingMessage): PostOutcome {
   if (status >= 200 && status < 300) return { isDelivered: true, status, error: null };
   return failed(
     status,
-    status >= 300 && status < 400 ? `answered ${status}: redirects are not followed` : `answered ${status}`,
+    status >= 300 && status < 400 ? `HTTP ${status}: redirects are not followed` : `HTTP ${status}`,
   );
 }
 

@@ -71,7 +71,7 @@ export class WebhookDispatcher implements OnApplicationBootstrap, BeforeApplicat
   }
 
   async beforeApplicationShutdown(): Promise<void> {
-    this.#stop.abort(new DrvsError('NodeUnreachable', 'The API is going down'));
+    this.#stop.abort(new DrvsError('NodeUnreachable', 'The API is shutting down'));
     await this.#loop;
     await Promise.allSettled(this.#served.values());
   }
@@ -198,7 +198,7 @@ export class WebhookDispatcher implements OnApplicationBootstrap, BeforeApplicat
       await this.#tell(
         tx,
         hook,
-        `${dropped} deliveries to ${hook.url} were given up because more than ${MAX_BACKLOG} were waiting; send them again with \`drvs webhook redeliver ${hook.id} all-dead\``,
+        `${dropped} deliveries to ${hook.url} were dropped because more than ${MAX_BACKLOG} were pending; send them again with \`drvs webhook redeliver ${hook.id} all-dead\``,
       );
     }
   }

@@ -32,15 +32,13 @@ const Url = z
   .url({ protocol: /^https?$/ })
   .max(MAX_URL_CHARACTERS)
   .refine((text) => URL.canParse(text) && new URL(text).username === '' && new URL(text).password === '', {
-    message: 'an address without a name and password in it: what is sent is signed with the secret instead',
+    message:
+      'the URL must not contain a user name or password: deliveries are signed with the secret instead',
   });
 const EventPattern = z
   .string()
   .max(100)
-  .regex(
-    /^(\*|[a-z0-9][a-z0-9.-]*\*?)$/,
-    'a kind of event such as drvm.created, or the beginning of kinds such as drvm.*',
-  );
+  .regex(/^(\*|[a-z0-9][a-z0-9.-]*\*?)$/, 'an event kind such as drvm.created, or a prefix such as drvm.*');
 
 export const NewWebhook = z.strictObject({
   url: Url,
@@ -174,7 +172,7 @@ export class WebhooksService {
       tenant: row.tenant?.name ?? null,
       drvm: null,
       node: null,
-      text: `a test, asked for by ${actorLabel(actor)}`,
+      text: `a test requested by ${actorLabel(actor)}`,
     };
     const secret = this.secrets.open(row.secret, webhookSecretContext(id)).toString('utf8');
     const body = deliveryBody(id, event);
@@ -222,7 +220,7 @@ export class WebhooksService {
       if (count === 0 && delivery !== 'all-dead') {
         throw new DrvsError(
           'NotFound',
-          `there is no ended delivery ${delivery.slice(0, 30)} of this webhook`,
+          `there is no finished delivery ${delivery.slice(0, 30)} of this webhook`,
           {
             hint: `See \`drvs webhook deliveries ${id}\`.`,
           },
@@ -291,7 +289,7 @@ async function find(tx: Transaction, id: string): Promise<WebhookRow> {
 
 function numberOf(text: string): bigint {
   if (DeliveryNumber.safeParse(text).success) return BigInt(text);
-  throw new DrvsError('InvalidInput', 'a delivery is named by its number, or it is `all-dead`', {
+  throw new DrvsError('InvalidInput', 'the delivery must be a number or `all-dead`', {
     field: 'delivery',
   });
 }

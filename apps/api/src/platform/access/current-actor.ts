@@ -24,8 +24,8 @@ export const READS = new Set(['GET', 'HEAD', 'OPTIONS']);
 /** @throws DrvsError NotAllowed while one sees with the eyes of others: then one changes nothing */
 export function requireOneself({ viewUntil, viewed }: Authenticated): void {
   if (viewUntil === null) return;
-  throw new DrvsError('NotAllowed', `you see what ${viewed ?? 'a department'} sees, and can change nothing`, {
-    hint: 'Be yourself again first.',
+  throw new DrvsError('NotAllowed', `you are viewing as ${viewed ?? 'a department'}, which is read-only`, {
+    hint: 'End that view first.',
   });
 }
 

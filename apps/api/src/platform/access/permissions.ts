@@ -84,6 +84,6 @@ export function requireGrantable(actor: Actor, role: Role, tenantId: string | nu
   }
   if (actor.role === 'supra-admin') return;
   if (tenantId === null || tenantId !== actor.tenantId) {
-    throw new DrvsError('NotAllowed', `the role ${actor.role} may give roles in its own tenant only`);
+    throw new DrvsError('NotAllowed', `the role ${actor.role} may grant roles in its own tenant only`);
   }
 }

@@ -53,7 +53,7 @@ export class ApiProcesses implements OnModuleInit, OnApplicationShutdown {
     });
     if (excused > 0)
       this.#logger.log(
-        `${excused} nodes could not be heard; they have ${RECONNECT_MS / 1_000} s to connect again`,
+        `${excused} nodes could not reach the API; they have ${RECONNECT_MS / 1_000} s to reconnect`,
       );
     this.#signs.start();
   }

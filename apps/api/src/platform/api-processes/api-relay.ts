@@ -49,11 +49,11 @@ class FrameMail implements FramePipe {
     if (this.#isClosed) return;
     this.#waiting.push(frame);
     this.#waitingBytes += frame.length;
-    if (this.#waitingBytes > WAITING_BYTES_MAX) this.end('it does not read what it is sent');
+    if (this.#waitingBytes > WAITING_BYTES_MAX) this.end('the other API process is not reading its messages');
     else if (!this.#isWriting) void this.#work();
   }
 
-  close(reason = 'closed here'): void {
+  close(reason = 'closed locally'): void {
     this.end(reason);
   }
 
@@ -120,7 +120,7 @@ export class ApiRelay implements OnApplicationBootstrap, OnApplicationShutdown {
 
   async onApplicationShutdown(): Promise<void> {
     await this.#looks.stop();
-    for (const { mail } of [...this.#peers.values()]) mail.end('the API is going down');
+    for (const { mail } of [...this.#peers.values()]) mail.end('the API is shutting down');
   }
 
   /** What another process may ask of this one. */

@@ -23,12 +23,14 @@ describe('the secret box', () => {
     const box = new SecretBox(new Uint8Array(32).fill(7));
     const sealed = box.seal(Buffer.from('private key'), 'drvm/1');
     expect(box.open(sealed, 'drvm/1').toString()).toBe('private key');
-    expect(() => box.open(sealed, 'drvm/2')).toThrow('does not open');
-    expect(() => new SecretBox(new Uint8Array(32).fill(8)).open(sealed, 'drvm/1')).toThrow('does not open');
+    expect(() => box.open(sealed, 'drvm/2')).toThrow('cannot be decrypted');
+    expect(() => new SecretBox(new Uint8Array(32).fill(8)).open(sealed, 'drvm/1')).toThrow(
+      'cannot be decrypted',
+    );
     for (const place of [0, 13, sealed.length - 1]) {
       const altered = Uint8Array.from(sealed);
       altered[place] = (altered[place] as number) ^ 1;
-      expect(() => box.open(altered, 'drvm/1')).toThrow('does not open');
+      expect(() => box.open(altered, 'drvm/1')).toThrow('cannot be decrypted');
     }
   });
 

@@ -20,7 +20,7 @@ const Environment = z.object({
   /** Below which a reverse proxy shows DRVS, such as /drvs. The portal has to be built for the same. */
   DRVS_BASE_PATH: z
     .string()
-    .regex(/^(\/[\w.~-]+)+$/, 'a path such as /drvs, without a slash at its end')
+    .regex(/^(\/[\w.~-]+)+$/, 'a path such as /drvs, without a trailing slash')
     .optional(),
   /** The data folder; the default is for a start by hand. */
   DRVS_DATA: z.string().default(join(homedir(), '.local/share/drvs/api')),
@@ -85,7 +85,7 @@ export function readConfig(environment: Record<string, string | undefined>): Con
   const parsed = Environment.safeParse(given);
   if (!parsed.success) {
     const faults = parsed.error.issues.map((issue) => `${issue.path.join('.')}: ${issue.message}`);
-    throw new DrvsError('InvalidInput', `the environment is not usable: ${faults.join('; ')}`, {
+    throw new DrvsError('InvalidInput', `the environment is invalid: ${faults.join('; ')}`, {
       hint: 'Correct these variables and start again.',
       details: { faults },
     });

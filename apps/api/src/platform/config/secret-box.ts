@@ -40,7 +40,7 @@ export class SecretBox {
     } catch (cause) {
       throw new DrvsError(
         'Internal',
-        `a sealed value of ${context} does not open with this installation's secret`,
+        `the stored value of ${context} cannot be decrypted with this installation's secret`,
         {
           hint: 'The secret file was replaced, or the database comes from another installation: restore the secret file, or run `drvs secret rekey`.',
           cause,
@@ -71,7 +71,7 @@ export class SecretBox {
         'InvalidInput',
         `${path} holds ${key.length} bytes; the secret has ${SECRET_BYTES}`,
         {
-          hint: 'Restore the file from a backup: what was sealed with it cannot be read without it.',
+          hint: 'Restore the file from a backup: values encrypted with it cannot be read without it.',
         },
       );
     }

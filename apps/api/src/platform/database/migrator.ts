@@ -47,9 +47,9 @@ export async function migrate(databaseUrl: string, folder = MIGRATIONS_FOLDER): 
     const { host, pathname } = new URL(databaseUrl);
     throw new DrvsError(
       'StateConflict',
-      `PostgreSQL does not let us in at ${host}${pathname}: ${message || code}`,
+      `cannot connect to PostgreSQL at ${host}${pathname}: ${message || code}`,
       {
-        hint: 'See that the server runs, and that DATABASE_URL names a database, a user and a password that it knows.',
+        hint: 'Check that the server is running, and the database, user and password in DATABASE_URL.',
         cause,
       },
     );
@@ -58,7 +58,7 @@ export async function migrate(databaseUrl: string, folder = MIGRATIONS_FOLDER): 
     const version = Number((await client.query('SHOW server_version_num')).rows[0].server_version_num);
     if (version < MIN_SERVER_VERSION) {
       throw new DrvsError('StateConflict', `PostgreSQL ${Math.floor(version / 10_000)} is too old`, {
-        hint: 'DRVS needs PostgreSQL 15 or newer: name such a server in DATABASE_URL.',
+        hint: 'DRVS needs PostgreSQL 15 or newer: point DATABASE_URL to such a server.',
       });
     }
     await requireSessionPooling(client, databaseUrl);
@@ -111,7 +111,7 @@ function refuseForeign(row: AppliedMigration, wanted: { name: string; checksum: 
     );
   }
   if (row.finished_at === null) {
-    throw new DrvsError('StateConflict', `the migration ${name} was begun and not finished`, {
+    throw new DrvsError('StateConflict', `the migration ${name} was started but not finished`, {
       hint: `Repair the database, then mark it with \`prisma migrate resolve --rolled-back ${name}\` and start again.`,
     });
   }
@@ -139,7 +139,7 @@ async function apply(
     await client.query('ROLLBACK');
     const { message, hint } = cause as { message: string; hint?: string };
     throw new DrvsError('StateConflict', `the migration ${migration.name} was not applied: ${message}`, {
-      hint: hint ?? 'The database is as it was before.',
+      hint: hint ?? 'The database is unchanged.',
       cause,
     });
   }

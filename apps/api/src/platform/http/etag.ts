@@ -10,7 +10,7 @@ export const IfMatch = createParamDecorator((_: unknown, context: ExecutionConte
   if (generation === undefined) {
     throw new DrvsError('InvalidInput', `If-Match: ${header} is not an ETag of this API`, {
       field: 'If-Match',
-      hint: 'Send the ETag as it was answered, with its quotes, for instance If-Match: "7".',
+      hint: 'Send the ETag exactly as it was returned, with its quotes, for example If-Match: "7".',
     });
   }
   return Number(generation);
@@ -20,7 +20,7 @@ export const IfMatch = createParamDecorator((_: unknown, context: ExecutionConte
 export function requireGeneration(object: string, expected: number | null, actual: number): void {
   if (expected === null || expected === actual) return;
   throw new DrvsError('StaleGeneration', `${object} is at generation ${actual}, and you read ${expected}`, {
-    hint: 'Read it again, look at what has changed, and repeat your change.',
+    hint: 'Read it again, check what has changed, and repeat your change.',
     details: { expected, actual },
   });
 }

@@ -100,7 +100,7 @@ export class IdempotencyInterceptor implements NestInterceptor {
     if (!kept || kept.status === null || kept.answer === null) {
       throw new DrvsError(
         'OperationUnderWay',
-        'the first request with this Idempotency-Key is still under way',
+        'the first request with this Idempotency-Key is still in progress',
         {
           hint: 'Try again in a moment with the same key.',
           details: { retryAfterSeconds: 1 },

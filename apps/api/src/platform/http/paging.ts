@@ -24,9 +24,9 @@ export function decodeCursor(cursor: string | undefined, key: z.ZodType<string> 
     requireValidInput(decoded);
     return z.tuple([key]).parse(decoded)[0];
   } catch {
-    throw new DrvsError('InvalidInput', 'the cursor is not one that this list has given', {
+    throw new DrvsError('InvalidInput', 'the cursor is not valid for this list', {
       field: 'cursor',
-      hint: 'Use the nextCursor of the page before, or leave it out to begin at the start.',
+      hint: 'Use the nextCursor of the previous page, or omit it to get the first page.',
     });
   }
 }

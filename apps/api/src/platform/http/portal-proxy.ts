@@ -30,7 +30,7 @@ export async function proxyPortal(app: NestFastifyApplication, portalUrl: string
       onError: (reply, { error }) => {
         sendProblem(
           reply as unknown as Parameters<typeof sendProblem>[0],
-          new DrvsError('NodeUnreachable', `the portal does not answer: ${error.message}`, {
+          new DrvsError('NodeUnreachable', `the portal does not respond: ${error.message}`, {
             hint: 'See `drvs status`; the API and the command line work without it.',
           }),
           (message, cause) => fastify.log.error({ cause }, message),

@@ -27,14 +27,14 @@ export function toDrvsError(thrown: unknown): DrvsError {
     });
   }
   if (violates(thrown, 'operation_one_per_drvm')) {
-    return new DrvsError('OperationUnderWay', 'another operation on this DRVM is under way', {
+    return new DrvsError('OperationUnderWay', 'another operation on this DRVM is in progress', {
       hint: 'Wait for it to end (`drvs op list`), or cancel it.',
       cause: thrown,
     });
   }
   if (isDatabaseAway(thrown)) {
-    return new DrvsError('Timeout', 'the database does not answer in time', {
-      hint: 'Nothing was changed. Try again in a moment; see /readyz. DRVMs run on without it.',
+    return new DrvsError('Timeout', 'the database did not respond in time', {
+      hint: 'Nothing was changed. Try again in a moment; see /readyz. DRVMs keep running without it.',
       details: { retryAfterSeconds: 2 },
       cause: thrown,
     });
@@ -47,14 +47,14 @@ export function toDrvsError(thrown: unknown): DrvsError {
     });
   }
   if (state === UNIQUE_VIOLATION) {
-    return new DrvsError('AlreadyExists', 'something of this name exists already', {
+    return new DrvsError('AlreadyExists', 'an object with this name already exists', {
       hint: 'Choose another name.',
       field: 'name',
       cause: thrown,
     });
   }
   if (state === FOREIGN_KEY_VIOLATION) {
-    return new DrvsError('StateConflict', 'something else still refers to it', {
+    return new DrvsError('StateConflict', 'another object still refers to it', {
       hint: 'Remove what belongs to it first.',
       cause: thrown,
     });
@@ -97,7 +97,10 @@ const CODE_OF_STATUS: Record<number, ErrorCode> = {
 
 function fromStatus(status: number, message: string, cause: unknown): DrvsError {
   return new DrvsError(CODE_OF_STATUS[status] ?? (status < 500 ? 'InvalidInput' : 'Internal'), message, {
-    hint: status === 400 ? 'Send a body as the call takes it: see /api/v1/openapi.json.' : undefined,
+    hint:
+      status === 400
+        ? 'Send a body in the format that this call accepts: see /api/v1/openapi.json.'
+        : undefined,
     cause,
   });
 }
@@ -140,8 +143,8 @@ export function sendProblem(
     const reference = randomUUID();
     const cause = error.cause instanceof Error ? error.cause : error;
     log(`internal error ${reference}`, cause.stack ?? cause.message);
-    error = new DrvsError('Internal', `an error that DRVS did not foresee (reference ${reference})`, {
-      hint: 'Try again; if it stays, look for the reference in the log of the API and report it.',
+    error = new DrvsError('Internal', `an unexpected internal error (reference ${reference})`, {
+      hint: 'Try again; if it persists, look for the reference in the API log and report it.',
     });
   }
   if (reply.sent || reply.raw.headersSent) {

@@ -36,10 +36,10 @@ export function dueTimes(cron: string, timeZone: string): DueTimes {
   } catch (error) {
     throw new DrvsError(
       'InvalidInput',
-      `"${cron.slice(0, 100)}" is no expression of cron: ${(error as Error).message}`,
+      `"${cron.slice(0, 100)}" is not a valid cron expression: ${(error as Error).message}`,
       {
         field: 'cron',
-        hint: 'Minute, hour, day of the month, month, day of the week: "0 3 * * 1-5" is at three on working days.',
+        hint: 'Minute, hour, day of the month, month, day of the week: "0 3 * * 1-5" means 03:00 from Monday to Friday.',
         cause: error,
       },
     );

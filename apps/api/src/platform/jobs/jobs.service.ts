@@ -35,7 +35,7 @@ export class JobsService implements OnModuleInit, OnApplicationShutdown {
       tell: (key) => this.notices.tell('drvs_job', key),
       onTold: (listener) => this.notices.onTold('drvs_job', listener),
     });
-    this.#logger.log(`jobs are kept in ${this.#queues.kind}`);
+    this.#logger.log(`jobs are stored in ${this.#queues.kind}`);
   }
 
   async onApplicationShutdown(): Promise<void> {

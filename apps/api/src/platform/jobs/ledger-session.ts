@@ -65,7 +65,7 @@ export class LedgerSession implements OnModuleInit, BeforeApplicationShutdown, O
   /** Requests that wait would keep the server from closing. */
   beforeApplicationShutdown(): void {
     this.#closing.abort(
-      new DrvsError('NodeUnreachable', 'The API is going down', { hint: 'Ask again in a moment.' }),
+      new DrvsError('NodeUnreachable', 'The API is shutting down', { hint: 'Try again in a moment.' }),
     );
   }
 

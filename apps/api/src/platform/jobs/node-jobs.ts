@@ -110,9 +110,13 @@ export class NodeJobs {
         else if (job.finishedOn) return resultOf(job);
         const tookMs = performance.now() - begun;
         if (tookMs >= withinMs) {
-          throw new DrvsError('NodeUnreachable', `The node did not do ${name} within ${withinMs / 1000} s`, {
-            hint: 'Is its agent running? See `drvs node list`.',
-          });
+          throw new DrvsError(
+            'NodeUnreachable',
+            `The node did not complete ${name} within ${withinMs / 1000} s`,
+            {
+              hint: 'Is its agent running? See `drvs node list`.',
+            },
+          );
         }
         const pollMs = Math.max(POLL_MS, tookMs * POLL_SHARE);
         await this.#endedOrPoll(key, Math.min(pollMs, withinMs - tookMs), signal);
@@ -156,7 +160,7 @@ export class NodeJobs {
 
   #endJob(key: string): boolean {
     const end = this.#underWay.get(key);
-    end?.abort(new DrvsError('Cancelled', 'whoever asked for it has given up'));
+    end?.abort(new DrvsError('Cancelled', 'the caller stopped waiting'));
     return end !== undefined;
   }
 }

@@ -40,7 +40,7 @@ export class Recurring {
   /** No further round; resolves when the one under way has ended. */
   async stop(): Promise<void> {
     clearInterval(this.#timer);
-    this.#stop.abort(new Error('the API is going down'));
+    this.#stop.abort(new Error('the API is shutting down'));
     await this.#round;
   }
 

@@ -60,9 +60,9 @@ export class SettingsService {
     if (!parsed.success) {
       const [fault] = parsed.error.issues;
       const where = fault && fault.path.length > 0 ? `${fault.path.join('.')}: ` : '';
-      throw new DrvsError('InvalidInput', `${key} cannot be that: ${where}${fault?.message}`, {
+      throw new DrvsError('InvalidInput', `invalid value for ${key}: ${where}${fault?.message}`, {
         field: 'value',
-        hint: `It is: ${shape.about}.`,
+        hint: `This setting: ${shape.about}.`,
       });
     }
     const value = this.#toStore(key, parsed.data);

@@ -27,7 +27,7 @@ const isSafeIssuer = (text: string): boolean => {
   return protocol === 'https:' || (protocol === 'http:' && ['127.0.0.1', 'localhost'].includes(hostname));
 };
 const IdentityProvider = z.strictObject({
-  issuer: z.url().max(500).refine(isSafeIssuer, 'an issuer is reached by https'),
+  issuer: z.url().max(500).refine(isSafeIssuer, 'the issuer must use https'),
   clientId: z.string().min(1).max(500),
   clientSecret: z.string().max(1000).optional(),
   /** On the button of the sign-in page. */
@@ -56,59 +56,59 @@ export const SETTINGS = {
   'operations.atOnce': setting({
     schema: places,
     default: 128,
-    about: 'operations under way at once in the whole cluster; the others wait',
+    about: 'maximum concurrent operations in the cluster; the others are queued',
   }),
   'operations.atOncePerTenant': setting({
     schema: places,
     default: 64,
-    about: 'operations of one department under way at once; the others wait',
+    about: 'maximum concurrent operations per department; the others are queued',
   }),
   'operations.atOncePerNode': setting({
     schema: places,
     default: 32,
-    about: 'operations that work on one node at once; the others wait',
+    about: 'maximum concurrent operations per node; the others are queued',
   }),
   'operations.keptDays': setting({
     schema: days(3650),
     default: 90,
-    about: 'days that ended operations are kept',
+    about: 'retention of finished operations, in days',
   }),
   'webhooks.allowPrivateAddresses': setting({
     schema: z.boolean(),
     default: false,
-    about: 'whether webhooks may go to loopback, link-local and private addresses',
+    about: 'whether webhooks may be sent to loopback, link-local and private addresses',
   }),
   'webhooks.keptDays': setting({
     schema: days(365),
     default: 14,
-    about: 'days that deliveries are kept once they ended',
+    about: 'retention of finished webhook deliveries, in days',
   }),
   'rateLimits.token': setting({
     schema: Rate.nullable(),
     default: { perSecond: 500, burst: 5_000 },
-    about: 'requests of one token or user of a department; null: no limit',
+    about: 'request rate limit per token or user of a department; null: no limit',
   }),
   'rateLimits.tenant': setting({
     schema: Rate.nullable(),
     default: { perSecond: 2_000, burst: 20_000 },
-    about: 'requests of one department together; null: no limit',
+    about: 'request rate limit per department; null: no limit',
   }),
   'rateLimits.cluster': setting({
     schema: Rate.nullable(),
     default: { perSecond: 50_000, burst: 200_000 },
-    about: 'requests of one token or user of the whole cluster; null: no limit',
+    about: 'request rate limit per cluster-wide token or user; null: no limit',
   }),
   'mail.smtp': setting({
     schema: Smtp.nullable(),
     default: null,
-    about: 'the server that mail goes out by; null: no mail',
+    about: 'the SMTP server for outgoing mail; null: no mail',
     withoutSecrets: (smtp) =>
       smtp && { ...smtp, ...(smtp.password === undefined ? {} : { password: '(set)' }) },
   }),
   'signIn.provider': setting({
     schema: IdentityProvider.nullable(),
     default: null,
-    about: 'the identity provider (OpenID Connect) that people may sign in by; null: passwords alone',
+    about: 'the identity provider (OpenID Connect) for single sign-on; null: passwords only',
     withoutSecrets: (provider) =>
       provider && { ...provider, ...(provider.clientSecret === undefined ? {} : { clientSecret: '(set)' }) },
   }),
@@ -126,17 +126,17 @@ export const SETTINGS = {
   'usage.keptDays': setting({
     schema: days(3650),
     default: 800,
-    about: 'days that what was held and used is kept',
+    about: 'retention of usage records, in days',
   }),
   'energy.gramsCO2PerKWh': setting({
     schema: z.number().min(0).max(3_000),
     default: 0,
-    about: 'grams of CO2 for a kWh of the mains here; 0: not told',
+    about: 'grams of CO2 per kWh of grid electricity; 0: not set',
   }),
   'lending.enabled': setting({
     schema: z.boolean(),
     default: true,
-    about: 'whether CPU that idle DRVMs are guaranteed is lent to those that want more',
+    about: 'whether the guaranteed CPU of idle DRVMs is lent to DRVMs that need more',
   }),
 } as const;
 

@@ -28,7 +28,7 @@ export function openSecret(
     const { found, fits, values, hasCheck } = await examine(tx, secretFile);
     if (!fits && (hasCheck || values.length > 0)) {
       const fault = found
-        ? 'is not the one that this database was sealed with'
+        ? 'is not the one that this database was encrypted with'
         : existsSync(secretFile)
           ? 'is damaged'
           : 'is missing';
@@ -41,7 +41,7 @@ export function openSecret(
     if (!hasCheck) await writeCheck(tx, secrets);
     const unreadable = values.filter((value) => !opens(secrets, value)).length;
     if (unreadable > 0)
-      warn(`${unreadable} values were sealed with another secret; \`drvs secret rekey\` replaces them`);
+      warn(`${unreadable} values were encrypted with another secret; \`drvs secret rekey\` replaces them`);
     return secrets;
   });
 }

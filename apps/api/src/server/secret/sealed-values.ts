@@ -90,7 +90,7 @@ async function credentials(tx: Transaction): Promise<SealedValue[]> {
     values.push({
       context: `setting/${key}`,
       sealed: Buffer.from(sealed, 'base64'),
-      action: `the setting ${key} has its default again: \`drvs setting set ${key}\``,
+      action: `the setting ${key} is reset to its default: \`drvs setting set ${key}\``,
       replace: () => settingRepository.remove(tx, key),
     });
   }

@@ -4,9 +4,9 @@ import { type ProgramOutcome, runProgram } from './run-program.js';
 
 export const IpmiSettings = z.strictObject({
   /** Of the management controller. */
-  host: z.string().regex(/^[A-Za-z0-9:._-]{1,253}$/, 'is a name or an address'),
+  host: z.string().regex(/^[A-Za-z0-9:._-]{1,253}$/, 'must be a host name or an address'),
   port: z.int().min(1).max(65_535).default(623),
-  user: z.string().regex(/^[\x21-\x7e]{1,16}$/, 'has at most 16 printable characters'),
+  user: z.string().regex(/^[\x21-\x7e]{1,16}$/, 'must have at most 16 printable characters'),
   /** What the session asks of the controller: operator may switch, administrator is seldom needed. */
   privilege: z.enum(['user', 'operator', 'administrator']).default('operator'),
   /** 17 is HMAC-SHA256 with AES; 3 what old controllers offer. */
@@ -59,7 +59,7 @@ export function ipmi(settings: IpmiSettings, password: string | undefined): Powe
       if (outcome.code !== 0) return unread(`${wordsOf(outcome)} (${hintFor(outcome)})`);
       const said = powerOf(outcome);
       if (said !== 'on' && said !== 'off')
-        return unread(`the controller said: ${outcome.stdout.trim().slice(0, 200)}`);
+        return unread(`the controller responded: ${outcome.stdout.trim().slice(0, 200)}`);
       return { power: said, watts: await watts(chassis, signal), detail: `chassis power is ${said}` };
     },
     on: (signal) => power('on', signal),
@@ -89,7 +89,7 @@ function hintFor({ failure, stderr }: ProgramOutcome): string {
   if (failure?.includes('ENOENT'))
     return 'Install ipmitool where the API runs (Debian: apt-get install ipmitool).';
   if (/RAKP 2|unauthorized name|HMAC/i.test(stderr))
-    return 'Look at the user, the password and the privilege level.';
+    return 'Check the user, the password and the privilege level.';
   if (/cipher/i.test(stderr)) return 'Try another cipher suite: cipherSuite 3 for old controllers.';
-  return 'Is the management controller reached from the API, and IPMI over LAN allowed on it?';
+  return 'Is the management controller reachable from the API, and is IPMI over LAN enabled on it?';
 }

@@ -24,14 +24,14 @@ export function askSupervisor(
     socket.on('connect', () => socket.write(`${JSON.stringify(request)}\n`));
     socket.on('data', (chunk: string) => {
       text += chunk;
-      if (text.length > LOCAL_POWER_LINE_MAX_BYTES) socket.destroy(new Error('the answer is too long'));
+      if (text.length > LOCAL_POWER_LINE_MAX_BYTES) socket.destroy(new Error('the response is too long'));
     });
     socket.on('error', reject);
     socket.on('end', () => {
       try {
         resolve(LocalPowerAnswer.parse(JSON.parse(text)));
       } catch (error) {
-        reject(new Error('the supervisor gave no answer that is understood', { cause: error }));
+        reject(new Error('the supervisor sent no valid response', { cause: error }));
       }
     });
   });
@@ -41,14 +41,18 @@ export function askSupervisor(
 export function localSupervisor(path: string | null, node: string): PowerDriver {
   const ask = async (what: 'status' | 'on' | 'off', signal: AbortSignal) => {
     if (path === null)
-      throw driverFailed('local', 'no supervisor of a local stack is known', 'It is for nodes of `drvs up`.');
+      throw driverFailed(
+        'local',
+        'no local supervisor is configured',
+        'This driver is for nodes started by `drvs up`.',
+      );
     let answer: LocalPowerAnswer;
     try {
       answer = await askSupervisor(path, { do: what, node }, signal);
     } catch (error) {
       throw driverFailed(
         'local',
-        `the supervisor does not answer: ${(error as Error).message}`,
+        `the supervisor does not respond: ${(error as Error).message}`,
         'See `drvs status`.',
         error,
       );
@@ -56,7 +60,7 @@ export function localSupervisor(path: string | null, node: string): PowerDriver 
     if ('power' in answer) return answer;
     throw driverFailed(
       'local',
-      'error' in answer ? answer.error : 'an answer to another question',
+      'error' in answer ? answer.error : 'the response does not match the request',
       'See `drvs status`.',
     );
   };

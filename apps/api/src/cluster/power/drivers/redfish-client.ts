@@ -58,7 +58,7 @@ export async function redfishRequest(
           let size = 0;
           incoming.on('data', (chunk: Buffer) => {
             size += chunk.length;
-            if (size > BODY_MAX_BYTES) incoming.destroy(new Error('the answer is too large'));
+            if (size > BODY_MAX_BYTES) incoming.destroy(new Error('the response is too large'));
             else chunks.push(chunk);
           });
           incoming.on('error', reject);
@@ -93,7 +93,7 @@ async function proven(endpoint: RedfishEndpoint, signal: AbortSignal): Promise<T
   });
   try {
     await new Promise<void>((resolve, reject) => {
-      const onAbort = (): void => reject(new Error('it did not answer in time'));
+      const onAbort = (): void => reject(new Error('it did not respond in time'));
       signal.addEventListener('abort', onAbort, { once: true });
       socket.once('secureConnect', resolve);
       socket.once('error', reject);
@@ -110,8 +110,8 @@ async function proven(endpoint: RedfishEndpoint, signal: AbortSignal): Promise<T
   socket.destroy();
   throw driverFailed(
     'redfish',
-    `${host}:${port} shows another certificate than the one that is pinned (${seen})`,
-    'If its certificate was replaced on purpose, set the new pin with `drvs node power set`; else somebody is in between.',
+    `${host}:${port} presented a certificate that does not match the pinned one (${seen})`,
+    'If its certificate was replaced on purpose, set the new pin with `drvs node power set`; otherwise the connection is being intercepted.',
   );
 }
 
@@ -135,7 +135,7 @@ function unreached({ host, port }: RedfishEndpoint, error: Error & { code?: stri
     `${host}:${port}: ${error.message}`,
     isTrust
       ? 'Give the SHA-256 of its certificate (pin) or the authority that signed it (authority).'
-      : 'Is the management controller reached from the API?',
+      : 'Is the management controller reachable from the API?',
     error,
   );
 }

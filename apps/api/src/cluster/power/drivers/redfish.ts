@@ -4,7 +4,7 @@ import { driverFailed, type PowerDriver, type PowerReading, unread } from './pow
 import { type RedfishEndpoint, type RedfishResponse, redfishRequest } from './redfish-client.js';
 
 export const RedfishSettings = z.strictObject({
-  host: z.string().regex(/^[A-Za-z0-9:._-]{1,253}$/, 'is a name or an address'),
+  host: z.string().regex(/^[A-Za-z0-9:._-]{1,253}$/, 'must be a host name or an address'),
   port: z.int().min(1).max(65_535).default(443),
   user: z.string().min(1).max(128),
   /** Id of the system in the service; needed where one controller looks after several. */
@@ -15,7 +15,7 @@ export const RedfishSettings = z.strictObject({
     .string()
     .refine(
       (text) => /^[0-9a-f]{64}$/i.test(text.replaceAll(':', '')),
-      'is the SHA-256 of a certificate in hexadecimal',
+      'must be the SHA-256 of a certificate in hexadecimal',
     )
     .optional(),
   authority: z
@@ -123,7 +123,7 @@ class Service {
     if (typeof token !== 'string') {
       throw driverFailed(
         'redfish',
-        'the service opened a session and gave no token for it',
+        'the service opened a session but returned no token',
         'Try the login "basic".',
       );
     }
@@ -148,7 +148,7 @@ class Service {
     const { body } = await this.#system();
     const said = String(body.PowerState ?? '');
     const power = said === 'On' || said === 'PoweringOff' ? 'on' : said === 'Off' ? 'off' : 'unknown';
-    return { power, watts: await this.#watts(body), detail: `PowerState is ${said || 'not told'}` };
+    return { power, watts: await this.#watts(body), detail: `PowerState is ${said || 'not reported'}` };
   }
 
   /**
@@ -181,11 +181,7 @@ class Service {
       | undefined;
     const target = samePlace(action?.target);
     if (!action || target === null) {
-      throw driverFailed(
-        'redfish',
-        'the system has no action Reset',
-        'Is the right system named (setting system)?',
-      );
+      throw driverFailed('redfish', 'the system has no Reset action', 'Check the driver setting "system".');
     }
     const allowed = await this.#allowed(action);
     const type = RESETS[wish].find((candidate) => allowed === null || allowed.includes(candidate));
@@ -213,9 +209,9 @@ class Service {
       throw driverFailed(
         'redfish',
         system === undefined
-          ? `the service looks after ${members.length} systems (${names.join(', ')}), and none is named`
+          ? `the service manages ${members.length} systems (${names.join(', ')}), and none is selected`
           : `the service has no system ${system}, only ${names.join(', ') || 'none'}`,
-        'Name it in the setting system.',
+        'Select one with the driver setting "system".',
       );
     }
     return this.#ask('GET', found);
@@ -302,13 +298,9 @@ function refused({ status, body }: RedfishResponse, what: string): Error {
   const said = String(more[0]?.Message ?? (id || error?.message) ?? '').slice(0, 300);
   const hint =
     status === 401
-      ? 'Look at the user and the password.'
+      ? 'Check the user and the password.'
       : status === 403
         ? 'The user may not do this: it needs the privilege ConfigureComponents.'
         : String(more[0]?.Resolution ?? 'See the log of the management controller.').slice(0, 300);
-  return driverFailed(
-    'redfish',
-    `${what} was answered with status ${status}${said ? `: ${said}` : ''}`,
-    hint,
-  );
+  return driverFailed('redfish', `${what} returned status ${status}${said ? `: ${said}` : ''}`, hint);
 }

@@ -46,8 +46,8 @@ export function runProgram(
       signalGroup(child.pid, 'SIGTERM');
       kill ??= setTimeout(() => signalGroup(child.pid, 'SIGKILL'), KILL_AFTER_MS);
     };
-    const timer = setTimeout(() => end(`it did not end within ${withinMs / 1000} s`), withinMs);
-    const onAbort = (): void => end('it was given up');
+    const timer = setTimeout(() => end(`it did not exit within ${withinMs / 1000} s`), withinMs);
+    const onAbort = (): void => end('it was aborted');
     signal.addEventListener('abort', onAbort);
     if (signal.aborted) onAbort();
     const done = (code: number | null): void => {
@@ -61,7 +61,7 @@ export function runProgram(
       done(null);
     });
     child.on('close', (code, by) => {
-      if (by !== null) failure ??= `it was ended by ${by}`;
+      if (by !== null) failure ??= `it was killed by ${by}`;
       done(code);
     });
   });

@@ -7,9 +7,9 @@ const MAC = /^[0-9a-f]{2}([:-]?[0-9a-f]{2}){5}$/i;
 
 export const WakeOnLanSettings = z.strictObject({
   /** Of the card that listens for the packet. */
-  mac: z.string().regex(MAC, 'is a hardware address, for instance 52:54:00:12:34:56'),
+  mac: z.string().regex(MAC, 'must be a MAC address, for example 52:54:00:12:34:56'),
   /** Where the packet goes: a broadcast address of the node's network. */
-  broadcast: z.string().refine(isIPv4, 'is an IPv4 address').default('255.255.255.255'),
+  broadcast: z.string().refine(isIPv4, 'must be an IPv4 address').default('255.255.255.255'),
   /** 9 (discard) is usual, 7 too. */
   port: z.int().min(1).max(65_535).default(9),
 });
@@ -65,7 +65,7 @@ export function wakeOnLan(
       throw driverFailed(
         'wol',
         `the packet for ${settings.mac} cannot be sent to ${settings.broadcast}:${settings.port}: ${(error as Error).message}`,
-        'The API must be on the network of the node, or a router must hand broadcasts on.',
+        'The API must be on the network of the node, or a router must forward broadcasts.',
         error,
       );
     } finally {
@@ -75,14 +75,15 @@ export function wakeOnLan(
   const cannotCut = (): never => {
     throw driverFailed(
       'wol',
-      'a packet can wake a node and cannot take its power away',
+      'wake-on-LAN can power a node on but not off',
       'Give the node another driver (ipmi, redfish, command), or switch it off by hand.',
     );
   };
   return {
     name: 'wol',
     canCut: false,
-    status: async () => unread('wake-on-LAN reads nothing; whether the node is up is known from its agent'),
+    status: async () =>
+      unread('wake-on-LAN cannot read the power state; the agent shows whether the node is up'),
     on,
     off: (how, signal) => (how === 'gently' ? shutDown(signal) : cannotCut()),
     cycle: async () => cannotCut(),
