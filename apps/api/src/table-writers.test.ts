@@ -22,8 +22,6 @@ const EXCEPTIONS = {
   'cluster/nodes/found-devices.ts': /^device_allocation$/,
   // The only row also holds the state of the agents' Raft group; the two files share no other column.
   'cluster/agents/cluster-roster.ts': /^cluster_authority$/,
-  // The only row holds the schedule beside the catalog's location; the two files share no column.
-  'drvms/backups/backup-scheduler.ts': /^backup_state$/,
 };
 
 const tableOfModel = new Map(

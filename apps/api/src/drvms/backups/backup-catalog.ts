@@ -62,6 +62,10 @@ export class BackupCatalog {
     return this.database.unrestricted.backupState.findFirstOrThrow();
   }
 
+  async setState(data: Partial<BackupState>): Promise<void> {
+    await this.database.unrestricted.backupState.updateMany({ data });
+  }
+
   /** The configured repository, or the one given; it is not touched. */
   async repository(signal: AbortSignal, given?: RepositorySetting): Promise<Restic> {
     const setting = given ??
@@ -91,7 +95,7 @@ export class BackupCatalog {
   }
 
   async scan(restic: Restic): Promise<ResticSnapshot[]> {
-    const { backup, backupState } = this.database.unrestricted;
+    const { backup } = this.database.unrestricted;
     // Read first: a backup that is added during the scan is not missing.
     const known = await backup.findMany({ select: { id: true } });
     const exists = await restic.exists();
@@ -103,7 +107,7 @@ export class BackupCatalog {
       where: { id: { in: known.map(({ id }) => id).filter((id) => !found.has(id)) } },
     });
     await this.add(manifests);
-    await backupState.updateMany({ data: { location: restic.location } });
+    await this.setState({ location: restic.location });
     return snapshots;
   }
 

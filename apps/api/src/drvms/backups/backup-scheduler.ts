@@ -42,19 +42,17 @@ export class BackupScheduler extends RecurringService {
   async #check(lock: AbortSignal): Promise<void> {
     const setting = await this.settings.get('backup.schedule');
     const state = await this.catalog.state();
-    const { backupState } = this.database.unrestricted;
     const schedule = setting && `${setting.cron} ${setting.timeZone}`;
     const now = new Date();
     const nextMs = setting && dueTimes(setting.cron, setting.timeZone).after(now.getTime());
     const nextRunAt = nextMs === null ? null : new Date(nextMs);
     const isDue = state.nextRunAt !== null && state.nextRunAt <= now;
     lock.throwIfAborted();
-    if (schedule !== state.schedule)
-      await backupState.updateMany({ data: { schedule, nextRunAt, runStartedAt: null } });
+    if (schedule !== state.schedule) await this.catalog.setState({ schedule, nextRunAt, runStartedAt: null });
     else if (state.runStartedAt !== null) {
       if (await this.#advance(state.runStartedAt, isDue, lock))
-        await backupState.updateMany({ data: { runStartedAt: null } });
-    } else if (isDue) await backupState.updateMany({ data: { nextRunAt, runStartedAt: now } });
+        await this.catalog.setState({ runStartedAt: null });
+    } else if (isDue) await this.catalog.setState({ nextRunAt, runStartedAt: now });
   }
 
   /** @param isNextDue DRVMs that are still busy are not waited for. @returns whether the run is over */
