@@ -71,16 +71,17 @@ const reaches = (phase: string) =>
     return now.phase === phase && now;
   });
 
-/** An operator's request between two passes of the watch, each of which writes the node's failure record. */
-async function betweenPasses(path: string, body?: object) {
-  const { rounds } = watch;
-  const pass = rounds.now;
-  rounds.now = async () => undefined;
+/** An operator's request, during which a pass of the watch writes the node's failure record. */
+async function duringPass(path: string, body?: object) {
+  const { apply } = watch;
+  watch.apply = async (...args) => {
+    await watch.now();
+    return apply.apply(watch, args);
+  };
   try {
-    await pass.call(rounds);
     return await cluster.rest<NodeFailureView>(admin, 'POST', path, body);
   } finally {
-    rounds.now = pass;
+    watch.apply = apply;
   }
 }
 
@@ -152,7 +153,7 @@ describe('a node that fell silent', () => {
       await expect(
         cluster.rest(await cluster.token('auditor'), 'POST', 'nodes/n1/fence', { confirmed: true }),
       ).rejects.toMatchObject({ code: 'NotAllowed' });
-      const fenced = await betweenPasses('nodes/n1/fence', { confirmed: true });
+      const fenced = await duringPass('nodes/n1/fence', { confirmed: true });
       expect(fenced).toMatchObject({ phase: 'fenced' });
       expect(fenced.evidence.at(-1)?.says).toBe('confirmed that it is off');
       // Its files are there: that is told plainly.
@@ -166,7 +167,7 @@ describe('a node that fell silent', () => {
       const back = await reaches('held-out');
       expect(back.heldUntil).not.toBeNull();
       expect((await node()).state).toBe('draining');
-      await betweenPasses('nodes/n1/release');
+      await duringPass('nodes/n1/release');
       expect((await failure()).phase).toBe('well');
       expect((await node()).state).toBe('up');
       await expect(cluster.rest(admin, 'POST', 'nodes/n1/release')).rejects.toMatchObject({

@@ -17,6 +17,7 @@ import { FailureSettings } from './failure-settings.js';
 import {
   type FailureAction,
   type FailureMode,
+  type FailureRecord,
   type FailureSight,
   type FailureStep,
   look,
@@ -165,37 +166,31 @@ export class FailureWatch extends RecurringService {
       now,
       mode,
     );
-    if (!(await this.write(node, failure, step))) return;
-    for (const action of step.actions) this.begin(action, node.id);
-  }
-
-  /** False when somebody else changed it meanwhile: the next look sees what it is then. */
-  async write(
-    node: Pick<WatchedNode, 'id' | 'name'>,
-    before: NodeFailure | null,
-    step: FailureStep,
-  ): Promise<boolean> {
-    return this.database.system(async (tx) => {
-      await tx.$executeRaw`INSERT INTO node_failure (node_id) VALUES (${node.id}::uuid) ON CONFLICT DO NOTHING`;
-      const { count } = await tx.nodeFailure.updateMany({
-        where: { nodeId: node.id, ...(before ? { generation: before.generation } : { phase: 'well' }) },
-        data: { ...columnsOf(step.record), generation: { increment: 1 } },
-      });
-      if (count === 0) return false;
-      if (step.actions.includes('close')) await cordon(tx, node.id, 'the failure detector');
-      if (step.actions.includes('open')) await uncordon(tx, node.id, 'the failure detector');
-      if (step.told) {
-        await recordEvent(tx, { ...step.told, nodeId: node.id, node: node.name });
-        if (step.told.kind === 'node.lost' || step.told.kind === 'node.fenced') {
-          await tellDrvms(tx, node, step.told.kind);
-        }
-      }
+    const isWritten = await this.database.system(async (tx) => {
+      const current = await lockRecord(tx, node.id);
+      // If it has changed since it was read, the next pass decides again.
+      if (failure ? current.generation !== failure.generation : current.phase !== 'well') return false;
+      await write(tx, node, step);
       return true;
     });
+    if (isWritten) for (const action of step.actions) this.#begin(action, node.id);
+  }
+
+  /**
+   * Applies an operator's decision to the node's current record. The record is locked meanwhile, since each pass of the
+   * watch writes it too. @param decide returns null to change nothing
+   */
+  async apply(node: NamedNode, decide: (record: FailureRecord) => FailureStep | null): Promise<void> {
+    const step = await this.database.system(async (tx) => {
+      const step = decide(recordOf(await lockRecord(tx, node.id)));
+      if (step) await write(tx, node, step);
+      return step;
+    });
+    for (const action of step?.actions ?? []) this.#begin(action, node.id);
   }
 
   /** Begins what takes time, once at a time for a node. */
-  begin(action: FailureAction, nodeId: string): void {
+  #begin(action: FailureAction, nodeId: string): void {
     if (action === 'close' || action === 'open' || this.#underWay.has(nodeId)) return;
     const work = this.#do(action, nodeId)
       .catch((error: unknown) => this.#warn(error))
@@ -299,4 +294,25 @@ async function tellDrvms(
       text,
     });
   }
+}
+
+type NamedNode = Pick<WatchedNode, 'id' | 'name'>;
+
+async function lockRecord(tx: Transaction, nodeId: string): Promise<NodeFailure> {
+  await tx.$executeRaw`INSERT INTO node_failure (node_id) VALUES (${nodeId}::uuid) ON CONFLICT DO NOTHING`;
+  await tx.$queryRaw`SELECT 1 FROM node_failure WHERE node_id = ${nodeId}::uuid FOR NO KEY UPDATE`;
+  return tx.nodeFailure.findUniqueOrThrow({ where: { nodeId } });
+}
+
+async function write(tx: Transaction, node: NamedNode, step: FailureStep): Promise<void> {
+  await tx.nodeFailure.update({
+    where: { nodeId: node.id },
+    data: { ...columnsOf(step.record), generation: { increment: 1 } },
+  });
+  if (step.actions.includes('close')) await cordon(tx, node.id, 'the failure detector');
+  if (step.actions.includes('open')) await uncordon(tx, node.id, 'the failure detector');
+  if (!step.told) return;
+  await recordEvent(tx, { ...step.told, nodeId: node.id, node: node.name });
+  if (step.told.kind === 'node.lost' || step.told.kind === 'node.fenced')
+    await tellDrvms(tx, node, step.told.kind);
 }

@@ -78,16 +78,12 @@ export class FailuresService {
       );
     }
     const before = await this.database.unrestricted.nodeFailure.findUnique({ where: { nodeId: node.id } });
-    const record = before ? recordOf(before) : { ...WELL, sinceMs: now, lookedAtMs: now };
-    if (['fenced', 'evacuating', 'evacuated'].includes(record.phase)) return viewOf(before, node.name);
-    const step = fenceAsked(record, node.name, actorLabel(actor), confirmed, now);
-    await this.audit.around(actor, 'node.fence', `node/${node.name}`, null, { confirmed }, async () => {
-      if (await this.watch.write(node, before, step)) return;
-      throw new DrvsError('StaleGeneration', `the state of ${node.name} changed during the request`, {
-        hint: 'Try again.',
-      });
-    });
-    for (const action of step.actions) this.watch.begin(action, node.id);
+    if (before && isFenced(before)) return viewOf(before, node.name);
+    await this.audit.around(actor, 'node.fence', `node/${node.name}`, null, { confirmed }, () =>
+      this.watch.apply(node, (record) =>
+        isFenced(record) ? null : fenceAsked(record, node.name, actorLabel(actor), confirmed, now),
+      ),
+    );
     return this.show(actor, node.id);
   }
 
@@ -110,9 +106,11 @@ export class FailuresService {
       );
     }
     const by = actorLabel(actor);
-    if (before && isHeldOut) {
+    if (isHeldOut) {
       await this.audit.record(actor, 'node.release.requested', `node/${node.name}`, null, {});
-      await this.watch.write(node, before, releasedBy(recordOf(before), node.name, by, Date.now()));
+      await this.watch.apply(node, (record) =>
+        record.phase === 'held-out' ? releasedBy(record, node.name, by, Date.now()) : null,
+      );
     }
     await this.database.system(async (tx) => {
       if (isQuarantined) {
@@ -129,6 +127,9 @@ export class FailuresService {
     return this.show(actor, node.id);
   }
 }
+
+const isFenced = ({ phase }: { phase: string }): boolean =>
+  ['fenced', 'evacuating', 'evacuated'].includes(phase);
 
 function viewOf(row: NodeFailure | null, node: string): NodeFailureView {
   const record = row ? recordOf(row) : WELL;
