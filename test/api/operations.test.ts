@@ -289,6 +289,21 @@ describe('what a node holds is brought to what it should hold', () => {
     await until('running', async () => (await drvmRow(drvmId))?.state === 'running');
   });
 
+  test('a container that failed during a successful operation still degrades its DRVM', async () => {
+    const nodes = [await node('node1'), await node('node2')];
+    const { drvmId, operationId } = await drvmOn(nodes);
+    await ended(operationId);
+    nodes[1]!.containers.set(drvmId, { ...nodes[1]!.containers.get(drvmId)!, state: 'failed' });
+    await until('degraded', async () => (await drvmRow(drvmId))?.state === 'degraded');
+    await database.unrestricted.drvm.update({
+      where: { id: drvmId },
+      data: { state: 'running', detail: '' },
+    });
+    await database.unrestricted
+      .$executeRaw`UPDATE operation SET ended_at = ended_at - interval '10 seconds' WHERE id = ${operationId}::uuid`;
+    await until('degraded again', async () => (await drvmRow(drvmId))?.state === 'degraded');
+  });
+
   test('an inventory that shrinks below what is given keeps what is given', async () => {
     const [agent] = [await node('node1')];
     const { operationId } = await drvmOn([agent]);

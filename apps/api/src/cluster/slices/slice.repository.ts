@@ -21,7 +21,8 @@ type TermColumns = Pick<Data, Extract<keyof Data, `${string}${'Milli' | 'MiB' | 
 
 /**
  * One statement for all slices of these nodes; returns the DRVMs whose state may have changed. What came in before the
- * ledger learned better is passed over.
+ * ledger learned better is passed over. An operation that succeeds leaves its DRVM `running`, whatever its slices report;
+ * they then get 10 s to connect to each other.
  */
 const CONTAINERS = {
   name: 'heartbeats-containers',
@@ -52,7 +53,10 @@ const CONTAINERS = {
     )
     SELECT DISTINCT seen.drvm_id::text FROM seen JOIN drvm d ON d.id = seen.drvm_id
     WHERE seen.was <> seen.state
-      OR d.wanted_state::text <> d.state::text`,
+      OR d.wanted_state::text <> d.state::text
+      OR (d.state = 'running' AND seen.state <> 'running' AND NOT EXISTS (
+        SELECT FROM operation o
+        WHERE o.drvm_id = d.id AND o.kind LIKE 'drvm.%' AND o.ended_at > now() - interval '10 seconds'))`,
 };
 
 /**
