@@ -3,9 +3,12 @@ import { Injectable } from '@nestjs/common';
 import { sliceObject } from '../../cluster/nodes/node-objects.js';
 import type { Actor } from '../../platform/access/actor.js';
 import { requirePermission } from '../../platform/access/permissions.js';
+import { scopeOf } from '../../platform/database/actor-statements.js';
+import { BatchLoader } from '../../platform/database/batch-loader.js';
 import { Database } from '../../platform/database/database.js';
 import { orNull } from '../../platform/graphql/or-null.js';
 import { decodeCursor, type PageQuery, pageOf } from '../../platform/http/paging.js';
+import { isId } from '../../platform/http/reference.js';
 import { drvmViewOf } from '../state/drvm.repository.js';
 import { type DrvmRow, WITH_SLICES } from '../state/drvm-view.js';
 import type { Drvm } from '../state/drvms.types.js';
@@ -23,6 +26,13 @@ export function drvmObject(row: DrvmRow): Drvm {
 /** Reads DRVMs, with their slices, as GraphQL objects. */
 @Injectable()
 export class DrvmObjects {
+  readonly #byId = new BatchLoader<Actor, Drvm>(async (actor, ids) => {
+    const rows = await this.database.as(actor, (tx) =>
+      tx.drvm.findMany({ where: { id: { in: [...ids] } }, include: WITH_SLICES }),
+    );
+    return new Map(rows.map((row) => [row.id, drvmObject(row)]));
+  });
+
   constructor(
     private readonly database: Database,
     private readonly drvms: DrvmsService,
@@ -42,8 +52,10 @@ export class DrvmObjects {
     return pageOf(rows, limit, ({ id }) => id, drvmObject);
   }
 
-  drvm(actor: Actor, reference: string): Promise<Drvm | null> {
-    return orNull(async () => drvmObject(await this.drvms.resolve(actor, reference)));
+  async drvm(actor: Actor, reference: string): Promise<Drvm | null> {
+    if (!isId(reference)) return orNull(() => this.requireDrvm(actor, reference));
+    requirePermission(actor, 'drvm:read');
+    return (await this.#byId.load(scopeOf(actor), actor, reference.toLowerCase())) ?? null;
   }
 
   async requireDrvm(actor: Actor, reference: string): Promise<Drvm> {
