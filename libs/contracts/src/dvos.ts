@@ -3,12 +3,6 @@ import { z } from 'zod';
 import { DrvsError, type ErrorCode } from './errors.js';
 import { DVOS_MEMORY_MIB } from './resources.js';
 
-/** `mol`: processes, files, consoles. `batch`: a job queue and shared objects, for thousands of short programs. */
-export const DvosKind = z.enum(['mol', 'batch']);
-export type DvosKind = z.infer<typeof DvosKind>;
-
-export const DEFAULT_DVOS = 'mol' satisfies DvosKind;
-
 /** Enough for a client to reject a wrong file before it uploads it. */
 export interface ProgramFormat {
   /** With its article, for messages. */
@@ -56,6 +50,7 @@ const WASI_MODULE: ProgramFormat = {
   hint: 'Compile it for WASI preview 1, for instance with `clang --target=wasm32-wasi`.',
 };
 
+/** `mol`: processes, files, consoles. `batch`: a job queue and shared objects, for thousands of short programs. */
 export const DVOS_CAPABILITIES = {
   mol: {
     programFormat: WASI_MODULE,
@@ -79,7 +74,11 @@ export const DVOS_CAPABILITIES = {
     streamedInput: false,
     deviceMoves: false,
   },
-} as const satisfies Record<DvosKind, DvosCapabilities>;
+} as const satisfies Record<string, DvosCapabilities>;
+
+export type DvosKind = keyof typeof DVOS_CAPABILITIES;
+export const DvosKind = z.enum(Object.keys(DVOS_CAPABILITIES) as DvosKind[]);
+export const DEFAULT_DVOS = 'mol' satisfies DvosKind;
 
 /** @throws DrvsError InvalidInput for a kind that this version does not know */
 export function capabilitiesOf(kind: string = DEFAULT_DVOS): DvosCapabilities {

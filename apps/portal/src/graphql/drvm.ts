@@ -27,6 +27,18 @@ export const DrvmsQuery = graphql(`
   }
 `);
 
+export const DvosKindsQuery = graphql(`
+  query DvosKinds {
+    dvosKinds {
+      name
+      consoles
+      migration
+      replicas
+      snapshots
+    }
+  }
+`);
+
 export const DrvmQuery = graphql(`
   query DrvmDetail($id: ID, $name: String) {
     drvm(id: $id, name: $name) {

@@ -9,6 +9,7 @@ export * from './alerts.js';
 export * from './allocations.js';
 export * from './common.js';
 export * from './drvms.js';
+export * from './dvos-kinds.js';
 export * from './energy.js';
 export * from './enumerations.js';
 export * from './events.js';

@@ -13,6 +13,7 @@ import { DrvmStateModule } from '../state/drvm-state.module.js';
 import { CandidatesController } from './candidates.controller.js';
 import { DrvmsController } from './drvms.controller.js';
 import { DrvmsService } from './drvms.service.js';
+import { DvosKindsController } from './dvos-kinds.controller.js';
 import { LifecycleExecutor } from './lifecycle-executor.js';
 import { QueueService } from './queue.service.js';
 
@@ -24,6 +25,7 @@ import { QueueService } from './queue.service.js';
     DrvmNetworkController,
     DrvmContainersController,
     CandidatesController,
+    DvosKindsController,
   ],
   providers: [
     DrvmsService,

@@ -12,6 +12,7 @@ import { LeasesResolver } from '../../drvms/leases/leases.resolver.js';
 import { CandidatesResolver } from '../../drvms/lifecycle/candidates.resolver.js';
 import { DrvmBatchResolver } from '../../drvms/lifecycle/drvm-batch.resolver.js';
 import { DrvmsResolver } from '../../drvms/lifecycle/drvms.resolver.js';
+import { DvosKindsResolver } from '../../drvms/lifecycle/dvos-kinds.resolver.js';
 import { ProcessesResolver } from '../../drvms/processes/processes.resolver.js';
 import { QuarantineResolver } from '../../drvms/quarantine/quarantine.resolver.js';
 import { ReconfigureResolver } from '../../drvms/resize/reconfigure.resolver.js';
@@ -79,5 +80,6 @@ export const RESOLVERS = [
   MaintenanceResolver,
   FilesResolver,
   DrvmNetworkResolver,
+  DvosKindsResolver,
   DrvmContainersResolver,
 ];

@@ -67,6 +67,7 @@ const COUNTERPARTS = {
     start: 'startDrvm',
     stop: 'stopDrvm',
   },
+  dvosKinds: { list: 'dvosKinds' },
   energy: { report: 'energy', recommendations: 'energyRecommendations' },
   eventStream: { list: 'events' },
   failures: {

@@ -44,6 +44,7 @@ import { OperationProgress } from '@/parts/operation-progress';
 import { StateBadge } from '@/parts/state-badge';
 import { useAddress } from '@/parts/use-address';
 import { useAsked } from '@/parts/use-asked';
+import { useDvosKinds } from '@/parts/use-dvos-kinds';
 import { useWords } from '@/parts/use-words';
 import { mayManageDrvms, mayRunPrograms, useViewer } from '@/session/session';
 import { EndedPrograms } from './ended-programs';
@@ -144,6 +145,7 @@ function Screen({ drvm }: { drvm: NonNullable<DrvmDetailQuery['drvm']> }) {
     });
   const mayManage = mayManageDrvms(viewer.role);
   const mayRun = mayRunPrograms(viewer.role);
+  const kind = useDvosKinds().find(({ name }) => name === drvm.dvos);
 
   const begun = async (
     asked: Promise<{ error?: CombinedError; data?: Record<string, { id: string }> }>,
@@ -267,14 +269,16 @@ function Screen({ drvm }: { drvm: NonNullable<DrvmDetailQuery['drvm']> }) {
             )}
             {mayRun && drvm.state !== 'stopped' && (
               <>
-                <Button
-                  variant="light"
-                  component={Link}
-                  href={`/drvms/${encodeURIComponent(drvm.name)}/console?id=${drvm.id}`}
-                  leftSection={<IconTerminal2 size={16} aria-hidden />}
-                >
-                  {t('consoles')}
-                </Button>
+                {kind?.consoles !== false && (
+                  <Button
+                    variant="light"
+                    component={Link}
+                    href={`/drvms/${encodeURIComponent(drvm.name)}/console?id=${drvm.id}`}
+                    leftSection={<IconTerminal2 size={16} aria-hidden />}
+                  >
+                    {t('consoles')}
+                  </Button>
+                )}
                 <Button
                   variant="light"
                   leftSection={<IconPlayerPlay size={16} aria-hidden />}
@@ -294,6 +298,7 @@ function Screen({ drvm }: { drvm: NonNullable<DrvmDetailQuery['drvm']> }) {
           onSearch={setSearch}
           chosenPid={shownPid}
           mayChange={mayRun}
+          mayMigrate={mayRun && kind?.migration !== false}
           marked={marked}
           onChoose={choose}
           onMark={mark}

@@ -21,6 +21,8 @@ interface TableProps {
   /** Those that something is to be done with together. */
   marked: readonly Process[];
   mayChange: boolean;
+  /** The viewer may, and the DRVM's kind of DVOS can. */
+  mayMigrate: boolean;
   onChoose: (pid: number) => void;
   onMark: (process: Process, isMarked: boolean) => void;
   onMigrate: (pid: number) => void;
@@ -35,6 +37,7 @@ export function ProcessTable({
   chosenPid,
   marked,
   mayChange,
+  mayMigrate,
   onChoose,
   onMark,
   onMigrate,
@@ -55,7 +58,7 @@ export function ProcessTable({
         hasHover
         minWidth={640}
         heads={[
-          mayChange ? t('mark') : null,
+          mayMigrate ? t('mark') : null,
           t('pid'),
           t('command'),
           t('node'),
@@ -73,6 +76,7 @@ export function ProcessTable({
               isChosen={process.pid === chosenPid}
               isMarked={marked.some(({ pid }) => pid === process.pid)}
               mayChange={mayChange}
+              mayMigrate={mayMigrate}
               onChoose={onChoose}
               onMark={onMark}
               onMigrate={onMigrate}
@@ -86,7 +90,8 @@ export function ProcessTable({
   );
 }
 
-interface RowProps extends Pick<TableProps, 'mayChange' | 'onChoose' | 'onMark' | 'onMigrate' | 'onDragged'> {
+interface RowProps
+  extends Pick<TableProps, 'mayChange' | 'mayMigrate' | 'onChoose' | 'onMark' | 'onMigrate' | 'onDragged'> {
   process: Process;
   isChosen: boolean;
   isMarked: boolean;
@@ -98,6 +103,7 @@ const isSame = (before: RowProps, after: RowProps): boolean =>
   before.isChosen === after.isChosen &&
   before.isMarked === after.isMarked &&
   before.mayChange === after.mayChange &&
+  before.mayMigrate === after.mayMigrate &&
   FIELDS.every((field) => before.process[field] === after.process[field]);
 
 /** Drawn again only when something of its process has changed: of many, most sleep. */
@@ -106,6 +112,7 @@ const Row = memo(function Row({
   isChosen,
   isMarked,
   mayChange,
+  mayMigrate,
   onChoose,
   onMark,
   onMigrate,
@@ -117,7 +124,7 @@ const Row = memo(function Row({
   return (
     <tr
       data-pid={process.pid}
-      draggable={mayChange}
+      draggable={mayMigrate}
       onDragStart={(event) => {
         event.dataTransfer.setData(DRAGGED_PROCESS, String(process.pid));
         event.dataTransfer.effectAllowed = 'move';
@@ -128,7 +135,7 @@ const Row = memo(function Row({
         background: isChosen ? 'var(--mantine-primary-color-light)' : undefined,
       }}
     >
-      {mayChange && (
+      {mayMigrate && (
         <td>
           <input
             type="checkbox"
@@ -144,11 +151,11 @@ const Row = memo(function Row({
         <UnstyledButton
           onClick={() => onChoose(process.pid)}
           onKeyDown={(event) => {
-            if (event.key !== 'm' || !mayChange || event.ctrlKey || event.metaKey || event.altKey) return;
+            if (event.key !== 'm' || !mayMigrate || event.ctrlKey || event.metaKey || event.altKey) return;
             event.stopPropagation();
             onMigrate(process.pid);
           }}
-          aria-keyshortcuts={mayChange ? 'm' : undefined}
+          aria-keyshortcuts={mayMigrate ? 'm' : undefined}
           aria-pressed={isChosen}
           title={process.command}
           display="block"
@@ -168,15 +175,17 @@ const Row = memo(function Row({
       {mayChange && (
         <td>
           <Group gap={4} wrap="nowrap">
-            <Button
-              size="compact-xs"
-              variant="light"
-              leftSection={<IconArrowsExchange size={14} aria-hidden />}
-              onClick={() => onMigrate(process.pid)}
-              aria-label={t('migrateThis', { pid: process.pid })}
-            >
-              {t('migrate')}
-            </Button>
+            {mayMigrate && (
+              <Button
+                size="compact-xs"
+                variant="light"
+                leftSection={<IconArrowsExchange size={14} aria-hidden />}
+                onClick={() => onMigrate(process.pid)}
+                aria-label={t('migrateThis', { pid: process.pid })}
+              >
+                {t('migrate')}
+              </Button>
+            )}
             <ActionIcon
               size="md"
               variant="subtle"

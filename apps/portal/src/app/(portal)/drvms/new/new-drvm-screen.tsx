@@ -12,6 +12,7 @@ import { NumberField } from '@/parts/number-field';
 import { Refusal } from '@/parts/refusal';
 import { ScreenHead } from '@/parts/screen-head';
 import { useAddress } from '@/parts/use-address';
+import { useDvosKinds } from '@/parts/use-dvos-kinds';
 import { useViewer } from '@/session/session';
 import { DEFAULT_DVOS, isWhole } from './request-words';
 
@@ -22,7 +23,7 @@ const Preview = dynamic(() => import('./preview').then((loaded) => loaded.Previe
   loading: () => <Skeleton h={260} />,
 });
 const REPLICAS = ['1', '2', '3', '4', '5'];
-const DVOS_KINDS = ['mol', 'batch'] as const;
+const FEATURES = ['consoles', 'migration', 'replicas', 'snapshots'] as const;
 
 /** A DRVM asked for by what it needs; the placement that the same request would get is shown as one types. */
 export function NewDrvmScreen() {
@@ -43,6 +44,12 @@ export function NewDrvmScreen() {
   const [policy, setPolicy] = useState('spread');
   const [created, create] = useMutation(CreateDrvmMutation);
 
+  const kinds = useDvosKinds();
+  const kind = kinds.find((each) => each.name === dvos);
+  const features = FEATURES.filter((feature) => kind?.[feature]).map((feature) =>
+    t(`dvosFeatures.${feature}`),
+  );
+  const canReplicate = kind?.replicas !== false;
   const tenants = data?.tenants.nodes.map((tenant) => tenant.name) ?? [];
   const tenant = viewer.tenant ?? chosenTenant ?? tenants[0] ?? null;
   const input = {
@@ -52,7 +59,7 @@ export function NewDrvmScreen() {
     memoryMiB: Number(memoryMiB),
     diskGiB: Number(diskGiB),
     nodeCount: nodeCount === '' ? null : Number(nodeCount),
-    replicas: Number(replicas),
+    replicas: canReplicate ? Number(replicas) : 1,
     policy,
     dvos,
   };
@@ -139,7 +146,8 @@ export function NewDrvmScreen() {
                 label={t('replicas')}
                 description={t('replicasHint')}
                 data={REPLICAS}
-                value={replicas}
+                value={input.replicas}
+                disabled={!canReplicate}
                 onChange={(event) => setReplicas(event.currentTarget.value)}
               />
               <NativeSelect
@@ -154,8 +162,8 @@ export function NewDrvmScreen() {
               />
               <NativeSelect
                 label={t('dvos')}
-                description={t(`dvosHints.${dvos}`)}
-                data={DVOS_KINDS.map((kind) => ({ value: kind, label: t(`dvosKinds.${kind}`) }))}
+                description={t('dvosSupports', { features: features.join(', ') || '–' })}
+                data={kind ? kinds.map((each) => each.name) : [dvos]}
                 value={dvos}
                 onChange={(event) => setDvos(event.currentTarget.value)}
               />
