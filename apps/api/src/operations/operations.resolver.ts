@@ -5,7 +5,6 @@ import { live } from '../identity/auth/graphql-subscription.js';
 import type { Actor } from '../platform/access/actor.js';
 import { type Connection, ConnectionArgs, connection, pageQuery } from '../platform/graphql/connections.js';
 import { Changer, Reader } from '../platform/graphql/current-actor.js';
-import { encodeCursor } from '../platform/http/paging.js';
 import { OperationLogs } from './operation-logs.js';
 import { OperationsService } from './operations.service.js';
 import { Operation, OperationConnection, OperationLog, operationObject } from './operations.types.js';
@@ -24,7 +23,7 @@ export class OperationsResolver {
     @Args('drvm', { type: () => ID, nullable: true }) drvm?: string,
   ): Promise<Connection<Operation>> {
     const page = await this.work.list(actor, { ...pageQuery(args), drvm: drvm ?? undefined });
-    return connection(page, ({ id }) => encodeCursor(id), operationObject);
+    return connection(page, 'id', operationObject);
   }
 
   @Query(() => Operation, { nullable: true, name: 'operation' })

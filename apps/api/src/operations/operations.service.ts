@@ -13,7 +13,7 @@ import { requirePermission } from '../platform/access/permissions.js';
 import { AuditService } from '../platform/audit/audit.service.js';
 import { Database, type Transaction } from '../platform/database/database.js';
 import { newId } from '../platform/database/new-id.js';
-import { decodeCursor, type PageQuery, pageOf } from '../platform/http/paging.js';
+import { keyset, type PageQuery } from '../platform/http/paging.js';
 import { isId } from '../platform/http/reference.js';
 import { LedgerSession } from '../platform/jobs/ledger-session.js';
 import { requestedDeadline } from './deadline.js';
@@ -155,22 +155,15 @@ export class OperationsService {
   /** The newest first. */
   async list(actor: Actor, filter: OperationFilter): Promise<Page<OperationView>> {
     requirePermission(actor, 'operation:read');
-    const { limit, cursor } = filter;
-    const before = decodeCursor(cursor, z.uuid());
+    const page = keyset(filter, 'id', 'desc', z.uuid());
     const rows = await this.database.as(actor, (tx) =>
       tx.operation.findMany({
-        where: { AND: [conditionOf(filter), before === null ? {} : { id: { lt: before } }] },
+        ...page.args,
+        where: { AND: [conditionOf(filter), page.where] },
         include: withSteps,
-        orderBy: { id: 'desc' },
-        take: limit + 1,
       }),
     );
-    return pageOf(
-      rows,
-      limit,
-      ({ id }) => id,
-      (row) => this.#view(row),
-    );
+    return page.of(rows, (row) => this.#view(row));
   }
 
   async show(actor: Actor, id: string): Promise<OperationView> {

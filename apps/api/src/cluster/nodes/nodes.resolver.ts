@@ -8,7 +8,6 @@ import {
 } from '../../platform/graphql/connections.js';
 import { Changer, Reader } from '../../platform/graphql/current-actor.js';
 import { generationArgument } from '../../platform/graphql/generation-argument.js';
-import { encodeCursor } from '../../platform/http/paging.js';
 import { NeighboursService } from './neighbours.service.js';
 import { NodeObjects } from './node-objects.js';
 import { NodeChange, NodesService } from './nodes.service.js';
@@ -24,11 +23,7 @@ export class NodesResolver {
 
   @Query(() => NodeConnection)
   async nodes(@Reader() actor: Actor, @Args() args: ConnectionArgs): Promise<Connection<Node>> {
-    return connection(
-      await this.reads.nodes(actor, pageQuery(args)),
-      ({ name }) => encodeCursor(name),
-      (node) => node,
-    );
+    return connection(await this.reads.nodes(actor, pageQuery(args)), 'name');
   }
 
   @Query(() => Node, { nullable: true })

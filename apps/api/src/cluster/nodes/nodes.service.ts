@@ -10,7 +10,7 @@ import { AuditService } from '../../platform/audit/audit.service.js';
 import { Database, type Transaction } from '../../platform/database/database.js';
 import { recordEvent } from '../../platform/events/record-event.js';
 import { requireGeneration } from '../../platform/http/etag.js';
-import { decodeCursor, type PageQuery, pageOf } from '../../platform/http/paging.js';
+import { decodeCursor, keyset, type PageQuery } from '../../platform/http/paging.js';
 import { byReference } from '../../platform/http/reference.js';
 import { requireLost } from './lost-node.js';
 import { nodeRepository } from './node.repository.js';
@@ -51,27 +51,13 @@ export class NodesService {
   }
 
   /** @param view what is made of each node's row */
-  async listAs<T>(
-    actor: Actor,
-    { limit, cursor }: PageQuery,
-    view: (row: NodeRow, actor: Actor) => T,
-  ): Promise<Page<T>> {
+  async listAs<T>(actor: Actor, query: PageQuery, view: (row: NodeRow, actor: Actor) => T): Promise<Page<T>> {
     requirePermission(actor, 'node:read');
-    const after = decodeCursor(cursor);
+    const page = keyset(query, 'name', 'asc');
     const rows = await this.database.as(actor, (tx) =>
-      tx.node.findMany({
-        where: after === null ? {} : { name: { gt: after } },
-        orderBy: { name: 'asc' },
-        take: limit + 1,
-        include: WITH_LEDGER,
-      }),
+      tx.node.findMany({ ...page.args, include: WITH_LEDGER }),
     );
-    return pageOf(
-      rows,
-      limit,
-      ({ name }) => name,
-      (row) => view(row, actor),
-    );
+    return page.of(rows, (row) => view(row, actor));
   }
 
   async show(actor: Actor, reference: string): Promise<NodeDetailView> {

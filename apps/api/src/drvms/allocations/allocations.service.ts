@@ -6,7 +6,7 @@ import { findNode } from '../../cluster/nodes/nodes.service.js';
 import type { Actor } from '../../platform/access/actor.js';
 import { requirePermission } from '../../platform/access/permissions.js';
 import { Database } from '../../platform/database/database.js';
-import { decodeCursor, PageQuery, pageOf } from '../../platform/http/paging.js';
+import { keyset, PageQuery } from '../../platform/http/paging.js';
 import { findDrvm } from '../state/drvm-view.js';
 
 export const AllocationQuery = PageQuery.extend({
@@ -21,26 +21,20 @@ export class AllocationsService {
 
   async list(actor: Actor, query: z.infer<typeof AllocationQuery>): Promise<Page<AllocationView>> {
     requirePermission(actor, 'drvm:read');
-    const after = decodeCursor(query.cursor, z.uuid());
+    const page = keyset(query, 'id', 'asc', z.uuid());
     return this.database.as(actor, async (tx) => {
       const nodeId = query.node === undefined ? undefined : (await findNode(tx, query.node)).id;
       const drvmId = query.drvm === undefined ? undefined : (await findDrvm(tx, query.drvm)).id;
       const rows = await tx.slice.findMany({
-        where: { nodeId, drvmId, ...(after === null ? {} : { id: { gt: after } }) },
-        orderBy: { id: 'asc' },
-        take: query.limit + 1,
+        ...page.args,
+        where: { nodeId, drvmId, ...page.where },
         include: {
           drvm: { select: { name: true, replicas: true } },
           tenant: { select: { name: true } },
           node: { select: { name: true } },
         },
       });
-      return pageOf(
-        rows,
-        query.limit,
-        (row) => row.id,
-        (row) => allocationViewOf(row, row.node.name),
-      );
+      return page.of(rows, (row) => allocationViewOf(row, row.node.name));
     });
   }
 }

@@ -4,7 +4,6 @@ import type { Actor } from '../../platform/access/actor.js';
 import { type Connection, connection } from '../../platform/graphql/connections.js';
 import { Changer, Reader } from '../../platform/graphql/current-actor.js';
 import { withoutNulls } from '../../platform/graphql/without-nulls.js';
-import { encodeCursor } from '../../platform/http/paging.js';
 import { RepositorySetting } from '../../platform/settings/backup-settings.js';
 import { BackupRepositoryService } from './backup-repository.service.js';
 import { BackupQuery, NewBackup, RestoreRequest } from './backup-requests.js';
@@ -38,11 +37,7 @@ export class BackupsResolver {
     @Args() { first, after, drvm, kind }: BackupArgs,
   ): Promise<Connection<Backup>> {
     const query = BackupQuery.parse(withoutNulls({ limit: first, cursor: after, drvm, kind }));
-    return connection(
-      await this.service.list(actor, query),
-      ({ id }) => encodeCursor(id),
-      (view) => view,
-    );
+    return connection(await this.service.list(actor, query), 'id');
   }
 
   @Query(() => Backup)

@@ -7,7 +7,7 @@ import { scopeOf } from '../../platform/database/actor-statements.js';
 import { BatchLoader } from '../../platform/database/batch-loader.js';
 import { Database } from '../../platform/database/database.js';
 import { orNull } from '../../platform/graphql/or-null.js';
-import { decodeCursor, type PageQuery, pageOf } from '../../platform/http/paging.js';
+import { keyset, type PageQuery } from '../../platform/http/paging.js';
 import { isId } from '../../platform/http/reference.js';
 import { drvmViewOf } from '../state/drvm.repository.js';
 import { type DrvmRow, WITH_SLICES } from '../state/drvm-view.js';
@@ -38,18 +38,13 @@ export class DrvmObjects {
     private readonly drvms: DrvmsService,
   ) {}
 
-  async drvmList(actor: Actor, { limit, cursor }: PageQuery): Promise<Page<Drvm>> {
+  async drvmList(actor: Actor, query: PageQuery): Promise<Page<Drvm>> {
     requirePermission(actor, 'drvm:read');
-    const after = decodeCursor(cursor);
+    const page = keyset(query, 'id', 'asc');
     const rows = await this.database.as(actor, (tx) =>
-      tx.drvm.findMany({
-        where: after === null ? {} : { id: { gt: after } },
-        orderBy: { id: 'asc' },
-        take: limit + 1,
-        include: WITH_SLICES,
-      }),
+      tx.drvm.findMany({ ...page.args, include: WITH_SLICES }),
     );
-    return pageOf(rows, limit, ({ id }) => id, drvmObject);
+    return page.of(rows, drvmObject);
   }
 
   async drvm(actor: Actor, reference: string): Promise<Drvm | null> {

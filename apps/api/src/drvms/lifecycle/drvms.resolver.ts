@@ -10,7 +10,7 @@ import {
   pageQuery,
 } from '../../platform/graphql/connections.js';
 import { Changer, Reader } from '../../platform/graphql/current-actor.js';
-import { encodeCursor, MAX_PAGE } from '../../platform/http/paging.js';
+import { MAX_PAGE } from '../../platform/http/paging.js';
 import { newDrvm } from '../placement/create-drvm-input.js';
 import { CreateDrvmInput, Plan } from '../placement/placement.types.js';
 import { Drvm, DrvmConnection, DrvmOperation } from '../state/drvms.types.js';
@@ -28,11 +28,7 @@ export class DrvmsResolver {
 
   @Query(() => DrvmConnection, { name: 'drvms' })
   async drvmList(@Reader() actor: Actor, @Args() args: ConnectionArgs): Promise<Connection<Drvm>> {
-    return connection(
-      await this.reads.drvmList(actor, pageQuery(args)),
-      ({ id }) => encodeCursor(id),
-      (drvm) => drvm,
-    );
+    return connection(await this.reads.drvmList(actor, pageQuery(args)), 'id');
   }
 
   @Query(() => Drvm, { nullable: true })

@@ -37,7 +37,7 @@ import {
 import { aboutDrvm } from '../../platform/events/about-drvm.js';
 import { recordEvent } from '../../platform/events/record-event.js';
 import { requireGeneration } from '../../platform/http/etag.js';
-import { decodeCursor, PageQuery, pageOf } from '../../platform/http/paging.js';
+import { keyset, PageQuery } from '../../platform/http/paging.js';
 import { isId } from '../../platform/http/reference.js';
 import { fromAmounts, sumAmounts } from '../../platform/resources/amounts.js';
 import { requireNothingUnderWay } from '../containers/change-records.js';
@@ -137,16 +137,15 @@ export class DrvmsService {
 
   async list(actor: Actor, query: z.infer<typeof DrvmQuery>): Promise<Page<DrvmView>> {
     requirePermission(actor, 'drvm:read');
-    const after = decodeCursor(query.cursor, z.uuid());
+    const page = keyset(query, 'id', 'asc', z.uuid());
     return this.database.as(actor, async (tx) => {
       const tenantId = query.tenant === undefined ? undefined : (await findTenant(tx, query.tenant)).id;
       const rows = await tx.drvm.findMany({
-        where: { tenantId, ...(after === null ? {} : { id: { gt: after } }) },
-        orderBy: { id: 'asc' },
-        take: query.limit + 1,
+        ...page.args,
+        where: { tenantId, ...page.where },
         include: WITH_SLICES,
       });
-      return pageOf(rows, query.limit, (row) => row.id, drvmViewOf);
+      return page.of(rows, drvmViewOf);
     });
   }
 

@@ -10,7 +10,6 @@ import {
 import { Changer, Reader } from '../../platform/graphql/current-actor.js';
 import { objectType } from '../../platform/graphql/derived-types.js';
 import { withoutNulls } from '../../platform/graphql/without-nulls.js';
-import { encodeCursor } from '../../platform/http/paging.js';
 import { QuotaInput } from '../tenants/tenants.types.js';
 import {
   NewQuotaRequest,
@@ -40,11 +39,7 @@ export class QuotaRequestsResolver {
     @Args() { first, after, state }: QuotaRequestArgs,
   ): Promise<Connection<QuotaRequestView>> {
     const query = QuotaRequestQuery.parse(withoutNulls({ limit: first, cursor: after, state }));
-    return connection(
-      await this.requests.list(actor, query),
-      ({ id }) => encodeCursor(id),
-      (view) => view,
-    );
+    return connection(await this.requests.list(actor, query), 'id');
   }
 
   @Mutation(() => QuotaRequest)

@@ -16,7 +16,7 @@ import { requirePermission } from '../../platform/access/permissions.js';
 import { AuditService } from '../../platform/audit/audit.service.js';
 import { Database, type Transaction } from '../../platform/database/database.js';
 import { recordEvent } from '../../platform/events/record-event.js';
-import { decodeCursor, PageQuery, pageOf } from '../../platform/http/paging.js';
+import { keyset, PageQuery } from '../../platform/http/paging.js';
 import { isId } from '../../platform/http/reference.js';
 import { cpuToMilli, toAmounts } from '../../platform/resources/amounts.js';
 import { AMOUNT_TEXT } from '../tenants/quota.js';
@@ -68,18 +68,13 @@ export class QuotaRequestsService {
   ) {}
 
   /** The newest first. */
-  async list(actor: Actor, { limit, cursor, state }: QuotaRequestQuery): Promise<Page<QuotaRequestView>> {
+  async list(actor: Actor, { state, ...query }: QuotaRequestQuery): Promise<Page<QuotaRequestView>> {
     requirePermission(actor, 'quota:read');
-    const before = decodeCursor(cursor, z.uuid());
+    const page = keyset(query, 'id', 'desc', z.uuid());
     const rows = await this.database.as(actor, (tx) =>
-      tx.quotaRequest.findMany({
-        where: { state, ...(before === null ? {} : { id: { lt: before } }) },
-        orderBy: { id: 'desc' },
-        take: limit + 1,
-        include: { tenant: true },
-      }),
+      tx.quotaRequest.findMany({ ...page.args, where: { state, ...page.where }, include: { tenant: true } }),
     );
-    return pageOf(rows, limit, ({ id }) => id, viewOf);
+    return page.of(rows, viewOf);
   }
 
   async show(actor: Actor, id: string): Promise<QuotaRequestView> {

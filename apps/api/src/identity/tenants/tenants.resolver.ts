@@ -1,11 +1,9 @@
 import { Args, Float, ID, Mutation, Parent, Query, ResolveField, Resolver } from '@nestjs/graphql';
 import type { Actor } from '../../platform/access/actor.js';
 import {
-  byName,
   type Connection,
   ConnectionArgs,
   connection,
-  itself,
   pageQuery,
 } from '../../platform/graphql/connections.js';
 import { Changer, Reader } from '../../platform/graphql/current-actor.js';
@@ -20,7 +18,7 @@ export class TenantsResolver {
 
   @Query(() => TenantConnection, { name: 'tenants' })
   async tenantList(@Reader() actor: Actor, @Args() args: ConnectionArgs): Promise<Connection<Tenant>> {
-    return connection(await this.tenants.list(actor, pageQuery(args)), byName, itself);
+    return connection(await this.tenants.list(actor, pageQuery(args)), 'name');
   }
 
   @Mutation(() => Tenant)

@@ -17,7 +17,7 @@ import { auditDetails } from '../../platform/audit/audit-details.js';
 import { Database, type Transaction } from '../../platform/database/database.js';
 import { sqlState, UNIQUE_VIOLATION } from '../../platform/database/sql-state.js';
 import { requireGeneration } from '../../platform/http/etag.js';
-import { decodeCursor, type PageQuery, pageOf } from '../../platform/http/paging.js';
+import { keyset, type PageQuery } from '../../platform/http/paging.js';
 import { byReference, isId } from '../../platform/http/reference.js';
 import { cpuToMilli, toAmounts } from '../../platform/resources/amounts.js';
 import { clusterTotals } from './cluster-totals.js';
@@ -75,22 +75,13 @@ export class TenantsService {
     private readonly audit: AuditService,
   ) {}
 
-  async list(actor: Actor, { limit, cursor }: PageQuery): Promise<Page<TenantView>> {
+  async list(actor: Actor, query: PageQuery): Promise<Page<TenantView>> {
     requirePermission(actor, 'tenant:read');
-    const after = decodeCursor(cursor);
+    const page = keyset(query, 'name', 'asc');
     return this.database.as(actor, async (tx) => {
-      const rows = await tx.tenant.findMany({
-        where: after === null ? {} : { name: { gt: after } },
-        orderBy: { name: 'asc' },
-        take: limit + 1,
-      });
+      const rows = await tx.tenant.findMany(page.args);
       const views = await this.#views(tx, rows);
-      return pageOf(
-        rows,
-        limit,
-        (row) => row.name,
-        (row) => views.get(row.id) as TenantView,
-      );
+      return page.of(rows, (row) => views.get(row.id) as TenantView);
     });
   }
 

@@ -11,7 +11,6 @@ import {
 import { Changer, Reader } from '../../platform/graphql/current-actor.js';
 import { objectType } from '../../platform/graphql/derived-types.js';
 import { withoutNulls } from '../../platform/graphql/without-nulls.js';
-import { encodeCursor } from '../../platform/http/paging.js';
 import { NewToken, TokensService } from './tokens.service.js';
 
 const Token = objectType('Token', TokenView);
@@ -34,11 +33,7 @@ export class TokensResolver {
 
   @Query(() => TokenConnection, { name: 'tokens', description: 'Valid tokens, without their secrets' })
   async tokenList(@Reader() actor: Actor, @Args() args: ConnectionArgs): Promise<Connection<TokenView>> {
-    return connection(
-      await this.tokens.list(actor, pageQuery(args)),
-      ({ id }) => encodeCursor(id),
-      (token) => token,
-    );
+    return connection(await this.tokens.list(actor, pageQuery(args)), 'id');
   }
 
   @Mutation(() => NewTokenObject)

@@ -7,7 +7,7 @@ import { mayDo, requireGrantable, requirePermission } from '../../platform/acces
 import { newApiToken } from '../../platform/access/secrets.js';
 import { AuditService } from '../../platform/audit/audit.service.js';
 import { Database, type Transaction } from '../../platform/database/database.js';
-import { decodeCursor, type PageQuery, pageOf } from '../../platform/http/paging.js';
+import { keyset, type PageQuery } from '../../platform/http/paging.js';
 import { roleOf } from '../auth/auth.service.js';
 import { credentialRepository } from '../auth/credential.repository.js';
 import { earliest, lineageOf, lockCredentials, lockIssuer, revokeLineage } from '../auth/token-lineage.js';
@@ -34,21 +34,20 @@ export class TokensService {
     private readonly audit: AuditService,
   ) {}
 
-  async list(actor: Actor, { limit, cursor }: PageQuery): Promise<Page<TokenView>> {
-    const after = decodeCursor(cursor);
+  async list(actor: Actor, query: PageQuery): Promise<Page<TokenView>> {
+    const page = keyset(query, 'id', 'asc');
     const rows = await this.database.as(actor, async (tx) =>
       tx.apiToken.findMany({
+        ...page.args,
         where: {
           revokedAt: null,
           AND: await visibleTo(tx, actor),
-          ...(after === null ? {} : { id: { gt: after } }),
+          ...page.where,
         },
-        orderBy: { id: 'asc' },
-        take: limit + 1,
         include: { tenant: true },
       }),
     );
-    return pageOf(rows, limit, (row) => row.id, viewOf);
+    return page.of(rows, viewOf);
   }
 
   /** Administrators make tokens for their tenant; everybody may make one with the own role for the own use. */

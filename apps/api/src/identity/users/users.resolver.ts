@@ -2,12 +2,10 @@ import { UserView } from '@drvs/contracts';
 import { Args, Mutation, Query, Resolver } from '@nestjs/graphql';
 import type { Actor } from '../../platform/access/actor.js';
 import {
-  byName,
   type Connection,
   ConnectionArgs,
   connection,
   connectionOf,
-  itself,
   pageQuery,
 } from '../../platform/graphql/connections.js';
 import { Changer, Reader } from '../../platform/graphql/current-actor.js';
@@ -31,7 +29,7 @@ export class UsersResolver {
 
   @Query(() => UserConnection, { name: 'users' })
   async userList(@Reader() actor: Actor, @Args() args: ConnectionArgs): Promise<Connection<UserView>> {
-    return connection(await this.users.list(actor, pageQuery(args)), byName, itself);
+    return connection(await this.users.list(actor, pageQuery(args)), 'name');
   }
 
   @Mutation(() => User)

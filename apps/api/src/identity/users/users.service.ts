@@ -8,7 +8,7 @@ import { AuditService } from '../../platform/audit/audit.service.js';
 import { Database, type Transaction } from '../../platform/database/database.js';
 import { sqlState, UNIQUE_VIOLATION } from '../../platform/database/sql-state.js';
 import { requireGeneration } from '../../platform/http/etag.js';
-import { decodeCursor, type PageQuery, pageOf } from '../../platform/http/paging.js';
+import { keyset, type PageQuery } from '../../platform/http/paging.js';
 import { byReference } from '../../platform/http/reference.js';
 import { roleOf } from '../auth/auth.service.js';
 import { credentialRepository } from '../auth/credential.repository.js';
@@ -62,18 +62,13 @@ export class UsersService {
     private readonly proof: AccountProof,
   ) {}
 
-  async list(actor: Actor, { limit, cursor }: PageQuery): Promise<Page<UserView>> {
+  async list(actor: Actor, query: PageQuery): Promise<Page<UserView>> {
     requirePermission(actor, 'user:read');
-    const after = decodeCursor(cursor);
+    const page = keyset(query, 'name', 'asc');
     const rows = await this.database.as(actor, (tx) =>
-      tx.user.findMany({
-        where: after === null ? {} : { name: { gt: after } },
-        orderBy: { name: 'asc' },
-        take: limit + 1,
-        include: WITH_TENANT,
-      }),
+      tx.user.findMany({ ...page.args, include: WITH_TENANT }),
     );
-    return pageOf(rows, limit, (row) => row.name, viewOf);
+    return page.of(rows, viewOf);
   }
 
   async show(actor: Actor, reference: string): Promise<UserView> {

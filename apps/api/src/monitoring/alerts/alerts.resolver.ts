@@ -2,12 +2,10 @@ import { AlertRuleView, AlertView } from '@drvs/contracts';
 import { Args, ID, Int, Mutation, Query, Resolver } from '@nestjs/graphql';
 import type { Actor } from '../../platform/access/actor.js';
 import {
-  byId,
   type Connection,
   ConnectionArgs,
   connection,
   connectionOf,
-  itself,
   pageQuery,
 } from '../../platform/graphql/connections.js';
 import { Changer, Reader } from '../../platform/graphql/current-actor.js';
@@ -49,12 +47,12 @@ export class AlertsResolver {
     @Args() { state, ...args }: StateArgs,
   ): Promise<Connection<AlertView>> {
     const filter = { ...pageQuery(args), state: stateOf(ALERT_STATES, state ?? undefined) };
-    return connection(await this.alerts.list(actor, filter), byId, itself);
+    return connection(await this.alerts.list(actor, filter), 'id');
   }
 
   @Query(() => AlertRuleConnection)
   async alertRules(@Reader() actor: Actor, @Args() args: ConnectionArgs): Promise<Connection<AlertRuleView>> {
-    return connection(await this.alerts.rules(actor, pageQuery(args)), byId, itself);
+    return connection(await this.alerts.rules(actor, pageQuery(args)), 'id');
   }
 
   @Mutation(() => AlertRule)

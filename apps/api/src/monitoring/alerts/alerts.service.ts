@@ -15,7 +15,7 @@ import { requirePermission } from '../../platform/access/permissions.js';
 import { AuditService } from '../../platform/audit/audit.service.js';
 import { Database, type Transaction } from '../../platform/database/database.js';
 import { sqlState, UNIQUE_VIOLATION } from '../../platform/database/sql-state.js';
-import { decodeCursor, type PageQuery, pageOf } from '../../platform/http/paging.js';
+import { keyset, type PageQuery } from '../../platform/http/paging.js';
 import { isId } from '../../platform/http/reference.js';
 import { alertRepository } from './alert.repository.js';
 import { alertView, ruleView, WITH_TENANT } from './alert-view.js';
@@ -72,27 +72,21 @@ export class AlertsService {
   ) {}
 
   /** The newest first; without `state` those that are not resolved. */
-  async list(actor: Actor, { state, limit, cursor }: AlertFilter): Promise<Page<AlertView>> {
+  async list(actor: Actor, { state, ...query }: AlertFilter): Promise<Page<AlertView>> {
     requirePermission(actor, 'alert:read');
-    const before = decodeCursor(cursor, Uuid);
+    const page = keyset(query, 'id', 'desc', Uuid);
     const rows = await this.database.as(actor, (tx) =>
       tx.alert.findMany({
+        ...page.args,
         where: {
           state: state ?? { not: 'resolved' },
-          ...(before === null ? {} : { id: { lt: before } }),
+          ...page.where,
         },
         include: WITH_TENANT,
-        orderBy: { id: 'desc' },
-        take: limit + 1,
       }),
     );
     const rules = await this.#rulesOf(rows);
-    return pageOf(
-      rows,
-      limit,
-      ({ id }) => id,
-      (row) => alertView(row, rules.get(row.ruleId)!),
-    );
+    return page.of(rows, (row) => alertView(row, rules.get(row.ruleId)!));
   }
 
   /** The rule may be the cluster's, which a department does not see; of its own alerts it sees what they are about. */
@@ -102,18 +96,13 @@ export class AlertsService {
     return new Map(rules.map((rule) => [rule.id, rule]));
   }
 
-  async rules(actor: Actor, { limit, cursor }: PageQuery): Promise<Page<AlertRuleView>> {
+  async rules(actor: Actor, query: PageQuery): Promise<Page<AlertRuleView>> {
     requirePermission(actor, 'alert:read');
-    const after = decodeCursor(cursor, Uuid);
+    const page = keyset(query, 'id', 'asc', Uuid);
     const rows = await this.database.as(actor, (tx) =>
-      tx.alertRule.findMany({
-        where: after === null ? {} : { id: { gt: after } },
-        include: WITH_TENANT,
-        orderBy: { id: 'asc' },
-        take: limit + 1,
-      }),
+      tx.alertRule.findMany({ ...page.args, include: WITH_TENANT }),
     );
-    return pageOf(rows, limit, ({ id }) => id, ruleView);
+    return page.of(rows, ruleView);
   }
 
   async create(actor: Actor, input: NewAlertRule): Promise<AlertRuleView> {

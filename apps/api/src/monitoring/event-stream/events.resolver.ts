@@ -41,7 +41,7 @@ export class EventsResolver {
     const rows = await this.events.latest(actor, decodeCursor(cursor, EventNumber), limit + 1);
     const items = rows.slice(0, limit);
     const nextCursor = rows.length > limit ? encodeCursor(items.at(-1)?.id ?? '0') : null;
-    return connection({ items, nextCursor }, ({ id }) => encodeCursor(id), inGraph);
+    return connection({ items, nextCursor }, 'id', inGraph);
   }
 
   @Subscription(() => Event, { name: 'events', resolve: inGraph })

@@ -2,12 +2,10 @@ import { NewWebhookView, WebhookDeliveryView, WebhookTestView, WebhookView } fro
 import { Args, ID, Int, Mutation, Query, Resolver } from '@nestjs/graphql';
 import type { Actor } from '../../platform/access/actor.js';
 import {
-  byId,
   type Connection,
   ConnectionArgs,
   connection,
   connectionOf,
-  itself,
   pageQuery,
 } from '../../platform/graphql/connections.js';
 import { Changer, Reader } from '../../platform/graphql/current-actor.js';
@@ -39,7 +37,7 @@ export class WebhooksResolver {
 
   @Query(() => WebhookConnection, { name: 'webhooks' })
   async webhookList(@Reader() actor: Actor, @Args() args: ConnectionArgs): Promise<Connection<WebhookView>> {
-    return connection(await this.webhooks.list(actor, pageQuery(args)), byId, itself);
+    return connection(await this.webhooks.list(actor, pageQuery(args)), 'id');
   }
 
   @Query(() => Webhook)
@@ -56,7 +54,7 @@ export class WebhooksResolver {
     @Args() { state, ...args }: StateArgs,
   ): Promise<Connection<WebhookDeliveryView>> {
     const filter = { ...pageQuery(args), state: stateOf(DELIVERY_STATES, state ?? undefined) };
-    return connection(await this.webhooks.deliveries(actor, id, filter), byId, itself);
+    return connection(await this.webhooks.deliveries(actor, id, filter), 'id');
   }
 
   @Mutation(() => NewWebhookObject)

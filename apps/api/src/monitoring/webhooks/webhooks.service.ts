@@ -15,7 +15,7 @@ import { requirePermission } from '../../platform/access/permissions.js';
 import { AuditService } from '../../platform/audit/audit.service.js';
 import { SecretBox } from '../../platform/config/secret-box.js';
 import { Database, type Transaction } from '../../platform/database/database.js';
-import { decodeCursor, type PageQuery, pageOf } from '../../platform/http/paging.js';
+import { keyset, type PageQuery } from '../../platform/http/paging.js';
 import { isId } from '../../platform/http/reference.js';
 import { SettingsService } from '../../platform/settings/settings.service.js';
 import { newWebhookSecret, signedHeaders } from './signature.js';
@@ -75,23 +75,13 @@ export class WebhooksService {
     private readonly settings: SettingsService,
   ) {}
 
-  async list(actor: Actor, { limit, cursor }: PageQuery): Promise<Page<WebhookView>> {
+  async list(actor: Actor, query: PageQuery): Promise<Page<WebhookView>> {
     requirePermission(actor, 'webhook:read');
-    const after = decodeCursor(cursor, Uuid);
+    const page = keyset(query, 'id', 'asc', Uuid);
     return this.database.as(actor, async (tx) => {
-      const rows = await tx.webhook.findMany({
-        where: after === null ? {} : { id: { gt: after } },
-        include: WITH_TENANT,
-        orderBy: { id: 'asc' },
-        take: limit + 1,
-      });
+      const rows = await tx.webhook.findMany({ ...page.args, include: WITH_TENANT });
       const backlogs = await backlogsOf(tx, rows);
-      return pageOf(
-        rows,
-        limit,
-        ({ id }) => id,
-        (row) => webhookView(row, backlogs.get(row.id) ?? NOTHING),
-      );
+      return page.of(rows, (row) => webhookView(row, backlogs.get(row.id) ?? NOTHING));
     });
   }
 
@@ -193,19 +183,18 @@ export class WebhooksService {
   /** The newest first. */
   async deliveries(actor: Actor, id: string, filter: DeliveryFilter): Promise<Page<WebhookDeliveryView>> {
     requirePermission(actor, 'webhook:read');
-    const before = decodeCursor(filter.cursor, DeliveryNumber);
+    const page = keyset(filter, 'id', 'desc', DeliveryNumber.transform(BigInt));
     return this.database.as(actor, async (tx) => {
       await find(tx, id);
       const rows = await tx.webhookDelivery.findMany({
+        ...page.args,
         where: {
           webhookId: id,
           state: filter.state,
-          ...(before === null ? {} : { id: { lt: BigInt(before) } }),
+          ...page.where,
         },
-        orderBy: { id: 'desc' },
-        take: filter.limit + 1,
       });
-      return pageOf(rows, filter.limit, (row) => String(row.id), deliveryView);
+      return page.of(rows, deliveryView);
     });
   }
 

@@ -12,7 +12,6 @@ import {
 } from '../../platform/graphql/connections.js';
 import { Changer, Reader } from '../../platform/graphql/current-actor.js';
 import { withoutNulls } from '../../platform/graphql/without-nulls.js';
-import { encodeCursor } from '../../platform/http/paging.js';
 import { PlanRequest } from './plan-request.js';
 import { PlansService } from './plans.service.js';
 import { ClusterPlan, ClusterPlanConnection } from './plans.types.js';
@@ -27,11 +26,7 @@ export class PlansResolver {
 
   @Query(() => ClusterPlanConnection, { name: 'plans', description: 'Newest first' })
   async planList(@Reader() actor: Actor, @Args() args: ConnectionArgs): Promise<Connection<ClusterPlan>> {
-    return connection(
-      await this.plans.list(actor, pageQuery(args)),
-      ({ id }) => encodeCursor(id),
-      (plan) => plan,
-    );
+    return connection(await this.plans.list(actor, pageQuery(args)), 'id');
   }
 
   @Query(() => ClusterPlan, { nullable: true })

@@ -23,7 +23,7 @@ import { type Actor, actorLabel, SYSTEM } from '../../platform/access/actor.js';
 import { requirePermission, seesWholeCluster } from '../../platform/access/permissions.js';
 import { AuditService } from '../../platform/audit/audit.service.js';
 import { Database, type Transaction } from '../../platform/database/database.js';
-import { decodeCursor, type PageQuery, pageOf } from '../../platform/http/paging.js';
+import { keyset, type PageQuery } from '../../platform/http/paging.js';
 import { isId } from '../../platform/http/reference.js';
 import { fromAmounts } from '../../platform/resources/amounts.js';
 import { SettingsService } from '../../platform/settings/settings.service.js';
@@ -186,17 +186,11 @@ export class PlansService {
   }
 
   /** The newest first. */
-  async list(actor: Actor, { limit, cursor }: PageQuery): Promise<Page<ClusterPlanView>> {
+  async list(actor: Actor, query: PageQuery): Promise<Page<ClusterPlanView>> {
     requirePermission(actor, 'plan:read');
-    const before = decodeCursor(cursor, z.uuid());
-    const rows = await this.database.as(actor, (tx) =>
-      tx.plan.findMany({
-        where: before === null ? {} : { id: { lt: before } },
-        orderBy: { id: 'desc' },
-        take: limit + 1,
-      }),
-    );
-    return pageOf(rows, limit, ({ id }) => id, planView);
+    const page = keyset(query, 'id', 'desc', z.uuid());
+    const rows = await this.database.as(actor, (tx) => tx.plan.findMany(page.args));
+    return page.of(rows, planView);
   }
 
   async show(actor: Actor, id: string): Promise<ClusterPlanView> {

@@ -12,7 +12,6 @@ import {
 import { Changer, Reader } from '../../platform/graphql/current-actor.js';
 import { inputType, objectType } from '../../platform/graphql/derived-types.js';
 import { withoutNulls } from '../../platform/graphql/without-nulls.js';
-import { encodeCursor } from '../../platform/http/paging.js';
 import { NewSchedule, ScheduleChange, SchedulesService } from './schedules.service.js';
 
 const Schedule = objectType(
@@ -53,11 +52,7 @@ export class SchedulesResolver {
 
   @Query(() => ScheduleConnection, { name: 'schedules' })
   async scheduleList(@Reader() actor: Actor, @Args() args: ConnectionArgs): Promise<Connection<Schedule>> {
-    return connection(
-      await this.schedules.list(actor, pageQuery(args)),
-      ({ name }) => encodeCursor(name),
-      scheduleObject,
-    );
+    return connection(await this.schedules.list(actor, pageQuery(args)), 'name', scheduleObject);
   }
 
   @Mutation(() => Schedule)

@@ -9,7 +9,7 @@ import { AuditService } from '../../platform/audit/audit.service.js';
 import { Database, type Transaction } from '../../platform/database/database.js';
 import { recordEvent } from '../../platform/events/record-event.js';
 import { requireGeneration } from '../../platform/http/etag.js';
-import { decodeCursor, type PageQuery, pageOf } from '../../platform/http/paging.js';
+import { keyset, type PageQuery } from '../../platform/http/paging.js';
 import { byReference } from '../../platform/http/reference.js';
 import { type DueTimes, decide, dueTimes } from '../../platform/jobs/due-times.js';
 import { PlanRequest } from '../plans/plan-request.js';
@@ -53,22 +53,11 @@ export class SchedulesService {
     private readonly audit: AuditService,
   ) {}
 
-  async list(actor: Actor, { limit, cursor }: PageQuery): Promise<Page<ScheduleView>> {
+  async list(actor: Actor, query: PageQuery): Promise<Page<ScheduleView>> {
     requirePermission(actor, 'schedule:read');
-    const after = decodeCursor(cursor);
-    const rows = await this.database.as(actor, (tx) =>
-      tx.schedule.findMany({
-        where: after === null ? {} : { name: { gt: after } },
-        orderBy: { name: 'asc' },
-        take: limit + 1,
-      }),
-    );
-    return pageOf(
-      rows,
-      limit,
-      ({ name }) => name,
-      (row) => viewOf(row),
-    );
+    const page = keyset(query, 'name', 'asc');
+    const rows = await this.database.as(actor, (tx) => tx.schedule.findMany(page.args));
+    return page.of(rows, (row) => viewOf(row));
   }
 
   async show(actor: Actor, reference: string): Promise<ScheduleView> {

@@ -10,7 +10,6 @@ import {
 } from '../graphql/connections.js';
 import { Changer, Reader } from '../graphql/current-actor.js';
 import { jsonText, objectType } from '../graphql/derived-types.js';
-import { encodeCursor } from '../http/paging.js';
 import { AuditService } from './audit.service.js';
 import { ArchiveRequest, AuditArchive } from './audit-archive.js';
 
@@ -39,11 +38,10 @@ export class AuditResolver {
 
   @Query(() => AuditConnection, { name: 'audit', description: 'List audit log entries, newest first' })
   async auditList(@Reader() actor: Actor, @Args() args: ConnectionArgs): Promise<Connection<AuditEntry>> {
-    return connection(
-      await this.audit.list(actor, pageQuery(args)),
-      ({ id }) => encodeCursor(id),
-      (entry) => ({ ...entry, details: JSON.stringify(entry.details) }),
-    );
+    return connection(await this.audit.list(actor, pageQuery(args)), 'id', (entry) => ({
+      ...entry,
+      details: JSON.stringify(entry.details),
+    }));
   }
 
   // A mutation, so that several in one request run one after another: each reads the whole log.

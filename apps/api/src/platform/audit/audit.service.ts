@@ -5,7 +5,7 @@ import type { AuditEntry, Prisma } from '../../gen/client.js';
 import { type Actor, actorLabel } from '../access/actor.js';
 import { requirePermission } from '../access/permissions.js';
 import { Database, type Transaction } from '../database/database.js';
-import { decodeCursor, type PageQuery, pageOf } from '../http/paging.js';
+import { keyset, type PageQuery } from '../http/paging.js';
 import { auditDetails, storableText, type ViaToken } from './audit-details.js';
 
 const MAX_OBJECT_LENGTH = 512;
@@ -74,17 +74,11 @@ export class AuditService {
   }
 
   /** The newest first. */
-  async list(actor: Actor, { limit, cursor }: PageQuery): Promise<Page<AuditView>> {
+  async list(actor: Actor, query: PageQuery): Promise<Page<AuditView>> {
     requirePermission(actor, 'audit:read');
-    const before = decodeCursor(cursor, DIGITS);
-    const rows = await this.database.as(actor, (tx) =>
-      tx.auditEntry.findMany({
-        where: before === null ? {} : { id: { lt: BigInt(before) } },
-        orderBy: { id: 'desc' },
-        take: limit + 1,
-      }),
-    );
-    return pageOf(rows, limit, (row) => String(row.id), viewOf);
+    const page = keyset(query, 'id', 'desc', DIGITS.transform(BigInt));
+    const rows = await this.database.as(actor, (tx) => tx.auditEntry.findMany(page.args));
+    return page.of(rows, viewOf);
   }
 
   /** Computes every hash again, in the database. A tenant's administrator may ask too: the answer names nobody. */

@@ -46,21 +46,16 @@ export function pageQuery({ first, after }: ConnectionArgs): PageQuery {
   return PageQuery.parse({ limit: first ?? undefined, cursor: after ?? undefined });
 }
 
-/** `cursorOf` gives the cursor after which the next page begins. */
-export function connection<V, T>(
+/** `key` is the field that the list is ordered by. Without `objectOf`, the nodes are the views themselves. */
+export function connection<Key extends string, V extends Record<Key, string>, T = V>(
   { items, nextCursor }: Page<V>,
-  cursorOf: (view: V) => string,
-  objectOf: (view: V) => T,
-): Connection<T> {
-  const edges = items.map((view) => ({ node: objectOf(view), cursor: cursorOf(view) }));
+  key: Key,
+  objectOf: (view: V) => T = (view) => view as unknown as T,
+): Connection<NoInfer<T>> {
+  const edges = items.map((view) => ({ node: objectOf(view), cursor: encodeCursor(view[key]) }));
   return {
     edges,
     nodes: edges.map(({ node }) => node),
     pageInfo: { hasNextPage: nextCursor !== null, endCursor: edges.at(-1)?.cursor ?? null },
   };
 }
-
-export const itself = <T>(view: T): T => view;
-export const byId = ({ id }: { id: string }) => encodeCursor(id);
-
-export const byName = ({ name }: { name: string }) => encodeCursor(name);

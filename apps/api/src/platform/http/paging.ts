@@ -17,12 +17,12 @@ export function encodeCursor(key: string): string {
 }
 
 /** The key after which the page begins; null at the start. */
-export function decodeCursor(cursor: string | undefined, key: z.ZodType<string> = z.string()): string | null {
+export function decodeCursor<Key = string>(cursor: string | undefined, key?: z.ZodType<Key>): Key | null {
   if (cursor === undefined || cursor === '') return null;
   try {
     const decoded: unknown = JSON.parse(Buffer.from(cursor, 'base64url').toString('utf8'));
     requireValidInput(decoded);
-    return z.tuple([key]).parse(decoded)[0];
+    return z.tuple([key ?? z.string()]).parse(decoded)[0] as Key;
   } catch {
     throw new DrvsError('InvalidInput', 'the cursor is not valid for this list', {
       field: 'cursor',
@@ -43,5 +43,29 @@ export function pageOf<Row, View>(
   return {
     items: items.map(view),
     nextCursor: rows.length > limit && last !== undefined ? encodeCursor(keyOf(last)) : null,
+  };
+}
+
+interface Keyset<Column extends string, Key> {
+  /** Arguments for `findMany`. A query with a filter of its own must include `where` in that filter. */
+  args: { where: Keyset<Column, Key>['where']; orderBy: Record<Column, 'asc' | 'desc'>; take: number };
+  where: Partial<Record<Column, { gt?: Key; lt?: Key }>>;
+  of<Row extends Record<Column, Key>, View>(rows: Row[], view: (row: Row) => View): Page<View>;
+}
+
+/** Keyset pagination over a unique column. `key` validates the value in the cursor. */
+export function keyset<Column extends string, Key = string>(
+  { limit, cursor }: PageQuery,
+  column: Column,
+  order: 'asc' | 'desc',
+  key?: z.ZodType<Key>,
+): Keyset<Column, Key> {
+  const from = decodeCursor(cursor, key);
+  const onColumn = <T>(value: T) => ({ [column]: value }) as Record<Column, T>;
+  const where = from === null ? {} : onColumn(order === 'asc' ? { gt: from } : { lt: from });
+  return {
+    args: { where, orderBy: onColumn(order), take: limit + 1 },
+    where,
+    of: (rows, view) => pageOf(rows, limit, (row) => String(row[column]), view),
   };
 }
