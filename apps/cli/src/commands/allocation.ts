@@ -13,7 +13,6 @@ import {
 } from '../quantities.js';
 import type { Shell } from '../shell.js';
 import { type LeaseOptions, leaseBody, renderLease } from './create.js';
-import { parseCsv } from './csv.js';
 import {
   addPlacementOptions,
   defaultDisk,
@@ -138,7 +137,8 @@ export function registerAllocation(program: Command, shell: Shell): void {
       'show the outcome without creating anything; each row is planned after the rows before it',
     )
     .action(async (file: string, options: { template: string; dryRun?: boolean }) => {
-      const rows = rowsOf(await readFile(file, 'utf8'), file);
+      const { parseCsv } = await import('./csv.js');
+      const rows = rowsOf(parseCsv(await readFile(file, 'utf8')), file);
       const answer = await shell.api.post('/templates/{template}/import', {
         template: options.template,
         body: { rows, dryRun: options.dryRun },
@@ -212,8 +212,7 @@ function hypothetical(options: PlacementOptions): Placement & { cpu: number; mem
 }
 
 /** A line of the file as the API takes it; columns are named as the options of `drvm create` are. */
-function rowsOf(text: string, file: string): Record<string, unknown>[] {
-  const [head, ...lines] = parseCsv(text);
+function rowsOf([head, ...lines]: string[][], file: string): Record<string, unknown>[] {
   if (!head?.includes('name'))
     throw usage(
       `${file} has no header row with a name column`,

@@ -1,33 +1,19 @@
+import { CsvError, parse } from 'csv-parse/sync';
 import { usage } from '../failure.js';
 
-/** RFC 4180: fields in quotes may hold commas, line ends and doubled quotes; empty lines are left out. */
+/** RFC 4180, and what editors make of it: a BOM, mixed line ends, short rows and stray quotes. Empty rows are left out. */
 export function parseCsv(text: string): string[][] {
-  const rows: string[][] = [];
-  let row: string[] = [];
-  let field = '';
-  let isQuoted = false;
-  const endField = () => {
-    row.push(field);
-    field = '';
-  };
-  const endRow = () => {
-    endField();
-    if (row.some((cell) => cell !== '')) rows.push(row);
-    row = [];
-  };
-  const source = text.replace(/^\uFEFF/, '');
-  for (let at = 0; at < source.length; at++) {
-    const letter = source[at] as string;
-    if (isQuoted) {
-      if (letter !== '"') field += letter;
-      else if (source[at + 1] === '"') field += source[++at];
-      else isQuoted = false;
-    } else if (letter === '"' && field === '') isQuoted = true;
-    else if (letter === ',') endField();
-    else if (letter === '\n') endRow();
-    else if (letter !== '\r') field += letter;
+  try {
+    return parse(text, {
+      bom: true,
+      record_delimiter: ['\r\n', '\n', '\r'],
+      relax_column_count: true,
+      relax_quotes: true,
+      trim: true,
+    }).filter((row) => row.some((cell) => cell !== ''));
+  } catch (error) {
+    if (!(error instanceof CsvError)) throw error;
+    if (error.code !== 'CSV_QUOTE_NOT_CLOSED') throw usage(`the CSV file is not valid: ${error.message}`);
+    throw usage('the CSV file has a quoted field without a closing quote');
   }
-  if (isQuoted) throw usage('the CSV file has a quoted field without a closing quote');
-  if (field !== '' || row.length > 0) endRow();
-  return rows;
 }
