@@ -1,4 +1,5 @@
 'use client';
+import type { TablerIcon } from '@tabler/icons-react';
 import { type KeyboardEvent, type ReactNode, useEffect } from 'react';
 import classes from './menu.module.css';
 import { type PopoverTargetProps, usePopover } from './use-popover';
@@ -53,14 +54,14 @@ export function Menu({
 
 /** @param isChosen of one of several, of which one holds; left out where it does something */
 export function MenuItem({
-  icon,
+  icon: ItemIcon,
   isChosen,
   isDanger = false,
   chosenIcon,
   children,
   ...rest
 }: {
-  icon?: ReactNode;
+  icon?: TablerIcon;
   isChosen?: boolean;
   isDanger?: boolean;
   chosenIcon?: ReactNode;
@@ -79,7 +80,7 @@ export function MenuItem({
       {...role}
       {...rest}
     >
-      {icon}
+      {ItemIcon && <ItemIcon size={16} aria-hidden />}
       <span className={classes.words}>{children}</span>
       {isChosen && chosenIcon}
     </button>

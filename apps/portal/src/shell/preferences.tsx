@@ -50,7 +50,7 @@ export function Preferences() {
       {SCHEMES.map(({ value, icon: Icon }) => (
         <MenuItem
           key={value}
-          icon={<Icon size={16} aria-hidden />}
+          icon={Icon}
           onClick={() => setColorScheme(value)}
           isChosen={value === colorScheme}
           chosenIcon={check}

@@ -98,10 +98,10 @@ export function Shell({ children }: { children: ReactNode }) {
                 {t(`roles.${viewer.role}`)}
                 {viewer.tenant && ` · ${viewer.tenant}`}
               </MenuLabel>
-              <MenuItem icon={<IconKey size={16} aria-hidden />} onClick={() => router.push('/account')}>
+              <MenuItem icon={IconKey} onClick={() => router.push('/account')}>
                 {t('account')}
               </MenuItem>
-              <MenuItem icon={<IconLogout size={16} aria-hidden />} onClick={signOut}>
+              <MenuItem icon={IconLogout} onClick={signOut}>
                 {t('signOut')}
               </MenuItem>
             </Menu>

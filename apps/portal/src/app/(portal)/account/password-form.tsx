@@ -1,10 +1,11 @@
 'use client';
-import { Button, PasswordInput, Stack, Text } from '@mantine/core';
+import { Button, PasswordInput, Text } from '@mantine/core';
 import { useTranslations } from 'next-intl';
-import { type FormEvent, useState } from 'react';
+import { useState } from 'react';
 import { useMutation } from 'urql';
 import { leaveFor } from '@/graphql/addresses';
 import { ChangeUserMutation } from '@/graphql/departments';
+import { Form } from '@/parts/form';
 import { Refusal } from '@/parts/refusal';
 import { Section } from '@/parts/section';
 import { useViewer } from '@/session/session';
@@ -17,44 +18,41 @@ export function PasswordForm() {
   const [present, setPresent] = useState('');
   const [next, setNext] = useState('');
   const [{ error, fetching }, change] = useMutation(ChangeUserMutation);
-  const submit = async (event: FormEvent) => {
-    event.preventDefault();
+  const submit = async () => {
     const answer = await change({ name, input: { password: next, currentPassword: present } });
     if (!answer.error) leaveFor('/login');
   };
   const seen = { visibilityToggleButtonProps: { 'aria-label': tLogin('showPassword') } };
   return (
     <Section title={t('password')}>
-      <form onSubmit={submit}>
-        <Stack maw={420} align="stretch">
-          {/* Password managers keep the new one under this name. */}
-          <input type="text" autoComplete="username" value={name} readOnly hidden />
-          <PasswordInput
-            label={t('presentPassword')}
-            value={present}
-            onChange={(event) => setPresent(event.currentTarget.value)}
-            autoComplete="current-password"
-            required
-            {...seen}
-          />
-          <PasswordInput
-            label={t('newPassword')}
-            description={t('newPasswordHint')}
-            value={next}
-            onChange={(event) => setNext(event.currentTarget.value)}
-            autoComplete="new-password"
-            required
-            {...seen}
-          />
-          <Text size="sm" c="dimmed">
-            {t('passwordWhat')}
-          </Text>
-          <Refusal error={error} />
-          <Button type="submit" loading={fetching} style={{ alignSelf: 'start' }}>
-            {t('changePassword')}
-          </Button>
-        </Stack>
-      </form>
+      <Form onSubmit={submit} maw={420} align="stretch">
+        {/* Password managers keep the new one under this name. */}
+        <input type="text" autoComplete="username" value={name} readOnly hidden />
+        <PasswordInput
+          label={t('presentPassword')}
+          value={present}
+          onChange={(event) => setPresent(event.currentTarget.value)}
+          autoComplete="current-password"
+          required
+          {...seen}
+        />
+        <PasswordInput
+          label={t('newPassword')}
+          description={t('newPasswordHint')}
+          value={next}
+          onChange={(event) => setNext(event.currentTarget.value)}
+          autoComplete="new-password"
+          required
+          {...seen}
+        />
+        <Text size="sm" c="dimmed">
+          {t('passwordWhat')}
+        </Text>
+        <Refusal error={error} />
+        <Button type="submit" loading={fetching} style={{ alignSelf: 'start' }}>
+          {t('changePassword')}
+        </Button>
+      </Form>
     </Section>
   );
 }

@@ -1,12 +1,12 @@
 'use client';
-import { NativeSelect, Stack, TextInput } from '@mantine/core';
+import { NativeSelect, TextInput } from '@mantine/core';
 import { useTranslations } from 'next-intl';
-import { type FormEvent, useState } from 'react';
+import { useState } from 'react';
 import { useMutation, useQuery } from 'urql';
 import { CreateTokenMutation } from '@/graphql/account';
 import { QuotasQuery } from '@/graphql/departments';
 import { Dialog } from '@/parts/dialog';
-import { FormEnd } from '@/parts/form-end';
+import { Form, FormEnd } from '@/parts/form';
 import { type Rights, RoleFields } from '@/parts/role-fields';
 import { ShownOnce } from '@/parts/shown-once';
 import { mayManageDrvms, useViewer } from '@/session/session';
@@ -24,8 +24,7 @@ export function TokenDialog({ onClose, onDone }: { onClose: () => void; onDone: 
   const [life, setLife] = useState<string>(LIVES[0]);
   const [rights, setRights] = useState<Rights>({ tenant: viewer.tenant ?? null, role: viewer.role });
   const [{ data, error, fetching }, create] = useMutation(CreateTokenMutation);
-  const submit = async (event: FormEvent) => {
-    event.preventDefault();
+  const submit = async () => {
     const expiresInDays = life === '' ? null : Number(life);
     const answer = await create({ name: name.trim(), expiresInDays, ...rights });
     if (!answer.error) onDone();
@@ -40,36 +39,34 @@ export function TokenDialog({ onClose, onDone }: { onClose: () => void; onDone: 
           onDone={onClose}
         />
       ) : (
-        <form onSubmit={submit}>
-          <Stack>
-            <TextInput
-              label={t('name')}
-              description={t('tokenNameHint')}
-              required
-              maxLength={100}
-              value={name}
-              onChange={(event) => setName(event.currentTarget.value)}
-              data-autofocus
+        <Form onSubmit={submit}>
+          <TextInput
+            label={t('name')}
+            description={t('tokenNameHint')}
+            required
+            maxLength={100}
+            value={name}
+            onChange={(event) => setName(event.currentTarget.value)}
+            data-autofocus
+          />
+          {mayChoose && (
+            <RoleFields
+              departments={(known?.tenants.nodes ?? []).map((department) => department.name)}
+              rights={rights}
+              onChange={setRights}
             />
-            {mayChoose && (
-              <RoleFields
-                departments={(known?.tenants.nodes ?? []).map((department) => department.name)}
-                rights={rights}
-                onChange={setRights}
-              />
-            )}
-            <NativeSelect
-              label={t('expires')}
-              data={LIVES.map((value) => ({
-                value,
-                label: value === '' ? t('noEnd') : t('inDays', { days: Number(value) }),
-              }))}
-              value={life}
-              onChange={(event) => setLife(event.currentTarget.value)}
-            />
-            <FormEnd error={error} does={t('makeToken')} isSending={fetching} onClose={onClose} />
-          </Stack>
-        </form>
+          )}
+          <NativeSelect
+            label={t('expires')}
+            data={LIVES.map((value) => ({
+              value,
+              label: value === '' ? t('noEnd') : t('inDays', { days: Number(value) }),
+            }))}
+            value={life}
+            onChange={(event) => setLife(event.currentTarget.value)}
+          />
+          <FormEnd error={error} does={t('makeToken')} isSending={fetching} onClose={onClose} />
+        </Form>
       )}
     </Dialog>
   );

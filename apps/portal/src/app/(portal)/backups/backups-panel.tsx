@@ -178,7 +178,7 @@ function BackupRow({ backup, onAction }: { backup: Backup; onAction: ((action: A
                 <MenuItem
                   key={action}
                   isDanger={action === 'delete'}
-                  icon={<Icon size={16} aria-hidden />}
+                  icon={Icon}
                   onClick={() => onAction(action)}
                 >
                   {t(action)}

@@ -1,10 +1,10 @@
 'use client';
-import { Stack, Text, TextInput, type TextInputProps } from '@mantine/core';
+import { Text, TextInput, type TextInputProps } from '@mantine/core';
 import { useTranslations } from 'next-intl';
-import { type FormEvent, useState } from 'react';
+import { useState } from 'react';
 import type { CombinedError } from 'urql';
 import { Dialog } from '@/parts/dialog';
-import { FormEnd } from '@/parts/form-end';
+import { Form, FormEnd } from '@/parts/form';
 
 /** A form of text fields, labelled by `backups.fields`. `act` gets those that are not empty. */
 export function FieldsDialog({
@@ -25,9 +25,8 @@ export function FieldsDialog({
   const t = useTranslations('backups');
   const [isSending, setSending] = useState(false);
   const [error, setError] = useState<CombinedError>();
-  const submit = async (event: FormEvent<HTMLFormElement>) => {
-    event.preventDefault();
-    const filled = [...new FormData(event.currentTarget)].filter(([, value]) => value !== '');
+  const submit = async (form: HTMLFormElement) => {
+    const filled = [...new FormData(form)].filter(([, value]) => value !== '');
     setSending(true);
     const result = await act(Object.fromEntries(filled) as Record<string, string>);
     setSending(false);
@@ -36,21 +35,19 @@ export function FieldsDialog({
   };
   return (
     <Dialog title={title} onClose={onClose}>
-      <form onSubmit={submit}>
-        <Stack>
-          <Text size="sm">{what}</Text>
-          {Object.entries(fields).map(([name, props], index) => (
-            <TextInput
-              key={name}
-              name={name}
-              label={t(`fields.${name}`)}
-              data-autofocus={index === 0 || undefined}
-              {...props}
-            />
-          ))}
-          <FormEnd error={error} does={does} isSending={isSending} onClose={onClose} />
-        </Stack>
-      </form>
+      <Form onSubmit={submit}>
+        <Text size="sm">{what}</Text>
+        {Object.entries(fields).map(([name, props], index) => (
+          <TextInput
+            key={name}
+            name={name}
+            label={t(`fields.${name}`)}
+            data-autofocus={index === 0 || undefined}
+            {...props}
+          />
+        ))}
+        <FormEnd error={error} does={does} isSending={isSending} onClose={onClose} />
+      </Form>
     </Dialog>
   );
 }

@@ -1,11 +1,12 @@
 'use client';
-import { Button, Group, NativeSelect, Stack, Text, Textarea } from '@mantine/core';
+import { NativeSelect, Text, Textarea } from '@mantine/core';
 import { useTranslations } from 'next-intl';
-import { type FormEvent, useState } from 'react';
+import { useState } from 'react';
 import { useMutation } from 'urql';
 import { RequestQuotaMutation } from '@/graphql/quota-requests';
 import { METRICS } from '@/parts/amounts';
 import { Dialog } from '@/parts/dialog';
+import { DialogButtons, Form } from '@/parts/form';
 import { notifyDone } from '@/parts/notify';
 import { Refusal } from '@/parts/refusal';
 import { AmountFields, NOTHING_TYPED } from './amount-fields';
@@ -27,8 +28,7 @@ export function AskQuotaDialog({
   const [reason, setReason] = useState('');
   const [{ fetching, error }, ask] = useMutation(RequestQuotaMutation);
   const isWhole = reason.trim() !== '' && METRICS.some((metric) => Number(typed[metric]) > 0);
-  const submit = async (event: FormEvent) => {
-    event.preventDefault();
+  const submit = async () => {
     const more = {
       cpu: Number(typed.cpu),
       memoryMiB: Number(typed.memoryMiB),
@@ -42,39 +42,32 @@ export function AskQuotaDialog({
   };
   return (
     <Dialog onClose={onClose} title={t('ask')}>
-      <form onSubmit={submit}>
-        <Stack>
-          <Text size="sm">{t('askHint')}</Text>
-          {departments.length > 1 && (
-            <NativeSelect
-              label={t('department')}
-              data={[...departments]}
-              value={tenant}
-              onChange={(change) => setTenant(change.currentTarget.value)}
-            />
-          )}
-          <AmountFields typed={typed} onType={setTyped} />
-          <Textarea
-            label={t('reason')}
-            description={t('reasonHint')}
-            required
-            autosize
-            minRows={2}
-            maxLength={1000}
-            value={reason}
-            onChange={(change) => setReason(change.currentTarget.value)}
+      <Form onSubmit={submit}>
+        <Text size="sm">{t('askHint')}</Text>
+        {departments.length > 1 && (
+          <NativeSelect
+            label={t('department')}
+            data={[...departments]}
+            value={tenant}
+            onChange={(change) => setTenant(change.currentTarget.value)}
           />
-          <Refusal error={error} />
-          <Group justify="flex-end">
-            <Button variant="default" onClick={onClose}>
-              {t('cancel')}
-            </Button>
-            <Button type="submit" loading={fetching} disabled={!isWhole}>
-              {t('ask')}
-            </Button>
-          </Group>
-        </Stack>
-      </form>
+        )}
+        <AmountFields typed={typed} onType={setTyped} />
+        <Textarea
+          label={t('reason')}
+          description={t('reasonHint')}
+          required
+          autosize
+          minRows={2}
+          maxLength={1000}
+          value={reason}
+          onChange={(change) => setReason(change.currentTarget.value)}
+        />
+        <Refusal error={error} />
+        <DialogButtons onClose={onClose} type="submit" loading={fetching} disabled={!isWhole}>
+          {t('ask')}
+        </DialogButtons>
+      </Form>
     </Dialog>
   );
 }

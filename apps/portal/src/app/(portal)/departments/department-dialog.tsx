@@ -1,12 +1,12 @@
 'use client';
-import { Stack, Text, TextInput } from '@mantine/core';
+import { Text, TextInput } from '@mantine/core';
 import { useTranslations } from 'next-intl';
-import { type FormEvent, useState } from 'react';
+import { useState } from 'react';
 import { useMutation } from 'urql';
 import type { DepartmentFieldsFragment } from '@/gen/graphql';
 import { CreateDepartmentMutation, SetQuotaMutation } from '@/graphql/departments';
 import { Dialog } from '@/parts/dialog';
-import { FormEnd } from '@/parts/form-end';
+import { Form, FormEnd } from '@/parts/form';
 import { notifyDone } from '@/parts/notify';
 import { AmountFields, type TypedAmounts } from './amount-fields';
 
@@ -31,8 +31,7 @@ export function DepartmentDialog({
   });
   const [creating, create] = useMutation(CreateDepartmentMutation);
   const [changing, change] = useMutation(SetQuotaMutation);
-  const submit = async (event: FormEvent) => {
-    event.preventDefault();
+  const submit = async () => {
     const quota = {
       cpu: orNull(typed.cpu),
       memoryMiB: orNull(typed.memoryMiB),
@@ -48,28 +47,26 @@ export function DepartmentDialog({
   };
   return (
     <Dialog onClose={onClose} title={department ? t('quotaOf', { name }) : t('create')}>
-      <form onSubmit={submit}>
-        <Stack>
-          {!department && (
-            <TextInput
-              label={t('name')}
-              description={t('nameHint')}
-              required
-              value={name}
-              onChange={(change) => setName(change.currentTarget.value)}
-              data-autofocus
-            />
-          )}
-          <Text size="sm">{t('quotaHint')}</Text>
-          <AmountFields typed={typed} onType={setTyped} />
-          <FormEnd
-            error={creating.error ?? changing.error}
-            does={t(department ? 'changeQuota' : 'create')}
-            isSending={creating.fetching || changing.fetching}
-            onClose={onClose}
+      <Form onSubmit={submit}>
+        {!department && (
+          <TextInput
+            label={t('name')}
+            description={t('nameHint')}
+            required
+            value={name}
+            onChange={(change) => setName(change.currentTarget.value)}
+            data-autofocus
           />
-        </Stack>
-      </form>
+        )}
+        <Text size="sm">{t('quotaHint')}</Text>
+        <AmountFields typed={typed} onType={setTyped} />
+        <FormEnd
+          error={creating.error ?? changing.error}
+          does={t(department ? 'changeQuota' : 'create')}
+          isSending={creating.fetching || changing.fetching}
+          onClose={onClose}
+        />
+      </Form>
     </Dialog>
   );
 }

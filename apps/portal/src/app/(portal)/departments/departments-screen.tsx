@@ -133,14 +133,14 @@ export function DepartmentsScreen() {
                     <ViewAsButton tenant={department.name} />
                     <RowMenu label={t('actionsOf', { name: department.name })}>
                       <MenuItem
-                        icon={<IconPencil size={16} aria-hidden />}
+                        icon={IconPencil}
                         onClick={() => setAsked({ about: 'department', department })}
                       >
                         {t('changeQuota')}
                       </MenuItem>
                       <MenuItem
                         isDanger
-                        icon={<IconTrash size={16} aria-hidden />}
+                        icon={IconTrash}
                         onClick={() => setAsked({ about: 'remove-department', department })}
                       >
                         {t('remove')}
@@ -230,13 +230,13 @@ function PersonMenu({
   const t = useTranslations('departments');
   return (
     <RowMenu label={t('actionsOf', { name })}>
-      <MenuItem icon={<IconShield size={16} aria-hidden />} onClick={() => onAsked('role')}>
+      <MenuItem icon={IconShield} onClick={() => onAsked('role')}>
         {t('changeRole')}
       </MenuItem>
-      <MenuItem icon={<IconKey size={16} aria-hidden />} onClick={() => onAsked('password')}>
+      <MenuItem icon={IconKey} onClick={() => onAsked('password')}>
         {t('newPassword')}
       </MenuItem>
-      <MenuItem isDanger icon={<IconTrash size={16} aria-hidden />} onClick={() => onAsked('remove-user')}>
+      <MenuItem isDanger icon={IconTrash} onClick={() => onAsked('remove-user')}>
         {t('remove')}
       </MenuItem>
     </RowMenu>

@@ -1,10 +1,11 @@
 'use client';
-import { Button, Group, Stack, Text } from '@mantine/core';
+import { Stack, Text } from '@mantine/core';
 import { useTranslations } from 'next-intl';
 import { useState } from 'react';
 import { useMutation } from 'urql';
 import { ChangeUserMutation } from '@/graphql/departments';
 import { Dialog } from '@/parts/dialog';
+import { DialogButtons } from '@/parts/form';
 import { Refusal } from '@/parts/refusal';
 import { ShownOnce } from '@/parts/shown-once';
 
@@ -34,14 +35,9 @@ export function PasswordDialog({ name, onClose }: { name: string; onClose: () =>
         <Stack>
           <Text size="sm">{t('newPasswordWhat')}</Text>
           <Refusal error={error} />
-          <Group justify="flex-end">
-            <Button variant="default" onClick={onClose}>
-              {t('cancel')}
-            </Button>
-            <Button onClick={make} loading={fetching} data-autofocus>
-              {t('newPassword')}
-            </Button>
-          </Group>
+          <DialogButtons onClose={onClose} onClick={make} loading={fetching} data-autofocus>
+            {t('newPassword')}
+          </DialogButtons>
         </Stack>
       )}
     </Dialog>

@@ -1,11 +1,11 @@
 'use client';
-import { Stack, Text } from '@mantine/core';
+import { Text } from '@mantine/core';
 import { useTranslations } from 'next-intl';
-import { type FormEvent, useState } from 'react';
+import { useState } from 'react';
 import { useMutation } from 'urql';
 import { ChangeUserMutation } from '@/graphql/departments';
 import { Dialog } from '@/parts/dialog';
-import { FormEnd } from '@/parts/form-end';
+import { Form, FormEnd } from '@/parts/form';
 import { type Rights, RoleFields } from '@/parts/role-fields';
 
 /** Other rights for a person. Sessions and tokens of the old ones end. */
@@ -23,20 +23,17 @@ export function RoleDialog({
   const t = useTranslations('departments');
   const [rights, setRights] = useState<Rights>({ tenant: person.tenant, role: person.role });
   const [{ error, fetching }, change] = useMutation(ChangeUserMutation);
-  const submit = async (event: FormEvent) => {
-    event.preventDefault();
+  const submit = async () => {
     const answer = await change({ name: person.name, input: rights });
     if (!answer.error) onDone();
   };
   return (
     <Dialog onClose={onClose} title={t('changeRoleOf', { name: person.name })}>
-      <form onSubmit={submit}>
-        <Stack>
-          <RoleFields departments={departments} rights={rights} onChange={setRights} />
-          <Text size="sm">{t('changeRoleWhat')}</Text>
-          <FormEnd error={error} does={t('changeRole')} isSending={fetching} onClose={onClose} />
-        </Stack>
-      </form>
+      <Form onSubmit={submit}>
+        <RoleFields departments={departments} rights={rights} onChange={setRights} />
+        <Text size="sm">{t('changeRoleWhat')}</Text>
+        <FormEnd error={error} does={t('changeRole')} isSending={fetching} onClose={onClose} />
+      </Form>
     </Dialog>
   );
 }

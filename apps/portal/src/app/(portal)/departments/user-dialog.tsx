@@ -1,11 +1,11 @@
 'use client';
-import { Stack, TextInput } from '@mantine/core';
+import { TextInput } from '@mantine/core';
 import { useTranslations } from 'next-intl';
-import { type FormEvent, useState } from 'react';
+import { useState } from 'react';
 import { useMutation } from 'urql';
 import { CreateUserMutation } from '@/graphql/departments';
 import { Dialog } from '@/parts/dialog';
-import { FormEnd } from '@/parts/form-end';
+import { Form, FormEnd } from '@/parts/form';
 import { type Rights, RoleFields } from '@/parts/role-fields';
 import { ShownOnce } from '@/parts/shown-once';
 import { useViewer } from '@/session/session';
@@ -28,8 +28,7 @@ export function UserDialog({
     return { tenant, role: tenant === null ? 'auditor' : 'member' };
   });
   const [{ data, error, fetching }, create] = useMutation(CreateUserMutation);
-  const submit = async (event: FormEvent) => {
-    event.preventDefault();
+  const submit = async () => {
     const answer = await create({ input: { name: name.trim(), ...rights } });
     if (!answer.error) onDone();
   };
@@ -43,19 +42,17 @@ export function UserDialog({
           onDone={onClose}
         />
       ) : (
-        <form onSubmit={submit}>
-          <Stack>
-            <TextInput
-              label={t('name')}
-              required
-              value={name}
-              onChange={(change) => setName(change.currentTarget.value)}
-              data-autofocus
-            />
-            <RoleFields departments={departments} rights={rights} onChange={setRights} />
-            <FormEnd error={error} does={t('createUser')} isSending={fetching} onClose={onClose} />
-          </Stack>
-        </form>
+        <Form onSubmit={submit}>
+          <TextInput
+            label={t('name')}
+            required
+            value={name}
+            onChange={(change) => setName(change.currentTarget.value)}
+            data-autofocus
+          />
+          <RoleFields departments={departments} rights={rights} onChange={setRights} />
+          <FormEnd error={error} does={t('createUser')} isSending={fetching} onClose={onClose} />
+        </Form>
       )}
     </Dialog>
   );

@@ -1,10 +1,11 @@
 'use client';
-import { Button, Checkbox, Group, NativeSelect, Radio, Stack, Text } from '@mantine/core';
+import { Checkbox, Group, NativeSelect, Radio, Stack, Text } from '@mantine/core';
 import { useTranslations } from 'next-intl';
 import { useState } from 'react';
 import { useMutation } from 'urql';
 import { MaintainNodesMutation } from '@/graphql/plans';
 import { Dialog } from '@/parts/dialog';
+import { DialogButtons } from '@/parts/form';
 import { Trouble } from '@/parts/trouble';
 
 const WORKS = ['wait', 'power-cycle', 'none'] as const;
@@ -63,14 +64,9 @@ export function MaintenanceDialog({ nodes, onClose }: { nodes: readonly string[]
           onChange={(event) => setAtOnce(Number(event.currentTarget.value))}
         />
         {error && <Trouble error={error} />}
-        <Group justify="flex-end">
-          <Button variant="default" onClick={onClose}>
-            {t('cancel')}
-          </Button>
-          <Button onClick={begin} loading={fetching} disabled={chosen.length === 0}>
-            {t('begin', { count: chosen.length })}
-          </Button>
-        </Group>
+        <DialogButtons onClose={onClose} onClick={begin} loading={fetching} disabled={chosen.length === 0}>
+          {t('begin', { count: chosen.length })}
+        </DialogButtons>
       </Stack>
     </Dialog>
   );

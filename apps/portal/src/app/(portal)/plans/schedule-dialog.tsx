@@ -1,10 +1,10 @@
-import { NativeSelect, SimpleGrid, Stack, TextInput } from '@mantine/core';
+import { NativeSelect, SimpleGrid, TextInput } from '@mantine/core';
 import { useTranslations } from 'next-intl';
-import { type FormEvent, useState } from 'react';
+import { useState } from 'react';
 import { useMutation } from 'urql';
 import { CreateScheduleMutation } from '@/graphql/schedules';
 import { Dialog } from '@/parts/dialog';
-import { FormEnd } from '@/parts/form-end';
+import { Form, FormEnd } from '@/parts/form';
 
 const KINDS = ['consolidate', 'balance', 'reallocate', 'drain', 'restore'] as const;
 const OF_A_NODE: readonly string[] = ['drain', 'restore'];
@@ -37,77 +37,74 @@ export function ScheduleDialog({
   const [timeZone, setTimeZone] = useState(() => Intl.DateTimeFormat().resolvedOptions().timeZone);
   const [missed, setMissed] = useState('skip');
   const [{ error, fetching }, create] = useMutation(CreateScheduleMutation);
-  const submit = async (event: FormEvent) => {
-    event.preventDefault();
+  const submit = async () => {
     const plan = { kind, node: OF_A_NODE.includes(kind) ? node : null };
     const answer = await create({ input: { name: name.trim(), cron, timeZone, missed, plan } });
     if (!answer.error) onDone();
   };
   return (
     <Dialog onClose={onClose} title={t('create')} size="lg">
-      <form onSubmit={submit}>
-        <Stack>
-          <TextInput
-            label={t('name')}
-            description={t('nameHint')}
-            required
-            value={name}
-            onChange={(event) => setName(event.currentTarget.value)}
-            data-autofocus
+      <Form onSubmit={submit}>
+        <TextInput
+          label={t('name')}
+          description={t('nameHint')}
+          required
+          value={name}
+          onChange={(event) => setName(event.currentTarget.value)}
+          data-autofocus
+        />
+        <SimpleGrid cols={{ base: 1, xs: 2 }}>
+          <NativeSelect
+            label={t('plan')}
+            data={KINDS.map((value) => ({ value, label: tPlans(`kinds.${value}`) }))}
+            value={kind}
+            onChange={(event) => setKind(event.currentTarget.value)}
           />
-          <SimpleGrid cols={{ base: 1, xs: 2 }}>
+          {OF_A_NODE.includes(kind) && (
             <NativeSelect
-              label={t('plan')}
-              data={KINDS.map((value) => ({ value, label: tPlans(`kinds.${value}`) }))}
-              value={kind}
-              onChange={(event) => setKind(event.currentTarget.value)}
-            />
-            {OF_A_NODE.includes(kind) && (
-              <NativeSelect
-                label={t('node')}
-                data={[...nodes]}
-                value={node}
-                onChange={(event) => setNode(event.currentTarget.value)}
-              />
-            )}
-          </SimpleGrid>
-          <SimpleGrid cols={{ base: 1, xs: 2 }}>
-            <NativeSelect
-              label={t('when')}
-              data={[...Object.keys(TIMES), OWN].map((value) => ({ value, label: t(`times.${value}`) }))}
-              value={time}
-              onChange={(event) => {
-                const chosen = event.currentTarget.value;
-                setTime(chosen);
-                if (chosen in TIMES) setCron(TIMES[chosen as keyof typeof TIMES]);
-              }}
-            />
-            <TextInput
-              label={t('timeZone')}
-              required
-              value={timeZone}
-              onChange={(event) => setTimeZone(event.currentTarget.value)}
-            />
-          </SimpleGrid>
-          {time === OWN && (
-            <TextInput
-              label={t('cron')}
-              description={t('cronHint')}
-              required
-              ff="monospace"
-              value={cron}
-              onChange={(event) => setCron(event.currentTarget.value)}
+              label={t('node')}
+              data={[...nodes]}
+              value={node}
+              onChange={(event) => setNode(event.currentTarget.value)}
             />
           )}
+        </SimpleGrid>
+        <SimpleGrid cols={{ base: 1, xs: 2 }}>
           <NativeSelect
-            label={t('missed')}
-            data={['skip', 'run-once'].map((value) => ({ value, label: t(`missedRules.${value}`) }))}
-            value={missed}
-            onChange={(event) => setMissed(event.currentTarget.value)}
+            label={t('when')}
+            data={[...Object.keys(TIMES), OWN].map((value) => ({ value, label: t(`times.${value}`) }))}
+            value={time}
+            onChange={(event) => {
+              const chosen = event.currentTarget.value;
+              setTime(chosen);
+              if (chosen in TIMES) setCron(TIMES[chosen as keyof typeof TIMES]);
+            }}
           />
-          <FormEnd error={error} does={t('create')} isSending={fetching} onClose={onClose} />
-        </Stack>
-      </form>
+          <TextInput
+            label={t('timeZone')}
+            required
+            value={timeZone}
+            onChange={(event) => setTimeZone(event.currentTarget.value)}
+          />
+        </SimpleGrid>
+        {time === OWN && (
+          <TextInput
+            label={t('cron')}
+            description={t('cronHint')}
+            required
+            ff="monospace"
+            value={cron}
+            onChange={(event) => setCron(event.currentTarget.value)}
+          />
+        )}
+        <NativeSelect
+          label={t('missed')}
+          data={['skip', 'run-once'].map((value) => ({ value, label: t(`missedRules.${value}`) }))}
+          value={missed}
+          onChange={(event) => setMissed(event.currentTarget.value)}
+        />
+        <FormEnd error={error} does={t('create')} isSending={fetching} onClose={onClose} />
+      </Form>
     </Dialog>
   );
 }

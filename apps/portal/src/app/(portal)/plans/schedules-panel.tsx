@@ -107,19 +107,13 @@ export function SchedulesPanel({ nodes }: { nodes: readonly string[] }) {
                   <td>
                     <RowMenu label={t('actionsOf', { name })}>
                       <MenuItem
-                        icon={<IconPlayerSkipForward size={16} aria-hidden />}
+                        icon={IconPlayerSkipForward}
                         onClick={() => tell(run({ name }), t('ran', { name }))}
                       >
                         {t('run')}
                       </MenuItem>
                       <MenuItem
-                        icon={
-                          enabled ? (
-                            <IconPlayerPause size={16} aria-hidden />
-                          ) : (
-                            <IconPlayerPlay size={16} aria-hidden />
-                          )
-                        }
+                        icon={enabled ? IconPlayerPause : IconPlayerPlay}
                         onClick={() =>
                           tell(
                             change({ name, input: { enabled: !enabled } }),
@@ -129,11 +123,7 @@ export function SchedulesPanel({ nodes }: { nodes: readonly string[] }) {
                       >
                         {t(enabled ? 'stop' : 'start')}
                       </MenuItem>
-                      <MenuItem
-                        isDanger
-                        icon={<IconTrash size={16} aria-hidden />}
-                        onClick={() => setRemoved(schedule)}
-                      >
+                      <MenuItem isDanger icon={IconTrash} onClick={() => setRemoved(schedule)}>
                         {t('remove')}
                       </MenuItem>
                     </RowMenu>

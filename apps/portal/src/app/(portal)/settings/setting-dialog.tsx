@@ -1,10 +1,11 @@
 'use client';
-import { Button, Group, Stack, Text } from '@mantine/core';
+import { Button, Group, Text } from '@mantine/core';
 import { useTranslations } from 'next-intl';
-import { type FormEvent, useState } from 'react';
+import { useState } from 'react';
 import { useMutation } from 'urql';
 import { SetSettingMutation, UnsetSettingMutation } from '@/graphql/settings';
 import { Dialog } from '@/parts/dialog';
+import { Form } from '@/parts/form';
 import { Refusal } from '@/parts/refusal';
 import type { Setting } from './kinds';
 import { SettingFields } from './setting-fields';
@@ -29,8 +30,7 @@ export function SettingDialog({
   const [typed, setTyped] = useState(setting);
   const [keeping, set] = useMutation(SetSettingMutation);
   const [unsetting, unset] = useMutation(UnsetSettingMutation);
-  const submit = async (event: FormEvent) => {
-    event.preventDefault();
+  const submit = async () => {
     const answer = await set({ key: name, value: JSON.stringify(typed.value) });
     if (!answer.error) onDone();
   };
@@ -40,32 +40,30 @@ export function SettingDialog({
   };
   return (
     <Dialog onClose={onClose} title={about}>
-      <form onSubmit={submit}>
-        <Stack>
-          <Text size="xs" c="dimmed" ff="monospace">
-            {name}
-          </Text>
-          <SettingFields setting={typed} onChange={setTyped} />
-          <Refusal error={keeping.error ?? unsetting.error} />
-          <Group justify="space-between">
-            {isDefault ? (
-              <span />
-            ) : (
-              <Button variant="subtle" color="gray" onClick={reset} loading={unsetting.fetching}>
-                {t('reset')}
-              </Button>
-            )}
-            <Group>
-              <Button variant="default" onClick={onClose}>
-                {t('cancel')}
-              </Button>
-              <Button type="submit" loading={keeping.fetching}>
-                {t('keep')}
-              </Button>
-            </Group>
+      <Form onSubmit={submit}>
+        <Text size="xs" c="dimmed" ff="monospace">
+          {name}
+        </Text>
+        <SettingFields setting={typed} onChange={setTyped} />
+        <Refusal error={keeping.error ?? unsetting.error} />
+        <Group justify="space-between">
+          {isDefault ? (
+            <span />
+          ) : (
+            <Button variant="subtle" color="gray" onClick={reset} loading={unsetting.fetching}>
+              {t('reset')}
+            </Button>
+          )}
+          <Group>
+            <Button variant="default" onClick={onClose}>
+              {t('cancel')}
+            </Button>
+            <Button type="submit" loading={keeping.fetching}>
+              {t('keep')}
+            </Button>
           </Group>
-        </Stack>
-      </form>
+        </Group>
+      </Form>
     </Dialog>
   );
 }

@@ -1,10 +1,10 @@
 import { Checkbox, NativeSelect, NumberInput, SimpleGrid, Stack, Text, TextInput } from '@mantine/core';
 import { useTranslations } from 'next-intl';
-import { type FormEvent, useState } from 'react';
+import { useState } from 'react';
 import { useMutation } from 'urql';
 import { ChangeAlertRuleMutation, CreateAlertRuleMutation } from '@/graphql/alert-rules';
 import { Dialog } from '@/parts/dialog';
-import { FormEnd } from '@/parts/form-end';
+import { Form, FormEnd } from '@/parts/form';
 import { useViewer } from '@/session/session';
 import { useMetricWords } from '../use-metric-words';
 import type { Rule, Webhook } from './rules-panel';
@@ -54,8 +54,7 @@ export function RuleDialog({
   const type = (some: Partial<typeof typed>) => setTyped((before) => ({ ...before, ...some }));
   const [creating, create] = useMutation(CreateAlertRuleMutation);
   const [changing, change] = useMutation(ChangeAlertRuleMutation);
-  const submit = async (event: FormEvent) => {
-    event.preventDefault();
+  const submit = async () => {
     const { name, metric, comparison, severity } = typed;
     const input = {
       threshold: Number(typed.threshold),
@@ -74,92 +73,90 @@ export function RuleDialog({
   const own = webhooks.filter((each) => each.tenant === (rule ? rule.tenant : viewer.tenant));
   return (
     <Dialog onClose={onClose} title={rule ? t('changeOf', { name: rule.name }) : t('create')} size="lg">
-      <form onSubmit={submit}>
-        <Stack>
-          {!rule && (
-            <SimpleGrid cols={{ base: 1, xs: 2 }} className="fields">
-              <TextInput
-                label={t('name')}
-                required
-                value={typed.name}
-                onChange={(event) => type({ name: event.currentTarget.value })}
-                data-autofocus
-              />
-              <NativeSelect
-                label={t('metric')}
-                data={metrics.map((value) => ({ value, label: metricWords(value) }))}
-                value={typed.metric}
-                onChange={(event) => type({ metric: event.currentTarget.value })}
-              />
-            </SimpleGrid>
-          )}
-          <SimpleGrid cols={{ base: 1, xs: 3 }} className="fields">
-            {rule ? (
-              <Text size="sm" style={{ alignSelf: 'end' }}>
-                {metricWords(rule.metric)}
-              </Text>
-            ) : (
-              <NativeSelect
-                label={t('comparison')}
-                data={['above', 'below'].map((value) => ({ value, label: t(`comparisons.${value}`) }))}
-                value={typed.comparison}
-                onChange={(event) => type({ comparison: event.currentTarget.value })}
-              />
-            )}
-            <NumberInput
-              label={t('threshold')}
-              required
-              value={typed.threshold}
-              onChange={(threshold) => type({ threshold })}
-            />
-            <NumberInput
-              label={t('clears')}
-              placeholder={String(typed.threshold)}
-              value={typed.clearThreshold}
-              onChange={(clearThreshold) => type({ clearThreshold })}
-            />
-          </SimpleGrid>
+      <Form onSubmit={submit}>
+        {!rule && (
           <SimpleGrid cols={{ base: 1, xs: 2 }} className="fields">
-            <NumberInput
-              label={t('minutes')}
-              min={0}
-              value={typed.minutes}
-              onChange={(minutes) => type({ minutes })}
+            <TextInput
+              label={t('name')}
+              required
+              value={typed.name}
+              onChange={(event) => type({ name: event.currentTarget.value })}
+              data-autofocus
             />
             <NativeSelect
-              label={t('severity')}
-              data={SEVERITIES.map((value) => ({ value, label: tAlerts(`severities.${value}`) }))}
-              value={typed.severity}
-              onChange={(event) => type({ severity: event.currentTarget.value })}
+              label={t('metric')}
+              data={metrics.map((value) => ({ value, label: metricWords(value) }))}
+              value={typed.metric}
+              onChange={(event) => type({ metric: event.currentTarget.value })}
             />
           </SimpleGrid>
-          <TextInput
-            label={t('mailTo')}
-            description={t('mailToHint')}
-            value={typed.mailTo}
-            onChange={(event) => type({ mailTo: event.currentTarget.value })}
-          />
-          {own.length > 0 && (
-            <Checkbox.Group
-              label={t('webhooks')}
-              value={typed.webhooks}
-              onChange={(chosen) => type({ webhooks: chosen })}
-            >
-              <Stack gap={6} mt={6}>
-                {own.map(({ id, url, description }) => (
-                  <Checkbox key={id} value={id} label={description || url} />
-                ))}
-              </Stack>
-            </Checkbox.Group>
+        )}
+        <SimpleGrid cols={{ base: 1, xs: 3 }} className="fields">
+          {rule ? (
+            <Text size="sm" style={{ alignSelf: 'end' }}>
+              {metricWords(rule.metric)}
+            </Text>
+          ) : (
+            <NativeSelect
+              label={t('comparison')}
+              data={['above', 'below'].map((value) => ({ value, label: t(`comparisons.${value}`) }))}
+              value={typed.comparison}
+              onChange={(event) => type({ comparison: event.currentTarget.value })}
+            />
           )}
-          <FormEnd
-            error={creating.error ?? changing.error}
-            does={t(rule ? 'keep' : 'create')}
-            isSending={creating.fetching || changing.fetching}
-            onClose={onClose}
+          <NumberInput
+            label={t('threshold')}
+            required
+            value={typed.threshold}
+            onChange={(threshold) => type({ threshold })}
           />
-        </Stack>
-      </form>
+          <NumberInput
+            label={t('clears')}
+            placeholder={String(typed.threshold)}
+            value={typed.clearThreshold}
+            onChange={(clearThreshold) => type({ clearThreshold })}
+          />
+        </SimpleGrid>
+        <SimpleGrid cols={{ base: 1, xs: 2 }} className="fields">
+          <NumberInput
+            label={t('minutes')}
+            min={0}
+            value={typed.minutes}
+            onChange={(minutes) => type({ minutes })}
+          />
+          <NativeSelect
+            label={t('severity')}
+            data={SEVERITIES.map((value) => ({ value, label: tAlerts(`severities.${value}`) }))}
+            value={typed.severity}
+            onChange={(event) => type({ severity: event.currentTarget.value })}
+          />
+        </SimpleGrid>
+        <TextInput
+          label={t('mailTo')}
+          description={t('mailToHint')}
+          value={typed.mailTo}
+          onChange={(event) => type({ mailTo: event.currentTarget.value })}
+        />
+        {own.length > 0 && (
+          <Checkbox.Group
+            label={t('webhooks')}
+            value={typed.webhooks}
+            onChange={(chosen) => type({ webhooks: chosen })}
+          >
+            <Stack gap={6} mt={6}>
+              {own.map(({ id, url, description }) => (
+                <Checkbox key={id} value={id} label={description || url} />
+              ))}
+            </Stack>
+          </Checkbox.Group>
+        )}
+        <FormEnd
+          error={creating.error ?? changing.error}
+          does={t(rule ? 'keep' : 'create')}
+          isSending={creating.fetching || changing.fetching}
+          onClose={onClose}
+        />
+      </Form>
     </Dialog>
   );
 }

@@ -100,31 +100,15 @@ export function RulesPanel({ webhooks, mayChange }: { webhooks: readonly Webhook
               {mayChange && (
                 <td>
                   <RowMenu label={t('actionsOf', { name: rule.name })}>
-                    <MenuItem
-                      icon={<IconPencil size={16} aria-hidden />}
-                      onClick={() => setChanged({ rule })}
-                    >
+                    <MenuItem icon={IconPencil} onClick={() => setChanged({ rule })}>
                       {t('change')}
                     </MenuItem>
-                    <MenuItem
-                      icon={
-                        rule.enabled ? (
-                          <IconBellOff size={16} aria-hidden />
-                        ) : (
-                          <IconBell size={16} aria-hidden />
-                        )
-                      }
-                      onClick={() => turn(rule)}
-                    >
+                    <MenuItem icon={rule.enabled ? IconBellOff : IconBell} onClick={() => turn(rule)}>
                       {t(rule.enabled ? 'turnOff' : 'turnOn')}
                     </MenuItem>
                     {/* One that every installation has would be there again. */}
                     {!rule.isDefault && (
-                      <MenuItem
-                        isDanger
-                        icon={<IconTrash size={16} aria-hidden />}
-                        onClick={() => setRemoved(rule)}
-                      >
+                      <MenuItem isDanger icon={IconTrash} onClick={() => setRemoved(rule)}>
                         {t('remove')}
                       </MenuItem>
                     )}

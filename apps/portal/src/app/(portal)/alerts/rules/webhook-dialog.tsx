@@ -1,10 +1,10 @@
-import { Stack, TextInput } from '@mantine/core';
+import { TextInput } from '@mantine/core';
 import { useTranslations } from 'next-intl';
-import { type FormEvent, useState } from 'react';
+import { useState } from 'react';
 import { useMutation } from 'urql';
 import { CreateWebhookMutation } from '@/graphql/webhooks';
 import { Dialog } from '@/parts/dialog';
-import { FormEnd } from '@/parts/form-end';
+import { Form, FormEnd } from '@/parts/form';
 import { ShownOnce } from '@/parts/shown-once';
 
 /** An address that events are sent to. What is sent is signed with a secret, which is shown once. */
@@ -14,8 +14,7 @@ export function WebhookDialog({ onClose, onDone }: { onClose: () => void; onDone
   const [events, setEvents] = useState('*');
   const [description, setDescription] = useState('');
   const [{ data, error, fetching }, create] = useMutation(CreateWebhookMutation);
-  const submit = async (event: FormEvent) => {
-    event.preventDefault();
+  const submit = async () => {
     const kinds = events.split(/[\s,]+/).filter(Boolean);
     const answer = await create({
       input: { url: url.trim(), events: kinds, description: description.trim() },
@@ -32,32 +31,30 @@ export function WebhookDialog({ onClose, onDone }: { onClose: () => void; onDone
           onDone={onClose}
         />
       ) : (
-        <form onSubmit={submit}>
-          <Stack>
-            <TextInput
-              label={t('url')}
-              type="url"
-              placeholder="https://chat.example.org/hooks/drvs"
-              required
-              value={url}
-              onChange={(event) => setUrl(event.currentTarget.value)}
-              data-autofocus
-            />
-            <TextInput
-              label={t('events')}
-              description={t('eventsHint')}
-              required
-              value={events}
-              onChange={(event) => setEvents(event.currentTarget.value)}
-            />
-            <TextInput
-              label={t('description')}
-              value={description}
-              onChange={(event) => setDescription(event.currentTarget.value)}
-            />
-            <FormEnd error={error} does={t('create')} isSending={fetching} onClose={onClose} />
-          </Stack>
-        </form>
+        <Form onSubmit={submit}>
+          <TextInput
+            label={t('url')}
+            type="url"
+            placeholder="https://chat.example.org/hooks/drvs"
+            required
+            value={url}
+            onChange={(event) => setUrl(event.currentTarget.value)}
+            data-autofocus
+          />
+          <TextInput
+            label={t('events')}
+            description={t('eventsHint')}
+            required
+            value={events}
+            onChange={(event) => setEvents(event.currentTarget.value)}
+          />
+          <TextInput
+            label={t('description')}
+            value={description}
+            onChange={(event) => setDescription(event.currentTarget.value)}
+          />
+          <FormEnd error={error} does={t('create')} isSending={fetching} onClose={onClose} />
+        </Form>
       )}
     </Dialog>
   );

@@ -102,34 +102,21 @@ export function WebhooksPanel({
               {mayChange && (
                 <td>
                   <RowMenu label={t('actionsOf', { url: webhook.url })}>
-                    <MenuItem icon={<IconSend size={16} aria-hidden />} onClick={() => tryIt(webhook)}>
+                    <MenuItem icon={IconSend} onClick={() => tryIt(webhook)}>
                       {t('test')}
                     </MenuItem>
                     {webhook.dead > 0 && (
-                      <MenuItem
-                        icon={<IconRefresh size={16} aria-hidden />}
-                        onClick={() => done(redeliver({ id: webhook.id }))}
-                      >
+                      <MenuItem icon={IconRefresh} onClick={() => done(redeliver({ id: webhook.id }))}>
                         {t('redeliver')}
                       </MenuItem>
                     )}
                     <MenuItem
-                      icon={
-                        webhook.enabled ? (
-                          <IconPlayerPause size={16} aria-hidden />
-                        ) : (
-                          <IconPlayerPlay size={16} aria-hidden />
-                        )
-                      }
+                      icon={webhook.enabled ? IconPlayerPause : IconPlayerPlay}
                       onClick={() => done(change({ id: webhook.id, input: { enabled: !webhook.enabled } }))}
                     >
                       {t(webhook.enabled ? 'turnOff' : 'turnOn')}
                     </MenuItem>
-                    <MenuItem
-                      isDanger
-                      icon={<IconTrash size={16} aria-hidden />}
-                      onClick={() => setRemoved(webhook)}
-                    >
+                    <MenuItem isDanger icon={IconTrash} onClick={() => setRemoved(webhook)}>
                       {t('remove')}
                     </MenuItem>
                   </RowMenu>

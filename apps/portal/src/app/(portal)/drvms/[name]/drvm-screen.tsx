@@ -196,23 +196,20 @@ function Screen({ drvm }: { drvm: NonNullable<DrvmDetailQuery['drvm']> }) {
                 </Button>
               )}
             >
-              <MenuItem icon={<IconPlayerPlay size={16} aria-hidden />} onClick={startDrvm}>
+              <MenuItem icon={IconPlayerPlay} onClick={startDrvm}>
                 {t('start')}
               </MenuItem>
-              <MenuItem icon={<IconPlayerStop size={16} aria-hidden />} onClick={stopDrvm}>
+              <MenuItem icon={IconPlayerStop} onClick={stopDrvm}>
                 {t('stop')}
               </MenuItem>
-              <MenuItem icon={<IconArrowsMaximize size={16} aria-hidden />} onClick={() => setResizing(true)}>
+              <MenuItem icon={IconArrowsMaximize} onClick={() => setResizing(true)}>
                 {t('resize')}
               </MenuItem>
-              <MenuItem
-                icon={<IconAdjustmentsHorizontal size={16} aria-hidden />}
-                onClick={() => setSettling(true)}
-              >
+              <MenuItem icon={IconAdjustmentsHorizontal} onClick={() => setSettling(true)}>
                 {t('settings')}
               </MenuItem>
               <hr />
-              <MenuItem isDanger icon={<IconTrash size={16} aria-hidden />} onClick={() => setDeleting(true)}>
+              <MenuItem isDanger icon={IconTrash} onClick={() => setDeleting(true)}>
                 {t('delete')}
               </MenuItem>
             </Menu>

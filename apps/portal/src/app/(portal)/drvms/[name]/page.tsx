@@ -1,15 +1,11 @@
 import type { Metadata } from 'next';
 import { DrvmScreen } from './drvm-screen';
+import type { DrvmPageProps } from './page-props';
 
-interface Props {
-  params: Promise<{ name: string }>;
-  searchParams: Promise<{ id?: string }>;
-}
-
-export async function generateMetadata({ params }: Props): Promise<Metadata> {
+export async function generateMetadata({ params }: DrvmPageProps): Promise<Metadata> {
   return { title: decodeURIComponent((await params).name) };
 }
 
-export default async function DrvmPage({ params, searchParams }: Props) {
+export default async function DrvmPage({ params, searchParams }: DrvmPageProps) {
   return <DrvmScreen name={decodeURIComponent((await params).name)} id={(await searchParams).id ?? null} />;
 }

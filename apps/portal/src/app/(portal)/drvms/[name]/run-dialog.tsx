@@ -1,11 +1,12 @@
 'use client';
-import { Button, Select, Stack, Text, TextInput } from '@mantine/core';
+import { Button, Select, Text, TextInput } from '@mantine/core';
 import { useTranslations } from 'next-intl';
-import { type FormEvent, useEffect, useRef, useState } from 'react';
+import { useEffect, useRef, useState } from 'react';
 import { useMutation } from 'urql';
 import { fetchWithin } from '@/graphql/connection';
 import { RunProgramMutation } from '@/graphql/drvm';
 import { Dialog } from '@/parts/dialog';
+import { Form } from '@/parts/form';
 import { Refusal } from '@/parts/refusal';
 import { splitWords } from './split-words';
 
@@ -48,8 +49,7 @@ export function RunDialog({
 
   const asked = useRef({ text: '', requestKey: '' });
 
-  const submit = async (event: FormEvent) => {
-    event.preventDefault();
+  const submit = async () => {
     // Asked again because no answer came, it is the same request: the program starts once.
     const text = JSON.stringify([program, words, node]);
     if (asked.current.text !== text) asked.current = { text, requestKey: crypto.randomUUID() };
@@ -64,37 +64,35 @@ export function RunDialog({
   };
   return (
     <Dialog title={t('title')} onClose={onClose}>
-      <form onSubmit={submit}>
-        <Stack>
-          <TextInput
-            label={t('program')}
-            description={t('programHint')}
-            value={program}
-            onChange={(event) => setProgram(event.currentTarget.value)}
-            required
-            data-autofocus
-          />
-          <TextInput
-            label={t('arguments')}
-            description={t('argumentsHint')}
-            value={words}
-            onChange={(event) => setWords(event.currentTarget.value)}
-          />
-          <Select
-            label={t('node')}
-            placeholder={t('anyNode')}
-            data={nodes}
-            value={node}
-            onChange={setNode}
-            clearable
-          />
-          {fetching && <LoadProgress />}
-          <Refusal error={error} />
-          <Button type="submit" loading={fetching}>
-            {t('run')}
-          </Button>
-        </Stack>
-      </form>
+      <Form onSubmit={submit}>
+        <TextInput
+          label={t('program')}
+          description={t('programHint')}
+          value={program}
+          onChange={(event) => setProgram(event.currentTarget.value)}
+          required
+          data-autofocus
+        />
+        <TextInput
+          label={t('arguments')}
+          description={t('argumentsHint')}
+          value={words}
+          onChange={(event) => setWords(event.currentTarget.value)}
+        />
+        <Select
+          label={t('node')}
+          placeholder={t('anyNode')}
+          data={nodes}
+          value={node}
+          onChange={setNode}
+          clearable
+        />
+        {fetching && <LoadProgress />}
+        <Refusal error={error} />
+        <Button type="submit" loading={fetching}>
+          {t('run')}
+        </Button>
+      </Form>
     </Dialog>
   );
 }

@@ -3,10 +3,11 @@ import { Button, Group, NativeSelect, Paper, SimpleGrid, Skeleton, Stack, TextIn
 import dynamic from 'next/dynamic';
 import { useRouter } from 'next/navigation';
 import { useTranslations } from 'next-intl';
-import { type FormEvent, useState } from 'react';
+import { useState } from 'react';
 import { useMutation, useQuery } from 'urql';
 import { QuotasQuery } from '@/graphql/departments';
 import { CreateDrvmMutation } from '@/graphql/drvm';
+import { Form } from '@/parts/form';
 import { drvmHref } from '@/parts/links';
 import { NumberField } from '@/parts/number-field';
 import { Refusal } from '@/parts/refusal';
@@ -66,8 +67,7 @@ export function NewDrvmScreen() {
   const department = data?.tenants.nodes.find((each) => each.name === tenant);
   const isComplete = isWhole(input);
 
-  const submit = async (event: FormEvent) => {
-    event.preventDefault();
+  const submit = async () => {
     const { data: answer } = await create({ input });
     if (answer) router.push(drvmHref(answer.createDrvm.drvm.name, answer.createDrvm.drvm.id));
   };
@@ -75,112 +75,110 @@ export function NewDrvmScreen() {
   return (
     <Stack gap="lg" maw={920}>
       <ScreenHead title={t('title')} what={t('what')} />
-      <form onSubmit={submit}>
-        <Stack gap="lg">
-          <Paper className="card" p="lg" radius="md">
-            <SimpleGrid cols={{ base: 1, sm: 2 }}>
+      <Form onSubmit={submit} gap="lg">
+        <Paper className="card" p="lg" radius="md">
+          <SimpleGrid cols={{ base: 1, sm: 2 }}>
+            <TextInput
+              label={t('name')}
+              description={t('nameHint')}
+              value={name}
+              onChange={(event) => setName(event.currentTarget.value)}
+              error={name !== '' && !NAME.test(name) ? t('nameWrong') : null}
+              required
+              data-autofocus
+            />
+            {viewer.tenant ? (
               <TextInput
-                label={t('name')}
-                description={t('nameHint')}
-                value={name}
-                onChange={(event) => setName(event.currentTarget.value)}
-                error={name !== '' && !NAME.test(name) ? t('nameWrong') : null}
-                required
-                data-autofocus
+                label={t('department')}
+                description={t('departmentHint')}
+                value={viewer.tenant}
+                readOnly
               />
-              {viewer.tenant ? (
-                <TextInput
-                  label={t('department')}
-                  description={t('departmentHint')}
-                  value={viewer.tenant}
-                  readOnly
-                />
-              ) : (
-                <NativeSelect
-                  label={t('department')}
-                  description={t('departmentHint')}
-                  data={tenants}
-                  value={tenant ?? ''}
-                  onChange={(event) => setTenant(event.currentTarget.value)}
-                  required
-                />
-              )}
-              <NumberField
-                label={t('cpu')}
-                description={t('cpuHint')}
-                value={cpu}
-                onChange={setCpu}
-                min={0.05}
-                step={0.1}
-                decimalScale={2}
-                suffix=" vCPU"
+            ) : (
+              <NativeSelect
+                label={t('department')}
+                description={t('departmentHint')}
+                data={tenants}
+                value={tenant ?? ''}
+                onChange={(event) => setTenant(event.currentTarget.value)}
                 required
               />
-              <NumberField
-                label={t('memory')}
-                description={t('memoryHint')}
-                value={memoryMiB}
-                onChange={setMemory}
-                min={192}
-                step={64}
-                suffix=" MiB"
-                required
-              />
-              <NumberField
-                label={t('disk')}
-                description={t('diskHint')}
-                value={diskGiB}
-                onChange={setDisk}
-                min={0}
-                suffix=" GiB"
-              />
-              <NumberField
-                label={t('nodes')}
-                description={t('nodesHint')}
-                value={nodeCount}
-                onChange={setNodeCount}
-                min={1}
-                placeholder={t('nodesAny')}
-              />
-              <NativeSelect
-                label={t('replicas')}
-                description={t('replicasHint')}
-                data={REPLICAS}
-                value={input.replicas}
-                disabled={!canReplicate}
-                onChange={(event) => setReplicas(event.currentTarget.value)}
-              />
-              <NativeSelect
-                label={t('policy')}
-                description={t('policyHint')}
-                data={[
-                  { value: 'spread', label: t('spread') },
-                  { value: 'pack', label: t('pack') },
-                ]}
-                value={policy}
-                onChange={(event) => setPolicy(event.currentTarget.value)}
-              />
-              <NativeSelect
-                label={t('dvos')}
-                description={t('dvosSupports', { features: features.join(', ') || '–' })}
-                data={kind ? kinds.map((each) => each.name) : [dvos]}
-                value={dvos}
-                onChange={(event) => setDvos(event.currentTarget.value)}
-              />
-            </SimpleGrid>
-          </Paper>
-          <Preview wished={input} department={department} isNamed={NAME.test(name)} />
-          <Refusal error={created.error} />
-          <Group>
-            <Button type="submit" loading={created.fetching} disabled={!isComplete || !NAME.test(name)}>
-              {t('create')}
-            </Button>
-            <Button variant="subtle" color="gray" onClick={() => router.back()}>
-              {t('back')}
-            </Button>
-          </Group>
-        </Stack>
-      </form>
+            )}
+            <NumberField
+              label={t('cpu')}
+              description={t('cpuHint')}
+              value={cpu}
+              onChange={setCpu}
+              min={0.05}
+              step={0.1}
+              decimalScale={2}
+              suffix=" vCPU"
+              required
+            />
+            <NumberField
+              label={t('memory')}
+              description={t('memoryHint')}
+              value={memoryMiB}
+              onChange={setMemory}
+              min={192}
+              step={64}
+              suffix=" MiB"
+              required
+            />
+            <NumberField
+              label={t('disk')}
+              description={t('diskHint')}
+              value={diskGiB}
+              onChange={setDisk}
+              min={0}
+              suffix=" GiB"
+            />
+            <NumberField
+              label={t('nodes')}
+              description={t('nodesHint')}
+              value={nodeCount}
+              onChange={setNodeCount}
+              min={1}
+              placeholder={t('nodesAny')}
+            />
+            <NativeSelect
+              label={t('replicas')}
+              description={t('replicasHint')}
+              data={REPLICAS}
+              value={input.replicas}
+              disabled={!canReplicate}
+              onChange={(event) => setReplicas(event.currentTarget.value)}
+            />
+            <NativeSelect
+              label={t('policy')}
+              description={t('policyHint')}
+              data={[
+                { value: 'spread', label: t('spread') },
+                { value: 'pack', label: t('pack') },
+              ]}
+              value={policy}
+              onChange={(event) => setPolicy(event.currentTarget.value)}
+            />
+            <NativeSelect
+              label={t('dvos')}
+              description={t('dvosSupports', { features: features.join(', ') || '–' })}
+              data={kind ? kinds.map((each) => each.name) : [dvos]}
+              value={dvos}
+              onChange={(event) => setDvos(event.currentTarget.value)}
+            />
+          </SimpleGrid>
+        </Paper>
+        <Preview wished={input} department={department} isNamed={NAME.test(name)} />
+        <Refusal error={created.error} />
+        <Group>
+          <Button type="submit" loading={created.fetching} disabled={!isComplete || !NAME.test(name)}>
+            {t('create')}
+          </Button>
+          <Button variant="subtle" color="gray" onClick={() => router.back()}>
+            {t('back')}
+          </Button>
+        </Group>
+      </Form>
     </Stack>
   );
 }

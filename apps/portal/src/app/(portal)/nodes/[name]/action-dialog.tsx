@@ -1,5 +1,5 @@
 'use client';
-import { Button, Group, Radio, Stack, Text, TextInput } from '@mantine/core';
+import { Radio, Stack, Text, TextInput } from '@mantine/core';
 import { useTranslations } from 'next-intl';
 import { useState } from 'react';
 import { type CombinedError, useMutation } from 'urql';
@@ -10,6 +10,7 @@ import {
   SwitchNodeMutation,
 } from '@/graphql/node';
 import { Dialog } from '@/parts/dialog';
+import { DialogButtons } from '@/parts/form';
 import { Trouble } from '@/parts/trouble';
 
 export type Action = 'drain' | 'restore' | 'off' | 'on' | 'remove';
@@ -108,19 +109,15 @@ export function ActionDialog({
           />
         )}
         {error && <Trouble error={error} />}
-        <Group justify="flex-end">
-          <Button variant="default" onClick={onClose}>
-            {t('cancel')}
-          </Button>
-          <Button
-            color={action === 'off' || action === 'remove' ? 'red' : undefined}
-            onClick={submit}
-            loading={[draining, restoring, retiring, switching].some(({ fetching }) => fetching)}
-            disabled={isTyped && typed !== name}
-          >
-            {t(`${action}.do`)}
-          </Button>
-        </Group>
+        <DialogButtons
+          onClose={onClose}
+          color={action === 'off' || action === 'remove' ? 'red' : undefined}
+          onClick={submit}
+          loading={[draining, restoring, retiring, switching].some(({ fetching }) => fetching)}
+          disabled={isTyped && typed !== name}
+        >
+          {t(`${action}.do`)}
+        </DialogButtons>
       </Stack>
     </Dialog>
   );

@@ -37,15 +37,12 @@ export function NodeMenu({
         </Button>
       )}
     >
-      <MenuItem
-        icon={<IconChecklist size={16} aria-hidden />}
-        onClick={() => tell(check({ node: name }), t('checking', { name }))}
-      >
+      <MenuItem icon={IconChecklist} onClick={() => tell(check({ node: name }), t('checking', { name }))}>
         {t('check')}
       </MenuItem>
       {probation === 'failed' && (
         <MenuItem
-          icon={<IconCircleCheck size={16} aria-hidden />}
+          icon={IconCircleCheck}
           onClick={() => tell(accept({ node: name }), t('accepted', { name }))}
         >
           {t('accept')}
@@ -53,13 +50,13 @@ export function NodeMenu({
       )}
       {power === 'quarantined' && (
         <MenuItem
-          icon={<IconCircleCheck size={16} aria-hidden />}
+          icon={IconCircleCheck}
           onClick={() => tell(release({ node: name }), t('released', { name }))}
         >
           {t('release')}
         </MenuItem>
       )}
-      <MenuItem isDanger icon={<IconTrash size={16} aria-hidden />} onClick={onRemove}>
+      <MenuItem isDanger icon={IconTrash} onClick={onRemove}>
         {t('remove.do')}
       </MenuItem>
     </Menu>

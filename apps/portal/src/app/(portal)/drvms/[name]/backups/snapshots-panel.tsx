@@ -54,17 +54,10 @@ export function SnapshotsPanel({ drvm, isUp }: { drvm: string; isUp: boolean }) 
               {mayChange && (
                 <td>
                   <RowMenu label={t('actionsOf', { name })}>
-                    <MenuItem
-                      icon={<IconRestore size={16} aria-hidden />}
-                      onClick={() => setAsked({ name, action: 'restore' })}
-                    >
+                    <MenuItem icon={IconRestore} onClick={() => setAsked({ name, action: 'restore' })}>
                       {t('snapshots.restore')}
                     </MenuItem>
-                    <MenuItem
-                      isDanger
-                      icon={<IconTrash size={16} aria-hidden />}
-                      onClick={() => setAsked({ name, action: 'delete' })}
-                    >
+                    <MenuItem isDanger icon={IconTrash} onClick={() => setAsked({ name, action: 'delete' })}>
                       {t('snapshots.delete')}
                     </MenuItem>
                   </RowMenu>

@@ -1,18 +1,14 @@
 import type { Metadata } from 'next';
 import { getTranslations } from 'next-intl/server';
+import type { DrvmPageProps } from '../page-props';
 import { ConsoleScreen } from './console-screen';
 
-interface Props {
-  params: Promise<{ name: string }>;
-  searchParams: Promise<{ id?: string }>;
-}
-
-export async function generateMetadata({ params }: Props): Promise<Metadata> {
+export async function generateMetadata({ params }: DrvmPageProps): Promise<Metadata> {
   const t = await getTranslations('console');
   return { title: t('title', { name: decodeURIComponent((await params).name) }) };
 }
 
-export default async function ConsolePage({ params, searchParams }: Props) {
+export default async function ConsolePage({ params, searchParams }: DrvmPageProps) {
   return (
     <ConsoleScreen name={decodeURIComponent((await params).name)} id={(await searchParams).id ?? null} />
   );

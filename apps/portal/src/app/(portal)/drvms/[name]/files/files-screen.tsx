@@ -248,23 +248,16 @@ function Row({
         {(isFile || mayChange) && (
           <RowMenu label={t('actionsOf', { name })}>
             {isFile && (
-              <MenuItem
-                icon={<IconDownload size={16} aria-hidden />}
-                onClick={() => location.assign(contentOf(drvm, file.path))}
-              >
+              <MenuItem icon={IconDownload} onClick={() => location.assign(contentOf(drvm, file.path))}>
                 {t('download')}
               </MenuItem>
             )}
             {mayChange && (
               <>
-                <MenuItem icon={<IconPencil size={16} aria-hidden />} onClick={() => onAsked('rename')}>
+                <MenuItem icon={IconPencil} onClick={() => onAsked('rename')}>
                   {t('rename')}
                 </MenuItem>
-                <MenuItem
-                  isDanger
-                  icon={<IconTrash size={16} aria-hidden />}
-                  onClick={() => onAsked('remove')}
-                >
+                <MenuItem isDanger icon={IconTrash} onClick={() => onAsked('remove')}>
                   {t('remove')}
                 </MenuItem>
               </>

@@ -1,10 +1,10 @@
 'use client';
-import { Stack, TextInput } from '@mantine/core';
+import { TextInput } from '@mantine/core';
 import { useTranslations } from 'next-intl';
-import { type FormEvent, useState } from 'react';
+import { useState } from 'react';
 import type { CombinedError } from 'urql';
 import { Dialog } from '@/parts/dialog';
-import { FormEnd } from '@/parts/form-end';
+import { Form, FormEnd } from '@/parts/form';
 import { makeFolder, rename } from './file-requests';
 import { faultOf, nameOf, within } from './paths';
 
@@ -27,8 +27,7 @@ export function NameDialog({
   const [isAsking, setAsking] = useState(false);
   const [error, setError] = useState<CombinedError>();
   const [fault, setFault] = useState<ReturnType<typeof faultOf>>(null);
-  const submit = async (event: FormEvent) => {
-    event.preventDefault();
+  const submit = async () => {
     const wrong = faultOf(name);
     setFault(wrong);
     if (wrong) return;
@@ -41,18 +40,16 @@ export function NameDialog({
   };
   return (
     <Dialog title={path ? t('renameTitle', { name: nameOf(path) }) : t('newFolder')} onClose={onClose}>
-      <form onSubmit={submit}>
-        <Stack>
-          <TextInput
-            label={t('name')}
-            value={name}
-            onChange={(event) => setName(event.currentTarget.value)}
-            error={fault && t(fault)}
-            data-autofocus
-          />
-          <FormEnd error={error} does={t(path ? 'rename' : 'make')} isSending={isAsking} onClose={onClose} />
-        </Stack>
-      </form>
+      <Form onSubmit={submit}>
+        <TextInput
+          label={t('name')}
+          value={name}
+          onChange={(event) => setName(event.currentTarget.value)}
+          error={fault && t(fault)}
+          data-autofocus
+        />
+        <FormEnd error={error} does={t(path ? 'rename' : 'make')} isSending={isAsking} onClose={onClose} />
+      </Form>
     </Dialog>
   );
 }
