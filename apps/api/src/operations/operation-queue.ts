@@ -28,11 +28,7 @@ export class OperationQueue extends RecurringService {
   readonly #logger = new Logger('Operations');
   readonly #walks = new Map<string, Promise<void>>();
   #worker: Worker | null = null;
-  protected readonly rounds = new Recurring(
-    SWEEP_MS,
-    () => this.#addMissing(),
-    ({ message }) => this.#logger.warn(message),
-  );
+  protected readonly rounds = new Recurring(SWEEP_MS, () => this.#addMissing(), this.#logger);
 
   constructor(
     private readonly database: Database,

@@ -14,7 +14,7 @@ import { CurrentActor } from '../platform/access/current-actor.js';
 import { hangUpSignal } from '../platform/http/hang-up.js';
 import { PageQuery } from '../platform/http/paging.js';
 import { ZodPipe } from '../platform/http/zod.pipe.js';
-import { Endpoint, pageResponse } from '../platform/openapi/endpoint.js';
+import { Endpoint, pageResponse, STARTS_OPERATION } from '../platform/openapi/endpoint.js';
 import { OperationLogs } from './operation-logs.js';
 import { OperationsService } from './operations.service.js';
 
@@ -98,9 +98,7 @@ export class OperationsController {
   @HttpCode(202)
   @Endpoint({
     summary: 'Cancel an operation; its changes are rolled back',
-    response: OperationView,
-    status: 202,
-    idempotent: true,
+    ...STARTS_OPERATION,
   })
   cancel(@CurrentActor() actor: Actor, @Param('id') id: string): Promise<OperationView> {
     return this.operations.cancel(actor, id);
@@ -110,9 +108,7 @@ export class OperationsController {
   @HttpCode(202)
   @Endpoint({
     summary: 'Retry a failed operation',
-    response: OperationView,
-    status: 202,
-    idempotent: true,
+    ...STARTS_OPERATION,
   })
   retry(@CurrentActor() actor: Actor, @Param('id') id: string): Promise<OperationView> {
     return this.operations.retry(actor, id);

@@ -1,10 +1,11 @@
-import { DrvsError } from '@drvs/contracts';
 import { Args, Context, ID, Mutation, Query, Resolver, Subscription } from '@nestjs/graphql';
 import type { GraphqlContext } from '../identity/auth/graphql-session.js';
 import { live } from '../identity/auth/graphql-subscription.js';
 import type { Actor } from '../platform/access/actor.js';
 import { type Connection, ConnectionArgs, connection, pageQuery } from '../platform/graphql/connections.js';
 import { Changer, Reader } from '../platform/graphql/current-actor.js';
+import { IdArg } from '../platform/graphql/id-argument.js';
+import { orNull } from '../platform/graphql/or-null.js';
 import { OperationLogs } from './operation-logs.js';
 import { OperationsService } from './operations.service.js';
 import { Operation, OperationConnection, OperationLog, operationObject } from './operations.types.js';
@@ -27,31 +28,17 @@ export class OperationsResolver {
   }
 
   @Query(() => Operation, { nullable: true, name: 'operation' })
-  async oneOperation(
-    @Reader() actor: Actor,
-    @Args('id', { type: () => ID }) id: string,
-  ): Promise<Operation | null> {
-    try {
-      return operationObject(await this.work.show(actor, id));
-    } catch (error) {
-      if (error instanceof DrvsError && error.code === 'NotFound') return null;
-      throw error;
-    }
+  oneOperation(@Reader() actor: Actor, @IdArg('id') id: string): Promise<Operation | null> {
+    return orNull(async () => operationObject(await this.work.show(actor, id)));
   }
 
   @Mutation(() => Operation)
-  async cancelOperation(
-    @Changer() actor: Actor,
-    @Args('id', { type: () => ID }) id: string,
-  ): Promise<Operation> {
+  async cancelOperation(@Changer() actor: Actor, @IdArg('id') id: string): Promise<Operation> {
     return operationObject(await this.work.cancel(actor, id));
   }
 
   @Mutation(() => Operation)
-  async retryOperation(
-    @Changer() actor: Actor,
-    @Args('id', { type: () => ID }) id: string,
-  ): Promise<Operation> {
+  async retryOperation(@Changer() actor: Actor, @IdArg('id') id: string): Promise<Operation> {
     return operationObject(await this.work.retry(actor, id));
   }
 
@@ -62,7 +49,7 @@ export class OperationsResolver {
   })
   operationLive(
     @Context() context: GraphqlContext,
-    @Args('id', { type: () => ID }) id: string,
+    @IdArg('id') id: string,
   ): AsyncIterableIterator<Operation> {
     const { work } = this;
     return live(context, async function* (actor, signal) {
@@ -73,7 +60,7 @@ export class OperationsResolver {
   @Query(() => OperationLog, { description: 'The log of an operation, oldest line first' })
   async operationLog(
     @Reader() actor: Actor,
-    @Args('id', { type: () => ID }) id: string,
+    @IdArg('id') id: string,
     @Args() args: ConnectionArgs,
   ): Promise<OperationLog> {
     const page = { ...pageQuery(args), waitMs: 0 };

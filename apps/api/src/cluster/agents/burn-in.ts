@@ -23,11 +23,7 @@ const CLOCK_SKEW_MAX_MS = 5_000;
 export class BurnIn extends RecurringService {
   readonly #logger = new Logger('BurnIn');
   readonly #underWay = new Map<string, Promise<void>>();
-  protected readonly rounds = new Recurring(
-    LOOK_EVERY_MS,
-    () => this.#lookForPending(),
-    ({ message }) => this.#logger.warn(message),
-  );
+  protected readonly rounds = new Recurring(LOOK_EVERY_MS, () => this.#lookForPending(), this.#logger);
 
   constructor(
     private readonly database: Database,

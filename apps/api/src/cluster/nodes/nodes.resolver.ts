@@ -1,4 +1,4 @@
-import { Args, ID, Mutation, Query, Resolver } from '@nestjs/graphql';
+import { Args, Mutation, Query, Resolver } from '@nestjs/graphql';
 import type { Actor } from '../../platform/access/actor.js';
 import {
   type Connection,
@@ -8,6 +8,7 @@ import {
 } from '../../platform/graphql/connections.js';
 import { Changer, Reader } from '../../platform/graphql/current-actor.js';
 import { generationArgument } from '../../platform/graphql/generation-argument.js';
+import { IdArg } from '../../platform/graphql/id-argument.js';
 import { NeighboursService } from './neighbours.service.js';
 import { NodeObjects } from './node-objects.js';
 import { NodeChange, NodesService } from './nodes.service.js';
@@ -32,17 +33,14 @@ export class NodesResolver {
   }
 
   @Query(() => Neighbours, { description: 'The gossip state between this node and the others' })
-  nodeNeighbours(
-    @Reader() actor: Actor,
-    @Args('node', { type: () => ID }) node: string,
-  ): Promise<Neighbours> {
+  nodeNeighbours(@Reader() actor: Actor, @IdArg('node') node: string): Promise<Neighbours> {
     return this.neighbours.of(actor, node);
   }
 
   @Mutation(() => Node, { nullable: true })
   async setNodeLabels(
     @Changer() actor: Actor,
-    @Args('node', { type: () => ID }) node: string,
+    @IdArg('node') node: string,
     @Args('labels', { type: () => [LabelInput] }) labels: LabelInput[],
     @Args('generation', generationArgument) generation?: number | null,
   ): Promise<Node | null> {
@@ -58,7 +56,7 @@ export class NodesResolver {
   })
   async removeNode(
     @Changer() actor: Actor,
-    @Args('node', { type: () => ID }) node: string,
+    @IdArg('node') node: string,
     @Args('force', { type: () => Boolean, defaultValue: false }) force: boolean,
     @Args('confirm', { type: () => String, nullable: true }) confirm?: string | null,
     @Args('generation', generationArgument) generation?: number | null,

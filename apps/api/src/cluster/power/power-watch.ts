@@ -13,11 +13,7 @@ const RESTING_EVERY = 5;
 export class PowerWatch extends RecurringService {
   readonly #logger = new Logger('Power');
   /** A driver may take long. */
-  protected readonly rounds = new Recurring(
-    LOOK_EVERY_MS,
-    (signal) => this.#look(signal),
-    ({ message }) => this.#logger.warn(message),
-  );
+  protected readonly rounds = new Recurring(LOOK_EVERY_MS, (signal) => this.#look(signal), this.#logger);
   #round = 0;
 
   constructor(

@@ -18,11 +18,7 @@ type State = keyof typeof KINDS;
 export class NodeWatch extends RecurringService {
   readonly #logger = new Logger('Nodes');
   readonly #known = new Map<string, State>();
-  protected readonly rounds = new Recurring(
-    LOOK_EVERY_MS,
-    () => this.#look(),
-    ({ message }) => this.#logger.warn(message),
-  );
+  protected readonly rounds = new Recurring(LOOK_EVERY_MS, () => this.#look(), this.#logger);
 
   constructor(
     private readonly database: Database,

@@ -8,7 +8,7 @@ import { SYSTEM } from '../../platform/access/actor.js';
 import { Database } from '../../platform/database/database.js';
 import { violates } from '../../platform/database/sql-state.js';
 import { CopyReview } from '../quarantine/copy-review.js';
-import { specOf, WITH_SPEC } from '../state/container-spec.js';
+import { findSpecifiedDrvm, specOf } from '../state/container-spec.js';
 
 /** After an attempt to bring a DRVM to its wanted state, the next waits this long, and twice as long each time. */
 const FIRST_BACKOFF_MS = 5_000;
@@ -98,10 +98,7 @@ export class Reconciliation {
 
   /** What it lacks it missed while its node was away, or it was lent to it, or taken back, a moment ago. */
   async #update(link: AgentLink, drvmId: string, index: number): Promise<void> {
-    const drvm = await this.database.unrestricted.drvm.findUnique({
-      where: { id: drvmId },
-      include: WITH_SPEC,
-    });
+    const drvm = await findSpecifiedDrvm(this.database.unrestricted, drvmId);
     if (!drvm?.slices.some((slice) => slice.index === index && !slice.leaving)) return;
     try {
       await link.call('drvm.update', specOf(drvm, index), { timeoutMs: UPDATE_TIMEOUT_MS });

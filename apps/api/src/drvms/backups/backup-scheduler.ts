@@ -26,7 +26,7 @@ export class BackupScheduler extends RecurringService {
   protected readonly rounds = new Recurring(
     CHECK_EVERY_MS,
     async () => void (await this.session.alone('backup-schedule', (lock) => this.#check(lock))),
-    ({ message }) => this.#logger.warn(message),
+    this.#logger,
   );
 
   constructor(

@@ -4,14 +4,14 @@ import { ApiTags } from '@nestjs/swagger';
 import type { Actor } from '../../platform/access/actor.js';
 import { CurrentActor } from '../../platform/access/current-actor.js';
 import { ZodPipe } from '../../platform/http/zod.pipe.js';
-import { Endpoint, pageResponse } from '../../platform/openapi/endpoint.js';
+import { Endpoint, pageResponse, STARTS_OPERATION } from '../../platform/openapi/endpoint.js';
 import { RepositorySetting } from '../../platform/settings/backup-settings.js';
 import { BackupRepositoryService } from './backup-repository.service.js';
 import { BackupQuery, NewBackup, RestoreRequest } from './backup-requests.js';
 import { BackupsService } from './backups.service.js';
 
 const problems = ['BackupFailed', 'NotFound', 'OperationUnderWay', 'StateConflict'] as const;
-const OPERATION = { status: 202, response: OperationView, problems, idempotent: true };
+const OPERATION = { ...STARTS_OPERATION, problems };
 
 @ApiTags('backups')
 @Controller('api/v1/backups')

@@ -1,8 +1,9 @@
-import { Args, ID, Mutation, Query, Resolver } from '@nestjs/graphql';
+import { Args, Mutation, Query, Resolver } from '@nestjs/graphql';
 import { Operation, operationObject } from '../../operations/operations.types.js';
 import type { Actor } from '../../platform/access/actor.js';
 import { type Connection, connection } from '../../platform/graphql/connections.js';
 import { Changer, Reader } from '../../platform/graphql/current-actor.js';
+import { IdArg } from '../../platform/graphql/id-argument.js';
 import { withoutNulls } from '../../platform/graphql/without-nulls.js';
 import { RepositorySetting } from '../../platform/settings/backup-settings.js';
 import { BackupRepositoryService } from './backup-repository.service.js';
@@ -19,8 +20,6 @@ import {
   Snapshot,
 } from './backups.types.js';
 import { NewSnapshot, SnapshotsService } from './snapshots.service.js';
-
-const AS_ID = { type: () => ID };
 
 /** Backups and snapshots. */
 @Resolver()
@@ -41,7 +40,7 @@ export class BackupsResolver {
   }
 
   @Query(() => Backup)
-  backup(@Reader() actor: Actor, @Args('id', AS_ID) id: string): Promise<Backup> {
+  backup(@Reader() actor: Actor, @IdArg('id') id: string): Promise<Backup> {
     return this.service.show(actor, id);
   }
 
@@ -51,14 +50,14 @@ export class BackupsResolver {
   }
 
   @Mutation(() => Operation)
-  async verifyBackup(@Changer() actor: Actor, @Args('id', AS_ID) id: string): Promise<Operation> {
+  async verifyBackup(@Changer() actor: Actor, @IdArg('id') id: string): Promise<Operation> {
     return operationObject(await this.service.verify(actor, id));
   }
 
   @Mutation(() => Operation)
   async restoreBackup(
     @Changer() actor: Actor,
-    @Args('id', AS_ID) id: string,
+    @IdArg('id') id: string,
     @Args('input', { type: () => RestoreBackupInput, nullable: true }) input?: RestoreBackupInput,
   ): Promise<Operation> {
     return operationObject(
@@ -67,7 +66,7 @@ export class BackupsResolver {
   }
 
   @Mutation(() => Operation)
-  async deleteBackup(@Changer() actor: Actor, @Args('id', AS_ID) id: string): Promise<Operation> {
+  async deleteBackup(@Changer() actor: Actor, @IdArg('id') id: string): Promise<Operation> {
     return operationObject(await this.service.remove(actor, id));
   }
 
@@ -95,14 +94,14 @@ export class BackupsResolver {
   }
 
   @Query(() => [Snapshot])
-  snapshots(@Reader() actor: Actor, @Args('drvm', AS_ID) drvm: string): Promise<Snapshot[]> {
+  snapshots(@Reader() actor: Actor, @IdArg('drvm') drvm: string): Promise<Snapshot[]> {
     return this.snapshotService.list(actor, drvm);
   }
 
   @Mutation(() => Snapshot)
   createSnapshot(
     @Changer() actor: Actor,
-    @Args('drvm', AS_ID) drvm: string,
+    @IdArg('drvm') drvm: string,
     @Args('name', { type: () => String, nullable: true }) name?: string,
   ): Promise<Snapshot> {
     return this.snapshotService.create(actor, drvm, NewSnapshot.parse(withoutNulls({ name })));
@@ -111,7 +110,7 @@ export class BackupsResolver {
   @Mutation(() => Snapshot)
   restoreSnapshot(
     @Changer() actor: Actor,
-    @Args('drvm', AS_ID) drvm: string,
+    @IdArg('drvm') drvm: string,
     @Args('name') name: string,
   ): Promise<Snapshot> {
     return this.snapshotService.restore(actor, drvm, name);
@@ -120,7 +119,7 @@ export class BackupsResolver {
   @Mutation(() => Boolean)
   async deleteSnapshot(
     @Changer() actor: Actor,
-    @Args('drvm', AS_ID) drvm: string,
+    @IdArg('drvm') drvm: string,
     @Args('name') name: string,
   ): Promise<boolean> {
     await this.snapshotService.remove(actor, drvm, name);

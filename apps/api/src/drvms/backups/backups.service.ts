@@ -13,7 +13,7 @@ import type { Actor } from '../../platform/access/actor.js';
 import { mayDo, requirePermission } from '../../platform/access/permissions.js';
 import { AuditService } from '../../platform/audit/audit.service.js';
 import { Database, type Transaction } from '../../platform/database/database.js';
-import { decodeCursor, pageOf } from '../../platform/http/paging.js';
+import { keyset } from '../../platform/http/paging.js';
 import { isId } from '../../platform/http/reference.js';
 import { requireNothingUnderWay } from '../containers/change-records.js';
 import { DrvmsService } from '../lifecycle/drvms.service.js';
@@ -39,19 +39,14 @@ export class BackupsService {
   ) {}
 
   /** The newest first. */
-  async list(actor: Actor, { drvm, kind, cursor, limit }: BackupQuery): Promise<Page<BackupView>> {
-    const before = decodeCursor(cursor, z.uuid());
+  async list(actor: Actor, { drvm, kind, ...query }: BackupQuery): Promise<Page<BackupView>> {
+    const page = keyset(query, 'id', 'desc', z.uuid());
     const conditions = [
       drvm === undefined ? {} : ofDrvm(drvm),
       kind === undefined ? {} : { drvmId: kind === 'drvm' ? { not: null } : null },
-      before === null ? {} : { id: { lt: before } },
+      page.where,
     ];
-    return pageOf(
-      await this.#rows(actor, { AND: conditions }, limit + 1),
-      limit,
-      ({ id }) => id,
-      backupViewOf,
-    );
+    return page.of(await this.#rows(actor, { AND: conditions }, page.args.take), backupViewOf);
   }
 
   async show(actor: Actor, id: string): Promise<BackupView> {

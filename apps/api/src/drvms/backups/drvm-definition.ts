@@ -1,8 +1,8 @@
-import type { ResourceAmounts } from '@drvs/contracts';
 import { capabilitiesOf } from '@drvs/contracts';
 import { z } from 'zod';
 import { sumAmounts, toAmounts } from '../../platform/resources/amounts.js';
 import { NewDrvm } from '../placement/drvm-request.js';
+import { ceilingOf } from '../state/container-spec.js';
 import type { DrvmRow } from '../state/drvm-view.js';
 import type { Manifest } from './stored-backup.js';
 
@@ -22,14 +22,7 @@ const PLACEMENT_FIELDS = ['policy', 'exclusive', 'require', 'forbid', 'tolerate'
 export function definitionOf(drvm: DrvmRow): Definition {
   const { id, tenantId, dvos, outbound, cpuWeight, diskMiBps } = drvm;
   const slices = drvm.slices.filter(({ leaving }) => !leaving);
-  const ceilings = slices.map(
-    (slice): ResourceAmounts => ({
-      cpuMilli: slice.ceilingCpuMilli,
-      memoryMiB: slice.ceilingMemoryMiB,
-      diskGiB: slice.ceilingDiskGiB,
-      networkMbps: slice.ceilingNetworkMbps,
-    }),
-  );
+  const ceilings = slices.map(ceilingOf);
   const asked = Object.entries(drvm.request as Definition['placement']);
   return {
     id,

@@ -1,9 +1,10 @@
 import { DrvmLimitsView } from '@drvs/contracts';
-import { Args, ID, Mutation, Query, Resolver } from '@nestjs/graphql';
+import { Args, Mutation, Query, Resolver } from '@nestjs/graphql';
 import type { Actor } from '../../platform/access/actor.js';
 import { Changer, Reader } from '../../platform/graphql/current-actor.js';
 import { inputType, objectType } from '../../platform/graphql/derived-types.js';
 import { generationArgument } from '../../platform/graphql/generation-argument.js';
+import { IdArg } from '../../platform/graphql/id-argument.js';
 import { DrvmKeys, RotatedKeys } from './drvm-keys.service.js';
 import { DrvmLimits, DrvmLimitsChange } from './drvm-limits.service.js';
 
@@ -31,17 +32,14 @@ export class DrvmContainersResolver {
   @Query(() => DrvmLimitsObject, {
     description: 'The CPU weight, pinning and disk rate of a DRVM, and its load on each node',
   })
-  drvmLimits(
-    @Reader() actor: Actor,
-    @Args('drvm', { type: () => ID }) drvm: string,
-  ): Promise<DrvmLimitsView> {
+  drvmLimits(@Reader() actor: Actor, @IdArg('drvm') drvm: string): Promise<DrvmLimitsView> {
     return this.limits.show(actor, drvm);
   }
 
   @Mutation(() => DrvmLimitsObject, { description: 'Supra-administrators only' })
   setDrvmLimits(
     @Changer() actor: Actor,
-    @Args('drvm', { type: () => ID }) drvm: string,
+    @IdArg('drvm') drvm: string,
     @Args('limits', { type: () => DrvmLimitsInput }) limits: DrvmLimitsInput,
     @Args('generation', generationArgument) generation?: number | null,
   ): Promise<DrvmLimitsView> {
@@ -52,10 +50,7 @@ export class DrvmContainersResolver {
     description:
       'Replaces the authority of a running DRVM and the keys of its containers; supra-administrators only',
   })
-  rotateDrvmKeys(
-    @Changer() actor: Actor,
-    @Args('drvm', { type: () => ID }) drvm: string,
-  ): Promise<RotatedKeys> {
+  rotateDrvmKeys(@Changer() actor: Actor, @IdArg('drvm') drvm: string): Promise<RotatedKeys> {
     return this.keys.rotate(actor, drvm);
   }
 }

@@ -1,9 +1,10 @@
 import { DrvmNetworkView } from '@drvs/contracts';
-import { Args, ID, Mutation, Query, Resolver } from '@nestjs/graphql';
+import { Args, Mutation, Query, Resolver } from '@nestjs/graphql';
 import type { Actor } from '../../platform/access/actor.js';
 import { Changer, Reader } from '../../platform/graphql/current-actor.js';
 import { inputType, objectType } from '../../platform/graphql/derived-types.js';
 import { generationArgument } from '../../platform/graphql/generation-argument.js';
+import { IdArg } from '../../platform/graphql/id-argument.js';
 import { withoutNulls } from '../../platform/graphql/without-nulls.js';
 import { DrvmNetwork, DrvmNetworkChange } from './drvm-network.service.js';
 
@@ -23,17 +24,14 @@ export class DrvmNetworkResolver {
   constructor(private readonly network: DrvmNetwork) {}
 
   @Query(() => DrvmNetworkObject, { description: 'The outbound access and published ports of a DRVM' })
-  drvmNetwork(
-    @Reader() actor: Actor,
-    @Args('drvm', { type: () => ID }) drvm: string,
-  ): Promise<DrvmNetworkView> {
+  drvmNetwork(@Reader() actor: Actor, @IdArg('drvm') drvm: string): Promise<DrvmNetworkView> {
     return this.network.show(actor, drvm);
   }
 
   @Mutation(() => DrvmNetworkObject, { description: 'Supra-administrators only' })
   setDrvmNetwork(
     @Changer() actor: Actor,
-    @Args('drvm', { type: () => ID }) drvm: string,
+    @IdArg('drvm') drvm: string,
     @Args('network', { type: () => DrvmNetworkInput }) network: DrvmNetworkInput,
     @Args('generation', generationArgument) generation?: number | null,
   ): Promise<DrvmNetworkView> {

@@ -1,9 +1,10 @@
 import { DrvmRulesView } from '@drvs/contracts';
-import { Args, ID, Mutation, Query, Resolver } from '@nestjs/graphql';
+import { Args, Mutation, Query, Resolver } from '@nestjs/graphql';
 import type { Actor } from '../../platform/access/actor.js';
 import { Changer, Reader } from '../../platform/graphql/current-actor.js';
 import { inputType, objectType } from '../../platform/graphql/derived-types.js';
 import { generationArgument } from '../../platform/graphql/generation-argument.js';
+import { IdArg } from '../../platform/graphql/id-argument.js';
 import { withoutNulls } from '../../platform/graphql/without-nulls.js';
 import { DrvmRulesChange } from './drvm-rules.js';
 import { DrvmRules } from './drvm-rules.service.js';
@@ -24,14 +25,14 @@ export class DrvmRulesResolver {
     name: 'drvmRules',
     description: "A DRVM's placement rules, and which of them it violates",
   })
-  rulesOf(@Reader() actor: Actor, @Args('drvm', { type: () => ID }) drvm: string): Promise<DrvmRulesView> {
+  rulesOf(@Reader() actor: Actor, @IdArg('drvm') drvm: string): Promise<DrvmRulesView> {
     return this.rules.show(actor, drvm);
   }
 
   @Mutation(() => DrvmRuleSet, { description: "Changes a DRVM's placement rules; nothing moves" })
   setDrvmRules(
     @Changer() actor: Actor,
-    @Args('drvm', { type: () => ID }) drvm: string,
+    @IdArg('drvm') drvm: string,
     @Args('rules', { type: () => DrvmRulesInput }) rules: DrvmRulesInput,
     @Args('generation', generationArgument) generation?: number | null,
   ): Promise<DrvmRulesView> {

@@ -9,6 +9,7 @@ import { recordEvent } from '../../platform/events/record-event.js';
 import { requireGeneration } from '../../platform/http/etag.js';
 import { clusterSnapshot } from '../placement/cluster-snapshot.js';
 import type { Affinities } from '../placement/placement-terms.js';
+import { nodeTermsOf } from '../placement/placement-terms.js';
 import { resolveAffinities } from '../placement/placement-writes.js';
 import { drvmRepository } from '../state/drvm.repository.js';
 import { type DrvmRow, findDrvm } from '../state/drvm-view.js';
@@ -17,7 +18,6 @@ import {
   brokenRules,
   contradictionIn,
   type DrvmRulesChange,
-  nodeTermsOf,
   type RuledOther,
 } from './drvm-rules.js';
 

@@ -1,5 +1,6 @@
 import { describe, expect, test } from '@jest/globals';
-import { brokenRules, contradictionIn, DrvmRulesChange, nodeTermsOf } from './drvm-rules.js';
+import { nodeTermsOf } from '../placement/placement-terms.js';
+import { brokenRules, contradictionIn, DrvmRulesChange } from './drvm-rules.js';
 
 const rule = (drvmId: string, kind: string, otherId: string) => ({ drvmId, kind, otherId });
 

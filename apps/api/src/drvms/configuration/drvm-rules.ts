@@ -1,7 +1,7 @@
 import type { DrvmRulesView } from '@drvs/contracts';
 import { brokenTerms, type NodeSnapshot } from '@drvs/policy';
 import { z } from 'zod';
-import { PLACEMENT_TERMS } from '../placement/placement-terms.js';
+import { type NodeTerms, PLACEMENT_TERMS } from '../placement/placement-terms.js';
 
 const { affinity, antiAffinity, require, forbid, tolerate } = PLACEMENT_TERMS;
 
@@ -10,19 +10,6 @@ export const DrvmRulesChange = z
   .strictObject({ affinity, antiAffinity, require, forbid, tolerate })
   .refine((change) => Object.values(change).some((list) => list !== undefined), 'no change was given');
 export type DrvmRulesChange = z.infer<typeof DrvmRulesChange>;
-
-/** Of what a DRVM was asked for as, what binds its nodes by their traits and taints. */
-const Terms = z.object({
-  require: z.array(z.string()).catch([]).default([]),
-  forbid: z.array(z.string()).catch([]).default([]),
-  tolerate: z.array(z.string()).catch([]).default([]),
-});
-export type NodeTerms = z.infer<typeof Terms>;
-
-export function nodeTermsOf(request: unknown): NodeTerms {
-  const parsed = Terms.safeParse(request);
-  return parsed.success ? parsed.data : { require: [], forbid: [], tolerate: [] };
-}
 
 /** Another DRVM that a rule names, or whose own rule names this one. */
 export interface RuledOther {

@@ -1,8 +1,9 @@
 import { ConsoleRow, ConsoleTicket as ConsoleTicketView, OpenConsole } from '@drvs/contracts';
-import { Args, ID, Int, Mutation, Query, Resolver } from '@nestjs/graphql';
+import { Args, Int, Mutation, Query, Resolver } from '@nestjs/graphql';
 import type { Actor } from '../../platform/access/actor.js';
 import { Changer, Reader } from '../../platform/graphql/current-actor.js';
 import { objectType } from '../../platform/graphql/derived-types.js';
+import { IdArg } from '../../platform/graphql/id-argument.js';
 import { ConsolesService } from './consoles.service.js';
 
 const Console = objectType(
@@ -17,14 +18,14 @@ export class ConsolesResolver {
   constructor(private readonly service: ConsolesService) {}
 
   @Query(() => [Console])
-  consoles(@Reader() actor: Actor, @Args('drvm', { type: () => ID }) drvm: string): Promise<ConsoleRow[]> {
+  consoles(@Reader() actor: Actor, @IdArg('drvm') drvm: string): Promise<ConsoleRow[]> {
     return this.service.list(actor, drvm);
   }
 
   @Mutation(() => Console, { description: 'Without a command, a login shell' })
   openConsole(
     @Changer() actor: Actor,
-    @Args('drvm', { type: () => ID }) drvm: string,
+    @IdArg('drvm') drvm: string,
     @Args('command', { type: () => [String], nullable: true }) command: string[] | null,
   ): Promise<ConsoleRow> {
     return this.service.open(actor, drvm, OpenConsole.parse({ command: command ?? [] }));
@@ -33,7 +34,7 @@ export class ConsolesResolver {
   @Mutation(() => ConsoleTicket)
   consoleTicket(
     @Changer() actor: Actor,
-    @Args('drvm', { type: () => ID }) drvm: string,
+    @IdArg('drvm') drvm: string,
     @Args('console', { type: () => Int }) console: number,
   ): Promise<ConsoleTicketView> {
     return this.service.ticket(actor, drvm, console);
@@ -42,7 +43,7 @@ export class ConsolesResolver {
   @Mutation(() => Boolean, { description: "Hangs up; the console's programs get SIGHUP" })
   async closeConsole(
     @Changer() actor: Actor,
-    @Args('drvm', { type: () => ID }) drvm: string,
+    @IdArg('drvm') drvm: string,
     @Args('console', { type: () => Int }) console: number,
   ): Promise<boolean> {
     await this.service.close(actor, drvm, console);

@@ -14,6 +14,7 @@ import type { Transaction } from '../../platform/database/database.js';
 import { CAPACITY_EXCEEDED, EXCLUSIVITY_VIOLATED, sqlState } from '../../platform/database/sql-state.js';
 import { eachAtMost } from '../../platform/jobs/each-at-most.js';
 import { TRANSIENT_ERRORS } from '../../platform/jobs/transient-errors.js';
+import { eachClass } from '../../platform/resources/amounts.js';
 import {
   type SliceTerms,
   type SpecifiedDrvm,
@@ -29,15 +30,6 @@ import { ContainerWork, type SliceChangeOptions } from './container-work.js';
 import { spreadProcesses } from './process-moves.js';
 import { ReplicaHandover } from './replica-handover.js';
 import { StoppedContainers } from './stopped-containers.js';
-
-export interface SliceMove {
-  processes: number;
-  bytes: number;
-  /** The longest that a process stood still. */
-  pauseMs: number;
-  /** The DRVM's servers and files moved too. */
-  home: boolean;
-}
 
 export interface SliceResize {
   drvmId: string;
@@ -88,12 +80,15 @@ const Terms: z.ZodType<SliceTerms> = z.object({
   ceiling: z.custom<ResourceAmounts>(),
   held: z.custom<ResourceAmounts>(),
 });
-const Moved = z.object({
+const SliceMove = z.object({
   processes: z.int(),
   bytes: z.number(),
+  /** The longest that a process stood still. */
   pauseMs: z.number(),
+  /** The DRVM's servers and files moved too. */
   home: z.boolean(),
 });
+export type SliceMove = z.infer<typeof SliceMove>;
 /** What a change must know when it is taken up again. */
 const Details = z.object({
   /** Of the slice that stays, comes, or goes. */
@@ -107,7 +102,7 @@ const Details = z.object({
   before: Terms.optional(),
   after: Terms.optional(),
   keepsLedger: z.boolean().optional(),
-  moved: Moved.optional(),
+  moved: SliceMove.optional(),
   /** Of a stopped DRVM: the slices whose containers run for the length of the change. */
   starts: z.array(z.string()).optional(),
   /** Of a replicated DRVM: its in-sync replicas when the change began. */
@@ -119,7 +114,7 @@ type Details = z.infer<typeof Details>;
 const heirOf = ({ sourceId, sliceId, heirId }: Details): string | undefined =>
   sourceId === undefined ? heirId : sliceId;
 
-const NOTHING_MOVED: SliceMove = { processes: 0, bytes: 0, pauseMs: 0, home: false };
+export const NOTHING_MOVED: SliceMove = { processes: 0, bytes: 0, pauseMs: 0, home: false };
 
 /**
  * Changes single slices of a DRVM as it runs: their size, and on which nodes they are. Each change is whole or given
@@ -239,7 +234,7 @@ export class SliceChanges {
         return { sliceId: slice.id, nodeId, heirId, keepsLedger, ...needsOf(drvm, 'remove', slice.index) };
       },
     });
-    if (record.outcome === 'done') return Moved.parse(record.result);
+    if (record.outcome === 'done') return SliceMove.parse(record.result);
     return this.#through(record, options, (own) => this.#leave(record, own));
   }
 
@@ -249,7 +244,7 @@ export class SliceChanges {
     options: SliceChangeOptions,
   ): Promise<SliceMove> {
     const record = await this.#beginExchange('move', change, options);
-    if (record.outcome === 'done') return Moved.parse(record.result);
+    if (record.outcome === 'done') return SliceMove.parse(record.result);
     return this.#through(record, options, async (own) => {
       if (await this.#hasContainers(record, own)) await this.#join(record, own);
       return this.#leave(record, own);
@@ -763,15 +758,8 @@ export async function endLoansOn(tx: Transaction, nodeId: string): Promise<void>
   await sliceRepository.recallLoans(tx, nodeId);
 }
 
-const each = (amount: (name: (typeof RESOURCE_CLASSES)[number]) => number): ResourceAmounts => ({
-  cpuMilli: amount('cpuMilli'),
-  memoryMiB: amount('memoryMiB'),
-  diskGiB: amount('diskGiB'),
-  networkMbps: amount('networkMbps'),
-});
-
 const larger = (a: ResourceAmounts, b: ResourceAmounts): ResourceAmounts =>
-  each((name) => Math.max(a[name], b[name]));
+  eachClass((name) => Math.max(a[name], b[name]));
 
 /** What both need: a change takes it before it begins, and gives back after it what is not needed any more. */
 export const largest = (a: SliceTerms, b: SliceTerms): SliceTerms => ({
@@ -779,7 +767,7 @@ export const largest = (a: SliceTerms, b: SliceTerms): SliceTerms => ({
   ceiling: larger(a.ceiling, b.ceiling),
   held: larger(
     larger(a.held, b.held),
-    each((name) =>
+    eachClass((name) =>
       name === 'memoryMiB' || name === 'diskGiB' ? larger(a.guaranteed, b.guaranteed)[name] : 0,
     ),
   ),
@@ -787,7 +775,7 @@ export const largest = (a: SliceTerms, b: SliceTerms): SliceTerms => ({
 
 /** The ceiling that leaves as much to borrow as before. */
 const shifted = ({ guaranteed, ceiling }: SliceTerms, now: ResourceAmounts): ResourceAmounts =>
-  each((name) => now[name] + ceiling[name] - guaranteed[name]);
+  eachClass((name) => now[name] + ceiling[name] - guaranteed[name]);
 
 function requireSound({ guaranteed, ceiling, held }: SliceTerms): void {
   for (const name of RESOURCE_CLASSES) {

@@ -5,6 +5,7 @@ import type { Actor } from '../../platform/access/actor.js';
 import { Changer, Reader } from '../../platform/graphql/current-actor.js';
 import { objectType } from '../../platform/graphql/derived-types.js';
 import { generationArgument } from '../../platform/graphql/generation-argument.js';
+import { IdArg } from '../../platform/graphql/id-argument.js';
 import { withoutNulls } from '../../platform/graphql/without-nulls.js';
 import { DevicesService } from './devices.service.js';
 
@@ -39,7 +40,7 @@ export class DevicesResolver {
   @Mutation(() => ProvidedDevice)
   attachDevice(
     @Changer() actor: Actor,
-    @Args('drvm', { type: () => ID }) drvm: string,
+    @IdArg('drvm') drvm: string,
     @Args('device', { type: () => ID, description: 'Its id, or NODE/KEY' }) device: string,
   ): Promise<DeviceView> {
     return this.devices.attach(actor, drvm, device);
@@ -48,8 +49,8 @@ export class DevicesResolver {
   @Mutation(() => ProvidedDevice)
   detachDevice(
     @Changer() actor: Actor,
-    @Args('drvm', { type: () => ID }) drvm: string,
-    @Args('device', { type: () => ID }) device: string,
+    @IdArg('drvm') drvm: string,
+    @IdArg('device') device: string,
   ): Promise<DeviceView> {
     return this.devices.detach(actor, drvm, device);
   }
@@ -57,8 +58,8 @@ export class DevicesResolver {
   @Mutation(() => DeviceMove)
   moveDevice(
     @Changer() actor: Actor,
-    @Args('drvm', { type: () => ID }) drvm: string,
-    @Args('device', { type: () => ID }) device: string,
+    @IdArg('drvm') drvm: string,
+    @IdArg('device') device: string,
     @Args('to', { type: () => ID, description: 'A free device of the same kind and at least the same size' })
     to: string,
   ): Promise<DeviceMoveView> {

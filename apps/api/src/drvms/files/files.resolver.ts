@@ -1,8 +1,9 @@
 import { FileStat as FileStatView } from '@drvs/contracts';
-import { Args, ID, Mutation, Query, Resolver } from '@nestjs/graphql';
+import { Args, Mutation, Query, Resolver } from '@nestjs/graphql';
 import type { Actor } from '../../platform/access/actor.js';
 import { Changer, Reader } from '../../platform/graphql/current-actor.js';
 import { objectType } from '../../platform/graphql/derived-types.js';
+import { IdArg } from '../../platform/graphql/id-argument.js';
 import { Path, Rename } from './file-requests.js';
 import { FilesService } from './files.service.js';
 
@@ -15,7 +16,7 @@ export class FilesResolver {
   @Query(() => [FileStat])
   files(
     @Reader() actor: Actor,
-    @Args('drvm', { type: () => ID }) drvm: string,
+    @IdArg('drvm') drvm: string,
     @Args('path') path: string,
   ): Promise<FileStatView[]> {
     return this.fileService.list(actor, drvm, path);
@@ -24,7 +25,7 @@ export class FilesResolver {
   @Query(() => FileStat)
   file(
     @Reader() actor: Actor,
-    @Args('drvm', { type: () => ID }) drvm: string,
+    @IdArg('drvm') drvm: string,
     @Args('path') path: string,
   ): Promise<FileStatView> {
     return this.fileService.stat(actor, drvm, Path.parse(path));
@@ -33,7 +34,7 @@ export class FilesResolver {
   @Mutation(() => FileStat)
   makeDirectory(
     @Changer() actor: Actor,
-    @Args('drvm', { type: () => ID }) drvm: string,
+    @IdArg('drvm') drvm: string,
     @Args('path') path: string,
     @Args('parents', { type: () => Boolean, defaultValue: false }) parents: boolean,
   ): Promise<FileStatView> {
@@ -43,7 +44,7 @@ export class FilesResolver {
   @Mutation(() => FileStat)
   renameFile(
     @Changer() actor: Actor,
-    @Args('drvm', { type: () => ID }) drvm: string,
+    @IdArg('drvm') drvm: string,
     @Args('from') from: string,
     @Args('to') to: string,
   ): Promise<FileStatView> {
@@ -54,7 +55,7 @@ export class FilesResolver {
   @Mutation(() => String, { description: 'Returns the path that was removed' })
   async removeFile(
     @Changer() actor: Actor,
-    @Args('drvm', { type: () => ID }) drvm: string,
+    @IdArg('drvm') drvm: string,
     @Args('path') path: string,
     @Args('recursive', { type: () => Boolean, defaultValue: false }) recursive: boolean,
   ): Promise<string> {

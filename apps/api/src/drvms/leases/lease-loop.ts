@@ -48,11 +48,7 @@ type LeaseRow = Prisma.LeaseGetPayload<{ include: typeof WITH_DRVM }>;
 @Injectable()
 export class LeaseLoop extends RecurringService {
   readonly #logger = new Logger('Leases');
-  protected readonly rounds = new Recurring(
-    LOOK_EVERY_MS,
-    () => this.look(),
-    ({ message }) => this.#logger.warn(message),
-  );
+  protected readonly rounds = new Recurring(LOOK_EVERY_MS, () => this.look(), this.#logger);
 
   constructor(
     private readonly database: Database,

@@ -1,9 +1,11 @@
-import { DrvsError, LeaseView } from '@drvs/contracts';
-import { Args, ID, Int, Mutation, Query, Resolver } from '@nestjs/graphql';
+import { LeaseView } from '@drvs/contracts';
+import { Args, Int, Mutation, Query, Resolver } from '@nestjs/graphql';
 import type { Actor } from '../../platform/access/actor.js';
 import { Changer, Reader } from '../../platform/graphql/current-actor.js';
 import { objectType } from '../../platform/graphql/derived-types.js';
 import { generationArgument } from '../../platform/graphql/generation-argument.js';
+import { IdArg } from '../../platform/graphql/id-argument.js';
+import { orNull } from '../../platform/graphql/or-null.js';
 import { withoutNulls } from '../../platform/graphql/without-nulls.js';
 import { LeaseExtension, LeaseTerms } from '../placement/lease-request.js';
 import { LeaseInput } from '../placement/placement.types.js';
@@ -16,22 +18,14 @@ export class LeasesResolver {
   constructor(private readonly leases: LeasesService) {}
 
   @Query(() => Lease, { nullable: true })
-  async lease(
-    @Reader() actor: Actor,
-    @Args('drvm', { type: () => ID }) drvm: string,
-  ): Promise<LeaseView | null> {
-    try {
-      return await this.leases.show(actor, drvm);
-    } catch (error) {
-      if (error instanceof DrvsError && error.code === 'NotFound') return null;
-      throw error;
-    }
+  lease(@Reader() actor: Actor, @IdArg('drvm') drvm: string): Promise<LeaseView | null> {
+    return orNull(() => this.leases.show(actor, drvm));
   }
 
   @Mutation(() => Lease)
   setLease(
     @Changer() actor: Actor,
-    @Args('drvm', { type: () => ID }) drvm: string,
+    @IdArg('drvm') drvm: string,
     @Args('lease', { type: () => LeaseInput }) lease: LeaseInput,
     @Args('generation', generationArgument) generation?: number | null,
   ): Promise<LeaseView> {
@@ -41,7 +35,7 @@ export class LeasesResolver {
   @Mutation(() => Lease)
   extendLease(
     @Changer() actor: Actor,
-    @Args('drvm', { type: () => ID }) drvm: string,
+    @IdArg('drvm') drvm: string,
     @Args('bySeconds', { type: () => Int }) bySeconds: number,
     @Args('generation', generationArgument) generation?: number | null,
   ): Promise<LeaseView> {
@@ -51,7 +45,7 @@ export class LeasesResolver {
   @Mutation(() => Boolean, { description: 'The DRVM then does not expire' })
   async removeLease(
     @Changer() actor: Actor,
-    @Args('drvm', { type: () => ID }) drvm: string,
+    @IdArg('drvm') drvm: string,
     @Args('generation', generationArgument) generation?: number | null,
   ): Promise<boolean> {
     await this.leases.remove(actor, drvm, generation ?? null);

@@ -1,6 +1,7 @@
-import { Args, ID, Mutation, Query, Resolver } from '@nestjs/graphql';
+import { Args, Mutation, Query, Resolver } from '@nestjs/graphql';
 import type { Actor } from '../../platform/access/actor.js';
 import { Changer, Reader } from '../../platform/graphql/current-actor.js';
+import { IdArg } from '../../platform/graphql/id-argument.js';
 import { CandidateQuery, CandidatesService, HypotheticalDrvm } from '../placement/candidates.service.js';
 import {
   AllocationInput,
@@ -75,15 +76,12 @@ export class CandidatesResolver {
   }
 
   @Mutation(() => WaitingRequest)
-  cancelQueued(@Changer() actor: Actor, @Args('id', { type: () => ID }) id: string): Promise<WaitingRequest> {
+  cancelQueued(@Changer() actor: Actor, @IdArg('id') id: string): Promise<WaitingRequest> {
     return this.queue.cancel(actor, id);
   }
 
   @Query(() => Candidate, { description: 'A candidate that allocationCandidates has listed' })
-  async allocationCandidate(
-    @Reader() actor: Actor,
-    @Args('id', { type: () => ID }) id: string,
-  ): Promise<Candidate> {
+  async allocationCandidate(@Reader() actor: Actor, @IdArg('id') id: string): Promise<Candidate> {
     return (await this.candidates.show(actor, id)).candidate;
   }
 }

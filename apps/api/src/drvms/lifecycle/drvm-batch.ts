@@ -1,6 +1,7 @@
 import { DrvsError, type ResourceAmounts } from '@drvs/contracts';
 import type { NodeSnapshot, PlacementPlan, PlacementRequest } from '@drvs/policy';
 import { z } from 'zod';
+import { eachClass } from '../../platform/resources/amounts.js';
 import { NewDrvm } from '../placement/drvm-request.js';
 import type { BackupWork } from '../state/backup-work.js';
 
@@ -74,10 +75,5 @@ export function placeAll(
 }
 
 function minus(a: ResourceAmounts, b: ResourceAmounts): ResourceAmounts {
-  return {
-    cpuMilli: a.cpuMilli - b.cpuMilli,
-    memoryMiB: a.memoryMiB - b.memoryMiB,
-    diskGiB: a.diskGiB - b.diskGiB,
-    networkMbps: a.networkMbps - b.networkMbps,
-  };
+  return eachClass((name) => a[name] - b[name]);
 }

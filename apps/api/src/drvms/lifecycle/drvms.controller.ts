@@ -7,7 +7,7 @@ import type { Actor } from '../../platform/access/actor.js';
 import { CurrentActor } from '../../platform/access/current-actor.js';
 import { IfMatch } from '../../platform/http/etag.js';
 import { ZodPipe } from '../../platform/http/zod.pipe.js';
-import { Endpoint, listResponse, pageResponse } from '../../platform/openapi/endpoint.js';
+import { Endpoint, listResponse, pageResponse, STARTS_OPERATION } from '../../platform/openapi/endpoint.js';
 import { FROM_LEDGER } from '../../platform/openapi/problems.js';
 import { NewDrvm } from '../placement/drvm-request.js';
 import { CREATION_RESPONSES, type CreationResponse, respondToCreation } from './creation-response.js';
@@ -79,10 +79,8 @@ export class DrvmsController {
     summary: 'Start a DRVM',
     description: 'The operation fails with `StorageLost` when no node has a current copy of its files.',
     body: StartDrvm,
-    status: 202,
-    response: OperationView,
+    ...STARTS_OPERATION,
     ifMatch: true,
-    idempotent: true,
   })
   start(
     @CurrentActor() actor: Actor,
@@ -97,10 +95,8 @@ export class DrvmsController {
   @HttpCode(202)
   @Endpoint({
     summary: 'Stop a DRVM; its files are kept',
-    status: 202,
-    response: OperationView,
+    ...STARTS_OPERATION,
     ifMatch: true,
-    idempotent: true,
   })
   stop(
     @CurrentActor() actor: Actor,
@@ -114,10 +110,8 @@ export class DrvmsController {
   @HttpCode(202)
   @Endpoint({
     summary: 'Delete a DRVM with its files, and release its resources',
-    status: 202,
-    response: OperationView,
+    ...STARTS_OPERATION,
     ifMatch: true,
-    idempotent: true,
   })
   remove(
     @CurrentActor() actor: Actor,

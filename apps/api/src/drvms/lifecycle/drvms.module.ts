@@ -17,6 +17,17 @@ import { DvosKindsController } from './dvos-kinds.controller.js';
 import { LifecycleExecutor } from './lifecycle-executor.js';
 import { QueueService } from './queue.service.js';
 
+const SERVICES = [
+  DrvmsService,
+  DrvmRules,
+  DrvmNetwork,
+  DrvmLimits,
+  DrvmKeys,
+  CandidatesService,
+  QueueService,
+  LifecycleExecutor,
+];
+
 @Module({
   imports: [DrvmStateModule, OperationsModule, SliceChangesModule],
   controllers: [
@@ -27,25 +38,7 @@ import { QueueService } from './queue.service.js';
     CandidatesController,
     DvosKindsController,
   ],
-  providers: [
-    DrvmsService,
-    DrvmRules,
-    DrvmNetwork,
-    DrvmLimits,
-    DrvmKeys,
-    CandidatesService,
-    QueueService,
-    LifecycleExecutor,
-  ],
-  exports: [
-    DrvmsService,
-    DrvmRules,
-    DrvmNetwork,
-    DrvmLimits,
-    DrvmKeys,
-    CandidatesService,
-    QueueService,
-    LifecycleExecutor,
-  ],
+  providers: SERVICES,
+  exports: SERVICES,
 })
 export class DrvmsModule {}

@@ -10,6 +10,7 @@ import {
   pageQuery,
 } from '../../platform/graphql/connections.js';
 import { Changer, Reader } from '../../platform/graphql/current-actor.js';
+import { IdArg } from '../../platform/graphql/id-argument.js';
 import { MAX_PAGE } from '../../platform/http/paging.js';
 import { newDrvm } from '../placement/create-drvm-input.js';
 import { CreateDrvmInput, Plan } from '../placement/placement.types.js';
@@ -66,7 +67,7 @@ export class DrvmsResolver {
   @Mutation(() => Operation)
   async startDrvm(
     @Changer() actor: Actor,
-    @Args('id', { type: () => ID }) id: string,
+    @IdArg('id') id: string,
     @Args('fresh', { type: () => Boolean, nullable: true, description: 'Start empty if its storage is lost' })
     fresh?: boolean,
     @Args('acceptStale', {
@@ -82,12 +83,12 @@ export class DrvmsResolver {
   }
 
   @Mutation(() => Operation)
-  async stopDrvm(@Changer() actor: Actor, @Args('id', { type: () => ID }) id: string): Promise<Operation> {
+  async stopDrvm(@Changer() actor: Actor, @IdArg('id') id: string): Promise<Operation> {
     return operationObject(await this.drvms.stop(actor, id, null));
   }
 
   @Mutation(() => Operation)
-  async deleteDrvm(@Changer() actor: Actor, @Args('id', { type: () => ID }) id: string): Promise<Operation> {
+  async deleteDrvm(@Changer() actor: Actor, @IdArg('id') id: string): Promise<Operation> {
     return operationObject(await this.drvms.remove(actor, id, null));
   }
 }

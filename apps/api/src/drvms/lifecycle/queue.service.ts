@@ -45,11 +45,7 @@ type Created = { operation: OperationView; drvm: DrvmView };
 @Injectable()
 export class QueueService extends RecurringService {
   readonly #logger = new Logger('Queue');
-  protected readonly rounds = new Recurring(
-    LOOK_EVERY_MS,
-    () => this.look(),
-    ({ message }) => this.#logger.warn(message),
-  );
+  protected readonly rounds = new Recurring(LOOK_EVERY_MS, () => this.look(), this.#logger);
   #ledgerSeen = '';
 
   constructor(

@@ -3,6 +3,7 @@ import { isThroughProbation, placeOf, traitsOf } from '../../cluster/nodes/node-
 import { ledgerOf, nodeState } from '../../cluster/nodes/node-view.js';
 import type { Inventory, Node } from '../../gen/client.js';
 import type { Transaction } from '../../platform/database/database.js';
+import { sumAmounts } from '../../platform/resources/amounts.js';
 
 type Found = Pick<
   Node,
@@ -93,12 +94,7 @@ export async function clusterSnapshot(
       name: row.name,
       state: nodeState(row, row.occupied, now),
       free,
-      capacity: {
-        cpuMilli: free.cpuMilli + given.cpuMilli,
-        memoryMiB: free.memoryMiB + given.memoryMiB,
-        diskGiB: free.diskGiB + given.diskGiB,
-        networkMbps: free.networkMbps + given.networkMbps,
-      },
+      capacity: sumAmounts([free, given]),
       step,
       slices: row.slices,
       isExclusive: row.isExclusive,

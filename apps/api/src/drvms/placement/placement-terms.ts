@@ -92,3 +92,16 @@ export function devicesAsked({ devices = [] }: PlacementTerms): Record<string, n
   for (const { type, count } of devices) asked[type] = (asked[type] ?? 0) + count;
   return asked;
 }
+
+/** The terms of a DRVM's stored request that restrict its nodes by their traits and taints. */
+const NodeTerms = z.object({
+  require: z.array(z.string()).catch([]).default([]),
+  forbid: z.array(z.string()).catch([]).default([]),
+  tolerate: z.array(z.string()).catch([]).default([]),
+});
+export type NodeTerms = z.infer<typeof NodeTerms>;
+
+export function nodeTermsOf(request: unknown): NodeTerms {
+  const parsed = NodeTerms.safeParse(request);
+  return parsed.success ? parsed.data : { require: [], forbid: [], tolerate: [] };
+}

@@ -15,7 +15,7 @@ import { CurrentActor } from '../../platform/access/current-actor.js';
 import { hangUpSignal } from '../../platform/http/hang-up.js';
 import { StreamedResponse } from '../../platform/http/streamed-response.js';
 import { ZodPipe } from '../../platform/http/zod.pipe.js';
-import { Endpoint } from '../../platform/openapi/endpoint.js';
+import { Endpoint, STARTS_OPERATION } from '../../platform/openapi/endpoint.js';
 import { THROUGH_CONTAINER } from '../../platform/openapi/problems.js';
 import { AttachmentService } from './attachment.service.js';
 import { ProcessesService } from './processes.service.js';
@@ -146,10 +146,8 @@ export class ProcessesController {
   @Endpoint({
     summary: 'Move a process to another node while it runs',
     body: Migrate,
-    response: OperationView,
-    status: 202,
+    ...STARTS_OPERATION,
     problems: [...THROUGH_CONTAINER, 'MigrationUnderWay'],
-    idempotent: true,
   })
   async migrate(
     @CurrentActor() actor: Actor,

@@ -5,7 +5,6 @@ import {
   Context,
   Field,
   Float,
-  ID,
   Int,
   Mutation,
   Parent,
@@ -22,6 +21,7 @@ import type { Actor } from '../../platform/access/actor.js';
 import { changes } from '../../platform/graphql/changes.js';
 import { Changer, Reader } from '../../platform/graphql/current-actor.js';
 import { foundPage, orElse } from '../../platform/graphql/found-page.js';
+import { IdArg } from '../../platform/graphql/id-argument.js';
 import { withoutNulls } from '../../platform/graphql/without-nulls.js';
 import { DrvmObjects } from '../lifecycle/drvm-objects.js';
 import { Drvm } from '../state/drvms.types.js';
@@ -82,7 +82,7 @@ export class ProcessesResolver {
   @Query(() => Output, { description: 'The retained output of a process, from a byte offset' })
   output(
     @Reader() actor: Actor,
-    @Args('drvm', { type: () => ID }) drvm: string,
+    @IdArg('drvm') drvm: string,
     @Args('pid', { type: () => Int }) pid: number,
     @Args('offset', { type: () => Float, nullable: true, defaultValue: 0 }) offset: number,
   ): Promise<Output> {
@@ -90,7 +90,7 @@ export class ProcessesResolver {
   }
 
   @Query(() => [Process], { description: 'The last 20 programs that have ended, newest first' })
-  endedProcesses(@Reader() actor: Actor, @Args('drvm', { type: () => ID }) drvm: string): Promise<Process[]> {
+  endedProcesses(@Reader() actor: Actor, @IdArg('drvm') drvm: string): Promise<Process[]> {
     return this.service.listEnded(actor, drvm);
   }
 
@@ -99,7 +99,7 @@ export class ProcessesResolver {
   })
   migrationPreview(
     @Reader() actor: Actor,
-    @Args('drvm', { type: () => ID }) drvm: string,
+    @IdArg('drvm') drvm: string,
     @Args('pids', { type: () => [Int] }) pids: number[],
     @Args('to') to: string,
   ): Promise<MigrationPreview> {
@@ -109,7 +109,7 @@ export class ProcessesResolver {
   @Mutation(() => Process)
   runProgram(
     @Changer() actor: Actor,
-    @Args('drvm', { type: () => ID }) drvm: string,
+    @IdArg('drvm') drvm: string,
     @Args('input') { env, ...rest }: RunProgramInput,
   ): Promise<Process> {
     const variables = Object.fromEntries((env ?? []).map(({ name, value }) => [name, value]));
@@ -120,7 +120,7 @@ export class ProcessesResolver {
   @Mutation(() => Boolean)
   async killProcess(
     @Changer() actor: Actor,
-    @Args('drvm', { type: () => ID }) drvm: string,
+    @IdArg('drvm') drvm: string,
     @Args('pid', { type: () => Int }) pid: number,
     @Args('signal', { type: () => String, nullable: true, defaultValue: 'SIGTERM' }) signal: string,
   ): Promise<boolean> {
@@ -131,7 +131,7 @@ export class ProcessesResolver {
   @Mutation(() => Operation)
   async migrateProcess(
     @Changer() actor: Actor,
-    @Args('drvm', { type: () => ID }) drvm: string,
+    @IdArg('drvm') drvm: string,
     @Args('pid', { type: () => Int }) pid: number,
     @Args('to') to: string,
     @Args('mode', {
@@ -152,7 +152,7 @@ export class ProcessesResolver {
   })
   processesLive(
     @Context() context: GraphqlContext,
-    @Args('drvm', { type: () => ID }) drvm: string,
+    @IdArg('drvm') drvm: string,
   ): AsyncIterableIterator<Process[]> {
     const look = async (actor: Actor) => this.#processesOf(actor, await this.reads.requireDrvm(actor, drvm));
     return live(context, (actor, signal) => changes(() => look(actor), signal));
@@ -165,7 +165,7 @@ export class ProcessesResolver {
   })
   processPageLive(
     @Context() context: GraphqlContext,
-    @Args('drvm', { type: () => ID }) drvm: string,
+    @IdArg('drvm') drvm: string,
     @Args() search: ProcessSearchArgs,
   ): AsyncIterableIterator<ProcessPage> {
     const asked = ProcessSearch.parse(search);
@@ -181,7 +181,7 @@ export class ProcessesResolver {
   })
   outputLive(
     @Context() context: GraphqlContext,
-    @Args('drvm', { type: () => ID }) drvm: string,
+    @IdArg('drvm') drvm: string,
     @Args('pid', { type: () => Int }) pid: number,
     @Args('offset', { type: () => Float, nullable: true, defaultValue: 0 }) offset: number,
   ): AsyncIterableIterator<OutputChunk> {

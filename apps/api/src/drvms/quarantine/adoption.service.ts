@@ -11,7 +11,7 @@ import { SecretBox } from '../../platform/config/secret-box.js';
 import { Database, type Transaction } from '../../platform/database/database.js';
 import { CAPACITY_EXCEEDED, EXCLUSIVITY_VIOLATED, sqlState } from '../../platform/database/sql-state.js';
 import { requireNothingUnderWay } from '../containers/change-records.js';
-import { type SpecifiedDrvm, specOf, WITH_SPEC } from '../state/container-spec.js';
+import { findSpecifiedDrvm, type SpecifiedDrvm, specOf } from '../state/container-spec.js';
 import { AGENT_CALL, describeCopy } from '../state/stored-copy.js';
 import { type Candidate, planAdoption } from './adoption-plan.js';
 import { type Adoption, writeAdoption } from './adoption-writes.js';
@@ -48,7 +48,7 @@ export class AdoptionService {
     const rows = await findQuarantined(this.database.unrestricted, reference);
     const { drvmId } = rows[0]!;
     await this.#untilNotStarting(drvmId);
-    const recorded = await this.#drvm(drvmId);
+    const recorded = await findSpecifiedDrvm(this.database.unrestricted, drvmId);
     const { copies, empty, fileless } = await this.#survey(
       drvmId,
       [...rows, ...(recorded?.slices ?? [])].map(({ node }) => node.name),
@@ -90,7 +90,7 @@ export class AdoptionService {
           },
         );
       });
-    const drvm = (await this.#drvm(drvmId))!;
+    const drvm = (await findSpecifiedDrvm(this.database.unrestricted, drvmId))!;
     warnings.push(
       ...away.map((node) => `its slice on ${node} was left out`),
       ...(await this.#pushSpecs(drvm)),
@@ -213,9 +213,5 @@ export class AdoptionService {
       }
     }
     return warnings;
-  }
-
-  #drvm(id: string): Promise<SpecifiedDrvm | null> {
-    return this.database.unrestricted.drvm.findUnique({ where: { id }, include: WITH_SPEC });
   }
 }

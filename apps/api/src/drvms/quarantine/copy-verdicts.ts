@@ -5,7 +5,7 @@ import type { AgentCalls } from '../../cluster/agents/agent-link.js';
 import { AgentLinks } from '../../cluster/agents/agent-links.js';
 import { sliceRepository } from '../../cluster/slices/slice.repository.js';
 import { Database } from '../../platform/database/database.js';
-import { type SpecifiedDrvm, specOf, WITH_SPEC } from '../state/container-spec.js';
+import { findSpecifiedDrvm, type SpecifiedDrvm, specOf } from '../state/container-spec.js';
 import { describeCopy, roleOf } from '../state/stored-copy.js';
 import { SpecHistory } from './spec-history.js';
 
@@ -36,7 +36,7 @@ export class CopyVerdicts {
 
   /** For a copy that a node reports. */
   async judge(found: FoundCopy): Promise<Verdict> {
-    const drvm = await this.#drvm(found.drvmId);
+    const drvm = await findSpecifiedDrvm(this.database.unrestricted, found.drvmId);
     if (await this.#isNewer(found, drvm)) {
       if (!drvm) return 'unknown';
       return (await this.#catchUp(found, drvm)) ? 'current' : 'newer';
@@ -49,7 +49,7 @@ export class CopyVerdicts {
     const copy = await describeCopy(agent, drvmId);
     if (copy === null) return true;
     const found = { drvmId, nodeId: agent.nodeId, generation: copy?.spec?.generation ?? 0, copy };
-    const drvm = await this.#drvm(drvmId);
+    const drvm = await findSpecifiedDrvm(this.database.unrestricted, drvmId);
     if (await this.#isNewer(found, drvm)) return false;
     return (
       (await this.#judgeRemoved(found, drvm, ['starting', 'running', 'degraded', 'stopped'])) === 'erase'
@@ -107,10 +107,6 @@ export class CopyVerdicts {
       .then((agent) => describeCopy(agent, drvmId))
       .catch(() => null);
     return there === undefined || there?.hasFiles ? 'erase' : 'superseded';
-  }
-
-  #drvm(id: string): Promise<SpecifiedDrvm | null> {
-    return this.database.unrestricted.drvm.findUnique({ where: { id }, include: WITH_SPEC });
   }
 }
 

@@ -53,11 +53,7 @@ class Overtaken extends Error {}
 export class Lending extends RecurringService {
   readonly #logger = new Logger('Lending');
   readonly #idleSince = new Map<string, number>();
-  protected readonly rounds = new Recurring(
-    LOOK_EVERY_MS,
-    (signal) => this.#look(signal),
-    ({ message }) => this.#logger.warn(message),
-  );
+  protected readonly rounds = new Recurring(LOOK_EVERY_MS, (signal) => this.#look(signal), this.#logger);
   #orphansAt = 0;
   #isMarked = false;
 

@@ -1,9 +1,10 @@
 import { LoanView } from '@drvs/contracts';
-import { Args, Field, Float, ID, InputType, Int, Mutation, Query, Resolver } from '@nestjs/graphql';
+import { Args, Field, Float, InputType, Int, Mutation, Query, Resolver } from '@nestjs/graphql';
 import { Operation, operationObject } from '../../operations/operations.types.js';
 import type { Actor } from '../../platform/access/actor.js';
 import { Changer, Reader } from '../../platform/graphql/current-actor.js';
 import { objectType } from '../../platform/graphql/derived-types.js';
+import { IdArg } from '../../platform/graphql/id-argument.js';
 import { withoutNulls } from '../../platform/graphql/without-nulls.js';
 import { CeilingInput, Plan } from '../placement/placement.types.js';
 import { LoansService } from './loans.service.js';
@@ -38,7 +39,7 @@ export class ReconfigureResolver {
   })
   async resizeDrvm(
     @Changer() actor: Actor,
-    @Args('id', { type: () => ID }) id: string,
+    @IdArg('id') id: string,
     @Args('input') input: ResizeDrvmInput,
     @Args('generation', { type: () => Int, nullable: true }) generation?: number,
   ): Promise<Operation> {
@@ -48,7 +49,7 @@ export class ReconfigureResolver {
   @Mutation(() => Plan, { description: 'Plans a resize; nothing is changed' })
   planResize(
     @Changer() actor: Actor,
-    @Args('id', { type: () => ID }) id: string,
+    @IdArg('id') id: string,
     @Args('input') input: ResizeDrvmInput,
   ): Promise<Plan> {
     return this.resizes.plan(actor, id, resizeOf(input), null);

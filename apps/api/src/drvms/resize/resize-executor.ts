@@ -9,7 +9,7 @@ import type { NodeJobOptions } from '../../platform/jobs/node-jobs.js';
 import { sumAmounts, toAmounts } from '../../platform/resources/amounts.js';
 import { ContainerWork, type SliceChangeOptions } from '../containers/container-work.js';
 import { SliceChanges, takeIndex, writeTerms } from '../containers/slice-changes.js';
-import { guaranteedOf, specifiedDrvm, WITH_SPEC } from '../state/container-spec.js';
+import { findSpecifiedDrvm, guaranteedOf, specifiedDrvm } from '../state/container-spec.js';
 import { drvmRepository } from '../state/drvm.repository.js';
 import { DEADLINE_MS, type ResizeStep, resizeSteps } from './resize-steps.js';
 import { changesOf, type ResizeChange } from './resize-work.js';
@@ -157,7 +157,7 @@ export class ResizeExecutor implements StepExecutor<ResizeStep> {
   /** The slice that has gone is still in the ledger; it comes back under a new index. */
   async #readmit(drvmId: string, sliceId: string): Promise<void> {
     await this.database.system(async (tx) => {
-      const drvm = await tx.drvm.findUnique({ where: { id: drvmId }, include: WITH_SPEC });
+      const drvm = await findSpecifiedDrvm(tx, drvmId);
       const slice = drvm?.slices.find(({ id }) => id === sliceId);
       if (!drvm || !slice?.leaving) return;
       const index = await takeIndex(tx, drvm);

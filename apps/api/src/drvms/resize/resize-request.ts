@@ -12,23 +12,19 @@ const Cpu = z
 const MemoryMiB = z.int().min(1).max(1_000_000_000);
 const DiskGiB = z.int().min(0).max(1_000_000_000);
 const NetworkMbps = z.int().min(0).max(100_000_000);
-const Nodes = z.array(z.string().min(1).max(100)).max(MAX_SLICES).default([]);
-
-/** New sums over the whole DRVM; what is left out stays as it is. */
-export const ResizeDrvm = z.strictObject({
+const TOTALS = {
   cpu: Cpu.optional(),
   memoryMiB: MemoryMiB.optional(),
   diskGiB: DiskGiB.optional(),
   networkMbps: NetworkMbps.optional(),
+};
+const Nodes = z.array(z.string().min(1).max(100)).max(MAX_SLICES).default([]);
+
+/** New sums over the whole DRVM; what is left out stays as it is. */
+export const ResizeDrvm = z.strictObject({
+  ...TOTALS,
   /** Up to these sums it may borrow what others do not need. */
-  ceiling: z
-    .strictObject({
-      cpu: Cpu.optional(),
-      memoryMiB: MemoryMiB.optional(),
-      diskGiB: DiskGiB.optional(),
-      networkMbps: NetworkMbps.optional(),
-    })
-    .optional(),
+  ceiling: z.strictObject(TOTALS).optional(),
   /** How many nodes, or which come and which go. */
   nodes: z.union([z.int().min(1).max(MAX_SLICES), z.strictObject({ add: Nodes, remove: Nodes })]).optional(),
   /** Only plan: nothing is changed, and the plan is answered. */

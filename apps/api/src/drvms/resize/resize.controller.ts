@@ -6,7 +6,7 @@ import type { Actor } from '../../platform/access/actor.js';
 import { CurrentActor } from '../../platform/access/current-actor.js';
 import { IfMatch } from '../../platform/http/etag.js';
 import { ZodPipe } from '../../platform/http/zod.pipe.js';
-import { Endpoint } from '../../platform/openapi/endpoint.js';
+import { Endpoint, STARTS_OPERATION } from '../../platform/openapi/endpoint.js';
 import { FROM_LEDGER } from '../../platform/openapi/problems.js';
 import { ResizeService } from './resize.service.js';
 import { ResizeDrvm } from './resize-request.js';
@@ -21,12 +21,10 @@ export class ResizeController {
   @Endpoint({
     summary: 'Resize a DRVM or change its nodes while it runs; with dryRun only plan it',
     body: ResizeDrvm,
-    status: 202,
-    response: OperationView,
+    ...STARTS_OPERATION,
     otherResponses: { 200: PlanView },
     problems: ['StateConflict', 'OperationUnderWay', ...FROM_LEDGER],
     ifMatch: true,
-    idempotent: true,
   })
   async resize(
     @CurrentActor() actor: Actor,

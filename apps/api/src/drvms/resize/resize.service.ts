@@ -17,7 +17,6 @@ import {
   whyNotEligible,
 } from '@drvs/policy';
 import { Injectable } from '@nestjs/common';
-import { z } from 'zod';
 import { AgentLinks } from '../../cluster/agents/agent-links.js';
 import { requireQuota } from '../../identity/tenants/quota.js';
 import { quotaOf, usedBy } from '../../identity/tenants/tenants.service.js';
@@ -33,7 +32,8 @@ import { sumAmounts, toAmounts } from '../../platform/resources/amounts.js';
 import { requireNothingUnderWay } from '../containers/change-records.js';
 import { endLoansOn, insertSlice, largest, writeTerms } from '../containers/slice-changes.js';
 import { clusterSnapshot } from '../placement/cluster-snapshot.js';
-import { ceilingOf, guaranteedOf, termsOf, WITH_SPEC } from '../state/container-spec.js';
+import { nodeTermsOf } from '../placement/placement-terms.js';
+import { ceilingOf, findSpecifiedDrvm, guaranteedOf, termsOf, WITH_SPEC } from '../state/container-spec.js';
 import { drvmRepository } from '../state/drvm.repository.js';
 import { type DrvmRow, findDrvm } from '../state/drvm-view.js';
 import { primarySliceOf } from '../state/primary-slice.js';
@@ -158,10 +158,7 @@ export class ResizeService {
 
   /** @throws DrvsError ContainerUnreachable: what is in use is not guessed */
   async #use(drvmId: string): Promise<Use> {
-    const drvm = await this.database.unrestricted.drvm.findUnique({
-      where: { id: drvmId },
-      include: WITH_SPEC,
-    });
+    const drvm = await findSpecifiedDrvm(this.database.unrestricted, drvmId);
     if (drvm?.wantedState !== 'running' || drvm.authorityCertificate === null) return null;
     const home = primarySliceOf(drvm);
     const { result } = await this.links.callContainer(
@@ -185,25 +182,17 @@ export class ResizeService {
   }
 }
 
-/** What a DRVM was created with, as far as it binds the nodes that it comes to later. */
-const Terms = z.object({
-  require: z.array(z.string()).catch([]).default([]),
-  forbid: z.array(z.string()).catch([]).default([]),
-  tolerate: z.array(z.string()).catch([]).default([]),
-});
-
 async function resizeNodes(tx: Transaction, drvm: DrvmRow): Promise<ResizeNode[]> {
   const rules = await tx.drvmAffinity.findMany({ where: { drvmId: drvm.id } });
   const others = (kind: string): string[] =>
     rules.filter((rule) => rule.kind === kind).map(({ otherId }) => otherId);
-  const terms = Terms.safeParse(drvm.request);
   const request: PlacementRequest = {
     total: NO_RESOURCES,
     replicas: drvm.replicas,
     nodes: null,
     exclusive: drvm.slices.some(({ exclusive }) => exclusive),
     policy: 'spread',
-    ...(terms.success ? terms.data : {}),
+    ...nodeTermsOf(drvm.request),
     togetherWith: others('together'),
     apartFrom: others('apart'),
   };

@@ -28,8 +28,12 @@ export const WITH_SPEC = {
 
 export type SpecifiedDrvm = Prisma.DrvmGetPayload<{ include: typeof WITH_SPEC }>;
 
+export function findSpecifiedDrvm(tx: Pick<Transaction, 'drvm'>, id: string): Promise<SpecifiedDrvm | null> {
+  return tx.drvm.findUnique({ where: { id }, include: WITH_SPEC });
+}
+
 export async function specifiedDrvm(tx: Pick<Transaction, 'drvm'>, id: string): Promise<SpecifiedDrvm> {
-  const drvm = await tx.drvm.findUnique({ where: { id }, include: WITH_SPEC });
+  const drvm = await findSpecifiedDrvm(tx, id);
   if (drvm) return drvm;
   throw new DrvsError('NotFound', 'The DRVM no longer exists', { hint: 'It was deleted meanwhile.' });
 }

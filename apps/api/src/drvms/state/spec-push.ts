@@ -1,7 +1,7 @@
 import { Injectable, Logger } from '@nestjs/common';
 import { AgentLinks } from '../../cluster/agents/agent-links.js';
 import { Database } from '../../platform/database/database.js';
-import { specOf, WITH_SPEC } from './container-spec.js';
+import { findSpecifiedDrvm, specOf } from './container-spec.js';
 
 /** An agent that does not take it in this time gets it with its next report. */
 const UPDATE_TIMEOUT_MS = 3_000;
@@ -24,10 +24,7 @@ export class SpecPush {
   async push(drvmId: string, nodeId: string): Promise<void> {
     const agent = await this.links.reach(nodeId).catch(() => null);
     if (!agent) return;
-    const drvm = await this.database.unrestricted.drvm.findUnique({
-      where: { id: drvmId },
-      include: WITH_SPEC,
-    });
+    const drvm = await findSpecifiedDrvm(this.database.unrestricted, drvmId);
     const slice = drvm?.slices.find((each) => each.nodeId === nodeId && !each.leaving);
     if (!drvm || !slice?.certificate || drvm.wantedState === 'stopped' || slice.containerState === 'absent')
       return;

@@ -1,14 +1,11 @@
 import { QuotaRequestView } from '@drvs/contracts';
-import { Args, ArgsType, Field, ID, Mutation, Query, Resolver } from '@nestjs/graphql';
+import { Args, Mutation, Query, Resolver } from '@nestjs/graphql';
 import type { Actor } from '../../platform/access/actor.js';
-import {
-  type Connection,
-  ConnectionArgs,
-  connection,
-  connectionOf,
-} from '../../platform/graphql/connections.js';
+import { type Connection, connection, connectionOf } from '../../platform/graphql/connections.js';
 import { Changer, Reader } from '../../platform/graphql/current-actor.js';
 import { objectType } from '../../platform/graphql/derived-types.js';
+import { IdArg } from '../../platform/graphql/id-argument.js';
+import { StateArgs } from '../../platform/graphql/state-args.js';
 import { withoutNulls } from '../../platform/graphql/without-nulls.js';
 import { QuotaInput } from '../tenants/tenants.types.js';
 import {
@@ -23,11 +20,6 @@ const QuotaRequest = objectType('QuotaRequest', QuotaRequestView);
 
 const QuotaRequestConnection = connectionOf(QuotaRequest);
 
-@ArgsType()
-class QuotaRequestArgs extends ConnectionArgs {
-  @Field(() => String, { nullable: true }) state?: string;
-}
-
 /** Departments that ask for more. */
 @Resolver()
 export class QuotaRequestsResolver {
@@ -36,7 +28,7 @@ export class QuotaRequestsResolver {
   @Query(() => QuotaRequestConnection)
   async quotaRequests(
     @Reader() actor: Actor,
-    @Args() { first, after, state }: QuotaRequestArgs,
+    @Args() { first, after, state }: StateArgs,
   ): Promise<Connection<QuotaRequestView>> {
     const query = QuotaRequestQuery.parse(withoutNulls({ limit: first, cursor: after, state }));
     return connection(await this.requests.list(actor, query), 'id');
@@ -57,7 +49,7 @@ export class QuotaRequestsResolver {
   @Mutation(() => QuotaRequest)
   approveQuotaRequest(
     @Changer() actor: Actor,
-    @Args('id', { type: () => ID }) id: string,
+    @IdArg('id') id: string,
     @Args('granted', {
       type: () => QuotaInput,
       nullable: true,
@@ -73,17 +65,14 @@ export class QuotaRequestsResolver {
   @Mutation(() => QuotaRequest)
   refuseQuotaRequest(
     @Changer() actor: Actor,
-    @Args('id', { type: () => ID }) id: string,
+    @IdArg('id') id: string,
     @Args('reason') reason: string,
   ): Promise<QuotaRequestView> {
     return this.requests.refuse(actor, id, QuotaRefusal.parse({ reason }));
   }
 
   @Mutation(() => QuotaRequest)
-  withdrawQuotaRequest(
-    @Changer() actor: Actor,
-    @Args('id', { type: () => ID }) id: string,
-  ): Promise<QuotaRequestView> {
+  withdrawQuotaRequest(@Changer() actor: Actor, @IdArg('id') id: string): Promise<QuotaRequestView> {
     return this.requests.withdraw(actor, id);
   }
 }

@@ -1,4 +1,4 @@
-import { Args, Float, ID, Mutation, Parent, Query, ResolveField, Resolver } from '@nestjs/graphql';
+import { Args, Float, Mutation, Parent, Query, ResolveField, Resolver } from '@nestjs/graphql';
 import type { Actor } from '../../platform/access/actor.js';
 import {
   type Connection,
@@ -8,6 +8,7 @@ import {
 } from '../../platform/graphql/connections.js';
 import { Changer, Reader } from '../../platform/graphql/current-actor.js';
 import { generationArgument } from '../../platform/graphql/generation-argument.js';
+import { IdArg } from '../../platform/graphql/id-argument.js';
 import { withoutNulls } from '../../platform/graphql/without-nulls.js';
 import { NewTenant, TenantChange, TenantsService } from './tenants.service.js';
 import { DeviceLimit, DeviceLimitInput, QuotaInput, Tenant, TenantConnection } from './tenants.types.js';
@@ -57,7 +58,7 @@ export class TenantsResolver {
   @Mutation(() => Tenant, { description: 'Sets the weight and the device quotas; null removes a quota' })
   setTenant(
     @Changer() actor: Actor,
-    @Args('tenant', { type: () => ID }) tenant: string,
+    @IdArg('tenant') tenant: string,
     @Args('weight', { type: () => Float, nullable: true }) weight?: number,
     @Args('devices', { type: () => [DeviceLimitInput], nullable: true }) devices?: DeviceLimitInput[],
     @Args('generation', generationArgument) generation?: number | null,

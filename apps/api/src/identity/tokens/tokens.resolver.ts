@@ -10,6 +10,7 @@ import {
 } from '../../platform/graphql/connections.js';
 import { Changer, Reader } from '../../platform/graphql/current-actor.js';
 import { objectType } from '../../platform/graphql/derived-types.js';
+import { IdArg } from '../../platform/graphql/id-argument.js';
 import { withoutNulls } from '../../platform/graphql/without-nulls.js';
 import { NewToken, TokensService } from './tokens.service.js';
 
@@ -42,7 +43,7 @@ export class TokensResolver {
   }
 
   @Mutation(() => ID, { description: 'Returns the id of the revoked token' })
-  async revokeToken(@Changer() actor: Actor, @Args('id', { type: () => ID }) id: string): Promise<string> {
+  async revokeToken(@Changer() actor: Actor, @IdArg('id') id: string): Promise<string> {
     await this.tokens.revoke(actor, id);
     return id;
   }

@@ -10,6 +10,7 @@ import {
 } from '../../platform/graphql/connections.js';
 import { Changer, Reader } from '../../platform/graphql/current-actor.js';
 import { inputType, objectType } from '../../platform/graphql/derived-types.js';
+import { IdArg } from '../../platform/graphql/id-argument.js';
 import { StateArgs, stateOf } from '../../platform/graphql/state-args.js';
 import { withoutNulls } from '../../platform/graphql/without-nulls.js';
 import {
@@ -81,7 +82,7 @@ export class AlertsResolver {
   @Mutation(() => Alert, { description: 'Silences an alert for this many seconds; 0 ends the silence' })
   silenceAlert(
     @Changer() actor: Actor,
-    @Args('id', { type: () => ID }) id: string,
+    @IdArg('id') id: string,
     @Args('seconds', { type: () => Int }) seconds: number,
   ): Promise<AlertView> {
     return this.alerts.silence(actor, id, Silence.parse({ seconds }).seconds);

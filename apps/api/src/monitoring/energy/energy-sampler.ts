@@ -25,11 +25,7 @@ const LOCK = 'energy-sampler';
 @Injectable()
 export class EnergySampler extends RecurringService {
   readonly #logger = new Logger('Energy');
-  protected readonly rounds = new Recurring(
-    SAMPLE_EVERY_MS,
-    (signal) => this.#round(signal),
-    ({ message }) => this.#logger.warn(message),
-  );
+  protected readonly rounds = new Recurring(SAMPLE_EVERY_MS, (signal) => this.#round(signal), this.#logger);
   /** Of the process's own clock, which does not jump. */
   #sampledAt: number | null = null;
   #metersAt = Number.NEGATIVE_INFINITY;

@@ -14,7 +14,7 @@ import {
 } from '../../platform/graphql/connections.js';
 import { Reader } from '../../platform/graphql/current-actor.js';
 import { jsonText, objectType } from '../../platform/graphql/derived-types.js';
-import { decodeCursor, encodeCursor } from '../../platform/http/paging.js';
+import { decodeCursor, pageOf } from '../../platform/http/paging.js';
 import { EventStream } from './event-stream.service.js';
 
 const Event = objectType('Event', EventView.extend({ data: jsonText('The names and numbers in the text') }));
@@ -39,9 +39,10 @@ export class EventsResolver {
   async eventList(@Reader() actor: Actor, @Args() args: ConnectionArgs): Promise<Connection<Event>> {
     const { limit, cursor } = pageQuery(args);
     const rows = await this.events.latest(actor, decodeCursor(cursor, EventNumber), limit + 1);
-    const items = rows.slice(0, limit);
-    const nextCursor = rows.length > limit ? encodeCursor(items.at(-1)?.id ?? '0') : null;
-    return connection({ items, nextCursor }, 'id', inGraph);
+    return connection(
+      pageOf(rows, limit, ({ id }) => id, inGraph),
+      'id',
+    );
   }
 
   @Subscription(() => Event, { name: 'events', resolve: inGraph })

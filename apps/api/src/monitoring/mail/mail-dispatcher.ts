@@ -28,11 +28,7 @@ interface MailRow {
 @Injectable()
 export class MailDispatcher extends RecurringService {
   readonly #logger = new Logger('Mail');
-  protected readonly rounds = new Recurring(
-    LOOK_EVERY_MS,
-    (signal) => this.#sendAlone(signal),
-    ({ message }) => this.#logger.warn(message),
-  );
+  protected readonly rounds = new Recurring(LOOK_EVERY_MS, (signal) => this.#sendAlone(signal), this.#logger);
 
   constructor(
     private readonly database: Database,

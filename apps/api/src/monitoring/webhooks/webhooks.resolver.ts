@@ -10,6 +10,7 @@ import {
 } from '../../platform/graphql/connections.js';
 import { Changer, Reader } from '../../platform/graphql/current-actor.js';
 import { inputType, objectType } from '../../platform/graphql/derived-types.js';
+import { IdArg } from '../../platform/graphql/id-argument.js';
 import { StateArgs, stateOf } from '../../platform/graphql/state-args.js';
 import { withoutNulls } from '../../platform/graphql/without-nulls.js';
 import { DELIVERY_STATES, NewWebhook, WebhookChange, WebhooksService } from './webhooks.service.js';
@@ -41,7 +42,7 @@ export class WebhooksResolver {
   }
 
   @Query(() => Webhook)
-  webhook(@Reader() actor: Actor, @Args('id', { type: () => ID }) id: string): Promise<WebhookView> {
+  webhook(@Reader() actor: Actor, @IdArg('id') id: string): Promise<WebhookView> {
     return this.webhooks.show(actor, id);
   }
 
@@ -50,7 +51,7 @@ export class WebhooksResolver {
   })
   async webhookDeliveries(
     @Reader() actor: Actor,
-    @Args('id', { type: () => ID }) id: string,
+    @IdArg('id') id: string,
     @Args() { state, ...args }: StateArgs,
   ): Promise<Connection<WebhookDeliveryView>> {
     const filter = { ...pageQuery(args), state: stateOf(DELIVERY_STATES, state ?? undefined) };
@@ -68,20 +69,20 @@ export class WebhooksResolver {
   @Mutation(() => Webhook)
   changeWebhook(
     @Changer() actor: Actor,
-    @Args('id', { type: () => ID }) id: string,
+    @IdArg('id') id: string,
     @Args('input', { type: () => WebhookChangeInput }) input: WebhookChangeInput,
   ): Promise<WebhookView> {
     return this.webhooks.change(actor, id, WebhookChange.parse(withoutNulls(input)));
   }
 
   @Mutation(() => ID, { description: 'Returns the id of the deleted webhook' })
-  async deleteWebhook(@Changer() actor: Actor, @Args('id', { type: () => ID }) id: string): Promise<string> {
+  async deleteWebhook(@Changer() actor: Actor, @IdArg('id') id: string): Promise<string> {
     await this.webhooks.remove(actor, id);
     return id;
   }
 
   @Mutation(() => WebhookTest, { description: 'Sends a test event at once' })
-  testWebhook(@Changer() actor: Actor, @Args('id', { type: () => ID }) id: string): Promise<WebhookTestView> {
+  testWebhook(@Changer() actor: Actor, @IdArg('id') id: string): Promise<WebhookTestView> {
     return this.webhooks.test(actor, id);
   }
 
@@ -90,7 +91,7 @@ export class WebhooksResolver {
   })
   async redeliverWebhook(
     @Changer() actor: Actor,
-    @Args('id', { type: () => ID }) id: string,
+    @IdArg('id') id: string,
     @Args('delivery') delivery: string,
   ): Promise<number> {
     return (await this.webhooks.redeliver(actor, id, delivery)).queued;

@@ -4,7 +4,7 @@ import { ApiTags } from '@nestjs/swagger';
 import type { Actor } from '../../platform/access/actor.js';
 import { CurrentActor } from '../../platform/access/current-actor.js';
 import { ZodPipe } from '../../platform/http/zod.pipe.js';
-import { Endpoint } from '../../platform/openapi/endpoint.js';
+import { Endpoint, STARTS_OPERATION } from '../../platform/openapi/endpoint.js';
 import { ContinueRequest, MaintenanceRequest } from './maintenance-request.js';
 import { NodeMaintenance } from './node-maintenance.service.js';
 
@@ -21,9 +21,7 @@ export class MaintenanceController {
       'With the work `wait`, the operation lists the nodes that are ready for manual work in `awaits`, and ' +
       'resumes on `operations/{id}/continue`.',
     body: MaintenanceRequest,
-    response: OperationView,
-    status: 202,
-    idempotent: true,
+    ...STARTS_OPERATION,
     problems: ['NotFound', 'StateConflict', 'OperationUnderWay'],
   })
   begin(
@@ -38,9 +36,7 @@ export class MaintenanceController {
   @Endpoint({
     summary: 'Report to a waiting operation that the work on nodes is done, or why it failed',
     body: ContinueRequest,
-    response: OperationView,
-    status: 202,
-    idempotent: true,
+    ...STARTS_OPERATION,
   })
   proceed(
     @CurrentActor() actor: Actor,

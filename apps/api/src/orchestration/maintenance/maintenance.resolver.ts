@@ -1,7 +1,8 @@
-import { Args, ID, Int, Mutation, Resolver } from '@nestjs/graphql';
+import { Args, Int, Mutation, Resolver } from '@nestjs/graphql';
 import { Operation, operationObject } from '../../operations/operations.types.js';
 import type { Actor } from '../../platform/access/actor.js';
 import { Changer } from '../../platform/graphql/current-actor.js';
+import { IdArg } from '../../platform/graphql/id-argument.js';
 import { withoutNulls } from '../../platform/graphql/without-nulls.js';
 import { ContinueRequest, MaintenanceRequest } from './maintenance-request.js';
 import { NodeMaintenance } from './node-maintenance.service.js';
@@ -40,7 +41,7 @@ export class MaintenanceResolver {
   })
   async continueOperation(
     @Changer() actor: Actor,
-    @Args('id', { type: () => ID }) id: string,
+    @IdArg('id') id: string,
     @Args('nodes', { type: () => [String], nullable: true }) nodes?: string[],
     @Args('failure', { type: () => String, nullable: true }) failure?: string,
   ): Promise<Operation> {

@@ -6,7 +6,7 @@ import { z } from 'zod';
 import type { Actor } from '../../platform/access/actor.js';
 import { CurrentActor } from '../../platform/access/current-actor.js';
 import { ZodPipe } from '../../platform/http/zod.pipe.js';
-import { Endpoint } from '../../platform/openapi/endpoint.js';
+import { Endpoint, STARTS_OPERATION } from '../../platform/openapi/endpoint.js';
 import { AllowUnprotected } from './plan-request.js';
 import { PlansService } from './plans.service.js';
 
@@ -29,9 +29,7 @@ export class DrainsController {
   @Endpoint({
     summary: 'Drain a node: cordon it and move everything on it elsewhere',
     body: DrainRequest,
-    response: OperationView,
-    status: 202,
-    idempotent: true,
+    ...STARTS_OPERATION,
     problems: ['StaleGeneration'],
   })
   drain(
@@ -46,9 +44,7 @@ export class DrainsController {
   @HttpCode(202)
   @Endpoint({
     summary: 'Drain a node, and remove it permanently once it is empty',
-    response: OperationView,
-    status: 202,
-    idempotent: true,
+    ...STARTS_OPERATION,
     problems: ['StaleGeneration'],
   })
   retire(@CurrentActor() actor: Actor, @Param('node') reference: string): Promise<OperationView> {

@@ -8,10 +8,11 @@ import {
   type NodeRecord,
   type SliceRecord,
 } from '@drvs/policy';
-import { z } from 'zod';
 import { isThroughProbation, placeOf, traitsOf } from '../../cluster/nodes/node-rules.js';
 import { ledgerOf, nodeState } from '../../cluster/nodes/node-view.js';
 import { plannerPower } from '../../cluster/power/power-model.js';
+import { nodeTermsOf } from '../../drvms/placement/placement-terms.js';
+import { ceilingOf, heldOf } from '../../drvms/state/container-spec.js';
 import { isReplicated } from '../../drvms/state/protection.js';
 import type { Drvm, DrvmAffinity, Inventory, Node, NodeFailure, NodePower, Slice } from '../../gen/client.js';
 import { eachClass, sumAmounts } from '../../platform/resources/amounts.js';
@@ -64,13 +65,6 @@ export interface LiveState {
   switchable: ReadonlySet<string>;
 }
 
-/** What of a DRVM's request binds the nodes that it may be on. */
-const Demands = z.object({
-  require: z.array(z.string()).catch([]).default([]),
-  forbid: z.array(z.string()).catch([]).default([]),
-  tolerate: z.array(z.string()).catch([]).default([]),
-});
-
 /**
  * The running cluster as the planners see it. A viewer that sees no inventory (a department) has of each node what its
  * own slices are, as everywhere.
@@ -99,7 +93,7 @@ export function liveSnapshot(state: LiveState): ClusterSnapshot {
   );
   const inside = Map.groupBy(records, ({ drvmId, nodeId }) => `${drvmId}/${nodeId}`);
   const byId = new Map(drvms.map((drvm) => [drvm.id, drvm]));
-  const demands = new Map(drvms.map((drvm) => [drvm.id, demandsOf(drvm)]));
+  const demands = new Map(drvms.map((drvm) => [drvm.id, nodeTermsOf(drvm.request)]));
   const forbidden = new Set([...demands.values()].flatMap(({ forbid }) => forbid));
   const impaired = new Set(
     nodes.flatMap((node) =>
@@ -160,9 +154,10 @@ function sliceRecord(
 ): SliceRecord {
   const { drvmId, nodeId, cpuMilli, memoryMiB, diskGiB, networkMbps } = slice;
   const guaranteed = { cpuMilli, memoryMiB, diskGiB, networkMbps };
-  const ceiling = eachClass((name) => Math.max(guaranteed[name], slice[CEILING[name]]));
+  const stored = { ceiling: ceilingOf(slice), held: heldOf(slice) };
+  const ceiling = eachClass((name) => Math.max(guaranteed[name], stored.ceiling[name]));
   // An idle owner may hold less than it is guaranteed. It can wake at any moment, so plans reckon with the guarantee.
-  const held = eachClass((name) => Math.min(ceiling[name], Math.max(guaranteed[name], slice[HELD[name]])));
+  const held = eachClass((name) => Math.min(ceiling[name], Math.max(guaranteed[name], stored.held[name])));
   const { memoryOverheadMiB } = capabilitiesOf(drvm?.dvos);
   const isKnown = processes.has(drvmId);
   const used = {
@@ -207,19 +202,6 @@ function whyItStays(
   return isReplicated(drvm) && hasNodeDown ? 'replica-down' : null;
 }
 
-const CEILING = {
-  cpuMilli: 'ceilingCpuMilli',
-  memoryMiB: 'ceilingMemoryMiB',
-  diskGiB: 'ceilingDiskGiB',
-  networkMbps: 'ceilingNetworkMbps',
-} as const;
-const HELD = {
-  cpuMilli: 'heldCpuMilli',
-  memoryMiB: 'heldMemoryMiB',
-  diskGiB: 'heldDiskGiB',
-  networkMbps: 'heldNetworkMbps',
-} as const;
-
 /** By id: what a plan is compared with before it is carried out. */
 export function generationsOf({ nodes, drvms }: Pick<LiveState, 'nodes' | 'drvms'>): {
   nodes: Record<string, number>;
@@ -228,11 +210,6 @@ export function generationsOf({ nodes, drvms }: Pick<LiveState, 'nodes' | 'drvms
   const generations = (rows: readonly { id: string; generation: number }[]) =>
     Object.fromEntries(rows.map(({ id, generation }) => [id, generation]));
   return { nodes: generations(nodes), drvms: generations(drvms) };
-}
-
-function demandsOf({ request }: LiveDrvm): z.infer<typeof Demands> {
-  const parsed = Demands.safeParse(request);
-  return parsed.success ? parsed.data : { require: [], forbid: [], tolerate: [] };
 }
 
 const lacking = (trait: string): string => `not:${trait}`;

@@ -3,7 +3,7 @@ import { Controller, HttpCode, Param, Post } from '@nestjs/common';
 import { ApiTags } from '@nestjs/swagger';
 import type { Actor } from '../../platform/access/actor.js';
 import { CurrentActor } from '../../platform/access/current-actor.js';
-import { Endpoint } from '../../platform/openapi/endpoint.js';
+import { Endpoint, STARTS_OPERATION } from '../../platform/openapi/endpoint.js';
 import { PlansService } from './plans.service.js';
 
 @ApiTags('drvms')
@@ -15,9 +15,7 @@ export class MendingController {
   @HttpCode(202)
   @Endpoint({
     summary: "Move a DRVM's slices that violate its placement rules; other DRVMs do not move",
-    response: OperationView,
-    status: 202,
-    idempotent: true,
+    ...STARTS_OPERATION,
     problems: ['StateConflict', 'StaleGeneration', 'OperationUnderWay'],
   })
   mend(@CurrentActor() actor: Actor, @Param('drvm') reference: string): Promise<OperationView> {

@@ -8,7 +8,7 @@ import {
 } from '@drvs/contracts';
 import { Injectable } from '@nestjs/common';
 import { z } from 'zod';
-import { MIGRATIONS_AT_ONCE, SliceChanges } from '../../drvms/containers/slice-changes.js';
+import { MIGRATIONS_AT_ONCE, NOTHING_MOVED, SliceChanges } from '../../drvms/containers/slice-changes.js';
 import { ceilingOf, guaranteedOf, heldOf } from '../../drvms/state/container-spec.js';
 import { primarySliceOf } from '../../drvms/state/primary-slice.js';
 import { Prisma } from '../../gen/client.js';
@@ -312,8 +312,6 @@ export class PlanSlices {
     });
   }
 }
-
-const NOTHING_MOVED = { processes: 0, bytes: 0, pauseMs: 0, home: false };
 
 const isWhole = ({ isPart }: SliceMove): boolean => !isPart;
 

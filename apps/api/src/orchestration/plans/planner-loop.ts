@@ -32,7 +32,7 @@ export class PlannerLoop extends RecurringService {
   protected readonly rounds = new Recurring(
     LOOK_EVERY_MS,
     (signal) => this.round(Date.now(), false, signal),
-    ({ message }) => this.#logger.warn(message),
+    this.#logger,
   );
 
   constructor(

@@ -5,7 +5,7 @@ import type { Actor } from '../../platform/access/actor.js';
 import { CurrentActor } from '../../platform/access/current-actor.js';
 import { PageQuery } from '../../platform/http/paging.js';
 import { ZodPipe } from '../../platform/http/zod.pipe.js';
-import { Endpoint, pageResponse } from '../../platform/openapi/endpoint.js';
+import { Endpoint, pageResponse, STARTS_OPERATION } from '../../platform/openapi/endpoint.js';
 import { PlanRequest } from './plan-request.js';
 import { PlansService } from './plans.service.js';
 
@@ -53,9 +53,7 @@ export class PlansController {
   @HttpCode(202)
   @Endpoint({
     summary: 'Apply a plan, unless it is older than ten minutes or its preconditions have changed',
-    response: OperationView,
-    status: 202,
-    idempotent: true,
+    ...STARTS_OPERATION,
     problems: ['StaleGeneration'],
   })
   apply(@CurrentActor() actor: Actor, @Param('id') id: string): Promise<OperationView> {

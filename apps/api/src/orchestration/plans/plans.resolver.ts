@@ -1,5 +1,5 @@
 import { DrvsError, RESTORE_MODES } from '@drvs/contracts';
-import { Args, ID, Mutation, Query, Resolver } from '@nestjs/graphql';
+import { Args, Mutation, Query, Resolver } from '@nestjs/graphql';
 import { NodeObjects } from '../../cluster/nodes/node-objects.js';
 import { Node } from '../../cluster/nodes/nodes.types.js';
 import { Operation, operationObject } from '../../operations/operations.types.js';
@@ -11,6 +11,8 @@ import {
   pageQuery,
 } from '../../platform/graphql/connections.js';
 import { Changer, Reader } from '../../platform/graphql/current-actor.js';
+import { IdArg } from '../../platform/graphql/id-argument.js';
+import { orNull } from '../../platform/graphql/or-null.js';
 import { withoutNulls } from '../../platform/graphql/without-nulls.js';
 import { PlanRequest } from './plan-request.js';
 import { PlansService } from './plans.service.js';
@@ -30,16 +32,8 @@ export class PlansResolver {
   }
 
   @Query(() => ClusterPlan, { nullable: true })
-  async plan(
-    @Reader() actor: Actor,
-    @Args('id', { type: () => ID }) id: string,
-  ): Promise<ClusterPlan | null> {
-    try {
-      return await this.plans.show(actor, id);
-    } catch (error) {
-      if (error instanceof DrvsError && error.code === 'NotFound') return null;
-      throw error;
-    }
+  plan(@Reader() actor: Actor, @IdArg('id') id: string): Promise<ClusterPlan | null> {
+    return orNull(() => this.plans.show(actor, id));
   }
 
   @Mutation(() => ClusterPlan, {
@@ -62,22 +56,19 @@ export class PlansResolver {
   }
 
   @Mutation(() => ClusterPlan, { description: 'Plans how to undo the applied steps of a plan' })
-  undoPlan(@Changer() actor: Actor, @Args('id', { type: () => ID }) id: string): Promise<ClusterPlan> {
+  undoPlan(@Changer() actor: Actor, @IdArg('id') id: string): Promise<ClusterPlan> {
     return this.plans.undo(actor, id);
   }
 
   @Mutation(() => Operation)
-  async applyPlan(@Changer() actor: Actor, @Args('id', { type: () => ID }) id: string): Promise<Operation> {
+  async applyPlan(@Changer() actor: Actor, @IdArg('id') id: string): Promise<Operation> {
     return operationObject(await this.plans.apply(actor, id));
   }
 
   @Mutation(() => Operation, {
     description: "Moves a DRVM's slices that violate its placement rules; other DRVMs do not move",
   })
-  async mendDrvmRules(
-    @Changer() actor: Actor,
-    @Args('drvm', { type: () => ID }) drvm: string,
-  ): Promise<Operation> {
+  async mendDrvmRules(@Changer() actor: Actor, @IdArg('drvm') drvm: string): Promise<Operation> {
     return operationObject(await this.plans.mend(actor, drvm));
   }
 

@@ -6,7 +6,7 @@ import type { Actor } from '../../platform/access/actor.js';
 import { CurrentActor } from '../../platform/access/current-actor.js';
 import { IfMatch } from '../../platform/http/etag.js';
 import { ZodPipe } from '../../platform/http/zod.pipe.js';
-import { Endpoint } from '../../platform/openapi/endpoint.js';
+import { Endpoint, STARTS_OPERATION } from '../../platform/openapi/endpoint.js';
 import { PowerAdmin } from './power-admin.service.js';
 import { PowerChange, PowerSwitch } from './power-requests.js';
 
@@ -67,9 +67,7 @@ export class PowerController {
     summary: 'Power a node on, or a drained node off',
     description: "With `force` set to the node's name, also a node that still holds slices.",
     body: PowerSwitch,
-    response: OperationView,
-    status: 202,
-    idempotent: true,
+    ...STARTS_OPERATION,
     problems: ['StateConflict', 'OperationUnderWay'],
   })
   switch(

@@ -10,11 +10,7 @@ const LOOK_EVERY_MS = 5_000;
 @Injectable()
 export class ScheduleClock extends RecurringService {
   readonly #logger = new Logger('Schedules');
-  protected readonly rounds = new Recurring(
-    LOOK_EVERY_MS,
-    () => this.schedules.runDue(),
-    ({ message }) => this.#logger.warn(message),
-  );
+  protected readonly rounds = new Recurring(LOOK_EVERY_MS, () => this.schedules.runDue(), this.#logger);
 
   constructor(private readonly schedules: SchedulesService) {
     super();

@@ -24,11 +24,7 @@ const ROWS_KEPT_MS = 86_400_000;
 export class ApiProcesses implements OnModuleInit, OnApplicationShutdown {
   readonly id = randomUUID();
   readonly #logger = new Logger('Processes');
-  readonly #signs = new Recurring(
-    SEEN_EVERY_MS,
-    () => this.#sign(),
-    (error) => this.#logger.warn(error.message),
-  );
+  readonly #signs = new Recurring(SEEN_EVERY_MS, () => this.#sign(), this.#logger);
   readonly #gone: ((id: string) => void)[] = [];
 
   constructor(private readonly database: Database) {}

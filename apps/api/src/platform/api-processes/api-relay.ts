@@ -95,11 +95,7 @@ export class ApiRelay implements OnApplicationBootstrap, OnApplicationShutdown {
   readonly #logger = new Logger('Relay');
   readonly #peers = new Map<string, { peer: RpcPeer; mail: FrameMail }>();
   readonly #handlers = new Map<string, RpcHandler>();
-  readonly #looks = new Recurring(
-    LOOK_EVERY_MS,
-    () => this.#take(),
-    (error) => this.#logger.warn(error.message),
-  );
+  readonly #looks = new Recurring(LOOK_EVERY_MS, () => this.#take(), this.#logger);
   #isAskedAgain = false;
 
   constructor(

@@ -12,15 +12,23 @@ const SERIALIZATION_FAILURE = '40001';
 interface Nested {
   code?: unknown;
   originalCode?: unknown;
+  message?: unknown;
   cause?: unknown;
   meta?: { driverAdapterError?: unknown };
 }
 
-/** PostgreSQL's code for why a statement failed, wherever Prisma and its adapter have put it; null when not from there. */
-export function sqlState(error: unknown): string | null {
+/** The error and those that it wraps, outermost first. */
+function* causes(error: unknown): Generator<Nested> {
   let level: unknown = error;
   for (let depth = 0; depth < 6 && typeof level === 'object' && level !== null; depth++) {
-    const { code, originalCode, cause, meta } = level as Nested;
+    yield level;
+    level = (level as Nested).meta?.driverAdapterError ?? (level as Nested).cause;
+  }
+}
+
+/** PostgreSQL's code for why a statement failed, wherever Prisma and its adapter have put it; null when not from there. */
+export function sqlState(error: unknown): string | null {
+  for (const { code, originalCode } of causes(error)) {
     for (const candidate of [originalCode, code]) {
       if (typeof candidate === 'string' && /^[0-9A-Z]{5}$/.test(candidate) && !/^P\d{4}$/.test(candidate)) {
         return candidate;
@@ -29,7 +37,6 @@ export function sqlState(error: unknown): string | null {
     if (code === 'P2002') return UNIQUE_VIOLATION;
     if (code === 'P2003') return FOREIGN_KEY_VIOLATION;
     if (code === 'P2034') return SERIALIZATION_FAILURE;
-    level = meta?.driverAdapterError ?? cause;
   }
   return null;
 }
@@ -40,17 +47,11 @@ const AWAY =
 
 /** Whether the statement failed because the database could not be reached, or not in time. */
 export function isDatabaseAway(error: unknown): boolean {
-  let level: unknown = error;
-  for (let depth = 0; depth < 6 && typeof level === 'object' && level !== null; depth++) {
-    const { code, originalCode, cause, meta } = level as Nested;
+  for (const { code, originalCode, message } of causes(error)) {
     for (const candidate of [originalCode, code]) {
       if (typeof candidate === 'string' && AWAY.test(candidate)) return true;
     }
-    if (
-      /timeout exceeded when trying to connect|Connection terminated/.test(String((level as Error).message))
-    )
-      return true;
-    level = meta?.driverAdapterError ?? cause;
+    if (/timeout exceeded when trying to connect|Connection terminated/.test(String(message))) return true;
   }
   return false;
 }
@@ -66,11 +67,5 @@ export function violates(error: unknown, constraint: string): boolean {
 }
 
 function describe(error: unknown): string {
-  const parts: string[] = [];
-  let level: unknown = error;
-  for (let depth = 0; depth < 6 && typeof level === 'object' && level !== null; depth++) {
-    parts.push(String((level as Error).message ?? ''), JSON.stringify(level));
-    level = (level as Nested).meta?.driverAdapterError ?? (level as Nested).cause;
-  }
-  return parts.join(' ');
+  return [...causes(error)].map((level) => `${level.message ?? ''} ${JSON.stringify(level)}`).join(' ');
 }

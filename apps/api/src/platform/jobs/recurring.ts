@@ -1,3 +1,5 @@
+import type { Logger } from '@nestjs/common';
+
 /**
  * What this process does every so often, one round at a time: a turn that comes while a round is under way is passed over.
  * A round that fails is told, and the next one comes all the same.
@@ -9,12 +11,12 @@ export class Recurring {
 
   /**
    * @param work what is done in a round; its signal aborts when it stops
-   * @param onError is told why a round failed, but not of one that was ended by `stop`
+   * @param onError is told why a round failed, but not of one that was ended by `stop`; a logger gets a warning
    */
   constructor(
     private readonly everyMs: number,
     private readonly work: (signal: AbortSignal) => Promise<unknown>,
-    private readonly onError: (error: Error) => void,
+    private readonly onError: ((error: Error) => void) | Pick<Logger, 'warn'>,
   ) {}
 
   /** Aborts when it stops: for what a round has begun and does not wait for. */
@@ -48,7 +50,10 @@ export class Recurring {
     try {
       await this.work(this.signal);
     } catch (error) {
-      if (!this.signal.aborted) this.onError(error instanceof Error ? error : new Error(String(error)));
+      if (this.signal.aborted) return;
+      const failure = error instanceof Error ? error : new Error(String(error));
+      if (typeof this.onError === 'function') this.onError(failure);
+      else this.onError.warn(failure.message);
     }
   }
 }

@@ -1,4 +1,4 @@
-import { type ErrorCode, Problem } from '@drvs/contracts';
+import { type ErrorCode, OperationView, Problem } from '@drvs/contracts';
 import 'reflect-metadata';
 import { applyDecorators, UseInterceptors } from '@nestjs/common';
 import {
@@ -150,3 +150,6 @@ const plainParameterTypes: MethodDecorator = (prototype, method) => {
   const plain = types.map((type) => (typeof type === 'function' ? type : Object));
   Reflect.defineMetadata('design:paramtypes', plain, prototype, method);
 };
+
+/** Shared by the descriptions of routes that accept a request and return its operation. */
+export const STARTS_OPERATION = { status: 202, response: OperationView, idempotent: true };
