@@ -161,6 +161,22 @@ test('a container killed with kill -9 comes back with the same files and port', 
   expect(state.restarts).toBe(1);
 });
 
+test('a call waits for a restarted agent to reattach to the container', async () => {
+  world = await AgentWorld.connected();
+  const { osPid } = await world.start('fisica');
+  await world.kill('SIGKILL');
+  process.kill(osPid as number, 'SIGSTOP');
+  world.spawn();
+  await world.api.connected();
+  const listed = world.api.container('fisica', 'process.list', {}, { timeoutMs: 60_000 });
+  // The channel keeps its order: with this response, the call above has arrived.
+  const { state } = await world.state('fisica');
+  process.kill(osPid as number, 'SIGCONT');
+  expect(state).toBe('starting');
+  await expect(listed).resolves.toHaveProperty('result');
+  expect(await world.state('fisica')).toMatchObject({ state: 'running', osPid });
+});
+
 test('stop ends the container and keeps its files, also over a restart of the agent; start brings it back', async () => {
   world = await AgentWorld.connected();
   const { api } = world;

@@ -74,6 +74,8 @@ export class ContainerSupervisor {
   #detail = '';
   #restarts = 0;
   #running: Running | null = null;
+  /** The reattachment to a container that outlived the previous agent. Calls wait for it. */
+  #adoption: Promise<Running | null> | null = null;
   /** What its process counted, also of one that has ended since: no byte is forgotten because it ended before a report. */
   #counted: Counted | null = null;
   #meter = new LoadMeter();
@@ -253,7 +255,7 @@ export class ContainerSupervisor {
 
   /** Hands a call on, with body, chunks and cancellation in both directions. The caller sets the time limit. */
   async call(method: ContainerMethod, params: unknown, context: RpcContext): Promise<unknown> {
-    const link = this.#running?.link;
+    const link = (this.#running ?? (await this.#adoption?.catch(() => null)))?.link;
     if (!link || link.peer.isClosed) {
       throw new DrvsError(
         'ContainerUnreachable',
@@ -350,9 +352,9 @@ export class ContainerSupervisor {
       const beganAt = performance.now();
       let end: string;
       try {
+        this.#adoption = isFirst ? this.#process.adopt(aborted) : null;
         this.#running =
-          (isFirst && (await this.#process.adopt(aborted))) ||
-          (await this.settings.gate.run(() => this.#launch(aborted), aborted));
+          (await this.#adoption) ?? (await this.settings.gate.run(() => this.#launch(aborted), aborted));
         isFirst = false;
         end = await this.#monitor(this.#running, aborted);
       } catch (error) {
