@@ -125,7 +125,8 @@ export class Versions {
     files.setStamp(stamp);
     this.#underWay++;
     const [status, isReplicated] = await Promise.all([files.syncJournal(), replicate(stamp)]);
-    if (host.primary()?.files !== files) return;
+    // If the servers have restarted, those who wait for this fence need it on the reopened files.
+    if (host.primary()?.files !== files) return this.checkpoint(replicate);
     this.#underWay--;
     if (status !== OK || !isReplicated) {
       // To be tried again.

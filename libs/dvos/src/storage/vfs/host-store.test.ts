@@ -1,6 +1,7 @@
 import { cpSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { EIO } from '@drvs/drvmm-core';
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
 import fc from 'fast-check';
 import { DirectSystem } from '../../wasm/wasi/testing/direct-guest.js';
@@ -43,6 +44,18 @@ const step: fc.Arbitrary<Step> = fc.oneof(
 );
 
 describe('files on the host', () => {
+  it.each(['close', 'abandon'])(
+    'fail a sync of the journal that is pending at %s, or asked for later',
+    async (end) => {
+      const { store } = open(folder);
+      const pending = store.syncJournal();
+      store[end]();
+      await new Promise(setImmediate);
+      expect(await Promise.race([pending, 'pending'])).toBe(EIO);
+      expect(await Promise.race([store.syncJournal(), 'pending'])).toBe(EIO);
+    },
+  );
+
   it('are counted as they are read from the disk and written to it, and not as they are used', () => {
     const counters = { readBytes: 0, writtenBytes: 0, operations: 0 };
     const devices = { terminal: { write: () => 0, at: () => undefined }, random: () => {} };

@@ -118,7 +118,8 @@ export class HostFileStore implements FileStore {
   /** Files (null: all) whose syncs are put off, and whether only for their data; null: none is. */
   #deferred: Map<number | null, boolean> | null = null;
   #isClosed = false;
-  #onClosed = () => {};
+  /** Callers of `syncJournal` that have no result yet. */
+  readonly #journalWaiters = new Set<(status: number) => void>();
   #last: CachedFile | null = null;
   #source: MetadataSource | null = null;
   #timer: NodeJS.Timeout | null = null;
@@ -194,9 +195,17 @@ export class HostFileStore implements FileStore {
     this.#record({ ...stamp, kind: 'stamp' });
   }
 
-  /** Makes the journal durable; on a replica, with the next `syncDeferred`. */
+  /** Makes the journal durable; on a replica, with the next `syncDeferred`. EIO if the store is closed first. */
   syncJournal(): Promise<number> {
-    return new Promise((done) => this.#request({ inode: NO_FILE, isDataOnly: false, done }));
+    if (this.#isClosed) return Promise.resolve(EIO);
+    return new Promise((resolve) => {
+      const done = (status: number): void => {
+        this.#journalWaiters.delete(done);
+        resolve(status);
+      };
+      this.#journalWaiters.add(done);
+      this.#request({ inode: NO_FILE, isDataOnly: false, done });
+    });
   }
 
   append(record: MetadataRecord): void {
@@ -405,13 +414,10 @@ export class HostFileStore implements FileStore {
   }
 
   /** Defers no more. Resolves when all that was deferred has been synced, or the store is closed. */
-  catchUp(): Promise<void> {
+  async catchUp(): Promise<void> {
     void this.syncDeferred();
     this.#deferred = null;
-    return new Promise((resolve) => {
-      this.#onClosed = resolve;
-      void this.syncJournal().then(() => resolve());
-    });
+    await this.syncJournal();
   }
 
   /** @returns whether all have succeeded; null: none was deferred */
@@ -635,7 +641,7 @@ export class HostFileStore implements FileStore {
     if (this.#timer) clearInterval(this.#timer);
     this.#timer = null;
     this.#isClosed = true;
-    this.#onClosed();
+    for (const done of this.#journalWaiters) done(EIO);
     this.seals.close();
     for (const fd of this.#open.values()) this.#host.close(fd);
     this.#open.clear();
