@@ -147,6 +147,8 @@ export class Switchover {
   #lastResult: HomeMoveResult | null = null;
   #reconciling: NodeJS.Timeout | null = null;
   #isClosed = false;
+  /** The servers are restarting. A copy of their state would not match their successors. */
+  #isRenewing = false;
   /** The last round of a copy is under way. */
   isPacking = false;
 
@@ -343,7 +345,9 @@ export class Switchover {
 
   /** @throws DrvsError when home stays where it is, with the reason. */
   async move(to: number, requestKey: string): Promise<HomeMoveResult> {
-    while (this.#departure?.requestKey === null) await this.#departure.done.catch(() => undefined);
+    // A copy for a replica, or a restart of the servers, ends first.
+    while (this.#departure === null ? this.#isRenewing : this.#departure.requestKey === null)
+      await (this.#departure?.done ?? pause(QUIET_PAUSE_MS)).catch(() => undefined);
     const known = this.#results.get(requestKey);
     if (known !== undefined) return known;
     const { index, epoch } = this.place;
@@ -428,7 +432,7 @@ export class Switchover {
   ): Promise<number> {
     const seat = this.host.seat();
     const rpc = this.host.control(to);
-    if (this.#departure !== null || seat === null || rpc === undefined) {
+    if (this.#departure !== null || this.#isRenewing || seat === null || rpc === undefined) {
       throw new DrvsError(
         'StateConflict',
         `${this.host.nodes.nameOf(to)} cannot receive a copy of the primary now`,
@@ -445,6 +449,7 @@ export class Switchover {
         return batches;
       });
       if (departure.disturbed !== null) throw new DrvsError('StateConflict', departure.disturbed);
+      if (this.#isRenewing) throw new DrvsError('StateConflict', 'its servers were restarted');
       isThere(batches);
       seat.storage.noteChanges(null);
       this.#thaw();
@@ -572,9 +577,11 @@ export class Switchover {
    */
   async renew(handBack: () => void, reopen: (isQuiet: boolean) => void): Promise<void> {
     this.disturb('its servers were restarted');
+    this.#isRenewing = true;
     while (this.#departure !== null) await this.#departure.done.catch(() => undefined);
     const { ipc, seat } = this.host;
-    if (seat() === null) return;
+    this.#isRenewing = seat() !== null;
+    if (!this.#isRenewing) return;
     this.#closeGate();
     try {
       ipc.pauseServers();
@@ -585,6 +592,7 @@ export class Switchover {
       reopen(isQuiet);
       this.#reconcileLater();
     } finally {
+      this.#isRenewing = false;
       this.#thaw();
     }
   }
