@@ -3,6 +3,7 @@ import { Attach, AttachmentMethods } from './attachment.js';
 import { ArchiveMethods } from './backups.js';
 import { DvosKind } from './dvos.js';
 import { FileTreeMethods } from './file-tree.js';
+import { LinuxSpec } from './linux.js';
 import { ResourceAmounts } from './resources.js';
 import { StorageSpec, StorageStatus, StorageVersion } from './storage.js';
 import { Tuning } from './tuning.js';
@@ -110,6 +111,8 @@ export const ContainerSpec = z.object({
   storageOnly: z.boolean().optional(),
   limits: ResourceAmounts,
   tuning: Tuning.optional(),
+  /** Of a `linux` DRVM. */
+  linux: LinuxSpec.optional(),
   /** Not for the container: what adoption needs to record the DRVM again in a database that has lost it. */
   definition: z
     .object({

@@ -9,6 +9,7 @@ export * from './errors.js';
 export * from './event-data.js';
 export * from './file-tree.js';
 export * from './jobs.js';
+export * from './linux.js';
 export * from './local-power.js';
 export * from './migration-preview.js';
 export * from './node-check.js';

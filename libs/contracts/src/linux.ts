@@ -1,0 +1,94 @@
+/** The `linux` DVOS: its part of a container's spec, and the privileged requests that its supervisor sends to the agent. */
+import { z } from 'zod';
+
+/** Each DRVM has this many host uids and gids, mapped to 0 and up in its tasks. */
+export const LINUX_UIDS_PER_DRVM = 65_536;
+/** Below the host users of the other kinds, which start at 0x4000_0000. */
+const FIRST_LINUX_UID = 0x1000_0000;
+export const MAX_LINUX_DRVMS = 12_288;
+/** The uid and gid of programs, inside a task. */
+export const TASK_UID = 1_000;
+/** Tasks of one DRVM at a time. */
+export const MAX_TASKS = 4_096;
+/** The built-in image: the node's own `/usr`. */
+export const HOST_IMAGE = 'host';
+
+export const ImageDigest = z.string().regex(/^sha256:[0-9a-f]{64}$/);
+
+export const LinuxSpec = z.object({
+  /** Unique in the cluster, and fixed for the DRVM's life. It determines the host uids and the VXLAN identifier. */
+  number: z
+    .int()
+    .min(0)
+    .max(MAX_LINUX_DRVMS - 1),
+  /** Null: the `host` image. */
+  image: ImageDigest.nullable(),
+  /** The limit of `/home`: the disk of all slices together. */
+  homeGiB: z.int().min(0),
+});
+export type LinuxSpec = z.infer<typeof LinuxSpec>;
+
+/** The host uid (and gid) of a uid inside the DRVM's tasks. */
+export const hostUidOf = ({ number }: Pick<LinuxSpec, 'number'>, uid: number): number =>
+  FIRST_LINUX_UID + number * LINUX_UIDS_PER_DRVM + uid;
+
+/** A running task holds a slot, which determines its address wherever it runs. */
+const Slot = z
+  .int()
+  .min(0)
+  .max(MAX_TASKS - 1);
+const Pid = z.int().min(1);
+
+export const TaskIdentity = z.object({ pid: Pid, slot: Slot });
+export type TaskIdentity = z.infer<typeof TaskIdentity>;
+
+/** Reserved for benchmarks (RFC 2544), so no site routes it. */
+export const TASK_NETWORK = '198.18.0.0/16';
+/** The first 256 addresses are the slices' own. */
+export const taskAddress = (slot: number): string => `198.18.${1 + (slot >> 8)}.${slot & 255}`;
+
+export const TaskUsage = z.object({
+  pid: Pid,
+  isRunning: z.boolean(),
+  cpuMs: z.number(),
+  /** Anonymous and shared memory with `/tmp`: what a migration carries. */
+  memoryBytes: z.number(),
+  processes: z.int(),
+  /** Processes that the kernel killed for lack of memory. */
+  memoryKills: z.int(),
+  /** Forks that the limit on pids refused. */
+  refusedForks: z.int(),
+});
+export type TaskUsage = z.infer<typeof TaskUsage>;
+
+/** What the agent has set up for a supervisor. Paths are the host's. */
+export const SliceLayout = z.object({
+  /** The DRVM's folder in the pool: `home/` is the tasks' `/home`, and `state/` is the supervisors' own. */
+  poolFolder: z.string(),
+  /** The supervisor listens on `<linkFolder>/<pid>/init.sock`, which the task sees as `/.drvs/link/init.sock`. */
+  linkFolder: z.string(),
+  /** The tasks' read-only `/etc/drvs`, which the supervisor writes. */
+  settingsFolder: z.string(),
+});
+export type SliceLayout = z.infer<typeof SliceLayout>;
+
+const Done = z.object({});
+
+/**
+ * Supervisor to agent. Each is idempotent, and is repeated if the agent restarts. No path, mount, hook or command comes from
+ * the supervisor: a task starts as its init alone, which gets the command over its link.
+ */
+export const LinuxServices = {
+  /** The first request of a supervisor. It removes the tasks of any other incarnation. */
+  'slice.open': { params: z.object({ incarnation: z.string().max(100) }), result: SliceLayout },
+  /** Where the DRVM's tasks run, by container index, for the private network's forwarding table. */
+  'slice.route': {
+    params: z.object({ tasks: z.array(z.object({ slot: Slot, index: z.int().min(0) })).max(MAX_TASKS) }),
+    result: Done,
+  },
+  'task.start': { params: TaskIdentity, result: Done },
+  /** Kills what is left of a task, and removes its container, cgroup, link and folders. Returns its last usage. */
+  'task.remove': { params: z.object({ pid: Pid }), result: TaskUsage.nullable() },
+  'task.usage': { params: z.object({}), result: z.array(TaskUsage) },
+} as const;
+export type LinuxService = keyof typeof LinuxServices;
