@@ -1,6 +1,7 @@
 import {
   type ContainerMethod,
   DrvsError,
+  NO_RESOURCES,
   type OperationView,
   type RpcCallOptions,
   withBody,
@@ -272,6 +273,21 @@ describe('what a node holds is brought to what it should hold', () => {
     nodes[0]!.containers.delete(drvmId);
     await until('it runs again', async () => nodes[0]!.containers.get(drvmId)?.state === 'running');
     await until('the DRVM is running', async () => (await drvmRow(drvmId))?.state === 'running');
+  });
+
+  test('reports from before a container started do not start its DRVM again', async () => {
+    const agent = await node('node1');
+    const { drvmId, operationId } = await drvmOn([agent]);
+    await ended(operationId);
+    let checks = 0;
+    agent.before = async (method) => {
+      if (method === 'drvm.list') checks++;
+    };
+    const outdated = { at: new Date().toISOString(), used: NO_RESOURCES, load1: 0, containers: [] };
+    agent.beat = () => agent.emit('heartbeat', outdated);
+    const starts = () => database.unrestricted.operation.count({ where: { drvmId, kind: 'drvm.start' } });
+    await until('the reports are acted on', async () => checks >= 2 || (await starts()) > 0);
+    expect(await starts()).toBe(0);
   });
 
   test('a DRVM with a failed container is degraded, and running when it is back', async () => {

@@ -80,7 +80,7 @@ export class Reconciliation {
       const missed = isMissing ? (this.#missed.get(key) ?? 0) + 1 : 0;
       if (missed === 0) this.#missed.delete(key);
       else this.#missed.set(key, missed);
-      if (missed >= MISSED_REPORTS) await this.#startAgain(drvm.id, drvm.name, link.nodeName);
+      if (missed >= MISSED_REPORTS) await this.#startAgain(link, drvm.id, drvm.name);
       else if (drvm.wantedState === 'stopped' && ['starting', 'running', 'degraded'].includes(state)) {
         await this.#once(`${key}/stop`, () =>
           link.call('drvm.stop', { drvmId: drvm.id, graceMs: STOP_GRACE_MS }),
@@ -112,7 +112,7 @@ export class Reconciliation {
     await sliceRepository.setHost(this.database.unrestricted, drvmId, index, host);
   }
 
-  async #startAgain(drvmId: string, name: string, nodeName: string): Promise<void> {
+  async #startAgain(link: AgentLink, drvmId: string, name: string): Promise<void> {
     const last = this.#notBefore.get(drvmId);
     if (last && last.atMs > Date.now()) return;
     const downSince = new Date(Date.now() - NODE_DOWN_AFTER_MS);
@@ -120,9 +120,12 @@ export class Reconciliation {
       where: { drvmId, node: { OR: [{ lastSeenAt: null }, { lastSeenAt: { lt: downSince } }] } },
     });
     if (away > 0) return;
+    // On a busy API, reports wait their turn, and may be older than the container's start.
+    const { result: current } = await link.call('drvm.list', {});
+    if (current.some((container) => container.drvmId === drvmId && container.state !== 'stopped')) return;
     const backoffMs = last ? Math.min(2 * last.backoffMs, MAX_BACKOFF_MS) : FIRST_BACKOFF_MS;
     this.#notBefore.set(drvmId, { atMs: Date.now() + backoffMs, backoffMs });
-    this.#logger.log(`the container of ${name} on ${nodeName} is missing; starting ${name} again`);
+    this.#logger.log(`the container of ${name} on ${link.nodeName} is missing; starting ${name} again`);
     try {
       await this.database.system(async (tx) => {
         const drvm = await tx.drvm.findUnique({ where: { id: drvmId } });
