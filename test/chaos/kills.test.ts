@@ -150,6 +150,18 @@ describeWith('ps')('kill -9 in the middle of a creation and of a migration', () 
     const migrate = async (pid: number, to: string) =>
       (await stack.rest<OperationView>('POST', `drvms/banco/processes/${pid}/migrate`, { to })).body.id;
 
+    /** Until a killed container has a successor, and the DRVM's state is no longer the one from before. */
+    async function untilReplaced(killed: number) {
+      await eventually('the container is replaced', async () => {
+        const pids = [...(await containers('banco')).values()];
+        return pids.length === 3 && !pids.includes(killed);
+      });
+      // The second report of a node is written after all that the first has changed.
+      await untilNodesReport(stack);
+      await untilNodesReport(stack);
+      await running('banco');
+    }
+
     it('of the API: the process runs on one node, and only there', async () => {
       const pid = await aProcess('node2');
       const id = await migrate(pid, 'node3');
@@ -180,7 +192,7 @@ describeWith('ps')('kill -9 in the middle of a creation and of a migration', () 
       const id = await migrate(pid, 'node3');
       process.kill(target, 'SIGKILL');
       const end = await ended(id);
-      await running('banco');
+      await untilReplaced(target);
       const row = (await stack.list<ProcessRow>('drvms/banco/processes')).find((each) => each.pid === pid);
       if (end.state === 'succeeded') expect(row).toBeUndefined();
       else expect(row?.node).toBe('node2');
@@ -195,7 +207,7 @@ describeWith('ps')('kill -9 in the middle of a creation and of a migration', () 
       const id = await migrate(pid, 'node3');
       process.kill(source, 'SIGKILL');
       const end = await ended(id);
-      await running('banco');
+      await untilReplaced(source);
       const row = (await stack.list<ProcessRow>('drvms/banco/processes')).find((each) => each.pid === pid);
       if (end.state === 'succeeded') expect(row?.node).toBe('node3');
       else expect(row).toBeUndefined();
@@ -208,8 +220,7 @@ describeWith('ps')('kill -9 in the middle of a creation and of a migration', () 
         (await drvms()).find((drvm) => drvm.name === 'banco')!.nodes.find((slice) => slice.index === 0)!.node,
       )!;
       process.kill(home, 'SIGKILL');
-      await eventually('it noticed', async () => (await containers('banco')).size === 3, 60_000);
-      await running('banco');
+      await untilReplaced(home);
       const { pid } = await eventually('programs run again', () =>
         stack.json<{ pid: number }>('run', 'banco', '--detach', '/bin/primes', '50'),
       );
