@@ -140,7 +140,7 @@ export default {
       from: { path: '^(apps|libs)/([^/]+)/' },
       to: {
         path: '^libs/([^/]+)/(src|dist)/',
-        pathNot: ['^libs/$2/', '/(src|dist)/((loader|graphql|membership|storage)/)?index\\.(ts|js)$'],
+        pathNot: ['^libs/$2/', '/(src|dist)/((loader|graphql|host|membership|storage)/)?index\\.(ts|js)$'],
       },
     },
     {

@@ -1,7 +1,14 @@
 /** The programs that the API runs for backups. restic is found or fetched as PostgreSQL is. */
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
-import { commandOf, fromCondaForge, fromDebian, isComplete, programsFolder, reasonOf } from './packages.js';
+import {
+  commandOf,
+  fromCondaForge,
+  fromDebian,
+  isComplete,
+  programsFolder,
+  reasonOf,
+} from '@drvs/drvmm-core/host';
 import { installedPostgres, type PostgresPrograms } from './postgres-programs.js';
 
 type Environment = Readonly<Record<string, string | undefined>>;

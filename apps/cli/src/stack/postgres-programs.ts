@@ -14,8 +14,15 @@ import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { readdir } from 'node:fs/promises';
 import { delimiter, join } from 'node:path';
 import { promisify } from 'node:util';
+import {
+  fromCondaForge,
+  fromDebian,
+  isComplete,
+  programsFolder,
+  reasonOf,
+  searched,
+} from '@drvs/drvmm-core/host';
 import { Failure } from '../failure.js';
-import { fromCondaForge, fromDebian, isComplete, programsFolder, reasonOf, searched } from './packages.js';
 
 const execute = promisify(execFile);
 const TESTED_MAJOR = 18;

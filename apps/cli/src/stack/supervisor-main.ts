@@ -1,7 +1,8 @@
 /** The process that `drvs up` leaves behind: node supervisor.js <repository> <data> [--no-portal] */
+
+import { takeLock } from '@drvs/drvmm-core/host';
 import { dataFolder, readStack } from './data-folder.js';
 import { LocalPowerServer, localPowerSocket } from './local-power.js';
-import { takeLock } from './lock.js';
 import { partsOf, STACK_MARK, urlOf } from './parts.js';
 import { preparePostgres } from './postgres.js';
 import { identify } from './process-identity.js';

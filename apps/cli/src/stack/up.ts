@@ -7,6 +7,7 @@ import { closeSync, existsSync } from 'node:fs';
 import { statfs } from 'node:fs/promises';
 import { availableParallelism, totalmem } from 'node:os';
 import { dirname } from 'node:path';
+import { takeLock } from '@drvs/drvmm-core/host';
 import { ApiClient } from '../api/client.js';
 import { writeConfig } from '../config-file.js';
 import { EXIT_INTERRUPTED, Exit, Failure, usage } from '../failure.js';
@@ -26,7 +27,6 @@ import {
 } from './data-folder.js';
 import { DEMO_DRVM, DEMO_TENANT, keepDemo, makeDemo } from './demo.js';
 import { stopStack } from './down.js';
-import { takeLock } from './lock.js';
 import { openLog, tail } from './log-file.js';
 import { adminToken, readBootstrap, STACK_MARK, setAdminToken, urlOf } from './parts.js';
 import { freePort, holderOf, portNear, whyNotFree } from './ports.js';

@@ -6,8 +6,10 @@ import {
   type ContainerMethod,
   ContainerMethods,
   DrvsError,
+  type RpcCallOptions,
   type RpcContext,
   RpcPeer,
+  type RpcReply,
 } from '@drvs/contracts';
 import { SocketPipe, withSocketPath } from '../pipes/unix-socket-pipe.js';
 
@@ -80,14 +82,18 @@ export class AgentLink {
 
   /** Has the agent make a program ready to run. @returns the instrumented module. */
   async instrument(sha256: string, module: Uint8Array): Promise<Uint8Array> {
+    const options = { body: module, timeoutMs: INSTRUMENT_TIMEOUT_MS };
+    return (await this.call('loader.instrument', { sha256 }, options)).body;
+  }
+
+  /** Of idempotent methods: when the agent exits during the call, the next one is asked, unless chunks would be repeated. */
+  async call(method: string, params: unknown, options: RpcCallOptions = {}): Promise<RpcReply> {
     for (;;) {
-      const agent = await this.#agent();
+      const agent = await this.#agent(options.signal);
       try {
-        const body = { body: module, timeoutMs: INSTRUMENT_TIMEOUT_MS };
-        return (await agent.call('loader.instrument', { sha256 }, body)).body;
+        return await agent.call(method, params, { timeoutMs: Number.POSITIVE_INFINITY, ...options });
       } catch (error) {
-        // The agent went away in the middle: the next one is asked; the same program twice is the same work.
-        if (!agent.isClosed) throw error;
+        if (!agent.isClosed || options.onChunk) throw error;
       }
     }
   }
@@ -97,9 +103,10 @@ export class AgentLink {
     this.#server.close();
   }
 
-  async #agent(): Promise<RpcPeer> {
+  async #agent(signal?: AbortSignal): Promise<RpcPeer> {
     const deadline = performance.now() + AGENT_BACK_WITHIN_MS;
     while (performance.now() < deadline) {
+      signal?.throwIfAborted();
       const agent = this.#agents.at(-1);
       if (agent) return agent;
       await sleep(WAIT_STEP_MS);

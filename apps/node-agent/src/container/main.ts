@@ -98,6 +98,7 @@ async function run(files: Files): Promise<void> {
     transport,
     forbiddenHosts: [process.env[API_HOST_VARIABLE] ?? ''].filter((host) => host !== ''),
     instrument: (sha256, module) => link.instrument(sha256, module),
+    agent: (method, params, options) => link.call(method, params, options),
     emit: (event) => link.emit(event),
     // At once: what runs elsewhere is no longer this container's to end.
     restart: (reason) => void end(CONTAINER_EXIT.failed, reason),

@@ -4,7 +4,9 @@ import {
   type ContainerMethods,
   type ContainerSpec,
   capabilitiesOf,
+  type RpcCallOptions,
   type RpcContext,
+  type RpcReply,
 } from '@drvs/contracts';
 import type { Transport } from '@drvs/drvmm-core';
 import type { z } from 'zod';
@@ -14,6 +16,12 @@ const MIB = 1_048_576;
 
 export type Instrument = (sha256: string, module: Uint8Array) => Promise<Uint8Array>;
 
+/**
+ * Calls the node's agent. It waits for an agent that is restarting, and repeats a call that the restart interrupted, unless
+ * `options.onChunk` is set: then it fails with NodeUnreachable. There is no time limit unless `options` sets one.
+ */
+export type CallAgent = (method: string, params: unknown, options?: RpcCallOptions) => Promise<RpcReply>;
+
 export interface ContainerOptions {
   readonly spec: ContainerSpec;
   /** Of this OS process; another one means that the state of the former is gone. */
@@ -22,6 +30,8 @@ export interface ContainerOptions {
   /** Not started yet: the container sets its events, starts and closes it. */
   readonly transport: Transport;
   readonly instrument: Instrument;
+  /** For kinds that need the agent's privileges. */
+  readonly agent?: CallAgent;
   readonly emit: (event: ContainerEvent) => void;
   /** Names or addresses of the cluster's services, which programs do not reach as hosts of the Internet. */
   readonly forbiddenHosts?: readonly string[];

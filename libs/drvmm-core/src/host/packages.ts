@@ -40,7 +40,7 @@ export const reasonOf = (error: unknown): string => {
 };
 
 /** Does `install` once, however many ask for it at a time, and again when it was stopped in the middle. */
-async function once(target: string, install: () => Promise<void>): Promise<void> {
+export async function installOnce(target: string, install: () => Promise<void>): Promise<void> {
   const stamp = join(target, STAMP);
   while (!existsSync(stamp)) {
     const lock = await takeLock('install', target);
@@ -77,7 +77,7 @@ export async function fromCondaForge(
   // Its programs know their folder: it cannot be made elsewhere and moved.
   const installer = commandOf('micromamba', 'mamba', 'conda');
   if (installer === undefined) return null;
-  await once(target, async () => {
+  await installOnce(target, async () => {
     say(`installing ${title} from conda-forge (${basename(installer)})`);
     const packages = ['--override-channels', '-c', 'conda-forge', name];
     await run(installer, ['create', '--yes', '--quiet', '-p', target, ...packages]);
@@ -96,7 +96,7 @@ export async function fromDebian(
   say: (text: string) => void,
 ): Promise<string | null> {
   if (commandOf('apt-get') === undefined) return null;
-  await once(target, async () => {
+  await installOnce(target, async () => {
     say(`fetching ${title} from the packages of this system`);
     const part = `${target}.part`;
     const archive = join(part, 'archive');

@@ -1,0 +1,12 @@
+/** What the CLI and the agent both need of their host: locks between processes, and programs that it lacks. */
+export { takeLock } from './lock.js';
+export {
+  commandOf,
+  fromCondaForge,
+  fromDebian,
+  installOnce,
+  isComplete,
+  programsFolder,
+  reasonOf,
+  searched,
+} from './packages.js';
