@@ -23,7 +23,10 @@ const PROGRAMS = {
   }),
 };
 
-describe.each(DvosKind.options)('the %s DVOS', (dvos) => {
+/** `linux` needs an agent that runs as root: see test/e2e/linux-run.test.ts. */
+const IN_PROCESS_KINDS = DvosKind.options.filter((kind) => kind !== 'linux');
+
+describe.each(IN_PROCESS_KINDS)('the %s DVOS', (dvos) => {
   const capabilities = capabilitiesOf(dvos);
   const programs = PROGRAMS[capabilities.programFormat.extension]();
   const unsupported = { code: 'StateConflict', hint: expect.stringContaining('--dvos') };

@@ -21,6 +21,7 @@ describeWith('chromium')('The kinds of DVOS', () => {
     expect(await stack.list('dvos-kinds')).toMatchObject([
       { name: 'mol', programFormat: '.wasm', migration: true, replicas: true, consoles: true },
       { name: 'batch', programFormat: '.wasm', migration: false, replicas: false, consoles: false },
+      { name: 'linux', migration: true, replicas: false, consoles: true },
     ]);
   });
 

@@ -50,7 +50,18 @@ const WASI_MODULE: ProgramFormat = {
   hint: 'Compile it for WASI preview 1, for instance with `clang --target=wasm32-wasi`.',
 };
 
-/** `mol`: processes, files, consoles. `batch`: a job queue and shared objects, for thousands of short programs. */
+const LINUX_EXECUTABLE: ProgramFormat = {
+  name: 'a Linux executable',
+  extension: '',
+  magic: '\x7fELF',
+  errorCode: 'InvalidInput',
+  hint: 'Give an ELF executable, or a script that begins with `#!`.',
+};
+
+/**
+ * `mol`: processes, files, consoles. `batch`: a job queue and shared objects, for thousands of short programs.
+ * `linux`: native programs, each process tree in a container of its own.
+ */
 export const DVOS_CAPABILITIES = {
   mol: {
     programFormat: WASI_MODULE,
@@ -72,6 +83,20 @@ export const DVOS_CAPABILITIES = {
     consoles: false,
     snapshots: true,
     streamedInput: false,
+    deviceMoves: false,
+  },
+  linux: {
+    programFormat: LINUX_EXECUTABLE,
+    memoryOverheadMiB: DVOS_MEMORY_MIB,
+    migration: {
+      unit: 'task',
+      cost: { pauseMsFixed: 500, pauseMsPerMiB: 4, preCopyFromMiB: Number.MAX_SAFE_INTEGER },
+    },
+    switchover: true,
+    replicas: false,
+    consoles: true,
+    snapshots: false,
+    streamedInput: true,
     deviceMoves: false,
   },
 } as const satisfies Record<string, DvosCapabilities>;

@@ -3,15 +3,22 @@ import type { DvosKind } from '@drvs/contracts';
 import { BatchContainer } from './batch/container.js';
 import type { ContainerOptions, DvosContainer } from './driver/container.js';
 import type { DvosDriver } from './driver/driver.js';
+import { LinuxContainer } from './linux/container.js';
+import { linuxDriver } from './linux/driver.js';
 import { MolContainer } from './mol/container/container.js';
 import type { MolContainerOptions } from './mol/container/parts.js';
 import { wasmDriver } from './wasm/driver.js';
 
-export const DVOS_DRIVERS: Record<DvosKind, DvosDriver> = { mol: wasmDriver, batch: wasmDriver };
+export const DVOS_DRIVERS: Record<DvosKind, DvosDriver> = {
+  mol: wasmDriver,
+  batch: wasmDriver,
+  linux: linuxDriver,
+};
 
 const CONTAINERS: Record<DvosKind, new (options: ContainerOptions) => DvosContainer> = {
   mol: MolContainer,
   batch: BatchContainer,
+  linux: LinuxContainer,
 };
 
 /** Of the kind that the spec names. */

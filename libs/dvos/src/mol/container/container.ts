@@ -6,11 +6,11 @@ import {
   type DvosContainer,
   guestMemoryBytes,
 } from '../../driver/container.js';
+import { checkUse } from '../../driver/container-use.js';
 import type { DrvmMethod, Params, Reply } from '../../driver/methods.js';
 import { commonStatus } from '../../driver/status.js';
 import { giveMemoryBack } from '../../wasm/kernel/give-memory-back.js';
 import { SUPERVISION } from '../servers/rs/rs.js';
-import { checkUse } from './container-use.js';
 import { BYTES_PER_SECOND_OF_MBPS, ContainerParts, type MolContainerOptions, placeIn } from './parts.js';
 
 /** So often calls are looked for that would wait for ever. */

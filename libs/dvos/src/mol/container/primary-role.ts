@@ -1,7 +1,7 @@
+import { redirectTo } from '../../driver/forwarded-call.js';
 import type { Storage } from '../../storage/storage.js';
 import type { PrimaryTables } from '../primary/primary-state.js';
 import { ProcessJournal } from '../processes/process-journal.js';
-import { redirectTo } from '../switchover/methods.js';
 import { abandonSeat, type PrimarySeat } from '../switchover/switchover.js';
 import type { ContainerParts } from './parts.js';
 

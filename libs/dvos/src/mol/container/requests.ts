@@ -1,5 +1,11 @@
 import { DrvsError, type RpcContext, type RpcPeer } from '@drvs/contracts';
 import {
+  elsewhere,
+  ForwardedCall,
+  PrimaryUnreachable,
+  WAITING_METHODS,
+} from '../../driver/forwarded-call.js';
+import {
   type DrvmMethod,
   forward,
   invoke,
@@ -11,8 +17,6 @@ import { EndedReport, PM_ENDED } from '../nodes/systask.js';
 import { molMethods } from '../primary/methods.js';
 import type { Primary } from '../primary/primary.js';
 import { PM_SLOTS, SlotAnswer, SlotRequest } from '../slots/protocol.js';
-import { elsewhere } from '../switchover/methods.js';
-import { ForwardedCall, PrimaryUnreachable, WAITING_METHODS } from './forwarded-call.js';
 import type { ContainerParts } from './parts.js';
 
 /** For a request that finds no primary, because that is moving. */

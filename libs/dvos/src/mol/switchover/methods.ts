@@ -1,4 +1,4 @@
-import { DrvsError, HomeMoveResult, HomePlace, type RpcPeer } from '@drvs/contracts';
+import { HomeMoveResult, HomePlace, type RpcPeer } from '@drvs/contracts';
 import { z } from 'zod';
 
 /** Names one attempt to move home. */
@@ -81,20 +81,4 @@ export async function callSwitchover<M extends SwitchoverMethod>(
 ): Promise<Result<M>> {
   const { result } = await rpc.call(method, params, options);
   return SwitchoverMethods[method].result.parse(result) as Result<M>;
-}
-
-/** Told to who asks a container that is not home (any more): ask that one. */
-export function redirectTo(place: HomePlace, name: string): DrvsError {
-  return new DrvsError('ContainerUnreachable', `the DRVM’s primary is now ${name}`, {
-    hint: 'Try again.',
-    details: { home: place.index, homeEpoch: place.epoch },
-  });
-}
-
-/** What `redirectTo` said; null for any other error. */
-export function elsewhere(error: unknown): HomePlace | null {
-  if (!(error instanceof DrvsError) || error.code !== 'ContainerUnreachable') return null;
-  const { home: index, homeEpoch: epoch } = error.details ?? {};
-  const place = HomePlace.safeParse({ index, epoch });
-  return place.success ? place.data : null;
 }

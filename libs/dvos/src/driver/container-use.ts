@@ -1,5 +1,5 @@
 import { type ContainerSpec, DrvsError } from '@drvs/contracts';
-import { guestMemoryBytes } from '../../driver/container.js';
+import { guestMemoryBytes } from './container.js';
 
 const MIB = 1_048_576;
 const GIB = 1_024 * MIB;

@@ -1,5 +1,5 @@
 /** Calls about a whole DRVM, which are made to any of its containers and served by the primary. */
-import { type ContainerMethod, DrvsError, type RpcContext } from '@drvs/contracts';
+import { type ContainerMethod, DrvsError, HomePlace, type RpcContext } from '@drvs/contracts';
 
 /** These wait for processes, and may take for ever: a switchover does not wait for them, and they are retried. */
 export const WAITING_METHODS: ReadonlySet<ContainerMethod> = new Set([
@@ -80,4 +80,20 @@ export class ForwardedCall {
     const lostAtEnd = nextOffset === undefined ? 0 : nextOffset - (this.params as { offset: number }).offset;
     return { ...(answer as object), lost: this.#lost + lostAtEnd };
   }
+}
+
+/** Told to who asks a container that is not home (any more): ask that one. */
+export function redirectTo(place: HomePlace, name: string): DrvsError {
+  return new DrvsError('ContainerUnreachable', `the DRVM’s primary is now ${name}`, {
+    hint: 'Try again.',
+    details: { home: place.index, homeEpoch: place.epoch },
+  });
+}
+
+/** What `redirectTo` said; null for any other error. */
+export function elsewhere(error: unknown): HomePlace | null {
+  if (!(error instanceof DrvsError) || error.code !== 'ContainerUnreachable') return null;
+  const { home: index, homeEpoch: epoch } = error.details ?? {};
+  const place = HomePlace.safeParse({ index, epoch });
+  return place.success ? place.data : null;
 }
