@@ -20,6 +20,7 @@ export const apps = {
       main: 'apps/node-agent/src/main.ts',
       container: 'apps/node-agent/src/container/main.ts',
       loader: 'libs/dvos/src/loader/main.ts',
+      'image-converter': 'apps/node-agent/src/linux/images/converter/main.ts',
     },
     libraries: ['contracts', 'drvmm-core', 'dvos'],
   },

@@ -8,6 +8,7 @@ export * from './dvos.js';
 export * from './errors.js';
 export * from './event-data.js';
 export * from './file-tree.js';
+export * from './images.js';
 export * from './jobs.js';
 export * from './linux.js';
 export * from './local-power.js';

@@ -31,6 +31,9 @@ const SOURCES = {
     isUsable: async (path) => (await execute(path, ['features'])).includes('"time"'),
   },
   ip: { debian: 'iproute2' },
+  skopeo: { conda: 'skopeo', debian: 'skopeo' },
+  xz: { conda: 'xz', debian: 'xz-utils' },
+  zstd: { conda: 'zstd', debian: 'zstd' },
 } satisfies Record<string, Source>;
 export type ProgramName = keyof typeof SOURCES;
 
