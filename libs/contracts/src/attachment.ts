@@ -10,6 +10,8 @@ export const MAX_INPUT_BYTES = 256 * 1024;
 export const UPLOAD_FOLDER = '/tmp/run';
 /** The sticky bit marks a file there as temporary: the DRVM removes it if its client never did. */
 export const UPLOAD_MODE = 0o1644;
+/** The same for a native program, which must be executable. */
+export const EXECUTABLE_UPLOAD_MODE = 0o1755;
 
 export const Attach = z
   .object({

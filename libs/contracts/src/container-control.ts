@@ -155,11 +155,12 @@ export const ProcessRow = z.object({
   startedAt: z.string(),
   exitCode: z.int().nullable(),
   signal: z.string().nullable(),
+  pinned: z.string().optional().describe('Why it cannot be migrated; absent if it can'),
 });
 export type ProcessRow = z.infer<typeof ProcessRow>;
 
 export const StartProcess = z.object({
-  /** A path inside the DRVM. */
+  /** A path inside the DRVM; for native programs, also a command in the PATH. */
   program: z.string().min(1).max(4096),
   /** argv[1..]; argv[0] is `name`, or the program's path. */
   args: z.array(z.string().max(131_072)).max(4096).default([]),

@@ -1,5 +1,7 @@
 /** The kinds of DVOS and what each can do. The API, the planners and the CLI ask here; the drivers are in libs/dvos. */
+
 import { z } from 'zod';
+import { UPLOAD_FOLDER } from './attachment.js';
 import { DrvsError, type ErrorCode } from './errors.js';
 import { DVOS_MEMORY_MIB } from './resources.js';
 
@@ -15,15 +17,23 @@ export interface ProgramFormat {
   readonly hint: string;
 }
 
+/** As `preCopyFromMiB`: all memory is sent during the pause. */
+export const NO_PRE_COPY = Number.MAX_SAFE_INTEGER;
+
+export interface PauseCost {
+  readonly pauseMsFixed: number;
+  readonly pauseMsPerMiB: number;
+  readonly preCopyFromMiB: number;
+}
+
 export interface MigrationCapability {
   /** What moves as a whole, under one pid: a process, or a task with all its processes. */
   readonly unit: 'process' | 'task';
-  /** It pauses for `pauseMsFixed`, plus `pauseMsPerMiB` for its memory up to `preCopyFromMiB`. */
-  readonly cost: {
-    readonly pauseMsFixed: number;
-    readonly pauseMsPerMiB: number;
-    readonly preCopyFromMiB: number;
-  };
+  /**
+   * It pauses for `pauseMsFixed`, plus `pauseMsPerMiB` for its memory up to `preCopyFromMiB`. With NO_PRE_COPY,
+   * stop-and-copy is the only mode.
+   */
+  readonly cost: PauseCost;
 }
 
 export interface DvosCapabilities {
@@ -40,7 +50,25 @@ export interface DvosCapabilities {
   /** Standard input can be sent to a running program; otherwise it is a file. */
   readonly streamedInput: boolean;
   readonly deviceMoves: boolean;
+  /**
+   * Its programs run on the host's kernel. They are commands in a PATH, scripts or executables; a department needs permission
+   * for the kind; and its nodes need the trait `dvos:KIND` and one architecture.
+   */
+  readonly nativePrograms: boolean;
+  /** Its files are in a storage pool that all its nodes share, so no slice holds any. */
+  readonly pooledFiles: boolean;
+  /** The file API reaches this directory and what is below it. */
+  readonly filesRoot: string;
+  /** Where clients upload a program or an input file for one run. */
+  readonly uploadFolder: string;
 }
+
+const WASM_SYSTEM = {
+  nativePrograms: false,
+  pooledFiles: false,
+  filesRoot: '/',
+  uploadFolder: UPLOAD_FOLDER,
+} as const;
 
 const WASI_MODULE: ProgramFormat = {
   name: 'a WebAssembly module',
@@ -64,6 +92,7 @@ const LINUX_EXECUTABLE: ProgramFormat = {
  */
 export const DVOS_CAPABILITIES = {
   mol: {
+    ...WASM_SYSTEM,
     programFormat: WASI_MODULE,
     memoryOverheadMiB: DVOS_MEMORY_MIB,
     migration: { unit: 'process', cost: { pauseMsFixed: 1.5, pauseMsPerMiB: 1.6, preCopyFromMiB: 32 } },
@@ -75,6 +104,7 @@ export const DVOS_CAPABILITIES = {
     deviceMoves: true,
   },
   batch: {
+    ...WASM_SYSTEM,
     programFormat: WASI_MODULE,
     memoryOverheadMiB: DVOS_MEMORY_MIB,
     migration: null,
@@ -86,11 +116,15 @@ export const DVOS_CAPABILITIES = {
     deviceMoves: false,
   },
   linux: {
+    nativePrograms: true,
+    pooledFiles: true,
+    filesRoot: '/home',
+    uploadFolder: '/home/.drvs/run',
     programFormat: LINUX_EXECUTABLE,
     memoryOverheadMiB: DVOS_MEMORY_MIB,
     migration: {
       unit: 'task',
-      cost: { pauseMsFixed: 500, pauseMsPerMiB: 4, preCopyFromMiB: Number.MAX_SAFE_INTEGER },
+      cost: { pauseMsFixed: 500, pauseMsPerMiB: 4, preCopyFromMiB: NO_PRE_COPY },
     },
     switchover: true,
     replicas: false,

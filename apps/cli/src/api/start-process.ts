@@ -16,7 +16,7 @@ export async function startProcess(
   shell: Pick<Shell, 'progress' | 'note' | 'stderr'>,
   api: ApiClient,
   drvm: string,
-  request: RouteBody<'post', '/drvms/{drvm}/processes'> & { name: string; requestKey: string },
+  request: RouteBody<'post', '/drvms/{drvm}/processes'> & { requestKey: string },
   tickMs = TICK_MS,
 ): Promise<RouteResponse<'post', '/drvms/{drvm}/processes'>> {
   const progress = shell.progress();
@@ -25,7 +25,10 @@ export async function startProcess(
   let ticks = 0;
   const timer = setInterval(() => {
     const seconds = Math.round((++ticks * tickMs) / 1_000);
-    const text = `loading ${request.name}: ${seconds} s (a program is compiled at its first start)`;
+    const text =
+      request.name === undefined
+        ? `starting ${request.program}: ${seconds} s`
+        : `loading ${request.name}: ${seconds} s (a program is compiled at its first start)`;
     progress.show(text);
     if (ticks % CHECK_EVERY_TICKS !== 0) return;
     if (!shell.stderr.isTTY) shell.note(`drvs: ${text}`);

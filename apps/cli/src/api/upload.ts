@@ -1,9 +1,16 @@
 /** Files of this machine, put where a program inside the DRVM can open them. */
+
 import { randomBytes } from 'node:crypto';
 import { access, constants, open, stat } from 'node:fs/promises';
+import { posix } from 'node:path';
 import type { Readable } from 'node:stream';
-import type { ProgramFormat } from '@drvs/contracts';
-import { DrvsError, type FileStat, UPLOAD_FOLDER, UPLOAD_MODE } from '@drvs/contracts';
+import {
+  capabilitiesOf,
+  DrvsError,
+  type DvosCapabilities,
+  type FileStat,
+  UPLOAD_MODE,
+} from '@drvs/contracts';
 import { Failure } from '../failure.js';
 import type { ApiClient } from './client.js';
 
@@ -39,19 +46,22 @@ export async function isLocalFile(path: string): Promise<boolean> {
  * Keeps a text or a picture from travelling to the DRVM only to be refused there.
  * @throws DrvsError with the format's code, and what the file looks like instead
  */
-export async function assertFormat(path: string, format: ProgramFormat): Promise<void> {
+export async function assertFormat(
+  path: string,
+  { programFormat: format, nativePrograms }: DvosCapabilities,
+): Promise<void> {
   const file = await open(path);
   try {
     const { buffer, bytesRead } = await file.read(Buffer.alloc(16), 0, 16, 0);
     const head = buffer.toString('latin1', 0, bytesRead);
-    if (head.startsWith(format.magic)) return;
+    if (head.startsWith(format.magic) || (nativePrograms && head.startsWith('#!'))) return;
     const looksLike = head.startsWith('\x7fELF')
       ? 'it is a Linux executable (ELF)'
       : head.startsWith('#!')
         ? 'it is a script'
         : bytesRead === 0
           ? 'it is empty'
-          : `it does not begin with ${format.magic.replaceAll('\0', '\\0')}`;
+          : `it does not begin with ${nativePrograms ? '#!' : format.magic.replaceAll('\0', '\\0')}`;
     throw new DrvsError(format.errorCode, `${path} is not ${format.name}: ${looksLike}`, {
       hint: format.hint,
     });
@@ -63,6 +73,7 @@ export async function assertFormat(path: string, format: ProgramFormat): Promise
 /** The files uploaded for one command. They are removed on disposal, unless a process has taken them over. */
 export class Uploads implements AsyncDisposable {
   paths: string[] = [];
+  #capabilities: DvosCapabilities | undefined;
 
   constructor(
     readonly api: ApiClient,
@@ -70,11 +81,25 @@ export class Uploads implements AsyncDisposable {
     private readonly signal?: AbortSignal,
   ) {}
 
+  /** Of the DRVM's kind. */
+  async capabilities(): Promise<DvosCapabilities> {
+    this.#capabilities ??= capabilitiesOf((await this.api.get('/drvms/{drvm}', { drvm: this.drvm })).dvos);
+    return this.#capabilities;
+  }
+
+  /** Whether the DRVM has a file at this absolute path. */
+  async isInside(path: string): Promise<boolean> {
+    if (!path.startsWith('/') || !path.startsWith(posix.join((await this.capabilities()).filesRoot, '/')))
+      return false;
+    return (await statInside(this.api, this.drvm, path))?.kind === 'file';
+  }
+
   /** @returns its path in the DRVM, which no other command shares */
-  async add(bytes: () => Readable | Buffer, extension: string): Promise<string> {
-    const path = `${UPLOAD_FOLDER}/${randomBytes(32).toString('hex')}${extension}`;
+  async add(bytes: () => Readable | Buffer, extension: string, mode = UPLOAD_MODE): Promise<string> {
+    const { uploadFolder } = await this.capabilities();
+    const path = `${uploadFolder}/${randomBytes(32).toString('hex')}${extension}`;
     this.paths.push(path);
-    const query = { path, parents: true, mode: UPLOAD_MODE.toString(8) };
+    const query = { path, parents: true, mode: mode.toString(8) };
     await this.api.put('/drvms/{drvm}/files/content', { drvm: this.drvm, query, bytes, signal: this.signal });
     return path;
   }

@@ -22,7 +22,7 @@ export function registerConsole(program: Command, shell: Shell): void {
       'open a terminal in a DRVM with a shell or another program; type ~. to detach and leave it running',
     )
     .argument('<drvm>')
-    .argument('[command...]', 'a path inside the DRVM and its arguments (default: a login shell)')
+    .argument('[command...]', 'a program inside the DRVM and its arguments (default: a login shell)')
     .usage('<drvm> [options] [command...]')
     .option('-l, --list', 'list open consoles')
     .option('-a, --attach <console>', 'attach to an open console', parseConsole)

@@ -35,7 +35,7 @@ interface CreateOptions extends PlacementOptions {
 export function registerCreate(drvm: Command, shell: Shell): void {
   const command = drvm.command('create').description('create and start a DRVM').argument('[name]');
   addPlacementOptions(command)
-    .option('--dvos <kind>', 'its operating system (default: mol)')
+    .option('--dvos <kind>', 'its operating system: mol (default), batch or linux')
     .option('--template <template>', 'take defaults from this template')
     .option('--candidate <id>', 'use this placement from `drvs drvm candidates`')
     .option('--lease <duration>', 'lease duration, such as 12h or 30d', parseDurationSeconds)
@@ -69,7 +69,7 @@ export function registerCreate(drvm: Command, shell: Shell): void {
         ...Object.fromEntries(Object.entries(said).filter(([, value]) => value !== undefined)),
         name,
         tenant: tenant ?? whole.tenant,
-        dvos: options.dvos,
+        dvos: options.dvos ?? whole.dvos,
         candidate: options.candidate,
         whenFull: options.wait === true || options.queue ? 'wait' : undefined,
         lease: leaseBody(options),

@@ -4,8 +4,9 @@ import { basename } from 'node:path';
 import type { Attach } from '@drvs/contracts';
 import { capabilitiesOf } from '@drvs/contracts';
 import type { Command } from 'commander';
+import { resolveNativeProgram } from '../api/native-program.js';
 import { startProcess } from '../api/start-process.js';
-import { assertFormat, isLocalFile, statInside, Uploads } from '../api/upload.js';
+import { assertFormat, isLocalFile, Uploads } from '../api/upload.js';
 import { attach } from '../attach/attach.js';
 import { EXIT_INTERRUPTED, Exit, Failure, usage } from '../failure.js';
 import type { Shell } from '../shell.js';
@@ -30,9 +31,9 @@ export function registerRun(program: Command, shell: Shell): void {
     .command('run')
     .description('run a program in a DRVM; unless detached, print its output and exit with its exit code')
     .argument('<drvm>')
-    .argument('<program>', 'a local .wasm file, or a path inside the DRVM')
+    .argument('<program>', 'a local file, a path inside the DRVM or, in a linux DRVM, a command')
     .argument('[args...]')
-    .usage('<drvm> [options] <program.wasm | /path/inside> [args...]')
+    .usage('<drvm> [options] <local-file | /path/inside | command> [args...]')
     .option('--node <node>', 'start it on this node (default: the DRVM chooses)')
     .option('-d, --detach', 'print its pid and return; `drvs logs` shows its output')
     .option(
@@ -43,7 +44,7 @@ export function registerRun(program: Command, shell: Shell): void {
     )
     .option(
       '--dir <path>',
-      'give it access to a directory of the DRVM: PATH or PATH::AS (default: /)',
+      'give it access to a directory of the DRVM: PATH or PATH::AS (default: /; not for linux)',
       collectDirectory,
       [],
     )
@@ -91,10 +92,11 @@ async function run(
     const path = await resolveProgram(uploads, file);
     const stdinPath = stdin === undefined || isStreamed ? null : await resolveStdin(shell, uploads, stdin);
     abort.signal.throwIfAborted();
+    const isCommand = path === file && (await uploads.capabilities()).nativePrograms;
     const key = randomUUID();
     started = await startProcess(shell, api, drvm, {
       program: path,
-      name: options.name ?? basename(file),
+      name: options.name ?? (isCommand ? undefined : basename(file)),
       args,
       env: options.env,
       directories: options.dir.length > 0 ? options.dir : undefined,
@@ -130,26 +132,25 @@ function attachmentOf(shell: Shell, isStreamed: boolean, forcesTerminal: boolean
 
 /** A path inside wins when it is absolute and there; everything else is a file of this machine. */
 export async function resolveProgram(uploads: Uploads, file: string): Promise<string> {
-  const { api, drvm } = uploads;
-  if (file.startsWith('/') && (await statInside(api, drvm, file))?.kind === 'file') return file;
-  const isLocal = await isLocalFile(file);
-  const { programFormat } = capabilitiesOf((await api.get('/drvms/{drvm}', { drvm })).dvos);
-  if (!isLocal) {
+  const capabilities = await uploads.capabilities();
+  const { programFormat, nativePrograms } = capabilities;
+  if (nativePrograms) return resolveNativeProgram(uploads, file);
+  if (await uploads.isInside(file)) return file;
+  if (!(await isLocalFile(file))) {
     throw new Failure('NotFound', `there is no program ${file}, locally or inside the DRVM`, {
       hint: `Give a local ${programFormat.extension} file, or the absolute path of one inside the DRVM (\`drvs cp\` puts it there).`,
     });
   }
-  await assertFormat(file, programFormat);
+  await assertFormat(file, capabilities);
   return uploads.add(() => createReadStream(file), programFormat.extension);
 }
 
 export async function resolveStdin(shell: Shell, uploads: Uploads, file: string): Promise<string> {
-  const { api, drvm } = uploads;
   if (file === '-') {
     const bytes = await shell.readStdin(STDIN_BYTES_MAX);
     return uploads.add(() => bytes, '.stdin');
   }
-  if (file.startsWith('/') && (await statInside(api, drvm, file))?.kind === 'file') return file;
+  if (await uploads.isInside(file)) return file;
   if (!(await isLocalFile(file)))
     throw new Failure('NotFound', `there is no file ${file}, locally or inside the DRVM`);
   return uploads.add(() => createReadStream(file), '.stdin');

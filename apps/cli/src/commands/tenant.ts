@@ -1,4 +1,5 @@
-import { type Amounts, DrvsError, ROLES, type Role, type TenantView } from '@drvs/contracts';
+import { type RouteBody } from '@drvs/client';
+import { type Amounts, capabilitiesOf, DrvsError, ROLES, type Role, type TenantView } from '@drvs/contracts';
 import { type Command, Option } from 'commander';
 import { usage } from '../failure.js';
 import { formatCpu, formatMiB, parseAmounts } from '../quantities.js';
@@ -55,6 +56,7 @@ export function registerTenant(program: Command, shell: Shell): void {
         ['Disk', share(`${view.used.diskGiB} GiB`, view.quota.diskGiB, (gib) => `${gib} GiB`)],
         ['Devices', renderDevices(view.devices)],
         ['Weight', String(view.weight)],
+        ['Allowed DVOS', view.allowedDvos.join(', ') || null],
         ['Dominant share', renderShare(view.dominantShare)],
       ]);
     });
@@ -95,6 +97,20 @@ export function registerTenant(program: Command, shell: Shell): void {
       });
       shell.answer(after, () => `${name}: weight ${after.weight}\n`);
     });
+
+  tenant
+    .command('allow')
+    .description("let a department create DRVMs of a kind whose programs share the host's kernel")
+    .argument('<name>')
+    .argument('<dvos>', 'linux')
+    .action((name: string, dvos: string) => setAllowed(shell, name, dvos, true));
+
+  tenant
+    .command('deny')
+    .description('withdraw the permission for a kind of DRVM; existing DRVMs keep running')
+    .argument('<name>')
+    .argument('<dvos>', 'linux')
+    .action((name: string, dvos: string) => setAllowed(shell, name, dvos, false));
 
   tenant
     .command('remove')
@@ -139,6 +155,19 @@ export function registerTenant(program: Command, shell: Shell): void {
       await api.delete('/users/{user}', { user });
       shell.answer({ tenant: name, user }, () => `${user} removed from ${name}\n`);
     });
+}
+
+async function setAllowed(shell: Shell, tenant: string, dvos: string, isAllowed: boolean): Promise<void> {
+  if (!capabilitiesOf(dvos).nativePrograms)
+    throw usage(`every department may create ${dvos} DRVMs`, 'Limit them with `drvs tenant quota`.');
+  const before = await shell.api.get('/tenants/{tenant}', { tenant });
+  const others = before.allowedDvos.filter((kind) => kind !== dvos);
+  const body = { allowedDvos: isAllowed ? [...others, dvos] : others };
+  const after = await shell.api.patch('/tenants/{tenant}', {
+    tenant,
+    body: body as RouteBody<'patch', '/tenants/{tenant}'>,
+  });
+  shell.answer(after, () => `${tenant} may ${isAllowed ? '' : 'not '}create ${dvos} DRVMs\n`);
 }
 
 const share = (used: string, limit: number | undefined | null, format: (value: number) => string): string =>

@@ -34,7 +34,9 @@ export async function makeDemo(
   onProgress: (text: string, fraction: number | null) => void,
 ): Promise<{ pid: number; node: string }> {
   onProgress(`department ${DEMO_TENANT}`, null);
-  await api.post('/tenants', { body: { name: DEMO_TENANT, quota: {} } }).catch(unlessItExists);
+  await api
+    .post('/tenants', { body: { name: DEMO_TENANT, quota: {}, allowedDvos: ['linux'] } })
+    .catch(unlessItExists);
   let drvm = await find(api);
   if (drvm === null) {
     const memoryMiBEach = Math.min(...(await api.list('/nodes')).map(memoryMiBOf));

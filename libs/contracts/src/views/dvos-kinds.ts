@@ -9,6 +9,12 @@ export const DvosKindView = z
     replicas: z.boolean(),
     consoles: z.boolean(),
     snapshots: z.boolean(),
+    nativePrograms: z
+      .boolean()
+      .describe("Its programs run on the host's kernel; a tenant needs the kind in its allowedDvos"),
+    pooledFiles: z.boolean().describe('Its files are in a storage pool, and survive the loss of any node'),
+    filesRoot: z.string().describe('The directory that the file API reaches'),
+    uploadFolder: z.string().describe('Where to upload a program or an input file for one run'),
   })
   .describe('A kind of DVOS and its capabilities');
 export type DvosKindView = z.infer<typeof DvosKindView>;

@@ -11,6 +11,11 @@ export const TenantView = z.object({
     .object({ quota: z.record(z.string(), z.int()), used: z.record(z.string(), z.int()) })
     .describe('By device type; a type that is not in quota has no limit'),
   weight: z.number().describe('Under contention, weight 2 gets twice the share of weight 1'),
+  allowedDvos: z
+    .array(z.string())
+    .describe(
+      'The kinds of DVOS with native programs that its own users may create; other kinds need no permission',
+    ),
   dominantShare: z
     .object({ share: z.number(), class: z.string().nullable() })
     .describe("The tenant's largest share of any resource class of the cluster, 0 to 1, and that class"),

@@ -16,6 +16,7 @@ import {
 } from '@drvs/policy';
 import { Injectable } from '@nestjs/common';
 import { z } from 'zod';
+import { requireAllowedDvos } from '../../identity/tenants/allowed-dvos.js';
 import { requireDeviceQuota } from '../../identity/tenants/device-quota.js';
 import { requireQuota } from '../../identity/tenants/quota.js';
 import { findTenant, quotaOf, readTenant, usedBy } from '../../identity/tenants/tenants.service.js';
@@ -294,7 +295,7 @@ export class DrvmsService {
       const member = NewDrvm.parse({ ...one, tenant: input.tenant });
       return { input: member, request: placementRequestOf(member) };
     });
-    const tenant = await this.#tenantFor(actor, members[0]!.input);
+    const tenant = await this.#tenantFor(actor, ...members.map(({ input }) => input));
     for (let attempt = 0; ; attempt++) {
       const isLast = attempt >= OPTIMISTIC_PLANS;
       try {
@@ -408,8 +409,12 @@ export class DrvmsService {
     return this.operations.show(actor, operationId);
   }
 
-  async #tenantFor(actor: Actor, input: NewDrvm): Promise<CreationTenant> {
-    return readTenant(this.database, actor, tenantAsked(actor, input));
+  /** @throws DrvsError NotAllowed if the tenant may not have one of these kinds */
+  async #tenantFor(actor: Actor, ...inputs: NewDrvm[]): Promise<CreationTenant> {
+    const tenant = await readTenant(this.database, actor, tenantAsked(actor, inputs[0]!));
+    for (const dvos of new Set(inputs.map((input) => input.dvos)))
+      await requireAllowedDvos(this.database.unrestricted, actor, tenant, dvos);
+    return tenant;
   }
 
   async #requireQuota(tx: Transaction, tenantId: string, asked: ResourceAmounts): Promise<void> {

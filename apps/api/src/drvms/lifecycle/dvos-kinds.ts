@@ -1,13 +1,11 @@
-import { DVOS_CAPABILITIES, type DvosKindView } from '@drvs/contracts';
+import { capabilitiesOf, DvosKind, DvosKindView } from '@drvs/contracts';
 
-export const DVOS_KINDS: DvosKindView[] = Object.entries(DVOS_CAPABILITIES).map(
-  ([name, { programFormat, memoryOverheadMiB, migration, replicas, consoles, snapshots }]) => ({
+export const DVOS_KINDS: DvosKindView[] = DvosKind.options.map((name) => {
+  const { programFormat, migration, ...others } = capabilitiesOf(name);
+  return DvosKindView.parse({
+    ...others,
     name,
     programFormat: programFormat.extension,
-    memoryOverheadMiB,
     migration: migration !== null,
-    replicas,
-    consoles,
-    snapshots,
-  }),
-);
+  });
+});

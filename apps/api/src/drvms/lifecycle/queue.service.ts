@@ -8,6 +8,7 @@ import {
 import { fairOrder, type PlacementRefusal, type WaitingDemand } from '@drvs/policy';
 import { Injectable, Logger } from '@nestjs/common';
 import type { Prisma, WaitingRequest } from '../../gen/client.js';
+import { requireAllowedDvos } from '../../identity/tenants/allowed-dvos.js';
 import { clusterTotals } from '../../identity/tenants/cluster-totals.js';
 import { devicesByTenant } from '../../identity/tenants/device-quota.js';
 import { findTenant, usedByTenant } from '../../identity/tenants/tenants.service.js';
@@ -137,6 +138,7 @@ export class QueueService extends RecurringService {
     }
     const reference = input.tenant ?? actor.tenantId ?? '';
     const tenant = await this.database.as(actor, (tx) => findTenant(tx, reference));
+    await requireAllowedDvos(this.database.unrestricted, actor, tenant, input.dvos);
     try {
       const id = await this.database.as(actor, async (tx) => {
         const waiting = await tx.waitingRequest.count({ where: { tenantId: tenant.id, state: 'waiting' } });

@@ -9,6 +9,7 @@ import {
 import { Injectable } from '@nestjs/common';
 import { z } from 'zod';
 import type { Prisma, Tenant } from '../../gen/client.js';
+import { requireAllowedDvos } from '../../identity/tenants/allowed-dvos.js';
 import { requireDeviceQuota } from '../../identity/tenants/device-quota.js';
 import { requireQuota } from '../../identity/tenants/quota.js';
 import { findTenant, quotaOf, usedBy } from '../../identity/tenants/tenants.service.js';
@@ -160,6 +161,7 @@ export class CandidatesService {
 
   async #prepare(actor: Actor, input: Hypothetical) {
     const tenant = await this.database.as(actor, (tx) => findTenant(tx, tenantAsked(actor, input)));
+    await requireAllowedDvos(this.database.unrestricted, actor, tenant, input.dvos);
     const affinities = await resolveAffinities(this.database, actor, input);
     const request = placementRequestOf({ ...input, name: 'hypothetical', dryRun: true }, affinities);
     const types = (request.devices ?? []).map(({ type }) => type);

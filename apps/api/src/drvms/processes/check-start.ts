@@ -1,9 +1,15 @@
-import { DrvsError, requireFeature, type StartProcess } from '@drvs/contracts';
+import { capabilitiesOf, DrvsError, requireFeature, type StartProcess } from '@drvs/contracts';
 
 /** @throws DrvsError InvalidInput for options of a start that contradict each other */
 export function checkStart(request: StartProcess, dvos: string): void {
   const { program, stdinPath, restart, attach, temporaryFiles = [] } = request;
   if (attach?.stdin) requireFeature(dvos, 'streamedInput', 'attach.stdin');
+  if (request.directories !== undefined && capabilitiesOf(dvos).nativePrograms) {
+    throw new DrvsError('InvalidInput', `a ${dvos} DRVM has no WASI preopens`, {
+      field: 'directories',
+      hint: 'Omit directories (`--dir`): its programs see all its files.',
+    });
+  }
   if (attach?.stdin && (stdinPath !== null || restart)) {
     throw new DrvsError('InvalidInput', 'Input cannot be streamed with stdinPath or with restart', {
       field: 'attach.stdin',

@@ -91,6 +91,7 @@ async function writeDrvm(tx: Transaction, secrets: SecretBox, adoption: Adoption
     generation: (recorded?.generation ?? 0) + 1,
     ...(latest && {
       dvos: latest.dvos,
+      linuxNumber: latest.linux?.number ?? null,
       storageVersion: latest.storage?.version ?? Prisma.DbNull,
       wantedState: primary.wanted,
       state: primary.wanted,

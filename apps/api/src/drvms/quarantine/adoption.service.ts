@@ -192,6 +192,7 @@ export class AdoptionService {
         hint: `Choose a name: \`drvs quarantine adopt ${drvmId} --name NAME\`.`,
       });
     }
+    await requireFreeNumber(tx, adoption);
     const warnings = await writeAdoption(tx, this.secrets, adoption);
     await this.audit.append(tx, actor, 'quarantine.adopt', `drvm/${name}`, tenantId, {
       drvmId,
@@ -214,4 +215,18 @@ export class AdoptionService {
     }
     return warnings;
   }
+}
+
+/** The files of a linux DRVM belong to the host uids of its number, so it cannot take another. */
+async function requireFreeNumber(tx: Transaction, { drvmId, name, latest }: Adoption): Promise<void> {
+  if (!latest?.linux) return;
+  const other = await tx.drvm.findFirst({
+    where: { linuxNumber: latest.linux.number, id: { not: drvmId } },
+    select: { name: true, tenant: { select: { name: true } } },
+  });
+  if (!other) return;
+  const reference = `${other.tenant.name}~${other.name}`;
+  throw new DrvsError('StateConflict', `${reference} has the same host uids as ${name}`, {
+    hint: `Back up ${reference} and delete it, adopt ${name}, then restore the backup. Nothing was changed.`,
+  });
 }

@@ -89,6 +89,7 @@ export class CopyReview {
       tenant: copy?.spec?.definition?.tenant,
       role: roleOf(copy),
       folder: copy?.folder,
+      linuxNumber: copy?.spec?.linux?.number,
     };
     return this.database.system(async (tx) => {
       // This waits for an adoption in progress, which has locked the row.

@@ -62,6 +62,9 @@ export function specOf(drvm: SpecifiedDrvm, index: number, limits?: ResourceAmou
       : { storage: { version: StorageVersion.parse(drvm.storageVersion ?? UNVERSIONED) } }),
     limits: limits ?? heldOf(own),
     tuning: tuningOf(drvm),
+    ...(drvm.linuxNumber !== null && {
+      linux: { number: drvm.linuxNumber, image: null, homeGiB: pooledDiskGiB(drvm) },
+    }),
     definition: {
       tenant: drvm.tenant.name,
       request: drvm.request,
@@ -95,6 +98,10 @@ export function specOf(drvm: SpecifiedDrvm, index: number, limits?: ResourceAmou
     certificate: own.certificate,
   };
 }
+
+/** Leaving slices count until the ledger releases them, so the sum never dips during a change. */
+const pooledDiskGiB = ({ slices }: SpecifiedDrvm): number =>
+  slices.reduce((sum, { heldDiskGiB }) => sum + heldDiskGiB, 0);
 
 export const tuningOf = ({ cpuWeight, pinnedCpus, diskMiBps }: SpecifiedDrvm): Tuning => ({
   cpuWeight,

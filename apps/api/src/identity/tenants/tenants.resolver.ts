@@ -55,16 +55,19 @@ export class TenantsResolver {
     return types.map((type) => ({ type, used: used[type] ?? 0, quota: quota[type] ?? null }));
   }
 
-  @Mutation(() => Tenant, { description: 'Sets the weight and the device quotas; null removes a quota' })
+  @Mutation(() => Tenant, {
+    description: 'Sets the weight, the device quotas and the allowed kinds of DVOS; null removes a quota',
+  })
   setTenant(
     @Changer() actor: Actor,
     @IdArg('tenant') tenant: string,
     @Args('weight', { type: () => Float, nullable: true }) weight?: number,
     @Args('devices', { type: () => [DeviceLimitInput], nullable: true }) devices?: DeviceLimitInput[],
     @Args('generation', generationArgument) generation?: number | null,
+    @Args('allowedDvos', { type: () => [String], nullable: true }) allowedDvos?: string[],
   ): Promise<Tenant> {
     const limits = devices && Object.fromEntries(devices.map(({ type, quota }) => [type, quota ?? null]));
-    const change = TenantChange.parse(withoutNulls({ weight, devices: limits }));
+    const change = TenantChange.parse(withoutNulls({ weight, devices: limits, allowedDvos }));
     return this.tenants.change(actor, tenant, change, generation ?? null);
   }
 }

@@ -20,6 +20,7 @@ import { requireGeneration } from '../../platform/http/etag.js';
 import { keyset, type PageQuery } from '../../platform/http/paging.js';
 import { byReference, isId } from '../../platform/http/reference.js';
 import { cpuToMilli, toAmounts } from '../../platform/resources/amounts.js';
+import { AllowedDvos } from './allowed-dvos.js';
 import { clusterTotals } from './cluster-totals.js';
 import { DeviceQuota, deviceQuotaOf, devicesByTenant, MAX_DEVICE_TYPES } from './device-quota.js';
 import { CHANGE_QUOTA, type ChangedTenant, tenantRepository } from './tenant.repository.js';
@@ -57,12 +58,14 @@ export const NewTenant = z.strictObject({
   quota: Quota.default({}),
   devices: DeviceQuota.default({}),
   weight: Weight.default(1),
+  allowedDvos: AllowedDvos.optional(),
 });
 /** What is left out stays; a type of device that is null has no limit any more. */
 export const TenantChange = z.strictObject({
   quota: Quota.optional(),
   devices: z.record(z.string().max(40), z.int().min(0).max(100_000).nullable()).optional(),
   weight: Weight.optional(),
+  allowedDvos: AllowedDvos.optional(),
 });
 
 /** Departments and their quotas. */
@@ -94,17 +97,18 @@ export class TenantsService {
 
   async create(
     actor: Actor,
-    { name, quota, devices, weight }: z.infer<typeof NewTenant>,
+    { name, quota, devices, weight, allowedDvos }: z.infer<typeof NewTenant>,
   ): Promise<TenantView> {
     requirePermission(actor, 'tenant:write');
     try {
       return await this.database.as(actor, async (tx) => {
-        const data = { name, ...quotaColumns(quota), quotaDevices: devices, weight };
+        const data = { name, ...quotaColumns(quota), quotaDevices: devices, weight, allowedDvos };
         const row = await tenantRepository.create(tx, data);
         await this.audit.append(tx, actor, 'tenant.create', `tenant/${name}`, row.id, {
           quota,
           devices,
           weight,
+          allowedDvos,
         });
         return this.#view(tx, row);
       });
@@ -125,8 +129,9 @@ export class TenantsService {
     generation: number | null,
   ): Promise<TenantView> {
     requirePermission(actor, 'tenant:write');
-    const { quota = {}, devices, weight } = change;
-    if (devices !== undefined || weight !== undefined) return this.#set(actor, reference, change, generation);
+    const { quota = {}, devices, weight, allowedDvos } = change;
+    if ((devices ?? weight ?? allowedDvos) !== undefined)
+      return this.#set(actor, reference, change, generation);
     const columns = quotaColumns(quota);
     const [row] = await this.database.change<ChangedTenant>(actor, CHANGE_QUOTA, [
       isId(reference) ? reference : null,
@@ -153,11 +158,11 @@ export class TenantsService {
     return viewOf(row, used, usedDevices, await this.#totals());
   }
 
-  /** Weight and limits of devices, which are changed seldom. */
+  /** Weight, limits of devices and allowed kinds, which are changed seldom. */
   async #set(
     actor: Actor,
     reference: string,
-    { quota, devices, weight }: z.infer<typeof TenantChange>,
+    { quota, devices, weight, allowedDvos }: z.infer<typeof TenantChange>,
     generation: number | null,
   ): Promise<TenantView> {
     return this.database.as(actor, async (tx) => {
@@ -169,8 +174,14 @@ export class TenantsService {
         ...(quota ? quotaColumns(quota) : {}),
         ...(devices ? { quotaDevices: changedDeviceQuota(deviceQuotaOf(before), devices) } : {}),
         weight,
+        allowedDvos,
       });
-      await this.audit.append(tx, actor, 'tenant.set', `tenant/${row.name}`, id, { quota, devices, weight });
+      await this.audit.append(tx, actor, 'tenant.set', `tenant/${row.name}`, id, {
+        quota,
+        devices,
+        weight,
+        allowedDvos,
+      });
       return this.#view(tx, row);
     });
   }
@@ -315,6 +326,7 @@ function viewOf(
     used: toAmounts(used),
     devices: { quota: deviceQuotaOf(row), used: devices },
     weight: row.weight,
+    allowedDvos: row.allowedDvos,
     dominantShare: { share: Math.round(share * 10_000) / 10_000, class: dominant },
     generation: row.generation,
   };
