@@ -26,6 +26,7 @@ import { discoverHost, offeredShare } from './inventory/discover.js';
 import { UsageMeter } from './inventory/usage.js';
 import { type CgroupFindings, detectCgroups } from './limits/detect.js';
 import { enterContainerScope } from './limits/systemd-scope.js';
+import { Pool } from './linux/pool/pool.js';
 import { InstrumentService } from './loader/instrument-service.js';
 import { ModuleCache } from './loader/module-cache.js';
 import type { Log } from './log.js';
@@ -76,6 +77,7 @@ export class Agent {
     private readonly privileges: Privileges,
     private readonly supervisor: Supervisor,
     private readonly membership: Membership,
+    private readonly pool: Pool,
     /** Fixed at start: what is free on the disk changes all the time. */
     private readonly offered: NodeInventory['offered'],
   ) {
@@ -102,6 +104,7 @@ export class Agent {
       await cache.open();
       return new InstrumentService({ cache, loaderMain, tree: cgroups.tree, privileges, log });
     });
+    const pool = new Pool(config.pool, data.drvms, log);
     const holder: { agent: Agent | null } = { agent: null };
     const ports = new PortHolder(config.host, config.ports);
     const { nodeName, host } = config;
@@ -128,7 +131,7 @@ export class Agent {
         onEvent: (event) => holder.agent?.forward('container.event', event),
       },
     });
-    const agent = new Agent(config, data, log, cgroups, privileges, supervisor, membership, offered);
+    const agent = new Agent(config, data, log, cgroups, privileges, supervisor, membership, pool, offered);
     holder.agent = agent;
     return agent;
   }
@@ -140,6 +143,7 @@ export class Agent {
     await this.supervisor.open();
     // Containers first: they must be up again also where the API is not to be reached.
     await this.membership.resume();
+    await this.pool.watch(() => this.#refreshInventory());
     const credential = await this.#credential();
     if (!credential) return;
     this.#channel = new Channel({
@@ -202,13 +206,14 @@ export class Agent {
     };
     return {
       ...facts,
+      traits: [...facts.traits, ...this.pool.traits],
       offered: this.offered,
       enforcement: {
         cpu: version('cpu') ?? 'fuel-only',
         memory: version('memory') ?? 'kernel-only',
         namespaces: this.privileges.namespaces,
         user: this.privileges.hasOwnUsers ? 'own-uid' : 'shared-uid',
-        notes: [...this.cgroups.notes, ...this.privileges.notes, ...notes],
+        notes: [...this.cgroups.notes, ...this.privileges.notes, ...this.pool.notes, ...notes],
       },
       agentVersion: AGENT_VERSION,
     };
@@ -299,6 +304,10 @@ export class Agent {
       await supervisor.remove(drvmId);
       return {};
     });
+    serve('pool.deleteFolder', async ({ drvmId }) => {
+      await this.pool.deleteFolder(drvmId);
+      return {};
+    });
     serve('node.check', () => checkNode(this.data.path));
     serve('drvm.describe', ({ drvmId }) => ({ copy: supervisor.describe(drvmId) }));
     serve('drvm.list', () => supervisor.list());
@@ -350,6 +359,10 @@ export class Agent {
 
   async #lookAround(): Promise<void> {
     await this.supervisor.measureDisk();
+    this.#refreshInventory();
+  }
+
+  #refreshInventory(): void {
     const inventory = this.#discover();
     if (isDeepStrictEqual(inventory, this.#inventory)) return;
     this.#inventory = inventory;

@@ -1,4 +1,5 @@
 import { hostname } from 'node:os';
+import { resolve } from 'node:path';
 import { parseArgs } from 'node:util';
 import { DrvsError, GivenDevice } from '@drvs/contracts';
 import { z } from 'zod';
@@ -56,6 +57,8 @@ const Settings = z.object({
       return z.NEVER;
     }),
   ).optional(),
+  /** Where the storage pool is mounted. */
+  DRVS_POOL: z.string().startsWith('/', 'must be an absolute path').optional(),
   DRVS_LOG_LEVEL: z.enum(['trace', 'debug', 'info', 'warn', 'error']).default('info'),
 });
 
@@ -77,6 +80,7 @@ export interface AgentConfig {
   watts: readonly string[] | undefined;
   powercap: string;
   devices: readonly DeclaredDevice[];
+  pool: string | undefined;
   logLevel: string;
   command: 'run' | 'stop-containers';
 }
@@ -92,6 +96,7 @@ const USAGE = `node apps/node-agent/dist/main.js [run | stop-containers] [--FLAG
 
   run               supervise this node (the default)
   stop-containers   stop the containers that an agent left running; the next agent starts them again
+  init-pool FOLDER  make a mounted folder a storage pool, once for all nodes
 
 ${NAMES.map((name) => `  --${flagOf(name).padEnd(20)} ${name}`).join('\n')}
 `;
@@ -146,6 +151,7 @@ export function parseConfig(args: readonly string[], environment: NodeJS.Process
     watts: settings.DRVS_WATTS,
     powercap: settings.DRVS_POWERCAP,
     devices: settings.DRVS_DEVICES ?? [],
+    pool: settings.DRVS_POOL && resolve(settings.DRVS_POOL),
     logLevel: settings.DRVS_LOG_LEVEL,
     command,
   };

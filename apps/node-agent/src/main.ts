@@ -1,4 +1,5 @@
 import { DrvsError } from '@drvs/contracts';
+import { initPool } from '@drvs/drvmm-core/storage';
 import { Agent } from './agent.js';
 import { parseConfig } from './config.js';
 import { DataFolder } from './data-folder.js';
@@ -8,6 +9,15 @@ import { createLog } from './log.js';
 const STOP_GRACE_MS = 5_000;
 
 async function main(): Promise<void> {
+  const [command, folder, ...rest] = process.argv.slice(2);
+  if (command === 'init-pool') {
+    if (folder === undefined || rest.length > 0)
+      throw new DrvsError('InvalidInput', 'init-pool takes one folder', {
+        hint: 'For instance: init-pool /mnt/pool',
+      });
+    console.log(`${folder} is the storage pool ${initPool(folder)}`);
+    return;
+  }
   const config = parseConfig(process.argv.slice(2), process.env);
   const log = createLog(config.logLevel, config.nodeName);
   const data = await DataFolder.open(config.data);

@@ -11,6 +11,7 @@ export { SIGNALS, type Signal, signalByNumber, signalNamed } from './abi/signals
 export type { ContainerStatus, DvosContainer, Instrument } from './driver/container.js';
 export type { Launch } from './driver/driver.js';
 export { createContainer, DVOS_DRIVERS, fingerprintHost } from './kinds.js';
+export { type CommandResult, runOnPool, unlessHung } from './linux/files/pool-command.js';
 export { LOADER_VERSION, type ModuleMeta, readMeta } from './loader/meta.js';
 export { MolContainer } from './mol/container/container.js';
 export { PROGRAM_BYTES_MOST } from './storage/vfs/program-file.js';

@@ -8,6 +8,7 @@
  *         postgres/           PostgreSQL's cluster (elsewhere when its user cannot get here)
  *         api/                the API's files
  *         nodes/nodeN/        each agent's files
+ *         pool/               the storage pool: /home of each linux DRVM
  *         log/                one log each
  *
  * It is opened before anything is touched: a folder that is damaged, from a later version, or somebody else's is
@@ -62,6 +63,7 @@ export interface DataFolder {
   api: string;
   /** The default backup repository: beside the data, so that it outlives it. */
   backups: string;
+  pool: string;
   log: string;
   node(name: string): string;
   logOf(part: string): string;
@@ -83,6 +85,7 @@ export function dataFolder(path: string): DataFolder {
     postgres: join(root, 'postgres'),
     api: join(root, 'api'),
     backups: `${root}-backups`,
+    pool: join(root, 'pool'),
     log: join(root, 'log'),
     node: (name) => join(root, 'nodes', name),
     logOf: (part) => join(root, 'log', `${part}.log`),
@@ -113,7 +116,7 @@ export async function readStack(folder: DataFolder): Promise<StackFile | null> {
     });
     const foreign = found.filter((name) => name !== 'up.lock');
     if (foreign.length === 0) return null;
-    if (foreign.some((name) => ['postgres', 'secrets', 'nodes'].includes(name))) {
+    if (foreign.some((name) => ['postgres', 'secrets', 'nodes', 'pool'].includes(name))) {
       throw damaged(folder, 'stack.json, which records its setup, is missing');
     }
     throw new Failure(

@@ -216,6 +216,7 @@ function agentPart(
       DRVS_OFFER_CPU: String(node.cpuMilli / 1000),
       DRVS_OFFER_MEMORY_MIB: String(node.memoryMiB),
       DRVS_OFFER_DISK_GIB: String(node.diskGiB),
+      DRVS_POOL: folder.pool,
       DRVS_HOST: '127.0.0.1',
       DRVS_PORTS: `${from}-${from + width - 1}`,
       DRVS_LOG_LEVEL: settings.env.LOG_LEVEL,

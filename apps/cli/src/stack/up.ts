@@ -27,6 +27,7 @@ import {
 } from './data-folder.js';
 import { DEMO_DRVM, DEMO_TENANT, keepDemo, makeDemo } from './demo.js';
 import { stopStack } from './down.js';
+import { makeLocalPool } from './local-pool.js';
 import { openLog, tail } from './log-file.js';
 import { adminToken, readBootstrap, STACK_MARK, setAdminToken, urlOf } from './parts.js';
 import { freePort, holderOf, portNear, whyNotFree } from './ports.js';
@@ -118,6 +119,7 @@ async function upLocked(
   await makeFolders(folder);
   let stack = await settle(planned, port, run);
   await writeStack(folder, stack);
+  await makeLocalPool(folder);
   await build(shell, root, options);
   if (stack.database.kind === 'embedded') {
     const { database } = stack;

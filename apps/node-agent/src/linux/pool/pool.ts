@@ -1,0 +1,209 @@
+/**
+ * The node's storage pool. The agent reaches it only through child processes, so a hung mount never blocks it.
+ *
+ *     drvs-pool.json       the marker
+ *     drvms/<id>/          root's, so that no supervisor can replace the folder that the agent mounts
+ *         home/  state/    the DRVM's own
+ *     trash/               folders of deleted DRVMs, until they are removed
+ */
+import { randomUUID } from 'node:crypto';
+import { join } from 'node:path';
+import { type ContainerSpec, DrvsError, hostUidOf, TASK_UID } from '@drvs/contracts';
+import { POOL_MARKER } from '@drvs/drvmm-core/storage';
+import { type CommandResult, runOnPool, unlessHung } from '@drvs/dvos';
+import { z } from 'zod';
+import type { Log } from '../../log.js';
+import { StateFile } from '../../state-file.js';
+import { checkDrvmId } from '../../supervisor/drvm-store.js';
+import { PoolHealth } from './pool-health.js';
+
+const GIB = 2 ** 30;
+const CHECK_EVERY_MS = { inUse: 5_000, idle: 30_000 };
+/** A hung pool must not keep the node out of the cluster. */
+const FIRST_CHECK_MS = 2_000;
+/** For several operations on a pool that has just responded. */
+const SCRIPT_TIMEOUT_MS = 25_000;
+
+/** Scripts work relative to the pool, so one that is unmounted meanwhile is not replaced by its mount point. */
+const ENTER = `cd "$1" && [ -f ${POOL_MARKER} ] || { echo 'it is not mounted' >&2; exit 1; }\n`;
+const MISSING = 4;
+/** $2: the DRVM; $3: its uid; $4: a unique name, if the folder may be created. Of two nodes' renames one fails. */
+const OPEN = `${ENTER}
+if [ ! -d "drvms/$2/home" ] && [ -n "$4" ]; then
+  new="drvms/.new-$4"
+  mkdir -m 711 "$new" && mkdir -m 700 "$new/home" "$new/state" && chown "$3:$3" "$new/home" "$new/state" ||
+    { rm -rf "$new"; exit 1; }
+  [ -d "drvms/$2" ] && mv -T "$new/home" "drvms/$2/home" 2>/dev/null
+  [ -d "$new/home" ] && mv -T "$new" "drvms/$2" 2>/dev/null || rm -rf "$new"
+  sync drvms
+fi
+ls -d drvms/ >/dev/null || exit 1
+[ -d "drvms/$2/home" ] || exit ${MISSING}
+cd "drvms/$2" && mkdir -p -m 700 state || exit 1
+for name in home state; do
+  [ "$(stat -c %u $name)" = "$3" ] || chown -hR "$3:$3" $name || exit 1
+done`;
+const SET_QUOTA = `${ENTER}[ -e "$(stat -c %m .)/.masterinfo" ] || exit ${MISSING}; mfssetquota -L "$3" "drvms/$2/home"`;
+const DISCARD = `${ENTER}[ ! -e "drvms/$2" ] || mv -T "drvms/$2" "trash/$2.$3" || [ ! -e "drvms/$2" ]`;
+const EMPTY_TRASH = `${ENTER}rm -rf --one-file-system trash/*`;
+
+/** Kept with the slice: this node has seen the DRVM's folder in that pool, and has used `--fresh` up to `lineage`. */
+const Seen = z.object({ poolId: z.string(), lineage: z.int() });
+type Seen = z.infer<typeof Seen>;
+
+export class Pool {
+  readonly #health: PoolHealth;
+  /** By DRVM, the limit in GiB that was last applied. */
+  readonly #limits = new Map<string, number>();
+  /** By DRVM. A change of owner can take longer than a caller waits. */
+  readonly #opening = new Map<string, Promise<CommandResult>>();
+  #trash: 'unknown' | 'emptying' | 'empty' = 'unknown';
+  #timer: NodeJS.Timeout | undefined;
+
+  /**
+   * @param path undefined on a node without a pool
+   * @param slicesFolder the agent's folder of DRVMs, on the node's own disk
+   */
+  constructor(
+    private readonly path: string | undefined,
+    private readonly slicesFolder: string,
+    private readonly log: Log,
+  ) {
+    this.#health = new PoolHealth(path ?? '');
+    if (path !== undefined) return;
+    this.#health.state = new DrvsError('StateConflict', 'this node has no storage pool', {
+      hint: 'Start its agent with DRVS_POOL.',
+    });
+  }
+
+  /** Begins the periodic checks. @param onChange called when `traits` or `notes` have changed */
+  async watch(onChange: () => void): Promise<void> {
+    if (this.path === undefined) return;
+    this.#health.onChange = onChange;
+    await unlessHung(this.path, this.#poll(), FIRST_CHECK_MS).catch(({ message }) => this.log.warn(message));
+  }
+
+  get traits(): string[] {
+    const { state } = this.#health;
+    return typeof state === 'string' ? [`pool:${state}`] : [];
+  }
+
+  get notes(): string[] {
+    const { state } = this.#health;
+    if (this.path === undefined || typeof state === 'string') return [];
+    return [`No linux DRVM can start here: ${state.message}. ${state.hint ?? ''}`.trim()];
+  }
+
+  /** By the latest check. @returns the pool's id */
+  requireUsable(): string {
+    const { state } = this.#health;
+    if (typeof state === 'string') return state;
+    throw state;
+  }
+
+  /** Creates the folder only for a new DRVM, or once for `drvm start --fresh`. @throws DrvsError StorageLost */
+  async folderOf(spec: ContainerSpec): Promise<string> {
+    const { drvmId, storage } = spec;
+    const poolId = await this.#check();
+    const record = StateFile.json(join(this.slicesFolder, checkDrvmId(drvmId), 'pool.json'), Seen);
+    const seen = record.read();
+    const lineage = Math.max(seen?.lineage ?? 0, storage?.reset?.lineage ?? 0);
+    const isFresh = storage?.reset?.from === 'empty' && lineage > (seen?.lineage ?? 0);
+    const { code, error } = await this.#open(spec, isFresh || (storage === undefined && seen === null));
+    if (code === MISSING) throw this.#lost(spec, poolId, seen);
+    if (code !== 0) throw this.#failed(`the folder of ${spec.drvmName} cannot be prepared`, error);
+    if (seen?.poolId !== poolId || seen.lineage !== lineage)
+      record.write(JSON.stringify({ poolId, lineage }));
+    this.#limits.delete(drvmId);
+    await this.setLimit(spec);
+    return join(this.path!, 'drvms', drvmId);
+  }
+
+  /** Sets the directory quota, where the pool has one. Otherwise the supervisor measures. */
+  async setLimit({ drvmId, linux }: ContainerSpec): Promise<void> {
+    if (linux === undefined || this.#limits.get(drvmId) === linux.homeGiB) return;
+    try {
+      this.requireUsable();
+      const { code, error } = await this.#run(SET_QUOTA, checkDrvmId(drvmId), String(linux.homeGiB * GIB));
+      if (code !== 0 && code !== MISSING) throw this.#failed('the quota cannot be set', error);
+      this.#limits.set(drvmId, linux.homeGiB);
+    } catch (error) {
+      this.log.warn({ drvm: drvmId }, (error as Error).message);
+    }
+  }
+
+  /** Deletes a DRVM's files for all nodes. The space is freed in the background. */
+  async deleteFolder(drvmId: string): Promise<void> {
+    await this.#check();
+    const { code, error } = await this.#run(DISCARD, checkDrvmId(drvmId), randomUUID());
+    if (code !== 0) throw this.#failed('the folder of the DRVM cannot be deleted', error);
+    this.#limits.delete(drvmId);
+    this.#trash = 'unknown';
+    void this.#emptyTrash();
+  }
+
+  async #poll(): Promise<void> {
+    await this.#health.check();
+    const isUsable = typeof this.#health.state === 'string';
+    const delayMs = isUsable && this.#limits.size === 0 ? CHECK_EVERY_MS.idle : CHECK_EVERY_MS.inUse;
+    this.#pollAfter(delayMs, isUsable);
+  }
+
+  #pollAfter(delayMs: number, emptiesTrash = false): void {
+    clearTimeout(this.#timer);
+    this.#timer = setTimeout(() => {
+      if (emptiesTrash) void this.#emptyTrash();
+      void this.#poll();
+    }, delayMs).unref();
+  }
+
+  async #check(): Promise<string> {
+    if (this.path !== undefined) {
+      await this.#health.check();
+      this.#pollAfter(CHECK_EVERY_MS.inUse, true);
+    }
+    return this.requireUsable();
+  }
+
+  #open({ drvmId, linux }: ContainerSpec, mayCreate: boolean): Promise<CommandResult> {
+    const uid = String(hostUidOf(linux!, TASK_UID));
+    const opening =
+      this.#opening.get(drvmId) ??
+      runOnPool(OPEN, this.path!, drvmId, uid, mayCreate ? randomUUID() : '').finally(() =>
+        this.#opening.delete(drvmId),
+      );
+    this.#opening.set(drvmId, opening);
+    return unlessHung(this.path!, opening, SCRIPT_TIMEOUT_MS);
+  }
+
+  async #emptyTrash(): Promise<void> {
+    if (this.#trash !== 'unknown') return;
+    this.#trash = 'emptying';
+    const { code, error } = await runOnPool(EMPTY_TRASH, this.path!);
+    if (code !== 0) this.log.warn({ reason: error }, 'the trash of the storage pool is not empty yet');
+    if (this.#trash === 'emptying') this.#trash = code === 0 ? 'empty' : 'unknown';
+  }
+
+  #run(script: string, ...args: string[]): Promise<CommandResult> {
+    return unlessHung(this.path!, runOnPool(script, this.path!, ...args), SCRIPT_TIMEOUT_MS);
+  }
+
+  #lost({ drvmId, drvmName }: ContainerSpec, poolId: string, seen: Seen | null): DrvsError {
+    const other =
+      seen && seen.poolId !== poolId ? `: it is pool ${poolId}, not ${seen.poolId} as before` : '';
+    return new DrvsError(
+      'StorageLost',
+      `the storage pool ${this.path} has no folder drvms/${drvmId}/home with the files of ${drvmName}${other}`,
+      { hint: 'Mount the right pool, or bring the folder back.' },
+    );
+  }
+
+  #failed(what: string, reason: string): DrvsError {
+    const isFull = /No space left|quota exceeded/i.test(reason);
+    return new DrvsError(
+      isFull ? 'InsufficientResources' : 'StateConflict',
+      `${what} in the storage pool ${this.path}: ${reason}`,
+      { hint: isFull ? 'Free space in the pool.' : 'Mount it writable, and without squashing root.' },
+    );
+  }
+}
