@@ -8,3 +8,6 @@ export const describeWith = (...programs: string[]) =>
 
 /** The file's `jest.setTimeout` does not apply: pass a longer limit as the third argument. */
 export const testWith = (...programs: string[]) => (programs.every(isInstalled) ? test : test.skip);
+
+/** For tests that create namespaces, mounts or cgroups. */
+export const describeAsRoot = process.getuid?.() === 0 ? describe : describeSkipped;

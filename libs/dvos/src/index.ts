@@ -14,4 +14,5 @@ export { createContainer, DVOS_DRIVERS, fingerprintHost } from './kinds.js';
 export { type CommandResult, runOnPool, unlessHung } from './linux/files/pool-command.js';
 export { LOADER_VERSION, type ModuleMeta, readMeta } from './loader/meta.js';
 export { MolContainer } from './mol/container/container.js';
+export { NOT_INTERNET } from './mol/inet/outbound-rules.js';
 export { PROGRAM_BYTES_MOST } from './storage/vfs/program-file.js';

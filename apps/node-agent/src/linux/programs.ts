@@ -34,6 +34,10 @@ const SOURCES = {
   skopeo: { conda: 'skopeo', debian: 'skopeo' },
   xz: { conda: 'xz', debian: 'xz-utils' },
   zstd: { conda: 'zstd', debian: 'zstd' },
+  bridge: { debian: 'iproute2' },
+  tc: { debian: 'iproute2' },
+  nft: { debian: 'nftables' },
+  pasta: { conda: 'passt', debian: 'passt' },
 } satisfies Record<string, Source>;
 export type ProgramName = keyof typeof SOURCES;
 

@@ -2,7 +2,7 @@ import { BlockList } from 'node:net';
 import { INTERNET } from '@drvs/contracts';
 
 /** Reserved or private (IANA's special-purpose registry, RFC 6890): what `internet` does not mean. */
-const NOT_INTERNET = [
+export const NOT_INTERNET = [
   '0.0.0.0/8',
   '10.0.0.0/8',
   '100.64.0.0/10',

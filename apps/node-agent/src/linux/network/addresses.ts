@@ -1,0 +1,27 @@
+/** Devices and addresses inside a slice's network namespace. None of them is visible on the host. */
+import { taskAddress } from '@drvs/contracts';
+
+export const TUNNEL = 'tunnel';
+export const UPLINK = 'uplink';
+
+/** Fixed, because a connection keeps its segment size when it moves. With VXLAN's header it fits into 1400 bytes. */
+export const TASK_MTU = 1350;
+/** Every task's default route, on every node. */
+export const ROUTER_ADDRESS = '198.18.0.1';
+/** The next hop that stands for all peers. */
+export const FLOOD_ADDRESS = '198.19.255.255';
+export const UPLINK_ADDRESS = '198.19.0.2';
+export const UPLINK_GATEWAY = '198.19.0.1';
+export const DNS_ADDRESS = '198.19.0.53';
+
+/** Marks the packets of an outbound connection that was opened on another node, and names their routing table. */
+export const MOVED_MARK = 1;
+
+const hex = (byte: number): string => byte.toString(16).padStart(2, '0');
+
+export const taskDevice = (slot: number): string => `task${slot}`;
+export const taskMac = (slot: number): string => `02:00:00:00:${hex(slot >> 8)}:${hex(slot & 255)}`;
+export const taskRoute = (slot: number): string => `${taskAddress(slot)}/32`;
+
+export const sliceAddress = (index: number): string => `198.19.${1 + (index >> 8)}.${index & 255}`;
+export const sliceMac = (index: number): string => `02:00:00:01:${hex(index >> 8)}:${hex(index & 255)}`;

@@ -1,0 +1,60 @@
+import { taskAddress } from '@drvs/contracts';
+import { ROUTER_ADDRESS, TASK_MTU, taskDevice, taskMac } from './addresses.js';
+import { type Namespace, sysctlScript } from './namespace.js';
+import { connectCommands } from './task-routes.js';
+
+/** An entry of `hooks.createRuntime` in an OCI configuration. */
+export interface OciHook {
+  path: string;
+  args: string[];
+  env: string[];
+}
+
+const TASK_SYSCTLS = {
+  'ipv6/conf/eth0/disable_ipv6': 1,
+  'ipv4/ip_unprivileged_port_start': 0,
+  // Packets to a paused task are dropped. Retransmit soon after the pause, and tolerate one of 8 minutes.
+  'ipv4/tcp_thin_linear_timeouts': 1,
+  'ipv4/tcp_rto_max_ms': 2_000,
+  'ipv4/tcp_retries2': 255,
+};
+
+/** Reads the container's state from standard input. The former holder of the slot may have left its device. */
+const SCRIPT = `
+read -r state || :
+pid=\${state#*'"pid":'}; pid=\${pid%%[!0-9]*}
+attach() { nsenter --net="$SLICE" "$IP" -batch - <<END
+$LINK netns $pid
+$OUTSIDE
+END
+}
+attach 2>/dev/null || { nsenter --net="$SLICE" "$IP" link delete "$DEVICE" || :; attach; }
+exec nsenter --target "$pid" --net /bin/sh -ec '${sysctlScript(TASK_SYSCTLS)}
+exec "$IP" -batch -' <<END
+$INSIDE
+END`;
+
+/** Gives a task its veth. Both ends have the same MAC address, so neither needs ARP. */
+export function taskHook(namespace: Namespace, ip: string, slot: number, isConnected: boolean): OciHook {
+  const device = taskDevice(slot);
+  const settings = `address ${taskMac(slot)} mtu ${TASK_MTU}`;
+  const variables = {
+    PATH: '/usr/sbin:/usr/bin:/sbin:/bin',
+    IP: ip,
+    SLICE: namespace.path,
+    DEVICE: device,
+    LINK: `link add ${device} ${settings} arp off up type veth peer name eth0 ${settings} arp off`,
+    OUTSIDE: connectCommands(slot, isConnected).join('\n'),
+    INSIDE: [
+      'link set lo up',
+      `address add ${taskAddress(slot)}/16 dev eth0 noprefixroute`,
+      'link set eth0 up',
+      `route add default via ${ROUTER_ADDRESS} dev eth0 onlink`,
+    ].join('\n'),
+  };
+  return {
+    path: '/bin/sh',
+    args: ['sh', '-ec', SCRIPT],
+    env: Object.entries(variables).map(([name, value]) => `${name}=${value}`),
+  };
+}

@@ -1,0 +1,123 @@
+/** VXLAN between the slices of a DRVM. The device is in the slice's namespace, and its UDP socket in the agent's. */
+import { randomBytes } from 'node:crypto';
+import { lookup } from 'node:dns/promises';
+import { isIPv6 } from 'node:net';
+import { type ContainerPeer, TASK_NETWORK } from '@drvs/contracts';
+import { execute, program } from '../programs.js';
+import { FLOOD_ADDRESS, MOVED_MARK, sliceAddress, sliceMac, TASK_MTU, TUNNEL } from './addresses.js';
+import type { Daemon } from './daemon.js';
+import type { Namespace } from './namespace.js';
+
+export interface Endpoint {
+  index: number;
+  address: string;
+  port: number;
+}
+
+/** Only root can send from these, so another user of a peer's host cannot pass for the peer. */
+const SOURCE_PORTS = { first: 512, last: 1023 };
+const ALL_PEERS = '00:00:00:00:00:00';
+
+/** Keeps `nft` waiting for input for ever: its table lives as long as the process. */
+const HOLD_TABLE = 'rm -f "$1"; mkfifo "$1"; exec 0<>"$1"; rm "$1"; echo "$3" >&0; exec "$2" --interactive';
+
+export async function endpointOf({ index, host, port }: ContainerPeer): Promise<Endpoint> {
+  return { index, port, address: (await lookup(host, { verbatim: false })).address };
+}
+
+export class Tunnel {
+  /** @param guards two, so that the new filter is in place before the old one goes */
+  constructor(
+    private readonly guards: readonly [Daemon, Daemon],
+    private readonly fifo: string,
+  ) {}
+
+  get isGuarded(): boolean {
+    return this.guards.some((guard) => guard.running !== null);
+  }
+
+  async configure(namespace: Namespace, vni: number, self: Endpoint, peers: Endpoint[]): Promise<void> {
+    const [device] = await this.#device(namespace);
+    const { port, local, local6 } = device?.linkinfo.info_data ?? {};
+    const isCurrent = port === self.port && (local ?? local6) === self.address;
+    if (!isCurrent) await this.#deleteDevice(namespace);
+    await this.#guard(self.port, peers);
+    if (!isCurrent) await this.#createDevice(namespace, vni, self);
+    await namespace.setSysctls({ [`ipv4/conf/${TUNNEL}/rp_filter`]: 0 });
+    await this.#setPeers(namespace, peers);
+    const neighbour = (address: string, mac: string) =>
+      `neighbour replace ${address} lladdr ${mac} dev ${TUNNEL} nud permanent`;
+    const flood = `via ${FLOOD_ADDRESS} dev ${TUNNEL} onlink`;
+    await namespace.batch('ip', [
+      `link set ${TUNNEL} up`,
+      neighbour(FLOOD_ADDRESS, 'ff:ff:ff:ff:ff:ff'),
+      ...peers.map(({ index }) => neighbour(sliceAddress(index), sliceMac(index))),
+      `route replace ${TASK_NETWORK} ${flood}`,
+      `route replace default ${flood} table ${MOVED_MARK}`,
+    ]);
+  }
+
+  /** Frees the UDP port at once; the kernel removes a namespace only some time after its last process. */
+  async close(namespace: Namespace | null): Promise<void> {
+    if (namespace !== null) await this.#deleteDevice(namespace);
+    for (const guard of this.guards) await guard.stop();
+  }
+
+  async #device(namespace: Namespace) {
+    type Row = { linkinfo: { info_data: { port: number; local?: string; local6?: string } } };
+    return namespace.devices().has(TUNNEL) ? namespace.query<Row>('ip', `-details link show ${TUNNEL}`) : [];
+  }
+
+  async #deleteDevice(namespace: Namespace): Promise<void> {
+    if (namespace.devices().has(TUNNEL)) await namespace.batch('ip', [`link delete ${TUNNEL}`]);
+  }
+
+  async #createDevice(namespace: Namespace, vni: number, self: Endpoint): Promise<void> {
+    const link = `link add ${TUNNEL} netns ${namespace.pid} address ${sliceMac(self.index)} mtu ${TASK_MTU} arp off`;
+    const ports = `dstport ${self.port} srcport ${SOURCE_PORTS.first} ${SOURCE_PORTS.last}`;
+    const command = `${link} type vxlan id ${vni} local ${self.address} ${ports} nolearning`;
+    await execute(await program('ip'), command.split(' '));
+  }
+
+  async #setPeers(namespace: Namespace, peers: Endpoint[]): Promise<void> {
+    type Row = { mac: string; dst: string; port?: number };
+    const entry = ({ mac, dst, port }: Row) =>
+      `${mac} dev ${TUNNEL} dst ${dst}${port ? ` port ${port}` : ''}`;
+    const present = (await namespace.query<Row>('bridge', `fdb show dev ${TUNNEL}`)).map(entry);
+    const wanted = peers.flatMap(({ index, address, port }) =>
+      [ALL_PEERS, sliceMac(index)].map((mac) => entry({ mac, dst: address, port })),
+    );
+    await namespace.batch('bridge', [
+      ...present.filter((each) => !wanted.includes(each)).map((each) => `fdb delete ${each}`),
+      ...wanted
+        .filter((each) => !present.includes(each))
+        .map((each) => `fdb ${each.startsWith(ALL_PEERS) ? 'append' : 'replace'} ${each}`),
+    ]);
+  }
+
+  /** The kernel's socket listens on all addresses, so a table in the host's firewall drops what no peer sent. */
+  async #guard(port: number, peers: Endpoint[]): Promise<void> {
+    const sources = [...new Set(peers.map(({ address }) => address))].sort();
+    const rules = [
+      `udp dport != ${port} accept`,
+      `udp sport != ${SOURCE_PORTS.first}-${SOURCE_PORTS.last} drop`,
+      ...sources.map((address) => `${isIPv6(address) ? 'ip6' : 'ip'} saddr ${address} accept`),
+      'meta l4proto udp drop',
+    ].join('; ');
+    let current = this.guards.find((guard) => guard.running?.key === rules);
+    if (current === undefined) {
+      current = this.guards.find((guard) => guard.running === null) ?? this.guards[0];
+      const nft = await program('nft');
+      const name = `drvs_${port}_${randomBytes(4).toString('hex')}`;
+      const chain = `chain input { type filter hook input priority filter; ${rules}; }`;
+      const table = `table inet ${name} { flags owner; ${chain}; }`;
+      const isLoaded = () =>
+        execute(nft, ['list', 'table', 'inet', name]).then(
+          () => true,
+          () => false,
+        );
+      await current.start(rules, ['/bin/sh', '-ec', HOLD_TABLE, 'sh', this.fifo, nft, table], isLoaded);
+    }
+    for (const guard of this.guards) if (guard !== current) await guard.stop();
+  }
+}
