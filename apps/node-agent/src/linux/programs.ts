@@ -30,6 +30,11 @@ const SOURCES = {
     debian: 'runc',
     isUsable: async (path) => (await execute(path, ['features'])).includes('"time"'),
   },
+  // drvs-init is linked statically.
+  cc: {
+    conda: 'gcc',
+    isUsable: async (path) => (await execute(path, ['-print-file-name=libc.a'])).startsWith('/'),
+  },
   ip: { debian: 'iproute2' },
   skopeo: { conda: 'skopeo', debian: 'skopeo' },
   xz: { conda: 'xz', debian: 'xz-utils' },

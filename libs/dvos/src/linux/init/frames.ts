@@ -21,6 +21,7 @@ export const Frame = {
   status: 21,
   stopped: 22,
   exit: 23,
+  executed: 24,
   // About the channel that the argument names.
   open: 32,
   opened: 33,

@@ -34,6 +34,8 @@ export interface InitHandlers {
   inputRoom?(): void;
   /** The init has joined this session. `inputOffset`: the bytes of input that it got from earlier sessions. */
   joined?(status: { isStarted: boolean; inputOffset: number }): void;
+  /** The program is running (0), or could not be executed (an errno): a message and exit code 126 or 127 then follow. */
+  executed?(errno: number): void;
   /** The command was stopped by a signal, or continued. */
   stopped?(isStopped: boolean): void;
 }
@@ -198,6 +200,7 @@ export class InitSession {
       const inputOffset = wordAt(body, 0) * 2 ** 32 + wordAt(body, 1);
       this.handlers.joined?.({ isStarted: argument !== 0, inputOffset });
     } else if (type === Frame.stopped) this.handlers.stopped?.(argument !== 0);
+    else if (type === Frame.executed) this.handlers.executed?.(argument);
     else if (type === Frame.exit) this.#exit(argument);
     else if (argument === STDIN) this.#inputFrame(type, body);
     else if (argument > OUTPUTS.stderr) this.#connections.receive(type, argument, body);
