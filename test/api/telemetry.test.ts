@@ -281,9 +281,13 @@ describe('usage', () => {
 
   test('of what was measured adds the differences of counters, also when they begin anew or another process reads on', async () => {
     const meter = api.app.get(UsageMeter, { strict: false });
+    // Far apart: each flush knows the ledger's clock only to within a round trip, and skips what looks older.
+    let receivedAt = performance.now() - 600_000;
     const read = async (cpuMs: number, readBytes: number) => {
+      receivedAt += 60_000;
       const io = { readBytes, writtenBytes: 2 * readBytes, operations: 3 };
-      meter.take(nodeId, [{ ...container(cpuMs), io, network: { receivedBytes: 5, sentBytes: 6 } }]);
+      const network = { receivedBytes: 5, sentBytes: 6 };
+      meter.take(nodeId, [{ ...container(cpuMs), io, network }], receivedAt);
       await meter.flush();
     };
     await sql(`DELETE FROM usage_counter`);
