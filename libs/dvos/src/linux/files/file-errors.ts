@@ -1,0 +1,55 @@
+import { DrvsError } from '@drvs/contracts';
+import { codeOf } from './directory.js';
+
+const REASONS: Readonly<Record<string, string>> = {
+  E2BIG: 'a directory has more than 500000 entries',
+  EACCES: 'it belongs to another user, who does not permit that',
+  EAGAIN: 'a program holds a lease on it',
+  EBUSY: 'it is the root of a file system',
+  EFBIG: 'a file cannot be that large',
+  EINVAL: 'a directory cannot be moved into itself, and a name cannot contain NUL bytes',
+  EISDIR: 'it is a directory',
+  ELOOP: 'too many levels of symbolic links',
+  EMLINK: 'it has too many links',
+  ENAMETOOLONG: 'a name has more than 255 bytes, or the path more than 4096',
+  ENOTDIR: 'a component of the path is not a directory',
+  ENOTEMPTY: 'the directory is not empty',
+  ENXIO: 'it is a FIFO, socket or device, not a file',
+  EPERM: 'it belongs to another user, who does not permit that',
+  ETXTBSY: 'it is a program that is running',
+  ERR_INVALID_ARG_VALUE: 'a name cannot contain NUL bytes',
+};
+
+export const MORE_DISK_HINT = 'Remove files, or give the DRVM more disk (`drvs drvm resize`).';
+
+/** An error of the host's file system in the user's terms. @param done as in "could not be written" */
+export function fileError(error: unknown, pool: string, path: string, done: string): DrvsError {
+  if (error instanceof DrvsError) return error;
+  const code = codeOf(error);
+  const failed = `${path} could not be ${done}`;
+  const details = { class: 'diskGiB' };
+  if (code === 'ENOENT') return new DrvsError('NotFound', `${path} does not exist in the DRVM`, { cause: error });
+  if (code === 'EEXIST') return new DrvsError('AlreadyExists', `${path} exists`, { cause: error });
+  if (code === 'ENOSPC') {
+    return new DrvsError('InsufficientResources', `${failed}: the storage pool ${pool} is full`, {
+      hint: 'Remove files, or ask an administrator to free space in the pool.',
+      details,
+    });
+  }
+  if (isOverQuota(error)) {
+    return new DrvsError('InsufficientResources', `${failed}: /home has reached its quota`, {
+      hint: MORE_DISK_HINT,
+      details,
+    });
+  }
+  if (code in REASONS) return new DrvsError('InvalidInput', `${failed}: ${REASONS[code]}`);
+  if ((error as NodeJS.ErrnoException).syscall === undefined) return DrvsError.from(error);
+  return new DrvsError('StateConflict', `${failed}: the storage pool ${pool} reports ${code}`, {
+    hint: 'Check the pool. If it had to be mounted again, stop and start the DRVM.',
+    cause: error,
+  });
+}
+
+/** libuv has no name for EDQUOT. */
+const isOverQuota = (error: unknown): boolean =>
+  codeOf(error) === 'EDQUOT' || (error as NodeJS.ErrnoException).errno === -122;

@@ -1,0 +1,140 @@
+/** The operations of the file API on single paths. They throw the host's errors. */
+import type { BigIntStats } from 'node:fs';
+import { rmdir, unlink } from 'node:fs/promises';
+import { DrvsError, type FileStat, MAX_HEADER_BYTES } from '@drvs/contracts';
+import type { Params } from '../../driver/methods.js';
+import { codeOf, type Directory, modeOf, readAt, systemError, unless, writeAt } from './directory.js';
+import { HOME, type HomeFolder, isTop, Lookup, OUTSIDE_HOME } from './lookup.js';
+
+export const MAX_READ_BYTES = 1_048_576;
+/** A listing is one response. */
+const MAX_LISTING_BYTES = MAX_HEADER_BYTES - 65_536;
+/** The latest time that has a four-digit year. */
+const MAX_TIME_MS = 253_402_300_799_999;
+
+/** Guests set times freely. */
+export const modifiedMsOf = ({ mtimeNs }: BigIntStats): number =>
+  Math.min(Math.max(Number(mtimeNs / 1_000n) / 1_000, 0), MAX_TIME_MS);
+
+export function kindOf(stats: BigIntStats): 'file' | 'directory' | 'symlink' | null {
+  if (stats.isFile()) return 'file';
+  return stats.isDirectory() ? 'directory' : stats.isSymbolicLink() ? 'symlink' : null;
+}
+
+export async function readFile(
+  home: HomeFolder,
+  { path, offset, length }: Params<'file.read'>,
+): Promise<{ bytes: Uint8Array; size: number; eof: boolean }> {
+  requireRange(path, offset, length);
+  await using found = await Lookup.of(home, path, 'read', { follow: true });
+  await using inode = await found.directory.hold(found.name);
+  await using file = await inode.open('read');
+  const { size } = await file.stat();
+  const bytes = await readAt(file, offset, Math.max(0, Math.min(length, MAX_READ_BYTES, size - offset)));
+  return { bytes, size, eof: offset + bytes.length >= size };
+}
+
+export async function writeFile(
+  home: HomeFolder,
+  { path, offset, truncate, parents, mode }: Params<'file.write'>,
+  bytes: Uint8Array,
+): Promise<{ size: number }> {
+  requireRange(path, offset, bytes.length);
+  await using found = await Lookup.of(home, path, 'write', { follow: true, parents });
+  const { directory, name, stats } = found;
+  if (stats === null && path.endsWith('/')) throw systemError('EISDIR');
+  await using inode = stats && (await directory.hold(name));
+  await using file = await (inode?.open('write') ?? directory.createFile(name, mode));
+  if (truncate) await file.truncate();
+  await writeAt(file, offset, bytes);
+  return { size: (await file.stat()).size };
+}
+
+/** Follows links. Of one that leads nowhere, or out of /home, it describes the link itself. */
+export async function stat(home: HomeFolder, path: string): Promise<FileStat> {
+  if (isTop(path)) return { ...(await stat(home, `/${HOME}`)), path, mode: 0o555 };
+  await using link = await Lookup.of(home, path, 'read');
+  await using target = link.existing.isSymbolicLink()
+    ? await Lookup.of(home, path, 'read', { follow: true }).catch(unlessDangling)
+    : null;
+  const { directory, name, existing } = target?.stats ? target : link;
+  return await describe(directory, name, existing, path);
+}
+
+function unlessDangling(error: unknown): null {
+  if (error instanceof DrvsError && error.details?.reason === OUTSIDE_HOME) return null;
+  return unless('ENOENT', 'ENOTDIR', 'ELOOP')(error);
+}
+
+export async function list(home: HomeFolder, path: string): Promise<FileStat[]> {
+  if (isTop(path)) return [await stat(home, `/${HOME}`)];
+  await using found = await Lookup.of(home, path, 'read', { follow: true });
+  if (!found.existing.isDirectory()) return [await describe(found.directory, found.name, found.existing, path)];
+  await using directory = await found.directory.enter(found.name, 'read');
+  const prefix = path.replace(/\/+$/, '');
+  const names = await directory.names();
+  const entries: FileStat[] = [];
+  let bytes = 0;
+  for (const name of names) {
+    const stats = await directory.stat(name);
+    if (stats === null) continue;
+    entries.push(await describe(directory, name, stats, `${prefix}/${name}`));
+    bytes += Buffer.byteLength(JSON.stringify(entries.at(-1))) + 1;
+    if (bytes <= MAX_LISTING_BYTES) continue;
+    throw new DrvsError('PayloadTooLarge', `${path} has ${names.length} entries, too many to list at once`, {
+      hint: 'Run `ls` in the DRVM, or copy the directory with `drvs cp -r`.',
+    });
+  }
+  return entries;
+}
+
+export async function makeDirectory(home: HomeFolder, path: string, parents: boolean): Promise<void> {
+  if (parents && isTop(path)) return;
+  await using found = await Lookup.of(home, path, 'write', { follow: true, parents });
+  if (!parents || !found.stats?.isDirectory()) await found.directory.createDirectory(found.name);
+}
+
+export async function rename(home: HomeFolder, from: string, to: string): Promise<void> {
+  await using source = await Lookup.of(home, from, 'write');
+  await using target = await Lookup.of(home, to, 'write');
+  if (source.isHome || target.isHome) throw systemError('EBUSY');
+  if (source.existing.isFile() && target.stats !== null) {
+    // A crash, or a full pool that is noticed late, must not leave neither version.
+    await using inode = await source.directory.hold(source.name);
+    await using file = await inode.open('read');
+    await file.datasync();
+  }
+  await source.directory.move(source.name, target.directory, target.name);
+}
+
+/** @returns false for a directory that is not empty */
+export async function removeEntry(found: Lookup): Promise<boolean> {
+  if (found.isHome) throw systemError('EBUSY');
+  try {
+    await (found.existing.isDirectory() ? rmdir : unlink)(found.directory.pathOf(found.name));
+    return true;
+  } catch (error) {
+    if (['ENOTEMPTY', 'EEXIST'].includes(codeOf(error))) return false;
+    throw error;
+  }
+}
+
+async function describe(directory: Directory, name: string, stats: BigIntStats, path: string): Promise<FileStat> {
+  const target = stats.isSymbolicLink() && (await directory.target(name).catch(unless('ENOENT', 'EINVAL')));
+  return {
+    path,
+    kind: kindOf(stats) ?? 'device',
+    size: Number(stats.size),
+    mode: modeOf(stats),
+    modifiedAt: new Date(modifiedMsOf(stats)).toISOString(),
+    ...(target ? { target } : {}),
+  };
+}
+
+function requireRange(path: string, offset: number, length: number): void {
+  if ([offset, length, offset + length].every((count) => Number.isSafeInteger(count) && count >= 0)) return;
+  throw new DrvsError(
+    'InvalidInput',
+    `${path}: offset ${offset} and length ${length} must be whole numbers, not negative`,
+  );
+}

@@ -1,0 +1,169 @@
+/** Serves backups and restores of /home, one of each at a time. */
+import { join } from 'node:path';
+import { DrvsError, withBody } from '@drvs/contracts';
+import type { ArchiveMethods, Reply } from '../../driver/methods.js';
+import { Directory, unless } from './directory.js';
+import { fileError } from './file-errors.js';
+import { HomeExport } from './home-export.js';
+import { HomeImport } from './home-import.js';
+import { COMMITTED, commitStaged, FILLING, rollForward } from './home-replacement.js';
+import type { HomeUsage } from './home-usage.js';
+import { HOME, type HomeFolder } from './lookup.js';
+import type { PoolAccess } from './pool-access.js';
+import { removeTree } from './remove-tree.js';
+
+/** An export whose reader is silent for this long is ended: its API process has died. */
+const IDLE_MS = 20 * 60_000;
+const IMPORTS = 'import';
+
+export class HomeArchives {
+  #export: { session: string; tree: HomeExport; sequence: number; idle: NodeJS.Timeout } | null = null;
+  #import: { session: string; tree: HomeImport } | null = null;
+  #discarding: Promise<unknown> = Promise.resolve();
+
+  constructor(
+    private readonly home: HomeFolder,
+    private readonly access: PoolAccess,
+    private readonly usage: HomeUsage,
+  ) {}
+
+  readonly methods: ArchiveMethods = {
+    'archive.beginExport': async ({ session }) => {
+      this.#endExport();
+      await this.#finishReplacement();
+      const idle = setTimeout(() => this.#endExport(), IDLE_MS).unref();
+      this.#export = { session, tree: new HomeExport(this.home), sequence: 0, idle };
+      return { files: 0, bytes: this.usage.usedBytes, isEstimate: true };
+    },
+    'archive.read': ({ session, sequence }) => this.#read(session, sequence),
+    'archive.endExport': async ({ session }) => {
+      if (this.#export?.session === session) this.#endExport();
+      return {};
+    },
+    'archive.beginImport': async ({ session }) => {
+      this.#endImport();
+      await this.recover();
+      await Promise.all([this.#discarding, this.usage.measure()]);
+      const staging = await this.#withImports(async (imports) => {
+        await imports.createDirectory(session);
+        return imports.enter(session, 'write');
+      });
+      this.#import = { session, tree: new HomeImport(staging, this.usage) };
+      return {};
+    },
+    'archive.write': async ({ session, pieces }, { body }) => {
+      await this.#importing(session, (tree) => tree.write({ pieces, body }));
+      return {};
+    },
+    'archive.commitImport': async ({ session }) => {
+      await this.#importing(session, (tree) => tree.finish());
+      this.#endImport();
+      await this.access.require('the restored files could not be stored', 'sync -f "$1/state"', this.home.folder);
+      await this.#withImports((imports) => commitStaged(imports, session));
+      await this.recover();
+      void this.usage.measure();
+      return {};
+    },
+  };
+
+  /** Completes a restore that was committed. What else restores have left is removed in the background. */
+  async recover(): Promise<void> {
+    await this.#finishReplacement();
+    this.#discardLeftovers();
+  }
+
+  close(): void {
+    this.#endExport();
+    this.#endImport();
+  }
+
+  async #read(session: string, sequence: number): Promise<Reply<'archive.read'>> {
+    const current = this.#export;
+    if (current?.session !== session || current.sequence !== sequence) throw restarted('backup');
+    current.idle.refresh();
+    current.sequence++;
+    try {
+      const { body, ...batch } = await this.access.run('files', () => {
+        // After a failure the walk is over, which must not look like the end of the tree.
+        if (this.#export !== current) throw restarted('backup');
+        return current.tree.next().catch((error: unknown) => {
+          if (this.#export === current) this.#endExport();
+          throw error;
+        });
+      });
+      return withBody(batch, body);
+    } catch (error) {
+      if (this.#export === current) this.#endExport();
+      throw fileError(error, this.access.pool, current.tree.path, 'backed up');
+    }
+  }
+
+  async #importing(session: string, work: (tree: HomeImport) => Promise<void>): Promise<void> {
+    const current = this.#import;
+    if (current?.session !== session) throw restarted('restore');
+    try {
+      await this.access.run('files', () => work(current.tree));
+    } catch (error) {
+      if (this.#import === current) {
+        this.#endImport();
+        this.#discardLeftovers();
+      }
+      throw fileError(error, this.access.pool, current.tree.path, 'restored');
+    }
+  }
+
+  #endExport(): void {
+    const ended = this.#export;
+    this.#export = null;
+    clearTimeout(ended?.idle);
+    if (ended) this.access.cleanUp(() => ended.tree.close());
+  }
+
+  #endImport(): void {
+    const ended = this.#import;
+    this.#import = null;
+    if (ended) this.access.cleanUp(() => ended.tree.close());
+  }
+
+  #finishReplacement(): Promise<void> {
+    return this.#withImports(async (imports) => {
+      await using home = await Directory.open(join(this.home.folder, HOME), this.home.owner, 'write');
+      await rollForward(imports, home);
+    });
+  }
+
+  #discardLeftovers(): void {
+    const discard = async (): Promise<void> => {
+      const imports = await this.#withImports(() => this.#openImports());
+      try {
+        for (const name of await this.access.run('files', () => imports.names())) {
+          if ([COMMITTED, FILLING, this.#import?.session].includes(name)) continue;
+          await removeTree(this.access, imports, name, 'what a restore left');
+        }
+      } finally {
+        this.access.cleanUp(() => imports[Symbol.asyncDispose]());
+      }
+    };
+    this.#discarding = this.#discarding.then(discard).catch((error: Error) => console.error(error.message));
+  }
+
+  async #withImports<T>(work: (imports: Directory) => Promise<T>): Promise<T> {
+    try {
+      return await this.access.run('files', async () => {
+        await using imports = await this.#openImports();
+        return await work(imports);
+      });
+    } catch (error) {
+      throw fileError(error, this.access.pool, `/${HOME}`, 'restored');
+    }
+  }
+
+  async #openImports(): Promise<Directory> {
+    await using state = await Directory.open(join(this.home.folder, 'state'), this.home.owner, 'write');
+    await state.createDirectory(IMPORTS).catch(unless('EEXIST'));
+    return await state.enter(IMPORTS, 'write');
+  }
+}
+
+const restarted = (during: string): DrvsError =>
+  new DrvsError('ContainerUnreachable', `the DRVM restarted or its primary moved during the ${during}`);

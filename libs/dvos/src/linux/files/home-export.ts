@@ -1,0 +1,156 @@
+/** Reads /home for a backup while programs go on writing. There is no snapshot, so it warns of what changed as it was read. */
+import type { BigIntStats } from 'node:fs';
+import {
+  ARCHIVE_BATCH_BYTES,
+  ARCHIVE_BATCH_PIECES,
+  type ArchiveBatch,
+  type ArchiveEntry,
+  type ArchivePiece,
+  capabilitiesOf,
+  DrvsError,
+  MAX_ARCHIVE_PATH_LENGTH,
+  TASK_UID,
+} from '@drvs/contracts';
+import { Directory, type Inode, modeOf, readAt, unless } from './directory.js';
+import { kindOf, modifiedMsOf } from './file-operations.js';
+import { HOME, type HomeFolder } from './lookup.js';
+
+/** Two of them fit into a batch with their names. */
+const PIECE_BYTES = 240 * 1_024;
+/** Files whose other names are still to come. Beyond that, hard links are stored as copies. */
+const MAX_OPEN_LINKS = 100_000;
+const MAX_WARNINGS = 20;
+const NO_BYTES = new Uint8Array(0);
+
+interface Piece {
+  entry: ArchiveEntry;
+  offset: number;
+  bytes: Uint8Array;
+}
+
+export class HomeExport {
+  /** What is being read, for error messages. */
+  path = `/${HOME}`;
+  readonly #pieces: AsyncGenerator<Piece>;
+  readonly #firstNames = new Map<string, { path: string; namesLeft: number }>();
+  readonly #warnings: string[] = [];
+  #warningCount = 0;
+  #next: Piece | undefined;
+
+  constructor(home: HomeFolder) {
+    this.#pieces = this.#all(home);
+  }
+
+  /** Without pieces at the end, and then with the warnings. */
+  async next(): Promise<ArchiveBatch & { warnings?: string[] }> {
+    const pieces: ArchivePiece[] = [];
+    const parts: Uint8Array[] = [];
+    for (let room = ARCHIVE_BATCH_BYTES; pieces.length < ARCHIVE_BATCH_PIECES; this.#next = undefined) {
+      this.#next ??= (await this.#pieces.next()).value as Piece | undefined;
+      if (this.#next === undefined) break;
+      const { entry, offset, bytes } = this.#next;
+      room -= bytes.length + entry.path.length + entry.target.length;
+      if (room < 0) break;
+      pieces.push({ entry, offset, length: bytes.length });
+      parts.push(bytes);
+    }
+    if (pieces.length > 0) return { pieces, body: Buffer.concat(parts) };
+    const more = this.#warningCount - this.#warnings.length;
+    return { pieces, body: NO_BYTES, warnings: [...this.#warnings, ...(more > 0 ? [`and ${more} more`] : [])] };
+  }
+
+  async close(): Promise<void> {
+    await this.#pieces.return(undefined);
+  }
+
+  async *#all({ folder, owner }: HomeFolder): AsyncGenerator<Piece> {
+    await using top = await Directory.open(folder, owner, 'read');
+    yield whole({ ...entryOf('', top.inode.stats), mode: 0o755 });
+    await using home = await top.enter(HOME, 'read');
+    yield* this.#directory(home, HOME);
+  }
+
+  async *#directory(directory: Directory, path: string): AsyncGenerator<Piece> {
+    yield whole(entryOf(path, directory.inode.stats));
+    if (`/${path}` === capabilitiesOf('linux').uploadFolder) return;
+    for (const name of await directory.names()) yield* this.#entry(directory, name, `${path}/${name}`);
+    if (hasChanged(directory.inode.stats, await directory.inode.statNow().catch(unless('ENOENT', 'ESTALE'))))
+      this.#warn(path, 'had entries added, removed or renamed while it was read');
+  }
+
+  async *#entry(parent: Directory, name: string, path: string): AsyncGenerator<Piece> {
+    this.path = `/${path}`;
+    const gone = unless('ENOENT', 'ENOTDIR', 'EINVAL', 'ESTALE');
+    await using inode = await parent.hold(name).catch(gone);
+    const kind = inode && kindOf(inode.stats);
+    await using directory = kind === 'directory' ? await parent.enter(name, 'read').catch(gone) : null;
+    const target = kind === 'symlink' ? await parent.target(name).catch(gone) : null;
+    if (directory) yield* this.#directory(directory, path);
+    else if (target) yield whole({ ...entryOf(path, inode!.stats), target });
+    else if (kind === 'file') yield* this.#file(inode!, path);
+    else if (inode && kind === null) this.#warn(path, 'is a FIFO, socket or device, and was left out');
+    else this.#warn(path, 'was removed or renamed before it was read');
+  }
+
+  async *#file(inode: Inode, path: string): AsyncGenerator<Piece> {
+    const entry = entryOf(path, inode.stats);
+    const first = this.#firstName(inode.stats, path);
+    if (first !== path) return yield whole({ ...entry, kind: 'link', target: first, size: 0 });
+    await using file = await inode.open('read');
+    let offset = 0;
+    do {
+      const length = Math.min(PIECE_BYTES, entry.size - offset);
+      let bytes = await readAt(file, offset, length);
+      // It has shrunk. After the first piece, the archive has its size already.
+      if (bytes.length < length && offset === 0) entry.size = bytes.length;
+      else if (bytes.length < length) bytes = Buffer.concat([bytes], length);
+      yield { entry, offset, bytes };
+      offset += length;
+    } while (offset < entry.size);
+    if (hasChanged(inode.stats, await inode.statNow().catch(unless('ENOENT', 'ESTALE'))))
+      this.#warn(path, 'changed while it was read, and its copy may be inconsistent');
+  }
+
+  #firstName({ dev, ino, nlink, size, mtimeNs }: BigIntStats, path: string): string {
+    if (nlink < 2n) return path;
+    // An inode number alone may have been reused.
+    const key = `${dev}:${ino}:${size}:${mtimeNs}`;
+    const first = this.#firstNames.get(key);
+    if (first !== undefined && --first.namesLeft === 0) this.#firstNames.delete(key);
+    if (first !== undefined) return first.path;
+    if (this.#firstNames.size < MAX_OPEN_LINKS) this.#firstNames.set(key, { path, namesLeft: Number(nlink) - 1 });
+    else this.#warn(path, 'is a hard link, and was stored as a copy');
+    return path;
+  }
+
+  #warn(path: string, text: string): void {
+    if (this.#warningCount++ < MAX_WARNINGS) this.#warnings.push(`/${path.slice(0, 300)} ${text}`);
+  }
+}
+
+const whole = (entry: ArchiveEntry): Piece => ({ entry, offset: 0, bytes: NO_BYTES });
+
+const hasChanged = (before: BigIntStats, after: BigIntStats | null): boolean =>
+  before.mtimeNs !== after?.mtimeNs || before.size !== after.size;
+
+/** Owners are stored as tasks see them, so a backup does not depend on the DRVM's host uids. */
+function entryOf(path: string, stats: BigIntStats): ArchiveEntry {
+  if (path.length > MAX_ARCHIVE_PATH_LENGTH) {
+    throw new DrvsError(
+      'InvalidInput',
+      `/${path.slice(0, 200)}… is longer than ${MAX_ARCHIVE_PATH_LENGTH} characters`,
+      { hint: 'Move or remove that directory; a backup cannot hold such a path.' },
+    );
+  }
+  return {
+    path,
+    kind: kindOf(stats)!,
+    target: '',
+    size: stats.isFile() ? Number(stats.size) : 0,
+    mode: modeOf(stats),
+    uid: TASK_UID,
+    gid: TASK_UID,
+    modifiedMs: Math.floor(modifiedMsOf(stats)),
+    modifiedNanos: stats.mtimeNs > 0n ? Number(stats.mtimeNs % 1_000_000n) : 0,
+  };
+}

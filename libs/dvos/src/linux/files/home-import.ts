@@ -1,0 +1,155 @@
+/** Unpacks a backup into a staging directory that no guest can reach. It follows no link, so an archive cannot leave it. */
+import { type FileHandle, link } from 'node:fs/promises';
+import { type ArchiveBatch, type ArchiveEntry, DrvsError } from '@drvs/contracts';
+import { codeOf, type Directory, DirectoryStack, writeAt } from './directory.js';
+import type { HomeUsage } from './home-usage.js';
+import { HOME } from './lookup.js';
+
+/** Runs of zeros of this size become holes. */
+const BLOCK_BYTES = 4_096;
+const ZEROS = Buffer.alloc(BLOCK_BYTES);
+
+export class HomeImport {
+  /** What is being written, for error messages. */
+  path = `/${HOME}`;
+  readonly #stack: DirectoryStack;
+  /** The entries of the stack's directories, whose modes and times are set when they are complete. */
+  readonly #entered: ArchiveEntry[] = [];
+  #file: { handle: FileHandle; entry: ArchiveEntry; name: string; offset: number } | null = null;
+  #bytes = 0;
+  #hasHome = false;
+
+  constructor(
+    private readonly staging: Directory,
+    private readonly usage: HomeUsage,
+  ) {
+    this.#stack = new DirectoryStack(staging);
+  }
+
+  async write({ pieces, body }: ArchiveBatch): Promise<void> {
+    let at = 0;
+    for (const { entry, offset, length } of pieces) {
+      this.path = `/${entry.path}`;
+      const bytes = body.subarray(at, at + length);
+      at += length;
+      if (bytes.length !== length || offset + length > entry.size) throw malformed(entry);
+      try {
+        if (offset === 0) await this.#create(entry);
+        if (entry.kind === 'file') await this.#append(entry, offset, bytes);
+      } catch (error) {
+        throw ['EEXIST', 'EINVAL', 'ENOENT', 'ENOTDIR'].includes(codeOf(error)) ? malformed(entry) : error;
+      }
+    }
+  }
+
+  /** @throws DrvsError when the archive is incomplete */
+  async finish(): Promise<void> {
+    if (this.#file !== null || !this.#hasHome) throw malformed(this.#file?.entry ?? { path: HOME });
+    await this.#leaveTo([]);
+  }
+
+  async close(): Promise<void> {
+    await using _staging = this.staging;
+    await using _stack = this.#stack;
+    await this.#file?.handle.close();
+  }
+
+  async #create(entry: ArchiveEntry): Promise<void> {
+    if (this.#file !== null) throw malformed(this.#file.entry);
+    if (entry.path === '' || entry.path === HOME) {
+      if (entry.kind !== 'directory') throw malformed(entry);
+      this.#hasHome ||= entry.path === HOME;
+      return;
+    }
+    const parents = belowHome(entry.path);
+    const name = parents.pop()!;
+    await this.#leaveTo(parents);
+    if (this.#stack.names.length !== parents.length) throw malformed(entry);
+    const { top } = this.#stack;
+    if (entry.kind === 'file') this.#file = { handle: await top.createFile(name, 0o600), entry, name, offset: 0 };
+    else if (entry.kind === 'link') await this.#link(name, entry);
+    else if (entry.kind === 'symlink') {
+      await top.createSymlink(name, entry.target);
+      await this.#setAttributes(name, entry);
+    } else {
+      await top.createDirectory(name);
+      await this.#stack.push(name, 'write');
+      this.#entered.push(entry);
+    }
+  }
+
+  async #link(name: string, entry: ArchiveEntry): Promise<void> {
+    const parents = belowHome(entry.target);
+    const first = parents.pop() ?? '';
+    await using stack = new DirectoryStack(this.staging);
+    const directory = await stack.moveTo(parents, 'read');
+    const stats = await directory.stat(first);
+    if (!stats?.isFile()) throw malformed(entry);
+    if (this.usage.hasQuota) this.#count(Number(stats.size));
+    await link(directory.pathOf(first), this.#stack.top.pathOf(name));
+  }
+
+  async #append(entry: ArchiveEntry, offset: number, bytes: Uint8Array): Promise<void> {
+    const file = this.#file;
+    if (file?.entry.path !== entry.path || file.offset !== offset) throw malformed(entry);
+    // A quota counts the length of a file, with its holes.
+    if (this.usage.hasQuota) this.#count(bytes.length);
+    for (const [from, to] of dataRanges(bytes)) {
+      if (!this.usage.hasQuota) this.#count(to - from);
+      await writeAt(file.handle, offset + from, bytes.subarray(from, to));
+    }
+    file.offset += bytes.length;
+    if (file.offset < file.entry.size) return;
+    await file.handle.truncate(file.offset);
+    await file.handle.close();
+    this.#file = null;
+    await this.#setAttributes(file.name, file.entry);
+  }
+
+  async #leaveTo(parents: readonly string[]): Promise<void> {
+    const { names } = this.#stack;
+    while (names.some((name, at) => name !== parents[at])) {
+      const name = names.at(-1)!;
+      await this.#stack.pop();
+      await this.#setAttributes(name, this.#entered.pop()!);
+    }
+  }
+
+  #setAttributes(name: string, { mode, modifiedMs, modifiedNanos }: ArchiveEntry): Promise<void> {
+    return this.#stack.top.setAttributes(name, mode, modifiedMs + Math.floor(modifiedNanos / 1_000) / 1_000);
+  }
+
+  #count(bytes: number): void {
+    this.#bytes += bytes;
+    if (this.#bytes <= this.usage.limitBytes) return;
+    throw new DrvsError(
+      'InsufficientResources',
+      `the backup has more than the ${this.usage.limitBytes} bytes of the DRVM's disk`,
+      {
+        hint: 'Give the DRVM more disk (`drvs drvm resize`), or restore it as a new one (--as NAME --disk SIZE).',
+      },
+    );
+  }
+}
+
+function* dataRanges(bytes: Uint8Array): Generator<[from: number, to: number]> {
+  let from = 0;
+  for (let at = 0; at < bytes.length; at += BLOCK_BYTES) {
+    const block = bytes.subarray(at, at + BLOCK_BYTES);
+    if (!ZEROS.subarray(0, block.length).equals(block)) continue;
+    if (from < at) yield [from, at];
+    from = at + BLOCK_BYTES;
+  }
+  if (from < bytes.length) yield [from, bytes.length];
+}
+
+function belowHome(path: string): string[] {
+  const [top, ...names] = path.split('/');
+  if (top === HOME) return names;
+  throw new DrvsError('InvalidInput', `the backup has /${path.slice(0, 200)}, which is outside /home`, {
+    hint: 'It is a backup of another kind of DRVM. Restore it as a new one (--as NAME), and copy the files.',
+  });
+}
+
+const malformed = ({ path }: { path: string }): DrvsError =>
+  new DrvsError('InvalidInput', `the archive is malformed at /${path.slice(0, 200)}`);

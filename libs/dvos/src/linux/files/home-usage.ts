@@ -1,0 +1,93 @@
+/** The size of /home against its limit: read from the pool's directory quota if it has one, otherwise measured. */
+import { DrvsError } from '@drvs/contracts';
+import { MORE_DISK_HINT } from './file-errors.js';
+import type { PoolAccess } from './pool-access.js';
+import { unlessHung } from './pool-command.js';
+
+const MIB = 1_048_576;
+const GIB = 1_024 * MIB;
+const MEASURE_EVERY_MS = 20_000;
+/** Measuring a large tree takes at most this part of the time. */
+const MEASURING_SHARE = 1 / 20;
+
+/** Prints the mode and the bytes. The quota's columns are the current value, the soft and the hard limit. */
+const MEASURE = `cd "$1/home" || exit
+if [ -e "$(stat -c %m .)/.masterinfo" ]; then
+  mfsgetquota -n . | grep -E '^ *length *[|] *[0-9]+ *[|][^|]*[|][^|]*[|] *[0-9]' | sed 's/[^|]*|/quota/' | grep . && exit
+fi
+echo measured $(du -sxB1 . 2>/dev/null)`;
+
+export class HomeUsage {
+  /** True when the pool itself stops writes at the limit. */
+  hasQuota = false;
+  usedBytes = 0;
+  #measuring: Promise<void> | null = null;
+  #timer: NodeJS.Timeout | undefined;
+  #isWatching = false;
+
+  constructor(
+    private readonly access: PoolAccess,
+    private readonly folder: string,
+    private readonly limitGiB: () => number,
+  ) {}
+
+  /** An empty directory takes some space too. */
+  get limitBytes(): number {
+    return Math.max(this.limitGiB() * GIB, MIB);
+  }
+
+  get trouble(): string | null {
+    if (!this.#isWatching || this.usedBytes < this.limitBytes) return null;
+    return `${this.#describe()}: ${this.hasQuota ? 'writes fail' : 'uploads and new tasks are refused'}`;
+  }
+
+  /** Measures now, and from now on periodically. */
+  watch(): Promise<void> {
+    this.#isWatching = true;
+    return this.measure();
+  }
+
+  close(): void {
+    this.#isWatching = false;
+    clearTimeout(this.#timer);
+  }
+
+  measure(): Promise<void> {
+    this.#measuring ??= this.#measure().finally(() => {
+      this.#measuring = null;
+    });
+    return this.#measuring;
+  }
+
+  /** Counts bytes that are about to be written. A quota needs no help. @throws DrvsError InsufficientResources */
+  async reserve(bytes: number, refused: string): Promise<void> {
+    const fits = (): boolean => this.hasQuota || this.usedBytes + bytes <= this.limitBytes;
+    // Files may have been removed since. If measuring takes long, the last result decides.
+    if (!fits()) await unlessHung(this.access.pool, this.measure()).catch(() => {});
+    if (!fits()) {
+      const { usedBytes, limitBytes } = this;
+      throw new DrvsError('InsufficientResources', `${refused}: ${this.#describe()}`, {
+        hint: `${MORE_DISK_HINT} A console still opens.`,
+        details: { class: 'diskGiB', usedBytes, limitBytes },
+      });
+    }
+    if (!this.hasQuota) this.usedBytes += bytes;
+  }
+
+  async #measure(): Promise<void> {
+    clearTimeout(this.#timer);
+    const startedMs = performance.now();
+    // A hung pool is reported by its own probe.
+    const result = await this.access.command(MEASURE, this.folder).catch(() => null);
+    const [, mode, bytes] = /^(quota|measured) +(\d+)/.exec(result?.output ?? '') ?? [];
+    if (bytes !== undefined) Object.assign(this, { hasQuota: mode === 'quota', usedBytes: Number(bytes) });
+    if (!this.#isWatching) return;
+    const delayMs = bytes === undefined ? 0 : (performance.now() - startedMs) / MEASURING_SHARE;
+    this.#timer = setTimeout(() => void this.measure(), Math.max(MEASURE_EVERY_MS, delayMs)).unref();
+  }
+
+  #describe(): string {
+    const [used, limit] = [this.usedBytes, this.limitBytes].map((bytes) => Math.round(bytes / MIB));
+    return `/home uses ${used} of its ${limit} MiB`;
+  }
+}

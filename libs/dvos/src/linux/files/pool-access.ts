@@ -1,0 +1,119 @@
+/**
+ * A supervisor's way to its pool. Work runs in two queues, one at a time each, so a hung mount holds at most two of
+ * libuv's four threads. A child process probes the pool; while that hangs, all work is refused.
+ */
+import { dirname } from 'node:path';
+import { DrvsError } from '@drvs/contracts';
+import { type CommandResult, poolHangs, runOnPool, unlessHung } from './pool-command.js';
+
+const PROBE_EVERY_MS = 3_000;
+/** For work that is stuck although the probe passes, as when only a data server is gone. */
+const STALL_MS = 120_000;
+const FULL_BELOW_BYTES = 1_048_576;
+const PROBE = `stat -f -c '%a %S' "$1/home"`;
+
+/** The user's files must not delay the supervisor's own state. */
+export type Queue = 'files' | 'state';
+
+export class PoolAccess {
+  readonly pool: string;
+  readonly #tails: Record<Queue, Promise<unknown>> = { files: Promise.resolve(), state: Promise.resolve() };
+  readonly #busySince = new Map<Queue, number>();
+  readonly #waiting = new Set<{ queue: Queue | null; refuse: (error: DrvsError) => void }>();
+  readonly #timer = setInterval(() => this.#watch(), PROBE_EVERY_MS).unref();
+  #isProbing = false;
+  #isHung = false;
+  #problem: string | null = null;
+
+  constructor(private readonly folder: string) {
+    this.pool = dirname(dirname(folder));
+  }
+
+  get trouble(): string | null {
+    const isStuck = this.#isStuck('files') || this.#isStuck('state');
+    return isStuck ? poolHangs(this.pool).message : this.#problem;
+  }
+
+  requireResponsive(queue: Queue | null = null): void {
+    if (this.#isStuck(queue)) throw poolHangs(this.pool);
+  }
+
+  /** Work that was refused while it waited never starts. Work that had started may still complete. */
+  async run<T>(queue: Queue, work: () => Promise<T>): Promise<T> {
+    this.requireResponsive(queue);
+    let isRefused = false;
+    const turn = this.#tails[queue].then(async () => {
+      if (isRefused) throw poolHangs(this.pool);
+      this.#busySince.set(queue, performance.now());
+      try {
+        return await work();
+      } finally {
+        this.#busySince.delete(queue);
+      }
+    });
+    this.#tails[queue] = turn.catch(() => {});
+    return this.#wait(queue, turn).finally(() => {
+      isRefused = true;
+    });
+  }
+
+  /** Never refused: it runs when the pool is back. For closing what earlier work has left open. */
+  cleanUp(work: () => Promise<unknown>): void {
+    this.#tails.files = this.#tails.files.then(work).catch(() => {});
+  }
+
+  /** For long work, which needs no thread of ours. */
+  async command(script: string, ...args: string[]): Promise<CommandResult> {
+    this.requireResponsive();
+    return this.#wait(null, runOnPool(script, ...args));
+  }
+
+  close(): void {
+    clearInterval(this.#timer);
+  }
+
+  #wait<T>(queue: Queue | null, work: Promise<T>): Promise<T> {
+    return new Promise((resolve, refuse) => {
+      const waiter = { queue, refuse };
+      this.#waiting.add(waiter);
+      work.then(resolve, refuse).finally(() => this.#waiting.delete(waiter));
+    });
+  }
+
+  #isStuck(queue: Queue | null): boolean {
+    const since = queue && this.#busySince.get(queue);
+    return this.#isHung || (typeof since === 'number' && performance.now() - since > STALL_MS);
+  }
+
+  #watch(): void {
+    this.#refuseStuck();
+    if (this.#isProbing) return;
+    this.#isProbing = true;
+    const probe = runOnPool(PROBE, this.folder).then((result) => {
+      this.#isProbing = false;
+      this.#isHung = false;
+      this.#problem = this.#problemOf(result);
+    });
+    unlessHung(this.pool, probe).catch(() => {
+      this.#isHung = true;
+      this.#refuseStuck();
+    });
+  }
+
+  #refuseStuck(): void {
+    for (const { queue, refuse } of this.#waiting) if (this.#isStuck(queue)) refuse(poolHangs(this.pool));
+  }
+
+  #problemOf({ code, output, error }: CommandResult): string | null {
+    if (code === null) return this.#problem;
+    if (code !== 0) return `the storage pool ${this.pool} cannot be read (${error.split(': ').at(-1)})`;
+    const [blocks = 0, blockBytes = 0] = output.split(' ').map(Number);
+    return blocks * blockBytes < FULL_BELOW_BYTES ? `the storage pool ${this.pool} is full` : null;
+  }
+
+  /** @throws DrvsError with the script's first error */
+  async require(what: string, script: string, ...args: string[]): Promise<void> {
+    const { code, error } = await this.command(script, ...args);
+    if (code !== 0) throw new DrvsError('StateConflict', `${what}: ${error}`);
+  }
+}
