@@ -42,10 +42,16 @@ const Pieces = z.array(ArchivePiece).max(ARCHIVE_BATCH_PIECES);
 
 /** The container methods that export and import a DRVM's files. */
 export const ArchiveMethods = {
-  /** Freezes the tree for this session, and ends any earlier export. */
-  'archive.beginExport': { params: Session, result: ArchiveTotals },
-  /** The next batch, numbered from 0; without pieces at the end. */
-  'archive.read': { params: Session.extend({ sequence: Count }), result: z.object({ pieces: Pieces }) },
+  /** Freezes the tree for this session, and ends any earlier export. A kind that cannot freeze it estimates the totals. */
+  'archive.beginExport': {
+    params: Session,
+    result: ArchiveTotals.extend({ isEstimate: z.boolean().optional() }),
+  },
+  /** The next batch, numbered from 0. At the end it has no pieces, and warnings of what was left out or changed meanwhile. */
+  'archive.read': {
+    params: Session.extend({ sequence: Count }),
+    result: z.object({ pieces: Pieces, warnings: z.array(z.string()).optional() }),
+  },
   'archive.endExport': { params: Session, result: z.object({}) },
   'archive.beginImport': { params: Session.extend(ArchiveTotals.shape), result: z.object({}) },
   'archive.write': { params: Session.extend({ pieces: Pieces }), result: z.object({}) },

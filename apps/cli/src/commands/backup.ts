@@ -116,7 +116,7 @@ function registerCreate(backup: Command, shell: Shell): void {
           api.post('/backups', { body: { drvm: id, controlPlane: id === undefined, verify } });
         if (!all) {
           const ended = await shell.ended(await start(drvm), wait);
-          if (ended) shell.answer(await findBackup(shell, ended.id), ({ id }) => `${id}\n`);
+          if (ended) shell.answer(await created(shell, ended), ({ id }) => `${id}\n`);
           return;
         }
         requireWait(wait);
@@ -126,7 +126,7 @@ function registerCreate(backup: Command, shell: Shell): void {
           shell,
           subjects,
           ({ name }) => name,
-          async ({ id }) => findBackup(shell, (await followWhenFree(shell, () => start(id))).id),
+          async ({ id }) => created(shell, await followWhenFree(shell, () => start(id))),
         );
         showBackups(shell, done);
         if (failed) throw new Exit(1);
@@ -291,4 +291,11 @@ function showBackups(shell: Shell, backups: readonly BackupView[]): void {
     },
     'no backups; create one with `drvs backup create DRVM`',
   );
+}
+
+/** The backup that an operation has made, after its warnings. */
+function created(shell: Shell, { id, result }: { id: string; result?: unknown }): Promise<BackupView> {
+  for (const warning of (result as { warnings?: string[] } | null)?.warnings ?? [])
+    shell.note(`warning: ${warning}`);
+  return findBackup(shell, id);
 }

@@ -106,6 +106,7 @@ export class BackupExecutor implements StepExecutor<BackupPlannedStep> {
       return {};
     }
     const isStopped = step.context.kind === 'drvm.backup';
+    const warnings: string[] = [];
     if (!isStored) {
       const drvm = await step.drvm();
       refuseUnfinishedRestore(drvm);
@@ -114,10 +115,13 @@ export class BackupExecutor implements StepExecutor<BackupPlannedStep> {
         throw new DrvsError('StateConflict', `${drvm.name} was stopped during its backup`, {
           hint: `Run \`drvs backup create ${drvm.name}\` again.`,
         });
-      await exportFiles(await step.primary(), write(definitionOf(drvm)));
+      await exportFiles(await step.primary(), write(definitionOf(drvm)), (text) => {
+        warnings.push(text);
+        step.context.log(text);
+      });
     }
     if (isStopped) await step.stop();
-    return {};
+    return warnings.length > 0 ? { output: { warnings } } : {};
   }
 
   async #verify(step: BackupStep): Promise<StepOutcome> {
@@ -130,8 +134,9 @@ export class BackupExecutor implements StepExecutor<BackupPlannedStep> {
     }
     const { files, bytes, drvm } = await this.catalog.manifest(backup);
     const subject = drvm?.name ?? CONTROL_PLANE;
+    const stored = context.outputOf('backup-store', null) as { warnings?: string[] } | null | undefined;
     return {
-      result: { backup, files, bytes },
+      result: { backup, files, bytes, ...(stored?.warnings && { warnings: stored.warnings }) },
       skipped: isWanted ? undefined : 'not requested',
       event: isNew
         ? { kind: 'backup.created', text: `${subject} is backed up as ${backup}`, data: { backup, subject } }

@@ -16,10 +16,11 @@ export interface Primary {
   signal: AbortSignal;
 }
 
-/** Gives `use` all files as they are at this instant. */
+/** Gives `use` all files: as they are at this instant, if the kind can freeze them. */
 export async function exportFiles<T>(
   { agent, drvmId, signal }: Primary,
   use: (source: ArchiveSource) => Promise<T>,
+  onWarning: (text: string) => void,
 ): Promise<T> {
   const session = randomUUID();
   const options = { signal, timeoutMs: CALL_TIMEOUT_MS };
@@ -33,6 +34,7 @@ export async function exportFiles<T>(
   async function* batches(): AsyncGenerator<ArchiveBatch> {
     for (const ahead = Array.from({ length: READ_AHEAD }, request); ; ahead.push(request())) {
       const { result, body } = await ahead.shift()!;
+      for (const warning of result.warnings ?? []) onWarning(warning);
       if (result.pieces.length === 0) return;
       yield { pieces: result.pieces, body };
     }

@@ -47,7 +47,7 @@ export type Manifest = z.infer<typeof Manifest>;
 export type OnProgress = (fraction: number) => Promise<void>;
 
 export interface ArchiveSource {
-  totals: ArchiveTotals;
+  totals: ArchiveTotals & { isEstimate?: boolean };
   batches: AsyncIterable<ArchiveBatch>;
 }
 
@@ -62,8 +62,9 @@ export async function writeBackup(
     ID_TAG + about.id,
     about.drvm ? `drvm:${about.drvm.tenant}/${about.drvm.name}` : 'control-plane',
   ];
-  const snapshot = await restic.store(ARCHIVE, tags, toTar(counted(batches, totals, onProgress)));
-  const manifest: Manifest = { format: 1, ...about, ...totals, createdAt, snapshot };
+  const count = { files: 0, bytes: 0 };
+  const snapshot = await restic.store(ARCHIVE, tags, toTar(counted(batches, totals, onProgress, count)));
+  const manifest: Manifest = { format: 1, ...about, ...count, createdAt, snapshot };
   const json = Buffer.from(JSON.stringify(manifest));
   await restic.store('manifest.json', [ID_TAG + about.id, MANIFEST_TAG + json.toString('base64url')], [json]);
   return manifest;
@@ -106,21 +107,20 @@ function parseManifest(tag = ''): Manifest | undefined {
 
 async function* counted(
   batches: AsyncIterable<ArchiveBatch>,
-  totals: ArchiveTotals,
+  totals: ArchiveSource['totals'],
   onProgress: OnProgress,
+  count: ArchiveTotals = { files: 0, bytes: 0 },
 ): AsyncGenerator<ArchiveBatch> {
-  let files = 0;
-  let bytes = 0;
   for await (const batch of batches) {
-    files += batch.pieces.filter(({ offset }) => offset === 0).length;
-    bytes += batch.body.length;
-    if (files > totals.files || bytes > totals.bytes) break;
+    count.files += batch.pieces.filter(({ offset }) => offset === 0).length;
+    count.bytes += batch.body.length;
+    if (!totals.isEstimate && (count.files > totals.files || count.bytes > totals.bytes)) break;
     yield batch;
-    await onProgress((files + bytes) / (totals.files + totals.bytes));
+    await onProgress((count.files + count.bytes) / (totals.files + totals.bytes));
   }
-  if (files === totals.files && bytes === totals.bytes) return;
+  if (totals.isEstimate || (count.files === totals.files && count.bytes === totals.bytes)) return;
   throw new DrvsError(
     'BackupFailed',
-    `the archive has ${files} files of ${bytes} bytes instead of ${totals.files} of ${totals.bytes}`,
+    `the archive has ${count.files} files of ${count.bytes} bytes instead of ${totals.files} of ${totals.bytes}`,
   );
 }

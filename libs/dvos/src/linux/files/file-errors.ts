@@ -28,7 +28,8 @@ export function fileError(error: unknown, pool: string, path: string, done: stri
   const code = codeOf(error);
   const failed = `${path} could not be ${done}`;
   const details = { class: 'diskGiB' };
-  if (code === 'ENOENT') return new DrvsError('NotFound', `${path} does not exist in the DRVM`, { cause: error });
+  if (code === 'ENOENT')
+    return new DrvsError('NotFound', `${path} does not exist in the DRVM`, { cause: error });
   if (code === 'EEXIST') return new DrvsError('AlreadyExists', `${path} exists`, { cause: error });
   if (code === 'ENOSPC') {
     return new DrvsError('InsufficientResources', `${failed}: the storage pool ${pool} is full`, {

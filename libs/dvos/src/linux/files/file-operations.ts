@@ -69,7 +69,8 @@ function unlessDangling(error: unknown): null {
 export async function list(home: HomeFolder, path: string): Promise<FileStat[]> {
   if (isTop(path)) return [await stat(home, `/${HOME}`)];
   await using found = await Lookup.of(home, path, 'read', { follow: true });
-  if (!found.existing.isDirectory()) return [await describe(found.directory, found.name, found.existing, path)];
+  if (!found.existing.isDirectory())
+    return [await describe(found.directory, found.name, found.existing, path)];
   await using directory = await found.directory.enter(found.name, 'read');
   const prefix = path.replace(/\/+$/, '');
   const names = await directory.names();
@@ -119,7 +120,12 @@ export async function removeEntry(found: Lookup): Promise<boolean> {
   }
 }
 
-async function describe(directory: Directory, name: string, stats: BigIntStats, path: string): Promise<FileStat> {
+async function describe(
+  directory: Directory,
+  name: string,
+  stats: BigIntStats,
+  path: string,
+): Promise<FileStat> {
   const target = stats.isSymbolicLink() && (await directory.target(name).catch(unless('ENOENT', 'EINVAL')));
   return {
     path,

@@ -58,7 +58,11 @@ export class HomeArchives {
     'archive.commitImport': async ({ session }) => {
       await this.#importing(session, (tree) => tree.finish());
       this.#endImport();
-      await this.access.require('the restored files could not be stored', 'sync -f "$1/state"', this.home.folder);
+      await this.access.require(
+        'the restored files could not be stored',
+        'sync -f "$1/state"',
+        this.home.folder,
+      );
       await this.#withImports((imports) => commitStaged(imports, session));
       await this.recover();
       void this.usage.measure();

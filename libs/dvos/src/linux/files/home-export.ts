@@ -56,7 +56,11 @@ export class HomeExport {
     }
     if (pieces.length > 0) return { pieces, body: Buffer.concat(parts) };
     const more = this.#warningCount - this.#warnings.length;
-    return { pieces, body: NO_BYTES, warnings: [...this.#warnings, ...(more > 0 ? [`and ${more} more`] : [])] };
+    return {
+      pieces,
+      body: NO_BYTES,
+      warnings: [...this.#warnings, ...(more > 0 ? [`and ${more} more`] : [])],
+    };
   }
 
   async close(): Promise<void> {
@@ -118,7 +122,8 @@ export class HomeExport {
     const first = this.#firstNames.get(key);
     if (first !== undefined && --first.namesLeft === 0) this.#firstNames.delete(key);
     if (first !== undefined) return first.path;
-    if (this.#firstNames.size < MAX_OPEN_LINKS) this.#firstNames.set(key, { path, namesLeft: Number(nlink) - 1 });
+    if (this.#firstNames.size < MAX_OPEN_LINKS)
+      this.#firstNames.set(key, { path, namesLeft: Number(nlink) - 1 });
     else this.#warn(path, 'is a hard link, and was stored as a copy');
     return path;
   }

@@ -66,7 +66,8 @@ export class HomeImport {
     await this.#leaveTo(parents);
     if (this.#stack.names.length !== parents.length) throw malformed(entry);
     const { top } = this.#stack;
-    if (entry.kind === 'file') this.#file = { handle: await top.createFile(name, 0o600), entry, name, offset: 0 };
+    if (entry.kind === 'file')
+      this.#file = { handle: await top.createFile(name, 0o600), entry, name, offset: 0 };
     else if (entry.kind === 'link') await this.#link(name, entry);
     else if (entry.kind === 'symlink') {
       await top.createSymlink(name, entry.target);

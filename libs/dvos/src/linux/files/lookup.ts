@@ -21,7 +21,8 @@ export interface LookupOptions {
   parents?: boolean;
 }
 
-const componentsOf = (path: string): string[] => path.split('/').filter((name) => name !== '' && name !== '.');
+const componentsOf = (path: string): string[] =>
+  path.split('/').filter((name) => name !== '' && name !== '.');
 
 export const isTop = (path: string): boolean => path.startsWith('/') && componentsOf(path).length === 0;
 
@@ -35,7 +36,12 @@ export class Lookup implements AsyncDisposable {
     this.#stack = new DirectoryStack(top);
   }
 
-  static async of(home: HomeFolder, path: string, access: Access, options: LookupOptions = {}): Promise<Lookup> {
+  static async of(
+    home: HomeFolder,
+    path: string,
+    access: Access,
+    options: LookupOptions = {},
+  ): Promise<Lookup> {
     if (!path.startsWith('/')) {
       throw new DrvsError('InvalidInput', `"${path}" is not an absolute path`, {
         hint: 'Paths inside a DRVM begin with a slash.',

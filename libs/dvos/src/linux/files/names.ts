@@ -25,5 +25,7 @@ export const bytesOf = (name: string): Buffer =>
   Buffer.concat(
     name
       .split(ESCAPE)
-      .map((part, index) => (index % 2 === 1 ? Buffer.of(part.charCodeAt(0) - ESCAPE_BASE) : Buffer.from(part))),
+      .map((part, index) =>
+        index % 2 === 1 ? Buffer.of(part.charCodeAt(0) - ESCAPE_BASE) : Buffer.from(part),
+      ),
   );

@@ -178,7 +178,8 @@ export class PoolFiles {
       },
       'file.writeTree': async ({ path, entries }, { body }) => {
         await this.#reserve(path, body);
-        const explain = (error: unknown, below: string) => fileError(error, this.#access.pool, below, 'written');
+        const explain = (error: unknown, below: string) =>
+          fileError(error, this.#access.pool, below, 'written');
         await this.#on(path, 'written', () => writeTree(home, path, entries, body, explain));
         return {};
       },
@@ -221,7 +222,9 @@ export class PoolFiles {
   /** Removes marked uploads that a killed client or a crash left behind. */
   async #removeAbandoned(pathsInUse: () => Iterable<string>): Promise<void> {
     const { uploadFolder } = capabilitiesOf('linux');
-    const uploads = await this.#on(uploadFolder, 'listed', () => list(this.#home, uploadFolder)).catch(logUnlessMissing);
+    const uploads = await this.#on(uploadFolder, 'listed', () => list(this.#home, uploadFolder)).catch(
+      logUnlessMissing,
+    );
     const inUse = new Set(pathsInUse());
     const abandoned = (uploads ?? [])
       .filter(({ kind, mode, path }) => kind === 'file' && (mode & TEMPORARY) !== 0 && !inUse.has(path))

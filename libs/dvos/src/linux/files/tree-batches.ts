@@ -40,12 +40,13 @@ async function fill(
     if (stats === null) continue;
     const path = prefix + name;
     if (!RelativePath.safeParse(path).success) throw systemError('ENAMETOOLONG');
-    const kind = kindOf(stats) ?? 'special';
+    const kind: TreeEntry['kind'] = kindOf(stats) ?? 'special';
     if (name !== resumeAt) {
       const size = kind === 'file' ? Number(stats.size) : 0;
       const target = kind === 'symlink' ? await directory.target(name) : undefined;
       // After an error the client requests this file by itself and reports it, so the rest is still copied.
-      const content = kind === 'file' && size <= TREE_BATCH_BYTES && (await small(directory, name).catch(() => null));
+      const content =
+        kind === 'file' && size <= TREE_BATCH_BYTES && (await small(directory, name).catch(() => null));
       const entry = { path, kind, mode: modeOf(stats), modifiedMs: modifiedMsOf(stats), size, target };
       batch.add(entry, content || undefined);
     }
