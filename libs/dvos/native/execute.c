@@ -5,6 +5,8 @@
 #include <sys/prctl.h>
 
 enum { COMMAND_WORDS = 6 };
+/* Since Linux 5.9, with this number on x86-64 and arm64. Older headers lack it. */
+enum { SYS_CLOSE_RANGE = 436 };
 
 static char *take_string(char **next, const char *end) {
   char *string = *next, *zero = memchr(string, 0, end - string);
@@ -79,10 +81,12 @@ static int report(int fd) {
 void execute(Command *command, const int streams[STREAMS], int report_fd) {
   program_invocation_short_name = "drvs";
   take_streams(streams);
-  /* Among them is the link, which must not stay open while this process waits for its caller or for a file. */
+  /* The link must not stay open while this process waits for its caller or for a file. */
   dup3(report_fd, STREAMS, O_CLOEXEC);
   report_fd = STREAMS;
-  for (int fd = report_fd + 1; fd < 64; fd++) close(fd);
+  if (syscall(SYS_CLOSE_RANGE, report_fd + 1, ~0U, 0) < 0) {
+    for (int fd = report_fd + 1; fd < 1024; fd++) close(fd);
+  }
   raise_oom_score();
   reset_signals();
   environ = command->environment;

@@ -169,14 +169,14 @@ static void encode_command(Buffer *body, char **arguments) {
   for (char **next = environ; *next; next++) buffer_append_string(body, *next);
 }
 
-static void prepare_request(const char *node, uint16_t port, char **arguments, bool may_be_terminal) {
+static void prepare_request(const char *node, uint16_t port, char **arguments, bool is_remote_shell) {
   char text[MAX_SHOWN_BYTES];
-  request_add(&request, "on");
+  request_add(&request, is_remote_shell ? "on-ssh" : "on");
   request_add(&request, node);
   request_add(&request, token);
   snprintf(text, sizeof text, "%d", port);
   request_add(&request, text);
-  snprintf(text, sizeof text, "%d", may_be_terminal ? isatty(STDIN) | isatty(STDOUT) << 1 | isatty(STDERR) << 2 : 0);
+  snprintf(text, sizeof text, "%d", is_remote_shell ? 0 : isatty(STDIN) | isatty(STDOUT) << 1 | isatty(STDERR) << 2);
   request_add(&request, text);
   for (int index = 0; index < MAX_SHOWN_ARGUMENTS && arguments[index]; index++) {
     snprintf(text, sizeof text, "%s", arguments[index]);
@@ -197,7 +197,7 @@ static bool has_output(int stream) {
   return pumps[stream].bytes.length > 0 || (ioctl(connections[stream], FIONREAD, &unread) == 0 && unread > 0);
 }
 
-static _Noreturn void run(const char *node, char **arguments, bool may_be_terminal, bool has_input) {
+static _Noreturn void run(const char *node, char **arguments, bool is_remote_shell, bool has_input) {
   /* A closed standard stream must not lend its number to a socket. */
   for (int fd = 0; fd < STREAMS; fd++) {
     if (fcntl(fd, F_GETFD) < 0) open("/dev/null", O_RDWR);
@@ -205,7 +205,7 @@ static _Noreturn void run(const char *node, char **arguments, bool may_be_termin
   if (!has_input) dup2(open("/dev/null", O_RDONLY), STDIN);
   catch_signals();
   encode_command(&pumps[CALLER_COMMAND].bytes, arguments);
-  prepare_request(node, start_listening(), arguments, may_be_terminal);
+  prepare_request(node, start_listening(), arguments, is_remote_shell);
   while (!request.text || has_output(STDOUT) || has_output(STDERR)) {
     for (int number = 0; number < CALLER_CONNECTIONS; number++) {
       if (connections[number] >= 0) watch_pump(&pumps[number]);
@@ -229,7 +229,7 @@ int on_main(char **arguments) {
   bool has_input = !(arguments[0] && strcmp(arguments[0], "-n") == 0);
   if (!has_input) arguments++;
   bool is_help = arguments[0] && (strcmp(arguments[0], "--help") == 0 || strcmp(arguments[0], "-h") == 0);
-  if (count_of(arguments) >= 2 && arguments[0][0] != '-') run(arguments[0], arguments + 1, true, has_input);
+  if (count_of(arguments) >= 2 && arguments[0][0] != '-') run(arguments[0], arguments + 1, false, has_input);
   dprintf(is_help ? STDOUT : STDERR, "%s", USAGE);
   return is_help ? 0 : 2;
 }
@@ -252,5 +252,5 @@ int remote_shell_main(char **arguments) {
   }
   char *shell = getenv("SHELL");
   if (!shell || access(shell, X_OK) < 0) shell = "/bin/sh";
-  run(node, (char *[]){shell, "-c", (char *)buffer_data(&script), NULL}, false, has_input);
+  run(node, (char *[]){shell, "-c", (char *)buffer_data(&script), NULL}, true, has_input);
 }

@@ -1,0 +1,62 @@
+/** The files in `/etc/drvs` and the variables that make Open MPI and GNU parallel use every node of the DRVM. */
+import { chmod, readFile, rename, writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
+
+const FOLDER = '/etc/drvs';
+const REMOTE_SHELL = '/.drvs/bin/on-ssh';
+
+/** Defaults for every task. Of Open MPI's files the first wins, so the user's own settings still apply. */
+export const GUEST_ENVIRONMENT = {
+  OMPI_MCA_mca_base_param_files: `/home/.openmpi/mca-params.conf,${FOLDER}/openmpi.conf,/etc/openmpi/openmpi-mca-params.conf`,
+  PARALLEL: `--sshloginfile ${FOLDER}/sshloginfile`,
+  PARALLEL_SSH: REMOTE_SHELL,
+};
+
+const OPEN_MPI = `plm_rsh_agent = ${REMOTE_SHELL}
+orte_default_hostfile = ${FOLDER}/hostfile
+# Each daemon is the command of a task that mpirun starts, so it must stay in the foreground.
+plm_rsh_no_tree_spawn = 1
+orte_leave_session_attached = 1
+routed = direct
+# Node names are not host names.
+if_base_do_not_resolve = 1
+orte_keep_fqdn_hostnames = 1
+regx = naive
+# A slice has a share of CPU time, not cores of its own.
+hwloc_base_binding_policy = none
+mpi_yield_when_idle = 1
+# Transports that a checkpoint can save.
+pml = ob1
+btl = self,vader,tcp
+btl_vader_single_copy_mechanism = none
+btl_tcp_if_include = eth0
+oob_tcp_if_include = eth0
+`;
+
+export interface GuestNode {
+  readonly name: string;
+  readonly cpuMilli: number;
+  /** It takes new tasks. */
+  readonly isOpen: boolean;
+}
+
+export const slotsOf = ({ cpuMilli }: GuestNode): number => Math.max(1, Math.ceil(cpuMilli / 1000));
+
+/** Calls must not overlap. A file is replaced only when it changes, because GNU parallel then reads it again. */
+export async function writeGuestSettings(folder: string, nodes: readonly GuestNode[]): Promise<void> {
+  const open = nodes.filter(({ isOpen }) => isOpen);
+  // With an empty list both programs would quietly run everything in the calling task.
+  const listed = open.length > 0 ? open : nodes;
+  const files = {
+    'openmpi.conf': OPEN_MPI,
+    hostfile: listed.map((node) => `${node.name} slots=${slotsOf(node)}\n`).join(''),
+    sshloginfile: listed.map((node) => `${slotsOf(node)}/${node.name}\n`).join(''),
+  };
+  for (const [name, text] of Object.entries(files)) {
+    const path = join(folder, name);
+    if (text === (await readFile(path, 'utf8').catch(() => null))) continue;
+    await writeFile(`${path}.part`, text);
+    await chmod(`${path}.part`, 0o644);
+    await rename(`${path}.part`, path);
+  }
+}
