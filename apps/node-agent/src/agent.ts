@@ -1,5 +1,6 @@
 import { existsSync, mkdirSync } from 'node:fs';
 import { availableParallelism } from 'node:os';
+import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import { isDeepStrictEqual } from 'node:util';
@@ -26,6 +27,9 @@ import { discoverHost, offeredShare } from './inventory/discover.js';
 import { UsageMeter } from './inventory/usage.js';
 import { type CgroupFindings, detectCgroups } from './limits/detect.js';
 import { enterContainerScope } from './limits/systemd-scope.js';
+import { LinuxHost } from './linux/host.js';
+import { ImagePool } from './linux/images/image-pool.js';
+import { ImageStore } from './linux/images/image-store.js';
 import { Pool } from './linux/pool/pool.js';
 import { InstrumentService } from './loader/instrument-service.js';
 import { ModuleCache } from './loader/module-cache.js';
@@ -78,6 +82,7 @@ export class Agent {
     private readonly supervisor: Supervisor,
     private readonly membership: Membership,
     private readonly pool: Pool,
+    private readonly linux: LinuxHost,
     /** Fixed at start: what is free on the disk changes all the time. */
     private readonly offered: NodeInventory['offered'],
   ) {
@@ -105,6 +110,14 @@ export class Agent {
       return new InstrumentService({ cache, loaderMain, tree: cgroups.tree, privileges, log });
     });
     const pool = new Pool(config.pool, data.drvms, log);
+    const imagePool = new ImagePool(() => {
+      pool.requireUsable();
+      return config.pool as string;
+    });
+    const images = new ImageStore(join(data.path, 'images'), imagePool);
+    const apiHost = new URL(config.apiUrl).hostname;
+    const scope = data.scope(config.nodeName);
+    const linux = new LinuxHost({ scope, tree: cgroups.tree, privileges, pool, images, apiHost, log });
     const holder: { agent: Agent | null } = { agent: null };
     const ports = new PortHolder(config.host, config.ports);
     const { nodeName, host } = config;
@@ -123,7 +136,8 @@ export class Agent {
       ports,
       gate: new StartGate(Math.max(STARTS_AT_ONCE_MIN, STARTS_PER_CPU * availableParallelism())),
       containerMain,
-      apiHost: new URL(config.apiUrl).hostname,
+      apiHost,
+      linux,
       devices: new DeviceAccess(data.devices, (key) => holder.agent?.findDevice(key) ?? null, log),
       log,
       hooks: {
@@ -131,7 +145,18 @@ export class Agent {
         onEvent: (event) => holder.agent?.forward('container.event', event),
       },
     });
-    const agent = new Agent(config, data, log, cgroups, privileges, supervisor, membership, pool, offered);
+    const agent = new Agent(
+      config,
+      data,
+      log,
+      cgroups,
+      privileges,
+      supervisor,
+      membership,
+      pool,
+      linux,
+      offered,
+    );
     holder.agent = agent;
     return agent;
   }
@@ -206,14 +231,23 @@ export class Agent {
     };
     return {
       ...facts,
-      traits: [...facts.traits, ...this.pool.traits],
+      traits: [
+        ...facts.traits.filter((trait) => trait !== 'dvos:linux' || this.linux.isUsable),
+        ...this.pool.traits,
+      ],
       offered: this.offered,
       enforcement: {
         cpu: version('cpu') ?? 'fuel-only',
         memory: version('memory') ?? 'kernel-only',
         namespaces: this.privileges.namespaces,
         user: this.privileges.hasOwnUsers ? 'own-uid' : 'shared-uid',
-        notes: [...this.cgroups.notes, ...this.privileges.notes, ...this.pool.notes, ...notes],
+        notes: [
+          ...this.cgroups.notes,
+          ...this.privileges.notes,
+          ...this.linux.notes,
+          ...this.pool.notes,
+          ...notes,
+        ],
       },
       agentVersion: AGENT_VERSION,
     };

@@ -192,6 +192,22 @@ export class Cgroup {
     return { cpuMs, memoryKills };
   }
 
+  /** Anonymous and shared memory, tmpfs included: what the kernel cannot reclaim without swap. */
+  memoryBytes(): number {
+    const stat = this.#read('memory', 'memory.stat');
+    const number = (v1: string, v2: string) => keyedNumber(stat, v1) ?? keyedNumber(stat, v2) ?? 0;
+    return number('total_rss', 'anon') + number('total_shmem', 'shmem');
+  }
+
+  refusedForks(): number {
+    return keyedNumber(this.#read('pids', 'pids.events'), 'max') ?? 0;
+  }
+
+  #read(controller: Controller, file: string): string | null {
+    const place = this.places.find((candidate) => candidate.controller === controller);
+    return place ? read(join(place.base, ...this.path, file)) : null;
+  }
+
   /** How much the group waited for CPU, memory and disk; null where the kernel does not count it. */
   pressure(): Pressure | null {
     const place = this.places.find(({ version }) => version === 2);

@@ -128,6 +128,12 @@ async function fetchFromDebian(name: string, debian: string): Promise<void> {
   await rename(draft, join(root, name));
 }
 
+/** Without the agent's settings. */
+export const hostEnvironment = (): NodeJS.ProcessEnv => ({
+  PATH: [...searched(), ...SYSTEM_FOLDERS].join(':'),
+  LC_ALL: 'C',
+});
+
 export interface ExecuteOptions {
   input?: string;
   timeoutMs?: number;
@@ -143,7 +149,7 @@ export function execute(
   return new Promise((resolve, reject) => {
     const child = spawn(file, args, {
       cwd: '/',
-      env: { PATH: [...searched(), ...SYSTEM_FOLDERS].join(':'), LC_ALL: 'C' },
+      env: hostEnvironment(),
       timeout: options.timeoutMs ?? DEFAULT_TIMEOUT_MS,
       killSignal: 'SIGKILL',
       signal: options.signal,

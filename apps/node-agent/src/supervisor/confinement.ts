@@ -1,6 +1,7 @@
-import { type ContainerSpec, DrvsError } from '@drvs/contracts';
+import { type ContainerSpec, DrvsError, hostUidOf, TASK_UID } from '@drvs/contracts';
 import { usableCpus } from '../limits/affinity.js';
 import type { Cgroup } from '../limits/cgroup-tree.js';
+import type { LinuxSlice } from '../linux/slice.js';
 import type { SupervisorSettings } from './container-supervisor.js';
 import type { Place } from './drvm-store.js';
 import { describeIsolation, launchOf } from './launch.js';
@@ -9,19 +10,40 @@ import { describeIsolation, launchOf } from './launch.js';
 export class Confinement {
   constructor(
     private readonly drvmId: string,
-    private readonly settings: Pick<SupervisorSettings, 'tree' | 'privileges'>,
+    private readonly settings: Pick<SupervisorSettings, 'tree' | 'privileges' | 'linux'>,
+    private readonly spec: () => ContainerSpec | null,
   ) {}
 
   group(): Cgroup | null {
     return this.settings.tree.isEmpty ? null : this.settings.tree.group('drvms', this.drvmId);
   }
 
+  /** The tasks of a `linux` DRVM; null for other kinds. */
+  slice(): LinuxSlice | null {
+    return this.spec()?.linux ? this.settings.linux.slice(this.drvmId) : null;
+  }
+
+  /** The group of the container's own process. */
+  processGroup(): Cgroup | null {
+    return this.slice()?.supervisorGroup ?? this.group();
+  }
+
+  /** Kills what is left of the container, and removes its groups. */
+  async remove(): Promise<void> {
+    const { linux } = this.settings;
+    if (this.spec()?.linux || linux.list().includes(this.drvmId)) await linux.remove(this.drvmId);
+    await this.group()?.remove();
+  }
+
   limit(spec: ContainerSpec): void {
     const { cpuMilli, memoryMiB } = spec.limits;
     const cpuWeight = spec.tuning?.cpuWeight ?? Math.min(10_000, Math.ceil(cpuMilli / 10) || 1);
     try {
-      this.group()?.set({ cpuMilli, memoryMiB, cpuWeight, pids: launchOf(spec).maxPids });
+      this.slice()?.limit(spec);
+      this.group()?.set({ cpuMilli, memoryMiB, cpuWeight });
+      this.processGroup()?.set({ pids: launchOf(spec).maxPids });
     } catch (error) {
+      if (error instanceof DrvsError) throw error;
       const { code, message } = error as NodeJS.ErrnoException;
       throw new DrvsError(
         code === 'EBUSY' ? 'StateConflict' : 'Internal',
@@ -37,7 +59,17 @@ export class Confinement {
   }
 
   uid(place: Place): number | null {
-    return this.settings.privileges.hasOwnUsers ? place.uid : null;
+    return this.settings.privileges.hasOwnUsers ? (this.#taskUid() ?? place.uid) : null;
+  }
+
+  /** The host user that opens the DRVM's devices. */
+  deviceUid(place: Place): number | null {
+    return this.#taskUid() ?? this.uid(place);
+  }
+
+  #taskUid(): number | undefined {
+    const linux = this.spec()?.linux;
+    return linux && hostUidOf(linux, TASK_UID);
   }
 
   describe(spec: ContainerSpec, place: Place): string {

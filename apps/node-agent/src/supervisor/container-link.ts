@@ -31,6 +31,7 @@ export class ContainerLink {
     drvmId: string,
     uid: number | null,
     hooks: LinkHooks,
+    services: Record<string, RpcHandler> = {},
   ): Promise<ContainerLink> {
     const file = lstatSync(path);
     const expected = uid ?? process.getuid?.() ?? file.uid;
@@ -39,6 +40,7 @@ export class ContainerLink {
     const socket = await connectSocket(path);
     const peer = new RpcPeer(new SocketPipe(socket), `the container of DRVM ${drvmId}`);
     peer.handle('loader.instrument', hooks.instrument);
+    for (const [method, handler] of Object.entries(services)) peer.handle(method, handler);
     peer.onEvent('container.event', (params) => {
       const event = ContainerEvent.safeParse(params);
       // Its own DRVM only: no container may speak for another.

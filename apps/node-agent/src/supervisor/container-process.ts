@@ -2,6 +2,7 @@ import { type ChildProcess, spawn } from 'node:child_process';
 import { closeSync, openSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { type ContainerSpec, DrvsError } from '@drvs/contracts';
+import { linuxServices } from '../linux/services.js';
 import type { Confinement } from './confinement.js';
 import { ContainerLink, type ContainerStatus } from './container-link.js';
 import { logTail, rotateLog } from './container-log.js';
@@ -69,6 +70,7 @@ export class ContainerProcess {
       exit: null,
     };
     try {
+      this.confinement.slice()?.adopt(this.spec());
       await this.#connect(running, aborted);
       this.settings.log.info(
         { drvm: this.store.drvmId, pid: running.process.pid },
@@ -92,11 +94,12 @@ export class ContainerProcess {
     await this.killStrays();
     store.clearRuntime();
     store.handTo(uid);
-    const group = this.confinement.group();
+    await this.confinement.slice()?.reset(spec);
+    const group = this.confinement.processGroup();
     group?.create();
     this.confinement.limit(spec);
     // A small share of CPU would make the start take many times as long. No guest runs yet.
-    group?.clearCpu();
+    this.confinement.group()?.clearCpu();
     rotateLog(store.folder.log);
     const [file, ...args] = containerCommand({
       privileges: settings.privileges,
@@ -301,7 +304,7 @@ export class ContainerProcess {
   }
 
   #wasKilledForMemory(before: number): boolean {
-    return (this.confinement.group()?.usage().memoryKills ?? 0) > before;
+    return (this.confinement.processGroup()?.usage().memoryKills ?? 0) > before;
   }
 
   #memoryText(): string {
@@ -309,7 +312,15 @@ export class ContainerProcess {
   }
 
   openLink({ uid }: Running): Promise<ContainerLink> {
-    return ContainerLink.open(this.store.folder.socket, this.store.drvmId, uid, this.settings.hooks);
+    const slice = this.confinement.slice();
+    const services = slice ? linuxServices(slice) : {};
+    return ContainerLink.open(
+      this.store.folder.socket,
+      this.store.drvmId,
+      uid,
+      this.settings.hooks,
+      services,
+    );
   }
 }
 

@@ -11,6 +11,7 @@ import {
 } from '@drvs/contracts';
 import { LoadMeter } from '../inventory/load-meter.js';
 import type { CgroupTree } from '../limits/cgroup-tree.js';
+import type { LinuxHost } from '../linux/host.js';
 import type { Log } from '../log.js';
 import type { Privileges } from '../namespaces/privileges.js';
 import { certificateRequest, newKey } from './certificate-request.js';
@@ -60,6 +61,7 @@ export interface SupervisorSettings {
   /** The API's: programs do not reach it as a host of the Internet. */
   apiHost: string;
   devices: DeviceAccess;
+  linux: LinuxHost;
   log: Log;
   hooks: LinkHooks;
 }
@@ -95,7 +97,7 @@ export class ContainerSupervisor {
     private readonly settings: SupervisorSettings,
   ) {
     this.#spec = store.spec();
-    this.#confinement = new Confinement(store.drvmId, settings);
+    this.#confinement = new Confinement(store.drvmId, settings, () => this.#spec);
     this.#process = new ContainerProcess(
       store,
       settings,
@@ -210,7 +212,6 @@ export class ContainerSupervisor {
       await this.#end(0);
       const place = this.store.place();
       if (place) await this.settings.ports.release(place.port);
-      await this.#confinement.group()?.remove();
       await this.store.remove();
       this.#become('stopped', 'removed');
     });
@@ -225,6 +226,7 @@ export class ContainerSupervisor {
   report(): ContainerState {
     const running = this.#running;
     const stat = running ? readStat(running.process.pid) : null;
+    const taskBytes = running ? this.#confinement.slice()?.limits.usedBytes : undefined;
     return {
       drvmId: this.drvmId,
       generation: this.#spec?.generation ?? 0,
@@ -233,8 +235,8 @@ export class ContainerSupervisor {
       osPid: running?.process.pid ?? null,
       // The group's figure goes on over restarts of the process.
       cpuMs: this.#confinement.group()?.usage().cpuMs ?? stat?.cpuMs ?? 0,
-      residentBytes: stat?.residentBytes ?? 0,
-      guestMemoryBytes: running?.status?.guestMemoryBytes ?? 0,
+      residentBytes: (stat?.residentBytes ?? 0) + (taskBytes ?? 0),
+      guestMemoryBytes: taskBytes ?? running?.status?.guestMemoryBytes ?? 0,
       processes: running?.status?.processes ?? 0,
       restarts: this.#restarts,
       ...this.#counted,
@@ -353,8 +355,7 @@ export class ContainerSupervisor {
       let end: string;
       try {
         this.#adoption = isFirst ? this.#process.adopt(aborted) : null;
-        this.#running =
-          (await this.#adoption) ?? (await this.settings.gate.run(() => this.#launch(aborted), aborted));
+        this.#running = (await this.#adoption) ?? (await this.#launch(aborted));
         isFirst = false;
         end = await this.#monitor(this.#running, aborted);
       } catch (error) {
@@ -365,6 +366,7 @@ export class ContainerSupervisor {
       this.#running?.link?.peer.close('the container has exited');
       this.#running = null;
       await this.#process.killStrays();
+      await this.#closeSlice();
       this.store.clearRuntime();
       this.#restarts++;
       isFirst = false;
@@ -380,9 +382,26 @@ export class ContainerSupervisor {
     }
   }
 
-  #launch(aborted: AbortSignal): Promise<Running> {
-    this.#become('starting', 'the container is starting');
-    return this.#process.launch(aborted);
+  async #launch(aborted: AbortSignal): Promise<Running> {
+    if (this.#spec?.linux) {
+      this.#become('starting', 'fetching its programs and its image');
+      await this.#closeSlice();
+      // Outside the gate and the start timeout, as a download can take minutes.
+      await unlessAborted(this.settings.linux.prepare(this.#spec), aborted);
+    }
+    return this.settings.gate.run(() => {
+      this.#become('starting', 'the container is starting');
+      return this.#process.launch(aborted);
+    }, aborted);
+  }
+
+  /** Tasks do not outlive their supervisor. The next launch tries again, and fails while one is left. */
+  async #closeSlice(): Promise<void> {
+    try {
+      await this.#confinement.slice()?.close();
+    } catch (error) {
+      this.settings.log.warn({ drvm: this.drvmId, err: error }, 'tasks not removed yet');
+    }
   }
 
   /** Ends early when a start is asked for. */
@@ -396,7 +415,7 @@ export class ContainerSupervisor {
   /** Looks after a container that is up. @returns why it ended. */
   async #monitor(running: Running, aborted: AbortSignal): Promise<string> {
     const place = this.store.place() as Place;
-    const memoryKills = this.#confinement.group()?.usage().memoryKills ?? 0;
+    const memoryKills = this.#confinement.processGroup()?.usage().memoryKills ?? 0;
     let answeredAt = performance.now();
     let busyAt = answeredAt;
     let wake: () => void = () => {};
@@ -444,7 +463,8 @@ export class ContainerSupervisor {
     return 'no longer supervised';
   }
 
-  #note(status: ContainerStatus): void {
+  #note(reported: ContainerStatus): void {
+    const status = this.#withTasks(reported);
     if (status.incarnation !== this.#counted?.incarnation) this.#meter = new LoadMeter();
     this.#load = this.#meter.measure(
       status,
@@ -455,6 +475,24 @@ export class ContainerSupervisor {
     this.#count(status);
     const isUp = status.state === 'running';
     this.#become(isUp ? 'running' : 'degraded', isUp ? '' : status.detail || status.state);
+  }
+
+  /** A supervisor counts neither its tasks' CPU time nor their traffic. */
+  #withTasks(status: ContainerStatus): ContainerStatus {
+    const slice = this.#confinement.slice();
+    if (slice === null) return status;
+    const { sentBytes, receivedBytes, trouble } = slice.network.status();
+    const { network } = status;
+    return {
+      ...status,
+      ...(trouble !== null && status.state === 'running' && { state: 'degraded', detail: trouble }),
+      cpuMs: this.#confinement.group()?.usage().cpuMs ?? status.cpuMs,
+      network: {
+        ...network,
+        sentBytes: network.sentBytes + sentBytes,
+        receivedBytes: network.receivedBytes + receivedBytes,
+      },
+    };
   }
 
   /** A spec that allows empty storage (of a new DRVM, or of a fresh start) must not outlive the start that it was for. */
@@ -493,14 +531,25 @@ export class ContainerSupervisor {
       if (runtime)
         running = { ...runtime, startedAtMs: 0, link: null, status: null, applied: null, exit: null };
     }
-    if (running) await this.#process.terminate(running, graceMs, (status) => this.#count(status));
+    if (running)
+      await this.#process.terminate(running, graceMs, (status) => this.#count(this.#withTasks(status)));
     if (this.store.exists) {
       await this.#process.killStrays();
       this.store.clearRuntime();
       this.settings.devices.withdraw(this.drvmId, []);
     }
-    await this.#confinement.group()?.remove();
+    await this.#confinement.remove();
   }
+}
+
+/** The work itself goes on. */
+function unlessAborted<T>(work: Promise<T>, aborted: AbortSignal): Promise<T> {
+  return new Promise((resolve, reject) => {
+    const onAbort = () => reject(aborted.reason);
+    if (aborted.aborted) onAbort();
+    aborted.addEventListener('abort', onAbort, { once: true });
+    work.then(resolve, reject).finally(() => aborted.removeEventListener('abort', onAbort));
+  });
 }
 
 type Counted = Required<Pick<ContainerState, 'incarnation' | 'countedAtMs' | 'io' | 'network' | 'refused'>>;

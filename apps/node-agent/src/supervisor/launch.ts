@@ -76,5 +76,6 @@ export function describeIsolation(
   );
   parts.push(uid === null ? "agent's user" : `own user ${uid}`);
   if (privileges.canGiveUpPrivileges) parts.push('no new privileges');
+  if (spec.linux) parts.push('tasks in runc containers with user namespaces and seccomp');
   return parts.join(', ');
 }

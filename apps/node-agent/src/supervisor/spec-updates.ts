@@ -72,14 +72,16 @@ export class SpecUpdates {
   /** With the devices that it can open; what it has no longer, it has closed when this returns. */
   async #give(link: ContainerLink, spec: ContainerSpec, place: Place): Promise<void> {
     const access = this.devices;
-    const devices = access.grant(this.store.drvmId, spec.devices ?? [], this.confinement.uid(place));
+    const devices = access.grant(this.store.drvmId, spec.devices ?? [], this.confinement.deviceUid(place));
+    await this.confinement.slice()?.update(spec, devices);
     await link.peer.call('container.update', { ...spec, devices });
     access.withdraw(this.store.drvmId, devices);
   }
 
   /** Control groups of version 2 would kill the container for what version 1 refuses; so this is asked first. */
   async #checkResident(link: ContainerLink, { limits }: ContainerSpec): Promise<void> {
-    const { residentBytes } = await link.status();
+    const residentBytes =
+      (await link.status()).residentBytes + (this.confinement.slice()?.limits.usedBytes ?? 0);
     if (residentBytes <= limits.memoryMiB * MIB) return;
     throw new DrvsError(
       'StateConflict',

@@ -93,14 +93,15 @@ export class Supervisor {
 
   /** Groups of DRVMs that are not here, and of runs of the loader that outlived their agent. */
   async #removeOrphanGroups(): Promise<void> {
-    const { tree, log } = this.settings;
+    const { tree, linux, log } = this.settings;
     if (tree.isEmpty) return;
+    for (const name of linux.list()) if (!existsSync(join(this.root, name))) await linux.remove(name);
     for (const slot of tree.children('loader')) await tree.group('loader', slot).remove();
     for (const name of tree.children('drvms')) {
       // A DRVM whose files cannot be read is not here in memory, but it is on disk, and may run.
       if (existsSync(join(this.root, name))) continue;
       log.warn({ drvm: name }, 'removing the control group of a DRVM that is not here');
-      await tree.group('drvms', name).remove();
+      await linux.hierarchies.remove('drvms', name);
     }
   }
 
@@ -180,9 +181,10 @@ export class Supervisor {
 
   /** A DRVM whose files could not be read can still be removed, with what runs of it. */
   async #removeUnread(drvmId: string): Promise<void> {
-    const { tree } = this.settings;
+    const { tree, linux } = this.settings;
     const root = join(this.root, drvmId);
-    if (!tree.isEmpty) await tree.group('drvms', drvmId).remove();
+    if (linux.list().includes(drvmId)) await linux.remove(drvmId);
+    if (!tree.isEmpty) await linux.hierarchies.remove('drvms', drvmId);
     for (const found of findContainers(root)) signal(found, 'SIGKILL');
     this.settings.devices.withdraw(drvmId, []);
     await new DrvmStore(root, drvmId).remove();

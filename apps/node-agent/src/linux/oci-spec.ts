@@ -1,0 +1,119 @@
+/** The config.json of a container (OCI runtime specification 1.2). CRIU can restore all of its mounts and namespaces. */
+import { LINUX_UIDS_PER_DRVM, TASK_UID } from '@drvs/contracts';
+import { SECCOMP_PROFILE } from './seccomp.js';
+
+export interface Bind {
+  source: string;
+  destination: string;
+  isWritable?: boolean;
+  /** Device nodes work in it, and in no other mount. */
+  hasDevices?: boolean;
+}
+
+export interface OciHook {
+  path: string;
+  args: readonly string[];
+  env?: readonly string[];
+}
+
+export interface OciOptions {
+  root: string;
+  hostname: string;
+  args: readonly string[];
+  env: readonly string[];
+  cwd: string;
+  /** The host uid and gid of the container's root. */
+  firstUid: number;
+  /** From the root of each hierarchy. runc leaves the limits of an existing group as they are. */
+  cgroupsPath: string;
+  /** `/tmp` may take half of it, and `/dev/shm` a quarter. */
+  memoryBytes: number;
+  binds: readonly Bind[];
+  /** Connects the network namespace, at a start and at a restore. */
+  networkHook?: OciHook;
+  maxOpenFiles?: number;
+  /** A step of an image build: it runs as root of the user namespace, on a writable root. */
+  build?: boolean;
+}
+
+/** No cgroup namespace: a restore would lose it. */
+const NAMESPACES = ['user', 'pid', 'mount', 'ipc', 'uts', 'network', 'time'];
+/** What package managers need. They hold inside the user namespace only. */
+const BUILD_CAPABILITIES = [
+  'CHOWN',
+  'DAC_OVERRIDE',
+  'FOWNER',
+  'FSETID',
+  'KILL',
+  'SETGID',
+  'SETUID',
+  'SYS_CHROOT',
+];
+const MASKED = ['acpi', 'cmdline', 'kcore', 'key-users', 'keys', 'scsi', 'timer_list'];
+const READ_ONLY = ['bus', 'fs', 'irq', 'sys', 'sysrq-trigger'];
+const TTY_GID = 5;
+
+export function ociSpec(options: OciOptions) {
+  const mapping = [{ containerID: 0, hostID: options.firstUid, size: LINUX_UIDS_PER_DRVM }];
+  const devices = options.binds.some(({ hasDevices }) => hasDevices)
+    ? ['b', 'c'].map((type) => ({ allow: true, type, access: 'rw' }))
+    : [];
+  return {
+    ociVersion: '1.2.0',
+    hostname: options.hostname,
+    root: { path: options.root, readonly: !options.build },
+    process: processOf(options),
+    mounts: [...kernelMounts(options.memoryBytes), ...options.binds.map(bindMount)],
+    hooks: { createRuntime: options.networkHook ? [options.networkHook] : [] },
+    linux: {
+      namespaces: NAMESPACES.map((type) => ({ type })),
+      uidMappings: mapping,
+      gidMappings: mapping,
+      cgroupsPath: options.cgroupsPath,
+      resources: { devices: [{ allow: false, access: 'rwm' }, ...devices] },
+      rootfsPropagation: 'private',
+      maskedPaths: MASKED.map((name) => `/proc/${name}`),
+      readonlyPaths: READ_ONLY.map((name) => `/proc/${name}`),
+      seccomp: SECCOMP_PROFILE,
+    },
+  };
+}
+
+function processOf({ args, env, cwd, build, maxOpenFiles }: OciOptions) {
+  const id = build ? 0 : TASK_UID;
+  const capabilities = build ? BUILD_CAPABILITIES.map((name) => `CAP_${name}`) : [];
+  const limit = (type: string, value: number) => ({ type, soft: value, hard: value });
+  return {
+    args,
+    env,
+    cwd,
+    user: { uid: id, gid: id, umask: 0o022 },
+    capabilities: { bounding: capabilities, effective: capabilities, permitted: capabilities },
+    noNewPrivileges: true,
+    rlimits: [limit('RLIMIT_CORE', 0), ...(maxOpenFiles ? [limit('RLIMIT_NOFILE', maxOpenFiles)] : [])],
+  };
+}
+
+function kernelMounts(memoryBytes: number) {
+  const mount = (type: string, destination: string, ...options: string[]) => ({
+    type,
+    source: type,
+    destination,
+    options: ['nosuid', ...options],
+  });
+  const size = (share: number) => `size=${Math.ceil((memoryBytes * share) / 1_024)}k`;
+  return [
+    mount('proc', '/proc', 'nodev', 'noexec'),
+    mount('tmpfs', '/dev', 'mode=755', 'size=1m'),
+    mount('devpts', '/dev/pts', 'noexec', 'newinstance', 'ptmxmode=0666', 'mode=0620', `gid=${TTY_GID}`),
+    mount('tmpfs', '/dev/shm', 'nodev', 'mode=1777', size(1 / 4)),
+    mount('tmpfs', '/tmp', 'nodev', 'mode=1777', size(1 / 2)),
+  ];
+}
+
+const bindMount = ({ source, destination, isWritable, hasDevices }: Bind) => ({
+  type: 'bind',
+  source,
+  destination,
+  options: ['bind', 'nosuid', ...(isWritable ? [] : ['ro']), ...(hasDevices ? [] : ['nodev'])],
+});

@@ -1,0 +1,60 @@
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { readFileSync, rmSync } from 'node:fs';
+import { DrvsError } from '@drvs/contracts';
+import { hostEnvironment, program } from './programs.js';
+
+const DEFAULT_TIMEOUT_MS = 120_000;
+
+export interface RuncOptions {
+  timeoutMs?: number;
+  signal?: AbortSignal;
+  /** Searched first, for instance for `criu`. */
+  pathPrefix?: string;
+}
+
+/**
+ * Runs runc with /dev/null as its standard streams, which a detached container inherits. It dies with the agent, so that
+ * it never works behind the back of the next one.
+ *
+ * @param files its state folder, and a file for its log
+ * @throws DrvsError with runc's own message
+ */
+export async function runc(
+  files: { root: string; log: string },
+  args: readonly string[],
+  { timeoutMs = DEFAULT_TIMEOUT_MS, signal, pathPrefix }: RuncOptions = {},
+): Promise<void> {
+  const command = [await program('runc'), '--root', files.root, '--log', files.log, '--log-format', 'json'];
+  signal?.throwIfAborted();
+  rmSync(files.log, { force: true });
+  const env = hostEnvironment();
+  if (pathPrefix) env.PATH = `${pathPrefix}:${env.PATH}`;
+  const child = spawn('setpriv', ['--pdeathsig', 'KILL', '--', ...command, ...args], {
+    cwd: '/',
+    env,
+    stdio: 'ignore',
+    detached: true,
+    timeout: timeoutMs,
+    killSignal: 'SIGKILL',
+    signal,
+  });
+  const [code, signalName] = await once(child, 'exit');
+  if (code === 0) return;
+  const reason = child.killed
+    ? `it did not finish in ${timeoutMs / 1_000} s`
+    : (lastError(files.log) ?? signalName ?? `exit ${code}`);
+  throw new DrvsError('Internal', `runc ${args[0]} failed: ${reason}`, {
+    hint: "Check the node's storage pool and its agent's log.",
+  });
+}
+
+function lastError(log: string): string | undefined {
+  try {
+    const entries = readFileSync(log, 'utf8').trim().split('\n');
+    return entries.map((line) => JSON.parse(line)).findLast(({ level }) => level === 'error')?.msg;
+  } catch {
+    // It ended before or while it wrote the log.
+    return undefined;
+  }
+}

@@ -1,0 +1,35 @@
+/** The requests that a supervisor may send to its agent. It is not trusted: each names only tasks of its own slice. */
+import {
+  DrvsError,
+  type LinuxService,
+  LinuxServices,
+  type RpcContext,
+  type RpcHandler,
+} from '@drvs/contracts';
+import type { z } from 'zod';
+import type { LinuxSlice } from './slice.js';
+
+type Params<S extends LinuxService> = z.output<(typeof LinuxServices)[S]['params']>;
+type Handlers = {
+  [S in LinuxService]: (slice: LinuxSlice, params: Params<S>, context: RpcContext) => unknown;
+};
+
+const HANDLERS: Handlers = {
+  'slice.open': (slice, { incarnation }) => slice.open(incarnation),
+  'slice.route': (slice, { tasks }) => slice.network.route(tasks),
+  'task.start': (slice, identity) => slice.inTurn(identity.pid, () => slice.startTask(identity)),
+  'task.remove': (slice, { pid }) => slice.inTurn(pid, () => slice.removeTask(pid)),
+  'task.usage': (slice) => slice.usage(),
+};
+
+export function linuxServices(slice: LinuxSlice): Record<string, RpcHandler> {
+  const serve =
+    <S extends LinuxService>(name: S): RpcHandler =>
+    async (params, context) => {
+      const parsed = LinuxServices[name].params.safeParse(params);
+      if (!parsed.success) throw new DrvsError('InvalidInput', `${name}: ${parsed.error.issues[0]?.message}`);
+      const result = await HANDLERS[name](slice, parsed.data as Params<S>, context);
+      return result === undefined ? {} : result;
+    };
+  return Object.fromEntries((Object.keys(HANDLERS) as LinuxService[]).map((name) => [name, serve(name)]));
+}

@@ -1,0 +1,99 @@
+/**
+ * Attached devices, as /dev/host/NODE/NAME. Every task mounts the slice's one folder there, so device nodes come and go
+ * while it runs. A folder, an image file or a FIFO needs a mount of its own, which only tasks that start later get.
+ */
+import {
+  chownSync,
+  existsSync,
+  readdirSync,
+  readFileSync,
+  readlinkSync,
+  rmdirSync,
+  statSync,
+  unlinkSync,
+  writeFileSync,
+} from 'node:fs';
+import { join } from 'node:path';
+import type { GivenDevice } from '@drvs/contracts';
+import type { Bind } from './oci-spec.js';
+import { execute } from './programs.js';
+import { makeFolder } from './slice-folder.js';
+
+export const DEVICES_FOLDER = '/dev/host';
+
+export class SliceDevices {
+  #binds: Bind[] = [];
+
+  /** @param folder root's alone, on a file system that allows device nodes */
+  constructor(private readonly folder: string) {}
+
+  get binds(): readonly Bind[] {
+    return this.#binds;
+  }
+
+  /** @returns the tasks' paths of the devices that were detached */
+  async update(nodeName: string, devices: readonly GivenDevice[], uid: number): Promise<string[]> {
+    const folder = join(this.folder, nodeName);
+    if (devices.length > 0) makeFolder(folder, 0o755);
+    const inTask = (name: string) => join(DEVICES_FOLDER, nodeName, name);
+    const names = existsSync(folder) ? readdirSync(folder) : [];
+    const detached = names.filter(
+      (name) => !devices.some((device) => isOf(join(folder, name), device) && device.name === name),
+    );
+    this.#binds = [];
+    // The kernel unmounts whatever a task has on a removed mount point.
+    for (const path of detached.map((name) => join(folder, name))) {
+      (statSync(path).isDirectory() ? rmdirSync : unlinkSync)(path);
+    }
+    for (const device of devices) {
+      const path = join(folder, device.name);
+      if (!existsSync(path)) await create(path, device, uid);
+      if (statSync(path).rdev !== 0) continue;
+      this.#binds.push({
+        source: device.path,
+        destination: inTask(device.name),
+        isWritable: !device.isFolder,
+      });
+    }
+    return detached.map(inTask);
+  }
+}
+
+function isOf(path: string, device: GivenDevice): boolean {
+  const [ours, host] = [statSync(path), statSync(device.path, { throwIfNoEntry: false })];
+  return ours.rdev === host?.rdev && ours.isDirectory() === host.isDirectory();
+}
+
+async function create(path: string, device: GivenDevice, uid: number): Promise<void> {
+  const stat = statSync(device.path);
+  if (stat.isDirectory()) return makeFolder(path, 0o755);
+  if (stat.rdev === 0) return writeFileSync(path, '', { mode: 0 });
+  // The encoding of makedev(3).
+  const major = Math.floor(stat.rdev / 0x100) & 0xfff;
+  const minor = (stat.rdev & 0xff) | (Math.floor(stat.rdev / 0x10_0000) << 8);
+  await execute('mknod', [
+    '--mode=600',
+    path,
+    stat.isBlockDevice() ? 'b' : 'c',
+    String(major),
+    String(minor),
+  ]);
+  chownSync(path, uid, uid);
+}
+
+/** Whether a process has a removed device node open or mapped. */
+export function holdsRemoved(pid: number, paths: readonly string[]): boolean {
+  const isRemoved = (text: string) => paths.some((path) => text.includes(`${path} (deleted)`));
+  const read = <T>(work: () => T, whenGone: T): T => {
+    try {
+      return work();
+    } catch {
+      return whenGone;
+    }
+  };
+  const descriptors = read(() => readdirSync(`/proc/${pid}/fd`), []);
+  return (
+    descriptors.some((fd) => isRemoved(read(() => readlinkSync(`/proc/${pid}/fd/${fd}`), ''))) ||
+    isRemoved(read(() => readFileSync(`/proc/${pid}/maps`, 'utf8'), ''))
+  );
+}

@@ -1,0 +1,98 @@
+import { DrvsError } from '@drvs/contracts';
+import type { Cgroup } from '../limits/cgroup-tree.js';
+
+const MIB = 1_048_576;
+/** Kept from newer tasks, so that an older one can still grow a little. */
+const HEADROOM_MIB = 4;
+/** runc, an init and a small program. */
+const MIN_TASK_MEMORY_MIB = 12;
+const MIN_PROCESSES = 128;
+const MAX_PROCESSES = 16_384;
+
+/**
+ * The memory and process limits of a slice's tasks.
+ *
+ * When their common group runs out of memory, the kernel kills its largest process, which may be an innocent long job. So
+ * each task is also limited to what the older ones leave, and a newcomer that wants too much is killed inside its own group.
+ */
+export class TaskLimits {
+  #memoryMiB = 0;
+
+  /** @param all the parent of the tasks' groups */
+  constructor(private readonly all: Cgroup) {}
+
+  get memoryMiB(): number {
+    return this.#memoryMiB;
+  }
+
+  get usedBytes(): number {
+    return this.all.memoryBytes();
+  }
+
+  /** The limit that a former agent has set. */
+  assume(memoryMiB: number): void {
+    this.#memoryMiB = memoryMiB;
+  }
+
+  /** @throws DrvsError StateConflict when the tasks use more; cgroup v2 would kill them instead of refusing */
+  set(memoryMiB: number, oldestFirst: readonly Cgroup[]): void {
+    this.all.create();
+    const usedMiB = Math.ceil(this.usedBytes / MIB);
+    if (memoryMiB < this.#memoryMiB && usedMiB > 0 && usedMiB + HEADROOM_MIB > memoryMiB) {
+      throw new DrvsError(
+        'StateConflict',
+        `the tasks on this node use ${usedMiB} MiB, and the new size leaves them ${memoryMiB} MiB`,
+        {
+          hint: 'Stop some tasks or move them to another node, then shrink it.',
+          details: { class: 'memoryMiB', used: usedMiB, wanted: memoryMiB },
+        },
+      );
+    }
+    // One task at its limit of processes leaves as many for the others.
+    this.all.set({ memoryMiB, pids: 2 * maxProcesses(memoryMiB) });
+    this.#memoryMiB = memoryMiB;
+    this.share(oldestFirst);
+  }
+
+  /** Creates the group of a new task. @throws DrvsError InsufficientResources */
+  admit(group: Cgroup): void {
+    const leftMiB = this.#leftMiB(this.usedBytes);
+    if (leftMiB < MIN_TASK_MEMORY_MIB) {
+      throw new DrvsError(
+        'InsufficientResources',
+        `the tasks on this node use all of their ${this.#memoryMiB} MiB`,
+        {
+          hint: 'Stop a task, or give the DRVM more memory with `drvs drvm resize`.',
+        },
+      );
+    }
+    group.create();
+    group.set({ memoryMiB: leftMiB, pids: maxProcesses(this.#memoryMiB) });
+  }
+
+  share(oldestFirst: readonly Cgroup[]): void {
+    let olderBytes = 0;
+    for (const group of oldestFirst) {
+      const usedBytes = group.memoryBytes();
+      const leastMiB = Math.max(MIN_TASK_MEMORY_MIB, Math.ceil(usedBytes / MIB) + 1);
+      try {
+        group.set({
+          memoryMiB: Math.max(leastMiB, this.#leftMiB(olderBytes)),
+          pids: maxProcesses(this.#memoryMiB),
+        });
+      } catch (error) {
+        // It has grown since it was measured, or it is being created or removed.
+        if (!['EBUSY', 'ENOENT', 'ENODEV'].includes((error as NodeJS.ErrnoException).code ?? '')) throw error;
+      }
+      olderBytes += usedBytes;
+    }
+  }
+
+  #leftMiB(olderBytes: number): number {
+    return olderBytes === 0 ? this.#memoryMiB : Math.floor(this.#memoryMiB - olderBytes / MIB) - HEADROOM_MIB;
+  }
+}
+
+/** One process or thread per MiB, so that a fork bomb reaches this limit before that of memory. */
+const maxProcesses = (memoryMiB: number): number =>
+  Math.min(MAX_PROCESSES, Math.max(MIN_PROCESSES, memoryMiB));
