@@ -9,6 +9,7 @@
 #include <netinet/tcp.h>
 #include <sys/ioctl.h>
 #include <sys/random.h>
+#include <sys/resource.h>
 #include <sys/signalfd.h>
 #include <sys/stat.h>
 
@@ -31,6 +32,7 @@ static char token[TOKEN_BYTES + 1];
 static int listener, signal_fd, strangers[MAX_STRANGERS], connections[CALLER_CONNECTIONS];
 static Pump pumps[CALLER_CONNECTIONS];
 static Request request;
+static int last_signal;
 
 static void send_control(uint8_t byte) { buffer_append(&pumps[CALLER_CONTROL].bytes, &byte, 1); }
 
@@ -122,6 +124,17 @@ static void flush_control(void) {
   if (connections[CALLER_CONTROL] >= 0) write_pump(&pumps[CALLER_CONTROL]);
 }
 
+/* A shell leaves a loop at Ctrl-C only if the command died of the signal. */
+static _Noreturn void die_of(int number) {
+  sigset_t set;
+  sigemptyset(&set);
+  sigaddset(&set, number);
+  setrlimit(RLIMIT_CORE, &(struct rlimit){0, 0});
+  raise(number);
+  sigprocmask(SIG_UNBLOCK, &set, NULL);
+  _exit(128 + number);
+}
+
 static void forward_signal(void *unused) {
   (void)unused;
   struct signalfd_siginfo signal;
@@ -129,7 +142,8 @@ static void forward_signal(void *unused) {
   int number = signal.ssi_signo;
   /* Before the task has connected, and after it has ended, there is nobody else to take the signal. */
   bool is_alone = connections[CALLER_CONTROL] < 0 || request.text;
-  if (is_alone && number != SIGCONT && number != SIGTSTP) _exit(128 + number);
+  if (is_alone && number != SIGCONT && number != SIGTSTP) die_of(number);
+  if (number != SIGCONT && number != SIGTSTP) last_signal = number;
   send_control(number == SIGTSTP ? SIGSTOP : number);
   if (number != SIGTSTP) return;
   flush_control();
@@ -218,6 +232,7 @@ static _Noreturn void run(const char *node, char **arguments, bool is_remote_she
     if (!request.text) request_watch(&request);
     loop_wait();
   }
+  if (last_signal != 0 && request.status == 128 + last_signal) die_of(last_signal);
   request_finish(&request);
 }
 

@@ -9,6 +9,7 @@ const MAX_CONNECTIONS = 64;
 /** Each running `on` holds one. The init makes further guest commands wait. */
 const MAX_REQUESTS = 512;
 const MAX_REQUEST_BYTES = 16 * 1024;
+const MAX_UNREAD_RESPONSE_BYTES = 4 * 1024 * 1024;
 /** Past this rate, a request is closed unanswered, and the guest command repeats it later. */
 const MAX_REQUESTS_PER_SECOND = 500;
 
@@ -129,13 +130,17 @@ export class Connections {
       if (length > MAX_REQUEST_BYTES || request.length > 4 + length) channel.destroy();
       else if (request.length === 4 + length && bytes.length > 0) {
         this.handler(request.toString('utf8', 4).split('\0').slice(0, -1), gone.signal).then(
-          (response) => {
-            const text = Buffer.from(`${response}\0`);
-            channel.end(Buffer.concat([words(text.length), text]));
-          },
+          (response) => this.#respond(channel, Buffer.from(`${response}\0`)),
           () => channel.destroy(),
         );
       }
     });
+  }
+
+  #respond(channel: Channel, text: Buffer): void {
+    let unread = 0;
+    for (const other of this.#channels.values()) if (other.writableEnded) unread += other.writableLength;
+    if (unread > MAX_UNREAD_RESPONSE_BYTES) channel.destroy();
+    else channel.end(Buffer.concat([words(text.length), text]));
   }
 }
