@@ -2,10 +2,11 @@
 import { taskAddress } from '@drvs/contracts';
 
 export const TUNNEL = 'tunnel';
+export const BRIDGE = 'wire';
 export const UPLINK = 'uplink';
 
-/** Fixed, because a connection keeps its segment size when it moves. With VXLAN's header it fits into 1400 bytes. */
-export const TASK_MTU = 1350;
+/** Fixed, because a connection keeps its segment size when it moves. With VXLAN's header it fits any link of 1280 bytes. */
+export const TASK_MTU = 1210;
 /** Every task's default route, on every node. */
 export const ROUTER_ADDRESS = '198.18.0.1';
 /** The next hop that stands for all peers. */

@@ -1,7 +1,7 @@
 /** The nftables rules of a slice's own namespace: what it forwards between tasks, the tunnel and the uplink. */
 import { INTERNET, TASK_NETWORK } from '@drvs/contracts';
 import { NOT_INTERNET } from '@drvs/dvos';
-import { DNS_ADDRESS, MOVED_MARK, TUNNEL, UPLINK, UPLINK_ADDRESS } from './addresses.js';
+import { BRIDGE, DNS_ADDRESS, MOVED_MARK, TUNNEL, UPLINK, UPLINK_ADDRESS } from './addresses.js';
 
 /** Outbound connections of a slice at a time. */
 const MAX_CONNECTIONS = 1_024;
@@ -43,7 +43,8 @@ flush ruleset
 table ip slice {
   chain raw {
     type filter hook prerouting priority raw
-    iifname ${TUNNEL} meta pkttype set host
+    iifname ${BRIDGE} drop
+    iifname ${TUNNEL} meta pkttype set host meta mark set 0
     ip saddr ${TASK_NETWORK} ip daddr ${TASK_NETWORK} notrack
   }
   chain moved {

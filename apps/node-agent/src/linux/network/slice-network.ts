@@ -40,7 +40,7 @@ const ROUTER_SYSCTLS = {
   'ipv4/conf/all/send_redirects': 0,
   'ipv4/conf/default/send_redirects': 0,
   'ipv4/icmp_ratemask': 0,
-  'ipv6/conf/default/disable_ipv6': 1,
+  'bridge/bridge-nf-call-iptables': 0,
   'netfilter/nf_conntrack_tcp_loose': 0,
   'netfilter/nf_conntrack_tcp_be_liberal': 1,
 };
@@ -166,7 +166,7 @@ export class SliceNetwork {
       await this.#applyGrants(spec);
       const { namespace } = this.#opened();
       const exits = [TUNNEL, UPLINK].filter((device) => namespace.devices().has(device));
-      await this.#ifChanged('rate', [spec.limits.networkMbps, exits, this.#applied.get('peers')], () =>
+      await this.#ifChanged('rate', [spec.limits.networkMbps, exits], () =>
         setRateLimit(namespace, spec.limits.networkMbps),
       );
       this.#trouble = null;

@@ -11,12 +11,13 @@ export interface OciHook {
 }
 
 const TASK_SYSCTLS = {
-  'ipv6/conf/eth0/disable_ipv6': 1,
   'ipv4/ip_unprivileged_port_start': 0,
   // Packets to a paused task are dropped. Retransmit soon after the pause, and tolerate one of 8 minutes.
   'ipv4/tcp_thin_linear_timeouts': 1,
   'ipv4/tcp_rto_max_ms': 2_000,
   'ipv4/tcp_retries2': 255,
+  'ipv4/tcp_orphan_retries': 60,
+  'ipv4/tcp_syn_retries': 60,
 };
 
 /** Reads the container's state from standard input. The former holder of the slot may have left its device. */

@@ -4,7 +4,7 @@ import { lookup } from 'node:dns/promises';
 import { isIPv6 } from 'node:net';
 import { type ContainerPeer, TASK_NETWORK } from '@drvs/contracts';
 import { execute, program } from '../programs.js';
-import { FLOOD_ADDRESS, MOVED_MARK, sliceAddress, sliceMac, TASK_MTU, TUNNEL } from './addresses.js';
+import { BRIDGE, FLOOD_ADDRESS, MOVED_MARK, sliceAddress, sliceMac, TASK_MTU, TUNNEL } from './addresses.js';
 import type { Daemon } from './daemon.js';
 import type { Namespace } from './namespace.js';
 
@@ -16,6 +16,7 @@ export interface Endpoint {
 
 /** Only root can send from these, so another user of a peer's host cannot pass for the peer. */
 const SOURCE_PORTS = { first: 512, last: 1023 };
+const VXLAN = 'vxlan';
 const ALL_PEERS = '00:00:00:00:00:00';
 
 /** Keeps `nft` waiting for input for ever: its table lives as long as the process. */
@@ -43,13 +44,14 @@ export class Tunnel {
     if (!isCurrent) await this.#deleteDevice(namespace);
     await this.#guard(self.port, peers);
     if (!isCurrent) await this.#createDevice(namespace, vni, self);
+    if (!namespace.devices().has(TUNNEL)) await this.#createBridge(namespace, self);
     await namespace.setSysctls({ [`ipv4/conf/${TUNNEL}/rp_filter`]: 0 });
     await this.#setPeers(namespace, peers);
     const neighbour = (address: string, mac: string) =>
       `neighbour replace ${address} lladdr ${mac} dev ${TUNNEL} nud permanent`;
     const flood = `via ${FLOOD_ADDRESS} dev ${TUNNEL} onlink`;
     await namespace.batch('ip', [
-      `link set ${TUNNEL} up`,
+      `link set ${VXLAN} master ${BRIDGE} up`,
       neighbour(FLOOD_ADDRESS, 'ff:ff:ff:ff:ff:ff'),
       ...peers.map(({ index }) => neighbour(sliceAddress(index), sliceMac(index))),
       `route replace ${TASK_NETWORK} ${flood}`,
@@ -65,25 +67,38 @@ export class Tunnel {
 
   async #device(namespace: Namespace) {
     type Row = { linkinfo: { info_data: { port: number; local?: string; local6?: string } } };
-    return namespace.devices().has(TUNNEL) ? namespace.query<Row>('ip', `-details link show ${TUNNEL}`) : [];
+    return namespace.devices().has(VXLAN) ? namespace.query<Row>('ip', `-details link show ${VXLAN}`) : [];
   }
 
   async #deleteDevice(namespace: Namespace): Promise<void> {
-    if (namespace.devices().has(TUNNEL)) await namespace.batch('ip', [`link delete ${TUNNEL}`]);
+    if (namespace.devices().has(VXLAN)) await namespace.batch('ip', [`link delete ${VXLAN}`]);
   }
 
   async #createDevice(namespace: Namespace, vni: number, self: Endpoint): Promise<void> {
-    const link = `link add ${TUNNEL} netns ${namespace.pid} address ${sliceMac(self.index)} mtu ${TASK_MTU} arp off`;
+    const link = `link add ${VXLAN} netns ${namespace.pid} mtu ${TASK_MTU} arp off`;
     const ports = `dstport ${self.port} srcport ${SOURCE_PORTS.first} ${SOURCE_PORTS.last}`;
     const command = `${link} type vxlan id ${vni} local ${self.address} ${ports} nolearning`;
     await execute(await program('ip'), command.split(' '));
   }
 
+  /**
+   * Packets reach VXLAN through a veth and a bridge, which makes the kernel forget their route. Between two slices of
+   * one host it skips the encapsulation, and the receiver would otherwise use the sender's route.
+   */
+  async #createBridge(namespace: Namespace, self: Endpoint): Promise<void> {
+    const settings = `mtu ${TASK_MTU} arp off`;
+    await namespace.batch('ip', [
+      ...(namespace.devices().has(BRIDGE) ? [] : [`link add ${BRIDGE} ${settings} up type bridge`]),
+      `link add ${TUNNEL} address ${sliceMac(self.index)} ${settings} up type veth peer name port ${settings}`,
+      `link set port master ${BRIDGE} up`,
+    ]);
+  }
+
   async #setPeers(namespace: Namespace, peers: Endpoint[]): Promise<void> {
-    type Row = { mac: string; dst: string; port?: number };
-    const entry = ({ mac, dst, port }: Row) =>
-      `${mac} dev ${TUNNEL} dst ${dst}${port ? ` port ${port}` : ''}`;
-    const present = (await namespace.query<Row>('bridge', `fdb show dev ${TUNNEL}`)).map(entry);
+    type Row = { mac: string; dst?: string; port?: number };
+    const entry = ({ mac, dst, port }: Row) => `${mac} dev ${VXLAN} dst ${dst}${port ? ` port ${port}` : ''}`;
+    const rows = await namespace.query<Row>('bridge', `fdb show dev ${VXLAN}`);
+    const present = rows.filter(({ dst }) => dst !== undefined).map(entry);
     const wanted = peers.flatMap(({ index, address, port }) =>
       [ALL_PEERS, sliceMac(index)].map((mac) => entry({ mac, dst: address, port })),
     );
