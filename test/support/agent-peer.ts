@@ -248,6 +248,8 @@ export class AgentPeer {
           this.#requests.delete(drvmId);
         }
         return {};
+      case 'pool.deleteFolder':
+        return { wasFound: true };
       case 'node.check':
         return soundCheck();
       case 'node.shutdown':

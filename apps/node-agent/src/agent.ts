@@ -338,10 +338,7 @@ export class Agent {
       await supervisor.remove(drvmId);
       return {};
     });
-    serve('pool.deleteFolder', async ({ drvmId }) => {
-      await this.pool.deleteFolder(drvmId);
-      return {};
-    });
+    serve('pool.deleteFolder', async ({ drvmId }) => ({ wasFound: await this.pool.deleteFolder(drvmId) }));
     serve('node.check', () => checkNode(this.data.path));
     serve('drvm.describe', ({ drvmId }) => ({ copy: supervisor.describe(drvmId) }));
     serve('drvm.list', () => supervisor.list());

@@ -182,7 +182,10 @@ export const AgentMethods = {
   /** Stops it and removes all that this node holds of the DRVM. */
   'drvm.delete': { params: z.object({ drvmId: z.string() }), result: z.object({}) },
   /** Deletes the files of a `linux` DRVM from the node's storage pool, and so for all nodes. */
-  'pool.deleteFolder': { params: z.object({ drvmId: z.string() }), result: z.object({}) },
+  'pool.deleteFolder': {
+    params: z.object({ drvmId: z.string() }),
+    result: z.object({ wasFound: z.boolean() }),
+  },
   /** The burn-in check of CPU, memory, disk and clock: seconds, and harmless beside running containers. */
   'node.check': { params: z.object({}), result: NodeCheck },
   /**

@@ -4,7 +4,9 @@ import {
   AgentMethods,
   type ContainerSpec,
   type ContainerState,
+  capabilitiesOf,
   DrvsError,
+  DvosKind,
   type MigrationMode,
   MigrationResult,
   type OperationKind,
@@ -32,6 +34,7 @@ import { ContainerWork } from '../containers/container-work.js';
 import { ReplicaHandover } from '../containers/replica-handover.js';
 import { specifiedDrvm, specOf } from '../state/container-spec.js';
 import { drvmRepository } from '../state/drvm.repository.js';
+import { deletePoolFolder } from '../state/pool-folder.js';
 import { primarySliceOf } from '../state/primary-slice.js';
 import { openAuthority, sealedAuthority } from '../state/sealed-authority.js';
 import { recordDeletion, recordFailedCreation } from '../state/tombstones.js';
@@ -131,7 +134,12 @@ export class LifecycleExecutor implements StepExecutor<LifecycleStep> {
         }
       }),
     );
-    if (creation) return (tx) => drvmRepository.remove(tx, context.drvmId);
+    if (creation) {
+      await this.#deletePoolFolder(context).catch((error: Error) =>
+        context.log(`its folder in the storage pool was not deleted (${error.message})`),
+      );
+      return (tx) => drvmRepository.remove(tx, context.drvmId);
+    }
     return async (tx) => {
       await drvmRepository.setState(tx, context.drvmId, { wantedState: 'stopped', state: 'stopped' });
       await sliceRepository.markStopped(tx, { drvmId: context.drvmId });
@@ -332,8 +340,17 @@ export class LifecycleExecutor implements StepExecutor<LifecycleStep> {
     );
   }
 
-  async #release({ drvmId }: OperationContext): Promise<StepOutcome> {
+  async #deletePoolFolder(context: OperationContext): Promise<void> {
+    const { drvmId, slices } = context;
+    if (!capabilitiesOf(DvosKind.parse((await this.#drvm(drvmId)).dvos)).pooledFiles) return;
+    const kept = await deletePoolFolder(this.database.unrestricted, this.links, drvmId, slices);
+    if (kept !== null) context.log(kept);
+  }
+
+  async #release(context: OperationContext): Promise<StepOutcome> {
+    const { drvmId } = context;
     const { name } = await this.#drvm(drvmId);
+    await this.#deletePoolFolder(context);
     return {
       settle: (tx) => drvmRepository.remove(tx, drvmId),
       result: { drvm: name, drvmId },

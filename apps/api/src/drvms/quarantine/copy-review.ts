@@ -3,6 +3,7 @@ import { Injectable, Logger } from '@nestjs/common';
 import type { AgentLink } from '../../cluster/agents/agent-link.js';
 import type { ExpectedSlice } from '../../cluster/agents/node-slices.js';
 import { Database, type Transaction } from '../../platform/database/database.js';
+import { deleteLeftPoolFolder } from '../state/pool-folder.js';
 import { AGENT_CALL, describeCopy, roleOf } from '../state/stored-copy.js';
 import { CopyVerdicts, type FoundCopy, type Verdict } from './copy-verdicts.js';
 import { quarantineRepository } from './quarantine.repository.js';
@@ -68,6 +69,7 @@ export class CopyReview {
       // Not awaited: a large folder takes longer than the node's heartbeats may wait. A failure is retried at the next review.
       link
         .call('drvm.delete', { drvmId }, AGENT_CALL)
+        .then(() => copy?.spec?.linux && deleteLeftPoolFolder(this.database.unrestricted, link, drvmId))
         .catch((error: Error) => this.#logger.warn(error.message));
     } else if (verdict !== 'current' && !(await this.#quarantine(found, verdict, state, adoption))) {
       return this.#settle(link, container);

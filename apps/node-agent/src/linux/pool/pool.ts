@@ -44,7 +44,8 @@ for name in home state; do
   [ "$(stat -c %u $name)" = "$3" ] || chown -hR "$3:$3" $name || exit 1
 done`;
 const SET_QUOTA = `${ENTER}[ -e "$(stat -c %m .)/.masterinfo" ] || exit ${MISSING}; mfssetquota -L "$3" "drvms/$2/home"`;
-const DISCARD = `${ENTER}[ ! -e "drvms/$2" ] || mv -T "drvms/$2" "trash/$2.$3" || [ ! -e "drvms/$2" ]`;
+const DISCARD = `${ENTER}mv -T "drvms/$2" "trash/$2.$3" && exit
+ls -d drvms/ >/dev/null && [ ! -e "drvms/$2" ] && exit ${MISSING}`;
 const EMPTY_TRASH = `${ENTER}rm -rf --one-file-system trash/*`;
 
 /** Kept with the slice: this node has seen the DRVM's folder in that pool, and has used `--fresh` up to `lineage`. */
@@ -132,14 +133,15 @@ export class Pool {
     }
   }
 
-  /** Deletes a DRVM's files for all nodes. The space is freed in the background. */
-  async deleteFolder(drvmId: string): Promise<void> {
+  /** Deletes a DRVM's files for all nodes. The space is freed in the background. @returns whether it had any */
+  async deleteFolder(drvmId: string): Promise<boolean> {
     await this.#check();
     const { code, error } = await this.#run(DISCARD, checkDrvmId(drvmId), randomUUID());
-    if (code !== 0) throw this.#failed('the folder of the DRVM cannot be deleted', error);
+    if (code !== 0 && code !== MISSING) throw this.#failed('the folder of the DRVM cannot be deleted', error);
     this.#limits.delete(drvmId);
     this.#trash = 'unknown';
     void this.#emptyTrash();
+    return code === 0;
   }
 
   async #poll(): Promise<void> {
