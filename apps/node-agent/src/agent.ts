@@ -117,7 +117,17 @@ export class Agent {
     const images = new ImageStore(join(data.path, 'images'), imagePool);
     const apiHost = new URL(config.apiUrl).hostname;
     const scope = data.scope(config.nodeName);
-    const linux = new LinuxHost({ scope, tree: cgroups.tree, privileges, pool, images, apiHost, log });
+    const privateFolders = [data.path, config.pool ?? ''];
+    const linux = new LinuxHost({
+      scope,
+      tree: cgroups.tree,
+      privileges,
+      pool,
+      images,
+      apiHost,
+      privateFolders,
+      log,
+    });
     const holder: { agent: Agent | null } = { agent: null };
     const ports = new PortHolder(config.host, config.ports);
     const { nodeName, host } = config;

@@ -27,6 +27,8 @@ export interface LinuxHostOptions {
   pool: Pool;
   images: Pick<ImageStore, 'rootOf'>;
   apiHost: string;
+  /** The agent's data folder and its pool. */
+  privateFolders: readonly string[];
   log: Log;
 }
 
@@ -52,7 +54,7 @@ export class LinuxHost {
 
   /** For the inventory: why no `linux` DRVM can run here, apart from the pool. */
   get notes(): string[] {
-    return missingSupport(this.hierarchies, this.options.privileges).map((reason) => `linux: ${reason}`);
+    return missingSupport(this.hierarchies, this.options).map((reason) => `linux: ${reason}`);
   }
 
   /** A task cannot get more than the agent has. */
@@ -63,7 +65,7 @@ export class LinuxHost {
 
   /** Fetches the programs and the image that a DRVM needs. It is quick from the second time on. */
   async prepare({ linux }: ContainerSpec): Promise<Omit<MountSources, 'poolFolder'>> {
-    const [missing] = missingSupport(this.hierarchies, this.options.privileges);
+    const [missing] = missingSupport(this.hierarchies, this.options);
     if (missing) throw new DrvsError('StateConflict', `this node cannot run linux DRVMs: ${missing}`);
     const [programs, image] = await Promise.all([
       initProgramFolder(),
@@ -91,7 +93,7 @@ export class LinuxHost {
     await this.slice(drvmId).close();
     await this.hierarchies.remove('drvms', drvmId);
     this.#slices.delete(drvmId);
-    if (this.#slices.size > 0 || this.list().length > 0) return;
+    if (this.list().length > 0) return;
     this.hierarchies.prune();
     if (existsSync(this.folder)) rmdirSync(this.folder);
   }

@@ -3,7 +3,7 @@ import { hostMounts, type Mount, MountPoints, mountOf } from './mounts.js';
 import type { Bind } from './oci-spec.js';
 import { DEVICES_FOLDER } from './slice-devices.js';
 import type { SliceFolder } from './slice-folder.js';
-import { hostImageFolders } from './task-root.js';
+import { CPU_TOPOLOGY, hostImageFolders } from './task-root.js';
 
 export interface MountSources {
   poolFolder: string;
@@ -36,6 +36,7 @@ export class SliceMounts {
       if (!mounted.has(points.path(name))) await points.mount(name, source);
       return points.path(name);
     };
+    await this.ensureDevices();
     const binds: Bind[] = [];
     for (const path of image === null ? hostImageFolders() : []) {
       binds.push({ source: await mount(encodeURIComponent(path), '--bind', path), destination: path });
@@ -43,8 +44,9 @@ export class SliceMounts {
     binds.push(
       { source: await mount('home', '--bind', home), destination: '/home', isWritable: true },
       { source: await mount('programs', '--bind', programs), destination: '/.drvs/bin' },
+      { source: CPU_TOPOLOGY, destination: CPU_TOPOLOGY },
       { source: this.folder.settings, destination: '/etc/drvs' },
-      { source: await mount('devices', ...DEVICES_TMPFS), destination: DEVICES_FOLDER, hasDevices: true },
+      { source: this.devices, destination: DEVICES_FOLDER, hasDevices: true },
     );
     if (image === null) return { root: this.folder.root, binds };
     // The path of an image may hold characters that overlayfs takes for separators.
@@ -56,6 +58,11 @@ export class SliceMounts {
   /** Holds the nodes of attached devices. */
   get devices(): string {
     return this.#points.path('devices');
+  }
+
+  async ensureDevices(): Promise<void> {
+    if (!hostMounts().some(({ path }) => path === this.devices))
+      await this.#points.mount('devices', DEVICES_TMPFS);
   }
 
   unmountRoot(): Promise<void> {

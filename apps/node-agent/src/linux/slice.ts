@@ -69,7 +69,7 @@ export class LinuxSlice {
     readonly host: LinuxHost,
   ) {
     this.folder = sliceFolder(join(host.folder, drvmId));
-    this.limits = new TaskLimits(this.#group(TASKS_GROUP));
+    this.limits = new TaskLimits(this.#group(TASKS_GROUP), () => this.#groups());
     this.#mounts = new SliceMounts(this.folder);
     this.#devices = new SliceDevices(this.#mounts.devices);
     this.network = new SliceNetwork({
@@ -89,18 +89,15 @@ export class LinuxSlice {
     return this.#closing.signal;
   }
 
-  get supervisorGroup(): Cgroup {
-    return this.#group('supervisor');
-  }
-
   /** Before a supervisor is launched. */
   async reset(spec: ContainerSpec): Promise<void> {
     await this.close();
     this.#spec = spec;
+    this.#attached = null;
   }
 
   /** Reads what a former agent has left, whose supervisor still runs. */
-  adopt(spec: ContainerSpec): void {
+  async adopt(spec: ContainerSpec): Promise<void> {
     this.#spec = spec;
     this.limits.assume(taskMemoryMiB(spec));
     if (this.#opened !== null || !existsSync(this.folder.opened)) return;
@@ -109,11 +106,12 @@ export class LinuxSlice {
       const file = join(this.folder.tasks, name, 'task.json');
       if (existsSync(file)) this.#add(TaskIdentity.parse(JSON.parse(readFileSync(file, 'utf8'))));
     }
+    await this.#openNetwork().catch(this.#warn('network not adopted'));
   }
 
   /** Sets the limits of the tasks. @throws DrvsError StateConflict when they use more memory than that */
   limit(spec: ContainerSpec): void {
-    this.limits.set(taskMemoryMiB(spec), this.#groups());
+    this.limits.set(taskMemoryMiB(spec));
   }
 
   /** Applies the rest of a spec. @param attached those of its devices that the agent has granted */
@@ -123,12 +121,8 @@ export class LinuxSlice {
     this.#attached = attached;
     await this.inTurn(SHARED, async () => {
       if (this.#opened === null) return;
-      if (attached.length > 0) await this.#mounts.ensure(this.#opened);
-      await this.#updateDevices();
-      // It reports its trouble and tries again by itself.
-      await this.#openNetwork().catch((err) =>
-        this.host.log.warn({ drvm: this.drvmId, err }, 'network not updated'),
-      );
+      await this.#openNetwork().catch(this.#warn('network not updated'));
+      await this.#updateDevices().catch(this.#warn('devices not updated'));
       if (wasPinned || spec.tuning?.cpus) for (const task of this.#tasks.values()) await this.#pin(task);
     });
     void this.host.pool.setLimit(spec);
@@ -158,9 +152,10 @@ export class LinuxSlice {
       signal.throwIfAborted();
       return work();
     });
-    const turn = result
-      .catch(() => {}) // Its caller gets the error.
-      .then(() => this.#turns.get(pid) === turn && this.#turns.delete(pid));
+    const end = (): void => {
+      if (this.#turns.get(pid) === turn) this.#turns.delete(pid);
+    };
+    const turn = result.then(end, end);
     this.#turns.set(pid, turn);
     return result;
   }
@@ -230,13 +225,14 @@ export class LinuxSlice {
     const task = this.#tasks.get(pid);
     const usage = task?.usage() ?? null;
     if (task) await this.#destroy(task);
+    this.limits.shareSoon();
     await removeUntrusted(join(this.folder.link, String(pid)));
     return usage;
   }
 
   /** Also shares the memory out anew. */
   usage(): TaskUsage[] {
-    this.limits.share(this.#groups());
+    this.limits.share();
     return [...this.#tasks.values()].map((task) => task.usage());
   }
 
@@ -320,6 +316,7 @@ export class LinuxSlice {
     const { peers, index } = this.spec;
     const nodeName = peers.find((peer) => peer.index === index)?.nodeName;
     if (this.#attached === null || nodeName === undefined) return;
+    if (this.#attached.length > 0) await this.#mounts.ensureDevices();
     const detached = await this.#devices.update(nodeName, this.#attached, this.#hostUid(TASK_UID));
     if (detached.length === 0) return;
     for (const { group } of this.#tasks.values()) {
@@ -348,6 +345,11 @@ export class LinuxSlice {
 
   #hostUid(uid: number): number {
     return hostUidOf(this.spec.linux!, uid);
+  }
+
+  /** For failures that must not end the tasks. */
+  #warn(message: string): (err: unknown) => void {
+    return (err) => this.host.log.warn({ drvm: this.drvmId, err }, message);
   }
 
   #notOpen(): DrvsError {

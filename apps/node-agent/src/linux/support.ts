@@ -4,12 +4,16 @@ import { readText } from '../inventory/sysfs.js';
 import type { Privileges } from '../namespaces/privileges.js';
 import { isObtainable } from './programs.js';
 import type { Hierarchies } from './task-groups.js';
+import { PROGRAM_FOLDERS } from './task-root.js';
 
 const NAMESPACES = ['user', 'pid', 'mnt', 'ipc', 'uts', 'net', 'time'];
 const PROGRAMS = ['runc', 'cc', 'ip', 'nft'] as const;
 
 /** What keeps this host from running `linux` DRVMs, each with its remedy. Runs and fetches nothing. */
-export function missingSupport(hierarchies: Hierarchies, privileges: Privileges): string[] {
+export function missingSupport(
+  hierarchies: Hierarchies,
+  { privileges, privateFolders }: { privileges: Privileges; privateFolders: readonly string[] },
+): string[] {
   if (process.platform !== 'linux' || process.getuid?.() !== 0) {
     return ['the agent does not run as root. Run it as root on a Linux host.'];
   }
@@ -40,6 +44,11 @@ export function missingSupport(hierarchies: Hierarchies, privileges: Privileges)
   }
   for (const name of PROGRAMS.filter((program) => !isObtainable(program))) {
     missing.push(`${name} is missing, and no package manager can fetch it. Install it.`);
+  }
+  for (const path of privateFolders) {
+    const shared = PROGRAM_FOLDERS.find((folder) => path.startsWith(`${folder}/`));
+    if (shared)
+      missing.push(`${path} is below ${shared}, which tasks can read. Move it, for instance to /var/lib.`);
   }
   return missing;
 }

@@ -6,6 +6,8 @@ const MIB = 1_048_576;
 const HEADROOM_MIB = 4;
 /** runc, an init and a small program. */
 const MIN_TASK_MEMORY_MIB = 12;
+/** Many tasks may end at once, and `share` reads the usage of all. */
+const SHARE_DELAY_MS = 20;
 const MIN_PROCESSES = 128;
 const MAX_PROCESSES = 16_384;
 
@@ -17,9 +19,15 @@ const MAX_PROCESSES = 16_384;
  */
 export class TaskLimits {
   #memoryMiB = 0;
+  /** What `share` last wrote. */
+  readonly #written = new WeakMap<Cgroup, string>();
+  #timer: NodeJS.Timeout | undefined;
 
   /** @param all the parent of the tasks' groups */
-  constructor(private readonly all: Cgroup) {}
+  constructor(
+    private readonly all: Cgroup,
+    private readonly oldestFirst: () => readonly Cgroup[],
+  ) {}
 
   get memoryMiB(): number {
     return this.#memoryMiB;
@@ -35,7 +43,7 @@ export class TaskLimits {
   }
 
   /** @throws DrvsError StateConflict when the tasks use more; cgroup v2 would kill them instead of refusing */
-  set(memoryMiB: number, oldestFirst: readonly Cgroup[]): void {
+  set(memoryMiB: number): void {
     this.all.create();
     const usedMiB = Math.ceil(this.usedBytes / MIB);
     if (memoryMiB < this.#memoryMiB && usedMiB > 0 && usedMiB + HEADROOM_MIB > memoryMiB) {
@@ -51,7 +59,7 @@ export class TaskLimits {
     // One task at its limit of processes leaves as many for the others.
     this.all.set({ memoryMiB, pids: 2 * maxProcesses(memoryMiB) });
     this.#memoryMiB = memoryMiB;
-    this.share(oldestFirst);
+    this.share();
   }
 
   /** Creates the group of a new task. @throws DrvsError InsufficientResources */
@@ -70,22 +78,32 @@ export class TaskLimits {
     group.set({ memoryMiB: leftMiB, pids: maxProcesses(this.#memoryMiB) });
   }
 
-  share(oldestFirst: readonly Cgroup[]): void {
+  share(): void {
+    const pids = maxProcesses(this.#memoryMiB);
     let olderBytes = 0;
-    for (const group of oldestFirst) {
+    for (const group of this.oldestFirst()) {
       const usedBytes = group.memoryBytes();
-      const leastMiB = Math.max(MIN_TASK_MEMORY_MIB, Math.ceil(usedBytes / MIB) + 1);
-      try {
-        group.set({
-          memoryMiB: Math.max(leastMiB, this.#leftMiB(olderBytes)),
-          pids: maxProcesses(this.#memoryMiB),
-        });
-      } catch (error) {
-        // It has grown since it was measured, or it is being created or removed.
-        if (!['EBUSY', 'ENOENT', 'ENODEV'].includes((error as NodeJS.ErrnoException).code ?? '')) throw error;
-      }
+      const memoryMiB = Math.max(
+        MIN_TASK_MEMORY_MIB,
+        Math.ceil(usedBytes / MIB) + 1,
+        this.#leftMiB(olderBytes),
+      );
       olderBytes += usedBytes;
+      if (this.#written.get(group) === `${memoryMiB} ${pids}`) continue;
+      try {
+        group.set({ memoryMiB, pids });
+        this.#written.set(group, `${memoryMiB} ${pids}`);
+      } catch {
+        // It has grown since it was measured, or it is being removed. The common group's limit holds until the next call.
+      }
     }
+  }
+
+  shareSoon(): void {
+    this.#timer ??= setTimeout(() => {
+      this.#timer = undefined;
+      this.share();
+    }, SHARE_DELAY_MS).unref();
   }
 
   #leftMiB(olderBytes: number): number {

@@ -3,6 +3,7 @@ import {
   chmodSync,
   existsSync,
   lstatSync,
+  mkdirSync,
   readdirSync,
   readFileSync,
   readlinkSync,
@@ -17,11 +18,12 @@ import { setImmediate as yieldToEvents } from 'node:timers/promises';
 import { TASK_UID } from '@drvs/contracts';
 import { hostMounts } from './mounts.js';
 import { RESOLV_CONF } from './network/slice-network.js';
-import { makeFolder } from './slice-folder.js';
 
-const MOUNT_POINTS = ['.drvs', '.drvs/bin', '.drvs/link', 'dev', 'etc', 'etc/drvs', 'home', 'proc', 'tmp'];
+/** All that tasks see of /sys. MPI and numerical libraries read it. */
+export const CPU_TOPOLOGY = '/sys/devices/system/cpu';
+const FOLDERS = ['.drvs/bin', '.drvs/link', 'dev', 'etc/drvs', 'home', 'proc', 'tmp', 'var', CPU_TOPOLOGY];
 /** Links into /usr on most hosts. */
-const PROGRAM_FOLDERS = ['/usr', '/bin', '/sbin', '/lib', '/lib32', '/lib64', '/libx32'];
+export const PROGRAM_FOLDERS = ['/usr', '/bin', '/sbin', '/lib', '/lib32', '/lib64', '/libx32'];
 
 /** What programs in /usr need of /etc. Not listed: whatever may hold a credential, such as pip.conf, npmrc and gitconfig. */
 const HOST_ETC = [
@@ -70,20 +72,26 @@ export function hostImageFolders(): string[] {
 /** @param image the root that this one will lie on; null for the `host` image */
 export async function generateRoot(root: string, image: string | null): Promise<void> {
   rmSync(root, { recursive: true, force: true });
-  for (const path of ['', ...MOUNT_POINTS]) makeFolder(join(root, path), 0o755);
+  for (const path of FOLDERS) makePublicFolder(join(root, path));
   const etc = (name: string, content: string) => writeReadable(join(root, 'etc', name), content);
   etc('hosts', '');
   etc('resolv.conf', RESOLV_CONF);
   etc('passwd', accounts('passwd', image));
   etc('group', accounts('group', image));
-  makeFolder(join(root, 'var'), 0o755);
   symlinkSync('../tmp', join(root, 'var/tmp'));
-  if (image !== null) return;
-  for (const [name, content] of Object.entries(HOST_SETTINGS)) etc(name, content);
+  if (image === null) return addHostFiles(root);
+  // An image's /etc/profile usually resets PATH.
+  makePublicFolder(join(root, 'etc/profile.d'));
+  etc('profile.d/drvs.sh', 'PATH=/.drvs/bin:$PATH\n');
+}
+
+async function addHostFiles(root: string): Promise<void> {
+  for (const [name, content] of Object.entries(HOST_SETTINGS))
+    writeReadable(join(root, 'etc', name), content);
   symlinkSync('../proc/self/mounts', join(root, 'etc/mtab'));
   for (const path of PROGRAM_FOLDERS.filter((folder) => existsSync(folder))) {
     if (lstatSync(path).isSymbolicLink()) symlinkSync(realpathSync(path), join(root, path));
-    else makeFolder(join(root, path), 0o755);
+    else makePublicFolder(join(root, path));
   }
   const names = readdirSync('/etc').filter((name) => HOST_ETC.some((pattern) => pattern.test(name)));
   for (const name of [...names, ...HOST_CERTIFICATES]) {
@@ -96,22 +104,22 @@ export async function generateRoot(root: string, image: string | null): Promise<
 export function copyPublic(source: string, target: string): void {
   const stat = lstatSync(source, { throwIfNoEntry: false });
   if (stat === undefined || (stat.mode & 0o004) === 0) return;
-  makeParents(target);
+  makePublicFolder(dirname(target));
   if (stat.isSymbolicLink()) symlinkSync(readlinkSync(source), target);
   else if (stat.isFile() && stat.size <= MAX_FILE_BYTES) writeReadable(target, readFileSync(source));
   else if (stat.isDirectory() && (stat.mode & 0o001) !== 0) {
-    makeFolder(target, 0o755);
+    makePublicFolder(target);
     for (const name of readdirSync(source)) {
       if (!NEVER_COPIED.test(name)) copyPublic(join(source, name), join(target, name));
     }
   }
 }
 
-function makeParents(path: string): void {
-  const parent = dirname(path);
-  if (existsSync(parent)) return;
-  makeParents(parent);
-  makeFolder(parent, 0o755);
+function makePublicFolder(path: string): void {
+  if (existsSync(path)) return;
+  makePublicFolder(dirname(path));
+  mkdirSync(path);
+  chmodSync(path, 0o755);
 }
 
 export function writeReadable(path: string, content: string | Uint8Array): void {

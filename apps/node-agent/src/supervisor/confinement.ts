@@ -25,7 +25,7 @@ export class Confinement {
 
   /** The group of the container's own process. */
   processGroup(): Cgroup | null {
-    return this.slice()?.supervisorGroup ?? this.group();
+    return this.spec()?.linux ? this.settings.tree.group('drvms', this.drvmId, 'supervisor') : this.group();
   }
 
   /** Kills what is left of the container, and removes its groups. */

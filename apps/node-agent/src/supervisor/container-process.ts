@@ -70,7 +70,7 @@ export class ContainerProcess {
       exit: null,
     };
     try {
-      this.confinement.slice()?.adopt(this.spec());
+      await this.confinement.slice()?.adopt(this.spec());
       await this.#connect(running, aborted);
       this.settings.log.info(
         { drvm: this.store.drvmId, pid: running.process.pid },

@@ -535,6 +535,7 @@ export class ContainerSupervisor {
       await this.#process.terminate(running, graceMs, (status) => this.#count(this.#withTasks(status)));
     if (this.store.exists) {
       await this.#process.killStrays();
+      await this.#closeSlice();
       this.store.clearRuntime();
       this.settings.devices.withdraw(this.drvmId, []);
     }

@@ -73,8 +73,8 @@ export class SpecUpdates {
   async #give(link: ContainerLink, spec: ContainerSpec, place: Place): Promise<void> {
     const access = this.devices;
     const devices = access.grant(this.store.drvmId, spec.devices ?? [], this.confinement.deviceUid(place));
-    await this.confinement.slice()?.update(spec, devices);
     await link.peer.call('container.update', { ...spec, devices });
+    await this.confinement.slice()?.update(spec, devices);
     access.withdraw(this.store.drvmId, devices);
   }
 

@@ -1,4 +1,5 @@
 import { type ChildProcess, execFileSync, spawn, spawnSync } from 'node:child_process';
+import { createHash } from 'node:crypto';
 import { mkdtempSync, readdirSync, realpathSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -16,6 +17,7 @@ export const SMALL: ResourceAmounts = { cpuMilli: 500, memoryMiB: 256, diskGiB: 
 export class AgentWorld implements AsyncDisposable {
   readonly output: string[] = [];
   #child: ChildProcess | null = null;
+  #environment: Record<string, string> = {};
 
   private constructor(
     readonly api: ApiPeer,
@@ -57,6 +59,7 @@ export class AgentWorld implements AsyncDisposable {
       stream?.on('data', (piece: Buffer) => this.output.push(piece.toString('utf8')));
     }
     this.#child = child;
+    this.#environment = environment;
     return child;
   }
 
@@ -116,10 +119,17 @@ export class AgentWorld implements AsyncDisposable {
     return join(this.data, 'drvms', drvmId);
   }
 
+  /** The tasks and mounts of `linux` DRVMs take an agent to remove. */
+  async #stopContainers(): Promise<void> {
+    this.spawn(this.#environment, ['stop-containers']);
+    await this.exitCode();
+  }
+
   /** Ends the agent and all its containers, and removes what they left. */
   async [Symbol.asyncDispose](): Promise<void> {
     await this.kill('SIGKILL');
     await this.api.close();
+    if (runFoldersOf(this.data).length > 0) await this.#stopContainers();
     const drvms = join(this.data, 'drvms');
     for (const name of readdirOr(drvms)) {
       const folder = join(drvms, name);
@@ -155,6 +165,11 @@ async function removeGroups(data: string): Promise<void> {
     }
     return groupsOf(data).length === 0;
   });
+}
+
+export function runFoldersOf(data: string): string[] {
+  const hash = createHash('sha256').update(data).digest('hex').slice(0, 8);
+  return readdirOr('/run/drvs').filter((name) => name.endsWith(`-${hash}`));
 }
 
 /** Folders of this world's agents in all hierarchies. */
