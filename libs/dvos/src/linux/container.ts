@@ -1,61 +1,193 @@
 import {
+  type ContainerEvent,
   type ContainerMethod,
-  ContainerMethods,
   type ContainerSpec,
   DrvsError,
   type RpcContext,
 } from '@drvs/contracts';
+import { LEFT_DRVM } from '@drvs/drvmm-core';
 import {
   type ContainerOptions,
   type ContainerStatus,
   callContainer,
   type DvosContainer,
 } from '../driver/container.js';
-import type { DrvmMethod } from '../driver/methods.js';
+import { checkUse } from '../driver/container-use.js';
+import { type DrvmMethod, type Params, type Reply, serveForwarded } from '../driver/methods.js';
 import { commonStatus, type LifecycleState } from '../driver/status.js';
+import { applyReport } from './primary/usage.js';
+import { Requests } from './requests.js';
+import { Role } from './role.js';
+import { typedAgent } from './slice/agent.js';
+import { Peers } from './slice/peers.js';
+import { decodeLinkFrame, LinkFrame, servePeers } from './slice/protocol.js';
+import { Slice } from './slice/slice.js';
 
-/** The supervisor of a `linux` DRVM on one node. */
+/**
+ * The supervisor of a `linux` DRVM on one node (docs/internals/linux.md).
+ *
+ *     agent ──request──▶ Requests ──▶ Primary (one node; Role says which): task table, streams, consoles, placement
+ *                                        │ task.start, task.remove     ▲ the inits' connections
+ *                                        ▼                             │
+ *     agent ◀──runc────────────────── Slice (every node) ─────────── Relay ◀── drvs-init in each task
+ */
 export class LinuxContainer implements DvosContainer {
+  readonly #peers: Peers;
+  readonly #slice: Slice;
+  readonly #role: Role;
+  readonly #requests: Requests;
   #spec: ContainerSpec;
   #state: LifecycleState = 'starting';
+  #stopping: Promise<void> | null = null;
 
   constructor(private readonly options: ContainerOptions) {
+    const { transport, incarnation } = options;
+    const spec = (): ContainerSpec => this.#spec;
     this.#spec = options.spec;
+    const agent = typedAgent(options.agent);
+    const peers = new Peers(transport, spec);
+    const slice = new Slice({
+      incarnation,
+      agent,
+      peers,
+      spec,
+      primaryIndex: () => this.#role.place.index,
+      follow: (claim) => this.#role.follow(claim),
+    });
+    this.#peers = peers;
+    this.#slice = slice;
+    this.#role = new Role({ peers, slice, spec, emit: (event) => this.#emit(event) });
+    this.#requests = new Requests(this.#role, slice, peers, transport);
+    peers.onFrame = (from, frame) => this.#receive(from, frame);
+    servePeers(peers, 'primary.report', async (report, from) => {
+      if (this.#role.primary) applyReport(this.#role.primary, from, report);
+      return {};
+    });
   }
 
   async start(): Promise<void> {
     const { transport } = this.options;
-    transport.events = { ipc: () => true, peerUp() {}, peerLost() {}, control() {} };
+    if (this.#spec.linux === undefined)
+      throw new DrvsError('InvalidInput', 'the spec has no `linux` section');
+    transport.events = {
+      ipc: (from, frame) => {
+        this.#receive(from, frame);
+        return false;
+      },
+      peerUp: (index) => this.#peerUp(index),
+      peerLost: (index, reason) => this.#peerLost(index, reason),
+      control: (index, rpc) => {
+        this.#peers.serve(index, rpc);
+        serveForwarded(rpc, (method, params, context) => this.#requests.serve(method, params, context));
+        void this.#role.primary?.nodes.join(index);
+      },
+      drained: () => this.#slice.relay.resume(),
+    };
     transport.setPeers(this.#spec.peers);
     await transport.start();
     this.#state = 'running';
+    // Neither ends while the pool is unusable; the status says why.
+    void this.#slice.open().then(() => this.#role.reconcile());
   }
 
   status(): ContainerStatus {
-    return ContainerMethods['container.status'].result.parse({
-      ...commonStatus(this.options, this.#spec, this.#state, { blocking: [], other: [] }),
-      processes: 0,
-      guestMemoryBytes: 0,
-      home: { index: this.#spec.home, epoch: this.#spec.homeEpoch ?? 0 },
-    });
+    const slice = this.#slice;
+    const { place, failure } = this.#role;
+    const problem = slice.failure?.message ?? failure?.message ?? slice.refusal ?? null;
+    const isJoining = this.#state === 'running' && problem === null && slice.refusal === undefined;
+    const other = slice.isOpen ? slice.files.troubles() : [];
+    return {
+      ...commonStatus(this.options, this.#spec, isJoining ? 'starting' : this.#state, {
+        blocking: [problem],
+        other,
+      }),
+      storage: { version: null, isLost: slice.failure?.code === 'StorageLost' },
+      processes: slice.tasks.pids().length,
+      guestMemoryBytes: slice.memoryBytes,
+      refused: { ...this.options.transport.refused, frames: 0 },
+      disk: slice.isOpen ? slice.files.counters : { readBytes: 0, writtenBytes: 0, operations: 0 },
+      home: { index: place.index, epoch: place.epoch },
+    };
   }
 
-  async update(spec: ContainerSpec): Promise<void> {
-    if (spec.generation < this.#spec.generation) return;
-    this.#spec = spec;
-    this.options.transport.setPeers(spec.peers);
-  }
-
-  async stop(): Promise<void> {
-    this.#state = 'stopping';
-    await this.options.transport.close();
-  }
-
-  async request(method: DrvmMethod): Promise<never> {
-    throw new DrvsError('Internal', `the linux driver does not implement ${method}`);
+  request<M extends DrvmMethod>(method: M, params: Params<M>, context: RpcContext): Promise<Reply<M>> {
+    return this.#requests.request(method, params, context);
   }
 
   call(method: ContainerMethod, params: unknown, context: RpcContext): Promise<unknown> {
     return callContainer(this, method, params, context);
+  }
+
+  async update(spec: ContainerSpec): Promise<void> {
+    if (spec.drvmId !== this.#spec.drvmId || spec.index !== this.#spec.index || spec.linux === undefined)
+      throw new DrvsError('InvalidInput', `the spec is of container ${spec.index} of DRVM ${spec.drvmId}`);
+    if (spec.generation < this.#spec.generation) return;
+    this.#checkUse(spec);
+    this.#spec = spec;
+    this.options.transport.setPeers(spec.peers);
+    this.#role.specChanged();
+    this.#slice.update();
+    this.#role.primary?.recovery.check();
+  }
+
+  /** A node that the spec omits while its link is down has been fenced, so its tasks do not count. */
+  #checkUse(spec: ContainerSpec): void {
+    const { place, primary, movingTo } = this.#role;
+    const tasks = primary?.table.alive().filter(({ state }) => state !== 'lost') ?? [];
+    checkUse({
+      spec,
+      before: this.#spec,
+      home: (spec.homeEpoch ?? 0) >= place.epoch ? spec.home : place.index,
+      memoryBytes: this.#slice.memoryBytes,
+      // The limit of /home is that of all slices together.
+      fileBytes: 0,
+      nameOf: (index) => this.#peers.nameOf(index),
+      processesOn: (index) =>
+        this.#peers.isUp(index)
+          ? tasks.filter(({ record }) => [record.index, record.target].includes(index)).length
+          : 0,
+      isGoingTo: (index) => index === movingTo,
+    });
+  }
+
+  stop(graceMs: number): Promise<void> {
+    this.#stopping ??= this.#stop(graceMs);
+    return this.#stopping;
+  }
+
+  async #stop(graceMs: number): Promise<void> {
+    this.#state = 'stopping';
+    const { primary } = this.#role;
+    await primary?.stop(graceMs);
+    await this.#slice.stop(primary ? 0 : graceMs);
+    this.#role.close();
+    this.#slice.close();
+    await this.options.transport.close();
+  }
+
+  #receive(from: number, frame: Uint8Array): void {
+    const message = decodeLinkFrame(frame);
+    if (message.kind === LinkFrame.toInit) this.#slice.relay.fromPrimary(message);
+    else this.#role.primary?.links.receive(from, message);
+  }
+
+  #peerUp(index: number): void {
+    const node = this.#peers.nameOf(index);
+    if (this.#role.primary) this.#emit({ kind: 'peer.back', pid: null, node, text: `${node} is reachable` });
+  }
+
+  #peerLost(index: number, reason: string): void {
+    const { primary, place } = this.#role;
+    const node = this.#peers.nameOf(index);
+    const isExpected =
+      this.#state === 'stopping' || reason.endsWith(LEFT_DRVM) || primary?.nodes.isStopping(index);
+    if (!isExpected && (primary || index === place.index))
+      this.#emit({ kind: 'peer.lost', pid: null, node, text: `${node} is lost: ${reason}` });
+    if (index === place.index) this.#slice.abandonTasks();
+    primary?.nodeLost(index);
+  }
+
+  #emit(event: Omit<ContainerEvent, 'drvmId' | 'at'>): void {
+    this.options.emit({ ...event, drvmId: this.#spec.drvmId, at: new Date().toISOString() });
   }
 }

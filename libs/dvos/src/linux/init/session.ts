@@ -149,6 +149,11 @@ export class InitSession {
     return this.#streams.isInputClosed;
   }
 
+  /** `write` would accept something. */
+  get hasInputRoom(): boolean {
+    return this.#streams.isInputClosed || this.#streams.inputCredit > 0;
+  }
+
   endInput(): void {
     if (!this.#streams.isInputClosed) this.#link.send(Frame.end, STDIN);
     this.#streams.isInputClosed = true;

@@ -6,10 +6,14 @@ const CLEARS = ['\x1b[2J', '\x1bc'].map((text) => Buffer.from(text));
 
 /** The latest bytes of a stream, found by their offsets in all of it. */
 export class ScreenLog {
-  readonly #ring = Buffer.alloc(SCREEN_LOG_BYTES);
+  readonly #ring: Buffer;
   #end = 0;
   #start = 0;
   #packed: string | null = null;
+
+  constructor(keptBytes = SCREEN_LOG_BYTES) {
+    this.#ring = Buffer.alloc(keptBytes);
+  }
 
   get end(): number {
     return this.#end;
@@ -17,35 +21,35 @@ export class ScreenLog {
 
   /** All that is kept, in base64. Home asks with each batch to its followers. */
   pack(): string {
-    this.#packed ??= this.read(0, SCREEN_LOG_BYTES).bytes.toString('base64');
+    this.#packed ??= this.read(0, this.#ring.length).bytes.toString('base64');
     return this.#packed;
   }
 
   append(bytes: Uint8Array): void {
     this.#packed = null;
     // Of more than all that is kept, only the last counts.
-    const kept = bytes.subarray(Math.max(0, bytes.length - SCREEN_LOG_BYTES));
-    let at = (this.#end + bytes.length - kept.length) % SCREEN_LOG_BYTES;
-    const first = kept.subarray(0, SCREEN_LOG_BYTES - at);
+    const kept = bytes.subarray(Math.max(0, bytes.length - this.#ring.length));
+    let at = (this.#end + bytes.length - kept.length) % this.#ring.length;
+    const first = kept.subarray(0, this.#ring.length - at);
     this.#ring.set(first, at);
     at = 0;
     this.#ring.set(kept.subarray(first.length), at);
     this.#end += bytes.length;
-    this.#start = Math.max(this.#start, this.#end - SCREEN_LOG_BYTES);
+    this.#start = Math.max(this.#start, this.#end - this.#ring.length);
   }
 
   /** From `offset` on, or from the first byte kept when that is later, at most `most` bytes. They are the caller's. */
   read(offset: number, most: number): { offset: number; bytes: Buffer } {
     const from = Math.min(Math.max(offset, this.#start), this.#end);
     const length = Math.min(most, this.#end - from);
-    const at = from % SCREEN_LOG_BYTES;
-    const first = this.#ring.subarray(at, Math.min(at + length, SCREEN_LOG_BYTES));
+    const at = from % this.#ring.length;
+    const first = this.#ring.subarray(at, Math.min(at + length, this.#ring.length));
     return { offset: from, bytes: Buffer.concat([first, this.#ring.subarray(0, length - first.length)]) };
   }
 
   /** Where to begin for a screen of so many rows to look as it did. */
   lastScreen(rows: number): number {
-    const { offset, bytes } = this.read(0, SCREEN_LOG_BYTES);
+    const { offset, bytes } = this.read(0, this.#ring.length);
     const cleared = Math.max(...CLEARS.map((clear) => bytes.lastIndexOf(clear)));
     let at = bytes.length;
     for (let row = 0; row < rows && at > 0; row++) at = bytes.lastIndexOf(NEWLINE, at - 1);

@@ -1,0 +1,200 @@
+/** Starts tasks. A command runs only once its record is durable, so no pid is used twice and no task is forgotten. */
+import { constants } from 'node:os';
+import { getSystemErrorMessage } from 'node:util';
+import { type Attach, DrvsError } from '@drvs/contracts';
+import { type Command, encodeCommand } from '../init/command.js';
+import { callPeer } from '../slice/protocol.js';
+import type { TaskRecord } from '../state/task-record.js';
+import { logFailure, within } from '../waiting.js';
+import { leastLoaded } from './placement.js';
+import type { Primary } from './primary.js';
+import type { Task } from './task.js';
+
+/** After this, a program that cannot be executed ends with 126 or 127, as in a shell. */
+const EXEC_TIMEOUT_MS = 15_000;
+const START_TIMEOUT_MS = 120_000;
+/** Of a command line in `ps`. */
+const MAX_SHOWN_CHARACTERS = 1_024;
+/** The commands of all tasks that restart stay in the primary's memory. */
+const MAX_KEPT_COMMAND_BYTES = 8 * 1_048_576;
+const HOME = '/home';
+const DEFAULT_ENVIRONMENT = {
+  HOME,
+  USER: 'user',
+  LOGNAME: 'user',
+  SHELL: '/bin/bash',
+  LANG: 'C.UTF-8',
+  PATH: '/home/.local/bin:/usr/local/bin:/usr/bin:/bin:/.drvs/bin',
+};
+
+export interface TaskRequest
+  extends Pick<Command, 'argv' | 'terminals' | 'caller'>,
+    Pick<TaskRecord, 'requestKey' | 'stdinPath' | 'temporaryFiles' | 'console'> {
+  /** Added to the default environment. */
+  readonly env?: Readonly<Record<string, string>>;
+  readonly cwd?: string;
+  /** Shown in place of `argv[0]`. */
+  readonly name?: string;
+  readonly ppid?: number;
+  /** Null: the least loaded. */
+  readonly node: string | null;
+  readonly avoid?: readonly string[];
+  readonly restart?: boolean;
+  readonly attach?: Attach;
+}
+
+export class Launcher {
+  readonly #starting = new Map<string, Promise<Task>>();
+
+  constructor(private readonly primary: Primary) {}
+
+  /** Resolves when its container runs. The same `requestKey` twice starts one task. */
+  async start(request: TaskRequest): Promise<Task> {
+    const { requestKey } = request;
+    if (requestKey === undefined) return this.#start(request);
+    const known =
+      this.#starting.get(requestKey) ??
+      this.primary.table.all().find(({ record }) => record.requestKey === requestKey);
+    if (known !== undefined) return known;
+    const starting = this.#start(request).finally(() => this.#starting.delete(requestKey));
+    this.#starting.set(requestKey, starting);
+    return starting;
+  }
+
+  async #start(request: TaskRequest): Promise<Task> {
+    const { files, tasks } = this.primary;
+    const command = this.#commandOf(request);
+    const commandBytes = encodeCommand(command).length;
+    if (request.restart) this.#requireRoomToKeep(commandBytes);
+    if (request.stdinPath !== undefined) (await files.openInput(request.stdinPath)).destroy();
+    const task = this.#add(request, command);
+    try {
+      await this.launch(task, command);
+      if (!request.caller) await this.#requireExecuted(task, command.argv[0]!);
+    } catch (error) {
+      // The caller may try again with the same key and files.
+      Object.assign(task.record, { requestKey: undefined, temporaryFiles: undefined });
+      tasks.abort(task, `it could not be started: ${DrvsError.from(error).message}`);
+      throw error;
+    }
+    const { command: shown, record } = task;
+    if (record.ppid === 0)
+      this.primary.emit('process.started', task, `${shown} started on ${record.node}`, { command: shown });
+    return task;
+  }
+
+  async #requireExecuted(task: Task, program: string): Promise<void> {
+    const hasTried = (): boolean =>
+      task.execErrno !== null || task.state === 'ended' || task.state === 'lost';
+    await within(EXEC_TIMEOUT_MS, task.changes.until(hasTried, this.primary.signal));
+    if (task.execErrno) throw execError(program, task.execErrno);
+  }
+
+  #commandOf({ argv, env, cwd = HOME, stdinPath, attach, console, terminals, caller }: TaskRequest): Command {
+    const stdin = stdinPath !== undefined || attach?.stdin === true || console !== undefined;
+    const environment = { ...DEFAULT_ENVIRONMENT, ...env };
+    return { argv, env: environment, cwd, stdin, terminals: terminals ?? attach?.terminals, caller };
+  }
+
+  #requireRoomToKeep(bytes: number): void {
+    const kept = this.primary.table.alive().flatMap(({ record }) => record.restart ?? []);
+    if (kept.reduce((sum, command) => sum + encodeCommand(command).length, bytes) <= MAX_KEPT_COMMAND_BYTES)
+      return;
+    throw new DrvsError(
+      'InsufficientResources',
+      'the arguments and environments of all tasks that restart exceed 8 MiB',
+      {
+        hint: 'Pass large data in a file, or start the task without `--restart`.',
+      },
+    );
+  }
+
+  #add(request: TaskRequest, { argv, env, cwd, stdin, terminals }: Command): Task {
+    const { nodes, peers, table, streams, isStopping } = this.primary;
+    const { requestKey, stdinPath, temporaryFiles, console, ppid = 0, name = argv[0], attach } = request;
+    if (isStopping) throw new DrvsError('StateConflict', 'the DRVM is stopping and accepts no tasks');
+    const node =
+      request.node === null
+        ? leastLoaded(nodes.usable(), request.avoid)
+        : nodes.require(peers.indexOf(request.node));
+    const task = table.add({
+      ppid,
+      index: node.index,
+      node: node.name,
+      // A copy: a slice of a string would keep the whole in memory.
+      command: structuredClone([name, ...argv.slice(1)].join(' ').slice(0, MAX_SHOWN_CHARACTERS)),
+      startedAt: Date.now(),
+      requestKey,
+      stdinPath,
+      temporaryFiles,
+      console,
+      restart: request.restart
+        ? { argv: [...argv], env, cwd, stdin, terminals: terminals && [...terminals] }
+        : undefined,
+      cpuMs: 0,
+    });
+    if (attach) streams.attach(task, attach);
+    return task;
+  }
+
+  /** Starts the container of a task in the state `starting`, and gives it the command. */
+  async launch(task: Task, command: Command): Promise<void> {
+    const { peers, table, nodes } = this.primary;
+    const { session, pid, slot, index, record } = task;
+    const starting = callPeer(peers, index, 'task.start', { pid, slot }, { timeoutMs: START_TIMEOUT_MS });
+    await Promise.all([starting, table.save(task)]);
+    if (task.session !== session || task.state !== 'starting') return;
+    session.start({ ...command, terminal: record.console?.isTerminal ? record.console : null });
+    task.state = 'running';
+    task.changes.notify();
+    nodes.routeLater();
+  }
+
+  /** Sends the task's input file from `offset` on. */
+  feed(task: Task, offset: number): void {
+    const { stdinPath } = task.record;
+    if (stdinPath === undefined || task.session.isInputClosed) return;
+    const { session } = task;
+    const isCurrent = (): boolean =>
+      task.session === session && task.state !== 'ended' && task.state !== 'lost';
+    task.streams.inputOffset = offset;
+    this.#feed(task, stdinPath, isCurrent).catch((error: unknown) => {
+      if (!isCurrent() || this.primary.signal.aborted) return;
+      logFailure(`reading the input of task ${task.pid}`)(error);
+      // An end of file would pass for complete input.
+      this.primary.tasks.abort(task, `its input file could not be read: ${DrvsError.from(error).message}`);
+    });
+  }
+
+  async #feed(task: Task, path: string, isCurrent: () => boolean): Promise<void> {
+    const { session, streams, changes } = task;
+    const { files, signal } = this.primary;
+    const isOver = (): boolean => !isCurrent() || signal.aborted || session.isInputClosed;
+    await changes.until(() => task.state !== 'starting', signal);
+    for await (const chunk of await files.openInput(path, { start: streams.inputOffset ?? 0 })) {
+      let rest = chunk as Buffer;
+      await changes.until(() => {
+        if (isOver()) return true;
+        const taken = session.write(rest);
+        streams.inputOffset! += taken;
+        rest = rest.subarray(taken);
+        return rest.length === 0;
+      }, signal);
+      if (isOver()) return;
+    }
+    if (!isOver()) session.endInput();
+  }
+}
+
+function execError(program: string, errno: number): DrvsError {
+  if (errno === constants.errno.ENOENT) {
+    return new DrvsError('NotFound', `the DRVM has no program ${program}, or lacks its interpreter`, {
+      field: 'program',
+      hint: 'Give a command of the DRVM’s image, or a path below /home (`drvs cp` puts files there).',
+    });
+  }
+  return new DrvsError('InvalidInput', `${program} cannot be executed: ${getSystemErrorMessage(-errno)}`, {
+    field: 'program',
+    hint: 'It must be an executable for the node’s architecture, or a script that begins with `#!`, with execute permission.',
+  });
+}

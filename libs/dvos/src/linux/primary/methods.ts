@@ -1,0 +1,46 @@
+import type { DrvmMethods, OptionalMethods, ProcessMethods } from '../../driver/methods.js';
+import type { Primary } from './primary.js';
+import { measure } from './usage.js';
+
+/** All but `home.move`, which replaces the primary. */
+export const linuxMethods = (primary: Primary): Omit<DrvmMethods, 'home.move'> => ({
+  ...primary.files.methods,
+  ...processMethods(primary),
+  ...inputMethods(primary),
+  ...consoleMethods(primary),
+});
+
+const done = (_: unknown): Record<string, never> => ({});
+
+const processMethods = (primary: Primary): ProcessMethods => ({
+  async 'process.start'({ program, args, stdinPath, ...request }) {
+    await primary.files.requireRoom();
+    const { pid, record } = await primary.tasks.start({
+      ...request,
+      argv: [program, ...args],
+      stdinPath: stdinPath ?? undefined,
+    });
+    return { pid, node: record.node };
+  },
+  'process.list': () => measure(primary).then(() => primary.rows()),
+  'process.listEnded': ({ limit }) => primary.rows(primary.table.ended().slice(-limit).reverse()),
+  'process.kill': ({ pid, signal }) => primary.tasks.kill(pid, signal),
+  'process.wait': ({ pid }, { signal }) => primary.tasks.wait(pid, signal),
+  'process.output': (params, context) => primary.streams.output(params, context),
+  'process.acknowledge': (params) => done(primary.streams.acknowledge(params)),
+  'process.detach': ({ pid }) => done(primary.streams.detach(pid)),
+});
+
+const inputMethods = ({ streams }: Primary): OptionalMethods['streamedInput'] => ({
+  'process.input': (params, { body }) => streams.input(params, body),
+  'process.awaitInputRoom': ({ pid }, { signal }) => streams.awaitInputRoom(pid, signal).then(done),
+});
+
+const consoleMethods = ({ consoles }: Primary): OptionalMethods['consoles'] => ({
+  'console.open': (params) => consoles.open(params),
+  'console.list': () => consoles.list(),
+  'console.attach': (params, context) => consoles.attach(params, context),
+  'console.input': (params, { body }) => consoles.input(params.console, body),
+  'console.resize': (params) => done(consoles.resize(params)),
+  'console.close': (params) => done(consoles.close(params.console)),
+});

@@ -1,0 +1,133 @@
+/** The primary's view of the slices. A slice gets tasks once it has joined and has proved that it sees the same pool. */
+import { setTimeout as delay } from 'node:timers/promises';
+import { DrvsError } from '@drvs/contracts';
+import { elsewhere } from '../../driver/forwarded-call.js';
+import { callPeer, NO_TIMEOUT, type SliceReport } from '../slice/protocol.js';
+import { logFailure } from '../waiting.js';
+import type { NodeLoad } from './placement.js';
+import type { Primary } from './primary.js';
+
+const JOIN_RETRY_MS = 2_000;
+/** Starts and exits are gathered for this long: the network floods an unknown address meanwhile. */
+const ROUTE_AFTER_MS = 250;
+
+/** Lasts for one transport session. */
+interface Member {
+  /** Set once it has removed the tasks that the table does not have there. */
+  report?: SliceReport;
+  isAdmitted?: boolean;
+  failure?: DrvsError;
+}
+
+export class Nodes {
+  readonly #members = new Map<number, Member>();
+  #routeTimer: NodeJS.Timeout | undefined;
+
+  constructor(private readonly primary: Primary) {}
+
+  /** Nothing runs there that the primary does not know of. */
+  hasJoined(index: number): boolean {
+    return this.#members.get(index)?.report !== undefined;
+  }
+
+  isStopping(index: number): boolean {
+    return this.#members.get(index)?.report?.isStopping === true;
+  }
+
+  /** The nodes that can run a task now, those being drained included. */
+  usable(): NodeLoad[] {
+    const tasks = Map.groupBy(this.primary.table.alive(), ({ index }) => index);
+    return this.primary.peers.all().flatMap(({ index, nodeName, isClosed }) => {
+      const { report, isAdmitted } = this.#members.get(index) ?? {};
+      if (!report || !isAdmitted || report.isStopping) return [];
+      const { cpuMilli, memoryLimitBytes } = report;
+      const there = (tasks.get(index) ?? []).filter(({ state }) => state !== 'lost');
+      const freeBytes = there.reduce((free, { memoryBytes }) => free - memoryBytes, memoryLimitBytes);
+      const taskCpus = there.map(({ cpus }) => cpus);
+      return [{ index, name: nodeName, cpuMilli, memoryLimitBytes, freeBytes, taskCpus, isOpen: !isClosed }];
+    });
+  }
+
+  /** @throws DrvsError saying why it cannot run a task now */
+  require(index: number): NodeLoad {
+    const node = this.usable().find((each) => each.index === index);
+    if (node !== undefined) return node;
+    throw this.#members.get(index)?.failure ?? this.primary.peers.unreachable(index);
+  }
+
+  /** Resolves after the first attempt. Further ones follow until it succeeds or the session ends. */
+  async join(index: number): Promise<void> {
+    const member: Member = {};
+    this.#members.set(index, member);
+    const isCurrent = (): boolean => this.#members.get(index) === member && !this.primary.signal.aborted;
+    const attempt = async (): Promise<void> => {
+      try {
+        await this.#join(index, member, isCurrent);
+      } catch (error) {
+        if (!isCurrent()) return;
+        if (elsewhere(error) !== null) return this.primary.o.superseded();
+        member.failure = DrvsError.from(error);
+        this.#admit(index, member.failure.message).catch(logFailure('refusing a slice'));
+        void delay(JOIN_RETRY_MS, undefined, { ref: false }).then(() =>
+          isCurrent() ? attempt() : undefined,
+        );
+      }
+    };
+    await attempt();
+  }
+
+  async #join(index: number, member: Member, isCurrent: () => boolean): Promise<void> {
+    const { peers, table, tasks, claim, files, signal } = this.primary;
+    const kept = table.alive().filter((task) => task.index === index && task.state !== 'lost');
+    const params = { claim, keep: kept.map(({ pid }) => pid) };
+    const { pids, proof, report } = await callPeer(peers, index, 'slice.join', params, {
+      ...NO_TIMEOUT,
+      signal,
+    });
+    if (!isCurrent()) return;
+    member.report = report;
+    for (const task of kept.filter((each) => each.index === index && !pids.includes(each.pid)))
+      tasks.lose(task, `node lost: ${peers.nameOf(index)} lost contact with the primary`);
+    if (proof !== null) await files.verifyProof(proof, peers.nameOf(index));
+    member.isAdmitted = true;
+    await this.#admit(index, null);
+    this.routeLater();
+    this.primary.recovery.check();
+  }
+
+  async #admit(index: number, refusal: string | null): Promise<void> {
+    await callPeer(this.primary.peers, index, 'slice.admit', { refusal });
+  }
+
+  left(index: number): void {
+    this.#members.delete(index);
+  }
+
+  reported(index: number, report: SliceReport): void {
+    const member = this.#members.get(index);
+    if (member?.report) member.report = { ...report, tasks: null };
+  }
+
+  /** Tells every slice where the tasks are. Resolves when all have applied it or failed. */
+  async route(): Promise<void> {
+    clearTimeout(this.#routeTimer);
+    this.#routeTimer = undefined;
+    const { peers, table, signal } = this.primary;
+    if (signal.aborted) return;
+    const placed = table.alive().filter(({ state }) => state !== 'lost');
+    const tasks = placed.map(({ slot, index }) => ({ slot, index }));
+    const joined = [...this.#members.keys()].filter((index) => this.hasJoined(index));
+    await Promise.all(
+      joined.map((index) =>
+        callPeer(peers, index, 'slice.route', { tasks }).catch((error: unknown) => {
+          logFailure(`routing on ${peers.nameOf(index)}`)(error);
+          this.routeLater(JOIN_RETRY_MS);
+        }),
+      ),
+    );
+  }
+
+  routeLater(afterMs = ROUTE_AFTER_MS): void {
+    this.#routeTimer ??= setTimeout(() => void this.route(), afterMs).unref();
+  }
+}

@@ -1,0 +1,43 @@
+/** Chooses the node for a new task. */
+import { DrvsError } from '@drvs/contracts';
+
+/** A task that uses more of a CPU than this is busy; one that uses less counts this much. */
+const IDLE_LOAD = 0.05;
+/** A node with less free memory gets no task. */
+const MIN_FREE_BYTES = 8 * 1_048_576;
+
+export interface NodeLoad {
+  readonly index: number;
+  readonly name: string;
+  readonly cpuMilli: number;
+  /** For tasks. */
+  readonly memoryLimitBytes: number;
+  readonly freeBytes: number;
+  /** The CPUs that each of its tasks uses; null for one that is too new to tell. */
+  readonly taskCpus: readonly (number | null)[];
+  /** It is not being drained. */
+  readonly isOpen: boolean;
+}
+
+/** A busy task counts at least one CPU: on a full node it gets less than it would use. */
+const loadOf = (cpus: number | null): number =>
+  cpus !== null && cpus < IDLE_LOAD ? IDLE_LOAD : Math.max(1, cpus ?? 1);
+
+/** The node on which the task would get the largest share of a CPU. @throws DrvsError if none takes it */
+export function leastLoaded(nodes: readonly NodeLoad[], avoid: readonly string[] = []): NodeLoad {
+  const open = nodes.filter(({ name, isOpen }) => isOpen && !avoid.includes(name));
+  if (open.length === 0) {
+    throw new DrvsError('StateConflict', 'no node of the DRVM accepts new tasks', {
+      hint: 'See `drvs drvm show`. Restore a drained node with `drvs node restore NODE`.',
+    });
+  }
+  const pressure = ({ taskCpus, cpuMilli }: NodeLoad): number =>
+    taskCpus.reduce<number>((sum, cpus) => sum + loadOf(cpus), 1) / Math.max(1, cpuMilli);
+  const [best] = open
+    .filter(({ freeBytes }) => freeBytes >= MIN_FREE_BYTES)
+    .sort((a, b) => pressure(a) - pressure(b) || b.freeBytes - a.freeBytes);
+  if (best !== undefined) return best;
+  throw new DrvsError('InsufficientResources', 'no node of the DRVM has memory left for another task', {
+    hint: 'End a task, or add memory with `drvs drvm resize`.',
+  });
+}

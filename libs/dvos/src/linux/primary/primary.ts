@@ -1,0 +1,178 @@
+/** The primary for one term: it assembles the parts that manage the whole DRVM, and ends them together. */
+import { type ContainerEvent, type ContainerSpec, DrvsError, type ProcessRow } from '@drvs/contracts';
+import { redirectTo } from '../../driver/forwarded-call.js';
+import type { PoolFiles } from '../files/pool-files.js';
+import type { Peers } from '../slice/peers.js';
+import type { Claim } from '../slice/protocol.js';
+import type { Slice } from '../slice/slice.js';
+import type { StateFolder } from '../state/state-folder.js';
+import { Changes, logFailure, within } from '../waiting.js';
+import { Consoles } from './consoles.js';
+import { Launcher } from './launcher.js';
+import { Links } from './links.js';
+import { Nodes } from './nodes.js';
+import { Recovery } from './recovery.js';
+import { Streams } from './streams.js';
+import type { Task, TaskHandlers } from './task.js';
+import { type Handover, TaskTable } from './task-table.js';
+import { DRVM_STOPPED, Tasks } from './tasks.js';
+
+/** Requests wait this long for the slices to join a new primary. */
+const JOIN_WAIT_MS = 5_000;
+const FLUSH_AT_STOP_MS = 10_000;
+
+export interface PrimaryOptions {
+  readonly claim: Claim;
+  readonly peers: Peers;
+  readonly slice: Slice;
+  readonly stateFolder: StateFolder;
+  spec(): ContainerSpec;
+  emit(event: Omit<ContainerEvent, 'drvmId' | 'at'>): void;
+  /** A later primary may exist. */
+  superseded(): void;
+}
+
+export class Primary {
+  readonly claim: Claim;
+  readonly peers: Peers;
+  readonly files: PoolFiles;
+  readonly stateFolder: StateFolder;
+  readonly table: TaskTable;
+  readonly nodes = new Nodes(this);
+  readonly tasks = new Tasks(this);
+  readonly launcher = new Launcher(this);
+  readonly consoles = new Consoles(this);
+  readonly links: Links;
+  readonly streams: Streams;
+  readonly recovery: Recovery;
+  isStopping = false;
+  readonly #closed = new AbortController();
+  readonly #changes = new Changes();
+  #underWay = 0;
+  #isOpen = false;
+
+  constructor(
+    readonly o: PrimaryOptions,
+    handover: Handover,
+  ) {
+    this.claim = o.claim;
+    this.peers = o.peers;
+    this.files = o.slice.files;
+    this.stateFolder = o.stateFolder;
+    this.table = new TaskTable(o.stateFolder, (task) => this.#handlersOf(task), handover);
+    this.links = new Links(o.peers, this.table);
+    this.streams = new Streams(this);
+    this.recovery = new Recovery(this);
+  }
+
+  /** Aborted when it is no longer the primary. A request that fails with its reason is retried. */
+  get signal(): AbortSignal {
+    return this.#closed.signal;
+  }
+
+  /** Whether work may begin that the primary's move would have to wait for. */
+  get acceptsWork(): boolean {
+    return this.#isOpen && !this.isStopping && !this.o.spec().storageOnly;
+  }
+
+  /** Takes charge of the tasks and slices. Those tasks whose sessions it did not get ended with the former primary. */
+  async open(): Promise<void> {
+    const { table, tasks, peers, nodes, launcher } = this;
+    for (const task of table.alive()) {
+      if (task.state !== 'running')
+        tasks.lose(task, 'node lost: the DRVM’s primary was restarted or replaced');
+      else if (!peers.isUp(task.index)) tasks.lose(task, `node lost: ${task.record.node} is not responding`);
+      else if (task.streams.inputOffset !== null) launcher.feed(task, task.streams.inputOffset);
+    }
+    const up = peers.all().filter(({ index }) => peers.isUp(index));
+    await within(JOIN_WAIT_MS, Promise.all(up.map(({ index }) => nodes.join(index))));
+    this.#isOpen = !this.signal.aborted;
+    this.recovery.check();
+  }
+
+  rows(tasks: readonly Task[] = this.table.alive()): ProcessRow[] {
+    return tasks.map((task) => task.row((index) => this.peers.nameOf(index)));
+  }
+
+  /** The uploads that tasks still need. */
+  filesInUse(): string[] {
+    return this.table.alive().flatMap(({ record }) => record.temporaryFiles ?? []);
+  }
+
+  emit(
+    kind: ContainerEvent['kind'],
+    { pid, record }: Task,
+    text: string,
+    data?: ContainerEvent['data'],
+  ): void {
+    this.o.emit({ kind, pid, node: record.node, text, data });
+  }
+
+  nodeLost(index: number): void {
+    const reason = `node lost: ${this.peers.nameOf(index)} is not responding`;
+    this.nodes.left(index);
+    for (const task of this.table.alive()) if (task.index === index) this.tasks.lose(task, reason);
+    this.nodes.routeLater();
+  }
+
+  /** For work that no request has asked for. @throws DrvsError while the primary moves or stops */
+  async whileUnderWay<T>(work: () => Promise<T>): Promise<T> {
+    if (this.acceptsWork) return this.track(work());
+    throw new DrvsError('OperationUnderWay', 'the DRVM’s primary is moving or stopping', {
+      hint: 'Try again.',
+    });
+  }
+
+  /** A move of the primary waits for `work`. */
+  async track<T>(work: Promise<T>): Promise<T> {
+    this.#underWay++;
+    try {
+      return await work;
+    } finally {
+      this.#underWay--;
+      this.#changes.notify();
+    }
+  }
+
+  /** Waits for the work in progress, then closes. @returns null, and stays open, if that takes longer than `timeoutMs` */
+  async handOver(timeoutMs: number): Promise<Handover | null> {
+    const timeout = AbortSignal.timeout(timeoutMs);
+    this.#isOpen = false;
+    while (this.#underWay > 0 && !timeout.aborted)
+      await Promise.allSettled([this.#changes.until(() => this.#underWay === 0, timeout)]);
+    if (this.#underWay > 0) {
+      this.#isOpen = true;
+      return null;
+    }
+    const handover = this.table.handover();
+    this.close();
+    return handover;
+  }
+
+  async stop(graceMs: number): Promise<void> {
+    const { table, tasks } = this;
+    this.isStopping = true;
+    const alive = table.alive();
+    for (const task of alive) tasks.terminate(task);
+    await within(graceMs, Promise.allSettled(alive.map(({ pid }) => tasks.wait(pid, this.signal))));
+    for (const task of table.alive()) tasks.abort(task, DRVM_STOPPED);
+    await within(FLUSH_AT_STOP_MS, table.flush()).catch(logFailure('storing the task table'));
+  }
+
+  close(): void {
+    this.#isOpen = false;
+    this.#closed.abort(redirectTo(this.claim, this.peers.nameOf(this.claim.index)));
+    for (const { session } of this.table.alive()) session.close();
+  }
+
+  #handlersOf(task: Task): TaskHandlers {
+    return {
+      exit: (ending) => this.tasks.exited(task, ending),
+      violation: (reason) => this.tasks.abort(task, reason),
+      joined: ({ inputOffset }) => {
+        if (task.streams.inputOffset === null) this.launcher.feed(task, inputOffset);
+      },
+      request: () => Promise.reject(new DrvsError('NotFound', 'the DRVM serves no guest commands')),
+    };
+  }
+}

@@ -1,0 +1,94 @@
+/**
+ * Starts lost tasks again. All copies share `/home`, so a task waits until the old one is known to be gone: its node has
+ * joined again and has confirmed the removal, or the control plane has fenced the node and dropped it from the spec.
+ */
+import { DrvsError } from '@drvs/contracts';
+import { endingOfSignal } from '../../abi/ending.js';
+import { SIGKILL } from '../../abi/signals.js';
+import { logFailure } from '../waiting.js';
+import { leastLoaded, type NodeLoad } from './placement.js';
+import type { Primary } from './primary.js';
+import type { Task } from './task.js';
+
+const CHECK_EVERY_MS = 1_000;
+
+export class Recovery {
+  readonly #confirming = new Set<Task>();
+
+  constructor(private readonly primary: Primary) {
+    const timer = setInterval(() => this.check(), CHECK_EVERY_MS).unref();
+    primary.signal.addEventListener('abort', () => clearInterval(timer));
+  }
+
+  isRecoverable({ record }: Task): boolean {
+    return record.restart !== undefined;
+  }
+
+  check(): void {
+    const { table, peers, acceptsWork } = this.primary;
+    if (!acceptsWork) return;
+    for (const task of table.alive()) {
+      if (task.state !== 'lost' || this.#confirming.has(task)) continue;
+      for (const index of task.suspects) if (!peers.has(index)) task.suspects.delete(index);
+      if (task.suspects.size > 0) this.#confirmRemoval(task);
+      else this.#place(task);
+    }
+  }
+
+  #confirmRemoval(task: Task): void {
+    const { nodes, tasks } = this.primary;
+    const index = [...task.suspects].find((each) => nodes.hasJoined(each));
+    if (index === undefined) return;
+    this.#confirming.add(task);
+    void tasks.removeFrom(index, task.pid).then(
+      () => {
+        this.#confirming.delete(task);
+        task.suspects.delete(index);
+        this.check();
+      },
+      (error: unknown) => {
+        this.#confirming.delete(task);
+        logFailure(`removing lost task ${task.pid}`)(error);
+      },
+    );
+  }
+
+  #place(task: Task): void {
+    let node: NodeLoad;
+    try {
+      node = leastLoaded(this.primary.nodes.usable());
+    } catch {
+      // `ps` shows that it waits for a node.
+      return;
+    }
+    void this.primary.track(this.#restart(task, node));
+  }
+
+  async #restart(task: Task, node: NodeLoad): Promise<void> {
+    const { launcher, tasks } = this.primary;
+    const { record, command } = task;
+    const lost = record.lost!;
+    task.state = 'starting';
+    task.cpus = null;
+    Object.assign(record, {
+      index: node.index,
+      node: node.name,
+      target: undefined,
+      lost: undefined,
+      pinned: undefined,
+    });
+    task.renewSession();
+    const { session } = task;
+    try {
+      await launcher.launch(task, record.restart!);
+      this.primary.emit('process.restarted', task, `${command} restarted on ${node.name}: ${lost}`, {
+        command,
+        lost,
+      });
+    } catch (error) {
+      const isLostAgain = task.session !== session || record.lost !== undefined;
+      const reason = `${lost}, and it could not be restarted: ${DrvsError.from(error).message}`;
+      if (!isLostAgain) tasks.end(task, endingOfSignal(SIGKILL, reason), lost);
+    }
+  }
+}

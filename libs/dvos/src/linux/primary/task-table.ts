@@ -1,0 +1,157 @@
+/** The tasks that are alive and the latest that have ended, with their journal. Pids are never reused. */
+import { DrvsError, MAX_TASKS } from '@drvs/contracts';
+import { z } from 'zod';
+import { listSegments, OutputLog } from '../state/output-log.js';
+import type { StateFolder } from '../state/state-folder.js';
+import { readTaskJournal, TaskJournal } from '../state/task-journal.js';
+import { TaskRecord } from '../state/task-record.js';
+import { logFailure } from '../waiting.js';
+import { LiveState, Task, type TaskHandlers } from './task.js';
+
+const MAX_ENDED_TASKS = 1_000;
+/** Of the tasks that have ended, together. The oldest lose their output first. */
+const MAX_ENDED_OUTPUT_BYTES = 128 * 1_048_576;
+
+/** The table as the primary passes it to its successor, or as it is read from the pool. */
+export const Handover = z.object({
+  lastPid: z.int(),
+  tasks: z.array(z.object({ record: TaskRecord, segments: z.array(z.number()), live: LiveState.optional() })),
+});
+export type Handover = z.infer<typeof Handover>;
+
+/** The table of a primary that has ended. */
+export async function readTable(state: StateFolder): Promise<Handover> {
+  const { lastPid, records } = await readTaskJournal(state);
+  const segments = await listSegments(state);
+  const tasks = records.map((record) => ({ record, segments: segments.get(record.pid) ?? [] }));
+  for (const { record, segments: starts } of tasks.filter((task) => !task.record.ending)) {
+    const log = new OutputLog(state, record.pid, starts);
+    await log.findEnd();
+    record.outputEnd = log.end;
+  }
+  return { lastPid: [...segments.keys()].reduce((last, pid) => Math.max(last, pid), lastPid), tasks };
+}
+
+export class TaskTable {
+  readonly #alive = new Map<number, Task>();
+  /** In the order in which they ended. */
+  readonly #ended = new Map<number, Task>();
+  readonly #slots = new Set<number>();
+  readonly #journal: TaskJournal;
+  #lastPid: number;
+
+  constructor(
+    private readonly state: StateFolder,
+    private readonly handlersOf: (task: Task) => TaskHandlers,
+    { lastPid, tasks }: Handover,
+  ) {
+    this.#lastPid = lastPid;
+    this.#journal = new TaskJournal(state, () => ({
+      lastPid: this.#lastPid,
+      records: this.all().map(({ record }) => record),
+    }));
+    for (const { record, segments, live } of tasks)
+      this.#insert(record, new OutputLog(state, record.pid, segments, record.outputEnd), live);
+    this.#prune();
+  }
+
+  alive(): Task[] {
+    return [...this.#alive.values()];
+  }
+
+  /** Oldest first. */
+  ended(): Task[] {
+    return [...this.#ended.values()];
+  }
+
+  all(): Task[] {
+    return [...this.#ended.values(), ...this.#alive.values()];
+  }
+
+  find(pid: number): Task | undefined {
+    return this.#alive.get(pid) ?? this.#ended.get(pid);
+  }
+
+  /** @throws DrvsError NotFound */
+  known(pid: number): Task {
+    const task = this.find(pid);
+    if (task !== undefined) return task;
+    throw new DrvsError('NotFound', `the DRVM has no process ${pid}`, {
+      hint: `\`drvs ps\` lists the running tasks; the last ${MAX_ENDED_TASKS} that ended are kept.`,
+    });
+  }
+
+  /** @throws DrvsError InsufficientResources */
+  add(fields: Omit<TaskRecord, 'pid' | 'slot'>): Task {
+    if (this.#slots.size >= MAX_TASKS) {
+      throw new DrvsError('InsufficientResources', `the DRVM has ${MAX_TASKS} tasks, which is its limit`, {
+        hint: 'Start more when some have ended.',
+      });
+    }
+    // In rotation, so that an address stays unused for as long as possible.
+    let slot = this.#lastPid % MAX_TASKS;
+    while (this.#slots.has(slot)) slot = (slot + 1) % MAX_TASKS;
+    const pid = ++this.#lastPid;
+    return this.#insert({ ...fields, pid, slot }, new OutputLog(this.state, pid));
+  }
+
+  #insert(record: TaskRecord, log: OutputLog, live?: LiveState): Task {
+    const task = new Task(record, log, this.handlersOf, live);
+    (record.ending ? this.#ended : this.#alive).set(record.pid, task);
+    if (!record.ending) this.#slots.add(record.slot);
+    return task;
+  }
+
+  /** Resolves when its record is durable. */
+  save({ record, log }: Task): Promise<void> {
+    record.outputEnd = log.end;
+    return this.#journal.save(record);
+  }
+
+  /** A failure is made up for by the next write. */
+  saveLater(task: Task): void {
+    this.save(task).catch(logFailure('storing the task table'));
+  }
+
+  /** Moves a task that has ended to the history. It holds its slot until `releaseSlot`. */
+  retire(task: Task): void {
+    this.#alive.delete(task.pid);
+    this.#ended.set(task.pid, task);
+    this.saveLater(task);
+    void task.log.flush().then(() => this.#prune());
+  }
+
+  releaseSlot({ slot }: Task): void {
+    this.#slots.delete(slot);
+  }
+
+  /** @throws DrvsError if the table could not be stored */
+  async flush(): Promise<void> {
+    await Promise.all(this.all().map(({ log }) => log.flush()));
+    await this.#journal.flush();
+  }
+
+  /** The sessions must be disconnected. Resolves when the output is on the pool, or has been refused by it. */
+  async handover(): Promise<Handover> {
+    const isLive = (task: Task) =>
+      task.state === 'running' || (task.state === 'ended' && task.screen !== null);
+    const tasks = this.all().map((task) => ({
+      record: Object.assign(task.record, { outputEnd: task.log.end }),
+      segments: task.log.starts,
+      live: isLive(task) ? task.save() : undefined,
+    }));
+    await this.flush().catch(logFailure('storing the task table'));
+    return { lastPid: this.#lastPid, tasks };
+  }
+
+  #prune(): void {
+    let keptBytes = this.ended().reduce((sum, { log }) => sum + log.keptBytes, 0);
+    for (const { pid, log } of this.#ended.values()) {
+      const isForgotten = this.#ended.size > MAX_ENDED_TASKS;
+      if (!isForgotten && keptBytes <= MAX_ENDED_OUTPUT_BYTES) break;
+      if (isForgotten) this.#ended.delete(pid);
+      keptBytes -= log.keptBytes;
+      void log.clear();
+    }
+  }
+}

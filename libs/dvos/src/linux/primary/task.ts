@@ -1,0 +1,190 @@
+/** A task as the primary knows it: its stored record, the session with its init, and its streams. */
+import { OUTPUT_WINDOW_BYTES, type ProcessRow, type TaskUsage } from '@drvs/contracts';
+import { z } from 'zod';
+import { type InitHandlers, InitSession, InitSessionState } from '../init/session.js';
+import type { OutputLog } from '../state/output-log.js';
+import type { TaskRecord } from '../state/task-record.js';
+import { Changes } from '../waiting.js';
+import { Screen, ScreenState } from './screen.js';
+
+/** `lost`: it waits until no copy of it can be running, and then starts again. */
+export type TaskState = 'starting' | 'running' | 'migrating' | 'lost' | 'ended';
+
+/** Usage is compared over at least this long. */
+const MIN_SAMPLE_MS = 500;
+
+const Streams = z.object({
+  /** The output that the attached client has consumed. Null: no client is waited for. */
+  acknowledged: z.number().nullable(),
+  isOutputClosed: z.boolean(),
+  /** Whether its input comes from a client. */
+  isInputStreamed: z.boolean(),
+  /** Bytes of input that the session has accepted. Null until the init has said where its input file continues. */
+  inputOffset: z.number().nullable(),
+});
+
+/** What only the primary's memory holds of a task. */
+export const LiveState = z.object({
+  session: InitSessionState,
+  streams: Streams,
+  screen: ScreenState.optional(),
+  isStopped: z.boolean(),
+});
+export type LiveState = z.infer<typeof LiveState>;
+
+/** What the init tells that concerns more than the task itself. */
+export type TaskHandlers = Pick<InitHandlers, 'exit' | 'violation' | 'request' | 'joined'>;
+
+export class Task {
+  state: TaskState;
+  session: InitSession;
+  /** Notified when it has written, read or changed its state. */
+  readonly changes = new Changes();
+  readonly streams: z.infer<typeof Streams>;
+  /** Of a console, until nobody can attach to it any more. */
+  screen: Screen | null;
+  /** The latest from its present container. */
+  usage: TaskUsage | null = null;
+  /** CPUs in use; null until measured. */
+  cpus: number | null = null;
+  /** Consecutive reports in which its node did not list it as running. */
+  missedReports = 0;
+  /** While it is lost: the nodes on which a copy may still run. */
+  readonly suspects = new Set<number>();
+  /** It was told to end, so it does not start again. */
+  isTerminating = false;
+  /** Why its program could not be executed, or 0; null until the init has tried. */
+  execErrno: number | null = null;
+  #isStopped: boolean;
+  #sample: { atMs: number; cpuMs: number } | null = null;
+
+  constructor(
+    readonly record: TaskRecord,
+    readonly log: OutputLog,
+    private readonly handlersOf: (task: Task) => TaskHandlers,
+    live?: LiveState,
+  ) {
+    this.state = record.ending ? 'ended' : live ? 'running' : 'starting';
+    this.streams = live?.streams ?? {
+      acknowledged: null,
+      isOutputClosed: false,
+      isInputStreamed: false,
+      inputOffset: null,
+    };
+    this.screen = record.console && (live?.screen || !record.ending) ? new Screen(live?.screen) : null;
+    this.#isStopped = live?.isStopped ?? false;
+    this.session = this.#newSession(live?.session);
+    log.onFlushed = () => this.pace();
+    this.pace();
+  }
+
+  get pid(): number {
+    return this.record.pid;
+  }
+
+  get slot(): number {
+    return this.record.slot;
+  }
+
+  /** Of its node. */
+  get index(): number {
+    return this.record.index;
+  }
+
+  get command(): string {
+    return this.record.command;
+  }
+
+  get memoryBytes(): number {
+    return this.usage?.memoryBytes ?? 0;
+  }
+
+  /** Blocks the task's output while the pool, the attached client or a console's viewers are behind. */
+  pace(): void {
+    const { log, screen } = this;
+    const { acknowledged } = this.streams;
+    log.retainFrom = acknowledged ?? Number.POSITIVE_INFINITY;
+    if (this.state === 'ended') return;
+    this.session.pauseOutput(
+      log.isBehind || log.end - log.retainFrom >= OUTPUT_WINDOW_BYTES || !!screen?.isBehind,
+    );
+  }
+
+  measured(usage: TaskUsage, atMs: number): void {
+    this.usage = usage;
+    const elapsedMs = atMs - (this.#sample?.atMs ?? Number.NEGATIVE_INFINITY);
+    if (elapsedMs < MIN_SAMPLE_MS) return;
+    if (this.#sample) this.cpus = (usage.cpuMs - this.#sample.cpuMs) / elapsedMs;
+    this.#sample = { atMs, cpuMs: usage.cpuMs };
+  }
+
+  /** Its container is gone; the next one counts from zero. */
+  settleUsage(): void {
+    this.record.cpuMs += this.usage?.cpuMs ?? 0;
+    this.usage = null;
+    this.#sample = null;
+    this.missedReports = 0;
+  }
+
+  /** For another init: after a restart, or a restore from a checkpoint. */
+  renewSession(): void {
+    this.session.close();
+    this.#isStopped = false;
+    this.streams.inputOffset = null;
+    this.session = this.#newSession();
+    this.pace();
+  }
+
+  save(): LiveState {
+    const { session, streams, screen } = this;
+    return { session: session.save(), streams, screen: screen?.save(), isStopped: this.#isStopped };
+  }
+
+  /** @param nameOf names a node by its index */
+  row(nameOf: (index: number) => string): ProcessRow {
+    const { pid, ppid, node, command, startedAt, ending, cpuMs, pinned } = this.record;
+    const states = {
+      starting: 'starting',
+      migrating: 'migrating',
+      lost: 'waiting',
+      ended: 'zombie',
+    } as const;
+    const awaited = [...this.suspects].map(nameOf).join(' and ');
+    const wait = awaited ? `${awaited} to return or be fenced` : 'a node';
+    return {
+      pid,
+      ppid,
+      node,
+      state: this.state !== 'running' ? states[this.state] : this.#isStopped ? 'stopped' : 'running',
+      cpuMs: Math.round(cpuMs + (this.usage?.cpuMs ?? 0)),
+      memoryBytes: this.memoryBytes,
+      command: this.state === 'lost' ? `${command} [waiting for ${wait}]` : command,
+      endpoint: 0,
+      startedAt: new Date(startedAt).toISOString(),
+      exitCode: ending?.exitCode ?? null,
+      signal: ending?.signal ?? null,
+      ...(pinned !== undefined && { pinned }),
+    };
+  }
+
+  #newSession(state?: InitSessionState): InitSession {
+    const handlers: InitHandlers = {
+      ...this.handlersOf(this),
+      output: (stream, bytes) => {
+        if (this.record.console) this.screen?.log.append(bytes);
+        else this.log.append(stream, bytes);
+        this.pace();
+        this.changes.notify();
+      },
+      executed: (errno) => {
+        this.execErrno = errno;
+        this.changes.notify();
+      },
+      inputRoom: () => this.changes.notify(),
+      stopped: (isStopped) => {
+        this.#isStopped = isStopped;
+      },
+    };
+    return new InitSession(handlers, state);
+  }
+}

@@ -1,0 +1,206 @@
+/**
+ * The life of tasks after their start.
+ *
+ *     starting ─▶ running ◀─▶ migrating
+ *         ▲          │
+ *         └─ lost ◀──┴──▶ ended
+ */
+import { DrvsError, type ExitStatus, type TaskUsage } from '@drvs/contracts';
+import { type Ending, endingOfSignal } from '../../abi/ending.js';
+import { exitCodeOfSignal, SIGCONT, SIGKILL, SIGTERM, signalNamed } from '../../abi/signals.js';
+import { callPeer, NO_TIMEOUT } from '../slice/protocol.js';
+import { logFailure, within } from '../waiting.js';
+import type { TaskRequest } from './launcher.js';
+import type { Primary } from './primary.js';
+import type { Task } from './task.js';
+
+/** An init that has not reported the exit this long after SIGKILL is removed with its container. */
+const KILL_TIMEOUT_MS = 3_000;
+/** How long an exit waits for the agent to say whether memory ran out. */
+const DIAGNOSIS_TIMEOUT_MS = 15_000;
+const OUT_OF_MEMORY = 'out of memory: the tasks on its node reached the slice’s limit';
+export const DRVM_STOPPED = 'the DRVM was stopped';
+
+export class Tasks {
+  constructor(private readonly primary: Primary) {}
+
+  start(request: TaskRequest): Promise<Task> {
+    return this.primary.launcher.start(request);
+  }
+
+  /** @param signalName a name or a number */
+  kill(pid: number, signalName: string): { pid: number; signal: string } {
+    const signal = signalNamed(signalName);
+    if (signal === undefined)
+      throw new DrvsError('InvalidInput', `there is no signal ${signalName}`, { field: 'signal' });
+    const task = this.primary.table.known(pid);
+    const { ending } = task.record;
+    if (ending)
+      throw new DrvsError('NotFound', `process ${pid} has already exited (exit code ${ending.exitCode})`);
+    if (task.state === 'running' || task.state === 'migrating') task.session.signal(signal.number);
+    else if (signal.action === 'terminate') this.end(task, endingOfSignal(signal.number));
+    if (signal.number === SIGKILL) {
+      task.isTerminating = true;
+      setTimeout(() => this.end(task, endingOfSignal(SIGKILL)), KILL_TIMEOUT_MS).unref();
+    }
+    return { pid, signal: signal.name };
+  }
+
+  /** Asks a task to end for good. */
+  terminate(task: Task, reason = DRVM_STOPPED): void {
+    if (task.isTerminating) return;
+    task.isTerminating = true;
+    if (task.state === 'starting' || task.state === 'lost') {
+      this.abort(task, reason);
+      return;
+    }
+    // An interactive shell ignores SIGTERM.
+    if (task.record.console) task.session.hangUp();
+    else task.session.signal(SIGTERM);
+    task.session.signal(SIGCONT);
+  }
+
+  async wait(pid: number, signal: AbortSignal): Promise<ExitStatus> {
+    const { record, changes } = this.primary.table.known(pid);
+    await changes.until(() => record.ending !== undefined, signal, this.primary.signal);
+    return record.ending!;
+  }
+
+  /** The command has exited, or its init has vanished. Only the agent knows whether a SIGKILL was for lack of memory. */
+  exited(task: Task, ending: Ending): void {
+    if (ending.exitCode !== exitCodeOfSignal(SIGKILL) || task.isTerminating) {
+      this.end(task, ending);
+      return;
+    }
+    task.isTerminating = true;
+    const diagnose = async (): Promise<void> => {
+      const last = await within(DIAGNOSIS_TIMEOUT_MS, this.removeFrom(task.index, task.pid)).catch(
+        logFailure('removing a task'),
+      );
+      task.usage = last ?? task.usage;
+      this.end(task, task.usage?.memoryKills ? { ...ending, reason: OUT_OF_MEMORY } : ending);
+    };
+    void this.primary.track(diagnose());
+  }
+
+  /** Kills a task for a reason of the DRVM's own. */
+  abort(task: Task, reason: string): void {
+    this.end(task, endingOfSignal(SIGKILL, reason));
+  }
+
+  /** Its node has failed, or its container is beyond use. It ends, or waits to start again (recovery.ts). */
+  lose(task: Task, reason: string): void {
+    if (task.state === 'ended' || task.state === 'lost') return;
+    if (task.isTerminating) this.end(task, endingOfSignal(SIGKILL));
+    else if (this.primary.recovery.isRecoverable(task)) this.#awaitRecovery(task, reason);
+    else this.end(task, endingOfSignal(SIGKILL, reason), reason);
+  }
+
+  #awaitRecovery(task: Task, reason: string): void {
+    task.state = 'lost';
+    task.record.lost ??= reason;
+    for (const index of placesOf(task)) task.suspects.add(index);
+    task.session.close();
+    task.settleUsage();
+    task.changes.notify();
+    this.primary.table.saveLater(task);
+    this.primary.recovery.check();
+  }
+
+  /** @param lost why, if a failure of the DRVM has ended it */
+  end(task: Task, ending: Ending, lost?: string): void {
+    const { table, signal, files } = this.primary;
+    if (task.state === 'ended' || signal.aborted) return;
+    const { record, command } = task;
+    const { temporaryFiles = [] } = record;
+    const places = placesOf(task);
+    const countedMs = task.usage?.cpuMs ?? 0;
+    task.state = 'ended';
+    task.session.close();
+    task.settleUsage();
+    Object.assign(record, {
+      ending,
+      restart: undefined,
+      lost: undefined,
+      target: undefined,
+      pinned: undefined,
+    });
+    table.retire(task);
+    task.changes.notify();
+    void this.#cleanUp(task, places, countedMs);
+    const inUse = new Set(this.primary.filesInUse());
+    const unused = temporaryFiles.filter((path) => !inUse.has(path));
+    if (unused.length > 0) void files.removeTemporary(unused);
+    // As for a shell's children, the exit of an `on` command is told to its caller only.
+    if (record.ppid !== 0 && lost === undefined) return;
+    const text = `${command} ended: ${ending.signal ?? `exit code ${ending.exitCode}`}${ending.reason ? `, ${ending.reason}` : ''}`;
+    const data = { command, ending: ending.signal ?? String(ending.exitCode), ...(lost && { lost }) };
+    this.primary.emit('process.exited', task, text, data);
+  }
+
+  /** A node that cannot be reached removes the task by itself, or when it joins again. */
+  async #cleanUp(task: Task, places: number[], countedMs: number): Promise<void> {
+    const { table, nodes, peers, signal } = this.primary;
+    const removals = places
+      .filter((index) => peers.isUp(index))
+      .map((index) => this.removeFrom(index, task.pid));
+    const [last] = await Promise.all(
+      removals.map((removal) => removal.catch(logFailure(`removing task ${task.pid}`))),
+    );
+    table.releaseSlot(task);
+    nodes.routeLater();
+    if (!last || last.cpuMs <= countedMs || signal.aborted) return;
+    task.record.cpuMs += last.cpuMs - countedMs;
+    table.saveLater(task);
+  }
+
+  /** Resolves when nothing of the task runs on that node. @returns its last usage there */
+  removeFrom(index: number, pid: number): Promise<TaskUsage | null> {
+    return callPeer(this.primary.peers, index, 'task.remove', { pid }, NO_TIMEOUT);
+  }
+
+  /** Resolves when the init has closed its link and cannot open another. The caller sets the time limit. */
+  async disconnect({ index, pid, session }: Task): Promise<void> {
+    await callPeer(this.primary.peers, index, 'task.listen', { pid, isOpen: false });
+    await session.detach();
+  }
+
+  /** Lets the init connect again, on the node where the table has the task. */
+  async connect({ index, pid }: Task): Promise<void> {
+    await callPeer(this.primary.peers, index, 'task.listen', { pid, isOpen: true });
+  }
+
+  /** From now on a copy may exist on `target`. Call `finishMove` in the end, also after a failure. */
+  async beginMove(task: Task, target: number): Promise<void> {
+    task.state = 'migrating';
+    task.record.target = target;
+    await this.primary.table.save(task);
+  }
+
+  /** Makes it a task of the target, which stays its node even if this then fails to store that. */
+  async commitMove(task: Task): Promise<void> {
+    const { record, index: source } = task;
+    const { table, peers, nodes } = this.primary;
+    if (task.state !== 'migrating' || record.target === undefined)
+      throw new DrvsError('StateConflict', `process ${task.pid} has ended or was lost while it migrated`);
+    // The source stays on record until `finishMove`: the stopped original may still be there.
+    Object.assign(record, { index: record.target, node: peers.nameOf(record.target), target: source });
+    task.settleUsage();
+    void nodes.route();
+    await table.save(task);
+  }
+
+  /** Ends a move, committed or not. The copy on the other node must be gone, or unable to run. */
+  finishMove(task: Task): void {
+    if (task.state !== 'migrating') return;
+    task.state = 'running';
+    task.missedReports = 0;
+    task.record.target = undefined;
+    task.changes.notify();
+    this.primary.table.saveLater(task);
+  }
+}
+
+/** The nodes on which a container of the task may exist. */
+const placesOf = ({ record: { index, target } }: Task): number[] =>
+  target === undefined ? [index] : [index, target];

@@ -1,0 +1,63 @@
+/** Applies the slices' reports to the task table. */
+import type { TaskUsage } from '@drvs/contracts';
+import { endingOfSignal } from '../../abi/ending.js';
+import { SIGKILL } from '../../abi/signals.js';
+import { callPeer, type SliceReport } from '../slice/protocol.js';
+import type { Primary } from './primary.js';
+import type { Task } from './task.js';
+
+/** A node that takes longer is shown as it was last seen. */
+const MEASURE_TIMEOUT_MS = 2_000;
+/** A single report may have been taken before the task started or arrived. */
+const MAX_MISSED_REPORTS = 3;
+
+export function applyReport(primary: Primary, index: number, report: SliceReport): void {
+  const { nodes, table, tasks, links } = primary;
+  nodes.reported(index, report);
+  const there = table.alive().filter((task) => task.index === index && task.state !== 'lost');
+  if (report.isStopping) for (const task of there) tasks.terminate(task);
+  if (report.tasks === null) return;
+  applyUsage(primary, index, report.tasks);
+  const running = new Set(report.tasks.filter(({ isRunning }) => isRunning).map(({ pid }) => pid));
+  for (const task of there.filter(({ state }) => state === 'running')) {
+    task.missedReports = running.has(task.pid) || links.isConnected(task) ? 0 : task.missedReports + 1;
+    if (task.missedReports === MAX_MISSED_REPORTS)
+      tasks.exited(task, endingOfSignal(SIGKILL, 'its init process was killed'));
+  }
+}
+
+/** Asks the nodes that have tasks for their present usage. */
+export async function measure(primary: Primary): Promise<void> {
+  const { table, nodes, peers } = primary;
+  const indexes = [...new Set(table.alive().map(({ index }) => index))].filter((index) =>
+    nodes.hasJoined(index),
+  );
+  await Promise.allSettled(
+    indexes.map(async (index) => {
+      const { tasks } = await callPeer(peers, index, 'slice.measure', {}, { timeoutMs: MEASURE_TIMEOUT_MS });
+      applyUsage(primary, index, tasks ?? []);
+    }),
+  );
+}
+
+function applyUsage(primary: Primary, index: number, usages: readonly TaskUsage[]): void {
+  for (const usage of usages) {
+    const task = primary.table.find(usage.pid);
+    if (task?.index !== index || task.state !== 'running') continue;
+    reportLimits(primary, task, usage);
+    task.measured(usage, performance.now());
+  }
+}
+
+/** Once per limit and container. */
+function reportLimits(primary: Primary, task: Task, { memoryKills, refusedForks }: TaskUsage): void {
+  const { command, usage, record } = task;
+  if (memoryKills > 0 && !usage?.memoryKills)
+    primary.emit(
+      'process.limited',
+      task,
+      `${command}: a process was killed because ${record.node} ran out of memory`,
+    );
+  if (refusedForks > 0 && !usage?.refusedForks)
+    primary.emit('process.limited', task, `${command} has reached its limit of processes and threads`);
+}

@@ -1,0 +1,66 @@
+/** Routes requests about the whole DRVM to the primary, and retries them while that moves. */
+import { setTimeout as delay } from 'node:timers/promises';
+import { DrvsError, type RpcContext } from '@drvs/contracts';
+import type { Transport } from '@drvs/drvmm-core';
+import { elsewhere, ForwardedCall, PrimaryUnreachable, WAITING_METHODS } from '../driver/forwarded-call.js';
+import { type DrvmMethod, forward, invoke, type Params, type Reply } from '../driver/methods.js';
+import { linuxMethods } from './primary/methods.js';
+import type { Role } from './role.js';
+import type { Peers } from './slice/peers.js';
+import type { Slice } from './slice/slice.js';
+
+const MAX_ATTEMPTS = 100;
+const RETRY_MS = 100;
+
+export class Requests {
+  constructor(
+    private readonly role: Role,
+    private readonly slice: Slice,
+    private readonly peers: Peers,
+    private readonly transport: Transport,
+  ) {}
+
+  async request<M extends DrvmMethod>(method: M, params: Params<M>, context: RpcContext): Promise<Reply<M>> {
+    const { role } = this;
+    const call = new ForwardedCall(method, params, context);
+    for (let attempt = 1; ; attempt++) {
+      const { epoch } = role.place;
+      try {
+        return call.answer(await this.#route(method, call.params as Params<M>, call.context)) as Reply<M>;
+      } catch (error) {
+        context.signal.throwIfAborted();
+        const place = elsewhere(error);
+        if (place !== null) role.learn(place);
+        const hasMoved = role.place.epoch > epoch;
+        const isGone = DrvsError.from(error).code === 'NodeUnreachable' && call.isRepeatable && hasMoved;
+        if (attempt >= MAX_ATTEMPTS || (place === null && !isGone)) throw error;
+        if (!hasMoved) await delay(RETRY_MS);
+      }
+    }
+  }
+
+  async #route<M extends DrvmMethod>(method: M, params: Params<M>, context: RpcContext): Promise<Reply<M>> {
+    const { index } = this.role.place;
+    if (index === this.peers.self) return this.serve(method, params, context);
+    const primary = this.transport.control(index);
+    if (primary === undefined) throw new PrimaryUnreachable(this.peers.nameOf(index));
+    return forward(primary, method, params, context);
+  }
+
+  /** A request is forwarded only once: if the primary is elsewhere, the error says where. */
+  async serve<M extends DrvmMethod>(method: M, params: Params<M>, context: RpcContext): Promise<Reply<M>> {
+    const { role } = this;
+    if (role.isChanging) await role.settled(context.signal);
+    const { primary } = role;
+    if (role.isChanging) {
+      throw new DrvsError('ContainerUnreachable', 'the DRVM’s primary is starting or moving', {
+        hint: 'Try again.',
+      });
+    }
+    if (primary === null)
+      throw (role.place.index === this.peers.self && (this.slice.failure ?? role.failure)) || role.redirect();
+    const methods = { ...linuxMethods(primary), 'home.move': ({ to }: Params<'home.move'>) => role.move(to) };
+    const reply = Promise.resolve(invoke('linux', methods, method, params, context));
+    return WAITING_METHODS.has(method) ? reply : primary.track(reply);
+  }
+}

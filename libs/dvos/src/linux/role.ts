@@ -1,0 +1,298 @@
+/**
+ * Which supervisor is the primary, and this one's changes to and from that role. The claims on the pool decide
+ * (state/claims.ts). The spec overrides them unless its epoch is older: the control plane has then fenced the former primary.
+ */
+import { join } from 'node:path';
+import { setTimeout as delay } from 'node:timers/promises';
+import { DrvsError, type HomeMoveResult, type HomePlace } from '@drvs/contracts';
+import { redirectTo } from '../driver/forwarded-call.js';
+import { Primary, type PrimaryOptions } from './primary/primary.js';
+import { Handover, readTable } from './primary/task-table.js';
+import { type Claim, callPeer, servePeers } from './slice/protocol.js';
+import { latestClaim, stakeClaim, successorOf } from './state/claims.js';
+import type { StateFolder } from './state/state-folder.js';
+import { Changes, within } from './waiting.js';
+
+const RETRY_MS = 2_000;
+/** How long a move waits for starts and migrations in progress. Other requests wait meanwhile. */
+const QUIESCE_TIMEOUT_MS = 20_000;
+/** How long a request waits for a change of the role. */
+const SETTLE_TIMEOUT_MS = 25_000;
+
+type RoleOptions = Pick<PrimaryOptions, 'peers' | 'slice' | 'spec' | 'emit'>;
+
+export class Role {
+  /** The primary as far as it is known here. */
+  place: Claim;
+  primary: Primary | null = null;
+  /** Why the last change of the role failed. It is being retried. */
+  failure: DrvsError | null = null;
+  /** The index that this primary is moving to. */
+  movingTo: number | null = null;
+  /** The table with its sessions, while no primary has it; good for this term only. */
+  #handover: { term: number; table: Handover } | null = null;
+  #turn: Promise<unknown> = Promise.resolve();
+  #changing = 0;
+  #isClosed = false;
+  readonly #changes = new Changes();
+
+  constructor(private readonly o: RoleOptions) {
+    this.place = { ...this.#specPlace(), term: 0 };
+    servePeers(o.peers, 'primary.prepare', async ({ needed }) => this.#prepare(needed));
+    servePeers(o.peers, 'primary.takeOver', async (claim, _from, { body }) => {
+      const table = Handover.parse(JSON.parse(Buffer.from(body).toString()));
+      await this.#inTurn(() => this.#takeOver(claim, table));
+      return {};
+    });
+  }
+
+  get isChanging(): boolean {
+    return this.#changing > 0;
+  }
+
+  /** Resolves when no change is in progress, or after some time. */
+  async settled(signal: AbortSignal): Promise<void> {
+    const over = new AbortController();
+    await within(
+      SETTLE_TIMEOUT_MS,
+      this.#changes.until(() => !this.isChanging, signal, over.signal),
+    );
+    over.abort();
+  }
+
+  redirect(): DrvsError {
+    return redirectTo(this.place, this.o.peers.nameOf(this.place.index));
+  }
+
+  /** Another supervisor acts as the primary. @throws DrvsError if a later one is known */
+  follow(claim: Claim): void {
+    if (claim.term < this.place.term || claim.epoch < this.place.epoch) throw this.redirect();
+    this.#setPlace(claim);
+  }
+
+  /** From a redirect or a spec. */
+  learn(place: HomePlace): void {
+    if (place.epoch > this.place.epoch && place.index !== this.o.peers.self)
+      this.#setPlace({ ...this.place, ...place });
+  }
+
+  specChanged(): void {
+    const named = this.#specPlace();
+    if (
+      named.epoch < this.place.epoch ||
+      (named.epoch === this.place.epoch && named.index === this.place.index)
+    )
+      return;
+    this.learn(named);
+    if (this.o.slice.isOpen) void this.reconcile();
+  }
+
+  /** Takes or gives up the role as the pool and the spec say. It tries until it succeeds. */
+  async reconcile(): Promise<void> {
+    while (!this.#isClosed) {
+      try {
+        await this.#inTurn(() => this.#reconcile());
+        this.failure = null;
+        return;
+      } catch (error) {
+        this.failure = DrvsError.from(error);
+        await delay(RETRY_MS, undefined, { ref: false });
+      }
+    }
+  }
+
+  /** @throws DrvsError, and then this supervisor stays the primary */
+  move(to: number): Promise<HomeMoveResult> {
+    return this.#inTurn(() => {
+      this.movingTo = to;
+      return this.#move(to).finally(() => {
+        this.movingTo = null;
+      });
+    });
+  }
+
+  close(): void {
+    this.#isClosed = true;
+    this.#stepDown();
+  }
+
+  async #reconcile(): Promise<void> {
+    const { self } = this.o.peers;
+    let latest = await latestClaim(this.#state());
+    for (;;) {
+      const named = this.#specPlace();
+      const { index, epoch } = latest !== null && latest.epoch > named.epoch ? latest : named;
+      const term = latest?.term ?? 0;
+      if (index !== self) return this.#setPlace({ index, epoch, term });
+      if (this.primary?.claim.term === term && this.primary.claim.epoch === epoch) return;
+      await this.#vacate();
+      // The term of a takeover that has failed halfway is still this supervisor's.
+      const isResumed = latest?.index === self && latest.epoch === epoch && this.#handover?.term === term;
+      latest = await stakeClaim(this.#state(), { index, epoch, term: isResumed ? term : term + 1 });
+      if (latest.index === self && latest.epoch === epoch) return this.#open(latest);
+    }
+  }
+
+  /** Closes this supervisor's primary, and keeps its tasks for the next term. */
+  async #vacate(): Promise<Handover | null> {
+    const { primary } = this;
+    if (primary === null) return null;
+    const table = await primary.handOver(QUIESCE_TIMEOUT_MS);
+    if (table === null) {
+      throw new DrvsError('OperationUnderWay', 'the primary cannot move while a task starts or migrates', {
+        hint: 'Try again when that has finished.',
+      });
+    }
+    this.#stepDown();
+    this.#handover = { term: primary.claim.term + 1, table };
+    return table;
+  }
+
+  async #open(claim: Claim): Promise<void> {
+    const { slice, peers, emit } = this.o;
+    const stateFolder = this.#fencedState(claim);
+    const handed = this.#handover?.term === claim.term ? this.#handover.table : null;
+    const table = handed ?? (await readTable(stateFolder));
+    await slice.files.serve(
+      () => this.primary?.filesInUse() ?? table.tasks.flatMap(({ record }) => record.temporaryFiles ?? []),
+    );
+    if (this.#isClosed) return;
+    const former = this.place;
+    this.#setPlace(claim);
+    this.#handover = null;
+    this.primary = new Primary(
+      { ...this.o, claim, stateFolder, superseded: () => void this.reconcile() },
+      table,
+    );
+    const node = peers.nameOf(peers.self);
+    if (former.index !== claim.index) {
+      const takeoverEpoch = handed ? undefined : claim.epoch;
+      emit({
+        kind: 'home.moved',
+        pid: null,
+        node,
+        text: `the primary of the DRVM is now ${node}`,
+        takeoverEpoch,
+      });
+    } else if (!handed && this.primary.table.alive().length > 0)
+      emit({ kind: 'system.restarted', pid: null, node, text: 'the primary container was restarted' });
+    await this.primary.open();
+  }
+
+  async #move(to: number): Promise<HomeMoveResult> {
+    const beganMs = performance.now();
+    const { primary } = this;
+    const { peers } = this.o;
+    if (primary === null) throw this.redirect();
+    const { epoch, term } = primary.claim;
+    const result = { home: to, homeEpoch: epoch, bytes: 0, files: 0, pauseMs: 0, totalMs: 0, rounds: 0 };
+    if (to === peers.self) return result;
+    if (!peers.has(to)) throw new DrvsError('NotFound', `the DRVM has no container ${to}`);
+    primary.nodes.require(to);
+    const needed = primary.table.alive().flatMap(({ state, index }) => (state === 'lost' ? [] : [index]));
+    await callPeer(peers, to, 'primary.prepare', { needed: [...new Set(needed)] });
+    await primary.table.flush();
+    const pausedMs = performance.now();
+    const body = Buffer.from(JSON.stringify(await this.#vacate()));
+    await this.#handOver({ index: to, epoch: epoch + 1, term: term + 1 }, body);
+    const nowMs = performance.now();
+    return {
+      ...result,
+      homeEpoch: epoch + 1,
+      bytes: body.length,
+      pauseMs: nowMs - pausedMs,
+      totalMs: nowMs - beganMs,
+      rounds: 1,
+    };
+  }
+
+  /** If the target does not confirm, both may claim the next term, and the pool lets one win. */
+  async #handOver(claim: Claim, body: Uint8Array): Promise<void> {
+    try {
+      await callPeer(this.o.peers, claim.index, 'primary.takeOver', claim, { body });
+      this.#setPlace(claim);
+    } catch (error) {
+      await this.#reconcile().catch(() => void this.reconcile());
+      if (this.place.index !== claim.index) throw error;
+    }
+  }
+
+  #prepare(needed: readonly number[]): Record<string, never> {
+    const { peers } = this.o;
+    const missing = needed.find((index) => !peers.isUp(index));
+    if (missing === undefined) return {};
+    throw new DrvsError(
+      'NodeUnreachable',
+      `${peers.nameOf(peers.self)} has no link to ${peers.nameOf(missing)}`,
+      {
+        hint: 'See `drvs node list`, then try again.',
+      },
+    );
+  }
+
+  async #takeOver(claim: Claim, table: Handover): Promise<void> {
+    if (this.#isClosed) throw new DrvsError('StateConflict', 'the container is stopping');
+    this.#handover = { term: claim.term, table };
+    try {
+      const winner = await stakeClaim(this.#state(), claim);
+      if (winner.index !== claim.index)
+        throw new DrvsError('StateConflict', 'the move of the primary was called off');
+      await this.#open(claim);
+    } catch (error) {
+      void this.reconcile();
+      throw error;
+    }
+  }
+
+  #setPlace(claim: Claim): void {
+    const { peers, slice } = this.o;
+    const isOther = claim.index !== this.place.index;
+    this.place = claim;
+    if (claim.index === peers.self) return;
+    this.#stepDown();
+    // A primary that has no link to this node has given up its tasks.
+    if (isOther && !peers.isUp(claim.index)) slice.abandonTasks();
+  }
+
+  #stepDown(): void {
+    if (this.primary === null) return;
+    this.primary.close();
+    this.primary = null;
+    this.o.slice.files.stopServing();
+  }
+
+  #specPlace(): HomePlace {
+    const { home, homeEpoch = 0 } = this.o.spec();
+    return { index: home, epoch: homeEpoch };
+  }
+
+  #state(): StateFolder {
+    const { layout, files } = this.o.slice;
+    return { path: join(layout.poolFolder, 'state'), guard: (work) => files.guard(work) };
+  }
+
+  /** Refuses all access once a later term has been claimed. */
+  #fencedState(claim: Claim): StateFolder {
+    const state = this.#state();
+    return {
+      path: state.path,
+      guard: (work) =>
+        state.guard(async () => {
+          const successor = await successorOf(state, claim);
+          if (successor === null) return work();
+          if (this.primary?.claim === claim) void this.reconcile();
+          throw redirectTo(successor, this.o.peers.nameOf(successor.index));
+        }),
+    };
+  }
+
+  #inTurn<T>(work: () => Promise<T>): Promise<T> {
+    this.#changing++;
+    const result = this.#turn.then(work).finally(() => {
+      this.#changing--;
+      this.#changes.notify();
+    });
+    this.#turn = Promise.allSettled([result]);
+    return result;
+  }
+}

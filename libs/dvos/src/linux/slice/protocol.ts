@@ -1,0 +1,106 @@
+/** What the supervisors of one DRVM send to each other, besides forwarded ContainerMethods. */
+import {
+  HomePlace,
+  LinuxServices,
+  type RpcCallOptions,
+  type RpcContext,
+  TaskIdentity,
+  TaskUsage,
+} from '@drvs/contracts';
+import { z } from 'zod';
+import type { Peers } from './peers.js';
+
+/** `term` grows each time that a supervisor opens the state folder as the primary (state/claims.ts). */
+export const Claim = HomePlace.extend({ term: z.int().min(0) });
+export type Claim = z.infer<typeof Claim>;
+
+export const SliceReport = z.object({
+  cpuMilli: z.number(),
+  /** For tasks. */
+  memoryLimitBytes: z.number(),
+  isStopping: z.boolean(),
+  /** Null while the agent does not respond. */
+  tasks: z.array(TaskUsage).nullable(),
+});
+export type SliceReport = z.infer<typeof SliceReport>;
+
+const Done = z.object({});
+const Pid = z.object({ pid: z.int() });
+
+const PeerMethods = {
+  /** The primary takes charge of a slice. The response comes when every task but `keep` is gone there. */
+  'slice.join': {
+    params: z.object({ claim: Claim, keep: z.array(z.int()) }),
+    result: z.object({ pids: z.array(z.int()), proof: z.string().nullable(), report: SliceReport }),
+  },
+  /** Why the primary gives the slice no tasks; null when it does. */
+  'slice.admit': { params: z.object({ refusal: z.string().nullable() }), result: Done },
+  'slice.measure': { params: Done, result: SliceReport },
+  'slice.route': LinuxServices['slice.route'],
+  'task.start': { params: TaskIdentity, result: Done },
+  'task.remove': LinuxServices['task.remove'],
+  /** Opens or closes the socket that the task's init connects to. An existing connection stays. */
+  'task.listen': { params: Pid.extend({ isOpen: z.boolean() }), result: Done },
+  'primary.report': { params: SliceReport, result: Done },
+  /** Fails unless the slice could be the primary, with links to the slices in `needed`. */
+  'primary.prepare': { params: z.object({ needed: z.array(z.int()) }), result: Done },
+  /** Body: the Handover, as JSON. */
+  'primary.takeOver': { params: Claim, result: Done },
+} as const;
+
+type Method = keyof typeof PeerMethods;
+type Params<M extends Method> = z.output<(typeof PeerMethods)[M]['params']>;
+type Result<M extends Method> = z.output<(typeof PeerMethods)[M]['result']>;
+
+export const NO_TIMEOUT = { timeoutMs: Number.POSITIVE_INFINITY };
+
+export async function callPeer<M extends Method>(
+  peers: Peers,
+  index: number,
+  method: M,
+  params: Params<M>,
+  options?: RpcCallOptions,
+): Promise<Result<M>> {
+  const { result } = await peers.call(index, method, params, options);
+  return PeerMethods[method].result.parse(result) as Result<M>;
+}
+
+export function servePeers<M extends Method>(
+  peers: Peers,
+  method: M,
+  handler: (params: Params<M>, from: number, context: RpcContext) => Promise<Result<M>>,
+): void {
+  peers.handle(method, (params, context, from) =>
+    handler(PeerMethods[method].params.parse(params) as Params<M>, from, context),
+  );
+}
+
+/** Frames that carry an init's connection between its node and the primary: u8 kind, u32 pid, u32 connection, bytes. */
+export const LinkFrame = { opened: 0, fromInit: 1, closed: 2, toInit: 3 } as const;
+const HEADER_BYTES = 9;
+
+export interface LinkMessage {
+  readonly kind: number;
+  readonly pid: number;
+  readonly connection: number;
+  readonly bytes?: Uint8Array;
+}
+
+export function encodeLinkFrame({ kind, pid, connection, bytes }: LinkMessage): Uint8Array {
+  const frame = Buffer.allocUnsafeSlow(HEADER_BYTES + (bytes?.length ?? 0));
+  frame[0] = kind;
+  frame.writeUInt32BE(pid, 1);
+  frame.writeUInt32BE(connection, 5);
+  if (bytes) frame.set(bytes, HEADER_BYTES);
+  return frame;
+}
+
+export function decodeLinkFrame(frame: Uint8Array): Required<LinkMessage> {
+  const view = Buffer.from(frame.buffer, frame.byteOffset, frame.length);
+  return {
+    kind: view[0]!,
+    pid: view.readUInt32BE(1),
+    connection: view.readUInt32BE(5),
+    bytes: view.subarray(HEADER_BYTES),
+  };
+}

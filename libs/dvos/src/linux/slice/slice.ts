@@ -1,0 +1,189 @@
+/** What every supervisor does for its own node: it opens the slice, runs the tasks that the primary sends, and reports usage. */
+import { setTimeout as delay } from 'node:timers/promises';
+import { type ContainerSpec, DrvsError, type SliceLayout, type TaskUsage } from '@drvs/contracts';
+import { guestMemoryBytes } from '../../driver/container.js';
+import { PoolFiles } from '../files/pool-files.js';
+import { Changes, logFailure, within } from '../waiting.js';
+import type { Agent } from './agent.js';
+import { LocalTasks } from './local-tasks.js';
+import type { Peers } from './peers.js';
+import { type Claim, callPeer, type SliceReport, servePeers } from './protocol.js';
+import { Relay } from './relay.js';
+
+const OPEN_RETRY_MS = 2_000;
+const REPORT_EVERY_MS = 1_000;
+/** An agent that takes longer is away or busy, and the report goes without usage. */
+const MEASURE_TIMEOUT_MS = 1_500;
+/** The agent removes what is left when the supervisor has ended. */
+const REMOVE_AT_STOP_MS = 10_000;
+const STOP_POLL_MS = 20;
+
+export interface SliceOptions {
+  readonly incarnation: string;
+  readonly agent: Agent;
+  readonly peers: Peers;
+  spec(): ContainerSpec;
+  primaryIndex(): number;
+  /** @throws DrvsError if a later primary is known */
+  follow(claim: Claim): void;
+}
+
+export class Slice {
+  readonly relay: Relay;
+  readonly tasks: LocalTasks;
+  /** Why the agent has not opened the slice. */
+  failure: DrvsError | null = null;
+  /** Why the primary gives it no tasks; null when it does, and undefined until the primary has decided. */
+  refusal: string | null | undefined;
+  #usage: readonly TaskUsage[] = [];
+  #opened: { layout: SliceLayout; files: PoolFiles } | null = null;
+  #measuring: Promise<TaskUsage[] | null> | null = null;
+  #reporter: NodeJS.Timeout | undefined;
+  readonly #changes = new Changes();
+  readonly #stopping = new AbortController();
+
+  constructor(private readonly o: SliceOptions) {
+    this.relay = new Relay(o.peers, o.primaryIndex);
+    this.tasks = new LocalTasks(o.agent, this.relay, () => this.layout);
+    this.#serve();
+  }
+
+  /** Of its tasks, as last measured. */
+  get memoryBytes(): number {
+    return this.#usage.reduce(
+      (sum, { pid, memoryBytes }) => sum + (this.tasks.has(pid) ? memoryBytes : 0),
+      0,
+    );
+  }
+
+  get isOpen(): boolean {
+    return this.#opened !== null;
+  }
+
+  /** @throws DrvsError until the slice is open */
+  get layout(): SliceLayout {
+    return this.#requireOpen().layout;
+  }
+
+  /** @throws DrvsError until the slice is open */
+  get files(): PoolFiles {
+    return this.#requireOpen().files;
+  }
+
+  #requireOpen(): { layout: SliceLayout; files: PoolFiles } {
+    if (this.#opened !== null) return this.#opened;
+    throw (
+      this.failure ?? new DrvsError('ContainerUnreachable', 'the DRVM is starting', { hint: 'Try again.' })
+    );
+  }
+
+  /** Tries until it succeeds or the slice stops. */
+  async open(): Promise<void> {
+    const { agent, incarnation, spec } = this.o;
+    while (!this.#stopping.signal.aborted) {
+      try {
+        const layout = await agent('slice.open', { incarnation });
+        this.#opened = { layout, files: new PoolFiles({ folder: layout.poolFolder, linux: spec().linux! }) };
+        this.failure = null;
+        this.#reporter = setInterval(() => this.#tick(), REPORT_EVERY_MS).unref();
+        return this.#changes.notify();
+      } catch (error) {
+        this.failure = DrvsError.from(error);
+        await delay(OPEN_RETRY_MS, undefined, { ref: false });
+      }
+    }
+  }
+
+  update(): void {
+    this.#opened?.files.update(this.o.spec().linux!);
+    this.#report();
+  }
+
+  /** The primary has given up the tasks here, and may start them elsewhere once they are gone. */
+  abandonTasks(): void {
+    this.tasks.removeAll().catch(logFailure('removing the tasks'));
+  }
+
+  /** The primary learns of it from the report, and signals the tasks. */
+  async stop(graceMs: number): Promise<void> {
+    this.#stopping.abort();
+    this.#report();
+    const deadline = performance.now() + graceMs;
+    while (this.tasks.pids().length > 0 && performance.now() < deadline) await delay(STOP_POLL_MS);
+    clearInterval(this.#reporter);
+    await within(REMOVE_AT_STOP_MS, this.tasks.removeAll()).catch(logFailure('removing the tasks'));
+  }
+
+  close(): void {
+    this.#opened?.files.close();
+  }
+
+  #serve(): void {
+    const { peers, agent } = this.o;
+    const done = (work: unknown) => Promise.resolve(work).then(() => ({}));
+    servePeers(peers, 'slice.join', async ({ claim, keep }, from, { signal }) => {
+      this.o.follow(claim);
+      this.relay.reset();
+      await this.#changes.until(() => this.isOpen, signal);
+      this.#requirePrimary(from);
+      await this.tasks.removeAll(keep);
+      const proof = from === peers.self ? null : await this.files.offerProof();
+      return { pids: this.tasks.pids(), proof, report: this.#reportOf(null) };
+    });
+    servePeers(peers, 'slice.admit', async ({ refusal }) => {
+      this.refusal = refusal;
+      return {};
+    });
+    servePeers(peers, 'slice.measure', async () => this.#reportOf(await this.#measure()));
+    servePeers(peers, 'slice.route', (routes) => agent('slice.route', routes));
+    servePeers(peers, 'task.start', (identity, from, { signal }) =>
+      done(
+        this.tasks.start(identity, () => {
+          signal.throwIfAborted();
+          this.#requirePrimary(from);
+          if (this.#stopping.signal.aborted) throw new DrvsError('StateConflict', 'the DRVM is stopping');
+        }),
+      ),
+    );
+    servePeers(peers, 'task.remove', ({ pid }) => this.tasks.remove(pid));
+    servePeers(peers, 'task.listen', ({ pid, isOpen }) =>
+      done(isOpen ? this.tasks.listen(pid) : this.relay.stopListening(pid)),
+    );
+  }
+
+  #requirePrimary(index: number): void {
+    if (index === this.o.primaryIndex()) return;
+    throw new DrvsError('StateConflict', `${this.o.peers.nameOf(index)} is no longer the DRVM’s primary`);
+  }
+
+  #tick(): void {
+    this.tasks.retryFailedRemovals();
+    if (this.tasks.pids().length === 0) this.#usage = [];
+    else void this.#measure().then((usage) => this.#report(usage));
+  }
+
+  /** One request at a time, so that none pile up while the agent is away. */
+  async #measure(): Promise<TaskUsage[] | null> {
+    this.#measuring ??= this.o
+      .agent('task.usage', {})
+      .catch((error: unknown) => logFailure('measuring the tasks')(error) ?? null)
+      .finally(() => {
+        this.#measuring = null;
+      });
+    const usage = (await within(MEASURE_TIMEOUT_MS, this.#measuring)) ?? null;
+    this.#usage = usage ?? this.#usage;
+    return usage;
+  }
+
+  #reportOf(tasks: TaskUsage[] | null): SliceReport {
+    const spec = this.o.spec();
+    const isStopping = this.#stopping.signal.aborted;
+    return { cpuMilli: spec.limits.cpuMilli, memoryLimitBytes: guestMemoryBytes(spec), isStopping, tasks };
+  }
+
+  #report(tasks: TaskUsage[] | null = null): void {
+    const { peers, primaryIndex } = this.o;
+    if (!peers.isUp(primaryIndex())) return;
+    callPeer(peers, primaryIndex(), 'primary.report', this.#reportOf(tasks)).catch(logFailure('a report'));
+  }
+}

@@ -1,0 +1,20 @@
+/**
+ * `<pool folder>/state`, which only the primary writes. The pool may hang, so no access is synchronous.
+ *
+ *     primary/<term>          who has been the primary (claims.ts)
+ *     tasks.jsonl             the task table (task-journal.ts)
+ *     output/<pid>.<offset>   segments of the tasks' output (output-log.ts)
+ */
+export interface StateFolder {
+  readonly path: string;
+  /** Runs one short piece of work at a time. @throws DrvsError when the pool hangs or is full */
+  guard<T>(work: () => Promise<T>): Promise<T>;
+}
+
+/** For `catch`: a missing file gives `value`. */
+export const ifMissing =
+  <T>(value: T) =>
+  (error: NodeJS.ErrnoException): T => {
+    if (error.code === 'ENOENT') return value;
+    throw error;
+  };

@@ -1,0 +1,44 @@
+import { z } from 'zod';
+import { EndingShape } from '../../abi/ending.js';
+
+/** What a task needs to start again. */
+const StoredCommand = z.object({
+  argv: z.array(z.string()),
+  env: z.record(z.string(), z.string()),
+  cwd: z.string(),
+  stdin: z.boolean(),
+  terminals: z.array(z.enum(['stdin', 'stdout', 'stderr'])).optional(),
+});
+
+/** A row of the task table, as it is stored. New fields must be optional, or the journal's version must change. */
+export const TaskRecord = z.object({
+  pid: z.int().min(1),
+  /** The task whose `on` command started it, or 0. */
+  ppid: z.int(),
+  slot: z.int(),
+  /** The container index of its node. */
+  index: z.int(),
+  /** The name of that node, which may have left the DRVM since. */
+  node: z.string(),
+  /** The node that it is migrating to, where a copy of it may exist. */
+  target: z.int().optional(),
+  /** As `ps` shows it. */
+  command: z.string(),
+  startedAt: z.number(),
+  requestKey: z.string().optional(),
+  stdinPath: z.string().optional(),
+  temporaryFiles: z.array(z.string()).optional(),
+  /** Present if it starts again when its node is lost. */
+  restart: StoredCommand.optional(),
+  /** Why it was lost, while it waits to start again. */
+  lost: z.string().optional(),
+  console: z.object({ number: z.int(), rows: z.int(), columns: z.int(), isTerminal: z.boolean() }).optional(),
+  /** Why it cannot migrate. */
+  pinned: z.string().optional(),
+  /** Used by its containers that are gone. */
+  cpuMs: z.number(),
+  /** The bytes of output that it had written when the record was stored. */
+  outputEnd: z.number().optional(),
+  ending: EndingShape.optional(),
+});
+export type TaskRecord = z.infer<typeof TaskRecord>;
