@@ -42,7 +42,8 @@ const SOURCES = {
   bridge: { debian: 'iproute2' },
   tc: { debian: 'iproute2' },
   nft: { debian: 'nftables' },
-  pasta: { conda: 'passt', debian: 'passt' },
+  // conda-forge's is built with an outdated libslirp.
+  slirp4netns: { debian: 'slirp4netns' },
 } satisfies Record<string, Source>;
 export type ProgramName = keyof typeof SOURCES;
 

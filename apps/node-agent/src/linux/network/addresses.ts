@@ -11,9 +11,11 @@ export const TASK_MTU = 1210;
 export const ROUTER_ADDRESS = '198.18.0.1';
 /** The next hop that stands for all peers. */
 export const FLOOD_ADDRESS = '198.19.255.255';
-export const UPLINK_ADDRESS = '198.19.0.2';
-export const UPLINK_GATEWAY = '198.19.0.1';
-export const DNS_ADDRESS = '198.19.0.53';
+/** slirp4netns takes the addresses 2 and 3 of its network. */
+export const UPLINK_NETWORK = '198.19.0.0/24';
+export const UPLINK_ADDRESS = '198.19.0.100';
+export const UPLINK_GATEWAY = '198.19.0.2';
+export const DNS_ADDRESS = '198.19.0.3';
 
 /** Marks the packets of an outbound connection that was opened on another node, and names their routing table. */
 export const MOVED_MARK = 1;

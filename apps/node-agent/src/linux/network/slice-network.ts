@@ -3,7 +3,7 @@
  *
  *     task ──veth──┐                ┌── tunnel (VXLAN) ── the other slices
  *                  ├── namespace ───┤
- *     task ──veth──┘   (firewall)   └── uplink (pasta) ── external hosts, if granted
+ *     task ──veth──┘   (firewall)   └── uplink (slirp4netns) ── external hosts, if granted
  *
  * A task's address depends on its slot alone, so it moves with the task. All state is in the kernel and belongs to
  * helper processes, which outlive the agent and take it with them when they end.
@@ -68,7 +68,7 @@ export interface NetworkStatus {
 
 export class SliceNetwork {
   readonly #holder: Daemon;
-  readonly #pasta: Daemon;
+  readonly #slirp: Daemon;
   readonly #tunnel: Tunnel;
   #open: { namespace: Namespace; routes: TaskRoutes; ip: string; spec: NetworkSpec } | null = null;
   #tasks: readonly { slot: number; index: number }[] = [];
@@ -81,7 +81,7 @@ export class SliceNetwork {
   constructor(private readonly options: SliceNetworkOptions) {
     const daemon = (name: string) => new Daemon(options.folder, name, options.group ?? null);
     this.#holder = daemon('namespace');
-    this.#pasta = daemon('pasta');
+    this.#slirp = daemon('slirp');
     this.#tunnel = new Tunnel([daemon('filter-a'), daemon('filter-b')], join(options.folder, 'filter.fifo'));
   }
 
@@ -142,7 +142,7 @@ export class SliceNetwork {
   }
 
   async #removeAll(): Promise<void> {
-    await this.#pasta.stop();
+    await this.#slirp.stop();
     await this.#tunnel.close(Namespace.heldBy(this.#holder));
     await this.#holder.stop();
   }
@@ -247,9 +247,9 @@ export class SliceNetwork {
     const outbound = network?.outbound ?? [];
     const rules = firewallRules(outbound, outbound.length > 0 ? await this.#clusterAddresses() : []);
     await this.#ifChanged('firewall', rules, () => namespace.run('nft', ['--file', '-'], rules));
-    if (outbound.length > 0 && this.#pasta.running === null) this.#applied.delete('uplink');
+    if (outbound.length > 0 && this.#slirp.running === null) this.#applied.delete('uplink');
     await this.#ifChanged('uplink', outbound.length > 0, () =>
-      (outbound.length > 0 ? startUplink : stopUplink)(namespace, this.#pasta),
+      (outbound.length > 0 ? startUplink : stopUplink)(namespace, this.#slirp),
     );
   }
 
