@@ -29,7 +29,7 @@ async function startCaller(script: string, beforeStart?: (request: GuestStart) =
       if (!started.has(request.requestKey)) {
         started.set(request.requestKey, {
           request,
-          task: InitTask.start({ ...request, env: { DRVS_PID: 'child' } }),
+          task: InitTask.start(request),
         });
       }
       return { pid: [...started.keys()].indexOf(request.requestKey) };
@@ -49,8 +49,8 @@ describeWith('cc')('on', () => {
   afterEach(endInitTasks);
 
   test("runs a command with the caller's variables, directory and arguments of any bytes", async () => {
-    const script = `cd /usr; DRVS_PID=parent X=x on a sh -c 'echo $X $DRVS_PID $PWD; printf %s "$0" | od -An -tx1 >/dev/stderr; exit 7' "$(printf 'a\\377')"`;
-    expect(await run(script)).toEqual({ exitCode: 7, stdout: 'x child /usr\n', stderr: ' 61 ff\n' });
+    const script = `cd /usr; X=x on a sh -c 'echo $X $PWD; printf %s "$0" | od -An -tx1 >/dev/stderr; exit 7' "$(printf 'a\\377')"`;
+    expect(await run(script)).toEqual({ exitCode: 7, stdout: 'x /usr\n', stderr: ' 61 ff\n' });
     expect(await run('on a no-such-program')).toMatchObject({
       exitCode: 127,
       stderr: expect.stringContaining('not found'),

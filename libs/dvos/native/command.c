@@ -81,7 +81,11 @@ void command_signal(int number) {
   else signal_group(number);
 }
 
+/* Both the primary and a closed connection may report that the caller is gone. */
 void command_hang_up(void) {
+  static bool is_hung_up;
+  if (is_hung_up || phase == WAITING) return;
+  is_hung_up = true;
   streams_hang_up();
   caller_close();
   command_signal(SIGHUP);

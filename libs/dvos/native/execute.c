@@ -59,17 +59,9 @@ static void reset_signals(void) {
   sigprocmask(SIG_SETMASK, &none, NULL);
 }
 
-/* Replaces the command by that of `on`. Variables that describe a task keep this task's values. */
 static bool take_callers_command(Command *command) {
   static Buffer body;
-  char **own = command->environment;
-  if (!caller_fetch_command(command, &body)) return false;
-  if (!command_parse(command, buffer_data(&body), body.length)) return false;
-  environ = command->environment;
-  for (; *own; own++) {
-    if (strncmp(*own, "DRVS_", 5) == 0 || strncmp(*own, "HOSTNAME=", 9) == 0) putenv(*own);
-  }
-  return true;
+  return caller_fetch_command(command, &body) && command_parse(command, buffer_data(&body), body.length);
 }
 
 static int report(int fd) {
@@ -89,10 +81,10 @@ void execute(Command *command, const int streams[STREAMS], int report_fd) {
   }
   raise_oom_score();
   reset_signals();
-  environ = command->environment;
   if (command->caller_port != 0 && !take_callers_command(command)) {
     fail(EXIT_OWN_FAILURE, "cannot get the command from `on`");
   }
+  environ = command->environment;
   if (chdir(command->directory) < 0) {
     fail(126, "cannot enter the directory %s: %s", command->directory, strerror(report(report_fd)));
   }

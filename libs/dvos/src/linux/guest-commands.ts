@@ -36,8 +36,9 @@ const NOT_STARTED = 125;
 const MAX_SHOWN_COMMAND = 200;
 const STREAMS = ['stdin', 'stdout', 'stderr'] as const;
 
-const NODES_USAGE = `usage: nodes [-q]
+const NODES_USAGE = `usage: nodes [-c | -q]
 Lists the DRVM's nodes.
+  -c  only the name of this task's current node
   -q  only the names of those that take new tasks
 `;
 const TASKS_USAGE = `usage: tasks
@@ -70,13 +71,15 @@ export async function serveGuestRequest(
 ): Promise<string> {
   const respond = async (): Promise<Response> => {
     if (name === 'on' || name === 'on-ssh') return on(system, pid, name, args, signal);
-    if (name === 'nodes') return nodes(system, args);
+    if (name === 'nodes') return nodes(system, pid, args);
     if (name === 'tasks') return args[0] === 'kill' ? kill(system, args.slice(1)) : tasks(system, args);
     return { exitCode: 2, text: `${name}: no such command\n` };
   };
   const { exitCode, text } = await respond().catch((error: unknown) => {
     signal.throwIfAborted();
-    const { message, hint } = DrvsError.from(error);
+    const { code, message, hint } = DrvsError.from(error);
+    // The primary is moving, and the command asks again.
+    if (code === 'OperationUnderWay') throw error;
     return { exitCode: NOT_STARTED, text: `${name}: ${message}\n${hint ? `hint: ${hint}\n` : ''}` };
   });
   return `${exitCode} ${text}`;
@@ -110,7 +113,10 @@ function usage(text: string, args: string[]): Response {
   return { exitCode: args[0] === '--help' || args[0] === '-h' ? 0 : 2, text };
 }
 
-function nodes(system: GuestSystem, args: string[]): Response {
+function nodes(system: GuestSystem, pid: number, args: string[]): Response {
+  if (args.length === 1 && args[0] === '-c') {
+    return table(system.tasks().flatMap((task) => (task.pid === pid ? [[task.node]] : [])));
+  }
   if (args.length === 1 && args[0] === '-q') {
     return table(system.nodes().flatMap(({ name, isOpen }) => (isOpen ? [[name]] : [])));
   }

@@ -1,5 +1,5 @@
 /** The files in `/etc/drvs` and the variables that make Open MPI and GNU parallel use every node of the DRVM. */
-import { chmod, readFile, rename, writeFile } from 'node:fs/promises';
+import { chmodSync, existsSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 
 const FOLDER = '/etc/drvs';
@@ -42,8 +42,8 @@ export interface GuestNode {
 
 export const slotsOf = ({ cpuMilli }: GuestNode): number => Math.max(1, Math.ceil(cpuMilli / 1000));
 
-/** Calls must not overlap. A file is replaced only when it changes, because GNU parallel then reads it again. */
-export async function writeGuestSettings(folder: string, nodes: readonly GuestNode[]): Promise<void> {
+/** Synchronous, so that updates keep their order; the folder is local. A file is replaced only when it changes, because GNU parallel then reads it again. */
+export function writeGuestSettings(folder: string, nodes: readonly GuestNode[]): void {
   const open = nodes.filter(({ isOpen }) => isOpen);
   // With an empty list both programs would quietly run everything in the calling task.
   const listed = open.length > 0 ? open : nodes;
@@ -54,9 +54,9 @@ export async function writeGuestSettings(folder: string, nodes: readonly GuestNo
   };
   for (const [name, text] of Object.entries(files)) {
     const path = join(folder, name);
-    if (text === (await readFile(path, 'utf8').catch(() => null))) continue;
-    await writeFile(`${path}.part`, text);
-    await chmod(`${path}.part`, 0o644);
-    await rename(`${path}.part`, path);
+    if (existsSync(path) && readFileSync(path, 'utf8') === text) continue;
+    writeFileSync(`${path}.part`, text);
+    chmodSync(`${path}.part`, 0o644);
+    renameSync(`${path}.part`, path);
   }
 }

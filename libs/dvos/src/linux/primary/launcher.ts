@@ -3,6 +3,7 @@ import { constants } from 'node:os';
 import { getSystemErrorMessage } from 'node:util';
 import { type Attach, DrvsError } from '@drvs/contracts';
 import { type Command, encodeCommand } from '../init/command.js';
+import { GUEST_ENVIRONMENT } from '../init/settings.js';
 import { callPeer } from '../slice/protocol.js';
 import type { TaskRecord } from '../state/task-record.js';
 import { logFailure, within } from '../waiting.js';
@@ -19,6 +20,7 @@ const MAX_SHOWN_CHARACTERS = 1_024;
 const MAX_KEPT_COMMAND_BYTES = 8 * 1_048_576;
 const HOME = '/home';
 const DEFAULT_ENVIRONMENT = {
+  ...GUEST_ENVIRONMENT,
   HOME,
   USER: 'user',
   LOGNAME: 'user',

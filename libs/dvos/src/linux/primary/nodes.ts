@@ -3,11 +3,13 @@ import { setTimeout as delay } from 'node:timers/promises';
 import { DrvsError } from '@drvs/contracts';
 import { elsewhere } from '../../driver/forwarded-call.js';
 import { callPeer, NO_TIMEOUT, type SliceReport } from '../slice/protocol.js';
-import { logFailure } from '../waiting.js';
+import { logFailure, within } from '../waiting.js';
 import type { NodeLoad } from './placement.js';
 import type { Primary } from './primary.js';
 
 const JOIN_RETRY_MS = 2_000;
+/** A slice that joins waits this long for the others to list it. */
+const HOSTS_WAIT_MS = 5_000;
 /** Starts and exits are gathered for this long: the network floods an unknown address meanwhile. */
 const ROUTE_AFTER_MS = 250;
 
@@ -17,6 +19,8 @@ interface Member {
   report?: SliceReport;
   isAdmitted?: boolean;
   failure?: DrvsError;
+  /** The host list that it was last sent, as JSON. */
+  hosts?: string;
 }
 
 export class Nodes {
@@ -90,6 +94,7 @@ export class Nodes {
       tasks.lose(task, `node lost: ${peers.nameOf(index)} lost contact with the primary`);
     if (proof !== null) await files.verifyProof(proof, peers.nameOf(index));
     member.isAdmitted = true;
+    await within(HOSTS_WAIT_MS, this.#sendHosts());
     await this.#admit(index, null);
     this.routeLater();
     this.primary.recovery.check();
@@ -101,11 +106,29 @@ export class Nodes {
 
   left(index: number): void {
     this.#members.delete(index);
+    void this.#sendHosts();
   }
 
   reported(index: number, report: SliceReport): void {
     const member = this.#members.get(index);
     if (member?.report) member.report = { ...report, tasks: null };
+    void this.#sendHosts();
+  }
+
+  /** Updates the host lists of Open MPI and GNU parallel where they are out of date. A failure is retried at the next report. */
+  async #sendHosts(): Promise<void> {
+    const { peers, signal } = this.primary;
+    const nodes = this.usable().map(({ name, cpuMilli, isOpen }) => ({ name, cpuMilli, isOpen }));
+    const hosts = JSON.stringify(nodes);
+    const sends = [...this.#members].map(async ([index, member]) => {
+      if (!member.isAdmitted || member.hosts === hosts || signal.aborted) return;
+      member.hosts = hosts;
+      await callPeer(peers, index, 'slice.hosts', { nodes }).catch((error: unknown) => {
+        member.hosts = undefined;
+        logFailure(`writing the host lists on ${peers.nameOf(index)}`)(error);
+      });
+    });
+    await Promise.all(sends);
   }
 
   /** Tells every slice where the tasks are. Resolves when all have applied it or failed. */

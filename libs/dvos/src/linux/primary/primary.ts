@@ -2,12 +2,14 @@
 import { type ContainerEvent, type ContainerSpec, DrvsError, type ProcessRow } from '@drvs/contracts';
 import { redirectTo } from '../../driver/forwarded-call.js';
 import type { PoolFiles } from '../files/pool-files.js';
+import { serveGuestRequest } from '../guest-commands.js';
 import type { Peers } from '../slice/peers.js';
 import type { Claim } from '../slice/protocol.js';
 import type { Slice } from '../slice/slice.js';
 import type { StateFolder } from '../state/state-folder.js';
 import { Changes, logFailure, within } from '../waiting.js';
 import { Consoles } from './consoles.js';
+import { guestSystem } from './guest-system.js';
 import { Launcher } from './launcher.js';
 import { Links } from './links.js';
 import { Nodes } from './nodes.js';
@@ -172,7 +174,7 @@ export class Primary {
       joined: ({ inputOffset }) => {
         if (task.streams.inputOffset === null) this.launcher.feed(task, inputOffset);
       },
-      request: () => Promise.reject(new DrvsError('NotFound', 'the DRVM serves no guest commands')),
+      request: (fields, signal) => serveGuestRequest(guestSystem(this), task.pid, fields, signal),
     };
   }
 }

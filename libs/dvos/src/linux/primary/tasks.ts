@@ -7,7 +7,7 @@
  */
 import { DrvsError, type ExitStatus, type TaskUsage } from '@drvs/contracts';
 import { type Ending, endingOfSignal } from '../../abi/ending.js';
-import { exitCodeOfSignal, SIGCONT, SIGKILL, SIGTERM, signalNamed } from '../../abi/signals.js';
+import { exitCodeOfSignal, SIGCONT, SIGHUP, SIGKILL, SIGTERM, signalNamed } from '../../abi/signals.js';
 import { callPeer, NO_TIMEOUT } from '../slice/protocol.js';
 import { logFailure, within } from '../waiting.js';
 import type { TaskRequest } from './launcher.js';
@@ -98,6 +98,7 @@ export class Tasks {
 
   #awaitRecovery(task: Task, reason: string): void {
     task.state = 'lost';
+    this.#hangUpChildren(task);
     task.record.lost ??= reason;
     for (const index of placesOf(task)) task.suspects.add(index);
     task.session.close();
@@ -116,6 +117,7 @@ export class Tasks {
     const places = placesOf(task);
     const countedMs = task.usage?.cpuMs ?? 0;
     task.state = 'ended';
+    this.#hangUpChildren(task);
     task.session.close();
     task.settleUsage();
     Object.assign(record, {
@@ -136,6 +138,14 @@ export class Tasks {
     const text = `${command} ended: ${ending.signal ?? `exit code ${ending.exitCode}`}${ending.reason ? `, ${ending.reason}` : ''}`;
     const data = { command, ending: ending.signal ?? String(ending.exitCode), ...(lost && { lost }) };
     this.primary.emit('process.exited', task, text, data);
+  }
+
+  /** Their connections to its `on` commands may never close by themselves. */
+  #hangUpChildren({ pid }: Task): void {
+    for (const child of this.primary.table.alive().filter(({ record }) => record.ppid === pid)) {
+      if (child.state === 'starting') this.end(child, endingOfSignal(SIGHUP));
+      else child.session.hangUp();
+    }
   }
 
   /** A node that cannot be reached removes the task by itself, or when it joins again. */

@@ -36,6 +36,12 @@ const PeerMethods = {
   /** Why the primary gives the slice no tasks; null when it does. */
   'slice.admit': { params: z.object({ refusal: z.string().nullable() }), result: Done },
   'slice.measure': { params: Done, result: SliceReport },
+  'slice.hosts': {
+    params: z.object({
+      nodes: z.array(z.object({ name: z.string(), cpuMilli: z.int(), isOpen: z.boolean() })),
+    }),
+    result: Done,
+  },
   'slice.route': LinuxServices['slice.route'],
   'task.start': { params: TaskIdentity, result: Done },
   'task.remove': LinuxServices['task.remove'],

@@ -3,6 +3,7 @@ import { setTimeout as delay } from 'node:timers/promises';
 import { type ContainerSpec, DrvsError, type SliceLayout, type TaskUsage } from '@drvs/contracts';
 import { guestMemoryBytes } from '../../driver/container.js';
 import { PoolFiles } from '../files/pool-files.js';
+import { writeGuestSettings } from '../init/settings.js';
 import { Changes, logFailure, within } from '../waiting.js';
 import type { Agent } from './agent.js';
 import { LocalTasks } from './local-tasks.js';
@@ -135,6 +136,10 @@ export class Slice {
       return {};
     });
     servePeers(peers, 'slice.measure', async () => this.#reportOf(await this.#measure()));
+    servePeers(peers, 'slice.hosts', async ({ nodes }) => {
+      writeGuestSettings(this.layout.settingsFolder, nodes);
+      return {};
+    });
     servePeers(peers, 'slice.route', (routes) => agent('slice.route', routes));
     servePeers(peers, 'task.start', (identity, from, { signal }) =>
       done(
