@@ -47,6 +47,7 @@ const apiLayers = {
   drvms: [
     'backups',
     'consoles',
+    'images',
     'files',
     'leases',
     'processes',

@@ -1,5 +1,6 @@
 import type { OperationKind } from '@drvs/contracts';
 import { BACKUP_OPERATIONS, backupSteps } from '../../apps/api/src/drvms/backups/backup-steps.js';
+import { IMAGE_OPERATIONS, imageSteps } from '../../apps/api/src/drvms/images/image-steps.js';
 import { LIFECYCLE_OPERATIONS, lifecycleSteps } from '../../apps/api/src/drvms/lifecycle/lifecycle-steps.js';
 import { resizeSteps } from '../../apps/api/src/drvms/resize/resize-steps.js';
 import { type PlannedSlice, type PlannedStep } from '../../apps/api/src/operations/operation-plan.js';
@@ -10,6 +11,7 @@ import { POWER_OPERATIONS, powerSteps } from '../../apps/api/src/orchestration/p
 export function planOperation(kind: OperationKind, slices: readonly PlannedSlice[]): PlannedStep[] {
   if (LIFECYCLE_OPERATIONS.includes(kind)) return lifecycleSteps(kind, slices);
   if (BACKUP_OPERATIONS.includes(kind)) return backupSteps(kind);
+  if (IMAGE_OPERATIONS.includes(kind)) return imageSteps(kind);
   if (POWER_OPERATIONS.includes(kind)) return powerSteps(kind);
   if (kind === 'drvm.resize' || kind === 'drvm.reconfigure') return resizeSteps([]);
   if (kind === 'plan.apply') return planSteps([]);

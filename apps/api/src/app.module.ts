@@ -6,6 +6,7 @@ import { BackupsModule } from './drvms/backups/backups.module.js';
 import { ConsolesModule } from './drvms/consoles/consoles.module.js';
 import { DevicesModule } from './drvms/devices/devices.module.js';
 import { FilesModule } from './drvms/files/files.module.js';
+import { ImagesModule } from './drvms/images/images.module.js';
 import { LeasesModule } from './drvms/leases/leases.module.js';
 import { DrvmsModule } from './drvms/lifecycle/drvms.module.js';
 import { ProcessesModule } from './drvms/processes/processes.module.js';
@@ -84,6 +85,7 @@ export class AppModule {
         ConsolesModule,
         FilesModule,
         BackupsModule,
+        ImagesModule,
         PlansModule,
         MaintenanceModule,
         EnergyModule,

@@ -30,6 +30,9 @@ const EXAMPLES: Readonly<Record<string, readonly string[]>> = {
   'drvm rules': ['drvs drvm rules aula', 'drvs drvm rules aula anti-affinity=banco require=ssd tolerate='],
   'drvm snapshot': ['drvs drvm snapshot aula --name monday'],
   'drvm delete-snapshot': ['drvs drvm delete-snapshot aula monday'],
+  'image import': ['drvs image import tools tools.tar.gz --tenant fisica'],
+  'image pull': ['drvs image pull base registry.example.org/library/debian:12'],
+  'image build': ['drvs image build science --from base --run /opt/setup.sh --env LANG=C.UTF-8'],
   'backup create': ['drvs backup create aula', 'drvs backup create --all --verify'],
   'backup verify': ['drvs backup verify aula'],
   'backup restore': [

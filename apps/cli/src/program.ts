@@ -11,6 +11,7 @@ import { registerCopy } from './commands/copy.js';
 import { registerDrvm } from './commands/drvm.js';
 import { registerEnergy } from './commands/energy.js';
 import { registerEvent } from './commands/event.js';
+import { registerImage } from './commands/image.js';
 import { registerInventory } from './commands/inventory.js';
 import { registerLoan } from './commands/loan.js';
 import { registerLogin } from './commands/login.js';
@@ -77,6 +78,7 @@ export function buildProgram(shell: Shell): Command {
   registerToken(program, shell);
   registerDrvm(program, shell);
   registerBackup(program, shell);
+  registerImage(program, shell);
   registerLoan(program, shell);
   registerAllocation(program, shell);
   registerInventory(program, shell);

@@ -8,6 +8,7 @@ import {
   Quorum,
   Refused,
 } from './container-control.js';
+import { ImageMethods } from './images.js';
 import { NodeCheck } from './node-check.js';
 import { StoredCopy } from './quarantine.js';
 import { NodeInventory } from './resources.js';
@@ -248,6 +249,7 @@ export const AgentMethods = {
     }),
     result: z.array(WitnessMark),
   },
+  ...ImageMethods,
 } as const;
 export type AgentMethod = keyof typeof AgentMethods;
 

@@ -35,6 +35,8 @@ export const EVENT_DATA = {
   'drvm.stop': ['by'],
   'drvm.stopped': [],
   'home.moved': [],
+  'image.created': ['by', 'image'],
+  'image.deleted': ['by', 'image'],
   'lease.ended': ['until'],
   'lease.ending': ['until'],
   'lease.extended': ['by', 'until'],

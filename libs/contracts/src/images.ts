@@ -57,7 +57,6 @@ export const ImageMethods = {
     }),
     result: ImageFacts,
   },
-  'image.discardUpload': { params: z.object({ id }), result: Done },
   /** Removes the image from this node's pool, and its upload. */
   'image.delete': { params: z.object({ id }), result: Done },
 } as const;

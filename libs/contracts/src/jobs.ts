@@ -28,6 +28,10 @@ export const OPERATION_KINDS = [
   'drvm.backup',
   'drvm.restore',
   'drvm.import',
+  'image.import',
+  'image.pull',
+  'image.build',
+  'image.delete',
 ] as const;
 export type OperationKind = (typeof OPERATION_KINDS)[number];
 

@@ -92,4 +92,8 @@ export const ROLLBACK_MODES: Readonly<Record<OperationKind, RollbackMode>> = {
   'drvm.backup': 'whole',
   'drvm.restore': 'whole',
   'drvm.import': 'whole',
+  'image.import': 'by-steps',
+  'image.pull': 'by-steps',
+  'image.build': 'by-steps',
+  'image.delete': 'none',
 };

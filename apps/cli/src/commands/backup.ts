@@ -15,6 +15,7 @@ interface RestoreOptions {
   into?: string;
   lost?: boolean;
   tenant?: string;
+  image?: string;
   cpu?: number;
   memory?: number;
   disk?: number;
@@ -143,6 +144,7 @@ function registerRestore(backup: Command, shell: Shell): void {
     .option('--into <drvm>', 'replace the files of this DRVM instead of the original')
     .option('--lost', 'restore only the DRVMs whose storage is lost, each from its newest backup')
     .option('--tenant <tenant>', 'the department of the new DRVM')
+    .option('--image <image>', 'the image of the new DRVM, instead of the one in the backup')
     .option('--cpu <vcpus>', 'vCPUs of the new DRVM', parseCpu)
     .option('--memory <size>', 'memory of the new DRVM', parseMemoryMiB)
     .option('--disk <size>', 'disk size of the new DRVM', parseDiskGiB)

@@ -80,9 +80,11 @@ const GROUP_OF_NAME: Readonly<Record<string, string>> = {
   user: 'user',
   operation: 'op',
   template: 'template',
+  image: 'image',
+  networkOf: 'drvm',
 };
 /** What exists before it is made has no name to complete. */
-const MAKES = new Set(['create', 'add', 'import', 'login']);
+const MAKES = new Set(['create', 'add', 'import', 'pull', 'build', 'login']);
 
 /** @param words what stands after the program's name; the last one is being typed */
 export async function candidatesFor(
@@ -178,7 +180,7 @@ function argumentAt(command: Command, index: number): Argument | undefined {
 
 /** Which list holds the names that may stand here; null where anything may. */
 function listingOf(name: string, command: Command, operands: readonly string[]): Listing | null {
-  const other = GROUP_OF_NAME[name];
+  const other = name === 'from' && groupOf(command) === 'image' ? 'image' : GROUP_OF_NAME[name];
   if (other) return { path: listOf(other), key: other === 'op' ? 'id' : 'name' };
   const [drvm] = operands;
   const inside = drvm === undefined ? null : `/drvms/${encodeURIComponent(drvm)}`;

@@ -19,6 +19,7 @@ const LOOK_EVERY_MS = 2_000;
 interface CreateOptions extends PlacementOptions {
   dvos?: RouteBody<'post', '/drvms'>['dvos'];
   template?: string;
+  image?: string;
   candidate?: string;
   lease?: number;
   leaseStart?: string;
@@ -36,6 +37,10 @@ export function registerCreate(drvm: Command, shell: Shell): void {
   const command = drvm.command('create').description('create and start a DRVM').argument('[name]');
   addPlacementOptions(command)
     .option('--dvos <kind>', 'its operating system: mol (default), batch or linux')
+    .option(
+      '--image <image>',
+      'its root file system, from `drvs image list`; implies --dvos linux (default: host)',
+    )
     .option('--template <template>', 'take defaults from this template')
     .option('--candidate <id>', 'use this placement from `drvs drvm candidates`')
     .option('--lease <duration>', 'lease duration, such as 12h or 30d', parseDurationSeconds)
@@ -57,6 +62,7 @@ export function registerCreate(drvm: Command, shell: Shell): void {
     .option('--queue', 'if it does not fit now, queue the request and return')
     .option('--no-wait', "do not wait; print the operation's id")
     .action(async (name: string | undefined, options: CreateOptions) => {
+      if (options.image !== undefined) options.dvos ??= 'linux';
       if (options.from !== undefined || options.count !== undefined)
         return createBatch(shell, await batchOf(shell, name, options), options.wait !== false);
       if (name === undefined) throw usage('a name is required: drvs drvm create NAME');
@@ -70,6 +76,7 @@ export function registerCreate(drvm: Command, shell: Shell): void {
         name,
         tenant: tenant ?? whole.tenant,
         dvos: options.dvos ?? whole.dvos,
+        image: options.image,
         candidate: options.candidate,
         whenFull: options.wait === true || options.queue ? 'wait' : undefined,
         lease: leaseBody(options),
@@ -139,6 +146,7 @@ async function batchOf(shell: Shell, name: string | undefined, options: CreateOp
     cpu: options.cpu,
     memoryMiB: options.memory,
     dvos: options.dvos,
+    image: options.image,
     diskGiB: defaultDisk(options),
   };
   return {

@@ -10,6 +10,7 @@ export function renderDrvm(view: DrvmView): string {
       ['Id', view.id],
       ['Department', view.tenant],
       ['DVOS', view.dvos],
+      ['Image', view.image],
       ['State', view.state],
       ['Detail', view.detail],
       ...(view.replicas > 1 ? [['Protected', protection(view)] as [string, string]] : []),

@@ -5,6 +5,7 @@ import {
   IconBolt,
   IconLayoutGrid,
   IconListCheck,
+  IconPackage,
   IconReportAnalytics,
   IconRoute,
   IconServer2,
@@ -17,6 +18,7 @@ import { type Rights, seesPower, seesUsage } from '@/session/session';
 const PLACES = [
   { href: '/', key: 'cluster', letter: 'c', icon: IconLayoutGrid },
   { href: '/drvms', key: 'drvms', letter: 'd', icon: IconServer2 },
+  { href: '/images', key: 'images', letter: 'i', icon: IconPackage },
   { href: '/backups', key: 'backups', letter: 'b', icon: IconArchive },
   { href: '/plans', key: 'plans', letter: 'p', icon: IconRoute },
   { href: '/energy', key: 'energy', letter: 'e', icon: IconBolt },

@@ -34,6 +34,10 @@ export const DrvmView = z.object({
   id: z.string(),
   tenant: z.string(),
   dvos: z.string(),
+  image: z
+    .string()
+    .nullable()
+    .describe('name@digest; null for the built-in image, and for kinds without images'),
   state: z.enum(['creating', 'running', 'stopped', 'degraded', 'failed']),
   detail: z.string().describe('Why it is not in its desired state'),
   nodes: z.array(DrvmSlice),

@@ -13,6 +13,7 @@ export * from './dvos-kinds.js';
 export * from './energy.js';
 export * from './enumerations.js';
 export * from './events.js';
+export * from './images.js';
 export * from './inventory.js';
 export * from './nodes.js';
 export * from './operations.js';

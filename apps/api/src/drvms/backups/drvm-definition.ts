@@ -8,11 +8,20 @@ import type { Manifest } from './stored-backup.js';
 
 type Definition = NonNullable<Manifest['drvm']>;
 
-const { name, tenant, cpu, memoryMiB, diskGiB, nodes, replicas } = NewDrvm.shape;
+const { name, tenant, image, cpu, memoryMiB, diskGiB, nodes, replicas } = NewDrvm.shape;
 
 /** What a DRVM that is made from a backup may have differently. */
 export const Overrides = z
-  .object({ name, tenant, cpu, memoryMiB, diskGiB: diskGiB.unwrap(), nodes, replicas: replicas.unwrap() })
+  .object({
+    name,
+    tenant,
+    image,
+    cpu,
+    memoryMiB,
+    diskGiB: diskGiB.unwrap(),
+    nodes,
+    replicas: replicas.unwrap(),
+  })
   .partial();
 export type Overrides = z.infer<typeof Overrides>;
 
@@ -33,6 +42,7 @@ export function definitionOf(drvm: DrvmRow): Definition {
       ...toAmounts(sumAmounts(slices)),
       ceiling: { ...toAmounts(sumAmounts(ceilings)) },
       dvos,
+      ...(drvm.image !== null && { image: drvm.image }),
       replicas: drvm.replicas,
       nodes: slices.length,
     },

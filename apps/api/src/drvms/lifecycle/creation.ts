@@ -16,6 +16,7 @@ import type { SealedNode } from '../placement/cluster-snapshot.js';
 import type { Affinities } from '../placement/placement-terms.js';
 import { ceilingColumns } from '../placement/placement-writes.js';
 import { type DrvmViewRow, drvmViewOf, INITIAL_COLUMNS } from '../state/drvm.repository.js';
+import { noImage } from '../state/drvm-image.js';
 import type { PlacedMember } from './drvm-batch.js';
 
 /** The statement that writes planned DRVMs down: the function of the database says what it looks at before. */
@@ -31,7 +32,7 @@ type SliceAnswer = Omit<DrvmViewRow['slices'][number], 'node' | 'isInStep'> & { 
 type Quota = Record<keyof ResourceAmounts, number | null>;
 export type LedgerResult =
   | { refused: 'tenant' }
-  | { refused: 'name'; name: string }
+  | { refused: 'name' | 'image'; name: string }
   | { refused: 'quota'; tenant: string; quota: Quota; used: ResourceAmounts }
   | { refused: 'overtaken'; name: string }
   | { refused?: undefined; slices: SliceAnswer[]; createdAtMs: number };
@@ -55,6 +56,7 @@ interface DrvmRows {
   id: string;
   name: string;
   dvos: string;
+  image: string | null;
   request: Prisma.InputJsonObject;
   replicas: number;
   detail: string;
@@ -76,8 +78,15 @@ export class Creation {
       const id = newId();
       const slices = plan.slices.map((slice) => ({ ...slice, sliceId: newId(), nodeName: slice.node }));
       const operation = operationOf({ id, name: input.name }, slices);
-      const { name, dvos, replicas } = input;
-      const drvm = { id, name, dvos, replicas, request: { ...requestColumn(request), replicas } };
+      const { name, dvos, image, replicas } = input;
+      const drvm = {
+        id,
+        name,
+        dvos,
+        image: image ?? null,
+        replicas,
+        request: { ...requestColumn(request), replicas, image },
+      };
       return { ...drvm, detail: 'being created', slices, operation };
     });
   }
@@ -140,6 +149,8 @@ export class Creation {
         throw new DrvsError('NotFound', 'the tenant was removed meanwhile', { field: 'tenant' });
       case 'name':
         throw nameTaken(this.tenant, answer.name);
+      case 'image':
+        throw noImage(this.tenant.name, answer.name);
       case 'quota':
         requireQuota(answer.tenant, answer.quota, answer.used, this.#total);
         throw new Error('the ledger refused what the quota allows');
@@ -148,7 +159,7 @@ export class Creation {
     }
     const createdAt = new Date(answer.createdAtMs);
     const slicesOf = Map.groupBy(answer.slices, ({ drvmId }) => drvmId);
-    return this.drvms.map(({ id, name, dvos, replicas, detail, slices: chosen, operation }) => {
+    return this.drvms.map(({ id, name, dvos, image, replicas, detail, slices: chosen, operation }) => {
       const nameOf = new Map(chosen.map(({ nodeId, node }) => [nodeId, node]));
       const slices = (slicesOf.get(id) ?? []).map((slice) => ({
         ...slice,
@@ -162,6 +173,7 @@ export class Creation {
           id,
           name,
           dvos,
+          image,
           replicas,
           detail,
           createdAt,

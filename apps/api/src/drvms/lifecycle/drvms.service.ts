@@ -56,6 +56,7 @@ import { type Affinities, devicesAsked, NO_AFFINITIES } from '../placement/place
 import { resolveAffinities, writeDevices } from '../placement/placement-writes.js';
 import type { BackupWork } from '../state/backup-work.js';
 import { drvmRepository, drvmViewOf } from '../state/drvm.repository.js';
+import { withPinnedImage } from '../state/drvm-image.js';
 import { DrvmReads } from '../state/drvm-reads.js';
 import { type DrvmRow, findDrvm, WITH_SLICES } from '../state/drvm-view.js';
 import { leaseRepository } from '../state/lease.repository.js';
@@ -166,6 +167,7 @@ export class DrvmsService {
   async plan(actor: Actor, input: NewDrvm): Promise<PlanView> {
     requirePermission(actor, 'drvm:write');
     const tenant = await this.#tenantFor(actor, input);
+    await withPinnedImage(this.database.unrestricted, tenant, input);
     const affinities = await resolveAffinities(this.database, actor, input);
     const request = placementRequestOf(input, affinities);
     return this.database.system(async (tx) => {
@@ -182,9 +184,10 @@ export class DrvmsService {
    * the last free resources: a plan that was overtaken is made again from what is left, at last under the lock of the
    * whole ledger, so that whoever is refused is refused for a reason that was true at that moment.
    */
-  async create(actor: Actor, input: NewDrvm, restore?: BackupWork): Promise<Created> {
+  async create(actor: Actor, asked: NewDrvm, restore?: BackupWork): Promise<Created> {
     requirePermission(actor, 'drvm:write');
-    const tenant = await this.#tenantFor(actor, input);
+    const tenant = await this.#tenantFor(actor, asked);
+    const input = await withPinnedImage(this.database.unrestricted, tenant, asked);
     const affinities = await resolveAffinities(this.database, actor, input);
     const request = placementRequestOf(input, affinities);
     if (input.lease) leaseColumns(input.lease, new Date());
@@ -296,6 +299,8 @@ export class DrvmsService {
       return { input: member, request: placementRequestOf(member) };
     });
     const tenant = await this.#tenantFor(actor, ...members.map(({ input }) => input));
+    for (const member of members)
+      member.input = await withPinnedImage(this.database.unrestricted, tenant, member.input);
     for (let attempt = 0; ; attempt++) {
       const isLast = attempt >= OPTIMISTIC_PLANS;
       try {

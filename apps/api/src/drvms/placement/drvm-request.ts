@@ -30,6 +30,11 @@ export const NewDrvm = z.strictObject({
   /** By name or id; without it the actor's own. */
   tenant: z.string().max(100).optional(),
   dvos: DvosKind.default(DEFAULT_DVOS),
+  image: z
+    .string()
+    .regex(/^[a-z0-9-]{1,63}(@sha256:[0-9a-f]{64})?$/, 'expected NAME or NAME@DIGEST')
+    .optional()
+    .describe("For linux: one of the tenant's images, NAME or NAME@DIGEST; by default `host`"),
   /** vCPUs over all nodes. */
   cpu: z
     .number()

@@ -36,6 +36,7 @@ export class CreateDrvmInput {
   @Field() name!: string;
   @Field(() => String, { nullable: true }) tenant?: string;
   @Field(() => String, { nullable: true, defaultValue: 'mol' }) dvos!: string;
+  @Field(() => String, { nullable: true, description: 'For linux: NAME or NAME@DIGEST' }) image?: string;
   @Field(() => Float) cpu!: number;
   @Field(() => Int) memoryMiB!: number;
   @Field(() => Int, { nullable: true }) diskGiB?: number;

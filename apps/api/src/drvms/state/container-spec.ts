@@ -11,6 +11,7 @@ import {
 } from '@drvs/contracts';
 import type { Prisma } from '../../gen/client.js';
 import type { Transaction } from '../../platform/database/database.js';
+import { digestOf } from './drvm-image.js';
 
 const MAX_NAME = 64;
 /** A replicated DRVM is created with three slices at least, and those are numbered from 0. */
@@ -63,7 +64,7 @@ export function specOf(drvm: SpecifiedDrvm, index: number, limits?: ResourceAmou
     limits: limits ?? heldOf(own),
     tuning: tuningOf(drvm),
     ...(drvm.linuxNumber !== null && {
-      linux: { number: drvm.linuxNumber, image: null, homeGiB: pooledDiskGiB(drvm) },
+      linux: { number: drvm.linuxNumber, image: digestOf(drvm.image), homeGiB: pooledDiskGiB(drvm) },
     }),
     definition: {
       tenant: drvm.tenant.name,

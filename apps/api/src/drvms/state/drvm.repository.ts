@@ -18,6 +18,7 @@ export const DRVM_FIELDS = [
   'id',
   'name',
   'dvos',
+  'image',
   'state',
   'detail',
   'createdAt',
@@ -59,6 +60,7 @@ export function drvmViewOf(row: DrvmViewRow): DrvmView {
     id: row.id,
     tenant: row.tenant.name,
     dvos: row.dvos,
+    image: row.image,
     state: row.state,
     detail: row.detail,
     nodes: row.slices.map((slice) => ({

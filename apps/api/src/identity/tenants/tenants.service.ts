@@ -229,6 +229,11 @@ export class TenantsService {
           },
         );
       }
+      if (await tx.image.count({ where: { tenantId: row.id } })) {
+        throw new DrvsError('StateConflict', `the tenant ${row.name} still has images`, {
+          hint: `Delete them first; see \`drvs image list --tenant ${row.name}\`.`,
+        });
+      }
       await tenantRepository.remove(tx, row.id);
       await this.audit.append(tx, actor, 'tenant.delete', `tenant/${row.name}`, null, {});
     });
@@ -263,14 +268,14 @@ const noTenant = (reference: string): DrvsError =>
     hint: 'See `drvs tenant list`.',
   });
 
-/** What the DRVMs of each tenant hold. */
+/** What the DRVMs of each tenant hold, and its images, which are rounded up to whole GiB together. */
 export async function usedByTenant(tx: Transaction, ids: string[]): Promise<Map<string, ResourceAmounts>> {
   const rows = await tx.slice.groupBy({
     by: ['tenantId'],
     where: { tenantId: { in: ids } },
     _sum: { cpuMilli: true, memoryMiB: true, diskGiB: true, networkMbps: true },
   });
-  return new Map(
+  const used = new Map(
     rows.map(({ tenantId, _sum }) => [
       tenantId,
       {
@@ -281,6 +286,16 @@ export async function usedByTenant(tx: Transaction, ids: string[]): Promise<Map<
       },
     ]),
   );
+  const where = { tenantId: { in: ids } };
+  for (const { tenantId, _sum } of await tx.image.groupBy({
+    by: ['tenantId'],
+    where,
+    _sum: { sizeBytes: true },
+  })) {
+    const held = used.get(tenantId) ?? NO_RESOURCES;
+    used.set(tenantId, { ...held, diskGiB: held.diskGiB + Math.ceil(Number(_sum.sizeBytes) / 2 ** 30) });
+  }
+  return used;
 }
 
 /** What the DRVMs of one tenant hold. */

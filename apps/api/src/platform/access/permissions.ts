@@ -23,6 +23,8 @@ const PERMISSIONS = {
   'process:write': ['supra-admin', 'tenant-admin', 'member'],
   'file:read': ['supra-admin', 'tenant-admin', 'member', 'auditor'],
   'file:write': ['supra-admin', 'tenant-admin', 'member'],
+  'image:read': ['supra-admin', 'tenant-admin', 'member', 'auditor'],
+  'image:write': ['supra-admin', 'tenant-admin'],
   'template:read': ['supra-admin', 'tenant-admin', 'member', 'auditor'],
   'template:write': ['supra-admin', 'tenant-admin'],
   'operation:read': ['supra-admin', 'tenant-admin', 'member', 'auditor'],

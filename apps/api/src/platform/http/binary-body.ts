@@ -3,8 +3,8 @@ import type { FastifyRequest } from 'fastify';
 
 export const OCTET_STREAM = 'application/octet-stream';
 
-/** The whole body of a request. @throws DrvsError InvalidInput, PayloadTooLarge */
-export async function binaryBody({ headers, raw }: FastifyRequest, maxBytes: number): Promise<Uint8Array> {
+/** @throws DrvsError InvalidInput */
+export function requireOctetStream({ headers }: FastifyRequest): void {
   const type = headers['content-type']?.split(';', 1)[0]?.trim();
   if (type !== OCTET_STREAM) {
     throw new DrvsError('InvalidInput', `The content type is ${type ?? 'missing'}`, {
@@ -12,6 +12,12 @@ export async function binaryBody({ headers, raw }: FastifyRequest, maxBytes: num
       field: 'Content-Type',
     });
   }
+}
+
+/** The whole body of a request. @throws DrvsError InvalidInput, PayloadTooLarge */
+export async function binaryBody(request: FastifyRequest, maxBytes: number): Promise<Uint8Array> {
+  requireOctetStream(request);
+  const { raw } = request;
   const chunks: Buffer[] = [];
   let size = 0;
   for await (const chunk of raw.iterator({ destroyOnReturn: false }) as AsyncIterable<Buffer>) {

@@ -123,6 +123,36 @@ export const SETTINGS = {
     default: null,
     about: 'when everything is backed up, and how many backups are kept; null: no scheduled backups',
   }),
+  'images.registries': setting({
+    schema: z
+      .array(
+        z.string().regex(/^(http:\/\/)?[a-z0-9.-]{1,253}(:\d{1,5})?$/, 'expected HOST[:PORT], in lower case'),
+      )
+      .max(100),
+    default: [],
+    about:
+      'the registries that images may be pulled from: HOST[:PORT], or http://HOST[:PORT] for one without TLS',
+  }),
+  'images.maxMiB': setting({
+    schema: z.int().min(1).max(1_048_576),
+    default: 16_384,
+    about: 'maximum size of an image, unpacked, in MiB',
+  }),
+  'images.timeoutMinutes': setting({
+    schema: z.int().min(1).max(1_440),
+    default: 60,
+    about: 'time limit of an import, a pull or a build, in minutes',
+  }),
+  'images.buildCpu': setting({
+    schema: z.number().min(0.1).max(1_024),
+    default: 1,
+    about: 'CPU limit of an image build, in vCPUs',
+  }),
+  'images.buildMemoryMiB': setting({
+    schema: z.int().min(64).max(1_048_576),
+    default: 2_048,
+    about: 'memory limit of an image build, in MiB',
+  }),
   'usage.keptDays': setting({
     schema: days(3650),
     default: 800,

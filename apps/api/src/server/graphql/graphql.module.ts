@@ -12,6 +12,7 @@ import { BackupsModule } from '../../drvms/backups/backups.module.js';
 import { ConsolesModule } from '../../drvms/consoles/consoles.module.js';
 import { DevicesModule } from '../../drvms/devices/devices.module.js';
 import { FilesModule } from '../../drvms/files/files.module.js';
+import { ImagesModule } from '../../drvms/images/images.module.js';
 import { LeasesModule } from '../../drvms/leases/leases.module.js';
 import { DrvmObjects } from '../../drvms/lifecycle/drvm-objects.js';
 import { DrvmsModule } from '../../drvms/lifecycle/drvms.module.js';
@@ -76,6 +77,7 @@ const MAX_COMPILED_FIELDS = 300;
     DrvmsModule,
     EventStreamModule,
     FilesModule,
+    ImagesModule,
     LeasesModule,
     NodesModule,
     DevicesModule,

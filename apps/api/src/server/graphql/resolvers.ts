@@ -8,6 +8,7 @@ import { DrvmRulesResolver } from '../../drvms/configuration/drvm-rules.resolver
 import { ConsolesResolver } from '../../drvms/consoles/consoles.resolver.js';
 import { DevicesResolver } from '../../drvms/devices/devices.resolver.js';
 import { FilesResolver } from '../../drvms/files/files.resolver.js';
+import { ImagesResolver } from '../../drvms/images/images.resolver.js';
 import { LeasesResolver } from '../../drvms/leases/leases.resolver.js';
 import { CandidatesResolver } from '../../drvms/lifecycle/candidates.resolver.js';
 import { DrvmBatchResolver } from '../../drvms/lifecycle/drvm-batch.resolver.js';
@@ -58,6 +59,7 @@ export const RESOLVERS = [
   SchedulesResolver,
   AuditResolver,
   BackupsResolver,
+  ImagesResolver,
   WebhooksResolver,
   AlertsResolver,
   TelemetryResolver,

@@ -79,6 +79,7 @@ const COUNTERPARTS = {
     release: 'releaseNode',
   },
   files: { look: 'file', remove: 'removeFile', makeDirectory: 'makeDirectory', rename: 'renameFile' },
+  images: { list: 'images', show: 'image', pull: 'pullImage', build: 'buildImage', remove: 'deleteImage' },
   inventory: {
     accept: 'acceptNode',
     check: 'checkNode',
@@ -200,6 +201,7 @@ test('GraphQL lacks only byte streams, the route of agents, browser redirects an
     'fileTree.write',
     'files.read',
     'files.write',
+    'images.import',
     'openapi.show',
     'singleSignOn.begin',
     'singleSignOn.finish',

@@ -14,7 +14,6 @@ import { removeFolder, startChild } from './child.js';
 import { UNPACKER_UID } from './host-users.js';
 import { hexOf, type ImagePool } from './image-pool.js';
 import { ARCHITECTURE, otherPlatform } from './manifests.js';
-import { addMountPoints } from './mount-points.js';
 
 const UNPACK_WITHIN_MS = 30 * 60_000;
 const Settings = ImageFacts.pick({ architecture: true, environment: true });
@@ -80,7 +79,6 @@ export class ImageStore {
     }
     const { architecture, environment } = await settingsIn(target);
     if (architecture !== ARCHITECTURE) throw otherPlatform(`linux/${architecture}`);
-    await addMountPoints(join(target, 'root'));
     return environment;
   }
 

@@ -8,6 +8,7 @@ export interface Limits {
 export const tooLarge = (maxBytes: number): DrvsError =>
   new DrvsError('PayloadTooLarge', `the image needs more than ${Math.floor(maxBytes / 2 ** 20)} MiB`, {
     hint: 'Make it smaller. Files that a later layer deletes count too.',
+    details: { maxBytes },
   });
 
 export const refusal = (message: string, hint = 'Fix the image, and import it again.'): DrvsError =>

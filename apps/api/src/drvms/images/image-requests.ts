@@ -1,0 +1,41 @@
+import { HOST_IMAGE } from '@drvs/contracts';
+import { z } from 'zod';
+import { Name } from '../../identity/tenants/tenants.service.js';
+import { PageQuery } from '../../platform/http/paging.js';
+import { isId } from '../../platform/http/reference.js';
+
+const tenant = z.string().max(100).optional().describe("By name or id; without it the actor's own");
+const Text = z.string().regex(/^[^\0]*$/, 'text may not contain a null character');
+
+export const ImageQuery = PageQuery.extend({ tenant });
+export type ImageQuery = z.infer<typeof ImageQuery>;
+
+export const NewImage = z.strictObject({
+  name: Name.refine((name) => name !== HOST_IMAGE, `${HOST_IMAGE} is the name of the built-in image`).refine(
+    (name) => !isId(name),
+    'a name may not have the form of an id',
+  ),
+  tenant,
+});
+export type NewImage = z.infer<typeof NewImage>;
+
+export const PullImage = NewImage.extend({
+  reference: z.string().max(500).describe('HOST[:PORT]/PATH, and :TAG or @DIGEST'),
+}).meta({ example: { name: 'base', reference: 'registry.example.org/library/debian:12' } });
+export type PullImage = z.infer<typeof PullImage>;
+
+export const BuildImage = NewImage.extend({
+  from: z.string().max(100).describe('An image of the same tenant'),
+  commands: z.array(Text.min(1).max(16_384)).max(100).describe('Each is run by /bin/sh -c, as root'),
+  environment: z
+    .array(Text.max(4_096).regex(/^[A-Za-z_]\w*=/, 'expected NAME=value'))
+    .max(100)
+    .optional()
+    .describe("NAME=value, added to the base's"),
+  networkOf: z
+    .string()
+    .max(200)
+    .optional()
+    .describe('A DRVM of the same tenant, whose outbound grant applies'),
+}).meta({ example: { name: 'science', from: 'base', commands: ['pip install numpy'], networkOf: 'lab' } });
+export type BuildImage = z.infer<typeof BuildImage>;

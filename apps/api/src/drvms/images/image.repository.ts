@@ -1,0 +1,53 @@
+import { DrvsError, type ImageView } from '@drvs/contracts';
+import type { Prisma } from '../../gen/client.js';
+import type { Transaction } from '../../platform/database/database.js';
+import { isId } from '../../platform/http/reference.js';
+import { pinnedName } from '../state/drvm-image.js';
+
+export const WITH_TENANT = { tenant: { select: { name: true } } } as const;
+export type ImageRow = Prisma.ImageGetPayload<{ include: typeof WITH_TENANT }>;
+
+export const imageRepository = {
+  create: (tx: Transaction, data: Prisma.ImageUncheckedCreateInput) => tx.image.create({ data }),
+  remove: (tx: Transaction, id: string) => tx.image.delete({ where: { id } }),
+};
+
+/** By id, by name, or by `tenant~name`. @throws DrvsError NotFound, also for what the actor may not see */
+export async function findImage(tx: Transaction, reference: string, tenantId?: string): Promise<ImageRow> {
+  const [tenant, name] = reference.includes('~') ? reference.split('~', 2) : [undefined, reference];
+  const [row, other] = await tx.image.findMany({
+    where: { tenantId, ...(isId(reference) ? { id: reference } : { name, tenant: { name: tenant } }) },
+    include: WITH_TENANT,
+    take: 2,
+  });
+  if (!row)
+    throw new DrvsError('NotFound', `there is no image ${reference}`, { hint: 'See `drvs image list`.' });
+  if (!other) return row;
+  throw new DrvsError('InvalidInput', `several departments have an image named ${reference}`, {
+    field: 'image',
+    hint: `Name it with its department, for instance ${row.tenant.name}~${row.name}.`,
+  });
+}
+
+export async function imageViews(tx: Transaction, rows: readonly ImageRow[]): Promise<ImageView[]> {
+  const drvms = await tx.drvm.findMany({
+    where: { image: { in: rows.map(pinnedName) } },
+    select: { name: true, tenantId: true, image: true },
+    orderBy: { name: 'asc' },
+  });
+  return rows.map(({ tenantId, tenant, sizeBytes, createdAt, ...row }) => ({
+    ...row,
+    tenant: tenant.name,
+    sizeBytes: Number(sizeBytes),
+    drvms: drvms
+      .filter((drvm) => drvm.tenantId === tenantId && drvm.image === pinnedName(row))
+      .map(({ name }) => name),
+    createdAt: createdAt.toISOString(),
+  }));
+}
+
+export const nameTaken = (tenant: string, name: string): DrvsError =>
+  new DrvsError('AlreadyExists', `the department ${tenant} has an image named ${name}`, {
+    field: 'name',
+    hint: 'Choose another name, or delete that image first.',
+  });

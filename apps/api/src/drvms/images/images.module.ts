@@ -1,0 +1,14 @@
+import { Module } from '@nestjs/common';
+import { LinksModule } from '../../cluster/agents/links.module.js';
+import { OperationsModule } from '../../operations/operations.module.js';
+import { ImageExecutor } from './image-executor.js';
+import { ImagesController } from './images.controller.js';
+import { ImagesService } from './images.service.js';
+
+@Module({
+  imports: [LinksModule, OperationsModule],
+  controllers: [ImagesController],
+  providers: [ImageExecutor, ImagesService],
+  exports: [ImagesService],
+})
+export class ImagesModule {}

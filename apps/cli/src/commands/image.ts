@@ -1,0 +1,191 @@
+import { spawn } from 'node:child_process';
+import { createReadStream, existsSync } from 'node:fs';
+import { stat } from 'node:fs/promises';
+import { join } from 'node:path';
+import { PassThrough, type Readable } from 'node:stream';
+import type { ImageView, OperationLogPage, OperationView } from '@drvs/contracts';
+import { type Command, Option } from 'commander';
+import { FOLLOW_RETRY_MS } from '../api/client.js';
+import { isLocalFile } from '../api/upload.js';
+import { Failure, usage } from '../failure.js';
+import { onOneLine, renderFacts } from '../output/table.js';
+import { formatAgo, formatBytes } from '../quantities.js';
+import type { Shell } from '../shell.js';
+import { noWait } from './no-wait.js';
+
+const FOLLOW_SECONDS = 20;
+
+interface CreateOptions {
+  tenant?: string;
+  wait: boolean;
+}
+
+interface BuildOptions extends CreateOptions {
+  from: string;
+  run?: string[];
+  env?: string[];
+  networkOf?: string;
+}
+
+const collect = (value: string, before: string[] = []): string[] => [...before, value];
+
+export function registerImage(program: Command, shell: Shell): void {
+  const image = program.command('image').description('manage the images of linux DRVMs');
+  const creating = (name: string, description: string): Command =>
+    image
+      .command(name)
+      .description(description)
+      .argument('<name>', 'the name of the new image')
+      .addOption(new Option('--tenant <tenant>', 'the department (default: your own)'))
+      .addOption(noWait());
+
+  creating('import', 'import an OCI layout, a `docker save` archive or a root tarball')
+    .argument(
+      '<file>',
+      'a tar archive (plain, gzip, xz or zstd), the folder of an OCI layout, or - for standard input',
+    )
+    .action(async (name: string, file: string, { tenant, wait }: CreateOptions) => {
+      const archive = await archiveAt(shell, file);
+      const operation = await shell.api.post('/images/import', {
+        query: { name, tenant },
+        ...archive,
+        retryMs: 0,
+      });
+      await showCreated(shell, operation, wait);
+    });
+
+  creating('pull', 'pull an image from an allowed registry')
+    .argument('<reference>', 'HOST[:PORT]/PATH, and :TAG or @DIGEST')
+    .action(async (name: string, reference: string, { tenant, wait }: CreateOptions) => {
+      await showCreated(
+        shell,
+        await shell.api.post('/images/pull', { body: { name, tenant, reference } }),
+        wait,
+      );
+    });
+
+  creating('build', 'run commands on a copy of an image, and store the result')
+    .requiredOption('--from <image>', 'the base image')
+    .option('--run <command>', 'a shell command, run as root (repeatable)', collect)
+    .option('--env <name=value>', 'set a variable for the commands and for tasks (repeatable)', collect)
+    .option('--network-of <drvm>', "allow the outbound connections of this DRVM's grant (default: none)")
+    .action(async (name: string, { run: commands = [], env: environment, wait, ...rest }: BuildOptions) => {
+      if (commands.length === 0 && environment === undefined)
+        throw usage('--run or --env is required', "For instance: --run 'pip install numpy'");
+      const operation = await shell.api.post('/images/build', {
+        body: { name, commands, environment, ...rest },
+      });
+      await showCreated(shell, operation, wait, () => printLog(shell, operation.id));
+    });
+
+  image
+    .command('list')
+    .alias('ls')
+    .description('list images')
+    .option('--tenant <tenant>', 'only those of this department')
+    .action(async (query: { tenant?: string }) => {
+      shell.table(
+        await shell.api.list('/images', { query }),
+        {
+          NAME: ({ name }) => name,
+          TENANT: ({ tenant }) => tenant,
+          DIGEST: ({ digest }) => digest.slice(0, 19),
+          SIZE: ({ sizeBytes }) => formatBytes(sizeBytes),
+          DRVMS: ({ drvms }) => String(drvms.length),
+          CREATED: ({ createdAt }) => formatAgo(createdAt, Date.now()),
+        },
+        'no images; `host`, the built-in one, is always available',
+      );
+    });
+
+  image
+    .command('show')
+    .description('show an image')
+    .argument('<image>')
+    .action(async (name: string) =>
+      shell.answer(await shell.api.get('/images/{image}', { image: name }), render),
+    );
+
+  image
+    .command('delete')
+    .description('delete an image that no DRVM uses')
+    .argument('<image>')
+    .option('-y, --yes', 'do not ask for confirmation')
+    .addOption(noWait())
+    .action(async (name: string, { yes, wait }: { yes?: boolean; wait: boolean }) => {
+      await shell.confirm(
+        `Delete the image ${name}? Backups of DRVMs that used it need it to be restored.`,
+        yes,
+      );
+      const ended = await shell.ended(await shell.api.delete('/images/{image}', { image: name }), wait);
+      if (ended) shell.answer(ended.result, () => `${name} is deleted\n`);
+    });
+}
+
+async function archiveAt(
+  shell: Shell,
+  path: string,
+): Promise<{ bytes: () => Readable; headers?: Record<string, string> }> {
+  if (path === '-') return { bytes: () => shell.stdin };
+  const info = await stat(path).catch(() => null);
+  if (info?.isDirectory()) {
+    if (existsSync(join(path, 'oci-layout'))) return { bytes: () => packed(path) };
+    throw usage(
+      `${path} is a folder, but not an OCI layout`,
+      `For a root: tar -C ${path} -c . | drvs image import NAME -`,
+    );
+  }
+  if (!(await isLocalFile(path))) throw new Failure('FileUnreadable', `${path} does not exist`);
+  return { bytes: () => createReadStream(path), headers: { 'content-length': String(info!.size) } };
+}
+
+function packed(folder: string): Readable {
+  const archive = new PassThrough();
+  const tar = spawn('tar', ['-cf', '-', '-C', folder, '.'], { stdio: ['ignore', 'pipe', 'inherit'] });
+  const fail = () => archive.destroy(new Failure('FileUnreadable', `tar could not read ${folder}`));
+  tar.on('error', fail).on('close', (code) => (code === 0 ? archive.end() : fail()));
+  return tar.stdout.pipe(archive, { end: false }).on('close', () => tar.kill());
+}
+
+async function showCreated(
+  shell: Shell,
+  operation: OperationView,
+  wait: boolean,
+  beside?: () => Promise<void>,
+) {
+  const following = wait ? beside?.() : undefined;
+  const [outcome] = await Promise.allSettled([shell.ended(operation, wait), following]);
+  if (outcome.status === 'rejected') throw outcome.reason;
+  if (!outcome.value) return;
+  const { imageId } = outcome.value.result as { imageId: string };
+  shell.answer(await shell.api.get('/images/{image}', { image: imageId }), render);
+}
+
+/** The commands and their output, without the lines about the operation itself. */
+async function printLog(shell: Shell, id: string): Promise<void> {
+  for (let cursor: string | null = null; ; ) {
+    const page: OperationLogPage = await shell.api.get('/operations/{id}/logs', {
+      id,
+      query: { cursor, limit: 500, waitSeconds: FOLLOW_SECONDS },
+      retryMs: FOLLOW_RETRY_MS,
+    });
+    for (const { text, level } of page.items)
+      if (level === 'warn' || /^[$|] /.test(text)) shell.note(onOneLine(text));
+    if (page.ended) return;
+    cursor = page.nextCursor;
+  }
+}
+
+const render = (view: ImageView): string =>
+  renderFacts([
+    ['Name', view.name],
+    ['Tenant', view.tenant],
+    ['Digest', view.digest],
+    ['Size', `${formatBytes(view.sizeBytes)}, ${view.files} files`],
+    ['Platform', `linux/${view.architecture}`],
+    ['Source', `${view.source} ${view.origin}`.trim()],
+    ...view.commands.map((command) => ['Command', command] as const),
+    ...view.environment.map((variable) => ['Variable', variable] as const),
+    ['Used by', view.drvms.join(', ') || null],
+    ['Created', `${view.createdAt} by ${view.createdBy}`],
+  ]);

@@ -1,0 +1,107 @@
+'use client';
+import { Stack, Text } from '@mantine/core';
+import { IconTrash } from '@tabler/icons-react';
+import { useTranslations } from 'next-intl';
+import { useState } from 'react';
+import { useMutation } from 'urql';
+import type { ImagesQuery as Known } from '@/gen/graphql';
+import { DeleteImageMutation, ImagesQuery } from '@/graphql/images';
+import { useAmounts } from '@/parts/amounts';
+import { Awaited } from '@/parts/awaited';
+import { ConfirmDialog } from '@/parts/lazy-confirm';
+import { ListTable } from '@/parts/list-table';
+import { MenuItem } from '@/parts/menu';
+import { RowMenu } from '@/parts/row-menu';
+import { ScreenHead } from '@/parts/screen-head';
+import { useAsked } from '@/parts/use-asked';
+import { useMoment } from '@/parts/use-moment';
+import { mayManageDrvms, useViewer } from '@/session/session';
+
+const REFRESH_MS = 5_000;
+
+type Image = Known['images']['nodes'][number];
+
+export function ImagesScreen() {
+  const t = useTranslations('images');
+  const mayChange = mayManageDrvms(useViewer().role);
+  const { data, error, refresh } = useAsked({ query: ImagesQuery, variables: {} }, REFRESH_MS);
+  const [asked, setAsked] = useState<Image>();
+  const [, remove] = useMutation(DeleteImageMutation);
+  const images = data?.images.nodes;
+  return (
+    <Stack gap="lg">
+      <ScreenHead title={t('title')} what={t('what')} />
+      {!images ? (
+        <Awaited error={error} onRetry={refresh} height={80} />
+      ) : images.length === 0 ? (
+        <Text size="sm" c="dimmed">
+          {t('none')}
+        </Text>
+      ) : (
+        <ListTable
+          label={t('title')}
+          heads={[
+            t('name'),
+            t('source'),
+            t('size'),
+            t('usedBy'),
+            t('created'),
+            mayChange ? t('actions') : null,
+          ]}
+        >
+          {images.map((image) => (
+            <ImageRow key={image.id} image={image} onDelete={mayChange && (() => setAsked(image))} />
+          ))}
+        </ListTable>
+      )}
+      {data?.images.pageInfo.hasNextPage && <Text size="sm">{t('more')}</Text>}
+      {asked && (
+        <ConfirmDialog
+          title={t('delete')}
+          what={t('deleteWhat', { name: asked.name })}
+          does={t('delete')}
+          act={() => remove({ image: asked.id })}
+          onClose={() => setAsked(undefined)}
+          onDone={() => {
+            setAsked(undefined);
+            refresh();
+          }}
+        />
+      )}
+    </Stack>
+  );
+}
+
+function ImageRow({ image, onDelete }: { image: Image; onDelete: (() => void) | false }) {
+  const t = useTranslations('images');
+  const moment = useMoment();
+  const { bytes } = useAmounts();
+  return (
+    <tr>
+      <th scope="row">
+        {image.name}
+        <Text size="xs" c="dimmed">
+          {image.tenant}
+        </Text>
+      </th>
+      <td>
+        {t(`sources.${image.source}`)}
+        <Text size="xs" c="dimmed" maw={320} style={{ overflowWrap: 'anywhere' }}>
+          {image.origin.split('@')[0]}
+        </Text>
+      </td>
+      <td className="numeric">{bytes(image.sizeBytes)}</td>
+      <td>{image.drvms.join(', ') || t('unused')}</td>
+      <td>{moment(image.createdAt)}</td>
+      {onDelete && (
+        <td>
+          <RowMenu label={t('actionsOf', { name: image.name })}>
+            <MenuItem isDanger icon={IconTrash} onClick={onDelete}>
+              {t('delete')}
+            </MenuItem>
+          </RowMenu>
+        </td>
+      )}
+    </tr>
+  );
+}

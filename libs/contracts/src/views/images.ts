@@ -1,0 +1,20 @@
+import { z } from 'zod';
+import { Timestamp } from './common.js';
+
+export const ImageView = z.object({
+  id: z.string(),
+  name: z.string(),
+  tenant: z.string(),
+  digest: z.string().describe('Of its files and environment, as stored'),
+  sizeBytes: z.number().describe("Counted in the tenant's disk quota"),
+  files: z.int(),
+  architecture: z.string(),
+  environment: z.array(z.string()).describe('NAME=value, set for its tasks'),
+  source: z.string().describe('import, pull or build'),
+  origin: z.string().describe('The reference that was pulled, or the base of a build'),
+  commands: z.array(z.string()).describe('Those that built it'),
+  drvms: z.array(z.string()).describe('The DRVMs that use it'),
+  createdBy: z.string(),
+  createdAt: Timestamp,
+});
+export type ImageView = z.infer<typeof ImageView>;
