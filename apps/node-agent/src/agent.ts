@@ -28,6 +28,7 @@ import { UsageMeter } from './inventory/usage.js';
 import { type CgroupFindings, detectCgroups } from './limits/detect.js';
 import { enterContainerScope } from './limits/systemd-scope.js';
 import { LinuxHost } from './linux/host.js';
+import { ImageJobs } from './linux/images/image-jobs.js';
 import { ImagePool } from './linux/images/image-pool.js';
 import { ImageStore } from './linux/images/image-store.js';
 import { Pool } from './linux/pool/pool.js';
@@ -83,6 +84,7 @@ export class Agent {
     private readonly membership: Membership,
     private readonly pool: Pool,
     private readonly linux: LinuxHost,
+    private readonly imageJobs: ImageJobs,
     /** Fixed at start: what is free on the disk changes all the time. */
     private readonly offered: NodeInventory['offered'],
   ) {
@@ -128,6 +130,14 @@ export class Agent {
       privateFolders,
       log,
     });
+    const converterMain = programBeside('image-converter.js');
+    const imageJobs = new ImageJobs(
+      join(data.path, 'image-work'),
+      converterMain,
+      images,
+      linux,
+      offered.cpuMilli,
+    );
     const holder: { agent: Agent | null } = { agent: null };
     const ports = new PortHolder(config.host, config.ports);
     const { nodeName, host } = config;
@@ -165,6 +175,7 @@ export class Agent {
       membership,
       pool,
       linux,
+      imageJobs,
       offered,
     );
     holder.agent = agent;
@@ -349,6 +360,11 @@ export class Agent {
       return {};
     });
     serve('pool.deleteFolder', async ({ drvmId }) => ({ wasFound: await this.pool.deleteFolder(drvmId) }));
+    serve('image.upload', ({ id, offset }, { body }) =>
+      this.imageJobs.upload(id, offset, body).then(() => ({})),
+    );
+    serve('image.create', (creation, context) => this.imageJobs.create(creation, context));
+    serve('image.delete', ({ id }, { signal }) => this.imageJobs.delete(id, signal).then(() => ({})));
     serve('node.check', () => checkNode(this.data.path));
     serve('drvm.describe', ({ drvmId }) => ({ copy: supervisor.describe(drvmId) }));
     serve('drvm.list', () => supervisor.list());
@@ -401,6 +417,7 @@ export class Agent {
   async #lookAround(): Promise<void> {
     await this.supervisor.measureDisk();
     this.#refreshInventory();
+    await this.imageJobs.sweep(() => this.supervisor.images());
   }
 
   #refreshInventory(): void {

@@ -69,6 +69,8 @@ export const SliceLayout = z.object({
   linkFolder: z.string(),
   /** The tasks' read-only `/etc/drvs`, which the supervisor writes. */
   settingsFolder: z.string(),
+  /** The image's variables, `NAME=value`. */
+  environment: z.array(z.string()).optional(),
 });
 export type SliceLayout = z.infer<typeof SliceLayout>;
 

@@ -25,7 +25,7 @@ export interface LinuxHostOptions {
   tree: CgroupTree;
   privileges: Privileges;
   pool: Pool;
-  images: Pick<ImageStore, 'rootOf'>;
+  images: ImageStore;
   apiHost: string;
   /** The agent's data folder and its pool. */
   privateFolders: readonly string[];
@@ -75,6 +75,10 @@ export class LinuxHost {
       program('nft'),
     ]);
     return { programs, image };
+  }
+
+  async environmentOf({ linux }: ContainerSpec): Promise<string[]> {
+    return linux?.image ? this.options.images.environmentOf(linux.image) : [];
   }
 
   slice(drvmId: string): LinuxSlice {

@@ -141,7 +141,8 @@ export class LinuxSlice {
       await this.#updateDevices();
       writeWhole(folder.opened, opened);
       this.#opened = opened;
-      return { poolFolder, linkFolder: folder.link, settingsFolder: folder.settings };
+      const environment = await this.host.environmentOf(spec);
+      return { poolFolder, linkFolder: folder.link, settingsFolder: folder.settings, environment };
     });
   }
 

@@ -110,6 +110,11 @@ export class Supervisor {
     return new Set([...this.#containers.values()].flatMap(({ store }) => store.place()?.port ?? []));
   }
 
+  /** The digests of the images of all containers here, running or not. */
+  images(): string[] {
+    return [...this.#containers.values()].flatMap(({ spec }) => spec?.linux?.image ?? []);
+  }
+
   async prepare(
     drvmId: string,
     index: number,

@@ -5,18 +5,20 @@
  *     <digest>/image.json   its environment
  *     <digest>/root/        readable by all users, without setuid bits, and the same on every node
  */
+
 import { createHash, randomUUID } from 'node:crypto';
-import { existsSync } from 'node:fs';
+import { existsSync, readFileSync } from 'node:fs';
 import { chown, mkdir, readdir, readFile, rename } from 'node:fs/promises';
 import { join } from 'node:path';
 import { DrvsError, ImageDigest, ImageFacts } from '@drvs/contracts';
+import { z } from 'zod';
 import { removeFolder, startChild } from './child.js';
 import { UNPACKER_UID } from './host-users.js';
 import { hexOf, type ImagePool } from './image-pool.js';
 import { ARCHITECTURE, otherPlatform } from './manifests.js';
 
 const UNPACK_WITHIN_MS = 30 * 60_000;
-const Settings = ImageFacts.pick({ architecture: true, environment: true });
+const Settings = ImageFacts.pick({ architecture: true, environment: true }).extend({ shell: z.string() });
 
 export class ImageStore {
   /** By digest, in hex. */
@@ -34,15 +36,18 @@ export class ImageStore {
 
   /** `NAME=value`. */
   async environmentOf(digest: string): Promise<string[]> {
-    return (await settingsIn(await this.#folderOf(digest))).environment;
+    const { shell, environment } = await settingsIn(await this.#folderOf(digest));
+    return [`SHELL=${shell}`, ...environment];
   }
 
   /** Removes the other images, and what an interrupted unpacking left. They are unpacked again when needed. */
-  async keepOnly(inUse: () => Iterable<string>): Promise<void> {
+  async keepOnly(inUse: () => string[]): Promise<void> {
     if (!existsSync(this.folder)) return;
     for (const name of await readdir(this.folder)) {
       const hex = name.split('.')[0]!;
-      if (this.#unpacking.has(hex) || [...inUse()].some((digest) => hexOf(digest) === name)) continue;
+      if (this.#unpacking.has(hex) || inUse().some((digest) => hexOf(digest) === name)) continue;
+      // Such as by a DRVM whose spec the agent could not read.
+      if (readFileSync('/proc/self/mountinfo', 'utf8').includes(`/${name}/root `)) continue;
       const trash = join(this.folder, `trash.${randomUUID()}`);
       await this.#exclusively(hex, () => rename(join(this.folder, name), trash));
       await removeFolder(trash);

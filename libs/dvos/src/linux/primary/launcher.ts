@@ -1,4 +1,5 @@
 /** Starts tasks. A command runs only once its record is durable, so no pid is used twice and no task is forgotten. */
+
 import { constants } from 'node:os';
 import { getSystemErrorMessage } from 'node:util';
 import { type Attach, DrvsError } from '@drvs/contracts';
@@ -7,6 +8,7 @@ import { GUEST_ENVIRONMENT } from '../init/settings.js';
 import { callPeer } from '../slice/protocol.js';
 import type { TaskRecord } from '../state/task-record.js';
 import { logFailure, within } from '../waiting.js';
+import { imageEnvironment } from './image-environment.js';
 import { leastLoaded } from './placement.js';
 import type { Primary } from './primary.js';
 import type { Task } from './task.js';
@@ -94,7 +96,11 @@ export class Launcher {
 
   #commandOf({ argv, env, cwd = HOME, stdinPath, attach, console, terminals, caller }: TaskRequest): Command {
     const stdin = stdinPath !== undefined || attach?.stdin === true || console !== undefined;
-    const environment = { ...DEFAULT_ENVIRONMENT, ...env };
+    const environment = {
+      ...DEFAULT_ENVIRONMENT,
+      ...imageEnvironment(this.primary.o.slice.layout.environment),
+      ...env,
+    };
     return { argv, env: environment, cwd, stdin, terminals: terminals ?? attach?.terminals, caller };
   }
 

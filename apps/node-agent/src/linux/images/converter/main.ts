@@ -10,7 +10,8 @@ import type { Decompressor } from './decompress.js';
 export type ConverterMessage = { needs: Decompressor } | { facts: ImageFacts } | { error: ErrorBody };
 export type ConverterRequest = Conversion & { uid: number | undefined };
 
-const send = (message: ConverterMessage) => new Promise((resolve) => process.send!(message, resolve));
+const send = (message: ConverterMessage) =>
+  new Promise((resolve) => process.send!(message, undefined, {}, resolve));
 const receive = async <T>(): Promise<T> => (await once(process, 'message'))[0];
 
 const paths = new Map<Decompressor, string>();

@@ -29,7 +29,8 @@ export async function writeImage(
   const firstNames = new Map<Node, string>();
   let files = 0;
   const fill = async (): Promise<void> => {
-    const settings = Buffer.from(JSON.stringify({ architecture: ARCHITECTURE, environment }));
+    const shell = tree.find('bin/bash') ? '/bin/bash' : '/bin/sh';
+    const settings = Buffer.from(JSON.stringify({ architecture: ARCHITECTURE, shell, environment }));
     await add({ name: 'image.json', size: settings.length, mtime: new Date(0) }, [settings]);
     await add({ name: 'root', type: 'directory', mtime: new Date(0) });
     for (const [path, node] of tree.entries()) {
