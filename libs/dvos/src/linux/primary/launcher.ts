@@ -95,7 +95,7 @@ export class Launcher {
   }
 
   #commandOf({ argv, env, cwd = HOME, stdinPath, attach, console, terminals, caller }: TaskRequest): Command {
-    const stdin = stdinPath !== undefined || attach?.stdin === true || console !== undefined;
+    const stdin = stdinPath !== undefined || attach?.stdin === true || console !== undefined || !!caller;
     const environment = {
       ...DEFAULT_ENVIRONMENT,
       ...imageEnvironment(this.primary.o.slice.layout.environment),
