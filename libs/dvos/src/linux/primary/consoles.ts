@@ -1,11 +1,12 @@
 /** A console is a task on a terminal. It keeps running when nobody is attached. */
+
 import { type ConsoleRow, DrvsError, type OpenConsole, type RpcContext } from '@drvs/contracts';
 import type { Params, Reply } from '../../driver/methods.js';
+import { imageEnvironment } from './image-environment.js';
 import type { Primary } from './primary.js';
 import type { Screen } from './screen.js';
 import type { Task } from './task.js';
 
-const LOGIN_SHELL = ['bash', '-l'];
 /** Each keeps up to 1.25 MiB in the primary's memory. */
 const MAX_CONSOLES = 64;
 const CHUNK_BYTES = 32 * 1024;
@@ -25,8 +26,9 @@ export class Consoles {
   }
 
   async open({ command, env, node, avoid, rows, columns, echo }: OpenConsole): Promise<ConsoleRow> {
+    const { SHELL = 'bash' } = imageEnvironment(this.primary.o.slice.layout.environment);
     const task = await this.primary.tasks.start({
-      argv: command.length === 0 ? LOGIN_SHELL : command,
+      argv: command.length === 0 ? [SHELL, '-l'] : command,
       env: { TERM: echo ? 'xterm-256color' : 'dumb', ...env },
       node,
       avoid,
