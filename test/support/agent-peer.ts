@@ -14,6 +14,7 @@ import {
   type ResourceAmounts,
   type RpcContext,
   RpcPeer,
+  type StoredCopy,
   type WitnessMark,
 } from '@drvs/contracts';
 import * as x509 from '@peculiar/x509';
@@ -56,6 +57,8 @@ export class AgentPeer {
     ...target,
     met: 'timed-out',
   });
+  /** Without it, the agent is of a version that cannot describe its copies. */
+  describe: ((drvmId: string) => StoredCopy | null) | null = null;
   /** What its host has drawn since the agent started. */
   energy: Heartbeat['energy'];
   /** What it says of other agents. */
@@ -201,6 +204,7 @@ export class AgentPeer {
 
   async #serve(method: AgentMethod, raw: unknown, context: RpcContext): Promise<unknown> {
     const drvmId = (raw as { drvmId?: string }).drvmId;
+    if (method === 'drvm.describe' && this.describe) return { copy: this.describe(drvmId!) };
     // As an agent of a version that knows nothing of the others.
     if (
       method === 'drvm.describe' ||

@@ -62,6 +62,8 @@ export const AgentJobs = {
     mode: MigrationMode.optional(),
     /** The same key twice moves once; without it the operation's id is the key. */
     requestKey: z.string().max(200).optional(),
+    /** About how much is sent: a larger process gets more time. */
+    bytes: z.number().optional(),
   }),
   'node.shutdown': z.object({ operationId: z.string() }),
   'node.witness': AgentMethods['node.witness'].params,

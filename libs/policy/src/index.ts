@@ -5,13 +5,19 @@ export { planProcessDrain } from './drain/drain-processes.js';
 export { planEvacuation } from './evacuate/evacuate.js';
 export type { CandidateScores, CandidateSet } from './placement/candidate-search.js';
 export { listCandidates, MAX_CANDIDATES } from './placement/candidates.js';
-export { brokenTerms, isEligible, isTolerated, reject as whyNotEligible } from './placement/eligibility.js';
+export {
+  alikeTraitsOf,
+  brokenTerms,
+  isEligible,
+  isTolerated,
+  reject as whyNotEligible,
+} from './placement/eligibility.js';
 export { placeDrvm } from './placement/placement.js';
 export * from './placement/placement-request.js';
 export type { NearestRequest, PlacementRefusal } from './placement/refusal.js';
 export { ClusterState } from './plan/cluster-state.js';
 export type { PlanInput } from './plan/complete-plan.js';
-export { type MigrationCost, migrationCost } from './plan/migration-cost.js';
+export { type MigrationCost, migrationCost, modelFor } from './plan/migration-cost.js';
 export { type PhaseLimits, phasesOfSteps } from './plan/phases.js';
 export type { Plan, PlanKind, PlanStep, Rejection } from './plan/plan.js';
 export { adviceFor, type RejectionRule as PlanRule, type StepReason } from './plan/reasons.js';

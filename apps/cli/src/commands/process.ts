@@ -22,7 +22,8 @@ export function registerProcess(program: Command, shell: Shell): void {
     .option('--ended', 'list the last 20 programs that exited instead; `drvs logs` shows their output')
     .action(async (drvm: string, { ended }: { ended?: boolean }) => {
       const rows = await shell.api.list('/drvms/{drvm}/processes', { drvm, query: { ended } });
-      shell.table(rows, ended ? ENDED_COLUMNS : PROCESS_COLUMNS, 'no processes');
+      const columns = rows.some(({ pinned }) => pinned !== undefined) ? PINNED_COLUMNS : PROCESS_COLUMNS;
+      shell.table(rows, ended ? ENDED_COLUMNS : columns, 'no processes');
     });
 
   program
@@ -50,9 +51,10 @@ export function registerProcess(program: Command, shell: Shell): void {
     .argument('<pid>', 'the process id from `drvs ps`', parsePid)
     .requiredOption('--to <node>', 'the target node')
     .addOption(
-      new Option('--mode <mode>', 'how memory is transferred (default: pre-copy)').choices(
-        MigrationMode.options,
-      ),
+      new Option(
+        '--mode <mode>',
+        'how memory is transferred (default: pre-copy; linux has only stop-and-copy)',
+      ).choices(MigrationMode.options),
     )
     .option('--dry-run', 'show the estimated cost and any obstacles without migrating')
     .addOption(noWait())
@@ -111,6 +113,8 @@ const PROCESS_COLUMNS: Readonly<Record<string, (row: ProcessRow) => string>> = {
   MEMORY: ({ memoryBytes }) => formatBytes(memoryBytes),
   COMMAND: ({ command }) => command,
 };
+
+const PINNED_COLUMNS: typeof PROCESS_COLUMNS = { ...PROCESS_COLUMNS, PINNED: ({ pinned }) => pinned ?? '-' };
 
 const ENDED_COLUMNS: typeof PROCESS_COLUMNS = {
   ...PROCESS_COLUMNS,

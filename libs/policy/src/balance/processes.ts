@@ -1,4 +1,4 @@
-import { migrationCost } from '../plan/migration-cost.js';
+import { migrationCost, modelFor } from '../plan/migration-cost.js';
 import type { PlanStep } from '../plan/plan.js';
 import { CLASS_COUNT, CPU, MEMORY } from '../snapshot/amounts.js';
 import { hasCooled } from '../snapshot/freshness.js';
@@ -63,7 +63,12 @@ function best(balancing: Balancing, slices: readonly number[]): PlanStep | null 
   if (chosen === null) return null;
   const { process, source, target, relief } = chosen;
   const { drvmId, pid, cpuMilli, imageBytes } = snapshot.processes[process];
-  const cost = migrationCost([imageBytes], 0, cpuMilli, policy.migration);
+  const cost = migrationCost(
+    [imageBytes],
+    0,
+    cpuMilli,
+    modelFor(ledger.drvms[ledger.sliceDrvm[source]], policy.migration),
+  );
   if (!isWorth(relief, cost, policy)) return null;
   const name = `${ledger.drvms[ledger.sliceDrvm[source]].name}/${pid}`;
   if (budget.moves === 0) {

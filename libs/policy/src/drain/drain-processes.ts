@@ -1,5 +1,5 @@
 import { completePlan, type PlanInput } from '../plan/complete-plan.js';
-import { migrationCost } from '../plan/migration-cost.js';
+import { migrationCost, modelFor } from '../plan/migration-cost.js';
 import type { Plan, PlanStep } from '../plan/plan.js';
 import { Rejections } from '../plan/rejections.js';
 import { CLASS_COUNT, CPU, MEMORY } from '../snapshot/amounts.js';
@@ -25,15 +25,20 @@ export function planProcessDrain(input: PlanInput, nodeId: string): Plan {
       (a, b) => snapshot.processes[b].imageBytes - snapshot.processes[a].imageBytes || a - b,
     );
     for (const process of inside) {
-      const { drvmId, pid, imageBytes, cpuMilli, isPinned } = snapshot.processes[process];
+      const { drvmId, pid, imageBytes, cpuMilli, isPinned, pinnedBecause } = snapshot.processes[process];
       const what = `${ledger.drvms[ledger.sliceDrvm[source]].name}/${pid}`;
       if (isPinned) {
-        rejections.add(what, ledger.whyPinned(source));
+        rejections.add(what, ledger.whyPinned(source), pinnedBecause);
         continue;
       }
       const target = targetFor(ledger, process, source, rejections, what);
       if (target < 0) continue;
-      const cost = migrationCost([imageBytes], 0, cpuMilli, policy.migration);
+      const cost = migrationCost(
+        [imageBytes],
+        0,
+        cpuMilli,
+        modelFor(ledger.drvms[ledger.sliceDrvm[source]], policy.migration),
+      );
       const to = ledger.nodes[ledger.sliceNode[target]];
       ledger.moveProcess(process, source, target);
       steps.push({

@@ -1,6 +1,7 @@
 import { completePlan, type PlanInput } from '../plan/complete-plan.js';
 import type { Plan } from '../plan/plan.js';
 import { rankBySeed } from '../plan/seed.js';
+import { type ProcessRecord } from '../snapshot/cluster-snapshot.js';
 import { Ledger } from '../snapshot/ledger.js';
 import { bySizeDescending, sliceName } from '../snapshot/order.js';
 import { drainableNode } from './drainable-node.js';
@@ -40,12 +41,27 @@ function drain(input: PlanInput, nodeId: string): Plan {
     (slice, refused) => {
       const stays = ledger.whyItStays(slice);
       if (stays === null) return moveAnyway(ledger, slice, policy, rank, because, 'move-slice', refused);
+      if (stays === 'pinned-task') {
+        const inside = ledger.processesIn[slice].map((process) => snapshot.processes[process]);
+        refused.add(sliceName(ledger, slice), stays, namePinned(inside));
+        return [];
+      }
       const what = FIRST[stays];
       refused.add(sliceName(ledger, slice), stays, `${what}, then drain ${name} again`);
       return [];
     },
   );
   return completePlan('drain', input, [...cordon, ...moves], rejections);
+}
+
+const MAX_TASKS_NAMED = 10;
+
+function namePinned(processes: readonly ProcessRecord[]): string {
+  const pinned = processes.filter(({ isPinned }) => isPinned);
+  const named = pinned
+    .slice(0, MAX_TASKS_NAMED)
+    .map(({ pid, pinnedBecause }) => `pid ${pid}${pinnedBecause ? ` (${pinnedBecause})` : ''}`);
+  return named.join(', ') + (pinned.length > named.length ? ` and ${pinned.length - named.length} more` : '');
 }
 
 /** What is to be done before a slice that stays can go. */

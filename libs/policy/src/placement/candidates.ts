@@ -1,5 +1,6 @@
 import { type CandidateSet, searchSets } from './candidate-search.js';
 import { reject } from './eligibility.js';
+import { inSomeGroup } from './node-groups.js';
 import { namedNodes, placeDrvm, requireSound } from './placement.js';
 import type { NodeSnapshot, PlacementRequest, RejectedNode } from './placement-request.js';
 
@@ -23,6 +24,16 @@ export function listCandidates(
   options: { seed: number; wanted: number },
 ): CandidateList {
   requireSound(request);
+  return inSomeGroup(request, namedNodes(request, snapshot) ?? snapshot, (inGroup) =>
+    candidatesIn(inGroup, snapshot, options),
+  );
+}
+
+function candidatesIn(
+  request: PlacementRequest,
+  snapshot: readonly NodeSnapshot[],
+  options: { seed: number; wanted: number },
+): CandidateList {
   const rejected: RejectedNode[] = [];
   const eligible: NodeSnapshot[] = [];
   for (const node of namedNodes(request, snapshot) ?? snapshot) {

@@ -1,4 +1,5 @@
 import {
+  type HostNeeds,
   MIN_SLICE,
   type NodeSnapshot,
   type PlacementRequest,
@@ -53,8 +54,11 @@ export function brokenTerms(
     forbid = [],
     tolerate = [],
     togetherWith = [],
-  }: Pick<PlacementRequest, 'require' | 'forbid' | 'tolerate' | 'togetherWith'>,
+    host,
+  }: Pick<PlacementRequest, 'require' | 'forbid' | 'tolerate' | 'togetherWith' | 'host'>,
 ): RejectedNode | null {
+  const unfit = host && rejectAsHost(node, host);
+  if (unfit) return unfit;
   const traits = node.traits ?? [];
   const missing = require.filter((trait) => !traits.includes(trait));
   if (missing.length > 0) return because(node, 'trait-missing', `it lacks ${missing.join(', ')}`);
@@ -65,6 +69,30 @@ export function brokenTerms(
   if (togetherWith.some((id) => !node.drvmIds?.includes(id)))
     return because(node, 'not-together', 'it does not host the DRVM that affinity requires');
   return null;
+}
+
+function rejectAsHost(node: NodeSnapshot, host: HostNeeds): RejectedNode | null {
+  const missing = missingOf(node, host);
+  if (missing.length > 0) return because(node, 'dvos-unsupported', `it lacks ${missing.join(', ')}`);
+  const other = host.chosen?.filter((trait) => !node.traits?.includes(trait)) ?? [];
+  return other.length > 0
+    ? because(node, 'other-group', `it lacks ${other.join(', ')}, which the DRVM's other nodes have`)
+    : null;
+}
+
+function missingOf({ traits = [] }: NodeSnapshot, host: HostNeeds): string[] {
+  return [
+    ...host.traits.filter((trait) => !traits.includes(trait)),
+    ...host.alike
+      .filter((prefix) => !traits.some((trait) => trait.startsWith(prefix)))
+      .map((prefix) => `${prefix}*`),
+  ];
+}
+
+/** The traits that the other nodes of a DRVM must share with this one; null if it cannot run the DVOS. */
+export function alikeTraitsOf(node: NodeSnapshot, host: HostNeeds): string[] | null {
+  if (missingOf(node, host).length > 0) return null;
+  return host.alike.flatMap((prefix) => node.traits?.find((trait) => trait.startsWith(prefix)) ?? []);
 }
 
 function rejectByRoom(

@@ -16,6 +16,8 @@ export interface PlacementRequest {
   /** Traits that each of its nodes must have, or must not have. */
   require?: readonly string[];
   forbid?: readonly string[];
+  /** What its DVOS needs of a node. */
+  host?: HostNeeds;
   /** Taints that it puts up with: `key`, `key=value`, or `*` for all. */
   tolerate?: readonly string[];
   /** No two of its slices in one rack, or in one site; by itself no two are on one node. */
@@ -25,6 +27,15 @@ export interface PlacementRequest {
   apartFrom?: readonly string[];
   /** Devices, which its slices have between them. */
   devices?: readonly DeviceNeed[];
+}
+
+export interface HostNeeds {
+  /** Without these a node cannot run the DVOS. */
+  traits: readonly string[];
+  /** Prefixes, such as `arch=`: each node needs such a trait, and all nodes of the DRVM the same. */
+  alike: readonly string[];
+  /** Those traits, once they are chosen. */
+  chosen?: readonly string[];
 }
 
 export type FailureDomain = 'node' | 'rack' | 'site';
@@ -111,6 +122,8 @@ export const REJECTION_RULES = [
   'tainted',
   'trait-missing',
   'trait-forbidden',
+  'dvos-unsupported',
+  'other-group',
   'not-together',
   'not-apart',
   'exclusive-to-another',

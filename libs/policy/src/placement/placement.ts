@@ -2,6 +2,7 @@ import { DrvsError, RESOURCE_CLASSES, type ResourceAmounts } from '@drvs/contrac
 import { searchSets } from './candidate-search.js';
 import { reject } from './eligibility.js';
 import { chooseNodes, compareNames, coversAll } from './node-choice.js';
+import { inSomeGroup } from './node-groups.js';
 import {
   MAX_SLICES,
   MIN_SLICE,
@@ -37,6 +38,14 @@ export const SPREAD_SLICE_MEMORY_MIB = 256;
 export function placeDrvm(request: PlacementRequest, snapshot: readonly NodeSnapshot[]): PlacementPlan {
   requireSound(request);
   const candidates = namedNodes(request, snapshot) ?? snapshot;
+  return inSomeGroup(request, candidates, (inGroup) => placeOn(inGroup, snapshot, candidates));
+}
+
+function placeOn(
+  request: PlacementRequest,
+  snapshot: readonly NodeSnapshot[],
+  candidates: readonly NodeSnapshot[],
+): PlacementPlan {
   const rejected: RejectedNode[] = [];
   const eligible: NodeSnapshot[] = [];
   for (const node of candidates) {

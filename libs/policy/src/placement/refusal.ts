@@ -69,6 +69,11 @@ const RULES: Record<RejectionRule, { words: string; change: string }> = {
   tainted: { words: 'tainted', change: 'tolerate the taint, or remove it' },
   'trait-missing': { words: 'missing a required trait', change: 'require fewer traits, or add the trait' },
   'trait-forbidden': { words: 'marked with a forbidden trait', change: 'forbid fewer traits' },
+  'dvos-unsupported': { words: 'unable to run this DVOS', change: 'see what it lacks (`drvs node show`)' },
+  'other-group': {
+    words: 'of another architecture or storage pool',
+    change: 'mount the same pool on more nodes of one architecture',
+  },
   'not-together': { words: 'excluded by affinity', change: 'drop the affinity' },
   'not-apart': { words: 'excluded by anti-affinity', change: 'drop the anti-affinity' },
   'exclusive-to-another': { words: 'exclusive to another DRVM', change: 'wait until it is released' },

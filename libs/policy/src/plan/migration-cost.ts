@@ -1,4 +1,6 @@
+import { NO_PRE_COPY } from '@drvs/contracts';
 import type { MigrationModel } from '../planner-policy.js';
+import { type DrvmRecord } from '../snapshot/cluster-snapshot.js';
 
 const MIB = 1 << 20;
 
@@ -9,6 +11,12 @@ export interface MigrationCost {
   /** vCPU seconds that are lost: copying at both ends, and the work that pauses. */
   coreSeconds: number;
 }
+
+/** The model with the pause of this DRVM's kind. */
+export const modelFor = (
+  drvm: Pick<DrvmRecord, 'pauseCost'> | undefined,
+  model: MigrationModel,
+): MigrationModel => (drvm?.pauseCost ? { ...model, ...drvm.pauseCost } : model);
 
 /**
  * What it costs to move images of these sizes one after another over one stream. A small image is sent while its
@@ -26,7 +34,10 @@ export function migrationCost(
     bytes += image;
     pauseMs += model.pauseMsFixed + model.pauseMsPerMiB * Math.min(image / MIB, model.preCopyFromMiB);
   }
-  const seconds = (bytes * 8) / (model.streamMbps * 1e6) + model.fixedSeconds;
+  const transferSeconds = (bytes * 8) / (model.streamMbps * 1e6) + model.fixedSeconds;
+  // Saving and restoring a whole task can take longer than sending it.
+  const seconds =
+    model.preCopyFromMiB === NO_PRE_COPY ? Math.max(transferSeconds, pauseMs / 1000) : transferSeconds;
   const working = cpuMilli / 1000;
   const meanPauseSeconds = imageBytes.length === 0 ? 0 : pauseMs / 1000 / imageBytes.length;
   return {

@@ -26,6 +26,7 @@ export type RejectionRule =
   | 'exclusive'
   | 'replicas-together'
   | 'pinned-process'
+  | 'pinned-task'
   | 'no-other-slice'
   | 'cooling-down'
   | 'not-long-enough'
@@ -59,6 +60,7 @@ const RULE_WORDS: Record<RejectionRule, string> = {
   exclusive: 'exclusive use or anti-affinity',
   'replicas-together': 'two replicas would share a node',
   'pinned-process': 'a process is bound to a device of its node',
+  'pinned-task': 'a task cannot be migrated',
   'no-other-slice': 'its DRVM has no other node that accepts processes',
   'cooling-down': 'it was moved recently',
   'not-long-enough': 'the condition has not lasted long enough',
@@ -96,6 +98,7 @@ const ADVICE: Partial<Record<RejectionRule, string>> = {
   exclusive: 'drain another node for it, or drop its exclusive use of nodes',
   'replicas-together': 'add a node, or keep fewer replicas',
   'pinned-process': 'stop the program that holds the device, or detach the device',
+  'pinned-task': 'wait until it has exited, or stop it (`drvs kill`)',
   'no-other-slice': 'give the DRVM a slice on another node (`drvs drvm resize`)',
   'cooling-down': 'wait, or lower coolDownSeconds (`drvs policy set`)',
   'not-long-enough': 'wait, or lower hotHoldSeconds or coldHoldSeconds (`drvs policy set`)',

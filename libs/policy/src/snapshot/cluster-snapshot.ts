@@ -1,4 +1,4 @@
-import type { ResourceAmounts } from '@drvs/contracts';
+import { type PauseCost, type ResourceAmounts } from '@drvs/contracts';
 
 /**
  * The cluster as the planners see it: plain values, no references between them, so that a snapshot can be stored,
@@ -61,6 +61,8 @@ export interface DrvmRecord {
   tenant: string;
   /** Its kind, for `capabilitiesOf`; without it, the default one. */
   dvos?: string;
+  /** Of migrating its programs; without it, that of the policy. */
+  pauseCost?: PauseCost;
   /** Share of what is lent, relative to others'. */
   weight: number;
   /** No other DRVM on its nodes. */
@@ -116,6 +118,8 @@ export interface ProcessRecord {
   replicaGroup: string | null;
   /** It stays on its node: it holds a device there, or its DVOS has no migration. */
   isPinned: boolean;
+  /** Why its DVOS cannot save it, where that is what pins it. */
+  pinnedBecause?: string;
   movedAtMs: number | null;
 }
 

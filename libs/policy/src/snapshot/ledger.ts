@@ -336,7 +336,7 @@ export class Ledger {
   }
 
   /** Why a slice cannot move, whatever else is so; null when it can. */
-  whyItStays(slice: number): NonNullable<SliceRecord['stays']> | null {
+  whyItStays(slice: number): NonNullable<SliceRecord['stays']> | 'pinned-task' | null {
     const { stays } = this.snapshot.slices[slice] ?? {};
     if (stays !== undefined) return stays;
     const isPinned = this.processesIn[slice].some((process) => this.snapshot.processes[process].isPinned);
@@ -344,8 +344,10 @@ export class Ledger {
   }
 
   /** Why a pinned process of this slice stays. */
-  whyPinned(slice: number): 'pinned-process' | 'no-migration' {
-    return this.capabilitiesOf(slice).migration === null ? 'no-migration' : 'pinned-process';
+  whyPinned(slice: number): 'pinned-process' | 'pinned-task' | 'no-migration' {
+    const { migration } = this.capabilitiesOf(slice);
+    if (migration === null) return 'no-migration';
+    return migration.unit === 'task' ? 'pinned-task' : 'pinned-process';
   }
 
   capabilitiesOf(slice: number): DvosCapabilities {

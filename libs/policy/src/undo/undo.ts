@@ -1,7 +1,7 @@
 import { DrvsError } from '@drvs/contracts';
 import { ClusterState } from '../plan/cluster-state.js';
 import { completePlan, type PlanInput } from '../plan/complete-plan.js';
-import { migrationCost } from '../plan/migration-cost.js';
+import { migrationCost, modelFor } from '../plan/migration-cost.js';
 import type { Plan, PlanStep } from '../plan/plan.js';
 import { Rejections } from '../plan/rejections.js';
 import { bringBack } from '../restore/bring-back.js';
@@ -96,7 +96,12 @@ function reverse(
         rejections.add(name, 'moved-on');
         return [];
       }
-      const cost = migrationCost([process.imageBytes], 0, process.cpuMilli, policy.migration);
+      const cost = migrationCost(
+        [process.imageBytes],
+        0,
+        process.cpuMilli,
+        modelFor(state.drvms.get(drvm), policy.migration),
+      );
       const { bytes, pauseMs, seconds } = cost;
       const back = because(`${name} goes back to ${nodeName(from)}`);
       return attempt(name, { ...step, from: to, to: from, bytes, pauseMs, seconds, ...back });

@@ -1,6 +1,7 @@
 import { type AgentJob, AgentJobs, DrvsError } from '@drvs/contracts';
 import { Injectable } from '@nestjs/common';
 import { AgentLinks } from '../../cluster/agents/agent-links.js';
+import { transferTimeMs } from '../../operations/transfer-time.js';
 import { Database } from '../../platform/database/database.js';
 import { CopyVerdicts } from '../quarantine/copy-verdicts.js';
 
@@ -66,9 +67,17 @@ export class AgentJobProcessor {
   }
 
   async #migrate(nodeId: string, data: unknown, signal: AbortSignal): Promise<unknown> {
-    const { operationId, drvmId, pid, to, mode, requestKey } = AgentJobs['process.migrate'].parse(data);
+    const {
+      operationId,
+      drvmId,
+      pid,
+      to,
+      mode,
+      requestKey,
+      bytes = 0,
+    } = AgentJobs['process.migrate'].parse(data);
     await this.#requireUnderWay(operationId);
-    const options = { timeoutMs: TIMEOUT_MS['process.migrate'], signal };
+    const options = { timeoutMs: TIMEOUT_MS['process.migrate'] + transferTimeMs(bytes), signal };
     const params = { pid, to, mode, requestKey: requestKey ?? operationId };
     return (await this.links.require(nodeId).callContainer(drvmId, 'process.migrate', params, options))
       .result;

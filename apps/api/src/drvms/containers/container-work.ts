@@ -22,6 +22,7 @@ import { JobsService } from '../../platform/jobs/jobs.service.js';
 import type { NodeJobOptions } from '../../platform/jobs/node-jobs.js';
 import { type SpecifiedDrvm, specifiedDrvm, specOf } from '../state/container-spec.js';
 import { drvmRepository } from '../state/drvm.repository.js';
+import { appointPrimary } from '../state/pool-failover.js';
 import { primarySliceOf } from '../state/primary-slice.js';
 import { openAuthority } from '../state/sealed-authority.js';
 import { describeCopy } from '../state/stored-copy.js';
@@ -236,6 +237,11 @@ export class ContainerWork {
     if (!capabilitiesOf(drvm.dvos).switchover) await this.stopAll(drvm.id, options);
     await drvmRepository.advancePrimary(this.database.unrestricted, drvm.id, { homeIndex: home, homeEpoch });
     return { bytes, pauseMs };
+  }
+
+  /** For a DRVM with pooled files whose containers do not run. */
+  appointPrimary(drvm: SpecifiedDrvm, slice: SpecifiedDrvm['slices'][number]): Promise<void> {
+    return this.database.system((tx) => appointPrimary(tx, drvm, slice));
   }
 
   /**

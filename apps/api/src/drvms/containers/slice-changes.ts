@@ -3,11 +3,13 @@ import {
   capabilitiesOf,
   DrvsError,
   MigrationResult,
+  type ProcessRow,
   RESOURCE_CLASSES,
   type ResourceAmounts,
 } from '@drvs/contracts';
 import { Injectable, Logger } from '@nestjs/common';
 import { z } from 'zod';
+import { isFenced } from '../../cluster/nodes/fenced.js';
 import { sliceRepository } from '../../cluster/slices/slice.repository.js';
 import type { SliceChange } from '../../gen/client.js';
 import type { Transaction } from '../../platform/database/database.js';
@@ -16,6 +18,7 @@ import { eachAtMost } from '../../platform/jobs/each-at-most.js';
 import { TRANSIENT_ERRORS } from '../../platform/jobs/transient-errors.js';
 import { eachClass } from '../../platform/resources/amounts.js';
 import {
+  isEvicted,
   type SliceTerms,
   type SpecifiedDrvm,
   specifiedDrvm,
@@ -23,6 +26,7 @@ import {
   termsOf,
 } from '../state/container-spec.js';
 import { drvmRepository } from '../state/drvm.repository.js';
+import { isHeard, notFenced, replaceFencedPrimary, successorOf } from '../state/pool-failover.js';
 import { primarySliceOf } from '../state/primary-slice.js';
 import { isReplicated } from '../state/protection.js';
 import { ChangeRecords, type SliceChangeKind } from './change-records.js';
@@ -176,7 +180,9 @@ export class SliceChanges {
     if (record.outcome === 'done') return;
     await this.#through(record, options, async (own) => {
       const { sliceId, after } = Details.parse(record.details);
-      if (await this.#runs(drvmId)) await this.work.update(drvmId, sliceId, own, after!.held);
+      // A slice that is rebuilt in parts shrinks although its node is off.
+      const isOff = isFenced(sliceOn(await this.work.drvm(drvmId), nodeId).node);
+      if (!isOff && (await this.#runs(drvmId))) await this.work.update(drvmId, sliceId, own, after!.held);
       await this.records.note(record, 'applied');
       await this.records.end(record, 'done', null, async (tx) => {
         if (!change.keepsLedger) await writeTerms(tx, sliceId, after!);
@@ -200,6 +206,7 @@ export class SliceChanges {
             throw new DrvsError('StateConflict', `${drvm.name} is on ${taken.node.name} already`);
           }
           const sliceId = taken?.id ?? (await insertSlice(tx, drvm, nodeId, { guaranteed, ceiling }));
+          await replaceFencedPrimary(tx, drvmId);
           return { sliceId, nodeId, ...needsOf(drvm, 'add') };
         }),
     });
@@ -230,6 +237,8 @@ export class SliceChanges {
             hint: 'Add another node to it first, or delete it.',
           });
         }
+        requireReachableOrFenced(drvm, slice);
+        await replaceFencedPrimary(tx, drvmId);
         const heirId = heirNodeId && sliceOn(drvm, heirNodeId).id;
         return { sliceId: slice.id, nodeId, heirId, keepsLedger, ...needsOf(drvm, 'remove', slice.index) };
       },
@@ -285,12 +294,28 @@ export class SliceChanges {
   async #endSomehow(record: SliceChange, options: SliceChangeOptions): Promise<void> {
     if (!(await this.records.isOpen(record))) return;
     try {
-      if (record.stage === 'leaving' || record.stage === 'deleting') await this.#leave(record, options);
+      const hasTakenOver = await this.#hasTakenOver(record);
+      if (hasTakenOver && record.kind === 'add')
+        await this.records.end(record, 'done', null, async () => undefined);
+      else if (hasTakenOver || record.stage === 'leaving' || record.stage === 'deleting')
+        await this.#leave(record, options);
       else await this.#giveBack(record, options);
     } catch (error) {
       if (DrvsError.from(error).code !== 'StorageLost') throw error;
       await this.#abandon(record);
     }
+  }
+
+  /** The new slice has become the primary of a DRVM whose other nodes are fenced: there is no way back. */
+  async #hasTakenOver({ drvmId, kind, details }: SliceChange): Promise<boolean> {
+    if (kind === 'resize' || kind === 'remove') return false;
+    const drvm = await this.work.drvm(drvmId);
+    const { sliceId, sourceId } = Details.parse(details);
+    const isPrimary = drvm.slices.some(({ id, index }) => id === sliceId && index === drvm.homeIndex);
+    const isSourceFenced = drvm.slices.some(
+      (slice) => slice.id === (sourceId ?? slice.id) && isEvicted(drvm, slice),
+    );
+    return isPrimary && isSourceFenced;
   }
 
   /** Nothing can move without storage, and an open change would block the restore. Both slices stay: either may hold remains. */
@@ -324,7 +349,13 @@ export class SliceChanges {
               hint: 'Move its processes there, then take the node out of it.',
             });
           }
-          if (kind === 'rebuild' && source.index === drvm.homeIndex && !isReplicated(drvm)) {
+          requireReachableOrFenced(drvm, source);
+          if (
+            kind === 'rebuild' &&
+            source.index === drvm.homeIndex &&
+            !isReplicated(drvm) &&
+            !isEvicted(drvm, source)
+          ) {
             throw new DrvsError(
               'StateConflict',
               `the primary of ${drvm.name}, with its files, was on ${source.node.name}, which is lost`,
@@ -333,6 +364,7 @@ export class SliceChanges {
           }
           const terms = termsOf(source);
           const sliceId = await insertSlice(tx, drvm, to, terms, source.exclusive);
+          await replaceFencedPrimary(tx, drvmId);
           return {
             sliceId,
             nodeId: to,
@@ -368,6 +400,7 @@ export class SliceChanges {
     if (runs && record.kind === 'rebuild' && record.stage === 'draining')
       await this.#handover.requireReplaced(drvmId, 0, options);
     if (record.stage !== 'deleting') {
+      if (record.stage !== 'leaving' && !runs) await this.#handOverStopped(drvmId, goes.id, heirOf(details));
       if (record.stage !== 'leaving') requireFilesMoved(await this.work.drvm(drvmId), goes.id);
       await this.records.note(record, 'leaving');
       await this.records.setLeaving(goes.id, true);
@@ -388,6 +421,15 @@ export class SliceChanges {
       } else await sliceRepository.remove(tx, { id: goes.id });
     });
     return result;
+  }
+
+  /** A stopped DRVM with pooled files changes its primary in the ledger alone. */
+  async #handOverStopped(drvmId: string, sliceId: string, heirId: string | undefined): Promise<void> {
+    const drvm = await this.work.drvm(drvmId);
+    const isPrimary = drvm.slices.some(({ id, index }) => id === sliceId && index === drvm.homeIndex);
+    if (!isPrimary || !capabilitiesOf(drvm.dvos).pooledFiles) return;
+    const successor = drvm.slices.find(({ id }) => id === heirId) ?? successorOf(drvm);
+    if (successor) await this.work.appointPrimary(drvm, successor);
   }
 
   /** A process that came to the slice at the last moment is moved away too. */
@@ -415,11 +457,12 @@ export class SliceChanges {
     for (let round = 1; ; round++) {
       const drvm = await this.work.drvm(drvmId);
       const source = drvm.slices.find(({ id }) => id === sliceId);
-      if (!source) return;
+      if (!source || isEvicted(drvm, source)) return;
       const processes = await this.work.processes(drvmId, options);
       const leaving = processes.filter(({ node }) => node === source.node.name);
       const settled = leaving.filter(({ state }) => state !== 'migrating' && state !== 'starting');
       if (leaving.length === 0) break;
+      requireNonePinned(leaving);
       if (round > DRAIN_ROUNDS) {
         throw new DrvsError(
           'MigrationFailed',
@@ -674,7 +717,7 @@ function needsOf(
   kind: SliceChangeKind,
   goes?: number,
 ): Pick<Details, 'starts' | 'hadReplicas'> {
-  const movesFiles = goes === drvm.homeIndex;
+  const movesFiles = goes === drvm.homeIndex && !capabilitiesOf(drvm.dvos).pooledFiles;
   if (movesFiles && !capabilitiesOf(drvm.dvos).switchover && drvm.wantedState === 'running') {
     throw new DrvsError(
       'StateConflict',
@@ -691,6 +734,20 @@ function needsOf(
     ({ certificate }) => certificate !== null || (movesFiles && kind === 'remove'),
   );
   return { hadReplicas, starts: needed.map(({ id }) => id) };
+}
+
+/** With pooled files, the other slices restart the programs of one that is gone: it must not be merely cut off. */
+function requireReachableOrFenced(drvm: SpecifiedDrvm, slice: SpecifiedDrvm['slices'][number]): void {
+  const mayRun = capabilitiesOf(drvm.dvos).pooledFiles && slice.certificate !== null;
+  if (mayRun && !isHeard(slice) && !isFenced(slice.node)) throw notFenced(drvm, slice);
+}
+
+function requireNonePinned(processes: readonly ProcessRow[]): void {
+  const first = processes.find(({ pinned }) => pinned !== undefined);
+  if (!first) return;
+  throw new DrvsError('MigrationFailed', `process ${first.pid} cannot leave ${first.node}: ${first.pinned}`, {
+    hint: 'Wait until it has exited, or stop it (`drvs kill`).',
+  });
 }
 
 /** The last check before a slice is deleted: the node that was to take the files may be down. */

@@ -5,7 +5,7 @@ import {
   type OperationView,
   type ResourceAmounts,
 } from '@drvs/contracts';
-import type { PlacementPlan, PlacementRequest } from '@drvs/policy';
+import { alikeTraitsOf, type HostNeeds, type PlacementPlan, type PlacementRequest } from '@drvs/policy';
 import type { Prisma } from '../../gen/client.js';
 import { requireQuota } from '../../identity/tenants/quota.js';
 import type { PlannedSlice } from '../../operations/operation-plan.js';
@@ -58,6 +58,7 @@ interface DrvmRows {
   dvos: string;
   image: string | null;
   request: Prisma.InputJsonObject;
+  host: PlacementRequest['host'];
   replicas: number;
   detail: string;
 }
@@ -87,7 +88,7 @@ export class Creation {
         replicas,
         request: { ...requestColumn(request), replicas, image },
       };
-      return { ...drvm, detail: 'being created', slices, operation };
+      return { ...drvm, host: request.host, detail: 'being created', slices, operation };
     });
   }
 
@@ -118,7 +119,13 @@ export class Creation {
       asked: this.#total,
       nodes: seen.filter(({ id }) => used.has(id)).map(({ id, name, seal }) => ({ id, name, seal })),
       seenSince: new Date(seenSinceMs).toISOString(),
-      drvms: this.drvms.map(({ id, name, dvos, request, detail }) => ({ id, name, dvos, request, detail })),
+      drvms: this.drvms.map(({ id, name, dvos, request, detail, host, slices: own }) => ({
+        id,
+        name,
+        dvos,
+        request: { ...request, nodeGroup: host && nodeGroupOf(host, own, seen) },
+        detail,
+      })),
       affinities: this.drvms.flatMap(({ id }) => [
         ...affinities.together.map((otherId) => ({ drvmId: id, otherId, kind: 'together' })),
         ...affinities.apart.map((otherId) => ({ drvmId: id, otherId, kind: 'apart' })),
@@ -183,6 +190,14 @@ export class Creation {
       };
     });
   }
+}
+
+/** @throws PlanOvertaken if the nodes are not alike: a claimed candidate may have been listed for another kind */
+function nodeGroupOf(host: HostNeeds, slices: readonly ChosenSlice[], seen: readonly SealedNode[]): string[] {
+  const nodes = seen.filter(({ id }) => slices.some(({ nodeId }) => nodeId === id));
+  const [first, ...others] = nodes.map((node) => alikeTraitsOf(node, host));
+  if (first && others.every((traits) => traits?.join() === first.join())) return first;
+  throw new PlanOvertaken('the nodes differ in architecture or storage pool');
 }
 
 export function nameTaken(tenant: CreationTenant, name: string): DrvsError {

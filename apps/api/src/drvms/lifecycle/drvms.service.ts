@@ -51,6 +51,7 @@ import {
   tenantAsked,
   withoutNodes,
 } from '../placement/drvm-request.js';
+import { withHostNotes } from '../placement/host-notes.js';
 import { leaseColumns } from '../placement/lease-request.js';
 import { type Affinities, devicesAsked, NO_AFFINITIES } from '../placement/placement-terms.js';
 import { resolveAffinities, writeDevices } from '../placement/placement-writes.js';
@@ -170,13 +171,17 @@ export class DrvmsService {
     await withPinnedImage(this.database.unrestricted, tenant, input);
     const affinities = await resolveAffinities(this.database, actor, input);
     const request = placementRequestOf(input, affinities);
-    return this.database.system(async (tx) => {
-      await refuseTakenName(tx, tenant, input.name);
-      await this.#requireQuota(tx, tenant.id, fromAmounts(input));
-      await requireDeviceQuota(tx, tenant.id, devicesAsked(input));
-      const snapshot = await clusterSnapshot(tx, undefined, Date.now(), deviceTypesOf(request));
-      return planViewOf(place(actor, request, snapshot), snapshot, seesWholeCluster(actor));
-    });
+    return this.database
+      .system(async (tx) => {
+        await refuseTakenName(tx, tenant, input.name);
+        await this.#requireQuota(tx, tenant.id, fromAmounts(input));
+        await requireDeviceQuota(tx, tenant.id, devicesAsked(input));
+        const snapshot = await clusterSnapshot(tx, undefined, Date.now(), deviceTypesOf(request));
+        return planViewOf(place(actor, request, snapshot), snapshot, seesWholeCluster(actor));
+      })
+      .catch(async (error: unknown) => {
+        throw await withHostNotes(this.database.unrestricted, error, input.dvos);
+      });
   }
 
   /**
@@ -197,7 +202,7 @@ export class DrvmsService {
       try {
         return await this.#tryCreate(actor, tenant, { input, request, restore }, affinities, isLast);
       } catch (error) {
-        if (!isOvertaken(error)) throw error;
+        if (!isOvertaken(error)) throw await withHostNotes(this.database.unrestricted, error, input.dvos);
         if (isLast) throw input.candidate === undefined ? error : candidateOvertaken(error);
       }
     }
@@ -307,7 +312,9 @@ export class DrvmsService {
         const made = await this.#tryCreateMany(actor, tenant, members, isLast);
         return made.map(({ operation, drvm }) => ({ operationId: operation.id, drvm }));
       } catch (error) {
-        if (!isOvertaken(error) || isLast) throw error;
+        if (isOvertaken(error) && !isLast) continue;
+        const { dvos } = (members.find(({ request }) => request.host) ?? members[0]!).input;
+        throw await withHostNotes(this.database.unrestricted, error, dvos);
       }
     }
   }

@@ -25,6 +25,7 @@ import type {
   StepExecutor,
   StepOutcome,
 } from '../../operations/step-executor.js';
+import { transferTimeMs } from '../../operations/transfer-time.js';
 import { createAuthority, isIssuedFor, signMember } from '../../platform/certificates/authority.js';
 import { SecretBox } from '../../platform/config/secret-box.js';
 import { Database } from '../../platform/database/database.js';
@@ -71,12 +72,13 @@ export class LifecycleExecutor implements StepExecutor<LifecycleStep> {
     handlers.register(this);
   }
 
-  plan(kind: OperationKind, slices: readonly PlannedSlice[]): LifecycleStep[] {
-    return lifecycleSteps(kind, slices);
+  plan(kind: OperationKind, slices: readonly PlannedSlice[], params?: unknown): LifecycleStep[] {
+    const { memoryBytes } = (params ?? {}) as { memoryBytes?: number };
+    return lifecycleSteps(kind, slices).map((step) => ({ ...step, memoryBytes }));
   }
 
-  deadlineMs({ action }: LifecycleStep): number {
-    return DEADLINE_MS[action];
+  deadlineMs({ action, memoryBytes = 0 }: LifecycleStep): number {
+    return DEADLINE_MS[action] + transferTimeMs(memoryBytes);
   }
 
   perform(step: LifecycleStep, context: OperationContext, options: NodeJobOptions): Promise<StepOutcome> {
@@ -101,7 +103,7 @@ export class LifecycleExecutor implements StepExecutor<LifecycleStep> {
       case 'release':
         return this.#release(context);
       case 'migrate':
-        return this.#migrate(context, options);
+        return this.#migrate(context, step.memoryBytes, options);
     }
   }
 
@@ -358,11 +360,20 @@ export class LifecycleExecutor implements StepExecutor<LifecycleStep> {
     };
   }
 
-  async #migrate(context: OperationContext, options: NodeJobOptions): Promise<StepOutcome> {
+  async #migrate(
+    context: OperationContext,
+    bytes: number | undefined,
+    options: NodeJobOptions,
+  ): Promise<StepOutcome> {
     const { name, homeIndex } = await this.#drvm(context.drvmId);
     const home = primarySliceOf({ name, homeIndex, slices: context.slices });
     const { pid, to, mode } = context.params as { pid: number; to: string; mode?: MigrationMode };
-    const answer = await this.#run(home, 'process.migrate', { ...ids(context), pid, to, mode }, options);
+    const answer = await this.#run(
+      home,
+      'process.migrate',
+      { ...ids(context), pid, to, mode, bytes },
+      options,
+    );
     const result = MigrationResult.parse(answer);
     return {
       result,

@@ -22,7 +22,10 @@ export const DEADLINE_MS = {
   migrate: 180_000,
 };
 type Action = keyof typeof DEADLINE_MS;
-export type LifecycleStep = PlannedStep<Action>;
+export interface LifecycleStep extends PlannedStep<Action> {
+  /** Of the process that is migrated. */
+  memoryBytes?: number;
+}
 
 const PHASES: Partial<Record<OperationKind, readonly Phase<Action>[]>> = {
   'drvm.create': [

@@ -21,7 +21,7 @@ import { z } from 'zod';
 import { Name } from '../../identity/tenants/tenants.service.js';
 import type { Actor } from '../../platform/access/actor.js';
 import { fromAmounts, sumAmounts, toAmounts } from '../../platform/resources/amounts.js';
-import { NO_AFFINITIES, PLACEMENT_TERMS, placementRules } from './placement-terms.js';
+import { hostNeedsOf, NO_AFFINITIES, PLACEMENT_TERMS, placementRules } from './placement-terms.js';
 
 const MAX_REPLICAS = 5;
 
@@ -77,6 +77,7 @@ export function placementRequestOf(input: NewDrvm, affinities = NO_AFFINITIES): 
   if (replicas > 1 && total.diskGiB < replicas) total.diskGiB = minNodesFor(replicas);
   return {
     ...placementRules(input, total, affinities),
+    host: hostNeedsOf(input.dvos),
     total,
     nodes,
     replicas,

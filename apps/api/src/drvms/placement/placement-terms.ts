@@ -1,5 +1,5 @@
-import type { ResourceAmounts } from '@drvs/contracts';
-import type { PlacementRequest } from '@drvs/policy';
+import { capabilitiesOf, type ResourceAmounts } from '@drvs/contracts';
+import { type HostNeeds, type PlacementRequest } from '@drvs/policy';
 import { z } from 'zod';
 import { Toleration, Trait } from '../../cluster/nodes/inventory-request.js';
 import { cpuToMilli } from '../../platform/resources/amounts.js';
@@ -100,6 +100,24 @@ const NodeTerms = z.object({
   tolerate: z.array(z.string()).catch([]).default([]),
 });
 export type NodeTerms = z.infer<typeof NodeTerms>;
+
+/** What a kind needs of its nodes; undefined if any node will do. */
+export function hostNeedsOf(dvos: string): HostNeeds | undefined {
+  const { nativePrograms, pooledFiles } = capabilitiesOf(dvos);
+  if (!nativePrograms && !pooledFiles) return undefined;
+  return {
+    traits: nativePrograms ? [`dvos:${dvos}`] : [],
+    alike: [...(nativePrograms ? ['arch='] : []), ...(pooledFiles ? ['pool:'] : [])],
+  };
+}
+
+const StoredGroup = z.object({ nodeGroup: z.array(z.string()) });
+
+/** The same for an existing DRVM, whose stored request has the architecture and pool that it was created on. */
+export function hostOf({ dvos, request }: { dvos: string; request: unknown }): HostNeeds | undefined {
+  const needs = hostNeedsOf(dvos);
+  return needs && { ...needs, chosen: StoredGroup.safeParse(request).data?.nodeGroup ?? [] };
+}
 
 export function nodeTermsOf(request: unknown): NodeTerms {
   const parsed = NodeTerms.safeParse(request);

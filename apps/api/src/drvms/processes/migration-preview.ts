@@ -1,5 +1,10 @@
-import type { MigrationCheckCode, MigrationPreview, ProcessRow } from '@drvs/contracts';
-import { DEFAULT_POLICY, migrationCost } from '@drvs/policy';
+import {
+  type MigrationCheckCode,
+  type MigrationPreview,
+  type PauseCost,
+  type ProcessRow,
+} from '@drvs/contracts';
+import { DEFAULT_POLICY, migrationCost, modelFor } from '@drvs/policy';
 
 const MIB = 1 << 20;
 /** From this part of its CPU on, a node has little left for what comes. */
@@ -25,6 +30,7 @@ export function previewMigration(
   processes: readonly ProcessRow[],
   pids: readonly number[],
   target: MigrationTarget,
+  pauseCost?: PauseCost,
 ): MigrationPreview {
   const checks: MigrationPreview['checks'] = [];
   const object = (code: MigrationCheckCode, pid: number | null, text: string) =>
@@ -38,10 +44,17 @@ export function previewMigration(
     const process = processes.find((each) => each.pid === pid && each.state !== 'zombie');
     if (!process) object('gone', pid, `process ${pid} has ended`);
     else if (process.node === node) object('already-there', pid, `process ${pid} is on ${node} already`);
+    else if (process.pinned !== undefined)
+      object('pinned', pid, `process ${pid} cannot be migrated: ${process.pinned}`);
     else moved.push(process);
   }
   const images = moved.map(({ memoryBytes }) => memoryBytes);
-  const { bytes, pauseMs, seconds } = migrationCost(images, 0, 0, DEFAULT_POLICY.migration);
+  const { bytes, pauseMs, seconds } = migrationCost(
+    images,
+    0,
+    0,
+    modelFor({ pauseCost }, DEFAULT_POLICY.migration),
+  );
   const freeMiB = Math.max(0, target.memoryMiB - target.usedMemoryMiB);
   if (bytes > freeMiB * MIB)
     object(

@@ -1,8 +1,10 @@
 import {
+  capabilitiesOf,
   DrvsError,
   type ExitStatus,
   type MigrationMode,
   type MigrationPreview,
+  NO_PRE_COPY,
   type OperationView,
   type ProcessRow,
   type StartProcess,
@@ -124,12 +126,17 @@ export class ProcessesService {
     requirePermission(actor, 'process:read');
     const found = await this.home.find(actor, drvm);
     const slice = sliceOn(found, to);
-    return previewMigration(await this.#list(found), pids, {
-      ...slice,
-      node: to,
-      isRunning: slice.containerState === 'running',
-      isClosed: closedNodes(found).includes(to),
-    });
+    return previewMigration(
+      await this.#list(found),
+      pids,
+      {
+        ...slice,
+        node: to,
+        isRunning: slice.containerState === 'running',
+        isClosed: closedNodes(found).includes(to),
+      },
+      capabilitiesOf(found.dvos).migration?.cost,
+    );
   }
 
   /** @throws DrvsError MigrationUnderWay (as the ledger's unique violation) when this process is migrating */
@@ -144,14 +151,15 @@ export class ProcessesService {
     const found = await this.home.find(actor, drvm);
     sliceOn(found, to);
     requireOpen(closedNodes(found), to, 'to');
-    await this.#requireAlive(found, pid);
+    requireMode(found.dvos, mode);
+    const { memoryBytes } = await this.#alive(found, pid);
     const operation = await this.database.as(actor, async (tx) => {
       const started = await this.operations.start(tx, {
         kind: 'process.migrate',
         subject: `drvm/${found.name}/pid/${pid}`,
         tenantId: found.tenantId,
         drvmId: found.id,
-        params: { pid, to, mode },
+        params: { pid, to, mode, memoryBytes },
         actor,
       });
       await this.audit.append(tx, actor, 'process.migrate', `drvm/${found.name}/pid/${pid}`, found.tenantId, {
@@ -162,9 +170,9 @@ export class ProcessesService {
     return this.operations.show(actor, operation.id);
   }
 
-  async #requireAlive(found: DrvmRow, pid: number): Promise<void> {
-    const { state } = await this.#show(found, pid);
-    if (state !== 'zombie') return;
+  async #alive(found: DrvmRow, pid: number): Promise<ProcessRow> {
+    const row = await this.#show(found, pid);
+    if (row.state !== 'zombie') return row;
     throw new DrvsError('StateConflict', `Process ${pid} has ended`, {
       hint: 'Only a process that has not exited can be migrated.',
     });
@@ -232,6 +240,14 @@ export class ProcessesService {
     });
     return result;
   }
+}
+
+function requireMode(dvos: string, mode: MigrationMode = 'stop-and-copy'): void {
+  if (mode === 'stop-and-copy' || capabilitiesOf(dvos).migration?.cost.preCopyFromMiB !== NO_PRE_COPY) return;
+  throw new DrvsError('InvalidInput', `a ${dvos} DRVM does not support ${mode} migration`, {
+    field: 'mode',
+    hint: 'Omit mode, or use stop-and-copy.',
+  });
 }
 
 /** @throws DrvsError InvalidInput for a node on which the DRVM has nothing */

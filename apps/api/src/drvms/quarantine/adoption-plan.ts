@@ -1,4 +1,10 @@
-import { type ContainerSpec, DrvsError, type HomePlace, type StoredCopy } from '@drvs/contracts';
+import {
+  type ContainerSpec,
+  capabilitiesOf,
+  DrvsError,
+  type HomePlace,
+  type StoredCopy,
+} from '@drvs/contracts';
 
 /** A copy that its node has just described. */
 export interface Candidate extends StoredCopy {
@@ -26,6 +32,9 @@ export interface AdoptionPlan {
   missing: { index: number; node: string }[];
 }
 
+const reachesFiles = ({ spec, hasFiles }: Candidate): boolean =>
+  hasFiles || capabilitiesOf(spec.dvos).pooledFiles;
+
 /**
  * Works out what a DRVM consists of: the latest spec names its slices, and the highest epoch names its primary.
  * @param emptyNodes those that responded without a usable copy
@@ -49,7 +58,7 @@ export function planAdoption(
     latest?.peers.map(({ index, nodeName }) => ({ index, node: nodeName })) ??
     recorded?.slices.map(({ index, node }) => ({ index, node: node.name })) ??
     [];
-  const primaries = newestFirst.filter(({ spec, hasFiles }) => spec.index === home?.index && hasFiles);
+  const primaries = newestFirst.filter((copy) => copy.spec.index === home?.index && reachesFiles(copy));
   if (primaries.length > 1) {
     throw new DrvsError(
       'StateConflict',
@@ -63,7 +72,7 @@ export function planAdoption(
   const isLost =
     !latest &&
     (recorded?.slices.some(({ isStorageLost }) => isStorageLost) ||
-      !copies.some(({ reason, hasFiles }) => reason === null && hasFiles));
+      !copies.some((copy) => copy.reason === null && reachesFiles(copy)));
   // When no node is left to wait for, the DRVM is adopted even without files: its start then reports the loss.
   const isSurveyed = slices.every(
     ({ node }) => emptyNodes.includes(node) || copies.some((copy) => copy.node === node),

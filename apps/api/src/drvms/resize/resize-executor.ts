@@ -4,6 +4,7 @@ import { sliceRepository } from '../../cluster/slices/slice.repository.js';
 import { OperationHandlers } from '../../operations/operation-handlers.js';
 import type { PlannedSlice } from '../../operations/operation-plan.js';
 import type { OperationContext, StepExecutor, StepOutcome } from '../../operations/step-executor.js';
+import { transferTimeMs } from '../../operations/transfer-time.js';
 import { Database, type Transaction } from '../../platform/database/database.js';
 import type { NodeJobOptions } from '../../platform/jobs/node-jobs.js';
 import { sumAmounts, toAmounts } from '../../platform/resources/amounts.js';
@@ -36,8 +37,9 @@ export class ResizeExecutor implements StepExecutor<ResizeStep> {
     return resizeSteps(changesOf(params));
   }
 
-  deadlineMs({ action }: ResizeStep): number {
-    return DEADLINE_MS[action];
+  deadlineMs({ action, change }: ResizeStep): number {
+    const memoryMiB = change?.kind === 'remove' ? change.before.held.memoryMiB : 0;
+    return DEADLINE_MS[action] + transferTimeMs(memoryMiB * 2 ** 20);
   }
 
   async perform(

@@ -32,7 +32,7 @@ import { sumAmounts, toAmounts } from '../../platform/resources/amounts.js';
 import { requireNothingUnderWay } from '../containers/change-records.js';
 import { endLoansOn, insertSlice, largest, writeTerms } from '../containers/slice-changes.js';
 import { clusterSnapshot } from '../placement/cluster-snapshot.js';
-import { nodeTermsOf } from '../placement/placement-terms.js';
+import { hostOf, nodeTermsOf } from '../placement/placement-terms.js';
 import { ceilingOf, findSpecifiedDrvm, guaranteedOf, termsOf, WITH_SPEC } from '../state/container-spec.js';
 import { drvmRepository } from '../state/drvm.repository.js';
 import { type DrvmRow, findDrvm } from '../state/drvm-view.js';
@@ -193,6 +193,7 @@ async function resizeNodes(tx: Transaction, drvm: DrvmRow): Promise<ResizeNode[]
     exclusive: drvm.slices.some(({ exclusive }) => exclusive),
     policy: 'spread',
     ...nodeTermsOf(drvm.request),
+    host: hostOf(drvm),
     togetherWith: others('together'),
     apartFrom: others('apart'),
   };

@@ -1,5 +1,6 @@
 import {
   type ContainerSpec,
+  capabilitiesOf,
   DEVICES_PER_CONTAINER,
   DrvsError,
   DvosKind,
@@ -9,6 +10,7 @@ import {
   type Tuning,
   UNVERSIONED,
 } from '@drvs/contracts';
+import { isFenced } from '../../cluster/nodes/fenced.js';
 import type { Prisma } from '../../gen/client.js';
 import type { Transaction } from '../../platform/database/database.js';
 import { digestOf } from './drvm-image.js';
@@ -20,7 +22,11 @@ const FOUNDERS = [0, 1, 2];
 export const WITH_SPEC = {
   tenant: { select: { name: true } },
   slices: {
-    include: { node: { select: { name: true, wantedState: true, lastSeenAt: true } } },
+    include: {
+      node: {
+        select: { name: true, wantedState: true, lastSeenAt: true, failure: { select: { phase: true } } },
+      },
+    },
     orderBy: { index: 'asc' },
   },
   devices: { include: { device: true }, orderBy: { id: 'asc' } },
@@ -86,6 +92,7 @@ export function specOf(drvm: SpecifiedDrvm, index: number, limits?: ResourceAmou
     },
     peers: drvm.slices
       .filter(({ leaving, host, port }) => !leaving && host !== null && port !== null)
+      .filter((peer) => peer === own || !isEvicted(drvm, peer))
       .map((peer) => ({
         index: peer.index,
         nodeId: peer.nodeId,
@@ -99,6 +106,13 @@ export function specOf(drvm: SpecifiedDrvm, index: number, limits?: ResourceAmou
     certificate: own.certificate,
   };
 }
+
+/**
+ * A slice of a DRVM with pooled files is no peer while its node is fenced. That is how the others learn that its programs
+ * have ended, and may be started again.
+ */
+export const isEvicted = ({ dvos }: SpecifiedDrvm, { node }: SpecifiedDrvm['slices'][number]): boolean =>
+  capabilitiesOf(dvos).pooledFiles && isFenced(node);
 
 /** Leaving slices count until the ledger releases them, so the sum never dips during a change. */
 const pooledDiskGiB = ({ slices }: SpecifiedDrvm): number =>

@@ -1,12 +1,16 @@
+import { capabilitiesOf, DrvsError } from '@drvs/contracts';
 import type { NodeRow } from '../../cluster/nodes/node-view.js';
 import { sliceRepository } from '../../cluster/slices/slice.repository.js';
 import type { Transaction } from '../../platform/database/database.js';
 import { aboutDrvm } from '../../platform/events/about-drvm.js';
 import { recordEvent } from '../../platform/events/record-event.js';
+import { isEvicted, specifiedDrvm } from './container-spec.js';
 import { drvmRepository } from './drvm.repository.js';
+import { notFenced, replaceFencedPrimary } from './pool-failover.js';
 
 /** What the DRVMs had on the node is gone: they are told, and those that lost their home have failed. */
 export async function loseSlices(tx: Transaction, node: NodeRow, by: string): Promise<void> {
+  for (const { drvmId } of node.slices) await requireSurvives(tx, drvmId, node);
   await sliceRepository.remove(tx, { nodeId: node.id });
   for (const drvmId of new Set(node.slices.map((slice) => slice.drvmId))) {
     const drvm = await tx.drvm.findUnique({
@@ -28,4 +32,18 @@ export async function loseSlices(tx: Transaction, node: NodeRow, by: string): Pr
       text: `${drvm.name} lost ${what} with ${node.name}, which ${by} removed`,
     });
   }
+}
+
+/** A DRVM with pooled files takes a removed slice for a fenced one, and need not be lost with any node. */
+async function requireSurvives(tx: Transaction, drvmId: string, { id, name }: NodeRow): Promise<void> {
+  await tx.$queryRaw`SELECT 1 FROM drvm WHERE id = ${drvmId}::uuid FOR NO KEY UPDATE`;
+  await replaceFencedPrimary(tx, drvmId);
+  const drvm = await specifiedDrvm(tx, drvmId);
+  const slice = drvm.slices.find(({ nodeId }) => nodeId === id);
+  if (!slice || !capabilitiesOf(drvm.dvos).pooledFiles) return;
+  if (!isEvicted(drvm, slice)) throw notFenced(drvm, slice);
+  if (slice.index !== drvm.homeIndex) return;
+  throw new DrvsError('StateConflict', `no other node can take over ${drvm.name} from ${name}`, {
+    hint: `Its files are in the storage pool. Rebuild it first: \`drvs plan evacuate ${name} --apply\`.`,
+  });
 }

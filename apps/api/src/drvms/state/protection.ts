@@ -32,6 +32,11 @@ export const majorityOf = (voters: readonly number[]): number => Math.floor(vote
  */
 export function protectionOf(drvm: ProtectedDrvm, nowMs: number): Protection {
   const { name, slices, replicas } = drvm;
+  if (capabilitiesOf(drvm.dvos).pooledFiles)
+    return unprotected(
+      'not-replicated',
+      'its files are in a storage pool, and it fails over once a lost node is fenced',
+    );
   if (!isReplicated(drvm)) return unprotected('not-replicated', 'it keeps its files on one node');
   if (slices.length < minNodesFor(2)) {
     const remedy = `drvs drvm resize ${name} nodes=${minNodesFor(replicas)}`;

@@ -1,6 +1,7 @@
 import { DrvsError, RESOURCE_CLASSES, type ResourceAmounts } from '@drvs/contracts';
 import { type NodeSnapshot, type PlacementPlan, placeDrvm } from '@drvs/policy';
 import { Injectable } from '@nestjs/common';
+import { requireAllowedDvos } from '../../identity/tenants/allowed-dvos.js';
 import { requireDeviceQuota } from '../../identity/tenants/device-quota.js';
 import { requireQuota } from '../../identity/tenants/quota.js';
 import { findTenant, quotaOf, usedBy } from '../../identity/tenants/tenants.service.js';
@@ -43,6 +44,7 @@ export class ImportPlanner {
           });
         }
         const tenant = await this.database.as(actor, (own) => findTenant(own, reference));
+        await requireAllowedDvos(tx, actor, tenant, request.dvos);
         const exists = await tx.drvm.count({ where: { tenantId: tenant.id, name: request.name } });
         if (exists > 0) {
           throw new DrvsError('AlreadyExists', `the tenant ${tenant.name} has a DRVM named ${request.name}`, {

@@ -1,8 +1,10 @@
-import { NODE_DOWN_AFTER_MS } from '@drvs/contracts';
+import { capabilitiesOf, NODE_DOWN_AFTER_MS } from '@drvs/contracts';
 import { Injectable, Logger } from '@nestjs/common';
 import { cordon } from '../../cluster/nodes/cordon.js';
+import { isFenced } from '../../cluster/nodes/fenced.js';
 import { uncordon } from '../../cluster/nodes/uncordon.js';
 import { PowerService } from '../../cluster/power/power.service.js';
+import { applyFence } from '../../drvms/state/pool-failover.js';
 import type { NodeFailure, NodePower, Prisma } from '../../gen/client.js';
 import { SYSTEM } from '../../platform/access/actor.js';
 import { Database, type Transaction } from '../../platform/database/database.js';
@@ -275,12 +277,19 @@ async function tellDrvms(
     select: {
       index: true,
       drvm: {
-        select: { id: true, name: true, homeIndex: true, tenantId: true, tenant: { select: { name: true } } },
+        select: {
+          id: true,
+          name: true,
+          dvos: true,
+          homeIndex: true,
+          tenantId: true,
+          tenant: { select: { name: true } },
+        },
       },
     },
   });
   for (const { index, drvm } of slices) {
-    const isHome = index === drvm.homeIndex;
+    const isHome = index === drvm.homeIndex && !capabilitiesOf(drvm.dvos).pooledFiles;
     if (kind === 'node.fenced' && !isHome) continue;
     const text =
       kind === 'node.lost'
@@ -305,10 +314,12 @@ async function lockRecord(tx: Transaction, nodeId: string): Promise<NodeFailure>
 }
 
 async function write(tx: Transaction, node: NamedNode, step: FailureStep): Promise<void> {
+  const before = await tx.nodeFailure.findUnique({ where: { nodeId: node.id }, select: { phase: true } });
   await tx.nodeFailure.update({
     where: { nodeId: node.id },
     data: { ...columnsOf(step.record), generation: { increment: 1 } },
   });
+  if (isFenced({ failure: before }) !== isFenced({ failure: step.record })) await applyFence(tx, node.id);
   if (step.actions.includes('close')) await cordon(tx, node.id, 'the failure detector');
   if (step.actions.includes('open')) await uncordon(tx, node.id, 'the failure detector');
   if (!step.told) return;

@@ -1,5 +1,5 @@
 import { createHash } from 'node:crypto';
-import { capabilitiesOf, NO_RESOURCES } from '@drvs/contracts';
+import { capabilitiesOf, DEFAULT_DVOS, NO_RESOURCES, type PauseCost } from '@drvs/contracts';
 import {
   type ClusterSnapshot,
   type DrvmRecord,
@@ -8,10 +8,11 @@ import {
   type NodeRecord,
   type SliceRecord,
 } from '@drvs/policy';
+import { isFenced } from '../../cluster/nodes/fenced.js';
 import { isThroughProbation, placeOf, traitsOf } from '../../cluster/nodes/node-rules.js';
 import { ledgerOf, nodeState } from '../../cluster/nodes/node-view.js';
 import { plannerPower } from '../../cluster/power/power-model.js';
-import { nodeTermsOf } from '../../drvms/placement/placement-terms.js';
+import { hostOf, nodeTermsOf } from '../../drvms/placement/placement-terms.js';
 import { ceilingOf, heldOf } from '../../drvms/state/container-spec.js';
 import { isReplicated } from '../../drvms/state/protection.js';
 import type { Drvm, DrvmAffinity, Inventory, Node, NodeFailure, NodePower, Slice } from '../../gen/client.js';
@@ -20,6 +21,7 @@ import type { MeasuredProcess } from './measured-load.js';
 
 const MIB = 1_048_576;
 const GIB = 1 << 30;
+const MAX_COMMAND_LENGTH = 60;
 
 export type LiveNode = Pick<
   Node,
@@ -76,7 +78,7 @@ export function liveSnapshot(state: LiveState): ClusterSnapshot {
     nodes.flatMap(({ slices }) => slices.map(({ drvmId, nodeId }) => `${drvmId}/${nodeId}`)),
   );
   const records = drvms.flatMap(({ id: drvmId, dvos }) =>
-    (processes.get(drvmId) ?? []).flatMap(({ pid, node, cpuMilli, memoryBytes }) => {
+    (processes.get(drvmId) ?? []).flatMap(({ pid, node, cpuMilli, memoryBytes, command, pinned }) => {
       const nodeId = idOf.get(node);
       if (nodeId === undefined || !places.has(`${drvmId}/${nodeId}`)) return [];
       return {
@@ -86,7 +88,8 @@ export function liveSnapshot(state: LiveState): ClusterSnapshot {
         cpuMilli,
         imageBytes: memoryBytes,
         replicaGroup: null,
-        isPinned: capabilitiesOf(dvos).migration === null,
+        isPinned: capabilitiesOf(dvos).migration === null || pinned !== undefined,
+        ...(pinned !== undefined && { pinnedBecause: `${command.slice(0, MAX_COMMAND_LENGTH)}: ${pinned}` }),
         movedAtMs: movedAtMs.get(`${drvmId}/${pid}`) ?? null,
       };
     }),
@@ -110,6 +113,7 @@ export function liveSnapshot(state: LiveState): ClusterSnapshot {
     nodes: nodes.map((node) => nodeRecord(node, forbidden, state)),
     drvms: drvms.map((drvm): DrvmRecord => {
       const { require, forbid, tolerate } = demands.get(drvm.id)!;
+      const { traits = [], chosen = [] } = hostOf(drvm) ?? {};
       const of = (kind: string): string[] =>
         drvm.affinities.filter((rule) => rule.kind === kind).map(({ otherId }) => otherId);
       return {
@@ -117,12 +121,13 @@ export function liveSnapshot(state: LiveState): ClusterSnapshot {
         name: drvm.name,
         tenant: drvm.tenantId,
         dvos: drvm.dvos,
+        pauseCost: ownPauseCost(drvm.dvos),
         weight: drvm.tenant.weight,
         isExclusive: nodes.some(({ slices }) =>
           slices.some((slice) => slice.drvmId === drvm.id && slice.exclusive),
         ),
         // A DRVM is a trait of the nodes that it is on, and what a node lacks is one too.
-        requires: [...require, ...forbid.map(lacking), ...of('together').map(holding)],
+        requires: [...traits, ...chosen, ...require, ...forbid.map(lacking), ...of('together').map(holding)],
         tolerates: [...taints].filter((taint) => isTolerated(taint, tolerate)),
         avoids: of('apart'),
         replicasApart: 'node',
@@ -145,6 +150,10 @@ export function liveSnapshot(state: LiveState): ClusterSnapshot {
   };
 }
 
+/** That of the default kind is a setting of the planners. */
+const ownPauseCost = (dvos: string): PauseCost | undefined =>
+  dvos === DEFAULT_DVOS ? undefined : capabilitiesOf(dvos).migration?.cost;
+
 function sliceRecord(
   slice: Slice,
   drvm: LiveDrvm | undefined,
@@ -158,7 +167,7 @@ function sliceRecord(
   const ceiling = eachClass((name) => Math.max(guaranteed[name], stored.ceiling[name]));
   // An idle owner may hold less than it is guaranteed. It can wake at any moment, so plans reckon with the guarantee.
   const held = eachClass((name) => Math.min(ceiling[name], Math.max(guaranteed[name], stored.held[name])));
-  const { memoryOverheadMiB } = capabilitiesOf(drvm?.dvos);
+  const { memoryOverheadMiB, pooledFiles } = capabilitiesOf(drvm?.dvos);
   const isKnown = processes.has(drvmId);
   const used = {
     ...NO_RESOURCES,
@@ -168,7 +177,8 @@ function sliceRecord(
       ? inside.reduce((sum, { imageBytes }) => sum + Math.ceil(imageBytes / MIB), memoryOverheadMiB)
       : Math.min(slice.usedMemoryMiB, held.memoryMiB),
   };
-  const isHome = drvm?.homeIndex === slice.index;
+  // With its files in a pool, the primary is a slice like any other.
+  const isHome = drvm?.homeIndex === slice.index && !pooledFiles;
   const stays = busy.has(drvmId) ? 'busy' : whyItStays(slice, drvm, hasNodeDown, inside.length > 0);
   return {
     drvmId,
@@ -222,7 +232,6 @@ const POWER: Readonly<Record<ReturnType<typeof nodeState>, NodePowerState>> = {
   down: 'down',
   off: 'off',
 };
-const FENCED: ReadonlySet<string> = new Set(['fenced', 'evacuating', 'evacuated']);
 
 function nodeRecord(
   node: LiveNode,
@@ -241,7 +250,7 @@ function nodeRecord(
     name: node.name,
     state: powerStateOf(node, atMs),
     isCordoned: node.wantedState !== 'active' || !isThroughProbation(node) || phase !== 'well',
-    isFenced: FENCED.has(phase),
+    isFenced: isFenced(node),
     total: isSeenWhole ? total : sumAmounts(node.slices),
     reserved: isSeenWhole ? heldBack : NO_RESOURCES,
     ratio,

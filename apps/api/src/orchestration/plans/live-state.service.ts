@@ -1,5 +1,5 @@
 import { setTimeout as delay } from 'node:timers/promises';
-import { DrvsError, type ProcessRow } from '@drvs/contracts';
+import { capabilitiesOf, DrvsError, type ProcessRow } from '@drvs/contracts';
 import { Inject, Injectable } from '@nestjs/common';
 import { z } from 'zod';
 import { LocalNodes } from '../../cluster/power/local-nodes.js';
@@ -51,7 +51,7 @@ export class LiveStates {
     const after = await this.#look(running.filter(({ id }) => !(before.get(id) instanceof DrvsError)));
     const processes = new Map<string, MeasuredProcess[]>();
     const silent = new Map<string, string>();
-    for (const { id } of running) {
+    for (const { id, dvos } of running) {
       const [first, second] = [before.get(id), after.get(id)];
       if (!first || !second || first instanceof DrvsError || second instanceof DrvsError) {
         const error = second instanceof DrvsError ? second : first;
@@ -65,7 +65,8 @@ export class LiveStates {
             .map(({ cpuMilli, ceilingCpuMilli }) => [name, Math.max(cpuMilli, ceilingCpuMilli)] as const),
         ),
       );
-      processes.set(id, measuredLoad(first.rows, second.rows, second.atMs - first.atMs, reach));
+      const maxMilli = capabilitiesOf(dvos).migration?.unit === 'task' ? Number.POSITIVE_INFINITY : undefined;
+      processes.set(id, measuredLoad(first.rows, second.rows, second.atMs - first.atMs, reach, maxMilli));
     }
     const busy = new Set([
       ...changing,

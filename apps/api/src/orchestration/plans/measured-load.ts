@@ -8,6 +8,7 @@ export interface MeasuredProcess {
   cpuMilli: number;
   memoryBytes: number;
   command: string;
+  pinned?: string;
 }
 
 /** No process of one thread wants more. */
@@ -20,12 +21,14 @@ const ONE_VCPU = 1_000;
  * begun, which use up what their slice had saved: together they want no more than it may have for good, or the load
  * would seem to fit nowhere else.
  * @param reachMilli CPU that the DRVM's slice may have at most, by the node's name
+ * @param maxMilli the most that one of them can use; a task, with its threads and children, has no such limit
  */
 export function measuredLoad(
   before: readonly ProcessRow[],
   after: readonly ProcessRow[],
   elapsedMs: number,
   reachMilli: ReadonlyMap<string, number>,
+  maxMilli = ONE_VCPU,
 ): MeasuredProcess[] {
   const earlier = new Map(before.map((row) => [row.pid, row]));
   const isReady = (row: ProcessRow): boolean =>
@@ -42,13 +45,15 @@ export function measuredLoad(
     for (const row of rows) {
       const usedMs = Math.max(0, row.cpuMs - (earlier.get(row.pid)?.cpuMs ?? row.cpuMs));
       const used = Math.min(reach, (usedMs / Math.max(1, elapsedMs)) * 1_000);
-      const wanted = Math.min(ONE_VCPU, isReady(row) ? Math.max(used, share) : used);
+      const wanted = Math.min(maxMilli, isReady(row) ? Math.max(used, Math.min(share, ONE_VCPU)) : used);
       wants.set(row.pid, wanted);
       sum += wanted;
     }
     if (sum > reach) for (const { pid } of rows) wants.set(pid, (wants.get(pid)! * reach) / sum);
   }
-  return after.flatMap(({ pid, node, state, memoryBytes, command }) =>
-    state === 'zombie' ? [] : [{ pid, node, cpuMilli: Math.round(wants.get(pid)!), memoryBytes, command }],
+  return after.flatMap(({ pid, node, state, memoryBytes, command, pinned }) =>
+    state === 'zombie'
+      ? []
+      : [{ pid, node, cpuMilli: Math.round(wants.get(pid)!), memoryBytes, command, pinned }],
   );
 }

@@ -21,6 +21,7 @@ import type {
   StepExecutor,
   StepOutcome,
 } from '../../operations/step-executor.js';
+import { transferTimeMs } from '../../operations/transfer-time.js';
 import { Database, type Transaction } from '../../platform/database/database.js';
 import { recordEvent } from '../../platform/events/record-event.js';
 import { JobsService } from '../../platform/jobs/jobs.service.js';
@@ -63,8 +64,9 @@ export class PlanExecutor implements StepExecutor<ApplyStep> {
     return planSteps(workOf(params));
   }
 
-  deadlineMs({ action }: ApplyStep): number {
-    return DEADLINE_MS[action];
+  deadlineMs({ action, work }: ApplyStep): number {
+    const isMove = work?.action === 'migrate-process' || work?.action === 'move-slice';
+    return DEADLINE_MS[action] + (isMove ? transferTimeMs(work.bytes) : 0);
   }
 
   mayFailAlone({ action }: ApplyStep): boolean {
@@ -208,11 +210,11 @@ export class PlanExecutor implements StepExecutor<ApplyStep> {
     const needless = await this.#needless(move, home, options.signal);
     if (needless !== null) return { skipped: needless };
     try {
-      const { drvmId, pid, to } = move;
+      const { drvmId, pid, to, bytes } = move;
       const answer = await this.jobs.nodes.run(
         home.id,
         'process.migrate',
-        { operationId, drvmId, pid, to, requestKey: options.key },
+        { operationId, drvmId, pid, to, bytes, requestKey: options.key },
         options,
       );
       const result = MigrationResult.parse(answer);

@@ -246,7 +246,14 @@ export class PlanSlices {
           await this.jobs.nodes.run(
             home.nodeId,
             'process.migrate',
-            { operationId: options.operationId, drvmId: step.drvmId, pid, to: step.to, requestKey },
+            {
+              operationId: options.operationId,
+              drvmId: step.drvmId,
+              pid,
+              to: step.to,
+              requestKey,
+              bytes: step.bytes,
+            },
             { ...options, key: `${options.key}.${pid}` },
           ),
         );

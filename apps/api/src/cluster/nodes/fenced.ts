@@ -1,0 +1,5 @@
+const FENCED_PHASES: ReadonlySet<string> = new Set(['fenced', 'evacuating', 'evacuated']);
+
+/** Whether a node is proven to be off. */
+export const isFenced = ({ failure }: { failure: { phase: string } | null }): boolean =>
+  FENCED_PHASES.has(failure?.phase ?? 'well');

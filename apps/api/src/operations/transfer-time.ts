@@ -1,0 +1,6 @@
+const GIB = 2 ** 30;
+/** A little more than a GiB takes at 100 Mbit/s. */
+const MS_PER_GIB = 100_000;
+
+/** What a step that moves so much memory gets on top of its usual deadline, which covers the first GiB. */
+export const transferTimeMs = (bytes: number): number => Math.floor(bytes / GIB) * MS_PER_GIB;

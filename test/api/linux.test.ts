@@ -1,0 +1,401 @@
+import { DrvsError } from '@drvs/contracts';
+import { afterAll, afterEach, beforeAll, describe, expect, test } from '@jest/globals';
+import { FailureWatch } from '../../apps/api/src/orchestration/failure/failure-watch.js';
+import { type Database } from '../../apps/api/src/platform/database/database.js';
+import { type StartedCluster, startCluster, type TestCluster, until } from '../support/cluster.js';
+
+const TEST_MS = 240_000;
+const MIB = 1 << 20;
+
+let started: StartedCluster;
+let cluster: TestCluster;
+let db: Database['unrestricted'];
+let member: string;
+/** The tasks of the one DRVM that a test has. */
+let tasks = [];
+
+beforeAll(async () => {
+  started = await startCluster();
+  ({ cluster } = started);
+  db = started.database.unrestricted;
+  member = await cluster.token('tenant-admin', started.tenantId);
+}, TEST_MS);
+
+afterAll(() => started?.stop());
+
+afterEach(async () => {
+  cluster.stop();
+  tasks = [];
+  await cluster.empty('plan', 'operation', 'drvm', 'template', 'enrolmentToken', 'node', 'event');
+});
+
+const rest = (method, path, body, token = started.admin) => cluster.rest(token, method, path, body);
+
+function containerCall(agent, drvmId, method, params) {
+  if (method === 'process.list') return tasks;
+  if (method === 'home.move') {
+    const homeEpoch = agent.specs.get(drvmId).homeEpoch + 1;
+    return { home: params.to, homeEpoch, bytes: 0, files: 0, pauseMs: 0, totalMs: 0, rounds: 1 };
+  }
+  if (method !== 'process.migrate') throw new DrvsError('NotFound', `no ${method} here`);
+  const task = tasks.find(({ pid }) => pid === params.pid);
+  const from = task.node;
+  task.node = params.to;
+  return { pid: task.pid, from, to: task.node, bytes: task.memoryBytes, pauseMs: 1, totalMs: 1, rounds: 1 };
+}
+
+async function node(name, traits = ['dvos:linux', 'pool:a'], notes = []) {
+  const agent = await cluster.node(name);
+  const plain = agent.inventory();
+  agent.inventory = () => ({
+    ...plain,
+    traits: [...traits, 'reported'],
+    enforcement: { ...plain.enforcement, notes },
+  });
+  agent.containerCall = (...call) => containerCall(agent, ...call);
+  agent.emit('inventory', agent.inventory());
+  await until(`the traits of ${name}`, () =>
+    db.node.count({ where: { name, foundTraits: { has: 'reported' } } }),
+  );
+  return agent;
+}
+
+const nodes = (...names) => Promise.all(names.map((name) => node(name)));
+
+const ended = ({ id }) =>
+  until(
+    'the operation ends',
+    async () => {
+      const operation = await rest('GET', `operations/${id}`);
+      return !['queued', 'running'].includes(operation.state) && operation;
+    },
+    TEST_MS,
+  );
+const succeeds = async (operation) =>
+  expect(await ended(await operation)).toMatchObject({ state: 'succeeded', error: null });
+
+const asked = (more) => ({
+  name: 'lab',
+  tenant: 'physics',
+  dvos: 'linux',
+  cpu: 1,
+  memoryMiB: 2048,
+  diskGiB: 4,
+  ...more,
+});
+
+async function create(more, token) {
+  const { drvm, operation } = await rest('POST', 'drvms', asked(more), token);
+  await succeeds(operation);
+  return drvm.id;
+}
+
+const task = (pid, node, more) => ({
+  pid,
+  ppid: 0,
+  node,
+  state: 'waiting',
+  cpuMs: 0,
+  memoryBytes: 64 * MIB,
+  command: 'python3 train.py',
+  endpoint: 0,
+  startedAt: new Date().toISOString(),
+  exitCode: null,
+  signal: null,
+  ...more,
+});
+
+const placesOf = async (name = 'lab') =>
+  (await rest('GET', `drvms/${name}`)).nodes.map(({ node, isHome }) => (isHome ? `${node}*` : node)).sort();
+const peersOf = (spec) => spec.peers.map(({ nodeName }) => nodeName);
+const apply = async (body) => rest('POST', `plans/${(await rest('POST', 'plans', body)).id}/apply`);
+const fence = (name) => rest('POST', `nodes/${name}/fence`, { confirmed: true });
+
+describe('the spec of a linux DRVM', () => {
+  test(
+    'has a number that no other DRVM has',
+    async () => {
+      const [agent] = await nodes('n1');
+      const size = { cpu: 0.1, memoryMiB: 256 };
+      const ids = await Promise.all(['a', 'b', 'c'].map((name) => create({ name, ...size })));
+      const numbers = ids.map((id) => agent.specs.get(id).linux.number);
+      expect(new Set(numbers).size).toBe(3);
+      await expect(
+        db.drvm.update({ where: { id: ids[0] }, data: { linuxNumber: numbers[1] } }),
+      ).rejects.toThrow(/unique/i);
+      expect(agent.specs.get(await create({ name: 'wasm', dvos: 'mol', ...size })).linux).toBeUndefined();
+    },
+    TEST_MS,
+  );
+
+  test(
+    'limits /home to the disk of all slices, and never to less while they change',
+    async () => {
+      const agents = await nodes('n1', 'n2', 'n3');
+      const id = await create({ nodes: ['n1', 'n2'] });
+      const limits = [];
+      for (const agent of agents)
+        agent.before = (_method, _id, spec) => void (spec.linux && limits.push(spec.linux.homeGiB));
+      const allHave = (homeGiB) =>
+        until(`a limit of ${homeGiB} GiB`, () =>
+          agents.every(({ specs }) => (specs.get(id)?.linux.homeGiB ?? homeGiB) === homeGiB),
+        );
+      await allHave(4);
+      await succeeds(rest('PATCH', 'drvms/lab', { nodes: { add: ['n3'], remove: ['n2'] } }));
+      await allHave(4);
+      await succeeds(rest('PATCH', 'drvms/lab', { diskGiB: 5 }));
+      await allHave(5);
+      expect(Math.min(...limits)).toBe(4);
+    },
+    TEST_MS,
+  );
+
+  test(
+    'keeps its number, primary and pool through an adoption',
+    async () => {
+      const agents = [...(await nodes('n1', 'n2'))];
+      const id = await create({ nodes: ['n2', 'n1'] });
+      const { number } = agents[0].specs.get(id).linux;
+      for (const agent of agents) {
+        agent.describe = () => {
+          const spec = agent.specs.get(id);
+          return {
+            spec,
+            index: spec.index,
+            wanted: 'running',
+            home: { index: 0, epoch: 0 },
+            hasFiles: false,
+            folder: '/',
+          };
+        };
+      }
+      await cluster.empty('operation', 'drvm');
+      await until(
+        'both copies are quarantined',
+        async () => (await db.quarantinedCopy.count({ where: { linuxNumber: number } })) === 2,
+      );
+
+      const rival = await db.drvm.create({
+        data: { name: 'rival', tenantId: started.tenantId, dvos: 'linux', linuxNumber: number },
+      });
+      await expect(rest('POST', 'quarantine/lab/adopt', {})).rejects.toThrow(
+        'physics~rival has the same host uids as lab',
+      );
+      await db.drvm.delete({ where: { id: rival.id } });
+
+      await rest('POST', 'quarantine/lab/adopt', {});
+      expect(await db.drvm.findUnique({ where: { id } })).toMatchObject({
+        linuxNumber: number,
+        request: { nodeGroup: ['arch=x64', 'pool:a'] },
+      });
+      expect(await placesOf()).toEqual(['n1', 'n2*']);
+    },
+    TEST_MS,
+  );
+});
+
+describe('the nodes of a linux DRVM', () => {
+  test(
+    'can run it and share its pool, when it is created, grows and is drained',
+    async () => {
+      await node('bare', ['pool:a'], ['linux: the agent does not run as root', 'no cgroups']);
+      await expect(create()).rejects.toThrow(
+        '1 node is unable to run this DVOS (bare: the agent does not run as root)',
+      );
+      await Promise.all([node('a1'), node('a2'), node('b1', ['dvos:linux', 'pool:b'])]);
+      await create({ nodes: 2 });
+      expect(await placesOf()).toEqual(['a1*', 'a2']);
+      await expect(rest('PATCH', 'drvms/lab', { nodes: { add: ['b1'] } })).rejects.toThrow('pool:a');
+      await expect(rest('PATCH', 'drvms/lab', { nodes: 3 })).rejects.toMatchObject({
+        code: 'InsufficientResources',
+      });
+      tasks = [task(1, 'a1')];
+      await succeeds(rest('POST', 'nodes/a1/drain'));
+      expect([await placesOf(), tasks[0].node]).toEqual([['a2*'], 'a2']);
+      expect((await rest('POST', 'plans', { kind: 'drain', node: 'a2' })).rejected).toMatchObject([
+        { what: 'lab@a2' },
+      ]);
+    },
+    TEST_MS,
+  );
+
+  test(
+    'are drained without starting a container while it is stopped',
+    async () => {
+      const agents = await nodes('n1', 'n2');
+      const id = await create({ nodes: ['n1'] });
+      await succeeds(rest('POST', 'drvms/lab/stop'));
+      await succeeds(rest('POST', 'nodes/n1/drain'));
+      expect(await placesOf()).toEqual(['n2*']);
+      expect(
+        agents.flatMap(({ calls }) => calls).filter(({ method }) => method === 'drvm.start'),
+      ).toHaveLength(1);
+      await succeeds(rest('POST', 'drvms/lab/start', {}));
+      expect(agents[1].specs.get(id)).toMatchObject({ index: 1, home: 1, homeEpoch: 2 });
+    },
+    TEST_MS,
+  );
+});
+
+test(
+  'a task moves by stop-and-copy at the cost of its kind, unless it is pinned',
+  async () => {
+    await nodes('n1', 'n2');
+    await create({ nodes: ['n1', 'n2'] });
+    tasks = [task(1, 'n1'), task(2, 'n1', { memoryBytes: 512 * MIB })];
+    const preview = (pid) => rest('GET', `drvms/lab/processes/migration-preview?pids=${pid}&to=n2`);
+    const [small, large] = [await preview(1), await preview(2)];
+    expect(large.pauseMs).toBeGreaterThan(small.pauseMs);
+    const { steps } = await rest('POST', 'plans', { kind: 'drain', node: 'n1' });
+    expect(steps.at(-1).pauseMs).toBeCloseTo(small.pauseMs + large.pauseMs, 0);
+    expect(steps.at(-1).bytes).toBeLessThan(600 * MIB);
+
+    const migrate = (mode) => rest('POST', 'drvms/lab/processes/1/migrate', { to: 'n2', mode });
+    await expect(migrate('pre-copy')).rejects.toMatchObject({ code: 'InvalidInput', field: 'mode' });
+    await succeeds(migrate('stop-and-copy'));
+
+    tasks[1].pinned = 'it uses io_uring';
+    expect((await preview(2)).checks).toMatchObject([{ code: 'pinned', pid: 2, isStop: true }]);
+    const drain = await rest('POST', 'nodes/n1/drain').then(ended, (error) => ({ error }));
+    expect(drain.error.message).toContain('pid 2 (python3 train.py: it uses io_uring)');
+    const shrink = await ended(await rest('PATCH', 'drvms/lab', { nodes: { remove: ['n1'] } }));
+    expect(shrink.error.message).toContain('process 2 cannot leave n1: it uses io_uring');
+  },
+  TEST_MS,
+);
+
+describe('when the node of the primary is lost', () => {
+  test(
+    'another slice takes over after the fence and not before, and the slice is rebuilt',
+    async () => {
+      const [first, second, third] = await nodes('n1', 'n2', 'n3');
+      // Too large for n2 alone.
+      const id = await create({ nodes: ['n1', 'n2'], memoryMiB: 6000 });
+      await cluster.lose(first);
+      expect((await rest('POST', 'plans', { kind: 'evacuate', node: 'n1' })).rejected).toMatchObject([
+        { rule: 'not-fenced' },
+        {},
+      ]);
+      await expect(rest('DELETE', 'nodes/n1?force=true&confirm=n1')).rejects.toThrow(
+        'n1 is down but not fenced',
+      );
+      expect(await placesOf()).toEqual(['n1*', 'n2']);
+
+      await fence('n1');
+      await until('n2 is the primary', () => second.specs.get(id).home === 1);
+      expect(second.specs.get(id)).toMatchObject({
+        homeEpoch: 2,
+        peers: [{ nodeName: 'n2' }],
+        linux: { homeGiB: 4 },
+      });
+      expect(await db.event.count({ where: { kind: 'drvm.home-lost' } })).toBe(0);
+
+      await succeeds(apply({ kind: 'evacuate', node: 'n1' }));
+      expect(await placesOf()).toEqual(['n2*', 'n3']);
+      expect(peersOf(third.specs.get(id))).toEqual(['n2', 'n3']);
+      expect(await cluster.ledgerAddsUp()).toBe(true);
+    },
+    TEST_MS,
+  );
+
+  test(
+    'a DRVM on that node alone is rebuilt on another',
+    async () => {
+      const [first, second] = await nodes('n1', 'n2');
+      const id = await create({ nodes: ['n1'] });
+      await cluster.lose(first);
+      await fence('n1');
+      await expect(rest('DELETE', 'nodes/n1?force=true&confirm=n1')).rejects.toThrow(
+        'no other node can take over lab',
+      );
+      await succeeds(apply({ kind: 'evacuate', node: 'n1' }));
+      expect(await placesOf()).toEqual(['n2*']);
+      expect(second.specs.get(id)).toMatchObject({
+        index: 1,
+        home: 1,
+        homeEpoch: 2,
+        peers: [{ nodeName: 'n2' }],
+      });
+    },
+    TEST_MS,
+  );
+
+  test(
+    'its slice merges into the other one when there is no spare node',
+    async () => {
+      const [first] = await nodes('n1', 'n2');
+      await create({ nodes: ['n1', 'n2'] });
+      await cluster.lose(first);
+      await fence('n1');
+      await succeeds(apply({ kind: 'evacuate', node: 'n1' }));
+      expect((await rest('GET', 'drvms/lab')).nodes).toMatchObject([
+        { node: 'n2', isHome: true, memoryMiB: 2048, diskGiB: 4 },
+      ]);
+    },
+    TEST_MS,
+  );
+
+  test(
+    'a node that returns before the evacuation rejoins as an ordinary slice',
+    async () => {
+      const [first, second] = await nodes('n1', 'n2');
+      const id = await create({ nodes: ['n1', 'n2'] });
+      await cluster.lose(first);
+      await fence('n1');
+      await until('n1 is no peer', () => second.specs.get(id).peers.length === 1);
+      await first.connect();
+      const watch = started.api.app.get(FailureWatch, { strict: false });
+      await until(
+        'n1 is a peer again',
+        async () => {
+          await watch.now();
+          return second.specs.get(id).peers.length === 2 && first.specs.get(id).home === 1;
+        },
+        TEST_MS,
+      );
+      expect(await placesOf()).toEqual(['n1', 'n2*']);
+    },
+    TEST_MS,
+  );
+});
+
+test(
+  'a department creates linux DRVMs only while it is allowed to',
+  async () => {
+    await nodes('n1');
+    const { name, tenant, ...size } = asked();
+    await rest('POST', 'templates', { name: 'native', body: size });
+    const lease = { startsAt: new Date(Date.now() + 86_400_000).toISOString(), forSeconds: 3600 };
+    for (const [path, body] of [
+      ['drvms', asked()],
+      ['drvms', asked({ dryRun: true })],
+      ['drvms', asked({ lease })],
+      [
+        'drvms/batch',
+        {
+          drvms: [
+            { ...size, name: 'wasm', dvos: 'mol' },
+            { ...size, name },
+          ],
+        },
+      ],
+      ['templates/native/drvms', { name }],
+      ['allocation-candidates', size],
+    ]) {
+      await expect(rest('POST', path, body, member)).rejects.toMatchObject({
+        code: 'NotAllowed',
+        hint: expect.stringContaining('drvs tenant allow physics linux'),
+      });
+    }
+    const allow = (allowedDvos, token) => rest('PATCH', `tenants/${tenant}`, { allowedDvos }, token);
+    await expect(allow(['linux'], member)).rejects.toMatchObject({ code: 'NotAllowed' });
+    await expect(allow(['mol'])).rejects.toMatchObject({ code: 'InvalidInput' });
+    await allow(['linux']);
+    expect((await rest('PATCH', `tenants/${tenant}`, { quota: { cpu: 4 } })).allowedDvos).toEqual(['linux']);
+    await create({}, member);
+    await allow([]);
+    await expect(create({ name: 'second' }, member)).rejects.toMatchObject({ code: 'NotAllowed' });
+    await succeeds(rest('POST', 'drvms/lab/stop', undefined, member));
+  },
+  TEST_MS,
+);
