@@ -54,14 +54,15 @@ export class Site {
     await rm(this.folder, { recursive: true, force: true });
   }
 
-  /** With a new enrolment token, which the agent uses if it needs one. */
-  async startNode(node: string, more: Record<string, string> = {}) {
+  /** With a new enrolment token, which the agent uses if it needs one. @param wrapper a command that runs the agent */
+  async startNode(node: string, more: Record<string, string> = {}, wrapper: string[] = []) {
     const { token } = await this.rest<{ token: string }>('POST', 'nodes/enroll-tokens', {});
     const env = { ...this.#environment(node), DRVS_ENROL_TOKEN: token, ...more };
     const since = Date.now();
+    const [file, ...args] = [...wrapper, process.execPath, AGENT];
     this.#agents.set(
       node,
-      spawn(process.execPath, [AGENT], { env, stdio: process.env.TEST_LOG_LEVEL ? 'inherit' : 'ignore' }),
+      spawn(file, args, { env, stdio: process.env.TEST_LOG_LEVEL ? 'inherit' : 'ignore' }),
     );
     await this.untilHeard([node], since);
   }

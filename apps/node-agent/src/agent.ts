@@ -349,7 +349,10 @@ export class Agent {
       });
     serve('drvm.prepare', ({ drvmId, index }) => supervisor.prepare(drvmId, index));
     serve('drvm.rekey', async ({ drvmId }) => ({ certificateRequest: await supervisor.get(drvmId).rekey() }));
-    serve('drvm.start', (spec) => supervisor.start(spec));
+    serve('drvm.start', async (spec) => {
+      if (spec.linux) await this.pool.check();
+      return supervisor.start(spec);
+    });
     serve('drvm.update', (spec) => supervisor.update(spec));
     serve('drvm.stop', async ({ drvmId, graceMs }) => {
       await supervisor.stop(drvmId, graceMs);

@@ -47,6 +47,7 @@ export class LinuxContainer implements DvosContainer {
     const agent = typedAgent(options.agent);
     const peers = new Peers(transport, spec);
     const slice = new Slice({
+      restart: options.restart,
       incarnation,
       agent,
       peers,

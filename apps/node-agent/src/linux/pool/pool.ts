@@ -91,8 +91,8 @@ export class Pool {
 
   get notes(): string[] {
     const { state } = this.#health;
-    if (this.path === undefined || typeof state === 'string') return [];
-    return [`No linux DRVM can start here: ${state.message}. ${state.hint ?? ''}`.trim()];
+    if (typeof state === 'string') return [];
+    return [`linux: ${state.message}. ${state.hint ?? ''}`.trim()];
   }
 
   /** By the latest check. @returns the pool's id */
@@ -102,10 +102,19 @@ export class Pool {
     throw state;
   }
 
+  /** As `requireUsable`, after a new check. */
+  async check(): Promise<string> {
+    if (this.path !== undefined) {
+      await this.#health.check();
+      this.#pollAfter(CHECK_EVERY_MS.inUse, true);
+    }
+    return this.requireUsable();
+  }
+
   /** Creates the folder only for a new DRVM, or once for `drvm start --fresh`. @throws DrvsError StorageLost */
   async folderOf(spec: ContainerSpec): Promise<string> {
     const { drvmId, storage } = spec;
-    const poolId = await this.#check();
+    const poolId = await this.check();
     const record = StateFile.json(join(this.slicesFolder, checkDrvmId(drvmId), 'pool.json'), Seen);
     const seen = record.read();
     const lineage = Math.max(seen?.lineage ?? 0, storage?.reset?.lineage ?? 0);
@@ -135,7 +144,7 @@ export class Pool {
 
   /** Deletes a DRVM's files for all nodes. The space is freed in the background. @returns whether it had any */
   async deleteFolder(drvmId: string): Promise<boolean> {
-    await this.#check();
+    await this.check();
     const { code, error } = await this.#run(DISCARD, checkDrvmId(drvmId), randomUUID());
     if (code !== 0 && code !== MISSING) throw this.#failed('the folder of the DRVM cannot be deleted', error);
     this.#limits.delete(drvmId);
@@ -157,14 +166,6 @@ export class Pool {
       if (emptiesTrash) void this.#emptyTrash();
       void this.#poll();
     }, delayMs).unref();
-  }
-
-  async #check(): Promise<string> {
-    if (this.path !== undefined) {
-      await this.#health.check();
-      this.#pollAfter(CHECK_EVERY_MS.inUse, true);
-    }
-    return this.requireUsable();
   }
 
   #open({ drvmId, linux }: ContainerSpec, mayCreate: boolean): Promise<CommandResult> {

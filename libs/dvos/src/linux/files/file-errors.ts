@@ -46,7 +46,7 @@ export function fileError(error: unknown, pool: string, path: string, done: stri
   if (code in REASONS) return new DrvsError('InvalidInput', `${failed}: ${REASONS[code]}`);
   if ((error as NodeJS.ErrnoException).syscall === undefined) return DrvsError.from(error);
   return new DrvsError('StateConflict', `${failed}: the storage pool ${pool} reports ${code}`, {
-    hint: 'Check the pool. If it had to be mounted again, stop and start the DRVM.',
+    hint: 'Ask an administrator to check the pool.',
     cause: error,
   });
 }

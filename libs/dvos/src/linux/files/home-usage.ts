@@ -13,7 +13,7 @@ const MEASURING_SHARE = 1 / 20;
 /** Prints the mode and the bytes. The quota's columns are the current value, the soft and the hard limit. */
 const MEASURE = `cd "$1/home" || exit
 if [ -e "$(stat -c %m .)/.masterinfo" ]; then
-  mfsgetquota -n . | grep -E '^ *length *[|] *[0-9]+ *[|][^|]*[|][^|]*[|] *[0-9]' | sed 's/[^|]*|/quota/' | grep . && exit
+  mfsgetquota -n . | grep -E '^ *length *[|] *[0-9]+ *[|][^|]*[|] *[0-9]' | sed 's/[^|]*|/quota/' | grep . && exit
 fi
 echo measured $(du -sxB1 . 2>/dev/null)`;
 

@@ -10,6 +10,8 @@ const PROBE_EVERY_MS = 3_000;
 /** For work that is stuck although the probe passes, as when only a data server is gone. */
 const STALL_MS = 120_000;
 const FULL_BELOW_BYTES = 1_048_576;
+/** This process's mount namespace is a copy from its start, and never gets a pool that was mounted later. */
+const NEEDS_NEW_MOUNT = /No such file or directory|Transport endpoint is not connected/;
 const PROBE = `stat -f -c '%a %S' "$1/home"`;
 
 /** The user's files must not delay the supervisor's own state. */
@@ -17,16 +19,23 @@ export type Queue = 'files' | 'state';
 
 export class PoolAccess {
   readonly pool: string;
-  readonly #tails: Record<Queue, Promise<unknown>> = { files: Promise.resolve(), state: Promise.resolve() };
+  readonly #tails: Record<Queue, Promise<unknown>>;
   readonly #busySince = new Map<Queue, number>();
   readonly #waiting = new Set<{ queue: Queue | null; refuse: (error: DrvsError) => void }>();
-  readonly #timer = setInterval(() => this.#watch(), PROBE_EVERY_MS).unref();
+  readonly #timer = setInterval(() => void this.#watch(), PROBE_EVERY_MS).unref();
   #isProbing = false;
   #isHung = false;
   #problem: string | null = null;
 
-  constructor(private readonly folder: string) {
+  /** @param onGone called when only a new process can reach the folder */
+  constructor(
+    private readonly folder: string,
+    private onGone?: (reason: string) => void,
+  ) {
     this.pool = dirname(dirname(folder));
+    // Nothing is written before the folder was seen.
+    const firstProbe = this.#watch();
+    this.#tails = { files: firstProbe, state: firstProbe };
   }
 
   get trouble(): string | null {
@@ -68,8 +77,15 @@ export class PoolAccess {
     return this.#wait(null, runOnPool(script, ...args));
   }
 
+  /** @throws DrvsError with the script's first error */
+  async require(what: string, script: string, ...args: string[]): Promise<void> {
+    const { code, error } = await this.command(script, ...args);
+    if (code !== 0) throw new DrvsError('StateConflict', `${what}: ${error}`);
+  }
+
   close(): void {
     clearInterval(this.#timer);
+    this.onGone = undefined;
   }
 
   #wait<T>(queue: Queue | null, work: Promise<T>): Promise<T> {
@@ -85,7 +101,7 @@ export class PoolAccess {
     return this.#isHung || (typeof since === 'number' && performance.now() - since > STALL_MS);
   }
 
-  #watch(): void {
+  async #watch(): Promise<void> {
     this.#refuseStuck();
     if (this.#isProbing) return;
     this.#isProbing = true;
@@ -93,11 +109,13 @@ export class PoolAccess {
       this.#isProbing = false;
       this.#isHung = false;
       this.#problem = this.#problemOf(result);
+      if (NEEDS_NEW_MOUNT.test(result.error)) this.onGone?.(this.#problem!);
     });
     unlessHung(this.pool, probe).catch(() => {
       this.#isHung = true;
       this.#refuseStuck();
     });
+    await probe;
   }
 
   #refuseStuck(): void {
@@ -109,11 +127,5 @@ export class PoolAccess {
     if (code !== 0) return `the storage pool ${this.pool} cannot be read (${error.split(': ').at(-1)})`;
     const [blocks = 0, blockBytes = 0] = output.split(' ').map(Number);
     return blocks * blockBytes < FULL_BELOW_BYTES ? `the storage pool ${this.pool} is full` : null;
-  }
-
-  /** @throws DrvsError with the script's first error */
-  async require(what: string, script: string, ...args: string[]): Promise<void> {
-    const { code, error } = await this.command(script, ...args);
-    if (code !== 0) throw new DrvsError('StateConflict', `${what}: ${error}`);
   }
 }

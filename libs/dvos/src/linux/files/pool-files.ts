@@ -30,6 +30,13 @@ const SWEEP_EVERY_MS = 10 * 60_000;
 const TEMPORARY = 0o1000;
 const INPUT_PIECE_BYTES = 65_536;
 
+export interface PoolFilesOptions {
+  folder: string;
+  linux: LinuxSpec;
+  /** Ends the supervisor, when the pool's mount or the folder is gone. */
+  restart?: (reason: string) => void;
+}
+
 export class PoolFiles {
   /** Of the file API. What tasks read and write is not counted. */
   readonly counters: DiskCounters = { readBytes: 0, writtenBytes: 0, operations: 0 };
@@ -41,10 +48,10 @@ export class PoolFiles {
   #linux: LinuxSpec;
   #sweep: NodeJS.Timeout | undefined;
 
-  constructor({ folder, linux }: { folder: string; linux: LinuxSpec }) {
+  constructor({ folder, linux, restart }: PoolFilesOptions) {
     this.#linux = linux;
     this.#home = { folder, owner: hostUidOf(linux, TASK_UID) };
-    this.#access = new PoolAccess(folder);
+    this.#access = new PoolAccess(folder, restart);
     this.#usage = new HomeUsage(this.#access, folder, () => this.#linux.homeGiB);
     this.#archives = new HomeArchives(this.#home, this.#access, this.#usage);
     this.methods = { ...this.#fileMethods(), ...this.#archives.methods };

@@ -23,6 +23,7 @@ export interface SliceOptions {
   readonly incarnation: string;
   readonly agent: Agent;
   readonly peers: Peers;
+  readonly restart?: (reason: string) => void;
   spec(): ContainerSpec;
   primaryIndex(): number;
   /** @throws DrvsError if a later primary is known */
@@ -80,11 +81,14 @@ export class Slice {
 
   /** Tries until it succeeds or the slice stops. */
   async open(): Promise<void> {
-    const { agent, incarnation, spec } = this.o;
+    const { agent, incarnation, spec, restart } = this.o;
     while (!this.#stopping.signal.aborted) {
       try {
         const layout = await agent('slice.open', { incarnation });
-        this.#opened = { layout, files: new PoolFiles({ folder: layout.poolFolder, linux: spec().linux! }) };
+        this.#opened = {
+          layout,
+          files: new PoolFiles({ folder: layout.poolFolder, linux: spec().linux!, restart }),
+        };
         this.failure = null;
         this.#reporter = setInterval(() => this.#tick(), REPORT_EVERY_MS).unref();
         return this.#changes.notify();
