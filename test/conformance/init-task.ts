@@ -140,7 +140,7 @@ export class InitTask {
   #newSession(state?: InitSessionState): InitSession {
     return new InitSession(
       {
-        output: (stream, bytes) => this.output[stream].push(bytes),
+        output: (stream, bytes) => this.output[stream].push(Buffer.from(bytes)),
         exit: (ending) => this.#exit.resolve(ending),
         violation: (reason) => this.#exit.reject(new Error(reason)),
         request: this.options.request ?? (async () => '0 '),

@@ -20,7 +20,7 @@ export class Channel extends Duplex {
   receiveData(bytes: Buffer): void {
     this.#granted -= bytes.length;
     if (this.#granted < 0 || this.#isReadEnded) throw new ProtocolViolation('data exceeds its credit');
-    if (this.push(bytes)) this._read();
+    if (this.push(Buffer.from(bytes))) this._read();
   }
 
   receiveEnd(): void {

@@ -52,27 +52,43 @@ export function wordAt(body: Buffer, index: number): number {
 export const encodeFrame = (type: number, argument: number, body: Uint8Array = Buffer.alloc(0)): Buffer =>
   Buffer.concat([words((type << 24) | body.length, argument), body]);
 
-/** Splits a byte stream into frames. It holds at most one incomplete frame. */
-export class FrameReader {
-  #parts: Buffer[] = [];
-  #heldBytes = 0;
-  #neededBytes = HEADER_BYTES;
+/** The length of the frame that `bytes` begins with, or of a header if it has less. */
+function frameLength(bytes: Buffer): number {
+  const length = bytes.length < HEADER_BYTES ? 0 : bytes.readUIntBE(1, 3);
+  if (length > MAX_DATA_BYTES) throw new ProtocolViolation(`a frame has ${length} bytes`);
+  return HEADER_BYTES + length;
+}
 
-  *read(chunk: Uint8Array): Generator<[type: number, argument: number, body: Buffer]> {
-    // A copy, because the caller may reuse its buffer and bodies are passed on.
-    this.#parts.push(Buffer.from(chunk));
-    this.#heldBytes += chunk.length;
-    if (this.#heldBytes < this.#neededBytes) return;
-    let rest = this.#parts.length === 1 ? this.#parts[0]! : Buffer.concat(this.#parts);
-    for (;;) {
-      const length = rest.length < HEADER_BYTES ? 0 : rest.readUIntBE(1, 3);
-      if (length > MAX_DATA_BYTES) throw new ProtocolViolation(`a frame has ${length} bytes`);
-      this.#neededBytes = HEADER_BYTES + length;
-      if (rest.length < this.#neededBytes) break;
-      yield [rest[0]!, rest.readUInt32BE(4), rest.subarray(HEADER_BYTES, this.#neededBytes)];
-      rest = rest.subarray(this.#neededBytes);
+type Parsed = [type: number, argument: number, body: Buffer];
+const parse = (frame: Buffer): Parsed => [frame[0]!, frame.readUInt32BE(4), frame.subarray(HEADER_BYTES)];
+
+/** Splits a byte stream into frames. A body is valid until the next one: a buffer for each would keep the collector busy. */
+export class FrameReader {
+  /** Begins with the frame that is incomplete. */
+  #partial = Buffer.alloc(HEADER_BYTES);
+  #heldBytes = 0;
+
+  *read(chunk: Uint8Array): Generator<Parsed> {
+    let rest = Buffer.from(chunk.buffer, chunk.byteOffset, chunk.length);
+    while (rest.length > 0) {
+      const length = frameLength(this.#heldBytes > 0 ? this.#held : rest);
+      if (this.#heldBytes === 0 && rest.length >= length) {
+        yield parse(rest.subarray(0, length));
+        rest = rest.subarray(length);
+        continue;
+      }
+      if (this.#partial.length < length) this.#partial = Buffer.concat([this.#held], length);
+      const copied = rest.copy(this.#partial, this.#heldBytes, 0, length - this.#heldBytes);
+      this.#heldBytes += copied;
+      rest = rest.subarray(copied);
+      const held = this.#held;
+      if (held.length < frameLength(held)) continue;
+      this.#heldBytes = 0;
+      yield parse(held);
     }
-    this.#parts = rest.length > 0 ? [rest] : [];
-    this.#heldBytes = rest.length;
+  }
+
+  get #held(): Buffer {
+    return this.#partial.subarray(0, this.#heldBytes);
   }
 }

@@ -55,6 +55,26 @@ test('any frames, split anywhere, end in at most one violation and never in an e
   );
 }, 120_000);
 
+test('frames come out as they went in, wherever the stream is split', () => {
+  fc.assert(
+    fc.property(
+      fc.array(fc.uint8Array({ maxLength: 30 })),
+      fc.integer({ min: 1, max: 50 }),
+      (bodies, step) => {
+        const bytes = Buffer.concat(bodies.map((body, index) => encodeFrame(Frame.data, index, body)));
+        const reader = new FrameReader();
+        const read = [];
+        for (let offset = 0; offset < bytes.length; offset += step) {
+          for (const [, index, body] of reader.read(bytes.subarray(offset, offset + step)))
+            read.push([index, [...body]]);
+        }
+        expect(read).toEqual(bodies.map((body, index) => [index, [...body]]));
+      },
+    ),
+    { seed: 20, numRuns: 500 },
+  );
+}, 120_000);
+
 test.each([
   ['a later version', [encodeFrame(Frame.hello, PROTOCOL_VERSION + 1, words(0, 0))], 'version'],
   ['a huge frame', [HELLO, words((Frame.data << 24) | 0xff_ffff, 1)], 'bytes'],

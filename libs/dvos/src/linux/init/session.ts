@@ -23,6 +23,7 @@ const OUTPUTS = { stdout: 1, stderr: 2 } as const;
 export type OutputStream = keyof typeof OUTPUTS;
 
 export interface InitHandlers {
+  /** `bytes` is valid only during the call. */
   output(stream: OutputStream, bytes: Uint8Array): void;
   /** Comes after all output. The init ends at `release()`. */
   exit(ending: Ending): void;
