@@ -190,6 +190,7 @@ export class Agent {
     // Containers first: they must be up again also where the API is not to be reached.
     await this.membership.resume();
     await this.pool.watch(() => this.#refreshInventory());
+    this.linux.criu.onChange = () => this.#refreshInventory();
     const credential = await this.#credential();
     if (!credential) return;
     this.#channel = new Channel({
@@ -266,6 +267,7 @@ export class Agent {
           ...this.cgroups.notes,
           ...this.privileges.notes,
           ...this.linux.notes,
+          ...this.linux.criu.notes,
           ...this.pool.notes,
           ...notes,
         ],

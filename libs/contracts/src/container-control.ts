@@ -183,6 +183,10 @@ export const StartProcess = z.object({
   avoid: z.array(z.string()).max(1024).default([]),
   /** When its node is lost it begins again on another, from its beginning, under the same pid. */
   restart: z.boolean().default(false),
+  checkpointEverySeconds: z.int().min(1).max(604_800).optional().meta({
+    description:
+      'In a linux DRVM: save the task this often, and resume it from its last checkpoint if its node is lost.',
+  }),
   attach: Attach.optional(),
   temporaryFiles: z.array(z.string().max(4096)).max(2).optional().meta({
     description: 'Of `program` and `stdinPath`, those to remove once the process no longer needs them.',

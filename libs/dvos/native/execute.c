@@ -39,7 +39,6 @@ bool command_parse(Command *command, const uint8_t *body, size_t length) {
 
 /* The kernel kills the process with the highest score when memory runs out. Init may not lower its own. */
 static void raise_oom_score(void) {
-  prctl(PR_SET_DUMPABLE, 1);
   int fd = open("/proc/self/oom_score_adj", O_WRONLY | O_CLOEXEC);
   if (fd >= 0) dprintf(fd, "1000");
 }

@@ -33,8 +33,7 @@ void init_join_epoch(void) {
 }
 
 int init_main(void) {
-  /* The kernel drops signals to pid 1 that have no handler. This keeps debuggers and /proc/1/fd away as well. */
-  prctl(PR_SET_DUMPABLE, 0);
+  /* The kernel drops signals to pid 1 that have no handler. It stays dumpable, or CRIU could save it only once. */
   signal(SIGPIPE, SIG_IGN);
   command_open();
   channels_open();

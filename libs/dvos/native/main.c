@@ -1,9 +1,35 @@
 /* One static program under several names. */
 #include "base.h"
 
+#include <sys/prctl.h>
+#include <sys/sendfile.h>
+
+/*
+ * Continues from a copy in memory. The copy moves with the task, so a target node may have another build of this
+ * program, as it does during an upgrade. Where the kernel forbids that, the file must be the same on both nodes.
+ * The copy is a deleted file, as CRIU cannot restore a process that runs from a memfd.
+ */
+static void run_from_memory(const char *name, char **arguments) {
+  char path[32] = {0};
+  if (readlink("/proc/self/exe", path, sizeof path - 1) < 0) return;
+  if (strncmp(path, "/dev/shm/#", 10) == 0) return (void)prctl(PR_SET_NAME, name);
+  int file = open("/proc/self/exe", O_RDONLY | O_CLOEXEC);
+  int copy = open("/dev/shm", O_TMPFILE | O_WRONLY | O_CLOEXEC, 0700);
+  ssize_t count;
+  do count = sendfile(copy, file, NULL, 1 << 30);
+  while (count > 0);
+  close_fd(&file);
+  snprintf(path, sizeof path, "/proc/self/fd/%d", copy);
+  file = open(path, O_RDONLY | O_CLOEXEC);
+  close_fd(&copy);
+  if (count == 0) fexecve(file, arguments, environ);
+  close_fd(&file);
+}
+
 int main(int count, char **arguments) {
   const char *name = program_invocation_short_name;
   if (count == 0) return 2;
+  run_from_memory(name, arguments);
   if (strcmp(name, "drvs-init") == 0) return init_main();
   if (strcmp(name, "on") == 0) return on_main(arguments + 1);
   if (strcmp(name, "on-ssh") == 0) return remote_shell_main(arguments + 1);

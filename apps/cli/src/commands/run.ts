@@ -9,6 +9,7 @@ import { startProcess } from '../api/start-process.js';
 import { assertFormat, isLocalFile, Uploads } from '../api/upload.js';
 import { attach } from '../attach/attach.js';
 import { EXIT_INTERRUPTED, Exit, Failure, usage } from '../failure.js';
+import { parseDurationSeconds } from '../quantities.js';
 import type { Shell } from '../shell.js';
 
 /** Standard input that is read here before it is sent. */
@@ -24,6 +25,7 @@ interface RunOptions {
   tty?: boolean;
   name?: string;
   restart?: boolean;
+  checkpointEvery?: number;
 }
 
 export function registerRun(program: Command, shell: Shell): void {
@@ -59,6 +61,11 @@ export function registerRun(program: Command, shell: Shell): void {
     )
     .option('--name <name>', 'its argv[0]')
     .option('--restart', 'restart it from the beginning on another node if its node is lost')
+    .option(
+      '--checkpoint-every <duration>',
+      'in a linux DRVM: save it this often (such as 30m), and resume it on another node if its node is lost',
+      parseDurationSeconds,
+    )
     .action(async (drvm: string, file: string, args: string[], options: RunOptions) => {
       await run(shell, drvm, file, args, options);
     });
@@ -80,6 +87,7 @@ async function run(
     stdin === '-' &&
     !options.detach &&
     !options.restart &&
+    options.checkpointEvery === undefined &&
     capabilitiesOf((await api.get('/drvms/{drvm}', { drvm })).dvos).streamedInput;
   const abort = new AbortController();
   let started: { pid: number; node: string };
@@ -103,6 +111,7 @@ async function run(
       stdinPath,
       node: options.node ?? null,
       restart: options.restart === true ? true : undefined,
+      checkpointEverySeconds: options.checkpointEvery,
       attach: options.detach ? undefined : attachmentOf(shell, isStreamed, options.tty === true),
       temporaryFiles: uploads.paths,
       requestKey: key,

@@ -6,6 +6,7 @@ import { readText } from '../inventory/sysfs.js';
 import type { CgroupTree } from '../limits/cgroup-tree.js';
 import type { Log } from '../log.js';
 import type { Privileges } from '../namespaces/privileges.js';
+import { CriuSupport } from './checkpoint/criu-support.js';
 import type { ImageStore } from './images/image-store.js';
 import { initProgramFolder } from './init-program.js';
 import type { Pool } from './pool/pool.js';
@@ -38,6 +39,7 @@ export class LinuxHost {
   readonly pool: Pool;
   readonly apiHost: string;
   readonly log: Log;
+  readonly criu = new CriuSupport();
   readonly #slices = new Map<string, LinuxSlice>();
 
   constructor(private readonly options: LinuxHostOptions) {

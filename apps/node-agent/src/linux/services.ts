@@ -1,7 +1,7 @@
 /** The requests that a supervisor may send to its agent. It is not trusted: each names only tasks of its own slice. */
 import {
+  CheckpointServices,
   DrvsError,
-  type LinuxService,
   LinuxServices,
   type RpcContext,
   type RpcHandler,
@@ -9,7 +9,9 @@ import {
 import type { z } from 'zod';
 import type { LinuxSlice } from './slice.js';
 
-type Params<S extends LinuxService> = z.output<(typeof LinuxServices)[S]['params']>;
+const SERVICES = { ...LinuxServices, ...CheckpointServices };
+type LinuxService = keyof typeof SERVICES;
+type Params<S extends LinuxService> = z.output<(typeof SERVICES)[S]['params']>;
 type Handlers = {
   [S in LinuxService]: (slice: LinuxSlice, params: Params<S>, context: RpcContext) => unknown;
 };
@@ -20,13 +22,24 @@ const HANDLERS: Handlers = {
   'task.start': (slice, identity) => slice.inTurn(identity.pid, () => slice.startTask(identity)),
   'task.remove': (slice, { pid }) => slice.inTurn(pid, () => slice.removeTask(pid)),
   'task.usage': (slice) => slice.usage(),
+  'checkpoint.prepare': ({ checkpoints }, { id, task }) => checkpoints.prepare(id, task),
+  'checkpoint.dump': ({ checkpoints }, { id, task, keepsRunning }) =>
+    checkpoints.dump(id, task, keepsRunning),
+  'checkpoint.retire': ({ checkpoints }, { id }) => checkpoints.retire(id),
+  'checkpoint.revert': ({ checkpoints }, { id, task }) => checkpoints.revert(id, task),
+  'checkpoint.reserve': ({ checkpoints }, { id, profile }) => checkpoints.reserve(id, profile),
+  'checkpoint.allocate': ({ checkpoints }, { id, ...file }) => checkpoints.allocate(id, file),
+  'checkpoint.restore': ({ checkpoints }, { id, task, stateBytes }) =>
+    checkpoints.restore(id, task, stateBytes),
+  'checkpoint.release': ({ checkpoints }, { id, task }) => checkpoints.release(id, task),
+  'checkpoint.discard': ({ checkpoints }, { id }) => checkpoints.discard(id),
 };
 
 export function linuxServices(slice: LinuxSlice): Record<string, RpcHandler> {
   const serve =
     <S extends LinuxService>(name: S): RpcHandler =>
     async (params, context) => {
-      const parsed = LinuxServices[name].params.safeParse(params);
+      const parsed = SERVICES[name].params.safeParse(params);
       if (!parsed.success) throw new DrvsError('InvalidInput', `${name}: ${parsed.error.issues[0]?.message}`);
       const result = await HANDLERS[name](slice, parsed.data as Params<S>, context);
       return result === undefined ? {} : result;

@@ -24,6 +24,8 @@ import {
 import { pin, usableCpus } from '../limits/affinity.js';
 import type { Cgroup } from '../limits/cgroup-tree.js';
 import { StartGate } from '../supervisor/start-gate.js';
+import { CheckpointHost } from './checkpoint/checkpoint-host.js';
+import { Checkpoints } from './checkpoint/checkpoints.js';
 import type { LinuxHost } from './host.js';
 import { SliceNetwork } from './network/slice-network.js';
 import { ociSpec } from './oci-spec.js';
@@ -51,6 +53,7 @@ export class LinuxSlice {
   readonly folder: SliceFolder;
   readonly network: SliceNetwork;
   readonly limits: TaskLimits;
+  readonly checkpoints: Checkpoints;
   readonly #mounts: SliceMounts;
   readonly #devices: SliceDevices;
   readonly #tasks = new Map<number, Task>();
@@ -70,6 +73,7 @@ export class LinuxSlice {
   ) {
     this.folder = sliceFolder(join(host.folder, drvmId));
     this.limits = new TaskLimits(this.#group(TASKS_GROUP), () => this.#groups());
+    this.checkpoints = new Checkpoints(new CheckpointHost(this));
     this.#mounts = new SliceMounts(this.folder);
     this.#devices = new SliceDevices(this.#mounts.devices);
     this.network = new SliceNetwork({
@@ -82,6 +86,11 @@ export class LinuxSlice {
   get spec(): ContainerSpec {
     if (this.#spec?.linux === undefined) throw this.#notOpen();
     return this.#spec;
+  }
+
+  get sources(): MountSources {
+    if (this.#opened === null) throw this.#notOpen();
+    return this.#opened;
   }
 
   /** Aborted when the slice begins to close. */
@@ -123,7 +132,7 @@ export class LinuxSlice {
       if (this.#opened === null) return;
       await this.#openNetwork().catch(this.#warn('network not updated'));
       await this.#updateDevices().catch(this.#warn('devices not updated'));
-      if (wasPinned || spec.tuning?.cpus) for (const task of this.#tasks.values()) await this.#pin(task);
+      if (wasPinned || spec.tuning?.cpus) for (const task of this.#tasks.values()) await this.pin(task);
     });
     void this.host.pool.setLimit(spec);
   }
@@ -144,6 +153,11 @@ export class LinuxSlice {
       const environment = await this.host.environmentOf(spec);
       return { poolFolder, linkFolder: folder.link, settingsFolder: folder.settings, environment };
     });
+  }
+
+  /** A restarted agent adopts the network when it is first needed. */
+  ensureNetwork(): Promise<void> {
+    return this.inTurn(SHARED, () => this.#openNetwork());
   }
 
   /** Runs `work` after the earlier requests for this task. */
@@ -176,7 +190,7 @@ export class LinuxSlice {
       const options = ['--detach', '--no-new-keyring', '--bundle', task.bundle, '--pid-file', task.pidFile];
       const { signal } = this;
       await this.#starts.run(() => task.runc(['run', ...options, task.id], { signal }), signal);
-      if (this.spec.tuning?.cpus) await this.#pin(task);
+      if (this.spec.tuning?.cpus) await this.pin(task);
     } catch (error) {
       await this.removeTask(identity.pid);
       throw error;
@@ -244,7 +258,7 @@ export class LinuxSlice {
     try {
       // First so that requests end soon, then for what they have started meanwhile.
       await removeTasks();
-      await Promise.all(this.#turns.values());
+      await Promise.all([...this.#turns.values(), this.checkpoints.removeAll()]);
       rmSync(this.folder.opened, { force: true });
       this.#opened = null;
       await removeTasks();
@@ -325,7 +339,7 @@ export class LinuxSlice {
     }
   }
 
-  async #pin(task: Task): Promise<void> {
+  async pin(task: Task): Promise<void> {
     const cpus = usableCpus(this.spec.tuning?.cpus);
     // It fails for a process that has exited meanwhile.
     for (const pid of task.group.pids()) await pin(pid, cpus).catch(() => {});

@@ -88,12 +88,14 @@ export async function fromCondaForge(
 /**
  * Fetches the packages that an installation would, with lists and an archive of our own, and unpacks them. Null where
  * there is no apt.
+ * @param suite another release of Debian than the host's; the package then comes with all its libraries
  */
 export async function fromDebian(
   target: string,
   name: string,
   title: string,
   say: (text: string) => void,
+  suite?: string,
 ): Promise<string | null> {
   if (commandOf('apt-get') === undefined) return null;
   await installOnce(target, async () => {
@@ -104,6 +106,7 @@ export async function fromDebian(
     await mkdir(join(part, 'lists/partial'), { recursive: true });
     await mkdir(join(archive, 'partial'), { recursive: true });
     const settings = [
+      ...(suite === undefined ? [] : await settingsOfSuite(suite, part)),
       `Dir::State::lists=${join(part, 'lists')}`,
       `Dir::Cache=${part}`,
       `Dir::Cache::archives=${archive}`,
@@ -122,4 +125,20 @@ export async function fromDebian(
     }
   });
   return target;
+}
+
+/** Points apt at another suite on the host's own Debian mirror, as if nothing were installed. */
+async function settingsOfSuite(suite: string, folder: string): Promise<string[]> {
+  const { stdout } = await run('apt-get', ['indextargets', '--no-release-info', '--format', '$(REPO_URI)']);
+  const mirror = stdout.split('\n').find((uri) => /\/debian(\.list)?\/?$/.test(uri));
+  if (mirror === undefined) throw new Error("apt's sources name no Debian mirror");
+  const keyring = '/usr/share/keyrings/debian-archive-keyring.gpg';
+  await writeFile(join(folder, 'sources.list'), `deb [signed-by=${keyring}] ${mirror} ${suite} main\n`);
+  await writeFile(join(folder, 'status'), '');
+  await mkdir(join(folder, 'empty'));
+  return [
+    `Dir::State::status=${join(folder, 'status')}`,
+    `Dir::Etc::sourcelist=${join(folder, 'sources.list')}`,
+    `Dir::Etc::sourceparts=${join(folder, 'empty')}`,
+  ];
 }

@@ -15,6 +15,7 @@ import {
 import { checkUse } from '../driver/container-use.js';
 import { type DrvmMethod, type Params, type Reply, serveForwarded } from '../driver/methods.js';
 import { commonStatus, type LifecycleState } from '../driver/status.js';
+import { SliceMigration } from './migration/slice-migration.js';
 import { applyReport } from './primary/usage.js';
 import { Requests } from './requests.js';
 import { Role } from './role.js';
@@ -59,6 +60,7 @@ export class LinuxContainer implements DvosContainer {
     this.#slice = slice;
     this.#role = new Role({ peers, slice, spec, emit: (event) => this.#emit(event) });
     this.#requests = new Requests(this.#role, slice, peers, transport);
+    new SliceMigration(peers, agent, slice).serve();
     peers.onFrame = (from, frame) => this.#receive(from, frame);
     servePeers(peers, 'primary.report', async (report, from) => {
       if (this.#role.primary) applyReport(this.#role.primary, from, report);

@@ -16,9 +16,25 @@ export function checkStart(request: StartProcess, dvos: string): void {
       hint: 'Upload the input, and name it in stdinPath alone.',
     });
   }
+  if (request.checkpointEverySeconds !== undefined) checkCheckpoints(request, dvos);
   if (temporaryFiles.some((path) => path !== program && path !== stdinPath)) {
     throw new DrvsError('InvalidInput', 'Only program and stdinPath can be temporary files', {
       field: 'temporaryFiles',
+    });
+  }
+}
+
+function checkCheckpoints({ attach }: StartProcess, dvos: string): void {
+  if (capabilitiesOf(dvos).migration?.unit !== 'task') {
+    throw new DrvsError('InvalidInput', `a ${dvos} DRVM does not support periodic checkpoints`, {
+      field: 'checkpointEverySeconds',
+      hint: 'Omit checkpointEverySeconds (`--checkpoint-every`), or create a DRVM with `--dvos linux`.',
+    });
+  }
+  if (attach?.stdin) {
+    throw new DrvsError('InvalidInput', 'Input cannot be streamed with checkpointEverySeconds', {
+      field: 'attach.stdin',
+      hint: 'Upload the input, and name it in stdinPath alone.',
     });
   }
 }

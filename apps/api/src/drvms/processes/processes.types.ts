@@ -67,5 +67,7 @@ export class RunProgramInput {
   @Field(() => String, { nullable: true }) node?: string;
   @Field(() => Boolean, { nullable: true, description: 'Restart it from the beginning if its node is lost' })
   restart?: boolean;
+  @Field(() => Int, { nullable: true, description: 'Save it this often, and resume it if its node is lost' })
+  checkpointEverySeconds?: number;
   @Field(() => String, { nullable: true }) requestKey?: string;
 }

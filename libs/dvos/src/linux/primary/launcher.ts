@@ -44,6 +44,7 @@ export interface TaskRequest
   readonly node: string | null;
   readonly avoid?: readonly string[];
   readonly restart?: boolean;
+  readonly checkpointEverySeconds?: number;
   readonly attach?: Attach;
 }
 
@@ -138,6 +139,9 @@ export class Launcher {
       console,
       restart: request.restart
         ? { argv: [...argv], env, cwd, stdin, terminals: terminals && [...terminals] }
+        : undefined,
+      checkpoints: request.checkpointEverySeconds
+        ? { everySeconds: request.checkpointEverySeconds }
         : undefined,
       cpuMs: 0,
     });

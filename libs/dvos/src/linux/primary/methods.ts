@@ -8,6 +8,7 @@ export const linuxMethods = (primary: Primary): Omit<DrvmMethods, 'home.move'> =
   ...processMethods(primary),
   ...inputMethods(primary),
   ...consoleMethods(primary),
+  'process.migrate': ({ pid, to, requestKey }) => primary.migrations.migrate(pid, to, requestKey),
 });
 
 const done = (_: unknown): Record<string, never> => ({});

@@ -3,6 +3,9 @@ import { type ContainerEvent, type ContainerSpec, DrvsError, type ProcessRow } f
 import { redirectTo } from '../../driver/forwarded-call.js';
 import type { PoolFiles } from '../files/pool-files.js';
 import { serveGuestRequest } from '../guest-commands.js';
+import { Checkpoints } from '../migration/checkpoints.js';
+import { Migrations } from '../migration/migrations.js';
+import { Turns } from '../migration/turns.js';
 import type { Peers } from '../slice/peers.js';
 import type { Claim } from '../slice/protocol.js';
 import type { Slice } from '../slice/slice.js';
@@ -47,6 +50,8 @@ export class Primary {
   readonly links: Links;
   readonly streams: Streams;
   readonly recovery: Recovery;
+  readonly migrations: Migrations;
+  readonly checkpoints: Checkpoints;
   isStopping = false;
   readonly #closed = new AbortController();
   readonly #changes = new Changes();
@@ -65,6 +70,9 @@ export class Primary {
     this.links = new Links(o.peers, this.table);
     this.streams = new Streams(this);
     this.recovery = new Recovery(this);
+    const turns = new Turns(this.signal);
+    this.migrations = new Migrations(this, turns);
+    this.checkpoints = new Checkpoints(this, turns);
   }
 
   /** Aborted when it is no longer the primary. A request that fails with its reason is retried. */

@@ -21,7 +21,7 @@ export class Recovery {
   }
 
   isRecoverable({ record }: Task): boolean {
-    return record.restart !== undefined;
+    return record.restart !== undefined || record.checkpoints?.last !== undefined;
   }
 
   check(): void {
@@ -31,6 +31,7 @@ export class Recovery {
       if (task.state !== 'lost' || this.#confirming.has(task)) continue;
       for (const index of task.suspects) if (!peers.has(index)) task.suspects.delete(index);
       if (task.suspects.size > 0) this.#confirmRemoval(task);
+      else if (task.record.checkpoints?.last) this.primary.checkpoints.resume(task);
       else this.#place(task);
     }
   }

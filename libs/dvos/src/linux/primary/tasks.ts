@@ -187,8 +187,8 @@ export class Tasks {
     await this.primary.table.save(task);
   }
 
-  /** Makes it a task of the target, which stays its node even if this then fails to store that. */
-  async commitMove(task: Task): Promise<void> {
+  /** Makes it a task of the target. It need not be durable first: a later primary suspects a copy on both nodes. */
+  commitMove(task: Task): void {
     const { record, index: source } = task;
     const { table, peers, nodes } = this.primary;
     if (task.state !== 'migrating' || record.target === undefined)
@@ -197,7 +197,7 @@ export class Tasks {
     Object.assign(record, { index: record.target, node: peers.nameOf(record.target), target: source });
     task.settleUsage();
     void nodes.route();
-    await table.save(task);
+    table.saveLater(task);
   }
 
   /** Ends a move, committed or not. The copy on the other node must be gone, or unable to run. */

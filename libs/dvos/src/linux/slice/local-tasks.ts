@@ -14,6 +14,8 @@ interface LocalTask {
 }
 
 export class LocalTasks {
+  /** Removes what else belongs to a task, before another of that pid is added. */
+  afterRemoval: (pid: number) => Promise<void> = async () => {};
   readonly #tasks = new Map<number, LocalTask>();
 
   constructor(
@@ -75,6 +77,7 @@ export class LocalTasks {
     await Promise.allSettled([task.starting]);
     this.relay.close(pid);
     const usage = await this.agent('task.remove', { pid });
+    await this.afterRemoval(pid);
     this.#tasks.delete(pid);
     return usage;
   }

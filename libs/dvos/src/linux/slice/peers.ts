@@ -76,6 +76,11 @@ export class Peers {
     throw this.unreachable(index);
   }
 
+  /** The buffer of a large body from that peer may take the next one. */
+  giveBack(index: number, body: Uint8Array): void {
+    this.transport.control(index)?.pipe.giveBack?.(body);
+  }
+
   unreachable(index: number): DrvsError {
     return new DrvsError('NodeUnreachable', `${this.nameOf(index)} is not responding`, {
       hint: 'See `drvs node list`, then try again.',

@@ -8,6 +8,7 @@ import {
   TaskUsage,
 } from '@drvs/contracts';
 import { z } from 'zod';
+import { MigrationMethods } from '../migration/peer-methods.js';
 import type { Peers } from './peers.js';
 
 /** `term` grows each time that a supervisor opens the state folder as the primary (state/claims.ts). */
@@ -28,6 +29,7 @@ const Done = z.object({});
 const Pid = z.object({ pid: z.int() });
 
 const PeerMethods = {
+  ...MigrationMethods,
   /** The primary takes charge of a slice. The response comes when every task but `keep` is gone there. */
   'slice.join': {
     params: z.object({ claim: Claim, keep: z.array(z.int()) }),
@@ -54,9 +56,9 @@ const PeerMethods = {
   'primary.takeOver': { params: Claim, result: Done },
 } as const;
 
-type Method = keyof typeof PeerMethods;
-type Params<M extends Method> = z.output<(typeof PeerMethods)[M]['params']>;
-type Result<M extends Method> = z.output<(typeof PeerMethods)[M]['result']>;
+export type Method = keyof typeof PeerMethods;
+export type Params<M extends Method> = z.output<(typeof PeerMethods)[M]['params']>;
+export type Result<M extends Method> = z.output<(typeof PeerMethods)[M]['result']>;
 
 export const NO_TIMEOUT = { timeoutMs: Number.POSITIVE_INFINITY };
 

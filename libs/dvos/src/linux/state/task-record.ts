@@ -33,6 +33,9 @@ export const TaskRecord = z.object({
   /** Why it was lost, while it waits to start again. */
   lost: z.string().optional(),
   console: z.object({ number: z.int(), rows: z.int(), columns: z.int(), isTerminal: z.boolean() }).optional(),
+  checkpoints: z
+    .object({ everySeconds: z.int(), last: z.object({ id: z.uuid(), at: z.number() }).optional() })
+    .optional(),
   /** Why it cannot migrate. */
   pinned: z.string().optional(),
   /** Used by its containers that are gone. */

@@ -1,0 +1,156 @@
+/** What checkpoints need of their slice: its containers, network and limits. */
+import { randomUUID } from 'node:crypto';
+import { chmodSync, copyFileSync, rmSync, writeFileSync } from 'node:fs';
+import { readlink } from 'node:fs/promises';
+import { basename, join } from 'node:path';
+import { DrvsError, hostUidOf, TASK_UID, type TaskIdentity } from '@drvs/contracts';
+import { ociSpec } from '../oci-spec.js';
+import { program } from '../programs.js';
+import { runc } from '../runc.js';
+import type { LinuxSlice } from '../slice.js';
+import { makeFolder } from '../slice-folder.js';
+import type { Runtime } from './checkpoint-folder.js';
+import { CheckpointStore } from './checkpoint-store.js';
+import type { CriuEnvironment } from './criu-programs.js';
+
+const MIB = 1_048_576;
+const INIT = 'drvs-init';
+
+export class CheckpointHost {
+  readonly store: CheckpointStore;
+
+  constructor(private readonly slice: LinuxSlice) {
+    this.store = new CheckpointStore(`/dev/shm/drvs-${basename(slice.host.folder)}-${slice.drvmId}`, () => ({
+      supervisorUid: this.uid,
+      memoryBytes: slice.limits.memoryMiB * MIB,
+    }));
+  }
+
+  /** Of the tasks and the supervisor, on the host. */
+  get uid(): number {
+    return hostUidOf(this.slice.spec.linux!, TASK_UID);
+  }
+
+  get poolFolder(): string {
+    return this.slice.sources.poolFolder;
+  }
+
+  get image(): string | null {
+    return this.slice.spec.linux!.image;
+  }
+
+  /** What a task that arrives may use. */
+  get freeMemoryBytes(): number {
+    return this.slice.limits.memoryMiB * MIB - this.slice.limits.usedBytes;
+  }
+
+  /** @throws DrvsError if this node cannot save tasks */
+  async runtime(): Promise<Runtime> {
+    this.slice.host.pool.requireUsable();
+    return this.#runtimeWith(await this.slice.host.criu.require((environment) => this.#probe(environment)));
+  }
+
+  containerOf(pid: number): string {
+    return this.slice.task(pid).id;
+  }
+
+  /** Pids of the host; none when the task has ended. */
+  processesOf(pid: number): number[] {
+    return this.slice.task(pid).group.pids();
+  }
+
+  memoryOf(pid: number): number {
+    return this.slice.task(pid).group.memoryBytes();
+  }
+
+  async requireMovable(pid: number): Promise<void> {
+    const [device] = this.slice.task(pid).devices;
+    const programs = await Promise.all(
+      this.processesOf(pid).map((each) => readlink(`/proc/${each}/exe`).catch(() => '')),
+    );
+    // CRIU would save such a process, and then fail to restore it.
+    const isInMemory = programs.some((path) => path.startsWith('/memfd:'));
+    if (device === undefined && !isInMemory) return;
+    const pinned = isInMemory
+      ? 'one of its programs runs from a memfd'
+      : `it has the device ${device} mounted`;
+    throw new DrvsError('MigrationFailed', pinned, { details: { pinned } });
+  }
+
+  /**
+   * Writes the bundle of a disconnected task, in place of any former one.
+   * @param isReverting the task must not come back if it was removed meanwhile
+   */
+  prepareRestore(task: TaskIdentity, isReverting: boolean): Promise<{ bundle: string; pidFile: string }> {
+    return this.slice.inTurn(task.pid, () => {
+      if (isReverting) this.slice.task(task.pid);
+      return this.slice.prepareTask(task);
+    });
+  }
+
+  disconnect({ pid, slot }: TaskIdentity): Promise<void> {
+    return this.#whileHere(pid, () => this.slice.network.disconnect(slot));
+  }
+
+  /** @throws DrvsError NotFound if the task was removed */
+  connect({ pid, slot }: TaskIdentity): Promise<void> {
+    return this.#whileHere(pid, () => this.slice.network.connect(slot));
+  }
+
+  /** A restored process has the agent's CPUs, not the slice's. */
+  async pin(pid: number): Promise<void> {
+    if (this.slice.spec.tuning?.cpus) await this.slice.pin(this.slice.task(pid));
+  }
+
+  async remove(pid: number): Promise<void> {
+    await this.slice.inTurn(pid, () => this.slice.removeTask(pid));
+  }
+
+  #whileHere(pid: number, work: () => Promise<void>): Promise<void> {
+    return this.slice.inTurn(pid, async () => {
+      this.slice.task(pid);
+      await this.slice.ensureNetwork();
+      await work();
+    });
+  }
+
+  async #runtimeWith(environment: CriuEnvironment): Promise<Runtime> {
+    return { runc: [await program('runc'), '--root', this.slice.folder.runc], environment };
+  }
+
+  /** Saves and restores an idle init, in a container like a task's. */
+  async #probe(environment: CriuEnvironment): Promise<void> {
+    const { folder, host, drvmId } = this.slice;
+    const [id, group] = [randomUUID(), ['drvms', drvmId, 'probe']];
+    const bundle = join(folder.path, 'probe');
+    const removeContainer = async (): Promise<void> => {
+      await host.hierarchies.remove(...group);
+      for (const path of [bundle, join(folder.runc, 'probe')]) rmSync(path, { recursive: true, force: true });
+    };
+    await removeContainer();
+    try {
+      this.#writeProbe(bundle, host.hierarchies.pathOf(...group));
+      const files = { root: folder.runc, log: join(bundle, 'runc.log') };
+      await runc(files, ['run', '--detach', '--no-new-keyring', '--bundle', bundle, 'probe']);
+      const [runtime, checkpoint] = [await this.#runtimeWith(environment), this.store.create(id, MIB)];
+      await checkpoint.dump(runtime, 'probe', false);
+      await checkpoint.release('dump');
+      await checkpoint.restore(runtime, 'probe', { bundle, pidFile: join(bundle, 'init.pid') });
+      await checkpoint.release('restore');
+    } finally {
+      await removeContainer();
+      await this.store.remove(id);
+    }
+  }
+
+  #writeProbe(bundle: string, cgroupsPath: string): void {
+    const [root, firstUid] = [join(bundle, 'root'), hostUidOf(this.slice.spec.linux!, 0)];
+    makeFolder(bundle, 0o711);
+    makeFolder(root, 0o755, firstUid);
+    copyFileSync(join(this.slice.sources.programs, INIT), join(root, INIT));
+    chmodSync(join(root, INIT), 0o755);
+    const container = { root, hostname: 'probe', args: [`/${INIT}`], env: [], cwd: '/', binds: [] };
+    const config = ociSpec({ ...container, firstUid, cgroupsPath, memoryBytes: 16 * MIB });
+    writeFileSync(join(bundle, 'config.json'), JSON.stringify(config));
+  }
+}

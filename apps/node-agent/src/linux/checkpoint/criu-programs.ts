@@ -1,0 +1,76 @@
+/** Finds or fetches CRIU, and installs the scripts and settings that it runs with. */
+import { createHash } from 'node:crypto';
+import { existsSync, readdirSync } from 'node:fs';
+import { chmod, mkdir, writeFile } from 'node:fs/promises';
+import { dirname, join } from 'node:path';
+import { fromDebian, installOnce, programsFolder, searched } from '@drvs/drvmm-core/host';
+
+/** Debian 12 and 13 have releases of CRIU that fail on recent kernels. */
+const DEBIAN_SUITE = 'forky';
+const SYSTEM_PATH = '/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin';
+/** A deleted file that a task has open in `/home` travels in its checkpoint. */
+export const MAX_DELETED_FILE_BYTES = 256 * 1_048_576;
+
+const SCRIPTS = {
+  // CRIU would compress /tmp during the pause, which takes far longer than sending it.
+  tar: `for word; do shift; [ "$word" = --gzip ] || set -- "$@" "$word"; done
+PATH=${SYSTEM_PATH} exec tar "$@"`,
+  // Keeps the task frozen at the end of a step (checkpoint-folder.ts). If this fails, CRIU undoes the step.
+  hold: `case $CRTOOLS_SCRIPT_ACTION in post-dump) step=dump ;; post-restore) step=restore ;; *) exit 0 ;; esac
+cd "$DRVS_CHECKPOINT" && mkfifo -m 600 $step.wake && exec 3<> $step.wake && : > $step.held || exit 1
+while [ -e $step.hold ]; do timeout 1 head -c 1 <&3 > /dev/null; done
+[ -e $step.released ]`,
+};
+
+/** The agent cuts the task's link itself. Options that let a checkpoint refer to the host stay off. */
+const settings = (folder: string): string =>
+  `network-lock skip\nskip-file-rwx-check\nghost-limit ${MAX_DELETED_FILE_BYTES}\naction-script "${folder}/hold"\n`;
+
+/** With this environment, runc uses one particular CRIU. */
+export interface CriuEnvironment {
+  readonly PATH: string;
+  readonly CRIU_CONFIG_FILE: string;
+}
+
+export const hostCriu = (): string | undefined =>
+  [...searched(), ...SYSTEM_PATH.split(':')]
+    .filter((folder) => folder.startsWith('/'))
+    .map((folder) => join(folder, 'criu'))
+    .find((path) => existsSync(path));
+
+/** It needs a newer C library than the host's, so it starts through the loader that comes with it. */
+export async function fetchCriu(): Promise<string> {
+  const root = join(programsFolder(), `criu-${DEBIAN_SUITE}`);
+  if ((await fromDebian(root, 'criu', 'CRIU', () => {}, DEBIAN_SUITE)) === null) {
+    throw new Error('there is no apt to fetch it with');
+  }
+  const triplet = readdirSync(join(root, 'usr/lib')).find((name) => name.includes('-linux-'))!;
+  const libraries = join(root, 'usr/lib', triplet);
+  const loader = readdirSync(libraries).find((name) => /^ld.*\.so/.test(name))!;
+  const criu = `exec '${libraries}/${loader}' --library-path '${libraries}' '${root}/usr/sbin/criu' "$@"`;
+  return join(await installScripts({ criu }), 'criu');
+}
+
+export async function environmentOf(criu: string): Promise<CriuEnvironment> {
+  const folder = await installScripts(SCRIPTS, settings);
+  return { PATH: `${folder}:${dirname(criu)}:${SYSTEM_PATH}`, CRIU_CONFIG_FILE: join(folder, 'criu.conf') };
+}
+
+/** The folder is named after its contents, as agents of several releases may share a host. */
+async function installScripts(
+  scripts: Record<string, string>,
+  settingsOf?: (folder: string) => string,
+): Promise<string> {
+  const hash = createHash('sha256').update(JSON.stringify([scripts, settingsOf?.('')]));
+  const folder = join(programsFolder(), `criu-scripts-${hash.digest('hex').slice(0, 12)}`);
+  await installOnce(folder, async () => {
+    await mkdir(folder);
+    for (const [name, text] of Object.entries(scripts)) {
+      await writeFile(join(folder, name), `#!/bin/sh\n${text}\n`);
+      // CRIU runs tar as the task's root, which is an ordinary user of the host.
+      await chmod(join(folder, name), 0o755);
+    }
+    if (settingsOf) await writeFile(join(folder, 'criu.conf'), settingsOf(folder));
+  });
+  return folder;
+}

@@ -1,0 +1,136 @@
+/** What a running task needs of a node, and whether this node has it. */
+import { createHash } from 'node:crypto';
+import { createReadStream } from 'node:fs';
+import { readdir, readFile, readlink, realpath, stat, statfs } from 'node:fs/promises';
+import {
+  DrvsError,
+  HOST_IMAGE,
+  LARGE_PROCESS_BYTES,
+  MAX_COMPARED_FILES,
+  type TaskProfile,
+} from '@drvs/contracts';
+
+/** The x86 flags that stand for instructions. The others describe the platform, and differ between equal machines. */
+const X86_INSTRUCTIONS =
+  /^(sse|ssse|pni|avx|amx|apx|fma|f16c|bmi|aes|vaes|sha|v?pclmul|gfni|popcnt|abm|movbe|movdir|adx|rdrand|rdseed|rdtscp|rdpid|xsave|cx16|rtm|fsgsbase|pku|clflushopt|clwb|serialize|waitpkg|xop|tbm|lahf)/;
+const MAX_CACHED_HASHES = 2 * MAX_COMPARED_FILES;
+const MAX_NAMED_DIFFERENCES = 5;
+/** CRIU's own records of one process. */
+const PROCESS_OVERHEAD_BYTES = 256 * 1024;
+
+export type NodeProfile = Omit<TaskProfile, 'files' | 'memoryBytes' | 'bytes' | 'largeProcessBytes'>;
+
+const hashes = new Map<string, string>();
+
+export async function nodeProfile(key: string, image: string | null): Promise<NodeProfile> {
+  const cpu = await readFile('/proc/cpuinfo', 'utf8');
+  const flags = /^(?:flags|Features)\s*: (.*)/m.exec(cpu)?.[1]?.split(' ') ?? [];
+  return {
+    architecture: process.arch,
+    cpuFeatures: process.arch === 'x64' ? flags.filter((flag) => X86_INSTRUCTIONS.test(flag)) : flags,
+    pool: createHash('sha256').update(key).digest('hex'),
+    image: image ?? HOST_IMAGE,
+  };
+}
+
+/** @param pids of the host. Processes may end meanwhile. */
+export async function taskProfile(
+  node: NodeProfile,
+  pids: readonly number[],
+  memoryBytes: number,
+): Promise<TaskProfile> {
+  const paths = new Set<string>();
+  const sizes: number[] = [];
+  for (const pid of pids.toSorted((a, b) => a - b)) {
+    const status = await readFile(`/proc/${pid}/status`, 'utf8').catch(() => '');
+    sizes.push(kibibytes(status, 'RssAnon') + kibibytes(status, 'VmSwap'));
+    if (node.image === HOST_IMAGE) for (const path of await filesOf(pid)) paths.add(path);
+  }
+  const files: TaskProfile['files'] = [];
+  for (const path of [...paths].slice(0, MAX_COMPARED_FILES)) {
+    const sha256 = await hashOfHostFile(path);
+    if (sha256 !== null) files.push({ path, sha256 });
+  }
+  const privateBytes = sizes.reduce((sum, bytes) => sum + bytes + PROCESS_OVERHEAD_BYTES, 0);
+  const temporary = await temporaryBytes(pids[0]);
+  return {
+    ...node,
+    files,
+    memoryBytes,
+    // Pages shared by a fork are saved for each process, and temporary files both loose and packed.
+    bytes: Math.max(privateBytes + temporary, memoryBytes) + temporary,
+    largeProcessBytes: sizes.filter((bytes) => bytes >= LARGE_PROCESS_BYTES).slice(0, 256),
+  };
+}
+
+/** @throws DrvsError MigrationFailed, naming the difference */
+export async function requireCompatible(task: TaskProfile, node: NodeProfile): Promise<void> {
+  const refuse = (message: string, hint: string): never => {
+    throw new DrvsError('MigrationFailed', message, { hint });
+  };
+  const other = 'Choose another node.';
+  if (task.architecture !== node.architecture) {
+    refuse(`the target's architecture is ${node.architecture}, not ${task.architecture}`, other);
+  }
+  const lacking = task.cpuFeatures.filter((feature) => !node.cpuFeatures.includes(feature));
+  if (lacking.length > 0) refuse(`the target's CPU lacks ${some(lacking)}`, other);
+  if (task.pool !== node.pool) {
+    refuse('the target has another storage pool', 'Mount the same file system on both nodes.');
+  }
+  if (task.image !== node.image) refuse(`the target has the image ${node.image}, not ${task.image}`, other);
+  const different: string[] = [];
+  for (const { path, sha256 } of task.files)
+    if ((await hashOfHostFile(path)) !== sha256) different.push(path);
+  if (different.length > 0) {
+    refuse(
+      `the target has no identical copy of ${some(different)}`,
+      'Install the same packages on both nodes, or give the DRVM an image of its own.',
+    );
+  }
+}
+
+function some(names: readonly string[]): string {
+  const rest = names.length - MAX_NAMED_DIFFERENCES;
+  return names.slice(0, MAX_NAMED_DIFFERENCES).join(', ') + (rest > 0 ? ` and ${rest} more` : '');
+}
+
+export const kibibytes = (text: string, name: string): number =>
+  1024 * Number(new RegExp(`^${name}:\\s*(\\d+)`, 'm').exec(text)?.[1] ?? 0);
+
+async function filesOf(pid: number): Promise<string[]> {
+  const maps = await readFile(`/proc/${pid}/maps`, 'utf8').catch(() => '');
+  const paths = [...maps.matchAll(/^(?:\S+ +){5}(\/usr\/.*)$/gm)].map((match) => match[1]!);
+  for (const fd of await readdir(`/proc/${pid}/fd`).catch(() => [])) {
+    paths.push(await readlink(`/proc/${pid}/fd/${fd}`).catch(() => ''));
+  }
+  return paths.filter((path) => path.startsWith('/usr/'));
+}
+
+async function temporaryBytes(pid: number | undefined): Promise<number> {
+  let bytes = 0;
+  for (const folder of ['tmp', 'dev/shm']) {
+    const usage = await statfs(`/proc/${pid}/root/${folder}`).catch(() => null);
+    if (usage !== null) bytes += (usage.blocks - usage.bfree) * usage.bsize;
+  }
+  return bytes;
+}
+
+/** Null unless it is a regular file of `/usr` that anyone may read: the path comes from a guest or a peer. */
+async function hashOfHostFile(path: string): Promise<string | null> {
+  if (!path.startsWith('/usr/') || (await realpath(path).catch(() => null)) !== path) return null;
+  const status = await stat(path);
+  return status.isFile() && (status.mode & 0o004) !== 0 ? hashOf(path) : null;
+}
+
+async function hashOf(path: string): Promise<string> {
+  const { dev, ino, size, ctimeMs } = await stat(path);
+  const version = `${dev}:${ino}:${size}:${ctimeMs}`;
+  const known = hashes.get(version);
+  if (known !== undefined) return known;
+  const hash = createHash('sha256');
+  for await (const chunk of createReadStream(path, { highWaterMark: 1_048_576 })) hash.update(chunk);
+  const sha256 = hash.digest('hex');
+  if (hashes.size >= MAX_CACHED_HASHES) hashes.clear();
+  hashes.set(version, sha256);
+  return sha256;
+}

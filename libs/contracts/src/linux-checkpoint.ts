@@ -1,0 +1,76 @@
+/** The requests with which a `linux` supervisor has its agent save and restore a task. */
+import { z } from 'zod';
+import { TaskIdentity } from './linux.js';
+
+/** Files of a task that are compared before a move. */
+export const MAX_COMPARED_FILES = 8_192;
+/** A process with this much memory has its room at the target allocated before the task is frozen. */
+export const LARGE_PROCESS_BYTES = 16 * 1_048_576;
+/** All of a checkpoint but the memory pages, authenticated by the agent that made it. */
+export const STATE_FILE = 'state';
+
+const Sha256 = z.string().regex(/^[0-9a-f]{64}$/);
+const Bytes = z.int().min(0);
+
+/** What a task needs of the node that restores it. */
+export const TaskProfile = z.object({
+  architecture: z.string().max(20),
+  cpuFeatures: z.array(z.string().max(50)).max(500),
+  /** Of the DRVM's checkpoint key, which is kept in the pool. */
+  pool: Sha256,
+  image: z.string().max(100),
+  /** With the `host` image, the files of `/usr` that it has mapped or open. */
+  files: z.array(z.object({ path: z.string().max(4096), sha256: Sha256 })).max(MAX_COMPARED_FILES),
+  /** With its temporary files. */
+  memoryBytes: Bytes,
+  /** The expected size of its checkpoint. */
+  bytes: Bytes,
+  /** The memory of its large processes, in the order of their pids. */
+  largeProcessBytes: z.array(Bytes).max(256),
+});
+export type TaskProfile = z.infer<typeof TaskProfile>;
+
+export const CheckpointFile = z.object({
+  name: z.string().regex(/^(state|pages-\d{1,7}\.img)$/),
+  bytes: Bytes,
+});
+export type CheckpointFile = z.infer<typeof CheckpointFile>;
+
+const Checkpoint = z.object({ id: z.uuid() });
+const OfTask = Checkpoint.extend({ task: TaskIdentity });
+const Done = z.object({});
+
+/** Each is idempotent, and continues where it was if the agent restarts. `folder` is a path on the host. */
+export const CheckpointServices = {
+  /** Source: checks that the task can be saved here. The files will appear in `folder`. */
+  'checkpoint.prepare': { params: OfTask, result: z.object({ folder: z.string(), profile: TaskProfile }) },
+  /**
+   * Source: saves the task. Unless `keepsRunning` it stays frozen, or ends if it holds file locks, which the target must
+   * take. Files of pages can be read while they grow. After an error the task needs `checkpoint.revert`; `details.pinned`
+   * then gives CRIU's reason, if it has refused.
+   */
+  'checkpoint.dump': {
+    params: OfTask.extend({ keepsRunning: z.boolean() }),
+    result: z.object({ files: z.array(CheckpointFile) }),
+  },
+  /** Source: ends the frozen task. It fails if the task has run since it was saved. */
+  'checkpoint.retire': { params: Checkpoint, result: Done },
+  /** Source: makes the task run here again, from its checkpoint if it has ended. */
+  'checkpoint.revert': { params: OfTask, result: z.object({ isRestored: z.boolean() }) },
+  /** Target: checks that such a task can be restored here, and makes room for its files in `folder`. */
+  'checkpoint.reserve': {
+    params: Checkpoint.extend({ profile: TaskProfile }),
+    result: z.object({ folder: z.string() }),
+  },
+  /** Target: gives a file at least this size, at the agent's expense. The supervisor then overwrites it. */
+  'checkpoint.allocate': {
+    params: Checkpoint.extend(CheckpointFile.shape),
+    result: z.object({ bytes: Bytes }),
+  },
+  /** Target: restores the task, and holds it before its first instruction. */
+  'checkpoint.restore': { params: OfTask.extend({ stateBytes: Bytes }), result: Done },
+  /** Target: lets the restored task run. */
+  'checkpoint.release': { params: OfTask, result: Done },
+  /** Removes the files, and a restored task that was not released. */
+  'checkpoint.discard': { params: Checkpoint, result: Done },
+} as const;

@@ -1,0 +1,80 @@
+/** One attempt to move, save or resume a task, as the primary runs it. */
+import { randomUUID } from 'node:crypto';
+import { DrvsError, type TaskIdentity } from '@drvs/contracts';
+import type { Primary } from '../primary/primary.js';
+import type { Task } from '../primary/task.js';
+import { callPeer, type Method, NO_TIMEOUT, type Params, type Result } from '../slice/protocol.js';
+import { logFailure, within } from '../waiting.js';
+
+/** An init closes its link at once, but its slice may have very little CPU. */
+const DETACH_TIMEOUT_MS = 60_000;
+/** A node that takes longer finishes in the background. */
+const DISCARD_WAIT_MS = 10_000;
+
+export class Attempt implements Disposable {
+  readonly id = randomUUID();
+  readonly identity: TaskIdentity;
+  readonly #over = new AbortController();
+  readonly #isGone: () => boolean;
+
+  constructor(
+    private readonly primary: Primary,
+    private readonly task: Task,
+  ) {
+    const { pid, slot, session } = task;
+    this.identity = { pid, slot };
+    this.#isGone = () => task.session !== session || task.state === 'ended' || task.state === 'lost';
+    const end = (): void => this[Symbol.dispose]();
+    task.changes.until(this.#isGone, primary.signal, this.#over.signal).then(end, end);
+  }
+
+  /** The task has ended or was lost since, or this is no longer the primary. */
+  get isObsolete(): boolean {
+    return this.#isGone() || this.primary.signal.aborted;
+  }
+
+  /** It has no time limit, but fails as soon as the attempt is obsolete or the node is lost. */
+  async call<M extends Method>(index: number, method: M, params: Omit<Params<M>, 'id'>): Promise<Result<M>> {
+    this.requireCurrent();
+    const options = { ...NO_TIMEOUT, signal: this.#over.signal };
+    return callPeer(this.primary.peers, index, method, { ...params, id: this.id } as Params<M>, options);
+  }
+
+  requireCurrent(): void {
+    if (this.isObsolete) throw new DrvsError('Cancelled', 'it has ended or was lost');
+  }
+
+  /** CRIU cannot save a task that is connected to anything outside it. */
+  async disconnect(): Promise<void> {
+    this.requireCurrent();
+    const detached = this.primary.tasks.disconnect(this.task).then(() => true);
+    if (await within(DETACH_TIMEOUT_MS, detached)) return;
+    throw new DrvsError('Timeout', `its init did not respond within ${DETACH_TIMEOUT_MS / 1_000} s`);
+  }
+
+  async connect(): Promise<void> {
+    this.requireCurrent();
+    await this.primary.tasks.connect(this.task);
+  }
+
+  /** Never throws: a node that cannot be reached removes its tasks by itself, or when it joins again. */
+  async discard(index: number, withTask: boolean): Promise<void> {
+    const { peers } = this.primary;
+    if (!peers.isUp(index)) return;
+    const discarding = callPeer(peers, index, 'migration.discard', { id: this.id, withTask }, NO_TIMEOUT);
+    await within(
+      DISCARD_WAIT_MS,
+      discarding.catch(logFailure(`discarding a checkpoint of task ${this.task.pid}`)),
+    );
+  }
+
+  [Symbol.dispose](): void {
+    this.#over.abort();
+  }
+}
+
+/** Why the task cannot be saved, if that is what `error` says. */
+export function pinnedBy(error: unknown): string | undefined {
+  const reason = DrvsError.from(error).details?.pinned;
+  return typeof reason === 'string' ? reason : undefined;
+}

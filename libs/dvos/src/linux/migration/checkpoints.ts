@@ -1,0 +1,200 @@
+/** `run --checkpoint-every` at the primary: saves tasks to the pool, and resumes them once recovery.ts knows the old copy is gone. */
+import { DrvsError } from '@drvs/contracts';
+import { endingOfSignal } from '../../abi/ending.js';
+import { SIGKILL } from '../../abi/signals.js';
+import { leastLoaded, type NodeLoad } from '../primary/placement.js';
+import type { Primary } from '../primary/primary.js';
+import type { Task } from '../primary/task.js';
+import { logFailure } from '../waiting.js';
+import { Attempt, pinnedBy } from './attempt.js';
+import { StoredCheckpoints } from './stored-checkpoints.js';
+import type { Turns } from './turns.js';
+
+const CHECK_EVERY_MS = 500;
+/** After a checkpoint has failed, or a node has refused to resume a task. */
+const RETRY_MS = 30_000;
+/** Then the checkpoint is given up. A node that refuses before it tries does not count. */
+const MAX_FAILED_RESTORES = 3;
+
+interface Schedule {
+  /** By the wall clock. Infinite while one is being taken. */
+  dueAt: number;
+  /** The latest that was reported; it is not reported again. */
+  failure?: string;
+  failedRestores: number;
+  /** By node, when it may be asked again to resume the task. */
+  readonly refusals: Map<number, number>;
+}
+
+export class Checkpoints {
+  readonly #stored: StoredCheckpoints;
+  readonly #schedules = new Map<Task, Schedule>();
+  /** Being written, or not yet replaced in the durable record. */
+  readonly #inUse = new Set<string>();
+  #hasGarbage = true;
+
+  constructor(
+    private readonly primary: Primary,
+    private readonly turns: Turns,
+  ) {
+    this.#stored = new StoredCheckpoints(primary.stateFolder);
+    const timer = setInterval(() => this.#check(), CHECK_EVERY_MS).unref();
+    primary.signal.addEventListener('abort', () => clearInterval(timer));
+  }
+
+  #scheduleOf(task: Task): Schedule {
+    const { checkpoints, startedAt } = task.record;
+    const dueAt = (checkpoints?.last?.at ?? startedAt) + (checkpoints?.everySeconds ?? 0) * 1_000;
+    const schedule = this.#schedules.get(task) ?? { dueAt, failedRestores: 0, refusals: new Map() };
+    this.#schedules.set(task, schedule);
+    return schedule;
+  }
+
+  #check(): void {
+    const { primary } = this;
+    if (!primary.acceptsWork) return;
+    for (const task of primary.table.alive().filter(({ record }) => record.checkpoints)) {
+      const schedule = this.#scheduleOf(task);
+      if (task.state !== 'running' || schedule.dueAt > Date.now()) continue;
+      schedule.dueAt = Number.POSITIVE_INFINITY;
+      primary
+        .track(this.turns.take(task, () => this.#take(task, schedule)))
+        .catch(logFailure('a checkpoint'));
+    }
+    for (const task of this.#schedules.keys()) {
+      if (task.state === 'ended') this.#hasGarbage = this.#schedules.delete(task);
+    }
+    if (!this.#hasGarbage) return;
+    this.#hasGarbage = false;
+    const named = () => primary.table.alive().flatMap(({ record }) => record.checkpoints?.last?.id ?? []);
+    const removing = this.#stored.removeAllBut(() => new Set([...this.#inUse, ...named()]));
+    primary.track(removing).catch(logFailure('removing old checkpoints'));
+  }
+
+  /** The interval runs from its end, so that a slow pool cannot keep the task frozen. */
+  async #take(task: Task, schedule: Schedule): Promise<void> {
+    const { record, index } = task;
+    const everyMs = record.checkpoints!.everySeconds * 1_000;
+    using attempt = new Attempt(this.primary, task);
+    this.#inUse.add(attempt.id);
+    try {
+      const at = await this.#save(task, attempt);
+      await attempt.call(index, 'checkpoint.store', {});
+      await this.#record(task, attempt, at);
+      Object.assign(schedule, { dueAt: Date.now() + everyMs, failure: undefined, failedRestores: 0 });
+    } catch (error) {
+      schedule.dueAt = Date.now() + Math.min(everyMs, RETRY_MS);
+      if (attempt.isObsolete) return;
+      record.pinned = pinnedBy(error) ?? record.pinned;
+      this.#reportOnce(task, `${task.command} has no new checkpoint: ${DrvsError.from(error).message}`);
+    } finally {
+      await attempt.discard(index, false);
+      this.#inUse.delete(attempt.id);
+      this.#hasGarbage = true;
+    }
+  }
+
+  /** @returns when the task was frozen */
+  async #save(task: Task, attempt: Attempt): Promise<number> {
+    await attempt.call(task.index, 'migration.prepare', { task: attempt.identity });
+    const at = Date.now();
+    let failure: unknown;
+    try {
+      await attempt.disconnect();
+      await attempt.call(task.index, 'checkpoint.save', {});
+    } catch (error) {
+      failure = error;
+    }
+    try {
+      if (failure !== undefined) await attempt.call(task.index, 'migration.revert', {});
+      await attempt.connect();
+    } catch (error) {
+      if (!attempt.isObsolete)
+        this.primary.tasks.lose(task, `checkpoint failed: ${DrvsError.from(error).message}`);
+      throw error;
+    }
+    if (failure !== undefined) throw failure;
+    return at;
+  }
+
+  async #record(task: Task, attempt: Attempt, at: number): Promise<void> {
+    attempt.requireCurrent();
+    const { record } = task;
+    const former = record.checkpoints!.last?.id ?? '';
+    this.#inUse.add(former);
+    record.checkpoints!.last = { id: attempt.id, at };
+    record.pinned = undefined;
+    await this.primary.table.save(task);
+    this.#inUse.delete(former);
+  }
+
+  #reportOnce(task: Task, text: string): void {
+    const schedule = this.#scheduleOf(task);
+    // CRIU's reasons contain pids and inode numbers.
+    const kind = text.replace(/[0-9a-fx]*\d[0-9a-f]*/g, '');
+    if (schedule.failure !== kind) this.primary.emit('process.migration-failed', task, text);
+    schedule.failure = kind;
+  }
+
+  /** For a lost task of which no copy can be running. It stays lost until some node takes it. */
+  resume(task: Task): void {
+    const { refusals } = this.#scheduleOf(task);
+    const nodes = this.primary.nodes.usable().filter(({ index }) => (refusals.get(index) ?? 0) <= Date.now());
+    let node: NodeLoad;
+    try {
+      node = leastLoaded(nodes);
+    } catch {
+      // `ps` shows that it waits for a node.
+      return;
+    }
+    void this.primary.track(this.#resume(task, node));
+  }
+
+  async #resume(task: Task, { index, name }: NodeLoad): Promise<void> {
+    const { primary } = this;
+    const { record, command } = task;
+    const [lost, last, schedule] = [record.lost!, record.checkpoints!.last!, this.#scheduleOf(task)];
+    Object.assign(record, { index, node: name, target: undefined, pinned: undefined });
+    task.state = 'starting';
+    task.cpus = null;
+    task.renewSession();
+    using attempt = new Attempt(primary, task);
+    let wasTried = false;
+    try {
+      await primary.table.save(task);
+      await attempt.call(index, 'checkpoint.reserve', { task: attempt.identity, stored: last.id });
+      wasTried = true;
+      await attempt.call(index, 'checkpoint.load', { stored: last.id });
+      await attempt.call(index, 'migration.release', {});
+      await attempt.connect();
+      attempt.requireCurrent();
+    } catch (error) {
+      if (!attempt.isObsolete) this.#resumeFailed(task, DrvsError.from(error), wasTried);
+      return attempt.discard(index, true);
+    }
+    task.state = 'running';
+    record.lost = undefined;
+    schedule.dueAt = Date.now() + record.checkpoints!.everySeconds * 1_000;
+    task.changes.notify();
+    primary.table.saveLater(task);
+    void primary.nodes.route();
+    const text = `${command} resumed on ${name} from its checkpoint of ${new Date(last.at).toISOString()}: ${lost}`;
+    primary.emit('process.restarted', task, text, { command, lost });
+    await attempt.discard(index, false);
+  }
+
+  #resumeFailed(task: Task, error: DrvsError, wasTried: boolean): void {
+    const { record, command } = task;
+    const [lost, schedule] = [record.lost!, this.#scheduleOf(task)];
+    this.#reportOnce(task, `${command} cannot resume on ${record.node}: ${error.message}`);
+    if (wasTried) schedule.failedRestores++;
+    else schedule.refusals.set(task.index, Date.now() + RETRY_MS);
+    if (error.code === 'StorageDamaged' || schedule.failedRestores >= MAX_FAILED_RESTORES) {
+      record.checkpoints!.last = undefined;
+      this.#hasGarbage = true;
+    }
+    const reason = `${lost}, and it could not be resumed: ${error.message}`;
+    if (this.primary.recovery.isRecoverable(task)) this.primary.tasks.lose(task, lost);
+    else this.primary.tasks.end(task, endingOfSignal(SIGKILL, reason), lost);
+  }
+}

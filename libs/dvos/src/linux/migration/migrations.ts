@@ -1,0 +1,174 @@
+/** `process.migrate` at the primary: it carries out the steps of move-protocol.ts, and reports the outcome. */
+import { DrvsError, type MigrationResult } from '@drvs/contracts';
+import type { Primary } from '../primary/primary.js';
+import type { Task } from '../primary/task.js';
+import { Attempt, pinnedBy } from './attempt.js';
+import { type MoveOutcome, type MoveSteps, runMove } from './move-protocol.js';
+import type { Turns } from './turns.js';
+
+const MAX_REMEMBERED = 1_024;
+/** CRIU also refuses states that last only a moment, such as a connection that waits to be accepted. */
+const MAX_DUMPS = 3;
+
+interface Move {
+  readonly task: Task;
+  readonly source: number;
+  readonly target: number;
+  bytes: number;
+  pauseMs: number;
+}
+
+export class Migrations {
+  readonly #byKey = new Map<string, { pid: number; to: string; result: Promise<MigrationResult> }>();
+  readonly #moving = new Set<Task>();
+
+  constructor(
+    private readonly primary: Primary,
+    private readonly turns: Turns,
+  ) {}
+
+  /** The same key gives the same response. The move goes on if its caller disappears. */
+  migrate(pid: number, to: string, requestKey: string): Promise<MigrationResult> {
+    const known = this.#byKey.get(requestKey);
+    if (known?.pid === pid && known.to === to) return known.result;
+    if (known !== undefined) {
+      throw new DrvsError('StateConflict', `the request key ${requestKey} was used for another migration`, {
+        hint: 'Use a different key for each migration.',
+      });
+    }
+    const [task, target] = [this.primary.table.known(pid), this.primary.peers.indexOf(to)];
+    if (this.#moving.has(task)) {
+      throw new DrvsError('MigrationUnderWay', `process ${pid} is already migrating`, {
+        hint: 'Wait for that migration to finish, then try again.',
+      });
+    }
+    this.#requireMovable(task, target);
+    this.#moving.add(task);
+    const result = this.turns
+      .take(task, () => this.#move(task, target))
+      .finally(() => this.#moving.delete(task));
+    this.#byKey.set(requestKey, { pid, to, result });
+    if (this.#byKey.size > MAX_REMEMBERED) this.#byKey.delete(this.#byKey.keys().next().value!);
+    return result;
+  }
+
+  #requireMovable(task: Task, target: number): void {
+    const { pid, state, record } = task;
+    if (record.ending) throw alreadyExited(task);
+    if (this.primary.isStopping) throw new DrvsError('StateConflict', 'the DRVM is stopping');
+    if (state !== 'running') {
+      throw new DrvsError(
+        'StateConflict',
+        `process ${pid} is ${state === 'lost' ? 'waiting to start again' : 'still starting'}`,
+      );
+    }
+    if (task.index === target)
+      throw new DrvsError('InvalidInput', `process ${pid} is already on that node`, { field: 'to' });
+    this.primary.nodes.require(target);
+  }
+
+  async #move(task: Task, target: number): Promise<MigrationResult> {
+    const startedMs = performance.now();
+    const move: Move = { task, source: task.index, target, bytes: 0, pauseMs: 0 };
+    const [from, to] = [task.record.node, this.primary.peers.nameOf(target)];
+    for (let rounds = 1; ; rounds++) {
+      this.#requireMovable(task, target);
+      using attempt = new Attempt(this.primary, task);
+      const outcome = await runMove(this.#steps(move, attempt));
+      if (outcome.kind !== 'moved') {
+        const failure = this.#settleFailure(task, attempt, outcome);
+        if (outcome.kind === 'stayed' && pinnedBy(outcome.error) && rounds < MAX_DUMPS) continue;
+        throw this.#report(task, failure, pinnedBy(outcome.error));
+      }
+      const { bytes, pauseMs } = move;
+      task.record.pinned = undefined;
+      if (!attempt.isObsolete) this.primary.tasks.finishMove(task);
+      const text = `moved from ${from} to ${to}: ${bytes} bytes, ${pauseMs.toFixed(1)} ms pause`;
+      this.primary.emit('process.migrated', task, text, { from, to, pauseMs, bytes });
+      return { pid: task.pid, from, to, bytes, pauseMs, totalMs: performance.now() - startedMs, rounds: 1 };
+    }
+  }
+
+  #steps(move: Move, attempt: Attempt): MoveSteps {
+    const { tasks } = this.primary;
+    const { task, source, target } = move;
+    let [pausedAtMs, isCommitted] = [0, false];
+    return {
+      async check() {
+        const profile = await attempt.call(source, 'migration.prepare', { task: attempt.identity });
+        await attempt.call(target, 'migration.reserve', { task: attempt.identity, profile });
+      },
+      async begin() {
+        attempt.requireCurrent();
+        await tasks.beginMove(task, target);
+        pausedAtMs = performance.now();
+        await attempt.disconnect();
+      },
+      async transfer() {
+        move.bytes = (await attempt.call(target, 'migration.receive', { source })).bytes;
+      },
+      async retire() {
+        await attempt.call(source, 'migration.retire', {});
+      },
+      async commit() {
+        attempt.requireCurrent();
+        tasks.commitMove(task);
+        isCommitted = true;
+      },
+      async release() {
+        await attempt.call(target, 'migration.release', {});
+        move.pauseMs = performance.now() - pausedAtMs;
+        await attempt.connect();
+      },
+      async revert() {
+        if ((await attempt.call(source, 'migration.revert', {})).isRestored) task.settleUsage();
+        await attempt.connect();
+      },
+      discard: (node) =>
+        attempt.discard(node === 'source' ? source : target, isCommitted === (node === 'source')),
+    };
+  }
+
+  /** Leaves the task running, lost or ended. @returns what to tell the caller */
+  #settleFailure(task: Task, attempt: Attempt, outcome: Exclude<MoveOutcome, { kind: 'moved' }>): DrvsError {
+    const { pid, record } = task;
+    const { tasks, signal } = this.primary;
+    signal.throwIfAborted();
+    const error = DrvsError.from(outcome.error);
+    if (outcome.kind !== 'lost' && !attempt.isObsolete) {
+      tasks.finishMove(task);
+      const hint = `It keeps running on ${record.node}. ${error.hint ?? ''}`.trim();
+      return new DrvsError('MigrationFailed', `process ${pid} was not migrated: ${error.message}`, { hint });
+    }
+    if (!attempt.isObsolete) {
+      const cause =
+        outcome.kind === 'lost' && outcome.on === 'source'
+          ? `${DrvsError.from(outcome.cause).message}; then `
+          : '';
+      tasks.lose(task, `migration failed: ${cause}on ${record.node}, ${error.message}`);
+    }
+    const reason = record.lost ?? record.ending?.reason;
+    if (record.ending && !reason) throw alreadyExited(task);
+    return new DrvsError(
+      'MigrationFailed',
+      `process ${pid} was lost during its migration: ${reason ?? 'its node failed'}`,
+      {
+        hint: record.ending
+          ? 'Start it again. `--checkpoint-every` lets a task survive this.'
+          : 'It starts again by itself.',
+      },
+    );
+  }
+
+  #report(task: Task, failure: DrvsError, pinned: string | undefined): DrvsError {
+    if (pinned !== undefined && task.state === 'running') {
+      task.record.pinned = pinned;
+      this.primary.table.saveLater(task);
+    }
+    this.primary.emit('process.migration-failed', task, failure.message);
+    return failure;
+  }
+}
+
+const alreadyExited = ({ pid, record }: Task): DrvsError =>
+  new DrvsError('NotFound', `process ${pid} has already exited (exit code ${record.ending?.exitCode})`);

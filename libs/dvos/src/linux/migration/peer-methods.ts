@@ -1,0 +1,33 @@
+/** What the primary asks of the slices to move, save and resume a task. `id` names one attempt on all nodes. */
+import { CheckpointFile, CheckpointServices, TaskIdentity, TaskProfile } from '@drvs/contracts';
+import { z } from 'zod';
+
+const Attempt = z.object({ id: z.uuid() });
+const OfTask = Attempt.extend({ task: TaskIdentity });
+const Done = z.object({});
+
+export const MigrationMethods = {
+  'migration.prepare': { params: OfTask, result: TaskProfile },
+  'migration.reserve': { params: OfTask.extend({ profile: TaskProfile }), result: Done },
+  /** The target fetches the task from `source`, restores it and holds it. */
+  'migration.receive': {
+    params: Attempt.extend({ source: z.int() }),
+    result: z.object({ bytes: z.number() }),
+  },
+  /** Target to source, which saves the task. Chunks: see image-stream.ts. */
+  'migration.send': { params: Attempt, result: z.array(CheckpointFile) },
+  /** The source ends its frozen copy. */
+  'migration.retire': { params: Attempt, result: Done },
+  'migration.release': { params: Attempt, result: Done },
+  'migration.revert': { params: Attempt, result: CheckpointServices['checkpoint.revert'].result },
+  /** Does nothing if the task was removed from the node since, so a late one cannot hit a later copy. */
+  'migration.discard': { params: Attempt.extend({ withTask: z.boolean() }), result: Done },
+  /** After `migration.prepare`: saves the task, which runs on. */
+  'checkpoint.save': { params: Attempt, result: Done },
+  /** Copies the saved task to the pool. */
+  'checkpoint.store': { params: Attempt, result: Done },
+  /** Like `migration.reserve`, for the stored checkpoint `stored`. */
+  'checkpoint.reserve': { params: OfTask.extend({ stored: z.uuid() }), result: Done },
+  /** Like `migration.receive`, from the pool. */
+  'checkpoint.load': { params: Attempt.extend({ stored: z.uuid() }), result: Done },
+} as const;

@@ -1,0 +1,204 @@
+/** A slice's part in moves and checkpoints. An attempt lasts until it is discarded, or its task is removed from this node. */
+import { join } from 'node:path';
+import {
+  type CheckpointFile,
+  DrvsError,
+  type RpcContext,
+  STATE_FILE,
+  type TaskIdentity,
+  type TaskProfile,
+} from '@drvs/contracts';
+import type { Agent } from '../slice/agent.js';
+import type { Peers } from '../slice/peers.js';
+import { callPeer, NO_TIMEOUT, servePeers } from '../slice/protocol.js';
+import type { Slice } from '../slice/slice.js';
+import { ImageReceiver, sendImages } from './image-stream.js';
+import { StoredCheckpoints } from './stored-checkpoints.js';
+
+interface Attempt {
+  readonly id: string;
+  readonly task: TaskIdentity;
+  /** The requests to the agent that are under way. After its restart they are repeated in any order. */
+  readonly calls: Set<Promise<unknown>>;
+  /** Aborted when it is reverted or discarded. */
+  readonly ended: AbortController;
+  folder: string;
+  profile?: TaskProfile;
+  files: CheckpointFile[];
+}
+
+export class SliceMigration {
+  readonly #attempts = new Map<string, Attempt>();
+
+  constructor(
+    private readonly peers: Peers,
+    private readonly agent: Agent,
+    private readonly slice: Slice,
+  ) {}
+
+  serve(): void {
+    this.slice.tasks.afterRemoval = async (pid) => {
+      for (const attempt of this.#attempts.values())
+        if (attempt.task.pid === pid) await this.#discard(attempt);
+    };
+    this.#serveMoves();
+    this.#serveCheckpoints();
+  }
+
+  #serveMoves(): void {
+    const { peers, agent } = this;
+    servePeers(peers, 'migration.prepare', async ({ id, task }) => {
+      const attempt = this.#begin(id, task);
+      const { folder, profile } = await this.#ask(attempt, () => agent('checkpoint.prepare', { id, task }));
+      Object.assign(attempt, { folder, profile });
+      return profile;
+    });
+    servePeers(peers, 'migration.reserve', ({ id, task, profile }, _from, { signal }) =>
+      this.#reserve(id, task, profile, signal),
+    );
+    servePeers(peers, 'migration.receive', ({ id, source }) => this.#receive(this.#known(id), source));
+    servePeers(peers, 'migration.send', ({ id }, _from, context) => this.#send(this.#known(id), context));
+    servePeers(peers, 'migration.retire', ({ id }) =>
+      this.#ask(this.#known(id), () => agent('checkpoint.retire', { id })),
+    );
+    servePeers(peers, 'migration.release', ({ id }) => {
+      const attempt = this.#known(id);
+      return this.#ask(attempt, () => agent('checkpoint.release', { id, task: attempt.task }));
+    });
+    servePeers(peers, 'migration.revert', ({ id }) => this.#revert(this.#known(id)));
+    servePeers(peers, 'migration.discard', async ({ id, withTask }) => {
+      const attempt = this.#attempts.get(id);
+      if (attempt) await (withTask ? this.slice.tasks.remove(attempt.task.pid) : this.#discard(attempt));
+      return {};
+    });
+  }
+
+  #serveCheckpoints(): void {
+    const { peers } = this;
+    servePeers(peers, 'checkpoint.save', async ({ id }) => {
+      const attempt = this.#known(id);
+      attempt.files = await this.#dump(attempt, true);
+      return {};
+    });
+    servePeers(peers, 'checkpoint.store', async ({ id }) => {
+      const { folder, profile, files } = this.#known(id);
+      const bytes = files.reduce((sum, file) => sum + file.bytes, 0);
+      // Nothing waits for a resumed task, so no room is allocated ahead.
+      await this.#stored.store(id, folder, { files, profile: { ...profile!, bytes, largeProcessBytes: [] } });
+      return {};
+    });
+    servePeers(peers, 'checkpoint.reserve', async ({ id, task, stored }, _from, { signal }) => {
+      const { profile, files } = await this.#stored.index(stored);
+      await this.#reserve(id, task, profile, signal);
+      this.#known(id).files = files;
+      return {};
+    });
+    servePeers(peers, 'checkpoint.load', async ({ id, stored }) => {
+      const attempt = this.#known(id);
+      for (const file of attempt.files) await this.#allocate(attempt, file);
+      await this.#stored.load(stored, attempt.folder);
+      return this.#restore(attempt);
+    });
+  }
+
+  get #stored(): StoredCheckpoints {
+    const { layout, files } = this.slice;
+    return new StoredCheckpoints({
+      path: join(layout.poolFolder, 'state'),
+      guard: (work) => files.guard(work),
+    });
+  }
+
+  #begin(id: string, task: TaskIdentity): Attempt {
+    if (!this.slice.tasks.has(task.pid)) throw new DrvsError('NotFound', 'it is no longer on its node');
+    const attempt = {
+      id,
+      task,
+      calls: new Set<Promise<unknown>>(),
+      ended: new AbortController(),
+      folder: '',
+      files: [],
+    };
+    this.#attempts.set(id, attempt);
+    return attempt;
+  }
+
+  #known(id: string): Attempt {
+    const attempt = this.#attempts.get(id);
+    if (attempt === undefined) throw new DrvsError('NotFound', 'it was removed from the node');
+    return attempt;
+  }
+
+  async #ask<T>({ calls, ended }: Attempt, request: () => Promise<T>): Promise<T> {
+    ended.signal.throwIfAborted();
+    const call = request();
+    calls.add(call);
+    return call.finally(() => calls.delete(call));
+  }
+
+  async #reserve(id: string, task: TaskIdentity, profile: TaskProfile, signal: AbortSignal): Promise<Record<string, never>> {
+    // From here on the task is listed, so it is removed if the primary is lost.
+    await this.slice.tasks.add(task);
+    if (signal.aborted) await this.slice.tasks.remove(task.pid);
+    const attempt = this.#begin(id, task);
+    attempt.folder = (
+      await this.#ask(attempt, () => this.agent('checkpoint.reserve', { id, profile }))
+    ).folder;
+    return {};
+  }
+
+  async #dump(attempt: Attempt, keepsRunning: boolean): Promise<CheckpointFile[]> {
+    const { id, task } = attempt;
+    return (await this.#ask(attempt, () => this.agent('checkpoint.dump', { id, task, keepsRunning }))).files;
+  }
+
+  #send(attempt: Attempt, context: RpcContext): Promise<CheckpointFile[]> {
+    return sendImages(attempt.folder, this.#dump(attempt, false), (header, body) => {
+      attempt.ended.signal.throwIfAborted();
+      return context.chunk(header, body);
+    });
+  }
+
+  async #receive(attempt: Attempt, source: number): Promise<{ bytes: number }> {
+    using receiver = new ImageReceiver(attempt.folder, (file) => this.#allocate(attempt, file));
+    const onChunk = async (header: unknown, body: Uint8Array): Promise<void> => {
+      await receiver.write(header, body);
+      this.peers.giveBack(source, body);
+    };
+    const options = { ...NO_TIMEOUT, signal: attempt.ended.signal, onChunk };
+    attempt.files = await callPeer(this.peers, source, 'migration.send', { id: attempt.id }, options);
+    await receiver.finish(attempt.files);
+    await this.#restore(attempt);
+    return { bytes: attempt.files.reduce((sum, { bytes }) => sum + bytes, 0) };
+  }
+
+  async #allocate(attempt: Attempt, file: CheckpointFile): Promise<number> {
+    return (await this.#ask(attempt, () => this.agent('checkpoint.allocate', { id: attempt.id, ...file })))
+      .bytes;
+  }
+
+  #restore(attempt: Attempt): Promise<Record<string, never>> {
+    const { id, task, files } = attempt;
+    const stateBytes = files.find(({ name }) => name === STATE_FILE)?.bytes ?? 0;
+    return this.#ask(attempt, () => this.agent('checkpoint.restore', { id, task, stateBytes }));
+  }
+
+  /** The target's request for the dump may still be on its way, and must not end the task afterwards. */
+  async #revert(attempt: Attempt): Promise<{ isRestored: boolean }> {
+    const { id, task } = attempt;
+    attempt.ended.abort(new DrvsError('Cancelled', 'the move was rolled back'));
+    await Promise.allSettled(attempt.calls);
+    this.#known(id);
+    return this.agent('checkpoint.revert', { id, task });
+  }
+
+  /** The first request interrupts a restore; the second removes what a repeated request has created. */
+  async #discard({ id, calls, ended }: Attempt): Promise<void> {
+    ended.abort(new DrvsError('Cancelled', 'it was removed from the node'));
+    const pending = [...calls];
+    await this.agent('checkpoint.discard', { id });
+    await Promise.allSettled(pending);
+    if (pending.length > 0) await this.agent('checkpoint.discard', { id });
+    this.#attempts.delete(id);
+  }
+}
