@@ -5,7 +5,7 @@
 import { type ChildProcess, execFile, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdir, writeFile } from 'node:fs/promises';
-import { connect, createServer, type Server } from 'node:net';
+import { connect, type Server } from 'node:net';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { program } from '../../apps/node-agent/src/linux/programs.js';
@@ -65,6 +65,7 @@ export class Host {
 export class MooseFs {
   readonly #clients: Host[] = [];
   readonly #mounts = new Map<Host, ChildProcess>();
+  #lastNumber = 1;
   #server?: Host;
   #master?: ChildProcess;
   #proxy?: Server;
@@ -102,7 +103,7 @@ export class MooseFs {
 
   /** A new host on the cluster's network, with a mount of its own. */
   async client(): Promise<Host> {
-    const number = this.#clients.length + 2;
+    const number = ++this.#lastNumber;
     const host = await Host.start(`10.0.0.${number}`);
     this.#clients.push(host);
     const ip = await program('ip');
