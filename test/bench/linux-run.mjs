@@ -1,0 +1,127 @@
+// Native programs in a `linux` DRVM against the host under the same CPU quota, the start of a task against `runc run` with the
+// same isolation and network, and the supervisor's idle memory. Needs root, cc and Debian's python3-numpy. --quick only checks that it runs.
+import { execFileSync, spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { fileURLToPath } from 'node:url';
+import { Report } from './support/report.mjs';
+import { source } from './support/source.mjs';
+import { startStack, timeUntil } from './support/stack.mjs';
+
+const { detectCgroups } = await source('apps/node-agent/src/limits/detect.ts');
+const { program } = await source('apps/node-agent/src/linux/programs.ts');
+const { scopeOf } = await source('test/support/linux-host.ts');
+
+const isQuick = process.argv.includes('--quick');
+const ROUNDS = isQuick ? 1 : 5;
+const STARTS = isQuick ? 2 : 21;
+const SIZE = isQuick ? 1 : 10;
+const CPU_MILLI = 1_000;
+const SOURCES = fileURLToPath(new URL('../../libs/dvos/native', import.meta.url));
+const WORKLOADS = {
+  'Python, a loop of arithmetic': `python3 -c 'sum(n * n % 7 for n in range(${SIZE * 3_000_000}))'`,
+  'NumPy, sorting and FFT': `python3 -c 'import numpy as np
+for _ in range(${SIZE}): np.fft.fft(np.sort(np.random.default_rng(1).random(2 ** 20)))'`,
+  'C build': `for n in $(seq ${Math.ceil(SIZE / 5)}); do cc -O2 -o "$TMPDIR/program" native/*.c; done`,
+};
+
+const report = new Report();
+const { tree } = await detectCgroups(`bench-${process.pid}`);
+const group = tree.group('host');
+const stack = await startStack(1);
+const agent = join(stack.folder, 'data/nodes/node1');
+
+const start = async (program, ...args) =>
+  (await stack.rest('POST', '/drvms/lab/processes', { program, args })).pid;
+const follow = (pid) =>
+  fetch(`${stack.url}/api/v1/drvms/lab/processes/${pid}/output?follow=true`, {
+    headers: { authorization: `Bearer ${stack.token}` },
+  });
+
+async function compareWorkload(name, command) {
+  const script = `set -e; export PATH=/usr/bin:/bin OPENBLAS_NUM_THREADS=1 TMPDIR=$(mktemp -dp /dev/shm)
+    begun=$(date +%s%N); ${command}; echo $(($(date +%s%N) - begun)); rm -r "$TMPDIR"`;
+  const enter = group.procsFiles.map((file) => `echo $$ > ${file};`).join(' ');
+  const ours = [];
+  const peers = [];
+  for (let round = 0; round < ROUNDS; round++) {
+    ours.push(Number(await stack.drvs('run', 'lab', 'bash', '-c', script)) / 1e9);
+    peers.push(
+      Number(execFileSync('bash', ['-c', `${enter} ${script}`], { cwd: join(SOURCES, '..') })) / 1e9,
+    );
+  }
+  report.add({ name, unit: 's', ours, peer: 'the host', peers, wanted: { most: 1.05 } });
+}
+
+/** The bundle of a task that has ended, with `echo` in place of its init. */
+async function bareBundle(sliceFolder) {
+  const pid = await start('sleep', '600');
+  const task = join(sliceFolder, 'tasks', String(pid));
+  const config = JSON.parse(readFileSync(join(task, 'config.json'), 'utf8'));
+  await stack.drvs('kill', 'lab', String(pid), 'SIGKILL');
+  await timeUntil('the task is removed', 60_000, () => !existsSync(task));
+  config.process.args = ['/bin/echo'];
+  config.mounts = config.mounts.filter(
+    ({ destination }) => !['/etc/hosts', '/.drvs/link'].includes(destination),
+  );
+  const bundle = join(sliceFolder, 'bench');
+  mkdirSync(bundle);
+  writeFileSync(join(bundle, 'config.json'), JSON.stringify(config));
+  return { bundle, state: join(sliceFolder, 'runc') };
+}
+
+/** Each until the program's first output. Ours includes two requests to the API. */
+async function compareStarts(sliceFolder) {
+  const runc = await program('runc');
+  const { bundle, state } = await bareBundle(sliceFolder);
+  const ours = [];
+  const peers = [];
+  for (let round = 0; round < STARTS; round++) {
+    let begun = performance.now();
+    const pid = await start('/bin/echo');
+    let elapsedMs;
+    for await (const piece of (await follow(pid)).body) {
+      if (Buffer.from(piece).includes('base64')) elapsedMs ??= performance.now() - begun;
+    }
+    ours.push(elapsedMs);
+    await timeUntil(
+      'the task is removed',
+      60_000,
+      () => !existsSync(join(sliceFolder, 'tasks', String(pid))),
+    );
+
+    begun = performance.now();
+    const child = spawn(runc, ['--root', state, 'run', '--no-new-keyring', '--bundle', bundle, 'bare'], {
+      stdio: ['ignore', 'pipe', 'inherit'],
+    });
+    child.stdout.once('data', () => peers.push(performance.now() - begun));
+    const [code] = await once(child, 'close');
+    if (code !== 0) throw new Error(`runc exited with ${code}`);
+  }
+  report.add({ name: 'start of a task', unit: 'ms', ours, peer: 'runc run', peers, wanted: { most: 2 } });
+}
+
+function reportMemory(name, drvmId) {
+  const { pid } = JSON.parse(readFileSync(join(agent, 'drvms', drvmId, 'runtime.json'), 'utf8')).process;
+  const kib = Number(/VmRSS:\s+(\d+)/.exec(readFileSync(`/proc/${pid}/status`, 'utf8'))[1]);
+  report.add({ name, unit: 'MiB', ours: [kib / 1_024], wanted: { most: 120 } });
+}
+
+try {
+  group.create();
+  group.set({ cpuMilli: CPU_MILLI });
+  await stack.drvs('tenant', 'create', 'bench');
+  const size = ['--cpu', `${CPU_MILLI}m`, '--memory', '1Gi', '--nodes', '1'];
+  await stack.drvs('drvm', 'create', 'lab', '--tenant', 'bench', '--dvos', 'linux', ...size);
+  const { id } = await stack.rest('GET', '/drvms/lab');
+  await stack.drvs('cp', '-r', SOURCES, 'lab:/home/native');
+  await compareStarts(join('/run/drvs', scopeOf('node1', agent), id));
+  for (const [name, command] of Object.entries(WORKLOADS)) await compareWorkload(name, command);
+  reportMemory('idle supervisor, after these tasks', id);
+  report.end();
+} finally {
+  await stack.stop();
+  await group.remove();
+  await tree.group().remove();
+}
