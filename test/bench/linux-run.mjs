@@ -1,7 +1,6 @@
 // Native programs in a `linux` DRVM against the host under the same CPU quota, the start of a task against `runc run` with the
 // same isolation and network, and the supervisor's idle memory. Needs root, cc and Debian's python3-numpy. --quick only checks that it runs.
-import { execFileSync, spawn } from 'node:child_process';
-import { once } from 'node:events';
+import { execFileSync } from 'node:child_process';
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -18,6 +17,7 @@ const ROUNDS = isQuick ? 1 : 5;
 const STARTS = isQuick ? 2 : 21;
 const SIZE = isQuick ? 1 : 10;
 const CPU_MILLI = 1_000;
+const CLOCK = ['/bin/date', '+%s%3N'];
 const SOURCES = fileURLToPath(new URL('../../libs/dvos/native', import.meta.url));
 const WORKLOADS = {
   'Python, a loop of arithmetic': `python3 -c 'sum(n * n % 7 for n in range(${SIZE * 3_000_000}))'`,
@@ -54,14 +54,17 @@ async function compareWorkload(name, command) {
   report.add({ name, unit: 's', ours, peer: 'the host', peers, wanted: { most: 1.05 } });
 }
 
-/** The bundle of a task that has ended, with `echo` in place of its init. */
+const untilRemoved = (sliceFolder, pid) =>
+  timeUntil('the task is removed', 60_000, () => !existsSync(join(sliceFolder, 'tasks', String(pid))));
+
+/** The bundle of a task that has ended, with CLOCK in place of its init. */
 async function bareBundle(sliceFolder) {
   const pid = await start('sleep', '600');
   const task = join(sliceFolder, 'tasks', String(pid));
   const config = JSON.parse(readFileSync(join(task, 'config.json'), 'utf8'));
   await stack.drvs('kill', 'lab', String(pid), 'SIGKILL');
-  await timeUntil('the task is removed', 60_000, () => !existsSync(task));
-  config.process.args = ['/bin/echo'];
+  await untilRemoved(sliceFolder, pid);
+  config.process.args = CLOCK;
   config.mounts = config.mounts.filter(
     ({ destination }) => !['/etc/hosts', '/.drvs/link'].includes(destination),
   );
@@ -71,33 +74,21 @@ async function bareBundle(sliceFolder) {
   return { bundle, state: join(sliceFolder, 'runc') };
 }
 
-/** Each until the program's first output. Ours includes two requests to the API. */
+/** Each until the program reads the clock. Ours begins with the request to the API. */
 async function compareStarts(sliceFolder) {
   const runc = await program('runc');
   const { bundle, state } = await bareBundle(sliceFolder);
   const ours = [];
   const peers = [];
   for (let round = 0; round < STARTS; round++) {
-    let begun = performance.now();
-    const pid = await start('/bin/echo');
-    let elapsedMs;
-    for await (const piece of (await follow(pid)).body) {
-      if (Buffer.from(piece).includes('base64')) elapsedMs ??= performance.now() - begun;
-    }
-    ours.push(elapsedMs);
-    await timeUntil(
-      'the task is removed',
-      60_000,
-      () => !existsSync(join(sliceFolder, 'tasks', String(pid))),
-    );
-
-    begun = performance.now();
-    const child = spawn(runc, ['--root', state, 'run', '--no-new-keyring', '--bundle', bundle, 'bare'], {
-      stdio: ['ignore', 'pipe', 'inherit'],
-    });
-    child.stdout.once('data', () => peers.push(performance.now() - begun));
-    const [code] = await once(child, 'close');
-    if (code !== 0) throw new Error(`runc exited with ${code}`);
+    let begun = Date.now();
+    const pid = await start(...CLOCK);
+    const [line] = (await (await follow(pid)).text()).split('\n').filter((text) => text.includes('base64'));
+    ours.push(Number(atob(JSON.parse(line).base64)) - begun);
+    await untilRemoved(sliceFolder, pid);
+    begun = Date.now();
+    const options = ['--no-new-keyring', '--bundle', bundle];
+    peers.push(Number(execFileSync(runc, ['--root', state, 'run', ...options, 'bare'])) - begun);
   }
   report.add({ name: 'start of a task', unit: 'ms', ours, peer: 'runc run', peers, wanted: { most: 2 } });
 }

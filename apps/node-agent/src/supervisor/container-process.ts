@@ -226,6 +226,7 @@ export class ContainerProcess {
     const { process: identity } = running;
     if (isAlive(identity) && graceMs > 0) {
       const limitMs = graceMs + FLUSH_MS;
+      running.link ??= await this.#serveTasks(running);
       const { link } = running;
       const asked = link !== null && !link.peer.isClosed;
       if (asked) {
@@ -243,6 +244,22 @@ export class ContainerProcess {
     }
     running.link?.peer.close('stopped');
     await this.kill(running);
+  }
+
+  /** A `linux` supervisor that was not adopted still needs an agent to remove its tasks, and would wait for one. */
+  async #serveTasks(running: Running): Promise<ContainerLink | null> {
+    const slice = this.confinement.slice();
+    if (slice === null) return null;
+    try {
+      await slice.adopt(this.spec());
+      return await this.openLink(running);
+    } catch (error) {
+      this.settings.log.warn(
+        { drvm: this.store.drvmId, err: error },
+        'cannot reach the container to stop it',
+      );
+      return null;
+    }
   }
 
   async kill(running: Pick<Running, 'process' | 'wrapper'>): Promise<void> {
