@@ -145,6 +145,7 @@ describeAsRoot('The isolation of a linux DRVM', () => {
         2 ** 28,
       );
       await signal(pid, 'SIGKILL');
+      await ending(pid);
     });
 
     it('refuses the system calls that widen the attack surface', async () => {
@@ -224,7 +225,7 @@ describeAsRoot('The isolation of a linux DRVM', () => {
       expect([await alive(), supervisorPid()]).toEqual([[neighbour], before]);
     });
 
-    it('shows attached devices, and ends only a task that holds one when it is detached', async () => {
+    it('shows attached devices, and ends only the tasks that hold one when it is detached', async () => {
       for (const device of ['folder:climate', 'character:zeros'])
         await stack.json('drvm', 'attach', 'lab', `node1/${device}`);
       const script =
@@ -232,11 +233,13 @@ describeAsRoot('The isolation of a linux DRVM', () => {
       await soon('both appear', async () => (await shell(script)) === '14.2\n3\nread-only\n');
       expect(await shell('ls /dev/host', 'other')).toBe('');
       const holder = await start('exec 3< /dev/host/node1/zeros; echo ready; exec sleep 9999');
+      const reader = await start('exec 3< /dev/host/node1/climate/1990.csv; echo ready; exec sleep 9999');
       const watcher = await start('echo ready; while [ -n "$(ls /dev/host/node1)" ]; do sleep 0.2; done');
-      await Promise.all([prints(holder, 'ready'), prints(watcher, 'ready')]);
+      await Promise.all([holder, reader, watcher].map((pid) => prints(pid, 'ready')));
       for (const device of ['folder:climate', 'character:zeros'])
         await stack.json('drvm', 'detach', 'lab', `node1/${device}`);
-      expect([(await ending(holder)).exitCode, (await ending(watcher)).exitCode]).toEqual([137, 0]);
+      const endings = await Promise.all([holder, reader, watcher].map((pid) => ending(pid)));
+      expect(endings.map(({ exitCode }) => exitCode)).toEqual([137, 137, 0]);
       await soon('the host has its device back', async () => statSync(join(shared, 'zeros')).uid === 0);
       expect(await alive()).toEqual([neighbour]);
     });

@@ -6,7 +6,6 @@ import {
   chownSync,
   existsSync,
   readdirSync,
-  readFileSync,
   readlinkSync,
   rmdirSync,
   statSync,
@@ -15,6 +14,8 @@ import {
 } from 'node:fs';
 import { join } from 'node:path';
 import type { GivenDevice } from '@drvs/contracts';
+import { listNames, readText } from '../inventory/sysfs.js';
+import type { Cgroup } from '../limits/cgroup-tree.js';
 import type { Bind } from './oci-spec.js';
 import { execute } from './programs.js';
 import { makeFolder } from './slice-folder.js';
@@ -25,14 +26,16 @@ export class SliceDevices {
   #binds: Bind[] = [];
 
   /** @param folder root's alone, on a file system that allows device nodes */
-  constructor(private readonly folder: string) {}
+  constructor(
+    private readonly folder: string,
+    private readonly tasks: () => readonly Cgroup[],
+  ) {}
 
   get binds(): readonly Bind[] {
     return this.#binds;
   }
 
-  /** @returns the tasks' paths of the devices that were detached */
-  async update(nodeName: string, devices: readonly GivenDevice[], uid: number): Promise<string[]> {
+  async update(nodeName: string, devices: readonly GivenDevice[], uid: number): Promise<void> {
     const folder = join(this.folder, nodeName);
     if (devices.length > 0) makeFolder(folder, 0o755);
     const inTask = (name: string) => join(DEVICES_FOLDER, nodeName, name);
@@ -41,10 +44,13 @@ export class SliceDevices {
       (name) => !devices.some((device) => isOf(join(folder, name), device) && device.name === name),
     );
     this.#binds = [];
+    // A detached mount has no path any more, and a device node may be opened until it is removed: so before and after.
+    this.#killHolders(detached.map(inTask));
     // The kernel unmounts whatever a task has on a removed mount point.
     for (const path of detached.map((name) => join(folder, name))) {
       (statSync(path).isDirectory() ? rmdirSync : unlinkSync)(path);
     }
+    this.#killHolders(detached.map(inTask));
     for (const device of devices) {
       const path = join(folder, device.name);
       if (!existsSync(path)) await create(path, device, uid);
@@ -55,7 +61,15 @@ export class SliceDevices {
         isWritable: !device.isFolder,
       });
     }
-    return detached.map(inTask);
+  }
+
+  /** A descriptor cannot be revoked. */
+  #killHolders(paths: readonly string[]): void {
+    if (paths.length === 0) return;
+    const isDetached = (file: string) => paths.some((path) => `${file}/`.startsWith(`${path}/`));
+    for (const task of this.tasks()) {
+      if (task.pids().some((pid) => openFiles(pid).some(isDetached))) task.kill();
+    }
   }
 }
 
@@ -81,19 +95,16 @@ async function create(path: string, device: GivenDevice, uid: number): Promise<v
   chownSync(path, uid, uid);
 }
 
-/** Whether a process has a removed device node open or mapped. */
-export function holdsRemoved(pid: number, paths: readonly string[]): boolean {
-  const isRemoved = (text: string) => paths.some((path) => text.includes(`${path} (deleted)`));
-  const read = <T>(work: () => T, whenGone: T): T => {
+/** The paths, as its task sees them, of what a process has open or mapped, and of its working directory. */
+function openFiles(pid: number): string[] {
+  const links = ['cwd', ...listNames(`/proc/${pid}/fd`).map((fd) => `fd/${fd}`)].flatMap((name) => {
     try {
-      return work();
+      return [readlinkSync(`/proc/${pid}/${name}`)];
     } catch {
-      return whenGone;
+      // It was closed meanwhile.
+      return [];
     }
-  };
-  const descriptors = read(() => readdirSync(`/proc/${pid}/fd`), []);
-  return (
-    descriptors.some((fd) => isRemoved(read(() => readlinkSync(`/proc/${pid}/fd/${fd}`), ''))) ||
-    isRemoved(read(() => readFileSync(`/proc/${pid}/maps`, 'utf8'), ''))
-  );
+  });
+  const mapped = readText(`/proc/${pid}/maps`)?.match(/\/.*/g) ?? [];
+  return [...links, ...mapped].map((path) => path.replace(/ \(deleted\)$/, ''));
 }

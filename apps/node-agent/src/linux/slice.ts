@@ -30,7 +30,7 @@ import type { LinuxHost } from './host.js';
 import { SliceNetwork } from './network/slice-network.js';
 import { ociSpec } from './oci-spec.js';
 import { execute } from './programs.js';
-import { holdsRemoved, SliceDevices } from './slice-devices.js';
+import { SliceDevices } from './slice-devices.js';
 import { makeFolder, type SliceFolder, sliceFolder, takeOverFolder } from './slice-folder.js';
 import { type MountSources, SliceMounts } from './slice-mounts.js';
 import { Task } from './task.js';
@@ -75,7 +75,7 @@ export class LinuxSlice {
     this.limits = new TaskLimits(this.#group(TASKS_GROUP), () => this.#groups());
     this.checkpoints = new Checkpoints(new CheckpointHost(this));
     this.#mounts = new SliceMounts(this.folder);
-    this.#devices = new SliceDevices(this.#mounts.devices);
+    this.#devices = new SliceDevices(this.#mounts.devices, () => this.#groups());
     this.network = new SliceNetwork({
       folder: this.folder.network,
       group: this.#group('network'),
@@ -326,17 +326,12 @@ export class LinuxSlice {
     this.#tasks.delete(pid);
   }
 
-  /** A descriptor cannot be revoked, so a task that still holds a detached device is killed. */
   async #updateDevices(): Promise<void> {
     const { peers, index } = this.spec;
     const nodeName = peers.find((peer) => peer.index === index)?.nodeName;
     if (this.#attached === null || nodeName === undefined) return;
     if (this.#attached.length > 0) await this.#mounts.ensureDevices();
-    const detached = await this.#devices.update(nodeName, this.#attached, this.#hostUid(TASK_UID));
-    if (detached.length === 0) return;
-    for (const { group } of this.#tasks.values()) {
-      if (group.pids().some((pid) => holdsRemoved(pid, detached))) group.kill();
-    }
+    await this.#devices.update(nodeName, this.#attached, this.#hostUid(TASK_UID));
   }
 
   async pin(task: Task): Promise<void> {
