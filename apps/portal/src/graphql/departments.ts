@@ -4,6 +4,7 @@ graphql(`
   fragment DepartmentFields on Tenant {
     id
     name
+    allowedDvos
     quota {
       cpu
       memoryMiB
@@ -70,6 +71,14 @@ export const CreateUserMutation = graphql(`
 export const SetQuotaMutation = graphql(`
   mutation SetQuota($tenant: String!, $quota: QuotaInput!) {
     setQuota(tenant: $tenant, quota: $quota) {
+      ...DepartmentFields
+    }
+  }
+`);
+
+export const AllowDvosMutation = graphql(`
+  mutation AllowDvos($tenant: ID!, $allowedDvos: [String!]!) {
+    setTenant(tenant: $tenant, allowedDvos: $allowedDvos) {
       ...DepartmentFields
     }
   }

@@ -35,6 +35,9 @@ export const DvosKindsQuery = graphql(`
       migration
       replicas
       snapshots
+      nativePrograms
+      pooledFiles
+      filesRoot
     }
   }
 `);
@@ -94,6 +97,7 @@ graphql(`
     cpuMs
     memoryBytes
     command
+    pinned
   }
 `);
 

@@ -6,3 +6,7 @@ import { DvosKindsQuery } from '@/graphql/drvm';
 export function useDvosKinds(): Kinds['dvosKinds'] {
   return useQuery({ query: DvosKindsQuery })[0].data?.dvosKinds ?? [];
 }
+
+/** Undefined until the API has responded. */
+export const useDvosKind = (dvos: string): Kinds['dvosKinds'][number] | undefined =>
+  useDvosKinds().find(({ name }) => name === dvos);

@@ -27,6 +27,10 @@ const DepartmentDialog = dynamic(
   () => import('./department-dialog').then((loaded) => loaded.DepartmentDialog),
   { ssr: false },
 );
+const AllowedDvosDialog = dynamic(
+  () => import('./allowed-dvos-dialog').then((loaded) => loaded.AllowedDvosDialog),
+  { ssr: false },
+);
 const UserDialog = dynamic(() => import('./user-dialog').then((loaded) => loaded.UserDialog), { ssr: false });
 const RoleDialog = dynamic(() => import('./role-dialog').then((loaded) => loaded.RoleDialog), { ssr: false });
 const PasswordDialog = dynamic(() => import('./password-dialog').then((loaded) => loaded.PasswordDialog), {
@@ -36,7 +40,7 @@ const PasswordDialog = dynamic(() => import('./password-dialog').then((loaded) =
 type Person = Known['users']['nodes'][number];
 type Asked =
   | { about: 'department'; department: DepartmentFieldsFragment | null }
-  | { about: 'remove-department'; department: DepartmentFieldsFragment }
+  | { about: 'remove-department' | 'dvos'; department: DepartmentFieldsFragment }
   | { about: 'user' }
   | { about: 'role' | 'password' | 'remove-user'; person: Person };
 
@@ -138,6 +142,9 @@ export function DepartmentsScreen() {
                       >
                         {t('changeQuota')}
                       </MenuItem>
+                      <MenuItem icon={IconShield} onClick={() => setAsked({ about: 'dvos', department })}>
+                        {t('dvos.change')}
+                      </MenuItem>
                       <MenuItem
                         isDanger
                         icon={IconTrash}
@@ -185,6 +192,9 @@ export function DepartmentsScreen() {
       </ListTable>
       {asked?.about === 'department' && (
         <DepartmentDialog department={asked.department} onClose={close} onDone={done} />
+      )}
+      {asked?.about === 'dvos' && (
+        <AllowedDvosDialog department={asked.department} onClose={close} onDone={done} />
       )}
       {asked?.about === 'remove-department' && (
         <ConfirmDialog

@@ -44,7 +44,7 @@ import { OperationProgress } from '@/parts/operation-progress';
 import { StateBadge } from '@/parts/state-badge';
 import { useAddress } from '@/parts/use-address';
 import { useAsked } from '@/parts/use-asked';
-import { useDvosKinds } from '@/parts/use-dvos-kinds';
+import { useDvosKind } from '@/parts/use-dvos-kinds';
 import { useWords } from '@/parts/use-words';
 import { mayManageDrvms, mayRunPrograms, useViewer } from '@/session/session';
 import { EndedPrograms } from './ended-programs';
@@ -145,7 +145,7 @@ function Screen({ drvm }: { drvm: NonNullable<DrvmDetailQuery['drvm']> }) {
     });
   const mayManage = mayManageDrvms(viewer.role);
   const mayRun = mayRunPrograms(viewer.role);
-  const kind = useDvosKinds().find(({ name }) => name === drvm.dvos);
+  const kind = useDvosKind(drvm.dvos);
 
   const begun = async (
     asked: Promise<{ error?: CombinedError; data?: Record<string, { id: string }> }>,
@@ -222,6 +222,7 @@ function Screen({ drvm }: { drvm: NonNullable<DrvmDetailQuery['drvm']> }) {
           <SliceCard
             key={slice.id}
             slice={slice}
+            isPooled={kind?.pooledFiles === true}
             isTarget={draggedFrom !== null && draggedFrom !== slice.node && slice.state === 'running'}
             onDropped={(pid) => migrate(pid, slice.node)}
           />
@@ -320,6 +321,7 @@ function Screen({ drvm }: { drvm: NonNullable<DrvmDetailQuery['drvm']> }) {
           processes={migrating.processes}
           now={known}
           slices={drvm.slices}
+          isNative={kind?.nativePrograms === true}
           onClose={() => {
             setMigrating(null);
             setMarked([]);
@@ -328,7 +330,9 @@ function Screen({ drvm }: { drvm: NonNullable<DrvmDetailQuery['drvm']> }) {
       )}
       {isRunning && (
         <RunDialog
+          key={String(kind?.nativePrograms === true)}
           drvm={drvm.id}
+          isNative={kind?.nativePrograms === true}
           nodes={drvm.slices.map((slice) => slice.node)}
           onStarted={choose}
           onClose={() => setRunning(false)}

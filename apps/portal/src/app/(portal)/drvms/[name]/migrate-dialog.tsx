@@ -19,6 +19,7 @@ export function MigrateDialog({
   processes,
   now,
   slices,
+  isNative,
   wish,
   onClose,
 }: {
@@ -28,6 +29,8 @@ export function MigrateDialog({
   /** Those that the page knows of, as they are. */
   now: readonly Process[];
   slices: Slice[];
+  /** They are tasks of native programs, which move with their child processes. */
+  isNative: boolean;
   /** The node on which one was dropped. */
   wish: string | null;
   onClose: () => void;
@@ -100,7 +103,9 @@ export function MigrateDialog({
           {processes.map(({ command }) => command).join(' · ')}
         </Text>
         <Text size="sm">
-          {t('what', { memory: bytes(processes.reduce((sum, { memoryBytes }) => sum + memoryBytes, 0)) })}
+          {t(isNative ? 'whatOfTask' : 'what', {
+            memory: bytes(processes.reduce((sum, { memoryBytes }) => sum + memoryBytes, 0)),
+          })}
         </Text>
         <Radio.Group value={to} onChange={setTo} label={t('target')}>
           <Stack gap="xs" mt="xs">

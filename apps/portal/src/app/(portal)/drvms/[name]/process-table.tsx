@@ -12,7 +12,7 @@ import { StateBadge } from '@/parts/state-badge';
 import { Table } from '@/parts/table';
 import { DRAGGED_PROCESS } from './dragged-process';
 
-const FIELDS = ['pid', 'node', 'state', 'cpuMs', 'memoryBytes', 'command'] as const;
+const FIELDS = ['pid', 'node', 'state', 'cpuMs', 'memoryBytes', 'command', 'pinned'] as const;
 
 interface TableProps {
   drvm: string;
@@ -169,6 +169,11 @@ const Row = memo(function Row({
       <td>{process.node}</td>
       <td>
         <StateBadge state={process.state} size="xs" />
+        {process.pinned && (
+          <Text size="xs" c="dimmed" maw={220} lineClamp={2} title={process.pinned}>
+            {t('pinned', { reason: process.pinned })}
+          </Text>
+        )}
       </td>
       <td className="figure">{duration(process.cpuMs)}</td>
       <td className="figure">{bytes(process.memoryBytes)}</td>

@@ -8,7 +8,7 @@ import { RunProgramMutation } from '@/graphql/drvm';
 import { Dialog } from '@/parts/dialog';
 import { Form } from '@/parts/form';
 import { Refusal } from '@/parts/refusal';
-import { splitWords } from './split-words';
+import { commandOf, splitWords } from './split-words';
 
 /** Longer than the API waits for a program to load, so that the API's error arrives first. */
 const MAX_LOAD_MS = 660_000;
@@ -32,17 +32,20 @@ function LoadProgress() {
 /** Starts a program that is in the DRVM's files; what it prints appears below. */
 export function RunDialog({
   drvm,
+  isNative,
   nodes,
   onStarted,
   onClose,
 }: {
   drvm: string;
+  /** It takes a command line. */
+  isNative: boolean;
   nodes: string[];
   onStarted: (pid: number) => void;
   onClose: () => void;
 }) {
   const t = useTranslations('run');
-  const [program, setProgram] = useState('/bin/primes');
+  const [program, setProgram] = useState(isNative ? '' : '/bin/primes');
   const [words, setWords] = useState('');
   const [node, setNode] = useState<string | null>(null);
   const [{ error, fetching }, run] = useMutation(RunProgramMutation);
@@ -54,8 +57,9 @@ export function RunDialog({
     const text = JSON.stringify([program, words, node]);
     if (asked.current.text !== text) asked.current = { text, requestKey: crypto.randomUUID() };
     const { requestKey } = asked.current;
+    const command = isNative ? commandOf(program) : { program, args: splitWords(words) };
     const { data } = await run(
-      { drvm, input: { program, args: splitWords(words), node, requestKey } },
+      { drvm, input: { ...command, node, requestKey } },
       { fetch: fetchWithin(MAX_LOAD_MS) },
     );
     if (!data) return;
@@ -66,19 +70,21 @@ export function RunDialog({
     <Dialog title={t('title')} onClose={onClose}>
       <Form onSubmit={submit}>
         <TextInput
-          label={t('program')}
-          description={t('programHint')}
+          label={t(isNative ? 'command' : 'program')}
+          description={t(isNative ? 'commandHint' : 'programHint')}
           value={program}
           onChange={(event) => setProgram(event.currentTarget.value)}
           required
           data-autofocus
         />
-        <TextInput
-          label={t('arguments')}
-          description={t('argumentsHint')}
-          value={words}
-          onChange={(event) => setWords(event.currentTarget.value)}
-        />
+        {!isNative && (
+          <TextInput
+            label={t('arguments')}
+            description={t('argumentsHint')}
+            value={words}
+            onChange={(event) => setWords(event.currentTarget.value)}
+          />
+        )}
         <Select
           label={t('node')}
           placeholder={t('anyNode')}
@@ -87,7 +93,7 @@ export function RunDialog({
           onChange={setNode}
           clearable
         />
-        {fetching && <LoadProgress />}
+        {fetching && !isNative && <LoadProgress />}
         <Refusal error={error} />
         <Button type="submit" loading={fetching}>
           {t('run')}

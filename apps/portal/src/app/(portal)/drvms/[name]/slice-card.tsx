@@ -14,10 +14,13 @@ type Slice = NonNullable<DrvmDetailQuery['drvm']>['slices'][number];
 /** What the DRVM has on one node. A process of the table below may be dropped here: it is asked about before it moves. */
 export function SliceCard({
   slice,
+  isPooled,
   isTarget,
   onDropped,
 }: {
   slice: Slice;
+  /** The DRVM's files are in a storage pool, not on its primary. */
+  isPooled: boolean;
   /** A process is being dragged that could come here. */
   isTarget: boolean;
   onDropped: (pid: number) => void;
@@ -44,7 +47,7 @@ export function SliceCard({
         <Group gap={6}>
           <Text fw={600}>{slice.node}</Text>
           {slice.isHome && (
-            <Text size="xs" c="dimmed" title={t('homeHint')}>
+            <Text size="xs" c="dimmed" title={t(isPooled ? 'homeHintPooled' : 'homeHint')}>
               {t('home')}
             </Text>
           )}

@@ -4,3 +4,10 @@ export function splitWords(line: string): string[] {
     ([, double, single, bare]) => double ?? single ?? bare ?? '',
   );
 }
+
+/** A command line as a program and its arguments. One that needs a shell, for a pipe or a variable, gets one. */
+export function commandOf(line: string): { program: string; args: string[] } {
+  const [program = '', ...args] = splitWords(line);
+  const isPlain = /^[\w ./=:,+@%-]*$/.test(line) && !program.includes('=');
+  return isPlain ? { program, args } : { program: 'sh', args: ['-c', line] };
+}

@@ -1,5 +1,15 @@
 'use client';
-import { Button, Group, NativeSelect, Paper, SimpleGrid, Skeleton, Stack, TextInput } from '@mantine/core';
+import {
+  Button,
+  Group,
+  NativeSelect,
+  Paper,
+  SimpleGrid,
+  Skeleton,
+  Stack,
+  Text,
+  TextInput,
+} from '@mantine/core';
 import dynamic from 'next/dynamic';
 import { useRouter } from 'next/navigation';
 import { useTranslations } from 'next-intl';
@@ -65,7 +75,11 @@ export function NewDrvmScreen() {
     dvos,
   };
   const department = data?.tenants.nodes.find((each) => each.name === tenant);
-  const isComplete = isWhole(input);
+  const isAllowed =
+    !kind?.nativePrograms ||
+    viewer.role === 'supra-admin' ||
+    department?.allowedDvos.includes(dvos) !== false;
+  const isComplete = isWhole(input) && isAllowed;
 
   const submit = async () => {
     const { data: answer } = await create({ input });
@@ -143,7 +157,7 @@ export function NewDrvmScreen() {
             />
             <NativeSelect
               label={t('replicas')}
-              description={t('replicasHint')}
+              description={t(kind?.pooledFiles ? 'replicasPooled' : 'replicasHint')}
               data={REPLICAS}
               value={input.replicas}
               disabled={!canReplicate}
@@ -164,11 +178,17 @@ export function NewDrvmScreen() {
               description={t('dvosSupports', { features: features.join(', ') || '–' })}
               data={kind ? kinds.map((each) => each.name) : [dvos]}
               value={dvos}
+              error={isAllowed ? null : t('dvosNotAllowed', { dvos })}
               onChange={(event) => setDvos(event.currentTarget.value)}
             />
+            {t.has(`dvosUses.${dvos}`) && (
+              <Text size="sm" style={{ alignSelf: 'end' }}>
+                {t(`dvosUses.${dvos}`)}
+              </Text>
+            )}
           </SimpleGrid>
         </Paper>
-        <Preview wished={input} department={department} isNamed={NAME.test(name)} />
+        {isAllowed && <Preview wished={input} department={department} isNamed={NAME.test(name)} />}
         <Refusal error={created.error} />
         <Group>
           <Button type="submit" loading={created.fetching} disabled={!isComplete || !NAME.test(name)}>

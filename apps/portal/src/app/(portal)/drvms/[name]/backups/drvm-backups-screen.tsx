@@ -2,6 +2,7 @@
 import { Stack } from '@mantine/core';
 import { useTranslations } from 'next-intl';
 import { ScreenHead } from '@/parts/screen-head';
+import { useDvosKinds } from '@/parts/use-dvos-kinds';
 import { BackupsPanel } from '../../../backups/backups-panel';
 import { FoundDrvm, WayBelowDrvm } from '../found-drvm';
 import { SnapshotsPanel } from './snapshots-panel';
@@ -10,6 +11,7 @@ const REFRESH_MS = 5_000;
 
 export function DrvmBackupsScreen({ name, id }: { name: string; id: string | null }) {
   const t = useTranslations('backups');
+  const kinds = useDvosKinds();
   return (
     <FoundDrvm name={name} id={id} everyMs={REFRESH_MS}>
       {(drvm) => (
@@ -17,7 +19,9 @@ export function DrvmBackupsScreen({ name, id }: { name: string; id: string | nul
           <WayBelowDrvm drvm={drvm.id} name={drvm.name} here={t('title')} />
           <ScreenHead title={t('titleOf', { name: drvm.name })} what={t('whatOf')} />
           <BackupsPanel drvm={drvm.id} />
-          <SnapshotsPanel drvm={drvm.id} isUp={drvm.state === 'running' || drvm.state === 'degraded'} />
+          {kinds.find((kind) => kind.name === drvm.dvos)?.snapshots !== false && (
+            <SnapshotsPanel drvm={drvm.id} isUp={drvm.state === 'running' || drvm.state === 'degraded'} />
+          )}
         </Stack>
       )}
     </FoundDrvm>

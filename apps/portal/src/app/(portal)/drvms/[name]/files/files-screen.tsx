@@ -25,6 +25,7 @@ import { RowMenu } from '@/parts/row-menu';
 import { ScreenHead } from '@/parts/screen-head';
 import { useAddress } from '@/parts/use-address';
 import { useAsked } from '@/parts/use-asked';
+import { useDvosKinds } from '@/parts/use-dvos-kinds';
 import { useMoment } from '@/parts/use-moment';
 import { mayRunPrograms, useViewer } from '@/session/session';
 import { FoundDrvm, WayBelowDrvm } from '../found-drvm';
@@ -43,18 +44,36 @@ type Asked =
   | { about: 'replace'; files: globalThis.File[]; names: string[] };
 
 export function FilesScreen({ name, id }: { name: string; id: string | null }) {
+  const kinds = useDvosKinds();
   return (
     <FoundDrvm name={name} id={id}>
-      {(drvm) => <Files drvm={drvm.id} name={drvm.name} department={drvm.tenant} />}
+      {(drvm) => (
+        <Files
+          drvm={drvm.id}
+          name={drvm.name}
+          department={drvm.tenant}
+          root={kinds.find((kind) => kind.name === drvm.dvos)?.filesRoot ?? '/'}
+        />
+      )}
     </FoundDrvm>
   );
 }
 
-function Files({ drvm, name, department }: { drvm: string; name: string; department: string }) {
+function Files({
+  drvm,
+  name,
+  department,
+  root,
+}: {
+  drvm: string;
+  name: string;
+  department: string;
+  root: string;
+}) {
   const t = useTranslations('files');
   const { role } = useViewer();
   const { written, choose } = useAddress();
-  const folder = written('path') ?? '/';
+  const folder = written('path') ?? root;
   const { data, error, refresh } = useAsked(
     { query: FilesQuery, variables: { drvm, path: folder } },
     REFRESH_MS,
@@ -110,10 +129,17 @@ function Files({ drvm, name, department }: { drvm: string; name: string; departm
       </ScreenHead>
       <nav aria-label={t('way')}>
         <Breadcrumbs>
-          <Place path="/" name={t('root')} isHere={folder === '/'} onChoose={choose} />
-          {stepsTo(folder).map((step) => (
-            <Place key={step.path} {...step} isHere={step.path === folder} onChoose={choose} />
-          ))}
+          <Place
+            path={root}
+            name={root === '/' ? t('root') : root}
+            isHere={folder === root}
+            onChoose={choose}
+          />
+          {stepsTo(folder)
+            .slice(stepsTo(root).length)
+            .map((step) => (
+              <Place key={step.path} {...step} isHere={step.path === folder} onChoose={choose} />
+            ))}
         </Breadcrumbs>
       </nav>
       <Uploads {...uploads} />

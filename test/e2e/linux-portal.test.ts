@@ -1,0 +1,129 @@
+import { afterAll, beforeAll, expect, it } from '@jest/globals';
+import { axeViolations, keepScreenshot, launchBrowser, signIn, visit } from '../support/browser.js';
+import { describeAsRoot, describeWith } from '../support/requirements.js';
+import { eventually, type Stack, startStack, words } from '../support/stack.js';
+
+const SLOW_MS = 900_000;
+/** The first linux DRVM and the first migration may fetch programs. */
+const WAIT_MS = 400_000;
+
+describeAsRoot('A linux DRVM in the portal', () => {
+  describeWith('chromium', 'vim')('for the administrator of a department', () => {
+    let stack: Stack;
+    let browser: Awaited<ReturnType<typeof launchBrowser>>;
+    let page: Awaited<ReturnType<typeof signIn>>;
+
+    async function pageOf(user, role, path) {
+      const { password } = await stack.json(...words(`user create ${user} --role ${role}`));
+      const context = await browser.newContext({ locale: 'en-GB', viewport: { width: 1360, height: 900 } });
+      context.setDefaultTimeout(WAIT_MS);
+      return signIn(context, stack.url, user, password, path);
+    }
+
+    beforeAll(async () => {
+      stack = await startStack(...words('--no-demo --nodes 2'));
+      browser = await launchBrowser();
+      await stack.rest('POST', 'tenants', { name: 'fisica' });
+      page = await pageOf('rosa', 'tenant-admin --tenant fisica', '/drvms/new?cpu=1&memory=768');
+    }, SLOW_MS);
+    afterAll(async () => {
+      await browser?.close();
+      await stack?.stop();
+    }, SLOW_MS);
+
+    it(
+      'is created once the department is allowed the kind',
+      async () => {
+        const chooseLinux = () =>
+          page.getByRole('combobox', { name: 'Operating system' }).selectOption('linux');
+        await chooseLinux();
+        await page.getByText('Your department may not create linux DRVMs').waitFor();
+        await keepScreenshot(page, 'linux-not-allowed');
+
+        const supra = await pageOf('sara', 'supra-admin', '/departments');
+        await supra.getByRole('button', { name: 'Actions for fisica' }).click();
+        await supra.getByRole('menuitem', { name: 'Allowed DVOS' }).click();
+        await supra.getByRole('checkbox', { name: 'may create linux DRVMs' }).check();
+        await keepScreenshot(supra, 'linux-allow');
+        await supra.getByRole('button', { name: 'Save' }).click();
+        await supra.getByRole('dialog').waitFor({ state: 'detached' });
+        await supra.context().close();
+
+        await visit(page, page.url());
+        await chooseLinux();
+        await page.getByText('Choose linux for native software').waitFor();
+        await page.getByRole('textbox', { name: 'Name' }).fill('lab');
+        await page.getByLabel('Number of nodes').fill('2');
+        await keepScreenshot(page, 'linux-new');
+        await page.locator('form button[type=submit]').click();
+        await eventually(
+          'lab runs',
+          async () => (await stack.rest('GET', 'drvms/lab')).body.state === 'running',
+          WAIT_MS,
+        );
+      },
+      SLOW_MS,
+    );
+
+    it(
+      'runs a command line, and shows its files from /home',
+      async () => {
+        await page.getByRole('button', { name: 'Run a program' }).click();
+        await page.getByRole('textbox', { name: 'Command' }).fill('echo "in $PWD" | tee where.txt');
+        await keepScreenshot(page, 'linux-run');
+        await page.getByRole('dialog').getByRole('button', { name: 'Run a program' }).click();
+        await page.getByTestId('output').getByText('in /home').waitFor();
+        await page.getByRole('link', { name: 'Files' }).click();
+        await page.getByRole('row', { name: 'where.txt' }).waitFor();
+        await keepScreenshot(page, 'linux-files');
+        expect(await axeViolations(page)).toEqual([]);
+      },
+      SLOW_MS,
+    );
+
+    it(
+      'moves bash with an editor open under its console',
+      async () => {
+        await visit(page, `${stack.url}/drvms/lab/console`);
+        await page.getByRole('button', { name: 'New console' }).click();
+        await page.locator('[role=status][data-state=live]').waitFor();
+        const screen = page.locator('.xterm-rows');
+        await page.keyboard.type('kept=$((6 * 7)); vim -n -u NONE -N -c "set showmode" notes.txt\n');
+        await screen.getByText('[New').waitFor();
+        await page.keyboard.type('ityped before');
+        await screen.getByText('typed before').waitFor();
+
+        const [{ pid, node }] = (await stack.list('drvms/lab/processes')).filter(
+          ({ state }) => state !== 'zombie',
+        );
+        const target = node === 'node1' ? 'node2' : 'node1';
+        const other = await page.context().newPage();
+        await visit(other, `${stack.url}/drvms/lab`);
+        await other.getByRole('button', { name: `Migrate process ${pid}` }).click();
+        const dialog = other.getByRole('dialog');
+        await dialog.getByRole('radio', { name: target }).click();
+        await dialog.getByText(/^About .* will be transferred, with a pause of/).waitFor();
+        await keepScreenshot(other, 'linux-migrate');
+        await dialog.getByRole('button', { name: 'Migrate', exact: true }).click();
+        await dialog.getByText(`Moved from ${node} to ${target}`).waitFor();
+        await other.close();
+
+        await screen.click();
+        await page.keyboard.type(', and after the move');
+        await screen.getByText('typed before, and after the move').waitFor();
+        await keepScreenshot(page, 'linux-console');
+        await page.keyboard.press('Control+c');
+        await screen.getByText('INSERT').waitFor({ state: 'detached' });
+        await page.keyboard.type(':wq\n');
+        await screen.getByText('kept=$((6 * 7))').waitFor();
+        await page.keyboard.type('echo "bash kept $kept"\n');
+        await screen.getByText('bash kept 42').waitFor();
+        expect((await stack.drvs('cp', 'lab:/home/notes.txt', '-')).stdout).toBe(
+          'typed before, and after the move\n',
+        );
+        expect(await stack.list('drvms/lab/processes')).toMatchObject([{ pid, node: target }]);
+      },
+      SLOW_MS,
+    );
+  });
+});
