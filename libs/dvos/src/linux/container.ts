@@ -97,7 +97,8 @@ export class LinuxContainer implements DvosContainer {
     const slice = this.#slice;
     const { place, failure } = this.#role;
     const problem = slice.failure?.message ?? failure?.message ?? slice.refusal ?? null;
-    const isJoining = this.#state === 'running' && problem === null && slice.refusal === undefined;
+    const isUndecided = problem === null && slice.refusal === undefined && this.#peers.isUp(place.index);
+    const isJoining = this.#state === 'running' && isUndecided;
     const other = slice.isOpen ? slice.files.troubles() : [];
     return {
       ...commonStatus(this.options, this.#spec, isJoining ? 'starting' : this.#state, {

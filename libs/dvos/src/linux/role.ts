@@ -121,6 +121,8 @@ export class Role {
     let latest = await latestClaim(this.#state());
     for (;;) {
       const named = this.#specPlace();
+      // A primary may have called since the pool was read, or the pool's listing may be cached.
+      if (this.place.term > (latest?.term ?? 0) && this.place.index !== self) latest = this.place;
       const { index, epoch } = latest !== null && latest.epoch > named.epoch ? latest : named;
       const term = latest?.term ?? 0;
       if (index !== self) return this.#setPlace({ index, epoch, term });
@@ -250,6 +252,7 @@ export class Role {
     this.place = claim;
     if (claim.index === peers.self) return;
     this.#stepDown();
+    if (claim.term >= (this.#handover?.term ?? 0)) this.#handover = null;
     // A primary that has no link to this node has given up its tasks.
     if (isOther && !peers.isUp(claim.index)) slice.abandonTasks();
   }

@@ -9,6 +9,8 @@ import type { Task } from './task.js';
 
 /** Each keeps up to 1.25 MiB in the primary's memory. */
 const MAX_CONSOLES = 64;
+/** Ctrl-D, which clients also send to a console that reads from a pipe. */
+const END_OF_FILE = 0x04;
 const CHUNK_BYTES = 32 * 1024;
 /** For this long after its opening, a console that has ended can still be attached to. */
 const LINGER_MS = 30_000;
@@ -83,9 +85,13 @@ export class Consoles {
   }
 
   input(console: number, bytes: Uint8Array): { taken: number } {
-    const { state, session } = this.#find(console);
-    if (state === 'running' || state === 'migrating') return { taken: session.write(bytes) };
+    const { state, session, record } = this.#find(console);
     // Keys for a shell that is gone must not reach the one that replaces it.
+    if (state !== 'running' && state !== 'migrating') return { taken: bytes.length };
+    const end = record.console!.isTerminal ? -1 : bytes.indexOf(END_OF_FILE);
+    const taken = session.write(end < 0 ? bytes : bytes.subarray(0, end));
+    if (taken !== end) return { taken };
+    session.endInput();
     return { taken: bytes.length };
   }
 

@@ -79,6 +79,7 @@ export class Launcher {
     } catch (error) {
       // The caller may try again with the same key and files.
       Object.assign(task.record, { requestKey: undefined, temporaryFiles: undefined });
+      task.screen = null;
       tasks.abort(task, `it could not be started: ${DrvsError.from(error).message}`);
       throw error;
     }

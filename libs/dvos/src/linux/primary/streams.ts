@@ -71,7 +71,6 @@ export class Streams {
   acknowledge({ pid, offset, close }: Params<'process.acknowledge'>): void {
     const task = this.primary.table.known(pid);
     const { streams, session, log } = task;
-    if (task.state === 'ended') return;
     streams.acknowledged = Math.max(streams.acknowledged ?? 0, Math.min(offset, log.end));
     if (close && !streams.isOutputClosed) {
       streams.isOutputClosed = true;

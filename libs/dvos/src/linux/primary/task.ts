@@ -102,11 +102,11 @@ export class Task {
   /** Blocks the task's output while the pool, the attached client or a console's viewers are behind. */
   pace(): void {
     const { log, screen } = this;
-    const { acknowledged } = this.streams;
-    log.retainFrom = acknowledged ?? Number.POSITIVE_INFINITY;
+    const acknowledged = this.streams.acknowledged ?? Number.POSITIVE_INFINITY;
+    log.retain(acknowledged);
     if (this.state === 'ended') return;
     this.session.pauseOutput(
-      log.isBehind || log.end - log.retainFrom >= OUTPUT_WINDOW_BYTES || !!screen?.isBehind,
+      log.isBehind || log.end - acknowledged >= OUTPUT_WINDOW_BYTES || !!screen?.isBehind,
     );
   }
 

@@ -38,8 +38,6 @@ export async function listSegments(state: StateFolder): Promise<Map<number, numb
 }
 
 export class OutputLog {
-  /** Output from this offset on is not dropped: an attached client has yet to acknowledge it. */
-  retainFrom = Number.POSITIVE_INFINITY;
   /** Called when pending output has left memory. */
   onFlushed: () => void = () => {};
   /** Written by the task and not yet to the pool. */
@@ -48,6 +46,7 @@ export class OutputLog {
   #unsaved: OutputPiece[] = [];
   /** Of the last segment's file. Infinite when the next write must start a new one. */
   #fileBytes = Number.POSITIVE_INFINITY;
+  #retainFrom = Number.POSITIVE_INFINITY;
   #writing: Promise<void> | null = null;
   #timer: NodeJS.Timeout | undefined;
 
@@ -66,7 +65,7 @@ export class OutputLog {
     if (start === undefined) return;
     const last = (await this.#readSegment(start)).at(-1);
     // An empty segment's name is not used again.
-    this.end = last === undefined ? start + 1 : endOf(last);
+    this.end = Math.max(start + 1, last ? endOf(last) : 0);
   }
 
   get keptBytes(): number {
@@ -76,6 +75,12 @@ export class OutputLog {
   /** The task should pause until `onFlushed`. */
   get isBehind(): boolean {
     return this.end - (this.#pending[0]?.offset ?? this.end) >= MAX_PENDING_BYTES;
+  }
+
+  /** Output from `offset` on is not dropped: an attached client has yet to acknowledge it. */
+  retain(offset: number): void {
+    this.#retainFrom = offset;
+    if (this.#unsaved.length > 0) this.#unsaved = this.#unsaved.filter((piece) => endOf(piece) > offset);
   }
 
   append(stream: StreamName, bytes: Uint8Array): void {
@@ -147,8 +152,8 @@ export class OutputLog {
       this.#unsaved = this.#unsaved.concat(pieces);
     }
     this.#pending = this.#pending.slice(pieces.length);
-    this.#unsaved = this.#unsaved.filter((piece) => endOf(piece) > this.retainFrom);
-    while (this.keptBytes > MAX_LOG_BYTES && this.starts.length > 1 && this.starts[1]! <= this.retainFrom)
+    this.retain(this.#retainFrom);
+    while (this.keptBytes > MAX_LOG_BYTES && this.starts.length > 1 && this.starts[1]! <= this.#retainFrom)
       await this.#removeSegment(this.starts.shift()!);
   }
 

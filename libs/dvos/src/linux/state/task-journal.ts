@@ -10,7 +10,7 @@ import { ifMissing, type StateFolder } from './state-folder.js';
 import { TaskRecord } from './task-record.js';
 
 const VERSION = 1;
-const Header = z.object({ version: z.int(), lastPid: z.int() });
+const Header = z.object({ version: z.int(), lastPid: z.int().default(0) });
 /** The file is rewritten when this much has been appended. */
 const COMPACT_AFTER_BYTES = 4 * 1_048_576;
 

@@ -1,0 +1,33 @@
+import { expect, test } from '@jest/globals';
+import { leastLoaded } from './placement.js';
+
+const node = (name, more = {}) => ({
+  name,
+  cpuMilli: 1000,
+  freeBytes: 2 ** 30,
+  taskCpus: [],
+  isOpen: true,
+  ...more,
+});
+
+test('tasks that were only just started count, in proportion to the CPUs of each node', () => {
+  const nodes = [node('a'), node('b'), node('c', { cpuMilli: 2000 })];
+  for (let count = 0; count < 12; count++) leastLoaded(nodes).taskCpus.push(null);
+  expect(nodes.map(({ taskCpus }) => taskCpus.length)).toEqual([3, 3, 6]);
+});
+
+test('idle tasks weigh less than one that is busy, and throttled ones as much', () => {
+  expect(leastLoaded([node('busy', { taskCpus: [1] }), node('idle', { taskCpus: [0, 0, 0] })]).name).toBe(
+    'idle',
+  );
+  expect(
+    leastLoaded([node('full', { taskCpus: [0.3, 0.3, 0.3] }), node('busy', { taskCpus: [1] })]).name,
+  ).toBe('busy');
+});
+
+test('a node that is drained, avoided or out of memory gets no task', () => {
+  const others = [node('drained', { isOpen: false }), node('avoided'), node('full', { freeBytes: 0 })];
+  expect(leastLoaded([...others, node('busy', { taskCpus: [1] })], ['avoided']).name).toBe('busy');
+  expect(() => leastLoaded(others, ['avoided'])).toThrow('memory');
+  expect(() => leastLoaded(others.slice(0, 2), ['avoided'])).toThrow('accepts new tasks');
+});

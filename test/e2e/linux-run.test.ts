@@ -1,0 +1,289 @@
+// A linux DRVM as its user sees it. The tests share one DRVM and run in order.
+import { createHash, randomBytes } from 'node:crypto';
+import { once } from 'node:events';
+import { readdir, readFile, writeFile } from 'node:fs/promises';
+import { dirname, join } from 'node:path';
+import { afterAll, beforeAll, expect, jest, test } from '@jest/globals';
+import { describeAsRoot } from '../support/requirements.js';
+import { eventually, type Stack, startStack, words } from '../support/stack.js';
+
+const SLOW_MS = 600_000;
+const WAIT_MS = 240_000;
+jest.setTimeout(SLOW_MS);
+
+describeAsRoot('A linux DRVM', () => {
+  let stack: Stack;
+  let folder: string;
+  const children = [];
+  const sockets = [];
+
+  beforeAll(async () => {
+    stack = await startStack('--no-demo', '--no-portal');
+    folder = dirname(stack.data);
+    await stack.rest('POST', 'tenants', { name: 'fisica' });
+    await stack.json(
+      ...words('drvm create lab --tenant fisica --dvos linux --nodes 3 --cpu 1.5 --memory 900Mi'),
+    );
+  }, SLOW_MS);
+  afterAll(async () => {
+    for (const child of children) child.kill('SIGKILL');
+    for (const socket of sockets) socket.close();
+    await stack?.stop();
+  }, SLOW_MS);
+
+  const until = (what, condition) => eventually(what, condition, WAIT_MS);
+  const tasks = () => stack.list('drvms/lab/processes');
+  const taskOf = async (pid) => (await tasks()).find((task) => task.pid === pid);
+  const drvm = async () => (await stack.rest('GET', 'drvms/lab')).body;
+  const primaryNode = async () => (await drvm()).nodes.find(({ isHome }) => isHome).node;
+  const otherNodes = async () => (await drvm()).nodes.filter(({ isHome }) => !isHome).map(({ node }) => node);
+  const sha256 = (bytes) => createHash('sha256').update(bytes).digest('hex');
+
+  async function start(script, more = {}) {
+    const { status, body } = await stack.rest('POST', 'drvms/lab/processes', {
+      program: 'sh',
+      args: ['-c', script],
+      ...more,
+    });
+    expect({ status, body }).toMatchObject({ status: 201 });
+    return body;
+  }
+
+  const exitOf = async (pid) => (await stack.rest('GET', `drvms/lab/processes/${pid}/wait`)).body;
+
+  async function kill(pid) {
+    await stack.rest('POST', `drvms/lab/processes/${pid}/kill`, { signal: 'KILL' });
+    expect(await exitOf(pid)).toMatchObject({ exitCode: 137, reason: null });
+  }
+
+  /** A command that keeps running, with what it has printed so far. */
+  function spawn(...args) {
+    const child = stack.spawn(args);
+    children.push(child);
+    const command = {
+      stdin: child.stdin,
+      stdout: '',
+      stderr: '',
+      code: once(child, 'close').then(([code]) => code),
+    };
+    for (const stream of ['stdout', 'stderr'])
+      child[stream].setEncoding('utf8').on('data', (text) => {
+        command[stream] += text;
+      });
+    return command;
+  }
+
+  async function piped(input, ...args) {
+    const command = spawn(...args);
+    command.stdin.end(input);
+    const code = await command.code;
+    return { code, stdout: command.stdout, stderr: command.stderr };
+  }
+
+  /** A viewer of a console, as the portal is. */
+  async function view(number) {
+    const { ticket } = (await stack.rest('POST', `drvms/lab/consoles/${number}/tickets`)).body;
+    const socket = new WebSocket(`${stack.url.replace('http', 'ws')}/api/v1/console?ticket=${ticket}`);
+    sockets.push(socket);
+    socket.binaryType = 'arraybuffer';
+    const viewer = { socket, screen: '', ended: undefined, type: (text) => socket.send(Buffer.from(text)) };
+    socket.addEventListener('message', ({ data }) => {
+      if (typeof data === 'string') viewer.ended ??= JSON.parse(data).ended;
+      else viewer.screen += Buffer.from(data);
+    });
+    await once(socket, 'open');
+    socket.send(JSON.stringify({ offset: null, rows: 30, columns: 100 }));
+    return viewer;
+  }
+
+  /** Kills the supervisor on a node of this stack, which its agent then starts again. */
+  async function killSupervisor(node) {
+    const own = join(stack.data, 'nodes', node, 'drvms', (await drvm()).id);
+    const killed = [];
+    for (const pid of (await readdir('/proc')).filter((name) => /^\d+$/.test(name))) {
+      const args = (await readFile(`/proc/${pid}/cmdline`, 'utf8').catch(() => '')).split('\0');
+      if (args[0].endsWith('node') && args.includes(own)) killed.push(process.kill(Number(pid), 'SIGKILL'));
+    }
+    expect(killed).toHaveLength(1);
+  }
+
+  /** Until each node runs a task again: the DRVM's state may not have shown the failure yet. */
+  async function untilWhole() {
+    for (const { node } of (await drvm()).nodes)
+      await until(
+        `${node} runs tasks`,
+        async () => (await exitOf((await start('true', { node })).pid)).exitCode === 0,
+      );
+    await until('it runs', async () => (await drvm()).state === 'running');
+  }
+
+  test('runs a copied script with its arguments, environment, streams and exit code', async () => {
+    await writeFile(
+      join(folder, 'x.sh'),
+      'echo "$1 $MODE $(id -u) $PWD"; echo wrong >&2; echo kept > result; exit 3\n',
+    );
+    expect(await stack.drvs('cp', 'x.sh', 'lab:/home/x.sh')).toMatchObject({ code: 0 });
+    expect(await stack.drvs(...words('run --env MODE=fast --node node2 lab sh /home/x.sh'), 'a ñ')).toEqual({
+      code: 3,
+      stdout: 'a ñ fast 1000 /home\n',
+      stderr: 'wrong\n',
+    });
+    expect(await stack.drvs('cp', 'lab:/home/result', 'result')).toMatchObject({ code: 0 });
+    expect(await readFile(join(folder, 'result'), 'utf8')).toBe('kept\n');
+  });
+
+  test('says why a program cannot start', async () => {
+    const refusal = async (request) => (await stack.rest('POST', 'drvms/lab/processes', request)).body;
+    expect(await refusal({ program: 'no-such-program' })).toMatchObject({ code: 'NotFound' });
+    expect((await refusal({ program: '/home/x.sh' })).detail).toContain('permission denied');
+    expect(await refusal({ program: 'true', stdinPath: '/home/missing' })).toMatchObject({
+      code: 'NotFound',
+    });
+    expect(await refusal({ program: 'true', args: ['a\0b'] })).toMatchObject({ code: 'InvalidInput' });
+    expect(await tasks()).toEqual([]);
+  });
+
+  test('streams input and output larger than every window, and reads input from a file', async () => {
+    const text = randomBytes(1_500_000).toString('hex');
+    const echoed = await piped(text, ...words('run -i --node node2 lab cat'));
+    expect({ ...echoed, stdout: sha256(echoed.stdout) }).toEqual({
+      code: 0,
+      stdout: sha256(text),
+      stderr: '',
+    });
+    await writeFile(join(folder, 'input'), text);
+    expect((await stack.drvs(...words('run --stdin input --node node3 lab sha256sum'))).stdout).toBe(
+      `${sha256(text)}  -\n`,
+    );
+    await until(
+      'the upload is removed',
+      async () => (await stack.list('drvms/lab/files?path=/home/.drvs/run')).length === 0,
+    );
+  });
+
+  test('gives SIGPIPE to a program whose reader has gone', async () => {
+    const child = stack.spawn(words('run lab yes'));
+    children.push(child);
+    child.stdout.once('data', () => child.stdout.destroy());
+    expect((await once(child, 'exit'))[0]).toBe(141);
+  });
+
+  test('spreads tasks that start together, lists them, and signals them', async () => {
+    const script = 'trap "echo bye; exit 9" TERM; echo ready; sleep 3000 & wait';
+    const started = await Promise.all([1, 2, 3].map(() => start(script)));
+    expect(started.map(({ node }) => node).sort()).toEqual(['node1', 'node2', 'node3']);
+    const [{ pid }, ...rest] = started;
+    await until('it is ready', async () => (await stack.printed('lab', pid)) === 'ready\n');
+    await until('it is measured', async () => (await taskOf(pid)).memoryBytes > 0);
+    expect((await stack.drvs('ps', 'lab')).stdout.match(/running.*sleep 3000/g)).toHaveLength(3);
+    expect((await stack.drvs('top', 'lab', '--once')).stdout).toContain('trap');
+    for (const [signal, state] of [
+      ['STOP', 'stopped'],
+      ['CONT', 'running'],
+    ]) {
+      await stack.rest('POST', `drvms/lab/processes/${pid}/kill`, { signal });
+      await until(state, async () => (await taskOf(pid)).state === state);
+    }
+    expect(await stack.drvs('kill', 'lab', String(pid))).toMatchObject({ code: 0 });
+    expect((await stack.drvs('logs', 'lab', String(pid), '--follow')).stdout).toBe('ready\nbye\n');
+    expect(await exitOf(pid)).toMatchObject({ exitCode: 9 });
+    await Promise.all(rest.map((task) => kill(task.pid)));
+  });
+
+  test('runs a script that is piped into a console, to its end', async () => {
+    expect(await piped('x=6\necho $((x * 7))\nfalse', 'console', 'lab')).toMatchObject({
+      code: 1,
+      stdout: '42\n',
+    });
+  });
+
+  test('keeps a console’s shell and screen for the next viewer', async () => {
+    const { console: number } = (await stack.rest('POST', 'drvms/lab/consoles', {})).body;
+    const first = await view(number);
+    first.type('set -- $(stty size); echo "size $*"\r');
+    await until('it has its size', async () => first.screen.includes('size 30 100'));
+    first.socket.close();
+    const second = await view(number);
+    await until('the screen is shown again', async () => second.screen.includes('size 30 100'));
+    second.type('exit $1\r');
+    expect(await until('it ends', async () => second.ended)).toMatchObject({ exitCode: 30 });
+  });
+
+  test('ends a task that runs out of memory, and gives it more after a live resize', async () => {
+    const hog = 'dd if=/dev/zero of=/dev/null bs=180M count=1 status=none';
+    const neighbour = await start('sleep 3000', { node: 'node2' });
+    expect(await exitOf((await start(`exec ${hog}`, { node: 'node2' })).pid)).toMatchObject({
+      exitCode: 137,
+      reason: expect.stringContaining('out of memory'),
+    });
+    await stack.json(...words('drvm resize lab memory=1200Mi'));
+    expect(await exitOf((await start(hog, { node: 'node2' })).pid)).toMatchObject({ exitCode: 0 });
+    await kill(neighbour.pid);
+  });
+
+  test.each([
+    ['another node', async () => (await otherNodes())[0]],
+    ['the primary', primaryNode],
+  ])(
+    'ends or restarts the tasks of a killed supervisor on %s, and never runs two copies',
+    async (_, choose) => {
+      const node = await choose();
+      const plain = await start('sleep 3000', { node });
+      const script = `exec 9> lock-${plain.pid}; flock -n 9 || exit 99; echo up >> starts-${plain.pid}; cat starts-${plain.pid} | wc -l; sleep 3000`;
+      const { pid } = await start(script, { node, restart: true });
+      await until('it has the lock', async () => (await stack.printed('lab', pid)) === '1\n');
+      await killSupervisor(node);
+      await until('it has restarted', async () => (await stack.printed('lab', pid)).endsWith('2\n'));
+      expect(await exitOf(plain.pid)).toMatchObject({
+        exitCode: 137,
+        reason: expect.stringContaining('node lost'),
+      });
+      await untilWhole();
+      await kill(pid);
+    },
+  );
+
+  test('keeps finished tasks and their output over a stop and a start, and reuses no pid', async () => {
+    const { pid } = await start('trap "echo stopping; exit 4" TERM; echo ready; sleep 3000 & wait', {
+      restart: true,
+    });
+    await until('it is ready', async () => (await stack.printed('lab', pid)) === 'ready\n');
+    await stack.json('drvm', 'stop', 'lab');
+    await stack.json('drvm', 'start', 'lab');
+    expect(await tasks()).toEqual([]);
+    expect(await stack.printed('lab', pid)).toBe('ready\nstopping\n');
+    expect(await exitOf(pid)).toMatchObject({ exitCode: 4 });
+    expect(await exitOf(1)).toMatchObject({ exitCode: 3 });
+    expect((await start('true')).pid).toBe(pid + 1);
+  });
+
+  test('drains the primary’s node under an attached program and a console, which lose and repeat nothing', async () => {
+    await until('no task is left', async () => (await tasks()).length === 0);
+    const former = await primaryNode();
+    const [one, other] = await otherNodes();
+    const counter = 'i=0; until [ -e done ]; do i=$((i + 1)); echo $i; sleep 0.05; done; echo end';
+    const cat = spawn('run', '-i', '--node', one, 'lab', 'cat');
+    const counting = spawn('console', 'lab', '--node', other, 'sh', '-c', counter);
+    let sent = '';
+    const feeding = setInterval(() => {
+      const line = `${sent.length}\n`;
+      sent += line;
+      cat.stdin.write(line);
+    }, 50);
+    try {
+      await until('both run', async () => cat.stdout !== '' && counting.stdout !== '');
+      await stack.json('node', 'drain', former);
+    } finally {
+      clearInterval(feeding);
+    }
+    expect((await drvm()).nodes.map(({ node }) => node)).not.toContain(former);
+    cat.stdin.end();
+    expect({ code: await cat.code, stdout: cat.stdout }).toEqual({ code: 0, stdout: sent });
+    await start('touch done');
+    expect(await counting.code).toBe(0);
+    const lines = counting.stdout.trim().split('\n');
+    expect(lines).toEqual(lines.map((_, at) => (at === lines.length - 1 ? 'end' : String(at + 1))));
+    expect(await exitOf(1)).toMatchObject({ exitCode: 3 });
+    expect(await stack.printed('lab', 1)).toContain('a ñ fast');
+  });
+});
