@@ -49,7 +49,11 @@ describeAsRoot('A linux DRVM', () => {
     return body;
   }
 
-  const exitOf = async (pid) => (await stack.rest('GET', `drvms/lab/processes/${pid}/wait`)).body;
+  const exitOf = (pid) =>
+    until(`task ${pid} ends`, async () => {
+      const { status, body } = await stack.rest('GET', `drvms/lab/processes/${pid}/wait`);
+      return status === 200 && body;
+    });
 
   async function kill(pid) {
     await stack.rest('POST', `drvms/lab/processes/${pid}/kill`, { signal: 'KILL' });

@@ -136,7 +136,12 @@ export class SliceMigration {
     return call.finally(() => calls.delete(call));
   }
 
-  async #reserve(id: string, task: TaskIdentity, profile: TaskProfile, signal: AbortSignal): Promise<Record<string, never>> {
+  async #reserve(
+    id: string,
+    task: TaskIdentity,
+    profile: TaskProfile,
+    signal: AbortSignal,
+  ): Promise<Record<string, never>> {
     // From here on the task is listed, so it is removed if the primary is lost.
     await this.slice.tasks.add(task);
     if (signal.aborted) await this.slice.tasks.remove(task.pid);

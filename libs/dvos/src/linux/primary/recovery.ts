@@ -29,7 +29,7 @@ export class Recovery {
     if (!acceptsWork) return;
     for (const task of table.alive()) {
       if (task.state !== 'lost' || this.#confirming.has(task)) continue;
-      for (const index of task.suspects) if (!peers.has(index)) task.suspects.delete(index);
+      for (const index of task.suspects.keys()) if (!peers.has(index)) task.suspects.delete(index);
       if (task.suspects.size > 0) this.#confirmRemoval(task);
       else if (task.record.checkpoints?.last) this.primary.checkpoints.resume(task);
       else this.#place(task);
@@ -38,10 +38,10 @@ export class Recovery {
 
   #confirmRemoval(task: Task): void {
     const { nodes, tasks } = this.primary;
-    const index = [...task.suspects].find((each) => nodes.hasJoined(each));
+    const index = [...task.suspects.keys()].find((each) => nodes.hasJoined(each));
     if (index === undefined) return;
     this.#confirming.add(task);
-    void tasks.removeFrom(index, task.pid).then(
+    void Promise.all(task.suspects.get(index)!.map((pid) => tasks.removeFrom(index, pid))).then(
       () => {
         this.#confirming.delete(task);
         task.suspects.delete(index);

@@ -49,8 +49,8 @@ export class Task {
   cpus: number | null = null;
   /** Consecutive reports in which its node did not list it as running. */
   missedReports = 0;
-  /** While it is lost: the nodes on which a copy may still run. */
-  readonly suspects = new Set<number>();
+  /** While it is lost: by node, the pids of it and its descendants that may still run there. */
+  readonly suspects = new Map<number, number[]>();
   /** It was told to end, so it does not start again. */
   isTerminating = false;
   /** Why its program could not be executed, or 0; null until the init has tried. */
@@ -149,7 +149,7 @@ export class Task {
       lost: 'waiting',
       ended: 'zombie',
     } as const;
-    const awaited = [...this.suspects].map(nameOf).join(' and ');
+    const awaited = [...this.suspects.keys()].map(nameOf).join(' and ');
     const wait = awaited ? `${awaited} to return or be fenced` : 'a node';
     return {
       pid,

@@ -19,6 +19,8 @@ const KILL_TIMEOUT_MS = 3_000;
 /** How long an exit waits for the agent to say whether memory ran out. */
 const DIAGNOSIS_TIMEOUT_MS = 15_000;
 const OUT_OF_MEMORY = 'out of memory: the tasks on its node reached the slice’s limit';
+/** Begins the reason of every task that a failure of the DRVM has ended. */
+const NODE_LOST = 'node lost';
 export const DRVM_STOPPED = 'the DRVM was stopped';
 
 export class Tasks {
@@ -100,12 +102,26 @@ export class Tasks {
     task.state = 'lost';
     this.#hangUpChildren(task);
     task.record.lost ??= reason;
-    for (const index of placesOf(task)) task.suspects.add(index);
+    for (const member of this.#familyOf(task)) {
+      for (const index of placesOf(member))
+        task.suspects.set(index, [...(task.suspects.get(index) ?? []), member.pid]);
+      if (member !== task) this.abort(member, `${NODE_LOST}: task ${task.pid}, which started it, was lost`);
+    }
     task.session.close();
     task.settleUsage();
     task.changes.notify();
     this.primary.table.saveLater(task);
     this.primary.recovery.check();
+  }
+
+  /** A task and its descendants that may still run, the youngest first. Its next run would start them again. */
+  #familyOf(task: Task): Task[] {
+    const pids = new Set([task.pid]);
+    const all = this.primary.table.all().sort((a, b) => a.pid - b.pid);
+    for (const { pid, record } of all) if (pids.has(record.ppid)) pids.add(pid);
+    const mayRun = ({ record: { ending } }: Task) =>
+      ending === undefined || ending.reason?.startsWith(NODE_LOST);
+    return all.filter((member) => pids.has(member.pid) && mayRun(member)).reverse();
   }
 
   /** @param lost why, if a failure of the DRVM has ended it */
@@ -118,6 +134,8 @@ export class Tasks {
     const countedMs = task.usage?.cpuMs ?? 0;
     task.state = 'ended';
     this.#hangUpChildren(task);
+    // The history must not hold on to frames that were in transit.
+    task.renewSession();
     task.session.close();
     task.settleUsage();
     Object.assign(record, {
