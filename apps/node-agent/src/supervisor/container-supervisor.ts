@@ -242,7 +242,9 @@ export class ContainerSupervisor {
       ...this.#counted,
       ...(running && { load: this.#load }),
       pressure: running ? (this.#confinement.group()?.pressure() ?? null) : null,
-      isolation: running?.isolation ?? '',
+      isolation: running
+        ? [running.isolation, ...this.settings.linux.pool.describeLimit(this.drvmId)].join(', ')
+        : '',
       home: running?.status?.home ?? null,
       // The other containers only repeat what home has told them.
       storage:

@@ -54,8 +54,8 @@ type Seen = z.infer<typeof Seen>;
 
 export class Pool {
   readonly #health: PoolHealth;
-  /** By DRVM, the limit in GiB that was last applied. */
-  readonly #limits = new Map<string, number>();
+  /** By DRVM, the limit that was last applied. */
+  readonly #limits = new Map<string, { homeGiB: number; hasQuota: boolean }>();
   /** By DRVM. A change of owner can take longer than a caller waits. */
   readonly #opening = new Map<string, Promise<CommandResult>>();
   #trash: 'unknown' | 'emptying' | 'empty' = 'unknown';
@@ -131,15 +131,24 @@ export class Pool {
 
   /** Sets the directory quota, where the pool has one. Otherwise the supervisor measures. */
   async setLimit({ drvmId, linux }: ContainerSpec): Promise<void> {
-    if (linux === undefined || this.#limits.get(drvmId) === linux.homeGiB) return;
+    if (linux === undefined || this.#limits.get(drvmId)?.homeGiB === linux.homeGiB) return;
     try {
       this.requireUsable();
       const { code, error } = await this.#run(SET_QUOTA, checkDrvmId(drvmId), String(linux.homeGiB * GIB));
-      if (code !== 0 && code !== MISSING) throw this.#failed('the quota cannot be set', error);
-      this.#limits.set(drvmId, linux.homeGiB);
+      if (code !== 0 && code !== MISSING)
+        this.log.warn({ drvm: drvmId, reason: error }, 'the quota cannot be set');
+      this.#limits.set(drvmId, { homeGiB: linux.homeGiB, hasQuota: code === 0 });
     } catch (error) {
       this.log.warn({ drvm: drvmId }, (error as Error).message);
     }
+  }
+
+  /** For the isolation of its slice; empty for other kinds. */
+  describeLimit(drvmId: string): string[] {
+    const limit = this.#limits.get(drvmId);
+    return limit
+      ? [`/home: ${limit.hasQuota ? 'directory quota' : 'measured only'} (${limit.homeGiB} GiB)`]
+      : [];
   }
 
   /** Deletes a DRVM's files for all nodes. The space is freed in the background. @returns whether it had any */
