@@ -105,6 +105,8 @@ describeAsRoot('The isolation of a linux DRVM', () => {
       const DRVS_DEVICES = `climate=${shared}/climate zeros=${shared}/zeros`;
       stack = await startStackFrom(ROOT, words('--no-demo --no-portal --nodes 1'), { DRVS_DEVICES });
       scope = scopeOf('node1', agentFolder());
+      // On a slow host, the restart of the agent must not be taken for the loss of its node.
+      await stack.json(...words('node failures --mode off'));
       await stack.rest('POST', 'tenants', { name: 'fisica' });
       for (const [name, cpu] of [
         ['lab', 1],
@@ -194,7 +196,10 @@ describeAsRoot('The isolation of a linux DRVM', () => {
         return task.memoryBytes > 160 * MIB && task.cpuMs > 0 && node.used.memoryMiB > 2 * 40 + 160;
       });
       const shrunk = await stack.drvs(...words('drvm resize lab memory=288Mi'));
-      expect([shrunk.code === 0, shrunk.stderr]).toEqual([false, expect.stringMatching(/MiB/)]);
+      expect([shrunk.code === 0, shrunk.stderr]).toEqual([
+        false,
+        expect.stringMatching(/in use|use \d+ MiB/),
+      ]);
       expect(await alive()).toEqual([neighbour]);
     });
 

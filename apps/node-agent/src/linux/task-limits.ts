@@ -49,7 +49,7 @@ export class TaskLimits {
     if (memoryMiB < this.#memoryMiB && usedMiB > 0 && usedMiB + HEADROOM_MIB > memoryMiB) {
       throw new DrvsError(
         'StateConflict',
-        `the tasks on this node use ${usedMiB} MiB, and the new size leaves them ${memoryMiB} MiB`,
+        `the tasks on this node use ${usedMiB} MiB, and the new size leaves them ${memoryMiB} MiB, which is too little`,
         {
           hint: 'Stop some tasks or move them to another node, then shrink it.',
           details: { class: 'memoryMiB', used: usedMiB, wanted: memoryMiB },

@@ -167,7 +167,7 @@ async function removeGroups(data: string): Promise<void> {
   });
 }
 
-export function runFoldersOf(data: string): string[] {
+function runFoldersOf(data: string): string[] {
   const hash = createHash('sha256').update(data).digest('hex').slice(0, 8);
   return readdirOr('/run/drvs').filter((name) => name.endsWith(`-${hash}`));
 }
