@@ -9,6 +9,7 @@ import { FilesModule } from './drvms/files/files.module.js';
 import { ImagesModule } from './drvms/images/images.module.js';
 import { LeasesModule } from './drvms/leases/leases.module.js';
 import { DrvmsModule } from './drvms/lifecycle/drvms.module.js';
+import { PortsModule } from './drvms/ports/ports.module.js';
 import { ProcessesModule } from './drvms/processes/processes.module.js';
 import { ReconfigureModule } from './drvms/resize/reconfigure.module.js';
 import { TemplatesModule } from './drvms/templates/templates.module.js';
@@ -83,6 +84,7 @@ export class AppModule {
         OperationsModule,
         ProcessesModule,
         ConsolesModule,
+        PortsModule,
         FilesModule,
         BackupsModule,
         ImagesModule,

@@ -93,6 +93,7 @@ const EXAMPLES: Readonly<Record<string, readonly string[]>> = {
     'drvs run aula --detach --node node2 --env MODE=fast /bin/primes 1000000',
   ],
   console: ['drvs console aula', 'drvs console aula --attach 1', 'drvs console aula /bin/top'],
+  'port-forward': ['drvs port-forward lab 8888', 'drvs port-forward lab 2222:22 0:8080 --pid 12'],
   ps: ['drvs ps aula'],
   kill: ['drvs kill aula 12 INT'],
   migrate: ['drvs migrate aula 12 --to node3'],

@@ -19,6 +19,7 @@ import { registerNode } from './commands/node.js';
 import { registerOperation } from './commands/operation.js';
 import { registerPlan } from './commands/plan.js';
 import { registerPolicy } from './commands/policy.js';
+import { registerPortForward } from './commands/port-forward.js';
 import { registerProcess } from './commands/process.js';
 import { registerProtocols } from './commands/protocols.js';
 import { registerQuarantine } from './commands/quarantine.js';
@@ -87,6 +88,7 @@ export function buildProgram(shell: Shell): Command {
   registerProcess(program, shell);
   registerBatch(program, shell);
   registerConsole(program, shell);
+  registerPortForward(program, shell);
   registerCopy(program, shell);
   registerOperation(program, shell);
   registerPlan(program, shell);

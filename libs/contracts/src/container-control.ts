@@ -4,6 +4,7 @@ import { ArchiveMethods } from './backups.js';
 import { DvosKind } from './dvos.js';
 import { FileTreeMethods } from './file-tree.js';
 import { LinuxSpec } from './linux.js';
+import { PortMethods } from './port-forward.js';
 import { ResourceAmounts } from './resources.js';
 import { StorageSpec, StorageStatus, StorageVersion } from './storage.js';
 import { Tuning } from './tuning.js';
@@ -469,6 +470,7 @@ export const ContainerMethods = {
     params: z.object({ from: z.string().max(200), to: z.string().max(200) }),
     result: z.object({ copiedBytes: z.number(), sizeBytes: z.number(), isDone: z.boolean() }),
   },
+  ...PortMethods,
   ...FileTreeMethods,
   'file.stat': { params: z.object({ path: z.string() }), result: FileStat },
   'file.list': { params: z.object({ path: z.string() }), result: z.array(FileStat) },

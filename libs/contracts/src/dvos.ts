@@ -50,6 +50,7 @@ export interface DvosCapabilities {
   /** Standard input can be sent to a running program; otherwise it is a file. */
   readonly streamedInput: boolean;
   readonly deviceMoves: boolean;
+  readonly portForwarding: boolean;
   /**
    * Its programs run on the host's kernel. They are commands in a PATH, scripts or executables; a department needs permission
    * for the kind; and its nodes need the trait `dvos:KIND` and one architecture.
@@ -102,6 +103,7 @@ export const DVOS_CAPABILITIES = {
     snapshots: true,
     streamedInput: true,
     deviceMoves: true,
+    portForwarding: false,
   },
   batch: {
     ...WASM_SYSTEM,
@@ -114,6 +116,7 @@ export const DVOS_CAPABILITIES = {
     snapshots: true,
     streamedInput: false,
     deviceMoves: false,
+    portForwarding: false,
   },
   linux: {
     nativePrograms: true,
@@ -132,6 +135,7 @@ export const DVOS_CAPABILITIES = {
     snapshots: false,
     streamedInput: true,
     deviceMoves: false,
+    portForwarding: true,
   },
 } as const satisfies Record<string, DvosCapabilities>;
 
@@ -155,6 +159,7 @@ const FEATURE_NAMES = {
   snapshots: 'snapshots',
   streamedInput: 'streamed input',
   deviceMoves: 'device moves',
+  portForwarding: 'port forwarding',
 } as const;
 export type DvosFeature = keyof typeof FEATURE_NAMES;
 

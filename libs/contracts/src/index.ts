@@ -15,6 +15,7 @@ export * from './linux-checkpoint.js';
 export * from './local-power.js';
 export * from './migration-preview.js';
 export * from './node-check.js';
+export * from './port-forward.js';
 export * from './quarantine.js';
 export * from './resources.js';
 export * from './rpc.js';

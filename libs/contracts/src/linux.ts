@@ -83,9 +83,9 @@ const Done = z.object({});
 export const LinuxServices = {
   /** The first request of a supervisor. It removes the tasks of any other incarnation. */
   'slice.open': { params: z.object({ incarnation: z.string().max(100) }), result: SliceLayout },
-  /** Where the DRVM's tasks run, by container index, for the private network's forwarding table. */
+  /** Where the DRVM's tasks run, by container index, for the private network's routes and names. */
   'slice.route': {
-    params: z.object({ tasks: z.array(z.object({ slot: Slot, index: z.int().min(0) })).max(MAX_TASKS) }),
+    params: z.object({ tasks: z.array(TaskIdentity.extend({ index: z.int().min(0) })).max(MAX_TASKS) }),
     result: Done,
   },
   'task.start': { params: TaskIdentity, result: Done },

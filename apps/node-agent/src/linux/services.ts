@@ -7,6 +7,7 @@ import {
   type RpcHandler,
 } from '@drvs/contracts';
 import type { z } from 'zod';
+import { nameTasks } from './network/task-names.js';
 import type { LinuxSlice } from './slice.js';
 
 const SERVICES = { ...LinuxServices, ...CheckpointServices };
@@ -18,7 +19,10 @@ type Handlers = {
 
 const HANDLERS: Handlers = {
   'slice.open': (slice, { incarnation }) => slice.open(incarnation),
-  'slice.route': (slice, { tasks }) => slice.network.route(tasks),
+  'slice.route': (slice, { tasks }) => {
+    nameTasks(slice.folder.hosts, tasks);
+    return slice.network.route(tasks);
+  },
   'task.start': (slice, identity) => slice.inTurn(identity.pid, () => slice.startTask(identity)),
   'task.remove': (slice, { pid }) => slice.inTurn(pid, () => slice.removeTask(pid)),
   'task.usage': (slice) => slice.usage(),

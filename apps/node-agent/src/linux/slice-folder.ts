@@ -23,6 +23,7 @@ import { DrvsError } from '@drvs/contracts';
  *         tasks/<pid>/    OCI bundles
  *         runc/           runc's state
  *         network/        the private network's state
+ *         hosts           /etc/hosts
  *         link/<pid>/     sockets of the supervisor
  *         settings/       /etc/drvs, written by the supervisor
  *
@@ -38,6 +39,7 @@ export function sliceFolder(path: string) {
     tasks: inside('tasks'),
     runc: inside('runc'),
     network: inside('network'),
+    hosts: inside('hosts'),
     link: inside('link'),
     settings: inside('settings'),
   };

@@ -19,7 +19,6 @@ import {
   TASK_UID,
   TaskIdentity,
   type TaskUsage,
-  taskAddress,
 } from '@drvs/contracts';
 import { pin, usableCpus } from '../limits/affinity.js';
 import type { Cgroup } from '../limits/cgroup-tree.js';
@@ -28,6 +27,7 @@ import { CheckpointHost } from './checkpoint/checkpoint-host.js';
 import { Checkpoints } from './checkpoint/checkpoints.js';
 import type { LinuxHost } from './host.js';
 import { SliceNetwork } from './network/slice-network.js';
+import { nameTasks } from './network/task-names.js';
 import { ociSpec } from './oci-spec.js';
 import { execute } from './programs.js';
 import { SliceDevices } from './slice-devices.js';
@@ -35,7 +35,7 @@ import { makeFolder, type SliceFolder, sliceFolder, takeOverFolder } from './sli
 import { type MountSources, SliceMounts } from './slice-mounts.js';
 import { Task } from './task.js';
 import { TaskLimits } from './task-limits.js';
-import { generateRoot, writeReadable } from './task-root.js';
+import { generateRoot } from './task-root.js';
 
 const MIB = 1_048_576;
 /** The turn of what all tasks share. */
@@ -211,8 +211,7 @@ export class LinuxSlice {
     writeWhole(join(task.bundle, 'task.json'), identity);
     this.limits.admit(task.group);
     takeOverFolder(task.linkFolder, this.#hostUid(TASK_UID));
-    const hosts = join(task.bundle, 'hosts');
-    writeReadable(hosts, `127.0.0.1 localhost\n::1 localhost\n${taskAddress(identity.slot)} ${task.id}\n`);
+    nameTasks(this.folder.hosts, [identity]);
     const config = ociSpec({
       root,
       hostname: task.id,
@@ -225,7 +224,7 @@ export class LinuxSlice {
       binds: [
         ...binds,
         ...this.#devices.binds,
-        { source: hosts, destination: '/etc/hosts' },
+        { source: this.folder.hosts, destination: '/etc/hosts' },
         { source: task.linkFolder, destination: '/.drvs/link' },
       ],
       networkHook: this.network.hook(identity.slot, { isConnected }),

@@ -7,6 +7,8 @@ export const WAITING_METHODS: ReadonlySet<ContainerMethod> = new Set([
   'process.awaitInputRoom',
   'process.output',
   'console.attach',
+  'port.connect',
+  'port.write',
   'home.move',
 ]);
 /** Doing these a second time does no harm: they are retried when the former primary is gone before it answered. */

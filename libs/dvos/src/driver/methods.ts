@@ -39,6 +39,7 @@ export interface OptionalMethods {
   migration: Group<'process.migrate'>;
   consoles: Group<`console.${string}`>;
   deviceMoves: Group<'device.move'>;
+  portForwarding: Group<`port.${string}`>;
 }
 
 export type DrvmMethods = ProcessMethods &
@@ -58,6 +59,8 @@ const FEATURE_OF: Partial<Record<DrvmMethod, DvosFeature & keyof OptionalMethods
   'console.resize': 'consoles',
   'console.close': 'consoles',
   'device.move': 'deviceMoves',
+  'port.connect': 'portForwarding',
+  'port.write': 'portForwarding',
 };
 
 /** @throws DrvsError StateConflict when the kind lacks the method's capability */

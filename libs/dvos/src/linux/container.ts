@@ -15,7 +15,9 @@ import {
 import { checkUse } from '../driver/container-use.js';
 import { type DrvmMethod, type Params, type Reply, serveForwarded } from '../driver/methods.js';
 import { commonStatus, type LifecycleState } from '../driver/status.js';
+import { PublishedPorts } from '../sockets/published-ports.js';
 import { SliceMigration } from './migration/slice-migration.js';
+import { servePublished } from './network/published.js';
 import { applyReport } from './primary/usage.js';
 import { Requests } from './requests.js';
 import { Role } from './role.js';
@@ -37,6 +39,7 @@ export class LinuxContainer implements DvosContainer {
   readonly #slice: Slice;
   readonly #role: Role;
   readonly #requests: Requests;
+  readonly #published: PublishedPorts;
   #spec: ContainerSpec;
   #state: LifecycleState = 'starting';
   #stopping: Promise<void> | null = null;
@@ -61,6 +64,8 @@ export class LinuxContainer implements DvosContainer {
     this.#role = new Role({ peers, slice, spec, emit: (event) => this.#emit(event) });
     this.#requests = new Requests(this.#role, slice, peers, transport);
     new SliceMigration(peers, agent, slice).serve();
+    const host = spec().peers.find(({ index }) => index === peers.self)?.host ?? '127.0.0.1';
+    this.#published = new PublishedPorts(host, (socket, port) => void servePublished(this, socket, port));
     peers.onFrame = (from, frame) => this.#receive(from, frame);
     servePeers(peers, 'primary.report', async (report, from) => {
       if (this.#role.primary) applyReport(this.#role.primary, from, report);
@@ -89,6 +94,7 @@ export class LinuxContainer implements DvosContainer {
     transport.setPeers(this.#spec.peers);
     await transport.start();
     this.#state = 'running';
+    this.#publish();
     // Neither ends while the pool is unusable; the status says why.
     void this.#slice.open().then(() => this.#role.reconcile());
   }
@@ -99,7 +105,7 @@ export class LinuxContainer implements DvosContainer {
     const problem = slice.failure?.message ?? failure?.message ?? slice.refusal ?? null;
     const isUndecided = problem === null && slice.refusal === undefined && this.#peers.isUp(place.index);
     const isJoining = this.#state === 'running' && isUndecided;
-    const other = slice.isOpen ? slice.files.troubles() : [];
+    const other = [...(slice.isOpen ? slice.files.troubles() : []), ...this.#published.troubles];
     return {
       ...commonStatus(this.options, this.#spec, isJoining ? 'starting' : this.#state, {
         blocking: [problem],
@@ -131,6 +137,7 @@ export class LinuxContainer implements DvosContainer {
     this.options.transport.setPeers(spec.peers);
     this.#role.specChanged();
     this.#slice.update();
+    this.#publish();
     this.#role.primary?.recovery.check();
   }
 
@@ -161,12 +168,18 @@ export class LinuxContainer implements DvosContainer {
 
   async #stop(graceMs: number): Promise<void> {
     this.#state = 'stopping';
+    this.#publish();
     const { primary } = this.#role;
     await primary?.stop(graceMs);
     await this.#slice.stop(primary ? 0 : graceMs);
     this.#role.close();
     this.#slice.close();
     await this.options.transport.close();
+  }
+
+  #publish(): void {
+    const { network, storageOnly } = this.#spec;
+    this.#published.set(this.#state === 'running' && !storageOnly ? (network?.publish ?? []) : []);
   }
 
   #receive(from: number, frame: Uint8Array): void {

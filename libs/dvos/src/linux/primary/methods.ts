@@ -5,6 +5,7 @@ import { measure } from './usage.js';
 /** All but `home.move`, which replaces the primary. */
 export const linuxMethods = (primary: Primary): Omit<DrvmMethods, 'home.move'> => ({
   ...primary.files.methods,
+  ...primary.ports.methods,
   ...processMethods(primary),
   ...inputMethods(primary),
   ...consoleMethods(primary),

@@ -138,7 +138,7 @@ export class Nodes {
     const { peers, table, signal } = this.primary;
     if (signal.aborted) return;
     const placed = table.alive().filter(({ state }) => state !== 'lost');
-    const tasks = placed.map(({ slot, index }) => ({ slot, index }));
+    const tasks = placed.map(({ pid, slot, index }) => ({ pid, slot, index }));
     const joined = [...this.#members.keys()].filter((index) => this.hasJoined(index));
     await Promise.all(
       joined.map((index) =>

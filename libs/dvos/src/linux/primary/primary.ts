@@ -6,6 +6,7 @@ import { serveGuestRequest } from '../guest-commands.js';
 import { Checkpoints } from '../migration/checkpoints.js';
 import { Migrations } from '../migration/migrations.js';
 import { Turns } from '../migration/turns.js';
+import { TaskPorts } from '../network/task-ports.js';
 import type { Peers } from '../slice/peers.js';
 import type { Claim } from '../slice/protocol.js';
 import type { Slice } from '../slice/slice.js';
@@ -47,6 +48,7 @@ export class Primary {
   readonly tasks = new Tasks(this);
   readonly launcher = new Launcher(this);
   readonly consoles = new Consoles(this);
+  readonly ports = new TaskPorts(() => this.table);
   readonly links: Links;
   readonly streams: Streams;
   readonly recovery: Recovery;

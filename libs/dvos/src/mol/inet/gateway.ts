@@ -1,5 +1,5 @@
 import { lookup } from 'node:dns/promises';
-import { connect, createServer, type Server, type Socket } from 'node:net';
+import { connect, type Socket } from 'node:net';
 import { networkInterfaces } from 'node:os';
 import type { NetworkGrants } from '@drvs/contracts';
 import {
@@ -14,14 +14,13 @@ import {
   SUSPENDED,
 } from '@drvs/drvmm-core';
 import { formatAddress, parseAddress } from '../../sockets/addresses.js';
+import { PublishedPorts } from '../../sockets/published-ports.js';
 import { NOWHERE, type StreamEnd } from '../../sockets/stream-end.js';
 import type { Guard, Streams } from '../../sockets/streams.js';
 import { HostLink } from './host-link.js';
 import { OutboundRules } from './outbound-rules.js';
 
 const DIAL_TIMEOUT_MS = 30_000;
-/** A port that another process has is asked for again so often. */
-const LISTEN_AGAIN_MS = 5_000;
 /** Connections with hosts outside, at a time. */
 const LINKS_MOST = 1024;
 /** What a name stands for is kept so long. */
@@ -63,8 +62,7 @@ interface KnownName {
 export class Gateway {
   #host: GatewayHost;
   #rules = new OutboundRules([]);
-  /** By the port of the node. */
-  readonly #published = new Map<number, Published>();
+  readonly #published: PublishedPorts;
   readonly #sockets = new Set<Socket>();
   readonly #names = new Map<string, KnownName>();
   #ofCluster: ReadonlySet<string> = new Set();
@@ -73,13 +71,16 @@ export class Gateway {
 
   constructor(host: GatewayHost) {
     this.#host = host;
+    this.#published = new PublishedPorts(host.listenOn, (socket, to) =>
+      this.#host.guard(() => this.#called(socket, to)),
+    );
     // Numbers of its own: by container, then by the second of its start, so that another life gives others.
     this.#nextConnection = (host.index + 1) * 2 ** 41 + (Math.floor(Date.now() / 1000) % 2 ** 23) * 2 ** 18;
   }
 
   /** Ports that could not be had. */
   get troubles(): string[] {
-    return [...this.#published.values()].flatMap(({ trouble }) => (trouble === null ? [] : [trouble]));
+    return this.#published.troubles;
   }
 
   /** INET has begun anew: connections with hosts are reset, and ports stay published. */
@@ -90,17 +91,7 @@ export class Gateway {
 
   setGrants({ outbound, publish }: NetworkGrants): void {
     this.#rules = new OutboundRules(outbound);
-    const wanted = new Map(publish.map(({ port, to }) => [port, to]));
-    for (const [port, published] of this.#published) {
-      if (wanted.get(port) === published.to) continue;
-      published.close();
-      this.#published.delete(port);
-    }
-    for (const [port, to] of wanted) {
-      if (this.#published.has(port)) continue;
-      const take = (socket: Socket) => this.#host.guard(() => this.#called(socket, to));
-      this.#published.set(port, new Published(this.#host.listenOn, port, to, take));
-    }
+    this.#published.set(publish);
   }
 
   #called(socket: Socket, to: number): void {
@@ -187,40 +178,7 @@ export class Gateway {
   }
 
   close(): void {
-    for (const published of this.#published.values()) published.close();
-    this.#published.clear();
+    this.#published.set([]);
     for (const socket of this.#sockets) socket.destroy();
-  }
-}
-
-/** A port of the node that leads to one of the DRVM. */
-class Published {
-  trouble: string | null = null;
-  readonly #server: Server;
-  #timer: NodeJS.Timeout | null = null;
-
-  constructor(
-    host: string,
-    port: number,
-    readonly to: number,
-    take: (socket: Socket) => void,
-  ) {
-    this.#server = createServer({ allowHalfOpen: true, pauseOnConnect: true }, take);
-    const listen = () => void this.#server.listen({ host, port, exclusive: true });
-    this.#server.on('listening', () => {
-      this.trouble = null;
-    });
-    this.#server.on('error', (error: NodeJS.ErrnoException) => {
-      const why = error.code === 'EADDRINUSE' ? 'another process is using it' : error.message;
-      this.trouble = `port ${port} cannot be published on ${host}: ${why}`;
-      if (!this.#server.listening) this.#timer = setTimeout(listen, LISTEN_AGAIN_MS).unref();
-    });
-    listen();
-  }
-
-  close(): void {
-    if (this.#timer !== null) clearTimeout(this.#timer);
-    this.#server.removeAllListeners('error').on('error', () => {});
-    this.#server.close();
   }
 }

@@ -3,8 +3,11 @@ import { fileMethods } from '../../storage/files/file-methods.js';
 import type { PrimarySeat, Switchover } from '../switchover/switchover.js';
 import type { Primary } from './primary.js';
 
-/** `mol` has every capability. */
-export const molMethods = ({ primary, storage }: PrimarySeat, moves: Switchover): Required<DrvmMethods> => ({
+/** `mol` has every capability but port forwarding. */
+export const molMethods = (
+  { primary, storage }: PrimarySeat,
+  moves: Switchover,
+): Required<Omit<DrvmMethods, `port.${string}`>> => ({
   ...processMethods(primary),
   ...consoleMethods(primary),
   ...fileMethods(storage.vfs),

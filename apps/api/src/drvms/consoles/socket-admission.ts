@@ -1,0 +1,76 @@
+import type { IncomingMessage } from 'node:http';
+import { DrvsError, ERROR_CODES } from '@drvs/contracts';
+import { Injectable } from '@nestjs/common';
+import { HttpAdapterHost } from '@nestjs/core';
+import type { FastifyInstance } from 'fastify';
+import type { WebSocket, WebSocketServer } from 'ws';
+import { refuseUpgrade } from '../../cluster/agents/upgrade-router.js';
+import { AuthService, type Credentials, SESSION_COOKIE } from '../../identity/auth/auth.service.js';
+import { CredentialWatch, SESSION_ENDED_CODE } from '../../identity/auth/credential-watch.js';
+import type { Actor } from '../../platform/access/actor.js';
+import { requireOneself } from '../../platform/access/current-actor.js';
+import { isOwnOrigin } from '../../platform/http/own-origin.js';
+import { toProblem } from '../../platform/http/problem.filter.js';
+import { AgentsService } from '../agent-channel/agents.service.js';
+
+export interface SocketSession {
+  /** Says why, and closes with the code. */
+  end(error: DrvsError, code: number): void;
+}
+
+/** Runs before the upgrade, which an error refuses. */
+export type Admit = (actor: Actor, query: URLSearchParams) => Promise<(socket: WebSocket) => SocketSession>;
+
+/** WebSockets into a DRVM: each needs a user's credentials, comes from no other origin, and ends when they are revoked. */
+@Injectable()
+export class SocketAdmission {
+  constructor(
+    private readonly adapter: HttpAdapterHost,
+    private readonly agents: AgentsService,
+    private readonly auth: AuthService,
+    private readonly credentials: CredentialWatch,
+  ) {}
+
+  /** @param what the socket opens, for messages */
+  serve(path: string, what: string, server: WebSocketServer, admit: Admit): void {
+    this.agents.claimUpgrades(path, async (request, socket, head) => {
+      try {
+        const { credentials, authenticated } = await this.#authenticate(request, what);
+        const query = new URL(request.url ?? '', 'http://localhost').searchParams;
+        const start = await admit(authenticated.actor, query);
+        server.handleUpgrade(request, socket, head, (websocket) => {
+          const session = start(websocket);
+          const unwatch = this.credentials.watch(credentials, authenticated, () =>
+            session.end(new DrvsError('NotAuthenticated', 'the session has ended'), SESSION_ENDED_CODE),
+          );
+          websocket.once('close', unwatch);
+        });
+      } catch (cause) {
+        const error = DrvsError.from(cause);
+        const { status, title } = ERROR_CODES[error.code];
+        refuseUpgrade(socket, status, title, JSON.stringify(toProblem(error)));
+      }
+    });
+  }
+
+  async #authenticate({ headers }: IncomingMessage, what: string) {
+    if (!isOwnOrigin(headers)) {
+      throw new DrvsError('NotAllowed', `a page of another origin cannot open ${what}`);
+    }
+    const fastify = this.adapter.httpAdapter.getInstance<FastifyInstance>();
+    const cookies = fastify.parseCookie(headers.cookie ?? '');
+    const credentials: Credentials = {
+      authorization: headers.authorization,
+      sessionCookie: cookies[SESSION_COOKIE],
+    };
+    const authenticated = await this.auth.authenticate(credentials);
+    if (authenticated === null) throw new DrvsError('NotAuthenticated', 'you are not signed in');
+    requireOneself(authenticated);
+    return { credentials, authenticated };
+  }
+}
+
+export function closeAtShutdown(server: WebSocketServer): void {
+  for (const socket of server.clients) socket.close(1012, 'The API is going down');
+  server.close();
+}

@@ -1,0 +1,64 @@
+import { PORT_FORWARD_WINDOW_BYTES, requireFeature } from '@drvs/contracts';
+import { type BeforeApplicationShutdown, Injectable, type OnModuleInit } from '@nestjs/common';
+import { WebSocketServer } from 'ws';
+import { z } from 'zod';
+import type { Actor } from '../../platform/access/actor.js';
+import { requirePermission } from '../../platform/access/permissions.js';
+import { AuditService } from '../../platform/audit/audit.service.js';
+import { RateLimits } from '../../platform/rate-limits/rate-limits.js';
+import { closeAtShutdown, SocketAdmission } from '../consoles/socket-admission.js';
+import { PrimaryService } from '../processes/primary.service.js';
+import { PortSession, type PortTarget } from './port-session.js';
+
+const PATH = '/api/v1/port-forward';
+
+const Query = z.object({
+  drvm: z.string().regex(/^[!-~]{1,200}$/),
+  port: z.coerce.number().int().min(1).max(65_535).optional(),
+  pid: z.coerce.number().int().min(1).optional(),
+});
+
+/**
+ * One WebSocket for each forwarded TCP connection (docs/using/linux.md has the protocol). Refusals after
+ * authentication are messages, because standard WebSocket clients cannot read the body of a refused upgrade.
+ */
+@Injectable()
+export class PortSockets implements OnModuleInit, BeforeApplicationShutdown {
+  readonly #server = new WebSocketServer({
+    noServer: true,
+    maxPayload: PORT_FORWARD_WINDOW_BYTES,
+    perMessageDeflate: false,
+  });
+
+  constructor(
+    private readonly admission: SocketAdmission,
+    private readonly primary: PrimaryService,
+    private readonly limits: RateLimits,
+    private readonly audit: AuditService,
+  ) {}
+
+  onModuleInit(): void {
+    this.admission.serve(
+      PATH,
+      'a forwarded port',
+      this.#server,
+      async (actor, query) => (socket) => new PortSession(socket, this.primary, this.#admit(actor, query)),
+    );
+  }
+
+  beforeApplicationShutdown(): void {
+    closeAtShutdown(this.#server);
+  }
+
+  /** @returns null for a request without a port, which only checks the user's rights */
+  async #admit(actor: Actor, query: URLSearchParams): Promise<PortTarget | null> {
+    await this.limits.charge(actor, undefined);
+    requirePermission(actor, 'process:write');
+    const { drvm: reference, port, pid } = Query.parse(Object.fromEntries(query));
+    const drvm = await this.primary.find(actor, reference);
+    requireFeature(drvm.dvos, 'portForwarding');
+    if (port === undefined) return null;
+    await this.audit.record(actor, 'port.forward', `drvm/${drvm.name}`, drvm.tenantId, { port, pid });
+    return { drvm, port, pid };
+  }
+}

@@ -1,0 +1,86 @@
+/** One forwarded TCP connection, over a WebSocket of the API. */
+import type { Socket } from 'node:net';
+import { DrvsError, PORT_FORWARD_WINDOW_BYTES, type PortForwardMessage } from '@drvs/contracts';
+import type { ApiClient } from './client.js';
+
+const MAX_MESSAGE_BYTES = 64 * 1024;
+
+export type PortTarget = { drvm: string; port?: number; pid?: number };
+
+type Said =
+  | PortForwardMessage
+  | { connected: { pid: number } }
+  | { problem: { code: DrvsError['code']; detail: string; hint?: string } };
+
+/** @throws DrvsError unless the user may forward ports of this DRVM */
+export const checkPortForward = (api: ApiClient, drvm: string): Promise<void> =>
+  follow(api, { drvm }, open(api, { drvm }), () => {});
+
+/** Carries `local`, which must be paused and allow half-closing, until either end closes. */
+export async function forwardConnection(api: ApiClient, target: PortTarget, local: Socket): Promise<void> {
+  const socket = open(api, target);
+  const say = (message: PortForwardMessage) => socket.send(JSON.stringify(message));
+  let room = 0;
+  const upload = (): void => {
+    while (room >= MAX_MESSAGE_BYTES) {
+      const bytes: Buffer | null = local.read(Math.min(local.readableLength, MAX_MESSAGE_BYTES) || undefined);
+      if (bytes === null) return;
+      room -= bytes.length;
+      socket.send(bytes);
+    }
+  };
+  const receive = (said: Said | Buffer): void => {
+    if (Buffer.isBuffer(said)) local.write(said, () => say({ ack: said.length }));
+    else if ('end' in said) local.end();
+    else if ('ack' in said) {
+      room += said.ack;
+      upload();
+    } else {
+      room = PORT_FORWARD_WINDOW_BYTES;
+      local.on('readable', upload).on('end', () => say({ end: true }));
+    }
+  };
+  let isAbandoned = false;
+  local.setNoDelay().on('error', () => {
+    isAbandoned = true;
+    socket.close();
+  });
+  try {
+    await follow(api, target, socket, receive);
+    local.destroySoon();
+  } catch (error) {
+    if (!local.destroyed) local.resetAndDestroy();
+    if (!isAbandoned) throw error;
+  }
+}
+
+const open = (api: ApiClient, target: PortTarget): WebSocket =>
+  api.socket('/port-forward', Object.fromEntries(Object.entries(target).filter(([, value]) => value)));
+
+/** Resolves when the API closes the socket in good order. */
+async function follow(
+  api: ApiClient,
+  { drvm }: PortTarget,
+  socket: WebSocket,
+  receive: (said: Said | Buffer) => void,
+): Promise<void> {
+  let hasOpened = false;
+  socket.addEventListener('open', () => {
+    hasOpened = true;
+  });
+  const { code, reason } = await new Promise<{ code: number; reason: string }>((resolve, reject) => {
+    socket.addEventListener('message', ({ data }) => {
+      if (typeof data !== 'string') return receive(Buffer.from(data as ArrayBuffer));
+      const said = JSON.parse(data) as Said;
+      if (!('problem' in said)) return receive(said);
+      reject(new DrvsError(said.problem.code, said.problem.detail, { hint: said.problem.hint }));
+    });
+    socket.addEventListener('close', resolve);
+  });
+  if (code === 1000) return;
+  // A WebSocket does not say why it was refused, but a request does.
+  if (!hasOpened) await api.get('/drvms/{drvm}', { drvm, retryMs: 0 });
+  throw new DrvsError('NodeUnreachable', reason || 'the WebSocket to the API was closed', {
+    hint: 'Connect again. A proxy in front of the API must pass WebSockets.',
+  });
+}

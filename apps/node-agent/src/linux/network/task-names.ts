@@ -1,0 +1,27 @@
+import { closeSync, existsSync, fchmodSync, openSync, writeSync } from 'node:fs';
+import { MAX_TASKS, type TaskIdentity, taskAddress } from '@drvs/contracts';
+
+const LINE_BYTES = 32;
+const line = (text: string): string => `${text.padEnd(LINE_BYTES - 1)}\n`;
+const HEADER = line('127.0.0.1 localhost') + line('::1 localhost');
+
+/**
+ * Adds `task-<pid>` to the `/etc/hosts` that all tasks of a slice share. A bound file cannot be replaced, and a task
+ * that has it open can be restored only beside one of the same size. So each slot has a line, overwritten in place.
+ */
+export function nameTasks(path: string, tasks: readonly TaskIdentity[]): void {
+  const isNew = !existsSync(path);
+  const fd = openSync(path, isNew ? 'wx' : 'r+');
+  try {
+    if (isNew) {
+      fchmodSync(fd, 0o644);
+      writeSync(fd, HEADER + line('').repeat(MAX_TASKS));
+    }
+    for (const { pid, slot } of tasks) {
+      const text = line(`${taskAddress(slot)} task-${pid}`);
+      if (text.length === LINE_BYTES) writeSync(fd, text, HEADER.length + slot * LINE_BYTES);
+    }
+  } finally {
+    closeSync(fd);
+  }
+}

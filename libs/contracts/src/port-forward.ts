@@ -1,0 +1,41 @@
+/** TCP connections into the tasks of a DRVM. */
+import { z } from 'zod';
+
+/** A client of the WebSocket sends at most this many bytes that the API has not acknowledged, and so does the API. */
+export const PORT_FORWARD_WINDOW_BYTES = 1024 * 1024;
+
+const Port = z.int().min(1).max(65_535);
+/** Chosen by the caller. */
+const Connection = z.uuid();
+
+export const PortMethods = {
+  /**
+   * (home) Connects to a port in task `pid`, or in any task that listens on it. Chunks: `PortChunk`, with the task's
+   * bytes. It returns when the connection has closed in good order; cancelling it closes the connection.
+   */
+  'port.connect': {
+    params: z.object({
+      connection: Connection,
+      port: Port,
+      pid: z.int().optional(),
+      /** From a published port: a server that is bound to localhost is not reached. */
+      isPublic: z.boolean().default(false),
+    }),
+    result: z.object({}),
+  },
+  /** (home) Sends the body, and returns when the task has room for more. One call at a time for a connection. */
+  'port.write': {
+    params: z.object({ connection: Connection, isEnd: z.boolean().default(false) }),
+    result: z.object({}),
+  },
+} as const;
+
+/** The first chunk names the task, and the last one is the end of its stream. */
+export const PortChunk = z.object({ pid: z.int().optional(), isEnd: z.boolean().optional() });
+
+/** The text messages that both ends of the WebSocket send. `ack` counts bytes that were passed on since the last one. */
+export const PortForwardMessage = z.union([
+  z.strictObject({ ack: z.int().min(1) }),
+  z.strictObject({ end: z.literal(true) }),
+]);
+export type PortForwardMessage = z.infer<typeof PortForwardMessage>;

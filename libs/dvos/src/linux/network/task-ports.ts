@@ -1,0 +1,118 @@
+/** The primary's end of forwarded and published ports: connections that a task's init makes inside the task. */
+import type { Duplex } from 'node:stream';
+import { finished } from 'node:stream/promises';
+import { DrvsError, type RpcContext, taskAddress } from '@drvs/contracts';
+import type { OptionalMethods, Params } from '../../driver/methods.js';
+import type { Task } from '../primary/task.js';
+import type { TaskTable } from '../primary/task-table.js';
+
+/** Of each kind, so that a busy published port cannot lock the DRVM's own users out. */
+const MAX_CONNECTIONS = 256;
+
+export class TaskPorts {
+  readonly #streams = new Map<string, Duplex>();
+  readonly #counts = { forwarded: 0, published: 0 };
+  /** The ports on which a task has accepted a connection. It is asked first the next time. */
+  readonly #served = new WeakMap<Task, Set<number>>();
+
+  constructor(private readonly table: () => TaskTable) {}
+
+  readonly methods: OptionalMethods['portForwarding'] = {
+    'port.connect': (params, context) => this.#connect(params, context).then(() => ({})),
+    'port.write': (params, { body }) => this.#write(params, body).then(() => ({})),
+  };
+
+  async #connect(params: Params<'port.connect'>, context: RpcContext): Promise<void> {
+    const kind = params.isPublic ? 'published' : 'forwarded';
+    if (this.#counts[kind] >= MAX_CONNECTIONS) {
+      throw new DrvsError('TooManyRequests', `the DRVM has ${MAX_CONNECTIONS} ${kind} connections already`, {
+        hint: 'Close some of them.',
+      });
+    }
+    this.#counts[kind]++;
+    try {
+      const { pid, stream } = await this.#open(params, context.signal);
+      this.#streams.set(params.connection, stream);
+      await relay(pid, stream, context);
+    } finally {
+      this.#streams.delete(params.connection);
+      this.#counts[kind]--;
+    }
+  }
+
+  async #open(
+    { port, pid, isPublic }: Params<'port.connect'>,
+    signal: AbortSignal,
+  ): Promise<{ pid: number; stream: Duplex }> {
+    let refusal: DrvsError | undefined;
+    for (const task of pid === undefined ? this.#candidates(port) : [this.#running(pid)]) {
+      signal.throwIfAborted();
+      const addresses = [...(isPublic ? [] : ['127.0.0.1', '::1']), taskAddress(task.slot)];
+      try {
+        const stream = await task.session.connect(port, addresses);
+        this.#served.set(task, (this.#served.get(task) ?? new Set<number>()).add(port));
+        return { pid: task.pid, stream };
+      } catch (cause) {
+        const error = DrvsError.from(cause);
+        if (error.code === 'NotFound') continue;
+        // Another task that serves this port would be another server.
+        if (pid !== undefined || this.#served.get(task)?.has(port)) throw error;
+        refusal = error;
+      }
+    }
+    const who = pid === undefined ? 'no task listens' : `task ${pid} does not listen`;
+    throw (
+      refusal ??
+      new DrvsError('NotFound', `${who} on port ${port}`, {
+        hint: 'Start the server first, and check its port. `drvs ps` lists the tasks.',
+      })
+    );
+  }
+
+  /** Oldest first, but a task that is moving responds only afterwards. */
+  #candidates(port: number): Task[] {
+    const rank = (task: Task) => (this.#served.get(task)?.has(port) ? 0 : task.state === 'running' ? 1 : 2);
+    return this.table()
+      .alive()
+      .filter(isReachable)
+      .sort((a, b) => rank(a) - rank(b));
+  }
+
+  #running(pid: number): Task {
+    const task = this.table().known(pid);
+    if (isReachable(task)) return task;
+    throw new DrvsError('NotFound', `task ${pid} is not running`, { hint: '`drvs ps` lists the tasks.' });
+  }
+
+  /** What is written to a connection that has closed is dropped: its `port.connect` tells how it ended. */
+  async #write({ connection, isEnd }: Params<'port.write'>, body: Uint8Array): Promise<void> {
+    const stream = this.#streams.get(connection);
+    if (!stream?.writable) return;
+    const { promise, resolve } = Promise.withResolvers<unknown>();
+    stream.once('close', resolve).write(Buffer.from(body), resolve);
+    if (isEnd) stream.end();
+    await promise;
+    stream.off('close', resolve);
+  }
+}
+
+const isReachable = ({ state }: Task): boolean => state === 'running' || state === 'migrating';
+
+async function relay(pid: number, stream: Duplex, { chunk, signal }: RpcContext): Promise<void> {
+  const close = () => stream.destroy();
+  signal.addEventListener('abort', close);
+  try {
+    await chunk({ pid });
+    for await (const bytes of stream.iterator({ destroyOnReturn: false })) await chunk({}, bytes);
+    await chunk({ isEnd: true });
+    // The task may close without having read everything.
+    await finished(stream).catch(() => {});
+  } catch {
+    throw new DrvsError('StateConflict', `the connection to task ${pid} was reset`, {
+      hint: 'The server closed it, the task ended, or the DRVM’s primary moved. Connect again.',
+    });
+  } finally {
+    signal.removeEventListener('abort', close);
+    close();
+  }
+}
