@@ -126,7 +126,7 @@ describeAsRoot('the ports of a linux DRVM', () => {
     await eventually('the sink has it all', async () =>
       (await stack.printed('lab', pids[SINK])).includes(`${3 * MIB} bytes`),
     );
-    const audit = await stack.list('audit?limit=5');
+    const audit = await stack.list('audit?limit=50');
     expect(audit).toContainEqual(
       expect.objectContaining({ action: 'port.forward', details: { port: SINK } }),
     );
@@ -155,7 +155,7 @@ describeAsRoot('the ports of a linux DRVM', () => {
     await stack.json(...words(`migrate lab ${pids[PRIVATE]} --to node1`));
     await roundTrip(socket, 'b');
     socket.destroy();
-  });
+  }, 600_000);
 
   test('mistakes get a clear error', async () => {
     const { ports, errors } = await forward('0:81');

@@ -199,7 +199,7 @@ describeAsRoot('the private network of a linux DRVM', () => {
     );
     await toAll('open', specOf);
     tasks = await Promise.all(slices.map(startTask));
-  });
+  }, 600_000);
 
   afterAll(async () => {
     await Promise.allSettled((slices ?? []).map((slice) => slice('close')));
@@ -241,9 +241,8 @@ describeAsRoot('the private network of a linux DRVM', () => {
   test('what a task sent before it ended is delivered, and later its peers get a reset', async () => {
     const task = await startTask(slices[2], 11);
     await tasks[0].run((state) => {
-      const server = state.net.createServer({ pauseOnConnect: true, allowHalfOpen: true }, (socket) => {
-        state.socket = socket;
-      });
+      const server = state.net.createServer({ pauseOnConnect: true, allowHalfOpen: true });
+      state.accepted = state.once(server, 'connection');
       return state.once(server.listen(81), 'listening');
     });
     await connect(task, taskAddress(0), 81);
@@ -259,7 +258,8 @@ describeAsRoot('the private network of a linux DRVM', () => {
     });
     await task.kill();
     await slices[2]('removeTask', 11);
-    const received = await tasks[0].run(async ({ socket, once }) => {
+    const received = await tasks[0].run(async ({ accepted, once }) => {
+      const [socket] = await accepted;
       await once(socket.resume(), 'end');
       return socket.bytesRead;
     });

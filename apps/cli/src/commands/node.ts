@@ -204,6 +204,10 @@ function renderNode(node: NodeDetailView & Omit<NeighboursView, 'node'>): string
       enforcement && `cpu ${enforcement.cpu}, memory ${enforcement.memory}, ${enforcement.user}`,
     ],
     ['Namespaces', enforcement?.namespaces.join(', ')],
+    [
+      'Linux tasks',
+      node.traits?.includes('dvos:linux') ? 'their traffic between nodes is not encrypted' : null,
+    ],
     ['Notes', enforcement?.notes.join('; ')],
     ['Traits', node.traits?.join(', ')],
   ]);

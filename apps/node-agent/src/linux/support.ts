@@ -36,7 +36,7 @@ export function missingSupport(
   );
   if (namespaces.length > 0) {
     missing.push(
-      `the kernel allows no ${namespaces.join(', ')} namespaces. Use Linux 5.6 or later, and check the sysctls user.max_*_namespaces.`,
+      `the kernel allows no ${namespaces.join(', ')} namespaces. Use Linux 5.12 or later, and check the sysctls user.max_*_namespaces.`,
     );
   }
   if (!/^Seccomp:/m.test(readText('/proc/self/status') ?? '')) {
