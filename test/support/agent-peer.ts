@@ -48,6 +48,9 @@ export class AgentPeer {
   containerCall: ContainerCall = (_, method) => {
     throw new DrvsError('NotFound', `no ${method} here`);
   };
+  createImage = (_params, _context: RpcContext): unknown => {
+    throw new DrvsError('NotFound', 'no image.create here');
+  };
   /** Switches the host off, where it is let. */
   shutdown: () => void | Promise<void> = () => {
     throw new DrvsError('StateConflict', 'this agent is not allowed to power off its host');
@@ -252,6 +255,11 @@ export class AgentPeer {
           this.#requests.delete(drvmId);
         }
         return {};
+      case 'image.upload':
+      case 'image.delete':
+        return {};
+      case 'image.create':
+        return this.createImage(AgentMethods[method].params.parse(raw), context);
       case 'pool.deleteFolder':
         return { wasFound: true };
       case 'node.check':
