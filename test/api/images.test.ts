@@ -1,8 +1,9 @@
 import { once } from 'node:events';
 import { DrvsError } from '@drvs/contracts';
 import { afterAll, afterEach, beforeAll, beforeEach, expect, jest, test } from '@jest/globals';
+import type { AgentPeer } from '../support/agent-peer.js';
 import { ApiClient } from '../support/api.js';
-import { startCluster, until } from '../support/cluster.js';
+import { type StartedCluster, startCluster, until } from '../support/cluster.js';
 import { digestOf } from '../support/image-archives.js';
 
 const TEST_MS = 240_000;
@@ -10,15 +11,15 @@ const MIB = 2 ** 20;
 const GIB = 2 ** 30;
 jest.setTimeout(TEST_MS);
 
-let started;
-let db;
-let agent;
-let admin;
-let physics;
-let chemistry;
+let started: StartedCluster;
+let db: StartedCluster['database']['unrestricted'];
+let agent: AgentPeer;
+let admin: ApiClient;
+let physics: ApiClient;
+let chemistry: ApiClient;
 /** What the agent was asked, and the size of the next image. */
-let asked;
-let sizeBytes;
+let asked = [];
+let sizeBytes = MIB;
 
 const createImage = ({ source }) => ({
   digest: digestOf(source.repository ?? source.kind),
@@ -39,7 +40,7 @@ beforeAll(async () => {
   chemistry = await api.clientFor('tenant-admin', 'chemistry');
   await set('images.registries', ['registry.test', 'http://127.0.0.1:5000']);
   agent = await cluster.node('node1');
-  agent.before = (method, _, params) => void asked?.push({ method, ...params });
+  agent.before = (method, _, params) => void asked.push({ method, ...params });
   agent.emit('inventory', { ...agent.inventory(), traits: ['dvos:linux', 'pool:a'] });
   await until(
     'the node has a pool',

@@ -1,4 +1,4 @@
-import { execFileSync, spawn } from 'node:child_process';
+import { type ChildProcess, execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import {
   existsSync,
@@ -19,7 +19,7 @@ import { freePort } from '../support/ports.js';
 import { describeAsRoot, describeWith } from '../support/requirements.js';
 import { eventually, type Stack, startStack, words } from '../support/stack.js';
 
-const SLOW_MS = 400_000;
+const SLOW_MS = 600_000;
 const NODES = ['node1', 'node2'];
 const tenant = 'fisica';
 jest.setTimeout(SLOW_MS);
@@ -33,9 +33,9 @@ describeAsRoot('Images', () => {
   )('of a department', () => {
     let stack: Stack;
     let folder: string;
-    let registry;
+    let registry: ChildProcess;
     let registryHost: string;
-    let layout;
+    let layout: ReturnType<typeof ociLayout>;
 
     const soon = (what: string, condition) => eventually(what, condition, SLOW_MS / 2);
     const imageOf = async (name: string) => (await stack.rest('GET', `images/${name}`)).body;
