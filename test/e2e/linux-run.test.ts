@@ -87,7 +87,9 @@ describeAsRoot('A linux DRVM', () => {
   /** A viewer of a console, as the portal is. */
   async function view(number) {
     const { ticket } = (await stack.rest('POST', `drvms/lab/consoles/${number}/tickets`)).body;
-    const socket = new WebSocket(`${stack.url.replace('http', 'ws')}/api/v1/console?ticket=${ticket}`);
+    const socket = new WebSocket(`${stack.url.replace('http', 'ws')}/api/v1/console?ticket=${ticket}`, {
+      headers: { authorization: `Bearer ${stack.token}` },
+    });
     sockets.push(socket);
     socket.binaryType = 'arraybuffer';
     const viewer = { socket, screen: '', ended: undefined, type: (text) => socket.send(Buffer.from(text)) };
@@ -159,10 +161,8 @@ describeAsRoot('A linux DRVM', () => {
     expect((await stack.drvs(...words('run --stdin input --node node3 lab sha256sum'))).stdout).toBe(
       `${sha256(text)}  -\n`,
     );
-    await until(
-      'the upload is removed',
-      async () => (await stack.list('drvms/lab/files?path=/home/.drvs/run')).length === 0,
-    );
+    const uploads = join(stack.data, 'pool/drvms', (await drvm()).id, 'home/.drvs/run');
+    await until('the upload is removed', async () => (await readdir(uploads)).length === 0);
   });
 
   test('gives SIGPIPE to a program whose reader has gone', async () => {
@@ -173,6 +173,7 @@ describeAsRoot('A linux DRVM', () => {
   });
 
   test('spreads tasks that start together, lists them, and signals them', async () => {
+    await until('no task is left', async () => (await tasks()).length === 0);
     const script = 'trap "echo bye; exit 9" TERM; echo ready; sleep 3000 & wait';
     const started = await Promise.all([1, 2, 3].map(() => start(script)));
     expect(started.map(({ node }) => node).sort()).toEqual(['node1', 'node2', 'node3']);
@@ -204,6 +205,7 @@ describeAsRoot('A linux DRVM', () => {
   test('keeps a console’s shell and screen for the next viewer', async () => {
     const { console: number } = (await stack.rest('POST', 'drvms/lab/consoles', {})).body;
     const first = await view(number);
+    await until('it prompts', async () => /[$] /.test(first.screen));
     first.type('set -- $(stty size); echo "size $*"\r');
     await until('it has its size', async () => first.screen.includes('size 30 100'));
     first.socket.close();

@@ -75,6 +75,9 @@ export class Launcher {
     const task = this.#add(request, command);
     try {
       await this.launch(task, command);
+      const { command: shown, record } = task;
+      if (record.ppid === 0)
+        this.primary.emit('process.started', task, `${shown} started on ${record.node}`, { command: shown });
       if (!request.caller) await this.#requireExecuted(task, command.argv[0]!);
     } catch (error) {
       // The caller may try again with the same key and files.
@@ -83,9 +86,6 @@ export class Launcher {
       tasks.abort(task, `it could not be started: ${DrvsError.from(error).message}`);
       throw error;
     }
-    const { command: shown, record } = task;
-    if (record.ppid === 0)
-      this.primary.emit('process.started', task, `${shown} started on ${record.node}`, { command: shown });
     return task;
   }
 
