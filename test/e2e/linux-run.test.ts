@@ -265,6 +265,8 @@ describeAsRoot('A linux DRVM', () => {
 
   test('drains the primary’s node under an attached program and a console, which lose and repeat nothing', async () => {
     await until('no task is left', async () => (await tasks()).length === 0);
+    // So that one node can take two slices.
+    await stack.json(...words('drvm resize lab cpu=0.9'));
     const former = await primaryNode();
     const [one, other] = await otherNodes();
     const counter = 'i=0; until [ -e done ]; do i=$((i + 1)); echo $i; sleep 0.05; done; echo end';

@@ -100,7 +100,6 @@ export class Tasks {
 
   #awaitRecovery(task: Task, reason: string): void {
     task.state = 'lost';
-    this.#hangUpChildren(task);
     task.record.lost ??= reason;
     for (const member of this.#familyOf(task)) {
       for (const index of placesOf(member))
