@@ -287,8 +287,8 @@ export class LinuxSlice {
   }
 
   async #ensureShared() {
+    await this.host.pool.ensureUsable();
     if (this.#opened === null) throw this.#notOpen();
-    this.host.pool.requireUsable();
     await this.#openNetwork();
     return this.#mounts.ensure(this.#opened);
   }

@@ -1,6 +1,6 @@
 /** What checkpoints need of their slice: its containers, network and limits. */
 import { randomUUID } from 'node:crypto';
-import { chmodSync, copyFileSync, rmSync, writeFileSync } from 'node:fs';
+import { chmodSync, copyFileSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { readlink } from 'node:fs/promises';
 import { basename, join } from 'node:path';
 import { DrvsError, hostUidOf, TASK_UID, type TaskIdentity } from '@drvs/contracts';
@@ -46,7 +46,6 @@ export class CheckpointHost {
 
   /** @throws DrvsError if this node cannot save tasks */
   async runtime(): Promise<Runtime> {
-    this.slice.host.pool.requireUsable();
     return this.#runtimeWith(await this.slice.host.criu.require((environment) => this.#probe(environment)));
   }
 
@@ -88,8 +87,24 @@ export class CheckpointHost {
     });
   }
 
-  disconnect({ pid, slot }: TaskIdentity): Promise<void> {
-    return this.#whileHere(pid, () => this.slice.network.disconnect(slot));
+  /** Cuts the task's link. */
+  prepareDump({ pid, slot }: TaskIdentity): Promise<void> {
+    return this.#whileHere(pid, () => {
+      this.#hideFreezer(pid);
+      return this.slice.network.disconnect(slot);
+    });
+  }
+
+  /**
+   * In the freezer of cgroup v1, CRIU blocks for ever on a process that a signal has stopped. runc has no option against that
+   * freezer, but CRIU stops the processes by itself when runc's state does not name one.
+   */
+  #hideFreezer(pid: number): void {
+    const path = join(this.slice.folder.runc, this.containerOf(pid), 'state.json');
+    const state = JSON.parse(readFileSync(path, 'utf8'));
+    delete state.cgroup_paths?.freezer;
+    writeFileSync(`${path}.part`, JSON.stringify(state), { mode: 0o600 });
+    renameSync(`${path}.part`, path);
   }
 
   /** @throws DrvsError NotFound if the task was removed */

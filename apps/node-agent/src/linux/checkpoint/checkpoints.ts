@@ -56,7 +56,7 @@ export class Checkpoints {
     return this.#inTurn(id, async () => {
       const folder = this.host.store.existing(id);
       const [runtime, key] = [await this.host.runtime(), await this.#readKey()];
-      if (!folder.hasBegun('dump')) await this.host.disconnect(task);
+      if (!folder.hasBegun('dump')) await this.host.prepareDump(task);
       await this.#withinRoom(id, folder, () =>
         folder.dump(runtime, this.host.containerOf(task.pid), keepsRunning),
       );

@@ -24,7 +24,7 @@ while [ -e $step.hold ]; do timeout 1 head -c 1 <&3 > /dev/null; done
 
 /** The agent cuts the task's link itself. Options that let a checkpoint refer to the host stay off. */
 const settings = (folder: string): string =>
-  `network-lock skip\nskip-file-rwx-check\nghost-limit ${MAX_DELETED_FILE_BYTES}\naction-script "${folder}/hold"\n`;
+  `network-lock skip\ntimeout 60\nskip-file-rwx-check\nghost-limit ${MAX_DELETED_FILE_BYTES}\naction-script "${folder}/hold"\n`;
 
 /** With this environment, runc uses one particular CRIU. */
 export interface CriuEnvironment {

@@ -111,6 +111,11 @@ export class Pool {
     return this.requireUsable();
   }
 
+  /** Checks again before it refuses: an agent that has just started has not checked yet. */
+  async ensureUsable(): Promise<void> {
+    if (typeof this.#health.state !== 'string') await this.check();
+  }
+
   /** Creates the folder only for a new DRVM, or once for `drvm start --fresh`. @throws DrvsError StorageLost */
   async folderOf(spec: ContainerSpec): Promise<string> {
     const { drvmId, storage } = spec;

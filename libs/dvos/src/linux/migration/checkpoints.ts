@@ -75,6 +75,10 @@ export class Checkpoints {
   async #take(task: Task, schedule: Schedule): Promise<void> {
     const { record, index } = task;
     const everyMs = record.checkpoints!.everySeconds * 1_000;
+    if (task.state !== 'running') {
+      schedule.dueAt = Date.now();
+      return;
+    }
     using attempt = new Attempt(this.primary, task);
     this.#inUse.add(attempt.id);
     try {

@@ -63,7 +63,9 @@ export class SliceMigration {
     );
     servePeers(peers, 'migration.release', ({ id }) => {
       const attempt = this.#known(id);
-      return this.#ask(attempt, () => agent('checkpoint.release', { id, task: attempt.task }));
+      return this.#ask(attempt, () =>
+        this.#persist(attempt, () => agent('checkpoint.release', { id, task: attempt.task })),
+      );
     });
     servePeers(peers, 'migration.revert', ({ id }) => this.#revert(this.#known(id)));
     servePeers(peers, 'migration.discard', async ({ id, withTask }) => {
@@ -193,8 +195,19 @@ export class SliceMigration {
     const { id, task } = attempt;
     attempt.ended.abort(new DrvsError('Cancelled', 'the move was rolled back'));
     await Promise.allSettled(attempt.calls);
-    this.#known(id);
-    return this.agent('checkpoint.revert', { id, task });
+    return this.#persist(attempt, () => this.agent('checkpoint.revert', { id, task }));
+  }
+
+  /** For a request whose failure loses the task: it waits for the agent however long that is away. */
+  async #persist<T>({ id }: Attempt, request: () => Promise<T>): Promise<T> {
+    for (;;) {
+      this.#known(id);
+      try {
+        return await request();
+      } catch (error) {
+        if (DrvsError.from(error).code !== 'NodeUnreachable') throw error;
+      }
+    }
   }
 
   /** The first request interrupts a restore; the second removes what a repeated request has created. */

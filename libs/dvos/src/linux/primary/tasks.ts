@@ -194,7 +194,7 @@ export class Tasks {
 
   /** Lets the init connect again, on the node where the table has the task. */
   async connect({ index, pid }: Task): Promise<void> {
-    await callPeer(this.primary.peers, index, 'task.listen', { pid, isOpen: true });
+    await callPeer(this.primary.peers, index, 'task.listen', { pid, isOpen: true }, NO_TIMEOUT);
   }
 
   /** From now on a copy may exist on `target`. Call `finishMove` in the end, also after a failure. */
