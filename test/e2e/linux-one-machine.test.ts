@@ -47,7 +47,7 @@ describeAsRoot('A linux DRVM as one machine', () => {
   });
 
   test('a task that `on` started is hung up when its caller ends', async () => {
-    const script = `on node2 sh -c 'trap "touch hung-up; exit" HUP; touch ready; while :; do sleep 0.1; done' &
+    const script = `on node2 sh -c 'exec 2>/dev/null; trap "touch hung-up; exit" HUP; touch ready; while :; do sleep 0.1; done' &
       until test -e ready; do sleep 0.1; done`;
     expect((await sh(script)).code).toBe(0);
     await until('the task ends', async () => (await tasks()).length === 0);
