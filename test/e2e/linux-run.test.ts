@@ -250,9 +250,12 @@ describeAsRoot('A linux DRVM', () => {
   );
 
   test('keeps finished tasks and their output over a stop and a start, and reuses no pid', async () => {
-    const { pid } = await start('trap "echo stopping; exit 4" TERM; echo ready; sleep 3000 & wait', {
-      restart: true,
-    });
+    const { pid } = await start(
+      'exec 2>&-; trap "echo stopping; exit 4" TERM; echo ready; sleep 3000 & wait',
+      {
+        restart: true,
+      },
+    );
     await until('it is ready', async () => (await stack.printed('lab', pid)) === 'ready\n');
     await stack.json('drvm', 'stop', 'lab');
     await stack.json('drvm', 'start', 'lab');

@@ -17,7 +17,7 @@ import type { Task } from './task.js';
 /** An init that has not reported the exit this long after SIGKILL is removed with its container. */
 const KILL_TIMEOUT_MS = 3_000;
 /** How long an exit waits for the agent to say whether memory ran out. */
-const DIAGNOSIS_TIMEOUT_MS = 15_000;
+const DIAGNOSIS_TIMEOUT_MS = 30_000;
 const OUT_OF_MEMORY = 'out of memory: the tasks on its node reached the slice’s limit';
 /** Begins the reason of every task that a failure of the DRVM has ended. */
 const NODE_LOST = 'node lost';
