@@ -46,6 +46,7 @@ const apiLayers = {
   orchestration: ['failure', 'maintenance', 'schedules', 'plans', 'power'],
   drvms: [
     'backups',
+    'ports',
     'consoles',
     'images',
     'files',
