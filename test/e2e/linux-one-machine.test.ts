@@ -24,6 +24,7 @@ describeAsRoot('A linux DRVM as one machine', () => {
   const until = (what, condition) => eventually(what, condition, SLOW_MS / 3);
   const tasks = () => stack.list('drvms/lab/processes');
   const sh = (script: string) => stack.drvs('run', '--node', 'node1', 'lab', 'sh', '-ec', script);
+  const drvs = async (...args) => expect(await stack.drvs(...args)).toMatchObject({ code: 0 });
   const succeeded = (stdout) => ({ code: 0, stdout, stderr: '' });
 
   test('`on` runs a command on another node as if it were local', async () => {
@@ -68,7 +69,7 @@ describeAsRoot('A linux DRVM as one machine', () => {
   testWith('cc', 'openmpi')(
     'an Open MPI job over three nodes finishes with the right result while one is drained and switched off',
     async () => {
-      await stack.json('cp', join(ROOT, 'test/support/mpi-squares.c'), 'lab:/home/squares.c');
+      await drvs('cp', join(ROOT, 'test/support/mpi-squares.c'), 'lab:/home/squares.c');
       expect(await sh('mpicc -O2 -o squares squares.c; touch hold')).toEqual(succeeded(''));
       const job = sh('mpirun ./squares 1 1000 hold');
       const mpirun = await until('mpirun starts', async () => (await tasks()).find(({ ppid }) => ppid === 0));
@@ -79,8 +80,8 @@ describeAsRoot('A linux DRVM as one machine', () => {
       expect(before.map(({ node }) => node).sort()).toEqual(['node1', 'node1', 'node2', 'node3']);
 
       // node1 has mpirun, a rank and the DRVM's primary.
-      await stack.json('node', 'drain', 'node1');
-      await stack.json('node', 'power', 'off', 'node1');
+      await drvs('node', 'drain', 'node1');
+      await drvs('node', 'power', 'off', 'node1');
       const after = await tasks();
       expect(after.map(({ pid }) => pid)).toEqual(before.map(({ pid }) => pid));
       expect(after.map(({ node }) => node)).not.toContain('node1');
