@@ -37,7 +37,12 @@ export class Attempt implements Disposable {
   async call<M extends Method>(index: number, method: M, params: Omit<Params<M>, 'id'>): Promise<Result<M>> {
     this.requireCurrent();
     const options = { ...NO_TIMEOUT, signal: this.#over.signal };
-    return callPeer(this.primary.peers, index, method, { ...params, id: this.id } as Params<M>, options);
+    const { peers } = this.primary;
+    return callPeer(peers, index, method, { ...params, id: this.id } as Params<M>, options).catch(
+      (error: unknown) => {
+        throw peers.isUp(index) ? error : peers.unreachable(index);
+      },
+    );
   }
 
   requireCurrent(): void {

@@ -1,0 +1,330 @@
+import { execFileSync, spawn } from 'node:child_process';
+import { once } from 'node:events';
+import {
+  cpSync,
+  existsSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  statSync,
+  writeFileSync,
+} from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterAll, beforeAll, expect, it, jest } from '@jest/globals';
+import { operate, putFile } from '../support/drvm-files.js';
+import { describeAsRoot, describeWith } from '../support/requirements.js';
+import { eventually, ROOT, type Stack, startStack, untilNodesReport, words } from '../support/stack.js';
+
+const SLOW_MS = 900_000;
+const GUESTS = join(ROOT, 'test/e2e/programs/migration');
+const NODES = ['node1', 'node2', 'node3'];
+const PYTHON = '/usr/bin/python3';
+jest.setTimeout(SLOW_MS);
+
+describeAsRoot('The migration of linux tasks', () => {
+  describeWith(
+    'cc',
+    'debian-sources',
+    'numpy',
+    'r',
+    'sqlite3',
+    'vim',
+  )('on three nodes', () => {
+    let stack: Stack;
+    let drvmId: string;
+
+    const soon = <T>(what: string, condition: () => T | false | Promise<T | null | undefined | false>) =>
+      eventually(what, async () => condition(), SLOW_MS / 3);
+    const inPool = (...path: string[]) => join(stack.data, 'pool/drvms', drvmId, ...path);
+    const touch = (name: string) => putFile(stack, 'lab', `/home/${name}`, '');
+    const numbersIn = (name: string) =>
+      readFileSync(inPool('home', name), 'utf8').split('\n').slice(0, -1).map(Number);
+    const row = async (pid: number) => (await stack.rest('GET', `drvms/lab/processes/${pid}`)).body;
+    const prints = (pid: number, text: string) =>
+      soon(`task ${pid} prints ${text}`, async () => (await stack.printed('lab', pid)).includes(text));
+    const ending = (pid: number) =>
+      soon(`task ${pid} ends`, async () => {
+        const task = await row(pid);
+        return typeof task.exitCode === 'number' && task;
+      });
+    const events = async (pid: number) =>
+      (await stack.list('events?limit=500')).filter(({ data }) => data?.pid === pid);
+
+    async function start(node: string, [program, ...args]: string[], more = {}): Promise<number> {
+      const { status, body } = await stack.rest('POST', 'drvms/lab/processes', {
+        program,
+        args,
+        node,
+        ...more,
+      });
+      if (status >= 300) throw new Error(JSON.stringify(body));
+      return body.pid;
+    }
+
+    const tryMove = (pid: number, to: string) =>
+      operate(stack, 'POST', `drvms/lab/processes/${pid}/migrate`, { to });
+    async function move(pid: number, to: string): Promise<void> {
+      expect(await tryMove(pid, to)).toMatchObject({ error: null, state: 'succeeded', result: { pid, to } });
+      expect(await row(pid)).toMatchObject({ node: to, state: 'running' });
+    }
+
+    async function startCounter(
+      node: string,
+      name: string,
+      options: string[] = [],
+      more = {},
+    ): Promise<number> {
+      const pid = await start(node, [PYTHON, 'counter.py', name, ...options], more);
+      await soon(`${name} counts`, () => numbersIn(`${name}.log`).length > 0);
+      return pid;
+    }
+
+    /** No number is missing or repeated. */
+    async function expectOneRun(pid: number, name: string): Promise<void> {
+      await touch(`${name}.end`);
+      expect(await ending(pid)).toMatchObject({ exitCode: 0 });
+      const numbers = numbersIn(`${name}.log`);
+      expect(numbers).toEqual(numbers.map((_, index) => index + 1));
+      expect(await stack.printed('lab', pid)).toContain(`counted to ${numbers.length}\n`);
+    }
+
+    function killSupervisor(node: string): void {
+      const runtime = join(stack.data, 'nodes', node, 'drvms', drvmId, 'runtime.json');
+      process.kill(JSON.parse(readFileSync(runtime, 'utf8')).process.pid, 'SIGKILL');
+    }
+
+    /** It runs a task again, and the API knows that. */
+    const isBack = (node: string) =>
+      soon(`${node} is back`, async () => {
+        const { exitCode } = await ending(await start(node, ['true']));
+        const { state, slices } = (await stack.rest('GET', 'drvms/lab')).body;
+        return exitCode === 0 && state === 'running' && slices.every((slice) => slice.state === 'running');
+      });
+
+    const checkpointFolders = () =>
+      readdirSync('/dev/shm')
+        .filter((name) => name.endsWith(drvmId))
+        .flatMap((name) => readdirSync(join('/dev/shm', name)).map((id) => join('/dev/shm', name, id)));
+
+    /**
+     * Starts a move from node2 to node3, and stops it while the target restores: the test takes the task's file lock as soon
+     * as the source lets go of it.
+     */
+    async function parkMove(name: string) {
+      const pid = await startCounter('node2', name, ['lock']);
+      const path = inPool('home', `${name}.lock`);
+      const holder = spawn('flock', [path, 'cat'], { stdio: ['pipe', 'ignore', 'inherit'] });
+      const waiters = () =>
+        readFileSync('/proc/locks', 'utf8')
+          .split('\n')
+          .filter((line) => line.includes('->') && line.includes(`:${statSync(path).ino} `));
+      const waitsAlone = (isHolder: boolean) =>
+        waiters().some((line) => line.includes(` ${holder.pid} `) === isHolder);
+      await soon('the test waits for the lock', () => waitsAlone(true));
+      const { body } = await stack.rest('POST', `drvms/lab/processes/${pid}/migrate`, { to: 'node3' });
+      await soon('the target waits for the lock', () => waitsAlone(false));
+      return {
+        pid,
+        unlock: () => holder.stdin.end(),
+        outcome: () =>
+          soon('the move ends', async () => {
+            const operation = (await stack.rest('GET', `operations/${body.id}`)).body;
+            return operation.endedAt && operation;
+          }),
+      };
+    }
+
+    beforeAll(async () => {
+      stack = await startStack('--no-demo', '--no-portal');
+      await stack.rest('POST', 'tenants', { name: 'fisica' });
+      await stack.json(
+        ...words(`drvm create lab --tenant fisica --dvos linux --nodes ${NODES} --cpu 1.9 --memory 1920Mi`),
+      );
+      drvmId = (await stack.rest('GET', 'drvms/lab')).body.id;
+      for (const name of readdirSync(GUESTS))
+        await putFile(stack, 'lab', `/home/${name}`, readFileSync(join(GUESTS, name)));
+    }, SLOW_MS);
+
+    afterAll(() => stack?.stop(), SLOW_MS);
+
+    it('gives the same output as the host for NumPy, R, make with gcc and sqlite3, each moved five times', async () => {
+      const commands = [
+        [PYTHON, 'matrices.py'],
+        ['/usr/bin/Rscript', 'regression.R'],
+        ['/usr/bin/make', '-j3'],
+        ['/usr/bin/sqlite3', 'ledger.db', '.read ledger.sql'],
+      ];
+      const env = { LANG: 'C.UTF-8', PATH: '/usr/bin:/bin' };
+      const stages = [1, 2, 3, 4, 5];
+      const cwd = mkdtempSync(join(tmpdir(), 'drvs-guests-'));
+      cpSync(GUESTS, cwd, { recursive: true });
+      for (const stage of stages) writeFileSync(join(cwd, `gate-${stage}`), '');
+      const expected = commands.map(([program, ...args]) =>
+        String(execFileSync(program!, args, { cwd, env, stdio: 'pipe' })),
+      );
+      rmSync(cwd, { recursive: true });
+
+      const pids = await Promise.all(
+        commands.map((command, index) => start(NODES[index % 3]!, command, { env })),
+      );
+      for (const stage of stages) {
+        await Promise.all(
+          pids.map(async (pid, index) => {
+            await prints(pid, `stage ${stage}`);
+            await move(pid, NODES[(index + stage) % 3]!);
+          }),
+        );
+        await touch(`gate-${stage}`);
+      }
+
+      for (const [index, pid] of pids.entries()) {
+        expect(await ending(pid)).toMatchObject({ exitCode: 0 });
+        const lines = (await stack.rest<string>('GET', `drvms/lab/processes/${pid}/output`)).body
+          .trim()
+          .split('\n');
+        const pieces = lines.map((line) => JSON.parse(line)).filter(({ stream }) => stream === 'stdout');
+        expect(expected[index]).toMatch(/\d\d/);
+        expect(pieces.map(({ base64 }) => Buffer.from(base64, 'base64')).join('')).toBe(expected[index]);
+      }
+    });
+
+    it('keeps a TCP connection and /tmp while both ends move', async () => {
+      const server = await start('node1', [PYTHON, 'stream.py']);
+      await prints(server, '\n');
+      const client = await start('node2', [PYTHON, 'stream.py', (await stack.printed('lab', server)).trim()]);
+      await prints(client, 'connected');
+      await move(client, 'node1');
+      await Promise.all([move(server, 'node3'), move(client, 'node2')]);
+      await touch('stream.end');
+      expect([await ending(client), await ending(server)]).toMatchObject([{ exitCode: 0 }, { exitCode: 0 }]);
+      expect(await stack.printed('lab', client)).toBe('connected\nintact\n');
+    });
+
+    it('moves a console with bash, a stopped job and an open editor', async () => {
+      const opened = (
+        await stack.rest('POST', 'drvms/lab/consoles', { node: 'node1', env: { TERM: 'xterm' } })
+      ).body;
+      const terminal = stack.spawn(['console', 'lab', '--attach', String(opened.console)]);
+      const closed = once(terminal, 'close');
+      let screen = '';
+      terminal.stdout!.on('data', (bytes) => {
+        screen += bytes;
+      });
+      terminal.stdin!.write(
+        'sleep 9999 & kill -STOP $!; vim -u NONE -N note.txt; kill -KILL $!; wait; exit 7\n',
+      );
+      await soon('the editor opens', () => screen.includes('[New]'));
+      terminal.stdin!.write('ibefore');
+      await soon('the editor shows the text', () => screen.includes('before'));
+      await move(opened.pid, 'node2');
+      terminal.stdin!.write(' and after\x1b:wq\n');
+      expect(await closed).toEqual([7, null]);
+      expect(readFileSync(inPool('home/note.txt'), 'utf8')).toBe('before and after\n');
+    });
+
+    it("pins a task that cannot be saved with CRIU's reason, until it can", async () => {
+      const pid = await startCounter('node1', 'pinned', ['backlog']);
+      const { error } = await tryMove(pid, 'node2');
+      expect(error).toMatchObject({
+        code: 'MigrationFailed',
+        message: expect.stringMatching(/in-flight connection/i),
+      });
+      expect(await row(pid)).toMatchObject({
+        node: 'node1',
+        state: 'running',
+        pinned: expect.stringMatching(/in-flight/i),
+      });
+      await touch('pinned.accept');
+      await prints(pid, 'accepted');
+      await move(pid, 'node2');
+      expect((await row(pid)).pinned ?? null).toBeNull();
+      await expectOneRun(pid, 'pinned');
+    });
+
+    it('refuses a target without room before it freezes the task', async () => {
+      const pids = [
+        await startCounter('node2', 'large', ['330']),
+        await startCounter('node3', 'other', ['330']),
+      ];
+      expect((await tryMove(pids[0]!, 'node3')).error?.message).toMatch(/needs 3\d\d MiB.* free/);
+      await Promise.all([expectOneRun(pids[0]!, 'large'), expectOneRun(pids[1]!, 'other')]);
+    });
+
+    it('completes a move during which both agents and the API are killed', async () => {
+      const { pid, unlock, outcome } = await parkMove('agents');
+      expect(
+        (await stack.rest('POST', `drvms/lab/processes/${pid}/migrate`, { to: 'node1' })).body,
+      ).toMatchObject({ code: 'MigrationUnderWay' });
+      const parts = (await stack.parts()).filter(({ name }) => ['api', 'node2', 'node3'].includes(name));
+      for (const part of parts) process.kill(part.pid!, 'SIGKILL');
+      await soon('they are gone', () => parts.every((part) => !existsSync(`/proc/${part.pid}`)));
+      unlock();
+      await soon('every node reports', () => untilNodesReport(stack).then(() => true));
+      expect(await outcome()).toMatchObject({ error: null, state: 'succeeded' });
+      expect(await row(pid)).toMatchObject({ node: 'node3' });
+      await expectOneRun(pid, 'agents');
+    });
+
+    it('ends a task that is killed during its move', async () => {
+      const { pid, unlock, outcome } = await parkMove('killed');
+      const counted = numbersIn('killed.log');
+      await stack.rest('POST', `drvms/lab/processes/${pid}/kill`, { signal: 'SIGKILL' });
+      expect((await outcome()).error?.message).toContain('exited');
+      unlock();
+      expect(await ending(pid)).toMatchObject({ exitCode: 137 });
+      await soon('nothing is left', () => checkpointFolders().length === 0);
+      expect(numbersIn('killed.log')).toEqual(counted);
+    });
+
+    it('restores a task at its source when the target dies', async () => {
+      const { pid, unlock, outcome } = await parkMove('target');
+      killSupervisor('node3');
+      await soon(
+        'the target has removed its copy',
+        () => !checkpointFolders().some((path) => path.includes('node3')),
+      );
+      unlock();
+      expect((await outcome()).error).toMatchObject({ code: 'MigrationFailed' });
+      expect(await row(pid)).toMatchObject({ node: 'node2', state: 'running' });
+      await expectOneRun(pid, 'target');
+      await isBack('node3');
+    });
+
+    it('reports the loss of a task whose source dies, and resumes another from its checkpoint', async () => {
+      const saved = await startCounter('node2', 'saved', [], { checkpointEverySeconds: 1 });
+      const seen = new Set<string>();
+      // One begins only when the one before is on record, and the first may be older than the first line of the log.
+      await soon('it has a checkpoint', () => {
+        for (const id of readdirSync(inPool('state/checkpoints'))) seen.add(id);
+        return seen.size >= 3;
+      });
+      const { pid, unlock, outcome } = await parkMove('source');
+      const counted = numbersIn('source.log');
+      killSupervisor('node2');
+
+      expect((await outcome()).error?.message).toContain('lost');
+      unlock();
+      expect(await ending(pid)).toMatchObject({ exitCode: 137 });
+      await soon('it has resumed', async () =>
+        (await events(saved)).some(({ text }) => text.includes('resumed on')),
+      );
+      await touch('saved.end');
+      expect(await ending(saved)).toMatchObject({ exitCode: 0 });
+
+      // Appended lines are repeated from the checkpoint on; those written at an offset are overwritten.
+      const [appended, overwritten] = [numbersIn('saved.log'), numbersIn('saved.data')];
+      expect(appended.filter((number) => number === 1)).toHaveLength(1);
+      expect(
+        appended.filter((number, index) => index > 0 && number !== appended[index - 1]! + 1).length,
+      ).toBeLessThanOrEqual(1);
+      expect(overwritten).toEqual(overwritten.map((_, index) => index + 1));
+      expect(numbersIn('source.log')).toEqual(counted);
+      await soon(
+        'no checkpoint is left',
+        () => checkpointFolders().length + readdirSync(inPool('state/checkpoints')).length === 0,
+      );
+    });
+  });
+});
