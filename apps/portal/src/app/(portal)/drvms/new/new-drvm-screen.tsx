@@ -17,6 +17,7 @@ import { useState } from 'react';
 import { useMutation, useQuery } from 'urql';
 import { QuotasQuery } from '@/graphql/departments';
 import { CreateDrvmMutation } from '@/graphql/drvm';
+import { ImagesQuery } from '@/graphql/images';
 import { Form } from '@/parts/form';
 import { drvmHref } from '@/parts/links';
 import { NumberField } from '@/parts/number-field';
@@ -51,6 +52,7 @@ export function NewDrvmScreen() {
   const [diskGiB, setDisk] = useState<number | string>(3);
   const [nodeCount, setNodeCount] = useState<number | string>('');
   const [dvos, setDvos] = useState(DEFAULT_DVOS);
+  const [chosenImage, setImage] = useState('');
   const [replicas, setReplicas] = useState('1');
   const [policy, setPolicy] = useState('spread');
   const [created, create] = useMutation(CreateDrvmMutation);
@@ -63,6 +65,10 @@ export function NewDrvmScreen() {
   const canReplicate = kind?.replicas !== false;
   const tenants = data?.tenants.nodes.map((tenant) => tenant.name) ?? [];
   const tenant = viewer.tenant ?? chosenTenant ?? tenants[0] ?? null;
+  const hasImages = kind?.nativePrograms === true && tenant !== null;
+  const [{ data: listed }] = useQuery({ query: ImagesQuery, variables: { tenant }, pause: !hasImages });
+  const images = listed?.images.nodes.filter((each) => each.tenant === tenant).map((each) => each.name) ?? [];
+  const image = hasImages && images.includes(chosenImage) ? chosenImage : '';
   const input = {
     name: NAME.test(name) ? name : 'preview',
     tenant,
@@ -73,6 +79,7 @@ export function NewDrvmScreen() {
     replicas: canReplicate ? Number(replicas) : 1,
     policy,
     dvos,
+    ...(image !== '' && { image }),
   };
   const department = data?.tenants.nodes.find((each) => each.name === tenant);
   const isAllowed =
@@ -185,6 +192,14 @@ export function NewDrvmScreen() {
               <Text size="sm" style={{ alignSelf: 'end' }}>
                 {t(`dvosUses.${dvos}`)}
               </Text>
+            )}
+            {hasImages && (
+              <NativeSelect
+                label={t('image')}
+                data={[{ value: '', label: t('hostImage') }, ...images]}
+                value={image}
+                onChange={(event) => setImage(event.currentTarget.value)}
+              />
             )}
           </SimpleGrid>
         </Paper>

@@ -50,6 +50,10 @@ describe('the request of the form', () => {
     expect(asGraphql(batch)).toContain('dvos: "batch"');
   });
 
+  test('names the image', () => {
+    expect(asCommand({ ...wished, dvos: 'linux', image: 'tools' })).toContain('--dvos linux --image tools');
+  });
+
   test('says nothing of what is left to the planner', () => {
     const free = { ...wished, tenant: null, nodeCount: null, diskGiB: 0 };
     expect(asCommand(free)).toBe('drvs drvm create aula --cpu 0.6 --memory 768Mi --policy spread');

@@ -13,6 +13,7 @@ export interface WishedDrvm {
   replicas: number;
   policy: string;
   dvos?: string;
+  image?: string;
 }
 
 /** The request that the form would make, as a command line of `drvs`. Names are of letters, digits and hyphens. */
@@ -22,6 +23,7 @@ export function asCommand(wished: WishedDrvm): string {
     `drvs drvm create ${name}`,
     ...(tenant === null ? [] : [`--tenant ${tenant}`]),
     ...(dvos === DEFAULT_DVOS ? [] : [`--dvos ${dvos}`]),
+    ...(wished.image === undefined ? [] : [`--image ${wished.image}`]),
     `--cpu ${cpu}`,
     `--memory ${memoryMiB}Mi`,
     ...(diskGiB > 0 ? [`--disk ${diskGiB}Gi`] : []),
