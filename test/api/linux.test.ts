@@ -255,7 +255,7 @@ test(
     await succeeds(migrate('stop-and-copy'));
 
     tasks[1].pinned = 'it uses io_uring';
-    expect((await preview(2)).checks).toMatchObject([{ code: 'pinned', pid: 2, isStop: true }]);
+    expect((await preview(2)).checks).toMatchObject([{ code: 'pinned', pid: 2, isStop: false }]);
     const drain = await rest('POST', 'nodes/n1/drain').then(ended, (error) => ({ error }));
     expect(drain.error.message).toContain('pid 2 (python3 train.py: it uses io_uring)');
     const shrink = await ended(await rest('PATCH', 'drvms/lab', { nodes: { remove: ['n1'] } }));

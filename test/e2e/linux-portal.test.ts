@@ -3,9 +3,9 @@ import { axeViolations, keepScreenshot, launchBrowser, signIn, visit } from '../
 import { describeAsRoot, describeWith } from '../support/requirements.js';
 import { eventually, type Stack, startStack, words } from '../support/stack.js';
 
-const SLOW_MS = 900_000;
+const SLOW_MS = 1_200_000;
 /** The first linux DRVM and the first migration may fetch programs. */
-const WAIT_MS = 400_000;
+const WAIT_MS = 600_000;
 
 describeAsRoot('A linux DRVM in the portal', () => {
   describeWith('chromium', 'vim')('for the administrator of a department', () => {

@@ -14,6 +14,8 @@ const EXAMPLES: Readonly<Record<string, readonly string[]>> = {
   'quota request': ['drvs quota request cpu=2 memory=4Gi --reason thesis'],
   'quota approve': [`drvs quota approve ${ID}`, `drvs quota approve ${ID} cpu=1 --answer temporary`],
   'quota refuse': [`drvs quota refuse ${ID} --reason full`],
+  'tenant allow': ['drvs tenant allow fisica linux'],
+  'tenant deny': ['drvs tenant deny fisica linux'],
   'tenant member add': ['drvs tenant member add fisica ana --role tenant-admin'],
   'user create': ['drvs user create ana --tenant fisica --role tenant-admin'],
   'token create': ['drvs token create nightly --tenant fisica --role member --expires 30d'],

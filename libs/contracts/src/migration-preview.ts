@@ -1,14 +1,14 @@
 import { z } from 'zod';
 
-/** What speaks against a migration. Those up to `no-memory` stop it; with `busy` it may be asked for all the same. */
+/** What speaks against a migration. Those up to `no-memory` stop it; with the others it may be asked for all the same. */
 export const MIGRATION_CHECKS = [
   'gone',
   'already-there',
   'not-running',
   'closed',
-  'pinned',
   'no-memory',
   'busy',
+  'pinned',
 ] as const;
 export type MigrationCheckCode = (typeof MIGRATION_CHECKS)[number];
 

@@ -98,7 +98,8 @@ const ADVICE: Partial<Record<RejectionRule, string>> = {
   exclusive: 'drain another node for it, or drop its exclusive use of nodes',
   'replicas-together': 'add a node, or keep fewer replicas',
   'pinned-process': 'stop the program that holds the device, or detach the device',
-  'pinned-task': 'wait until it has exited, or stop it (`drvs kill`)',
+  'pinned-task':
+    'wait until it has exited, stop it (`drvs kill`), or remove the cause and move it (`drvs migrate`)',
   'no-other-slice': 'give the DRVM a slice on another node (`drvs drvm resize`)',
   'cooling-down': 'wait, or lower coolDownSeconds (`drvs policy set`)',
   'not-long-enough': 'wait, or lower hotHoldSeconds or coldHoldSeconds (`drvs policy set`)',

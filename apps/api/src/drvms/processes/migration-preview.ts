@@ -34,7 +34,7 @@ export function previewMigration(
 ): MigrationPreview {
   const checks: MigrationPreview['checks'] = [];
   const object = (code: MigrationCheckCode, pid: number | null, text: string) =>
-    checks.push({ code, pid, isStop: code !== 'busy', text });
+    checks.push({ code, pid, isStop: code !== 'busy' && code !== 'pinned', text });
   const { node } = target;
 
   if (!target.isRunning) object('not-running', null, `the DRVM does not run on ${node} now`);
@@ -44,10 +44,11 @@ export function previewMigration(
     const process = processes.find((each) => each.pid === pid && each.state !== 'zombie');
     if (!process) object('gone', pid, `process ${pid} has ended`);
     else if (process.node === node) object('already-there', pid, `process ${pid} is on ${node} already`);
-    else if (process.pinned !== undefined)
-      object('pinned', pid, `process ${pid} cannot be migrated: ${process.pinned}`);
     else moved.push(process);
   }
+  // Its DVOS tries again when asked: the cause may have passed.
+  for (const { pid, pinned } of moved)
+    if (pinned !== undefined) object('pinned', pid, `process ${pid} is pinned: ${pinned}`);
   const images = moved.map(({ memoryBytes }) => memoryBytes);
   const { bytes, pauseMs, seconds } = migrationCost(
     images,
