@@ -360,6 +360,28 @@ describe('when the node of the primary is lost', () => {
 });
 
 test(
+  'a container that is missing comes back without a new certificate for the others, which would end their tasks',
+  async () => {
+    const [first, second] = await nodes('n1', 'n2');
+    const id = await create({ nodes: ['n1', 'n2'] });
+    const { certificate } = first.specs.get(id);
+    await until(
+      'the DRVM is degraded',
+      async () => {
+        second.containers.delete(id);
+        return (await rest('GET', 'drvms/lab')).state === 'degraded';
+      },
+      TEST_MS,
+    );
+    await succeeds(
+      until('it is started again', () => db.operation.findFirst({ where: { kind: 'drvm.start' } }), TEST_MS),
+    );
+    expect(first.specs.get(id).certificate).toBe(certificate);
+  },
+  TEST_MS,
+);
+
+test(
   'a department creates linux DRVMs only while it is allowed to',
   async () => {
     await nodes('n1');

@@ -184,7 +184,7 @@ export class LifecycleExecutor implements StepExecutor<LifecycleStep> {
     // A new certificate restarts its container. A start that only brings a missing one back leaves the others running.
     const isRejoin =
       context.kind === 'drvm.start' &&
-      drvm.replicas > 1 &&
+      (drvm.replicas > 1 || capabilitiesOf(drvm.dvos).pooledFiles) &&
       drvm.state === 'degraded' &&
       !context.params.reset;
     const signed = await Promise.all(
