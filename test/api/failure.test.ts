@@ -1,6 +1,7 @@
 import { NODE_DOWN_AFTER_MS, type NodeFailureView, type NodeView } from '@drvs/contracts';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } from '@jest/globals';
 import { FailureWatch } from '../../apps/api/src/orchestration/failure/failure-watch.js';
+import { Witnesses } from '../../apps/api/src/orchestration/failure/witnesses.js';
 import type { Database } from '../../apps/api/src/platform/database/database.js';
 import { type AgentPeer, containerState } from '../support/agent-peer.js';
 import { type StartedCluster, startCluster, type TestCluster, until } from '../support/cluster.js';
@@ -119,6 +120,21 @@ async function spreadDrvm(): Promise<string> {
   }
   return drvm.id;
 }
+
+test.each([
+  ['192.0.2.1', [20_999, 22]],
+  ['127.0.0.1', [20_999]],
+])('witnesses of an agent on %s probe the ports %j', async (host, ports) => {
+  const { nodeId } = agents[0]!;
+  await database.unrestricted.clusterMember.create({ data: { nodeId, address: `${host}:20999` } });
+  const probed = [];
+  agents[1]!.witness = async (target) => {
+    probed.push(target.port);
+    return { ...target, met: 'timed-out' };
+  };
+  await started.api.app.get(Witnesses, { strict: false }).ask(nodeId, nodeId, new AbortController().signal);
+  expect(probed).toEqual(ports);
+});
 
 test('a node whose heartbeats wait long to be written keeps its channel', async () => {
   const agent = agents[0]!;

@@ -88,7 +88,9 @@ export class Witnesses {
       .slice(0, ADDRESSES_MAX)
       .map((host) => ({ host, port: SSH_PORT }));
     const agent = node?.member ? [addressOf(node.member.address)] : [];
-    return [...agent, ...containers.slice(0, TARGETS_MAX), ...addresses];
+    // An agent on loopback shares its machine with the witnesses, so that machine's sshd says nothing about it.
+    const isLocal = agent.some(({ host }) => host.startsWith('127.'));
+    return [...agent, ...containers.slice(0, TARGETS_MAX), ...(isLocal ? [] : addresses)];
   }
 
   /** Nodes that are heard; those that share a DRVM with it first: they know the way to it. */
