@@ -108,7 +108,8 @@ describeAsRoot('A linux DRVM in the portal', () => {
         await dialog.getByText(`Moved from ${node} to ${target}`).waitFor();
         await other.close();
 
-        await screen.click();
+        await page.bringToFront();
+        await page.locator('.xterm-helper-textarea').focus();
         await page.keyboard.type(', and after the move');
         await screen.getByText('typed before, and after the move').waitFor();
         await keepScreenshot(page, 'linux-console');
