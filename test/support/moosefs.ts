@@ -68,6 +68,7 @@ export class MooseFs {
   #lastNumber = 1;
   #server?: Host;
   #master?: ChildProcess;
+  #chunkServer?: ChildProcess;
   #proxy?: Server;
 
   /** The same on every client. */
@@ -98,7 +99,7 @@ export class MooseFs {
       ${ip} link set hub up; mount -t tmpfs -o size=${DISK_SIZE} tmpfs ${path('disk')}`);
     this.#master = server.daemon('mfsmaster', '-f', '-c', path('master.cfg'));
     await until('the master listens', async () => (await server.sh('cat /proc/net/tcp')).includes(':24CD '));
-    server.daemon('mfschunkserver', '-f', '-c', path('chunks.cfg'));
+    this.#chunkServer = server.daemon('mfschunkserver', '-f', '-c', path('chunks.cfg'));
   }
 
   /** A new host on the cluster's network, with a mount of its own. */
@@ -135,6 +136,8 @@ export class MooseFs {
     const disk = join(this.folder, 'disk');
     const size = isFull ? `$(($(df --output=used ${disk} | tail -n 1) + 64))k` : DISK_SIZE;
     await this.#server!.sh(`mount -o remount,size=${size} ${disk}`);
+    // Otherwise it checks its disk once a minute.
+    this.#chunkServer!.kill('SIGHUP');
     const free = async () => Number(await this.#clients[0]!.sh(`stat -f -c %a ${this.mountPoint}`));
     await until('the master knows the free space', async () => (await free()) < 1_000 === isFull, 120_000);
   }

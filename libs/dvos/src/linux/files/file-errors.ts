@@ -25,6 +25,8 @@ export const MORE_DISK_HINT = 'Remove files, or give the DRVM more disk (`drvs d
 /** An error of the host's file system in the user's terms. @param done as in "could not be written" */
 export function fileError(error: unknown, pool: string, path: string, done: string): DrvsError {
   if (error instanceof DrvsError) return error;
+  // A file whose write has failed fails to close, too.
+  if (error instanceof SuppressedError) return fileError(error.suppressed, pool, path, done);
   const code = codeOf(error);
   const failed = `${path} could not be ${done}`;
   const details = { class: 'diskGiB' };

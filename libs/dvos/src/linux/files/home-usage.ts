@@ -13,7 +13,7 @@ const MEASURING_SHARE = 1 / 20;
 /** Prints the mode and the bytes. The quota's columns are the current value, the soft and the hard limit. */
 const MEASURE = `cd "$1/home" || exit
 if [ -e "$(stat -c %m .)/.masterinfo" ]; then
-  mfsgetquota -n . | grep -E '^ *length *[|] *[0-9]+ *[|][^|]*[|] *[0-9]' | sed 's/[^|]*|/quota/' | grep . && exit
+  mfsgetquota -n . 2>/dev/null | grep -E '^ *length *[|] *[0-9]+ *[|][^|]*[|] *[0-9]' | sed 's/[^|]*|/quota/' | grep . && exit
 fi
 echo measured $(du -sxB1 . 2>/dev/null)`;
 
@@ -79,7 +79,7 @@ export class HomeUsage {
     const startedMs = performance.now();
     // A hung pool is reported by its own probe.
     const result = await this.access.command(MEASURE, this.folder).catch(() => null);
-    const [, mode, bytes] = /^(quota|measured) +(\d+)/.exec(result?.output ?? '') ?? [];
+    const [, mode, bytes] = /^(quota|measured) +(\d+)/.exec(result?.line ?? '') ?? [];
     if (bytes !== undefined) Object.assign(this, { hasQuota: mode === 'quota', usedBytes: Number(bytes) });
     if (!this.#isWatching) return;
     const delayMs = bytes === undefined ? 0 : (performance.now() - startedMs) / MEASURING_SHARE;

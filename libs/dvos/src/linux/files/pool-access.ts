@@ -4,7 +4,8 @@
  */
 import { dirname } from 'node:path';
 import { DrvsError } from '@drvs/contracts';
-import { type CommandResult, poolHangs, runOnPool, unlessHung } from './pool-command.js';
+import { poolHangs, unlessHung } from './pool-command.js';
+import { PoolShell, type ScriptResult } from './pool-shell.js';
 
 const PROBE_EVERY_MS = 3_000;
 /** For work that is stuck although the probe passes, as when only a data server is gone. */
@@ -19,10 +20,13 @@ export type Queue = 'files' | 'state';
 
 export class PoolAccess {
   readonly pool: string;
+  /** By the latest probe. */
+  isFull = false;
   readonly #tails: Record<Queue, Promise<unknown>>;
   readonly #busySince = new Map<Queue, number>();
   readonly #waiting = new Set<{ queue: Queue | null; refuse: (error: DrvsError) => void }>();
   readonly #timer = setInterval(() => void this.#watch(), PROBE_EVERY_MS).unref();
+  readonly #shell = new PoolShell();
   #isProbing = false;
   #isHung = false;
   #problem: string | null = null;
@@ -72,19 +76,20 @@ export class PoolAccess {
   }
 
   /** For long work, which needs no thread of ours. */
-  async command(script: string, ...args: string[]): Promise<CommandResult> {
+  async command(script: string, ...args: string[]): Promise<ScriptResult> {
     this.requireResponsive();
-    return this.#wait(null, runOnPool(script, ...args));
+    return this.#wait(null, this.#shell.run(script, ...args));
   }
 
   /** @throws DrvsError with the script's first error */
   async require(what: string, script: string, ...args: string[]): Promise<void> {
-    const { code, error } = await this.command(script, ...args);
-    if (code !== 0) throw new DrvsError('StateConflict', `${what}: ${error}`);
+    const { code, line } = await this.command(script, ...args);
+    if (code !== 0) throw new DrvsError('StateConflict', `${what}: ${line}`);
   }
 
   close(): void {
     clearInterval(this.#timer);
+    this.#shell.close();
     this.onGone = undefined;
   }
 
@@ -105,11 +110,11 @@ export class PoolAccess {
     this.#refuseStuck();
     if (this.#isProbing) return;
     this.#isProbing = true;
-    const probe = runOnPool(PROBE, this.folder).then((result) => {
+    const probe = this.#shell.run(PROBE, this.folder).then((result) => {
       this.#isProbing = false;
       this.#isHung = false;
       this.#problem = this.#problemOf(result);
-      if (NEEDS_NEW_MOUNT.test(result.error)) this.onGone?.(this.#problem!);
+      if (NEEDS_NEW_MOUNT.test(result.line)) this.onGone?.(this.#problem!);
     });
     unlessHung(this.pool, probe).catch(() => {
       this.#isHung = true;
@@ -122,10 +127,11 @@ export class PoolAccess {
     for (const { queue, refuse } of this.#waiting) if (this.#isStuck(queue)) refuse(poolHangs(this.pool));
   }
 
-  #problemOf({ code, output, error }: CommandResult): string | null {
+  #problemOf({ code, line }: ScriptResult): string | null {
     if (code === null) return this.#problem;
-    if (code !== 0) return `the storage pool ${this.pool} cannot be read (${error.split(': ').at(-1)})`;
-    const [blocks = 0, blockBytes = 0] = output.split(' ').map(Number);
-    return blocks * blockBytes < FULL_BELOW_BYTES ? `the storage pool ${this.pool} is full` : null;
+    if (code !== 0) return `the storage pool ${this.pool} cannot be read (${line.split(': ').at(-1)})`;
+    const [blocks = 0, blockBytes = 0] = line.split(' ').map(Number);
+    this.isFull = blocks * blockBytes < FULL_BELOW_BYTES;
+    return this.isFull ? `the storage pool ${this.pool} is full` : null;
   }
 }

@@ -6,7 +6,10 @@ import { DrvsError } from '@drvs/contracts';
 /** A pool that takes longer for one small operation counts as hung. */
 export const POOL_TIMEOUT_MS = 10_000;
 const MAX_OUTPUT_CHARACTERS = 16_384;
-const PATH = '/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin';
+export const SHELL_OPTIONS = {
+  cwd: '/',
+  env: { PATH: '/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin', LC_ALL: 'C' },
+};
 
 export interface CommandResult {
   /** Null when it was killed or could not start. */
@@ -16,13 +19,15 @@ export interface CommandResult {
   error: string;
 }
 
-/** Runs a shell script with `$1`, `$2` and so on. It never rejects, and does not keep this process alive. */
+/**
+ * Runs a shell script with `$1`, `$2` and so on. It never rejects, and does not keep this process alive.
+ * A process that opens files of the pool needs a PoolShell instead.
+ */
 export function runOnPool(script: string, ...args: string[]): Promise<CommandResult> {
   return new Promise((resolve) => {
     const child = spawn('/bin/sh', ['-c', script, 'sh', ...args], {
       stdio: ['ignore', 'pipe', 'pipe'],
-      cwd: '/',
-      env: { PATH, LC_ALL: 'C' },
+      ...SHELL_OPTIONS,
     });
     const text = { stdout: '', stderr: '' };
     child.on('error', ({ message }) => resolve({ code: null, output: '', error: message }));

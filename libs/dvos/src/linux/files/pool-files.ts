@@ -13,7 +13,7 @@ import {
   withBody,
 } from '@drvs/contracts';
 import type { ArchiveMethods, FileMethods } from '../../driver/methods.js';
-import { Directory, readAt, unless } from './directory.js';
+import { Directory, readAt, systemError, unless } from './directory.js';
 import { fileError } from './file-errors.js';
 import { list, makeDirectory, readFile, removeEntry, rename, stat, writeFile } from './file-operations.js';
 import { HomeArchives } from './home-archives.js';
@@ -87,9 +87,10 @@ export class PoolFiles {
     this.#access.close();
   }
 
-  /** @throws DrvsError when the pool hangs, or /home is over a limit that the pool does not enforce */
+  /** @throws DrvsError when the pool hangs or is full, or /home is over a limit that the pool does not enforce */
   async requireRoom(): Promise<void> {
     this.#access.requireResponsive();
+    if (this.#access.isFull) throw fileError(systemError('ENOSPC'), this.#access.pool, 'the task', 'started');
     await this.#usage.reserve(0, 'no task can start');
   }
 
