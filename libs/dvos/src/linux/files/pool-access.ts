@@ -26,7 +26,7 @@ export class PoolAccess {
   readonly #busySince = new Map<Queue, number>();
   readonly #waiting = new Set<{ queue: Queue | null; refuse: (error: DrvsError) => void }>();
   readonly #timer = setInterval(() => void this.#watch(), PROBE_EVERY_MS).unref();
-  readonly #shell = new PoolShell();
+  readonly shell = new PoolShell();
   #isProbing = false;
   #isHung = false;
   #problem: string | null = null;
@@ -78,7 +78,7 @@ export class PoolAccess {
   /** For long work, which needs no thread of ours. */
   async command(script: string, ...args: string[]): Promise<ScriptResult> {
     this.requireResponsive();
-    return this.#wait(null, this.#shell.run(script, ...args));
+    return this.#wait(null, this.shell.run(script, ...args));
   }
 
   /** @throws DrvsError with the script's first error */
@@ -89,7 +89,7 @@ export class PoolAccess {
 
   close(): void {
     clearInterval(this.#timer);
-    this.#shell.close();
+    this.shell.close();
     this.onGone = undefined;
   }
 
@@ -110,7 +110,7 @@ export class PoolAccess {
     this.#refuseStuck();
     if (this.#isProbing) return;
     this.#isProbing = true;
-    const probe = this.#shell.run(PROBE, this.folder).then((result) => {
+    const probe = this.shell.run(PROBE, this.folder).then((result) => {
       this.#isProbing = false;
       this.#isHung = false;
       this.#problem = this.#problemOf(result);

@@ -20,6 +20,7 @@ import { HomeArchives } from './home-archives.js';
 import { HomeUsage } from './home-usage.js';
 import { type HomeFolder, Lookup } from './lookup.js';
 import { PoolAccess } from './pool-access.js';
+import type { PoolShell } from './pool-shell.js';
 import { removeTree } from './remove-tree.js';
 import { readTree, writeTree } from './tree-batches.js';
 
@@ -55,6 +56,11 @@ export class PoolFiles {
     this.#usage = new HomeUsage(this.#access, folder, () => this.#linux.homeGiB);
     this.#archives = new HomeArchives(this.#home, this.#access, this.#usage);
     this.methods = { ...this.#fileMethods(), ...this.#archives.methods };
+  }
+
+  /** A supervisor must start no other child process. */
+  get shell(): PoolShell {
+    return this.#access.shell;
   }
 
   update(linux: LinuxSpec): void {

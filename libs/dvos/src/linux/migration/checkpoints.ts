@@ -37,7 +37,7 @@ export class Checkpoints {
     private readonly primary: Primary,
     private readonly turns: Turns,
   ) {
-    this.#stored = new StoredCheckpoints(primary.stateFolder);
+    this.#stored = new StoredCheckpoints(primary.stateFolder, primary.files.shell);
     const timer = setInterval(() => this.#check(), CHECK_EVERY_MS).unref();
     primary.signal.addEventListener('abort', () => clearInterval(timer));
   }

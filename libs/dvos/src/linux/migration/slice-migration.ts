@@ -105,10 +105,13 @@ export class SliceMigration {
 
   get #stored(): StoredCheckpoints {
     const { layout, files } = this.slice;
-    return new StoredCheckpoints({
-      path: join(layout.poolFolder, 'state'),
-      guard: (work) => files.guard(work),
-    });
+    return new StoredCheckpoints(
+      {
+        path: join(layout.poolFolder, 'state'),
+        guard: (work) => files.guard(work),
+      },
+      files.shell,
+    );
   }
 
   #begin(id: string, task: TaskIdentity): Attempt {

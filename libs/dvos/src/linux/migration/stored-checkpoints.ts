@@ -12,7 +12,7 @@ import { mkdir, readdir, readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { CheckpointFile, DrvsError, TaskProfile } from '@drvs/contracts';
 import { z } from 'zod';
-import { runOnPool } from '../files/pool-command.js';
+import type { PoolShell } from '../files/pool-shell.js';
 import { ifMissing, type StateFolder } from '../state/state-folder.js';
 
 const Index = z.object({ profile: TaskProfile, files: z.array(CheckpointFile) });
@@ -28,7 +28,10 @@ cd "$2" && cksum state pages-*.img | cmp -s - "$1/checksums" || exit ${DAMAGED}`
 export class StoredCheckpoints {
   readonly #path: string;
 
-  constructor(private readonly state: StateFolder) {
+  constructor(
+    private readonly state: StateFolder,
+    private readonly shell: PoolShell,
+  ) {
     this.#path = join(state.path, 'checkpoints');
   }
 
@@ -39,7 +42,7 @@ export class StoredCheckpoints {
       await mkdir(folder, { recursive: true, mode: 0o700 });
       await writeFile(join(folder, 'index.json'), JSON.stringify(index));
     });
-    const { code, error } = await runOnPool(STORE, from, folder);
+    const { code, line: error } = await this.shell.run(STORE, from, folder);
     if (code !== 0) throw new DrvsError('StateConflict', `it cannot be written to the pool: ${error}`);
   }
 
@@ -55,7 +58,7 @@ export class StoredCheckpoints {
   }
 
   async load(id: string, into: string): Promise<void> {
-    const { code, error } = await runOnPool(LOAD, join(this.#path, id), into);
+    const { code, line: error } = await this.shell.run(LOAD, join(this.#path, id), into);
     if (code === DAMAGED)
       throw new DrvsError('StorageDamaged', 'the checkpoint is damaged: a checksum differs');
     if (code !== 0) throw new DrvsError('StateConflict', `it cannot be read from the pool: ${error}`);
@@ -67,7 +70,11 @@ export class StoredCheckpoints {
     const kept = wanted();
     const unwanted = ids.filter((id) => !kept.has(id));
     if (unwanted.length === 0) return;
-    const { code, error } = await runOnPool('cd "$1" && shift && rm -rf -- "$@"', this.#path, ...unwanted);
+    const { code, line: error } = await this.shell.run(
+      'cd "$1" && shift && rm -rf -- "$@"',
+      this.#path,
+      ...unwanted,
+    );
     if (code !== 0) throw new DrvsError('StateConflict', error);
   }
 }
