@@ -294,7 +294,8 @@ export class LinkSession {
     const piece: Piece = { bytes: lent, at: 0, total: -1, isLast: true };
     this.#toSlice.push(piece);
     this.#slice();
-    piece.bytes = lent.slice(piece.at);
+    // Not `slice`: that of a Buffer does not copy.
+    piece.bytes = new Uint8Array(lent.subarray(piece.at));
     piece.at = 0;
   }
 
