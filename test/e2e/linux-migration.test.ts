@@ -46,8 +46,8 @@ describeAsRoot('The migration of linux tasks', () => {
       soon(`task ${pid} prints ${text}`, async () => (await stack.printed('lab', pid)).includes(text));
     const ending = (pid: number) =>
       soon(`task ${pid} ends`, async () => {
-        const task = await row(pid);
-        return typeof task.exitCode === 'number' && task;
+        const { body } = await stack.rest('GET', `drvms/lab/processes/${pid}/wait`);
+        return typeof body.exitCode === 'number' && body;
       });
     const events = async (pid: number) =>
       (await stack.list('events?limit=500')).filter(({ data }) => data?.pid === pid);
@@ -295,10 +295,10 @@ describeAsRoot('The migration of linux tasks', () => {
     it('reports the loss of a task whose source dies, and resumes another from its checkpoint', async () => {
       const saved = await startCounter('node2', 'saved', [], { checkpointEverySeconds: 1 });
       const seen = new Set<string>();
-      // One begins only when the one before is on record, and the first may be older than the first line of the log.
+      // One begins only when the one before is on record, and the first two may be older than the first line of the log.
       await soon('it has a checkpoint', () => {
         for (const id of readdirSync(inPool('state/checkpoints'))) seen.add(id);
-        return seen.size >= 3;
+        return seen.size >= 4;
       });
       const { pid, unlock, outcome } = await parkMove('source');
       const counted = numbersIn('source.log');

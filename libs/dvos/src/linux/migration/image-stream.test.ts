@@ -2,6 +2,7 @@ import { randomBytes } from 'node:crypto';
 import { appendFileSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { crc32 } from 'node:zlib';
 import { type CheckpointFile, LARGE_PROCESS_BYTES } from '@drvs/contracts';
 import { afterAll, expect, test } from '@jest/globals';
 import { ImageReceiver, sendImages } from './image-stream.js';
@@ -10,6 +11,7 @@ const scratch = mkdtempSync(join(tmpdir(), 'drvs-images-'));
 afterAll(() => rmSync(scratch, { recursive: true, force: true }));
 const newFolder = () => mkdtempSync(join(scratch, 'node-'));
 
+const checksum = crc32(Buffer.of(1));
 const receiverIn = (folder: string) =>
   new ImageReceiver(folder, async ({ name, bytes }) => {
     appendFileSync(join(folder, name), '');
@@ -59,13 +61,22 @@ test.each([
 ])('the chunk %j is refused, and nothing is written', async (header) => {
   const folder = newFolder();
   using receiver = receiverIn(folder);
-  await expect(receiver.write(header, Buffer.of(1))).rejects.toThrow('malformed checkpoint');
+  await expect(receiver.write(header && { ...header, checksum }, Buffer.of(1))).rejects.toThrow(
+    'malformed checkpoint',
+  );
   expect(readdirSync(folder)).toEqual([]);
+});
+
+test('a chunk that has changed on its way is refused', async () => {
+  using receiver = receiverIn(newFolder());
+  await expect(
+    receiver.write({ name: 'state', bytes: 1, offset: 0, checksum }, Buffer.of(2)),
+  ).rejects.toThrow('wrong checksum');
 });
 
 test('a stream that differs from its final list is refused', async () => {
   using receiver = receiverIn(newFolder());
-  await receiver.write({ name: 'state', bytes: 2, offset: 0 }, Buffer.of(1));
+  await receiver.write({ name: 'state', bytes: 2, offset: 0, checksum }, Buffer.of(1));
   await expect(receiver.finish([{ name: 'state', bytes: 2 }])).rejects.toThrow('state is incomplete');
   await expect(receiver.finish([])).rejects.toThrow('not in its list');
 });

@@ -5,14 +5,15 @@
 import { closeSync, existsSync, openSync, readSync, statSync, writeSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { crc32 } from 'node:zlib';
 import { CheckpointFile, DrvsError, LARGE_PROCESS_BYTES } from '@drvs/contracts';
 import { z } from 'zod';
 
 const CHUNK_BYTES = 256 * 1024;
 const POLL_MS = 4;
 
-/** `bytes` is the size of the file so far. */
-const ChunkHeader = CheckpointFile.extend({ offset: z.int().min(0) });
+/** `bytes` is the size of the file so far. TLS does not cover the buffers on either side, and nothing else checks the pages. */
+const ChunkHeader = CheckpointFile.extend({ offset: z.int().min(0), checksum: z.uint32() });
 export type SendChunk = (header: z.infer<typeof ChunkHeader>, body: Uint8Array) => Promise<void>;
 
 /**
@@ -34,7 +35,8 @@ export async function sendImages(
       while (offset < bytes) {
         const length = readSync(fd, buffer, 0, Math.min(CHUNK_BYTES, bytes - offset), offset);
         if (length === 0) throw new Error(`${name} has shrunk`);
-        await send({ name, bytes, offset }, buffer.subarray(0, length));
+        const body = buffer.subarray(0, length);
+        await send({ name, bytes, offset, checksum: crc32(body) }, body);
         offset += length;
       }
     } finally {
@@ -76,7 +78,7 @@ export class ImageReceiver implements Disposable {
 
   /** One call at a time. */
   async write(header: unknown, body: Uint8Array): Promise<void> {
-    const { name, bytes, offset } = parse(ChunkHeader, header);
+    const { name, bytes, offset, checksum } = parse(ChunkHeader, header);
     const file = this.#files.get(name) ?? { written: 0, allocated: 0 };
     const end = offset + body.length;
     if (offset !== file.written || end > bytes || body.length === 0)
@@ -89,6 +91,7 @@ export class ImageReceiver implements Disposable {
     for (let done = 0; done < body.length; ) {
       done += writeSync(this.#open.fd, body, done, body.length - done, offset + done);
     }
+    if (crc32(body) !== checksum) throw malformed(`${name} has a wrong checksum`);
     file.written = end;
     this.#files.set(name, file);
   }
