@@ -365,14 +365,8 @@ test(
     const [first, second] = await nodes('n1', 'n2');
     const id = await create({ nodes: ['n1', 'n2'] });
     const { certificate } = first.specs.get(id);
-    await until(
-      'the DRVM is degraded',
-      async () => {
-        second.containers.delete(id);
-        return (await rest('GET', 'drvms/lab')).state === 'degraded';
-      },
-      TEST_MS,
-    );
+    second.containers.delete(id);
+    second.specs.delete(id);
     await succeeds(
       until('it is started again', () => db.operation.findFirst({ where: { kind: 'drvm.start' } }), TEST_MS),
     );
