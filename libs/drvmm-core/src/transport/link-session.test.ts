@@ -27,6 +27,22 @@ describe('a session over connections that break', () => {
     expect(homes.has(neighbour.buffer)).toBe(false);
   });
 
+  it('copies a lent Buffer that has to wait for the window', () => {
+    const world = new LinkWorld(1);
+    const [a, b] = world.ends;
+    while (!a.isUp || !b.isUp) world.step();
+    const lent = Buffer.alloc(3 * 1024 * 1024, 7);
+    let isIntact: boolean | undefined;
+    b.took = (_lane, frame) => {
+      if (frame.length > lent.length) isIntact = !frame.includes(0);
+      return true;
+    };
+    a.session.sendControl(Uint8Array.of(1), lent);
+    lent.fill(0);
+    while (isIntact === undefined) world.step();
+    expect(isIntact).toBe(true);
+  });
+
   it('is not held against a peer that nobody listened to', () => {
     const world = new LinkWorld(1);
     for (let i = 0; i < 200; i++) world.step();
