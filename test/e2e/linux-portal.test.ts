@@ -1,5 +1,7 @@
+import { once } from 'node:events';
 import { afterAll, beforeAll, expect, it } from '@jest/globals';
 import { axeViolations, keepScreenshot, launchBrowser, signIn, visit } from '../support/browser.js';
+import { tarOf } from '../support/image-archives.js';
 import { describeAsRoot, describeWith } from '../support/requirements.js';
 import { eventually, type Stack, startStack, words } from '../support/stack.js';
 
@@ -77,6 +79,29 @@ describeAsRoot('A linux DRVM in the portal', () => {
         await page.getByRole('row', { name: 'where.txt' }).waitFor();
         await keepScreenshot(page, 'linux-files');
         expect(await axeViolations(page)).toEqual([]);
+      },
+      SLOW_MS,
+    );
+
+    it(
+      "offers, lists and deletes the department's images",
+      async () => {
+        const upload = stack.spawn(words('image import tools - --tenant fisica'));
+        upload.stdin.end(await tarOf({ 'bin/sh': '' }));
+        expect(await once(upload, 'exit')).toEqual([0, null]);
+        const other = await page.context().newPage();
+        await visit(other, `${stack.url}/drvms/new`);
+        await other.getByRole('combobox', { name: 'Operating system' }).selectOption('linux');
+        await other.getByRole('combobox', { name: 'Image' }).selectOption('tools');
+        await visit(other, `${stack.url}/images`);
+        await other.getByRole('row', { name: 'tools' }).getByText('Imported').waitFor();
+        await keepScreenshot(other, 'linux-images');
+        expect(await axeViolations(other)).toEqual([]);
+        await other.getByRole('button', { name: 'Actions for tools' }).click();
+        await other.getByRole('menuitem', { name: 'Delete' }).click();
+        await other.getByRole('dialog').getByRole('button', { name: 'Delete' }).click();
+        await other.getByText('No images yet').waitFor();
+        await other.close();
       },
       SLOW_MS,
     );
