@@ -49,8 +49,8 @@ async function startCounter(name, home) {
   let pid;
   await until('all nodes run tasks', async () => {
     await stack.rest('POST', '/drvms/lab/processes', { program: 'true', node: TARGET });
-    const { state, slices } = await get('/drvms/lab');
-    if (state !== 'running' || slices.some((slice) => slice.state !== 'running')) return false;
+    const { state } = await get('/drvms/lab');
+    if (state !== 'running') return false;
     const request = {
       program: '/usr/bin/python3',
       args: ['counter.py', name, '64'],

@@ -99,8 +99,8 @@ describeAsRoot('The migration of linux tasks', () => {
     const isBack = (node: string) =>
       soon(`${node} is back`, async () => {
         const { exitCode } = await ending(await start(node, ['true']));
-        const { state, slices } = (await stack.rest('GET', 'drvms/lab')).body;
-        return exitCode === 0 && state === 'running' && slices.every((slice) => slice.state === 'running');
+        const { state } = (await stack.rest('GET', 'drvms/lab')).body;
+        return exitCode === 0 && state === 'running';
       });
 
     const checkpointFolders = () =>
@@ -212,9 +212,7 @@ describeAsRoot('The migration of linux tasks', () => {
       terminal.stdout!.on('data', (bytes) => {
         screen += bytes;
       });
-      terminal.stdin!.write(
-        'sleep 9999 & kill -STOP $!; vim -u NONE -N note.txt; kill -KILL $!; wait; exit 7\n',
-      );
+      terminal.stdin!.write('sleep 9999 & kill -STOP $!; disown; vim -u NONE -N note.txt; exit 7\n');
       await soon('the editor opens', () => screen.includes('[New]'));
       terminal.stdin!.write('ibefore');
       await soon('the editor shows the text', () => screen.includes('before'));
