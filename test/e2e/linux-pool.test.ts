@@ -115,7 +115,7 @@ describeAsRoot('A storage pool', () => {
 
     test('a task moves to the other mount with a file open, and loses no line', async () => {
       const script =
-        'exec 3>lines; n=0; until [ -e stop ]; do n=$((n+1)); echo $n >&3; sleep 0.1; done; echo $n >count';
+        'umask 077; exec 3>lines; n=0; until [ -e stop ]; do n=$((n+1)); echo $n >&3; sleep 0.1; done; echo $n >count';
       const request = { program: 'sh', args: ['-c', script], node: 'node1' };
       const { pid } = await site.rest('POST', 'drvms/lab/processes', request);
       const untilLonger = (than: string) =>

@@ -91,7 +91,7 @@ export class MooseFs {
       disks: `${path('disk')}\n`,
       'master.cfg': `${common}\nDATA_PATH=${path('master')}\nEXPORTS_FILENAME=${path('exports')}\nMATOCS_TIMEOUT=600\n`,
       'chunks.cfg': `${common}\nDATA_PATH=${path('chunks')}\nHDD_CONF_FILENAME=${path('disks')}\nMASTER_HOST=${SERVER}
-        MASTER_TIMEOUT=600\nMASTER_RECONNECTION_DELAY=1\nHDD_LEAVE_SPACE_DEFAULT=1MiB\n`,
+        MASTER_TIMEOUT=600\nMASTER_RECONNECTION_DELAY=1\n`,
     }))
       await writeFile(path(name), text);
     const ip = await program('ip');
@@ -131,10 +131,10 @@ export class MooseFs {
     await host.sh(`umount --lazy ${this.mountPoint}`);
   }
 
-  /** Until `setFull(false)`, the chunk server's disk has almost no free block. */
+  /** Until `setFull(false)`, the chunk server has less than its reserve of 256 MiB. */
   async setFull(isFull: boolean): Promise<void> {
     const disk = join(this.folder, 'disk');
-    const size = isFull ? `$(($(df --output=used ${disk} | tail -n 1) + 64))k` : DISK_SIZE;
+    const size = isFull ? `$(($(df --output=used ${disk} | tail -n 1) + 200000))k` : DISK_SIZE;
     await this.#server!.sh(`mount -o remount,size=${size} ${disk}`);
     // Otherwise it checks its disk once a minute.
     this.#chunkServer!.kill('SIGHUP');

@@ -27,7 +27,12 @@ const SCRIPT_TIMEOUT_MS = 25_000;
 /** Scripts work relative to the pool, so one that is unmounted meanwhile is not replaced by its mount point. */
 const ENTER = `cd "$1" && [ -f ${POOL_MARKER} ] || { echo 'it is not mounted' >&2; exit 1; }\n`;
 const MISSING = 4;
-/** $2: the DRVM; $3: its uid; $4: a unique name, if the folder may be created. Of two nodes' renames one fails. */
+const IS_MOOSEFS = '[ -e "$(stat -c %m .)/.masterinfo" ]';
+/**
+ * $2: the DRVM; $3: its uid; $4: a unique name, if the folder may be created. Of two nodes' renames one fails.
+ * CRIU reopens files as the task's root, whose capabilities a file server ignores. `noowner`, which new files inherit,
+ * makes whoever reaches a file its owner; only the DRVM's group can pass the folder above.
+ */
 const OPEN = `${ENTER}
 if [ ! -d "drvms/$2/home" ] && [ -n "$4" ]; then
   new="drvms/.new-$4"
@@ -39,11 +44,10 @@ if [ ! -d "drvms/$2/home" ] && [ -n "$4" ]; then
 fi
 ls -d drvms/ >/dev/null || exit 1
 [ -d "drvms/$2/home" ] || exit ${MISSING}
-cd "drvms/$2" && mkdir -p -m 700 state || exit 1
-for name in home state; do
-  [ "$(stat -c %u $name)" = "$3" ] || chown -hR "$3:$3" $name || exit 1
-done`;
-const SET_QUOTA = `${ENTER}[ -e "$(stat -c %m .)/.masterinfo" ] || exit ${MISSING}; mfssetquota -L "$3" "drvms/$2/home"`;
+cd "drvms/$2" && mkdir -p -m 700 state && chgrp "$3" . && chmod 710 . || exit 1
+[ "$(stat -c %u state)" = "$3" ] || chown -hR "$3:$3" home state || exit 1
+if ${IS_MOOSEFS}; then mfsseteattr -f noowner home >/dev/null; fi`;
+const SET_QUOTA = `${ENTER}${IS_MOOSEFS} || exit ${MISSING}; mfssetquota -L "$3" "drvms/$2/home"`;
 const DISCARD = `${ENTER}mv -T "drvms/$2" "trash/$2.$3" && exit
 ls -d drvms/ >/dev/null && [ ! -e "drvms/$2" ] && exit ${MISSING}`;
 const EMPTY_TRASH = `${ENTER}rm -rf --one-file-system trash/*`;

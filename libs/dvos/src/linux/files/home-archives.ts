@@ -15,6 +15,8 @@ import { removeTree } from './remove-tree.js';
 /** An export whose reader is silent for this long is ended: its API process has died. */
 const IDLE_MS = 20 * 60_000;
 const IMPORTS = 'import';
+/** On MooseFS, restored files need the flags that those created in /home inherit. */
+const INHERIT_FLAGS = `cd "$1" && [ ! -e "$(stat -c %m .)/.masterinfo" ] || mfscopyeattr home "state/${IMPORTS}/$2"`;
 
 export class HomeArchives {
   #export: { session: string; tree: HomeExport; sequence: number; idle: NodeJS.Timeout } | null = null;
@@ -48,6 +50,7 @@ export class HomeArchives {
         await imports.createDirectory(session);
         return imports.enter(session, 'write');
       });
+      await this.access.require('the restore cannot begin', INHERIT_FLAGS, this.home.folder, session);
       this.#import = { session, tree: new HomeImport(staging, this.usage) };
       return {};
     },
