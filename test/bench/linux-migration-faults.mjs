@@ -11,6 +11,7 @@ import { startStack, timeUntil } from './support/stack.mjs';
 const [PRIMARY, SOURCE, TARGET] = ['node1', 'node2', 'node3'];
 /** By the file that appears in that node's checkpoint folder when the step begins. */
 const STEPS = {
+  probe: [SOURCE, 'dump.begun'],
   dump: [SOURCE, 'dump.begun'],
   send: [TARGET, 'images/pages-2.img'],
   restore: [TARGET, 'restore.begun'],
@@ -70,7 +71,9 @@ async function tryFault(step, victim, name) {
   const [[node, file], osPid] = [STEPS[step], await VICTIMS[victim]()];
   const { id } = await stack.rest('POST', `/drvms/lab/processes/${pid}/migrate`, { to: TARGET });
   const deadline = performance.now() + WITHIN_MS;
-  while (!checkpointsOn(node).some((folder) => existsSync(join(folder, file)))) {
+  const hasBegun = (folder) =>
+    folder.endsWith('probe') === (step === 'probe') && existsSync(join(folder, file));
+  while (!checkpointsOn(node).some(hasBegun)) {
     assert(performance.now() < deadline, `the step ${step} was not seen`);
     await sleep(1);
   }
@@ -115,7 +118,8 @@ try {
       fileURLToPath(new URL('../e2e/programs/migration/counter.py', import.meta.url)),
       'lab:/home/',
     );
-    for (const [index, victim] of Object.keys(VICTIMS).entries()) {
+    // An agent probes CRIU once, at its first move.
+    for (const [index, victim] of (step === 'probe' ? ['source agent'] : Object.keys(VICTIMS)).entries()) {
       const outcome = await tryFault(step, victim, `run${index}`);
       console.error(`  ${victim} killed at ${step}: ${outcome}`);
       counts[outcome]++;

@@ -144,6 +144,14 @@ export class CheckpointFolder {
     this.#wake(step);
   }
 
+  /** Aborts both steps, and waits for their end. */
+  async cancel(): Promise<void> {
+    for (const step of ['dump', 'restore'] as const) {
+      this.abort(step);
+      await this.idle(step);
+    }
+  }
+
   #wake(step: Step): void {
     if (this.#has(`${step}.wake`)) writeFileSync(join(this.path, `${step}.wake`), '.', { flag: 'r+' });
   }

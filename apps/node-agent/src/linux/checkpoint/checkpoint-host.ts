@@ -1,5 +1,4 @@
 /** What checkpoints need of their slice: its containers, network and limits. */
-import { randomUUID } from 'node:crypto';
 import { chmodSync, copyFileSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { readlink } from 'node:fs/promises';
 import { basename, join } from 'node:path';
@@ -136,13 +135,16 @@ export class CheckpointHost {
   /** Saves and restores an idle init, in a container like a task's. */
   async #probe(environment: CriuEnvironment): Promise<void> {
     const { folder, host, drvmId } = this.slice;
-    const [id, group] = [randomUUID(), ['drvms', drvmId, 'probe']];
+    const [id, group] = ['probe', ['drvms', drvmId, 'probe']];
     const bundle = join(folder.path, 'probe');
-    const removeContainer = async (): Promise<void> => {
+    // Also what an agent that crashed during its probe has left.
+    const clean = async (): Promise<void> => {
+      if (this.store.ids.includes(id)) await this.store.folder(id).cancel();
+      await this.store.remove(id);
       await host.hierarchies.remove(...group);
       for (const path of [bundle, join(folder.runc, 'probe')]) rmSync(path, { recursive: true, force: true });
     };
-    await removeContainer();
+    await clean();
     try {
       this.#writeProbe(bundle, host.hierarchies.pathOf(...group));
       const files = { root: folder.runc, log: join(bundle, 'runc.log') };
@@ -153,8 +155,7 @@ export class CheckpointHost {
       await checkpoint.restore(runtime, 'probe', { bundle, pidFile: join(bundle, 'init.pid') });
       await checkpoint.release('restore');
     } finally {
-      await removeContainer();
-      await this.store.remove(id);
+      await clean();
     }
   }
 
