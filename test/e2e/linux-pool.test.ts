@@ -152,18 +152,6 @@ describeAsRoot('A storage pool', () => {
       expect(await node1.sh(`ls -d ${pool}/drvms/*`)).toBe(`${folder}\n`);
     });
 
-    test('a full pool refuses an upload, and keeps the file that it would replace', async () => {
-      await mfs.setFull(true);
-      try {
-        await expect(write('/home/thesis', 'lost')).rejects.toThrow(`the storage pool ${pool} is full`);
-        expect(await read('/home/thesis')).toBe('chapter 1\n');
-        await untilDetail(`the storage pool ${pool} is full`);
-      } finally {
-        await mfs.setFull(false);
-      }
-      await untilRunning();
-    });
-
     test('a hung pool is reported and refused, while nodes and tasks stay up, and work resumes with it', async () => {
       const isAlive = await site.sleeper('lab', 'node2');
       // Its unread input keeps a file of the pool open in the supervisor.

@@ -68,7 +68,6 @@ export class MooseFs {
   #lastNumber = 1;
   #server?: Host;
   #master?: ChildProcess;
-  #chunkServer?: ChildProcess;
   #proxy?: Server;
 
   /** The same on every client. */
@@ -99,7 +98,7 @@ export class MooseFs {
       ${ip} link set hub up; mount -t tmpfs -o size=${DISK_SIZE} tmpfs ${path('disk')}`);
     this.#master = server.daemon('mfsmaster', '-f', '-c', path('master.cfg'));
     await until('the master listens', async () => (await server.sh('cat /proc/net/tcp')).includes(':24CD '));
-    this.#chunkServer = server.daemon('mfschunkserver', '-f', '-c', path('chunks.cfg'));
+    server.daemon('mfschunkserver', '-f', '-c', path('chunks.cfg'));
   }
 
   /** A new host on the cluster's network, with a mount of its own. */
@@ -129,17 +128,6 @@ export class MooseFs {
   async unmount(host: Host): Promise<void> {
     await end(this.#mounts.get(host));
     await host.sh(`umount --lazy ${this.mountPoint}`);
-  }
-
-  /** Until `setFull(false)`, the chunk server has less than its reserve of 256 MiB. */
-  async setFull(isFull: boolean): Promise<void> {
-    const disk = join(this.folder, 'disk');
-    const size = isFull ? `$(($(df --output=used ${disk} | tail -n 1) + 200000))k` : DISK_SIZE;
-    await this.#server!.sh(`mount -o remount,size=${size} ${disk}`);
-    // Otherwise it checks its disk once a minute.
-    this.#chunkServer!.kill('SIGHUP');
-    const free = async () => Number(await this.#clients[0]!.sh(`stat -f -c %a ${this.mountPoint}`));
-    await until('the master knows the free space', async () => (await free()) < 1_000 === isFull, 120_000);
   }
 
   /** Until `resume`, every access to a mount blocks. */

@@ -5,9 +5,11 @@ import * as fs from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { ArchiveMethods, hostUidOf, TASK_UID, TreePage, WithBody } from '@drvs/contracts';
 import { afterEach, beforeEach, describe, expect, test } from '@jest/globals';
 import fc from 'fast-check';
+import { describeAsRoot } from '../../../../../test/support/requirements.js';
 import { parseParameters } from '../../driver/methods.js';
 import { bytesOf, nameOf } from './names.js';
 import { PoolFiles } from './pool-files.js';
@@ -17,12 +19,14 @@ let root: string;
 let drvms: Drvm[];
 
 class Drvm {
-  readonly folder = join(root, 'drvms', randomUUID());
-  readonly home = join(this.folder, 'home');
+  readonly folder;
+  readonly home;
   readonly linux;
   readonly files;
 
-  constructor(number = 1, homeGiB = 1) {
+  constructor(number = 1, homeGiB = 1, pool = root) {
+    this.folder = join(pool, 'drvms', randomUUID());
+    this.home = join(this.folder, 'home');
     for (const name of ['home', 'state']) fs.mkdirSync(join(this.folder, name), { recursive: true });
     this.linux = { number, image: null, homeGiB };
     this.files = new PoolFiles(this);
@@ -223,6 +227,34 @@ describe('the file API', () => {
     await lab.files.serve(() => ['/home/.drvs/run/used']);
     expect(lab.sh('ls .drvs/run')).toBe('new\nunmarked\nused\n');
   });
+});
+
+describeAsRoot('a full pool', () => {
+  test('refuses uploads and tasks, keeps its files, and recovers when space is freed', async () => {
+    const pool = join(root, 'small');
+    fs.mkdirSync(pool);
+    execFileSync('mount', ['-t', 'tmpfs', '-o', 'size=4m', 'tmpfs', pool]);
+    const small = new Drvm(1, 1, pool);
+    const untilFull = async (isFull: boolean) => {
+      while (small.files.troubles().join().includes('is full') !== isFull) await sleep(50);
+    };
+    try {
+      await small.call('file.write', { path: '/home/thesis' }, 'chapter 1');
+      const refused = failure('InsufficientResources', 'is full');
+      await expect(
+        small.call('file.write', { path: '/home/big' }, randomBytes(5 * MIB)),
+      ).rejects.toMatchObject(refused);
+      await untilFull(true);
+      await expect(small.files.requireRoom()).rejects.toMatchObject(refused);
+      expect(String((await small.call('file.read', { path: '/home/thesis' })).body)).toBe('chapter 1');
+      await small.call('file.remove', { path: '/home/big' });
+      await untilFull(false);
+      await small.files.requireRoom();
+    } finally {
+      drvms.pop().files.close();
+      execFileSync('umount', ['--lazy', pool]);
+    }
+  }, 120_000);
 });
 
 test('slices prove that they share a folder, and a copy of it fails', async () => {
