@@ -128,6 +128,10 @@ try {
   }
   for (const [outcome, count] of Object.entries(counts))
     report.add({ name: `tasks ${outcome}`, unit: 'tasks', ours: [count] });
+} catch (error) {
+  for (const command of ['drvm show lab', 'ps lab --ended'])
+    console.error(await stack.drvs(...command.split(' ')).catch(String));
+  throw error;
 } finally {
   await stack.stop();
 }
