@@ -35,7 +35,7 @@ it('gives nobody the account of another who had the name, nor of an administrato
 
 it('lets newcomers in only where a department is named for them, as members', async () => {
   await expect(person('campus|3', 'juan')).rejects.toMatchObject({ details: { refused: 'unknown' } });
-  await expect(person('campus|3', 'juan@example.org', 'physics')).rejects.toMatchObject({
+  await expect(person('campus|3', 'juan pérez', 'physics')).rejects.toMatchObject({
     details: { refused: 'unnameable' },
   });
   expect(await person('campus|3', 'juan', 'physics')).toMatchObject({

@@ -6,6 +6,7 @@ export const ERROR_CODES = {
   InvalidInput: { status: 400, title: 'The request is malformed' },
   NotAuthenticated: { status: 401, title: 'You are not signed in' },
   NotAllowed: { status: 403, title: 'Your role does not allow this' },
+  AccountInactive: { status: 403, title: 'The account is disabled or has expired' },
   NotFound: { status: 404, title: 'The resource does not exist, or you may not see it' },
   AlreadyExists: { status: 409, title: 'The name is taken' },
   StateConflict: { status: 409, title: 'Not possible in the current state' },

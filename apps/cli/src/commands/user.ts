@@ -3,16 +3,31 @@ import { readFile } from 'node:fs/promises';
 import { DrvsError, ROLES, type Role, type UserView } from '@drvs/contracts';
 import { type Command, Option } from 'commander';
 import { usage } from '../failure.js';
-import { formatAgo } from '../quantities.js';
+import { formatAgo, parseDurationSeconds } from '../quantities.js';
 import type { Shell } from '../shell.js';
 import { dataFolder } from '../stack/data-folder.js';
 import { adminToken } from '../stack/parts.js';
 import { defaultData, isCheckout, repositoryRoot } from '../stack/repository.js';
 
-interface PasswordOptions {
-  passwordStdin?: boolean;
+interface ProofOptions {
   currentPasswordFile?: string;
   secretFile?: string;
+}
+
+interface ProfileOptions {
+  displayName?: string;
+  email?: string;
+  expires?: string;
+}
+
+interface CreateOptions extends ProfileOptions {
+  tenant?: string;
+  role: Role;
+  passwordStdin?: boolean;
+}
+
+interface PasswordOptions extends ProofOptions {
+  passwordStdin?: boolean;
   keepTokens?: boolean;
 }
 
@@ -28,13 +43,17 @@ export function registerUser(program: Command, shell: Shell): void {
     .option('--tenant <tenant>', 'the department; omit for cluster-wide roles')
     .addOption(new Option('--role <role>', "the user's role").choices(ROLES).default('member'))
     .option('--password-stdin', 'read the password from standard input')
-    .action(async (name: string, options: { tenant?: string; role: Role; passwordStdin?: boolean }) => {
+    .option('--display-name <text>', 'the full name')
+    .option('--email <address>', 'the e-mail address')
+    .option('--expires <when>', 'when the account expires, such as 180d')
+    .action(async (name: string, options: CreateOptions) => {
       const made = await shell.api.post('/users', {
         body: {
           name,
           tenant: options.tenant ?? null,
           role: options.role,
           password: options.passwordStdin ? await passwordFromStdin() : undefined,
+          ...profileOf(options),
         },
       });
       if (made.password && !shell.isJson) shell.note('the password; it is not shown again:');
@@ -53,10 +72,62 @@ export function registerUser(program: Command, shell: Shell): void {
           ROLE: ({ role }) => role,
           DEPARTMENT: ({ tenant }) => tenant ?? '-',
           CREATED: ({ createdAt }) => formatAgo(createdAt, Date.now()),
+          STATE: ({ state }) => state,
+          'DISPLAY NAME': ({ displayName }) => displayName ?? '-',
+          EMAIL: ({ email }) => email ?? '-',
         },
         'no users',
       );
     });
+
+  const show = (view: UserView): void =>
+    shell.facts(view, [
+      ['Name', view.name],
+      ['Display name', view.displayName],
+      ['E-mail', view.email],
+      ['Role', view.role],
+      ['Department', view.tenant],
+      ['State', view.state],
+      ['Expires', view.expiresAt ?? 'never'],
+    ]);
+
+  user
+    .command('show')
+    .description('show a user')
+    .argument('<name>')
+    .action(async (name: string) => show(await shell.api.get('/users/{user}', { user: name })));
+
+  user
+    .command('set')
+    .description("change a user's profile or expiry; what is not mentioned stays")
+    .argument('<name>')
+    .option('--display-name <text>', 'the full name; empty to remove it')
+    .option('--email <address>', 'the e-mail address; empty to remove it')
+    .option('--expires <when>', 'when the account expires, such as 180d, or never')
+    .option(
+      '--current-password-file <file>',
+      'your current password, to change your own address without a terminal',
+    )
+    .action(async (name: string, options: ProfileOptions & ProofOptions) => {
+      const body = profileOf(options);
+      if (Object.values(body).every((value) => value === undefined))
+        throw usage('nothing to change', 'See `drvs user set --help`.');
+      show(await change(name, body, options));
+    });
+
+  for (const [verb, description] of [
+    ['disable', "refuse a user's sign-ins and end their sessions and tokens; nothing is deleted"],
+    ['enable', 'let a disabled user sign in again'],
+  ] as const) {
+    user
+      .command(verb)
+      .description(description)
+      .argument('<name>')
+      .action(async (name: string) => {
+        const view = await change(name, { disabled: verb === 'disable' }, {});
+        shell.answer(view, ({ state }) => `${name} is ${state}\n`);
+      });
+  }
 
   user
     .command('password')
@@ -70,7 +141,7 @@ export function registerUser(program: Command, shell: Shell): void {
       const password = options.passwordStdin
         ? await passwordFromStdin()
         : randomBytes(15).toString('base64url');
-      const view = await change(name, password, options);
+      const view = await change(name, { password, keepTokens: options.keepTokens }, options);
       if (options.passwordStdin) shell.answer(view, () => `the password of ${name} is changed\n`);
       else {
         if (!shell.isJson) shell.note(`the new password of ${name}; it is not shown again:`);
@@ -78,9 +149,8 @@ export function registerUser(program: Command, shell: Shell): void {
       }
     });
 
-  async function change(name: string, password: string, options: PasswordOptions): Promise<UserView> {
+  async function change(name: string, body: object, options: ProofOptions): Promise<UserView> {
     const { api } = shell;
-    const body = { password, keepTokens: options.keepTokens };
     try {
       return await api.patch('/users/{user}', { user: name, body });
     } catch (error) {
@@ -91,8 +161,8 @@ export function registerUser(program: Command, shell: Shell): void {
     }
   }
 
-  /** Changing your own password takes the current one, or access to the API's secret file. */
-  async function accountProof(name: string, options: PasswordOptions): Promise<object | null> {
+  /** Changing your own password or address takes the current password, or access to the API's secret file. */
+  async function accountProof(name: string, options: ProofOptions): Promise<object | null> {
     if (options.currentPasswordFile !== undefined) {
       const text = new TextDecoder().decode(await readSecret(options.currentPasswordFile));
       return { currentPassword: text.replace(/\r?\n$/, '') };
@@ -119,6 +189,18 @@ export function registerUser(program: Command, shell: Shell): void {
       await shell.api.delete('/users/{user}', { user: name });
       shell.answer({ name }, () => `${name} removed\n`);
     });
+}
+
+function profileOf({ displayName, email, expires }: ProfileOptions) {
+  return {
+    displayName: displayName === '' ? null : displayName,
+    email: email === '' ? null : email,
+    expiresAt: expires === undefined ? undefined : expiryOf(expires),
+  };
+}
+
+function expiryOf(text: string): string | null {
+  return text === 'never' ? null : new Date(Date.now() + parseDurationSeconds(text) * 1_000).toISOString();
 }
 
 function readSecret(file: string): Promise<Buffer> {

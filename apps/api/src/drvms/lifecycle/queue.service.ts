@@ -8,6 +8,7 @@ import {
 import { fairOrder, type PlacementRefusal, type WaitingDemand } from '@drvs/policy';
 import { Injectable, Logger } from '@nestjs/common';
 import type { Prisma, WaitingRequest } from '../../gen/client.js';
+import { isActive } from '../../identity/auth/account-state.js';
 import { requireAllowedDvos } from '../../identity/tenants/allowed-dvos.js';
 import { clusterTotals } from '../../identity/tenants/cluster-totals.js';
 import { devicesByTenant } from '../../identity/tenants/device-quota.js';
@@ -312,6 +313,7 @@ export class QueueService extends RecurringService {
         : await unrestricted.apiToken.findUnique({ where: { id: actor.tokenId } });
     const now = new Date();
     const isGone =
+      (user !== null && !isActive(user)) ||
       (actor.userId !== null &&
         actor.tokenId === null &&
         (user?.role !== actor.role || user.tenantId !== actor.tenantId)) ||

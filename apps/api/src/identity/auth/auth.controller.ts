@@ -29,7 +29,7 @@ export class AuthController {
     summary: 'Sign in with a password; returns a session cookie and its CSRF token',
     body: Login,
     response: LoginView,
-    problems: ['NotAuthenticated', 'NotAllowed'],
+    problems: ['NotAuthenticated', 'NotAllowed', 'AccountInactive'],
     isPublic: true,
   })
   async login(

@@ -11,6 +11,7 @@ import { BatchLoader } from '../../platform/database/batch-loader.js';
 import { Database } from '../../platform/database/database.js';
 import { clientNetwork } from '../../platform/http/client-network.js';
 import { byReference } from '../../platform/http/reference.js';
+import { isActive, requireActive } from './account-state.js';
 import { credentialRepository } from './credential.repository.js';
 import { LoginThrottle } from './login-throttle.js';
 import { verifyPassword } from './password.js';
@@ -55,6 +56,8 @@ interface TokenRow {
   role: string;
   createdById: string | null;
   owner: string | null;
+  ownerDisabled: boolean | null;
+  ownerExpiresAt: Date | null;
   expiresAt: Date | null;
   revokedAt: Date | null;
   lastUsedAt: Date | null;
@@ -67,6 +70,8 @@ interface SessionRow {
   userName: string;
   userRole: string;
   userGeneration: number;
+  userDisabled: boolean;
+  userExpiresAt: Date | null;
   userTenantId: string | null;
   viewAsTenantId: string | null;
   viewedName: string | null;
@@ -76,17 +81,18 @@ interface SessionRow {
 }
 export const TOKENS = {
   name: 'auth-tokens',
-  text: `SELECT id, hash, name, tenant_id AS "tenantId", role, created_by_id AS "createdById", expires_at AS "expiresAt",
-      revoked_at AS "revokedAt", last_used_at AS "lastUsedAt",
-      (SELECT u.name FROM app_user u WHERE u.id = created_by_id) AS owner
-    FROM api_token WHERE id = ANY($1)`,
+  text: `SELECT t.id, t.hash, t.name, t.tenant_id AS "tenantId", t.role, t.created_by_id AS "createdById",
+      t.expires_at AS "expiresAt", t.revoked_at AS "revokedAt", t.last_used_at AS "lastUsedAt",
+      u.name AS owner, u.disabled AS "ownerDisabled", u.expires_at AS "ownerExpiresAt"
+    FROM api_token t LEFT JOIN app_user u ON u.id = t.created_by_id WHERE t.id = ANY($1)`,
 };
 const SESSIONS = {
   name: 'auth-sessions',
   text: `SELECT s.hash, s.csrf_token AS "csrfToken", s.expires_at AS "expiresAt", u.id AS "userId", u.name AS "userName",
       u.role AS "userRole", u.tenant_id AS "userTenantId", s.view_as_tenant_id AS "viewAsTenantId",
       v.name AS "viewedName", v.role AS "viewedRole", v.tenant_id AS "viewedTenantId",
-      s.view_until AS "viewUntil", u.generation AS "userGeneration"
+      s.view_until AS "viewUntil", u.generation AS "userGeneration",
+      u.disabled AS "userDisabled", u.expires_at AS "userExpiresAt"
     FROM session s JOIN app_user u ON u.id = s.user_id LEFT JOIN app_user v ON v.id = s.view_as_user_id WHERE s.hash = ANY($1)`,
 };
 
@@ -122,7 +128,8 @@ export class AuthService {
     });
   }
 
-  async login(name: string, password: string, address: string): Promise<SignedIn> {
+  async login(typedName: string, password: string, address: string): Promise<SignedIn> {
+    const name = typedName.toLowerCase();
     const user = await this.database.unrestricted.user.findUnique({
       where: { name },
       include: { tenant: true },
@@ -149,6 +156,9 @@ export class AuthService {
 
   /** A session for a person whose identity is proven. @param how goes to the audit */
   async signIn(user: User & { tenant: Tenant | null }, how: Record<string, string>): Promise<SignedIn> {
+    if (!isActive(user))
+      await this.recordFailedLogin(user.name, user.tenantId, { ...how, reason: 'inactive account' });
+    requireActive(user);
     const cookie = newSecret();
     const csrfToken = newSecret();
     const expiresAt = new Date(Date.now() + SESSION_IDLE_MS);
@@ -284,6 +294,8 @@ export class AuthService {
     if (!token || !row || !isSecretOf(row.hash, token.secret)) throw staleToken('is unknown');
     if (row.revokedAt !== null) throw staleToken('has been revoked');
     if (row.expiresAt !== null && row.expiresAt <= new Date()) throw staleToken('has expired');
+    if (!isActive({ disabled: row.ownerDisabled ?? false, expiresAt: row.ownerExpiresAt }))
+      throw staleToken('belongs to an account that is disabled or has expired');
     if (row.lastUsedAt === null || Date.now() - row.lastUsedAt.getTime() > TOUCH_EVERY_MS) {
       await credentialRepository.markTokenUsed(this.database.unrestricted, row.id);
     }
@@ -300,7 +312,11 @@ export class AuthService {
   async #bySession(cookie: string): Promise<Authenticated> {
     const hash = sha256(cookie);
     const session = await this.#sessions.load('', null, hash);
-    if (!session || session.expiresAt <= new Date()) {
+    if (
+      !session ||
+      session.expiresAt <= new Date() ||
+      !isActive({ disabled: session.userDisabled, expiresAt: session.userExpiresAt })
+    ) {
       throw new DrvsError('NotAuthenticated', 'the session has ended', { hint: 'Sign in again.' });
     }
     const expiresAt = new Date(Date.now() + SESSION_IDLE_MS);

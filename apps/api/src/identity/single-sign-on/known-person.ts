@@ -4,7 +4,7 @@ import type { Transaction } from '../../platform/database/database.js';
 import { hashPassword } from '../auth/password.js';
 import { findTenant } from '../tenants/tenants.service.js';
 import { type UserRow, userRepository, WITH_TENANT } from '../users/user.repository.js';
-import { UserName } from '../users/users.service.js';
+import { UserName } from '../users/user-input.js';
 
 /** Whom the identity provider has proven it to be. */
 export interface ProvenPerson {

@@ -8,7 +8,8 @@ import { IfMatch } from '../../platform/http/etag.js';
 import { PageQuery } from '../../platform/http/paging.js';
 import { ZodPipe } from '../../platform/http/zod.pipe.js';
 import { Endpoint, pageResponse } from '../../platform/openapi/endpoint.js';
-import { NewUser, UserChange, UsersService } from './users.service.js';
+import { NewUser, UserChange } from './user-input.js';
+import { UsersService } from './users.service.js';
 
 @ApiTags('users')
 @Controller('api/v1/users')
@@ -53,7 +54,7 @@ export class UsersController {
 
   @Patch(':user')
   @Endpoint({
-    summary: "Change a user's role, tenant or password",
+    summary: "Change a user's role, tenant, password, profile or expiry, or disable the user",
     body: UserChange,
     response: UserView,
     ifMatch: true,

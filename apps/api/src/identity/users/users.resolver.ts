@@ -11,7 +11,8 @@ import {
 import { Changer, Reader } from '../../platform/graphql/current-actor.js';
 import { inputType, objectType } from '../../platform/graphql/derived-types.js';
 import { withoutNulls } from '../../platform/graphql/without-nulls.js';
-import { NewUser, UserChange, UsersService } from './users.service.js';
+import { NewUser, UserChange } from './user-input.js';
+import { UsersService } from './users.service.js';
 
 const User = objectType('User', UserView);
 
@@ -48,7 +49,10 @@ export class UsersResolver {
     @Args('name') name: string,
     @Args('input', { type: () => UserChangeInput }) input: UserChangeInput,
   ): Promise<UserView> {
-    return this.users.change(actor, name, UserChange.parse(withoutNulls(input)), null);
+    // Null clears these.
+    const { displayName, email, expiresAt } = input;
+    const change = UserChange.parse({ ...withoutNulls(input), displayName, email, expiresAt });
+    return this.users.change(actor, name, change, null);
   }
 
   @Mutation(() => String, { description: "Also removes the user's sessions and tokens; returns the name" })

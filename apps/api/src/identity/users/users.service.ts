@@ -1,6 +1,5 @@
-import { DrvsError, type Page, ROLES, type UserView } from '@drvs/contracts';
+import { DrvsError, type Page, type UserView } from '@drvs/contracts';
 import { Injectable } from '@nestjs/common';
-import { z } from 'zod';
 import type { Actor } from '../../platform/access/actor.js';
 import { requireGrantable, requirePermission } from '../../platform/access/permissions.js';
 import { newPassword } from '../../platform/access/secrets.js';
@@ -10,49 +9,15 @@ import { sqlState, UNIQUE_VIOLATION } from '../../platform/database/sql-state.js
 import { requireGeneration } from '../../platform/http/etag.js';
 import { keyset, type PageQuery } from '../../platform/http/paging.js';
 import { byReference } from '../../platform/http/reference.js';
+import { accountState, isActive } from '../auth/account-state.js';
 import { roleOf } from '../auth/auth.service.js';
 import { credentialRepository } from '../auth/credential.repository.js';
-import { hashPassword, MAX_PASSWORD_LENGTH, MIN_PASSWORD_LENGTH } from '../auth/password.js';
+import { hashPassword } from '../auth/password.js';
 import { lockCredentials } from '../auth/token-lineage.js';
 import { findTenant } from '../tenants/tenants.service.js';
 import { AccountProof } from './account-proof.js';
 import { type UserRow, userRepository, WITH_TENANT } from './user.repository.js';
-
-const Password = z.string().min(MIN_PASSWORD_LENGTH).max(MAX_PASSWORD_LENGTH);
-export const UserName = z
-  .string()
-  .regex(
-    /^[a-z0-9]([a-z0-9._-]{0,61}[a-z0-9])?$/,
-    'a user name has 1 to 63 of the characters a-z, 0-9, ., _ and -',
-  );
-
-export const NewUser = z.strictObject({
-  name: UserName,
-  /** By name or id; without it the actor's own. */
-  tenant: z.string().max(100).nullable().optional(),
-  role: z.enum(ROLES),
-  /** Without it a random one is made, and answered once. */
-  password: Password.optional(),
-});
-export const UserChange = z.strictObject({
-  role: z.enum(ROLES).optional(),
-  tenant: z.string().max(100).nullable().optional(),
-  password: Password.optional(),
-  currentPassword: z
-    .string()
-    .max(MAX_PASSWORD_LENGTH)
-    .optional()
-    .describe('Required to set your own password'),
-  recoveryCode: z
-    .string()
-    .max(64)
-    .optional()
-    .describe('Replaces a forgotten currentPassword; `drvs user password --secret-file` computes it.'),
-  keepTokens: z
-    .boolean()
-    .optional()
-    .describe("A new password revokes the user's tokens unless this is true."),
-});
+import type { NewUser, UserChange } from './user-input.js';
 
 @Injectable()
 export class UsersService {
@@ -77,7 +42,7 @@ export class UsersService {
     return this.database.as(actor, async (tx) => viewOf(await findUser(tx, reference)));
   }
 
-  async create(actor: Actor, input: z.infer<typeof NewUser>): Promise<UserView> {
+  async create(actor: Actor, input: NewUser): Promise<UserView> {
     requirePermission(actor, 'user:write');
     const made = input.password === undefined ? newPassword() : undefined;
     const passwordHash = await hashPassword(input.password ?? made ?? '');
@@ -90,6 +55,9 @@ export class UsersService {
           role: input.role,
           tenantId,
           passwordHash,
+          displayName: input.displayName,
+          email: input.email,
+          expiresAt: input.expiresAt,
         });
         await this.audit.append(tx, actor, 'user.create', `user/${row.name}`, tenantId, { role: input.role });
         return { ...viewOf(row), ...(made === undefined ? {} : { password: made }) };
@@ -103,29 +71,36 @@ export class UsersService {
     }
   }
 
-  /** A new password, role or tenant ends the user's sessions and tokens. */
+  /** A new password, role or tenant ends the user's sessions and tokens, and so does disabling. */
   async change(
     actor: Actor,
     reference: string,
-    change: z.infer<typeof UserChange>,
+    change: UserChange,
     generation: number | null,
   ): Promise<UserView> {
     const before = await this.database.as(actor, (tx) => findUser(tx, reference));
     const isOwn = before.id === actor.userId;
     const changesRole = change.role !== undefined || change.tenant !== undefined;
     if (changesRole || !isOwn || actor.tokenId !== null) requirePermission(actor, 'user:write');
-    if (isOwn && change.password !== undefined) await this.proof.require(actor, before, change);
+    const { displayName, email, disabled, expiresAt } = change;
+    const changesTerms = disabled !== undefined || expiresAt !== undefined;
+    if (isOwn && changesTerms)
+      throw new DrvsError('NotAllowed', 'you cannot disable your own account or change its expiry', {
+        hint: 'Ask another administrator.',
+      });
+    // Whoever sets the address can have the password reset.
+    const changesAccess = change.password !== undefined || (email !== undefined && email !== before.email);
+    if (isOwn && changesAccess) await this.proof.require(actor, before, change);
     const passwordHash = change.password === undefined ? undefined : await hashPassword(change.password);
     return this.database.system(async (tx) => {
       await lockCredentials(tx, before.id);
       await tx.$queryRaw`SELECT 1 FROM app_user WHERE id = ${before.id}::uuid FOR UPDATE`;
       const row = await findUser(tx, before.id);
       requireGeneration(`the user ${row.name}`, generation, row.generation);
-      // The right to set the password was judged by `before`.
-      if (passwordHash !== undefined)
+      // The right to do this was judged by `before`.
+      if (changesAccess || row.tenantId !== before.tenantId)
         requireGeneration(`the user ${row.name}`, before.generation, row.generation);
-      const revokesTokens = changesRole || (passwordHash !== undefined && !change.keepTokens);
-      const revokedTokens = revokesTokens ? await credentialRepository.revokeTokensOf(tx, row.id) : 0;
+      if (row.role === 'supra-admin' && (disabled || expiresAt)) await requireAnotherSupraAdmin(tx, row.id);
       const role = change.role ?? roleOf(row.role);
       const tenantId = changesRole
         ? await this.#tenantId(tx, actor, change.tenant === undefined ? row.tenantId : change.tenant, role)
@@ -134,15 +109,21 @@ export class UsersService {
         requireGrantable(actor, roleOf(row.role), row.tenantId);
         requireGrantable(actor, role, tenantId);
         if (row.role === 'supra-admin' && role !== 'supra-admin') await requireAnotherSupraAdmin(tx, row.id);
-        await credentialRepository.deleteTokensOf(tx, row.id);
       }
-      const after = await userRepository.revise(tx, row.id, { role, tenantId, passwordHash });
-      if (changesRole || passwordHash !== undefined)
+      const profile = { displayName, email, disabled, expiresAt };
+      const after = await userRepository.revise(tx, row.id, { role, tenantId, passwordHash, ...profile });
+      // Extending an expired account does not revive its credentials.
+      const endsAll = changesRole || !isActive(row) || !isActive(after);
+      const revokesTokens = endsAll || (passwordHash !== undefined && !change.keepTokens);
+      const revokedTokens = revokesTokens ? await credentialRepository.revokeTokensOf(tx, row.id) : 0;
+      if (changesRole) await credentialRepository.deleteTokensOf(tx, row.id);
+      if (endsAll || passwordHash !== undefined)
         await credentialRepository.endSessions(tx, { userId: row.id });
       await this.audit.append(tx, actor, 'user.change', `user/${row.name}`, tenantId, {
         role,
         password: passwordHash === undefined ? 'kept' : 'changed',
         revokedTokens,
+        ...profile,
       });
       return viewOf(after);
     });
@@ -191,20 +172,25 @@ async function findUser(tx: Transaction, reference: string): Promise<UserRow> {
 
 async function requireAnotherSupraAdmin(tx: Transaction, id: string): Promise<void> {
   // Locked in one order: two removals at once cannot each count on the other's administrator.
-  const rows = await tx.$queryRaw<{ id: string }[]>`
-    SELECT id FROM app_user WHERE role = 'supra-admin' ORDER BY id FOR UPDATE`;
-  if (rows.some((row) => row.id !== id)) return;
+  const rows = await tx.$queryRaw<{ id: string; lasts: boolean }[]>`
+    SELECT id, NOT disabled AND expires_at IS NULL AS lasts FROM app_user WHERE role = 'supra-admin' ORDER BY id FOR UPDATE`;
+  if (rows.some((row) => row.id !== id && row.lasts)) return;
   throw new DrvsError('StateConflict', 'this is the last supra-administrator', {
-    hint: 'Create another one first; otherwise nobody could administer the cluster.',
+    hint: 'Create another one first, enabled and without an expiry; otherwise nobody could administer the cluster.',
   });
 }
 
-function viewOf({ id, name, tenant, role, createdAt, generation }: UserRow): UserView {
+function viewOf(row: UserRow): UserView {
+  const { id, name, tenant, role, displayName, email, expiresAt, createdAt, generation } = row;
   return {
     id,
     name,
     tenant: tenant?.name ?? null,
     role: roleOf(role),
+    displayName,
+    email,
+    state: accountState(row),
+    expiresAt: expiresAt?.toISOString() ?? null,
     createdAt: createdAt.toISOString(),
     generation,
   };

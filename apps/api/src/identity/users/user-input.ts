@@ -1,0 +1,66 @@
+import { ROLES } from '@drvs/contracts';
+import { z } from 'zod';
+import { MAX_PASSWORD_LENGTH, MIN_PASSWORD_LENGTH } from '../auth/password.js';
+
+export const Password = z.string().min(MIN_PASSWORD_LENGTH).max(MAX_PASSWORD_LENGTH);
+export const UserName = z
+  .string()
+  .max(100)
+  .regex(
+    /^[a-z0-9]([a-z0-9._+-]{0,61}[a-z0-9])?(@[a-z0-9]([a-z0-9.-]*[a-z0-9])?)?$/,
+    'a user name has 1 to 63 of the characters a-z, 0-9, ., _, + and -, and may end in @domain',
+  );
+export const DisplayName = z
+  .string()
+  .trim()
+  .min(1)
+  .max(200)
+  .refine((text) => text.isWellFormed() && !/\p{Cc}/u.test(text), 'a display name is one line of text');
+export const Email = z
+  .email({ pattern: z.regexes.html5Email, error: 'expected an e-mail address, such as ana@example.org' })
+  .max(254)
+  .toLowerCase();
+
+const profile = {
+  displayName: DisplayName.nullable().optional(),
+  email: Email.nullable().optional(),
+  expiresAt: z.iso
+    .datetime({ offset: true })
+    .nullable()
+    .optional()
+    .describe("When the account's sessions and tokens end and it can no longer sign in; null: never"),
+};
+
+export const NewUser = z.strictObject({
+  name: UserName,
+  /** By name or id; without it the actor's own. */
+  tenant: z.string().max(100).nullable().optional(),
+  role: z.enum(ROLES),
+  /** Without it a random one is made, and answered once. */
+  password: Password.optional(),
+  ...profile,
+});
+export type NewUser = z.infer<typeof NewUser>;
+
+export const UserChange = z.strictObject({
+  role: z.enum(ROLES).optional(),
+  tenant: z.string().max(100).nullable().optional(),
+  password: Password.optional(),
+  ...profile,
+  disabled: z.boolean().optional().describe("Disabling ends the user's sessions and tokens"),
+  currentPassword: z
+    .string()
+    .max(MAX_PASSWORD_LENGTH)
+    .optional()
+    .describe('Required to set your own password or e-mail address'),
+  recoveryCode: z
+    .string()
+    .max(64)
+    .optional()
+    .describe('Replaces a forgotten currentPassword; `drvs user password --secret-file` computes it.'),
+  keepTokens: z
+    .boolean()
+    .optional()
+    .describe("A new password revokes the user's tokens unless this is true."),
+});
+export type UserChange = z.infer<typeof UserChange>;
