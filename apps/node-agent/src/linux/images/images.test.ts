@@ -119,7 +119,7 @@ describe('A root tarball', () => {
   });
 
   test('is refused wherever it is cut', async () => {
-    const whole = await rootWith({ zeros: Buffer.alloc(1_024), last: 'x' });
+    const whole = await rootWith({ zeros: Buffer.alloc(1_024), año: 'has a pax header', last: 'x' });
     for (let length = 0; length <= whole.length - 1_024; length += 256)
       await expect(converted(whole.subarray(0, length))).rejects.toThrow(
         /truncated or damaged|not a tar archive/,
@@ -171,6 +171,11 @@ describe.each([
     await expect(converted(tarOf(format([await rootWith({})], configuration)))).rejects.toThrow(message);
   });
 
+  test('may hold nothing but the folder of one program', async () => {
+    const layer = await tarOf({ 'app/etc/settings': '', 'app/manifest.json': '' });
+    expect(await converted(tarOf(format([layer])))).toMatchObject({ files: 4 });
+  });
+
   test('counts all its layers against the limits', async () => {
     const layer = await rootWith({ big: Buffer.alloc(600_000) });
     await expect(converted(tarOf(format([layer, layer])), { maxBytes: MIB })).rejects.toThrow(
@@ -217,6 +222,8 @@ describe('The converter refuses', () => {
     [{ '/etc/passwd': '' }, 'leads outside'],
     [{ out: symlink('/tmp'), 'out/x': '' }, 'leads through a file or a link'],
     [{ 'rootfs/etc/passwd': '' }, 'inside the folder "rootfs"'],
+    [{ 'metadata.yaml': '', 'rootfs/usr/bin/sh': '' }, 'inside the folder "rootfs"'],
+    [{ '._saved': '', 'saved/manifest.json': '[]' }, 'inside the folder "saved"'],
     [{}, 'the image is empty'],
     [{ 'manifest.json': '[]' }, 'holds 0 images'],
     [{ 'manifest.json': '[{"Config":"../../etc/passwd","Layers":[]}]' }, 'is missing'],

@@ -14,17 +14,25 @@ const MACHINES: Partial<Record<number, string>> = {
   243: 'riscv64',
 };
 
+/** What marks a folder as a root, or as a saved image. */
+const MARKS = ['etc', 'usr', 'oci-layout', 'manifest.json'];
+
+/** Other entries may be beside that folder: the metadata of an Incus image, or the `._` files of macOS. */
+export function refuseWrapped(archive: Tree): void {
+  if (['bin', 'etc', 'usr'].some((name) => archive.find(name))) return;
+  const folder = [...archive.root.children.keys()].find((name) =>
+    MARKS.some((mark) => archive.find(`${name}/${mark}`)),
+  );
+  if (folder === undefined) return;
+  throw refusal(
+    `the archive's files are inside the folder ${shown(folder)}, not at its top`,
+    "Archive that folder's contents: `tar -C FOLDER -cf image.tar .`",
+  );
+}
+
 /** Refuses a root in which nothing could run here. A tarball names no architecture, so its programs decide. */
 export function checkRoot(tree: Tree, spool: Spool): void {
-  const names = [...tree.root.children.keys()];
-  if (names.length === 0) throw refusal('the image is empty');
-  const isWrapped = ['etc', 'usr', 'oci-layout'].some((inner) => tree.find(`${names[0]}/${inner}`));
-  if (names.length === 1 && names[0] !== 'usr' && isWrapped) {
-    throw refusal(
-      `everything in the archive is inside the folder ${shown(names[0]!)}`,
-      "Archive that folder's contents: `tar -C FOLDER -cf image.tar .`",
-    );
-  }
+  if (tree.root.children.size === 0) throw refusal('the image is empty');
   const shell = architectureOf(tree.find('bin/sh'), spool);
   let found = shell;
   if (shell === undefined) {

@@ -1,7 +1,7 @@
 import { createHash } from 'node:crypto';
 import type { ImageFacts } from '@drvs/contracts';
 import { Budget, damaged, type Limits } from './budget.js';
-import { checkRoot } from './check-root.js';
+import { checkRoot, refuseWrapped } from './check-root.js';
 import { decompress, type FindProgram } from './decompress.js';
 import { type LayeredImage, layeredImageIn } from './layers.js';
 import { notAnArchive, readTar } from './read-tar.js';
@@ -31,6 +31,7 @@ export async function convert(
     throw archive.root.children.size === 0 ? notAnArchive() : damaged('it has no end marker');
   }
   const image = conversion.environment ? null : await layeredImageIn(archive, spool);
+  if (!image && !conversion.environment) refuseWrapped(archive);
   const root = image ? await applyLayers(image, spool, conversion, findProgram) : archive;
   checkRoot(root, spool);
   const environment = conversion.environment ?? image?.environment ?? [];

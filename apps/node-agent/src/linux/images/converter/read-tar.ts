@@ -12,14 +12,17 @@ const MAX_MTIME_MS = (8 ** 11 - 1) * 1_000;
 /**
  * Adds the entries of an uncompressed tar archive to the tree.
  *
- * @returns whether it ended with its end marker; without one, it may have been cut between two entries
+ * @returns whether it ended with its end marker; without one, it may have been cut between two entries, or after the
+ *   extended header of one
  */
 export async function readTar(input: AsyncIterable<Buffer>, tree: Tree, spool: Spool): Promise<boolean> {
-  let [received, entriesEnd] = [0, 0];
+  let [received, entriesEnd, zerosFrom] = [0, 0, 0];
   const source = Readable.from(
     (async function* () {
       for await (const chunk of input) {
         tree.budget.addBytes(chunk.length);
+        const length = lengthWithoutFinalZeros(chunk);
+        if (length > 0) zerosFrom = received + length;
         received += chunk.length;
         yield chunk;
       }
@@ -47,7 +50,13 @@ export async function readTar(input: AsyncIterable<Buffer>, tree: Tree, spool: S
   } finally {
     source.destroy();
   }
-  return received - entriesEnd >= BLOCK_BYTES;
+  return zerosFrom <= entriesEnd && received - entriesEnd >= BLOCK_BYTES;
+}
+
+function lengthWithoutFinalZeros(bytes: Buffer): number {
+  let { length } = bytes;
+  while (length > 0 && bytes[length - 1] === 0) length--;
+  return length;
 }
 
 export const notAnArchive = (): DrvsError =>
