@@ -5,7 +5,7 @@ import { chmod, mkdir, readdir, rename, rm, writeFile } from 'node:fs/promises';
 import { homedir } from 'node:os';
 import { basename, delimiter, dirname, join } from 'node:path';
 import { promisify } from 'node:util';
-import { takeLock } from './lock.js';
+import { awaitFileLock, type Lock, takeLock } from './lock.js';
 
 const execute = promisify(execFile);
 const OTHER_INSTALL_POLL_MS = 200;
@@ -48,22 +48,32 @@ export async function installOnce(target: string, install: () => Promise<void>):
       await new Promise((resolve) => setTimeout(resolve, OTHER_INSTALL_POLL_MS));
       continue;
     }
+    let fileLock: Lock | undefined;
     try {
-      if (existsSync(stamp)) return;
-      await rm(target, { recursive: true, force: true });
       await mkdir(dirname(target), { recursive: true });
-      await install();
-      // The server runs as a user of its own when we are root.
-      for (const path of [target, dirname(target), dirname(dirname(target))]) {
-        if (process.getuid?.() === 0) await chmod(path, 0o755);
-      }
-      await writeFile(stamp, '');
-    } catch (error) {
-      await rm(target, { recursive: true, force: true });
-      throw error;
+      // Agents in network namespaces of their own share the folder, but not the first lock.
+      const flock = commandOf('flock');
+      if (flock) fileLock = await awaitFileLock(join(dirname(target), `.${basename(target)}.lock`), flock);
+      if (!existsSync(stamp)) await installAnew(target, install);
     } finally {
+      await fileLock?.release();
       await lock.release();
     }
+  }
+}
+
+async function installAnew(target: string, install: () => Promise<void>): Promise<void> {
+  try {
+    await rm(target, { recursive: true, force: true });
+    await install();
+    // The server runs as a user of its own when we are root.
+    for (const path of [target, dirname(target), dirname(dirname(target))]) {
+      if (process.getuid?.() === 0) await chmod(path, 0o755);
+    }
+    await writeFile(join(target, STAMP), '');
+  } catch (error) {
+    await rm(target, { recursive: true, force: true });
+    throw error;
   }
 }
 
