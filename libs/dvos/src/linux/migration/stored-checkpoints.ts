@@ -43,7 +43,10 @@ export class StoredCheckpoints {
       await writeFile(join(folder, 'index.json'), JSON.stringify(index));
     });
     const { code, line: error } = await this.shell.run(STORE, from, folder);
-    if (code !== 0) throw new DrvsError('StateConflict', `it cannot be written to the pool: ${error}`);
+    if (code === 0) return;
+    // If the task has ended meanwhile, the primary may already have removed the checkpoints that it saw.
+    await this.shell.run('rm -rf -- "$1"', folder);
+    throw new DrvsError('StateConflict', `it cannot be written to the pool: ${error}`);
   }
 
   /** @throws DrvsError StorageDamaged */
