@@ -191,6 +191,11 @@ describe('after a restart of the API', () => {
     // As if it had been away for five minutes.
     const client = new pg.Client({ connectionString: databaseUrl });
     await client.connect();
+    // A heartbeat that the killed process had sent to the database may still be written.
+    await until('its connections are gone', async () => {
+      const others = `SELECT FROM pg_stat_activity WHERE datname = current_database() AND pid <> pg_backend_pid()`;
+      return (await client.query(others)).rowCount === 0;
+    });
     await client.query(`UPDATE node SET last_seen_at = last_seen_at - interval '5 minutes'`);
     await client.query(`UPDATE api_process SET seen_at = seen_at - interval '5 minutes'`);
     await client.end();

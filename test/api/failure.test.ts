@@ -294,7 +294,8 @@ describe('a node that fell silent', () => {
         where: { id: done.operation! },
       });
       expect(operation).toMatchObject({ kind: 'plan.apply', state: 'succeeded', requestedBy: 'user/system' });
-      expect((await kinds()).at(-1)).toBe('node.evacuated');
+      // `node.down` comes from another watch, in its own time.
+      expect((await kinds()).findLast((kind) => kind !== 'node.down')).toBe('node.evacuated');
 
       machine.boots = true;
       await machine.press('on');

@@ -4,6 +4,7 @@ import { afterAll, beforeAll, beforeEach, describe, expect, it } from '@jest/glo
 import fc from 'fast-check';
 import pg from 'pg';
 import { InventoryService } from '../../apps/api/src/cluster/nodes/inventory.service.js';
+import { ChangeRecords } from '../../apps/api/src/drvms/containers/change-records.js';
 import { SliceChanges } from '../../apps/api/src/drvms/containers/slice-changes.js';
 import { DrvmsService } from '../../apps/api/src/drvms/lifecycle/drvms.service.js';
 import {
@@ -13,7 +14,7 @@ import {
 } from '../../apps/api/src/drvms/placement/drvm-request.js';
 import type { Actor } from '../../apps/api/src/platform/access/actor.js';
 import { Database } from '../../apps/api/src/platform/database/database.js';
-import { addNode, startApi, type TestApi } from '../support/api.js';
+import { addNode, holdOperations, startApi, type TestApi } from '../support/api.js';
 import { exclusively } from '../support/exclusive-database.js';
 import { amounts, LedgerModel, outcomeOf } from '../support/ledger-model.js';
 import { startPostgres, type TestPostgres } from '../support/postgres.js';
@@ -46,6 +47,7 @@ beforeAll(async () => {
   await watch.connect();
   await watch.query(`SELECT pg_advisory_lock(hashtext('drvs.session'), hashtext('drvs.lending'))`);
   api = await startApi(databaseUrl);
+  await holdOperations(api);
   database = api.app.get(Database);
   drvms = api.app.get(DrvmsService);
   changes = api.app.get(SliceChanges);
@@ -325,25 +327,36 @@ describe('the ledger in PostgreSQL and the pure one', () => {
     const { id: drvmId } = (await drvms.create(actor, input)).drvm;
     await settle(drvmId);
     const nodeId = nodes[0]!.id;
-    const to = amounts(500, 1_024, 0, 0);
     const options = await changeOptions(drvmId);
-    let isOver = false;
-    const giving = (async () => {
-      while (!isOver) await changes.endOrphans(options);
-    })();
-    const outcomes = new Set<string>();
-    for (let round = 0; round < 200 && !outcomes.has('StateConflict'); round++) {
+    const resize = (memoryMiB: number) => {
+      const to = amounts(500, memoryMiB, 0, 0);
       const change = { drvmId, nodeId, guaranteed: to, ceiling: to };
-      const done = await outcomeOf(async () => changes.resize(change, await changeOptions(drvmId)));
-      const { memoryMiB } = await database.unrestricted.slice.findFirstOrThrow({ where: { drvmId } });
-      expect(memoryMiB).toBe('code' in done ? 256 : 1_024);
-      outcomes.add('code' in done ? done.code : 'done');
-      const back = { drvmId, nodeId, guaranteed: amounts(500, 256, 0, 0), ceiling: amounts(500, 256, 0, 0) };
-      while ('code' in (await outcomeOf(async () => changes.resize(back, await changeOptions(drvmId)))));
+      return outcomeOf(async () => changes.resize(change, await changeOptions(drvmId)));
+    };
+    const memoryMiB = async () =>
+      (await database.unrestricted.slice.findFirstOrThrow({ where: { drvmId } })).memoryMiB;
+
+    // Just before it ends.
+    const records = api.app.get(ChangeRecords);
+    const { end } = records;
+    records.end = async (...args) => {
+      records.end = end;
+      await changes.endOrphans(options);
+      return records.end(...args);
+    };
+    expect(await resize(1_024)).toEqual({ code: 'StateConflict' });
+    expect(await memoryMiB()).toBe(256);
+
+    // At any moment.
+    for (let round = 0; round < 10; round++) {
+      let isOver = false;
+      const resizing = resize(1_024).finally(() => {
+        isOver = true;
+      });
+      while (!isOver) await changes.endOrphans(options);
+      expect(await memoryMiB()).toBe('code' in (await resizing) ? 256 : 1_024);
+      expect(await resize(256)).not.toHaveProperty('code');
     }
-    isOver = true;
-    await giving;
-    expect(outcomes).toContain('StateConflict');
     await nothingGivenTwice();
   });
 

@@ -283,8 +283,8 @@ describe('in one process', () => {
       };
       const many: OperationView[] = [];
       for (const name of ['a1', 'a2', 'a3']) many.push((await create(name)).operation);
-      const other = (await create('b1', { tenant: 'chemistry' })).operation;
       await until('two have begun', async () => held.length === 2, PATIENT_MS);
+      const other = (await create('b1', { tenant: 'chemistry' })).operation;
       expect((await show(many[1]!.id)).state).toBe('running');
       expect((await show(many[2]!.id)).state).toBe('queued');
       // One place becomes free, while the department that asks for much still has the other.

@@ -8,6 +8,7 @@ import type {
 } from '@drvs/contracts';
 import { DrvsError } from '@drvs/contracts';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, jest, test } from '@jest/globals';
+import { CANCEL_GRACE_MS } from '../../apps/api/src/orchestration/plans/plan-executor.js';
 import type { Database } from '../../apps/api/src/platform/database/database.js';
 import type { AgentPeer } from '../support/agent-peer.js';
 import { ApiClient } from '../support/api.js';
@@ -54,6 +55,8 @@ const carriedOut = async (made: ClusterPlanView) => ended((await apply(made.id))
 const outcomeOf = ({ result }: OperationView) => result as PlanOutcome;
 const drvm = (name: string, cpu: number, memoryMiB: number, on: string[]) =>
   runningDrvm(cluster, admin, { name, tenant: 'physics', cpu, memoryMiB, nodes: on });
+const remove = async (id: string) =>
+  expect((await ended((await rest<OperationView>('DELETE', `drvms/${id}`)).id)).state).toBe('succeeded');
 const stateOf = async (name: string) => (await rest<NodeView>('GET', `nodes/${name}`)).state;
 const homeOf = async (id: string) =>
   await database.unrestricted.drvm.findUniqueOrThrow({
@@ -186,7 +189,11 @@ describe('a balance', () => {
     guests.run(id, 1, 'node1');
     guests.run(id, 2, 'node1');
     const silent = await drvm('muda', 0.5, 256, ['node2']);
-    nodes[1]!.containers.delete(silent);
+    // A container that is missing would be started again.
+    nodes[1]!.before = (method, drvmId) => {
+      if (method === 'container.call' && drvmId === silent)
+        throw new DrvsError('ContainerUnreachable', 'it hangs');
+    };
     const { steps, rejected } = await plan({ kind: 'balance' });
     expect(steps).toHaveLength(1);
     expect(rejected).toContainEqual(
@@ -346,10 +353,7 @@ describe('a node that is drained', () => {
     expect(await given()).toMatchObject({ grande: { node2: 3 } });
     expect(await stateOf('node2')).toBe('draining');
     await ledgerAddsUp();
-    await ended(
-      (await rest<{ operation: OperationView }>('DELETE', 'drvms/ocupa')).operation?.id ?? blocker,
-    ).catch(() => undefined);
-    await until('the room is free', async () => !('ocupa' in (await given())));
+    await remove(blocker);
     const on = await ended((await rest<OperationView>('POST', 'nodes/node2/drain')).id);
     expect(outcomeOf(on)).toMatchObject({ stays: [], slices: [{ drvm: 'grande', to: 'node3' }] });
     await until('it is drained', async () => (await stateOf('node2')) === 'drained');
@@ -532,6 +536,10 @@ describe('carrying a plan out', () => {
       };
       const { id } = await rest<OperationView>('POST', 'nodes/node2/drain');
       await until('the move has begun', () => begun >= at);
+      const moving = (await rest<OperationView>('GET', `operations/${id}`)).steps
+        .filter(({ state }) => state === 'running')
+        .map(({ name }) => name);
+      const cancelledAt = Date.now();
       await rest('POST', `operations/${id}/cancel`);
       release();
       const done = await ended(id);
@@ -540,7 +548,13 @@ describe('carrying a plan out', () => {
         expect(states.has('running')).toBe(false);
         const { slices, notDone } = outcomeOf(done);
         expect(slices.length + notDone.length).toBe(3);
-        expect(notDone.every(({ reason }) => reason === 'it was not started')).toBe(true);
+        for (const { step, reason } of notDone) {
+          const { startedAt, endedAt } = done.steps.find(({ name }) => name === step)!;
+          expect(reason).toBe(startedAt === null ? 'it was not started' : 'It was cancelled');
+          // A move that was in progress is rolled back only if a slow machine has made it outlast its grace period.
+          if (moving.includes(step))
+            expect(Date.parse(endedAt!)).toBeGreaterThanOrEqual(cancelledAt + CANCEL_GRACE_MS);
+        }
       } else expect(done.state).toBe('succeeded');
       await ledgerAddsUp();
       const all = await given();
@@ -598,10 +612,7 @@ describe('carrying a plan out', () => {
     const made = await plan({ kind: 'drain', node: 'node2' });
     await expect(rest('POST', `plans/${made.id}/undo`)).rejects.toMatchObject({ code: 'StateConflict' });
     await carriedOut(made);
-    await ended((await rest<{ operation: OperationView }>('DELETE', 'drvms/banco')).operation?.id ?? b).catch(
-      () => undefined,
-    );
-    await until('it is gone', async () => !('banco' in (await given())));
+    await remove(b);
     const back = await rest<ClusterPlanView>('POST', `plans/${made.id}/undo`);
     expect(back).toMatchObject({ kind: 'undo', node: 'node2' });
     expect(back.steps.map(({ action }) => action).sort()).toEqual(['move-slice', 'uncordon']);

@@ -285,15 +285,13 @@ describe('a resize is refused', () => {
     const { generation } = await create();
     expect((await ask({ cpu: 2 }, { 'if-match': `"${generation - 1}"` })).status).toBe(412);
     expect((await refused({ cpu: 1 }, 409)).detail).toBe('fisica already has the requested size');
-    let release = (): void => undefined;
-    one!.before = (method) =>
-      method === 'drvm.update' ? new Promise<void>((resolve) => (release = resolve)) : undefined;
+    const { promise: held, resolve: release } = Promise.withResolvers<void>();
+    one!.before = (method) => (method === 'drvm.update' ? held : undefined);
     const first = (await ask({ cpu: 2 }, { 'if-match': `"${generation}"` })).expect(202);
     const second = await refused({ cpu: 3 }, 409);
     expect(second).toMatchObject({ code: 'OperationUnderWay', details: { operation: first.id } });
     expect((await api.admin.post<Problem>('/drvms/fisica/stop')).expect(409).code).toBe('OperationUnderWay');
     await until('the update has come', () => one!.calls.some(({ method }) => method === 'drvm.update'));
-    one!.before = () => undefined;
     release();
     expect(await ended(first)).toMatchObject({ state: 'succeeded' });
     await ledgerAddsUp();

@@ -246,8 +246,10 @@ describe('telemetry', () => {
 });
 
 describe('usage', () => {
+  // The default period begins with the month, which may be less than a minute old.
+  const from = new Date(Date.now() - 3 * 3_600_000).toISOString();
+
   test('of what is held is the time of each amount, through growth and deletion', async () => {
-    const from = new Date(Date.now() - 60_000).toISOString();
     const slice = { drvmId_index: { drvmId, index: 0 } };
     await database.unrestricted.slice.update({ where: slice, data: { cpuMilli: 4_000 } });
     // What a heartbeat measures is no change of what is held.
@@ -271,12 +273,11 @@ describe('usage', () => {
       `UPDATE usage_span SET from_at = now() - interval '1 hour' WHERE drvm_id = $1 AND to_at IS NULL`,
       [drvmId],
     );
-    const begin = new Date(Date.now() - 3 * 3_600_000).toISOString();
-    const view = (await api.admin.get<UsageView>(`/usage?by=drvm&from=${begin}`)).expect(200);
+
+    const view = (await api.admin.get<UsageView>(`/usage?by=drvm&from=${from}`)).expect(200);
     expect(view.items[0]).toMatchObject({ tenant: 'physics', drvm: 'fisica', day: null });
     expect(view.items[0]?.coreHours).toBeCloseTo(6, 1);
     expect(view.total.memoryGiBHours).toBeCloseTo(1, 1);
-    expect(from < new Date().toISOString()).toBe(true);
   });
 
   test('of what was measured adds the differences of counters, also when they begin anew or another process reads on', async () => {
@@ -297,7 +298,7 @@ describe('usage', () => {
     await read(7_200_000, 4_000);
     // Started anew.
     await read(1_800_000, 500);
-    const view = (await api.admin.get<UsageView>('/usage?tenant=physics')).expect(200);
+    const view = (await api.admin.get<UsageView>(`/usage?tenant=physics&from=${from}`)).expect(200);
     expect(view.items).toHaveLength(1);
     expect(view.items[0]).toMatchObject({
       usedCoreHours: 2.5,
@@ -313,7 +314,9 @@ describe('usage', () => {
        ON CONFLICT (hour, drvm_id) DO UPDATE SET joules = EXCLUDED.joules`,
       [drvmId, tenantId],
     );
-    expect((await api.admin.get<UsageView>('/usage?by=day')).expect(200).total.energyKWh).toBeCloseTo(2, 3);
+    expect(
+      (await api.admin.get<UsageView>(`/usage?by=day&from=${from}`)).expect(200).total.energyKWh,
+    ).toBeCloseTo(2, 3);
   });
 
   test('of a process that was started anew counts all it did, and a late reading counts nothing twice', async () => {
@@ -352,8 +355,7 @@ describe('usage', () => {
     // From an API process that the agent has left meanwhile.
     take('second', 450, before);
     await meter.flush();
-    // The default period begins with the month, which may be less than a minute old.
-    const from = new Date(Date.now() - 3 * 3_600_000).toISOString();
+
     const [usage] = (await api.admin.get<UsageView>(`/usage?tenant=physics&from=${from}`)).expect(200).items;
     expect(usage).toMatchObject({ sentBytes: 2_600, receivedBytes: 5_200, ioOperations: 260 });
   });
@@ -381,6 +383,8 @@ describe('usage', () => {
       `SELECT count(*) FILTER (WHERE to_at IS NULL)::int AS open FROM usage_span`,
     );
     expect(span?.open).toBe(0);
-    expect((await api.admin.get<UsageView>('/usage?by=drvm')).expect(200).items[0]?.drvm).toBe('fisica');
+    expect((await api.admin.get<UsageView>(`/usage?by=drvm&from=${from}`)).expect(200).items[0]?.drvm).toBe(
+      'fisica',
+    );
   });
 });

@@ -96,25 +96,29 @@ describe('a webhook', () => {
 
   test('is tried again in order when its receiver fails, dies and comes back: each comes, none twice over', async () => {
     const to = await receiver();
-    let refusals = 2;
-    to.behave = (response) => response.writeHead(refusals-- > 0 ? 500 : 200).end();
+    to.behave = (response) => response.writeHead(500).end();
     const { id } = await webhook(to);
     await happens('drvm.created', '1');
     const failing = await until('it failed', async () => {
       const view = await show(id);
-      return view.failures > 0 && view;
+      return view.failures >= 2 && view;
     });
     expect(failing).toMatchObject({ state: 'retrying', lastError: 'HTTP 500' });
-    await until('it came', () => to.received.length >= 3, PATIENT_MS);
-    expect(new Set(to.received.map((received) => received.id)).size).toBe(1);
+    let accepted = 0;
+    to.behave = (response) => {
+      accepted++;
+      response.writeHead(200).end();
+    };
     await until('noted', async () => (await show(id)).pending === 0, PATIENT_MS);
+    expect(accepted).toBe(1);
+    expect(new Set(to.received.splice(0).map((received) => received.id)).size).toBe(1);
     await to.stop();
     for (const text of ['2', '3', '4']) await happens('drvm.created', text);
     await until('nobody is there', async () => (await show(id)).failures > 0, PATIENT_MS);
     expect((await show(id)).pending).toBe(3);
     await to.start();
     await until('all are here', async () => (await show(id)).pending === 0, PATIENT_MS);
-    expect(to.received.slice(3).map(({ text }) => text)).toEqual(['2', '3', '4']);
+    expect(to.received.map(({ text }) => text)).toEqual(['2', '3', '4']);
     expect(await show(id)).toMatchObject({ state: 'ok', failures: 0, lastError: null });
   });
 

@@ -5,6 +5,7 @@ import { join } from 'node:path';
 import { type NodeInventory, RESOURCE_CLASSES, type ResourceAmounts, type Role } from '@drvs/contracts';
 import type { NestFastifyApplication } from '@nestjs/platform-fastify';
 import { createApp } from '../../apps/api/src/app.js';
+import { OperationQueue } from '../../apps/api/src/operations/operation-queue.js';
 import { sha256 } from '../../apps/api/src/platform/access/secrets.js';
 import { type Config, readConfig } from '../../apps/api/src/platform/config/config.js';
 import { Database } from '../../apps/api/src/platform/database/database.js';
@@ -64,6 +65,13 @@ export async function startApi(databaseUrl: string, overrides: Partial<Config> =
     },
   };
 }
+
+/**
+ * Operations stay queued from now on. For tests whose nodes have no agent (`addNode`): there a creation would poll for a
+ * minute, and then fail and delete its DRVM.
+ */
+export const holdOperations = (api: TestApi): Promise<void> =>
+  api.app.get(OperationQueue, { strict: false }).stop();
 
 export class ApiAnswer<T> {
   constructor(

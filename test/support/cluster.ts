@@ -92,7 +92,7 @@ export class TestCluster {
   async enrolToken(): Promise<string> {
     const { token, hash } = newEnrolmentToken();
     await this.database.unrestricted.enrolmentToken.create({
-      data: { hash, createdBy: 'user/test', expiresAt: new Date(Date.now() + 60_000) },
+      data: { hash, createdBy: 'user/test', expiresAt: new Date(Date.now() + 3_600_000) },
     });
     return token;
   }

@@ -1,6 +1,6 @@
 import { createHmac } from 'node:crypto';
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http';
-import type { AddressInfo } from 'node:net';
+import { freePort } from './ports.js';
 
 export interface Received {
   id: string;
@@ -27,8 +27,9 @@ export class WebhookReceiver {
 
   async start(): Promise<this> {
     const server = createServer((request, response) => void this.#take(request, response));
+    // Not an ephemeral port: an outgoing connection could take that while the receiver is stopped.
+    this.port ||= await freePort();
     await new Promise<void>((resolve) => server.listen(this.port, '127.0.0.1', resolve));
-    this.port = (server.address() as AddressInfo).port;
     this.#server = server;
     return this;
   }

@@ -1,9 +1,11 @@
 import { createServer } from 'node:net';
 import { describe, expect, test } from '@jest/globals';
-import { freePort, holderOf, portNear, whyNotFree } from './ports.js';
+import { freePort } from '../../../../test/support/ports.js';
+import { holderOf, portNear, whyNotFree } from './ports.js';
 
 describe('ports', () => {
   test('one that is in use is known with who uses it', async () => {
+    // Not an ephemeral port, which any outgoing connection could take meanwhile.
     const port = await freePort();
     expect(await whyNotFree(port)).toBeNull();
     const server = createServer();

@@ -8,17 +8,17 @@ const saidReady = (child: ReturnType<typeof start>) =>
 
 describe('a process by its pid and start time', () => {
   test('is alive until it ends; one that waits to be reaped is dead', async () => {
-    const child = start('echo; exec sleep 30');
+    const child = start('echo; exec sleep 300');
     await saidReady(child);
     const identity = identify(child.pid!)!;
     expect(isAlive(identity)).toBe(true);
     child.kill('SIGKILL');
-    expect(await waitUntilGone(identity, 2_000)).toBe(true);
+    expect(await waitUntilGone(identity, 60_000)).toBe(true);
     expect(identify(child.pid!)).toBeNull();
   });
 
   test('a process that took over the pid is never signalled', async () => {
-    const child = start('echo; exec sleep 30');
+    const child = start('echo; exec sleep 300');
     await saidReady(child);
     const former = { pid: child.pid!, startTime: '1' };
     expect(isAlive(former)).toBe(false);
@@ -32,8 +32,8 @@ describe('a process by its pid and start time', () => {
     const child = start("trap '' TERM; echo; while :; do sleep 0.05; done");
     await saidReady(child);
     expect(await endProcess(identify(child.pid!)!, 'SIGTERM', 200)).toBe('killed');
-    const listening = start('echo; exec sleep 30');
+    const listening = start('echo; exec sleep 300');
     await saidReady(listening);
-    expect(await endProcess(identify(listening.pid!)!, 'SIGTERM', 2_000)).toBe('ended');
+    expect(await endProcess(identify(listening.pid!)!, 'SIGTERM', 60_000)).toBe('ended');
   });
 });

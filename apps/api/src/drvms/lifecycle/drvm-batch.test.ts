@@ -1,6 +1,6 @@
 import type { DrvmView, OperationView, Page, Problem } from '@drvs/contracts';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
-import { addNode, startApi, type TestApi } from '../../../../../test/support/api.js';
+import { addNode, holdOperations, startApi, type TestApi } from '../../../../../test/support/api.js';
 import { exclusively } from '../../../../../test/support/exclusive-database.js';
 import { startPostgres, type TestPostgres } from '../../../../../test/support/postgres.js';
 import { Database } from '../../platform/database/database.js';
@@ -10,6 +10,7 @@ let api: TestApi;
 beforeAll(async () => {
   postgres = await startPostgres();
   api = await startApi(await postgres.createDatabase());
+  await holdOperations(api);
   for (const name of ['node1', 'node2', 'node3']) await addNode(api, name);
   (await api.admin.post('/tenants', { name: 'fisica', quota: { cpu: 2.5 } })).expect(201);
 });

@@ -1,6 +1,7 @@
 import type { AllocationView, DrvmView, NodeView, Page, Problem } from '@drvs/contracts';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
-import { addNode, startApi, type TestApi } from '../../../../../test/support/api.js';
+import { addNode, holdOperations, startApi, type TestApi } from '../../../../../test/support/api.js';
+import { TestCluster } from '../../../../../test/support/cluster.js';
 import { startPostgres, type TestPostgres } from '../../../../../test/support/postgres.js';
 import { Database } from '../../platform/database/database.js';
 
@@ -8,11 +9,16 @@ let postgres: TestPostgres;
 let api: TestApi;
 beforeAll(async () => {
   postgres = await startPostgres();
+  api = await startApi(await postgres.createDatabase());
+  await holdOperations(api);
 });
-afterAll(() => postgres?.stop());
+afterAll(async () => {
+  await api?.stop();
+  await postgres?.stop();
+});
 
 async function fresh(nodes: number): Promise<void> {
-  api = await startApi(await postgres.createDatabase());
+  await new TestCluster(api).empty('operation', 'drvm', 'node', 'event', 'tenant');
   for (let n = 1; n <= nodes; n++) await addNode(api, `node${n}`);
   (await api.admin.post('/tenants', { name: 'fisica' })).expect(201);
 }
@@ -41,7 +47,6 @@ describe('fifty creations at once for the last free resources', () => {
     const nodes = (await api.admin.get<Page<NodeView>>('/nodes')).expect(200).items;
     expect(nodes.map((node) => node.allocated.cpu)).toEqual([1, 1, 1]);
     await ledgerAddsUp();
-    await api.stop();
   });
 
   it('holds for DRVMs over several nodes, for exclusive ones, and for competing tenants', async () => {
@@ -69,7 +74,6 @@ describe('fifty creations at once for the last free resources', () => {
     }
     const drvms = (await api.admin.get<Page<DrvmView>>('/drvms?limit=500')).expect(200).items;
     expect(drvms).toHaveLength(answers.filter(({ status }) => status === 202).length);
-    await api.stop();
   });
 
   it('stands together with deletions that take the same locks in another order', async () => {
@@ -102,7 +106,6 @@ describe('fifty creations at once for the last free resources', () => {
     const statuses = answers.flatMap((answer) => (answer ? [answer.status] : []));
     expect(statuses.every((status) => status === 202 || status === 422)).toBe(true);
     await ledgerAddsUp();
-    await api.stop();
   });
 
   it('respects the quota of the tenant in the same transaction', async () => {
@@ -125,7 +128,6 @@ describe('fifty creations at once for the last free resources', () => {
     expect(refused?.detail).toBe(
       'the quota of fisica is insufficient: 0.25 vCPU requested, 1 vCPU of 1 vCPU allocated',
     );
-    await api.stop();
   });
 });
 

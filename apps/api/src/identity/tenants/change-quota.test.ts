@@ -1,6 +1,6 @@
 import type { Page, Problem, TenantView } from '@drvs/contracts';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
-import { addNode, startApi, type TestApi } from '../../../../../test/support/api.js';
+import { addNode, holdOperations, startApi, type TestApi } from '../../../../../test/support/api.js';
 import { startPostgres, type TestPostgres } from '../../../../../test/support/postgres.js';
 
 let postgres: TestPostgres;
@@ -8,6 +8,7 @@ let api: TestApi;
 beforeAll(async () => {
   postgres = await startPostgres();
   api = await startApi(await postgres.createDatabase());
+  await holdOperations(api);
   await addNode(api, 'node1');
   (await api.admin.post('/tenants', { name: 'fisica', quota: { cpu: 4, memoryMiB: 4096 } })).expect(201);
 });

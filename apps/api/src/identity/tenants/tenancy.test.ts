@@ -11,7 +11,13 @@ import type {
   TenantView,
 } from '@drvs/contracts';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
-import { type ApiClient, addNode, startApi, type TestApi } from '../../../../../test/support/api.js';
+import {
+  type ApiClient,
+  addNode,
+  holdOperations,
+  startApi,
+  type TestApi,
+} from '../../../../../test/support/api.js';
 import { startPostgres, type TestPostgres } from '../../../../../test/support/postgres.js';
 import { type Actor, SYSTEM } from '../../platform/access/actor.js';
 import { Database } from '../../platform/database/database.js';
@@ -26,6 +32,7 @@ let created: { drvm: DrvmView; operation: OperationView };
 beforeAll(async () => {
   postgres = await startPostgres();
   api = await startApi(await postgres.createDatabase());
+  await holdOperations(api);
   for (const name of ['node1', 'node2', 'node3']) await addNode(api, name);
   for (const name of ['fisica', 'quimica']) (await api.admin.post('/tenants', { name })).expect(201);
   fisica = await api.clientFor('tenant-admin', 'fisica');

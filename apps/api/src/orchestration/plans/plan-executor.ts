@@ -38,7 +38,7 @@ type Switch = Extract<ClusterPlanStep, { action: 'power-on' | 'power-off' }>;
 
 const LIST_TIMEOUT_MS = 10_000;
 /** What takes a moment and is under way when the plan is cancelled comes to its end, if it can: a process moves in milliseconds. */
-const CANCEL_GRACE_MS = 3_000;
+export const CANCEL_GRACE_MS = 3_000;
 
 /**
  * Carries out the steps of plans. The cluster goes on while a plan is carried out, so each step looks again whether it

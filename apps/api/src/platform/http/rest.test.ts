@@ -11,7 +11,13 @@ import type {
 } from '@drvs/contracts';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import WebSocket, { WebSocketServer } from 'ws';
-import { ApiClient, addNode, startApi, type TestApi } from '../../../../../test/support/api.js';
+import {
+  ApiClient,
+  addNode,
+  holdOperations,
+  startApi,
+  type TestApi,
+} from '../../../../../test/support/api.js';
 import { startPostgres, type TestPostgres } from '../../../../../test/support/postgres.js';
 import { Database } from '../database/database.js';
 
@@ -31,6 +37,7 @@ beforeAll(async () => {
   api = await startApi(await postgres.createDatabase(), {
     portalUrl: `http://127.0.0.1:${(portal.address() as AddressInfo).port}`,
   });
+  await holdOperations(api);
   for (const name of ['node1', 'node2']) await addNode(api, name);
 });
 afterAll(async () => {
