@@ -1,6 +1,8 @@
 import { describeWith } from '../support/requirements.js';
+import { backupTests } from './portal/backups.js';
 import { clusterTests } from './portal/cluster.js';
 import { departmentTests } from './portal/departments.js';
+import { dvosKindTests } from './portal/dvos-kinds.js';
 import { failoverTests } from './portal/failover.js';
 import { monitoringTests } from './portal/monitoring.js';
 import { operationTests } from './portal/operations.js';
@@ -19,6 +21,9 @@ describeWith('chromium')('the portal, in a real browser on the real stack', () =
   monitoringTests();
   departmentTests();
   screenTests();
+  // From here on the demo DRVM is deleted.
+  dvosKindTests();
+  backupTests();
   // Last, since it kills nodes.
   failoverTests();
 });

@@ -153,7 +153,7 @@ export function departmentTests() {
     await page.getByRole('button', { name: 'View as marta' }).click();
     await page.getByText(/^Viewing as marta \(read-only\) until /).waitFor();
     expect(await page.getByRole('link', { name: 'Usage' }).count()).toBe(0);
-    await page.goto(`${stack.url}/drvms/aula`);
+    await visit(page, `${stack.url}/drvms/aula`);
     await page.getByRole('button', { name: 'Run a program' }).click();
     const dialog = page.getByRole('dialog');
     await dialog.getByLabel('Program').fill('/bin/hello');

@@ -3,14 +3,16 @@ import { join } from 'node:path';
 import type { DrvmView } from '@drvs/contracts';
 import { expect, it } from '@jest/globals';
 import { keepScreenshot } from '../../support/browser.js';
+import { succeed } from '../../support/drvm-files.js';
 import { eventually } from '../../support/stack.js';
-import { create, member, open, stack } from './site.js';
+import { create, deleteDrvms, member, open, stack } from './site.js';
 
 export function failoverTests() {
   it('keeps a console at work while the nodes under its pipeline lose power', async () => {
     const nodes = ['node1', 'node2', 'node3'];
     const size = { cpu: 0.6, memoryMiB: 960, diskGiB: 3 };
-    await stack.rest('POST', 'drvms', { name: 'taller', tenant: 'demo', nodes, replicas: 2, ...size });
+    await deleteDrvms();
+    await succeed(stack, 'drvms', { name: 'taller', tenant: 'demo', nodes, replicas: 2, ...size });
     const protectedHome = (former = '') =>
       eventually(
         'all nodes are up and the files are on two',

@@ -8,6 +8,7 @@ export function signInTests() {
     const page = await browser.newPage({ locale: 'en-GB' });
     await page.goto(`${stack.url}/drvms`);
     await page.waitForURL(/\/login\?next=/);
+    await untilHydrated(page);
     await page.locator('input[autocomplete=username]').fill('supra');
     await page.locator('input[autocomplete=current-password]').fill('not it');
     await page.locator('button[type=submit]').click();

@@ -1,8 +1,9 @@
-import type { DrvmView, ProcessRow } from '@drvs/contracts';
-import { afterAll, afterEach, beforeAll } from '@jest/globals';
+import type { DrvmView, OperationView, ProcessRow } from '@drvs/contracts';
+import { afterAll, afterEach, beforeAll, expect } from '@jest/globals';
 import type { Browser, Page } from 'playwright-core';
 import { launchBrowser, signIn, visit } from '../../support/browser.js';
-import { type Stack, startStack } from '../../support/stack.js';
+import { operate } from '../../support/drvm-files.js';
+import { eventually, type Stack, startStack } from '../../support/stack.js';
 
 /** Nothing on the page stands for what is still on its way. */
 export const hasArrived = (page: Page) =>
@@ -40,6 +41,15 @@ export const create = async <T>(what: string, body: object): Promise<T> => {
 export const aula = async () => (await stack.rest<DrvmView>('GET', 'drvms/aula')).body;
 export const processes = async () =>
   (await stack.rest<{ items: ProcessRow[] }>('GET', 'drvms/aula/processes')).body.items;
+
+/** Makes room: on two processors a node has two thirds of a vCPU. */
+export async function deleteDrvms(): Promise<void> {
+  await eventually('no operation is in progress', async () =>
+    (await stack.list<OperationView>('operations')).every(({ endedAt }) => endedAt !== null),
+  );
+  for (const { id } of await stack.list<DrvmView>('drvms'))
+    expect(await operate(stack, 'DELETE', `drvms/${id}`)).toMatchObject({ state: 'succeeded' });
+}
 
 export function setUpSite() {
   beforeAll(async () => {

@@ -1,34 +1,19 @@
-import { afterAll, beforeAll, expect, it } from '@jest/globals';
-import { axeViolations, keepScreenshot, launchBrowser, signIn, visit } from '../support/browser.js';
-import { describeFiles, putFile, succeed } from '../support/drvm-files.js';
-import { describeWith } from '../support/requirements.js';
-import { eventually, type Stack, startStack, words } from '../support/stack.js';
+import { expect } from '@jest/globals';
+import { axeViolations, keepScreenshot, visit } from '../../support/browser.js';
+import { describeFiles, putFile, succeed } from '../../support/drvm-files.js';
+import { testWith } from '../../support/requirements.js';
+import { eventually } from '../../support/stack.js';
+import { deleteDrvms, open, stack, supra } from './site.js';
 
-const SLOW_MS = 400_000;
-
-describeWith('restic', 'chromium')('Backups in the portal', () => {
-  let stack: Stack;
-  let browser: Awaited<ReturnType<typeof launchBrowser>>;
-  beforeAll(async () => {
-    stack = await startStack(...words('--no-demo --nodes 1'));
-    browser = await launchBrowser();
-  }, SLOW_MS);
-  afterAll(async () => {
-    await browser?.close();
-    await stack?.stop();
-  }, SLOW_MS);
-
-  it(
-    'are made, restored and scheduled, and snapshots rolled back',
+export function backupTests() {
+  testWith('restic')(
+    'makes, restores and schedules backups, and rolls back to a snapshot',
     async () => {
-      await stack.rest('POST', 'tenants', { name: 'fisica' });
-      await succeed(stack, 'drvms', { name: 'aula', tenant: 'fisica', cpu: 0.6, memoryMiB: 256 });
+      await deleteDrvms();
+      await succeed(stack, 'drvms', { name: 'aula', tenant: 'demo', cpu: 0.6, memoryMiB: 256 });
       await putFile(stack, 'aula', '/home/notes', 'first');
       const files = await describeFiles(stack, 'aula');
-      const { password } = await stack.json(...words('user create rosa --role supra-admin'));
-      const context = await browser.newContext({ locale: 'en-GB', viewport: { width: 1360, height: 900 } });
-      context.setDefaultTimeout(90_000);
-      const page = await signIn(context, stack.url, 'rosa', password, '/drvms/aula');
+      const page = await open(supra, '/drvms/aula');
       const click = (name) => page.getByRole('button', { name }).click();
       const choose = async (row, name) => {
         await click(row);
@@ -61,7 +46,9 @@ describeWith('restic', 'chromium')('Backups in the portal', () => {
       );
       expect(await axeViolations(page)).toEqual([]);
       await keepScreenshot(page, 'backups');
+      // Or it could fall due during a later test.
+      expect((await stack.rest('DELETE', 'settings/backup.schedule')).status).toBe(200);
     },
-    SLOW_MS,
+    240_000,
   );
-});
+}
