@@ -9,6 +9,7 @@ import {
 import { afterAll, afterEach, beforeAll, describe, expect, test } from '@jest/globals';
 import type { ContainerParams } from '../../apps/api/src/cluster/agents/agent-link.js';
 import { AgentLinks } from '../../apps/api/src/cluster/agents/agent-links.js';
+import { sliceRepository } from '../../apps/api/src/cluster/slices/slice.repository.js';
 import { AgentsService } from '../../apps/api/src/drvms/agent-channel/agents.service.js';
 import { NodeReports } from '../../apps/api/src/drvms/agent-channel/node-reports.js';
 import { OperationsService } from '../../apps/api/src/operations/operations.service.js';
@@ -210,6 +211,26 @@ describe('the life of a DRVM', () => {
     const row = await drvmRow(drvmId);
     expect(row).toMatchObject({ state: 'stopped', wantedState: 'stopped', detail: '' });
     expect(row?.slices.map(({ containerState }) => containerState)).toEqual(['stopped', 'stopped']);
+  });
+
+  test('stays stopped when the statement that writes an earlier report is slow', async () => {
+    const agent = await node('node1');
+    const { drvmId, operationId } = await drvmOn([agent]);
+    await ended(operationId);
+    const { recordContainers } = sliceRepository;
+    const [reached, released, written] = [1, 2, 3].map(() => Promise.withResolvers());
+    sliceRepository.recordContainers = async (...args) => {
+      sliceRepository.recordContainers = recordContainers;
+      reached.resolve();
+      await released.promise;
+      const changed = await recordContainers(...args);
+      // Later reports wait for this one, so they cannot hide what it has done.
+      written.resolve(await drvmRow(drvmId));
+      return changed;
+    };
+    await reached.promise;
+    await ended(await request('drvm.stop', drvmId)).finally(released.resolve);
+    expect(await written.promise).toMatchObject({ slices: [{ containerState: 'stopped' }] });
   });
 
   test('a start that fails leaves a stopped DRVM stopped', async () => {

@@ -27,8 +27,7 @@ type TermColumns = Pick<Data, Extract<keyof Data, `${string}${'Milli' | 'MiB' | 
 const CONTAINERS = {
   name: 'heartbeats-containers',
   text: `WITH beats AS (
-      SELECT node_id, statement_timestamp() - make_interval(secs => age_ms / 1000) AS received_at
-      FROM jsonb_to_recordset($1::jsonb) AS b (node_id uuid, age_ms float8)
+      SELECT * FROM jsonb_to_recordset($1::jsonb) AS b (node_id uuid, received_at timestamptz)
     ), reports AS (
       SELECT * FROM jsonb_to_recordset($2::jsonb)
         AS r (node_id uuid, drvm_id uuid, state text, isolation text, used_cpu_milli int, used_memory_mib int,
@@ -143,11 +142,11 @@ export const sliceRepository = {
 
   /** @returns the ids of the DRVMs whose state may have changed */
   async recordContainers(
-    client: pg.PoolClient,
+    pool: pg.Pool,
     beats: readonly object[],
     reports: readonly object[],
   ): Promise<string[]> {
-    const { rows } = await client.query<{ drvm_id: string }>({
+    const { rows } = await pool.query<{ drvm_id: string }>({
       ...CONTAINERS,
       values: [JSON.stringify(beats), JSON.stringify(reports)],
     });

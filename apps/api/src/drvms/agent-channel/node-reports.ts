@@ -97,18 +97,15 @@ export class NodeReports {
         is_storage_lost: container.storage?.isLost,
       })),
     );
-    // Ages are taken when a connection is there: the wait for one is a part of them.
-    const client = await this.database.pool.connect();
-    let changed: string[];
-    try {
-      const ages = beats.map(([node_id, { receivedAt }]) => ({
-        node_id,
-        age_ms: performance.now() - receivedAt,
-      }));
-      changed = await sliceRepository.recordContainers(client, ages, reports);
-    } finally {
-      client.release();
-    }
+    // The database's clock is read first, so a delay anywhere makes a report look older, never newer than a later change.
+    const { pool } = this.database;
+    const { rows } = await pool.query<{ now: Date }>('SELECT clock_timestamp() AS now');
+    const offsetMs = rows[0]!.now.getTime() - performance.now();
+    const times = beats.map(([node_id, { receivedAt }]) => ({
+      node_id,
+      received_at: new Date(receivedAt + offsetMs),
+    }));
+    const changed = await sliceRepository.recordContainers(pool, times, reports);
     await this.#writeHomes(beats);
     await recordReplicaReports(this.database, beats);
     await recordStorageVersions(
