@@ -124,7 +124,10 @@ describe('the maintenance of a list of nodes', () => {
     await proceed(id, { nodes: ['node1'] });
     await awaiting(id, ['node3']);
     expect(await given()).toMatchObject({ aula: { node1: 0.5 } });
-    const events = await database.unrestricted.event.findMany({ where: { kind: 'maintenance.waiting' } });
+    const events = await until('the event follows the start of the step', async () => {
+      const found = await database.unrestricted.event.findMany({ where: { kind: 'maintenance.waiting' } });
+      return found.length >= 3 && found;
+    });
     expect(events.map(({ node }) => node).sort()).toEqual(['node1', 'node2', 'node3']);
     await proceed(id);
     expect(await ended(id)).toMatchObject({ state: 'succeeded' });

@@ -205,7 +205,10 @@ describe('switching a node', () => {
   });
 
   test('with a relay that sticks is tried again, and goes on once it is mended', async () => {
-    await useMachine();
+    // The second attempt waits for the repair, or a slow test would use up all three.
+    const whenMended = 'while [ -e "$0/broken" ]; do sleep 0.05; done; exec "$0/switch" off node1';
+    const cut = ['/bin/sh', '-c', whenMended, machine.folder];
+    await set({ driver: 'command', settings: { ...machine.settings(), cut } });
     await drain();
     await machine.breakSwitch();
     const operation = await turn('off');
@@ -223,8 +226,7 @@ describe('switching a node', () => {
     await writeFile(held, '');
     const slowly = 'while [ -e "$0/held" ]; do sleep 0.05; done; exec "$0/switch" off node1';
     const off = ['/bin/sh', '-c', slowly, machine.folder];
-    // The agent needs a moment to notice that the power is gone.
-    const cut = ['/bin/sh', '-c', '"$0/switch" off node1; sleep 1', machine.folder];
+    const cut = machine.settings().off;
     await set({ driver: 'command', settings: { ...machine.settings(), off, cut } });
     await drain();
     const cancelled = async ({ id }: OperationView) =>
@@ -287,7 +289,11 @@ describe('switching a node', () => {
       async () => {
         // Again and again: a heartbeat that was on its way may still be written down.
         await database.unrestricted
-          .$executeRaw`UPDATE node SET last_seen_at = least(last_seen_at, now() - interval '15 seconds') WHERE id = ${agent.nodeId}::uuid`;
+          .$executeRaw`UPDATE node SET last_seen_at = least(last_seen_at, now() - interval '1 minute') WHERE id = ${agent.nodeId}::uuid`;
+        await database.unrestricted.nodePower.updateMany({
+          where: { state: 'powering-off' },
+          data: { since: new Date(Date.now() - 60_000) },
+        });
         return end;
       },
       WITHIN_MS,

@@ -1,4 +1,4 @@
-import { chmod, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
+import { chmod, mkdtemp, readFile, rm, stat, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { AgentPeer } from './agent-peer.js';
@@ -10,6 +10,7 @@ import type { AgentPeer } from './agent-peer.js';
 export class Machine {
   #timer: NodeJS.Timeout | null = null;
   #busy: Promise<void> = Promise.resolve();
+  #cuts = 0;
   /** Whether its agent comes up when there is power. */
   boots = true;
 
@@ -23,6 +24,7 @@ export class Machine {
     const machine = new Machine(folder, agent);
     await writeFile(join(folder, 'power'), 'on\n');
     await writeFile(join(folder, 'asked'), '');
+    await writeFile(join(folder, 'cuts'), '');
     await writeFile(
       join(folder, 'switch'),
       `#!/bin/sh
@@ -31,7 +33,7 @@ cd "$(dirname "$0")"
 case "$1" in on|off) echo "$1 $2" >> asked ;; esac
 [ ! -e broken ] || { echo "the relay sticks" >&2; exit 3; }
 case "$1" in
-  on|off) echo "$1" > power.new && mv power.new power ;;
+  on|off) echo "$1" > power.new && mv power.new power; [ "$1" = on ] || echo >> cuts ;;
   status) cat power ;;
   watts) cat watts 2>/dev/null || exit 1 ;;
 esac
@@ -87,8 +89,11 @@ esac
   }
 
   async #follow(): Promise<void> {
+    // The power may have gone and come back since the last poll.
+    const { size: cuts } = await stat(join(this.folder, 'cuts'));
     const isOn = (await this.power()) === 'on';
-    if (isOn && this.boots && !this.agent.isConnected) await this.agent.connect();
-    if (!isOn && this.agent.isConnected) this.agent.disconnect();
+    if (!isOn || cuts > this.#cuts) this.agent.disconnect();
+    else if (this.boots && !this.agent.isConnected) await this.agent.connect();
+    this.#cuts = cuts;
   }
 }
