@@ -27,6 +27,8 @@ beforeAll(async () => {
   api = await startApi(await postgres.createDatabase());
   // Only the passes of the tests: one by itself could write over what a test has just changed in a request.
   await api.app.get(QueueService, { strict: false }).stop();
+  // Leases are checked only by the tests' clock.
+  await api.app.get(LeaseLoop).stop();
 });
 beforeEach(() => new TestCluster(api).empty('operation', 'drvm', 'node', 'event', 'template', 'tenant'));
 afterAll(async () => {
@@ -168,12 +170,9 @@ describe('shares', () => {
 describe('leases', () => {
   let cluster: TestCluster;
   beforeEach(async () => {
-    // What looks at leases remembers the time of its last look, which each test sets.
-    await api.stop();
-    api = await startApi(await postgres.createDatabase());
-    // Only the looks of the tests, by the tests' time.
-    await api.app.get(LeaseLoop).stop();
     cluster = new TestCluster(api);
+    // The time of the last check is kept as a setting, and each test moves it.
+    await cluster.empty('setting');
     await cluster.node('node1');
     (await api.admin.post('/tenants', { name: 'fisica' })).expect(201);
     (await create(drvm('aula', 'fisica', 0.5, { lease: { forSeconds: 86_400, keepSeconds: 3_600 } }))).expect(
