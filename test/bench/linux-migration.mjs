@@ -14,6 +14,7 @@ import {
 } from 'node:fs';
 import { availableParallelism } from 'node:os';
 import { basename, dirname, join } from 'node:path';
+import { settleMemory } from './support/memory.mjs';
 import { median, Report } from './support/report.mjs';
 import { source } from './support/source.mjs';
 import { startStack, timeUntil } from './support/stack.mjs';
@@ -161,6 +162,7 @@ try {
     await Promise.all([takeGap(home), peer.start(mib)]);
     const [ours, peers, pauses] = [[], [], []];
     for (let round = 1; round <= ROUNDS; round++) {
+      await settleMemory();
       clearGaps(home);
       const operation = await stack.rest('POST', `/drvms/lab/processes/${pid}/migrate`, {
         to: nodes[round % 2],
@@ -169,6 +171,7 @@ try {
       if (!result) throw new Error(`the move failed: ${error?.message}`);
       pauses.push(result.pauseMs);
       ours.push(await takeGap(home));
+      await settleMemory();
       peers.push(await peer.move());
     }
     await stack.drvs('kill', 'lab', String(pid), 'SIGKILL');

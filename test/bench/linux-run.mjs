@@ -4,6 +4,7 @@ import { execFileSync } from 'node:child_process';
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { settleMemory } from './support/memory.mjs';
 import { Report } from './support/report.mjs';
 import { source } from './support/source.mjs';
 import { startStack, timeUntil } from './support/stack.mjs';
@@ -46,7 +47,9 @@ async function compareWorkload(name, command) {
   const ours = [];
   const peers = [];
   for (let round = 0; round < ROUNDS; round++) {
+    await settleMemory();
     ours.push(Number(await stack.drvs('run', 'lab', 'bash', '-c', script)) / 1e9);
+    await settleMemory();
     peers.push(
       Number(execFileSync('bash', ['-c', `${enter} ${script}`], { cwd: join(SOURCES, '..') })) / 1e9,
     );
