@@ -7,7 +7,7 @@
 //   --json FILE                    Jest's results, too
 import { spawn } from 'node:child_process';
 import { glob, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
-import { availableParallelism, tmpdir } from 'node:os';
+import { availableParallelism, constants, setPriority, tmpdir } from 'node:os';
 import { dirname, join, relative } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';
@@ -20,6 +20,7 @@ const WORKERS_MAX = 8;
 process.env.TZ = process.env.TEST_TZ ?? 'America/Argentina/Buenos_Aires';
 /** Of the simulator of the protocols. */
 const SEEDS = 200;
+const SLOWEST_SHOWN = 15;
 /**
  * Both at once. Tests often wait (for a database, for processes that start, for a node to be missed), so that there are
  * more workers than processors; with twice as many, all of them take longer, and some too long.
@@ -52,10 +53,11 @@ for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) {
 }
 let interrupted = false;
 
-function run(command, args, env = {}) {
+function run(command, args, { env = {}, isBackground = false } = {}) {
   return new Promise((resolve) => {
     const child = spawn(command, args, { cwd: root, env: { ...process.env, ...env }, stdio: 'inherit' });
     running.add(child);
+    if (isBackground && child.pid) setPriority(child.pid, constants.priority.PRIORITY_LOW);
     child.on('error', (error) => {
       console.error(String(error));
       resolve(1);
@@ -95,7 +97,7 @@ async function jest(name, args, folder) {
       ...args,
     ],
     // For the workers and the processes that tests start, too.
-    { NODE_OPTIONS: '--disable-warning=ExperimentalWarning' },
+    { env: { NODE_OPTIONS: '--disable-warning=ExperimentalWarning' } },
   );
   const text = await readFile(output, 'utf8').catch(() => null);
   if (text === null) {
@@ -121,12 +123,24 @@ const testFiles = () =>
     }),
   );
 
-/** The protocols in virtual time: it takes all processors, and would take them from the tests. Counts as one test. */
+/** The protocols in virtual time. It uses the CPU time that the tests leave, and counts as one test. */
 async function simulate() {
   if (interrupted) return;
-  const code = await run(process.execPath, ['scripts/sim.mjs', '--seeds', String(SEEDS)]);
+  const code = await run(process.execPath, ['scripts/sim.mjs', '--seeds', String(SEEDS)], {
+    isBackground: true,
+  });
   if (code === 0) passed++;
-  else failed++;
+  else {
+    failed++;
+    failures.push('the protocol simulator: run `npm run sim`');
+  }
+}
+
+function printSlowest(files) {
+  const seconds = ({ startTime, endTime }) => Math.round((endTime - startTime) / 1_000);
+  console.log(`${(process.uptime() / 60).toFixed(0)} minutes. The slowest files:`);
+  for (const file of files.toSorted((a, b) => seconds(b) - seconds(a)).slice(0, SLOWEST_SHOWN))
+    console.log(`${String(seconds(file)).padStart(5)} s  ${relative(root, file.name)}`);
 }
 
 const missing = installRequirements();
@@ -134,17 +148,23 @@ const folder = await mkdtemp(join(tmpdir(), 'drvs-test-'));
 let passed = 0;
 let failed = 0;
 let skipped = 0;
+/** Failures outside Jest, repeated at the end. */
+const failures = [];
 try {
   let isBuilt = true;
   if (paths.length === 0) {
     isBuilt = (await run(process.execPath, ['scripts/build.mjs', '--all'])) === 0;
     if (isBuilt && !options['no-check'] && !interrupted) {
-      if ((await run(process.execPath, ['scripts/check.mjs'])) !== 0) failed++;
+      if ((await run(process.execPath, ['scripts/check.mjs'])) !== 0) {
+        failed++;
+        failures.push('the static checks: run `npm run check`');
+      }
     }
   } else isBuilt = (await run(process.execPath, ['scripts/build.mjs', '--quiet'])) === 0;
   if (!isBuilt) failed++;
   if (isBuilt && !interrupted) {
     const files = paths.length > 0 ? [] : await testFiles();
+    const simulation = paths.length === 0 ? simulate() : null;
     const groups = await (paths.length > 0
       ? Promise.all([jest('paths', [`--maxWorkers=${workersFor(1)}`, ...paths], folder)])
       : Promise.all(
@@ -160,7 +180,7 @@ try {
             ),
           ),
         ));
-    if (paths.length === 0) await simulate();
+    await simulation;
     const all = [];
     for (const counts of groups) {
       skipped += counts.skipped ?? 0;
@@ -168,6 +188,8 @@ try {
       failed += counts.failed;
       all.push(...(counts.results?.testResults ?? []));
     }
+    if (paths.length === 0) printSlowest(all);
+    for (const failure of failures) console.log(`FAILED ${failure}`);
     const ran = new Set(all.map(({ name }) => relative(root, name)));
     for (const file of files.filter((file) => !interrupted && !ran.has(file))) {
       console.log(`FAILED ${file}: not run; see RUNS in scripts/test.mjs and testMatch in jest.config.mjs`);
