@@ -1,14 +1,15 @@
 import { readdirSync } from 'node:fs';
 
-/** Imports go one way: apps -> libs/dvos -> libs/drvmm-core -> libs/contracts; libs/policy and libs/client -> libs/contracts; apps never import each other. */
+/** Imports go one way: apps -> libs/dvos -> libs/drvmm-core -> libs/contracts; libs/policy and libs/client -> libs/contracts; libs/input imports no library; apps never import each other. */
 const mayImport = {
   'libs/contracts': [],
+  'libs/input': [],
   'libs/policy': ['contracts'],
   'libs/client': ['contracts'],
   'libs/drvmm-core': ['contracts'],
   'libs/dvos': ['contracts', 'drvmm-core'],
 };
-const libraries = ['contracts', 'policy', 'drvmm-core', 'dvos', 'client'];
+const libraries = ['contracts', 'input', 'policy', 'drvmm-core', 'dvos', 'client'];
 
 /** The folders of libs/dvos/src, from the top. Each other folder of source is a kind of DVOS, and no kind imports another. */
 const belowKinds = ['storage', 'wasm', 'sockets', 'loader', 'abi', 'driver'];
@@ -142,7 +143,10 @@ export default {
       from: { path: '^(apps|libs)/([^/]+)/' },
       to: {
         path: '^libs/([^/]+)/(src|dist)/',
-        pathNot: ['^libs/$2/', '/(src|dist)/((loader|graphql|host|membership|storage)/)?index\\.(ts|js)$'],
+        pathNot: [
+          '^libs/$2/',
+          '/(src|dist)/((loader|graphql|host|membership|storage|tables)/)?index\\.(ts|js)$',
+        ],
       },
     },
     {

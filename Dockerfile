@@ -12,6 +12,7 @@ COPY libs/client/package.json libs/client/
 COPY libs/contracts/package.json libs/contracts/
 COPY libs/drvmm-core/package.json libs/drvmm-core/
 COPY libs/dvos/package.json libs/dvos/
+COPY libs/input/package.json libs/input/
 COPY libs/policy/package.json libs/policy/
 RUN npm ci --ignore-scripts
 COPY . .

@@ -19,7 +19,14 @@ import { parseArgs } from 'node:util';
 import { apps, bundle } from './bundle.mjs';
 
 const root = join(dirname(fileURLToPath(import.meta.url)), '..');
-const libraries = ['libs/contracts', 'libs/drvmm-core', 'libs/dvos', 'libs/policy', 'libs/client'];
+const libraries = [
+  'libs/contracts',
+  'libs/drvmm-core',
+  'libs/dvos',
+  'libs/input',
+  'libs/policy',
+  'libs/client',
+];
 const packages = [...libraries, ...Object.keys(apps)];
 const { values: options } = parseArgs({
   options: {
@@ -221,6 +228,7 @@ async function buildAll() {
   if (!options['no-portal'] && (await exists('apps/portal/next.config.ts'))) {
     const reads = [
       'apps/portal',
+      'libs/input',
       'apps/api/schema.graphql',
       'node_modules/next/package.json',
       'package-lock.json',

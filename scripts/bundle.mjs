@@ -13,7 +13,7 @@ const root = join(dirname(fileURLToPath(import.meta.url)), '..');
 export const apps = {
   'apps/api': {
     programs: { main: 'apps/api/src/main.ts', restore: 'apps/api/src/drvms/backups/restore-main.ts' },
-    libraries: ['contracts', 'policy'],
+    libraries: ['contracts', 'input', 'policy'],
   },
   'apps/node-agent': {
     programs: {
@@ -26,7 +26,7 @@ export const apps = {
   },
   'apps/cli': {
     programs: { main: 'apps/cli/src/main.ts', supervisor: 'apps/cli/src/stack/supervisor-main.ts' },
-    libraries: ['client', 'contracts', 'drvmm-core', 'policy'],
+    libraries: ['client', 'contracts', 'drvmm-core', 'input', 'policy'],
   },
   'test/bench': {
     programs: { main: 'test/bench/support/container-code.ts' },

@@ -1,0 +1,14 @@
+/** Parsers for what people type. This entry has no dependencies; tables are in `@drvs/input/tables`, to be loaded on demand. */
+export {
+  type AmountOptions,
+  parseCpu,
+  parseDiskGiB,
+  parseDurationSeconds,
+  parseMemoryMiB,
+  parseNetworkMbps,
+} from './amounts.js';
+export { parseInstant } from './dates.js';
+export { InputError } from './input-error.js';
+export { parseNumber, parsePercent, parseWholeNumber } from './numbers.js';
+export { suggestName } from './spelling.js';
+export { decodeText, parseJsonFile } from './text-files.js';

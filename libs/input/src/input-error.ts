@@ -1,0 +1,34 @@
+export type InputFault =
+  | 'NotANumber'
+  | 'AmbiguousNumber'
+  | 'NotWhole'
+  | 'NotCpu'
+  | 'CpuTooFine'
+  | 'NotASize'
+  | 'NoUnit'
+  | 'NotABandwidth'
+  | 'NotADuration'
+  | 'NotATime'
+  | 'AmbiguousTime'
+  | 'ImpossibleTime'
+  | 'UnreadableFile'
+  | 'FileTooLarge';
+
+/** Input that cannot be understood, or only by guessing. The portal translates `fault`; the CLI and API show the texts. */
+export class InputError extends Error {
+  override readonly name = 'InputError';
+
+  constructor(
+    readonly fault: InputFault,
+    message: string,
+    readonly hint: string,
+  ) {
+    super(message);
+  }
+}
+
+/** Longer than any amount or date. Checked first, so that no pattern meets a long text. */
+export const MAX_VALUE_LENGTH = 100;
+
+export const quoted = (text: string): string =>
+  `"${text.length > MAX_VALUE_LENGTH ? `${text.slice(0, MAX_VALUE_LENGTH).toWellFormed()}…` : text}"`;

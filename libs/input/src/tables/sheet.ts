@@ -1,0 +1,18 @@
+import { InputError } from '../input-error.js';
+
+/** A row that is not empty. `line` is where it begins in the file, from 1. */
+export interface SheetRow {
+  line: number;
+  cells: string[];
+}
+
+/** Bounds the work for one file. Callers have lower limits of their own. */
+export const MAX_LINES = 10_000;
+export const MAX_COLUMNS = 256;
+
+export const tooLarge = (what: string): InputError =>
+  new InputError('FileTooLarge', `the file has more than ${what}`, 'Split it, or remove what is not needed.');
+
+/** The column's letters in a spreadsheet: A for 0, AA for 26. */
+export const columnLetters = (index: number): string =>
+  (index < 26 ? '' : columnLetters(Math.floor(index / 26) - 1)) + String.fromCharCode(65 + (index % 26));
