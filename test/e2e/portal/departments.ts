@@ -50,6 +50,15 @@ export function departmentTests() {
     await dialog.getByLabel('vCPU').fill('3');
     await dialog.getByRole('button', { name: 'Change quota' }).click();
     await page.getByRole('row', { name: /^musica.*0 \/ 3 vCPU/ }).waitFor();
+    await dialog.waitFor({ state: 'hidden' });
+    await choose('musica', 'Change quota');
+    await dialog.getByLabel('vCPU').fill('');
+    await dialog.getByLabel('Memory').fill('1,5 GiB');
+    await dialog.getByRole('button', { name: 'Change quota' }).click();
+    await dialog.waitFor({ state: 'hidden' });
+    expect((await stack.rest('GET', 'tenants/musica')).body).toMatchObject({
+      quota: { cpu: null, memoryMiB: 1536 },
+    });
 
     await choose('clara', 'Change role');
     await dialog.getByRole('combobox', { name: 'Role' }).click();
@@ -172,14 +181,22 @@ export function departmentTests() {
     expect(await axeViolations(page)).toEqual([]);
     await steps.getByRole('link', { name: 'Create a DRVM' }).click();
     await page.getByRole('textbox', { name: 'Name' }).fill('lab');
-    await page.getByRole('textbox', { name: 'CPU' }).fill('0.1');
-    await page.getByRole('textbox', { name: 'Memory' }).fill('192');
-    await page.getByRole('textbox', { name: 'Disk' }).fill('1');
+    await page.getByRole('textbox', { name: 'CPU' }).fill('100m');
+    const memory = page.getByRole('textbox', { name: 'Memory' });
+    await memory.fill('4 GiB');
+    await page.getByText('= 4096 MiB').waitFor();
+    await memory.fill('4');
+    await page.getByText('The minimum is 192 MiB.').waitFor();
+    expect(await page.getByRole('button', { name: 'Create', exact: true }).isDisabled()).toBe(true);
+    await memory.fill('192');
+    await page.getByRole('textbox', { name: 'Disk' }).fill('500 MB');
     await page.getByRole('textbox', { name: 'Number of nodes' }).fill('1');
     const quota = page.getByRole('region', { name: 'Department quota' });
     await quota.getByText(/0.1 \/ 5 vCPU/).waitFor();
     await page.getByText('Equivalent CLI, REST and GraphQL requests').click();
-    await page.getByText('drvs drvm create lab --tenant quimica --cpu 0.1 --memory 192Mi').waitFor();
+    await page
+      .getByText('drvs drvm create lab --tenant quimica --cpu 0.1 --memory 192Mi --disk 1Gi')
+      .waitFor();
     await page.getByRole('row', { name: /^node\d 0\.1 vCPU/ }).waitFor();
     await keepScreenshot(page, 'new-drvm-light-en');
     await page.getByRole('button', { name: 'Create', exact: true }).click();

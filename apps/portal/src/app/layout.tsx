@@ -9,7 +9,7 @@ import type { ReactNode } from 'react';
 import { GraphqlProvider } from '@/graphql/provider';
 import { OwnZone } from '@/i18n/own-zone';
 import { LazyNotices } from '@/parts/lazy-notices';
-import { theme, themeWithComma } from './theme';
+import { theme } from './theme';
 
 export const metadata: Metadata = {
   title: { default: 'DRVS', template: '%s · DRVS' },
@@ -27,7 +27,7 @@ export default async function RootLayout({ children }: { children: ReactNode }) 
       </head>
       <body>
         <NextIntlClientProvider>
-          <MantineProvider theme={locale === 'es' ? themeWithComma : theme} defaultColorScheme="auto">
+          <MantineProvider theme={theme} defaultColorScheme="auto">
             <OwnZone />
             <LazyNotices />
             <GraphqlProvider>{children}</GraphqlProvider>

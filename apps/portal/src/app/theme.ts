@@ -15,13 +15,7 @@ const ocean: MantineColorsTuple = [
   '#004f60',
 ];
 
-/** Numbers are typed with either separator, and shown with that of the language. */
-const numbers = (decimalSeparator: string) => ({
-  components: { NumberInput: { defaultProps: { decimalSeparator, allowedDecimalSeparators: ['.', ','] } } },
-});
-
 export const theme = createTheme({
-  ...numbers('.'),
   primaryColor: 'ocean',
   primaryShade: { light: 8, dark: 7 },
   colors: { ocean },
@@ -33,6 +27,3 @@ export const theme = createTheme({
   headings: { fontWeight: '650' },
   cursorType: 'pointer',
 });
-
-/** For languages that write 0,5. */
-export const themeWithComma = createTheme({ ...theme, ...numbers(',') });

@@ -49,7 +49,7 @@ export function RepositoryPanel() {
     );
     return setSetting({
       key: SCHEDULE,
-      value: JSON.stringify(cron ? { cron, timeZone, ...retention } : null),
+      value: JSON.stringify(cron ? { ...schedule, cron, ...(timeZone && { timeZone }), ...retention } : null),
     });
   };
   return (

@@ -1,13 +1,12 @@
 'use client';
-import { NumberInput, SimpleGrid } from '@mantine/core';
+import { SimpleGrid } from '@mantine/core';
 import { useTranslations } from 'next-intl';
 import { METRICS, type Metric } from '@/parts/amounts';
+import { type Quantity, QuantityInput } from '@/parts/quantity-input';
 
-/** What was typed of each measure; an empty field is ''. */
-export type TypedAmounts = Record<Metric, number | string>;
+/** What was typed of each measure. */
+export type TypedAmounts = Record<Metric, Quantity>;
 export const NOTHING_TYPED: TypedAmounts = { cpu: '', memoryMiB: '', diskGiB: '' };
-
-const STEP: Record<Metric, number> = { cpu: 0.5, memoryMiB: 256, diskGiB: 1 };
 
 /** An amount of each measure. */
 export function AmountFields({
@@ -25,14 +24,13 @@ export function AmountFields({
   return (
     <SimpleGrid cols={{ base: 1, xs: 3 }} className="fields">
       {METRICS.map((metric) => (
-        <NumberInput
+        <QuantityInput
+          kind={metric}
           key={metric}
           label={labels[metric]}
           min={0}
           max={most?.[metric]}
           disabled={most?.[metric] === 0}
-          step={STEP[metric]}
-          decimalScale={metric === 'cpu' ? 3 : 0}
           value={typed[metric]}
           onChange={(value) => onType({ ...typed, [metric]: value })}
         />

@@ -15,7 +15,7 @@ import { notifyDone } from '@/parts/notify';
 import { Refusal } from '@/parts/refusal';
 import { ScrollBox } from '@/parts/scroll-box';
 import { Table } from '@/parts/table';
-import { AmountFields } from './amount-fields';
+import { AmountFields, type TypedAmounts } from './amount-fields';
 
 /** Whoever answers sees beside what is asked what the department has, and what the cluster could still give. */
 export function AnswerQuotaDialog({
@@ -33,7 +33,7 @@ export function AnswerQuotaDialog({
   const tMetrics = useTranslations('cluster.metrics');
   const { amount } = useAmounts();
   const [{ data: room }] = useQuery({ query: ClusterRoomQuery });
-  const [typed, setTyped] = useState<Record<Metric, number | string>>(request.more);
+  const [typed, setTyped] = useState<TypedAmounts>(request.more);
   const [answer, setAnswer] = useState('');
   const [approving, approve] = useMutation(ApproveQuotaRequestMutation);
   const [refusing, refuse] = useMutation(RefuseQuotaRequestMutation);
@@ -133,7 +133,10 @@ export function AnswerQuotaDialog({
           <Button
             onClick={grantIt}
             loading={approving.fetching}
-            disabled={METRICS.every((metric) => Number(typed[metric]) === 0)}
+            disabled={
+              METRICS.every((metric) => Number(typed[metric]) === 0) ||
+              METRICS.some((metric) => Number.isNaN(typed[metric]))
+            }
           >
             {t('approve')}
           </Button>

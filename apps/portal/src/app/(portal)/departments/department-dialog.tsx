@@ -36,7 +36,6 @@ export function DepartmentDialog({
       cpu: orNull(typed.cpu),
       memoryMiB: orNull(typed.memoryMiB),
       diskGiB: orNull(typed.diskGiB),
-      networkMbps: department?.quota.networkMbps ?? null,
     };
     const { error } = department
       ? await change({ tenant: department.name, quota })

@@ -1,5 +1,5 @@
 'use client';
-import { Button, Group, List, NumberInput, SegmentedControl, SimpleGrid, Stack, Text } from '@mantine/core';
+import { Button, Group, List, SegmentedControl, SimpleGrid, Stack, Text } from '@mantine/core';
 import { useFormatter, useTranslations } from 'next-intl';
 import { useState } from 'react';
 import { type CombinedError, useMutation } from 'urql';
@@ -7,6 +7,7 @@ import { ChangePlannerMutation, PlannerQuery } from '@/graphql/energy';
 import { Awaited } from '@/parts/awaited';
 import { errorCode } from '@/parts/errors';
 import { notifyDone } from '@/parts/notify';
+import { type Quantity, QuantityInput } from '@/parts/quantity-input';
 import { Section } from '@/parts/section';
 import { Trouble } from '@/parts/trouble';
 import { useAsked } from '@/parts/use-asked';
@@ -15,21 +16,21 @@ import { useViewer } from '@/session/session';
 const MODES = ['off', 'manual', 'automatic'] as const;
 /** The values that decide when nodes sleep and wake; `share` ones are told in per cent. */
 const VALUES = [
-  { name: 'power.nodesMin', key: 'nodesMin', isShare: false, step: 1, max: 10_000 },
-  { name: 'power.headroomKept', key: 'headroomKept', isShare: true, step: 1, max: 100 },
-  { name: 'power.headroomLeast', key: 'headroomLeast', isShare: true, step: 1, max: 100 },
-  { name: 'coldUtilisation', key: 'cold', isShare: true, step: 1, max: 100 },
-  { name: 'targetUtilisation', key: 'target', isShare: true, step: 1, max: 100 },
-  { name: 'hotUtilisation', key: 'hot', isShare: true, step: 1, max: 100 },
-  { name: 'coldHoldSeconds', key: 'coldHold', isShare: false, step: 60, max: 1_000_000 },
-  { name: 'coolDownSeconds', key: 'coolDown', isShare: false, step: 60, max: 1_000_000 },
-  { name: 'movesPerHourPerNode', key: 'moves', isShare: false, step: 1, max: 10_000 },
+  { name: 'power.nodesMin', key: 'nodesMin', isShare: false, max: 10_000 },
+  { name: 'power.headroomKept', key: 'headroomKept', isShare: true, max: 100 },
+  { name: 'power.headroomLeast', key: 'headroomLeast', isShare: true, max: 100 },
+  { name: 'coldUtilisation', key: 'cold', isShare: true, max: 100 },
+  { name: 'targetUtilisation', key: 'target', isShare: true, max: 100 },
+  { name: 'hotUtilisation', key: 'hot', isShare: true, max: 100 },
+  { name: 'coldHoldSeconds', key: 'coldHold', isShare: false, max: 1_000_000 },
+  { name: 'coolDownSeconds', key: 'coolDown', isShare: false, max: 1_000_000 },
+  { name: 'movesPerHourPerNode', key: 'moves', isShare: false, max: 10_000 },
 ] as const;
 
 interface Draft {
   modes: Record<string, string>;
   /** As typed. */
-  policy: Record<string, number | string>;
+  policy: Record<string, Quantity>;
 }
 const NOTHING: Draft = { modes: {}, policy: {} };
 const shown = (value: number, isShare: boolean) => (isShare ? Math.round(value * 10_000) / 100 : value);
@@ -100,11 +101,12 @@ export function PlannerPanel() {
           ))}
         </SimpleGrid>
         <SimpleGrid cols={{ base: 1, xs: 2, lg: 3 }} className="fields">
-          {VALUES.map(({ name, key, isShare, step, max }) => {
+          {VALUES.map(({ name, key, isShare, max }) => {
             const known = settings.policy.find((each) => each.name === name);
             if (!known) return null;
             return (
-              <NumberInput
+              <QuantityInput
+                kind={isShare ? 'percent' : 'whole'}
                 key={name}
                 label={t(`values.${key}`)}
                 description={t(known.isDefault ? 'isDefault' : 'isSet')}
@@ -114,8 +116,6 @@ export function PlannerPanel() {
                 }
                 min={0}
                 max={max}
-                step={step}
-                suffix={isShare ? ' %' : undefined}
                 readOnly={!mayChange}
               />
             );
@@ -172,7 +172,11 @@ export function PlannerPanel() {
               >
                 {t('discard')}
               </Button>
-              <Button onClick={save} loading={fetching} disabled={!hasChanges}>
+              <Button
+                onClick={save}
+                loading={fetching}
+                disabled={!hasChanges || Object.values(draft.policy).some(Number.isNaN)}
+              >
                 {t('save')}
               </Button>
             </Group>

@@ -1,7 +1,8 @@
-import { JsonInput, NumberInput, PasswordInput, SimpleGrid, Stack, Switch, TextInput } from '@mantine/core';
+import { JsonInput, PasswordInput, SimpleGrid, Stack, Switch, TextInput } from '@mantine/core';
 import { useTranslations } from 'next-intl';
 import { useState } from 'react';
 import { BASE_PATH } from '@/graphql/addresses';
+import { QuantityInput } from '@/parts/quantity-input';
 import type { Provider, Rate, Setting, Smtp } from './kinds';
 
 const FIRST_RATE: Rate = { perSecond: 500, burst: 5_000 };
@@ -20,7 +21,10 @@ export function SettingFields({
   switch (setting.kind) {
     case 'number':
       return (
-        <NumberInput
+        <QuantityInput
+          kind="number"
+          required
+          withAsterisk={false}
           label={t('value')}
           value={setting.value}
           onChange={(value) => onChange({ kind: 'number', value: Number(value) })}
@@ -71,13 +75,19 @@ function RateFields({ rate, onChange }: { rate: Rate | null; onChange: (rate: Ra
       />
       {rate && (
         <SimpleGrid cols={{ base: 1, xs: 2 }} className="fields">
-          <NumberInput
+          <QuantityInput
+            kind="number"
+            required
+            withAsterisk={false}
             label={t('perSecond')}
             value={rate.perSecond}
             onChange={(value) => onChange({ ...rate, perSecond: Number(value) })}
             min={0}
           />
-          <NumberInput
+          <QuantityInput
+            kind="whole"
+            required
+            withAsterisk={false}
             label={t('burst')}
             value={rate.burst}
             onChange={(value) => onChange({ ...rate, burst: Number(value) })}
@@ -118,13 +128,15 @@ function SmtpFields({
               value={smtp.host}
               onChange={(event) => onChange({ ...smtp, host: event.currentTarget.value })}
             />
-            <NumberInput
+            <QuantityInput
+              kind="whole"
+              required
+              withAsterisk={false}
               label={t('smtp.port')}
-              value={smtp.port}
+              value={smtp.port ?? ''}
               onChange={(value) => onChange({ ...smtp, port: Number(value) })}
               min={1}
               max={65_535}
-              thousandSeparator=""
             />
           </SimpleGrid>
           <TextInput

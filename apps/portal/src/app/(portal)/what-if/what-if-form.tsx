@@ -4,7 +4,6 @@ import {
   Group,
   MultiSelect,
   NativeSelect,
-  NumberInput,
   Paper,
   SegmentedControl,
   SimpleGrid,
@@ -19,6 +18,7 @@ import { useClient, useQuery } from 'urql';
 import type { WhatIfQuery as WhatIfAnswer, WhatIfInput } from '@/gen/graphql';
 import { PresentQuery, WhatIfQuery } from '@/graphql/what-if';
 import { byName } from '@/parts/by-name';
+import { type Quantity, QuantityInput } from '@/parts/quantity-input';
 import { Refusal } from '@/parts/refusal';
 import { Supposed } from './supposed';
 
@@ -29,15 +29,15 @@ export function WhatIfForm() {
   const t = useTranslations('whatIf');
   const client = useClient();
   const [{ data }] = useQuery({ query: PresentQuery });
-  const [nodesMore, setNodesMore] = useState<number | string>(0);
+  const [nodesMore, setNodesMore] = useState<Quantity>(0);
   const [like, setLike] = useState('');
   const [removeNodes, setRemoveNodes] = useState<string[]>([]);
-  const [drvmsMore, setDrvmsMore] = useState<number | string>(0);
+  const [drvmsMore, setDrvmsMore] = useState<Quantity>(0);
   const [tenant, setTenant] = useState('');
-  const [cpu, setCpu] = useState<number | string>(0.5);
-  const [memoryMiB, setMemory] = useState<number | string>(512);
+  const [cpu, setCpu] = useState<Quantity>(0.5);
+  const [memoryMiB, setMemory] = useState<Quantity>(512);
   const [removeDrvms, setRemoveDrvms] = useState<string[]>([]);
-  const [load, setLoad] = useState<number | string>(100);
+  const [load, setLoad] = useState<Quantity>(100);
   const [planner, setPlanner] = useState<string>(PLANNERS[0]);
   const [isAsking, setAsking] = useState(false);
   const [error, setError] = useState<CombinedError | undefined>();
@@ -78,11 +78,11 @@ export function WhatIfForm() {
         <Stack gap="md">
           <SimpleGrid cols={{ base: 1, sm: 2 }} spacing="lg">
             <Group align="flex-end" wrap="nowrap" grow>
-              <NumberInput
+              <QuantityInput
+                kind="whole"
                 label={t('addNodes')}
                 min={0}
                 max={100}
-                allowDecimal={false}
                 value={nodesMore}
                 onChange={setNodesMore}
               />
@@ -102,11 +102,11 @@ export function WhatIfForm() {
               clearable
             />
             <Group align="flex-end" wrap="nowrap" grow>
-              <NumberInput
+              <QuantityInput
+                kind="whole"
                 label={t('addDrvms')}
                 min={0}
                 max={100}
-                allowDecimal={false}
                 value={drvmsMore}
                 onChange={setDrvmsMore}
               />
@@ -127,20 +127,21 @@ export function WhatIfForm() {
             />
             {Number(drvmsMore) > 0 && (
               <Group align="flex-end" wrap="nowrap" grow>
-                <NumberInput
+                <QuantityInput
+                  kind="cpu"
+                  required
+                  withAsterisk={false}
                   label={t('each')}
                   min={0.05}
-                  step={0.1}
-                  decimalScale={2}
-                  suffix=" vCPU"
                   value={cpu}
                   onChange={setCpu}
                 />
-                <NumberInput
+                <QuantityInput
+                  kind="memoryMiB"
+                  required
+                  withAsterisk={false}
                   aria-label={`${t('each')} MiB`}
                   min={192}
-                  step={64}
-                  suffix=" MiB"
                   value={memoryMiB}
                   onChange={setMemory}
                 />
@@ -148,13 +149,14 @@ export function WhatIfForm() {
             )}
           </SimpleGrid>
           <Group align="flex-end" gap="lg">
-            <NumberInput
+            <QuantityInput
+              kind="percent"
+              required
+              withAsterisk={false}
               label={t('load')}
               description={t('loadHint')}
               min={0}
               max={10_000}
-              step={25}
-              suffix=" %"
               w={180}
               value={load}
               onChange={setLoad}

@@ -1,10 +1,11 @@
-import { Checkbox, NativeSelect, NumberInput, SimpleGrid, Stack, Text, TextInput } from '@mantine/core';
+import { Checkbox, NativeSelect, SimpleGrid, Stack, Text, TextInput } from '@mantine/core';
 import { useTranslations } from 'next-intl';
 import { useState } from 'react';
 import { useMutation } from 'urql';
 import { ChangeAlertRuleMutation, CreateAlertRuleMutation } from '@/graphql/alert-rules';
 import { Dialog } from '@/parts/dialog';
 import { Form, FormEnd } from '@/parts/form';
+import { type Quantity, QuantityInput } from '@/parts/quantity-input';
 import { useViewer } from '@/session/session';
 import { useMetricWords } from '../use-metric-words';
 import type { Rule, Webhook } from './rules-panel';
@@ -44,9 +45,9 @@ export function RuleDialog({
     name: rule?.name ?? '',
     metric: rule?.metric ?? metrics[0]!,
     comparison: rule?.comparison ?? 'above',
-    threshold: (rule?.threshold ?? 90) as number | string,
-    clearThreshold: (rule?.clearThreshold ?? '') as number | string,
-    minutes: (rule ? rule.forSeconds / MINUTE_S : 5) as number | string,
+    threshold: (rule?.threshold ?? 90) as Quantity,
+    clearThreshold: (rule?.clearThreshold ?? '') as Quantity,
+    minutes: (rule ? rule.forSeconds / MINUTE_S : 5) as Quantity,
     severity: rule?.severity ?? 'warning',
     mailTo: rule?.mailTo.join(', ') ?? '',
     webhooks: rule?.webhooks ?? [],
@@ -104,13 +105,15 @@ export function RuleDialog({
               onChange={(event) => type({ comparison: event.currentTarget.value })}
             />
           )}
-          <NumberInput
+          <QuantityInput
+            kind="number"
             label={t('threshold')}
             required
             value={typed.threshold}
             onChange={(threshold) => type({ threshold })}
           />
-          <NumberInput
+          <QuantityInput
+            kind="number"
             label={t('clears')}
             placeholder={String(typed.threshold)}
             value={typed.clearThreshold}
@@ -118,7 +121,10 @@ export function RuleDialog({
           />
         </SimpleGrid>
         <SimpleGrid cols={{ base: 1, xs: 2 }} className="fields">
-          <NumberInput
+          <QuantityInput
+            kind="number"
+            required
+            withAsterisk={false}
             label={t('minutes')}
             min={0}
             value={typed.minutes}

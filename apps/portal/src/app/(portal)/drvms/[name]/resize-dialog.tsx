@@ -1,5 +1,5 @@
 'use client';
-import { Checkbox, Group, List, NumberInput, SimpleGrid, Skeleton, Text } from '@mantine/core';
+import { Checkbox, Group, List, SimpleGrid, Skeleton, Text } from '@mantine/core';
 import { useDebouncedValue } from '@mantine/hooks';
 import { useTranslations } from 'next-intl';
 import { useEffect, useState } from 'react';
@@ -10,19 +10,19 @@ import { useAmounts } from '@/parts/amounts';
 import { byName } from '@/parts/by-name';
 import { Dialog } from '@/parts/dialog';
 import { DialogButtons, Form } from '@/parts/form';
+import { type Quantity, QuantityInput } from '@/parts/quantity-input';
 import { Rejected } from '@/parts/rejected';
 import { Trouble } from '@/parts/trouble';
 import { useNodeNames } from '@/parts/use-cluster-map';
 import { useWords } from '@/parts/use-words';
 
 type Drvm = NonNullable<DrvmDetailQuery['drvm']>;
-type Amount = number | string;
 const PLAN_AFTER_MS = 400;
 
 const summed = (drvm: Drvm, pick: (slice: Drvm['slices'][number]) => number): number =>
   Math.round(drvm.slices.reduce((sum, slice) => sum + pick(slice), 0) * 1_000) / 1_000;
 /** What was typed, where it is another number than `now`. */
-const changed = (typed: Amount, now: number): number | undefined =>
+const changed = (typed: Quantity, now: number): number | undefined =>
   typed === '' || Number(typed) === now ? undefined : Number(typed);
 
 /** New sums for a DRVM that runs; what would come of them is shown before anything is changed. */
@@ -39,13 +39,13 @@ export function ResizeDialog({ drvm, onClose }: { drvm: Drvm; onClose: () => voi
     ceilingCpu: summed(drvm, (slice) => slice.ceilingCpu),
     nodes: drvm.slices.map(({ node }) => node),
   }));
-  const [cpu, setCpu] = useState<Amount>(before.cpu);
-  const [memoryMiB, setMemory] = useState<Amount>(before.memoryMiB);
-  const [diskGiB, setDisk] = useState<Amount>(before.diskGiB);
+  const [cpu, setCpu] = useState<Quantity>(before.cpu);
+  const [memoryMiB, setMemory] = useState<Quantity>(before.memoryMiB);
+  const [diskGiB, setDisk] = useState<Quantity>(before.diskGiB);
   // Until it is typed it goes along with what is guaranteed.
-  const [typedCeiling, setCeiling] = useState<Amount | null>(null);
-  const ceilingCpu = typedCeiling ?? Math.max(before.ceilingCpu, Number(cpu));
-  const [nodeCount, setNodeCount] = useState<Amount>(before.nodes.length);
+  const [typedCeiling, setCeiling] = useState<Quantity | null>(null);
+  const ceilingCpu = typedCeiling ?? Math.max(before.ceilingCpu, Number(cpu) || 0);
+  const [nodeCount, setNodeCount] = useState<Quantity>(before.nodes.length);
   const [chosen, setChosen] = useState<string[]>(before.nodes);
   const [planned, plan] = useMutation(PlanResizeMutation);
   const [resizing, resize] = useMutation(ResizeDrvmMutation);
@@ -64,7 +64,8 @@ export function ResizeDialog({ drvm, onClose }: { drvm: Drvm; onClose: () => voi
     ceiling: ceiling === undefined ? undefined : { cpu: ceiling },
     ...(namesNodes ? { addNodes, removeNodes } : { nodeCount: changed(nodeCount, before.nodes.length) }),
   };
-  const wish = JSON.stringify(input);
+  const isValid = ![cpu, memoryMiB, diskGiB, ceilingCpu, input.nodeCount].some(Number.isNaN);
+  const wish = JSON.stringify(isValid ? input : {});
   const [wished] = useDebouncedValue(wish, PLAN_AFTER_MS);
   const asksSomething = wished !== '{}';
   const { id, generation } = drvm;
@@ -90,54 +91,47 @@ export function ResizeDialog({ drvm, onClose }: { drvm: Drvm; onClose: () => voi
       <Form onSubmit={submit}>
         <Text size="sm">{t('what')}</Text>
         <SimpleGrid cols={{ base: 1, xs: 2, sm: 3 }} className="fields">
-          <NumberInput
+          <QuantityInput
+            kind="cpu"
             label={t('cpu')}
             description={t('now', { amount: amount('cpu', before.cpu) })}
             value={cpu}
             onChange={setCpu}
             min={0.05}
-            step={0.1}
-            decimalScale={3}
-            suffix=" vCPU"
             data-autofocus
           />
-          <NumberInput
+          <QuantityInput
+            kind="memoryMiB"
             label={t('memory')}
             description={t('now', { amount: amount('memoryMiB', before.memoryMiB) })}
             value={memoryMiB}
             onChange={setMemory}
             min={1}
-            step={64}
-            allowDecimal={false}
-            suffix=" MiB"
           />
-          <NumberInput
+          <QuantityInput
+            kind="diskGiB"
             label={t('disk')}
             description={t('now', { amount: amount('diskGiB', before.diskGiB) })}
             value={diskGiB}
             onChange={setDisk}
             min={0}
-            allowDecimal={false}
-            suffix=" GiB"
           />
-          <NumberInput
+          <QuantityInput
+            kind="cpu"
             label={t('ceiling')}
             description={t('now', { amount: amount('cpu', before.ceilingCpu) })}
             value={ceilingCpu}
             onChange={setCeiling}
             min={0.05}
-            step={0.1}
-            decimalScale={3}
-            suffix=" vCPU"
           />
-          <NumberInput
+          <QuantityInput
+            kind="whole"
             label={t('nodeCount')}
             description={t(namesNodes ? 'nodesNamed' : 'nodesAny')}
             value={namesNodes ? chosen.length : nodeCount}
             onChange={setNodeCount}
             disabled={namesNodes}
             min={1}
-            allowDecimal={false}
           />
         </SimpleGrid>
         <Checkbox.Group label={t('nodes')} description={t('nodesHint')} value={chosen} onChange={setChosen}>

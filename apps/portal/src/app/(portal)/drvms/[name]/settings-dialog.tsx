@@ -1,5 +1,5 @@
 'use client';
-import { Alert, Button, Fieldset, Group, List, NumberInput, Stack, Text, TextInput } from '@mantine/core';
+import { Alert, Button, Fieldset, Group, List, Stack, Text, TextInput } from '@mantine/core';
 import { useTranslations } from 'next-intl';
 import { type FormEvent, useState } from 'react';
 import { type CombinedError, useMutation } from 'urql';
@@ -15,6 +15,7 @@ import {
 import { Awaited } from '@/parts/awaited';
 import { Dialog } from '@/parts/dialog';
 import { notifyDone } from '@/parts/notify';
+import { type Quantity, QuantityInput } from '@/parts/quantity-input';
 import { Refusal } from '@/parts/refusal';
 import { useAsked } from '@/parts/use-asked';
 import { useMoment } from '@/parts/use-moment';
@@ -135,7 +136,7 @@ function LeaseForm({
 }) {
   const t = useTranslations('drvmSettings');
   const moment = useMoment();
-  const [days, setDays] = useState<number | string>(30);
+  const [days, setDays] = useState<Quantity>(30);
   const [error, setError] = useState<CombinedError>();
   const [, set] = useMutation(SetLeaseMutation);
   const [, extend] = useMutation(ExtendLeaseMutation);
@@ -156,13 +157,13 @@ function LeaseForm({
             : t('endless')}
         </Text>
         <Group align="flex-end">
-          <NumberInput
+          <QuantityInput
+            kind="whole"
             label={t('days')}
             value={days}
             onChange={setDays}
             min={1}
             max={3650}
-            allowDecimal={false}
             w={120}
           />
           <Button

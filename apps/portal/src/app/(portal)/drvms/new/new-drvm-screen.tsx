@@ -20,7 +20,7 @@ import { CreateDrvmMutation } from '@/graphql/drvm';
 import { ImagesQuery } from '@/graphql/images';
 import { Form } from '@/parts/form';
 import { drvmHref } from '@/parts/links';
-import { NumberField } from '@/parts/number-field';
+import { type Quantity, QuantityInput } from '@/parts/quantity-input';
 import { Refusal } from '@/parts/refusal';
 import { ScreenHead } from '@/parts/screen-head';
 import { useAddress } from '@/parts/use-address';
@@ -34,6 +34,8 @@ const Preview = dynamic(() => import('./preview').then((loaded) => loaded.Previe
   ssr: false,
   loading: () => <Skeleton h={260} />,
 });
+/** Previewed while an amount is missing or not valid. */
+const NOTHING = { cpu: 0, memoryMiB: 0, diskGiB: 0, nodeCount: null };
 const REPLICAS = ['1', '2', '3', '4', '5'];
 const FEATURES = ['consoles', 'migration', 'replicas', 'snapshots'] as const;
 
@@ -47,10 +49,10 @@ export function NewDrvmScreen() {
   // What is in the address is the proposal of whoever led here.
   const { written } = useAddress();
   const [chosenTenant, setTenant] = useState<string | null>(written('tenant'));
-  const [cpu, setCpu] = useState<number | string>(Number(written('cpu')) || 0.6);
-  const [memoryMiB, setMemory] = useState<number | string>(Number(written('memory')) || 768);
-  const [diskGiB, setDisk] = useState<number | string>(3);
-  const [nodeCount, setNodeCount] = useState<number | string>('');
+  const [cpu, setCpu] = useState<Quantity>(Number(written('cpu')) || 0.6);
+  const [memoryMiB, setMemory] = useState<Quantity>(Number(written('memory')) || 768);
+  const [diskGiB, setDisk] = useState<Quantity>(3);
+  const [nodeCount, setNodeCount] = useState<Quantity>('');
   const [dvos, setDvos] = useState(DEFAULT_DVOS);
   const [chosenImage, setImage] = useState('');
   const [replicas, setReplicas] = useState('1');
@@ -125,36 +127,34 @@ export function NewDrvmScreen() {
                 required
               />
             )}
-            <NumberField
+            <QuantityInput
+              kind="cpu"
               label={t('cpu')}
               description={t('cpuHint')}
               value={cpu}
               onChange={setCpu}
               min={0.05}
-              step={0.1}
-              decimalScale={2}
-              suffix=" vCPU"
               required
             />
-            <NumberField
+            <QuantityInput
+              kind="memoryMiB"
               label={t('memory')}
               description={t('memoryHint')}
               value={memoryMiB}
               onChange={setMemory}
               min={192}
-              step={64}
-              suffix=" MiB"
               required
             />
-            <NumberField
+            <QuantityInput
+              kind="diskGiB"
               label={t('disk')}
               description={t('diskHint')}
               value={diskGiB}
               onChange={setDisk}
               min={0}
-              suffix=" GiB"
             />
-            <NumberField
+            <QuantityInput
+              kind="whole"
               label={t('nodes')}
               description={t('nodesHint')}
               value={nodeCount}
@@ -203,7 +203,13 @@ export function NewDrvmScreen() {
             )}
           </SimpleGrid>
         </Paper>
-        {isAllowed && <Preview wished={input} department={department} isNamed={NAME.test(name)} />}
+        {isAllowed && (
+          <Preview
+            wished={isWhole(input) ? input : { ...input, ...NOTHING }}
+            department={department}
+            isNamed={NAME.test(name)}
+          />
+        )}
         <Refusal error={created.error} />
         <Group>
           <Button type="submit" loading={created.fetching} disabled={!isComplete || !NAME.test(name)}>

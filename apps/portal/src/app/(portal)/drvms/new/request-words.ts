@@ -52,5 +52,5 @@ export function asGraphql({ nodeCount, ...wished }: WishedDrvm): string {
 }
 
 /** Whether all is said that a plan needs. */
-export const isWhole = ({ tenant, cpu, memoryMiB }: WishedDrvm): boolean =>
-  tenant !== null && cpu > 0 && memoryMiB > 0;
+export const isWhole = ({ tenant, cpu, memoryMiB, diskGiB, nodeCount }: WishedDrvm): boolean =>
+  tenant !== null && cpu > 0 && memoryMiB > 0 && diskGiB >= 0 && !Number.isNaN(nodeCount);
