@@ -1,6 +1,7 @@
 import type {
   DrvmView,
   ImportRowView,
+  ImportView,
   LeaseView,
   NodeRulesView,
   OperationView,
@@ -230,6 +231,22 @@ describe('leases', () => {
     expect(await events()).toContain('lease.files-deleted');
   });
 
+  it('keep the terms that a change does not mention', async () => {
+    const change = async (terms: object) =>
+      (await api.admin.send<LeaseView>('PUT', '/drvms/aula/lease', terms)).expect(200);
+    const terms = { keepSeconds: 90 * 86_400, idleAction: 'stop', idleAfterSeconds: 600 };
+    await change({ forSeconds: 7_200, ...terms });
+    const endsAt = new Date(Date.now() + 30 * 86_400_000).toISOString();
+    expect(await change({ endsAt })).toMatchObject({ endsAt, ...terms });
+    expect(await change({ idleAction: 'notify' })).toMatchObject({ endsAt, ...terms, idleAction: 'notify' });
+    expect(await change({ idleAction: 'none' })).toMatchObject({
+      endsAt,
+      ...terms,
+      idleAction: null,
+      idleAfterSeconds: null,
+    });
+  });
+
   it('are set, shown and taken away under their generation', async () => {
     const before = (await api.admin.get<LeaseView>('/drvms/aula/lease')).expect(200);
     const terms = { forSeconds: 7_200, idleAction: 'notify', idleAfterSeconds: 60 };
@@ -288,6 +305,55 @@ describe('templates', () => {
       'InvalidInput',
     ]);
     expect(await db().drvm.count()).toBe(3);
+  });
+
+  const importFile = async (text: string, template = 'course', dryRun = true) => {
+    const body = { file: Buffer.from(text).toString('base64'), dryRun };
+    return (await api.admin.post<ImportView>(`/templates/${template}/import`, body)).expect(200);
+  };
+
+  it('import a file as a spreadsheet saves it, and refuse rows by their own line and column', async () => {
+    const { rows, notices } = await importFile(
+      [
+        'Nombre;Departamento;CPU;Memoria;Correo',
+        'ana-perez;fisica;0,5;0,25 GiB;ana@example.edu',
+        '',
+        'luis;fisica;;512',
+        'María Núñez;fisica',
+        'tom;fisica;1;1Gi;tom@example.edu;2',
+        'eva;quimica',
+        'ana-perez;fisica',
+        'leo;fisica;;1Mi',
+      ].join('\r\n'),
+    );
+    expect(notices).toEqual(['the column "Correo" is not used']);
+    expect(rows).toMatchObject([
+      { line: 2, outcome: 'fits', values: { cpu: 0.5, memoryMiB: 256, leaseSeconds: 86_400 } },
+      { line: 4, outcome: 'refused', column: 'Memoria', error: { message: '512 has no unit' } },
+      { line: 5, column: 'Nombre', error: { hint: expect.stringContaining('Write maria-nunez.') } },
+      { line: 6, values: null, error: { message: expect.stringContaining('more cells than the header') } },
+      { line: 7, outcome: 'fits', values: { tenant: 'quimica', cpu: 0.25, memoryMiB: 200 } },
+      { line: 8, error: { message: 'ana-perez is also named on line 2' } },
+      { line: 9, outcome: 'refused', column: 'Memoria' },
+    ]);
+    const headless = await api.admin.post<Problem>('/templates/course/import', { file: btoa('ana,1') });
+    expect(headless.expect(400).detail).toContain('no header row');
+  });
+
+  it('keep their other lease terms where a row or a creation names one', async () => {
+    const kept = { keepSeconds: 90 * 86_400, idleAction: 'stop', idleAfterSeconds: 600 };
+    const lease = { endsAt: new Date(Date.now() + 86_400_000).toISOString(), ...kept };
+    const body = { cpu: 0.25, memoryMiB: 200, diskGiB: 0, lease };
+    (await api.admin.post('/templates', { name: 'term', tenant: 'fisica', body })).expect(201);
+    await importFile('name,lease\neva,30d\n', 'term', false);
+    const eva = (await api.admin.get<LeaseView>('/drvms/eva/lease')).expect(200);
+    expect(eva).toMatchObject(kept);
+    expect(Date.parse(eva.endsAt) - Date.parse(eva.startsAt)).toBe(30 * 86_400_000);
+    (await api.admin.post('/templates/term/drvms', { name: 'ana', lease: { keepSeconds: 60 } })).expect(202);
+    expect((await api.admin.get('/drvms/ana/lease')).expect(200)).toMatchObject({
+      ...lease,
+      keepSeconds: 60,
+    });
   });
 
   it('are a department’s own or for all, and are checked when they are made', async () => {

@@ -304,6 +304,20 @@ describe('switching a node', () => {
 });
 
 describe('how a node is switched', () => {
+  test('keeps the settings and the model that a change does not mention', async () => {
+    const settings = { host: '127.0.0.9', user: 'admin', port: 6230 };
+    await set({ driver: 'ipmi', settings, model: { idleWatts: 41, fullWatts: 118 } });
+    expect(await set({ settings: { user: 'drvs' }, model: { fullWatts: 120 } })).toMatchObject({
+      settings: { ...settings, user: 'drvs' },
+      model: { idleWatts: 41, fullWatts: 120 },
+    });
+    expect(await set({ settings: { port: null }, model: null })).toMatchObject({
+      settings: { user: 'drvs', port: 623 },
+      model: { origin: 'stated' },
+    });
+    await useMachine();
+  });
+
   test('keeps secrets sealed, shows none, and forgets them with their driver', async () => {
     const settings = { host: '127.0.0.9', user: 'admin' };
     const after = await set({ driver: 'ipmi', settings, secret: { password: 'hunter2' } });

@@ -2,10 +2,12 @@
  * Where the API is and who we are to it: `~/.config/drvs/config.json` (mode 0600, it holds a secret), written by
  * `drvs up` and `drvs login`. `DRVS_URL` and `DRVS_TOKEN` win; `DRVS_CONFIG` names another file.
  */
+
 import { readFileSync } from 'node:fs';
 import { chmod, mkdir, rename, rm, writeFile } from 'node:fs/promises';
 import { homedir } from 'node:os';
 import { dirname, join } from 'node:path';
+import { parseJsonFile } from '@drvs/input';
 import { z } from 'zod';
 import { Failure } from './failure.js';
 
@@ -30,15 +32,15 @@ export const configPath = (env: Environment): string =>
 
 export function readConfig(env: Environment): ConfigFile | null {
   const path = configPath(env);
-  let text: string;
+  let bytes: Buffer;
   try {
-    text = readFileSync(path, 'utf8');
+    bytes = readFileSync(path);
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code === 'ENOENT') return null;
     throw new Failure('ConfigUnreadable', `${path} cannot be read: ${(error as Error).message}`);
   }
   try {
-    return ConfigFile.parse(JSON.parse(text));
+    return ConfigFile.parse(parseJsonFile(bytes));
   } catch (error) {
     throw new Failure('ConfigDamaged', `${path} is not a valid configuration file`, {
       hint: 'Remove it, then run `drvs login URL` (or `./drvs up` for a stack on this machine).',

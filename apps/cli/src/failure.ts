@@ -1,4 +1,5 @@
 import { DrvsError } from '@drvs/contracts';
+import { InputError } from '@drvs/input';
 
 /** Exit codes that scripts may rely on. */
 const EXIT_FAILED = 1;
@@ -54,6 +55,7 @@ export class Exit extends Error {
 }
 
 export function bodyOf(thrown: unknown): FailureBody {
+  if (thrown instanceof InputError) return bodyOf(usage(thrown.message, thrown.hint));
   if (thrown instanceof Failure || thrown instanceof DrvsError) {
     const { code, message, hint, field, details } = thrown;
     return { code, message, hint, field, details };
@@ -67,5 +69,6 @@ export function bodyOf(thrown: unknown): FailureBody {
 }
 
 export function exitCodeOf(thrown: unknown): number {
+  if (thrown instanceof InputError) return EXIT_USAGE;
   return thrown instanceof Failure || thrown instanceof Exit ? thrown.exitCode : EXIT_FAILED;
 }

@@ -1,4 +1,5 @@
 import { readFileSync } from 'node:fs';
+import { parseDurationSeconds } from '@drvs/input';
 import { Command } from 'commander';
 import { registerAlert } from './commands/alert.js';
 import { registerAllocation } from './commands/allocation.js';
@@ -39,7 +40,6 @@ import { registerUsage } from './commands/usage.js';
 import { registerUser } from './commands/user.js';
 import { registerWebhook } from './commands/webhook.js';
 import { addExamples } from './examples.js';
-import { parseDurationSeconds } from './quantities.js';
 import type { Shell } from './shell.js';
 
 const { version } = JSON.parse(readFileSync(new URL('../package.json', import.meta.url), 'utf8')) as {

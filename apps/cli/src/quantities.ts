@@ -1,89 +1,12 @@
-/**
- * Amounts as people write them: `--cpu 0.5` or `500m`, `--memory 512Mi`, `--disk 4Gi`, `--expires 30d`; and back.
- * Units are those of Kubernetes: Ki, Mi, Gi, Ti are powers of 1024; k, M, G, T powers of 1000.
- */
+/** Lists of amounts on the command line, and amounts and times as they are printed. */
+import { parseCpu, parseDiskGiB, parseInstant, parseMemoryMiB, parseNetworkMbps } from '@drvs/input';
 import { usage } from './failure.js';
+import type { Shell } from './shell.js';
 
 const MIB = 2 ** 20;
-const GIB = 2 ** 30;
-const UNITS: Readonly<Record<string, number>> = {
-  B: 1,
-  k: 1e3,
-  K: 1e3,
-  M: 1e6,
-  G: 1e9,
-  T: 1e12,
-  Ki: 2 ** 10,
-  Mi: MIB,
-  Gi: GIB,
-  Ti: 2 ** 40,
-};
 
-/** vCPUs, in thousandths: `2`, `0.5`, `500m`. */
-export function parseCpu(text: string): number {
-  const match = /^(?:(\d+)m|(\d+(?:\.\d+)?|\.\d+))$/.exec(text.trim());
-  const milli = match ? (match[1] !== undefined ? Number(match[1]) : Math.round(Number(match[2]) * 1000)) : 0;
-  if (milli >= 1 && match?.[2] !== undefined && Math.abs(Number(match[2]) * 1000 - milli) > 1e-6 * milli)
-    throw usage(
-      `"${text}" is not a whole number of thousandths of a vCPU`,
-      `${milli}m is the nearest valid amount.`,
-    );
-  if (milli < 1) {
-    throw usage(`"${text}" is not an amount of CPU`, 'Write vCPUs such as 2, 0.5 or 500m (thousandths).');
-  }
-  return milli / 1000;
-}
-
-function parseBytes(text: string, example: string): number {
-  const match = /^(\d+(?:\.\d+)?|\.\d+)\s*([A-Za-z]*)$/.exec(text.trim());
-  const unit = match?.[2]?.replace(/(?<=.)B$/, '') ?? '';
-  const factor = UNITS[unit];
-  if (!match || (unit !== '' && factor === undefined)) {
-    throw usage(`"${text}" is not a size`, `Write a number with a unit, such as ${example}.`);
-  }
-  if (factor === undefined) {
-    throw usage(
-      `"${text}" has no unit`,
-      `Write a number with a unit, such as ${example} (Ki, Mi, Gi, Ti or k, M, G, T).`,
-    );
-  }
-  return Number(match[1]) * factor;
-}
-
-/** Whole MiB: `512Mi`, `4Gi`, `1.5Gi`; rounded up. */
-export function parseMemoryMiB(text: string): number {
-  const mib = Math.ceil(parseBytes(text, '512Mi or 4Gi') / MIB - 1e-9);
-  if (mib < 1) throw usage(`"${text}" is not an amount of memory`, 'Write a size such as 512Mi or 4Gi.');
-  return mib;
-}
-
-/** Whole GiB: `4Gi`; rounded up, since disk is given in whole GiB. */
-export function parseDiskGiB(text: string): number {
-  const gib = Math.ceil(parseBytes(text, '4Gi') / GIB - 1e-9);
-  if (gib < 1) throw usage(`"${text}" is not an amount of disk`, 'Write a size such as 4Gi.');
-  return gib;
-}
-
-/** Mbit/s: `100`, `100M`, `1G`. */
-export function parseNetworkMbps(text: string): number {
-  const match = /^(\d+(?:\.\d+)?)(M|G)?$/.exec(text.trim());
-  const mbps = match ? Math.round(Number(match[1]) * (match[2] === 'G' ? 1000 : 1)) : 0;
-  if (mbps < 1) {
-    throw usage(`"${text}" is not a bandwidth`, 'Write Mbit/s, such as 100, 100M or 1G.');
-  }
-  return mbps;
-}
-
-const SECONDS: Readonly<Record<string, number>> = { s: 1, m: 60, h: 3600, d: 86_400, w: 604_800 };
-
-/** Seconds: `90s`, `15m`, `12h`, `30d`, `2w`. */
-export function parseDurationSeconds(text: string): number {
-  const match = /^(\d+)([smhdw])$/.exec(text.trim());
-  const seconds = match ? Number(match[1]) * (SECONDS[match[2]!] ?? 0) : 0;
-  if (seconds < 1)
-    throw usage(`"${text}" is not a duration`, 'Write a number and s, m, h, d or w, such as 30d.');
-  return seconds;
-}
+/** An option's date or time, as the API takes it. */
+export const parseTime = (text: string): string => parseInstant(text).toISOString();
 
 /** `cpu=4 memory=4Gi disk=20Gi network=1G`, each at most once; `none` takes a limit away (null). */
 export function parseAmounts(words: readonly string[]): Record<string, number | null> {
@@ -138,4 +61,25 @@ export function formatMs(ms: number): string {
 export function formatAgo(at: string | null, now: number): string {
   if (at === null) return 'never';
   return `${formatMs(Math.max(0, Math.floor((now - Date.parse(at)) / 1000) * 1000)).replace('0ms', '0s')} ago`;
+}
+
+/** The instant in UTC, and in words in the local zone: `2027-07-15T03:00:00.000Z (Thu, 15 Jul 2027, 00:00 GMT-3)`. */
+export function formatInstant(at: string): string {
+  const local = new Date(at).toLocaleString('en-GB', {
+    weekday: 'short',
+    day: 'numeric',
+    month: 'short',
+    year: 'numeric',
+    hour: '2-digit',
+    minute: '2-digit',
+    timeZoneName: 'short',
+  });
+  return `${at} (${local})`;
+}
+
+/** Tells on standard error how `--from` and `--to` were understood. */
+export function noteRange(shell: Shell, { from, to }: { from?: unknown; to?: unknown }): void {
+  if (shell.isJson) return;
+  if (typeof from === 'string') shell.note(`from ${formatInstant(from)}`);
+  if (typeof to === 'string') shell.note(`to   ${formatInstant(to)}`);
 }

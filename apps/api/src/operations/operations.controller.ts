@@ -12,6 +12,7 @@ import { z } from 'zod';
 import type { Actor } from '../platform/access/actor.js';
 import { CurrentActor } from '../platform/access/current-actor.js';
 import { hangUpSignal } from '../platform/http/hang-up.js';
+import { Instant } from '../platform/http/instant.js';
 import { PageQuery } from '../platform/http/paging.js';
 import { ZodPipe } from '../platform/http/zod.pipe.js';
 import { Endpoint, pageResponse, STARTS_OPERATION } from '../platform/openapi/endpoint.js';
@@ -27,8 +28,8 @@ const ListQuery = PageQuery.extend({
   kind: z.enum(OPERATION_KINDS).optional(),
   subject: z.string().max(300).optional(),
   actor: z.string().max(200).optional(),
-  from: z.coerce.date().optional(),
-  to: z.coerce.date().optional(),
+  from: Instant.optional(),
+  to: Instant.optional(),
 });
 const LogQuery = PageQuery.extend({
   waitSeconds: z.coerce.number().min(0).max(MAX_WAIT_SECONDS).default(0),

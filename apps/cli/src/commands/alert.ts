@@ -1,8 +1,9 @@
 import type { RouteBody } from '@drvs/client';
 import { ALERT_METRICS, ALERT_SEVERITIES, type AlertView } from '@drvs/contracts';
+import { parseDurationSeconds, parseNumber } from '@drvs/input';
 import { type Command, Option } from 'commander';
 import { usage } from '../failure.js';
-import { formatAgo, parseDurationSeconds } from '../quantities.js';
+import { formatAgo } from '../quantities.js';
 import type { Shell } from '../shell.js';
 
 const LISTED = 100;
@@ -67,7 +68,7 @@ export function registerAlert(program: Command, shell: Shell): void {
 
   const fields = (command: Command): Command =>
     command
-      .option('--clear <number>', 'resolve the alert past this value (default: the threshold)', number)
+      .option('--clear <number>', 'resolve the alert past this value (default: the threshold)', parseNumber)
       .option('--for <duration>', 'how long the condition must hold, such as 5m', parseDurationSeconds)
       .addOption(new Option('--severity <severity>').choices(ALERT_SEVERITIES))
       .option('--mail <addresses>', 'email recipients, comma-separated', words)
@@ -79,8 +80,8 @@ export function registerAlert(program: Command, shell: Shell): void {
       .description('create an alert rule')
       .argument('<name>')
       .addOption(new Option('--metric <metric>').choices(ALERT_METRICS).makeOptionMandatory())
-      .option('--above <number>', 'fire while the value is above this', number)
-      .option('--below <number>', 'fire while the value is below this', number)
+      .option('--above <number>', 'fire while the value is above this', parseNumber)
+      .option('--below <number>', 'fire while the value is below this', parseNumber)
       .option('--subject <subject>', 'watch only this subject, such as node/node1 or drvm/physics/fisica')
       .option('--tenant <tenant>', 'the department that owns the rule'),
   ).action(
@@ -117,7 +118,7 @@ export function registerAlert(program: Command, shell: Shell): void {
       .command('change')
       .description('change, enable or disable a rule')
       .argument('<name>')
-      .option('--threshold <number>', 'fire past this value', number)
+      .option('--threshold <number>', 'fire past this value', parseNumber)
       .option('--on', 'enable the rule')
       .option('--off', 'disable the rule'),
   ).action(async (name: string, options: RuleOptions & { on?: boolean; off?: boolean }) => {
@@ -160,12 +161,6 @@ export function registerAlert(program: Command, shell: Shell): void {
 }
 
 const words = (text: string): string[] => text.split(',').map((word) => word.trim());
-
-function number(text: string): number {
-  const value = Number(text);
-  if (text.trim() === '' || !Number.isFinite(value)) throw usage(`"${text}" is not a number`);
-  return value;
-}
 
 function bodyOf(options: RuleOptions): Partial<Rule> {
   return {

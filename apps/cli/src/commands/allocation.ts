@@ -1,24 +1,17 @@
-import { readFile } from 'node:fs/promises';
-import type { CandidatesView, CandidateView, ExplanationView, ImportRowView } from '@drvs/contracts';
+import type { CandidatesView, CandidateView, ExplanationView } from '@drvs/contracts';
+import { parseWholeNumber } from '@drvs/input';
 import type { Command } from 'commander';
-import { Failure, usage } from '../failure.js';
+import { usage } from '../failure.js';
 import { renderFacts, renderTable } from '../output/table.js';
-import {
-  formatAgo,
-  formatBytes,
-  formatCpu,
-  formatMiB,
-  parseAmounts,
-  parseDurationSeconds,
-} from '../quantities.js';
+import { formatAgo, formatBytes, formatCpu, formatMiB } from '../quantities.js';
 import type { Shell } from '../shell.js';
-import { type LeaseOptions, leaseBody, renderLease } from './create.js';
+import { registerImport } from './drvm-import.js';
+import { registerLease } from './lease.js';
 import {
   addPlacementOptions,
   defaultDisk,
   type Placement,
   type PlacementOptions,
-  parseNodes,
   placementBody,
 } from './placement-options.js';
 
@@ -31,8 +24,8 @@ export function registerAllocation(program: Command, shell: Shell): void {
       .command('candidates')
       .description('list possible placements of a DRVM, best first, without changing anything'),
   )
-    .option('--seed <number>', 'random seed for breaking ties', Number)
-    .option('--limit <count>', 'maximum number of candidates', Number)
+    .option('--seed <number>', 'random seed for breaking ties', parseWholeNumber)
+    .option('--limit <count>', 'maximum number of candidates', parseWholeNumber)
     .action(async (options: PlacementOptions & { seed?: number; limit?: number }) => {
       const body = { ...hypothetical(options), seed: options.seed, limit: options.limit };
       const list = await shell.api.post('/allocation-candidates', { body });
@@ -93,64 +86,8 @@ export function registerAllocation(program: Command, shell: Shell): void {
       }
     });
 
-  drvm
-    .command('lease')
-    .description('show, set, extend or remove the lease of a DRVM')
-    .argument('<drvm>')
-    .option('--for <duration>', 'lease duration from now, such as 30d', parseDurationSeconds)
-    .option('--until <time>', 'end time of the lease')
-    .option('--keep <duration>', 'how long to keep its files after the lease ends', parseDurationSeconds)
-    .option('--idle <action>', 'action when idle: stop:2h, shrink:30m or notify:1d')
-    .option('--extend <duration>', 'extend the lease by this duration', parseDurationSeconds)
-    .option('--none', 'remove the lease, so that the DRVM never expires')
-    .action(
-      async (
-        name: string,
-        options: { for?: number; until?: string; extend?: number; none?: boolean } & LeaseOptions,
-      ) => {
-        const { api } = shell;
-        if (options.none) {
-          await api.delete('/drvms/{drvm}/lease', { drvm: name });
-          return shell.answer({ drvm: name, lease: null }, () => `${name} no longer has a lease\n`);
-        }
-        const terms = leaseBody({ ...options, lease: options.for, leaseEnd: options.until });
-        const lease =
-          options.extend !== undefined
-            ? await api.post('/drvms/{drvm}/lease/extend', {
-                drvm: name,
-                body: { bySeconds: options.extend },
-              })
-            : terms === undefined
-              ? await api.get('/drvms/{drvm}/lease', { drvm: name })
-              : await api.put('/drvms/{drvm}/lease', { drvm: name, body: terms });
-        shell.answer(lease, () => renderFacts(renderLease(lease)));
-      },
-    );
-
-  drvm
-    .command('import')
-    .description('create DRVMs from a template, one per row of a CSV file')
-    .argument('<file>', 'CSV file with a header row: name,cpu,memory,…')
-    .requiredOption('--template <template>', 'the template with their common settings')
-    .option(
-      '--dry-run',
-      'show the outcome without creating anything; each row is planned after the rows before it',
-    )
-    .action(async (file: string, options: { template: string; dryRun?: boolean }) => {
-      const { parseCsv } = await import('./csv.js');
-      const rows = rowsOf(parseCsv(await readFile(file, 'utf8')), file);
-      const answer = await shell.api.post('/templates/{template}/import', {
-        template: options.template,
-        body: { rows, dryRun: options.dryRun },
-      });
-      shell.answer(answer.rows, renderImport);
-      const refused = answer.rows.filter(({ outcome }) => outcome === 'refused').length;
-      if (refused > 0)
-        throw new Failure('OperationFailed', `${refused} of ${answer.rows.length} rows were rejected`, {
-          hint: 'The other rows are unaffected. Fix the rejected rows and import only those.',
-        });
-    });
-
+  registerLease(drvm, shell);
+  registerImport(drvm, shell);
   registerQueue(program, shell);
 }
 
@@ -211,50 +148,6 @@ function hypothetical(options: PlacementOptions): Placement & { cpu: number; mem
   return { ...placementBody(options), cpu, memoryMiB: memory, diskGiB: defaultDisk(options) };
 }
 
-/** A line of the file as the API takes it; columns are named as the options of `drvm create` are. */
-function rowsOf([head, ...lines]: string[][], file: string): Record<string, unknown>[] {
-  if (!head?.includes('name'))
-    throw usage(
-      `${file} has no header row with a name column`,
-      'Start it with a row such as name,cpu,memory.',
-    );
-  return lines.map((cells) => {
-    const row: Record<string, unknown> = {};
-    for (const [place, column] of head.entries()) {
-      const cell = cells[place]?.trim() ?? '';
-      if (cell !== '') Object.assign(row, columnOf(column, cell));
-    }
-    return row;
-  });
-}
-
-function columnOf(column: string, cell: string): Record<string, unknown> {
-  const list = cell.split(/[;\s]+/).filter((word) => word !== '');
-  switch (column) {
-    case 'name':
-    case 'tenant':
-      return { [column]: cell };
-    case 'cpu':
-    case 'memory':
-    case 'disk':
-    case 'network':
-      return parseAmounts([`${column}=${cell}`]);
-    case 'nodes':
-      return { nodes: parseNodes(list.join(',')) };
-    case 'lease':
-      return { lease: { forSeconds: parseDurationSeconds(cell) } };
-    case 'require':
-    case 'forbid':
-    case 'tolerate':
-      return { [column]: list };
-    default:
-      throw usage(
-        `unknown column "${column}"`,
-        'Valid columns are name, tenant, cpu, memory, disk, network, nodes, lease, require, forbid and tolerate.',
-      );
-  }
-}
-
 const sliceWords = ({ slices }: Pick<CandidateView, 'slices'>): string =>
   slices
     .map(
@@ -289,17 +182,4 @@ function renderExplanation(view: ExplanationView): string {
     ['NODES', 'REASON', 'REMEDY'],
     rules.map(({ nodes, words, change }) => [String(nodes), words, change]),
   )}`;
-}
-
-function renderImport(rows: ImportRowView[]): string {
-  return renderTable(
-    ['LINE', 'NAME', 'OUTCOME', 'NODES', 'REASON'],
-    rows.map(({ row, name, outcome, nodes, error }) => [
-      String(row),
-      name,
-      outcome,
-      nodes.join(',') || '-',
-      error?.message ?? '-',
-    ]),
-  );
 }

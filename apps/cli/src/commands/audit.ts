@@ -1,10 +1,10 @@
 import type { AuditArchiveView } from '@drvs/contracts';
+import { parseDurationSeconds } from '@drvs/input';
 import { type Command, Option } from 'commander';
 import { FOLLOW_RETRY_MS } from '../api/client.js';
 import { verifyArchives } from '../audit-archives.js';
 import { Exit } from '../failure.js';
 import { renderTable } from '../output/table.js';
-import { parseDurationSeconds } from '../quantities.js';
 import type { Shell } from '../shell.js';
 
 const LISTED = 100;

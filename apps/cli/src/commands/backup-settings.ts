@@ -1,17 +1,13 @@
 import { readFile } from 'node:fs/promises';
 import type { BackupRepositoryView } from '@drvs/contracts';
-import { type Command, InvalidArgumentError } from 'commander';
+import { parseWholeNumber } from '@drvs/input';
+import { type Command } from 'commander';
 import { Failure, usage } from '../failure.js';
 import type { Shell } from '../shell.js';
 
 const SCHEDULE = 'backup.schedule';
 
 type Schedule = Record<string, string | number>;
-
-export function parseWholeNumber(text: string): number {
-  if (!/^\d{1,4}$/.test(text)) throw new InvalidArgumentError('It is not a whole number.');
-  return Number(text);
-}
 
 /** Where backups go, and when they are made. */
 export function registerBackupSettings(backup: Command, shell: Shell): void {

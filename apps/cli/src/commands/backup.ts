@@ -1,9 +1,10 @@
 import type { BackupView, OperationView } from '@drvs/contracts';
+import { parseCpu, parseDiskGiB, parseMemoryMiB, parseWholeNumber } from '@drvs/input';
 import type { Command } from 'commander';
 import { bodyOf, Exit, Failure, usage } from '../failure.js';
-import { formatBytes, parseCpu, parseDiskGiB, parseMemoryMiB } from '../quantities.js';
+import { formatBytes } from '../quantities.js';
 import type { Shell } from '../shell.js';
-import { parseWholeNumber, registerBackupSettings } from './backup-settings.js';
+import { registerBackupSettings } from './backup-settings.js';
 import { noWait } from './no-wait.js';
 import { parseNodes } from './placement-options.js';
 
@@ -145,9 +146,9 @@ function registerRestore(backup: Command, shell: Shell): void {
     .option('--lost', 'restore only the DRVMs whose storage is lost, each from its newest backup')
     .option('--tenant <tenant>', 'the department of the new DRVM')
     .option('--image <image>', 'the image of the new DRVM, instead of the one in the backup')
-    .option('--cpu <vcpus>', 'vCPUs of the new DRVM', parseCpu)
-    .option('--memory <size>', 'memory of the new DRVM', parseMemoryMiB)
-    .option('--disk <size>', 'disk size of the new DRVM', parseDiskGiB)
+    .option('--cpu <vcpus>', 'vCPUs of the new DRVM', (text) => parseCpu(text))
+    .option('--memory <size>', 'memory of the new DRVM', (text) => parseMemoryMiB(text))
+    .option('--disk <size>', 'disk size of the new DRVM', (text) => parseDiskGiB(text))
     .option('--nodes <nodes>', 'nodes of the new DRVM: a count or a list of names', parseNodes)
     .option('--replicas <nodes>', 'replica count of the new DRVM', parseWholeNumber)
     .option('-y, --yes', 'do not ask for confirmation')

@@ -1,7 +1,8 @@
-import { readFile } from 'node:fs/promises';
 import type { RouteBody } from '@drvs/client';
 import type { OperationView } from '@drvs/contracts';
+import { decodeText } from '@drvs/input';
 import { Failure, usage } from '../failure.js';
+import { readInputFile } from '../input-file.js';
 import { renderTable } from '../output/table.js';
 import type { Shell } from '../shell.js';
 
@@ -25,9 +26,7 @@ interface BatchItem {
  * @throws Failure WrongUsage
  */
 export async function batchFrom(shell: Shell, file: string): Promise<Batch> {
-  const bytes = file === '-' ? await shell.readStdin(FILE_BYTES_MAX) : await readFile(file).catch(() => null);
-  if (bytes === null) throw usage(`${file} cannot be read`);
-  return parseBatch(bytes.toString('utf8'), file);
+  return parseBatch(decodeText(await readInputFile(shell, file, FILE_BYTES_MAX)), file);
 }
 
 export function parseBatch(text: string, file: string): Batch {
@@ -37,7 +36,7 @@ export function parseBatch(text: string, file: string): Batch {
   } catch (error) {
     throw usage(
       `${file} is not JSON: ${(error as Error).message}`,
-      'Write [{"name": "a1", "cpu": 0.5, "memoryMiB": 256}].',
+      'Write [{"name": "a1", "cpu": 0.5, "memoryMiB": 256}]. For a table, use `drvs drvm import`.',
     );
   }
   const whole: Partial<Batch> = Array.isArray(value) ? { drvms: value } : ((value ?? {}) as Partial<Batch>);

@@ -1,11 +1,13 @@
 import type { RouteBody } from '@drvs/client';
-import type { LeaseView, OperationView, WaitingView } from '@drvs/contracts';
+import type { OperationView, WaitingView } from '@drvs/contracts';
+import { parseDurationSeconds } from '@drvs/input';
 import type { Command } from 'commander';
 import { usage } from '../failure.js';
 import { renderDrvm, renderDrvmPlan } from '../output/drvm-text.js';
-import { parseDurationSeconds } from '../quantities.js';
+import { parseTime } from '../quantities.js';
 import type { Shell } from '../shell.js';
 import { type Batch, batchFrom, createBatch, numbered } from './create-batch.js';
+import { type LeaseOptions, leaseBody, noteLease, wholeLease } from './lease.js';
 import {
   addPlacementOptions,
   defaultDisk,
@@ -16,16 +18,11 @@ import {
 /** A waiting request is looked at this often, by whoever stays at the terminal. */
 const LOOK_EVERY_MS = 2_000;
 
-interface CreateOptions extends PlacementOptions {
+interface CreateOptions extends PlacementOptions, LeaseOptions {
   dvos?: RouteBody<'post', '/drvms'>['dvos'];
   template?: string;
   image?: string;
   candidate?: string;
-  lease?: number;
-  leaseStart?: string;
-  leaseEnd?: string;
-  keep?: number;
-  idle?: string;
   queue?: boolean;
   dryRun?: boolean;
   wait?: boolean;
@@ -44,8 +41,8 @@ export function registerCreate(drvm: Command, shell: Shell): void {
     .option('--template <template>', 'take defaults from this template')
     .option('--candidate <id>', 'use this placement from `drvs drvm candidates`')
     .option('--lease <duration>', 'lease duration, such as 12h or 30d', parseDurationSeconds)
-    .option('--lease-start <time>', 'start time of the lease, such as 2026-12-01T08:00:00-03:00')
-    .option('--lease-end <time>', 'end time of the lease')
+    .option('--lease-start <time>', 'start time of the lease, such as 2026-12-01T08:00:00-03:00', parseTime)
+    .option('--lease-end <time>', 'end time of the lease', parseTime)
     .option(
       '--keep <duration>',
       'how long to keep its files after the lease ends (default: 7d)',
@@ -79,7 +76,7 @@ export function registerCreate(drvm: Command, shell: Shell): void {
         image: options.image,
         candidate: options.candidate,
         whenFull: options.wait === true || options.queue ? 'wait' : undefined,
-        lease: leaseBody(options),
+        lease: options.template === undefined ? wholeLease(options) : leaseBody(options),
         dryRun: options.dryRun,
       } as RouteBody<'post', '/templates/{template}/drvms'>;
       if (options.template === undefined && options.candidate === undefined) {
@@ -92,6 +89,7 @@ export function registerCreate(drvm: Command, shell: Shell): void {
       const created = await (options.template === undefined
         ? api.post('/drvms', { body: body as RouteBody<'post', '/drvms'> })
         : api.post('/templates/{template}/drvms', { template: options.template, body }));
+      noteLease(shell, options);
       if ('steps' in created) return shell.answer(created, renderDrvmPlan);
       if ('waiting' in created && (options.queue || options.wait === false))
         return shell.answer(created.waiting, ({ id, reason }) => `${id} is queued: ${reason}\n`);
@@ -191,53 +189,4 @@ async function letIn(shell: Shell, waiting: WaitingView): Promise<OperationView>
     progress.show(`${now.name} is number ${now.position} in the queue: ${now.reason}`);
     await new Promise((resolve) => setTimeout(resolve, LOOK_EVERY_MS));
   }
-}
-
-type Lease = RouteBody<'put', '/drvms/{drvm}/lease'>;
-
-export interface LeaseOptions {
-  lease?: number;
-  leaseStart?: string;
-  leaseEnd?: string;
-  keep?: number;
-  idle?: string;
-}
-
-export function leaseBody({ lease, leaseStart, leaseEnd, keep, idle }: LeaseOptions): Lease | undefined {
-  if (lease === undefined && leaseEnd === undefined) {
-    if (leaseStart === undefined && keep === undefined && idle === undefined) return undefined;
-    throw usage('the lease needs a duration or an end: --lease 30d, or --lease-end TIME');
-  }
-  const [action, after] = idle === undefined ? [] : idle.split(':', 2);
-  if (action !== undefined && !['stop', 'shrink', 'notify'].includes(action))
-    throw usage(`"${idle}" is not an idle action`, 'Write stop:2h, shrink:30m or notify:1d.');
-  return {
-    startsAt: leaseStart === undefined ? undefined : time(leaseStart),
-    endsAt: leaseEnd === undefined ? undefined : time(leaseEnd),
-    forSeconds: lease,
-    keepSeconds: keep,
-    idleAction: action as Lease['idleAction'],
-    idleAfterSeconds: after === undefined ? undefined : parseDurationSeconds(after),
-  };
-}
-
-function time(text: string): string {
-  const at = Date.parse(text);
-  if (Number.isNaN(at)) throw usage(`"${text}" is not a time`, 'Write it as 2026-12-01T08:00:00-03:00.');
-  return new Date(at).toISOString();
-}
-
-export function renderLease(lease: LeaseView): [string, string | null][] {
-  const idle = lease.idleAction === null ? null : `${lease.idleAction} after ${lease.idleAfterSeconds} s`;
-  return [
-    ['DRVM', lease.drvm],
-    ['State', lease.state],
-    ['From', lease.startsAt],
-    ['Until', lease.endsAt],
-    ['Files until', lease.filesUntil],
-    ['Files kept for', `${lease.keepSeconds} s after the end`],
-    ['When idle', idle],
-    ['Idle since', lease.idleSince],
-    ['Extended', `${lease.extensions} times`],
-  ];
 }

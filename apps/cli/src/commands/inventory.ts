@@ -1,15 +1,19 @@
 import type { InventoryView, NodeInventoryView, NodeRulesView, TopologyView } from '@drvs/contracts';
+import { parseCpu, parseDiskGiB, parseMemoryMiB, parseNetworkMbps, parseNumber } from '@drvs/input';
 import type { Command } from 'commander';
 import { usage } from '../failure.js';
 import { renderFacts, renderTable } from '../output/table.js';
-import { formatBytes, parseDiskGiB, parseMemoryMiB, parseNetworkMbps } from '../quantities.js';
+import { formatBytes } from '../quantities.js';
 import type { Shell } from '../shell.js';
 
 const CLASSES = {
   cpu: { name: 'cpuMilli', parse: parseMilli },
-  memory: { name: 'memoryMiB', parse: (text: string) => amount(text, parseMemoryMiB) },
-  disk: { name: 'diskGiB', parse: (text: string) => amount(text, parseDiskGiB) },
-  network: { name: 'networkMbps', parse: (text: string) => amount(text, parseNetworkMbps) },
+  memory: {
+    name: 'memoryMiB',
+    parse: (text: string) => parseMemoryMiB(text, { unit: 'MiB', allowsZero: true }),
+  },
+  disk: { name: 'diskGiB', parse: (text: string) => parseDiskGiB(text, { unit: 'GiB', allowsZero: true }) },
+  network: { name: 'networkMbps', parse: (text: string) => parseNetworkMbps(text, { allowsZero: true }) },
 } as const;
 const CHECK_LOOK_MS = 500;
 
@@ -153,13 +157,8 @@ function registerDevices(program: Command, shell: Shell): void {
 
 /** CPU in thousandths of a vCPU, as the ledger counts it: 500, 500m, or 0.5. */
 function parseMilli(text: string): number {
-  const match = /^(?:(\d+)m?|(\d*\.\d+))$/.exec(text);
-  if (!match) throw usage(`"${text}" is not an amount of CPU`, 'Write thousandths of a vCPU, such as 500.');
-  return match[1] !== undefined ? Number(match[1]) : Math.round(Number(match[2]) * 1000);
-}
-
-function amount(text: string, parse: (text: string) => number): number {
-  return /^\d+$/.test(text) ? Number(text) : parse(text);
+  const unit = /^\d+$/.test(text) ? 'm' : undefined;
+  return Math.round(parseCpu(text, { unit, allowsZero: true }) * 1000);
 }
 
 export function inventoryChange(words: readonly string[]): Record<string, Record<string, number>> {
@@ -174,7 +173,7 @@ export function inventoryChange(words: readonly string[]): Record<string, Record
     }
     const [, key, field, value] = match as unknown as [string, keyof typeof CLASSES, string, string];
     const { name, parse } = CLASSES[key];
-    change[name] = { ...change[name], [field]: field === 'ratio' ? Number(value) : parse(value) };
+    change[name] = { ...change[name], [field]: field === 'ratio' ? parseNumber(value) : parse(value) };
   }
   return change;
 }

@@ -1,4 +1,5 @@
 import type { ContainerLoad, DrvmLimitsView } from '@drvs/contracts';
+import { parseWholeNumber } from '@drvs/input';
 import type { Command } from 'commander';
 import { usage } from '../failure.js';
 import { renderFacts, renderTable } from '../output/table.js';
@@ -16,9 +17,9 @@ export function registerLimits(drvm: Command, shell: Shell): void {
     .option('--disk-rate <MiB/s>', 'limit on file reads and writes; default is no limit')
     .action(async (name: string, { cpuWeight, cpus, diskRate }: LimitsOptions) => {
       const change = {
-        cpuWeight: setting(cpuWeight, parseWhole),
+        cpuWeight: setting(cpuWeight, parseWholeNumber),
         cpus: setting(cpus, parseCpus),
-        diskMiBps: setting(diskRate, parseWhole),
+        diskMiBps: setting(diskRate, parseWholeNumber),
       };
       const { api } = shell;
       const isChange = Object.values(change).some((value) => value !== undefined);
@@ -34,12 +35,6 @@ export function registerLimits(drvm: Command, shell: Shell): void {
 function setting<T>(text: string | undefined, parse: (text: string) => T): T | null | undefined {
   if (text === undefined) return undefined;
   return text === 'default' ? null : parse(text);
-}
-
-function parseWhole(text: string): number {
-  if (!/^\d{1,9}$/.test(text))
-    throw usage(`"${text}" is not a whole number`, 'Write one such as 50, or default.');
-  return Number(text);
 }
 
 function parseCpus(text: string): number[] {

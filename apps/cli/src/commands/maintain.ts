@@ -1,10 +1,10 @@
 import { spawn } from 'node:child_process';
 import type { RouteBody } from '@drvs/client';
 import type { MaintenanceOutcome, OperationView } from '@drvs/contracts';
+import { parseDurationSeconds } from '@drvs/input';
 import type { Command } from 'commander';
 import { usage } from '../failure.js';
 import { renderDrained, renderRestored } from '../output/plan-text.js';
-import { parseDurationSeconds } from '../quantities.js';
 import type { Shell } from '../shell.js';
 import { type RestoreMode, restoreMode, unprotectedOption } from './plan.js';
 

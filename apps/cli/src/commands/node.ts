@@ -1,10 +1,11 @@
 import type { NeighboursView, NodeDetailView, OperationView, SightView } from '@drvs/contracts';
 import { DrvsError } from '@drvs/contracts';
+import { parseDurationSeconds } from '@drvs/input';
 import type { Command } from 'commander';
 import { usage } from '../failure.js';
 import { renderDrained, renderRestored } from '../output/plan-text.js';
 import { renderFacts, renderTable } from '../output/table.js';
-import { formatAgo, formatBytes, formatCpu, formatMiB, parseDurationSeconds } from '../quantities.js';
+import { formatAgo, formatBytes, formatCpu, formatMiB } from '../quantities.js';
 import type { Shell } from '../shell.js';
 import { registerFailure } from './failure.js';
 import { registerMaintain } from './maintain.js';

@@ -3,7 +3,7 @@ import type { OperationLogPage, OperationLogView, OperationView } from '@drvs/co
 import type { Command } from 'commander';
 import { FOLLOW_RETRY_MS } from '../api/client.js';
 import { onOneLine, renderFacts, renderTable } from '../output/table.js';
-import { formatAgo, formatMs } from '../quantities.js';
+import { formatAgo, formatMs, noteRange, parseTime } from '../quantities.js';
 import type { Shell } from '../shell.js';
 
 /** Lists go back this far unless --all. */
@@ -22,10 +22,11 @@ export function registerOperation(program: Command, shell: Shell): void {
     .option('--kind <kind>', 'such as drvm.create or plan.apply')
     .option('--subject <subject>', 'the subject or a prefix of it, such as drvm/fisica')
     .option('--actor <who>', 'only operations requested by this actor')
-    .option('--from <time>', 'only operations requested since this time')
-    .option('--to <time>', 'only operations requested before this time')
+    .option('--from <time>', 'only operations requested since this time', parseTime)
+    .option('--to <time>', 'only operations requested before this time', parseTime)
     .option('--all', 'list all operations')
     .action(async ({ all, ...filter }: RouteQuery<'get', '/operations'> & { all?: boolean }) => {
+      noteRange(shell, filter);
       const views = await shell.api.list('/operations', {
         query: filter,
         max: all ? Number.POSITIVE_INFINITY : LISTED,

@@ -1,7 +1,8 @@
 import type { RouteBody } from '@drvs/client';
+import { parseCpu, parseDiskGiB, parseMemoryMiB, parseNetworkMbps } from '@drvs/input';
 import { type Command, Option } from 'commander';
 import { usage } from '../failure.js';
-import { parseAmounts, parseCpu, parseDiskGiB, parseMemoryMiB, parseNetworkMbps } from '../quantities.js';
+import { parseAmounts } from '../quantities.js';
 
 export type Placement = Partial<RouteBody<'post', '/allocation-explanations'>>;
 
@@ -38,10 +39,12 @@ const words = (text: string, before: string[] = []): string[] => [
 export function addPlacementOptions(command: Command): Command {
   return command
     .option('--tenant <tenant>', 'the department (default: your own, if you have one)')
-    .option('--cpu <cpus>', 'total vCPUs, such as 2, 0.5 or 500m', parseCpu)
-    .option('--memory <size>', 'total memory, such as 512Mi or 4Gi', parseMemoryMiB)
-    .option('--disk <size>', 'total disk, such as 4Gi (default: 1Gi per node)', parseDiskGiB)
-    .option('--network <bandwidth>', 'total bandwidth in Mbit/s, such as 100 or 1G', parseNetworkMbps)
+    .option('--cpu <cpus>', 'total vCPUs, such as 2, 0.5 or 500m', (text) => parseCpu(text))
+    .option('--memory <size>', 'total memory, such as 512Mi or 4Gi', (text) => parseMemoryMiB(text))
+    .option('--disk <size>', 'total disk, such as 4Gi (default: 1Gi per node)', (text) => parseDiskGiB(text))
+    .option('--network <bandwidth>', 'total bandwidth in Mbit/s, such as 100 or 1G', (text) =>
+      parseNetworkMbps(text),
+    )
     .option('--nodes <nodes>', 'number of nodes (2), or their names (node1,node2)', parseNodes)
     .option('--exclusive', 'do not share its nodes with other DRVMs')
     .option(
@@ -50,7 +53,7 @@ export function addPlacementOptions(command: Command): Command {
       parseReplicas,
     )
     .addOption(new Option('--policy <policy>', 'placement policy').choices(['spread', 'pack']))
-    .option('--max-cpu <cpus>', 'total vCPUs it may reach by borrowing', parseCpu)
+    .option('--max-cpu <cpus>', 'total vCPUs it may reach by borrowing', (text) => parseCpu(text))
     .option('--ceiling <amounts>', 'totals it may reach by borrowing, such as cpu=4,memory=8Gi')
     .option('--require <traits>', 'traits that its nodes must have: ssd,arch=x64', words)
     .option('--forbid <traits>', 'traits that its nodes must not have', words)
@@ -92,7 +95,7 @@ export function placementBody(options: PlacementOptions): Placement {
 
 function ceilingOf({ ceiling, maxCpu }: PlacementOptions): Placement['ceiling'] {
   if (ceiling === undefined) return maxCpu === undefined ? undefined : { cpu: maxCpu };
-  const amounts = parseAmounts(ceiling.split(','));
+  const amounts = parseAmounts(ceiling.split(/,(?!\d)/));
   return maxCpu === undefined ? amounts : { ...amounts, cpu: maxCpu };
 }
 

@@ -1,6 +1,7 @@
 import { readFile } from 'node:fs/promises';
 import type { RouteBody, RouteResponse } from '@drvs/client';
 import { PLANNER_KINDS, PLANNER_MODES } from '@drvs/contracts';
+import { type InputError, parseJsonFile, parseNumber } from '@drvs/input';
 import type { Command } from 'commander';
 import { Failure, usage } from '../failure.js';
 import { renderTable } from '../output/table.js';
@@ -61,8 +62,7 @@ export function parseChanges(words: readonly string[]): PolicyChange {
       change.modes = { ...change.modes, [name]: mode };
       continue;
     }
-    const number = value === '' ? null : Number(value);
-    if (number !== null && !Number.isFinite(number)) throw usage(`${name} must be a number, not "${value}"`);
+    const number = value === '' ? null : parameter(name, value);
     const [group, inner] = name.split('.', 2) as [string, string | undefined];
     const before = change.policy?.[group];
     change.policy = {
@@ -74,9 +74,17 @@ export function parseChanges(words: readonly string[]): PolicyChange {
   return change;
 }
 
+function parameter(name: string, value: string): number {
+  try {
+    return parseNumber(value);
+  } catch (error) {
+    throw usage(`${name} must be a number, not "${value}"`, (error as InputError).hint);
+  }
+}
+
 async function readWindows(path: string): Promise<PolicyChange['windows']> {
   try {
-    return JSON.parse(await readFile(path, 'utf8'));
+    return parseJsonFile(await readFile(path)) as PolicyChange['windows'];
   } catch (error) {
     throw new Failure(
       'InvalidInput',

@@ -1,8 +1,9 @@
-import { readFile } from 'node:fs/promises';
 import type { RouteBody } from '@drvs/client';
 import { type NodePowerView, POWER_DRIVERS } from '@drvs/contracts';
+import { decodeText } from '@drvs/input';
 import { type Command, Option } from 'commander';
 import { usage } from '../failure.js';
+import { readInputFile } from '../input-file.js';
 import { renderFacts, renderTable } from '../output/table.js';
 import { formatAgo } from '../quantities.js';
 import type { Shell } from '../shell.js';
@@ -110,7 +111,12 @@ export function registerPower(node: Command, shell: Shell): void {
     .option('--host <name>', 'ipmi, redfish: host of the management controller')
     .option('--user <name>', 'ipmi, redfish: user name')
     .option('--pin <sha256>', "redfish: fingerprint of the service's certificate")
-    .option('--set <k=v>', 'any driver setting; the value is JSON or plain text', collect, [])
+    .option(
+      '--set <k=v>',
+      'any driver setting; the value is JSON or plain text, and null restores its default',
+      collect,
+      [],
+    )
     .option('--password-file <file>', "file with the driver's password (- for standard input)")
     .option('--env-file <file>', 'command: file of NAME=value lines for its environment')
     .option('--forget-secret', 'remove the password or environment')
@@ -176,8 +182,7 @@ async function changeOf(shell: Shell, options: SetOptions): Promise<PowerChange>
 }
 
 async function secretText(shell: Shell, file: string): Promise<string> {
-  if (file === '-') return (await shell.readStdin(SECRET_MAX_BYTES)).toString('utf8');
-  return readFile(file, 'utf8');
+  return decodeText(await readInputFile(shell, file, SECRET_MAX_BYTES));
 }
 
 /** @throws Failure for a word without `=` */

@@ -1,8 +1,8 @@
 import type { RouteBody } from '@drvs/client';
+import { parseCpu, parseDiskGiB, parseMemoryMiB, parseNetworkMbps } from '@drvs/input';
 import type { Command } from 'commander';
 import { usage } from '../failure.js';
 import { renderDrvm, renderDrvmPlan } from '../output/drvm-text.js';
-import { parseCpu, parseDiskGiB, parseMemoryMiB, parseNetworkMbps } from '../quantities.js';
 import type { Shell } from '../shell.js';
 import { noWait } from './no-wait.js';
 
@@ -11,10 +11,10 @@ type ResizeBody = RouteBody<'patch', '/drvms/{drvm}'>;
 const AMOUNTS = {
   cpu: { field: 'cpu', parse: parseCpu },
   memory: { field: 'memoryMiB', parse: parseMemoryMiB },
-  disk: { field: 'diskGiB', parse: (text: string): number => (text === '0' ? 0 : parseDiskGiB(text)) },
+  disk: { field: 'diskGiB', parse: (text: string): number => parseDiskGiB(text, { allowsZero: true }) },
   network: {
     field: 'networkMbps',
-    parse: (text: string): number => (text === '0' ? 0 : parseNetworkMbps(text)),
+    parse: (text: string): number => parseNetworkMbps(text, { allowsZero: true }),
   },
 } as const;
 type AmountName = keyof typeof AMOUNTS;

@@ -3,13 +3,13 @@ import { createReadStream } from 'node:fs';
 import { basename } from 'node:path';
 import type { Attach } from '@drvs/contracts';
 import { capabilitiesOf } from '@drvs/contracts';
+import { parseDurationSeconds } from '@drvs/input';
 import type { Command } from 'commander';
 import { resolveNativeProgram } from '../api/native-program.js';
 import { startProcess } from '../api/start-process.js';
 import { assertFormat, isLocalFile, Uploads } from '../api/upload.js';
 import { attach } from '../attach/attach.js';
 import { EXIT_INTERRUPTED, Exit, Failure, usage } from '../failure.js';
-import { parseDurationSeconds } from '../quantities.js';
 import type { Shell } from '../shell.js';
 
 /** Standard input that is read here before it is sent. */

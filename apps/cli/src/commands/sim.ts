@@ -1,4 +1,5 @@
 import { readFile } from 'node:fs/promises';
+import { decodeText, parseNumber } from '@drvs/input';
 import type { DayReport, Trace } from '@drvs/policy';
 import type { Command } from 'commander';
 import { Exit, Failure, usage } from '../failure.js';
@@ -64,7 +65,7 @@ async function traceOf(
   const format = TRACE_FORMATS.find((name) => name === traceFormat) ?? null;
   if (traceFormat !== undefined && format === null)
     throw usage(`--trace-format must be one of ${TRACE_FORMATS.join(', ')}, not ${traceFormat}`);
-  const share = Number(traceShare);
+  const share = parseNumber(traceShare);
   if (!(share > 0 && share <= 1))
     throw usage(`--trace-share must be above 0 and at most 1, not ${traceShare}`);
   const fromHours = wholeNumber('--trace-from', traceFrom);
@@ -72,16 +73,16 @@ async function traceOf(
 }
 
 async function readPolicy(path: string): Promise<object> {
-  let text: string;
+  let bytes: Buffer;
   try {
-    text = await readFile(path, 'utf8');
+    bytes = await readFile(path);
   } catch (error) {
     throw new Failure('NotFound', `the policy ${path} cannot be read: ${(error as Error).message}`, {
       field: 'policy',
     });
   }
   try {
-    return JSON.parse(text) as object;
+    return JSON.parse(decodeText(bytes)) as object;
   } catch (error) {
     throw new Failure('InvalidInput', `the policy ${path} is not JSON: ${(error as Error).message}`, {
       field: 'policy',

@@ -1,9 +1,10 @@
 import type { RouteQuery } from '@drvs/client';
 import { TELEMETRY_METRICS, type TelemetryView } from '@drvs/contracts';
+import { parseDurationSeconds } from '@drvs/input';
 import { type Command, Option } from 'commander';
 
 import { renderTable } from '../output/table.js';
-import { parseDurationSeconds } from '../quantities.js';
+import { noteRange, parseTime } from '../quantities.js';
 import type { Shell } from '../shell.js';
 
 export function registerTelemetry(program: Command, shell: Shell): void {
@@ -18,10 +19,11 @@ export function registerTelemetry(program: Command, shell: Shell): void {
       ),
     )
     .option('--last <duration>', 'time range up to now, such as 6h', parseDurationSeconds)
-    .option('--from <time>', 'start time')
-    .option('--to <time>', 'end time')
+    .option('--from <time>', 'start time', parseTime)
+    .option('--to <time>', 'end time', parseTime)
     .option('--step <duration>', 'interval between data points', parseDurationSeconds)
     .action(async ({ last, from, ...query }: { last?: number } & RouteQuery<'get', '/telemetry'>) => {
+      noteRange(shell, { from, to: query.to });
       const since =
         from ?? (last === undefined ? undefined : new Date(Date.now() - last * 1_000).toISOString());
       const view = await shell.api.get('/telemetry', { query: { ...query, from: since } });

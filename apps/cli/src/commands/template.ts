@@ -1,7 +1,8 @@
+import { parseDurationSeconds } from '@drvs/input';
 import type { Command } from 'commander';
-import { parseDurationSeconds } from '../quantities.js';
+import { parseTime } from '../quantities.js';
 import type { Shell } from '../shell.js';
-import { type LeaseOptions, leaseBody } from './create.js';
+import { type LeaseOptions, noteLease, wholeLease } from './lease.js';
 import { addPlacementOptions, type PlacementOptions, placementBody } from './placement-options.js';
 
 export function registerTemplate(program: Command, shell: Shell): void {
@@ -12,7 +13,7 @@ export function registerTemplate(program: Command, shell: Shell): void {
   addPlacementOptions(template.command('create').description('create a template').argument('<name>'))
     .option('--description <text>', 'a description of the template')
     .option('--lease <duration>', 'lease duration of each DRVM, such as 12h or 120d', parseDurationSeconds)
-    .option('--lease-end <time>', 'end time of all leases')
+    .option('--lease-end <time>', 'end time of all leases', parseTime)
     .option('--keep <duration>', 'how long to keep files after the lease ends', parseDurationSeconds)
     .option('--idle <action>', 'action when idle: stop:2h, shrink:30m or notify:1d')
     .action(async (name: string, options: PlacementOptions & LeaseOptions & { description?: string }) => {
@@ -22,9 +23,10 @@ export function registerTemplate(program: Command, shell: Shell): void {
           name,
           tenant,
           description: options.description,
-          body: { ...said, lease: leaseBody(options) },
+          body: { ...said, lease: wholeLease(options) },
         },
       });
+      noteLease(shell, options);
       shell.answer(made, () => `${name} created\n`);
     });
 

@@ -1,5 +1,6 @@
 import { type RouteBody } from '@drvs/client';
 import { type Amounts, capabilitiesOf, DrvsError, ROLES, type Role, type TenantView } from '@drvs/contracts';
+import { parseNumber } from '@drvs/input';
 import { type Command, Option } from 'commander';
 import { usage } from '../failure.js';
 import { formatCpu, formatMiB, parseAmounts } from '../quantities.js';
@@ -88,12 +89,12 @@ export function registerTenant(program: Command, shell: Shell): void {
     .argument('<settings...>', 'weight=2')
     .action(async (name: string, words: string[]) => {
       const [word] = words;
-      const weight = /^weight=(\d+(?:\.\d+)?)$/.exec(word ?? '')?.[1];
+      const weight = /^weight=(.+)$/.exec(word ?? '')?.[1];
       if (words.length !== 1 || weight === undefined)
         throw usage(`"${words.join(' ')}" is not a setting`, 'Write weight=2.');
       const after = await shell.api.patch('/tenants/{tenant}', {
         tenant: name,
-        body: { weight: Number(weight) },
+        body: { weight: parseNumber(weight) },
       });
       shell.answer(after, () => `${name}: weight ${after.weight}\n`);
     });
@@ -131,13 +132,18 @@ export function registerTenant(program: Command, shell: Shell): void {
     .argument('<tenant>')
     .argument('<user>')
     .addOption(
-      new Option('--role <role>', "the user's role in the department").choices(ROLES).default('member'),
+      new Option(
+        '--role <role>',
+        "the user's role in the department (default: member, or the role they have there)",
+      ).choices(ROLES),
     )
-    .action(async (name: string, user: string, options: { role: Role }) => {
-      const view = await shell.api.patch('/users/{user}', {
-        user,
-        body: { tenant: name, role: options.role },
-      });
+    .action(async (name: string, user: string, { role }: { role?: Role }) => {
+      const { api } = shell;
+      const before = role === undefined ? await api.get('/users/{user}', { user }) : null;
+      const view =
+        before?.tenant === name
+          ? before
+          : await api.patch('/users/{user}', { user, body: { tenant: name, role: role ?? 'member' } });
       shell.answer(view, () => `${user} is ${view.role} of ${name}\n`);
     });
   member

@@ -1,9 +1,22 @@
 import { ROLES, type Role } from '@drvs/contracts';
+import { parseDurationSeconds, parseInstant } from '@drvs/input';
 import { type Command, Option } from 'commander';
-import { formatAgo, parseDurationSeconds } from '../quantities.js';
+import { usage } from '../failure.js';
+import { formatAgo, formatInstant } from '../quantities.js';
 import type { Shell } from '../shell.js';
 
 const DAY_SECONDS = 86_400;
+
+/** Seconds from now. A date has a year and at least one separator, which no duration has. */
+function parseExpiry(text: string): number {
+  if (!/\d{4}[-/.]\d|[-/., ]\d{4}\b|\d\/\d/.test(text)) return parseDurationSeconds(text);
+  const at = parseInstant(text);
+  if (at.getTime() > Date.now()) return (at.getTime() - Date.now()) / 1000;
+  throw usage(
+    `${formatInstant(at.toISOString())} is in the past`,
+    'Give a later date, or a duration such as 30d.',
+  );
+}
 
 export function registerToken(program: Command, shell: Shell): void {
   const token = program.command('token').description('manage API tokens');
@@ -14,7 +27,11 @@ export function registerToken(program: Command, shell: Shell): void {
     .argument('<name>')
     .option('--tenant <tenant>', 'restrict the token to this department')
     .addOption(new Option('--role <role>', "the token's role").choices(ROLES).makeOptionMandatory())
-    .option('--expires <duration>', 'how long the token is valid, such as 30d or 12h', parseDurationSeconds)
+    .option(
+      '--expires <duration>',
+      'how long the token is valid, such as 30d or 12h, or the date on which it expires',
+      parseExpiry,
+    )
     .action(async (name: string, options: { tenant?: string; role: Role; expires?: number }) => {
       const made = await shell.api.post('/tokens', {
         body: {
@@ -26,7 +43,7 @@ export function registerToken(program: Command, shell: Shell): void {
       });
       if (!shell.isJson) {
         shell.note(
-          `the token ${made.id}, ${made.expiresAt ? `until ${made.expiresAt}` : 'no expiry'}; it is not shown again:`,
+          `the token ${made.id}, ${made.expiresAt ? `until ${formatInstant(made.expiresAt)}` : 'no expiry'}; it is not shown again:`,
         );
       }
       shell.answer(made, () => `${made.token}\n`);

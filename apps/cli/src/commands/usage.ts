@@ -3,6 +3,7 @@ import type { RouteQuery } from '@drvs/client';
 import type { UsageView } from '@drvs/contracts';
 import { type Command, Option } from 'commander';
 import { renderTable } from '../output/table.js';
+import { noteRange, parseTime } from '../quantities.js';
 import type { Shell } from '../shell.js';
 
 export function registerUsage(program: Command, shell: Shell): void {
@@ -10,14 +11,15 @@ export function registerUsage(program: Command, shell: Shell): void {
     .command('usage')
     .description('show allocated and used resources by department or DRVM, by default for this month')
     .option('--tenant <tenant>', 'only this department')
-    .option('--from <time>', 'start time, such as 2026-11-01')
-    .option('--to <time>', 'end time (exclusive)')
+    .option('--from <time>', 'start time, such as 2026-11-01', parseTime)
+    .option('--to <time>', 'end time (exclusive)', parseTime)
     .addOption(
       new Option('--by <what>', 'group rows by this').choices(['tenant', 'drvm', 'day']).default('tenant'),
     )
     .option('--csv', 'print CSV')
     .action(async ({ csv, ...query }: RouteQuery<'get', '/usage'> & { csv?: boolean }) => {
       const { api } = shell;
+      noteRange(shell, query);
       if (csv) {
         shell.out(await text(await api.open('get', '/usage', { query: { ...query, format: 'csv' } })));
         return;

@@ -1,9 +1,10 @@
 import type { RouteBody } from '@drvs/client';
 import type { SupposedClusterView, WhatIfView } from '@drvs/contracts';
+import { parseCpu, parseMemoryMiB, parsePercent } from '@drvs/input';
 import { type Command, Option } from 'commander';
 import { usage } from '../failure.js';
 import { renderTable } from '../output/table.js';
-import { formatCpu, formatMiB, parseCpu, parseMemoryMiB } from '../quantities.js';
+import { formatCpu, formatMiB } from '../quantities.js';
 import type { Shell } from '../shell.js';
 
 interface WhatIfOptions {
@@ -23,11 +24,7 @@ const count = (text: string): number => {
   if (!/^[1-9]\d{0,2}$/.test(text)) throw usage(`"${text}" is not a number from 1 to 999`);
   return Number(text);
 };
-const percent = (text: string): number => {
-  const match = /^(\d+)%?$/.exec(text);
-  if (!match) throw usage(`"${text}" is not a load`, 'Write 150% for 1.5 times the current load.');
-  return Number(match[1]) / 100;
-};
+const percent = (text: string): number => parsePercent(text) / 100;
 
 /** `drvs plan what-if`: the cluster as it would be. */
 export function registerWhatIf(plan: Command, shell: Shell): void {
@@ -44,8 +41,8 @@ export function registerWhatIf(plan: Command, shell: Shell): void {
       count,
     )
     .option('--tenant <tenant>', 'department of the added DRVMs')
-    .option('--cpu <amount>', 'vCPUs of each added DRVM', parseCpu)
-    .option('--memory <size>', 'memory of each added DRVM', parseMemoryMiB)
+    .option('--cpu <amount>', 'vCPUs of each added DRVM', (text) => parseCpu(text))
+    .option('--memory <size>', 'memory of each added DRVM', (text) => parseMemoryMiB(text))
     .option('--without-drvms <drvms...>', 'DRVMs to remove', [])
     .addOption(
       new Option('--planner <planner>', 'planner to run afterwards')

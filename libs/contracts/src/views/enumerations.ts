@@ -93,3 +93,6 @@ export const TELEMETRY_METRICS = [
   'ioPressure',
 ] as const;
 export type TelemetryMetric = (typeof TELEMETRY_METRICS)[number];
+
+/** The largest CSV or xlsx file of an import; in base64 it fits a JSON request. */
+export const MAX_TABLE_BYTES = 700 * 1024;

@@ -23,7 +23,7 @@ export class LeasesController {
 
   @Put()
   @Endpoint({
-    summary: "Set or replace a DRVM's lease",
+    summary: "Set or change a DRVM's lease; terms that are left out stay",
     body: LeaseTerms,
     response: LeaseView,
     ifMatch: true,

@@ -11,7 +11,14 @@ import { aboutDrvm } from '../../platform/events/about-drvm.js';
 import { recordEvent } from '../../platform/events/record-event.js';
 import { requireGeneration } from '../../platform/http/etag.js';
 import { marksBehind } from '../placement/lease-machine.js';
-import { type LeaseExtension, type LeaseTerms, leaseColumns } from '../placement/lease-request.js';
+import {
+  changedTerms,
+  hasEnd,
+  keepAndIdleColumns,
+  type LeaseExtension,
+  type LeaseTerms,
+  leaseColumns,
+} from '../placement/lease-request.js';
 import { type DrvmRow, findDrvm } from '../state/drvm-view.js';
 import { leaseRepository } from '../state/lease.repository.js';
 
@@ -35,15 +42,25 @@ export class LeasesService {
     });
   }
 
-  /** Gives it a lease, or another one. One that had ended goes on. */
-  set(actor: Actor, reference: string, terms: LeaseTerms, generation: number | null): Promise<LeaseView> {
+  /** Gives it a lease, or changes the terms that are mentioned. With a new end, one that had ended goes on. */
+  set(actor: Actor, reference: string, change: LeaseTerms, generation: number | null): Promise<LeaseView> {
     return this.#change(actor, reference, generation, async (tx, drvm, before) => {
       const now = new Date();
+      const terms = before ? changedTerms(keptTermsOf(before), change) : change;
       if (terms.startsAt !== undefined && Date.parse(terms.startsAt) > now.getTime()) {
         throw new DrvsError('InvalidInput', `${drvm.name} already exists: its lease begins now`, {
           field: 'startsAt',
           hint: 'Leave startsAt out.',
         });
+      }
+      if (before && !hasEnd(terms)) {
+        await leaseRepository.revise(tx, drvm.id, keepAndIdleColumns(terms));
+        const until = before.endsAt.toISOString();
+        return {
+          kind: 'lease.set',
+          text: `changed the terms of the lease of ${drvm.name}; its end stays ${until}`,
+          data: { by: actorLabel(actor), until },
+        };
       }
       const columns = leaseColumns(terms, now);
       if (columns.endsAt <= now) {
@@ -131,6 +148,12 @@ export class LeasesService {
     await this.audit.append(tx, actor, words.kind, `drvm/${drvm.name}`, drvm.tenantId, {});
   }
 }
+
+const keptTermsOf = ({ keepSeconds, idleAction, idleAfterSeconds }: Lease): LeaseTerms => ({
+  keepSeconds,
+  idleAction: (idleAction as LeaseView['idleAction']) ?? undefined,
+  idleAfterSeconds: idleAfterSeconds ?? undefined,
+});
 
 function leaseViewOf(lease: Lease, drvm: { id: string; name: string; tenant: { name: string } }): LeaseView {
   const { endedAt, keepSeconds } = lease;

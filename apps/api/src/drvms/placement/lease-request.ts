@@ -21,10 +21,10 @@ export const LeaseTerms = z.strictObject({
     .int()
     .min(0)
     .max(MAX_KEEP_S)
-    .default(KEEP_DEFAULT_S)
-    .describe('How long its files are kept after the lease ends'),
-  /** What is done when it has been idle for `idleAfterSeconds`. */
-  idleAction: z.enum(IDLE_ACTIONS).optional(),
+    .optional()
+    .describe('How long its files are kept after the lease ends; 7 days for a new lease'),
+  /** What is done when it has been idle for `idleAfterSeconds`; `none` removes an earlier action. */
+  idleAction: z.enum([...IDLE_ACTIONS, 'none']).optional(),
   idleAfterSeconds: z.int().min(MINUTE_S).max(MAX_LEASE_S).optional(),
 });
 export type LeaseTerms = z.infer<typeof LeaseTerms>;
@@ -41,6 +41,21 @@ export interface LeaseColumns {
   idleAfterSeconds: number | null;
   warnedSeconds: number | null;
 }
+
+/** Both sets of terms in one. What `change` does not mention stays; its end or duration replaces either. */
+export function changedTerms(before: LeaseTerms, change: LeaseTerms): LeaseTerms {
+  const { endsAt, forSeconds } = hasEnd(change) ? change : before;
+  return {
+    startsAt: change.startsAt ?? before.startsAt,
+    endsAt,
+    forSeconds,
+    keepSeconds: change.keepSeconds ?? before.keepSeconds,
+    idleAction: change.idleAction ?? before.idleAction,
+    idleAfterSeconds: change.idleAfterSeconds ?? before.idleAfterSeconds,
+  };
+}
+
+export const hasEnd = (terms: LeaseTerms): boolean => (terms.endsAt ?? terms.forSeconds) !== undefined;
 
 /** @throws DrvsError InvalidInput when the terms contradict each other */
 export function leaseColumns(terms: LeaseTerms, now: Date): LeaseColumns {
@@ -65,18 +80,21 @@ export function leaseColumns(terms: LeaseTerms, now: Date): LeaseColumns {
       'Times are compared in UTC; give the offset, for instance 2026-12-01T08:00:00-03:00.',
     );
   }
-  if (terms.idleAfterSeconds !== undefined && terms.idleAction === undefined) {
+  return { startsAt, endsAt, warnedSeconds: marksBehind(lasts), ...keepAndIdleColumns(terms) };
+}
+
+/** @throws DrvsError InvalidInput for an idle time without an action */
+export function keepAndIdleColumns({
+  keepSeconds = KEEP_DEFAULT_S,
+  idleAction,
+  idleAfterSeconds,
+}: LeaseTerms): Pick<LeaseColumns, 'keepSeconds' | 'idleAction' | 'idleAfterSeconds'> {
+  if (idleAfterSeconds !== undefined && idleAction === undefined) {
     throw wrong('lease.idleAction', 'idleAfterSeconds needs an idleAction', 'Give stop, shrink or notify.');
   }
-  return {
-    startsAt,
-    endsAt,
-    keepSeconds: terms.keepSeconds,
-    warnedSeconds: marksBehind(lasts),
-    idleAction: terms.idleAction ?? null,
-    idleAfterSeconds:
-      terms.idleAction === undefined ? null : (terms.idleAfterSeconds ?? IDLE_AFTER_DEFAULT_S),
-  };
+  return idleAction === undefined || idleAction === 'none'
+    ? { keepSeconds, idleAction: null, idleAfterSeconds: null }
+    : { keepSeconds, idleAction, idleAfterSeconds: idleAfterSeconds ?? IDLE_AFTER_DEFAULT_S };
 }
 
 function wrong(field: string, message: string, hint: string): DrvsError {

@@ -18,6 +18,12 @@ export const leaseRepository = {
     return tx.lease.upsert({ where: { drvmId }, create: { drvmId, tenantId, ...terms }, update });
   },
 
+  /** Changes terms other than its end, and resets its idle time. One that has ended stays so. */
+  revise(tx: Writer, drvmId: string, terms: LeaseChange): Promise<Lease> {
+    const data = { ...terms, idleSince: null, idleActedAt: null, generation: { increment: 1 } };
+    return tx.lease.update({ where: { drvmId }, data });
+  },
+
   extend(tx: Writer, drvmId: string, endsAt: Date, warnedSeconds: number | null): Promise<Lease> {
     const data = { endsAt, warnedSeconds, extensions: { increment: 1 }, ...REACTIVATED };
     return tx.lease.update({ where: { drvmId }, data });

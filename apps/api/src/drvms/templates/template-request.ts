@@ -1,9 +1,11 @@
+import { MAX_TABLE_BYTES } from '@drvs/contracts';
 import { z } from 'zod';
 import { Name } from '../../identity/tenants/tenants.service.js';
 import { NewDrvm } from '../placement/drvm-request.js';
+import { changedTerms } from '../placement/lease-request.js';
 
 /** Lines of one import at most: a course, not a campus. */
-const MAX_IMPORT_ROWS = 500;
+export const MAX_IMPORT_ROWS = 500;
 
 /** What a creation takes, each of it optional: what is not said here is said when the template is used. */
 const Part = NewDrvm.omit({ name: true, tenant: true, dryRun: true, candidate: true });
@@ -25,9 +27,33 @@ export const TemplateUse = TemplateBody.extend({
   dryRun: z.boolean().optional(),
 });
 
-export const Import = z.strictObject({
-  rows: z.array(z.record(z.string(), z.unknown())).min(1).max(MAX_IMPORT_ROWS),
-  /** Nothing is created: each line is planned on what the lines before it leave. */
-  dryRun: z.boolean().default(false),
-});
+export const Import = z
+  .strictObject({
+    rows: z.array(z.record(z.string(), z.unknown())).min(1).max(MAX_IMPORT_ROWS).optional(),
+    file: z
+      .base64()
+      .max(Math.ceil(MAX_TABLE_BYTES / 3) * 4, `a file has at most ${MAX_TABLE_BYTES / 1024} KiB`)
+      .optional()
+      .describe('A CSV or xlsx file in base64, in place of `rows`'),
+    /** Nothing is created: each line is planned on what the lines before it leave. */
+    dryRun: z.boolean().default(false),
+  })
+  .refine(({ rows, file }) => (rows === undefined) !== (file === undefined), {
+    message: 'give either rows or a file',
+    path: ['rows'],
+  });
 export type Import = z.infer<typeof Import>;
+
+type Fields = Readonly<Record<string, unknown>>;
+const Nested = z.object({ lease: NewDrvm.shape.lease, ceiling: NewDrvm.shape.ceiling });
+
+/** What `over` does not mention stays as in the template, also within the lease and the ceiling. @throws ZodError */
+export function requestFrom(template: Fields, over: Fields): NewDrvm {
+  const [before, change] = [Nested.parse(template), Nested.parse(over)];
+  return NewDrvm.parse({
+    ...template,
+    ...over,
+    ...(before.lease && change.lease && { lease: changedTerms(before.lease, change.lease) }),
+    ...(before.ceiling && change.ceiling && { ceiling: { ...before.ceiling, ...change.ceiling } }),
+  });
+}

@@ -1,4 +1,4 @@
-import { ImportRowView, TemplateView } from '@drvs/contracts';
+import { ImportView, TemplateView } from '@drvs/contracts';
 import { Body, Controller, Delete, Get, HttpCode, Param, Post, Res } from '@nestjs/common';
 import { ApiTags } from '@nestjs/swagger';
 import type { FastifyReply } from 'fastify';
@@ -96,17 +96,17 @@ export class TemplatesController {
   @HttpCode(200)
   @Endpoint({
     summary:
-      'Create one DRVM per row from a template; with dryRun only plan them, each on the capacity that the others leave',
+      'Create one DRVM per row, of JSON or of a file, from a template; with dryRun only plan them, each on the capacity that the others leave',
     body: Import,
-    response: z.object({ rows: z.array(ImportRowView) }),
+    response: ImportView,
     problems: ['AlreadyExists', ...FROM_LEDGER],
     idempotent: true,
   })
-  async import(
+  import(
     @CurrentActor() actor: Actor,
     @Param('template') reference: string,
     @Body(new ZodPipe(Import)) lines: Import,
-  ): Promise<{ rows: ImportRowView[] }> {
-    return { rows: await this.templates.import(actor, reference, lines) };
+  ): Promise<ImportView> {
+    return this.templates.import(actor, reference, lines);
   }
 }

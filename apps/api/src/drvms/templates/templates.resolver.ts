@@ -1,4 +1,4 @@
-import { ImportRowView, TemplateView } from '@drvs/contracts';
+import { ImportRowView, ImportView, TemplateView } from '@drvs/contracts';
 import { Args, Field, Float, ID, InputType, Int, Mutation, Query, Resolver } from '@nestjs/graphql';
 import { z } from 'zod';
 import type { Actor } from '../../platform/access/actor.js';
@@ -14,10 +14,17 @@ import { TemplatesService } from './templates.service.js';
 const Template = objectType('Template', TemplateView.extend({ body: jsonText() }));
 type Template = InstanceType<typeof Template>;
 
-const ImportRow = objectType('ImportRow', ImportRowView.extend({ error: z.string().nullable() }), {
-  operation: ID,
-});
+const ImportRow = objectType(
+  'ImportRow',
+  ImportRowView.extend({ error: z.string().nullable(), hint: z.string().nullable() }),
+  {
+    operation: ID,
+  },
+);
 type ImportRow = InstanceType<typeof ImportRow>;
+
+const ImportResult = objectType('ImportResult', ImportView.extend({ rows: z.array(ImportRow.schema) }));
+type ImportResult = InstanceType<typeof ImportResult>;
 
 @InputType()
 class ImportRowInput {
@@ -70,9 +77,23 @@ export class TemplatesResolver {
     @Args('dryRun', { type: () => Boolean, defaultValue: false }) dryRun: boolean,
   ): Promise<ImportRow[]> {
     const lines = Import.parse({ rows: rows.map(requestParts), dryRun });
-    const made = await this.templates.import(actor, template, lines);
-    return made.map(({ error, ...row }) => ({ ...row, error: error?.message ?? null }));
+    return (await this.templates.import(actor, template, lines)).rows.map(rowObject);
   }
+
+  @Mutation(() => ImportResult, { description: 'As importDrvms, with the rows of a CSV or xlsx file' })
+  async importDrvmFile(
+    @Changer() actor: Actor,
+    @Args('template') template: string,
+    @Args('file', { description: 'In base64' }) file: string,
+    @Args('dryRun', { type: () => Boolean, defaultValue: false }) dryRun: boolean,
+  ): Promise<ImportResult> {
+    const { rows, notices } = await this.templates.import(actor, template, Import.parse({ file, dryRun }));
+    return { rows: rows.map(rowObject), notices };
+  }
+}
+
+function rowObject({ error, ...row }: ImportRowView): ImportRow {
+  return { ...row, error: error?.message ?? null, hint: error?.hint ?? null };
 }
 
 function templateObject({ body, ...view }: TemplateView): Template {

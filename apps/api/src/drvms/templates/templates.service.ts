@@ -1,8 +1,9 @@
-import { DrvsError, type ImportRowView, type TemplateView } from '@drvs/contracts';
+import { DrvsError, type ImportRowView, type ImportView, type TemplateView } from '@drvs/contracts';
+import { suggestName } from '@drvs/input';
 import { Injectable } from '@nestjs/common';
 import type { z } from 'zod';
 import type { Prisma, Template, Tenant } from '../../gen/client.js';
-import { findTenant } from '../../identity/tenants/tenants.service.js';
+import { findTenant, Name } from '../../identity/tenants/tenants.service.js';
 import { type Actor, actorLabel } from '../../platform/access/actor.js';
 import { requirePermission } from '../../platform/access/permissions.js';
 import { AuditService } from '../../platform/audit/audit.service.js';
@@ -12,9 +13,11 @@ import { requireGeneration } from '../../platform/http/etag.js';
 import { toDrvsError } from '../../platform/http/problem.filter.js';
 import { isId } from '../../platform/http/reference.js';
 import { QueueService } from '../lifecycle/queue.service.js';
-import { NewDrvm } from '../placement/drvm-request.js';
-import { ImportPlanner } from './import-planner.js';
-import { type Import, type NewTemplate, TemplateBody } from './template-request.js';
+import type { NewDrvm } from '../placement/drvm-request.js';
+import { leaseColumns } from '../placement/lease-request.js';
+import { type ImportRow, readImportFile } from './import-file.js';
+import { type ForkedLedger, ImportPlanner } from './import-planner.js';
+import { type Import, type NewTemplate, requestFrom, TemplateBody } from './template-request.js';
 
 /** What the DRVMs of a course have in common. A department uses its own, and those that are for all. */
 @Injectable()
@@ -99,7 +102,7 @@ export class TemplatesService {
     reference: string,
     over: Readonly<Record<string, unknown>>,
   ): Promise<NewDrvm> {
-    return NewDrvm.parse({ ...(await this.#saidBy(actor, reference)), ...over });
+    return requestFrom(await this.#saidBy(actor, reference), over);
   }
 
   /** What a template says; one of a department also says for whom, to who belongs to none. */
@@ -109,51 +112,93 @@ export class TemplatesService {
   }
 
   /** Line by line; what one line is refused for does not keep the others from being made. */
-  async import(actor: Actor, reference: string, { rows, dryRun }: Import): Promise<ImportRowView[]> {
+  async import(
+    actor: Actor,
+    reference: string,
+    { rows: given = [], file, dryRun }: Import,
+  ): Promise<ImportView> {
     requirePermission(actor, 'drvm:write');
-    const body = await this.#saidBy(actor, reference);
-    const requests = rows.map((row) => {
-      const parsed = NewDrvm.safeParse({ ...body, ...row });
-      return {
-        name: String(row.name ?? ''),
-        request: parsed.success ? parsed.data : null,
-        error: parsed.error,
-      };
-    });
-    const names = requests.map(({ request }) => `${request?.tenant ?? ''}/${request?.name ?? ''}`);
-    const views: ImportRowView[] = [];
+    const template = await this.#saidBy(actor, reference);
+    const { rows, notices } =
+      file === undefined
+        ? {
+            rows: given.map((fields): ImportRow => ({ fields, line: null, columns: {}, fault: null })),
+            notices: [],
+          }
+        : await readImportFile(Buffer.from(file, 'base64'));
     const plan = dryRun ? await this.planner.begin(actor) : null;
-    for (const [place, { name, request, error }] of requests.entries()) {
-      const base = { row: place + 1, name, nodes: [], operation: null, error: null };
+    const firstLines = new Map<string, number>();
+    const views: ImportRowView[] = [];
+    for (const [place, { fields, line, columns, fault }] of rows.entries()) {
+      const name = String(fields.name ?? '');
+      const view: ImportRowView = {
+        row: place + 1,
+        line,
+        name,
+        outcome: 'refused',
+        values: null,
+        nodes: [],
+        operation: null,
+        column: null,
+        error: null,
+      };
       try {
-        if (request === null) throw error;
-        if (names.indexOf(names[place] as string) !== place) {
-          throw new DrvsError('AlreadyExists', `${request.name} is named on an earlier line, too`, {
+        if (fault) throw fault;
+        requireName(name);
+        const request = requestFrom(template, fields);
+        view.values = valuesOf(request);
+        const key = `${request.tenant ?? ''}/${name}`;
+        if (firstLines.has(key)) {
+          throw new DrvsError('AlreadyExists', `${name} is also named on line ${firstLines.get(key)}`, {
             field: 'name',
+            hint: 'Remove or rename one of the two.',
           });
         }
-        if (plan) views.push({ ...base, outcome: 'fits', nodes: await plan.place(request) });
-        else {
-          const made = await this.queue.createOrWait(actor, request);
-          views.push(
-            'waiting' in made
-              ? { ...base, outcome: 'waiting' }
-              : {
-                  ...base,
-                  outcome: 'created',
-                  nodes: made.drvm.nodes.map(({ node }) => node),
-                  operation: made.operation.id,
-                },
-          );
-        }
+        firstLines.set(key, line ?? view.row);
+        views.push({ ...view, ...(await this.#place(actor, request, plan)) });
       } catch (thrown) {
-        const { code, message, hint } = toDrvsError(thrown);
+        const { code, message, hint, field } = toDrvsError(thrown);
         if (code === 'Internal') throw thrown;
-        views.push({ ...base, outcome: 'refused', error: { code, message, ...(hint ? { hint } : {}) } });
+        const column = Object.entries(columns).find(([key]) => key === field?.split('.')[0])?.[1] ?? null;
+        views.push({ ...view, column, error: { code, message, ...(hint ? { hint } : {}) } });
       }
     }
-    return views;
+    return { rows: views, notices };
   }
+
+  async #place(actor: Actor, request: NewDrvm, plan: ForkedLedger | null): Promise<Partial<ImportRowView>> {
+    if (plan) {
+      if (request.lease) leaseColumns(request.lease, new Date());
+      return { outcome: 'fits', nodes: await plan.place(request) };
+    }
+    const made = await this.queue.createOrWait(actor, request);
+    if ('waiting' in made) return { outcome: 'waiting' };
+    return {
+      outcome: 'created',
+      nodes: made.drvm.nodes.map(({ node }) => node),
+      operation: made.operation.id,
+    };
+  }
+}
+
+function requireName(name: string): void {
+  if (Name.safeParse(name).success) return;
+  const rule = 'A name has 1 to 63 of the characters a-z, 0-9 and -.';
+  const suggestion = suggestName(name);
+  throw new DrvsError(
+    'InvalidInput',
+    name === '' ? 'the name is missing' : `"${name}" is not a valid DRVM name`,
+    {
+      field: 'name',
+      hint: suggestion === '' ? rule : `Write ${suggestion}. ${rule}`,
+    },
+  );
+}
+
+function valuesOf({ tenant, cpu, memoryMiB, diskGiB, networkMbps, lease }: NewDrvm): ImportRowView['values'] {
+  const amounts = { cpu, memoryMiB, diskGiB, networkMbps };
+  const leaseEndsAt = lease?.endsAt === undefined ? null : new Date(lease.endsAt).toISOString();
+  return { tenant: tenant ?? null, ...amounts, leaseSeconds: lease?.forSeconds ?? null, leaseEndsAt };
 }
 
 /** By id or name; a department's own before one of the same name that is for all. */

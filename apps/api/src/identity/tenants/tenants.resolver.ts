@@ -31,13 +31,15 @@ export class TenantsResolver {
     return this.tenants.create(actor, NewTenant.parse({ name, quota: withoutNulls(quota ?? {}) }));
   }
 
-  @Mutation(() => Tenant, { description: "Sets a tenant's quota; an omitted class has no limit" })
+  @Mutation(() => Tenant, {
+    description: "Sets a tenant's quota; an omitted class stays, and null removes its limit",
+  })
   setQuota(
     @Changer() actor: Actor,
     @Args('tenant') name: string,
     @Args('quota', { type: () => QuotaInput }) quota: QuotaInput,
   ): Promise<Tenant> {
-    return this.tenants.change(actor, name, TenantChange.parse({ quota: withoutNulls(quota) }), null);
+    return this.tenants.change(actor, name, TenantChange.parse({ quota: { ...quota } }), null);
   }
 
   @Mutation(() => String, { description: 'Returns the name of the removed tenant' })

@@ -1,3 +1,4 @@
+import { parseInstant } from '@drvs/input';
 import { Args, ArgsType, Context, Field, Int, Query, Resolver, Subscription } from '@nestjs/graphql';
 import { NodeObjects } from '../../cluster/nodes/node-objects.js';
 import { Node } from '../../cluster/nodes/nodes.types.js';
@@ -49,7 +50,7 @@ export class ClusterMapResolver {
     description: 'The map at a past time, as far as telemetry recorded it',
   })
   clusterAt(@Reader() actor: Actor, @Args() { at, ...search }: ClusterAtArgs): Promise<ClusterMap> {
-    return this.maps.lookBack(actor, new Date(at), MapSearchOf.parse(search));
+    return this.maps.lookBack(actor, parseInstant(at), MapSearchOf.parse(search));
   }
 
   @Subscription(() => ClusterMap, {

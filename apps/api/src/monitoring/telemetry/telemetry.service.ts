@@ -10,6 +10,7 @@ import { z } from 'zod';
 import type { Actor } from '../../platform/access/actor.js';
 import { requirePermission } from '../../platform/access/permissions.js';
 import { Database } from '../../platform/database/database.js';
+import { Instant } from '../../platform/http/instant.js';
 import type { Column, Resolution } from './resolutions.js';
 import { planQuery, type QueryPlan } from './telemetry-query.js';
 
@@ -24,8 +25,8 @@ export const TelemetryQuery = z.object({
   drvm: z.string().max(200).optional(),
   /** One or several, with commas between them; without it all. */
   metric: z.string().max(200).optional(),
-  from: z.coerce.date().optional(),
-  to: z.coerce.date().optional(),
+  from: Instant.optional(),
+  to: Instant.optional(),
   /** Seconds. */
   step: z.coerce
     .number()

@@ -7,6 +7,7 @@ import { findTenant } from '../../identity/tenants/tenants.service.js';
 import type { Actor } from '../../platform/access/actor.js';
 import { requirePermission } from '../../platform/access/permissions.js';
 import { Database, type Transaction } from '../../platform/database/database.js';
+import { Instant } from '../../platform/http/instant.js';
 import { dayOf, HeldIntegral, type HeldSpan, keyOf, keyText, type UsageKey } from './integrate.js';
 
 const MAX_DAYS = 800;
@@ -19,9 +20,9 @@ export const USAGE_BY = ['tenant', 'drvm', 'day'] as const;
 export const UsageQuery = z.object({
   tenant: z.string().max(100).optional(),
   /** Without it the first of this month, in UTC. */
-  from: z.coerce.date().optional(),
+  from: Instant.optional(),
   /** Without it now. */
-  to: z.coerce.date().optional(),
+  to: Instant.optional(),
   by: z.enum(USAGE_BY).default('tenant'),
   format: z.enum(['json', 'csv']).default('json'),
 });

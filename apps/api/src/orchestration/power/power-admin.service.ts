@@ -28,6 +28,7 @@ import { AuditService } from '../../platform/audit/audit.service.js';
 import { SecretBox } from '../../platform/config/secret-box.js';
 import { Database, type Transaction } from '../../platform/database/database.js';
 import { recordEvent } from '../../platform/events/record-event.js';
+import { withoutNulls } from '../../platform/graphql/without-nulls.js';
 import { requireGeneration } from '../../platform/http/etag.js';
 import type { PowerChange, PowerSwitch } from './power-requests.js';
 
@@ -78,16 +79,20 @@ export class PowerAdmin {
       }
       const driver = change.driver ?? (row.driver as PowerDriverName);
       const isOther = driver !== row.driver;
+      const kept = isOther ? {} : (row.settings as Record<string, unknown>);
       const settings =
         change.settings !== undefined || isOther
-          ? checkedSettings(driver, change.settings)
-          : (row.settings as Record<string, unknown>);
+          ? checkedSettings(driver, withoutNulls({ ...kept, ...change.settings }))
+          : kept;
       const data: Prisma.NodePowerUpdateManyMutationInput = {
         driver,
         settings: settings as Prisma.InputJsonObject,
       };
       if (change.automatic !== undefined) data.automatic = change.automatic;
-      if (change.model !== undefined) data.model = change.model ?? Prisma.DbNull;
+      if (change.model !== undefined)
+        data.model = change.model
+          ? { ...(row.model as Prisma.JsonObject | null), ...change.model }
+          : Prisma.DbNull;
       if (change.secret) data.secret = this.#sealed(node.id, driver, change.secret);
       else if (change.secret === null || isOther) data.secret = null;
       await powerRepository.revise(tx, node.id, data);

@@ -4,13 +4,13 @@ import { PowerModelInput } from '../../cluster/power/power-model.js';
 
 export const PowerChange = z.strictObject({
   driver: z.enum(POWER_DRIVERS).optional(),
-  /** All of them: what is left out has its default. */
+  /** What is left out stays, unless the driver changes; null restores a setting's default. */
   settings: z.record(z.string(), z.unknown()).optional(),
   /** Kept sealed and never shown; null forgets it. It is forgotten too when another driver is set without one. */
   secret: z.record(z.string(), z.unknown()).nullable().optional(),
   /** Whether planners may switch it by themselves. */
   automatic: z.boolean().optional(),
-  /** Null: as stated for a machine of its size. */
+  /** What is left out stays. Null: as stated for a machine of its size. */
   model: PowerModelInput.nullable().optional(),
 });
 export type PowerChange = z.infer<typeof PowerChange>;

@@ -1,5 +1,6 @@
 import { randomUUID } from 'node:crypto';
 import { DrvsError, ERROR_CODES, type ErrorCode, type Problem } from '@drvs/contracts';
+import { InputError } from '@drvs/input';
 import { type ArgumentsHost, Catch, type ExceptionFilter, HttpException, Logger } from '@nestjs/common';
 import type { FastifyReply } from 'fastify';
 import { ZodError } from 'zod';
@@ -20,6 +21,10 @@ export function toDrvsError(thrown: unknown): DrvsError {
   if (thrown instanceof DrvsError) return thrown;
   if (thrown instanceof ZodError) return fromZod(thrown);
   if (thrown instanceof HttpException) return fromStatus(thrown.getStatus(), thrown.message, thrown);
+  if (thrown instanceof InputError) {
+    const code = thrown.fault === 'FileTooLarge' ? 'PayloadTooLarge' : 'InvalidInput';
+    return new DrvsError(code, thrown.message, { hint: thrown.hint, cause: thrown });
+  }
   if (violates(thrown, 'operation_one_migration_per_process')) {
     return new DrvsError('MigrationUnderWay', 'this process is already migrating', {
       hint: 'Wait for that migration to end (`drvs op list`), or cancel it.',

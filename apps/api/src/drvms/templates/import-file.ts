@@ -1,0 +1,84 @@
+/** The rows of a CSV or xlsx file as requests; the columns are named as the options of `drvs drvm create`. */
+import { DrvsError } from '@drvs/contracts';
+import {
+  InputError,
+  parseCpu,
+  parseDiskGiB,
+  parseDurationSeconds,
+  parseMemoryMiB,
+  parseNetworkMbps,
+  parseWholeNumber,
+} from '@drvs/input';
+import type { Cell, TableRow } from '@drvs/input/tables';
+import { MAX_IMPORT_ROWS } from './template-request.js';
+
+export interface ImportRow {
+  fields: Record<string, unknown>;
+  /** In the file; null for a row that came as JSON. */
+  line: number | null;
+  /** The file's header for each field that has a cell. */
+  columns: Record<string, string>;
+  fault: DrvsError | null;
+}
+
+const HEADERS = {
+  name: ['name', 'nombre', 'drvm', 'drvm name', 'nombre de la drvm'],
+  tenant: ['tenant', 'department', 'departamento'],
+  cpu: ['cpu', 'cpus', 'vcpu', 'vcpus', 'cores', 'núcleos'],
+  memoryMiB: ['memory', 'memoria', 'mem', 'ram'],
+  diskGiB: ['disk', 'disco'],
+  networkMbps: ['network', 'red'],
+  nodes: ['nodes', 'nodos'],
+  lease: ['lease', 'plazo', 'duración', 'duration'],
+  require: ['require', 'requiere'],
+  forbid: ['forbid', 'prohíbe'],
+  tolerate: ['tolerate', 'tolera'],
+} as const;
+type Field = keyof typeof HEADERS;
+
+const listOf = ({ text }: Cell): string[] => text.split(/[,;\s]+/).filter((word) => word !== '');
+
+const PARSERS: Record<Field, (cell: Cell) => unknown> = {
+  name: ({ text }) => text,
+  tenant: ({ text }) => text,
+  cpu: ({ text, unit }) => parseCpu(text, { unit }),
+  memoryMiB: ({ text, unit }) => parseMemoryMiB(text, { unit }),
+  diskGiB: ({ text, unit }) => parseDiskGiB(text, { unit, allowsZero: true }),
+  networkMbps: ({ text, unit }) => parseNetworkMbps(text, { unit, allowsZero: true }),
+  nodes: (cell) => (/^\d+([.,]0+)?$/.test(cell.text) ? parseWholeNumber(cell.text) : listOf(cell)),
+  lease: ({ text, unit = '' }) => ({
+    forSeconds: parseDurationSeconds(/\d$/.test(text) ? text + unit : text),
+  }),
+  require: listOf,
+  forbid: listOf,
+  tolerate: listOf,
+};
+
+/** @throws InputError or DrvsError for a fault of the whole file; a row's own fault is in the row */
+export async function readImportFile(bytes: Uint8Array): Promise<{ rows: ImportRow[]; notices: string[] }> {
+  const { readTable } = await import('@drvs/input/tables');
+  const { rows, notices } = readTable(bytes, { headers: HEADERS, required: ['name'] });
+  if (rows.length === 0 || rows.length > MAX_IMPORT_ROWS) {
+    throw new DrvsError('InvalidInput', `the file has ${rows.length} rows below its header`, {
+      field: 'file',
+      hint: `One import takes 1 to ${MAX_IMPORT_ROWS} rows.`,
+    });
+  }
+  return { rows: rows.map(rowOf), notices };
+}
+
+function rowOf({ line, cells, fault }: TableRow<Field>): ImportRow {
+  const refusal = ({ message, hint }: InputError, field?: Field): DrvsError =>
+    new DrvsError('InvalidInput', message, { field, hint });
+  const row: ImportRow = { fields: {}, line, columns: {}, fault: fault && refusal(fault) };
+  for (const [field, cell] of Object.entries(cells) as [Field, Cell][]) {
+    row.columns[field] = cell.column;
+    try {
+      row.fields[field] = PARSERS[field](cell);
+    } catch (error) {
+      if (!(error instanceof InputError)) throw error;
+      row.fault ??= refusal(error, field);
+    }
+  }
+  return row;
+}

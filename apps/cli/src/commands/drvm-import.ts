@@ -1,0 +1,65 @@
+import { type ImportRowView, MAX_TABLE_BYTES } from '@drvs/contracts';
+import type { Command } from 'commander';
+import { Failure } from '../failure.js';
+import { readInputFile } from '../input-file.js';
+import { onOneLine, renderTable } from '../output/table.js';
+import { formatCpu, formatMs } from '../quantities.js';
+import type { Shell } from '../shell.js';
+
+export function registerImport(drvm: Command, shell: Shell): void {
+  drvm
+    .command('import')
+    .description('create DRVMs from a template, one per row of a CSV or xlsx file')
+    .argument('<file>', 'a table with a header row: name,cpu,memory,… (- for standard input)')
+    .requiredOption('--template <template>', 'the template with their common settings')
+    .option(
+      '--dry-run',
+      'show the outcome without creating anything; each row is planned after the rows before it',
+    )
+    .action(async (file: string, { template, dryRun }: { template: string; dryRun?: boolean }) => {
+      const bytes = await readInputFile(shell, file, MAX_TABLE_BYTES);
+      const { rows, notices } = await shell.api.post('/templates/{template}/import', {
+        template,
+        body: { file: bytes.toString('base64'), dryRun },
+      });
+      for (const notice of notices)
+        shell.note(shell.isJson ? JSON.stringify({ notice }) : `notice: ${onOneLine(notice)}`);
+      shell.answer(rows, render);
+      const refused = rows.filter(({ outcome }) => outcome === 'refused').length;
+      if (refused > 0)
+        throw new Failure('OperationFailed', `${refused} of ${rows.length} rows were rejected`, {
+          hint: 'The other rows are unaffected. Fix the rejected rows and import only those.',
+        });
+    });
+}
+
+function render(rows: ImportRowView[]): string {
+  const table = renderTable(
+    ['LINE', 'NAME', 'OUTCOME', 'DEPARTMENT', 'CPU', 'MEMORY', 'DISK', 'NETWORK', 'LEASE', 'NODES'],
+    rows.map(({ line, name, outcome, values, nodes }) => [
+      String(line),
+      name,
+      outcome,
+      ...(values ? cellsOf(values) : Array<string>(6).fill('-')),
+      nodes.join(',') || '-',
+    ]),
+  );
+  const faults = rows.flatMap(({ line, column, error }) => {
+    if (error === null) return [];
+    const place = column === null ? `line ${line}` : `line ${line}, column ${column}`;
+    return [onOneLine(`${place}: ${error.message}. ${error.hint ?? ''}`.trim())];
+  });
+  return faults.length === 0 ? table : `${table}\n${faults.join('\n')}\n`;
+}
+
+function cellsOf(values: NonNullable<ImportRowView['values']>): string[] {
+  const { tenant, cpu, memoryMiB, diskGiB, networkMbps, leaseSeconds, leaseEndsAt } = values;
+  return [
+    tenant ?? '-',
+    formatCpu(cpu),
+    memoryMiB % 1024 === 0 ? `${memoryMiB / 1024} GiB` : `${memoryMiB} MiB`,
+    `${diskGiB} GiB`,
+    networkMbps === 0 ? '-' : `${networkMbps} Mbit/s`,
+    leaseSeconds === null ? (leaseEndsAt ?? '-') : formatMs(leaseSeconds * 1000),
+  ];
+}

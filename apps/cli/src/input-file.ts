@@ -1,0 +1,16 @@
+import { createReadStream } from 'node:fs';
+import { buffer } from 'node:stream/consumers';
+import { Failure, usage } from './failure.js';
+import type { Shell } from './shell.js';
+
+/** A file that the user names; `-` is standard input. @throws Failure */
+export async function readInputFile(shell: Shell, file: string, maxBytes: number): Promise<Buffer> {
+  if (file === '-') return shell.readStdin(maxBytes);
+  const bytes = await buffer(createReadStream(file, { end: maxBytes })).catch((error: Error) => {
+    throw usage(`${file} cannot be read: ${error.message}`, 'Check the path and its permissions.');
+  });
+  if (bytes.length <= maxBytes) return bytes;
+  throw new Failure('PayloadTooLarge', `${file} is larger than ${maxBytes / 1024} KiB`, {
+    hint: 'Split it, or remove what is not needed.',
+  });
+}
