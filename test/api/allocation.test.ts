@@ -7,6 +7,7 @@ import type {
   OperationView,
   Page,
   Problem,
+  RosterView,
   TemplateView,
   TenantView,
   WaitingView,
@@ -406,5 +407,51 @@ describe('a node that joins', () => {
     await until('the second check', async () => (await rules('faulty')).probation === 'passed', WITHIN_MS);
     sound.disconnect();
     faulty.disconnect();
+  });
+});
+
+describe('a roster', () => {
+  afterEach(() => db().user.deleteMany({ where: { tenantId: { not: null } } }));
+
+  it('adds the people of a Moodle export once, and refuses rows by their line', async () => {
+    for (const name of ['fisica', 'quimica']) (await api.admin.post('/tenants', { name })).expect(201);
+    const own = await api.clientFor('tenant-admin', 'fisica');
+    (await api.admin.post('/users', { name: 'eva@example.edu', tenant: 'quimica', role: 'member' })).expect(
+      201,
+    );
+    const text = [
+      '\uFEFFNombre,Apellido(s),"Dirección de correo",Roles,Grupos',
+      'María,Núñez,MNunez@example.edu,Estudiante,A',
+      'Luis,Gómez,luis(at)example.edu,,A',
+      'Mara,Núñez,mnunez@example.edu,,B',
+      'Eva,Ruiz,eva@example.edu,,B',
+      'Tom,Paz,tom@example.edu,supra-admin,',
+    ].join('\n');
+    const file = Buffer.from(text).toString('base64');
+    const run = async (dryRun: boolean) =>
+      (await own.post<RosterView>('/users/import', { file, dryRun })).expect(200);
+    const maria = {
+      name: 'mnunez@example.edu',
+      displayName: 'María Núñez',
+      email: 'mnunez@example.edu',
+      role: 'member',
+    };
+    expect(await run(true)).toMatchObject({
+      notices: ['the column "Grupos" is not used'],
+      rows: [
+        { line: 2, ...maria, outcome: 'new', password: null },
+        { line: 3, outcome: 'refused', column: 'Dirección de correo' },
+        { line: 4, error: { message: 'mnunez@example.edu is also on line 2' } },
+        { line: 5, error: { code: 'AlreadyExists' } },
+        { line: 6, outcome: 'refused', column: 'Roles' },
+      ],
+    });
+    const [made] = (await run(false)).rows;
+    expect(made?.outcome).toBe('created');
+    expect((await run(false)).rows[0]).toMatchObject({ outcome: 'exists', password: null });
+    expect((await own.get(`/users/${maria.name}`)).expect(200)).toMatchObject({ ...maria, tenant: 'fisica' });
+    (await api.admin.post('/auth/login', { name: maria.name, password: made?.password })).expect(200);
+    (await own.post('/users/import', { file, tenant: 'quimica' })).expect(404);
+    (await (await api.clientFor('member', 'fisica')).post('/users/import', { file })).expect(403);
   });
 });

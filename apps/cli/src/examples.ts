@@ -17,6 +17,7 @@ const EXAMPLES: Readonly<Record<string, readonly string[]>> = {
   'tenant allow': ['drvs tenant allow fisica linux'],
   'tenant deny': ['drvs tenant deny fisica linux'],
   'tenant member add': ['drvs tenant member add fisica ana --role tenant-admin'],
+  'user import': ['drvs user import participants.xlsx --tenant fisica --dry-run'],
   'user create': ['drvs user create ana --tenant fisica --role tenant-admin'],
   'token create': ['drvs token create nightly --tenant fisica --role member --expires 30d'],
   'drvm create': [

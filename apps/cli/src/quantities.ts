@@ -1,5 +1,12 @@
 /** Lists of amounts on the command line, and amounts and times as they are printed. */
-import { parseCpu, parseDiskGiB, parseInstant, parseMemoryMiB, parseNetworkMbps } from '@drvs/input';
+import {
+  parseCpu,
+  parseDiskGiB,
+  parseDurationSeconds,
+  parseInstant,
+  parseMemoryMiB,
+  parseNetworkMbps,
+} from '@drvs/input';
 import { usage } from './failure.js';
 import type { Shell } from './shell.js';
 
@@ -7,6 +14,18 @@ const MIB = 2 ** 20;
 
 /** An option's date or time, as the API takes it. */
 export const parseTime = (text: string): string => parseInstant(text).toISOString();
+
+/** A duration from now, or a future date. A date has a year and a separator, or slashes, which no duration has. */
+export function parseExpiry(text: string): Date {
+  if (!/\d{4}[-/.]\d|[-/., ]\d{4}\b|\d\/\d/.test(text))
+    return new Date(Date.now() + parseDurationSeconds(text) * 1000);
+  const at = parseInstant(text);
+  if (at.getTime() > Date.now()) return at;
+  throw usage(
+    `${formatInstant(at.toISOString())} is in the past`,
+    'Give a later date, or a duration such as 30d.',
+  );
+}
 
 /** `cpu=4 memory=4Gi disk=20Gi network=1G`, each at most once; `none` takes a limit away (null). */
 export function parseAmounts(words: readonly string[]): Record<string, number | null> {

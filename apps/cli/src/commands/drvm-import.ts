@@ -1,8 +1,8 @@
 import { type ImportRowView, MAX_TABLE_BYTES } from '@drvs/contracts';
 import type { Command } from 'commander';
-import { Failure } from '../failure.js';
 import { readInputFile } from '../input-file.js';
-import { onOneLine, renderTable } from '../output/table.js';
+import { reportImport } from '../output/import-report.js';
+import { renderTable } from '../output/table.js';
 import { formatCpu, formatMs } from '../quantities.js';
 import type { Shell } from '../shell.js';
 
@@ -18,23 +18,16 @@ export function registerImport(drvm: Command, shell: Shell): void {
     )
     .action(async (file: string, { template, dryRun }: { template: string; dryRun?: boolean }) => {
       const bytes = await readInputFile(shell, file, MAX_TABLE_BYTES);
-      const { rows, notices } = await shell.api.post('/templates/{template}/import', {
+      const report = await shell.api.post('/templates/{template}/import', {
         template,
         body: { file: bytes.toString('base64'), dryRun },
       });
-      for (const notice of notices)
-        shell.note(shell.isJson ? JSON.stringify({ notice }) : `notice: ${onOneLine(notice)}`);
-      shell.answer(rows, render);
-      const refused = rows.filter(({ outcome }) => outcome === 'refused').length;
-      if (refused > 0)
-        throw new Failure('OperationFailed', `${refused} of ${rows.length} rows were rejected`, {
-          hint: 'The other rows are unaffected. Fix the rejected rows and import only those.',
-        });
+      reportImport(shell, report, render);
     });
 }
 
 function render(rows: ImportRowView[]): string {
-  const table = renderTable(
+  return renderTable(
     ['LINE', 'NAME', 'OUTCOME', 'DEPARTMENT', 'CPU', 'MEMORY', 'DISK', 'NETWORK', 'LEASE', 'NODES'],
     rows.map(({ line, name, outcome, values, nodes }) => [
       String(line),
@@ -44,12 +37,6 @@ function render(rows: ImportRowView[]): string {
       nodes.join(',') || '-',
     ]),
   );
-  const faults = rows.flatMap(({ line, column, error }) => {
-    if (error === null) return [];
-    const place = column === null ? `line ${line}` : `line ${line}, column ${column}`;
-    return [onOneLine(`${place}: ${error.message}. ${error.hint ?? ''}`.trim())];
-  });
-  return faults.length === 0 ? table : `${table}\n${faults.join('\n')}\n`;
 }
 
 function cellsOf(values: NonNullable<ImportRowView['values']>): string[] {

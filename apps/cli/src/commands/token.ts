@@ -1,22 +1,9 @@
 import { ROLES, type Role } from '@drvs/contracts';
-import { parseDurationSeconds, parseInstant } from '@drvs/input';
 import { type Command, Option } from 'commander';
-import { usage } from '../failure.js';
-import { formatAgo, formatInstant } from '../quantities.js';
+import { formatAgo, formatInstant, parseExpiry } from '../quantities.js';
 import type { Shell } from '../shell.js';
 
-const DAY_SECONDS = 86_400;
-
-/** Seconds from now. A date has a year and at least one separator, which no duration has. */
-function parseExpiry(text: string): number {
-  if (!/\d{4}[-/.]\d|[-/., ]\d{4}\b|\d\/\d/.test(text)) return parseDurationSeconds(text);
-  const at = parseInstant(text);
-  if (at.getTime() > Date.now()) return (at.getTime() - Date.now()) / 1000;
-  throw usage(
-    `${formatInstant(at.toISOString())} is in the past`,
-    'Give a later date, or a duration such as 30d.',
-  );
-}
+const DAY_MS = 86_400_000;
 
 export function registerToken(program: Command, shell: Shell): void {
   const token = program.command('token').description('manage API tokens');
@@ -32,13 +19,14 @@ export function registerToken(program: Command, shell: Shell): void {
       'how long the token is valid, such as 30d or 12h, or the date on which it expires',
       parseExpiry,
     )
-    .action(async (name: string, options: { tenant?: string; role: Role; expires?: number }) => {
+    .action(async (name: string, options: { tenant?: string; role: Role; expires?: Date }) => {
       const made = await shell.api.post('/tokens', {
         body: {
           name,
           tenant: options.tenant ?? null,
           role: options.role,
-          expiresInDays: options.expires === undefined ? undefined : options.expires / DAY_SECONDS,
+          expiresInDays:
+            options.expires === undefined ? undefined : (options.expires.getTime() - Date.now()) / DAY_MS,
         },
       });
       if (!shell.isJson) {

@@ -3,11 +3,12 @@ import { readFile } from 'node:fs/promises';
 import { DrvsError, ROLES, type Role, type UserView } from '@drvs/contracts';
 import { type Command, Option } from 'commander';
 import { usage } from '../failure.js';
-import { formatAgo, parseDurationSeconds } from '../quantities.js';
+import { formatAgo, formatInstant, parseExpiry } from '../quantities.js';
 import type { Shell } from '../shell.js';
 import { dataFolder } from '../stack/data-folder.js';
 import { adminToken } from '../stack/parts.js';
 import { defaultData, isCheckout, repositoryRoot } from '../stack/repository.js';
+import { registerUserImport } from './user-import.js';
 
 interface ProofOptions {
   currentPasswordFile?: string;
@@ -45,7 +46,7 @@ export function registerUser(program: Command, shell: Shell): void {
     .option('--password-stdin', 'read the password from standard input')
     .option('--display-name <text>', 'the full name')
     .option('--email <address>', 'the e-mail address')
-    .option('--expires <when>', 'when the account expires, such as 180d')
+    .option('--expires <when>', 'when the account expires, such as 180d or a date')
     .action(async (name: string, options: CreateOptions) => {
       const made = await shell.api.post('/users', {
         body: {
@@ -56,9 +57,12 @@ export function registerUser(program: Command, shell: Shell): void {
           ...profileOf(options),
         },
       });
+      if (made.expiresAt && !shell.isJson) shell.note(`the account expires ${formatInstant(made.expiresAt)}`);
       if (made.password && !shell.isJson) shell.note('the password; it is not shown again:');
       shell.answer(made, ({ password }) => (password ? `${password}\n` : `${name} created\n`));
     });
+
+  registerUserImport(user, shell);
 
   user
     .command('list')
@@ -88,7 +92,7 @@ export function registerUser(program: Command, shell: Shell): void {
       ['Role', view.role],
       ['Department', view.tenant],
       ['State', view.state],
-      ['Expires', view.expiresAt ?? 'never'],
+      ['Expires', view.expiresAt ? formatInstant(view.expiresAt) : 'never'],
     ]);
 
   user
@@ -103,7 +107,7 @@ export function registerUser(program: Command, shell: Shell): void {
     .argument('<name>')
     .option('--display-name <text>', 'the full name; empty to remove it')
     .option('--email <address>', 'the e-mail address; empty to remove it')
-    .option('--expires <when>', 'when the account expires, such as 180d, or never')
+    .option('--expires <when>', 'when the account expires, such as 180d, a date or never')
     .option(
       '--current-password-file <file>',
       'your current password, to change your own address without a terminal',
@@ -200,7 +204,7 @@ function profileOf({ displayName, email, expires }: ProfileOptions) {
 }
 
 function expiryOf(text: string): string | null {
-  return text === 'never' ? null : new Date(Date.now() + parseDurationSeconds(text) * 1_000).toISOString();
+  return text === 'never' ? null : parseExpiry(text).toISOString();
 }
 
 function readSecret(file: string): Promise<Buffer> {

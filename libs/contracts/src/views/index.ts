@@ -21,6 +21,7 @@ export * from './placement.js';
 export * from './planner.js';
 export * from './plans.js';
 export * from './power.js';
+export * from './roster.js';
 export * from './templates.js';
 export * from './tenants.js';
 export * from './usage.js';

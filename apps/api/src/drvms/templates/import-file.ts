@@ -10,7 +10,7 @@ import {
   parseWholeNumber,
 } from '@drvs/input';
 import type { Cell, TableRow } from '@drvs/input/tables';
-import { MAX_IMPORT_ROWS } from './template-request.js';
+import { readTableFile } from '../../platform/http/table-file.js';
 
 export interface ImportRow {
   fields: Record<string, unknown>;
@@ -54,16 +54,8 @@ const PARSERS: Record<Field, (cell: Cell) => unknown> = {
   tolerate: listOf,
 };
 
-/** @throws InputError or DrvsError for a fault of the whole file; a row's own fault is in the row */
-export async function readImportFile(bytes: Uint8Array): Promise<{ rows: ImportRow[]; notices: string[] }> {
-  const { readTable } = await import('@drvs/input/tables');
-  const { rows, notices } = readTable(bytes, { headers: HEADERS, required: ['name'] });
-  if (rows.length === 0 || rows.length > MAX_IMPORT_ROWS) {
-    throw new DrvsError('InvalidInput', `the file has ${rows.length} rows below its header`, {
-      field: 'file',
-      hint: `One import takes 1 to ${MAX_IMPORT_ROWS} rows.`,
-    });
-  }
+export async function readImportFile(file: string): Promise<{ rows: ImportRow[]; notices: string[] }> {
+  const { rows, notices } = await readTableFile(file, { headers: HEADERS, required: ['name'] });
   return { rows: rows.map(rowOf), notices };
 }
 

@@ -1,11 +1,8 @@
-import { MAX_TABLE_BYTES } from '@drvs/contracts';
 import { z } from 'zod';
 import { Name } from '../../identity/tenants/tenants.service.js';
+import { MAX_IMPORT_ROWS, TableFile } from '../../platform/http/table-file.js';
 import { NewDrvm } from '../placement/drvm-request.js';
 import { changedTerms } from '../placement/lease-request.js';
-
-/** Lines of one import at most: a course, not a campus. */
-export const MAX_IMPORT_ROWS = 500;
 
 /** What a creation takes, each of it optional: what is not said here is said when the template is used. */
 const Part = NewDrvm.omit({ name: true, tenant: true, dryRun: true, candidate: true });
@@ -30,11 +27,7 @@ export const TemplateUse = TemplateBody.extend({
 export const Import = z
   .strictObject({
     rows: z.array(z.record(z.string(), z.unknown())).min(1).max(MAX_IMPORT_ROWS).optional(),
-    file: z
-      .base64()
-      .max(Math.ceil(MAX_TABLE_BYTES / 3) * 4, `a file has at most ${MAX_TABLE_BYTES / 1024} KiB`)
-      .optional()
-      .describe('A CSV or xlsx file in base64, in place of `rows`'),
+    file: TableFile.optional(),
     /** Nothing is created: each line is planned on what the lines before it leave. */
     dryRun: z.boolean().default(false),
   })

@@ -125,7 +125,7 @@ export class TemplatesService {
             rows: given.map((fields): ImportRow => ({ fields, line: null, columns: {}, fault: null })),
             notices: [],
           }
-        : await readImportFile(Buffer.from(file, 'base64'));
+        : await readImportFile(file);
     const plan = dryRun ? await this.planner.begin(actor) : null;
     const firstLines = new Map<string, number>();
     const views: ImportRowView[] = [];

@@ -1,4 +1,4 @@
-import { type Page, UserView } from '@drvs/contracts';
+import { type Page, RosterView, UserView } from '@drvs/contracts';
 import { Body, Controller, Delete, Get, HttpCode, Param, Patch, Post, Query } from '@nestjs/common';
 import { ApiTags } from '@nestjs/swagger';
 import type { z } from 'zod';
@@ -8,13 +8,17 @@ import { IfMatch } from '../../platform/http/etag.js';
 import { PageQuery } from '../../platform/http/paging.js';
 import { ZodPipe } from '../../platform/http/zod.pipe.js';
 import { Endpoint, pageResponse } from '../../platform/openapi/endpoint.js';
+import { RosterImport, RosterService } from './roster.service.js';
 import { NewUser, UserChange } from './user-input.js';
 import { UsersService } from './users.service.js';
 
 @ApiTags('users')
 @Controller('api/v1/users')
 export class UsersController {
-  constructor(private readonly users: UsersService) {}
+  constructor(
+    private readonly users: UsersService,
+    private readonly rosters: RosterService,
+  ) {}
 
   @Get()
   @Endpoint({
@@ -44,6 +48,21 @@ export class UsersController {
     @Body(new ZodPipe(NewUser)) user: z.infer<typeof NewUser>,
   ): Promise<UserView> {
     return this.users.create(actor, user);
+  }
+
+  @Post('import')
+  @HttpCode(200)
+  @Endpoint({
+    summary: 'Create the users of a CSV or xlsx roster who do not exist yet; with dryRun only show them',
+    body: RosterImport,
+    response: RosterView,
+    idempotent: true,
+  })
+  import(
+    @CurrentActor() actor: Actor,
+    @Body(new ZodPipe(RosterImport)) roster: RosterImport,
+  ): Promise<RosterView> {
+    return this.rosters.import(actor, roster);
   }
 
   @Get(':user')

@@ -1,5 +1,6 @@
-import { UserView } from '@drvs/contracts';
+import { RosterRowView, RosterView, UserView } from '@drvs/contracts';
 import { Args, Mutation, Query, Resolver } from '@nestjs/graphql';
+import { z } from 'zod';
 import type { Actor } from '../../platform/access/actor.js';
 import {
   type Connection,
@@ -11,6 +12,7 @@ import {
 import { Changer, Reader } from '../../platform/graphql/current-actor.js';
 import { inputType, objectType } from '../../platform/graphql/derived-types.js';
 import { withoutNulls } from '../../platform/graphql/without-nulls.js';
+import { RosterImport, RosterService } from './roster.service.js';
 import { NewUser, UserChange } from './user-input.js';
 import { UsersService } from './users.service.js';
 
@@ -24,9 +26,19 @@ const UserConnection = connectionOf(User);
 const UserChangeInput = inputType('UserChangeInput', UserChange.describe('Omitted fields are unchanged'));
 type UserChangeInput = InstanceType<typeof UserChangeInput>;
 
+const RosterRow = RosterRowView.extend({ error: z.string().nullable(), hint: z.string().nullable() });
+const Roster = objectType('Roster', RosterView.extend({ rows: z.array(RosterRow) }), { rows: 'RosterRow' });
+type Roster = InstanceType<typeof Roster>;
+
+const RosterInput = inputType('RosterInput', RosterImport);
+type RosterInput = InstanceType<typeof RosterInput>;
+
 @Resolver()
 export class UsersResolver {
-  constructor(private readonly users: UsersService) {}
+  constructor(
+    private readonly users: UsersService,
+    private readonly rosters: RosterService,
+  ) {}
 
   @Query(() => UserConnection, { name: 'users' })
   async userList(@Reader() actor: Actor, @Args() args: ConnectionArgs): Promise<Connection<UserView>> {
@@ -39,6 +51,22 @@ export class UsersResolver {
     @Args('input', { type: () => CreateUserInput }) input: CreateUserInput,
   ): Promise<UserView> {
     return this.users.create(actor, NewUser.parse(withoutNulls(input)));
+  }
+
+  @Mutation(() => Roster, { description: 'Creates the users of a roster who do not exist yet' })
+  async importUsers(
+    @Changer() actor: Actor,
+    @Args('input', { type: () => RosterInput }) input: RosterInput,
+  ): Promise<Roster> {
+    const { rows, notices } = await this.rosters.import(actor, RosterImport.parse(withoutNulls(input)));
+    return {
+      rows: rows.map(({ error, ...row }) => ({
+        ...row,
+        error: error?.message ?? null,
+        hint: error?.hint ?? null,
+      })),
+      notices,
+    };
   }
 
   @Mutation(() => User, {

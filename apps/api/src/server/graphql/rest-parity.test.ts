@@ -173,7 +173,14 @@ const COUNTERPARTS = {
   },
   tokens: { list: 'tokens', create: 'createToken', revoke: 'revokeToken' },
   usage: { usage: 'usage', metrics: 'usage' },
-  users: { list: 'users', create: 'createUser', show: 'users', change: 'changeUser', remove: 'removeUser' },
+  users: {
+    list: 'users',
+    create: 'createUser',
+    import: 'importUsers',
+    show: 'users',
+    change: 'changeUser',
+    remove: 'removeUser',
+  },
   webhooks: {
     list: 'webhooks',
     create: 'createWebhook',

@@ -1,0 +1,96 @@
+/** The people in a CSV or xlsx file, such as Moodle's exports of participants and grades. */
+import { DrvsError, type Role } from '@drvs/contracts';
+import { suggestName } from '@drvs/input';
+import type { TableRow } from '@drvs/input/tables';
+import type { z } from 'zod';
+import { readTableFile } from '../../platform/http/table-file.js';
+import { DisplayName, Email, UserName } from './user-input.js';
+
+export interface RosterEntry {
+  line: number;
+  name: string;
+  displayName: string | null;
+  email: string | null;
+  role: Role | null;
+  fault: { error: DrvsError; column: string | null } | null;
+}
+
+const HEADERS = {
+  username: ['username', 'user', 'login', 'usuario', 'nombre de usuario'],
+  email: [
+    'email',
+    'email address',
+    'mail',
+    'correo',
+    'correo electrónico',
+    'dirección de correo',
+    'dirección de correo electrónico',
+    'dirección email',
+  ],
+  fullName: [
+    'full name',
+    'display name',
+    'nombre completo',
+    'nombre y apellido',
+    'nombre y apellidos',
+    'apellido y nombre',
+    'apellidos y nombre',
+  ],
+  givenName: ['first name', 'given name', 'name', 'nombre', 'nombres'],
+  surname: ['last name', 'surname', 'family name', 'apellido', 'apellidos'],
+  role: ['role', 'roles', 'rol'],
+} as const;
+type Column = keyof typeof HEADERS;
+
+/** A teacher is not made an administrator by inference: only DRVS's own name for the role does that. */
+const ROLE_WORDS = new Map<string, Role>([
+  ...['member', 'student', 'miembro', 'estudiante', 'alumno', 'alumna'].map(
+    (word) => [word, 'member'] as const,
+  ),
+  ['auditor', 'auditor'],
+  ['tenant-admin', 'tenant-admin'],
+]);
+
+export async function readRoster(file: string): Promise<{ entries: RosterEntry[]; notices: string[] }> {
+  const { rows, notices } = await readTableFile(file, { headers: HEADERS, required: ['username', 'email'] });
+  return { entries: rows.map(entryOf), notices };
+}
+
+function entryOf({ line, cells, fault: rowFault }: TableRow<Column>): RosterEntry {
+  let fault: RosterEntry['fault'] = null;
+  const refuse = (column: Column | null, message: string, hint?: string): void => {
+    const error = new DrvsError('InvalidInput', message, { hint });
+    fault ??= { error, column: (column && cells[column]?.column) ?? null };
+  };
+  const check = (column: Column, schema: z.ZodType, text: string | null, hint?: string): void => {
+    const issue = text === null ? undefined : schema.safeParse(text).error?.issues[0];
+    if (issue) refuse(column, `"${text}" is not valid: ${issue.message}`, hint);
+  };
+  if (rowFault) refuse(null, rowFault.message, rowFault.hint);
+
+  const names = cells.fullName ? [cells.fullName] : [cells.givenName, cells.surname];
+  const displayName =
+    names
+      .map((cell) => cell?.text ?? '')
+      .join(' ')
+      .replace(/\s+/g, ' ')
+      .trim()
+      .normalize() || null;
+  const email = cells.email?.text.toLowerCase() ?? null;
+  const name = cells.username?.text.toLowerCase() ?? email ?? '';
+  const role = ROLE_WORDS.get(cells.role?.text.toLowerCase() ?? 'member') ?? null;
+
+  check('email', Email, email);
+  if (name === '') refuse(null, 'the row has neither a user name nor an e-mail address', 'Give one of them.');
+  const suggestion = suggestName(name.split('@')[0]!);
+  check(
+    cells.username ? 'username' : 'email',
+    UserName,
+    name,
+    suggestion && `Give the user name ${suggestion}.`,
+  );
+  check(cells.fullName ? 'fullName' : 'givenName', DisplayName, displayName);
+  if (role === null)
+    refuse('role', `"${cells.role?.text}" is not a role`, 'Write member, auditor or tenant-admin.');
+  return { line, name, displayName, email, role, fault };
+}
