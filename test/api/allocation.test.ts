@@ -322,7 +322,7 @@ describe('templates', () => {
         'luis;fisica;;512',
         'María Núñez;fisica',
         'tom;fisica;1;1Gi;tom@example.edu;2',
-        'eva;quimica',
+        'eva;Química',
         'ana-perez;fisica',
         'leo;fisica;;1Mi',
       ].join('\r\n'),

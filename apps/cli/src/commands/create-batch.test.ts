@@ -10,6 +10,16 @@ describe('many DRVMs at once', () => {
     });
   });
 
+  test('may each name their department, if it is the same', () => {
+    expect(parseBatch('[{"name":"a","tenant":"fisica"}]', 'f')).toEqual({
+      tenant: 'fisica',
+      drvms: [{ name: 'a' }],
+    });
+    expect(() => parseBatch('[{"tenant":"fisica"},{"tenant":"quimica"}]', 'f')).toThrow(
+      'several departments',
+    );
+  });
+
   test('are refused when there are none, too many, or it is something else', () => {
     for (const text of ['', '[]', '{}', 'null', '[1]', '"a"'])
       expect(() => parseBatch(text, 'f')).toThrow(/^f (is not JSON|does not contain a list)/);

@@ -51,7 +51,19 @@ export function parseBatch(text: string, file: string): Batch {
       'Write [{"name": "a1", "cpu": 0.5, "memoryMiB": 256}].',
     );
   requireBound(drvms.length);
-  return { drvms, ...(typeof tenant === 'string' ? { tenant } : {}) };
+  const items = drvms as (Batch['drvms'][number] & { tenant?: unknown })[];
+  const tenants = new Set(
+    [tenant, ...items.map((item) => item.tenant)].filter((name) => typeof name === 'string'),
+  );
+  if (tenants.size > 1)
+    throw usage(
+      `${file} names several departments`,
+      'DRVMs that are created together belong to one. Split the file.',
+    );
+  const [only] = tenants;
+  return only === undefined
+    ? { drvms }
+    : { drvms: items.map(({ tenant: _, ...item }) => item), tenant: only };
 }
 
 /** `aula` and 3: aula-1, aula-2, aula-3; with leading zeros where there are more than nine. */

@@ -121,6 +121,8 @@ describe('xlsx', () => {
     expect(() => read(workbook('<row><c r="XFD1048576"><v>1</v></c></row>'))).toThrow(
       'more than 10000 lines',
     );
+    const wide = Array.from({ length: 2_000 }, (_, at) => `<c r="IV${at + 1}"><v>1</v></c>`);
+    expect(() => read(workbook(wide.join('')))).toThrow('more than 500000 cells');
     expect(rowsOf(workbook(`${HEADER}<row r="1048576"><c r="XFD1048576" s="1"/></row>`))).toEqual([]);
   });
 

@@ -103,7 +103,7 @@ function findHeader<Key extends string>(
     (Object.keys(headers) as Key[]).flatMap((key) => headers[key].map((name) => [comparable(name), key])),
   );
   const columnOf = (text: string): Header<Key>['columns'][number] => {
-    if (text.length > MAX_VALUE_LENGTH) return null;
+    if (text === '' || text.length > MAX_VALUE_LENGTH) return null;
     const whole = keys.get(comparable(text));
     if (whole !== undefined) return { key: whole };
     const [, name = '', unit] =

@@ -16,10 +16,12 @@ interface Workbook {
   /** By style number. */
   isDateStyle: boolean[];
   epochMs: number;
+  /** Of all sheets so far, with the empty ones before a row's last. */
+  cells: number;
 }
 
 const MAX_SHEETS = 20;
-const MAX_MERGED_RANGES = 1_000;
+const MAX_CELLS = 500_000;
 const DAY_MS = 86_400_000;
 /** Spreadsheets show no more digits; the rest is floating-point noise. */
 const SIGNIFICANT_DIGITS = 15;
@@ -48,6 +50,7 @@ function sheetsOf(parts: ReadonlyMap<string, Uint8Array>): Sheet[] {
     strings: sharedStrings(part('/sharedStrings')),
     isDateStyle: dateStyles(part('/styles')),
     epochMs: Date.UTC(1899, 11, 30),
+    cells: 0,
   };
   const visible = new Map<Uint8Array, string>();
   visitXml(parts.get('xl/workbook.xml'), {
@@ -112,6 +115,11 @@ function addressOf(reference: string): { line: number; column: number } {
   return { line: Number(digits), column };
 }
 
+function count(book: Workbook, cells: number): void {
+  book.cells += Math.max(cells, 1);
+  if (book.cells > MAX_CELLS) throw tooLarge(`${MAX_CELLS} cells`);
+}
+
 function rowsOf(part: Uint8Array, book: Workbook): SheetRow[] {
   const rows = new Map<number, string[]>();
   const merged: string[] = [];
@@ -122,6 +130,7 @@ function rowsOf(part: Uint8Array, book: Workbook): SheetRow[] {
     if (!(at.line <= MAX_LINES)) throw tooLarge(`${MAX_LINES} lines`);
     if (at.column >= MAX_COLUMNS) throw tooLarge(`${MAX_COLUMNS} columns`);
     const cells = rows.get(at.line) ?? [];
+    count(book, at.column + 1 - cells.length);
     cells[at.column] = text;
     rows.set(at.line, cells);
   };
@@ -143,21 +152,21 @@ function rowsOf(part: Uint8Array, book: Workbook): SheetRow[] {
       put(isUncalculated ? `=${formula}` : textOf(value ?? '', attributes, book));
     },
   });
-  fillMerged(rows, merged);
+  fillMerged(rows, merged, book);
   return [...rows]
     .sort(([a], [b]) => a - b)
     .map(([line, cells]) => ({ line, cells: Array.from(cells, (text) => text ?? '') }));
 }
 
 /** A cell that spans several rows holds for each of them. */
-function fillMerged(rows: ReadonlyMap<number, string[]>, ranges: readonly string[]): void {
-  if (ranges.length > MAX_MERGED_RANGES) throw tooLarge(`${MAX_MERGED_RANGES} merged ranges`);
+function fillMerged(rows: ReadonlyMap<number, string[]>, ranges: readonly string[], book: Workbook): void {
   for (const range of ranges) {
     const [first, last = first] = range.split(':').map(addressOf);
     const text = rows.get(first!.line)?.[first!.column];
     if (text === undefined) continue;
     for (let line = first!.line + 1; line <= Math.min(last!.line, MAX_LINES); line++) {
       const cells = rows.get(line);
+      count(book, cells ? first!.column + 1 - cells.length : 1);
       if (cells) cells[first!.column] = text;
     }
   }

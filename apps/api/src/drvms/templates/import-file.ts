@@ -8,6 +8,7 @@ import {
   parseMemoryMiB,
   parseNetworkMbps,
   parseWholeNumber,
+  suggestName,
 } from '@drvs/input';
 import type { Cell, TableRow } from '@drvs/input/tables';
 import { readTableFile } from '../../platform/http/table-file.js';
@@ -40,7 +41,8 @@ const listOf = ({ text }: Cell): string[] => text.split(/[,;\s]+/).filter((word)
 
 const PARSERS: Record<Field, (cell: Cell) => unknown> = {
   name: ({ text }) => text,
-  tenant: ({ text }) => text,
+  // `Física` can only mean `fisica`: names have neither capitals nor accents.
+  tenant: ({ text }) => suggestName(text) || text,
   cpu: ({ text, unit }) => parseCpu(text, { unit }),
   memoryMiB: ({ text, unit }) => parseMemoryMiB(text, { unit }),
   diskGiB: ({ text, unit }) => parseDiskGiB(text, { unit, allowsZero: true }),
