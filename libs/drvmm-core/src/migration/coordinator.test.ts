@@ -93,6 +93,17 @@ describe('a migration as home decides it', () => {
     expect(home.holds(P)).toBe(false);
   });
 
+  it('leaves the process to PM when the target dies after the activation and before the release', () => {
+    const home = new MigrationCoordinator();
+    const { id } = home.begin(request('k'), 0);
+    home.step({ kind: 'prepared', id, bytes: 1000, at: 2 }, 1);
+    expect(home.isUndecided(P)).toBe(true);
+    home.step({ kind: 'activated', id, pauseMs: 1 }, 2);
+    expect(home.step({ kind: 'containerLost', index: 2 }, 3)).toEqual([]);
+    expect([home.holds(P), home.isUndecided(P)]).toEqual([true, false]);
+    expect(home.step({ kind: 'released', id }, 4)).toEqual([]);
+  });
+
   it('has a stray image discarded', () => {
     const home = new MigrationCoordinator(100);
     expect(home.step({ kind: 'prepared', id: 3, bytes: 1, at: 2 }, 0)).toMatchObject([

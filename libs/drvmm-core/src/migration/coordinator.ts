@@ -143,9 +143,14 @@ export class MigrationCoordinator {
     this.#lostContainers.delete(index);
   }
 
-  /** The process is under migration: PM must not end it because its node was lost; `finished` will say. */
+  /** The process is under migration, or its source has not let it go yet: it cannot migrate again. */
   holds(endpoint: Endpoint): boolean {
     return this.#byEndpoint.has(endpoint);
+  }
+
+  /** A `finished` is still to come, and will say whether the process was lost with a node. */
+  isUndecided(endpoint: Endpoint): boolean {
+    return this.#byEndpoint.get(endpoint)?.outcome === null;
   }
 
   stateOf(id: number): MigrationState | undefined {

@@ -360,7 +360,7 @@ export class Primary implements PmActions {
     this.table.slots.reclaim(index);
     for (const entry of this.table.aliveOn(index)) {
       // One that is on its way from there may be whole at its target: its migration decides.
-      if (this.#migrations.holds(entry)) continue;
+      if (this.#migrations.isUndecided(entry)) continue;
       const reason = `${NODE_LOST}: ${this.#o.nodes.nameOf(index)} is not responding`;
       if (this.origins.births.has(entry.pid)) void this.whileUnderWay(() => this.#beginAgain(entry, reason));
       else this.exits.end(entry, endingOfSignal(SIGKILL, reason));

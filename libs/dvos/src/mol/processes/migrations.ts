@@ -127,8 +127,8 @@ export class Migrations {
   }
 
   /** PM must not end the process for the loss of a node: `onFinished` will say. */
-  holds(entry: ProcessEntry): boolean {
-    return this.#coordinator.holds(entry.endpoint);
+  isUndecided(entry: ProcessEntry): boolean {
+    return this.#coordinator.isUndecided(entry.endpoint);
   }
 
   /**
