@@ -56,6 +56,13 @@ async function twoNodes(): Promise<[AgentWorld, AgentWorld]> {
         certificate,
       };
       await api.call('drvm.start', spec, { timeoutMs: 60_000 });
+      await until(
+        'it says that it runs',
+        async () => (await api.container(DRVM, 'container.status', {})).result.state === 'running',
+        60_000,
+      );
+      // The agent's report agrees at once, not only after its next poll.
+      expect((await api.call('drvm.update', spec)).result.state).toBe('running');
     }),
   );
   await until('both are linked', async () => (await home.state(DRVM)).state === 'running');

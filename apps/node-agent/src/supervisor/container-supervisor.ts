@@ -2,6 +2,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { isDeepStrictEqual } from 'node:util';
 import {
   type ContainerMethod,
+  ContainerMethods,
   type ContainerSpec,
   type ContainerState,
   containerName,
@@ -274,6 +275,7 @@ export class ContainerSupervisor {
         timeoutMs: Number.POSITIVE_INFINITY,
         onChunk: (chunk, body) => context.chunk(chunk, body),
       });
+      if (method === 'container.status') this.#noteRecovery(reply.result);
       return withBody(reply.result, reply.body);
     } catch (error) {
       if (link.peer.isClosed && error instanceof DrvsError && error.code === 'NodeUnreachable') {
@@ -285,6 +287,15 @@ export class ContainerSupervisor {
       }
       throw error;
     }
+  }
+
+  /** Once the API has heard from a container that it runs, no later report may call it degraded from an older poll. */
+  #noteRecovery(reported: unknown): void {
+    if (this.#state !== 'degraded' || this.#running === null) return;
+    const { data: status } = ContainerMethods['container.status'].result.safeParse(reported);
+    if (status?.state !== 'running') return;
+    this.#running.status = status;
+    this.#note(status);
   }
 
   get #isUp(): boolean {
