@@ -5,12 +5,19 @@ import { text } from 'node:stream/consumers';
 import type { DrvmLimitsView, DrvmView, MigrationResult, NodeView, ProcessRow } from '@drvs/contracts';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { cCompiler, compileC } from '../support/c-program.js';
+import { putFile } from '../support/drvm-files.js';
 import { runUnderNodeWasi } from '../support/node-wasi.js';
 import { testWith } from '../support/requirements.js';
-import { eventually, ROOT, type Stack, startStack, words } from '../support/stack.js';
-
-/** About 8 s of computing for a machine like CI's, plain. */
-const ROUNDS = '250';
+import {
+  eventually,
+  ROOT,
+  type Stack,
+  type StatusPart,
+  startStack,
+  untilHolds,
+  untilRunning,
+  words,
+} from '../support/stack.js';
 
 describe('a cluster of three nodes, as ./drvs up makes it', () => {
   let stack: Stack;
@@ -33,7 +40,7 @@ describe('a cluster of three nodes, as ./drvs up makes it', () => {
   const processes = (drvm: string) => stack.json<ProcessRow[]>('ps', drvm);
 
   it('is healthy in all its parts', async () => {
-    const parts = await stack.parts();
+    const { parts } = await stack.json<{ parts: StatusPart[] }>('status', '--data', stack.data);
     expect(parts.filter((part) => part.state !== 'healthy')).toEqual([]);
     expect(parts.map((part) => part.name)).toEqual(
       expect.arrayContaining(['postgres', 'api', 'portal', 'node1', 'node2', 'node3']),
@@ -63,6 +70,23 @@ describe('a cluster of three nodes, as ./drvs up makes it', () => {
       const now = await stack.printed('aula', demo!.pid);
       return now.length > before.length && now.startsWith(before);
     });
+  });
+
+  it('takes new keys and other limits while its program runs, and tells its load', async () => {
+    const [demo] = await processes('aula');
+    const rotate = () => stack.json<{ fingerprint: string }>('drvm', 'rotate-keys', 'aula');
+    expect(await rotate()).not.toEqual(await rotate());
+    const limits = (...flags: string[]) => stack.json<DrvmLimitsView>('drvm', 'limits', 'aula', ...flags);
+    expect(await limits('--cpus', '0-1', '--disk-rate', '50')).toMatchObject({ cpus: [0, 1], diskMiBps: 50 });
+    expect(await limits('--cpus', 'default')).toMatchObject({ cpus: null, cpuWeight: null, diskMiBps: 50 });
+    await untilHolds('its load is told', async () => {
+      const { slices } = (await stack.rest<DrvmLimitsView>('GET', 'drvms/aula/limits')).body;
+      expect(slices.some(({ load }) => load!.ipcLatencyUs > 0)).toBe(true);
+    });
+    expect((await processes('aula'))[0]).toMatchObject({ pid: demo!.pid, startedAt: demo!.startedAt });
+    // The other cases need a process, but not one that computes.
+    await stack.rest('POST', 'drvms/aula/processes', { program: '/bin/sleep', args: ['3600'] });
+    await stack.rest('POST', `drvms/aula/processes/${demo!.pid}/kill`, { signal: 'SIGKILL' });
   });
 
   it("gives a program's output and exit code as the command's own", async () => {
@@ -98,15 +122,13 @@ describe('a cluster of three nodes, as ./drvs up makes it', () => {
       const compiler = await cCompiler();
       const program = join(folder, 'survey.wasm');
       await compileC(compiler, join(ROOT, 'test/e2e/programs/survey.c'), program);
-      const plain = await runUnderNodeWasi(program, [ROUNDS]);
 
       await stack.json(
         ...words('drvm create fondo --tenant demo --cpu 1.2 --memory 768Mi --disk 3Gi --nodes 3'),
       );
-      const run = stack.spawn(['run', 'fondo', program, ROUNDS]);
+      const run = stack.spawn(['run', 'fondo', program, '1000000', '/home/enough']);
       const output = Promise.all([text(run.stdout!), text(run.stderr!)]);
       const ended = new Promise<number | null>((resolve) => run.on('close', resolve));
-      // Not by the command line, which starts too slowly beside a program that will end.
       const rows = () => stack.list<ProcessRow>('drvms/fondo/processes');
       const { pid } = await eventually('the program runs', async () =>
         (await rows()).find((row) => row.state !== 'starting'),
@@ -117,7 +139,10 @@ describe('a cluster of three nodes, as ./drvs up makes it', () => {
         const here = (await rows()).find((row) => row.pid === pid)?.node;
         const to = ['node1', 'node2', 'node3'].filter((name) => name !== here)[move % 2]!;
         moves.push(await stack.json<MigrationResult>('migrate', 'fondo', String(pid), '--to', to));
+        const before = await stack.printed('fondo', pid);
+        await eventually(`it computes on ${to}`, async () => (await stack.printed('fondo', pid)) !== before);
       }
+      await putFile(stack, 'fondo', '/home/enough', '');
       expect(moves).toHaveLength(5);
       for (const move of moves) {
         expect(move.pid).toBe(pid);
@@ -127,6 +152,8 @@ describe('a cluster of three nodes, as ./drvs up makes it', () => {
       }
 
       const [stdout, stderr] = await output;
+      const plain = await runUnderNodeWasi(program, [String(stdout.trimEnd().split('\n').length)]);
+      expect(stderr).toContain('5 rounds');
       expect(stdout).toBe(plain.stdout.toString());
       expect(stderr).toBe(plain.stderr.toString());
       expect(await ended).toBe(plain.code);
@@ -147,21 +174,9 @@ describe('a cluster of three nodes, as ./drvs up makes it', () => {
       expect(await stack.json('kill', 'aula', String(pid), 'SIGTERM')).toEqual({ pid, signal: 'SIGTERM' });
     }
     await eventually('they are gone', async () => {
-      const left = (await processes('aula')).map((row) => row.pid);
+      const left = (await stack.list<ProcessRow>('drvms/aula/processes')).map((row) => row.pid);
       return started.every(({ pid }) => !left.includes(pid));
     });
-  });
-
-  it('takes new keys and other limits while its program runs, and tells its load', async () => {
-    const [demo] = await processes('aula');
-    const rotate = () => stack.json<{ fingerprint: string }>('drvm', 'rotate-keys', 'aula');
-    expect(await rotate()).not.toEqual(await rotate());
-    const limits = (...flags: string[]) => stack.json<DrvmLimitsView>('drvm', 'limits', 'aula', ...flags);
-    expect(await limits('--cpus', '0-1', '--disk-rate', '50')).toMatchObject({ cpus: [0, 1], diskMiBps: 50 });
-    const { slices, ...after } = await limits('--cpus', 'default');
-    expect(after).toMatchObject({ cpus: null, cpuWeight: null, diskMiBps: 50 });
-    expect(slices.some(({ load }) => load!.ipcLatencyUs > 0)).toBe(true);
-    expect((await processes('aula'))[0]).toMatchObject({ pid: demo!.pid, startedAt: demo!.startedAt });
   });
 
   it('keeps files that every node sees the same', async () => {
@@ -259,14 +274,15 @@ describe('a cluster of three nodes, as ./drvs up makes it', () => {
   it('finds everything as it was at a second up', async () => {
     const before = await stack.json<DrvmView[]>('drvm', 'list');
     expect((await stack.drvs('down', '--data', stack.data)).code).toBe(0);
+    const downAtMs = Date.now();
     const port = new URL(stack.url).port;
     const again = await stack.drvs('up', '--detach', '--port', port, '--data', stack.data);
     expect(again).toMatchObject({ code: 0 });
+    for (const { lastSeenAt } of await stack.list<NodeView>('nodes'))
+      expect(Date.parse(lastSeenAt!)).toBeGreaterThan(downAtMs);
     const after = await stack.json<DrvmView[]>('drvm', 'list');
     expect(after.map(({ id, name }) => ({ id, name }))).toEqual(before.map(({ id, name }) => ({ id, name })));
-    await eventually('its DRVM runs again', async () =>
-      (await stack.list<DrvmView>('drvms')).every((drvm) => drvm.state === 'running'),
-    );
+    await untilRunning(stack, 'aula');
     expect((await stack.drvs('cp', 'aula:/home/notes.txt', join(folder, 'after'))).code).toBe(0);
   }, 120_000);
 });

@@ -3,6 +3,8 @@ import { mkdtemp, readFile, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { dataFolder } from '../../apps/cli/src/stack/data-folder.js';
+import { statusOf } from '../../apps/cli/src/stack/status.js';
 import { freePort } from './ports.js';
 
 /** The whole of DRVS as `./drvs up` starts it, on a port and in a data folder of its own, driven as a user would. */
@@ -47,6 +49,7 @@ export interface Stack {
     variables?: Record<string, unknown>,
     token?: string,
   ): Promise<{ data: T | null; errors?: { message: string; extensions?: { code?: string } }[] }>;
+  /** As `drvs status` lists them, without starting a command. */
   parts(): Promise<StatusPart[]>;
   /** Later commands are those of another checkout, as after an upgrade. */
   switchTo(checkout: string): void;
@@ -163,10 +166,7 @@ export async function startStackFrom(checkout: string, args: string[], variables
       });
       return (await response.json()) as never;
     },
-    async parts() {
-      const { stdout } = await drvs('status', '--data', data, '--json');
-      return (JSON.parse(stdout) as { parts: StatusPart[] }).parts;
-    },
+    parts: async () => statusOf(dataFolder(data)).parts,
     switchTo(other) {
       command = join(other, 'drvs');
     },
@@ -183,6 +183,24 @@ export async function untilNodesReport(stack: Stack): Promise<void> {
     ),
   );
 }
+
+/** Waits until these DRVMs run by reports that are newer than this call, as after a restart. */
+export async function untilRunning(stack: Stack, ...drvms: string[]): Promise<void> {
+  // A node's second report is written after all that its first has changed.
+  await untilNodesReport(stack);
+  await untilNodesReport(stack);
+  for (const drvm of drvms) {
+    await eventually(`${drvm} runs`, async () => {
+      const { body } = await stack.rest<{ state: string; detail: string }>('GET', `drvms/${drvm}`);
+      if (body.state !== 'running') throw new Error(`${body.state}: ${body.detail}`);
+      return true;
+    });
+  }
+}
+
+/** Waits for state that follows a change later, such as what heartbeats bring. `assertion` must only read. */
+export const untilHolds = (what: string, assertion: () => Promise<unknown>): Promise<boolean> =>
+  eventually(what, () => assertion().then(() => true));
 
 /** The words of a command line, parted by blanks. */
 export const words = (line: string): string[] => line.split(' ');

@@ -1,7 +1,7 @@
 /*
  * Knows nothing of DRVS: plain C with the standard library. Computes for a while in several styles (integer, floating
  * point, recursion, heap, sorting, function pointers, text) and reports as it goes, so that any damage to memory, stack,
- * globals or heap shows in what it prints. Usage: survey [ROUNDS]
+ * globals or heap shows in what it prints. Usage: survey [ROUNDS [FILE]]; it ends early once FILE exists.
  */
 #include <stdint.h>
 #include <stdio.h>
@@ -96,7 +96,8 @@ int main(int argc, char **argv) {
              (unsigned long long)weight, (unsigned long long)digest, settled, solutions, (unsigned long long)total);
     puts(line);
     fflush(stdout);
-    if (round % 5 == 0) fprintf(stderr, "%d of %d rounds, %zu characters in the last line\n", round, rounds, strlen(line));
+    if (round % 5 == 0) fprintf(stderr, "%d rounds, %zu characters in the last line\n", round, strlen(line));
+    if (argc > 2 && fopen(argv[2], "r") != NULL) break;
   }
   return (int)(total % 200);
 }

@@ -207,6 +207,7 @@ function agentPart(
   const data = folder.node(node.name);
   const width = Math.floor((CONTAINER_PORTS_TO - CONTAINER_PORTS_FROM + 1) / stack.nodes.length);
   const from = CONTAINER_PORTS_FROM + index * width;
+  let launchedAtMs = 0;
   const env = (token?: string): NodeJS.ProcessEnv =>
     environment(settings, {
       DRVS_API_URL: urlOf(stack.port),
@@ -229,6 +230,7 @@ function agentPart(
     stopSignal: 'SIGUSR2',
     stopGraceMs: STOP_CONTAINERS_GRACE_MS,
     async launch() {
+      launchedAtMs = Date.now();
       const isEnrolled = existsSync(join(data, 'credential.json'));
       return {
         command: process.execPath,
@@ -237,7 +239,7 @@ function agentPart(
       };
     },
     async health() {
-      return nodes.of(node.name);
+      return nodes.of(node.name, launchedAtMs);
     },
     // An agent that was killed, or asked to end before it listened, leaves its containers running.
     afterStop: () =>
@@ -262,7 +264,8 @@ class NodeStates {
 
   constructor(readonly settings: StackSettings) {}
 
-  async of(name: string): Promise<Health> {
+  /** @param launchedAtMs of its agent; the API shows a node as up for a while before that has connected */
+  async of(name: string, launchedAtMs: number): Promise<Health> {
     // Half a second old is new enough, and keeps many agents from asking one after another.
     if (performance.now() - this.#askedAt > 500) {
       this.#askedAt = performance.now();
@@ -272,7 +275,9 @@ class NodeStates {
     if (typeof states === 'string') return { isHealthy: false, detail: states };
     const node = states.get(name);
     if (node === undefined) return { isHealthy: false, detail: 'it has not joined yet' };
-    const { state, probation } = node;
+    const { state, probation, lastSeenAt } = node;
+    if (lastSeenAt !== null && Date.parse(lastSeenAt) < launchedAtMs)
+      return { isHealthy: false, detail: 'it has not rejoined yet' };
     if (state === 'up' && probation === 'pending')
       return { isHealthy: false, detail: 'its burn-in check is in progress' };
     if (state === 'up' && probation === 'failed')
