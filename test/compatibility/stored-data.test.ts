@@ -3,7 +3,7 @@ import { readFile, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, jest, test } from '@jest/globals';
 import { describeWith } from '../support/requirements.js';
-import { eventually, ROOT, type Stack, startStackFrom, words } from '../support/stack.js';
+import { eventually, ROOT, type Stack, startStackFrom, untilRunning, words } from '../support/stack.js';
 import { RELEASE, RELEASE_BUILD_TIMEOUT_MS, releaseCheckout } from './release.js';
 
 jest.setTimeout(240_000);
@@ -93,6 +93,7 @@ describeWith('release')(`a data folder that ${RELEASE} wrote`, () => {
     stack.switchTo(ROOT);
     await up();
     await writeFile(configuration, released);
+    await untilRunning(stack, 'plain', 'replicated', 'jobs');
   }, RELEASE_BUILD_TIMEOUT_MS);
   afterAll(() => stack?.stop());
 

@@ -1,17 +1,17 @@
-import { join } from 'node:path';
 import type {
   AllocationView,
   ClusterPlanView,
+  EnergyReportView,
   EventView,
-  LoanView,
+  NodePowerView,
   NodeView,
   Page,
   PlanOutcome,
-  ProcessRow,
 } from '@drvs/contracts';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
-import { runUnderNodeWasi } from '../support/node-wasi.js';
-import { eventually, ROOT, type Stack, startStack, words } from '../support/stack.js';
+import { Computations } from '../support/computations.js';
+import { succeed } from '../support/drvm-files.js';
+import { eventually, type Stack, startStack, untilHolds, words } from '../support/stack.js';
 
 const NODES = ['node1', 'node2', 'node3', 'node4', 'node5', 'node6'];
 const SAMPLE_MS = 100;
@@ -24,11 +24,6 @@ const DRVMS = {
 type Name = keyof typeof DRVMS;
 const NAMES = Object.keys(DRVMS) as Name[];
 
-const PRIMES = join(ROOT, 'libs/dvos/dist/guest/primes.wasm');
-/** A program that computes until this, telling of each step; its output says whether anything was lost or doubled. */
-const LIMIT = 260_000_000;
-const STEP = 20_000_000;
-
 /** Looks at the ledger again and again, as long as the cluster is changed, and notes each guarantee that does not hold. */
 class Watch {
   readonly broken: string[] = [];
@@ -38,6 +33,7 @@ class Watch {
 
   constructor(
     private readonly stack: Stack,
+    private readonly nodes: readonly NodeView[],
     private readonly guaranteed: ReadonlyMap<string, { cpu: number; memoryMiB: number }>,
   ) {}
 
@@ -53,20 +49,16 @@ class Watch {
   async #run(): Promise<void> {
     while (!this.#isOver) {
       const pause = new Promise((resolve) => setTimeout(resolve, SAMPLE_MS));
-      const [allocations, nodes, loans] = await Promise.all([
-        this.stack.rest<Page<AllocationView>>('GET', 'allocations?limit=500'),
-        this.stack.rest<Page<NodeView>>('GET', 'nodes?limit=500'),
-        this.stack.rest<Page<LoanView>>('GET', 'loans?limit=500'),
-      ]);
-      if ([allocations, nodes, loans].every(({ status }) => status === 200)) {
+      const { status, body } = await this.stack.rest<Page<AllocationView>>('GET', 'allocations?limit=500');
+      if (status === 200) {
         this.samples++;
-        this.#judge(allocations.body.items, nodes.body.items);
-      } else this.broken.push(`the API answered ${allocations.status}, ${nodes.status}, ${loans.status}`);
+        this.#judge(body.items);
+      } else this.broken.push(`the API answered ${status}`);
       await pause;
     }
   }
 
-  #judge(allocations: readonly AllocationView[], nodes: readonly NodeView[]): void {
+  #judge(allocations: readonly AllocationView[]): void {
     for (const [drvm, wanted] of this.guaranteed) {
       const own = allocations.filter((slice) => slice.drvm === drvm);
       for (const name of ['cpu', 'memoryMiB'] as const) {
@@ -75,7 +67,7 @@ class Watch {
           this.broken.push(`${drvm} holds ${holds} of its ${wanted[name]} ${name}`);
       }
     }
-    for (const { name, capacity } of nodes) {
+    for (const { name, capacity } of this.nodes) {
       const own = allocations.filter(({ node }) => node === name);
       for (const each of ['cpu', 'memoryMiB', 'diskGiB'] as const) {
         const given = own.reduce((sum, slice) => sum + slice[each], 0);
@@ -89,42 +81,35 @@ class Watch {
 describe('three departments on six nodes', () => {
   let stack: Stack;
   let watch: Watch;
-  /** What a program prints that nobody moves. */
-  let expected: string;
-  const started: { drvm: Name; pid: number }[] = [];
+  let computations: Computations;
 
-  const run = async (drvm: Name, ...options: string[]): Promise<void> => {
-    const { pid } = await stack.json<{ pid: number }>(
-      ...['run', drvm, '--detach', ...options, '/bin/primes', String(LIMIT), String(STEP)],
-    );
-    started.push({ drvm, pid });
-  };
   const nodes = () => stack.list<NodeView>('nodes');
   const allocations = (query: string) => stack.list<AllocationView>(`allocations?limit=500&${query}`);
-  const statesOf = async () => (await nodes()).map(({ state }) => state);
+  const namesOf = async (wanted: NodeView['state']) =>
+    (await nodes()).filter(({ state }) => state === wanted).map(({ name }) => name);
+  const agentOf = async (node: string) => (await stack.parts()).find(({ name }) => name === node)!;
+  const untilAgentIsOff = (node: string) =>
+    untilHolds(`the agent of ${node} is off`, async () =>
+      expect(await agentOf(node)).toMatchObject({ state: 'off', pid: null }),
+    );
   const apply = (kind: string) =>
     stack.json<ClusterPlanView & { result?: PlanOutcome }>('plan', kind, '--apply');
 
   beforeAll(async () => {
-    stack = await startStack('--no-demo', '--nodes', String(NODES.length));
-    const [{ capacity }] = (await nodes()) as [NodeView];
+    stack = await startStack('--no-demo', '--no-portal', '--nodes', String(NODES.length));
+    computations = new Computations(stack);
+    const all = await nodes();
+    const { capacity } = all[0]!;
     const guaranteed = new Map<string, { cpu: number; memoryMiB: number }>();
     for (const name of NAMES) {
       const { tenant, share, nodes: count } = DRVMS[name];
       const cpu = Math.floor(capacity.cpu * share * count * 1000) / 1000;
       const memoryMiB = 192 * count;
-      await stack.json('tenant', 'create', tenant);
-      await stack.json(
-        ...words(
-          `drvm create ${name} --tenant ${tenant} --cpu ${cpu} --memory ${memoryMiB}Mi --nodes ${count}`,
-        ),
-      );
+      await stack.rest('POST', 'tenants', { name: tenant });
+      await succeed(stack, 'drvms', { name, tenant, cpu, memoryMiB, diskGiB: count, nodes: count });
       guaranteed.set(name, { cpu, memoryMiB });
     }
-    const plain = await runUnderNodeWasi(PRIMES, [String(LIMIT), String(STEP)]);
-    expected = plain.stdout.toString();
-    expect(expected.split('\n').length).toBeGreaterThan(LIMIT / STEP);
-    watch = new Watch(stack, guaranteed);
+    watch = new Watch(stack, all, guaranteed);
     watch.start();
   }, 300_000);
 
@@ -136,16 +121,13 @@ describe('three departments on six nodes', () => {
   it('balances an uneven load', async () => {
     // Not the home: its servers need the CPU too.
     const target = (await allocations('drvm=reactor')).at(-1)!.node;
-    for (let program = 0; program < 2; program++) await run('reactor', '--node', target);
-    await eventually('both compute', async () =>
-      (await stack.list<ProcessRow>('drvms/reactor/processes')).every(({ cpuMs }) => cpuMs > 0),
-    );
+    for (let program = 0; program < 2; program++) await computations.start('reactor', target);
     const { steps, result } = await apply('balance');
     expect(steps.length).toBeGreaterThan(0);
     expect(result?.moved[0]).toMatchObject({ drvm: 'reactor', from: target });
   }, 120_000);
 
-  it('empties two nodes that nobody needs, and switches them off', async () => {
+  it('empties two nodes that nobody needs, switches them off, and reports the saving', async () => {
     await stack.json(
       ...words('policy set coldHoldSeconds=0 hotHoldSeconds=0 coolDownSeconds=0 movesPerHourPerNode=10000'),
       ...words('power.nodesMin=4 power.headroomKept=0.02 power.headroomLeast=0.01'),
@@ -154,77 +136,86 @@ describe('three departments on six nodes', () => {
       'two nodes are off',
       async () => {
         await apply('consolidate');
-        const states = await statesOf();
-        return states.filter((state) => state === 'off').length >= 2 ? states : null;
+        const names = await namesOf('off');
+        return names.length >= 2 && names;
       },
       120_000,
     );
-    expect(off.filter((state) => state === 'off')).toHaveLength(2);
+    await computations.end();
+    expect(off).toHaveLength(2);
+    for (const node of off) await untilAgentIsOff(node);
     const agents = (await stack.parts()).filter(({ name }) => NODES.includes(name));
     expect(agents.filter(({ pid }) => pid !== null)).toHaveLength(4);
+    await eventually(
+      'something is saved',
+      async () => (await stack.rest<EnergyReportView>('GET', 'energy')).body.month.savedKWh > 0,
+    );
+    expect((await stack.json<EnergyReportView>('energy')).now).toMatchObject({ nodesOn: 4, nodesOff: 2 });
   }, 180_000);
 
   it('switches them on again when the load rises', async () => {
-    for (const drvm of NAMES) await run(drvm);
-    // The load lasts for as long as it is wanted here, whatever the machine does besides.
-    const load: { drvm: Name; pid: number }[] = [];
-    for (const drvm of NAMES) {
-      const { pid } = await stack.json<{ pid: number }>(
-        ...['run', drvm, '--detach', '/bin/burn', '100000000'],
-      );
-      load.push({ drvm, pid });
-    }
-    await eventually(
-      'they compute',
-      async () => {
-        const rows = await Promise.all(
-          NAMES.map((drvm) => stack.list<ProcessRow>(`drvms/${drvm}/processes`)),
-        );
-        return load.every(({ pid }, at) =>
-          rows[at]!.some((process) => process.pid === pid && process.cpuMs > 500),
-        );
-      },
-      120_000,
-    );
+    await Promise.all(NAMES.map((drvm) => computations.start(drvm)));
     await stack.json(
-      ...words('policy set coldUtilisation=0.05 targetUtilisation=0.1 hotUtilisation=0.2 power=automatic'),
+      ...words('policy set coldUtilisation=0.02 targetUtilisation=0.05 hotUtilisation=0.1 power=automatic'),
     );
-    await eventually(
-      'all six nodes are up',
-      async () => (await statesOf()).every((state) => state === 'up' || state === 'drained'),
-      180_000,
-    );
-    for (const { drvm, pid } of load) await stack.drvs('kill', drvm, String(pid));
+    await eventually('all six nodes are up', async () => (await namesOf('up')).length === 6, 180_000);
+    await computations.end();
     await stack.json(...words('policy set power=manual coldUtilisation= targetUtilisation= hotUtilisation='));
-    for (const { name, state } of await nodes()) {
-      if (state === 'drained') await stack.json('node', 'restore', name, '--mode', 'stay');
-    }
+    await eventually(
+      "the planner's operation has ended",
+      async () => (await stack.list('operations?state=running')).length === 0,
+    );
   }, 400_000);
+
+  it('switches a drained node by hand: its agent is gone, and comes back', async () => {
+    const used = new Set((await allocations('')).map(({ node }) => node));
+    const node = NODES.find((name) => !used.has(name))!;
+    const { pid } = await agentOf(node);
+    expect(await stack.drvs('node', 'power', 'off', node)).toMatchObject({
+      code: 1,
+      stderr: expect.stringContaining('only a drained node can be switched off'),
+    });
+    await stack.json('node', 'drain', node);
+    await stack.json('node', 'power', node, 'off');
+    expect(() => process.kill(pid!, 0)).toThrow('ESRCH');
+    expect(await namesOf('off')).toEqual([node]);
+    await untilAgentIsOff(node);
+    expect(await stack.json<NodePowerView>('node', 'power', 'status', node)).toMatchObject({
+      state: 'off',
+      driver: 'local',
+    });
+    // The stack as a whole is well: it is as it is wanted.
+    await eventually(
+      'the stack is healthy',
+      async () => (await stack.drvs('status', '--data', stack.data)).code === 0,
+    );
+
+    await stack.json('node', 'power', 'on', node, '--open');
+    expect(await namesOf('up')).toEqual(NODES);
+    await eventually('it has a new agent', async () => ![null, pid].includes((await agentOf(node)).pid));
+  }, 240_000);
 
   it('drains and restores each node in turn under load, and loses no process', async () => {
     for (const [position, node] of NODES.entries()) {
-      await run(NAMES[position % NAMES.length]!);
-      let outcome: PlanOutcome = JSON.parse((await stack.drvs('node', 'drain', node, '--json')).stdout);
-      // What the automatic planner had under way may have come to the node as it was closed: the answer says so.
-      if (outcome.stays.some(({ rule }) => rule === 'busy'))
-        outcome = await stack.json<PlanOutcome>('node', 'drain', node);
+      const held = await allocations(`node=${node}`);
+      if (held.length > 0) await computations.start(held[position % held.length]!.drvm, node);
+      else await computations.start(NAMES[position % NAMES.length]!);
+      const { result: outcome } = await succeed(stack, `nodes/${node}/drain`);
       expect({ outcome, held: await allocations(`node=${node}`) }).toEqual({
         outcome: expect.objectContaining({ node, stays: [] }),
         held: [],
       });
       await stack.json('node', 'restore', node);
-      expect((await stack.json<NodeView>('node', 'show', node)).state).toBe('up');
+      expect(await namesOf('up')).toContain(node);
+      await computations.end();
     }
   }, 400_000);
 
   it('has broken no guarantee, and every program printed what it prints alone', async () => {
-    for (const { drvm, pid } of started) {
-      const { code, stdout } = await stack.drvs('logs', drvm, String(pid), '--follow');
-      expect({ drvm, pid, code, stdout }).toEqual({ drvm, pid, code: 0, stdout: expected });
-    }
     await watch.stop();
     expect(watch.broken).toEqual([]);
     expect(watch.samples).toBeGreaterThan(100);
+    await computations.expectExactOutputs(2 + NAMES.length + NODES.length);
   }, 300_000);
 
   it('has told of all that in events', async () => {

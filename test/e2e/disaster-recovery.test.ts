@@ -5,7 +5,7 @@ import { dirname, join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from '@jest/globals';
 import { describeFiles, putFile, succeed } from '../support/drvm-files.js';
 import { describeWith } from '../support/requirements.js';
-import { eventually, type Stack, startStack, words } from '../support/stack.js';
+import { eventually, type Stack, startStack, untilRunning, words } from '../support/stack.js';
 
 const SLOW_MS = 600_000;
 const DRVMS = {
@@ -42,6 +42,7 @@ describeWith('restic')('A cluster of which only the backup repository is left', 
           replicas,
           nodes.map(({ node, cpu }) => [node, cpu]),
         ]);
+      await untilRunning(stack, 'aula');
       const before = await definitions();
       const secret = await readFile(join(stack.data, 'secrets/api-key'));
       expect(await stack.json(...words('backup create --all'))).toHaveLength(3);
@@ -70,6 +71,10 @@ describeWith('restic')('A cluster of which only the backup repository is left', 
         code: 0,
         stderr: expect.stringContaining('drvs backup restore --lost'),
       });
+      await eventually(
+        'the loss shows',
+        async () => (await stack.rest('GET', 'drvms/aula')).body.state !== 'running',
+      );
       expect((await stack.rest('GET', 'drvms/aula/files?list=true&path=/home')).status).not.toBe(200);
       expect(await stack.json(...words('backup restore --lost'))).toMatchObject([
         { isRestored: true },
@@ -78,6 +83,7 @@ describeWith('restic')('A cluster of which only the backup repository is left', 
 
       expect(await readFile(join(stack.data, 'secrets/api-key'))).toEqual(secret);
       expect((await stack.rest('POST', 'auth/login', { name: 'ana', password })).status).toBe(200);
+      await untilRunning(stack, 'aula');
       expect(await definitions()).toEqual(before);
       expect(await stack.json(...words('backup restore --lost'))).toMatchObject([
         { drvm: 'archivo', isRestored: false },

@@ -1,52 +1,40 @@
 import type { ClusterPlanView, NodeView, PlanOutcome, ProcessRow } from '@drvs/contracts';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
-import { eventually, type Stack, startStack } from '../support/stack.js';
-
-/** Some ten seconds of computing for a machine like CI's, alone. */
-const LIMIT = 400_000_000;
-const STEP = 40_000_000;
+import { Computations } from '../support/computations.js';
+import { succeed } from '../support/drvm-files.js';
+import { type Stack, startStack } from '../support/stack.js';
 
 describe('plans over a running cluster', () => {
   let stack: Stack;
-  let pids: number[] = [];
+  let computations: Computations;
+  const waiting: number[] = [];
   beforeAll(async () => {
-    stack = await startStack('--no-demo');
-    await stack.json('tenant', 'create', 'fisica');
-    await stack.json(
-      ...[
-        'drvm',
-        'create',
-        'reactor',
-        '--tenant',
-        'fisica',
-        '--cpu',
-        '0.9',
-        '--memory',
-        '768Mi',
-        '--nodes',
-        '3',
-      ],
-    );
+    stack = await startStack('--no-demo', '--no-portal');
+    computations = new Computations(stack);
+    await stack.rest('POST', 'tenants', { name: 'fisica' });
+    const nodes = ['node1', 'node2', 'node3'];
+    await succeed(stack, 'drvms', {
+      name: 'reactor',
+      tenant: 'fisica',
+      cpu: 0.9,
+      memoryMiB: 768,
+      diskGiB: 3,
+      nodes,
+    });
   }, 300_000);
   afterAll(async () => {
     await stack?.stop();
   }, 60_000);
 
-  const start = async (...more: string[]) =>
-    stack.json<{ pid: number; node: string }>(
-      ...['run', 'reactor', '--detach', ...more, '/bin/primes', String(LIMIT), String(STEP)],
-    );
+  const states = async () => (await stack.list<NodeView>('nodes')).map(({ state }) => state);
   const places = async () => {
-    const rows = await stack.json<ProcessRow[]>('ps', 'reactor');
+    const rows = await stack.list<ProcessRow>('drvms/reactor/processes');
     return new Map(rows.map(({ pid, node }) => [pid, node]));
   };
 
   it('a balance moves one of two programs that compete on a node, and says why', async () => {
     // Not the home: its servers need the CPU too.
-    pids = [await start('--node', 'node2'), await start('--node', 'node2')].map(({ pid }) => pid);
-    await eventually('both compute', async () =>
-      (await stack.list<ProcessRow>('drvms/reactor/processes')).every(({ cpuMs }) => cpuMs > 0),
-    );
+    const pids = [await computations.start('reactor', 'node2'), await computations.start('reactor', 'node2')];
     const dry = await stack.drvs('plan', 'balance');
     expect(dry).toMatchObject({ code: 0 });
     expect(dry.stdout).toMatch(
@@ -65,10 +53,9 @@ describe('plans over a running cluster', () => {
   }, 60_000);
 
   it('a drain moves all that a DRVM holds off a node, nothing new comes to it, and a restore brings it back', async () => {
-    // Some of its own, since those that compute may be done by now.
-    const wait = () =>
-      stack.json<{ pid: number }>(...['run', 'reactor', '--detach', '--node', 'node2', '/bin/where', '600']);
-    const waiting = (await Promise.all([wait(), wait(), wait(), wait()])).map(({ pid }) => pid);
+    const request = { program: '/bin/sleep', args: ['3600'], node: 'node2' };
+    while (waiting.length < 4)
+      waiting.push((await stack.rest<{ pid: number }>('POST', 'drvms/reactor/processes', request)).body.pid);
     const placesOfWaiting = async () => {
       const now = await places();
       return new Set(waiting.map((pid) => now.get(pid)));
@@ -80,7 +67,7 @@ describe('plans over a running cluster', () => {
     expect(await placesOfWaiting()).toEqual(new Set([drained.slices[0]!.to]));
     expect(drained.stays).toEqual([]);
     expect([...(await places()).values()]).not.toContain('node2');
-    expect((await stack.json<NodeView>('node', 'show', 'node2')).state).toBe('drained');
+    expect(await states()).toEqual(['up', 'drained', 'up']);
 
     const refused = await stack.drvs('run', 'reactor', '--node', 'node2', '/bin/hello');
     expect(refused).toMatchObject({ code: 1, stderr: expect.stringContaining('node2') });
@@ -101,8 +88,8 @@ describe('plans over a running cluster', () => {
     const restored = await stack.json<PlanOutcome>('node', 'restore', 'node2');
     expect(restored.slices).toEqual([expect.objectContaining({ drvm: 'reactor', to: 'node2' })]);
     expect(await placesOfWaiting()).toEqual(new Set(['node2']));
-    await stack.drvs('kill', 'reactor', ...waiting.map(String));
-    expect((await stack.json<NodeView>('node', 'show', 'node2')).state).toBe('up');
+    await computations.end();
+    expect(await states()).toEqual(['up', 'up', 'up']);
     expect((await stack.drvs('run', 'reactor', '--node', 'node2', '/bin/hello')).stdout).toMatch(
       /on node2\./,
     );
@@ -121,10 +108,10 @@ describe('plans over a running cluster', () => {
       code: 1,
       stderr: expect.stringContaining('the work on node2 failed: the command ended with 3'),
     });
-    const states = async () => (await stack.json<NodeView[]>('node', 'list')).map(({ state }) => state);
     expect(await states()).toEqual(['up', 'drained', 'up']);
     await stack.json('node', 'restore', 'node2');
     expect(await states()).toEqual(['up', 'up', 'up']);
+    expect(new Set((await places()).keys())).toEqual(new Set(waiting));
   }, 180_000);
 
   it('several DRVMs come at once, and are kept apart from then on', async () => {
@@ -151,12 +138,6 @@ describe('plans over a running cluster', () => {
   }, 180_000);
 
   it('what was moved about prints exactly what one prints that stays where it is', async () => {
-    const outputs = await Promise.all(
-      pids.map(async (pid) => (await stack.drvs('logs', 'reactor', String(pid), '--follow')).stdout),
-    );
-    const stayed = await stack.drvs('run', 'reactor', '/bin/primes', String(LIMIT), String(STEP));
-    expect(stayed).toMatchObject({ code: 0 });
-    expect(stayed.stdout.split('\n')).toHaveLength(LIMIT / STEP + 2);
-    for (const output of outputs) expect(output).toBe(stayed.stdout);
+    await computations.expectExactOutputs(2);
   }, 240_000);
 });

@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import type { AlertView, DrvmView, NodeView, OperationView, PlanOutcome, ProcessRow } from '@drvs/contracts';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
-import { eventually, ROOT, type Stack, startStack, words } from '../support/stack.js';
+import { eventually, ROOT, type Stack, startStack, untilRunning, words } from '../support/stack.js';
 
 const HELLO = join(ROOT, 'libs/dvos/dist/guest/hello.wasm');
 const LIMIT_MS = 300_000;
@@ -14,6 +14,8 @@ let stack: Stack;
 beforeAll(async () => {
   stack = await startStack('--no-demo', '--no-portal', '--nodes', '4');
   await stack.rest('POST', 'tenants', { name: 'fisica' });
+  // Agents are stopped on purpose here, and must not be cordoned for it.
+  await stack.rest('PUT', 'failures/settings', { mode: 'off' });
 }, LIMIT_MS);
 afterAll(() => stack?.stop(), LIMIT_MS);
 
@@ -76,6 +78,7 @@ async function expectFailover(name: string) {
   } finally {
     process.kill(agent, 'SIGCONT');
   }
+  await untilRunning(stack, name);
   await untilProtected(name);
 }
 
@@ -84,7 +87,9 @@ it(
   async () => {
     await drvs('drvm create lote --tenant fisica --dvos batch --cpu 0.2 --memory 256Mi --nodes node4');
     const { pid } = await stack.json<{ pid: number }>('run', 'lote', '--detach', HELLO);
-    const printed = await eventually('the job has printed', () => stack.printed('lote', pid), 120_000);
+    await stack.rest('GET', `drvms/lote/processes/${pid}/wait?timeoutSeconds=120`);
+    const printed = await stack.printed('lote', pid);
+    expect(printed).toContain('Hello');
     expect(await stack.drvs(...words('node drain node4'))).toMatchObject({
       code: 1,
       stdout: expect.stringContaining('drvs drvm stop'),
@@ -261,7 +266,11 @@ describe('a replicated DRVM', () => {
       const agent = await agentOf(primary);
       process.kill(agent, 'SIGSTOP');
       try {
-        await eventually('the loss shows', async () => !(await show('lab')).protection!.isProtected);
+        await eventually(
+          'the node is down',
+          async () => (await stack.rest<NodeView>('GET', `nodes/${primary}`)).body.state === 'down',
+        );
+        expect((await show('lab')).protection).toMatchObject({ isProtected: false });
         await drvs(`node fence ${primary} --confirmed`);
         await drvs(`plan evacuate ${primary} --apply`);
         expect(await show('lab')).toMatchObject({ state: 'stopped', protection: { isProtected: true } });

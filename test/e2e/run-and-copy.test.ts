@@ -169,7 +169,7 @@ describe('drvs run, attached', () => {
     'logs and batch jobs fail when output is missing',
     async () => {
       const pid = await output('drvs run lab -d /bin/head -c 10000000 /dev/zero');
-      await stack.rest('GET', `drvms/lab/processes/${pid}/wait`);
+      await stack.rest('GET', `drvms/lab/processes/${pid}/wait?timeoutSeconds=120`);
       expect(await sh(`drvs logs lab ${pid} | wc -c`)).toMatchObject(
         failure(/of 10000000 bytes.*OutputLost/),
       );
@@ -193,7 +193,9 @@ describe('drvs run, attached', () => {
       for (const job of (await output(`seq 20 | drvs batch submit jobs --each ${guestPath('hello')}`)).split(
         '\n',
       ))
-        expect((await stack.rest('GET', `drvms/jobs/processes/${job}/wait`)).body).toMatchObject({
+        expect(
+          (await stack.rest('GET', `drvms/jobs/processes/${job}/wait?timeoutSeconds=120`)).body,
+        ).toMatchObject({
           exitCode: 0,
         });
       expect(await namesIn('/tmp/run', 'jobs')).toEqual([]);

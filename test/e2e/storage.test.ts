@@ -2,7 +2,7 @@ import { cpSync, globSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { DrvmView } from '@drvs/contracts';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
-import { eventually, type Stack, startStack, words } from '../support/stack.js';
+import { eventually, type Stack, startStack, untilRunning, words } from '../support/stack.js';
 
 const TIMEOUT_MS = 180_000;
 const TEXT = 'the results of a year\n';
@@ -28,7 +28,7 @@ describe('lost and damaged storage, as an operator sees it', () => {
 
   beforeAll(async () => {
     stack = await startStack('--no-demo', '--no-portal');
-    await json('tenant create lab');
+    await stack.rest('POST', 'tenants', { name: 'lab' });
     writeFileSync(`${stack.data}/../results`, TEXT);
   }, 300_000);
   afterAll(() => stack?.stop(), 60_000);
@@ -37,7 +37,7 @@ describe('lost and damaged storage, as an operator sees it', () => {
     'a stopped DRVM starts from its replica',
     async () => {
       const folder = await create('twice', '--cpu 0.9 --memory 768Mi --nodes 3 --replicas 2');
-      await eventually('in sync', async () => (await show('twice')).nodes.some(({ isInStep }) => isInStep));
+      await eventually('protected', async () => (await show('twice')).protection!.isProtected);
       await json('drvm stop twice');
       rmSync(folder, { recursive: true });
       await json('drvm start twice');
@@ -67,7 +67,7 @@ describe('lost and damaged storage, as an operator sees it', () => {
       } finally {
         process.kill(agent, 'SIGCONT');
       }
-      await eventually('whole again', async () => (await show('twice')).state === 'running', 90_000);
+      await untilRunning(stack, 'twice');
       expect(await stack.list('drvms/twice/processes')).toContainEqual(
         expect.objectContaining({ command: 'sleep 600', exitCode: null }),
       );

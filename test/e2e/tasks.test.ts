@@ -12,7 +12,8 @@ const FOLDER = join(ROOT, 'docs/api/tasks');
 const INDEX = await readFile(join(FOLDER, 'README.md'), 'utf8');
 const PAGES = [...INDEX.matchAll(/\]\((\w[\w-]*\.md)\)/g)].map(([, name]) => name!);
 const WAYS = ['Command line', 'REST', 'GraphQL'];
-const BLOCK_TIMEOUT_MS = 120_000;
+/** Only ends what hangs: a section may take minutes on a busy machine. */
+const BLOCK_TIMEOUT_MS = 400_000;
 
 let stack: Stack;
 let folder: string;
@@ -29,6 +30,9 @@ beforeAll(async () => {
   prelude = await bash(`${script}\ndeclare -p DRVS_URL DRVS_TOKEN; declare -f`, join(folder, 'setup'));
 }, 300_000);
 afterAll(async () => {
+  // The pages' example webhooks must not be sent the events of the shutdown.
+  for (const { id } of (await stack?.list<{ id: string }>('webhooks')) ?? [])
+    await stack.rest('DELETE', `webhooks/${id}`);
   await stack?.stop();
   await rm(folder, { recursive: true, force: true });
 }, 60_000);

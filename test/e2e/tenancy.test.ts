@@ -1,4 +1,5 @@
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
+import { succeed } from '../support/drvm-files.js';
 import { type Stack, startStack, words } from '../support/stack.js';
 
 describe('what belongs to one department is not there for another', () => {
@@ -7,25 +8,15 @@ describe('what belongs to one department is not there for another', () => {
   let chemist: string;
   let secret: { id: string };
   beforeAll(async () => {
-    stack = await startStack('--no-demo', '--nodes', '2');
-    for (const name of ['fisica', 'quimica']) await stack.json('tenant', 'create', name);
+    stack = await startStack('--no-demo', '--no-portal', '--nodes', '1');
+    for (const name of ['fisica', 'quimica']) await stack.rest('POST', 'tenants', { name });
     const token = async (name: string, tenant: string) =>
-      (
-        await stack.json<{ token: string }>(
-          'token',
-          'create',
-          name,
-          '--tenant',
-          tenant,
-          '--role',
-          'tenant-admin',
-        )
-      ).token;
+      (await stack.rest<{ token: string }>('POST', 'tokens', { name, tenant, role: 'tenant-admin' })).body
+        .token;
     physicist = await token('physicist', 'fisica');
     chemist = await token('chemist', 'quimica');
-    secret = await stack.json(
-      ...words('drvm create reactor --tenant quimica --cpu 0.2 --memory 400Mi --disk 2Gi'),
-    );
+    const reactor = { name: 'reactor', tenant: 'quimica', cpu: 0.5, memoryMiB: 400, diskGiB: 2 };
+    secret = { id: (await succeed(stack, 'drvms', reactor)).result.drvmId };
   }, 300_000);
   afterAll(async () => {
     await stack?.stop();

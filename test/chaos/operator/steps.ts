@@ -7,11 +7,12 @@ import { soon } from '../../support/site.js';
 
 export const NODES = ['node1', 'node2', 'node3', 'node4'];
 
-async function killContainers(site, nodes) {
+/** The containers that the agents have recorded. */
+async function containersOn(site, nodes) {
   const files = await Array.fromAsync(
     glob(nodes.map((node) => join(site.folder, node, 'drvms/*/runtime.json'))),
   );
-  const containers = files.flatMap((file) => {
+  return files.flatMap((file) => {
     try {
       return [JSON.parse(readFileSync(file, 'utf8')).process];
     } catch (error) {
@@ -19,8 +20,13 @@ async function killContainers(site, nodes) {
       return [];
     }
   });
+}
+
+async function killContainers(site, nodes) {
+  const containers = await containersOn(site, nodes);
   for (const container of containers) signal(container, 'SIGKILL');
   await soon('the containers are gone', async () => !containers.some(isAlive));
+  return containers.map(({ pid }) => pid);
 }
 
 async function cutPower(site, nodes) {
@@ -74,9 +80,16 @@ export const PROCEDURES = {
 
 export const FAULTS = {
   async kill({ site, node, choice }) {
-    if (choice % 2 === 0) return killContainers(site, [node]);
-    await cutPower(site, [node]);
-    await powerOn(site, [node]);
+    if (choice % 2 === 0) {
+      const killed = await killContainers(site, [node]);
+      // Until it has, its heartbeats call them running.
+      await soon('the agent has noticed', async () =>
+        (await containersOn(site, [node])).every(({ pid }) => !killed.includes(pid)),
+      );
+    } else {
+      await cutPower(site, [node]);
+      await powerOn(site, [node]);
+    }
   },
   async blackout({ site }) {
     await cutPower(site, NODES);
