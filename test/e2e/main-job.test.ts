@@ -165,7 +165,7 @@ describe('a cluster of three nodes, as ./drvs up makes it', () => {
   it('shows processes of every node in one ps, and kill reaches them anywhere', async () => {
     const started: { pid: number; node: string }[] = [];
     for (const node of ['node1', 'node2', 'node3']) {
-      started.push(await stack.json('run', 'aula', '--detach', '--node', node, '/bin/primes'));
+      started.push(await stack.json('run', 'aula', '--detach', '--node', node, '/bin/sleep', '3600'));
     }
     expect(new Set(started.map((each) => each.pid)).size).toBe(3);
     const rows = await processes('aula');
