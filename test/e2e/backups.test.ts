@@ -197,9 +197,11 @@ describeWith('restic')('Backups', () => {
   testWith('seaweedfs')(
     'go to S3, and from there to another cluster',
     async () => {
-      const { url, stop, ...keys } = await startSeaweedFs();
-      let other: Stack | undefined;
+      // Side by side: SeaweedFS mostly waits while it starts.
+      const starts = [startSeaweedFs(), startStack(...words('--no-demo --no-portal --nodes 1'))] as const;
       try {
+        const [{ url, accessKeyId, secretAccessKey }, other] = await Promise.all(starts);
+        const keys = { accessKeyId, secretAccessKey };
         const setting = { location: `s3:${url}/backups/campus`, password: 'correct horse', ...keys };
         expect(await stack.rest('PUT', 'backups/repository', setting)).toMatchObject({
           status: 200,
@@ -210,7 +212,6 @@ describeWith('restic')('Backups', () => {
         expect(shown).toContain(setting.location);
         for (const secret of [setting.password, keys.secretAccessKey]) expect(shown).not.toContain(secret);
 
-        other = await startStack(...words('--no-demo --no-portal --nodes 1'));
         await other.rest('POST', 'tenants', { name: 'historia' });
         expect(
           (await other.rest('PUT', 'backups/repository', { ...setting, password: 'wrong' })).body.detail,
@@ -225,8 +226,8 @@ describeWith('restic')('Backups', () => {
         expect((await operate(stack, 'DELETE', `backups/${id}`)).result).toEqual({ removed: [id] });
         expect((await other.rest('POST', 'backups/repository/scan')).body.backups).toBe(0);
       } finally {
-        await other?.stop();
-        await stop();
+        for (const start of await Promise.allSettled(starts))
+          if (start.status === 'fulfilled') await start.value.stop();
       }
     },
     SLOW_MS,
