@@ -79,11 +79,16 @@ describe('a cluster of three nodes, as ./drvs up makes it', () => {
     const limits = (...flags: string[]) => stack.json<DrvmLimitsView>('drvm', 'limits', 'aula', ...flags);
     expect(await limits('--cpus', '0-1', '--disk-rate', '50')).toMatchObject({ cpus: [0, 1], diskMiBps: 50 });
     expect(await limits('--cpus', 'default')).toMatchObject({ cpus: null, cpuWeight: null, diskMiBps: 50 });
+    // Only calls that cross to another node have a latency.
+    for (const node of ['node2', 'node3'])
+      await stack.rest('POST', 'drvms/aula/processes', { program: '/bin/hello', node });
     await untilHolds('its load is told', async () => {
       const { slices } = (await stack.rest<DrvmLimitsView>('GET', 'drvms/aula/limits')).body;
       expect(slices.some(({ load }) => load!.ipcLatencyUs > 0)).toBe(true);
     });
-    expect((await processes('aula'))[0]).toMatchObject({ pid: demo!.pid, startedAt: demo!.startedAt });
+    expect(await processes('aula')).toContainEqual(
+      expect.objectContaining({ pid: demo!.pid, startedAt: demo!.startedAt }),
+    );
     // The other cases need a process, but not one that computes.
     await stack.rest('POST', 'drvms/aula/processes', { program: '/bin/sleep', args: ['3600'] });
     await stack.rest('POST', `drvms/aula/processes/${demo!.pid}/kill`, { signal: 'SIGKILL' });
