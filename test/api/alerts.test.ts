@@ -2,8 +2,8 @@ import type { AlertRuleView, AlertView, NewWebhookView, Page, Problem } from '@d
 import { afterAll, beforeAll, describe, expect, jest, test } from '@jest/globals';
 import { SMTPServer } from 'smtp-server';
 import { AlertWatch } from '../../apps/api/src/monitoring/alerts/alert-watch.js';
-import { MailDispatcher } from '../../apps/api/src/monitoring/mail/mail-dispatcher.js';
 import { Database } from '../../apps/api/src/platform/database/database.js';
+import { MailDispatcher } from '../../apps/api/src/platform/mail/mail-dispatcher.js';
 import { type ApiClient, addNode, startApi, type TestApi } from '../support/api.js';
 import { until } from '../support/cluster.js';
 import { startPostgres, type TestPostgres } from '../support/postgres.js';

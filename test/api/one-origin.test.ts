@@ -21,6 +21,10 @@ let agent: AgentPeer;
 beforeAll(async () => {
   postgres = await startPostgres();
   portal = createServer((request, response) => {
+    response.setHeader(
+      'x-nonce-seen',
+      `${request.headers['x-nonce']} ${request.headers['content-security-policy']}`,
+    );
     if (request.url === '/drvs/old') response.writeHead(308, { location: '/drvs/new' });
     response.end(`the portal's ${request.url}`);
   });
@@ -88,6 +92,20 @@ test.each(['hands on', 'takes off'] as const)(
     page.terminate();
   },
 );
+
+test('a page may run inline scripts only with its own nonce, which a client cannot choose', async () => {
+  const nonces = new Set();
+  for (const url of Object.values(urls)) {
+    const chosen = { 'x-nonce': 'chosen', 'content-security-policy': "script-src 'nonce-chosen'" };
+    const { headers } = await fetch(`${url}/login`, { headers: chosen });
+    const [, nonce] = /script-src 'self' 'nonce-([\w+/=]{24})';/.exec(
+      headers.get('content-security-policy')!,
+    )!;
+    expect(headers.get('x-nonce-seen')).toBe(`${nonce} script-src 'nonce-${nonce}'`);
+    nonces.add(nonce);
+  }
+  expect(nonces.size).toBe(2);
+});
 
 test('an unknown WebSocket below the API’s own paths is refused, not handed on', async () => {
   const socket = new WebSocket(`${urls['hands on'].replace('http', 'ws')}/api/v1/nonsense`);

@@ -3,7 +3,12 @@ import Provider from 'oidc-provider';
 import { freePort } from './ports.js';
 
 /** An institution's identity provider, which takes whatever name is typed for true. */
-export async function startIdentityProvider(redirectUri: string) {
+export async function startIdentityProvider(
+  redirectUri: string,
+  clientAuthMethods = ['client_secret_basic', 'client_secret_post'],
+) {
+  /** By name. Like the rest of the profile, they are in the UserInfo response only. */
+  const groups = new Map<string, string[]>();
   const clientId = 'drvs';
   const clientSecret = 'a secret of the two';
   // Its address is part of what it signs: it is known only once somebody listens there.
@@ -11,10 +16,16 @@ export async function startIdentityProvider(redirectUri: string) {
   const issuer = `http://127.0.0.1:${port}`;
   const provider = new Provider(issuer, {
     clients: [{ client_id: clientId, client_secret: clientSecret, redirect_uris: [redirectUri] }],
-    claims: { openid: ['sub'], profile: ['preferred_username'] },
+    clientAuthMethods,
+    claims: { openid: ['sub'], profile: ['preferred_username', 'name'], groups: ['groups'] },
     findAccount: (_, id) => ({
       accountId: id,
-      claims: async () => ({ sub: `person-${id}`, preferred_username: id }),
+      claims: async () => ({
+        sub: `person-${id}`,
+        preferred_username: id,
+        name: `Dr. ${id}`,
+        groups: groups.get(id),
+      }),
     }),
     cookies: { keys: ['only for tests'] },
   });
@@ -26,5 +37,5 @@ export async function startIdentityProvider(redirectUri: string) {
       server.close(resolve);
       server.closeAllConnections();
     });
-  return { issuer, clientId, clientSecret, stop };
+  return { issuer, clientId, clientSecret, groups, stop };
 }

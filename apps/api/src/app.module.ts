@@ -15,16 +15,18 @@ import { ReconfigureModule } from './drvms/resize/reconfigure.module.js';
 import { TemplatesModule } from './drvms/templates/templates.module.js';
 import { AuthModule } from './identity/auth/auth.module.js';
 import { FirstStartModule } from './identity/first-start/first-start.module.js';
+import { LinksModule } from './identity/links/links.module.js';
 import { QuotaRequestsModule } from './identity/quota-requests/quota-requests.module.js';
+import { SessionsModule } from './identity/sessions/sessions.module.js';
 import { SingleSignOnModule } from './identity/single-sign-on/single-sign-on.module.js';
 import { TenantsModule } from './identity/tenants/tenants.module.js';
 import { TokensModule } from './identity/tokens/tokens.module.js';
+import { TotpModule } from './identity/totp/totp.module.js';
 import { UsersModule } from './identity/users/users.module.js';
 import { AlertsModule } from './monitoring/alerts/alerts.module.js';
 import { EnergyModule } from './monitoring/energy/energy.module.js';
 import { EventStreamModule } from './monitoring/event-stream/event-stream.module.js';
 import { HealthModule } from './monitoring/health/health.module.js';
-import { MailModule } from './monitoring/mail/mail.module.js';
 import { MetricsModule } from './monitoring/metrics/metrics.module.js';
 import { TelemetryModule } from './monitoring/telemetry/telemetry.module.js';
 import { UsageModule } from './monitoring/usage/usage.module.js';
@@ -43,6 +45,7 @@ import type { SecretBox } from './platform/config/secret-box.js';
 import { DatabaseModule } from './platform/database/database.module.js';
 import { EventsModule } from './platform/events/events.module.js';
 import { JobsModule } from './platform/jobs/jobs.module.js';
+import { MailModule } from './platform/mail/mail.module.js';
 import { RateLimitsModule } from './platform/rate-limits/rate-limits.module.js';
 import { RetentionModule } from './platform/retention/retention.module.js';
 import { SettingsModule } from './platform/settings/settings.module.js';
@@ -71,6 +74,9 @@ export class AppModule {
         TenantsModule,
         QuotaRequestsModule,
         UsersModule,
+        LinksModule,
+        SessionsModule,
+        TotpModule,
         TokensModule,
         NodesModule,
         DevicesModule,

@@ -1,6 +1,7 @@
 import type { Server } from 'node:http';
 import { DrvsError } from '@drvs/contracts';
 import { createApp } from './app.js';
+import { recoverAdministrator } from './identity/users/recover-administrator.js';
 import { type Config, readConfig } from './platform/config/config.js';
 import { migrate } from './platform/database/migrator.js';
 import { PinoLogger } from './platform/http/log.js';
@@ -16,6 +17,14 @@ async function main(): Promise<void> {
   if (process.argv[2] === 'rekey') {
     await migrate(config.databaseUrl);
     process.stdout.write(`${JSON.stringify(await rekey(config))}\n`);
+    return;
+  }
+  if (process.argv[2] === 'recover') {
+    const [name = '', flag] = process.argv.slice(3);
+    await migrate(config.databaseUrl);
+    process.stdout.write(
+      `${JSON.stringify(await recoverAdministrator(config, name, flag === '--create'))}\n`,
+    );
     return;
   }
   const { pino: log } = new PinoLogger(config.logLevel);

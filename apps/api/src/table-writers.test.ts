@@ -56,8 +56,8 @@ test.each([
   ['drvm', 'drvms/state/drvm.repository.ts'],
   ['slice', 'cluster/slices/slice.repository.ts'],
   ['node', 'cluster/nodes/node.repository.ts'],
-  ['app_user', 'identity/users/user.repository.ts'],
-  ['mail_outbox', 'monitoring/mail/mail-dispatcher.ts'],
+  ['app_user', 'identity/auth/user.repository.ts'],
+  ['mail_outbox', 'platform/mail/mail-dispatcher.ts'],
 ])('the table %s belongs to %s', (table, path) => {
   expect(owners[table]).toEqual([{ path, table }]);
 });

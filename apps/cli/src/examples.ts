@@ -19,6 +19,9 @@ const EXAMPLES: Readonly<Record<string, readonly string[]>> = {
   'tenant member add': ['drvs tenant member add fisica ana --role tenant-admin'],
   'user import': ['drvs user import participants.xlsx --tenant fisica --dry-run'],
   'user create': ['drvs user create ana --tenant fisica --role tenant-admin'],
+  'user set': ['drvs user set ana --email ana@example.org --expires 180d'],
+  'user recover': ['drvs user recover admin'],
+  'session end': ['drvs session end --all --user ana'],
   'token create': ['drvs token create nightly --tenant fisica --role member --expires 30d'],
   'drvm create': [
     'drvs drvm create aula --tenant fisica --cpu 2 --memory 1Gi --disk 8Gi --nodes 2',

@@ -114,7 +114,7 @@ export class Shell {
     stdin.setRawMode(true);
     try {
       const bytes: number[] = [];
-      for await (const chunk of stdin as AsyncIterable<Buffer>) {
+      for await (const chunk of stdin.iterator({ destroyOnReturn: false }) as AsyncIterable<Buffer>) {
         for (const byte of chunk) {
           if (byte === 3) throw new Exit(EXIT_INTERRUPTED);
           if (byte === 13 || byte === 10 || byte === 4) return Buffer.from(bytes).toString('utf8');

@@ -26,7 +26,7 @@ export function departmentTests() {
     await dialog.getByRole('button', { name: 'Create a department' }).click();
     await page.getByRole('row', { name: /^historia/ }).waitFor();
     await page.getByRole('button', { name: 'Add a user' }).click();
-    await dialog.getByLabel('Name').fill('hector');
+    await dialog.getByLabel(/^Name/).fill('hector');
     await dialog.getByRole('combobox', { name: 'Department' }).click();
     await page.getByRole('option', { name: 'historia' }).click();
     await dialog.getByRole('button', { name: 'Add a user' }).click();

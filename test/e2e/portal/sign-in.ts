@@ -1,6 +1,7 @@
 import { expect, it } from '@jest/globals';
 import { axeViolations, untilHydrated, visit } from '../../support/browser.js';
 import { startIdentityProvider } from '../../support/identity-provider.js';
+import { totpCode } from '../../support/totp.js';
 import { browser, create, member, open, pages, stack, supra } from './site.js';
 
 export function signInTests() {
@@ -61,6 +62,44 @@ export function signInTests() {
     await page.getByRole('heading', { name: 'Cluster' }).waitFor();
     await page.context().close();
     pages.delete('paula');
+  }, 90_000);
+
+  it('takes an invited person from the link to a password and a second factor, without inline scripts', async () => {
+    await create('users', { name: 'lia@uni.edu', role: 'member', tenant: 'demo', withoutPassword: true });
+    const { url } = await create<{ url: string }>('users/lia@uni.edu/links', { purpose: 'invitation' });
+    const password = 'elegida por mí misma';
+    await using context = await browser.newContext({ locale: 'es-AR' });
+    const page = await context.newPage();
+    const violations: string[] = [];
+    page.on(
+      'console',
+      (message) => /Content.Security.Policy/i.test(message.text()) && violations.push(message.text()),
+    );
+    await page.goto(url);
+    await page.getByLabel('Contraseña nueva').fill(password);
+    await page.getByRole('button', { name: 'Guardar e ingresar' }).click();
+    await page.getByRole('button', { name: 'lia@uni.edu' }).waitFor();
+
+    await visit(page, `${stack.url}/account`);
+    await page.getByRole('button', { name: 'Configurar' }).click();
+    const dialog = page.getByRole('dialog');
+    await dialog.locator('input[autocomplete=current-password]').fill(password);
+    await dialog.getByRole('button', { name: 'Continuar' }).click();
+    await dialog
+      .getByLabel('Código de un solo uso')
+      .fill(totpCode((await dialog.getByTestId('totp-secret').textContent())!, 1));
+    await dialog.getByRole('button', { name: 'Activar' }).click();
+    const [recoveryCode] = (await dialog.getByTestId('secret').textContent())!.split('\n');
+
+    await page.goto(url);
+    await page.getByText('Ya se usó.').waitFor();
+    await visit(page, `${stack.url}/login?name=lia@uni.edu`);
+    await page.locator('input[autocomplete=current-password]').fill(password);
+    await page.locator('button[type=submit]').click();
+    await page.getByLabel('Código de un solo uso').fill(recoveryCode!);
+    await page.locator('button[type=submit]').click();
+    await page.getByRole('button', { name: 'lia@uni.edu' }).waitFor();
+    expect(violations).toEqual([]);
   }, 90_000);
 
   it('lets people sign in by the identity provider of their institution', async () => {

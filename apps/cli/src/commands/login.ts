@@ -1,4 +1,5 @@
 import type { Schema } from '@drvs/client';
+import { DrvsError } from '@drvs/contracts';
 import type { Command } from 'commander';
 import { ApiClient } from '../api/client.js';
 import { readConfig, removeConfig, writeConfig } from '../config-file.js';
@@ -14,16 +15,10 @@ export function registerLogin(program: Command, shell: Shell): void {
     .argument('[url]', 'URL of the cluster, such as https://drvs.example.org')
     .option('--user <name>', 'user name (prompted for if omitted)')
     .option('--password-stdin', 'read the password from standard input')
+    .option('--code <code>', 'a one-time code or a recovery code (prompted for if needed)')
     .option('--token <token>', 'sign in with an API token instead')
     .action(async (address: string | undefined, options: LoginOptions) => {
-      const url = (address ?? shell.env.DRVS_URL ?? readConfig(shell.env)?.url)?.replace(/\/+$/, '');
-      if (!url) throw usage('a URL to sign in to is required', 'drvs login http://127.0.0.1:3000');
-      if (!URL.canParse(url) || !/^https?:/.test(url)) {
-        throw usage(
-          `${url} is not a valid URL`,
-          'It looks like https://drvs.example.org or http://127.0.0.1:3000.',
-        );
-      }
+      const url = clusterUrl(shell, address);
       const me = options.token ? await withToken(url, options.token) : await withPassword(url, options);
       shell.answer({ url, ...me }, () => `signed in to ${url} as ${me.name} (${me.role})\n`);
     });
@@ -36,14 +31,13 @@ export function registerLogin(program: Command, shell: Shell): void {
   }
 
   async function withPassword(url: string, options: LoginOptions): Promise<Me> {
-    if (!options.user && !shell.stdin.isTTY)
-      throw usage('credentials are required: --user NAME --password-stdin, or --token');
-    const name = options.user ?? (await shell.ask('user: '));
-    const password = options.passwordStdin
-      ? (await shell.readStdin(4096)).toString('utf8').replace(/\r?\n$/, '')
-      : await shell.askSecret(`password of ${name}: `);
+    const credentials = await askCredentials(shell, options);
     using api = new ApiClient({ url, token: null, session: null });
-    const { value, headers } = await api.send('post', '/auth/login', { body: { name, password } });
+    const signIn = (code?: string) => api.send('post', '/auth/login', { body: { ...credentials, code } });
+    const { value, headers } = await signIn(options.code).catch(async (error: unknown) => {
+      if (!(error instanceof DrvsError && error.code === 'CodeRequired' && shell.stdin.isTTY)) throw error;
+      return signIn(await shell.ask('code: '));
+    });
     const cookies = [headers['set-cookie'] ?? []].flat().map((cookie) => cookie.split(';')[0]!);
     if (cookies.length === 0) throw new Failure('NotDrvs', `${url} returned no session cookie`);
     await writeConfig(shell.env, {
@@ -84,8 +78,37 @@ export function registerLogin(program: Command, shell: Shell): void {
     });
 }
 
-interface LoginOptions {
+export interface SignInOptions {
   user?: string;
   passwordStdin?: boolean;
+  code?: string;
+}
+
+interface LoginOptions extends SignInOptions {
   token?: string;
+}
+
+export function clusterUrl(shell: Shell, address: string | undefined): string {
+  const url = (address ?? shell.env.DRVS_URL ?? readConfig(shell.env)?.url)?.replace(/\/+$/, '');
+  if (!url) throw usage('a URL to sign in to is required', 'drvs login http://127.0.0.1:3000');
+  if (!URL.canParse(url) || !/^https?:/.test(url)) {
+    throw usage(
+      `${url} is not a valid URL`,
+      'It looks like https://drvs.example.org or http://127.0.0.1:3000.',
+    );
+  }
+  return url;
+}
+
+export async function askCredentials(
+  shell: Shell,
+  options: SignInOptions,
+): Promise<{ name: string; password: string }> {
+  if (!options.user && !shell.stdin.isTTY)
+    throw usage('credentials are required: --user NAME --password-stdin', '`drvs login` also takes --token.');
+  const name = options.user ?? (await shell.ask('user: '));
+  const password = options.passwordStdin
+    ? (await shell.readStdin(4096)).toString('utf8').replace(/\r?\n$/, '')
+    : await shell.askSecret(`password of ${name}: `);
+  return { name, password };
 }

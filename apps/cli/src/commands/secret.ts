@@ -1,8 +1,17 @@
 import type { Command } from 'commander';
 import type { Shell } from '../shell.js';
+import { runInStack, runWith } from '../stack/api-command.js';
 import { dataFolder } from '../stack/data-folder.js';
-import { type Rekeyed, rekeyStack, rekeyWith } from '../stack/rekey.js';
 import { defaultData, repositoryRoot } from '../stack/repository.js';
+
+interface Rekeyed {
+  secretFile: string;
+  isNewSecret: boolean;
+  replaced: number;
+  actions: string[];
+}
+
+const REKEY = { args: ['rekey'], needsStop: true };
 
 export function registerSecret(program: Command, shell: Shell): void {
   program
@@ -21,14 +30,14 @@ export function registerSecret(program: Command, shell: Shell): void {
       const root = repositoryRoot();
       const { env } = shell;
       await shell.confirm(
-        'Give up the lost secret? Webhooks and the passwords for power drivers, mail, sign-in and backups must be entered again.',
+        'Give up the lost secret? Webhooks, two-factor authentication and the passwords for power drivers, mail, sign-in and backups must be entered again.',
         yes,
       );
       const isStack = data !== undefined || !env.DATABASE_URL || !(env.DRVS_SECRET_FILE || env.DRVS_DATA);
       shell.answer(
         await (isStack
-          ? rekeyStack(shell, root, dataFolder(data ?? defaultData(root)))
-          : rekeyWith(root, env)),
+          ? runInStack<Rekeyed>(shell, root, dataFolder(data ?? defaultData(root)), REKEY)
+          : runWith<Rekeyed>(root, env, REKEY)),
         renderRekeyed,
       );
     });

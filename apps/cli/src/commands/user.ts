@@ -8,6 +8,7 @@ import type { Shell } from '../shell.js';
 import { dataFolder } from '../stack/data-folder.js';
 import { adminToken } from '../stack/parts.js';
 import { defaultData, isCheckout, repositoryRoot } from '../stack/repository.js';
+import { registerUserAccess } from './user-access.js';
 import { registerUserImport } from './user-import.js';
 
 interface ProofOptions {
@@ -24,6 +25,7 @@ interface ProfileOptions {
 interface CreateOptions extends ProfileOptions {
   tenant?: string;
   role: Role;
+  withoutPassword?: boolean;
   passwordStdin?: boolean;
 }
 
@@ -44,6 +46,11 @@ export function registerUser(program: Command, shell: Shell): void {
     .option('--tenant <tenant>', 'the department; omit for cluster-wide roles')
     .addOption(new Option('--role <role>', "the user's role").choices(ROLES).default('member'))
     .option('--password-stdin', 'read the password from standard input')
+    .addOption(
+      new Option('--without-password', 'set none, for `user invite` or single sign-on').conflicts(
+        'passwordStdin',
+      ),
+    )
     .option('--display-name <text>', 'the full name')
     .option('--email <address>', 'the e-mail address')
     .option('--expires <when>', 'when the account expires, such as 180d or a date')
@@ -54,6 +61,7 @@ export function registerUser(program: Command, shell: Shell): void {
           tenant: options.tenant ?? null,
           role: options.role,
           password: options.passwordStdin ? await passwordFromStdin() : undefined,
+          withoutPassword: options.withoutPassword,
           ...profileOf(options),
         },
       });
@@ -93,6 +101,8 @@ export function registerUser(program: Command, shell: Shell): void {
       ['Department', view.tenant],
       ['State', view.state],
       ['Expires', view.expiresAt ? formatInstant(view.expiresAt) : 'never'],
+      ['Two-factor', view.hasTotp ? 'on' : 'off'],
+      ['Single sign-on', view.oidcSubject],
     ]);
 
   user
@@ -109,11 +119,18 @@ export function registerUser(program: Command, shell: Shell): void {
     .option('--email <address>', 'the e-mail address; empty to remove it')
     .option('--expires <when>', 'when the account expires, such as 180d, a date or never')
     .option(
+      '--oidc-subject <issuer|sub>',
+      'link the user to this identity at the identity provider; empty to unlink',
+    )
+    .option(
       '--current-password-file <file>',
       'your current password, to change your own address without a terminal',
     )
-    .action(async (name: string, options: ProfileOptions & ProofOptions) => {
-      const body = profileOf(options);
+    .action(async (name: string, options: ProfileOptions & ProofOptions & { oidcSubject?: string }) => {
+      const body = {
+        ...profileOf(options),
+        oidcSubject: options.oidcSubject === '' ? null : options.oidcSubject,
+      };
       if (Object.values(body).every((value) => value === undefined))
         throw usage('nothing to change', 'See `drvs user set --help`.');
       show(await change(name, body, options));
@@ -181,6 +198,8 @@ export function registerUser(program: Command, shell: Shell): void {
       ? { currentPassword: await shell.askSecret(`current password of ${name}: `) }
       : null;
   }
+
+  registerUserAccess(user, shell);
 
   user
     .command('remove')

@@ -30,3 +30,39 @@ export const RevokeTokenMutation = graphql(`
     revokeToken(id: $id)
   }
 `);
+
+export const ProfileQuery = graphql(`
+  query Profile($name: String!) {
+    user(name: $name) {
+      id
+      displayName
+      email
+      hasTotp
+    }
+  }
+`);
+
+export const SessionsQuery = graphql(`
+  query Sessions($user: String!) {
+    sessions(user: $user) {
+      id
+      isCurrent
+      address
+      userAgent
+      createdAt
+      lastUsedAt
+    }
+  }
+`);
+
+export const EndSessionMutation = graphql(`
+  mutation EndSession($user: String!, $id: ID!) {
+    endSession(user: $user, id: $id)
+  }
+`);
+
+export const EndSessionsMutation = graphql(`
+  mutation EndSessions($user: String!) {
+    endSessions(user: $user)
+  }
+`);

@@ -151,7 +151,7 @@ export function connect(known: SSRExchange): Client {
       mapExchange({
         onResult({ error, operation }) {
           const isSignedOut = error?.graphQLErrors.some(
-            ({ extensions }) => extensions.code === NOT_SIGNED_IN,
+            ({ extensions }) => extensions.code === NOT_SIGNED_IN && extensions.field !== 'password',
           );
           // A wrong password is no session that has ended.
           if (isSignedOut && operation.kind !== 'subscription' && csrfToken !== null) sessionEnd.tell(true);

@@ -43,6 +43,11 @@ export const DepartmentsQuery = graphql(`
         name
         role
         tenant
+        displayName
+        email
+        state
+        expiresAt
+        hasTotp
         createdAt
       }
     }
@@ -90,7 +95,7 @@ export const RemoveDepartmentMutation = graphql(`
   }
 `);
 
-/** Other rights, or another password. */
+/** Other rights, profile, expiry or password. */
 export const ChangeUserMutation = graphql(`
   mutation ChangeUser($name: String!, $input: UserChangeInput!) {
     changeUser(name: $name, input: $input) {

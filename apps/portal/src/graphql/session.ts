@@ -33,12 +33,13 @@ export const EndViewAsMutation = graphql(`
 export const IdentityProviderQuery = graphql(`
   query IdentityProvider {
     identityProvider
+    offersPasswordReset
   }
 `);
 
 export const LoginMutation = graphql(`
-  mutation Login($name: String!, $password: String!) {
-    login(name: $name, password: $password) {
+  mutation Login($name: String!, $password: String!, $code: String) {
+    login(name: $name, password: $password, code: $code) {
       id
       name
       role

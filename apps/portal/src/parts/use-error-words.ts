@@ -16,6 +16,7 @@ interface Over {
   quota: number;
 }
 interface Details {
+  reason?: string;
   short?: Short[];
   over?: Over[];
   nearest?: { cpuMilli: number; memoryMiB: number; diskGiB: number; nodes: number } | null;
@@ -61,7 +62,10 @@ export function useErrorWords(): (error: CombinedError) => { code: string; title
     const { code, message, hint } = said(error);
     const english = [message, hint].filter((line) => line !== undefined);
     if (!t.has(`errors.${code}`)) return { code, title: message, more: english.slice(1) };
-    const own = lines((error.graphQLErrors[0]?.extensions.details ?? {}) as Details);
+    const details = (error.graphQLErrors[0]?.extensions.details ?? {}) as Details;
+    const own = t.has(`hints.${code}`)
+      ? [t(`hints.${code}`, { reason: details.reason ?? '' })]
+      : lines(details);
     return { code, title: t(`errors.${code}`), more: own.length > 0 ? own : english };
   };
 }

@@ -1,29 +1,27 @@
 'use client';
-import { Alert, Anchor, Button, Group, Modal, PasswordInput, Text } from '@mantine/core';
+import { Anchor, Button, Group, Modal, PasswordInput, Text } from '@mantine/core';
 import { useTranslations } from 'next-intl';
 import { useState } from 'react';
-import { useMutation } from 'urql';
 import { BASE_PATH } from '@/graphql/addresses';
-import { setCsrfToken } from '@/graphql/connection';
-import { LoginMutation } from '@/graphql/session';
-import { errorCode, said } from '@/parts/errors';
-import { Form } from '@/parts/form';
+import { SignInForm } from './sign-in-form';
 
 /** Over the page, which stays as it is: what was typed there can be sent afterwards. */
 export function SignInAgain({ name, onDone }: { name: string; onDone: () => void }) {
   const t = useTranslations('session');
-  const tLogin = useTranslations('login');
   const [password, setPassword] = useState('');
-  const [{ error, fetching }, login] = useMutation(LoginMutation);
-  const submit = async () => {
-    const { data } = await login({ name, password });
-    if (!data) return;
-    setCsrfToken(data.login.csrfToken ?? null);
-    onDone();
-  };
+  const buttons = (isSending: boolean) => (
+    <Group justify="space-between">
+      <Anchor href={`${BASE_PATH}/login`} size="sm">
+        {t('other')}
+      </Anchor>
+      <Button type="submit" loading={isSending}>
+        {t('signIn')}
+      </Button>
+    </Group>
+  );
   return (
     <Modal opened withCloseButton={false} onClose={() => undefined} title={t('ended')} zIndex={1000}>
-      <Form onSubmit={submit}>
+      <SignInForm name={name} password={password} buttons={buttons} onDone={onDone}>
         <Text size="sm">{t('endedHint')}</Text>
         <input type="hidden" autoComplete="username" value={name} readOnly />
         <PasswordInput
@@ -34,20 +32,7 @@ export function SignInAgain({ name, onDone }: { name: string; onDone: () => void
           required
           data-autofocus
         />
-        {error && (
-          <Alert color="red" role="alert">
-            {errorCode(error) === 'NotAuthenticated' ? tLogin('wrong') : said(error).message}
-          </Alert>
-        )}
-        <Group justify="space-between">
-          <Anchor href={`${BASE_PATH}/login`} size="sm">
-            {t('other')}
-          </Anchor>
-          <Button type="submit" loading={fetching}>
-            {t('signIn')}
-          </Button>
-        </Group>
-      </Form>
+      </SignInForm>
     </Modal>
   );
 }

@@ -11,6 +11,8 @@ export const UserView = z.object({
   email: z.string().nullable(),
   state: z.enum(['active', 'disabled', 'expired']),
   expiresAt: Timestamp.nullable(),
+  hasTotp: z.boolean().describe('Whether signing in with the password also takes a one-time code'),
+  oidcSubject: z.string().nullable().describe('The linked identity at the identity provider, as ISSUER|SUB'),
   createdAt: Timestamp,
   generation: z.int(),
   password: z.string().optional().describe('A generated password; only in the response to the creation'),
@@ -32,6 +34,42 @@ export type ViewerView = z.infer<typeof ViewerView>;
 
 export const LoginView = z.object({ user: ViewerView, csrfToken: z.string() });
 export type LoginView = z.infer<typeof LoginView>;
+
+export const SessionView = z.object({
+  id: z.string(),
+  isCurrent: z.boolean().describe('Whether it is the session of this request'),
+  method: z.enum(['password', 'totp', 'oidc']).describe('How the user signed in'),
+  address: z.string().nullable(),
+  userAgent: z.string().nullable(),
+  createdAt: Timestamp,
+  lastUsedAt: Timestamp,
+  expiresAt: Timestamp.describe('When it ends at the latest, however much it is used'),
+});
+export type SessionView = z.infer<typeof SessionView>;
+
+export const AccountLinkView = z.object({
+  user: z.string(),
+  purpose: z.enum(['invitation', 'reset']),
+  expiresAt: Timestamp,
+});
+export type AccountLinkView = z.infer<typeof AccountLinkView>;
+
+export const NewAccountLinkView = AccountLinkView.extend({
+  url: z.string().nullable().describe('Shown only once; null when it was mailed'),
+  mailedTo: z.string().nullable(),
+});
+export type NewAccountLinkView = z.infer<typeof NewAccountLinkView>;
+
+export const TotpSetupView = z.object({
+  secret: z.string().describe('In base32, to type into an authenticator app'),
+  uri: z.string().describe('The otpauth:// URI, for a QR code'),
+});
+export type TotpSetupView = z.infer<typeof TotpSetupView>;
+
+export const RecoveryCodesView = z.object({
+  recoveryCodes: z.array(z.string()).describe('Each replaces a one-time code once; shown only once'),
+});
+export type RecoveryCodesView = z.infer<typeof RecoveryCodesView>;
 
 export const TokenView = z.object({
   id: z.string(),

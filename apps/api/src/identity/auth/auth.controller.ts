@@ -7,14 +7,16 @@ import { Public } from '../../platform/access/public.js';
 import { cookiePath } from '../../platform/http/base-path.js';
 import { ZodPipe } from '../../platform/http/zod.pipe.js';
 import { Endpoint } from '../../platform/openapi/endpoint.js';
-import { AuthService, SESSION_COOKIE } from './auth.service.js';
+import { AuthService, clientOf, SESSION_COOKIE } from './auth.service.js';
 import { MAX_PASSWORD_LENGTH } from './password.js';
 
 const Reference = z.string().min(1).max(100);
 const ViewAs = z.union([z.strictObject({ tenant: Reference }), z.strictObject({ user: Reference })]);
+export const Code = z.string().min(1).max(100).describe('A one-time code, or a recovery code');
 export const Login = z.object({
   name: z.string().min(1).max(200),
   password: z.string().min(1).max(MAX_PASSWORD_LENGTH),
+  code: Code.optional(),
 });
 
 @ApiTags('auth')
@@ -29,15 +31,22 @@ export class AuthController {
     summary: 'Sign in with a password; returns a session cookie and its CSRF token',
     body: Login,
     response: LoginView,
-    problems: ['NotAuthenticated', 'NotAllowed', 'AccountInactive'],
+    problems: [
+      'NotAuthenticated',
+      'NotAllowed',
+      'AccountInactive',
+      'CodeRequired',
+      'CodeRejected',
+      'TotpSetupRequired',
+    ],
     isPublic: true,
   })
   async login(
-    @Body(new ZodPipe(Login)) { name, password }: z.infer<typeof Login>,
+    @Body(new ZodPipe(Login)) login: z.infer<typeof Login>,
     @Req() request: FastifyRequest,
     @Res({ passthrough: true }) reply: FastifyReply,
   ): Promise<LoginView> {
-    const { viewer, csrfToken, cookie } = await this.auth.login(name, password, request.ip);
+    const { viewer, csrfToken, cookie } = await this.auth.login(login, clientOf(request));
     void reply.header('cache-control', 'no-store');
     setSessionCookie(request, reply, cookie);
     return { user: viewer, csrfToken };

@@ -5,6 +5,7 @@ import { AuthGuard } from './auth.guard.js';
 import { AuthService, LOGIN_THROTTLE } from './auth.service.js';
 import { CredentialWatch } from './credential-watch.js';
 import { LoginThrottle } from './login-throttle.js';
+import { SecondFactor } from './second-factor.js';
 
 @Global()
 @Module({
@@ -12,9 +13,10 @@ import { LoginThrottle } from './login-throttle.js';
   providers: [
     AuthService,
     CredentialWatch,
+    SecondFactor,
     { provide: LOGIN_THROTTLE, useFactory: () => new LoginThrottle() },
     { provide: APP_GUARD, useClass: AuthGuard },
   ],
-  exports: [AuthService, CredentialWatch],
+  exports: [AuthService, CredentialWatch, SecondFactor],
 })
 export class AuthModule {}

@@ -1,7 +1,8 @@
-import { DrvsError, ROLES, type Role, type ViewerView } from '@drvs/contracts';
+import { DrvsError, ROLES, type Role, type SessionView, type ViewerView } from '@drvs/contracts';
 import { Inject, Injectable } from '@nestjs/common';
+import type { FastifyRequest } from 'fastify';
 import type pg from 'pg';
-import type { Tenant, User } from '../../gen/client.js';
+import type { User } from '../../gen/client.js';
 import type { Actor, Authenticated } from '../../platform/access/actor.js';
 import { mayDo, requirePermission } from '../../platform/access/permissions.js';
 import { isSecretOf, newSecret, parseApiToken, sameSecret, sha256 } from '../../platform/access/secrets.js';
@@ -11,16 +12,19 @@ import { BatchLoader } from '../../platform/database/batch-loader.js';
 import { Database } from '../../platform/database/database.js';
 import { clientNetwork } from '../../platform/http/client-network.js';
 import { byReference } from '../../platform/http/reference.js';
+import { SettingsService } from '../../platform/settings/settings.service.js';
 import { isActive, requireActive } from './account-state.js';
 import { credentialRepository } from './credential.repository.js';
 import { LoginThrottle } from './login-throttle.js';
 import { verifyPassword } from './password.js';
+import { SecondFactor } from './second-factor.js';
+import { isLive, needsTotp, SESSION_IDLE_MS } from './session-terms.js';
 import { lockIssuer } from './token-lineage.js';
+import { hasTotp, type UserRow } from './user.repository.js';
 
 export const SESSION_COOKIE = 'drvs_session';
 export const CSRF_HEADER = 'x-csrf-token';
-/** A session not used for this long ends. */
-const SESSION_IDLE_MS = 12 * 3_600_000;
+const MAX_USER_AGENT_LENGTH = 300;
 /** Sessions and tokens write down that they were used at most this often. */
 const TOUCH_EVERY_MS = 60_000;
 /** So long one sees what others see; then one is oneself again. */
@@ -30,6 +34,17 @@ export interface Credentials {
   authorization?: string;
   sessionCookie?: string;
 }
+
+/** Where a sign-in comes from. */
+export interface Client {
+  address: string;
+  userAgent: string | null;
+}
+
+export const clientOf = ({ ip, headers }: FastifyRequest): Client => ({
+  address: ip,
+  userAgent: headers['user-agent']?.slice(0, MAX_USER_AGENT_LENGTH) ?? null,
+});
 
 export interface SignedIn {
   viewer: ViewerView;
@@ -44,7 +59,13 @@ export interface SignedIn {
 export type ViewedAs = { tenant: string; user?: undefined } | { user: string; tenant?: undefined };
 
 /** No user can have this name. */
-const ANONYMOUS: Actor = { userId: null, tokenId: null, name: '(anonymous)', role: 'member', tenantId: null };
+export const ANONYMOUS: Actor = {
+  userId: null,
+  tokenId: null,
+  name: '(anonymous)',
+  role: 'member',
+  tenantId: null,
+};
 
 export const LOGIN_THROTTLE = Symbol('LoginThrottle');
 
@@ -65,6 +86,8 @@ interface TokenRow {
 interface SessionRow {
   hash: string;
   csrfToken: string;
+  method: string;
+  createdAt: Date;
   expiresAt: Date;
   userId: string;
   userName: string;
@@ -92,7 +115,7 @@ const SESSIONS = {
       u.role AS "userRole", u.tenant_id AS "userTenantId", s.view_as_tenant_id AS "viewAsTenantId",
       v.name AS "viewedName", v.role AS "viewedRole", v.tenant_id AS "viewedTenantId",
       s.view_until AS "viewUntil", u.generation AS "userGeneration",
-      u.disabled AS "userDisabled", u.expires_at AS "userExpiresAt"
+      s.method, s.created_at AS "createdAt", u.disabled AS "userDisabled", u.expires_at AS "userExpiresAt"
     FROM session s JOIN app_user u ON u.id = s.user_id LEFT JOIN app_user v ON v.id = s.view_as_user_id WHERE s.hash = ANY($1)`,
 };
 
@@ -109,6 +132,8 @@ export class AuthService {
     private readonly database: Database,
     private readonly audit: AuditService,
     @Inject(LOGIN_THROTTLE) private readonly throttle: LoginThrottle,
+    private readonly settings: SettingsService,
+    private readonly factor: SecondFactor,
   ) {}
 
   /** Null without credentials. @throws DrvsError NotAuthenticated when they are there and do not hold. */
@@ -128,7 +153,34 @@ export class AuthService {
     });
   }
 
-  async login(typedName: string, password: string, address: string): Promise<SignedIn> {
+  /** @throws DrvsError as `checkPassword`; CodeRequired, CodeRejected, TotpSetupRequired */
+  async login(
+    { name, password, code }: { name: string; password: string; code?: string },
+    client: Client,
+  ): Promise<SignedIn> {
+    const { address } = client;
+    const user = await this.checkPassword(name, password, address);
+    if (!hasTotp(user)) {
+      if (!(await needsTotp(this.settings, user.role))) return this.signIn(user, 'password', client);
+      throw new DrvsError('TotpSetupRequired', 'administrators must set up two-factor authentication', {
+        hint: 'Sign in to the portal, or run `drvs totp enable URL`.',
+      });
+    }
+    if (code === undefined)
+      throw new DrvsError('CodeRequired', 'this account also needs a one-time code', {
+        field: 'code',
+        hint: 'Give the code from your authenticator app, or a recovery code.',
+      });
+    await this.factor.spend(user, code).catch(async (error: unknown) => {
+      if (DrvsError.from(error).code === 'CodeRejected')
+        await this.recordFailedLogin(user.name, user.tenantId, { address, reason: 'wrong code' });
+      throw error;
+    });
+    return this.signIn(user, 'totp', client);
+  }
+
+  /** @throws DrvsError NotAuthenticated, AccountInactive, TooManyRequests */
+  async checkPassword(typedName: string, password: string, address: string): Promise<UserRow> {
     const name = typedName.toLowerCase();
     const user = await this.database.unrestricted.user.findUnique({
       where: { name },
@@ -144,26 +196,27 @@ export class AuthService {
       const reason = user ? 'wrong password' : 'unknown user';
       await this.recordFailedLogin(name, user?.tenantId ?? null, { address, reason });
       throw new DrvsError('NotAuthenticated', 'the name or the password is wrong', {
+        field: 'password',
         hint: 'An administrator can set a new password.',
       });
     }
-    return this.signIn(user, { address });
+    if (!isActive(user))
+      await this.recordFailedLogin(name, user.tenantId, { address, reason: 'inactive account' });
+    requireActive(user);
+    return user;
   }
 
   recordFailedLogin(name: string, tenantId: string | null, details: Record<string, string>): Promise<void> {
     return this.audit.record(ANONYMOUS, 'auth.login.failed', `user/${name}`, tenantId, details);
   }
 
-  /** A session for a person whose identity is proven. @param how goes to the audit */
-  async signIn(user: User & { tenant: Tenant | null }, how: Record<string, string>): Promise<SignedIn> {
-    if (!isActive(user))
-      await this.recordFailedLogin(user.name, user.tenantId, { ...how, reason: 'inactive account' });
-    requireActive(user);
+  /** A session for an active user whose identity is proven. @param by the identity provider that proved it */
+  async signIn(user: UserRow, method: SessionView['method'], client: Client, by?: string): Promise<SignedIn> {
     const cookie = newSecret();
     const csrfToken = newSecret();
     const expiresAt = new Date(Date.now() + SESSION_IDLE_MS);
-    const role = roleOf(user.role);
-    const actor: Actor = { userId: user.id, tokenId: null, name: user.name, role, tenantId: user.tenantId };
+    const actor = actorOf(user);
+    const how = { address: client.address, method, by };
     await this.database.system(async (tx) => {
       await lockIssuer(tx, { ...actor, userGeneration: user.generation });
       await credentialRepository.createSession(tx, {
@@ -171,13 +224,15 @@ export class AuthService {
         userId: user.id,
         csrfToken,
         expiresAt,
+        method,
+        ...client,
       });
       await this.audit.append(tx, actor, 'auth.login', `user/${user.name}`, user.tenantId, how);
     });
     const viewer: ViewerView = {
       id: user.id,
       name: user.name,
-      role,
+      role: actor.role,
       tenant: user.tenant?.name ?? null,
       viewUntil: null,
       viewed: null,
@@ -314,7 +369,7 @@ export class AuthService {
     const session = await this.#sessions.load('', null, hash);
     if (
       !session ||
-      session.expiresAt <= new Date() ||
+      !(await isLive(this.settings, session, session.userRole)) ||
       !isActive({ disabled: session.userDisabled, expiresAt: session.userExpiresAt })
     ) {
       throw new DrvsError('NotAuthenticated', 'the session has ended', { hint: 'Sign in again.' });
@@ -350,6 +405,10 @@ export class AuthService {
       viewed: isViewing ? session.viewedName : null,
     };
   }
+}
+
+export function actorOf({ id, name, role, tenantId }: User): Actor {
+  return { userId: id, tokenId: null, name, role: roleOf(role), tenantId };
 }
 
 /** The database's check holds roles to the same list. */

@@ -3,10 +3,11 @@ import type { Transaction } from '../../platform/database/database.js';
 
 const MAX_SESSIONS_PER_USER = 50;
 
+type SessionSelection = { hash: string } | { userId: string; id?: string; hash?: { not: string } };
 type SessionView = { viewAsTenantId: string | null; viewAsUserId: string | null; viewUntil: Date | null };
 
 /**
- * The writes to the tables `session`, `api_token` and `enrolment_token`. The caller owns the transaction, and issues and
+ * The writes to the tables `session`, `api_token`, `account_link` and `enrolment_token`. The caller owns the transaction, and issues and
  * revokes under `lockCredentials`.
  */
 export const credentialRepository = {
@@ -30,8 +31,28 @@ export const credentialRepository = {
     await tx.session.update({ where: { hash }, data });
   },
 
-  async endSessions(tx: Transaction, where: { hash: string } | { userId: string }): Promise<void> {
-    await tx.session.deleteMany({ where });
+  async endSessions(tx: Transaction, where: SessionSelection): Promise<number> {
+    return (await tx.session.deleteMany({ where })).count;
+  },
+
+  async createLink(tx: Transaction, data: Prisma.AccountLinkCreateManyInput): Promise<void> {
+    await tx.accountLink.createMany({ data });
+  },
+
+  async useLink(tx: Transaction, hash: string): Promise<void> {
+    await tx.accountLink.update({ where: { hash }, data: { usedAt: new Date() } });
+  },
+
+  async revokeLinksOf(tx: Transaction, userId: string): Promise<void> {
+    const where = { userId, usedAt: null, revokedAt: null };
+    await tx.accountLink.updateMany({ where, data: { revokedAt: new Date() } });
+  },
+
+  /** Ends the user's sessions, tokens and links. @returns how many API tokens were revoked */
+  async revokeAllOf(tx: Transaction, userId: string): Promise<number> {
+    await this.endSessions(tx, { userId });
+    await this.revokeLinksOf(tx, userId);
+    return this.revokeTokensOf(tx, userId);
   },
 
   async createToken(tx: Transaction, data: Prisma.ApiTokenCreateManyInput): Promise<void> {

@@ -7,7 +7,7 @@ import { CONFIG, type Config } from '../../platform/config/config.js';
 import { Database } from '../../platform/database/database.js';
 import { credentialRepository } from '../auth/credential.repository.js';
 import { hashPassword } from '../auth/password.js';
-import { userRepository } from '../users/user.repository.js';
+import { userRepository } from '../auth/user.repository.js';
 
 const FIRST_USER = 'admin';
 const ENROLMENT_MS = 24 * 3_600_000;

@@ -1,47 +1,103 @@
 import { DrvsError } from '@drvs/contracts';
-import { newSecret } from '../../platform/access/secrets.js';
 import type { Transaction } from '../../platform/database/database.js';
-import { hashPassword } from '../auth/password.js';
+import type { GroupRule } from '../../platform/settings/settings.js';
+import { isActive } from '../auth/account-state.js';
+import { credentialRepository } from '../auth/credential.repository.js';
+import { NO_PASSWORD } from '../auth/password.js';
+import { hasTotp, type UserRow, userRepository } from '../auth/user.repository.js';
 import { findTenant } from '../tenants/tenants.service.js';
-import { type UserRow, userRepository, WITH_TENANT } from '../users/user.repository.js';
 import { UserName } from '../users/user-input.js';
+import type { ProvenPerson } from './claims.js';
 
-/** Whom the identity provider has proven it to be. */
-export interface ProvenPerson {
-  /** `issuer|sub`: never given to another. */
-  subject: string;
-  name: string;
+interface Rights {
+  role: string;
+  tenantId: string | null;
+}
+
+export interface Admission {
+  user: UserRow;
+  /** What the sign-in did to the account, for the audit. */
+  changes: ('create' | 'link' | 'role')[];
+  /** The user has left the groups that gave their role. Their credentials have ended; commit that, then refuse them. */
+  isShutOut: boolean;
 }
 
 /**
- * The user that this is. Linked once, a user is known by the subject; a name alone, which a provider may give to another
- * some day, links only who is not linked yet, and never a supra-administrator.
- * @param newcomersTo the department of who is not known; null: they are refused
- * @throws DrvsError NotAllowed with `details.refused`: `unknown`, `taken` or `unnameable`
+ * The user that this is, with the role that their groups give. Linked once, a user is known by the subject. A name, which
+ * a provider may give to another some day, links only a member who is not linked yet and has no second factor.
+ * @param newcomersTo the department of those whom no rule matches; null: they need an account already
+ * @throws DrvsError NotAllowed with `details.refused`: `unknown`, `taken`, `unnameable` or `inactive`
  */
 export async function knownPerson(
   tx: Transaction,
-  { subject, name }: ProvenPerson,
+  person: ProvenPerson,
   newcomersTo: string | null,
-): Promise<UserRow> {
-  const linked = await tx.user.findUnique({ where: { oidcSubject: subject }, include: WITH_TENANT });
-  if (linked) return linked;
-  const named = await tx.user.findUnique({ where: { name } });
-  if (named) {
-    if (named.oidcSubject !== null || named.role === 'supra-admin')
-      throw refused('taken', `${name} is already the name of another user`);
-    return userRepository.linkIdentity(tx, named.id, subject);
+  rules: readonly GroupRule[] = [],
+): Promise<Admission> {
+  const { subject: oidcSubject, name, displayName, email, groups = [] } = person;
+  const rule = rules.find(({ group }) => groups.includes(group));
+  const granted = rule ?? (newcomersTo === null ? null : { role: 'member', tenant: newcomersTo });
+  const rights = async (): Promise<Rights | null> =>
+    granted && {
+      role: granted.role,
+      tenantId: granted.tenant === null ? null : (await findTenant(tx, granted.tenant)).id,
+    };
+
+  const found =
+    (await tx.user.findUnique({ where: { oidcSubject } })) ?? (await tx.user.findUnique({ where: { name } }));
+  if (!found) {
+    const given = await rights();
+    if (given === null) throw refused('unknown', `there is no user ${name}`);
+    if (!UserName.safeParse(name).success || person.isNameUnverified)
+      throw refused('unnameable', `${name} is not a valid user name, or is not verified`);
+    const profile = { name, displayName, email, oidcSubject, passwordHash: NO_PASSWORD };
+    const user = await userRepository.create(tx, {
+      ...profile,
+      ...given,
+      roleFromProvider: rule !== undefined,
+    });
+    return { user, changes: ['create'], isShutOut: false };
   }
-  if (newcomersTo === null) throw refused('unknown', `there is no user ${name}`);
-  if (!UserName.safeParse(name).success) throw refused('unnameable', `${name} is not a valid user name`);
-  const { id: tenantId } = await findTenant(tx, newcomersTo);
-  // Nobody knows it: an administrator can give a password later.
-  const passwordHash = await hashPassword(newSecret());
-  return userRepository.create(tx, { name, role: 'member', tenantId, passwordHash, oidcSubject: subject });
+
+  let user = await userRepository.lock(tx, found.id);
+  const changes: Admission['changes'] = [];
+  if (user.oidcSubject !== oidcSubject) {
+    const isPrivileged = user.role !== 'member' || hasTotp(user);
+    if (user.oidcSubject !== null || isPrivileged || person.isNameUnverified)
+      throw refused('taken', `${name} is already the name of another user`);
+    changes.push('link');
+  }
+  if (!isActive(user)) throw refused('inactive', `the account ${user.name} is disabled or has expired`);
+  user = await userRepository.linkIdentity(tx, user.id, {
+    oidcSubject,
+    displayName: user.displayName ?? displayName,
+    email: user.email ?? email,
+  });
+
+  // A supra-administrator who was appointed here stays one, whatever the groups say.
+  const followsGroups =
+    rules.length > 0 && (user.roleFromProvider || (rule !== undefined && user.role !== 'supra-admin'));
+  if (!followsGroups) return { user, changes, isShutOut: false };
+  const given = await rights();
+  const isSame = given?.role === user.role && given.tenantId === user.tenantId;
+  if (isSame) {
+    if (!user.roleFromProvider) user = await userRepository.revise(tx, user.id, { roleFromProvider: true });
+    return { user, changes, isShutOut: false };
+  }
+  // The password goes too: a department's administrator may know it, and must not gain the new role by it.
+  await credentialRepository.revokeAllOf(tx, user.id);
+  user = await userRepository.revise(tx, user.id, {
+    ...given,
+    roleFromProvider: true,
+    passwordHash: NO_PASSWORD,
+  });
+  return given === null
+    ? { user, changes, isShutOut: true }
+    : { user, changes: [...changes, 'role'], isShutOut: false };
 }
 
-const refused = (why: string, message: string): DrvsError =>
+export const refused = (why: string, message: string): DrvsError =>
   new DrvsError('NotAllowed', message, {
     details: { refused: why },
-    hint: 'An administrator of your department can add you.',
+    hint: 'Ask an administrator of your department.',
   });

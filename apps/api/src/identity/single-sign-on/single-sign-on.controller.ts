@@ -4,10 +4,11 @@ import { ApiTags } from '@nestjs/swagger';
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import { z } from 'zod';
 import { Public } from '../../platform/access/public.js';
-import { cookiePath } from '../../platform/http/base-path.js';
+import { cookiePath, portalUrlOf } from '../../platform/http/base-path.js';
 import { ZodPipe } from '../../platform/http/zod.pipe.js';
 import { Endpoint } from '../../platform/openapi/endpoint.js';
 import { setSessionCookie } from '../auth/auth.controller.js';
+import { clientOf } from '../auth/auth.service.js';
 import { BEGUN_FOR_MS, SingleSignOn } from './single-sign-on.service.js';
 
 const BEGUN_COOKIE = 'drvs_sign_in';
@@ -79,7 +80,7 @@ export class SingleSignOnController {
         throw new DrvsError('NotAuthenticated', 'no sign-in was started in this browser');
       const { search } = new URL(request.url, 'http://here');
       const came = new URL(`${addressOf(request)}/callback${search}`);
-      const { cookie, next } = await this.singleSignOn.finish(came, begun, request.ip);
+      const { cookie, next } = await this.singleSignOn.finish(came, begun, clientOf(request));
       setSessionCookie(request, reply, cookie);
       await reply.redirect(`${rootOf(request)}${next}`, 302);
     } catch (error) {
@@ -99,5 +100,4 @@ export class SingleSignOnController {
 const rootOf = ({ raw }: FastifyRequest): string => cookiePath(raw).replace(/\/$/, '');
 
 /** The address of these two as the browser knows it: the provider compares it with what was registered. */
-const addressOf = (request: FastifyRequest): string =>
-  `${request.protocol}://${request.host}${rootOf(request)}/api/v1/auth/oidc`;
+const addressOf = (request: FastifyRequest): string => `${portalUrlOf(request)}/api/v1/auth/oidc`;

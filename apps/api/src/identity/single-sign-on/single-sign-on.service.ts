@@ -2,13 +2,18 @@ import { DrvsError } from '@drvs/contracts';
 import { Injectable } from '@nestjs/common';
 import * as oidc from 'openid-client';
 import { z } from 'zod';
+import { systemActor } from '../../platform/access/actor.js';
+import { AuditService } from '../../platform/audit/audit.service.js';
 import { SecretBox } from '../../platform/config/secret-box.js';
 import { Database } from '../../platform/database/database.js';
 import type { IdentityProvider } from '../../platform/settings/settings.js';
 import { SettingsService } from '../../platform/settings/settings.service.js';
-import { AuthService, type SignedIn } from '../auth/auth.service.js';
-import { knownPerson } from './known-person.js';
+import { AuthService, type Client, type SignedIn } from '../auth/auth.service.js';
+import type { UserRow } from '../auth/user.repository.js';
+import { claimOf, type ProvenPerson, personOf } from './claims.js';
+import { knownPerson, refused } from './known-person.js';
 
+const PROVIDER = systemActor('(identity provider)');
 const SEALED_FOR = 'sign-in';
 /** Who takes longer to type a password begins again. */
 export const BEGUN_FOR_MS = 15 * 60_000;
@@ -37,6 +42,7 @@ export class SingleSignOn {
     private readonly secrets: SecretBox,
     private readonly database: Database,
     private readonly auth: AuthService,
+    private readonly audit: AuditService,
   ) {}
 
   /** What stands on its button; null where people sign in by passwords alone. */
@@ -46,7 +52,7 @@ export class SingleSignOn {
 
   /** @returns where the browser goes now, and what it brings back in a cookie */
   async begin(redirectUri: string, next: string): Promise<{ url: string; begun: string }> {
-    const { configuration } = await this.#provider();
+    const { provider, configuration } = await this.#provider();
     const verifier = oidc.randomPKCECodeVerifier();
     const kept = {
       state: oidc.randomState(),
@@ -57,7 +63,7 @@ export class SingleSignOn {
     };
     const url = oidc.buildAuthorizationUrl(configuration, {
       redirect_uri: redirectUri,
-      scope: 'openid profile email',
+      scope: `openid profile email ${provider.scopes}`.trim(),
       code_challenge: await oidc.calculatePKCECodeChallenge(verifier),
       code_challenge_method: 'S256',
       state: kept.state,
@@ -71,7 +77,7 @@ export class SingleSignOn {
    * @param came the address at which the browser came back, as it saw it
    * @throws DrvsError NotAllowed when the person is not to come in; what else is thrown is the provider's or the browser's
    */
-  async finish(came: URL, begun: string, address: string): Promise<SignedIn & { next: string }> {
+  async finish(came: URL, begun: string, client: Client): Promise<SignedIn & { next: string }> {
     const opened = this.secrets.open(Buffer.from(begun, 'base64url'), SEALED_FOR);
     const { state, nonce, verifier, next, untilMs } = Begun.parse(JSON.parse(opened.toString('utf8')));
     if (Date.now() > untilMs) throw new DrvsError('NotAuthenticated', 'the sign-in took too long');
@@ -82,21 +88,40 @@ export class SingleSignOn {
       expectedNonce: nonce,
       idTokenExpected: true,
     });
-    const { iss, sub, [provider.claim]: told } = tokens.claims()!;
-    const name = told ?? (await oidc.fetchUserInfo(configuration, tokens.access_token, sub))[provider.claim];
-    if (typeof name !== 'string')
-      throw new DrvsError('NotAllowed', `the identity provider returned no ${provider.claim} claim`, {
-        hint: 'A supra-administrator can choose another claim in the setting signIn.provider.',
-      });
-    const person = { subject: `${iss}|${sub}`, name: name.toLowerCase() };
-    const user = await this.database
-      .system((tx) => knownPerson(tx, person, provider.newcomersTo))
-      .catch(async (error: unknown) => {
-        if (error instanceof DrvsError)
-          await this.auth.recordFailedLogin(person.name, null, { address, by: iss, reason: error.message });
-        throw error;
-      });
-    return { ...(await this.auth.signIn(user, { address, by: iss })), next };
+    const token = tokens.claims()!;
+    const needed = [provider.claim, ...(provider.groups.length > 0 ? [provider.groupsClaim] : [])];
+    const isComplete = needed.every((claim) => claimOf(token, claim) !== undefined);
+    const more =
+      isComplete || configuration.serverMetadata().userinfo_endpoint === undefined
+        ? {}
+        : await oidc.fetchUserInfo(configuration, tokens.access_token, token.sub);
+    const person = personOf({ ...more, ...token }, provider);
+    const user = await this.#admit(person, provider).catch(async (error: unknown) => {
+      const details = { address: client.address, by: token.iss, subject: person.subject };
+      if (error instanceof DrvsError)
+        await this.auth.recordFailedLogin(person.name, null, { ...details, reason: error.message });
+      throw error;
+    });
+    return { ...(await this.auth.signIn(user, 'oidc', client, token.iss)), next };
+  }
+
+  async #admit(person: ProvenPerson, { newcomersTo, groups }: IdentityProvider): Promise<UserRow> {
+    const { user, isShutOut } = await this.database.system(async (tx) => {
+      const admission = await knownPerson(tx, person, newcomersTo, groups);
+      const { name, role, tenantId } = admission.user;
+      const { changes } = admission;
+      if (changes.length > 0) {
+        const action = changes.includes('create') ? 'user.create' : 'user.change';
+        await this.audit.append(tx, PROVIDER, action, `user/${name}`, tenantId, {
+          role,
+          changes,
+          subject: person.subject,
+        });
+      }
+      return admission;
+    });
+    if (isShutOut) throw refused('ungrouped', `${user.name} is no longer in a group that has access`);
+    return user;
   }
 
   async #provider(): Promise<{ provider: IdentityProvider; configuration: oidc.Configuration }> {
@@ -114,11 +139,21 @@ export class SingleSignOn {
   }
 }
 
-function discover({ issuer, clientId, clientSecret }: IdentityProvider): Promise<oidc.Configuration> {
-  const url = new URL(issuer);
-  return oidc.discovery(url, clientId, clientSecret, clientSecret === undefined ? oidc.None() : undefined, {
+function discover(provider: IdentityProvider): Promise<oidc.Configuration> {
+  const url = new URL(provider.issuer);
+  return oidc.discovery(url, provider.clientId, provider.clientSecret, clientAuthentication(provider), {
     timeout: ANSWER_WITHIN_S,
     // The setting takes it for this very machine only.
     execute: url.protocol === 'http:' ? [oidc.allowInsecureRequests] : [],
   });
+}
+
+function clientAuthentication({ clientSecret, clientAuth }: IdentityProvider): oidc.ClientAuth {
+  if (clientSecret === undefined) return oidc.None();
+  return (server, ...request) => {
+    // A provider that lists no methods supports basic (OpenID Connect Discovery 1.0, section 3).
+    const offersPost = server.token_endpoint_auth_methods_supported?.includes('client_secret_post');
+    const usesPost = clientAuth === 'auto' ? offersPost : clientAuth === 'client_secret_post';
+    return (usesPost ? oidc.ClientSecretPost : oidc.ClientSecretBasic)(clientSecret)(server, ...request);
+  };
 }

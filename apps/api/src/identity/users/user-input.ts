@@ -3,13 +3,14 @@ import { z } from 'zod';
 import { MAX_PASSWORD_LENGTH, MIN_PASSWORD_LENGTH } from '../auth/password.js';
 
 export const Password = z.string().min(MIN_PASSWORD_LENGTH).max(MAX_PASSWORD_LENGTH);
+const USER_NAME = /^[a-z0-9]([a-z0-9._+-]{0,61}[a-z0-9])?(@[a-z0-9]([a-z0-9.-]*[a-z0-9])?)?$/;
+const USER_NAME_RULE =
+  '1 to 63 of the characters a-z, 0-9, ., _, + and -, and may end in @domain (100 in all)';
+/** Not a `pattern` in OpenAPI: clients that were generated from one would refuse the names that a later version allows. */
 export const UserName = z
   .string()
-  .max(100)
-  .regex(
-    /^[a-z0-9]([a-z0-9._+-]{0,61}[a-z0-9])?(@[a-z0-9]([a-z0-9.-]*[a-z0-9])?)?$/,
-    'a user name has 1 to 63 of the characters a-z, 0-9, ., _, + and -, and may end in @domain',
-  );
+  .refine((name) => name.length <= 100 && USER_NAME.test(name), `a user name has ${USER_NAME_RULE}`)
+  .describe(`Has ${USER_NAME_RULE}`);
 export const DisplayName = z
   .string()
   .trim()
@@ -38,6 +39,10 @@ export const NewUser = z.strictObject({
   role: z.enum(ROLES),
   /** Without it a random one is made, and answered once. */
   password: Password.optional(),
+  withoutPassword: z
+    .boolean()
+    .optional()
+    .describe('Generate no password, for a user who is invited or uses single sign-on'),
   ...profile,
 });
 export type NewUser = z.infer<typeof NewUser>;
@@ -48,11 +53,18 @@ export const UserChange = z.strictObject({
   password: Password.optional(),
   ...profile,
   disabled: z.boolean().optional().describe("Disabling ends the user's sessions and tokens"),
+  oidcSubject: z
+    .string()
+    .max(1_000)
+    .refine((text) => /^https?:\/\/[^|]+\|./.test(text), 'expected ISSUER|SUB')
+    .nullable()
+    .optional()
+    .describe('Links the user to an identity at the identity provider, as ISSUER|SUB; null unlinks'),
   currentPassword: z
     .string()
     .max(MAX_PASSWORD_LENGTH)
     .optional()
-    .describe('Required to set your own password or e-mail address'),
+    .describe('Required to set your own password, e-mail address or oidcSubject'),
   recoveryCode: z
     .string()
     .max(64)

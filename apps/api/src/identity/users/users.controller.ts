@@ -40,7 +40,7 @@ export class UsersController {
     body: NewUser,
     response: UserView,
     status: 201,
-    problems: ['AlreadyExists'],
+    problems: ['AlreadyExists', 'CommonPassword'],
     idempotent: true,
   })
   create(
@@ -76,6 +76,7 @@ export class UsersController {
     summary: "Change a user's role, tenant, password, profile or expiry, or disable the user",
     body: UserChange,
     response: UserView,
+    problems: ['AlreadyExists', 'CommonPassword'],
     ifMatch: true,
     idempotent: true,
   })

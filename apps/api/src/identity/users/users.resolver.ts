@@ -45,6 +45,11 @@ export class UsersResolver {
     return connection(await this.users.list(actor, pageQuery(args)), 'name');
   }
 
+  @Query(() => User, { description: 'By name or id; everybody may read their own' })
+  user(@Reader() actor: Actor, @Args('name') name: string): Promise<UserView> {
+    return this.users.show(actor, name);
+  }
+
   @Mutation(() => User)
   createUser(
     @Changer() actor: Actor,
@@ -78,8 +83,8 @@ export class UsersResolver {
     @Args('input', { type: () => UserChangeInput }) input: UserChangeInput,
   ): Promise<UserView> {
     // Null clears these.
-    const { displayName, email, expiresAt } = input;
-    const change = UserChange.parse({ ...withoutNulls(input), displayName, email, expiresAt });
+    const { displayName, email, expiresAt, oidcSubject } = input;
+    const change = UserChange.parse({ ...withoutNulls(input), displayName, email, expiresAt, oidcSubject });
     return this.users.change(actor, name, change, null);
   }
 

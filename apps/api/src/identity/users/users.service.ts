@@ -8,15 +8,13 @@ import { Database, type Transaction } from '../../platform/database/database.js'
 import { sqlState, UNIQUE_VIOLATION } from '../../platform/database/sql-state.js';
 import { requireGeneration } from '../../platform/http/etag.js';
 import { keyset, type PageQuery } from '../../platform/http/paging.js';
-import { byReference } from '../../platform/http/reference.js';
 import { accountState, isActive } from '../auth/account-state.js';
 import { roleOf } from '../auth/auth.service.js';
 import { credentialRepository } from '../auth/credential.repository.js';
-import { hashPassword } from '../auth/password.js';
-import { lockCredentials } from '../auth/token-lineage.js';
+import { hashChosenPassword, hashPassword, NO_PASSWORD } from '../auth/password.js';
+import { findUser, hasTotp, type UserRow, userRepository, WITH_TENANT } from '../auth/user.repository.js';
 import { findTenant } from '../tenants/tenants.service.js';
 import { AccountProof } from './account-proof.js';
-import { type UserRow, userRepository, WITH_TENANT } from './user.repository.js';
 import type { NewUser, UserChange } from './user-input.js';
 
 @Injectable()
@@ -44,8 +42,10 @@ export class UsersService {
 
   async create(actor: Actor, input: NewUser): Promise<UserView> {
     requirePermission(actor, 'user:write');
-    const made = input.password === undefined ? newPassword() : undefined;
-    const passwordHash = await hashPassword(input.password ?? made ?? '');
+    const made = input.password === undefined && !input.withoutPassword ? newPassword() : undefined;
+    let passwordHash = NO_PASSWORD;
+    if (input.password !== undefined) passwordHash = await hashChosenPassword(input.password, input.name);
+    else if (made !== undefined) passwordHash = await hashPassword(made);
     try {
       return await this.database.as(actor, async (tx) => {
         const tenantId = await this.#tenantId(tx, actor, input.tenant, input.role);
@@ -79,48 +79,23 @@ export class UsersService {
     generation: number | null,
   ): Promise<UserView> {
     const before = await this.database.as(actor, (tx) => findUser(tx, reference));
-    const isOwn = before.id === actor.userId;
-    const changesRole = change.role !== undefined || change.tenant !== undefined;
-    if (changesRole || !isOwn || actor.tokenId !== null) requirePermission(actor, 'user:write');
-    const { displayName, email, disabled, expiresAt } = change;
-    const changesTerms = disabled !== undefined || expiresAt !== undefined;
-    if (isOwn && changesTerms)
-      throw new DrvsError('NotAllowed', 'you cannot disable your own account or change its expiry', {
-        hint: 'Ask another administrator.',
-      });
-    // Whoever sets the address can have the password reset.
-    const changesAccess = change.password !== undefined || (email !== undefined && email !== before.email);
-    if (isOwn && changesAccess) await this.proof.require(actor, before, change);
-    const passwordHash = change.password === undefined ? undefined : await hashPassword(change.password);
+    await this.#authorizeChange(actor, before, change);
+    const { password, displayName, email, disabled, expiresAt, oidcSubject } = change;
+    const passwordHash = password === undefined ? undefined : await hashChosenPassword(password, before.name);
     return this.database.system(async (tx) => {
-      await lockCredentials(tx, before.id);
-      await tx.$queryRaw`SELECT 1 FROM app_user WHERE id = ${before.id}::uuid FOR UPDATE`;
-      const row = await findUser(tx, before.id);
+      const row = await userRepository.lock(tx, before.id);
       requireGeneration(`the user ${row.name}`, generation, row.generation);
       // The right to do this was judged by `before`.
-      if (changesAccess || row.tenantId !== before.tenantId)
+      if (changesAccess(before, change) || row.tenantId !== before.tenantId)
         requireGeneration(`the user ${row.name}`, before.generation, row.generation);
       if (row.role === 'supra-admin' && (disabled || expiresAt)) await requireAnotherSupraAdmin(tx, row.id);
-      const role = change.role ?? roleOf(row.role);
-      const tenantId = changesRole
-        ? await this.#tenantId(tx, actor, change.tenant === undefined ? row.tenantId : change.tenant, role)
-        : row.tenantId;
-      if (changesRole) {
-        requireGrantable(actor, roleOf(row.role), row.tenantId);
-        requireGrantable(actor, role, tenantId);
-        if (row.role === 'supra-admin' && role !== 'supra-admin') await requireAnotherSupraAdmin(tx, row.id);
-      }
-      const profile = { displayName, email, disabled, expiresAt };
-      const after = await userRepository.revise(tx, row.id, { role, tenantId, passwordHash, ...profile });
-      // Extending an expired account does not revive its credentials.
-      const endsAll = changesRole || !isActive(row) || !isActive(after);
-      const revokesTokens = endsAll || (passwordHash !== undefined && !change.keepTokens);
-      const revokedTokens = revokesTokens ? await credentialRepository.revokeTokensOf(tx, row.id) : 0;
-      if (changesRole) await credentialRepository.deleteTokensOf(tx, row.id);
-      if (endsAll || passwordHash !== undefined)
-        await credentialRepository.endSessions(tx, { userId: row.id });
-      await this.audit.append(tx, actor, 'user.change', `user/${row.name}`, tenantId, {
-        role,
+      if (oidcSubject) await requireUnlinked(tx, oidcSubject, row.id);
+      const rights = changesRole(change) ? await this.#newRights(tx, actor, row, change) : {};
+      const profile = { displayName, email, disabled, expiresAt, oidcSubject };
+      const after = await userRepository.revise(tx, row.id, { ...rights, passwordHash, ...profile });
+      const revokedTokens = await endCredentials(tx, row, after, change);
+      await this.audit.append(tx, actor, 'user.change', `user/${row.name}`, after.tenantId, {
+        role: after.role,
         password: passwordHash === undefined ? 'kept' : 'changed',
         revokedTokens,
         ...profile,
@@ -129,13 +104,39 @@ export class UsersService {
     });
   }
 
+  async #authorizeChange(actor: Actor, user: UserRow, change: UserChange): Promise<void> {
+    const isOwn = user.id === actor.userId;
+    if (changesRole(change) || change.oidcSubject !== undefined || !isOwn || actor.tokenId !== null)
+      requirePermission(actor, 'user:write');
+    // An identity that is in an administrators' group would bring that role along.
+    if (change.oidcSubject) requirePermission(actor, 'setting:write');
+    if (!isOwn) return;
+    if (change.disabled !== undefined || change.expiresAt !== undefined)
+      throw new DrvsError('NotAllowed', 'you cannot disable your own account or change its expiry', {
+        hint: 'Ask another administrator.',
+      });
+    if (changesAccess(user, change)) await this.proof.require(actor, user, change);
+  }
+
+  async #newRights(tx: Transaction, actor: Actor, row: UserRow, change: UserChange) {
+    const role = change.role ?? roleOf(row.role);
+    const tenantId = await this.#tenantId(
+      tx,
+      actor,
+      change.tenant === undefined ? row.tenantId : change.tenant,
+      role,
+    );
+    requireGrantable(actor, roleOf(row.role), row.tenantId);
+    requireGrantable(actor, role, tenantId);
+    if (row.role === 'supra-admin' && role !== 'supra-admin') await requireAnotherSupraAdmin(tx, row.id);
+    return { role, tenantId, roleFromProvider: false };
+  }
+
   async remove(actor: Actor, reference: string, generation: number | null): Promise<void> {
     requirePermission(actor, 'user:write');
     const { id } = await this.database.as(actor, (tx) => findUser(tx, reference));
     await this.database.system(async (tx) => {
-      await lockCredentials(tx, id);
-      await tx.$queryRaw`SELECT 1 FROM app_user WHERE id = ${id}::uuid FOR UPDATE`;
-      const row = await findUser(tx, id);
+      const row = await userRepository.lock(tx, id);
       requireGeneration(`the user ${row.name}`, generation, row.generation);
       if (actor.role !== 'supra-admin') requireGrantable(actor, roleOf(row.role), row.tenantId);
       if (row.role === 'supra-admin') await requireAnotherSupraAdmin(tx, row.id);
@@ -164,10 +165,43 @@ export class UsersService {
   }
 }
 
-async function findUser(tx: Transaction, reference: string): Promise<UserRow> {
-  const row = await tx.user.findFirst({ where: byReference(reference), include: WITH_TENANT });
-  if (row) return row;
-  throw new DrvsError('NotFound', `there is no user ${reference}`, { hint: 'See `drvs user list`.' });
+const changesRole = ({ role, tenant }: UserChange): boolean => role !== undefined || tenant !== undefined;
+
+/** Whether it changes who can sign in: whoever reads the address can have the password reset. */
+const changesAccess = (user: UserRow, { password, email, oidcSubject }: UserChange): boolean =>
+  password !== undefined || oidcSubject !== undefined || (email !== undefined && email !== user.email);
+
+/** @returns how many tokens were revoked */
+async function endCredentials(
+  tx: Transaction,
+  before: UserRow,
+  after: UserRow,
+  change: UserChange,
+): Promise<number> {
+  const userId = before.id;
+  // Extending an expired account does not revive its credentials.
+  const endsAll = changesRole(change) || !isActive(before) || !isActive(after);
+  if (endsAll || (change.password !== undefined && !change.keepTokens)) {
+    const revoked = await credentialRepository.revokeAllOf(tx, userId);
+    if (changesRole(change)) await credentialRepository.deleteTokensOf(tx, userId);
+    return revoked;
+  }
+  if (changesAccess(before, change)) await credentialRepository.revokeLinksOf(tx, userId);
+  if (
+    change.password !== undefined ||
+    (before.oidcSubject !== null && before.oidcSubject !== after.oidcSubject)
+  )
+    await credentialRepository.endSessions(tx, { userId });
+  return 0;
+}
+
+async function requireUnlinked(tx: Transaction, oidcSubject: string, id: string): Promise<void> {
+  const other = await tx.user.findFirst({ where: { oidcSubject, id: { not: id } } });
+  if (!other) return;
+  throw new DrvsError('AlreadyExists', `this identity is linked to ${other.name}`, {
+    field: 'oidcSubject',
+    hint: `Unlink it first: \`drvs user set ${other.name} --oidc-subject ''\`.`,
+  });
 }
 
 async function requireAnotherSupraAdmin(tx: Transaction, id: string): Promise<void> {
@@ -191,6 +225,8 @@ function viewOf(row: UserRow): UserView {
     email,
     state: accountState(row),
     expiresAt: expiresAt?.toISOString() ?? null,
+    hasTotp: hasTotp(row),
+    oidcSubject: row.oidcSubject,
     createdAt: createdAt.toISOString(),
     generation,
   };

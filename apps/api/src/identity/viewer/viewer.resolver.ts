@@ -3,7 +3,7 @@ import { Args, Context, Mutation, Query, Resolver } from '@nestjs/graphql';
 import { objectType } from '../../platform/graphql/derived-types.js';
 import { cookiePath } from '../../platform/http/base-path.js';
 import { Login, setSessionCookie } from '../auth/auth.controller.js';
-import { AuthService, SESSION_COOKIE } from '../auth/auth.service.js';
+import { AuthService, clientOf, SESSION_COOKIE } from '../auth/auth.service.js';
 import type { GraphqlContext } from '../auth/graphql-session.js';
 import { SingleSignOn } from '../single-sign-on/single-sign-on.service.js';
 
@@ -34,10 +34,12 @@ export class ViewerResolver {
     @Args('name') name: string,
     @Args('password') password: string,
     @Context() { session, reply }: GraphqlContext,
+    @Args('code', { type: () => String, nullable: true, description: 'A one-time code, or a recovery code' })
+    code?: string | null,
   ): Promise<ViewerView> {
     if (!reply) throw new DrvsError('InvalidInput', 'sign in with an HTTP request, not over a WebSocket');
-    Login.parse({ name, password });
-    const { viewer, csrfToken, cookie } = await this.auth.login(name, password, session.request.ip);
+    const login = Login.parse({ name, password, code: code ?? undefined });
+    const { viewer, csrfToken, cookie } = await this.auth.login(login, clientOf(session.request));
     setSessionCookie(session.request, reply, cookie);
     return { ...viewer, csrfToken };
   }

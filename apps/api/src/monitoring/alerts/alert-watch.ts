@@ -7,7 +7,7 @@ import { recordEvent } from '../../platform/events/record-event.js';
 import { LedgerSession } from '../../platform/jobs/ledger-session.js';
 import { Recurring } from '../../platform/jobs/recurring.js';
 import { RecurringService } from '../../platform/jobs/recurring-service.js';
-import { queueMail } from '../mail/mail-dispatcher.js';
+import { queueMail } from '../../platform/mail/mail-dispatcher.js';
 import { webhookRepository } from '../webhooks/webhook.repository.js';
 import { alertRepository } from './alert.repository.js';
 import type { RuleRow } from './alert-view.js';

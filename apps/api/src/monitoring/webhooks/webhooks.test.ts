@@ -1,7 +1,7 @@
 import { createHmac } from 'node:crypto';
 import { describe, expect, test } from '@jest/globals';
+import { MAX_ATTEMPTS, pauseMs } from '../../platform/jobs/delivery-retry.js';
 import { isPublicAddress } from './public-address.js';
-import { MAX_ATTEMPTS, pauseMs } from './retry.js';
 import { newWebhookSecret, signedHeaders } from './signature.js';
 
 describe('the signature of a delivery', () => {

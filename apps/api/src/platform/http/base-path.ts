@@ -1,5 +1,5 @@
 import type { IncomingMessage } from 'node:http';
-import type { FastifyInstance } from 'fastify';
+import type { FastifyInstance, FastifyRequest } from 'fastify';
 import { isOwnPath } from './own-paths.js';
 
 /** Requests that came below the path at which a reverse proxy shows DRVS. */
@@ -35,3 +35,7 @@ export function serveBelow(fastify: FastifyInstance, basePath: string, trustsPro
     await reply.redirect(`${basePath}${request.url}`, 307);
   });
 }
+
+/** The portal's URL as this client reached it, without a trailing slash. */
+export const portalUrlOf = ({ protocol, host, raw }: FastifyRequest): string =>
+  `${protocol}://${host}${below.get(raw) ?? ''}`;

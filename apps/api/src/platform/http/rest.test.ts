@@ -321,14 +321,16 @@ describe('one origin', () => {
   it('serves the reference of REST with all that it loads', async () => {
     const page = await fetch(`${api.url}/api/v1/docs`);
     expect(page.headers.get('content-security-policy')).toContain("connect-src 'self'");
-    const links = [...(await page.text()).matchAll(/(?:src="|href="|url: ')(?!data:)([^"']+)/g)];
+    const links = [...(await page.text()).matchAll(/(?:src="|href=")(?!data:)([^"']+)/g)];
     const responses = await Promise.all(links.map(([, link]) => fetch(new URL(link!, page.url))));
     expect(responses.map(({ url, status, headers }) => [url, status, headers.get('content-type')])).toEqual([
       [`${page.url}/swagger-ui.css`, 200, 'text/css; charset=utf-8'],
       [`${page.url}/swagger-ui-bundle.js`, 200, 'text/javascript; charset=utf-8'],
-      [`${api.url}/api/v1/openapi.json`, 200, 'application/json; charset=utf-8'],
+      [`${page.url}/start.js`, 200, 'text/javascript; charset=utf-8'],
     ]);
-    for (const response of responses) expect((await response.text()).length).toBeGreaterThan(100_000);
+    const [styles, bundle, start] = await Promise.all(responses.map((response) => response.text()));
+    const description = await (await fetch(new URL(/url: '([^']+)/.exec(start!)![1]!, page.url))).text();
+    for (const text of [styles, bundle, description]) expect(text!.length).toBeGreaterThan(100_000);
   });
 
   it('hands on WebSockets too', async () => {

@@ -1,11 +1,24 @@
+import { randomBytes } from 'node:crypto';
+import type { IncomingMessage } from 'node:http';
 import type { FastifyInstance } from 'fastify';
 import helmet from 'helmet';
 import { isOwnPath } from './own-paths.js';
 
-/** The portal's framework writes small inline scripts and its components inline styles, so these are allowed. */
+/**
+ * A new nonce for this request's page. The portal's server reads it from these request headers, Next.js from the first and
+ * the root layout from the second, and puts it on its inline scripts. What a client sent in them is overwritten.
+ */
+function newNonce({ headers }: IncomingMessage): string {
+  const nonce = randomBytes(16).toString('base64');
+  headers['content-security-policy'] = `script-src 'nonce-${nonce}'`;
+  headers['x-nonce'] = nonce;
+  return `'nonce-${nonce}'`;
+}
+
+/** The portal's components write inline styles, so these are allowed. */
 const PAGE_POLICY = {
   defaultSrc: ["'self'"],
-  scriptSrc: ["'self'", "'unsafe-inline'"],
+  scriptSrc: ["'self'", newNonce],
   styleSrc: ["'self'", "'unsafe-inline'"],
   imgSrc: ["'self'", 'data:', 'blob:'],
   fontSrc: ["'self'", 'data:'],
@@ -19,7 +32,7 @@ const PAGE_POLICY = {
 /** The API's responses are data: should a browser take one for a page, that page may do nothing at all. */
 const DATA_POLICY = { defaultSrc: ["'none'"], frameAncestors: ["'none'"] };
 
-const headersWith = (directives: Record<string, string[]>): ReturnType<typeof helmet> =>
+const headersWith = (directives: Record<string, (string | typeof newNonce)[]>): ReturnType<typeof helmet> =>
   helmet({
     contentSecurityPolicy: { useDefaults: false, directives },
     referrerPolicy: { policy: 'same-origin' },

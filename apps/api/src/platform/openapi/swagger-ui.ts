@@ -15,13 +15,18 @@ const PAGE = `<!doctype html>
 <link rel="stylesheet" href="docs/swagger-ui.css">
 <div id="reference"></div>
 <script src="docs/swagger-ui-bundle.js"></script>
-<script>SwaggerUIBundle({ url: 'openapi.json', dom_id: '#reference', deepLinking: true, docExpansion: 'none' });</script>
+<script src="docs/start.js"></script>
 </html>
 `;
+const START =
+  "SwaggerUIBundle({ url: 'openapi.json', dom_id: '#reference', deepLinking: true, docExpansion: 'none' });";
 
 /** The REST reference: Swagger UI on the OpenAPI document, with everything served from here. */
 export function serveReference(fastify: FastifyInstance): void {
   fastify.get(REFERENCE_PATH, (_request, reply) => reply.type('text/html; charset=utf-8').send(PAGE));
+  fastify.get(`${REFERENCE_PATH}/start.js`, (_request, reply) =>
+    reply.type('text/javascript; charset=utf-8').send(START),
+  );
   for (const [name, type] of Object.entries(ASSETS)) {
     fastify.get(`${REFERENCE_PATH}/${name}`, async (_request, reply) => {
       const content = await readFile(createRequire(import.meta.url).resolve(`swagger-ui-dist/${name}`));

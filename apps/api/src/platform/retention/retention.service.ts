@@ -49,6 +49,7 @@ export class RetentionService extends RecurringService {
     await unrestricted.session.deleteMany({ where: { expiresAt: older(0) } });
     await unrestricted.idempotencyKey.deleteMany({ where: { createdAt: older(KEPT_DAYS.idempotencyKeys) } });
     await unrestricted.enrolmentToken.deleteMany({ where: { expiresAt: dead } });
+    await unrestricted.accountLink.deleteMany({ where: { expiresAt: dead } });
     await unrestricted.apiToken.deleteMany({ where: { OR: [{ revokedAt: dead }, { expiresAt: dead }] } });
     await unrestricted.plan.deleteMany({ where: { createdAt: older(KEPT_DAYS.plans) } });
     await unrestricted.event.deleteMany({ where: { at: older(KEPT_DAYS.events) } });

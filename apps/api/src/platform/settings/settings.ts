@@ -1,3 +1,4 @@
+import { ROLES } from '@drvs/contracts';
 import { z } from 'zod';
 import { BackupSchedule, RepositorySetting, withoutCredentials } from './backup-settings.js';
 
@@ -26,10 +27,29 @@ const isSafeIssuer = (text: string): boolean => {
   const { protocol, hostname } = new URL(text);
   return protocol === 'https:' || (protocol === 'http:' && ['127.0.0.1', 'localhost'].includes(hostname));
 };
+const GroupRule = z
+  .strictObject({
+    group: z.string().min(1).max(500),
+    role: z.enum(ROLES),
+    tenant: z.string().min(1).max(100).nullable().default(null),
+  })
+  .refine(
+    ({ role, tenant }) => role === 'auditor' || (role === 'supra-admin') === (tenant === null),
+    'a member or tenant-admin needs a tenant, and a supra-admin has none',
+  );
+export type GroupRule = z.infer<typeof GroupRule>;
 const IdentityProvider = z.strictObject({
   issuer: z.url().max(500).refine(isSafeIssuer, 'the issuer must use https'),
   clientId: z.string().min(1).max(500),
   clientSecret: z.string().max(1000).optional(),
+  /** How the secret is sent; `auto` goes by what the provider says it supports. */
+  clientAuth: z.enum(['auto', 'client_secret_basic', 'client_secret_post']).default('auto'),
+  /** Requested besides `openid profile email`, separated by spaces. */
+  scopes: z.string().max(500).default(''),
+  /** A dotted path reaches into a nested claim, such as Keycloak's `realm_access.roles`. */
+  groupsClaim: z.string().min(1).max(200).default('groups'),
+  /** The first rule for one of the person's groups gives the role and department. */
+  groups: z.array(GroupRule).max(500).default([]),
   /** On the button of the sign-in page. */
   label: z.string().min(1).max(60),
   /** The claim that holds the name by which DRVS knows a person. */
@@ -111,6 +131,25 @@ export const SETTINGS = {
     about: 'the identity provider (OpenID Connect) for single sign-on; null: passwords only',
     withoutSecrets: (provider) =>
       provider && { ...provider, ...(provider.clientSecret === undefined ? {} : { clientSecret: '(set)' }) },
+  }),
+  'signIn.portalUrl': setting({
+    schema: z
+      .url({ protocol: /^https?$/, error: 'expected a URL such as https://drvs.example.org' })
+      .max(500)
+      .regex(/^[^?#]*$/, 'the URL must have no query or fragment')
+      .nullable(),
+    default: null,
+    about: "the portal's URL in invitation and reset links; null: users cannot request a reset by mail",
+  }),
+  'signIn.sessionHours': setting({
+    schema: z.int().min(1).max(8_760),
+    default: 168,
+    about: 'maximum lifetime of a session, in hours',
+  }),
+  'signIn.adminsNeedTotp': setting({
+    schema: z.boolean(),
+    default: false,
+    about: 'whether administrators who sign in with a password must use two-factor authentication',
   }),
   'backup.repository': setting({
     schema: RepositorySetting.nullable(),

@@ -23,10 +23,13 @@ import { TemplatesModule } from '../../drvms/templates/templates.module.js';
 import { AuthService } from '../../identity/auth/auth.service.js';
 import { CredentialWatch } from '../../identity/auth/credential-watch.js';
 import { type GraphqlContext, GraphqlSession } from '../../identity/auth/graphql-session.js';
+import { LinksModule } from '../../identity/links/links.module.js';
 import { QuotaRequestsModule } from '../../identity/quota-requests/quota-requests.module.js';
+import { SessionsModule } from '../../identity/sessions/sessions.module.js';
 import { SingleSignOnModule } from '../../identity/single-sign-on/single-sign-on.module.js';
 import { TenantsModule } from '../../identity/tenants/tenants.module.js';
 import { TokensModule } from '../../identity/tokens/tokens.module.js';
+import { TotpModule } from '../../identity/totp/totp.module.js';
 import { UsersModule } from '../../identity/users/users.module.js';
 import { AlertsModule } from '../../monitoring/alerts/alerts.module.js';
 import { ClusterHistory } from '../../monitoring/cluster-map/cluster-history.service.js';
@@ -97,6 +100,9 @@ const MAX_COMPILED_FIELDS = 300;
     TenantsModule,
     TokensModule,
     UsersModule,
+    LinksModule,
+    SessionsModule,
+    TotpModule,
     AlertsModule,
     TelemetryModule,
     UsageModule,

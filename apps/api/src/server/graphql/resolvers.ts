@@ -18,9 +18,12 @@ import { ProcessesResolver } from '../../drvms/processes/processes.resolver.js';
 import { QuarantineResolver } from '../../drvms/quarantine/quarantine.resolver.js';
 import { ReconfigureResolver } from '../../drvms/resize/reconfigure.resolver.js';
 import { TemplatesResolver } from '../../drvms/templates/templates.resolver.js';
+import { LinksResolver } from '../../identity/links/links.resolver.js';
 import { QuotaRequestsResolver } from '../../identity/quota-requests/quota-requests.resolver.js';
+import { SessionsResolver } from '../../identity/sessions/sessions.resolver.js';
 import { TenantsResolver } from '../../identity/tenants/tenants.resolver.js';
 import { TokensResolver } from '../../identity/tokens/tokens.resolver.js';
+import { TotpResolver } from '../../identity/totp/totp.resolver.js';
 import { UsersResolver } from '../../identity/users/users.resolver.js';
 import { ViewerResolver } from '../../identity/viewer/viewer.resolver.js';
 import { AlertsResolver } from '../../monitoring/alerts/alerts.resolver.js';
@@ -71,6 +74,9 @@ export const RESOLVERS = [
   CandidatesResolver,
   TenantsResolver,
   UsersResolver,
+  LinksResolver,
+  SessionsResolver,
+  TotpResolver,
   EnrolmentTokensResolver,
   TokensResolver,
   EnergyResolver,

@@ -3,6 +3,8 @@ import { powerRepository } from '../../cluster/power/power.repository.js';
 import { secretContext } from '../../cluster/power/power-config.js';
 import { drvmRepository } from '../../drvms/state/drvm.repository.js';
 import { authorityContext, replacementAuthority } from '../../drvms/state/sealed-authority.js';
+import { totpContext } from '../../identity/auth/second-factor.js';
+import { NO_TOTP, userRepository } from '../../identity/auth/user.repository.js';
 import { webhookRepository } from '../../monitoring/webhooks/webhook.repository.js';
 import { webhookSecretContext } from '../../monitoring/webhooks/webhooks.service.js';
 import { newSecret } from '../../platform/access/secrets.js';
@@ -82,6 +84,14 @@ async function credentials(tx: Transaction): Promise<SealedValue[]> {
       sealed: secret,
       action: `the power driver of ${node.name} needs its password again: \`drvs node power set ${node.name}\``,
       replace: () => powerRepository.clearSecret(tx, nodeId),
+    });
+  }
+  for (const { id, name, totpSecret } of await tx.user.findMany({ where: { totpSecret: { not: null } } })) {
+    values.push({
+      context: totpContext(id),
+      sealed: totpSecret!,
+      action: `${name} must set up two-factor authentication again`,
+      replace: () => userRepository.setTotp(tx, id, NO_TOTP),
     });
   }
   for (const { key, value } of await tx.setting.findMany()) {

@@ -1,22 +1,49 @@
 'use client';
-import { Stack } from '@mantine/core';
+import { SimpleGrid, Stack } from '@mantine/core';
 import { useTranslations } from 'next-intl';
+import { ProfileQuery } from '@/graphql/account';
+import { Awaited } from '@/parts/awaited';
 import { ScreenHead } from '@/parts/screen-head';
+import { Section } from '@/parts/section';
+import { SessionList } from '@/parts/session-list';
+import { useAsked } from '@/parts/use-asked';
 import { useViewer } from '@/session/session';
 import { PasswordForm } from './password-form';
+import { ProfileForm } from './profile-form';
 import { TokensPanel } from './tokens-panel';
+import { TotpPanel } from './totp-panel';
 
-/** What is the viewer's own: the password, and tokens for programs. */
+/** What is the viewer's own: profile, password, second factor, sessions, and tokens for programs. */
 export function AccountScreen() {
   const t = useTranslations('account');
   const tShell = useTranslations('shell');
   const viewer = useViewer();
+  const tSessions = useTranslations('sessions');
+  // A view as somebody else cannot read the viewer's own account.
+  const isOneself = !viewer.viewUntil;
+  const { data, error, refresh } = useAsked({
+    query: ProfileQuery,
+    variables: { name: viewer.name },
+    pause: !isOneself,
+  });
   const role = tShell(`roles.${viewer.role}`);
   return (
     <Stack gap="lg">
       <ScreenHead title={t('title')} what={[viewer.name, role, viewer.tenant].filter(Boolean).join(' · ')} />
+      {isOneself && !data && <Awaited error={error} onRetry={refresh} height={360} />}
+      {isOneself && data && (
+        <>
+          <SimpleGrid cols={{ base: 1, md: 2 }} spacing="lg">
+            <ProfileForm saved={data.user} onDone={refresh} />
+            <PasswordForm />
+          </SimpleGrid>
+          <TotpPanel isOn={data.user.hasTotp} onChange={refresh} />
+          <Section title={tSessions('title')}>
+            <SessionList user={viewer.name} />
+          </Section>
+        </>
+      )}
       <TokensPanel />
-      <PasswordForm />
     </Stack>
   );
 }

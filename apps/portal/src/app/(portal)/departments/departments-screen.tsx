@@ -1,12 +1,12 @@
 'use client';
 import { Button, Group, Stack, Text, Title } from '@mantine/core';
-import { IconKey, IconPencil, IconPlus, IconShield, IconTrash } from '@tabler/icons-react';
+import { IconPencil, IconPlus, IconShield, IconTrash } from '@tabler/icons-react';
 import dynamic from 'next/dynamic';
 import { useFormatter, useTranslations } from 'next-intl';
 import { useState } from 'react';
 import { useMutation } from 'urql';
-import type { DepartmentFieldsFragment, DepartmentsQuery as Known } from '@/gen/graphql';
-import { DepartmentsQuery, RemoveDepartmentMutation, RemoveUserMutation } from '@/graphql/departments';
+import type { DepartmentFieldsFragment } from '@/gen/graphql';
+import { DepartmentsQuery, RemoveDepartmentMutation } from '@/graphql/departments';
 import { METRICS, useAmounts } from '@/parts/amounts';
 import { Awaited } from '@/parts/awaited';
 import { byName } from '@/parts/by-name';
@@ -17,9 +17,11 @@ import { MenuItem } from '@/parts/menu';
 import { Meter } from '@/parts/meter';
 import { RowMenu } from '@/parts/row-menu';
 import { ScreenHead } from '@/parts/screen-head';
+import { Tag } from '@/parts/tag';
 import { Trouble } from '@/parts/trouble';
 import { useAsked } from '@/parts/use-asked';
 import { mayManageDrvms, useViewer } from '@/session/session';
+import { type Person, type PersonAction, PersonMenu } from './person-menu';
 import { QuotaRequests } from './quota-requests';
 import { ViewAsButton } from './view-as-button';
 
@@ -32,17 +34,15 @@ const AllowedDvosDialog = dynamic(
   { ssr: false },
 );
 const UserDialog = dynamic(() => import('./user-dialog').then((loaded) => loaded.UserDialog), { ssr: false });
-const RoleDialog = dynamic(() => import('./role-dialog').then((loaded) => loaded.RoleDialog), { ssr: false });
-const PasswordDialog = dynamic(() => import('./password-dialog').then((loaded) => loaded.PasswordDialog), {
+const PersonDialog = dynamic(() => import('./person-dialog').then((loaded) => loaded.PersonDialog), {
   ssr: false,
 });
 
-type Person = Known['users']['nodes'][number];
 type Asked =
   | { about: 'department'; department: DepartmentFieldsFragment | null }
   | { about: 'remove-department' | 'dvos'; department: DepartmentFieldsFragment }
   | { about: 'user' }
-  | { about: 'role' | 'password' | 'remove-user'; person: Person };
+  | { about: 'person'; action: PersonAction; person: Person };
 
 /** Departments with what they may have and what they hold, and the people of each. */
 export function DepartmentsScreen() {
@@ -55,7 +55,6 @@ export function DepartmentsScreen() {
   const { data, error, refresh } = useAsked({ query: DepartmentsQuery });
   const [asked, setAsked] = useState<Asked | null>(null);
   const [, removeDepartment] = useMutation(RemoveDepartmentMutation);
-  const [, removeUser] = useMutation(RemoveUserMutation);
   const isSupra = viewer.role === 'supra-admin';
   const mayManage = mayManageDrvms(viewer.role);
 
@@ -166,13 +165,35 @@ export function DepartmentsScreen() {
       </Title>
       <ListTable
         label={t('people')}
-        heads={[t('name'), t('department'), t('role'), t('since'), mayManage ? t('actions') : null]}
+        heads={[
+          t('name'),
+          t('department'),
+          t('role'),
+          t('state'),
+          t('since'),
+          mayManage ? t('actions') : null,
+        ]}
       >
         {people.map((person) => (
           <tr key={person.id}>
-            <th scope="row">{person.name}</th>
+            <th scope="row">
+              {person.name}
+              <Text size="xs" c="dimmed" fw={400}>
+                {[person.displayName, person.email]
+                  .filter((text) => text && text !== person.name)
+                  .join(' · ')}
+              </Text>
+            </th>
             <td>{person.tenant ?? t('wholeCluster')}</td>
             <td>{tShell.has(`roles.${person.role}`) ? tShell(`roles.${person.role}`) : person.role}</td>
+            <td>
+              <Tag color={person.state === 'active' ? 'teal' : 'orange'}>{t(`states.${person.state}`)}</Tag>
+              {person.expiresAt && (
+                <Text size="xs" c="dimmed">
+                  {t('until', { day: format.dateTime(new Date(person.expiresAt), { dateStyle: 'medium' }) })}
+                </Text>
+              )}
+            </td>
             <td className="numeric">
               {format.dateTime(new Date(person.createdAt), { dateStyle: 'medium' })}
             </td>
@@ -182,7 +203,10 @@ export function DepartmentsScreen() {
                   {isSupra && person.role !== 'supra-admin' && <ViewAsButton user={person.name} />}
                   {/* One's own rights somebody else changes, and one's own password needs the present one. */}
                   {person.id !== viewer.id && (
-                    <PersonMenu name={person.name} onAsked={(about) => setAsked({ about, person })} />
+                    <PersonMenu
+                      person={person}
+                      onAsked={(action) => setAsked({ about: 'person', action, person })}
+                    />
                   )}
                 </Group>
               </td>
@@ -207,48 +231,15 @@ export function DepartmentsScreen() {
         />
       )}
       {asked?.about === 'user' && <UserDialog departments={names} onClose={close} onDone={refresh} />}
-      {asked?.about === 'role' && (
-        <RoleDialog
-          person={{ ...asked.person, tenant: asked.person.tenant ?? null }}
+      {asked?.about === 'person' && (
+        <PersonDialog
+          action={asked.action}
+          person={asked.person}
           departments={names}
           onClose={close}
           onDone={done}
         />
       )}
-      {asked?.about === 'password' && <PasswordDialog name={asked.person.name} onClose={close} />}
-      {asked?.about === 'remove-user' && (
-        <ConfirmDialog
-          title={t('removeOf', { name: asked.person.name })}
-          what={t('removeUserWhat')}
-          does={t('remove')}
-          act={() => removeUser({ name: asked.person.name })}
-          onClose={close}
-          onDone={done}
-        />
-      )}
     </Stack>
-  );
-}
-
-function PersonMenu({
-  name,
-  onAsked,
-}: {
-  name: string;
-  onAsked: (about: 'role' | 'password' | 'remove-user') => void;
-}) {
-  const t = useTranslations('departments');
-  return (
-    <RowMenu label={t('actionsOf', { name })}>
-      <MenuItem icon={IconShield} onClick={() => onAsked('role')}>
-        {t('changeRole')}
-      </MenuItem>
-      <MenuItem icon={IconKey} onClick={() => onAsked('password')}>
-        {t('newPassword')}
-      </MenuItem>
-      <MenuItem isDanger icon={IconTrash} onClick={() => onAsked('remove-user')}>
-        {t('remove')}
-      </MenuItem>
-    </RowMenu>
   );
 }

@@ -1,16 +1,18 @@
 'use client';
-import { TextInput } from '@mantine/core';
+import { Checkbox, TextInput } from '@mantine/core';
 import { useTranslations } from 'next-intl';
 import { useState } from 'react';
 import { useMutation } from 'urql';
 import { CreateUserMutation } from '@/graphql/departments';
 import { Dialog } from '@/parts/dialog';
 import { Form, FormEnd } from '@/parts/form';
+import { type Profile, ProfileFields } from '@/parts/profile-fields';
 import { type Rights, RoleFields } from '@/parts/role-fields';
 import { ShownOnce } from '@/parts/shown-once';
 import { useViewer } from '@/session/session';
+import { LinkForm } from './link-form';
 
-/** A new person. The system makes the password and shows it once. */
+/** A new person. They are invited to choose a password, or the system makes one and shows it once. */
 export function UserDialog({
   departments,
   onClose,
@@ -23,18 +25,29 @@ export function UserDialog({
   const t = useTranslations('departments');
   const viewer = useViewer();
   const [name, setName] = useState('');
+  const [profile, setProfile] = useState<Profile>({});
+  const [invites, setInvites] = useState(false);
   const [rights, setRights] = useState<Rights>(() => {
     const tenant = viewer.tenant ?? departments[0] ?? null;
     return { tenant, role: tenant === null ? 'auditor' : 'member' };
   });
   const [{ data, error, fetching }, create] = useMutation(CreateUserMutation);
   const submit = async () => {
-    const answer = await create({ input: { name: name.trim(), ...rights } });
+    const answer = await create({
+      input: { name: name.trim(), ...rights, ...profile, withoutPassword: invites },
+    });
     if (!answer.error) onDone();
   };
   return (
     <Dialog onClose={onClose} title={t('createUser')}>
-      {data ? (
+      {data && invites ? (
+        <LinkForm
+          name={data.createUser.name}
+          email={profile.email}
+          firstPurpose="invitation"
+          onClose={onClose}
+        />
+      ) : data ? (
         <ShownOnce
           title={t('userCreated', { name: data.createUser.name })}
           what={t('passwordOnce')}
@@ -50,7 +63,13 @@ export function UserDialog({
             onChange={(change) => setName(change.currentTarget.value)}
             data-autofocus
           />
+          <ProfileFields profile={profile} onChange={setProfile} />
           <RoleFields departments={departments} rights={rights} onChange={setRights} />
+          <Checkbox
+            label={t('invite')}
+            checked={invites}
+            onChange={(event) => setInvites(event.currentTarget.checked)}
+          />
           <FormEnd error={error} does={t('createUser')} isSending={fetching} onClose={onClose} />
         </Form>
       )}

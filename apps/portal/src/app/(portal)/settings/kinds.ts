@@ -12,16 +12,26 @@ export interface Smtp {
   password?: string;
   from: string;
 }
+export interface GroupRule {
+  group: string;
+  role: string;
+  tenant: string | null;
+}
 export interface Provider {
   issuer: string;
   clientId: string;
   clientSecret?: string;
   label: string;
   claim?: string;
+  clientAuth?: string;
+  scopes?: string;
+  groupsClaim?: string;
+  groups?: GroupRule[];
   newcomersTo?: string | null;
 }
 export type Setting =
   | { kind: 'number'; value: number }
+  | { kind: 'url'; value: string | null }
   | { kind: 'switch'; value: boolean }
   | { kind: 'rate'; value: Rate | null }
   /** The secrets that are kept are known to the API alone. */
@@ -42,6 +52,7 @@ export function settingOf(key: string, json: string): Setting {
     const hasSecret = provider?.clientSecret !== undefined;
     return { kind: 'provider', value: provider && { ...provider, clientSecret: undefined }, hasSecret };
   }
+  if (key === 'signIn.portalUrl') return { kind: 'url', value: value as string | null };
   if (key.startsWith('rateLimits.')) return { kind: 'rate', value: value as Rate | null };
   if (typeof value === 'number') return { kind: 'number', value };
   if (typeof value === 'boolean') return { kind: 'switch', value };

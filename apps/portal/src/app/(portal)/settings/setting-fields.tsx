@@ -1,8 +1,9 @@
-import { JsonInput, PasswordInput, SimpleGrid, Stack, Switch, TextInput } from '@mantine/core';
+import { JsonInput, NativeSelect, PasswordInput, SimpleGrid, Stack, Switch, TextInput } from '@mantine/core';
 import { useTranslations } from 'next-intl';
 import { useState } from 'react';
 import { BASE_PATH } from '@/graphql/addresses';
 import { QuantityInput } from '@/parts/quantity-input';
+import { GroupRules } from './group-rules';
 import type { Provider, Rate, Setting, Smtp } from './kinds';
 
 const FIRST_RATE: Rate = { perSecond: 500, burst: 5_000 };
@@ -29,6 +30,17 @@ export function SettingFields({
           value={setting.value}
           onChange={(value) => onChange({ kind: 'number', value: Number(value) })}
           min={0}
+          data-autofocus
+        />
+      );
+    case 'url':
+      return (
+        <TextInput
+          label={t('value')}
+          type="url"
+          placeholder={`${location.origin}${BASE_PATH}`}
+          value={setting.value ?? ''}
+          onChange={(event) => onChange({ kind: 'url', value: event.currentTarget.value || null })}
           data-autofocus
         />
       );
@@ -185,7 +197,10 @@ function ProviderFields({
 }) {
   const t = useTranslations('settings');
   const [known] = useState(provider);
-  const field = (name: 'issuer' | 'clientId' | 'label' | 'claim' | 'newcomersTo', isRequired = false) => (
+  const field = (
+    name: 'issuer' | 'clientId' | 'label' | 'claim' | 'newcomersTo' | 'scopes' | 'groupsClaim',
+    isRequired = false,
+  ) => (
     <TextInput
       label={t(`provider.${name}`)}
       description={t.has(`provider.${name}Hint`) ? t(`provider.${name}Hint`) : undefined}
@@ -216,8 +231,24 @@ function ProviderFields({
             }
             visibilityToggleButtonProps={{ 'aria-label': t('smtp.showPassword') }}
           />
+          <NativeSelect
+            label={t('provider.clientAuth')}
+            data={[
+              { value: 'auto', label: t('provider.automatic') },
+              'client_secret_basic',
+              'client_secret_post',
+            ]}
+            value={provider.clientAuth ?? 'auto'}
+            onChange={(event) => onChange({ ...provider, clientAuth: event.currentTarget.value })}
+          />
           {field('claim')}
           {field('newcomersTo')}
+          {field('scopes')}
+          {field('groupsClaim')}
+          <GroupRules
+            rules={provider.groups ?? []}
+            onChange={(groups) => onChange({ ...provider, groups })}
+          />
           <TextInput
             label={t('provider.redirect')}
             description={t('provider.redirectHint')}

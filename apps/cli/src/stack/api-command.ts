@@ -13,16 +13,15 @@ import { isSupervised, readRunFile } from './run-file.js';
 
 const POLL_MS = 100;
 
-export interface Rekeyed {
-  secretFile: string;
-  isNewSecret: boolean;
-  replaced: number;
-  actions: string[];
+export interface ApiCommand {
+  args: string[];
+  /** Whether a stack that is running is refused. */
+  needsStop: boolean;
 }
 
-/** Runs the API's program, which does the work, in the API's environment. */
-export async function rekeyWith(root: string, env: NodeJS.ProcessEnv): Promise<Rekeyed> {
-  const child = spawn(process.execPath, [programs(root).api, 'rekey'], {
+/** Runs a maintenance command of the API's program in the API's environment. @returns the JSON that it prints */
+export async function runWith<T>(root: string, env: NodeJS.ProcessEnv, { args }: ApiCommand): Promise<T> {
+  const child = spawn(process.execPath, [programs(root).api, ...args], {
     env,
     stdio: ['ignore', 'pipe', 'pipe'],
   });
@@ -31,14 +30,19 @@ export async function rekeyWith(root: string, env: NodeJS.ProcessEnv): Promise<R
     text(child.stderr),
     once(child, 'close'),
   ]);
-  if (code === 0) return JSON.parse(stdout) as Rekeyed;
+  if (code === 0) return JSON.parse(stdout) as T;
   const line = stderr.split('\n').find((each) => each.startsWith('{"'));
   const error: FailureBody = line ? JSON.parse(line) : { code: 'Internal', message: stderr.trim() };
   throw new Failure(error.code, error.message, error);
 }
 
-/** For a stopped stack of `drvs up`; its own PostgreSQL runs meanwhile. */
-export async function rekeyStack(shell: Shell, root: string, folder: DataFolder): Promise<Rekeyed> {
+/** The same for a stack of `drvs up`. If that is stopped, its own PostgreSQL runs meanwhile. */
+export async function runInStack<T>(
+  shell: Shell,
+  root: string,
+  folder: DataFolder,
+  command: ApiCommand,
+): Promise<T> {
   const stack = await readStack(folder);
   if (stack === null) {
     throw new Failure('NotFound', `there is no stack in ${folder.root}`, {
@@ -47,7 +51,8 @@ export async function rekeyStack(shell: Shell, root: string, folder: DataFolder)
   }
   const lock = await takeLock('up', folder.root);
   try {
-    if (!lock || isSupervised(readRunFile(folder)))
+    const isRunning = !lock || isSupervised(readRunFile(folder));
+    if (isRunning && command.needsStop)
       throw new Failure('StateConflict', `the stack in ${folder.root} is running`, {
         hint: 'Stop it first: `drvs down`.',
       });
@@ -58,8 +63,8 @@ export async function rekeyStack(shell: Shell, root: string, folder: DataFolder)
         : null;
     const parts = partsOf({ root, folder, stack, postgres, hasPortal: false, env: shell.env });
     const [server, api] = ['postgres', 'api'].map((name) => parts.find((part) => part.name === name));
-    const work = async (): Promise<Rekeyed> => rekeyWith(root, (await api!.launch()).env);
-    return await (server && !server.find?.() ? whileRunning(server, work) : work());
+    const work = async (): Promise<T> => runWith(root, (await api!.launch()).env, command);
+    return await (!isRunning && server && !server.find?.() ? whileRunning(server, work) : work());
   } finally {
     await lock?.release();
   }

@@ -1,23 +1,26 @@
 import { Injectable, Logger } from '@nestjs/common';
 import { createTransport } from 'nodemailer';
-import { Database, type Transaction } from '../../platform/database/database.js';
-import { LedgerSession } from '../../platform/jobs/ledger-session.js';
-import { Recurring } from '../../platform/jobs/recurring.js';
-import { RecurringService } from '../../platform/jobs/recurring-service.js';
-import type { Smtp } from '../../platform/settings/settings.js';
-import { SettingsService } from '../../platform/settings/settings.service.js';
-import { MAX_ATTEMPTS, pauseMs } from '../webhooks/retry.js';
+import { SecretBox } from '../config/secret-box.js';
+import { Database, type Transaction } from '../database/database.js';
+import { MAX_ATTEMPTS, pauseMs } from '../jobs/delivery-retry.js';
+import { LedgerSession } from '../jobs/ledger-session.js';
+import { Recurring } from '../jobs/recurring.js';
+import { RecurringService } from '../jobs/recurring-service.js';
+import type { Smtp } from '../settings/settings.js';
+import { SettingsService } from '../settings/settings.service.js';
 
 const LOOK_EVERY_MS = 2_000;
 const BATCH = 20;
 const LOCK = 'mail';
 const SMTP_TIMEOUT_MS = 20_000;
+const SEALED_FOR = 'mail';
 
 interface MailRow {
   id: bigint;
   recipients: string[];
   subject: string;
   body: string;
+  sealed: Uint8Array | null;
   attempts: number;
 }
 
@@ -34,6 +37,7 @@ export class MailDispatcher extends RecurringService {
     private readonly database: Database,
     private readonly session: LedgerSession,
     private readonly settings: SettingsService,
+    private readonly secrets: SecretBox,
   ) {
     super();
   }
@@ -47,7 +51,7 @@ export class MailDispatcher extends RecurringService {
   /** Read under the lock: what was due before it may have been sent by another process since. */
   async #sendDue(smtp: Smtp, signal: AbortSignal): Promise<void> {
     const mails = await this.database.unrestricted.$queryRaw<MailRow[]>`
-      SELECT id, recipients, subject, body, attempts FROM mail_outbox
+      SELECT id, recipients, subject, body, sealed_body AS sealed, attempts FROM mail_outbox
       WHERE state = 'pending' AND (retry_at IS NULL OR retry_at <= now()) ORDER BY id LIMIT ${BATCH}`;
     for (const mail of mails) if (!signal.aborted) await this.#send(smtp, mail);
   }
@@ -71,13 +75,14 @@ export class MailDispatcher extends RecurringService {
         from: smtp.from,
         to: mail.recipients,
         subject: mail.subject,
-        text: mail.body,
+        text: mail.sealed ? this.secrets.open(mail.sealed, SEALED_FOR).toString() : mail.body,
         // The same at each attempt: a reader's program shows one that came twice once.
         messageId: `<drvs-${mail.id}@${smtp.from.split('@').at(-1)?.replace(/>$/, '') ?? 'drvs'}>`,
         headers: { 'Auto-Submitted': 'auto-generated' },
       });
       await unrestricted.$executeRaw`
-        UPDATE mail_outbox SET state = 'sent', attempts = attempts + 1, ended_at = now(), error = NULL WHERE id = ${mail.id}`;
+        UPDATE mail_outbox SET state = 'sent', attempts = attempts + 1, ended_at = now(), error = NULL, sealed_body = NULL
+        WHERE id = ${mail.id}`;
     } catch (error) {
       const message = (error as Error).message.slice(0, 500);
       const isDead = mail.attempts + 1 >= MAX_ATTEMPTS;
@@ -103,4 +108,15 @@ export async function queueMail(
 ): Promise<void> {
   await tx.$executeRaw`INSERT INTO mail_outbox (tenant_id, recipients, subject, body)
     VALUES (${tenantId}::uuid, ${to}::text[], ${subject.slice(0, 200)}, ${body})`;
+}
+
+/** For a body that holds a credential: the outbox keeps it sealed, and only until it is sent. */
+export async function queueSecretMail(
+  tx: Transaction,
+  secrets: SecretBox,
+  { tenantId, to, subject, body }: { tenantId: string | null; to: string; subject: string; body: string },
+): Promise<void> {
+  const sealed = secrets.seal(Buffer.from(body), SEALED_FOR);
+  await tx.$executeRaw`INSERT INTO mail_outbox (tenant_id, recipients, subject, body, sealed_body)
+    VALUES (${tenantId}::uuid, ${[to]}::text[], ${subject}, '', ${sealed})`;
 }

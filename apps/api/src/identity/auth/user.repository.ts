@@ -1,0 +1,54 @@
+import { DrvsError } from '@drvs/contracts';
+import type { Prisma, Tenant, User } from '../../gen/client.js';
+import type { Transaction } from '../../platform/database/database.js';
+import { byReference } from '../../platform/http/reference.js';
+import { lockCredentials } from './token-lineage.js';
+
+export type UserRow = User & { tenant: Tenant | null };
+export const WITH_TENANT = { tenant: true } as const;
+
+type TotpColumns = Pick<User, 'totpSecret' | 'totpStep' | 'recoveryCodes'>;
+export const NO_TOTP: TotpColumns = { totpSecret: null, totpStep: null, recoveryCodes: [] };
+export const hasTotp = ({ totpStep }: Pick<User, 'totpStep'>): boolean => totpStep !== null;
+
+export async function findUser(tx: Transaction, reference: string): Promise<UserRow> {
+  const row = await tx.user.findFirst({ where: byReference(reference), include: WITH_TENANT });
+  if (row) return row;
+  throw new DrvsError('NotFound', `there is no user ${reference}`, { hint: 'See `drvs user list`.' });
+}
+
+/** The writes to the table `app_user`. The caller owns the transaction. */
+export const userRepository = {
+  create(tx: Transaction, data: Prisma.UserCreateManyInput): Promise<UserRow> {
+    return tx.user.create({ data, include: WITH_TENANT });
+  },
+
+  /** Raises the generation. */
+  revise(tx: Transaction, id: string, change: Prisma.UserUncheckedUpdateManyInput): Promise<UserRow> {
+    const data = { ...change, generation: { increment: 1 } };
+    return tx.user.update({ where: { id }, data, include: WITH_TENANT });
+  },
+
+  linkIdentity(
+    tx: Transaction,
+    id: string,
+    data: { oidcSubject: string; displayName?: string; email?: string },
+  ): Promise<UserRow> {
+    return tx.user.update({ where: { id }, data, include: WITH_TENANT });
+  },
+
+  async setTotp(tx: Transaction, id: string, data: Partial<TotpColumns>): Promise<void> {
+    await tx.user.update({ where: { id }, data });
+  },
+
+  /** Holds the row until the transaction ends. */
+  async lock(tx: Transaction, id: string): Promise<UserRow> {
+    await lockCredentials(tx, id);
+    await tx.$queryRaw`SELECT 1 FROM app_user WHERE id = ${id}::uuid FOR UPDATE`;
+    return findUser(tx, id);
+  },
+
+  async remove(tx: Transaction, id: string): Promise<void> {
+    await tx.user.delete({ where: { id } });
+  },
+};

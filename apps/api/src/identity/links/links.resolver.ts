@@ -1,0 +1,61 @@
+import { AccountLinkView, NewAccountLinkView } from '@drvs/contracts';
+import { Args, Context, Mutation, Query, Resolver } from '@nestjs/graphql';
+import type { Actor } from '../../platform/access/actor.js';
+import { Changer } from '../../platform/graphql/current-actor.js';
+import { inputType, objectType } from '../../platform/graphql/derived-types.js';
+import { withoutNulls } from '../../platform/graphql/without-nulls.js';
+import { portalUrlOf } from '../../platform/http/base-path.js';
+import type { GraphqlContext } from '../auth/graphql-session.js';
+import { LinksService, LinkToken, LinkUse, NewLink, ResetRequest } from './links.service.js';
+
+const AccountLink = objectType('AccountLink', AccountLinkView);
+const NewAccountLink = objectType('NewAccountLink', NewAccountLinkView);
+const AccountLinkInput = inputType('AccountLinkInput', NewLink);
+type AccountLinkInput = InstanceType<typeof AccountLinkInput>;
+
+@Resolver()
+export class LinksResolver {
+  constructor(private readonly links: LinksService) {}
+
+  @Mutation(() => NewAccountLink, {
+    description: "A one-time invitation or reset link; it replaces the user's earlier ones",
+  })
+  createAccountLink(
+    @Changer() actor: Actor,
+    @Args('user') user: string,
+    @Args('input', { type: () => AccountLinkInput }) input: AccountLinkInput,
+    @Context() { session }: GraphqlContext,
+  ): Promise<NewAccountLinkView> {
+    return this.links.create(actor, user, NewLink.parse(withoutNulls(input)), portalUrlOf(session.request));
+  }
+
+  @Query(() => Boolean, { description: 'Whether users can request a reset by mail; needs no authentication' })
+  offersPasswordReset(): Promise<boolean> {
+    return this.links.offersReset();
+  }
+
+  @Mutation(() => Boolean, { description: 'True whether or not the account exists; needs no authentication' })
+  async requestPasswordReset(
+    @Args('name') name: string,
+    @Args('language', { type: () => String, nullable: true }) language?: string | null,
+  ): Promise<boolean> {
+    await this.links.requestReset(ResetRequest.parse(withoutNulls({ name, language })));
+    return true;
+  }
+
+  @Query(() => AccountLink, { description: 'Checks a link without using it; needs no authentication' })
+  accountLink(@Args('token') token: string): Promise<AccountLinkView> {
+    return this.links.inspect(LinkToken.parse({ token }).token);
+  }
+
+  @Mutation(() => AccountLink, {
+    description: 'Sets the password, without signing in; needs no authentication',
+  })
+  useAccountLink(
+    @Args('token') token: string,
+    @Args('password') password: string,
+    @Context() { session }: GraphqlContext,
+  ): Promise<AccountLinkView> {
+    return this.links.use(LinkUse.parse({ token, password }), session.request.ip);
+  }
+}

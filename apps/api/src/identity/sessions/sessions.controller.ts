@@ -1,0 +1,46 @@
+import { SessionView } from '@drvs/contracts';
+import { Controller, Delete, Get, HttpCode, Param, Req } from '@nestjs/common';
+import { ApiTags } from '@nestjs/swagger';
+import type { FastifyRequest } from 'fastify';
+import { z } from 'zod';
+import type { Actor } from '../../platform/access/actor.js';
+import { CurrentActor } from '../../platform/access/current-actor.js';
+import { Endpoint, listResponse } from '../../platform/openapi/endpoint.js';
+import { SessionsService } from './sessions.service.js';
+
+@ApiTags('users')
+@Controller('api/v1/users/:user/sessions')
+export class SessionsController {
+  constructor(private readonly sessions: SessionsService) {}
+
+  @Get()
+  @Endpoint({ summary: "List a user's sessions, newest first", response: listResponse(SessionView) })
+  async list(
+    @CurrentActor() actor: Actor,
+    @Param('user') user: string,
+    @Req() { authenticated }: FastifyRequest,
+  ): Promise<{ items: SessionView[] }> {
+    return { items: await this.sessions.list(actor, user, authenticated?.sessionHash ?? null) };
+  }
+
+  @Delete()
+  @Endpoint({
+    summary: "End all of a user's sessions, except that of this request",
+    response: z.object({ ended: z.int() }),
+    idempotent: true,
+  })
+  async endOthers(
+    @CurrentActor() actor: Actor,
+    @Param('user') user: string,
+    @Req() { authenticated }: FastifyRequest,
+  ): Promise<{ ended: number }> {
+    return { ended: await this.sessions.endOthers(actor, user, authenticated?.sessionHash ?? null) };
+  }
+
+  @Delete(':id')
+  @HttpCode(204)
+  @Endpoint({ summary: 'End one session', status: 204, idempotent: true })
+  end(@CurrentActor() actor: Actor, @Param('user') user: string, @Param('id') id: string): Promise<void> {
+    return this.sessions.end(actor, user, id);
+  }
+}

@@ -1,0 +1,51 @@
+'use client';
+import { TextInput } from '@mantine/core';
+import { useTranslations } from 'next-intl';
+import { useState } from 'react';
+import { useMutation } from 'urql';
+import { ChangeUserMutation } from '@/graphql/departments';
+import { Dialog } from '@/parts/dialog';
+import { Form, FormEnd } from '@/parts/form';
+import { type Profile, ProfileFields } from '@/parts/profile-fields';
+
+/** YYYY-MM-DD in the browser's time zone, which is how Swedish writes it. */
+const dayOf = (instant?: string | null): string =>
+  instant ? new Date(instant).toLocaleDateString('sv') : '';
+
+/** Another user's profile and expiry. */
+export function ProfileDialog({
+  person,
+  onClose,
+  onDone,
+}: {
+  person: Profile & { name: string; expiresAt?: string | null };
+  onClose: () => void;
+  onDone: () => void;
+}) {
+  const t = useTranslations('profile');
+  const tDepartments = useTranslations('departments');
+  const [profile, setProfile] = useState<Profile>({ displayName: person.displayName, email: person.email });
+  const [lastDay, setLastDay] = useState(dayOf(person.expiresAt));
+  const [{ error, fetching }, change] = useMutation(ChangeUserMutation);
+  const submit = async () => {
+    const expiresAt = lastDay === '' ? null : new Date(`${lastDay}T23:59:59`).toISOString();
+    const input = lastDay === dayOf(person.expiresAt) ? profile : { ...profile, expiresAt };
+    if (!(await change({ name: person.name, input })).error) onDone();
+  };
+  return (
+    <Dialog onClose={onClose} title={tDepartments('editProfileOf', { name: person.name })}>
+      <Form onSubmit={submit}>
+        <ProfileFields profile={profile} onChange={setProfile} />
+        <TextInput
+          label={t('lastDay')}
+          description={t('lastDayHint')}
+          type="date"
+          max="9999-12-30"
+          value={lastDay}
+          onChange={(event) => setLastDay(event.currentTarget.value)}
+        />
+        <FormEnd error={error} does={t('save')} isSending={fetching} onClose={onClose} />
+      </Form>
+    </Dialog>
+  );
+}

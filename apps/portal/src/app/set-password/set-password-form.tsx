@@ -1,0 +1,81 @@
+'use client';
+import { Anchor, Button, Loader, PasswordInput } from '@mantine/core';
+import { useRouter } from 'next/navigation';
+import { useTranslations } from 'next-intl';
+import { useState, useSyncExternalStore } from 'react';
+import { useMutation, useQuery } from 'urql';
+import { AccountLinkQuery, UseAccountLinkMutation } from '@/graphql/account-links';
+import { LoginMutation } from '@/graphql/session';
+import { Form } from '@/parts/form';
+import Link from '@/parts/link';
+import { Refusal } from '@/parts/refusal';
+import { EntryCard } from '@/session/entry-card';
+
+const MIN_PASSWORD_LENGTH = 10;
+
+function onHashChange(listener: () => void): () => void {
+  addEventListener('hashchange', listener);
+  return () => removeEventListener('hashchange', listener);
+}
+
+/** Where invitation and reset links lead. The token is the URL's fragment, which only the browser sees. */
+export function SetPasswordForm() {
+  const t = useTranslations('setPassword');
+  const token = useSyncExternalStore(
+    onHashChange,
+    () => location.hash.slice(1),
+    () => null,
+  );
+  const [{ data, error }] = useQuery({
+    query: AccountLinkQuery,
+    variables: { token: token ?? '' },
+    pause: token === null,
+  });
+  if (token !== null && data) return <NewPassword key={token} token={token} {...data.accountLink} />;
+  return (
+    <EntryCard title={t('title')}>
+      {error ? <Refusal error={error} /> : <Loader mx="auto" />}
+      <Anchor component={Link} href="/login" size="sm">
+        {t('toSignIn')}
+      </Anchor>
+    </EntryCard>
+  );
+}
+
+function NewPassword({ token, user, purpose }: { token: string; user: string; purpose: string }) {
+  const t = useTranslations('setPassword');
+  const tAccount = useTranslations('account');
+  const tLogin = useTranslations('login');
+  const router = useRouter();
+  const [password, setPassword] = useState('');
+  const [{ data, error, fetching }, redeem] = useMutation(UseAccountLinkMutation);
+  const [, login] = useMutation(LoginMutation);
+  const submit = async () => {
+    if ((await redeem({ token, password })).error) return;
+    // With a second factor, the sign-in page takes over.
+    const signedIn = await login({ name: user, password });
+    router.replace(signedIn.error ? `/login?name=${encodeURIComponent(user)}` : '/');
+  };
+  return (
+    <EntryCard title={t(purpose === 'invitation' ? 'welcome' : 'title')} what={t('what', { name: user })}>
+      <Form onSubmit={submit}>
+        <input type="text" autoComplete="username" value={user} readOnly hidden />
+        <PasswordInput
+          label={tAccount('newPassword')}
+          description={tAccount('newPasswordHint')}
+          value={password}
+          onChange={(event) => setPassword(event.currentTarget.value)}
+          minLength={MIN_PASSWORD_LENGTH}
+          autoComplete="new-password"
+          visibilityToggleButtonProps={{ 'aria-label': tLogin('showPassword') }}
+          required
+          autoFocus
+        />
+        <Refusal error={error} />
+        <Button type="submit" loading={fetching || Boolean(data)} size="md">
+          {t('save')}
+        </Button>
+      </Form>
+    </EntryCard>
+  );
+}
