@@ -40,6 +40,14 @@ describe('programs', () => {
     expect([...(await programs.instrumented(hashOf(program), program))]).toEqual([7]);
   });
 
+  test('one that arrives several times at once is kept whole', async () => {
+    const programs = new Programs(folder, async (_hash, module) => module);
+    const program = Buffer.alloc(100_000, 7);
+    const hash = hashOf(program);
+    await Promise.all(Array.from({ length: 8 }, () => programs.keep(hash, program)));
+    expect(program.equals(await programs.instrumented(hash, null))).toBe(true);
+  });
+
   test('a refusal reaches the caller, and the next try is a new one', async () => {
     let tries = 0;
     const programs = new Programs(folder, async () => {

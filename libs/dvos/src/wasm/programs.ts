@@ -1,3 +1,4 @@
+import { randomUUID } from 'node:crypto';
 import { mkdir, readdir, readFile, rename, rm, stat, utimes, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { DrvsError } from '@drvs/contracts';
@@ -108,7 +109,8 @@ export class Programs {
   async #write(hash: string, bytes: Uint8Array): Promise<void> {
     // A container that became home by a move has never opened the folder.
     await mkdir(this.#folder, { recursive: true });
-    const half = join(this.#folder, `${hash}.half`);
+    // A replica may be sent a program twice at once: by the batches, and by a copy or a switchover.
+    const half = join(this.#folder, `${hash}.${randomUUID()}.half`);
     await writeFile(half, bytes);
     await rename(half, join(this.#folder, `${hash}.wasm`));
     await this.#prune();
