@@ -16,6 +16,8 @@ import { type PlacementCandidate, placeChild, placeProcess } from '../servers/sc
 const OVERHEAD_BYTES = 256 * 1024;
 /** A node that does not tell its counters within this gets no new process. */
 const COUNTERS_TIMEOUT_MS = 2_000;
+/** The same for a node that was named, or is the only one that accepts programs. */
+const NEEDED_TIMEOUT_MS = 15_000;
 /** Sending a program of 64 MiB over a slow link, and compiling it. */
 const PROGRAM_TIMEOUT_MS = 120_000;
 /** Programs whose need of memory is remembered. */
@@ -90,17 +92,19 @@ export class Launcher {
         },
       );
     }
-    return this.#ask(chosen === null ? open : [chosen], chosen !== null);
+    const wanted = chosen === null ? open : [chosen];
+    return this.#ask(wanted, wanted.length === 1);
   }
 
   /** @throws DrvsError when one that must answer does not */
   async #ask(wanted: readonly DrvmNode[], isNeeded: boolean): Promise<NodesSeen> {
+    const timeoutMs = isNeeded ? NEEDED_TIMEOUT_MS : COUNTERS_TIMEOUT_MS;
     const seen = await Promise.all(
       wanted.map(async (node) => {
         try {
           return {
             node,
-            counters: await node.systask('systask.counters', {}, { timeoutMs: COUNTERS_TIMEOUT_MS }),
+            counters: await node.systask('systask.counters', {}, { timeoutMs }),
           };
         } catch (error) {
           if (isNeeded) throw error;
