@@ -1,6 +1,7 @@
 // One container of a DRVM in an OS process of its own, told by its parent what to be (test/bench/support/drvm.mjs).
 // Messages: {id, method, params, body} → {id, result, error}; the spec comes first.
 import { createTransport, MolContainer } from '../dist/main.js';
+import { instrumentOnce } from './instrument-cache.mjs';
 
 let diesAt = null;
 process.once(
@@ -22,7 +23,7 @@ process.once(
         authority,
         lostAfterMs,
       }),
-      instrument: async (_sha256, module) => (await import('@drvs/dvos/loader')).instrument(module).module,
+      instrument: instrumentOnce,
       emit: (event) => process.send({ event }),
       onHomeStep: (step) => {
         if (step === diesAt) process.kill(process.pid, 'SIGKILL');

@@ -4,9 +4,15 @@ import { createServer } from 'node:net';
 const FIRST = 10_000;
 const COUNT = 22_000;
 
+const given = new Set();
+const isForContainers = (port) => port >= 20_000 && port < 30_000;
+
+/** Never the same port twice, and none that an agent of another test may choose before the caller listens on it. */
 export async function freePort() {
   for (;;) {
     const port = FIRST + Math.floor(Math.random() * COUNT);
+    if (given.has(port) || isForContainers(port)) continue;
+    given.add(port);
     const server = createServer();
     const isFree = await new Promise((resolve) => {
       server.once('error', () => resolve(false));
