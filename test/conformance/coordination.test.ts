@@ -11,7 +11,7 @@ const AT = { at: 1 };
 let drvm: ProcessDrvm;
 
 beforeAll(async () => {
-  drvm = await startDrvm({ nodes: 3, replicas: 2, lostAfterMs: 6_000 });
+  drvm = await startDrvm({ nodes: 3, replicas: 2, lostAfterMs: 30_000 });
 }, 60_000);
 
 afterAll(() => drvm?.stop());

@@ -173,15 +173,20 @@ describe('devices of a host in a DRVM over three nodes', () => {
   }, 120_000);
 
   test('its driver crashes and begins anew: who has it open is told, and may open it again', async () => {
-    const { request } = DeviceBackEnd.prototype;
+    const { request, hasRead } = DeviceBackEnd.prototype;
     const pid = await start('/bin/copy', 'node3');
     says('before\n');
     await drvm.until(async () => (await seen(pid)) === 'before\n');
     const log = console.error;
     console.error = () => {};
-    DeviceBackEnd.prototype.request = () => {
+    const crash = () => {
       DeviceBackEnd.prototype.request = request;
       throw new TypeError('a fault was injected');
+    };
+    // It crashes at the request after the one that gets the next line.
+    DeviceBackEnd.prototype.hasRead = function (id, outcome) {
+      hasRead.call(this, id, outcome);
+      if (typeof outcome !== 'number') Object.assign(DeviceBackEnd.prototype, { hasRead, request: crash });
     };
     says('at the fault\n');
     expect(await drvm.call('process.wait', { pid })).toMatchObject({ exitCode: ENODEV });
@@ -306,7 +311,7 @@ describe('devices of a host in a DRVM over three nodes', () => {
       program: '/bin/sh',
       args: [
         '-c',
-        `exec 4< ${at}/text; for i in 1 2 3 4 5 6 7 8; do cmp ${at}/within /tmp/content || exit 1; done; cat <&4`,
+        `exec 4< ${at}/text; while cmp ${at}/within /tmp/content || exit 1; [ ! -e /tmp/enough ]; do :; done; cat <&4`,
       ],
       node: 'node3',
     });
@@ -315,6 +320,7 @@ describe('devices of a host in a DRVM over three nodes', () => {
       await drvm.call('process.migrate', { pid, to, requestKey: `folder-${round}` });
       await drvm.call('home.move', { to: (round + 1) % 3, requestKey: `folder-home-${round}` });
     }
+    await drvm.call('file.write', { path: '/tmp/enough' });
     expect(await ended).toMatchObject({ stdout: 'first\n', stderr: '', exit: { exitCode: 0 } });
 
     // What the host changes is seen within a moment.

@@ -9,7 +9,7 @@ import { instrument } from '@drvs/dvos/loader';
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
 import { openHostDisk } from '../../libs/dvos/src/mol/devices/host-disk.js';
 import { nobody, specAlone } from '../../libs/dvos/src/testing/alone.js';
-import { assemble } from './programs.js';
+import { assemble, unlessGone } from './programs.js';
 
 /**
  * Rounds of one fault of each kind in each driver. `FAULTS=200 ./drvs test -- test/conformance/driver-faults` tells what the table of
@@ -22,10 +22,9 @@ const ENODEV = 43;
 const WRONG = 200;
 
 type Prototype = Record<string, (...args: unknown[]) => unknown>;
-/** Longer than any host takes for one of these. */
-const PATIENCE_MS = 1_000;
-/** Damage that nobody has run into after so long is in nobody's way. */
-const UNNOTICED_MS = 50;
+const PATIENCE_MS = 200;
+/** Damage that nobody has run into after so many requests is in nobody's way. */
+const UNNOTICED_REQUESTS = 8;
 const GARBAGE = [Number.NaN, null, -1, 'garbage', undefined];
 
 const crash = () => {
@@ -51,6 +50,8 @@ const events: ContainerEvent[] = [];
 const gaveUp: string[] = [];
 let container: MolContainer;
 let hostDisk: object;
+/** Lets the host answer a read of the disk that hangs. */
+let answerLate = () => {};
 
 /**
  * Says that it has opened the device, and then writes numbers to it and reads them back, until a call fails: it ends with that error.
@@ -236,13 +237,11 @@ const FAULTS_OF: Record<'echo' | 'disk', Record<string, Fault>> = {
     nonsense: { inject: () => inject(hostDisk, 'read', async () => nonsense), caller: EIO, spares: true },
     hang: {
       // The host answers in the end: then the disk is there again.
-      inject: () =>
-        inject(
-          hostDisk,
-          'read',
-          (work) =>
-            new Promise((resolve) => setTimeout(() => resolve(work() as Promise<number>), 2 * PATIENCE_MS)),
-        ),
+      inject: () => {
+        const { promise, resolve } = Promise.withResolvers<void>();
+        answerLate = resolve;
+        return inject(hostDisk, 'read', (work) => promise.then(work));
+      },
       caller: ENODEV,
       spares: true,
     },
@@ -258,13 +257,36 @@ describe('drivers that fail', () => {
   const count = (key: string) => outcomes.set(key, (outcomes.get(key) ?? 0) + 1);
   const ended = async (device: 'echo' | 'disk') =>
     (await call<{ exitCode: number }>('process.wait', { pid: pids[device] })).exitCode;
+  const requests = { echo: 0, disk: 0 };
+  /** Devices whose hangs can be noticed. On a busy host, any of them may be as slow as one that hangs. */
+  let watched: readonly string[] = [];
+  const restores: (() => void)[] = [];
+
+  function observe(device: 'echo' | 'disk'): void {
+    const methods = BACK_ENDS[device] as unknown as Prototype;
+    const { request, underWay } = methods;
+    restores.push(() => Object.assign(methods, { request, underWay }));
+    methods.request = function (...args) {
+      requests[device]++;
+      return request!.apply(this, args);
+    };
+    methods.underWay = function (...args) {
+      return watched.includes(device) ? underWay!.apply(this, args) : 0;
+    };
+  }
+
+  async function revive(): Promise<void> {
+    for (const each of DEVICES) if (!(await isAlive(pids[each]))) pids[each] = await start(each, 4);
+  }
 
   beforeAll(async () => {
     console.error = () => {};
+    for (const device of DEVICES) observe(device);
     for (const device of DEVICES) pids[device] = await start(device);
   });
   afterAll(() => {
     console.error = log;
+    for (const restore of restores) restore();
     if (process.env.FAULTS !== undefined)
       process.stderr.write(`${[...outcomes].map(([key, times]) => `${key} | ${times}`).join('\n')}\n`);
   });
@@ -276,7 +298,10 @@ describe('drivers that fail', () => {
         for (const [kind, { inject: fault, caller, spares }] of Object.entries(FAULTS_OF[device])) {
           const before = events.length;
           await until(fault(round));
+          if (kind === 'hang') watched = [device];
           expect([device, kind, await ended(device)]).toEqual([device, kind, caller]);
+          watched = [];
+          answerLate();
           expect(events.slice(before).some((event) => event.kind === 'server.restarted')).toBe(true);
           if (spares) expect([device, kind, await isAlive(pids[other])]).toEqual([device, kind, true]);
           else {
@@ -302,23 +327,27 @@ describe('drivers that fail', () => {
 
   test('since something that they know is garbage are helped too: the device works for whoever opens it next', async () => {
     let seed = 7;
+    watched = DEVICES;
     for (let round = 0; round < FAULTS; round++) {
       for (const device of DEVICES) {
         seed = (Math.imul(seed, 1_103_515_245) + 12_345) >>> 0;
-        await until(damage(BACK_ENDS[device], anyField(seed >>> 8)));
-        // Whether anything is asked of it once more, or its user has heard of it.
-        const isAsked = inject(BACK_ENDS[device], 'request', (work) => work());
-        const since = performance.now();
+        const isDamaged = damage(BACK_ENDS[device], anyField(seed >>> 8));
+        // Earlier damage may end a program at any time.
+        await until(async () => isDamaged() || revive().then(() => false));
+        const [before, since] = [requests[device], performance.now()];
+        const goesOn = () => requests[device] >= before + UNNOTICED_REQUESTS;
         await until(
           async () =>
-            performance.now() - since > 4 * PATIENCE_MS || isAsked() || !(await isAlive(pids[device])),
+            performance.now() - since > 4 * PATIENCE_MS || goesOn() || !(await isAlive(pids[device])),
         );
-        await new Promise((resolve) => setTimeout(resolve, UNNOTICED_MS));
-        let outcome = isAsked() ? 'goes on' : 'waits until it is interrupted';
+        let outcome = goesOn() ? 'goes on' : 'waits until it is interrupted';
         if (!(await isAlive(pids[device]))) outcome = `error ${await ended(device)}`;
-        else if (!isAsked()) await call('process.kill', { pid: pids[device], signal: 'KILL' });
+        else if (!goesOn()) {
+          await call('process.kill', { pid: pids[device], signal: 'KILL' }).catch(unlessGone);
+          await ended(device);
+        }
         count(`${device} | garbage | ${outcome}`);
-        for (const each of DEVICES) if (!(await isAlive(pids[each]))) pids[each] = await start(each, 4);
+        await revive();
       }
     }
     expect(gaveUp).toEqual([]);

@@ -1,3 +1,4 @@
+import { setTimeout as pause } from 'node:timers/promises';
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
 import { type ProcessDrvm, startDrvm } from '../bench/support/drvm.mjs';
 import { assemble } from './programs.js';
@@ -47,7 +48,7 @@ describe('servers of a DRVM over three nodes that keeps its home twice', () => {
   let drvm: ProcessDrvm;
 
   beforeAll(async () => {
-    drvm = await startDrvm({ nodes: 3, replicas: 2, lostAfterMs: 6_000 });
+    drvm = await startDrvm({ nodes: 3, replicas: 2, lostAfterMs: 30_000 });
     await drvm.call('file.write', { path: '/writer', mode: 0o755 }, { body: WRITER });
     await drvm.call('file.write', { path: '/reader', mode: 0o755 }, { body: READER });
   }, 60_000);
@@ -81,7 +82,7 @@ describe('servers of a DRVM over three nodes that keeps its home twice', () => {
     for (;;) {
       const there = [...(await readers()).keys()];
       if (there.length === count) return there;
-      await new Promise((resolve) => setTimeout(resolve, 50));
+      await pause(50);
     }
   }
 
@@ -100,11 +101,11 @@ describe('servers of a DRVM over three nodes that keeps its home twice', () => {
 
   test('a reader answers the programs of its node, with all that anybody was told is written', async () => {
     const [reader] = await untilThereAre(1);
-    const before = (await readers()).get(reader!)!;
+    const before = (await readers()).get(reader!) ?? 0;
     const ended = await readWhileItIsWritten(reader!, ['node1', 'node2', 'node3']);
     expect(await ended()).toEqual([0, 0, 0, 0]);
-    // The writer's own reads alone; home answers while there is no lease.
-    expect((await readers()).get(reader!)! - before).toBeGreaterThan(ROUNDS / 2);
+    // The writer's own reads alone; home answers while there is no lease. A node that is slow to report shows 0.
+    while (!((await readers()).get(reader!)! > before + ROUNDS / 2)) await pause(50);
   }, 60_000);
 
   test('there are as many readers as are asked for, and what they answer holds also among several', async () => {

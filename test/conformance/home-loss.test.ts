@@ -1,11 +1,11 @@
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
 import { type ProcessDrvm, startDrvm } from '../bench/support/drvm.mjs';
-import { scribe, scribed } from './programs.js';
+import { expectScribed, scribe, scribedLike, unlessGone } from './programs.js';
 
-const LINES = 150;
 /** Copied in the first round: long enough for a kill to hit it. */
 const DATA = Buffer.from(Array.from({ length: 4 * 1_048_576 }, (_, at) => (at * 31 + (at >> 9)) % 251));
 const SHARE = 1_048_576;
+const SCRIBE = scribe({ path: 'out/lines', sleepMs: 10 });
 
 const pause = (ms: number) => new Promise((resolve) => setTimeout(resolve, ms));
 
@@ -22,8 +22,8 @@ describe('containers are killed or stopped while home moves', () => {
   let moves = 0;
 
   beforeAll(async () => {
-    // Long enough that a container which only waits for a processor is not taken for lost.
-    drvm = await startDrvm({ nodes: 3, lostAfterMs: 6_000 });
+    // A container that only waits for a processor is not taken for lost. One that is killed is missed at once.
+    drvm = await startDrvm({ nodes: 3, lostAfterMs: 30_000 });
     // It is there before any kill: what a program has created in the last moments before one may be lost.
     await drvm.call('file.write', { path: '/out/lines', parents: true, mode: 0o644 });
     for (let offset = 0; offset < DATA.length; offset += SHARE) {
@@ -33,8 +33,7 @@ describe('containers are killed or stopped while home moves', () => {
         { body: DATA.subarray(offset, offset + SHARE) },
       );
     }
-    const program = scribe({ path: 'out/lines', lines: LINES, sleepMs: 10 });
-    await drvm.call('file.write', { path: '/bin/scribe', parents: true, mode: 0o755 }, { body: program });
+    await drvm.call('file.write', { path: '/bin/scribe', parents: true, mode: 0o755 }, { body: SCRIBE });
   }, 60_000);
 
   afterAll(async () => drvm?.stop());
@@ -47,9 +46,6 @@ describe('containers are killed or stopped while home moves', () => {
     }
     return Buffer.concat(parts);
   };
-
-  const homes = () =>
-    Promise.all([0, 1, 2].map(async (at) => (await drvm.call('container.status', {}, { at })).home));
 
   /** What an agent does: containers that have ended are started again. All know the same home then. */
   const settled = async (): Promise<{ index: number; epoch: number }> => {
@@ -84,17 +80,16 @@ describe('containers are killed or stopped while home moves', () => {
 
   /** It ran to its end with all its output, or was told dead and said nothing that it should not have. */
   const expectWholeOrTold = async (pid: number): Promise<'whole' | 'told'> => {
+    await drvm.call('process.kill', { pid, signal: 'USR1' }, { at: 2 }).catch(unlessGone);
     const exit = await drvm.call('process.wait', { pid }, { at: 2 });
     const output = await outputOf(pid);
     const lines = (await fileAt('/out/lines', 1)).toString();
     if (exit.exitCode === 0) {
-      expect(output).toBe(scribed(LINES).repeat(2));
-      expect(lines).toBe(scribed(LINES));
+      expectScribed(output, lines);
       return 'whole';
     }
     expect(exit).toMatchObject({ exitCode: 137, reason: expect.stringMatching(/node lost|restarted/) });
-    expect(scribed(LINES).repeat(2).startsWith(output)).toBe(true);
-    expect(scribed(LINES).startsWith(lines)).toBe(true);
+    for (const text of [output, lines]) expect(text).toBe(scribedLike(text));
     return 'told';
   };
 
@@ -158,20 +153,35 @@ describe('containers are killed or stopped while home moves', () => {
     },
     90_000,
   );
-
-  test('a target that stands still does not get home: all goes on where it was', async () => {
-    const before = await settled();
-    const to = (before.index + 1) % 3;
-    const pid = await startScribe(`node${before.index + 1}`);
-    drvm.signal(to, 'SIGSTOP');
-    const moving = drvm.call('home.move', { to, requestKey: `still-${++moves}` }, { at: before.index }).then(
-      () => 'moved',
-      (error: Error) => error.message,
-    );
-    expect(await moving).toMatch(/the primary stays on/);
-    drvm.signal(to, 'SIGCONT');
-    expect(await settled()).toEqual(before);
-    expect(await expectWholeOrTold(pid)).toBe('whole');
-    expect(await homes()).toEqual([before, before, before]);
-  }, 90_000);
 });
+
+test('a target that stands still does not get home: all goes on where it was', async () => {
+  // The move fails when this has passed.
+  const drvm = await startDrvm({ nodes: 2, lostAfterMs: 6_000 });
+  try {
+    const statuses = () => Promise.all([0, 1].map((at) => drvm.call('container.status', {}, { at })));
+    await drvm.call('file.write', { path: '/out/scribe', parents: true, mode: 0o755 }, { body: SCRIBE });
+    const { pid } = await drvm.call('process.start', { program: '/out/scribe', node: 'node1' });
+    await until('it writes', async () => (await drvm.call('process.output', { pid })).nextOffset > 70);
+    const before = (await statuses()).map(({ home }) => home);
+    drvm.signal(1, 'SIGSTOP');
+    await expect(drvm.call('home.move', { to: 1, requestKey: 'still' })).rejects.toThrow(
+      /the primary stays on/,
+    );
+    drvm.signal(1, 'SIGCONT');
+    await until('both are linked', async () => (await statuses()).every(({ state }) => state === 'running'));
+    await drvm.call('process.kill', { pid, signal: 'USR1' });
+    let [output, file] = ['', ''];
+    const { exit } = await drvm.call(
+      'process.output',
+      { pid, follow: true },
+      { onChunk: (_params, body) => (output += body) },
+    );
+    expect(exit).toMatchObject({ exitCode: 0 });
+    await drvm.call('file.read', { path: '/out/lines' }, { at: 1, onBody: (body) => (file += body) });
+    expectScribed(output, file);
+    expect((await statuses()).map(({ home }) => home)).toEqual(before);
+  } finally {
+    await drvm.stop();
+  }
+}, 90_000);

@@ -1,8 +1,6 @@
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
 import { Drvm } from './drvm.js';
-import { assemble, scribe, scribed } from './programs.js';
-
-const LINES = 300;
+import { assemble, expectScribed, scribe } from './programs.js';
 
 /** Waits at a barrier that never opens, until its next alarm, again and again until DS has the name `enough`. */
 const IMPATIENT = `(module
@@ -20,8 +18,6 @@ const IMPATIENT = `(module
       (if (i32.ne (call $barrier (i32.const 0) (i32.const 6) (i32.const 9)) (i32.const -4)) (then unreachable))
       (br_if $again (i32.lt_s (call $retrieve (i32.const 0) (i32.const 6) (i32.const 8) (i32.const 8)) (i32.const 0))))))`;
 
-const pause = (ms: number) => new Promise((resolve) => setTimeout(resolve, ms));
-
 describe('the home of a DRVM moves', () => {
   let drvm: Drvm;
 
@@ -32,9 +28,15 @@ describe('the home of a DRVM moves', () => {
   afterAll(async () => drvm?.stop());
 
   const startScribe = async (name: string, node: string): Promise<number> => {
-    const program = scribe({ path: `out/${name}`, lines: LINES, sleepMs: 10 });
+    const program = scribe({ path: `out/${name}`, sleepMs: 10 });
     await drvm.upload(`/bin/${name}`, program);
     return (await drvm.call('process.start', { program: `/bin/${name}`, node })).pid;
+  };
+
+  const writesOn = async (pid: number): Promise<void> => {
+    const printed = async () => (await drvm.call('process.output', { pid })).nextOffset;
+    const before = await printed();
+    await drvm.until(async () => (await printed()) > before + 20);
   };
 
   const contentOf = async (path: string, at: number): Promise<string> =>
@@ -50,7 +52,7 @@ describe('the home of a DRVM moves', () => {
     const outputs = pids.map((pid, at) => drvm.outputOf(pid, at));
     const waits = pids.map((pid, index) => drvm.call('process.wait', { pid }, { at: (index + 1) % 3 }));
     for (const [round, to] of [2, 1, 0, 2].entries()) {
-      await pause(200);
+      for (const pid of pids) await writesOn(pid);
       const result = await drvm.call('home.move', { to, requestKey: `move-${round}` }, { at: round % 3 });
       expect(result).toMatchObject({ home: to, homeEpoch: round + 1 });
       const again = await drvm.call('home.move', { to, requestKey: `move-${round}` });
@@ -60,18 +62,15 @@ describe('the home of a DRVM moves', () => {
         expect(container.status().home).toEqual({ index: to, epoch: round + 1 });
       }
       const rows = await drvm.call('process.list', {}, { at: 1 });
-      // On a busy machine one may have written all its lines by now.
-      const ended = drvm.events.filter(({ kind }) => kind === 'process.exited');
-      expect(new Set([...rows, ...ended].map(({ pid }) => pid))).toEqual(new Set(pids));
+      expect(new Set(rows.map(({ pid }) => pid))).toEqual(new Set(pids));
     }
-    for (const [index, output] of outputs.entries()) {
-      const { stdout, exit } = await output;
-      expect(stdout).toBe(scribed(LINES).repeat(2));
+    for (const pid of pids) await drvm.call('process.kill', { pid, signal: 'USR1' });
+    for (const [index, name] of ['one', 'two', 'three'].entries()) {
+      const { stdout, exit } = await outputs[index]!;
+      expectScribed(stdout, await contentOf(`/out/${name}`, index));
       expect(exit).toEqual({ exitCode: 0, signal: null, reason: null });
       expect(await waits[index]).toEqual(exit);
     }
-    for (const [at, name] of ['one', 'two', 'three'].entries())
-      expect(await contentOf(`/out/${name}`, at)).toBe(scribed(LINES));
     expect(drvm.events.filter(({ kind }) => kind === 'home.moved').length).toBe(4);
   }, 120_000);
 
@@ -82,7 +81,7 @@ describe('the home of a DRVM moves', () => {
       pids.push((await drvm.call('process.start', { program: '/bin/impatient', node })).pid);
     await drvm.call('home.move', { to: 1, requestKey: 'under-alarms' });
     await drvm.runScript('ds put enough yes');
-    await drvm.until(async () => (await drvm.call('process.list', {})).length === 0, 20_000);
+    await drvm.until(async () => (await drvm.call('process.list', {})).length === 0);
     for (const pid of pids) expect(await drvm.call('process.wait', { pid })).toMatchObject({ exitCode: 0 });
   }, 120_000);
 });

@@ -150,7 +150,7 @@ describe('a DRVM of two small nodes, with hostile programs', () => {
       .map((node, run) => {
         const file = `/tmp/wild${run}`;
         return drvm.runScript(
-          `su ana -c 'seq 9999 > ${file}; exec caller < ${file} 2>> ${file} > ${file}.out'; echo $?`,
+          `su ana -c 'seq 9999 > ${file}; exec caller ${'x '.repeat(run)}< ${file} 2>> ${file} > ${file}.out'; echo $?`,
           node,
         );
       });
@@ -172,7 +172,7 @@ describe('a DRVM of two small nodes, with hostile programs', () => {
 });
 
 /**
- * Makes system calls by chance, seeded by its pid; an alarm ends those that wait. A message of its own carries no data, so
+ * Makes system calls by chance, seeded by its number of arguments; an alarm ends those that wait. A message of its own carries no data, so
  * this is how a program gets bytes to a server.
  */
 function wildCaller(): Uint8Array {
@@ -222,7 +222,8 @@ function wildCaller(): Uint8Array {
     (func $value (result i32) ${oneOf(values.map((value) => `(i32.const ${value})`))})
     (func $any (result i32) ${oneOf(calls.map(({ module, name, parameters }) => `(call $${module}.${name} ${parameters.map(argument).join(' ')})`))})
     (func (export "_start") (local $made i32)
-      (global.set $seed (call $dvos.getpid))
+      (drop (call $wasi_snapshot_preview1.args_sizes_get (i32.const 0) (i32.const 4)))
+      (global.set $seed (i32.load (i32.const 0)))
       (drop (call $sigaction (i32.const 13) (i32.const 1)))
       (drop (call $sigaction (i32.const 14) (i32.const 2)))
       (call $wind (i32.const 0))

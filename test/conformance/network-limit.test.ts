@@ -86,9 +86,9 @@ describe('the rate at which a container may send to its peers', () => {
   }, 60_000);
 
   test('a process moves no faster either, and comes to no harm', async () => {
-    const program = walker({ mib: 2, lines: 300, rounds: 200, sleepMs: 20 });
-    const expected = await underNode(program);
-    await drvm.upload('/bin/walker', program);
+    const walk = { mib: 2, lines: 300, rounds: 200 };
+    const expected = await underNode(walker(walk));
+    await drvm.upload('/bin/walker', walker({ ...walk, sleepMs: 20 }));
     const { pid } = await drvm.call('process.start', { program: '/bin/walker', node: 'node1' });
     const output = drvm.outputOf(pid);
     await drvm.until(
@@ -106,6 +106,7 @@ describe('the rate at which a container may send to its peers', () => {
       (BYTES_PER_SECOND * (performance.now() - began)) / 1_000 + AT_ONCE_BYTES,
     );
     await drvm.limit(0, { networkMbps: 0 });
+    await drvm.call('process.kill', { pid, signal: 'USR1' });
     const { stdout, exit } = await output;
     expect(exit).toMatchObject({ exitCode: 0 });
     expect(stdout).toBe(expected);

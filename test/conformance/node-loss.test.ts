@@ -1,12 +1,11 @@
 import type { MigrationMode } from '@drvs/contracts';
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
 import { type ProcessDrvm, startDrvm } from '../bench/support/drvm.mjs';
-import { underNode, walker } from './programs.js';
+import { underNode, unlessGone, walker } from './programs.js';
 
 /** A process of 24 MiB: its migration takes long enough to be hit in the middle. */
-const LARGE = walker({ mib: 24, lines: 100, rounds: 20_000, sleepMs: 15 });
-/** The same output over 100 s: it still runs when its node is killed. */
-const SLOW = walker({ mib: 24, lines: 100, rounds: 20_000, sleepMs: 1_000 });
+const WALK = { mib: 24, lines: 100, rounds: 20_000 };
+const LARGE = walker({ ...WALK, sleepMs: 15 });
 
 const pause = (ms: number) => new Promise((resolve) => setTimeout(resolve, ms));
 
@@ -15,10 +14,9 @@ describe('when containers are killed', () => {
   let expected: string;
 
   beforeAll(async () => {
-    expected = await underNode(LARGE);
-    drvm = await startDrvm({ nodes: 3, lostAfterMs: 6_000 });
+    expected = await underNode(walker(WALK));
+    drvm = await startDrvm({ nodes: 3, lostAfterMs: 30_000 });
     await drvm.call('file.write', { path: '/bin/large', parents: true, mode: 0o755 }, { body: LARGE });
-    await drvm.call('file.write', { path: '/bin/slow', mode: 0o755 }, { body: SLOW });
   }, 60_000);
 
   afterAll(async () => drvm?.stop());
@@ -27,7 +25,9 @@ describe('when containers are killed', () => {
     const { pid } = await drvm.call('process.start', { program: '/bin/large', node: 'node2', restart: true });
     while ((await outputOf(pid)) === '') await pause(20);
     await drvm.kill(1);
-    expect(await drvm.call('process.wait', { pid })).toMatchObject({ exitCode: 0 });
+    const firstLine = expected.slice(0, 9);
+    while ((await outputOf(pid)).lastIndexOf(firstLine) === 0) await pause(20);
+    expect(await finish(pid)).toMatchObject({ exitCode: 0 });
     const output = await outputOf(pid);
     // What it had said before stays, and then it says everything.
     expect(output.endsWith(expected)).toBe(true);
@@ -35,8 +35,8 @@ describe('when containers are killed', () => {
     await bringBack(1);
   });
 
-  const startLarge = async (node: string, program = '/bin/large'): Promise<number> => {
-    const { pid } = await drvm.call('process.start', { program, node });
+  const startLarge = async (node: string): Promise<number> => {
+    const { pid } = await drvm.call('process.start', { program: '/bin/large', node });
     while ((await outputOf(pid)) === '') await pause(20);
     return pid;
   };
@@ -47,16 +47,22 @@ describe('when containers are killed', () => {
     return Buffer.concat(parts).toString();
   };
 
-  const isUp = async (): Promise<boolean> => (await drvm.call('container.status', {})).state === 'running';
+  /** Lets the process end, if it still lives. */
+  const finish = async (pid: number) => {
+    await drvm.call('process.kill', { pid, signal: 'USR1' }).catch(unlessGone);
+    return drvm.call('process.wait', { pid });
+  };
+
+  const isUp = async (at: number) => (await drvm.call('container.status', {}, { at })).state === 'running';
 
   const bringBack = async (index: number): Promise<void> => {
     await drvm.startContainer(index);
-    while (!(await isUp())) await pause(20);
+    for (const at of [index, 0, 1, 2]) while (!(await isUp(at))) await pause(20);
   };
 
   /** It ran to its end with all its output, or was told dead with its node and said nothing that it should not. */
   const expectWholeOrTold = async (pid: number): Promise<'whole' | 'told'> => {
-    const exit = await drvm.call('process.wait', { pid });
+    const exit = await finish(pid);
     const output = await outputOf(pid);
     expect((await drvm.call('process.list', {})).some((row) => row.pid === pid)).toBe(false);
     if (exit.exitCode === 0) {
@@ -115,7 +121,7 @@ describe('when containers are killed', () => {
   );
 
   test('a node dies: its processes end with the reason, those of other nodes go on', async () => {
-    const lost = await startLarge('node3', '/bin/slow');
+    const lost = await startLarge('node3');
     const kept = await startLarge('node2');
     await drvm.kill(2);
     expect(await drvm.call('process.wait', { pid: lost })).toEqual({
@@ -123,18 +129,28 @@ describe('when containers are killed', () => {
       signal: 'SIGKILL',
       reason: expect.stringMatching(/node lost: node3/),
     });
-    expect(await drvm.call('process.wait', { pid: kept })).toMatchObject({ exitCode: 0 });
+    expect(await finish(kept)).toMatchObject({ exitCode: 0 });
     expect(await outputOf(kept)).toBe(expected);
     await expect(drvm.call('process.start', { program: '/bin/large', node: 'node3' })).rejects.toMatchObject({
       code: 'ContainerUnreachable',
     });
     await bringBack(2);
     const again = await startLarge('node3');
-    expect(await drvm.call('process.wait', { pid: again })).toMatchObject({ exitCode: 0 });
+    expect(await finish(again)).toMatchObject({ exitCode: 0 });
   }, 60_000);
 
+  test('a start on a named node waits for it while it stalls', async () => {
+    drvm.signal(1, 'SIGSTOP');
+    const [pid] = await Promise.all([
+      startLarge('node2'),
+      // Longer than placement waits for a node that it can do without.
+      pause(2_500).then(() => drvm.signal(1, 'SIGCONT')),
+    ]);
+    expect(await finish(pid)).toMatchObject({ exitCode: 0 });
+  });
+
   test('home dies: all processes are told dead, files, output and pids are not forgotten', async () => {
-    const pid = await startLarge('node2', '/bin/slow');
+    const pid = await startLarge('node2');
     await drvm.kill(0);
     await bringBack(0);
     expect(await drvm.call('process.wait', { pid })).toMatchObject({
@@ -145,7 +161,7 @@ describe('when containers are killed', () => {
     while ((await drvm.call('container.status', {}, { at: 1 })).processes > 0) await pause(20);
     const next = await startLarge('node2');
     expect(next).toBeGreaterThan(pid);
-    expect(await drvm.call('process.wait', { pid: next })).toMatchObject({ exitCode: 0 });
+    expect(await finish(next)).toMatchObject({ exitCode: 0 });
     expect(await outputOf(next)).toBe(expected);
     expect(drvm.events.some(({ kind }) => kind === 'system.restarted')).toBe(true);
   }, 60_000);

@@ -5,7 +5,7 @@ import { afterAll, afterEach, beforeAll, describe, expect, test } from '@jest/gl
 import { cCompiler, compileC } from '../support/c-program.js';
 import { testWith } from '../support/requirements.js';
 import { Drvm, guestPath } from './drvm.js';
-import { assemble, underNode, walker } from './programs.js';
+import { assemble, underNode, unlessGone, walker } from './programs.js';
 
 const IMPORTS = `
   (import "dvos" "migrate" (func $migrate (param i32) (result i32)))
@@ -30,7 +30,7 @@ describe('processes of a DRVM over three nodes', () => {
 
   afterEach(async () => {
     for (const { pid } of await drvm.call('process.list', {})) {
-      await drvm.call('process.kill', { pid, signal: 'KILL' });
+      await drvm.call('process.kill', { pid, signal: 'KILL' }).catch(unlessGone);
       await drvm.call('process.wait', { pid });
     }
   });
@@ -53,11 +53,13 @@ describe('processes of a DRVM over three nodes', () => {
   });
 
   test('a program that moves five times prints the same, under one pid, and ends as if nothing had been', async () => {
-    const program = walker({ mib: 1, lines: 400, rounds: 20_000, sleepMs: 2 });
-    const expected = await underNode(program);
-    await drvm.upload('/bin/walker', program);
+    const walk = { mib: 1, lines: 400, rounds: 20_000 };
+    const expected = await underNode(walker(walk));
+    await drvm.upload('/bin/walker', walker({ ...walk, sleepMs: 2 }));
     const { pid } = await drvm.call('process.start', { program: '/bin/walker', node: 'node1' });
     const output = drvm.outputOf(pid, 2);
+    // It has filled its memory.
+    await drvm.until(async () => (await drvm.call('process.output', { pid })).nextOffset > 0);
     for (const [round, to] of ['node2', 'node3', 'node1', 'node3', 'node2'].entries()) {
       await new Promise((resolve) => setTimeout(resolve, 30));
       const moved = await drvm.call('process.migrate', { pid, to, requestKey: `move-${pid}-${round}` });
@@ -70,6 +72,7 @@ describe('processes of a DRVM over three nodes', () => {
     }
     const again = await drvm.call('process.migrate', { pid, to: 'node2', requestKey: `move-${pid}-4` });
     expect(again).toMatchObject({ pid, from: 'node3', to: 'node2' });
+    await drvm.call('process.kill', { pid, signal: 'USR1' });
     const { stdout, exit } = await output;
     expect(stdout).toBe(expected);
     expect(exit).toEqual({ exitCode: 0, signal: null, reason: null });
@@ -297,7 +300,6 @@ describe('processes of a DRVM over three nodes', () => {
     const counts = new Map<string, number>();
     for (const { node } of started) counts.set(node, (counts.get(node) ?? 0) + 1);
     expect([...counts.values()].sort()).toEqual([2, 2, 2]);
-    for (const { pid } of started) await drvm.call('process.kill', { pid, signal: 'KILL' });
   });
 
   test('a second migration of a process under way is refused, and a signal meanwhile is not lost', async () => {
@@ -359,6 +361,7 @@ describe('processes of a DRVM over three nodes', () => {
       drvm.call('process.migrate', { pid, to: 'node9', requestKey: 'nowhere' }),
     ).rejects.toMatchObject({ code: 'NotFound' });
     await drvm.call('process.kill', { pid, signal: 'kill' });
+    await drvm.call('process.wait', { pid });
     await expect(
       drvm.call('process.migrate', { pid, to: 'node2', requestKey: 'late' }),
     ).rejects.toMatchObject({

@@ -3,6 +3,7 @@ import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
+import { expect } from '@jest/globals';
 import binaryen from 'binaryen';
 
 const run = promisify(execFile);
@@ -18,9 +19,25 @@ export function assemble(text: string): Uint8Array {
   return bytes;
 }
 
+/** `$listen` installs a handler of SIGUSR1 that sets `$isReleased`. Comes after a module's other imports. */
+const RELEASE = `
+  (import "dvos" "sigaction" (func $sigaction (param i32 i32) (result i32)))
+  (table 3 funcref) (elem (i32.const 2) $release)
+  (global $isReleased (mut i32) (i32.const 0))
+  (func $release (param i32) (global.set $isReleased (i32.const 1)))
+  (func $listen (drop (call $sigaction (i32.const 10) (i32.const 2))))`;
+
+/** For `catch` of a signal to a process that may have ended, or whose node may have died. */
+export function unlessGone(error: { code: string }): void {
+  if (!['NotFound', 'NodeUnreachable', 'ContainerUnreachable'].includes(error.code)) throw error;
+}
+
 /**
  * Fills `mib` MiB with pseudo-random numbers, then walks over them, changing them, and prints a line of eight
- * hexadecimal digits (all that it has seen and done) `lines` times, `rounds` steps and `sleepMs` apart.
+ * hexadecimal digits (all that it has seen and done) `lines` times, `rounds` steps apart.
+ *
+ * With `sleepMs`, it prints the same, but sleeps between lines and holds the last one back until it gets SIGUSR1, which may be
+ * sent once it has printed.
  */
 export function walker({
   mib,
@@ -33,11 +50,16 @@ export function walker({
   rounds: number;
   sleepMs?: number;
 }): Uint8Array {
+  const isHeld = sleepMs > 0;
+  const hold = `(loop $held
+    (if (i32.eqz (global.get $isReleased))
+      (then (call $sleep) (br_if $held (i32.eq (local.get $line) (i32.const ${lines - 2}))))))`;
   const base = 65_536;
   const mask = mib * 1_048_576 - 4;
   return assemble(`(module
     (import "wasi_snapshot_preview1" "fd_write" (func $write (param i32 i32 i32 i32) (result i32)))
     (import "wasi_snapshot_preview1" "poll_oneoff" (func $poll (param i32 i32 i32 i32) (result i32)))
+    ${isHeld ? RELEASE : ''}
     (memory (export "memory") ${mib * 16 + 1})
     (data (i32.const 0) "\\10\\00\\00\\00\\09\\00\\00\\00")
     (global $sum (mut i32) (i32.const 1))
@@ -58,6 +80,7 @@ export function walker({
       (i64.store (i32.const 1024) (i64.const ${sleepMs * 1_000_000}))
       (drop (call $poll (i32.const 1000) (i32.const 1100) (i32.const 1) (i32.const 1200))))
     (func (export "_start") (local $at i32) (local $x i32) (local $line i32) (local $i i32)
+      ${isHeld ? '(call $listen)' : ''}
       (local.set $x (i32.const 7))
       (loop $fill
         (local.set $x (call $next (local.get $x)))
@@ -74,7 +97,7 @@ export function walker({
           (local.set $i (i32.add (local.get $i) (i32.const 1)))
           (br_if $walk (i32.lt_u (local.get $i) (i32.const ${rounds}))))
         (call $line)
-        ${sleepMs > 0 ? '(call $sleep)' : ''}
+        ${isHeld ? hold : ''}
         (local.set $line (i32.add (local.get $line) (i32.const 1)))
         (br_if $lines (i32.lt_u (local.get $line) (i32.const ${lines}))))))`);
 }
@@ -106,6 +129,8 @@ export async function underNode(program: Uint8Array, args: string[] = []): Promi
  * Writes the numbers 1 to `lines`, six digits and a line feed each, to its standard output, to the file `path` and to a
  * file that it has removed as soon as it was open, `sleepMs` apart; then it reads the removed file and prints that. It ends with the
  * errno of a call that fails.
+ *
+ * Without `lines`, it writes until it gets SIGUSR1, which may be sent once it has printed, and then a few lines more.
  */
 export function scribe({
   path,
@@ -113,7 +138,7 @@ export function scribe({
   sleepMs,
 }: {
   path: string;
-  lines: number;
+  lines?: number;
   sleepMs: number;
 }): Uint8Array {
   const removed = `${path}.removed`;
@@ -126,6 +151,8 @@ export function scribe({
     (import "wasi_snapshot_preview1" "path_unlink_file" (func $unlink (param i32 i32 i32) (result i32)))
     (import "wasi_snapshot_preview1" "poll_oneoff" (func $poll (param i32 i32 i32 i32) (result i32)))
     (import "wasi_snapshot_preview1" "proc_exit" (func $exit (param i32)))
+    ${RELEASE}
+    (global $left (mut i32) (i32.const ${lines ?? 5}))
     (memory (export "memory") 1)
     (data (i32.const 0) "\\40\\00\\00\\00\\07\\00\\00\\00")
     (data (i32.const 256) "${path}")
@@ -143,6 +170,7 @@ export function scribe({
       (i64.store (i32.const 1024) (i64.const ${sleepMs * 1_000_000}))
       (drop (call $poll (i32.const 1000) (i32.const 1100) (i32.const 1) (i32.const 1200))))
     (func (export "_start") (local $file i32) (local $removed i32) (local $line i32) (local $i i32) (local $x i32)
+      (call $listen)
       (local.set $file (call $create (i32.const 256) (i32.const ${path.length})))
       (local.set $removed (call $create (i32.const 512) (i32.const ${removed.length})))
       (call $must (call $unlink (i32.const 3) (i32.const 512) (i32.const ${removed.length})))
@@ -160,7 +188,8 @@ export function scribe({
         (call $put (local.get $removed))
         (call $put (i32.const 1))
         (call $sleep)
-        (br_if $lines (i32.lt_u (local.get $line) (i32.const ${lines}))))
+        (global.set $left (i32.sub (global.get $left) ${lines === undefined ? '(global.get $isReleased)' : '(i32.const 1)'}))
+        (br_if $lines (global.get $left)))
       (call $must (call $seek (local.get $removed) (i64.const 0) (i32.const 0) (i32.const 104)))
       (loop $again
         (call $must (call $read (local.get $removed) (i32.const 0) (i32.const 1) (i32.const 8)))
@@ -171,6 +200,17 @@ export function scribe({
 /** What `scribe` writes to its file; it prints that twice. */
 export function scribed(lines: number): string {
   return Array.from({ length: lines }, (_, line) => `${String(line + 1).padStart(6, '0')}\n`).join('');
+}
+
+/** What `scribe` has written so far, if that is as long as `text`. */
+export function scribedLike(text: string): string {
+  return scribed(Math.ceil(text.length / 7)).slice(0, text.length);
+}
+
+/** A `scribe` that ran to its end has left every line once in its file, and twice in its output. */
+export function expectScribed(output: string, file: string): void {
+  expect(file).toBe(scribed(Math.max(1, Math.ceil(file.length / 7))));
+  expect(output).toBe(file.repeat(2));
 }
 
 /**

@@ -134,7 +134,8 @@ describe('the shell of a DRVM over two nodes', () => {
     await type('fg\r', 'sleep 100\r\n');
     await jobRuns();
     await type('\u0003', prompt);
-    await type('while :; do :; done\r', '\r\n');
+    // Until the loop runs, the line editor would take ^C for an ordinary key.
+    await type('i=; while :; do [ $i ] || echo loops; i=1; done\r', '\r\nloops\r\n');
     await type('\u0003', prompt);
     await type('for i in 1 2; do sh -c "echo round$i; exec sleep 100"; done\r', 'round1');
     await type('\u0003', prompt);

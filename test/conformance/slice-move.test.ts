@@ -2,12 +2,11 @@ import type { ContainerPeer, ContainerSpec } from '@drvs/contracts';
 import { afterEach, expect, test } from '@jest/globals';
 import { AgentWorld, SMALL } from '../../apps/node-agent/src/testing/agent-process.js';
 import { until } from '../../apps/node-agent/src/testing/api-peer.js';
-import { scribe, scribed } from './programs.js';
+import { expectScribed, scribe } from './programs.js';
 
 /** A slice moves from one node to another under programs that write and print: real agents, real containers. */
 
 const DRVM = 'fisica';
-const LINES = 400;
 
 let worlds: AgentWorld[] = [];
 afterEach(async () => {
@@ -79,6 +78,30 @@ class Manager {
     return this.at(this.home).api;
   }
 
+  /** Starts a program that writes /out/NAME until `finish`. @returns its pid */
+  async run(name: string, node: string): Promise<number> {
+    const { homeApi } = this;
+    const [program, body] = [`/bin/${name}`, scribe({ path: `out/${name}`, sleepMs: 25 })];
+    await homeApi.container(DRVM, 'file.makeDirectory', { path: '/out', parents: true });
+    await homeApi.container(DRVM, 'file.write', { path: program, mode: 0o755 }, { body });
+    const { pid } = (await homeApi.container(DRVM, 'process.start', { program, node }, { timeoutMs: 60_000 }))
+      .result;
+    await until(
+      'it writes',
+      async () => (await homeApi.container(DRVM, 'process.output', { pid })).result.nextOffset > 0,
+    );
+    return pid;
+  }
+
+  /** Lets that program end, and checks its file and its output. */
+  async finish(name: string, pid: number, output: ReturnType<typeof outputOf>): Promise<void> {
+    await this.homeApi.container(DRVM, 'process.kill', { pid, signal: 'USR1' });
+    const { text, exitCode } = await output;
+    expect(exitCode).toBe(0);
+    const { body } = await this.homeApi.container(DRVM, 'file.read', { path: `/out/${name}` });
+    expectScribed(text, Buffer.from(body).toString());
+  }
+
   /** What moves a slice: a new one, the processes, home when it was there, and the old one goes. */
   async moveSlice(from: number, to: number): Promise<void> {
     this.generation++;
@@ -144,33 +167,18 @@ test('the slice that is home, then another one, move to new nodes: output and fi
   for (const index of [0, 1]) await manager.start(index);
   await manager.running();
 
-  await manager.homeApi.container(DRVM, 'file.makeDirectory', { path: '/out', parents: true });
-  const pids: number[] = [];
-  for (const [index, node] of ['node1', 'node2'].entries()) {
-    const body = scribe({ path: `out/${index}`, lines: LINES, sleepMs: 25 });
-    await manager.homeApi.container(DRVM, 'file.write', { path: `/bin/${index}`, mode: 0o755 }, { body });
-    const { result } = await manager.homeApi.container(
-      DRVM,
-      'process.start',
-      { program: `/bin/${index}`, node },
-      { timeoutMs: 60_000 },
-    );
-    pids.push(result.pid);
-  }
+  const [first, second] = [await manager.run('first', 'node1'), await manager.run('second', 'node2')];
   // Asked at a node that stays for the first move: it asks anew, by itself, where home is then.
-  const followed = outputOf(manager.at(1), pids[0]!);
+  const followed = outputOf(manager.at(1), first);
   await manager.moveSlice(0, 2);
   expect(await manager.at(0).api.call('drvm.list', {})).toMatchObject({ result: [] });
   await manager.running();
-  expect(await followed).toEqual({ text: scribed(LINES).repeat(2), exitCode: 0 });
+  await manager.finish('first', first, followed);
 
   await manager.moveSlice(1, 3);
   await manager.running();
-  for (const [index, pid] of pids.entries()) {
-    expect(await outputOf(manager.at(3), pid)).toEqual({ text: scribed(LINES).repeat(2), exitCode: 0 });
-    const { body } = await manager.homeApi.container(DRVM, 'file.read', { path: `/out/${index}` });
-    expect(Buffer.from(body).toString()).toBe(scribed(LINES));
-  }
+  await manager.finish('second', second, outputOf(manager.at(3), second));
+  expect(await outputOf(manager.at(3), first)).toEqual(await followed);
   for (const index of [2, 3])
     expect(await manager.at(index).state(DRVM)).toMatchObject({
       restarts: 0,
@@ -214,16 +222,8 @@ test('a slice of a node that is lost is made anew on another: the rest goes on, 
   for (const index of [0, 1, 2]) await manager.prepare(index);
   for (const index of [0, 1, 2]) await manager.start(index);
   await manager.running();
-  await manager.homeApi.container(DRVM, 'file.makeDirectory', { path: '/out', parents: true });
-  const run = async (name: string, node: string, lines: number): Promise<number> => {
-    const body = scribe({ path: `out/${name}`, lines, sleepMs: 25 });
-    await manager.homeApi.container(DRVM, 'file.write', { path: `/bin/${name}`, mode: 0o755 }, { body });
-    const request = { program: `/bin/${name}`, node };
-    return (await manager.homeApi.container(DRVM, 'process.start', request, { timeoutMs: 60_000 })).result
-      .pid;
-  };
-  const kept = await run('kept', 'node2', LINES);
-  const lost = await run('lost', 'node3', 100_000);
+  const kept = await manager.run('kept', 'node2');
+  const lost = await manager.run('lost', 'node3');
 
   // The node goes as a whole: its agent, and its container.
   const { osPid } = await manager.at(2).state(DRVM);
@@ -240,22 +240,15 @@ test('a slice of a node that is lost is made anew on another: the rest goes on, 
   await manager.rebuildSlice(2, 3);
   await manager.running();
   // The new one is a node as any other: programs begin there, and come there.
-  const anew = await run('anew', 'node4', 20);
-  const moves = await run('moves', 'node2', LINES);
+  const anew = await manager.run('anew', 'node4');
+  const moves = await manager.run('moves', 'node2');
   const request = { pid: moves, to: 'node4', requestKey: 'to-the-new-one' };
   const { result: moved } = await manager.homeApi.container(DRVM, 'process.migrate', request, {
     timeoutMs: 60_000,
   });
   expect(moved).toMatchObject({ from: 'node2', to: 'node4' });
-  for (const [name, pid, lines] of [
-    ['kept', kept, LINES],
-    ['anew', anew, 20],
-    ['moves', moves, LINES],
-  ] as const) {
-    expect(await outputOf(manager.at(3), pid)).toEqual({ text: scribed(lines).repeat(2), exitCode: 0 });
-    const { body } = await manager.homeApi.container(DRVM, 'file.read', { path: `/out/${name}` });
-    expect(Buffer.from(body).toString()).toBe(scribed(lines));
-  }
+  for (const [name, pid] of Object.entries({ kept, anew, moves }))
+    await manager.finish(name, pid, outputOf(manager.at(3), pid));
 
   // What was lost comes back with what it knew: it finds no one, disturbs no one, and is removed.
   manager.at(2).spawn();

@@ -32,6 +32,8 @@ describe('the users of a DRVM over two nodes', () => {
     expect(await as('eva', 'ulimit -Sn; ulimit -Hn; ulimit -u 5')).toMatch(/^32\n64\n.*not permitted$/);
     expect(await as('root', 'ulimit -n')).toBe('unlimited');
     await as('eva', 'on node1 sleep 600 & on node2 sleep 600 &');
+    const commands = async () => (await drvm.call('process.list', {})).map(({ command }) => command).join();
+    await drvm.until(async () => (await commands()) === 'sleep 600,sleep 600');
     const nested = 'migrate $$ node2; (echo one; (echo two); true); true';
     expect(await as('eva', nested)).toMatch(/^one\n.*cannot fork: Resource temporarily unavailable$/);
     expect(drvm.events.findLast(({ kind }) => kind === 'process.limited')?.text).toMatch(
@@ -148,11 +150,14 @@ describe('the users of a DRVM over two nodes', () => {
     await type('', '$ ');
     await type('su eva\r', 'Password: ');
     await type('red\r', '\r\nsu: Authentication failure\r\n');
+    await type('', '$ ');
     await type('su eva\r', 'Password: ');
     // A key too many, taken back.
-    await type('bluee\u007f\r', '\r\n');
+    await type('bluee\u007f\r', '$ ');
     await type('whoami\r', '\r\neva\r\n');
-    await type('exit\rexit\r', 'exit');
+    await type('', '$ ');
+    await type('exit\r', '$ ');
+    await type('exit\r', 'exit');
     expect((await ended).exit).toMatchObject({ exitCode: 0 });
     expect(shown).not.toMatch(/red|blue/);
   });

@@ -47,6 +47,7 @@ export class Guests {
       signal: null,
       ...more,
     });
+    this.#count();
   }
 
   of(drvmId: string): Map<number, ProcessRow> {
@@ -80,6 +81,7 @@ export class Guests {
         const from = row.node;
         if (from === to) throw new DrvsError('StateConflict', `process ${pid} is on ${to} already`);
         row.node = to;
+        this.#count();
         this.moves.push(`${drvmId}/${pid}`);
         return { pid, from, to, bytes: 1_000, pauseMs: 2, totalMs: 5, rounds: 1 };
       }

@@ -74,7 +74,8 @@ static void signals(void) {
     while (caught == 0) dvos_kill(parent, DVOS_SIGUSR1), dvos_pause();
     _exit(caught);
   }
-  while (caught == 0) dvos_pause();
+  /* Not pause: the signal may come between the test and the call. */
+  while (caught == 0) usleep(1000);
   /* It may be asleep already, or only about to be. */
   while (dvos_wait(child, DVOS_WNOHANG, 0) == 0) dvos_kill(child, DVOS_SIGUSR1), usleep(1000);
   CHECK(dvos_sigaction(DVOS_SIGUSR1, DVOS_SIG_DFL) > 1, 1);
@@ -92,6 +93,7 @@ static void signals(void) {
   dvos_catch(DVOS_SIGALRM, ring_again);
   dvos_alarm(20);
   CHECK(dvos_wait(child, 0, &status), DVOS_EINTR);
+  dvos_sigaction(DVOS_SIGALRM, DVOS_SIG_IGN);
   dvos_alarm(0);
   CHECK(caught, DVOS_SIGALRM);
   CHECK(dvos_kill(child, DVOS_SIGTERM), 0);

@@ -240,7 +240,7 @@ static void standard_streams(void) {
   __wasi_subscription_t subscriptions[3] = {
     {.userdata = 1, .u = {.tag = __WASI_EVENTTYPE_FD_WRITE, .u.fd_write.file_descriptor = 1}},
     {.userdata = 2, .u = {.tag = __WASI_EVENTTYPE_FD_WRITE, .u.fd_write.file_descriptor = 2}},
-    {.userdata = 3, .u = {.tag = __WASI_EVENTTYPE_CLOCK, .u.clock = {.id = __WASI_CLOCKID_MONOTONIC, .timeout = 200000000}}},
+    {.userdata = 3, .u = {.tag = __WASI_EVENTTYPE_CLOCK, .u.clock = {.id = __WASI_CLOCKID_MONOTONIC, .timeout = 600000000000}}},
   };
   __wasi_event_t events[3];
   __wasi_size_t count = 0;
@@ -251,6 +251,7 @@ static void standard_streams(void) {
   subscriptions[0].u.u.fd_write.file_descriptor = 77;
   OK(__wasi_poll_oneoff(subscriptions, events, 1, &count));
   CHECK(count == 1 && events[0].error == __WASI_ERRNO_BADF && events[0].userdata == 1);
+  subscriptions[2].u.u.clock.timeout = 2000000;
   OK(__wasi_poll_oneoff(subscriptions + 2, events, 1, &count));
   CHECK(count == 1 && events[0].userdata == 3 && events[0].type == __WASI_EVENTTYPE_CLOCK);
 }
