@@ -2,18 +2,19 @@ import { existsSync, readdirSync, readFileSync, statSync, writeFileSync } from '
 import { connect } from 'node:net';
 import { join } from 'node:path';
 import { DrvsError } from '@drvs/contracts';
-import { afterEach, expect, test } from '@jest/globals';
+import { afterAll, afterEach, expect, test } from '@jest/globals';
 import { findContainers } from './supervisor/host-processes.js';
 import { AgentWorld, groupsOf, SMALL } from './testing/agent-process.js';
 import { until } from './testing/api-peer.js';
+import { SharedWorld } from './testing/shared-world.js';
 
 /** The agent as a process, with real containers: what it promises to the API and to the host. */
 
+const shared = new SharedWorld();
 let world: AgentWorld;
 
-afterEach(async () => {
-  await world[Symbol.asyncDispose]();
-});
+afterEach(() => shared.release(world));
+afterAll(() => shared.close());
 
 const errorOf = (promise: Promise<unknown>): Promise<DrvsError> =>
   promise.then(
@@ -72,7 +73,7 @@ test('two agents on one data folder are refused', async () => {
 });
 
 test('a prepared and started DRVM runs; doing both again changes nothing', async () => {
-  world = await AgentWorld.connected();
+  world = await shared.get();
   const { api } = world;
   const spec = await world.spec('fisica');
   const state = (await api.call('drvm.start', spec, { timeoutMs: 60_000 })).result;
@@ -88,7 +89,7 @@ test('a prepared and started DRVM runs; doing both again changes nothing', async
 });
 
 test('the certificate request names DRVM and index and is signed by a key that stays here', async () => {
-  world = await AgentWorld.connected();
+  world = await shared.get();
   const { result } = await world.api.call('drvm.prepare', { drvmId: 'fisica', index: 0 });
   const { subject } = await world.authority.sign(result.certificateRequest);
   expect(subject).toBe('CN=drvs:fisica:0');
@@ -96,7 +97,7 @@ test('the certificate request names DRVM and index and is signed by a key that s
 });
 
 test('an older generation never replaces a newer, and a foreign certificate is refused', async () => {
-  world = await AgentWorld.connected();
+  world = await shared.get();
   const { api } = world;
   const spec = await world.spec('fisica', { generation: 7 });
   await api.call('drvm.start', spec, { timeoutMs: 60_000 });
@@ -112,7 +113,7 @@ test('an older generation never replaces a newer, and a foreign certificate is r
 });
 
 test('a newer generation reaches the running container without a restart', async () => {
-  world = await AgentWorld.connected();
+  world = await shared.get();
   const { api } = world;
   const spec = await world.spec('fisica');
   const before = (await api.call('drvm.start', spec, { timeoutMs: 60_000 })).result;
@@ -150,7 +151,7 @@ test('a container that died while no agent was there is started again without th
 });
 
 test('a container killed with kill -9 comes back with the same files and port', async () => {
-  world = await AgentWorld.connected();
+  world = await shared.get();
   const before = await world.start('fisica');
   process.kill(before.osPid as number, 'SIGKILL');
   await until('another process runs', async () => {
@@ -195,7 +196,7 @@ test('stop ends the container and keeps its files, also over a restart of the ag
 });
 
 test('delete leaves nothing: no process, no file, no control group; and may be done twice', async () => {
-  world = await AgentWorld.connected();
+  world = await shared.get();
   await world.start('fisica');
   await world.start('quimica');
   const quimica = await world.state('quimica');
@@ -210,7 +211,7 @@ test('delete leaves nothing: no process, no file, no control group; and may be d
 });
 
 test('ids that are no ids never become paths', async () => {
-  world = await AgentWorld.connected();
+  world = await shared.get();
   for (const drvmId of ['../other', '', 'a/b', '.', 'x'.repeat(100)]) {
     expect((await errorOf(world.api.call('drvm.delete', { drvmId }))).code).toBe('InvalidInput');
     expect((await errorOf(world.api.call('drvm.prepare', { drvmId, index: 0 }))).code).toBe('InvalidInput');
@@ -218,7 +219,7 @@ test('ids that are no ids never become paths', async () => {
 });
 
 test('garbage on the control socket costs its sender the connection and the container nothing', async () => {
-  world = await AgentWorld.connected();
+  world = await shared.get();
   const before = await world.start('fisica');
   for (const garbage of [
     Buffer.alloc(64, 0xff),
@@ -239,14 +240,13 @@ test('an API that goes away and comes back finds the same containers', async () 
   world = await AgentWorld.connected();
   const before = await world.start('fisica');
   world.api.dropConnections();
-  await until('the channel is down', () => world.api.agent === null);
-  await world.api.connected();
+  await until('the agent is back', () => world.api.connections > 1);
   expect(await world.state('fisica')).toMatchObject({ state: 'running', osPid: before.osPid });
   expect(world.api.connections).toBe(2);
 });
 
 test('a port taken by another program is reported, and the container starts when it is free', async () => {
-  world = await AgentWorld.connected();
+  world = await shared.get();
   const { api } = world;
   const spec = await world.spec('fisica');
   await api.call('drvm.start', spec, { timeoutMs: 60_000 });
@@ -277,7 +277,7 @@ test('stop-containers stops what an agent left running, and the next agent start
 });
 
 test('the agent never shows a key, a token or its credential in its log', async () => {
-  world = await AgentWorld.connected();
+  world = await shared.get();
   await world.start('fisica');
   const log = world.output.join('');
   const key = readFileSync(join(world.folder('fisica'), 'key.pem'), 'utf8').split('\n')[1] as string;
@@ -304,16 +304,20 @@ test('a DRVM whose files are damaged keeps no other from running, and can be del
 });
 
 test('a container with the smallest share of CPU starts too', async () => {
-  world = await AgentWorld.connected();
+  world = await shared.get();
   const state = await world.start('fisica', { limits: { ...SMALL, cpuMilli: 50, memoryMiB: 192 } });
   expect(state.state).toBe('running');
 });
 
 test('a stop does not wait for a start that takes long', async () => {
-  world = await AgentWorld.connected();
-  const spec = await world.spec('fisica', { limits: { ...SMALL, cpuMilli: 50 } });
+  world = await shared.get();
+  const spec = await world.spec('fisica');
   const starting = errorOf(world.api.call('drvm.start', spec, { timeoutMs: 60_000 }));
-  await until('a process is there', () => findContainers(world.folder('fisica')).length > 0);
+  await until('its process is there, and stands still', () =>
+    findContainers(world.folder('fisica')).some(
+      ({ pid, role }) => role === 'container' && process.kill(pid, 'SIGSTOP'),
+    ),
+  );
   await world.api.call('drvm.stop', { drvmId: 'fisica', graceMs: 0 });
   expect((await starting).code).toBe('Cancelled');
   expect(findContainers(world.folder('fisica'))).toEqual([]);

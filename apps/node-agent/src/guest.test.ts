@@ -1,17 +1,20 @@
+import { spawnSync } from 'node:child_process';
 import { readdirSync, readFileSync } from 'node:fs';
+import { join } from 'node:path';
 import { DrvsError } from '@drvs/contracts';
-import { afterEach, expect, test } from '@jest/globals';
+import { afterAll, afterEach, expect, test } from '@jest/globals';
 import { AgentWorld, SMALL } from './testing/agent-process.js';
 import { until } from './testing/api-peer.js';
+import { SharedWorld } from './testing/shared-world.js';
 
 /** Programs in a real container, reached as the API reaches them: through the agent. */
 
 const PROGRAMS = new URL('../../../libs/dvos/dist/guest/', import.meta.url);
 
+const shared = new SharedWorld();
 let world: AgentWorld;
-afterEach(async () => {
-  await world[Symbol.asyncDispose]();
-});
+afterEach(() => shared.release(world));
+afterAll(() => shared.close());
 
 async function put(path: string, bytes: Uint8Array): Promise<void> {
   await world.api.container(
@@ -34,7 +37,7 @@ async function outputOf(pid: number): Promise<{ text: string; exitCode: number |
 }
 
 test('a program is made ready by the agent, runs in the container, and its output comes back', async () => {
-  world = await AgentWorld.connected();
+  world = await shared.get();
   await world.start('fisica');
   await put('/bin/hello.wasm', readFileSync(new URL('hello.wasm', PROGRAMS)));
   const { result } = await world.api.container(
@@ -53,7 +56,7 @@ test('a program is made ready by the agent, runs in the container, and its outpu
 });
 
 test('what is no program is refused with the reason, and the container runs on', async () => {
-  world = await AgentWorld.connected();
+  world = await shared.get();
   const before = await world.start('fisica');
   await put('/bin/text', Buffer.from('only a text\n'));
   const error = await world.api.container('fisica', 'process.start', { program: '/bin/text' }).then(
@@ -69,8 +72,11 @@ test('files come back byte for byte, also after kill -9 of agent and container',
   const before = await world.start('fisica');
   const bytes = Buffer.from(Array.from({ length: 900_000 }, (_, at) => (at * 7) % 251));
   await put('/data/file', bytes);
-  // Writes reach the disk within a fraction of a second.
-  await new Promise((resolve) => setTimeout(resolve, 700));
+  // Writes reach the host without a sync. One flush takes all that are buffered, and no call is answered during it.
+  await put('/data/last', Buffer.from('the last write'));
+  const grep = ['-rqF', 'the last write', join(world.folder('fisica'), 'data')];
+  await until('it is flushed', () => spawnSync('grep', grep).status === 0);
+  await world.api.container('fisica', 'file.stat', { path: '/data/last' });
   await world.kill('SIGKILL');
   process.kill(before.osPid as number, 'SIGKILL');
   world.spawn();
@@ -81,7 +87,7 @@ test('files come back byte for byte, also after kill -9 of agent and container',
 });
 
 test('a program that takes all the CPU it can get stays within the DRVM’s share, and the heartbeat shows it', async () => {
-  world = await AgentWorld.connected();
+  world = await shared.get();
   const { isolation } = await world.start('fisica', { limits: { ...SMALL, cpuMilli: 250 } });
   if (!isolation.includes('cpu: cgroup')) return console.log(`skipped: ${isolation}`);
   await put('/bin/burn.wasm', readFileSync(new URL('burn.wasm', PROGRAMS)));
@@ -91,17 +97,22 @@ test('a program that takes all the CPU it can get stays within the DRVM’s shar
     { program: '/bin/burn.wasm', args: ['100000'] },
     { timeoutMs: 60_000 },
   );
-  const from = { at: performance.now(), cpuMs: (await world.state('fisica')).cpuMs };
-  await new Promise((resolve) => setTimeout(resolve, 4_500));
-  const spent = (await world.state('fisica')).cpuMs - from.cpuMs;
-  const share = spent / (performance.now() - from.at);
-  // On a busy machine it does not get all that it may have.
-  expect(share).toBeGreaterThan(0.03);
-  expect(share).toBeLessThan(0.3);
-  const { used, containers } = world.api.heartbeats.at(-1) ?? { used: { cpuMilli: 0 }, containers: [] };
-  expect(used.cpuMilli).toBeGreaterThan(30);
-  expect(used.cpuMilli).toBeLessThan(300);
-  expect(containers[0]).toMatchObject({ drvmId: 'fisica', processes: 1 });
+  const from = {
+    at: performance.now(),
+    heartbeats: world.api.heartbeats.length,
+    cpuMs: (await world.state('fisica')).cpuMs,
+  };
+  // On a busy machine it does not get all that it may have, and this takes longer.
+  const spentMs = async () => (await world.state('fisica')).cpuMs - from.cpuMs;
+  await until('it has computed', async () => (await spentMs()) > 600);
+  expect((await spentMs()) / (performance.now() - from.at)).toBeLessThan(0.3);
+  await until('a heartbeat shows that', () =>
+    world.api.heartbeats
+      .slice(from.heartbeats)
+      .some(
+        ({ used, containers }) => used.cpuMilli > 30 && used.cpuMilli < 300 && containers[0]?.processes === 1,
+      ),
+  );
   await world.api.container('fisica', 'process.kill', { pid: result.pid, signal: 'SIGKILL' });
   const { result: exit } = await world.api.container('fisica', 'process.wait', { pid: result.pid });
   expect(exit.exitCode).toBe(137);
@@ -126,7 +137,7 @@ test('with two vCPUs programs compute on threads of their own, inside the walls 
 });
 
 test('a caller that gives up ends its wait in the container, not the process', async () => {
-  world = await AgentWorld.connected();
+  world = await shared.get();
   await world.start('fisica');
   await put('/bin/burn.wasm', readFileSync(new URL('burn.wasm', PROGRAMS)));
   const { result } = await world.api.container(

@@ -65,7 +65,8 @@ async function twoNodes(): Promise<[AgentWorld, AgentWorld]> {
       expect((await api.call('drvm.update', spec)).result.state).toBe('running');
     }),
   );
-  await until('both are linked', async () => (await home.state(DRVM)).state === 'running');
+  for (const world of pair)
+    await until('both are linked', async () => (await world.state(DRVM)).state === 'running');
   return pair;
 }
 
@@ -90,11 +91,11 @@ test('agents find each other with what the API gives them, and tell their loads 
   };
   await join(other, [await join(one, [])]);
   const known = () => one.api.heartbeats.findLast((heartbeat) => heartbeat.known !== undefined)?.known?.[0];
-  await until(
-    'each has heard the other',
-    () => (known()?.heardAgoMs ?? null) !== null && known()?.load !== null,
-  );
-  expect(known()).toMatchObject({ node: 'node2', state: 'alive', roundTripMs: expect.any(Number) });
+  await until('each has heard the other', () => {
+    const { state, heardAgoMs, load, roundTripMs } = known() ?? {};
+    return state === 'alive' && heardAgoMs !== null && load !== null && typeof roundTripMs === 'number';
+  });
+  expect(known()?.node).toBe('node2');
   await other.kill('SIGKILL');
   await until('its silence is seen', () => known()?.state !== 'alive');
   other.spawn(node2);
@@ -143,20 +144,16 @@ test('a device of one node is given to the running DRVM, read on the other node,
 
 test('a process moves to the other node and ends as if it had not, though both agents are killed on the way', async () => {
   const [home, other] = await twoNodes();
+  const program = '/bin/copy';
+  await home.api.container(DRVM, 'file.write', { path: program, mode: 0o755 }, { body: readFileSync(CAT) });
+  const start = { program, node: 'node1', attach: { stdin: true } };
+  const { pid } = (await home.api.container(DRVM, 'process.start', start, { timeoutMs: 60_000 })).result;
   await home.api.container(
     DRVM,
-    'file.write',
-    { path: '/bin/burn.wasm', parents: true, mode: 0o755 },
-    { body: readFileSync(PROGRAM) },
+    'process.input',
+    { pid, offset: 0, end: false },
+    { body: Buffer.from('before\n') },
   );
-  const { pid } = (
-    await home.api.container(
-      DRVM,
-      'process.start',
-      { program: '/bin/burn.wasm', args: ['300'], node: 'node1' },
-      { timeoutMs: 60_000 },
-    )
-  ).result;
   const request = { pid, to: 'node2', requestKey: 'once' };
   const moved = (await home.api.container(DRVM, 'process.migrate', request)).result;
   expect(moved).toMatchObject({ pid, from: 'node1', to: 'node2' });
@@ -174,6 +171,12 @@ test('a process moves to the other node and ends as if it had not, though both a
   await until('home is taken up again', async () => (await home.state(DRVM)).state === 'running');
   // Asked at the node that is not home, it is passed on.
   await until('the other is taken up again', async () => (await other.state(DRVM)).state === 'running');
+  await other.api.container(
+    DRVM,
+    'process.input',
+    { pid, offset: 7, end: true },
+    { body: Buffer.from('after\n') },
+  );
   const { result: exit } = await other.api.container(DRVM, 'process.wait', { pid }, { timeoutMs: 60_000 });
   expect(exit).toMatchObject({ exitCode: 0, signal: null });
   const pieces: Buffer[] = [];
@@ -183,9 +186,9 @@ test('a process moves to the other node and ends as if it had not, though both a
     { pid },
     { onChunk: (_params, body) => void pieces.push(Buffer.from(body)) },
   );
-  expect(Buffer.concat(pieces).toString('utf8')).toMatch(/^300 million rounds: \d+\n$/);
+  expect(Buffer.concat(pieces).toString('utf8')).toBe('before\nafter\n');
   // What it took to get there is told by both, with the name of the process that counted it.
-  const size = readFileSync(PROGRAM).length;
+  const size = readFileSync(CAT).length;
   await until('their counters are told', async () => {
     const [sender, receiver] = [await home.state(DRVM), await other.state(DRVM)];
     return (sender.io?.writtenBytes ?? 0) >= size && (receiver.network?.receivedBytes ?? 0) > bytes;

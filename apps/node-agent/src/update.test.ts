@@ -4,21 +4,22 @@ import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { connect } from 'node:tls';
 import { DrvsError } from '@drvs/contracts';
-import { afterEach, expect, test } from '@jest/globals';
+import { afterAll, afterEach, expect, test } from '@jest/globals';
 import { affinityOf } from './limits/affinity.js';
 import { AgentWorld, groupsOf, SMALL } from './testing/agent-process.js';
 import { until } from './testing/api-peer.js';
 import { TestAuthority } from './testing/authority.js';
+import { SharedWorld } from './testing/shared-world.js';
 
 /** The spec of a container that runs is changed; nothing restarts. */
 
 const BURN = new URL('../../../libs/dvos/dist/guest/burn.wasm', import.meta.url);
 const DRVM = 'fisica';
 
+const shared = new SharedWorld();
 let world: AgentWorld;
-afterEach(async () => {
-  await world[Symbol.asyncDispose]();
-});
+afterEach(() => shared.release(world));
+afterAll(() => shared.close());
 
 const errorOf = (promise: Promise<unknown>): Promise<DrvsError | null> =>
   promise.then(
@@ -43,7 +44,7 @@ const keptSpec = () =>
   JSON.parse(readFileSync(join(world.folder(DRVM), 'spec.json'), 'utf8')) as { generation: number };
 
 test('limits grow and shrink while a program runs, twice the same is once, an older spec is refused', async () => {
-  world = await AgentWorld.connected();
+  world = await shared.get();
   const spec = await world.spec(DRVM);
   const started = (await world.api.call('drvm.start', spec, { timeoutMs: 60_000 })).result;
   await world.api.container(
@@ -83,7 +84,7 @@ test('limits grow and shrink while a program runs, twice the same is once, an ol
 });
 
 test('weight, pinning, key and authority change as it runs, and hold for its next process', async () => {
-  world = await AgentWorld.connected();
+  world = await shared.get();
   const spec = await world.spec(DRVM);
   const osPid = (await world.api.call('drvm.start', spec, { timeoutMs: 60_000 })).result.osPid as number;
   const next = await TestAuthority.create('the next authority');
@@ -126,7 +127,7 @@ test('weight, pinning, key and authority change as it runs, and hold for its nex
 });
 
 test('what is in use cannot be taken: the refusal has the figures, and nothing has changed', async () => {
-  world = await AgentWorld.connected();
+  world = await shared.get();
   const spec = await world.spec(DRVM);
   await world.api.call('drvm.start', spec, { timeoutMs: 60_000 });
   const tooSmall = { ...spec, generation: 2, limits: { ...SMALL, memoryMiB: 30 } };
@@ -157,7 +158,7 @@ test('a container that dies starts under the spec it was changed to, also with a
 });
 
 test('a stopped container keeps its newer spec for its next start', async () => {
-  world = await AgentWorld.connected();
+  world = await shared.get();
   const spec = await world.spec(DRVM);
   await world.api.call('drvm.start', spec, { timeoutMs: 60_000 });
   await world.api.call('drvm.stop', { drvmId: DRVM, graceMs: 0 });

@@ -35,15 +35,15 @@ async function runIn(
 }
 
 testOf('cpu')('a CPU quota holds a process that would take a whole CPU', async () => {
-  const wallMs = 2_000;
+  const began = performance.now();
   const { cpuMs } = await runIn(
     'cpu',
     { cpuMilli: 200 },
-    `const end = Date.now() + ${wallMs}; while (Date.now() < end);`,
+    'for (let used = 0; used < 300_000; ) { const { user, system } = process.cpuUsage(); used = user + system; }',
   );
-  // 200 thousandths of two seconds (and of the start) and one period of slack.
   expect(cpuMs).toBeGreaterThan(200);
-  expect(cpuMs).toBeLessThan(650);
+  // A fifth of the time that has passed, and some periods of slack. A busy machine only makes it take longer.
+  expect(cpuMs).toBeLessThan(0.2 * (performance.now() - began) + 100);
 });
 
 testOf('memory')('a memory limit ends the process that goes over it, and the group says so', async () => {

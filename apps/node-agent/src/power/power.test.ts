@@ -32,9 +32,9 @@ describe('shutting the host down', () => {
 
   test('runs the command without a shell, and says when it fails at once', async () => {
     const folder = await mkdtemp(join(tmpdir(), 'drvs-shutdown-'));
-    await shutDownHost(['/usr/bin/touch', join(folder, 'a b; c')], log);
+    await shutDownHost(['/usr/bin/touch', join(folder, 'a b; c')], log, 60_000);
     expect(existsSync(join(folder, 'a b; c'))).toBe(true);
-    await expect(shutDownHost(['/bin/false'], log)).rejects.toMatchObject({ code: 'PowerFailed' });
+    await expect(shutDownHost(['/bin/false'], log, 60_000)).rejects.toMatchObject({ code: 'PowerFailed' });
     await expect(shutDownHost([join(folder, 'none')], log)).rejects.toMatchObject({ code: 'PowerFailed' });
     await rm(folder, { recursive: true });
   });

@@ -10,13 +10,17 @@ const REFUSED_WITHIN_MS = 2_000;
  *
  * @throws DrvsError StateConflict when there is none; PowerFailed when it fails at once
  */
-export async function shutDownHost(command: readonly string[] | undefined, log: Log): Promise<void> {
+export async function shutDownHost(
+  command: readonly string[] | undefined,
+  log: Log,
+  refusedWithinMs = REFUSED_WITHIN_MS,
+): Promise<void> {
   requireCommand(command);
   const [program = '', ...words] = command;
   log.warn({ command }, 'shutting down the host');
   const child = spawn(program, words, { stdio: 'ignore', detached: true });
   const failure = await new Promise<string | null>((resolve) => {
-    const timer = setTimeout(() => resolve(null), REFUSED_WITHIN_MS);
+    const timer = setTimeout(() => resolve(null), refusedWithinMs);
     const done = (why: string | null): void => {
       clearTimeout(timer);
       resolve(why);
