@@ -254,17 +254,21 @@ class RealReplica {
     }
   }
 
+  stored(): Promise<unknown> {
+    return this.#work;
+  }
+
   async close(): Promise<void> {
     await this.#work;
     await this.storage.close();
   }
 }
 
-const until = async (isSo: () => boolean, advance: () => void): Promise<void> => {
+const until = async (isSo: () => boolean, advance: () => Promise<void>): Promise<void> => {
   for (let tries = 0; !isSo(); tries++) {
     if (tries > 2_000) throw new Error('it did not come to be');
-    advance();
-    await new Promise((resolve) => setTimeout(resolve, 1));
+    await advance();
+    await new Promise((resolve) => setImmediate(resolve));
   }
 };
 
@@ -279,7 +283,9 @@ describe('replicas on real folders', () => {
       for (const one of replicas) one.start();
       return replicas;
     };
-    const tick = (replicas: RealReplica[]) => (): void => {
+    const tick = (replicas: RealReplica[]) => async (): Promise<void> => {
+      // Their time stands still while the disk works: a slow one would start elections.
+      await Promise.all(replicas.map((one) => one.stored()));
       for (const one of replicas) {
         one.nowMs += 5;
         if (one.nowMs >= one.replica.current!.nextDeadlineMs) one.step({ kind: 'tick' });

@@ -47,6 +47,13 @@ class Trio {
     await node.close();
   }
 
+  async leader(): Promise<number> {
+    for (;;) {
+      for (const [id, node] of this.nodes) if (node.service.replica.raft.isCaughtUpLeader) return id;
+      await new Promise((resolve) => setTimeout(resolve, 1));
+    }
+  }
+
   write(name: string, text: string) {
     return this.session.operate({ kind: 'write', name, value: Buffer.from(text), lock: '', fence: 0 });
   }
@@ -87,8 +94,7 @@ describe('a synchronization group on this host', () => {
     trio = new Trio(null);
     await trio.start();
     await trio.write('k', 'before');
-    const { leader } = trio.nodes.get(1)!.service.replica.raft;
-    await trio.stopReplica(leader);
+    await trio.stopReplica(await trio.leader());
     expect(await trio.read('k')).toBe('before');
     expect((await trio.write('k', 'after')).status).toBe(SyncStatus.Done);
     expect(await trio.read('k')).toBe('after');

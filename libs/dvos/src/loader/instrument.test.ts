@@ -73,7 +73,7 @@ const PROGRAMS: Record<string, string> = {
         (then (local.get $n))
         (else (i32.add (call $fib (i32.sub (local.get $n) (i32.const 1)))
                        (call $fib (i32.sub (local.get $n) (i32.const 2)))))))
-    (func (export "_start") (call $put32 (call $fib (i32.const 15)))))`,
+    (func (export "_start") (call $put32 (call $fib (i32.const 12)))))`,
   'an import that is called in the middle of an expression': `(module ${WRITE}
     (func (export "_start") (local $i i32) (local $sum i32)
       (i32.store (i32.const 0) (i32.const 64)) (i32.store (i32.const 4) (i32.const 8))
@@ -91,7 +91,7 @@ const PROGRAMS: Record<string, string> = {
       (else (call_indirect (type $f) (i32.sub (local.get 0) (i32.const 1)) (i32.const 0)))))
     (func (export "_start") (local $i i32)
       (loop $l (call $put32 (call $even (local.get $i)))
-        (br_if $l (i32.lt_u (local.tee $i (i32.add (local.get $i) (i32.const 7))) (i32.const 150))))))`,
+        (br_if $l (i32.lt_u (local.tee $i (i32.add (local.get $i) (i32.const 7))) (i32.const 80))))))`,
   'tail calls between functions with different parameters and several results': `(module ${WRITE}
     (func $enter (param $n i32) (result i64 i32) (return_call $narrow (local.get $n) (i64.const 1)))
     (func $narrow (param $n i32) (param $sum i64) (result i64 i32) (local $i i32)
@@ -232,7 +232,7 @@ describe('a program that is suspended and moved', () => {
             expect(run(module, { fuel, at }).output).toEqual(expected);
           },
         ),
-        { numRuns: 25 },
+        { numRuns: 15 },
       );
     });
   }

@@ -78,7 +78,7 @@ async function ask(
 ): Promise<number> {
   const answer = system.ask(caller, type, { [FD]: 3, [LOOKUP]: 1, ...words }, path);
   if (answer !== undefined) return answer.type;
-  await new Promise((resolve) => setTimeout(resolve, 1));
+  await new Promise((resolve) => setImmediate(resolve));
   return system.answers.get(caller)!.type;
 }
 

@@ -1,7 +1,7 @@
 import { type Endpoint, Message, PM, SERVER_PRIVILEGES } from '@drvs/drvmm-core';
 import { afterEach, describe, expect, test } from '@jest/globals';
 import { PM_EXEC, PM_FORK } from '../../abi/pm-calls.js';
-import { build, closeMachines, IMPORTS, type Machine, makeMachine, start } from './testing/machine.js';
+import { build, closeMachines, IMPORTS, type Machine, makeMachine, start, until } from './testing/machine.js';
 
 afterEach(closeMachines);
 
@@ -87,8 +87,9 @@ describe('fork', () => {
     );
     // Each has a page of 64 KiB, and 20 KiB beside it.
     for (let pid = 1; pid <= 24; pid++) expect((await machine.ended(pid)).exitCode).toBe(0);
+    // One that was slow may have forked into the room of those that had ended.
+    await until(() => machine.kernel.size === 0);
     expect(machine.kernel.memoryBytes).toBe(0);
-    expect(machine.kernel.size).toBe(0);
   });
 });
 

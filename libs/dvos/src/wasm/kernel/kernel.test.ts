@@ -85,14 +85,16 @@ describe('kernel', () => {
   test('a process moved in mid-computation prints what it would have printed at home', async () => {
     const lines: string[] = [];
     let here = makeMachine(64, lines);
+    // Compiled beforehand: the process would run on, perhaps to its end, while a target compiles.
+    const { hash, bytes } = build(walk(40_000_000, 1_000_000));
+    const targets = Array.from({ length: 5 }, () => makeMachine(64, lines));
+    for (const { kernel } of targets) await kernel.modules.add(hash, bytes);
     await start(here, walk(40_000_000, 1_000_000));
     const endpoint = (0x2_0000 + 30) as never;
     for (let move = 1; move <= 5; move++) {
       const wanted = lines.length + 2;
       while (lines.length < wanted) await new Promise((resolve) => setImmediate(resolve));
-      const there = makeMachine(64, lines);
-      const { hash, bytes } = build(walk(40_000_000, 1_000_000));
-      await there.kernel.modules.add(hash, bytes);
+      const there = targets[move - 1]!;
       here.kernel.freeze(endpoint);
       const { record, parts } = here.kernel.depart(endpoint);
       let sum = crc32(record);
@@ -117,8 +119,8 @@ describe('kernel', () => {
     const here = makeMachine(64, lines);
     const there = makeMachine(64, lines);
     const { hash, bytes } = build(walk(20_000_000, 1_000_000));
-    await start(here, walk(20_000_000, 1_000_000));
     await there.kernel.modules.add(hash, bytes);
+    await start(here, walk(20_000_000, 1_000_000));
     while (lines.length < 2) await new Promise((resolve) => setImmediate(resolve));
     const endpoint = (0x2_0000 + 30) as never;
     const outline = here.kernel.outline(endpoint)!;

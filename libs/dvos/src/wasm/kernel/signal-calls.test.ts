@@ -88,6 +88,8 @@ describe('signals that are caught', () => {
       (func $usr2 (param $signal i32) (call $say (i32.const 200)) (call $say (call $sleep (i32.const 30))))`,
       '(call $say (call $pause))',
     );
+    const { hash, bytes } = build(program);
+    await there.kernel.modules.add(hash, bytes);
     await start(here, program);
     await turns(() => lines.length === 2);
     here.kernel.signal(ENDPOINT, 10);
@@ -96,8 +98,6 @@ describe('signals that are caught', () => {
     here.kernel.signal(ENDPOINT, 10);
     here.kernel.signal(ENDPOINT, 12);
     await turns(() => lines.length === 4);
-    const { hash, bytes } = build(program);
-    await there.kernel.modules.add(hash, bytes);
     here.kernel.freeze(ENDPOINT);
     const { record, parts } = here.kernel.depart(ENDPOINT);
     let sum = crc32(record);
