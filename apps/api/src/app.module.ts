@@ -12,9 +12,11 @@ import { DrvmsModule } from './drvms/lifecycle/drvms.module.js';
 import { PortsModule } from './drvms/ports/ports.module.js';
 import { ProcessesModule } from './drvms/processes/processes.module.js';
 import { ReconfigureModule } from './drvms/resize/reconfigure.module.js';
+import { SharingModule } from './drvms/sharing/sharing.module.js';
 import { TemplatesModule } from './drvms/templates/templates.module.js';
 import { AuthModule } from './identity/auth/auth.module.js';
 import { FirstStartModule } from './identity/first-start/first-start.module.js';
+import { GroupsModule } from './identity/groups/groups.module.js';
 import { LinksModule } from './identity/links/links.module.js';
 import { QuotaRequestsModule } from './identity/quota-requests/quota-requests.module.js';
 import { SessionsModule } from './identity/sessions/sessions.module.js';
@@ -87,6 +89,8 @@ export class AppModule {
         AgentsModule,
         LeasesModule,
         TemplatesModule,
+        SharingModule,
+        GroupsModule,
         OperationsModule,
         ProcessesModule,
         ConsolesModule,

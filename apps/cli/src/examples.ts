@@ -29,6 +29,17 @@ const EXAMPLES: Readonly<Record<string, readonly string[]>> = {
     'drvs drvm create alumno --tenant fisica --cpu 0.5 --memory 256Mi --count 30',
     'drvs drvm create --tenant fisica --from course.json',
   ],
+  'drvm owner': ['drvs drvm owner aula ana', 'drvs drvm owner aula --none'],
+  'drvm share': ['drvs drvm share aula bruno --access use', 'drvs drvm share aula group:tutors'],
+  'group create': ['drvs group create tutors ana bruno --tenant fisica'],
+  'group show': ['drvs group show tutors'],
+  'group add': ['drvs group add tutors carla'],
+  'group remove': ['drvs group remove tutors carla'],
+  'group delete': ['drvs group delete tutors'],
+  'tenant self-service': [
+    'drvs tenant self-service fisica drvms=2 memory=2Gi',
+    'drvs tenant self-service fisica off',
+  ],
   'drvm resize': [
     'drvs drvm resize aula cpu=4 memory=2Gi',
     'drvs drvm resize aula nodes=+node4,-node2 --dry-run',

@@ -275,7 +275,8 @@ class OperationRun {
   /** Whom and what its events are about. */
   get about(): EventAbout {
     const { drvm, tenantId, drvmId } = this.row;
-    return { tenantId, tenant: drvm?.tenant.name ?? null, drvmId, drvm: drvm?.name ?? null };
+    const drvmIds = this.row.drvmIds.filter((id) => id !== drvmId);
+    return { tenantId, tenant: drvm?.tenant.name ?? null, drvmId, drvm: drvm?.name ?? null, drvmIds };
   }
 
   async forward(): Promise<void> {

@@ -13,6 +13,7 @@ import { requirePermission } from '../platform/access/permissions.js';
 import { AuditService } from '../platform/audit/audit.service.js';
 import { Database, type Transaction } from '../platform/database/database.js';
 import { newId } from '../platform/database/new-id.js';
+import { requireUseOfAll } from '../platform/grants/drvm-access.js';
 import { keyset, type PageQuery } from '../platform/http/paging.js';
 import { isId } from '../platform/http/reference.js';
 import { LedgerSession } from '../platform/jobs/ledger-session.js';
@@ -216,7 +217,7 @@ export class OperationsService {
    */
   async cancel(actor: Actor, id: string): Promise<OperationView> {
     const before = await this.show(actor, id);
-    this.#requireMayChange(actor, before);
+    await this.#requireMayChange(actor, before);
     if (hasEnded(before.state)) throw conflict(before, 'It has ended: there is nothing to cancel.');
     await this.database.as(actor, (tx) => this.#record(tx, actor, 'operation.cancel', id));
     const now = new Date();
@@ -247,7 +248,7 @@ export class OperationsService {
   /** Puts a failed operation in the queue again; steps that were done are not done again. */
   async retry(actor: Actor, id: string): Promise<OperationView> {
     const before = await this.show(actor, id);
-    this.#requireMayChange(actor, before);
+    await this.#requireMayChange(actor, before);
     if (before.error?.code === 'ProcessesLost')
       throw conflict(before, 'All its steps are done. Start the processes that were lost again.');
     await this.database.as(actor, async (tx) => {
@@ -265,12 +266,18 @@ export class OperationsService {
     await this.audit.append(tx, actor, action, `operation/${id}`, tenantId, { kind, subject });
   }
 
-  #requireMayChange(actor: Actor, { kind, requestedBy }: OperationView): void {
+  async #requireMayChange(actor: Actor, { id, kind, requestedBy }: OperationView): Promise<void> {
     requirePermission(actor, 'operation:write');
     if (actor.role === 'supra-admin' || actor.role === 'tenant-admin') return;
     // A token can be given any name, so the label counts only for what members may start themselves.
     const isOwnPlan = kind === 'plan.apply' && requestedBy === actorLabel(actor);
-    if (actor.role === 'member' && (kind === 'process.migrate' || isOwnPlan)) return;
+    if (actor.role === 'member' && (kind === 'process.migrate' || isOwnPlan)) {
+      return this.database.as(actor, async (tx) => {
+        const operation = await tx.operation.findUnique({ where: { id } });
+        if (!operation) throw notFound(id);
+        await requireUseOfAll(tx, actor, operation.drvmIds);
+      });
+    }
     throw new DrvsError('NotAllowed', `The role ${actor.role} may not change this operation`, {
       hint: 'Ask an administrator of the department.',
     });

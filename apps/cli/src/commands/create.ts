@@ -21,6 +21,7 @@ const LOOK_EVERY_MS = 2_000;
 interface CreateOptions extends PlacementOptions, LeaseOptions {
   dvos?: RouteBody<'post', '/drvms'>['dvos'];
   template?: string;
+  owner?: string;
   image?: string;
   candidate?: string;
   queue?: boolean;
@@ -38,6 +39,7 @@ export function registerCreate(drvm: Command, shell: Shell): void {
       '--image <image>',
       'its root file system, from `drvs image list`; implies --dvos linux (default: host)',
     )
+    .option('--owner <user>', 'make it private to this user')
     .option('--template <template>', 'take defaults from this template')
     .option('--candidate <id>', 'use this placement from `drvs drvm candidates`')
     .option('--lease <duration>', 'lease duration, such as 12h or 30d', parseDurationSeconds)
@@ -72,6 +74,7 @@ export function registerCreate(drvm: Command, shell: Shell): void {
         ...Object.fromEntries(Object.entries(said).filter(([, value]) => value !== undefined)),
         name,
         tenant: tenant ?? whole.tenant,
+        owner: options.owner,
         dvos: options.dvos ?? whole.dvos,
         image: options.image,
         candidate: options.candidate,
@@ -133,7 +136,10 @@ async function batchOf(shell: Shell, name: string | undefined, options: CreateOp
         'Give --from alone, or NAME and --count.',
       );
     const { tenant, drvms } = await batchFrom(shell, options.from);
-    return { tenant: options.tenant ?? tenant, drvms };
+    return {
+      tenant: options.tenant ?? tenant,
+      drvms: drvms.map((each) => ({ owner: options.owner, ...each })),
+    };
   }
   if (name === undefined) throw usage('a name is required: drvs drvm create NAME --count N');
   if (options.cpu === undefined || options.memory === undefined)
@@ -145,6 +151,7 @@ async function batchOf(shell: Shell, name: string | undefined, options: CreateOp
     memoryMiB: options.memory,
     dvos: options.dvos,
     image: options.image,
+    owner: options.owner,
     diskGiB: defaultDisk(options),
   };
   return {

@@ -1,4 +1,5 @@
-import type { Command } from 'commander';
+import { DRVM_STATES, type DrvmState } from '@drvs/contracts';
+import { type Command, Option } from 'commander';
 import { renderDrvm } from '../output/drvm-text.js';
 import { formatCpu, formatMiB } from '../quantities.js';
 import type { Shell } from '../shell.js';
@@ -8,6 +9,7 @@ import { registerNetwork } from './network.js';
 import { noWait } from './no-wait.js';
 import { registerResize } from './resize.js';
 import { registerRules } from './rules.js';
+import { registerSharing } from './sharing.js';
 import { registerSnapshots } from './snapshots.js';
 
 export function registerDrvm(program: Command, shell: Shell): void {
@@ -21,9 +23,12 @@ export function registerDrvm(program: Command, shell: Shell): void {
     .command('list')
     .alias('ls')
     .description('list the DRVMs you can see')
-    .action(async () => {
+    .addOption(new Option('--state <state>', 'only those in this state').choices(DRVM_STATES))
+    .option('--owner <user>', 'only those that this user owns')
+    .option('--tenant <tenant>', 'only those of this department')
+    .action(async ({ state, owner, tenant }: { state?: DrvmState; owner?: string; tenant?: string }) => {
       shell.table(
-        await shell.api.list('/drvms'),
+        await shell.api.list('/drvms', { query: { state, owner, tenant } }),
         {
           NAME: ({ name }) => name,
           DEPARTMENT: ({ tenant }) => tenant,
@@ -32,6 +37,7 @@ export function registerDrvm(program: Command, shell: Shell): void {
           MEMORY: ({ nodes }) => formatMiB(sum(nodes, ({ memoryMiB }) => memoryMiB)),
           DISK: ({ nodes }) => `${sum(nodes, ({ diskGiB }) => diskGiB)} GiB`,
           NODES: ({ nodes }) => nodes.map(({ node }) => node).join(','),
+          OWNER: ({ owner }) => owner ?? '-',
         },
         'no DRVMs; create one with `drvs drvm create NAME --tenant T --cpu 1 --memory 512Mi`',
       );
@@ -45,6 +51,7 @@ export function registerDrvm(program: Command, shell: Shell): void {
       shell.answer(await shell.api.get('/drvms/{drvm}', { drvm: name }), renderDrvm);
     });
 
+  registerSharing(drvm, shell);
   registerResize(drvm, shell);
   registerRules(drvm, shell);
   registerNetwork(drvm, shell);

@@ -5,6 +5,7 @@ import { type Command, Option } from 'commander';
 import { usage } from '../failure.js';
 import { formatCpu, formatMiB, parseAmounts } from '../quantities.js';
 import type { Shell } from '../shell.js';
+import { registerSelfService } from './self-service.js';
 
 export function registerTenant(program: Command, shell: Shell): void {
   const tenant = program.command('tenant').description('manage departments, their quotas and members');
@@ -61,6 +62,8 @@ export function registerTenant(program: Command, shell: Shell): void {
         ['Dominant share', renderShare(view.dominantShare)],
       ]);
     });
+
+  registerSelfService(tenant, shell);
 
   tenant
     .command('quota')

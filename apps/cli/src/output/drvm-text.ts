@@ -9,6 +9,7 @@ export function renderDrvm(view: DrvmView): string {
       ['Name', view.name],
       ['Id', view.id],
       ['Department', view.tenant],
+      ['Owner', view.owner],
       ['DVOS', view.dvos],
       ['Image', view.image],
       ['State', view.state],

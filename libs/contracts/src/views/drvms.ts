@@ -1,6 +1,6 @@
 import { z } from 'zod';
 import { Timestamp } from './common.js';
-import { IDLE_ACTIONS } from './enumerations.js';
+import { DRVM_STATES, IDLE_ACTIONS } from './enumerations.js';
 import { OperationView } from './operations.js';
 
 export const Protection = z
@@ -33,12 +33,14 @@ export const DrvmView = z.object({
   name: z.string(),
   id: z.string(),
   tenant: z.string(),
+  owner: z.string().nullable().describe("A user's name"),
+  isPrivate: z.boolean().describe('Hidden from members other than its owner and those it is shared with'),
   dvos: z.string(),
   image: z
     .string()
     .nullable()
     .describe('name@digest; null for the built-in image, and for kinds without images'),
-  state: z.enum(['creating', 'running', 'stopped', 'degraded', 'failed']),
+  state: z.enum(DRVM_STATES),
   detail: z.string().describe('Why it is not in its desired state'),
   nodes: z.array(DrvmSlice),
   replicas: z

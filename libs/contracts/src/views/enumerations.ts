@@ -96,3 +96,15 @@ export type TelemetryMetric = (typeof TELEMETRY_METRICS)[number];
 
 /** The largest CSV or xlsx file of an import; in base64 it fits a JSON request. */
 export const MAX_TABLE_BYTES = 700 * 1024;
+
+export const DRVM_STATES = ['creating', 'running', 'stopped', 'degraded', 'failed'] as const;
+
+export const SHARE_ACCESS = ['view', 'use', 'manage'] as const;
+export type ShareAccess = (typeof SHARE_ACCESS)[number];
+
+/** What someone may do with a DRVM, in ascending order. */
+export const DRVM_ACCESS = ['none', ...SHARE_ACCESS, 'owner', 'admin'] as const;
+export type DrvmAccess = (typeof DRVM_ACCESS)[number];
+
+export const includesAccess = (held: DrvmAccess, needed: DrvmAccess): boolean =>
+  DRVM_ACCESS.indexOf(held) >= DRVM_ACCESS.indexOf(needed);

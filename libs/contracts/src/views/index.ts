@@ -22,6 +22,7 @@ export * from './planner.js';
 export * from './plans.js';
 export * from './power.js';
 export * from './roster.js';
+export * from './sharing.js';
 export * from './templates.js';
 export * from './tenants.js';
 export * from './usage.js';

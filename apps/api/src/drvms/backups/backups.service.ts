@@ -8,6 +8,7 @@ import {
 import { Injectable } from '@nestjs/common';
 import { z } from 'zod';
 import type { Backup, Prisma } from '../../gen/client.js';
+import { type Named } from '../../identity/users/department-users.js';
 import { type OperationRequest, OperationsService } from '../../operations/operations.service.js';
 import type { Actor } from '../../platform/access/actor.js';
 import { mayDo, requirePermission } from '../../platform/access/permissions.js';
@@ -18,6 +19,7 @@ import { isId } from '../../platform/http/reference.js';
 import { requireNothingUnderWay } from '../containers/change-records.js';
 import { DrvmsService } from '../lifecycle/drvms.service.js';
 import { BACKUP_KINDS, type BackupWork, CONTROL_PLANE } from '../state/backup-work.js';
+import { recordedOwnerId } from '../state/drvm-owner.js';
 import { type DrvmRow, findDrvm } from '../state/drvm-view.js';
 import { BackupCatalog, backupViewOf } from './backup-catalog.js';
 import { requestTimeout } from './backup-repository.service.js';
@@ -111,12 +113,11 @@ export class BackupsService {
     }
     const exists = (await this.database.unrestricted.drvm.count({ where: { id: original.id } })) > 0;
     if (into === undefined && !ifLost && (!exists || Object.keys(overrides).length > 0)) {
-      const params: BackupWork = { backup: id, withGrants: !isForeign && mayDo(actor, 'node:write') };
-      const { operation } = await this.drvms.create(
-        actor,
-        requestFrom(original, overrides, isForeign),
-        params,
-      );
+      const work: BackupWork = { backup: id, withGrants: !isForeign && mayDo(actor, 'node:write') };
+      const { operation } = await this.drvms.create(actor, requestFrom(original, overrides, isForeign), {
+        work,
+        owner: await this.#ownerOf(original, exists),
+      });
       return operation;
     }
     const target = await this.drvms.resolve(actor, into ?? original.id);
@@ -126,6 +127,16 @@ export class BackupsService {
       ...about(await lockDrvm(tx, target.id)),
       params: { backup: id, ifLost: ifLost === true },
     }));
+  }
+
+  /** A copy is as private as its original last was. Where the database does not know that one, the backup does. */
+  async #ownerOf(original: NonNullable<Manifest['drvm']>, exists: boolean): Promise<Named | undefined> {
+    const { privateDrvm, user } = this.database.unrestricted;
+    const known = await privateDrvm.findUnique({ where: { drvmId: original.id } });
+    const id = known ? recordedOwnerId({ ...known, isPrivate: true }) : exists ? undefined : original.ownerId;
+    return id === undefined
+      ? undefined
+      : { id, name: (await user.findUnique({ where: { id } }))?.name ?? '' };
   }
 
   async #startOn(actor: Actor, id: string, kind: Work['kind'], action: string): Promise<OperationView> {

@@ -3,6 +3,7 @@ import { z } from 'zod';
 import { sumAmounts, toAmounts } from '../../platform/resources/amounts.js';
 import { NewDrvm } from '../placement/drvm-request.js';
 import { ceilingOf } from '../state/container-spec.js';
+import { recordedOwnerId } from '../state/drvm-owner.js';
 import type { DrvmRow } from '../state/drvm-view.js';
 import type { Manifest } from './stored-backup.js';
 
@@ -38,6 +39,7 @@ export function definitionOf(drvm: DrvmRow): Definition {
     name: drvm.name,
     tenantId,
     tenant: drvm.tenant.name,
+    ownerId: recordedOwnerId(drvm),
     request: {
       ...toAmounts(sumAmounts(slices)),
       ceiling: { ...toAmounts(sumAmounts(ceilings)) },

@@ -29,6 +29,8 @@ export const Manifest = z.object({
       name: z.string(),
       tenantId: z.uuid(),
       tenant: z.string(),
+      /** Of a private DRVM. */
+      ownerId: z.uuid().optional(),
       /** Fields of a request to create it; `placement` are those that name traits of this cluster's nodes. */
       request: z.record(z.string(), z.json()),
       placement: z.record(z.string(), z.json()),

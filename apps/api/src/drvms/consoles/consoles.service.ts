@@ -14,7 +14,7 @@ const TICKET_FOR_MS = 30_000;
 /** The shell may have to be instrumented first. */
 const OPEN_TIMEOUT_MS = 180_000;
 
-/** Consoles of DRVMs. Who may run programs may use them, those of others too: they are the DRVM's. */
+/** Consoles of DRVMs. Who may use a DRVM may use its consoles, those of others too: they are the DRVM's. */
 @Injectable()
 export class ConsolesService {
   constructor(
@@ -25,12 +25,12 @@ export class ConsolesService {
 
   async list(actor: Actor, drvm: string): Promise<ConsoleRow[]> {
     requirePermission(actor, 'process:read');
-    return (await this.home.call(await this.home.find(actor, drvm), 'console.list', {})).result;
+    return (await this.home.call(await this.home.find(actor, drvm, 'view'), 'console.list', {})).result;
   }
 
   async open(actor: Actor, drvm: string, request: Omit<OpenConsole, 'user' | 'avoid'>): Promise<ConsoleRow> {
     requirePermission(actor, 'process:write');
-    const found = await this.home.find(actor, drvm);
+    const found = await this.home.find(actor, drvm, 'use');
     const avoid = closedNodes(found);
     if (request.node !== null) requireOpen(avoid, request.node, 'node');
     const params = { ...request, user: await this.#personOf(actor), avoid };
@@ -48,7 +48,7 @@ export class ConsolesService {
 
   async close(actor: Actor, drvm: string, console: number): Promise<void> {
     requirePermission(actor, 'process:write');
-    const found = await this.home.find(actor, drvm);
+    const found = await this.home.find(actor, drvm, 'use');
     await this.audit.around(actor, 'console.close', `drvm/${found.name}`, found.tenantId, { console }, () =>
       this.home.call(found, 'console.close', { console }),
     );
@@ -57,7 +57,7 @@ export class ConsolesService {
   /** @throws DrvsError NotFound when there is no such console */
   async ticket(actor: Actor, drvm: string, console: number): Promise<ConsoleTicket> {
     requirePermission(actor, 'process:write');
-    const found = await this.home.find(actor, drvm);
+    const found = await this.home.find(actor, drvm, 'use');
     const { result } = await this.home.call(found, 'console.list', {});
     if (!result.some((row) => row.console === console)) {
       throw new DrvsError('NotFound', `There is no console ${console} in ${found.name}`, {
@@ -87,7 +87,7 @@ export class ConsolesService {
       });
     }
     requirePermission(actor, 'process:write');
-    return { drvm: await this.home.find(actor, row.drvm_id), console: row.console };
+    return { drvm: await this.home.find(actor, row.drvm_id, 'use'), console: row.console };
   }
 
   /** Who has made a token finds the same home directory by it as in the portal. */

@@ -6,7 +6,11 @@ import type { FastifyInstance } from 'fastify';
 import type { WebSocket, WebSocketServer } from 'ws';
 import { refuseUpgrade } from '../../cluster/agents/upgrade-router.js';
 import { AuthService, type Credentials, SESSION_COOKIE } from '../../identity/auth/auth.service.js';
-import { CredentialWatch, SESSION_ENDED_CODE } from '../../identity/auth/credential-watch.js';
+import {
+  ACCESS_WITHDRAWN_CODE,
+  CredentialWatch,
+  SESSION_ENDED_CODE,
+} from '../../identity/auth/credential-watch.js';
 import type { Actor } from '../../platform/access/actor.js';
 import { requireOneself } from '../../platform/access/current-actor.js';
 import { isOwnOrigin } from '../../platform/http/own-origin.js';
@@ -40,8 +44,11 @@ export class SocketAdmission {
         const start = await admit(authenticated.actor, query);
         server.handleUpgrade(request, socket, head, (websocket) => {
           const session = start(websocket);
-          const unwatch = this.credentials.watch(credentials, authenticated, () =>
-            session.end(new DrvsError('NotAuthenticated', 'the session has ended'), SESSION_ENDED_CODE),
+          const unwatch = this.credentials.watch(credentials, authenticated, (reason) =>
+            session.end(
+              reason,
+              reason.code === 'NotAuthenticated' ? SESSION_ENDED_CODE : ACCESS_WITHDRAWN_CODE,
+            ),
           );
           websocket.once('close', unwatch);
         });

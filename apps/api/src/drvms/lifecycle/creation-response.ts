@@ -26,7 +26,7 @@ export const CREATION_RESPONSES = {
 export async function respondToCreation(
   actor: Actor,
   input: NewDrvm,
-  { drvms, queue }: { drvms: DrvmsService; queue: QueueService },
+  { drvms, queue }: { drvms: Pick<DrvmsService, 'plan'>; queue: Pick<QueueService, 'createOrWait'> },
   reply: FastifyReply,
 ): Promise<CreationResponse> {
   if (input.dryRun) {

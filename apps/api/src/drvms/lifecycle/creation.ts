@@ -55,6 +55,7 @@ type ChosenSlice = PlacementPlan['slices'][number] & { sliceId: string };
 interface DrvmRows {
   id: string;
   name: string;
+  owner: PlacedMember['owner'];
   dvos: string;
   image: string | null;
   request: Prisma.InputJsonObject;
@@ -75,7 +76,7 @@ export class Creation {
     operationOf: (drvm: { id: string; name: string }, slices: PlannedSlice[]) => OperationRows,
   ) {
     this.#total = sumAmounts(placed.map(({ request: { total } }) => total));
-    this.drvms = placed.map(({ input, request, plan }) => {
+    this.drvms = placed.map(({ input, request, plan, owner }) => {
       const id = newId();
       const slices = plan.slices.map((slice) => ({ ...slice, sliceId: newId(), nodeName: slice.node }));
       const operation = operationOf({ id, name: input.name }, slices);
@@ -83,10 +84,12 @@ export class Creation {
       const drvm = {
         id,
         name,
+        owner,
         dvos,
         image: image ?? null,
         replicas,
-        request: { ...requestColumn(request), replicas, image },
+        // A trigger moves `ownerId` to its column.
+        request: { ...requestColumn(request), replicas, image, ownerId: owner?.id },
       };
       return { ...drvm, host: request.host, detail: 'being created', slices, operation };
     });
@@ -166,7 +169,7 @@ export class Creation {
     }
     const createdAt = new Date(answer.createdAtMs);
     const slicesOf = Map.groupBy(answer.slices, ({ drvmId }) => drvmId);
-    return this.drvms.map(({ id, name, dvos, image, replicas, detail, slices: chosen, operation }) => {
+    return this.drvms.map(({ id, name, owner, dvos, image, replicas, detail, slices: chosen, operation }) => {
       const nameOf = new Map(chosen.map(({ nodeId, node }) => [nodeId, node]));
       const slices = (slicesOf.get(id) ?? []).map((slice) => ({
         ...slice,
@@ -185,6 +188,8 @@ export class Creation {
           detail,
           createdAt,
           tenant: this.tenant,
+          owner: owner ?? null,
+          isPrivate: owner !== undefined,
           slices,
         }),
       };

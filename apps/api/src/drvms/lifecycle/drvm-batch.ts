@@ -1,6 +1,7 @@
 import { DrvsError, type ResourceAmounts } from '@drvs/contracts';
 import type { NodeSnapshot, PlacementPlan, PlacementRequest } from '@drvs/policy';
 import { z } from 'zod';
+import { type Named } from '../../identity/users/department-users.js';
 import { eachClass } from '../../platform/resources/amounts.js';
 import { NewDrvm } from '../placement/drvm-request.js';
 import type { BackupWork } from '../state/backup-work.js';
@@ -33,6 +34,7 @@ export type NewDrvms = z.infer<typeof NewDrvms>;
 export interface BatchMember {
   input: NewDrvm;
   request: PlacementRequest;
+  owner?: Named;
   /** It gets the files of a backup. */
   restore?: BackupWork;
 }

@@ -1,4 +1,3 @@
-import type { Page } from '@drvs/contracts';
 import { Injectable } from '@nestjs/common';
 import { sliceObject } from '../../cluster/nodes/node-objects.js';
 import type { Actor } from '../../platform/access/actor.js';
@@ -7,7 +6,6 @@ import { scopeOf } from '../../platform/database/actor-statements.js';
 import { BatchLoader } from '../../platform/database/batch-loader.js';
 import { Database } from '../../platform/database/database.js';
 import { orNull } from '../../platform/graphql/or-null.js';
-import { keyset, type PageQuery } from '../../platform/http/paging.js';
 import { isId } from '../../platform/http/reference.js';
 import { drvmViewOf } from '../state/drvm.repository.js';
 import { type DrvmRow, WITH_SLICES } from '../state/drvm-view.js';
@@ -37,15 +35,6 @@ export class DrvmObjects {
     private readonly database: Database,
     private readonly drvms: DrvmsService,
   ) {}
-
-  async drvmList(actor: Actor, query: PageQuery): Promise<Page<Drvm>> {
-    requirePermission(actor, 'drvm:read');
-    const page = keyset(query, 'id', 'asc');
-    const rows = await this.database.as(actor, (tx) =>
-      tx.drvm.findMany({ ...page.args, include: WITH_SLICES }),
-    );
-    return page.of(rows, drvmObject);
-  }
 
   async drvm(actor: Actor, reference: string): Promise<Drvm | null> {
     if (!isId(reference)) return orNull(() => this.requireDrvm(actor, reference));

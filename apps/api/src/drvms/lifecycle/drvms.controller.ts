@@ -12,7 +12,8 @@ import { FROM_LEDGER } from '../../platform/openapi/problems.js';
 import { NewDrvm } from '../placement/drvm-request.js';
 import { CREATION_RESPONSES, type CreationResponse, respondToCreation } from './creation-response.js';
 import { NewDrvms } from './drvm-batch.js';
-import { type CreatedDrvm, DrvmQuery, DrvmsService } from './drvms.service.js';
+import { DrvmQuery } from './drvm-query.js';
+import { type CreatedDrvm, DrvmsService } from './drvms.service.js';
 import { QueueService } from './queue.service.js';
 import { StartDrvm } from './start-request.js';
 
@@ -28,7 +29,7 @@ export class DrvmsController {
   @Endpoint({ summary: 'List DRVMs', query: DrvmQuery, response: pageResponse(DrvmView) })
   list(
     @CurrentActor() actor: Actor,
-    @Query(new ZodPipe(DrvmQuery)) query: z.infer<typeof DrvmQuery>,
+    @Query(new ZodPipe(DrvmQuery)) query: DrvmQuery,
   ): Promise<Page<DrvmView>> {
     return this.drvms.list(actor, query);
   }

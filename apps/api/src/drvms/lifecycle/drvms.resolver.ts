@@ -1,22 +1,37 @@
 import { DrvsError } from '@drvs/contracts';
-import { Args, ID, Int, Mutation, Parent, Query, ResolveField, Resolver } from '@nestjs/graphql';
+import {
+  Args,
+  ArgsType,
+  Field,
+  ID,
+  Int,
+  Mutation,
+  Parent,
+  Query,
+  ResolveField,
+  Resolver,
+} from '@nestjs/graphql';
 import { OperationsService } from '../../operations/operations.service.js';
 import { Operation, operationObject } from '../../operations/operations.types.js';
 import type { Actor } from '../../platform/access/actor.js';
-import {
-  type Connection,
-  ConnectionArgs,
-  connection,
-  pageQuery,
-} from '../../platform/graphql/connections.js';
+import { type Connection, connection, pageQuery } from '../../platform/graphql/connections.js';
 import { Changer, Reader } from '../../platform/graphql/current-actor.js';
 import { IdArg } from '../../platform/graphql/id-argument.js';
+import { StateArgs } from '../../platform/graphql/state-args.js';
+import { withoutNulls } from '../../platform/graphql/without-nulls.js';
 import { MAX_PAGE } from '../../platform/http/paging.js';
 import { newDrvm } from '../placement/create-drvm-input.js';
 import { CreateDrvmInput, Plan } from '../placement/placement.types.js';
 import { Drvm, DrvmConnection, DrvmOperation } from '../state/drvms.types.js';
-import { DrvmObjects } from './drvm-objects.js';
+import { DrvmObjects, drvmObject } from './drvm-objects.js';
+import { DrvmQuery } from './drvm-query.js';
 import { DrvmsService } from './drvms.service.js';
+
+@ArgsType()
+class DrvmArgs extends StateArgs {
+  @Field(() => String, { nullable: true }) tenant?: string;
+  @Field(() => String, { nullable: true }) owner?: string;
+}
 
 /** DRVMs and the operations on them. */
 @Resolver(() => Drvm)
@@ -28,8 +43,9 @@ export class DrvmsResolver {
   ) {}
 
   @Query(() => DrvmConnection, { name: 'drvms' })
-  async drvmList(@Reader() actor: Actor, @Args() args: ConnectionArgs): Promise<Connection<Drvm>> {
-    return connection(await this.reads.drvmList(actor, pageQuery(args)), 'id');
+  async drvmList(@Reader() actor: Actor, @Args() args: DrvmArgs): Promise<Connection<Drvm>> {
+    const query = DrvmQuery.parse({ ...withoutNulls(args), ...pageQuery(args) });
+    return connection(await this.drvms.listAs(actor, query, drvmObject), 'id');
   }
 
   @Query(() => Drvm, { nullable: true })

@@ -18,8 +18,14 @@ import { Injectable } from '@nestjs/common';
 import { z } from 'zod';
 import { requireAllowedDvos } from '../../identity/tenants/allowed-dvos.js';
 import { requireDeviceQuota } from '../../identity/tenants/device-quota.js';
+import {
+  noSelfService,
+  personalQuotaOf,
+  requirePersonalQuota,
+} from '../../identity/tenants/personal-quota.js';
 import { requireQuota } from '../../identity/tenants/quota.js';
-import { findTenant, quotaOf, readTenant, usedBy } from '../../identity/tenants/tenants.service.js';
+import { quotaOf, readTenant, usedBy } from '../../identity/tenants/tenants.service.js';
+import { findUsersOf, type Named } from '../../identity/users/department-users.js';
 import { OperationsService } from '../../operations/operations.service.js';
 import { type Actor, actorLabel } from '../../platform/access/actor.js';
 import { requirePermission, seesWholeCluster } from '../../platform/access/permissions.js';
@@ -37,8 +43,9 @@ import {
 } from '../../platform/database/sql-state.js';
 import { aboutDrvm } from '../../platform/events/about-drvm.js';
 import { recordEvent } from '../../platform/events/record-event.js';
+import { administersDrvms, personOf, requireAccess } from '../../platform/grants/drvm-access.js';
 import { requireGeneration } from '../../platform/http/etag.js';
-import { keyset, PageQuery } from '../../platform/http/paging.js';
+import { keyset } from '../../platform/http/paging.js';
 import { isId } from '../../platform/http/reference.js';
 import { fromAmounts, sumAmounts } from '../../platform/resources/amounts.js';
 import { requireNothingUnderWay } from '../containers/change-records.js';
@@ -71,9 +78,8 @@ import {
   PlanOvertaken,
 } from './creation.js';
 import { type BatchMember, type NewDrvms, type PlacedMember, placeAll } from './drvm-batch.js';
+import { conditionOf, type DrvmQuery } from './drvm-query.js';
 import { refuseUnfinishedRestore, resetParams, type StartDrvm } from './start-request.js';
-
-export const DrvmQuery = PageQuery.extend({ tenant: z.string().max(100).optional() });
 
 /** Plans made without locks that may be overtaken by others; after these one is made under the lock of the ledger. */
 const OPTIMISTIC_PLANS = 2;
@@ -117,6 +123,12 @@ interface Created {
   drvm: DrvmView;
 }
 
+/** The backup that a new DRVM is made from, and the owner that it keeps. */
+interface Restore {
+  work: BackupWork;
+  owner?: Named;
+}
+
 /** The nodes as they were seen, what the DRVMs are bound to, and what the audit says. */
 type WhatWasSeen = [seen: readonly SealedNode[], affinities: Affinities, names: CreatorNames];
 
@@ -138,17 +150,20 @@ export class DrvmsService {
     this.#reads = new DrvmReads(database);
   }
 
-  async list(actor: Actor, query: z.infer<typeof DrvmQuery>): Promise<Page<DrvmView>> {
+  list(actor: Actor, query: DrvmQuery): Promise<Page<DrvmView>> {
+    return this.listAs(actor, query, drvmViewOf);
+  }
+
+  async listAs<T>(actor: Actor, query: DrvmQuery, view: (row: DrvmRow) => T): Promise<Page<T>> {
     requirePermission(actor, 'drvm:read');
     const page = keyset(query, 'id', 'asc', z.uuid());
     return this.database.as(actor, async (tx) => {
-      const tenantId = query.tenant === undefined ? undefined : (await findTenant(tx, query.tenant)).id;
       const rows = await tx.drvm.findMany({
         ...page.args,
-        where: { tenantId, ...page.where },
+        where: { AND: [await conditionOf(tx, actor, query), page.where] },
         include: WITH_SLICES,
       });
-      return page.of(rows, drvmViewOf);
+      return page.of(rows, view);
     });
   }
 
@@ -167,13 +182,19 @@ export class DrvmsService {
   /** Where it would be placed now; nothing is changed. */
   async plan(actor: Actor, input: NewDrvm): Promise<PlanView> {
     requirePermission(actor, 'drvm:write');
+    return this.#plan(actor, input);
+  }
+
+  async #plan(actor: Actor, input: NewDrvm): Promise<PlanView> {
     const tenant = await this.#tenantFor(actor, input);
+    const [owner] = await this.#ownersOf(tenant, [input]);
     await withPinnedImage(this.database.unrestricted, tenant, input);
     const affinities = await resolveAffinities(this.database, actor, input);
     const request = placementRequestOf(input, affinities);
     return this.database
       .system(async (tx) => {
         await refuseTakenName(tx, tenant, input.name);
+        if (!administersDrvms(actor)) await requirePersonalQuota(tx, tenant.id, owner!.id, request.total);
         await this.#requireQuota(tx, tenant.id, fromAmounts(input));
         await requireDeviceQuota(tx, tenant.id, devicesAsked(input));
         const snapshot = await clusterSnapshot(tx, undefined, Date.now(), deviceTypesOf(request));
@@ -189,9 +210,31 @@ export class DrvmsService {
    * the last free resources: a plan that was overtaken is made again from what is left, at last under the lock of the
    * whole ledger, so that whoever is refused is refused for a reason that was true at that moment.
    */
-  async create(actor: Actor, asked: NewDrvm, restore?: BackupWork): Promise<Created> {
+  async create(actor: Actor, asked: NewDrvm, restore?: Restore): Promise<Created> {
     requirePermission(actor, 'drvm:write');
+    return this.#create(actor, asked, restore);
+  }
+
+  /** A member's own DRVM, within the personal quota. @param template what a template of the department says */
+  async createOwn(actor: Actor, template: NewDrvm): Promise<Created> {
+    return this.#create(actor, await this.#asOwn(actor, template));
+  }
+
+  async planOwn(actor: Actor, template: NewDrvm): Promise<PlanView> {
+    return this.#plan(actor, await this.#asOwn(actor, template));
+  }
+
+  async #asOwn(actor: Actor, template: NewDrvm): Promise<NewDrvm> {
+    const owner = await this.database.as(actor, personOf);
+    if (owner !== null) return { ...template, owner };
+    throw new DrvsError('NotAllowed', 'this token belongs to no member, so nobody would own the DRVM', {
+      hint: 'Sign in as yourself: `drvs login URL`.',
+    });
+  }
+
+  async #create(actor: Actor, asked: NewDrvm, restore?: Restore): Promise<Created> {
     const tenant = await this.#tenantFor(actor, asked);
+    const [owner = restore?.owner] = await this.#ownersOf(tenant, [asked]);
     const input = await withPinnedImage(this.database.unrestricted, tenant, asked);
     const affinities = await resolveAffinities(this.database, actor, input);
     const request = placementRequestOf(input, affinities);
@@ -200,7 +243,13 @@ export class DrvmsService {
       // A candidate is what was chosen: when it is overtaken no other one takes its place.
       const isLast = attempt >= OPTIMISTIC_PLANS || input.candidate !== undefined;
       try {
-        return await this.#tryCreate(actor, tenant, { input, request, restore }, affinities, isLast);
+        return await this.#tryCreate(
+          actor,
+          tenant,
+          { input, request, owner, restore: restore?.work },
+          affinities,
+          isLast,
+        );
       } catch (error) {
         if (!isOvertaken(error)) throw await withHostNotes(this.database.unrestricted, error, input.dvos);
         if (isLast) throw input.candidate === undefined ? error : candidateOvertaken(error);
@@ -234,10 +283,12 @@ export class DrvmsService {
         nodes: slices.map(({ node }) => node),
         exclusive: request.exclusive,
         backup: member.restore?.backup,
+        owner: member.owner?.name,
       }),
     });
     const isAlone = input.devices === undefined && input.lease === undefined && !isBound(affinities);
-    if (planned && isAlone && input.candidate === undefined) {
+    const isSelfService = !administersDrvms(actor);
+    if (planned && isAlone && input.candidate === undefined && !isSelfService) {
       const creation = creationOf(planned);
       const [made] = await this.#write(creation, seen, affinities, namesOf(planned));
       return made!;
@@ -246,6 +297,7 @@ export class DrvmsService {
       // The tenant's row orders creations of one tenant, so that its quota is not passed by two at once.
       await tx.$queryRaw`SELECT 1 FROM tenant WHERE id = ${tenant.id}::uuid FOR UPDATE`;
       await refuseTakenName(tx, tenant, input.name);
+      if (isSelfService) await requirePersonalQuota(tx, tenant.id, member.owner!.id, request.total);
       await this.#requireQuota(tx, tenant.id, request.total);
       await requireDeviceQuota(tx, tenant.id, devicesAsked(input));
       const plan = planned ?? (await this.#planUnderLock(tx, actor, request, affinities));
@@ -299,13 +351,16 @@ export class DrvmsService {
    */
   async createMany(actor: Actor, input: NewDrvms): Promise<CreatedDrvm[]> {
     requirePermission(actor, 'drvm:write');
-    const members = input.drvms.map((one) => {
+    const members = input.drvms.map((one): BatchMember => {
       const member = NewDrvm.parse({ ...one, tenant: input.tenant });
       return { input: member, request: placementRequestOf(member) };
     });
     const tenant = await this.#tenantFor(actor, ...members.map(({ input }) => input));
-    for (const member of members)
+    const owners = await this.#ownersOf(tenant, input.drvms);
+    for (const [index, member] of members.entries()) {
+      member.owner = owners[index];
       member.input = await withPinnedImage(this.database.unrestricted, tenant, member.input);
+    }
     for (let attempt = 0; ; attempt++) {
       const isLast = attempt >= OPTIMISTIC_PLANS;
       try {
@@ -374,8 +429,17 @@ export class DrvmsService {
     kind: 'drvm.start' | 'drvm.stop' | 'drvm.delete',
     request: StartDrvm = {},
   ): Promise<OperationView> {
-    requirePermission(actor, 'drvm:write');
-    const { id } = await this.resolve(actor, reference);
+    // Only an administrator gives up files that may yet be recovered.
+    requirePermission(actor, request.fresh || request.acceptStale ? 'drvm:write' : 'drvm:read');
+    if (actor.role !== 'member') requirePermission(actor, 'drvm:write');
+    const { id } = await this.database.as(actor, async (tx) => {
+      const drvm = await findDrvm(tx, reference);
+      if (!drvm.isPrivate) requirePermission(actor, 'drvm:write');
+      await requireAccess(tx, actor, drvm, kind === 'drvm.delete' ? 'owner' : 'manage');
+      const isOwnersDeletion = kind === 'drvm.delete' && !administersDrvms(actor);
+      if (isOwnersDeletion && (await personalQuotaOf(tx, drvm.tenantId)) === null) throw noSelfService();
+      return drvm;
+    });
     const operationId = await this.database.system(async (tx) => {
       await tx.$queryRaw`SELECT 1 FROM drvm WHERE id = ${id}::uuid FOR UPDATE`;
       const drvm = await findDrvm(tx, id);
@@ -427,6 +491,13 @@ export class DrvmsService {
     for (const dvos of new Set(inputs.map((input) => input.dvos)))
       await requireAllowedDvos(this.database.unrestricted, actor, tenant, dvos);
     return tenant;
+  }
+
+  /** In the order of the requests. @throws DrvsError NotFound for an owner who is not in the department */
+  async #ownersOf(tenant: Named, inputs: readonly { owner?: string }[]): Promise<(Named | undefined)[]> {
+    const references = inputs.flatMap(({ owner }) => owner ?? []);
+    const users = await findUsersOf(this.database.unrestricted, tenant, references, 'owner');
+    return inputs.map(({ owner }) => (owner === undefined ? undefined : users.get(owner)));
   }
 
   async #requireQuota(tx: Transaction, tenantId: string, asked: ResourceAmounts): Promise<void> {

@@ -13,6 +13,7 @@ import { requireAllowedDvos } from '../../identity/tenants/allowed-dvos.js';
 import { clusterTotals } from '../../identity/tenants/cluster-totals.js';
 import { devicesByTenant } from '../../identity/tenants/device-quota.js';
 import { findTenant, usedByTenant } from '../../identity/tenants/tenants.service.js';
+import { findUsersOf } from '../../identity/users/department-users.js';
 import { type Actor, actorLabel } from '../../platform/access/actor.js';
 import { requirePermission } from '../../platform/access/permissions.js';
 import { AuditService } from '../../platform/audit/audit.service.js';
@@ -140,6 +141,9 @@ export class QueueService extends RecurringService {
     const reference = input.tenant ?? actor.tenantId ?? '';
     const tenant = await this.database.as(actor, (tx) => findTenant(tx, reference));
     await requireAllowedDvos(this.database.unrestricted, actor, tenant, input.dvos);
+    // By id: the name may be someone else's by the time there is room.
+    const references = input.owner === undefined ? [] : [input.owner];
+    const [owner] = (await findUsersOf(this.database.unrestricted, tenant, references, 'owner')).values();
     try {
       const id = await this.database.as(actor, async (tx) => {
         const waiting = await tx.waitingRequest.count({ where: { tenantId: tenant.id, state: 'waiting' } });
@@ -157,7 +161,9 @@ export class QueueService extends RecurringService {
           data: {
             tenantId: tenant.id,
             name: input.name,
-            input: JSON.parse(JSON.stringify({ ...input, tenant: tenant.name })) as Prisma.InputJsonObject,
+            input: JSON.parse(
+              JSON.stringify({ ...input, tenant: tenant.name, owner: owner?.id }),
+            ) as Prisma.InputJsonObject,
             actor: { ...actor },
             requestedBy: actorLabel(actor),
             notBefore,
@@ -166,6 +172,7 @@ export class QueueService extends RecurringService {
         });
         await recordEvent(tx, {
           kind: 'drvm.queued',
+          drvmIds: [row.id],
           tenantId: tenant.id,
           tenant: tenant.name,
           text: `${actorLabel(actor)} requested ${input.name}, which is queued: ${reason}`.slice(
@@ -291,6 +298,7 @@ export class QueueService extends RecurringService {
       const tenant = await tx.tenant.findUnique({ where: { id: row.tenantId }, select: { name: true } });
       await recordEvent(tx, {
         kind: `drvm.queue-${state}`,
+        drvmIds: drvmId === null ? [row.id] : [],
         tenantId: row.tenantId,
         tenant: tenant?.name ?? null,
         drvmId,

@@ -30,6 +30,7 @@ const MAX_SEED = 4_294_967_295;
 /** A DRVM that may never be made: its name does not matter. */
 export const HypotheticalDrvm = NewDrvm.omit({
   name: true,
+  owner: true,
   dryRun: true,
   candidate: true,
   lease: true,

@@ -34,6 +34,7 @@ export type WaitingRequest = InstanceType<typeof WaitingRequest>;
 @InputType({ description: 'A hypothetical DRVM' })
 export class AllocationInput extends OmitType(CreateDrvmInput, [
   'name',
+  'owner',
   'candidate',
   'whenFull',
   'lease',

@@ -21,6 +21,7 @@ import { z } from 'zod';
 import { Name } from '../../identity/tenants/tenants.service.js';
 import type { Actor } from '../../platform/access/actor.js';
 import { fromAmounts, sumAmounts, toAmounts } from '../../platform/resources/amounts.js';
+import { OwnerReference } from '../state/drvm-owner.js';
 import { hostNeedsOf, NO_AFFINITIES, PLACEMENT_TERMS, placementRules } from './placement-terms.js';
 
 const MAX_REPLICAS = 5;
@@ -29,6 +30,7 @@ export const NewDrvm = z.strictObject({
   name: Name,
   /** By name or id; without it the actor's own. */
   tenant: z.string().max(100).optional(),
+  owner: OwnerReference.optional().describe('A user of the tenant, to whom the DRVM is then private'),
   dvos: DvosKind.default(DEFAULT_DVOS),
   image: z
     .string()

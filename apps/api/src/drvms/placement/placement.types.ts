@@ -35,6 +35,8 @@ export type LeaseInput = InstanceType<typeof LeaseInput>;
 export class CreateDrvmInput {
   @Field() name!: string;
   @Field(() => String, { nullable: true }) tenant?: string;
+  @Field(() => String, { nullable: true, description: 'A user, to whom the DRVM is then private' })
+  owner?: string;
   @Field(() => String, { nullable: true, defaultValue: 'mol' }) dvos!: string;
   @Field(() => String, { nullable: true, description: 'For linux: NAME or NAME@DIGEST' }) image?: string;
   @Field(() => Float) cpu!: number;

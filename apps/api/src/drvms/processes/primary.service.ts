@@ -4,6 +4,7 @@ import { Injectable } from '@nestjs/common';
 import type { ContainerParams, ContainerResult, Reply } from '../../cluster/agents/agent-link.js';
 import type { Actor } from '../../platform/access/actor.js';
 import { Database } from '../../platform/database/database.js';
+import { requireAccess } from '../../platform/grants/drvm-access.js';
 import { LedgerSession } from '../../platform/jobs/ledger-session.js';
 import { AgentsService } from '../agent-channel/agents.service.js';
 import { type DrvmRow, findDrvm } from '../state/drvm-view.js';
@@ -30,10 +31,15 @@ export class PrimaryService {
 
   /**
    * @param reference a DRVM's id, its name, or `tenant~name`
-   * @throws DrvsError NotFound, also for what belongs to another tenant; InvalidInput when several bear the name
+   * @throws DrvsError NotFound, also for what belongs to another tenant; InvalidInput when several bear the name;
+   * NotAllowed without the access that is needed
    */
-  async find(actor: Actor, reference: string): Promise<DrvmRow> {
-    return this.database.as(actor, (tx) => findDrvm(tx, reference));
+  async find(actor: Actor, reference: string, needed: 'view' | 'use'): Promise<DrvmRow> {
+    return this.database.as(actor, async (tx) => {
+      const drvm = await findDrvm(tx, reference);
+      await requireAccess(tx, actor, drvm, needed);
+      return drvm;
+    });
   }
 
   /** @throws DrvsError StateConflict for a DRVM that is not up, and all that `containerCall` throws */

@@ -56,18 +56,18 @@ export class ProcessesService {
 
   async list(actor: Actor, drvm: string): Promise<ProcessRow[]> {
     requirePermission(actor, 'process:read');
-    return this.#list(await this.home.find(actor, drvm));
+    return this.#list(await this.home.find(actor, drvm, 'view'));
   }
 
   async listEnded(actor: Actor, drvm: string): Promise<ProcessRow[]> {
     requirePermission(actor, 'process:read');
-    const found = await this.home.find(actor, drvm);
+    const found = await this.home.find(actor, drvm, 'view');
     return (await this.home.call(found, 'process.listEnded', { limit: MAX_ENDED_LISTED })).result;
   }
 
   async show(actor: Actor, drvm: string, pid: number): Promise<ProcessRow> {
     requirePermission(actor, 'process:read');
-    return this.#show(await this.home.find(actor, drvm), pid);
+    return this.#show(await this.home.find(actor, drvm, 'view'), pid);
   }
 
   async #list(found: DrvmRow): Promise<ProcessRow[]> {
@@ -84,7 +84,7 @@ export class ProcessesService {
 
   async start(actor: Actor, drvm: string, request: StartProcess): Promise<{ pid: number; node: string }> {
     requirePermission(actor, 'process:write');
-    const found = await this.home.find(actor, drvm);
+    const found = await this.home.find(actor, drvm, 'use');
     checkStart(request, found.dvos);
     const closed = closedNodes(found);
     if (request.node !== null) requireOpen(closed, request.node, 'node');
@@ -108,7 +108,7 @@ export class ProcessesService {
     signal: string,
   ): Promise<{ pid: number; signal: string }> {
     requirePermission(actor, 'process:write');
-    const found = await this.home.find(actor, drvm);
+    const found = await this.home.find(actor, drvm, 'use');
     const { result } = await this.audit.around(
       actor,
       'process.kill',
@@ -124,7 +124,7 @@ export class ProcessesService {
   /** What moving these processes would take, and what speaks against it; nothing moves. */
   async previewMigration(actor: Actor, drvm: string, pids: number[], to: string): Promise<MigrationPreview> {
     requirePermission(actor, 'process:read');
-    const found = await this.home.find(actor, drvm);
+    const found = await this.home.find(actor, drvm, 'view');
     const slice = sliceOn(found, to);
     return previewMigration(
       await this.#list(found),
@@ -148,7 +148,7 @@ export class ProcessesService {
     mode?: MigrationMode,
   ): Promise<OperationView> {
     requirePermission(actor, 'process:write');
-    const found = await this.home.find(actor, drvm);
+    const found = await this.home.find(actor, drvm, 'use');
     sliceOn(found, to);
     requireOpen(closedNodes(found), to, 'to');
     requireMode(found.dvos, mode);
@@ -209,7 +209,7 @@ export class ProcessesService {
     signal: AbortSignal,
   ): Promise<ExitStatus | null> {
     requirePermission(actor, 'process:read');
-    const found = await this.home.find(actor, drvm);
+    const found = await this.home.find(actor, drvm, 'view');
     const patience = AbortSignal.timeout(timeoutMs);
     try {
       const options = { timeoutMs: Number.POSITIVE_INFINITY, signal: AbortSignal.any([signal, patience]) };
@@ -232,7 +232,7 @@ export class ProcessesService {
     signal: AbortSignal,
   ): Promise<OutputEnd> {
     requirePermission(actor, 'process:read');
-    const found = await this.home.find(actor, drvm);
+    const found = await this.home.find(actor, drvm, request.attached ? 'use' : 'view');
     const { result } = await this.home.call(found, 'process.output', request, {
       signal,
       timeoutMs: request.follow ? Number.POSITIVE_INFINITY : undefined,

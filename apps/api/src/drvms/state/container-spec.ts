@@ -14,6 +14,7 @@ import { isFenced } from '../../cluster/nodes/fenced.js';
 import type { Prisma } from '../../gen/client.js';
 import type { Transaction } from '../../platform/database/database.js';
 import { digestOf } from './drvm-image.js';
+import { recordedOwnerId } from './drvm-owner.js';
 
 const MAX_NAME = 64;
 /** A replicated DRVM is created with three slices at least, and those are numbered from 0. */
@@ -74,7 +75,7 @@ export function specOf(drvm: SpecifiedDrvm, index: number, limits?: ResourceAmou
     }),
     definition: {
       tenant: drvm.tenant.name,
-      request: drvm.request,
+      request: { ...(drvm.request as object), ...(drvm.isPrivate && { ownerId: recordedOwnerId(drvm) }) },
       nextSliceIndex: drvm.nextSliceIndex,
       guaranteed: guaranteedOf(own),
       ceiling: ceilingOf(own),

@@ -6,7 +6,10 @@ import { columnsOf } from '../../platform/database/columns.js';
 import type { Database } from '../../platform/database/database.js';
 import { DRVM_FIELDS, type DrvmViewRow, drvmViewOf, SLICE_FIELDS } from './drvm.repository.js';
 
-type DrvmColumns = Omit<DrvmViewRow, 'tenant' | 'slices'> & { tenantName: string };
+type DrvmColumns = Omit<DrvmViewRow, 'tenant' | 'owner' | 'slices'> & {
+  tenantName: string;
+  ownerName: string | null;
+};
 type SliceColumns = Omit<DrvmViewRow['slices'][number], 'node'> & {
   nodeName: string;
   nodeSeenAt: Date | null;
@@ -18,6 +21,7 @@ type Found = DrvmColumns & (SliceColumns | { drvmId: null });
 export const DRVMS_BY_ID = {
   name: 'drvms-by-id',
   text: `SELECT ${columnsOf('drvm', 'd', DRVM_FIELDS)}, t.name AS "tenantName",
+      (SELECT u.name FROM app_user u WHERE u.id = d.owner_id) AS "ownerName",
       ${columnsOf('slice', 's', SLICE_FIELDS)}, n.name AS "nodeName", n.last_seen_at AS "nodeSeenAt"
     FROM drvm d JOIN tenant t ON t.id = d.tenant_id
       LEFT JOIN (slice s JOIN node n ON n.id = s.node_id) ON s.drvm_id = d.id
@@ -45,7 +49,8 @@ function viewsOf(found: readonly Found[]): Map<string, DrvmView> {
   for (const one of found) {
     let row = rows.get(one.id);
     if (row === undefined) {
-      row = { ...one, tenant: { name: one.tenantName }, slices: [] };
+      const owner = one.ownerName === null ? null : { name: one.ownerName };
+      row = { ...one, tenant: { name: one.tenantName }, owner, slices: [] };
       rows.set(one.id, row);
     }
     if (one.drvmId !== null)

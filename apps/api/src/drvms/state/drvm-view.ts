@@ -5,6 +5,7 @@ import { isId } from '../../platform/http/reference.js';
 
 export const WITH_SLICES = {
   tenant: true,
+  owner: { select: { name: true } },
   slices: {
     // Not the whole node: its inventory is large, and here only names are needed.
     include: { node: { select: { id: true, name: true, lastSeenAt: true, wantedState: true } } },
@@ -14,6 +15,7 @@ export const WITH_SLICES = {
 
 export type DrvmRow = Drvm & {
   tenant: Tenant;
+  owner: { name: string } | null;
   slices: (Slice & { node: Pick<Node, 'id' | 'name' | 'lastSeenAt' | 'wantedState'> })[];
 };
 

@@ -17,6 +17,7 @@ type SealedAuthority = ReturnType<typeof sealedAuthority>;
 export const DRVM_FIELDS = [
   'id',
   'name',
+  'isPrivate',
   'dvos',
   'image',
   'state',
@@ -49,6 +50,7 @@ export const SLICE_FIELDS = [
 ] as const;
 export type DrvmViewRow = Pick<Drvm, (typeof DRVM_FIELDS)[number]> & {
   tenant: Pick<Tenant, 'name'>;
+  owner: { name: string } | null;
   slices: (Pick<Slice, (typeof SLICE_FIELDS)[number]> & {
     node: Pick<Node, 'name'> & Partial<Pick<Node, 'lastSeenAt'>>;
   })[];
@@ -59,6 +61,8 @@ export function drvmViewOf(row: DrvmViewRow): DrvmView {
     name: row.name,
     id: row.id,
     tenant: row.tenant.name,
+    owner: row.owner?.name ?? null,
+    isPrivate: row.isPrivate,
     dvos: row.dvos,
     image: row.image,
     state: row.state,
@@ -162,6 +166,11 @@ export const drvmRepository = {
       data: { ...limits, ...NEXT_GENERATION },
       include: { slices: true },
     });
+  },
+
+  /** Null opens it to the whole department. */
+  async setOwner(tx: Writer, id: string, ownerId: string | null): Promise<void> {
+    await tx.drvm.update({ where: { id }, data: { ownerId, isPrivate: ownerId !== null } });
   },
 
   async setState(

@@ -25,6 +25,7 @@ export interface ImportRow {
 const HEADERS = {
   name: ['name', 'nombre', 'drvm', 'drvm name', 'nombre de la drvm'],
   tenant: ['tenant', 'department', 'departamento'],
+  owner: ['owner', 'propietario'],
   cpu: ['cpu', 'cpus', 'vcpu', 'vcpus', 'cores', 'núcleos'],
   memoryMiB: ['memory', 'memoria', 'mem', 'ram'],
   diskGiB: ['disk', 'disco'],
@@ -43,6 +44,7 @@ const PARSERS: Record<Field, (cell: Cell) => unknown> = {
   name: ({ text }) => text,
   // `Física` can only mean `fisica`: names have neither capitals nor accents.
   tenant: ({ text }) => suggestName(text) || text,
+  owner: ({ text }) => text.toLowerCase(),
   cpu: ({ text, unit }) => parseCpu(text, { unit }),
   memoryMiB: ({ text, unit }) => parseMemoryMiB(text, { unit }),
   diskGiB: ({ text, unit }) => parseDiskGiB(text, { unit, allowsZero: true }),

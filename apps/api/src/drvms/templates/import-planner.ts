@@ -5,6 +5,7 @@ import { requireAllowedDvos } from '../../identity/tenants/allowed-dvos.js';
 import { requireDeviceQuota } from '../../identity/tenants/device-quota.js';
 import { requireQuota } from '../../identity/tenants/quota.js';
 import { findTenant, quotaOf, usedBy } from '../../identity/tenants/tenants.service.js';
+import { findUsersOf } from '../../identity/users/department-users.js';
 import type { Actor } from '../../platform/access/actor.js';
 import { seesWholeCluster } from '../../platform/access/permissions.js';
 import { Database } from '../../platform/database/database.js';
@@ -45,6 +46,7 @@ export class ImportPlanner {
         }
         const tenant = await this.database.as(actor, (own) => findTenant(own, reference));
         await requireAllowedDvos(tx, actor, tenant, request.dvos);
+        if (request.owner !== undefined) await findUsersOf(tx, tenant, [request.owner], 'owner');
         const exists = await tx.drvm.count({ where: { tenantId: tenant.id, name: request.name } });
         if (exists > 0) {
           throw new DrvsError('AlreadyExists', `the tenant ${tenant.name} has a DRVM named ${request.name}`, {

@@ -5,7 +5,7 @@ import { NewDrvm } from '../placement/drvm-request.js';
 import { changedTerms } from '../placement/lease-request.js';
 
 /** What a creation takes, each of it optional: what is not said here is said when the template is used. */
-const Part = NewDrvm.omit({ name: true, tenant: true, dryRun: true, candidate: true });
+const Part = NewDrvm.omit({ name: true, tenant: true, owner: true, dryRun: true, candidate: true });
 /** Parsed only to be checked: its defaults are not to be kept, the creation has its own. */
 export const TemplateBody = Part.partial();
 
@@ -21,6 +21,7 @@ export const NewTemplate = z.strictObject({
 export const TemplateUse = TemplateBody.extend({
   name: Name,
   tenant: z.string().max(100).optional(),
+  owner: NewDrvm.shape.owner,
   dryRun: z.boolean().optional(),
 });
 

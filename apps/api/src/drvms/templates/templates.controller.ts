@@ -79,6 +79,7 @@ export class TemplatesController {
   @HttpCode(202)
   @Endpoint({
     summary: "Create a DRVM from a template; fields in the request override the template's",
+    description: 'A member gives only the name, owns the DRVM, and is held to the personal quota.',
     body: TemplateUse,
     ...CREATION_RESPONSES,
   })
@@ -88,6 +89,12 @@ export class TemplatesController {
     @Body(new ZodPipe(Use)) over: Record<string, unknown>,
     @Res({ passthrough: true }) reply: FastifyReply,
   ): Promise<CreationResponse> {
+    if (actor.role === 'member') {
+      const own = await this.templates.ownRequestOf(actor, reference, over);
+      const drvms = { plan: this.drvms.planOwn.bind(this.drvms) };
+      const queue = { createOrWait: this.drvms.createOwn.bind(this.drvms) };
+      return respondToCreation(actor, own, { drvms, queue }, reply);
+    }
     const input = await this.templates.requestOf(actor, reference, over);
     return respondToCreation(actor, input, { drvms: this.drvms, queue: this.queue }, reply);
   }

@@ -1,13 +1,17 @@
 import { ImportRowView, ImportView, TemplateView } from '@drvs/contracts';
 import { Args, Field, Float, ID, InputType, Int, Mutation, Query, Resolver } from '@nestjs/graphql';
 import { z } from 'zod';
+import { operationObject } from '../../operations/operations.types.js';
 import type { Actor } from '../../platform/access/actor.js';
 import { Changer, Reader } from '../../platform/graphql/current-actor.js';
 import { jsonText, objectType } from '../../platform/graphql/derived-types.js';
 import { withoutNulls } from '../../platform/graphql/without-nulls.js';
 import { parseJson } from '../../platform/http/valid-input.js';
+import { DrvmObjects } from '../lifecycle/drvm-objects.js';
+import { DrvmsService } from '../lifecycle/drvms.service.js';
 import { requestParts } from '../placement/create-drvm-input.js';
 import { LeaseInput } from '../placement/placement.types.js';
+import { DrvmOperation } from '../state/drvms.types.js';
 import { Import, NewTemplate } from './template-request.js';
 import { TemplatesService } from './templates.service.js';
 
@@ -30,6 +34,7 @@ type ImportResult = InstanceType<typeof ImportResult>;
 class ImportRowInput {
   @Field() name!: string;
   @Field(() => String, { nullable: true }) tenant?: string;
+  @Field(() => String, { nullable: true }) owner?: string;
   @Field(() => Float, { nullable: true }) cpu?: number;
   @Field(() => Int, { nullable: true }) memoryMiB?: number;
   @Field(() => Int, { nullable: true }) diskGiB?: number;
@@ -39,7 +44,11 @@ class ImportRowInput {
 
 @Resolver()
 export class TemplatesResolver {
-  constructor(private readonly templates: TemplatesService) {}
+  constructor(
+    private readonly templates: TemplatesService,
+    private readonly drvms: DrvmsService,
+    private readonly reads: DrvmObjects,
+  ) {}
 
   @Query(() => [Template], { name: 'templates' })
   async templateList(@Reader() actor: Actor): Promise<Template[]> {
@@ -64,6 +73,24 @@ export class TemplatesResolver {
   async deleteTemplate(@Changer() actor: Actor, @Args('name') name: string): Promise<boolean> {
     await this.templates.remove(actor, name, null);
     return true;
+  }
+
+  @Mutation(() => DrvmOperation, {
+    description: 'A member gives only the name, owns the DRVM, and is held to the personal quota',
+  })
+  async createDrvmFromTemplate(
+    @Changer() actor: Actor,
+    @Args('template') template: string,
+    @Args('name') name: string,
+    @Args('owner', { type: () => String, nullable: true }) owner?: string,
+    @Args('tenant', { type: () => String, nullable: true }) tenant?: string,
+  ): Promise<DrvmOperation> {
+    const over = withoutNulls({ name, owner, tenant });
+    const { drvm, operation } =
+      actor.role === 'member'
+        ? await this.drvms.createOwn(actor, await this.templates.ownRequestOf(actor, template, over))
+        : await this.drvms.create(actor, await this.templates.requestOf(actor, template, over));
+    return { drvm: await this.reads.requireDrvm(actor, drvm.id), operation: operationObject(operation) };
   }
 
   @Mutation(() => [ImportRow], {

@@ -3,6 +3,7 @@ import { suggestName } from '@drvs/input';
 import { Injectable } from '@nestjs/common';
 import type { z } from 'zod';
 import type { Prisma, Template, Tenant } from '../../gen/client.js';
+import { noSelfService, personalQuotaOf } from '../../identity/tenants/personal-quota.js';
 import { findTenant, Name } from '../../identity/tenants/tenants.service.js';
 import { type Actor, actorLabel } from '../../platform/access/actor.js';
 import { requirePermission } from '../../platform/access/permissions.js';
@@ -103,6 +104,29 @@ export class TemplatesService {
     over: Readonly<Record<string, unknown>>,
   ): Promise<NewDrvm> {
     return requestFrom(await this.#saidBy(actor, reference), over);
+  }
+
+  /** A member's creation: a template of the department as it is, with a name. */
+  async ownRequestOf(
+    actor: Actor,
+    reference: string,
+    { name, dryRun, tenant: asked, ...others }: Readonly<Record<string, unknown>>,
+  ): Promise<NewDrvm> {
+    const { body, tenant } = await this.show(actor, reference);
+    if ((await personalQuotaOf(this.database.unrestricted, actor.tenantId!)) === null) throw noSelfService();
+    if (tenant === null) {
+      throw new DrvsError('NotAllowed', `the template ${reference} does not belong to your department`, {
+        hint: '`drvs home` lists the templates that you can use.',
+      });
+    }
+    const [field] = Object.keys(others);
+    if (field !== undefined) {
+      throw new DrvsError('NotAllowed', `only an administrator can set ${field} for a DRVM from a template`, {
+        field,
+        hint: 'Give only a name.',
+      });
+    }
+    return requestFrom(body, { name, dryRun, tenant: asked });
   }
 
   /** What a template says; one of a department also says for whom, to who belongs to none. */

@@ -97,6 +97,7 @@ interface SessionRow {
   userExpiresAt: Date | null;
   userTenantId: string | null;
   viewAsTenantId: string | null;
+  viewedUserId: string | null;
   viewedName: string | null;
   viewedRole: string | null;
   viewedTenantId: string | null;
@@ -113,7 +114,7 @@ const SESSIONS = {
   name: 'auth-sessions',
   text: `SELECT s.hash, s.csrf_token AS "csrfToken", s.expires_at AS "expiresAt", u.id AS "userId", u.name AS "userName",
       u.role AS "userRole", u.tenant_id AS "userTenantId", s.view_as_tenant_id AS "viewAsTenantId",
-      v.name AS "viewedName", v.role AS "viewedRole", v.tenant_id AS "viewedTenantId",
+      v.id AS "viewedUserId", v.name AS "viewedName", v.role AS "viewedRole", v.tenant_id AS "viewedTenantId",
       s.view_until AS "viewUntil", u.generation AS "userGeneration",
       s.method, s.created_at AS "createdAt", u.disabled AS "userDisabled", u.expires_at AS "userExpiresAt"
     FROM session s JOIN app_user u ON u.id = s.user_id LEFT JOIN app_user v ON v.id = s.view_as_user_id WHERE s.hash = ANY($1)`,
@@ -393,10 +394,10 @@ export class AuthService {
       (session.viewUntil ?? 0) > new Date() &&
       mayDo(actor, 'tenant:write');
     const viewUntil = isViewing ? session.viewUntil : null;
-    const eyes: Pick<Actor, 'role' | 'tenantId'> =
+    const eyes: Pick<Actor, 'role' | 'tenantId' | 'viewedUserId'> =
       viewedRole === null
         ? { role: 'auditor', tenantId: viewAsTenantId }
-        : { role: roleOf(viewedRole), tenantId: session.viewedTenantId };
+        : { role: roleOf(viewedRole), tenantId: session.viewedTenantId, viewedUserId: session.viewedUserId };
     return {
       actor: isViewing ? { ...actor, ...eyes } : actor,
       csrfToken: session.csrfToken,

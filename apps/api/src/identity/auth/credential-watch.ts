@@ -1,6 +1,8 @@
 import { DrvsError } from '@drvs/contracts';
 import { Injectable, Logger } from '@nestjs/common';
 import type { Authenticated } from '../../platform/access/actor.js';
+import { Database } from '../../platform/database/database.js';
+import { withLostAccess } from '../../platform/grants/drvm-access.js';
 import { Recurring } from '../../platform/jobs/recurring.js';
 import { RecurringService } from '../../platform/jobs/recurring-service.js';
 import { AuthService, type Credentials } from './auth.service.js';
@@ -8,16 +10,19 @@ import { AuthService, type Credentials } from './auth.service.js';
 const CHECK_EVERY_MS = 500;
 /** A WebSocket closes with this code when its credential is no longer valid. */
 export const SESSION_ENDED_CODE = 4401;
+/** And with this one when its user has lost access to the DRVM. */
+export const ACCESS_WITHDRAWN_CODE = 4403;
 
 interface Watched {
   readonly credentials: Credentials;
   readonly admitted: Authenticated;
-  readonly end: () => void;
+  readonly end: (reason: DrvsError) => void;
   readonly sinceMs: number;
 }
 
 /**
- * Ends responses, uploads, subscriptions and consoles whose credential was revoked, expired or changed its rights.
+ * Ends responses, uploads, subscriptions and consoles whose credential was revoked, expired or changed its rights,
+ * and those that use a DRVM to which the access was withdrawn.
  * It polls the database, so a revocation through another API process counts too; AuthService batches the lookups.
  */
 @Injectable()
@@ -30,12 +35,15 @@ export class CredentialWatch extends RecurringService {
     ({ message }) => this.#logger.warn(`open streams could not be checked: ${message}`),
   );
 
-  constructor(private readonly auth: AuthService) {
+  constructor(
+    private readonly auth: AuthService,
+    private readonly database: Database,
+  ) {
     super();
   }
 
   /** Calls `end` at every check that finds the credential invalid. @returns a function that stops watching */
-  watch(credentials: Credentials, admitted: Authenticated, end: () => void): () => void {
+  watch(credentials: Credentials, admitted: Authenticated, end: (reason: DrvsError) => void): () => void {
     const watched = { credentials, admitted, end, sinceMs: performance.now() };
     this.#watched.add(watched);
     return () => void this.#watched.delete(watched);
@@ -53,16 +61,35 @@ export class CredentialWatch extends RecurringService {
       if (DrvsError.from(error).code !== 'NotAuthenticated') throw error;
       return null;
     });
+    const valid = group.filter(({ admitted }) => now && hasSameRights(admitted, now));
     for (const watched of group) {
-      if (this.#watched.has(watched) && !(now && hasSameRights(watched.admitted, now))) watched.end();
+      if (!valid.includes(watched))
+        this.#end(watched, new DrvsError('NotAuthenticated', 'the session has ended'));
+    }
+    const lost = await withLostAccess(
+      this.database,
+      valid.map(({ admitted }) => admitted.actor),
+    );
+    for (const watched of valid) {
+      if (lost.has(watched.admitted.actor)) this.#end(watched, accessWithdrawn());
     }
   }
+
+  #end(watched: Watched, reason: DrvsError): void {
+    if (this.#watched.has(watched)) watched.end(reason);
+  }
 }
+
+const accessWithdrawn = (): DrvsError =>
+  new DrvsError('NotAllowed', 'your access to the DRVM was withdrawn', {
+    hint: 'Ask its owner or an administrator of the department.',
+  });
 
 function hasSameRights(before: Authenticated, now: Authenticated): boolean {
   return (
     before.actor.role === now.actor.role &&
     before.actor.tenantId === now.actor.tenantId &&
+    before.actor.viewedUserId === now.actor.viewedUserId &&
     (before.viewUntil === null) === (now.viewUntil === null)
   );
 }

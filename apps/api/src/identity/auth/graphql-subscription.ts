@@ -1,4 +1,4 @@
-import { DrvsError } from '@drvs/contracts';
+import type { DrvsError } from '@drvs/contracts';
 import { Logger } from '@nestjs/common';
 import type { Actor } from '../../platform/access/actor.js';
 import { formatThrown } from '../../platform/graphql/errors.js';
@@ -15,7 +15,9 @@ export function live<T>(
   { session, id, limits, credentialWatch }: GraphqlContext,
   work: (actor: Actor, signal: AbortSignal) => AsyncGenerator<T>,
 ): AsyncIterableIterator<T> {
-  const authenticated = session.requireAuthenticated();
+  const shared = session.requireAuthenticated();
+  // An Actor of its own: losing access to one DRVM ends no other subscription of the socket.
+  const authenticated = { ...shared, actor: { ...shared.actor } };
   const stop = new AbortController();
   const generator = work(authenticated.actor, stop.signal);
   let freeSlot: () => void;
@@ -25,9 +27,11 @@ export function live<T>(
     throw formatThrown(error, (message, cause) => logger.error(message, cause));
   }
   session.subscriptions.add(id);
-  const unwatch = credentialWatch.watch(session.credentials, authenticated, () => {
-    stop.abort(new DrvsError('NotAuthenticated', 'the session has ended'));
-    session.socket?.close(SESSION_ENDED_CODE, 'the session has ended');
+  let withdrawn: DrvsError | undefined;
+  const unwatch = credentialWatch.watch(session.credentials, authenticated, (reason) => {
+    if (reason.code === 'NotAuthenticated') session.socket?.close(SESSION_ENDED_CODE, reason.message);
+    else withdrawn = reason;
+    stop.abort(reason);
   });
   stop.signal.addEventListener('abort', () => {
     unwatch();
@@ -39,13 +43,14 @@ export function live<T>(
     async next() {
       try {
         const result = await generator.next();
+        if (withdrawn) throw withdrawn;
         if (result.done) stop.abort();
         return result;
       } catch (error) {
         const isStopped = stop.signal.aborted;
         stop.abort();
-        if (isStopped) return ended;
-        throw formatThrown(error, (message, cause) => logger.error(message, cause));
+        if (isStopped && !withdrawn) return ended;
+        throw formatThrown(withdrawn ?? error, (message, cause) => logger.error(message, cause));
       }
     },
     // Does not wait for the generator: it may itself be waiting, and sees by its signal that it is over.

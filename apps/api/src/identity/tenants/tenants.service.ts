@@ -81,18 +81,16 @@ export class TenantsService {
   async list(actor: Actor, query: PageQuery): Promise<Page<TenantView>> {
     requirePermission(actor, 'tenant:read');
     const page = keyset(query, 'name', 'asc');
-    return this.database.as(actor, async (tx) => {
-      const rows = await tx.tenant.findMany(page.args);
-      const views = await this.#views(tx, rows);
-      return page.of(rows, (row) => views.get(row.id) as TenantView);
-    });
+    const rows = await this.database.as(actor, (tx) => tx.tenant.findMany(page.args));
+    // The totals include the DRVMs that a member cannot see.
+    const views = await this.#views(this.database.unrestricted, rows);
+    return page.of(rows, (row) => views.get(row.id) as TenantView);
   }
 
   async show(actor: Actor, reference: string): Promise<TenantView> {
     requirePermission(actor, 'tenant:read');
-    return this.database.as(actor, async (tx) => {
-      return this.#view(tx, await findTenant(tx, reference));
-    });
+    const row = await this.database.as(actor, (tx) => findTenant(tx, reference));
+    return this.#view(this.database.unrestricted, row);
   }
 
   async create(

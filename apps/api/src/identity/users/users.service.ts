@@ -15,6 +15,7 @@ import { hashChosenPassword, hashPassword, NO_PASSWORD } from '../auth/password.
 import { findUser, hasTotp, type UserRow, userRepository, WITH_TENANT } from '../auth/user.repository.js';
 import { findTenant } from '../tenants/tenants.service.js';
 import { AccountProof } from './account-proof.js';
+import { requireOwnsNothing } from './department-users.js';
 import type { NewUser, UserChange } from './user-input.js';
 
 @Injectable()
@@ -129,6 +130,7 @@ export class UsersService {
     requireGrantable(actor, roleOf(row.role), row.tenantId);
     requireGrantable(actor, role, tenantId);
     if (row.role === 'supra-admin' && role !== 'supra-admin') await requireAnotherSupraAdmin(tx, row.id);
+    if (tenantId !== row.tenantId) await requireOwnsNothing(tx, row);
     return { role, tenantId, roleFromProvider: false };
   }
 
@@ -140,6 +142,7 @@ export class UsersService {
       requireGeneration(`the user ${row.name}`, generation, row.generation);
       if (actor.role !== 'supra-admin') requireGrantable(actor, roleOf(row.role), row.tenantId);
       if (row.role === 'supra-admin') await requireAnotherSupraAdmin(tx, row.id);
+      await requireOwnsNothing(tx, row);
       await credentialRepository.revokeTokensOf(tx, row.id);
       await userRepository.remove(tx, row.id);
       await this.audit.append(tx, actor, 'user.delete', `user/${row.name}`, row.tenantId, {});

@@ -144,7 +144,13 @@ export class AlertWatch extends RecurringService {
     const tenantId = rule.tenantId ?? measurement?.tenantId ?? null;
     const row = alert
       ? await alertRepository.update(tx, alert.id, data)
-      : await alertRepository.open(tx, { ...data, ruleId: rule.id, subject, tenantId });
+      : await alertRepository.open(tx, {
+          ...data,
+          ruleId: rule.id,
+          subject,
+          tenantId,
+          drvmId: measurement?.drvmId,
+        });
     if (step.to === 'firing' && step.isNew) await tell(tx, rule, row, subject, value, 'raised', now);
   }
 }
@@ -180,6 +186,7 @@ async function tell(
     kind: `alert.${what}`,
     text,
     tenantId: alert.tenantId,
+    drvmIds: alert.drvmId === null ? [] : [alert.drvmId],
     tenant: tenant?.name ?? null,
     node: subject.startsWith('node/') ? subject.slice('node/'.length) : null,
     data: {

@@ -8,6 +8,7 @@ export interface Measurement {
   /** For instance `node/node1`, `drvm/physics/fisica`, `tenant/physics`. */
   subject: string;
   tenantId: string | null;
+  drvmId?: string | null;
   value: number;
 }
 
@@ -50,7 +51,7 @@ const SQL: Readonly<Record<Exclude<AlertMetric, 'drvm.unprotected'>, string>> = 
     FROM tenant t LEFT JOIN slice s ON s.tenant_id = t.id GROUP BY t.id`,
   'drvm.cpu': ofDrvm('100.0 * sum(s.used_cpu_milli) / nullif(sum(s.cpu_milli), 0)'),
   'drvm.memory': ofDrvm('100.0 * sum(s.used_memory_mib) / nullif(sum(s.memory_mib), 0)'),
-  'drvm.degraded': `SELECT 'drvm/' || t.name || '/' || d.name AS subject, d.tenant_id::text AS tenant_id,
+  'drvm.degraded': `SELECT 'drvm/' || t.name || '/' || d.name AS subject, d.tenant_id::text AS tenant_id, d.id::text AS drvm_id,
     (CASE WHEN d.state IN ('degraded', 'failed') THEN 1 ELSE 0 END)::float8 AS value
     FROM drvm d JOIN tenant t ON t.id = d.tenant_id`,
   'operation.failed': `SELECT CASE WHEN t.name IS NULL THEN 'cluster' ELSE 'tenant/' || t.name END AS subject,
@@ -59,15 +60,15 @@ const SQL: Readonly<Record<Exclude<AlertMetric, 'drvm.unprotected'>, string>> = 
     WHERE o.ended_at > now() - interval '${WINDOW}' AND o.state IN ('failed', 'compensated') GROUP BY o.tenant_id, t.name`,
   'power.failed': `SELECT 'node/' || coalesce(node, '-') AS subject, NULL::text AS tenant_id, count(*)::float8 AS value
     FROM event WHERE kind IN ('node.power-failed', 'node.quarantined') AND at > now() - interval '${WINDOW}' GROUP BY node`,
-  'backup.failed': `SELECT subject, tenant_id::text, count(*)::float8 AS value FROM (
-      SELECT coalesce('drvm/' || t.name || '/' || d.name, latest.subject) AS subject, d.tenant_id FROM (
+  'backup.failed': `SELECT subject, tenant_id::text, max(drvm_id::text) AS drvm_id, count(*)::float8 AS value FROM (
+      SELECT coalesce('drvm/' || t.name || '/' || d.name, latest.subject) AS subject, d.tenant_id, d.id AS drvm_id FROM (
         SELECT DISTINCT ON (drvm_id, subject) drvm_id, subject, state FROM operation
         WHERE kind IN ('backup.create', 'drvm.backup', 'backup.prune') AND state IN ('succeeded', 'failed', 'compensated')
           AND (drvm_id IS NOT NULL OR subject IN ('control-plane', 'backups'))
         ORDER BY drvm_id, subject, ended_at DESC) latest
       LEFT JOIN drvm d ON d.id = latest.drvm_id LEFT JOIN tenant t ON t.id = d.tenant_id WHERE latest.state <> 'succeeded'
       UNION ALL
-      SELECT coalesce('drvm/' || b.tenant || '/' || b.drvm, 'control-plane'), t.id
+      SELECT coalesce('drvm/' || b.tenant || '/' || b.drvm, 'control-plane'), t.id, b.drvm_id
       FROM backup b LEFT JOIN tenant t ON t.id = b.tenant_id WHERE b.damage IS NOT NULL AND NOT b.is_foreign
     ) faults GROUP BY subject, tenant_id`,
   'webhook.dead': `SELECT 'webhook/' || webhook_id AS subject, tenant_id::text AS tenant_id, count(*)::float8 AS value
@@ -77,9 +78,14 @@ const SQL: Readonly<Record<Exclude<AlertMetric, 'drvm.unprotected'>, string>> = 
 export async function measure(tx: Transaction, metric: AlertMetric): Promise<Measurement[]> {
   if (metric === 'drvm.unprotected') return measureProtection(tx);
   const rows = await tx.$queryRawUnsafe<
-    { subject: string; tenant_id: string | null; value: number | null }[]
+    { subject: string; tenant_id: string | null; drvm_id?: string | null; value: number | null }[]
   >(SQL[metric]);
-  return rows.map(({ subject, tenant_id, value }) => ({ subject, tenantId: tenant_id, value: value ?? 0 }));
+  return rows.map(({ subject, tenant_id, drvm_id, value }) => ({
+    subject,
+    tenantId: tenant_id,
+    drvmId: drvm_id,
+    value: value ?? 0,
+  }));
 }
 
 async function measureProtection(tx: Transaction): Promise<Measurement[]> {
@@ -90,6 +96,7 @@ async function measureProtection(tx: Transaction): Promise<Measurement[]> {
   return drvms.map((drvm) => ({
     subject: `drvm/${drvm.tenant.name}/${drvm.name}`,
     tenantId: drvm.tenantId,
+    drvmId: drvm.id,
     value: protectionOf(drvm, Date.now()).isProtected ? 0 : 1,
   }));
 }
@@ -101,7 +108,8 @@ function ofNode(name: 'cpuMilli' | 'memoryMiB' | 'diskGiB'): string {
 }
 
 function ofDrvm(value: string): string {
-  return `SELECT 'drvm/' || t.name || '/' || d.name AS subject, d.tenant_id::text AS tenant_id, (${value})::float8 AS value
+  return `SELECT 'drvm/' || t.name || '/' || d.name AS subject, d.tenant_id::text AS tenant_id, d.id::text AS drvm_id,
+      (${value})::float8 AS value
     FROM drvm d JOIN tenant t ON t.id = d.tenant_id JOIN slice s ON s.drvm_id = d.id
     WHERE d.state = 'running' GROUP BY d.id, t.name`;
 }

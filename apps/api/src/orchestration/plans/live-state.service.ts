@@ -1,5 +1,5 @@
 import { setTimeout as delay } from 'node:timers/promises';
-import { capabilitiesOf, DrvsError, type ProcessRow } from '@drvs/contracts';
+import { capabilitiesOf, DrvsError, includesAccess, type ProcessRow } from '@drvs/contracts';
 import { Inject, Injectable } from '@nestjs/common';
 import { z } from 'zod';
 import { LocalNodes } from '../../cluster/power/local-nodes.js';
@@ -7,6 +7,7 @@ import { AgentsService } from '../../drvms/agent-channel/agents.service.js';
 import type { Actor } from '../../platform/access/actor.js';
 import { CONFIG, type Config } from '../../platform/config/config.js';
 import { Database, type Transaction } from '../../platform/database/database.js';
+import { accessTo } from '../../platform/grants/drvm-access.js';
 import { eachAtMost } from '../../platform/jobs/each-at-most.js';
 import type { LiveDrvm, LiveNode, LiveState } from './live-snapshot.js';
 import { type MeasuredProcess, measuredLoad } from './measured-load.js';
@@ -40,8 +41,7 @@ export class LiveStates {
 
   async observe(actor: Actor): Promise<Observation> {
     const { nodes, drvms, movedAtMs, changing } = await this.database.as(actor, async (tx) => ({
-      nodes: await readNodes(tx),
-      drvms: await readDrvms(tx),
+      ...(await usable(tx, actor, await readNodes(tx), await readDrvms(tx))),
       movedAtMs: await readMoves(tx, Date.now() - HOUR_MS),
       changing: await readChanging(tx),
     }));
@@ -135,6 +135,22 @@ function readDrvms(tx: Transaction): Promise<LiveDrvm[]> {
       tenant: { select: { weight: true } },
     },
   });
+}
+
+/** A member plans only for the DRVMs whose processes it may move. */
+async function usable(tx: Transaction, actor: Actor, nodes: LiveNode[], all: LiveDrvm[]) {
+  if (actor.role !== 'member') return { nodes, drvms: all };
+  const access = await accessTo(
+    tx,
+    actor,
+    all.map(({ id }) => id),
+  );
+  const drvms = all.filter(({ id }) => includesAccess(access(id), 'use'));
+  const ids = new Set(drvms.map(({ id }) => id));
+  return {
+    nodes: nodes.map((node) => ({ ...node, slices: node.slices.filter(({ drvmId }) => ids.has(drvmId)) })),
+    drvms,
+  };
 }
 
 /** DRVMs that an operation is about to change: where they will be is not known yet. */

@@ -23,6 +23,7 @@ import { type Actor, actorLabel, SYSTEM } from '../../platform/access/actor.js';
 import { requirePermission, seesWholeCluster } from '../../platform/access/permissions.js';
 import { AuditService } from '../../platform/audit/audit.service.js';
 import { Database, type Transaction } from '../../platform/database/database.js';
+import { requireUseOfAll } from '../../platform/grants/drvm-access.js';
 import { keyset, type PageQuery } from '../../platform/http/paging.js';
 import { isId } from '../../platform/http/reference.js';
 import { fromAmounts } from '../../platform/resources/amounts.js';
@@ -174,6 +175,7 @@ export class PlansService {
       });
     }
     if (row.kind !== 'balance') requirePermission(actor, 'node:write');
+    await this.database.as(actor, (tx) => requireUseOfAll(tx, actor, row.drvmIds));
     const work = z.array(ClusterPlanStep).parse(row.steps);
     const done = work.filter((_, position) => operation.steps[position]?.state === 'succeeded');
     const policy = policyOf(await this.settings.kept());
@@ -204,7 +206,8 @@ export class PlansService {
    */
   async apply(actor: Actor, id: string, cause?: string): Promise<OperationView> {
     requirePermission(actor, 'plan:write');
-    const { kind } = await this.#find(actor, id);
+    const { kind, drvmIds } = await this.#find(actor, id);
+    await this.database.as(actor, (tx) => requireUseOfAll(tx, actor, drvmIds));
     if (kind !== 'balance' && kind !== 'undo') requirePermission(actor, 'node:write');
     const requireMay = (view: ClusterPlanView): void => {
       if (needsWholeCluster(view)) requirePermission(actor, 'node:write');
@@ -413,6 +416,7 @@ export class PlansService {
         data: {
           kind,
           tenantId,
+          drvmIds: seen.drvms.filter((drvm) => drvm.tenantId === tenantId).map(({ id }) => id),
           nodeId: node?.id,
           node: node?.name,
           snapshot,

@@ -10,6 +10,8 @@ export interface Actor {
   readonly owner?: string | null;
   /** Of a session: the user's generation when the request was authenticated. */
   readonly userGeneration?: number;
+  /** The person whose private DRVMs a supra-administrator sees while viewing as that person. */
+  readonly viewedUserId?: string | null;
   readonly role: Role;
   /** Null: the whole cluster. */
   readonly tenantId: string | null;

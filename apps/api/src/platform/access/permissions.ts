@@ -15,6 +15,8 @@ const PERMISSIONS = {
   'quota:decide': ['supra-admin'],
   'user:read': ['supra-admin', 'tenant-admin', 'auditor'],
   'user:write': ['supra-admin', 'tenant-admin'],
+  'group:read': ['supra-admin', 'tenant-admin', 'member', 'auditor'],
+  'group:write': ['supra-admin', 'tenant-admin'],
   'token:read': ['supra-admin', 'tenant-admin', 'auditor'],
   'token:write': ['supra-admin', 'tenant-admin'],
   'drvm:read': ['supra-admin', 'tenant-admin', 'member', 'auditor'],

@@ -1,7 +1,7 @@
 import type pg from 'pg';
 import type { Actor } from '../access/actor.js';
 import { openPool } from './pool.js';
-import { BIND_ACTOR, requireBound } from './row-security.js';
+import { BIND_ACTOR, bindingOf, requireBound } from './row-security.js';
 import { isDirect } from './session-settings.js';
 
 /** Connections at most: statements are short, and reads come gathered. */
@@ -22,7 +22,8 @@ export interface Statement {
 }
 
 /** What of an actor row-level security judges by: readers of the same scope see the same. */
-export const scopeOf = ({ role, tenantId }: Actor): string => `${role}/${tenantId ?? ''}`;
+export const scopeOf = ({ role, tenantId, userId, viewedUserId }: Actor): string =>
+  `${role}/${tenantId ?? ''}/${role === 'member' ? (viewedUserId ?? userId ?? '') : ''}`;
 
 /**
  * Single statements bound by row-level security to what an actor may see and change. A direct connection keeps its
@@ -54,7 +55,7 @@ export class ActorStatements {
       const isLocal = !isDirect(client);
       if (isLocal) await client.query('BEGIN');
       if (isLocal || this.#scopes.get(client) !== scope) {
-        const binding = [actor.role, actor.tenantId ?? '', isLocal];
+        const binding = bindingOf(actor, isLocal);
         requireBound((await client.query({ name: 'scope', text: BIND_ACTOR, values: binding })).rows);
         this.#scopes.set(client, scope);
       }

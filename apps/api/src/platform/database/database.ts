@@ -8,7 +8,7 @@ import { CONFIG, type Config } from '../config/config.js';
 import { ActorStatements, ANSWER_WITHIN_MS, type Statement } from './actor-statements.js';
 import { BatchLoader } from './batch-loader.js';
 import { CONNECTION_WAIT_MS, openPool } from './pool.js';
-import { BIND_ACTOR, requireBound } from './row-security.js';
+import { BIND_ACTOR, bindingOf, requireBound } from './row-security.js';
 import { isRetryable } from './sql-state.js';
 
 export type Transaction = Prisma.TransactionClient;
@@ -66,7 +66,7 @@ export class Database implements OnApplicationShutdown {
 
   as<T>(actor: Actor, work: (tx: Transaction) => Promise<T>): Promise<T> {
     return this.#transaction(async (tx) => {
-      requireBound(await tx.$queryRawUnsafe(BIND_ACTOR, actor.role, actor.tenantId ?? '', true));
+      requireBound(await tx.$queryRawUnsafe(BIND_ACTOR, ...bindingOf(actor, true)));
       return work(tx);
     });
   }

@@ -7,6 +7,8 @@ export interface EventAbout {
   tenant?: string | null;
   drvmId?: string | null;
   drvm?: string | null;
+  /** Other DRVMs that the text may name. A member who cannot see one of them does not see the event. */
+  drvmIds?: string[];
   nodeId?: string | null;
   node?: string | null;
 }

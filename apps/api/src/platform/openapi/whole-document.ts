@@ -63,6 +63,8 @@ const TAGS: Readonly<Record<string, string>> = {
   nodes: 'The machines of the cluster and what they offer',
   tenants: 'Tenants (departments) and their quotas',
   users: 'Users and their roles',
+  groups: 'Groups of people within a tenant',
+  'self-service': "A person's own DRVMs, and personal quotas",
   tokens: 'API tokens',
   drvms: 'Virtual machines over one or more nodes',
   processes: 'Programs that run in a DRVM',
@@ -92,6 +94,8 @@ const TAGS: Readonly<Record<string, string>> = {
 };
 const PATH_PARAMETERS: Readonly<Record<string, { description: string; example: string | number }>> = {
   drvm: { description: 'Id, name, or tenant~name', example: 'aula' },
+  group: { description: 'Id, name, or tenant~name', example: 'lab-a' },
+  grantee: { description: "A user's name, or group:NAME", example: 'ana' },
   node: { description: 'Name or id', example: 'node1' },
   tenant: { description: 'Name or id', example: 'fisica' },
   user: { description: 'Name or id', example: 'ana' },

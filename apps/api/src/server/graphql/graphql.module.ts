@@ -19,10 +19,12 @@ import { DrvmsModule } from '../../drvms/lifecycle/drvms.module.js';
 import { ProcessesModule } from '../../drvms/processes/processes.module.js';
 import { QuarantineModule } from '../../drvms/quarantine/quarantine.module.js';
 import { ReconfigureModule } from '../../drvms/resize/reconfigure.module.js';
+import { SharingModule } from '../../drvms/sharing/sharing.module.js';
 import { TemplatesModule } from '../../drvms/templates/templates.module.js';
 import { AuthService } from '../../identity/auth/auth.service.js';
 import { CredentialWatch } from '../../identity/auth/credential-watch.js';
 import { type GraphqlContext, GraphqlSession } from '../../identity/auth/graphql-session.js';
+import { GroupsModule } from '../../identity/groups/groups.module.js';
 import { LinksModule } from '../../identity/links/links.module.js';
 import { QuotaRequestsModule } from '../../identity/quota-requests/quota-requests.module.js';
 import { SessionsModule } from '../../identity/sessions/sessions.module.js';
@@ -97,6 +99,8 @@ const MAX_COMPILED_FIELDS = 300;
     SchedulesModule,
     SingleSignOnModule,
     TemplatesModule,
+    SharingModule,
+    GroupsModule,
     TenantsModule,
     TokensModule,
     UsersModule,

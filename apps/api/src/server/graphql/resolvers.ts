@@ -17,7 +17,9 @@ import { DvosKindsResolver } from '../../drvms/lifecycle/dvos-kinds.resolver.js'
 import { ProcessesResolver } from '../../drvms/processes/processes.resolver.js';
 import { QuarantineResolver } from '../../drvms/quarantine/quarantine.resolver.js';
 import { ReconfigureResolver } from '../../drvms/resize/reconfigure.resolver.js';
+import { SharingResolver } from '../../drvms/sharing/sharing.resolver.js';
 import { TemplatesResolver } from '../../drvms/templates/templates.resolver.js';
+import { GroupsResolver } from '../../identity/groups/groups.resolver.js';
 import { LinksResolver } from '../../identity/links/links.resolver.js';
 import { QuotaRequestsResolver } from '../../identity/quota-requests/quota-requests.resolver.js';
 import { SessionsResolver } from '../../identity/sessions/sessions.resolver.js';
@@ -71,6 +73,8 @@ export const RESOLVERS = [
   LeasesResolver,
   DrvmRulesResolver,
   TemplatesResolver,
+  SharingResolver,
+  GroupsResolver,
   CandidatesResolver,
   TenantsResolver,
   UsersResolver,

@@ -79,6 +79,13 @@ const COUNTERPARTS = {
     release: 'releaseNode',
   },
   files: { look: 'file', remove: 'removeFile', makeDirectory: 'makeDirectory', rename: 'renameFile' },
+  groups: {
+    list: 'groups',
+    create: 'createGroup',
+    show: 'group',
+    change: 'changeGroup',
+    remove: 'deleteGroup',
+  },
   images: { list: 'images', show: 'image', pull: 'pullImage', build: 'buildImage', remove: 'deleteImage' },
   inventory: {
     accept: 'acceptNode',
@@ -155,7 +162,9 @@ const COUNTERPARTS = {
     run: 'runSchedule',
   },
   sessions: { list: 'sessions', end: 'endSession', endOthers: 'endSessions' },
+  selfService: { home: 'home', show: 'selfService', enable: 'setSelfService', disable: 'setSelfService' },
   settings: { list: 'settings', set: 'setSetting', unset: 'unsetSetting' },
+  sharing: { show: 'sharing', setOwner: 'setDrvmOwner', share: 'shareDrvm', unshare: 'unshareDrvm' },
   snapshots: {
     list: 'snapshots',
     create: 'createSnapshot',
@@ -168,7 +177,7 @@ const COUNTERPARTS = {
     create: 'createTemplate',
     show: 'templates',
     remove: 'deleteTemplate',
-    use: 'importDrvms',
+    use: 'createDrvmFromTemplate',
     import: 'importDrvms',
   },
   tenants: {

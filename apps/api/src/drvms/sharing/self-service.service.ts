@@ -1,0 +1,108 @@
+import { type HomeView, type PersonalQuotaView, type SelfServiceView } from '@drvs/contracts';
+import { Injectable } from '@nestjs/common';
+import { z } from 'zod';
+import type { Lease } from '../../gen/client.js';
+import { ownedBy, personalQuotaOf, setPersonalQuota } from '../../identity/tenants/personal-quota.js';
+import { findTenant } from '../../identity/tenants/tenants.service.js';
+import type { Actor } from '../../platform/access/actor.js';
+import { requirePermission } from '../../platform/access/permissions.js';
+import { AuditService } from '../../platform/audit/audit.service.js';
+import { Database, type Transaction } from '../../platform/database/database.js';
+import { accessTo, personOf } from '../../platform/grants/drvm-access.js';
+
+const MAX_HOME_DRVMS = 200;
+const MAX_AMOUNT = 1_000_000_000;
+const Limit = z.int().min(0).max(MAX_AMOUNT).nullable().default(null);
+
+export const PersonalQuota = z.strictObject({
+  drvms: z.int().min(1).max(1_000).describe('The number of DRVMs that one member may own'),
+  cpu: z.number().min(0).max(10_000).nullable().default(null),
+  memoryMiB: Limit,
+  diskGiB: Limit,
+});
+
+/** A person's own DRVMs, and whether a department lets its members create them. */
+@Injectable()
+export class SelfServiceService {
+  constructor(
+    private readonly database: Database,
+    private readonly audit: AuditService,
+  ) {}
+
+  show(actor: Actor, reference: string): Promise<SelfServiceView> {
+    requirePermission(actor, 'tenant:read');
+    return this.database.as(actor, async (tx) => {
+      const { id, name } = await findTenant(tx, reference);
+      return { tenant: name, personalQuota: await personalQuotaOf(tx, id) };
+    });
+  }
+
+  /** A quota below what someone owns, or none, takes no DRVM away. */
+  async set(actor: Actor, reference: string, quota: PersonalQuotaView | null): Promise<SelfServiceView> {
+    requirePermission(actor, 'drvm:write');
+    const { id, name } = await this.database.as(actor, (tx) => findTenant(tx, reference));
+    return this.database.system(async (tx) => {
+      await tx.$queryRaw`SELECT 1 FROM tenant WHERE id = ${id}::uuid FOR UPDATE`;
+      await setPersonalQuota(tx, id, quota);
+      await this.audit.append(tx, actor, 'tenant.self-service', `tenant/${name}`, id, { quota });
+      return { tenant: name, personalQuota: await personalQuotaOf(tx, id) };
+    });
+  }
+
+  home(actor: Actor): Promise<HomeView> {
+    requirePermission(actor, 'drvm:read');
+    return this.database.as(actor, async (tx) => {
+      const person = await personOf(tx);
+      const tenantId = person !== null && actor.role === 'member' ? actor.tenantId : null;
+      const personalQuota = tenantId === null ? null : await personalQuotaOf(tx, tenantId);
+      const templates =
+        personalQuota === null
+          ? []
+          : await tx.template.findMany({
+              where: { tenantId },
+              select: { name: true },
+              orderBy: { name: 'asc' },
+            });
+      return {
+        ...(await homeDrvms(tx, actor, person)),
+        personalQuota,
+        owned: person === null ? { drvms: 0, cpu: 0, memoryMiB: 0, diskGiB: 0 } : await ownedBy(tx, person),
+        templates: templates.map(({ name }) => name),
+      };
+    });
+  }
+}
+
+async function homeDrvms(
+  tx: Transaction,
+  actor: Actor,
+  person: string | null,
+): Promise<Pick<HomeView, 'drvms' | 'total'>> {
+  const first = await tx.$queryRaw<{ id: string; total: number }[]>`
+    SELECT id::text, count(*) OVER ()::int AS total FROM drvm
+    WHERE NOT is_private OR id IN (SELECT id FROM app_grants())
+    ORDER BY (owner_id = ${person}::uuid) IS TRUE DESC, is_private DESC, name, id LIMIT ${MAX_HOME_DRVMS}`;
+  const ids = first.map(({ id }) => id);
+  const rows = await tx.drvm.findMany({
+    where: { id: { in: ids } },
+    include: { tenant: { select: { name: true } }, owner: { select: { name: true } }, lease: true },
+  });
+  const access = await accessTo(tx, actor, ids);
+  const drvms = rows
+    .sort((a, b) => ids.indexOf(a.id) - ids.indexOf(b.id))
+    .map(({ id, name, tenant, dvos, state, owner, lease }) => ({
+      id,
+      name,
+      tenant: tenant.name,
+      dvos,
+      state,
+      owner: owner?.name ?? null,
+      access: access(id),
+      expiresAt: lease?.endsAt.toISOString() ?? null,
+      deletesAt: lease && deletionOf(lease),
+    }));
+  return { drvms, total: first[0]?.total ?? 0 };
+}
+
+const deletionOf = ({ endsAt, endedAt, keepSeconds }: Lease): string =>
+  new Date((endedAt ?? endsAt).getTime() + keepSeconds * 1000).toISOString();

@@ -1,0 +1,70 @@
+import { SharingView } from '@drvs/contracts';
+import { Body, Controller, Delete, Get, Param, Put } from '@nestjs/common';
+import { ApiTags } from '@nestjs/swagger';
+import type { z } from 'zod';
+import type { Actor } from '../../platform/access/actor.js';
+import { CurrentActor } from '../../platform/access/current-actor.js';
+import { IfMatch } from '../../platform/http/etag.js';
+import { ZodPipe } from '../../platform/http/zod.pipe.js';
+import { Endpoint } from '../../platform/openapi/endpoint.js';
+import { NewShare, OwnerChange, SharingService } from './sharing.service.js';
+
+const CHANGES_SHARING = { response: SharingView, ifMatch: true, idempotent: true };
+
+@ApiTags('drvms')
+@Controller('api/v1/drvms/:drvm')
+export class SharingController {
+  constructor(private readonly sharing: SharingService) {}
+
+  @Get('shares')
+  @Endpoint({ summary: "Show a DRVM's owner and shares, and the caller's access", response: SharingView })
+  show(@CurrentActor() actor: Actor, @Param('drvm') drvm: string): Promise<SharingView> {
+    return this.sharing.show(actor, drvm);
+  }
+
+  @Put('owner')
+  @Endpoint({
+    summary: 'Give a DRVM to a user, or open it to its tenant',
+    body: OwnerChange,
+    ...CHANGES_SHARING,
+  })
+  setOwner(
+    @CurrentActor() actor: Actor,
+    @Param('drvm') drvm: string,
+    @Body(new ZodPipe(OwnerChange)) { owner }: z.infer<typeof OwnerChange>,
+    @IfMatch() generation: number | null,
+  ): Promise<SharingView> {
+    return this.sharing.setOwner(actor, drvm, owner, generation);
+  }
+
+  @Put('shares/:grantee')
+  @Endpoint({
+    summary: 'Share a private DRVM with a user, or with a group as group:NAME',
+    body: NewShare,
+    ...CHANGES_SHARING,
+  })
+  share(
+    @CurrentActor() actor: Actor,
+    @Param('drvm') drvm: string,
+    @Param('grantee') grantee: string,
+    @Body(new ZodPipe(NewShare)) { access }: z.infer<typeof NewShare>,
+    @IfMatch() generation: number | null,
+  ): Promise<SharingView> {
+    return this.sharing.share(actor, drvm, grantee, access, generation);
+  }
+
+  @Delete('shares/:grantee')
+  @Endpoint({
+    summary: 'Withdraw a share',
+    description: 'Consoles, streams, transfers and forwarded ports that relied on it end.',
+    ...CHANGES_SHARING,
+  })
+  unshare(
+    @CurrentActor() actor: Actor,
+    @Param('drvm') drvm: string,
+    @Param('grantee') grantee: string,
+    @IfMatch() generation: number | null,
+  ): Promise<SharingView> {
+    return this.sharing.unshare(actor, drvm, grantee, generation);
+  }
+}

@@ -1,0 +1,178 @@
+import {
+  DrvsError,
+  type EventWords,
+  SHARE_ACCESS,
+  type ShareAccess,
+  type SharingView,
+} from '@drvs/contracts';
+import { Injectable } from '@nestjs/common';
+import { z } from 'zod';
+import { sliceRepository } from '../../cluster/slices/slice.repository.js';
+import { findGroup } from '../../identity/groups/groups.service.js';
+import { findUsersOf } from '../../identity/users/department-users.js';
+import { type Actor, actorLabel } from '../../platform/access/actor.js';
+import { requirePermission } from '../../platform/access/permissions.js';
+import { AuditService } from '../../platform/audit/audit.service.js';
+import { Database, type Transaction } from '../../platform/database/database.js';
+import { aboutDrvm } from '../../platform/events/about-drvm.js';
+import { recordEvent } from '../../platform/events/record-event.js';
+import { accessTo, requireAccess } from '../../platform/grants/drvm-access.js';
+import { requireGeneration } from '../../platform/http/etag.js';
+import { drvmRepository } from '../state/drvm.repository.js';
+import { OwnerReference } from '../state/drvm-owner.js';
+import { type DrvmRow, findDrvm } from '../state/drvm-view.js';
+
+const GROUP_PREFIX = 'group:';
+/** More people than this are a group. */
+const MAX_SHARES = 200;
+
+export const NewShare = z.strictObject({ access: z.enum(SHARE_ACCESS) });
+export const OwnerChange = z.strictObject({
+  owner: OwnerReference.nullable().describe(
+    'A user of its tenant. Null opens the DRVM to the whole tenant and removes its shares',
+  ),
+});
+
+type Change = (tx: Transaction, drvm: DrvmRow) => Promise<EventWords>;
+
+/** The owner of a DRVM, and the people and groups with whom it is shared. */
+@Injectable()
+export class SharingService {
+  constructor(
+    private readonly database: Database,
+    private readonly audit: AuditService,
+  ) {}
+
+  show(actor: Actor, reference: string): Promise<SharingView> {
+    requirePermission(actor, 'drvm:read');
+    return this.database.as(actor, async (tx) => {
+      const drvm = await findDrvm(tx, reference);
+      return { ...(await sharingOf(tx, drvm)), access: (await accessTo(tx, actor, [drvm.id]))(drvm.id) };
+    });
+  }
+
+  /** Shares stay when the DRVM passes to another owner. */
+  setOwner(
+    actor: Actor,
+    reference: string,
+    owner: string | null,
+    generation: number | null,
+  ): Promise<SharingView> {
+    requirePermission(actor, 'drvm:write');
+    const by = actorLabel(actor);
+    return this.#change(actor, reference, generation, async (tx, { id, name, tenant }) => {
+      const user = owner === null ? undefined : (await findUsersOf(tx, tenant, [owner], 'owner')).get(owner);
+      await drvmRepository.setOwner(tx, id, user?.id ?? null);
+      await sliceRepository.renewSpecsOfDrvm(tx, id);
+      return user === undefined
+        ? { kind: 'drvm.opened', text: `${by} opened ${name} to the whole department`, data: { by } }
+        : {
+            kind: 'drvm.owner-changed',
+            text: `${by} gave ${name} to ${user.name}`,
+            data: { by, owner: user.name },
+          };
+    });
+  }
+
+  /** Replaces the access of a grantee who has a share already. */
+  share(
+    actor: Actor,
+    reference: string,
+    grantee: string,
+    access: ShareAccess,
+    generation: number | null,
+  ): Promise<SharingView> {
+    const by = actorLabel(actor);
+    return this.#change(actor, reference, generation, async (tx, drvm) => {
+      if (!drvm.isPrivate) {
+        throw new DrvsError(
+          'StateConflict',
+          `${drvm.name} has no owner, so the whole department can use it`,
+          {
+            hint: `Give it an owner first: \`drvs drvm owner ${drvm.name} USER\`.`,
+          },
+        );
+      }
+      const { name, share } = await findGrantee(tx, drvm, grantee);
+      await tx.drvmShare.deleteMany({ where: share });
+      if ((await tx.drvmShare.count({ where: { drvmId: drvm.id } })) >= MAX_SHARES) {
+        throw new DrvsError('StateConflict', `${drvm.name} has ${MAX_SHARES} shares, which is the limit`, {
+          hint: 'Share it with a group instead.',
+        });
+      }
+      await tx.drvmShare.create({ data: { ...share, access } });
+      const text = `${by} shared ${drvm.name} with ${name} (${access})`;
+      return { kind: 'drvm.shared', text, data: { by, grantee: name, access } };
+    });
+  }
+
+  unshare(actor: Actor, reference: string, grantee: string, generation: number | null): Promise<SharingView> {
+    const by = actorLabel(actor);
+    return this.#change(actor, reference, generation, async (tx, drvm) => {
+      const { name, share } = await findGrantee(tx, drvm, grantee);
+      if ((await tx.drvmShare.deleteMany({ where: share })).count === 0) {
+        throw new DrvsError('NotFound', `${drvm.name} is not shared with ${name}`, {
+          hint: `See \`drvs drvm shares ${drvm.name}\`: the access may come from a group.`,
+        });
+      }
+      const text = `${by} stopped sharing ${drvm.name} with ${name}`;
+      return { kind: 'drvm.unshared', text, data: { by, grantee: name } };
+    });
+  }
+
+  async #change(
+    actor: Actor,
+    reference: string,
+    generation: number | null,
+    change: Change,
+  ): Promise<SharingView> {
+    requirePermission(actor, 'drvm:read');
+    const { id } = await this.database.as(actor, async (tx) => {
+      const drvm = await findDrvm(tx, reference);
+      await requireAccess(tx, actor, drvm, 'manage');
+      return drvm;
+    });
+    const sharing = await this.database.system(async (tx) => {
+      await tx.$queryRaw`SELECT 1 FROM drvm WHERE id = ${id}::uuid FOR UPDATE`;
+      const drvm = await findDrvm(tx, id);
+      requireGeneration(`the DRVM ${drvm.name}`, generation, drvm.generation);
+      const words = await change(tx, drvm);
+      await drvmRepository.revise(tx, id);
+      await recordEvent(tx, { ...aboutDrvm(drvm), ...words });
+      await this.audit.append(tx, actor, words.kind, `drvm/${drvm.name}`, drvm.tenantId, words.data ?? {});
+      return sharingOf(tx, await findDrvm(tx, id));
+    });
+    // The actor may just have given up its own access.
+    const access = await this.database.as(actor, (tx) => accessTo(tx, actor, [id]));
+    return { ...sharing, access: access(id) };
+  }
+}
+
+/** @param grantee a user's name or id, or `group:NAME` */
+async function findGrantee(tx: Transaction, { id: drvmId, tenant }: DrvmRow, grantee: string) {
+  if (grantee.startsWith(GROUP_PREFIX)) {
+    const group = await findGroup(tx, `${tenant.name}~${grantee.slice(GROUP_PREFIX.length)}`);
+    return { name: GROUP_PREFIX + group.name, share: { drvmId, groupId: group.id } };
+  }
+  const user = (await findUsersOf(tx, tenant, [grantee], 'grantee')).get(grantee)!;
+  return { name: user.name, share: { drvmId, userId: user.id } };
+}
+
+async function sharingOf(tx: Transaction, drvm: DrvmRow): Promise<Omit<SharingView, 'access'>> {
+  const rows = await tx.drvmShare.findMany({
+    where: { drvmId: drvm.id },
+    include: { user: { select: { name: true } }, group: { select: { name: true } } },
+  });
+  const shares = rows.map(({ user, group, access }) => ({
+    grantee: user?.name ?? GROUP_PREFIX + group?.name,
+    access: access as ShareAccess,
+  }));
+  return {
+    drvm: drvm.name,
+    drvmId: drvm.id,
+    owner: drvm.owner?.name ?? null,
+    isPrivate: drvm.isPrivate,
+    shares: shares.sort((a, b) => a.grantee.localeCompare(b.grantee)),
+    generation: drvm.generation,
+  };
+}

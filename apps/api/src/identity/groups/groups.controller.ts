@@ -1,0 +1,77 @@
+import { GroupView, type Page } from '@drvs/contracts';
+import { Body, Controller, Delete, Get, HttpCode, Param, Patch, Post, Query } from '@nestjs/common';
+import { ApiTags } from '@nestjs/swagger';
+import type { z } from 'zod';
+import type { Actor } from '../../platform/access/actor.js';
+import { CurrentActor } from '../../platform/access/current-actor.js';
+import { IfMatch } from '../../platform/http/etag.js';
+import { ZodPipe } from '../../platform/http/zod.pipe.js';
+import { Endpoint, pageResponse } from '../../platform/openapi/endpoint.js';
+import { GroupChange, GroupQuery, GroupsService, NewGroup } from './groups.service.js';
+
+@ApiTags('groups')
+@Controller('api/v1/groups')
+export class GroupsController {
+  constructor(private readonly groups: GroupsService) {}
+
+  @Get()
+  @Endpoint({ summary: 'List groups', query: GroupQuery, response: pageResponse(GroupView) })
+  list(
+    @CurrentActor() actor: Actor,
+    @Query(new ZodPipe(GroupQuery)) query: z.infer<typeof GroupQuery>,
+  ): Promise<Page<GroupView>> {
+    return this.groups.list(actor, query);
+  }
+
+  @Post()
+  @Endpoint({
+    summary: 'Create a group of people within a tenant',
+    body: NewGroup,
+    status: 201,
+    response: GroupView,
+    problems: ['AlreadyExists'],
+    idempotent: true,
+  })
+  create(@CurrentActor() actor: Actor, @Body(new ZodPipe(NewGroup)) input: NewGroup): Promise<GroupView> {
+    return this.groups.create(actor, input);
+  }
+
+  @Get(':group')
+  @Endpoint({ summary: 'Show a group, by id, name or tenant~name', response: GroupView })
+  show(@CurrentActor() actor: Actor, @Param('group') reference: string): Promise<GroupView> {
+    return this.groups.show(actor, reference);
+  }
+
+  @Patch(':group')
+  @Endpoint({
+    summary: 'Add people to a group, or remove them',
+    body: GroupChange,
+    response: GroupView,
+    ifMatch: true,
+    idempotent: true,
+  })
+  change(
+    @CurrentActor() actor: Actor,
+    @Param('group') reference: string,
+    @Body(new ZodPipe(GroupChange)) change: GroupChange,
+    @IfMatch() generation: number | null,
+  ): Promise<GroupView> {
+    return this.groups.change(actor, reference, change, generation);
+  }
+
+  @Delete(':group')
+  @HttpCode(204)
+  @Endpoint({
+    summary: 'Delete a group and withdraw its shares',
+    status: 204,
+    ifMatch: true,
+    idempotent: true,
+  })
+  remove(
+    @CurrentActor() actor: Actor,
+    @Param('group') reference: string,
+    @IfMatch() generation: number | null,
+  ): Promise<void> {
+    return this.groups.remove(actor, reference, generation);
+  }
+}

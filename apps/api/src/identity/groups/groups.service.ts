@@ -1,0 +1,167 @@
+import { DrvsError, type GroupView, type Page } from '@drvs/contracts';
+import { Injectable } from '@nestjs/common';
+import { z } from 'zod';
+import type { Prisma } from '../../gen/client.js';
+import type { Actor } from '../../platform/access/actor.js';
+import { requirePermission } from '../../platform/access/permissions.js';
+import { AuditService } from '../../platform/audit/audit.service.js';
+import { Database, type Transaction } from '../../platform/database/database.js';
+import { sqlState, UNIQUE_VIOLATION } from '../../platform/database/sql-state.js';
+import { requireGeneration } from '../../platform/http/etag.js';
+import { keyset, PageQuery } from '../../platform/http/paging.js';
+import { byReference } from '../../platform/http/reference.js';
+import { findTenant, Name } from '../tenants/tenants.service.js';
+import { findUsersOf, type Named } from '../users/department-users.js';
+
+const MAX_USERS_PER_REQUEST = 2_000;
+const Users = z.array(z.string().max(254)).max(MAX_USERS_PER_REQUEST).default([]).describe('Names or ids');
+
+export const GroupQuery = PageQuery.extend({ tenant: z.string().max(100).optional() });
+export const NewGroup = z.strictObject({
+  name: Name,
+  tenant: z.string().max(100).optional().describe("Default: the caller's tenant"),
+  members: Users,
+});
+export type NewGroup = z.infer<typeof NewGroup>;
+export const GroupChange = z.strictObject({ add: Users, remove: Users });
+export type GroupChange = z.infer<typeof GroupChange>;
+
+const WITH_MEMBERS = {
+  tenant: { select: { id: true, name: true } },
+  members: { select: { user: { select: { name: true } } } },
+} as const;
+type GroupRow = Prisma.UserGroupGetPayload<{ include: typeof WITH_MEMBERS }>;
+
+/** Groups of people within a department. Everyone in it may read them, in order to share with them. */
+@Injectable()
+export class GroupsService {
+  constructor(
+    private readonly database: Database,
+    private readonly audit: AuditService,
+  ) {}
+
+  list(actor: Actor, query: z.infer<typeof GroupQuery>): Promise<Page<GroupView>> {
+    requirePermission(actor, 'group:read');
+    const page = keyset(query, 'id', 'asc', z.uuid());
+    return this.database.as(actor, async (tx) => {
+      const tenantId = query.tenant === undefined ? undefined : (await findTenant(tx, query.tenant)).id;
+      const where = { tenantId, ...page.where };
+      return page.of(await tx.userGroup.findMany({ ...page.args, where, include: WITH_MEMBERS }), viewOf);
+    });
+  }
+
+  async show(actor: Actor, reference: string): Promise<GroupView> {
+    requirePermission(actor, 'group:read');
+    return viewOf(await this.database.as(actor, (tx) => findGroup(tx, reference)));
+  }
+
+  async create(actor: Actor, { name, tenant: asked, members }: NewGroup): Promise<GroupView> {
+    requirePermission(actor, 'group:write');
+    const reference = asked ?? actor.tenantId;
+    if (reference === null) {
+      throw new DrvsError('InvalidInput', 'a group belongs to a tenant', {
+        field: 'tenant',
+        hint: 'Name the tenant; see `drvs tenant list`.',
+      });
+    }
+    const tenant = await this.database.as(actor, (tx) => findTenant(tx, reference));
+    try {
+      return await this.database.system(async (tx) => {
+        const { id } = await tx.userGroup.create({ data: { name, tenantId: tenant.id } });
+        await addMembers(tx, id, await userIds(tx, tenant, members, 'members'));
+        await this.audit.append(tx, actor, 'group.create', `group/${name}`, tenant.id, { members });
+        return viewOf(await findGroup(tx, id));
+      });
+    } catch (error) {
+      if (sqlState(error) !== UNIQUE_VIOLATION) throw error;
+      throw new DrvsError('AlreadyExists', `${tenant.name} has a group named ${name}`, {
+        field: 'name',
+        hint: `Choose another name, or add people to it: \`drvs group add ${name} USER\`.`,
+        cause: error,
+      });
+    }
+  }
+
+  /** Adding a member again, or removing someone who is none, changes nothing. */
+  change(
+    actor: Actor,
+    reference: string,
+    { add, remove }: GroupChange,
+    generation: number | null,
+  ): Promise<GroupView> {
+    return this.#locked(actor, reference, generation, async (tx, { id, name, tenant }) => {
+      await addMembers(tx, id, await userIds(tx, tenant, add, 'add'));
+      const removed = await userIds(tx, tenant, remove, 'remove');
+      await tx.groupMember.deleteMany({ where: { groupId: id, userId: { in: removed } } });
+      await tx.userGroup.update({ where: { id }, data: { generation: { increment: 1 } } });
+      await this.audit.append(tx, actor, 'group.change', `group/${name}`, tenant.id, { add, remove });
+      return viewOf(await findGroup(tx, id));
+    });
+  }
+
+  /** Its shares are withdrawn. Its people and their DRVMs stay. */
+  remove(actor: Actor, reference: string, generation: number | null): Promise<void> {
+    return this.#locked(actor, reference, generation, async (tx, { id, name, tenant }) => {
+      await tx.userGroup.delete({ where: { id } });
+      await this.audit.append(tx, actor, 'group.delete', `group/${name}`, tenant.id, {});
+    });
+  }
+
+  async #locked<T>(
+    actor: Actor,
+    reference: string,
+    generation: number | null,
+    work: (tx: Transaction, group: GroupRow) => Promise<T>,
+  ): Promise<T> {
+    requirePermission(actor, 'group:write');
+    const { id } = await this.database.as(actor, (tx) => findGroup(tx, reference));
+    return this.database.system(async (tx) => {
+      await tx.$queryRaw`SELECT 1 FROM user_group WHERE id = ${id}::uuid FOR UPDATE`;
+      const group = await findGroup(tx, id);
+      requireGeneration(`the group ${group.name}`, generation, group.generation);
+      return work(tx, group);
+    });
+  }
+}
+
+/** By id, name or `tenant~name`. @throws DrvsError NotFound; InvalidInput when the name is ambiguous */
+export async function findGroup(tx: Transaction, reference: string): Promise<GroupRow> {
+  const [tenant, name] = reference.split('~', 2) as [string, string?];
+  const [row, other] = await tx.userGroup.findMany({
+    where: name === undefined ? byReference(reference) : { name, tenant: { name: tenant } },
+    include: WITH_MEMBERS,
+    take: 2,
+  });
+  if (!row)
+    throw new DrvsError('NotFound', `there is no group ${reference}`, { hint: 'See `drvs group list`.' });
+  if (!other) return row;
+  throw new DrvsError('InvalidInput', `several tenants have a group named ${reference}`, {
+    field: 'group',
+    hint: `Name it with its tenant, for instance ${row.tenant.name}~${row.name}.`,
+  });
+}
+
+async function userIds(
+  tx: Transaction,
+  tenant: Named,
+  references: string[],
+  field: string,
+): Promise<string[]> {
+  const users = await findUsersOf(tx, tenant, references, field);
+  return references.map((reference) => users.get(reference)!.id);
+}
+
+async function addMembers(tx: Transaction, groupId: string, ids: readonly string[]): Promise<void> {
+  await tx.groupMember.createMany({ data: ids.map((userId) => ({ groupId, userId })), skipDuplicates: true });
+}
+
+function viewOf({ id, name, tenant, members, createdAt, generation }: GroupRow): GroupView {
+  return {
+    id,
+    name,
+    tenant: tenant.name,
+    members: members.map(({ user }) => user.name).sort(),
+    createdAt: createdAt.toISOString(),
+    generation,
+  };
+}

@@ -1,0 +1,85 @@
+/**
+ * What an actor may do with one DRVM. Row-level security decides whether a member sees it at all; this decides how far
+ * the access goes. Auditors see the records of a private DRVM, and its contents only through a share.
+ */
+import { type DrvmAccess, DrvsError, includesAccess } from '@drvs/contracts';
+import type { Actor } from '../access/actor.js';
+import { mayDo } from '../access/permissions.js';
+import type { Database, Transaction } from '../database/database.js';
+
+export const administersDrvms = (actor: Actor): boolean => mayDo(actor, 'drvm:write');
+
+/** @param tx bound to the actor. The caller has checked that the DRVMs belong to the actor's department. */
+export async function accessTo(
+  tx: Transaction,
+  actor: Actor,
+  ids: readonly string[],
+): Promise<(id: string) => DrvmAccess> {
+  if (administersDrvms(actor)) return () => 'admin';
+  const rows = await tx.$queryRaw<{ id: string; access: DrvmAccess | null }[]>`
+    SELECT p.drvm_id::text AS id, g.access FROM private_drvm p LEFT JOIN app_grants() g ON g.id = p.drvm_id
+    WHERE p.drvm_id = ANY(${ids}::uuid[])`;
+  const highest = new Map<string, DrvmAccess>();
+  for (const { id, access } of rows) {
+    if (includesAccess(access ?? 'none', highest.get(id) ?? 'none')) highest.set(id, access ?? 'none');
+  }
+  const ceiling = (access: DrvmAccess) => (actor.role === 'member' || access === 'none' ? access : 'view');
+  return (id) => ceiling(highest.get(id) ?? 'use');
+}
+
+/** The access that each request or subscription has relied on. Each has an Actor object of its own. */
+const reliedOn = new WeakMap<Actor, Map<string, DrvmAccess>>();
+
+/**
+ * The access is checked again for as long as the request lasts (CredentialWatch).
+ * @throws DrvsError NotAllowed
+ */
+export async function requireAccess(
+  tx: Transaction,
+  actor: Actor,
+  { id, name, isPrivate }: { id: string; name: string; isPrivate: boolean },
+  needed: DrvmAccess,
+): Promise<void> {
+  if (administersDrvms(actor)) return;
+  const isOpenToAll = !isPrivate && includesAccess(actor.role === 'member' ? 'use' : 'view', needed);
+  const held = isOpenToAll ? needed : (await accessTo(tx, actor, [id]))(id);
+  if (!includesAccess(held, needed)) {
+    throw new DrvsError('NotAllowed', `this needs ${needed} access to ${name}; yours is ${held}`, {
+      hint: isPrivate
+        ? 'Ask its owner or an administrator of the department.'
+        : 'Ask an administrator of the department.',
+      details: { needed, access: held },
+    });
+  }
+  const relied = reliedOn.get(actor) ?? new Map<string, DrvmAccess>();
+  if (includesAccess(needed, relied.get(id) ?? 'none')) reliedOn.set(actor, relied.set(id, needed));
+}
+
+/** For plans and operations, which may concern several DRVMs. @throws DrvsError NotAllowed */
+export async function requireUseOfAll(tx: Transaction, actor: Actor, ids: readonly string[]): Promise<void> {
+  const access = await accessTo(tx, actor, ids);
+  if (ids.every((id) => includesAccess(access(id), 'use'))) return;
+  throw new DrvsError('NotAllowed', 'this concerns a DRVM that you may only view', {
+    hint: 'Ask its owner or an administrator of the department.',
+  });
+}
+
+/** @param requests actors of one credential. @returns those that have lost an access on which they rely */
+export async function withLostAccess(database: Database, requests: readonly Actor[]): Promise<Set<Actor>> {
+  const needs = requests.flatMap((actor) =>
+    [...(reliedOn.get(actor) ?? [])].map(([id, needed]) => ({ actor, id, needed })),
+  );
+  const actor = needs[0]?.actor;
+  if (actor === undefined) return new Set();
+  const ids = needs.map(({ id }) => id);
+  const access = await database.as(actor, (tx) => accessTo(tx, actor, ids));
+  return new Set(
+    needs.filter(({ id, needed }) => !includesAccess(access(id), needed)).map((need) => need.actor),
+  );
+}
+
+/** The user who acts, unless it is a token that was made for another role or department. */
+export async function personOf(tx: Transaction): Promise<string | null> {
+  const [row] = await tx.$queryRaw<{ id: string | null }[]>`SELECT app_person()::text AS id`;
+  return row!.id;
+}
