@@ -1,7 +1,7 @@
 import { expect, it } from '@jest/globals';
 import { axeViolations, keepScreenshot, untilHydrated, visit } from '../../support/browser.js';
 import { eventually } from '../../support/stack.js';
-import { create, open, stack, stranger, supra } from './site.js';
+import { create, member, open, stack, stranger, supra } from './site.js';
 
 export function departmentTests() {
   it("shows a department's user nothing of another department", async () => {
@@ -172,6 +172,52 @@ export function departmentTests() {
     await page.getByRole('button', { name: 'Exit read-only view' }).click();
     await page.getByRole('button', { name: 'Create a department' }).waitFor();
   }, 60_000);
+
+  it("keeps an owner's DRVM from a classmate until it is shared", async () => {
+    const { password } = await create<{ password: string }>('users', {
+      name: 'olga',
+      role: 'member',
+      tenant: 'demo',
+    });
+    await create('templates', { name: 'small', tenant: 'demo', body: { cpu: 0.1, memoryMiB: 192 } });
+    await stack.rest('PUT', 'tenants/demo/self-service', { drvms: 1 });
+    const page = await open({ name: 'olga', password });
+    const card = page.getByRole('region', { name: 'tesis', exact: true });
+    const dialog = page.getByRole('dialog');
+    await page.getByRole('button', { name: 'Create DRVM' }).click();
+    await dialog.getByRole('textbox', { name: 'Name' }).fill('tesis');
+    await dialog.getByRole('button', { name: 'Create DRVM' }).click();
+    await card.getByText('Files', { exact: true }).waitFor();
+    await visit(page, stack.url);
+    await card.getByRole('link', { name: 'Console' }).waitFor();
+    expect(await page.getByRole('link', { name: /^(Cluster|Plans|Energy)$/ }).count()).toBe(0);
+    await keepScreenshot(page, 'member-home-light-en');
+    expect(await axeViolations(page)).toEqual([]);
+
+    const hers = await open(member);
+    const shared = hers.getByRole('region', { name: 'tesis', exact: true });
+    await hers.getByRole('region', { name: 'aula', exact: true }).waitFor();
+    expect(await shared.count()).toBe(0);
+
+    await visit(page, `${stack.url}/drvms/tesis`);
+    await page.getByRole('button', { name: 'Actions', exact: true }).click();
+    await page.getByRole('menuitem', { name: 'Owner and sharing' }).click();
+    await dialog.getByLabel('Person or group').fill(member.name);
+    await dialog.getByRole('button', { name: 'Share', exact: true }).click();
+    await dialog.getByRole('button', { name: `Remove ${member.name}` }).waitFor();
+    await keepScreenshot(page, 'sharing-light-en');
+    await shared.getByText('Owned by olga; you can view it').waitFor();
+    expect(await shared.getByRole('link').allTextContents()).toEqual(['tesis', 'Files']);
+
+    const created = () =>
+      stack.rest<{ items: { state: string }[] }>('GET', 'operations?drvm=tesis&kind=drvm.create');
+    await eventually(
+      'its creation has ended',
+      async () => (await created()).body.items[0]?.state === 'succeeded',
+    );
+    await stack.rest('DELETE', 'drvms/tesis');
+    await eventually('tesis is gone', async () => (await stack.rest('GET', 'drvms/tesis')).status === 404);
+  }, 120_000);
 
   it('leads a department from nothing to a program of its own', async () => {
     const page = await open(stranger);

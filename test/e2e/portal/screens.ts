@@ -79,6 +79,7 @@ export function screenTests() {
     '/activity',
     '/activity?view=audit',
     '/departments',
+    '/groups',
     '/settings',
     '/account',
     '/nodes/node1',

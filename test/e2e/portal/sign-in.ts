@@ -59,7 +59,7 @@ export function signInTests() {
     await page.locator('input[autocomplete=username]').fill('paula');
     await page.locator('input[autocomplete=current-password]').fill('another one of mine');
     await page.locator('button[type=submit]').click();
-    await page.getByRole('heading', { name: 'Cluster' }).waitFor();
+    await page.getByRole('heading', { name: 'My DRVMs' }).waitFor();
     await page.context().close();
     pages.delete('paula');
   }, 90_000);

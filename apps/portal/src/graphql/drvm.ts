@@ -7,6 +7,7 @@ export const DrvmsQuery = graphql(`
         id
         name
         tenant
+        owner
         dvos
         state
         detail
@@ -48,6 +49,7 @@ export const DrvmQuery = graphql(`
       id
       name
       tenant
+      owner
       dvos
       state
       detail

@@ -3,6 +3,7 @@ import {
   IconArchive,
   IconBell,
   IconBolt,
+  IconHome,
   IconLayoutGrid,
   IconListCheck,
   IconPackage,
@@ -10,18 +11,23 @@ import {
   IconRoute,
   IconServer2,
   IconSettings,
+  IconUsers,
   IconUsersGroup,
 } from '@tabler/icons-react';
 import { type Rights, seesPower, seesUsage } from '@/session/session';
 
+const isMember = ({ role }: Rights): boolean => role === 'member';
+const isStaff = (viewer: Rights): boolean => !isMember(viewer);
+
 /** The screens of the portal, in the order of the navigation; `key` with the letter goes there (`g` first). */
 const PLACES = [
-  { href: '/', key: 'cluster', letter: 'c', icon: IconLayoutGrid },
+  { href: '/', key: 'home', letter: 'h', icon: IconHome, isFor: isMember },
+  { href: '/', key: 'cluster', letter: 'c', icon: IconLayoutGrid, isFor: isStaff },
   { href: '/drvms', key: 'drvms', letter: 'd', icon: IconServer2 },
   { href: '/images', key: 'images', letter: 'i', icon: IconPackage },
   { href: '/backups', key: 'backups', letter: 'b', icon: IconArchive },
-  { href: '/plans', key: 'plans', letter: 'p', icon: IconRoute },
-  { href: '/energy', key: 'energy', letter: 'e', icon: IconBolt },
+  { href: '/plans', key: 'plans', letter: 'p', icon: IconRoute, isFor: isStaff },
+  { href: '/energy', key: 'energy', letter: 'e', icon: IconBolt, isFor: isStaff },
   {
     href: '/usage',
     key: 'usage',
@@ -32,7 +38,8 @@ const PLACES = [
   { href: '/alerts', key: 'alerts', letter: 'l', icon: IconBell },
   { href: '/operations', key: 'operations', letter: 'o', icon: IconListCheck },
   { href: '/activity', key: 'activity', letter: 'a', icon: IconActivity },
-  { href: '/departments', key: 'departments', letter: 't', icon: IconUsersGroup },
+  { href: '/departments', key: 'departments', letter: 't', icon: IconUsersGroup, isFor: isStaff },
+  { href: '/groups', key: 'groups', letter: 'r', icon: IconUsers, isFor: isStaff },
   { href: '/settings', key: 'settings', letter: 's', icon: IconSettings, isFor: seesPower },
 ] as const;
 

@@ -5,7 +5,7 @@ import { answersTo } from '@/graphql/answers';
 import { ClusterMapQuery } from '@/graphql/cluster';
 import { Known } from '@/graphql/provider';
 import { FIRST_STEPS_COOKIE } from '@/parts/cookies';
-import { ClusterScreen } from './cluster-screen';
+import { StartScreen } from './start-screen';
 
 export async function generateMetadata(): Promise<Metadata> {
   return { title: (await getTranslations('cluster'))('title') };
@@ -15,7 +15,7 @@ export default async function ClusterPage() {
   const areStepsAside = (await cookies()).has(FIRST_STEPS_COOKIE);
   return (
     <Known answers={await answersTo(ClusterMapQuery)}>
-      <ClusterScreen areStepsAside={areStepsAside} />
+      <StartScreen areStepsAside={areStepsAside} />
     </Known>
   );
 }

@@ -21,6 +21,7 @@ const REFRESH_MS = 3_000;
 
 export function DrvmsScreen() {
   const t = useTranslations('drvms');
+  const tSharing = useTranslations('sharing');
   const { amounts } = useAmounts();
   const { phrase } = useWords();
   const viewer = useViewer();
@@ -69,7 +70,14 @@ export function DrvmsScreen() {
                     </Text>
                   )}
                 </td>
-                <td>{drvm.tenant}</td>
+                <td>
+                  {drvm.tenant}
+                  {drvm.owner && (
+                    <Text size="xs" c="dimmed">
+                      {tSharing('owner', { owner: drvm.owner })}
+                    </Text>
+                  )}
+                </td>
                 <td style={{ minWidth: 200 }}>{drvm.slices.map((slice) => slice.node).join(', ')}</td>
                 <td className="numeric">
                   {amounts('cpu', [sum((slice) => slice.usedCpu), sum((slice) => slice.cpu)])}

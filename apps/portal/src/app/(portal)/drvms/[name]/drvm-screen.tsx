@@ -21,6 +21,7 @@ import {
   IconHistory,
   IconPlayerPlay,
   IconPlayerStop,
+  IconShare,
   IconTerminal2,
   IconTrash,
 } from '@tabler/icons-react';
@@ -46,7 +47,7 @@ import { useAddress } from '@/parts/use-address';
 import { useAsked } from '@/parts/use-asked';
 import { useDvosKind } from '@/parts/use-dvos-kinds';
 import { useWords } from '@/parts/use-words';
-import { mayManageDrvms, mayRunPrograms, useViewer } from '@/session/session';
+import { allows, useDrvmAccess } from '@/session/drvm-access';
 import { EndedPrograms } from './ended-programs';
 import { FoundDrvm } from './found-drvm';
 import { OutputPanel } from './output-panel';
@@ -76,6 +77,9 @@ const ResizeDialog = dynamic(() => import('./resize-dialog').then((loaded) => lo
 const SettingsDialog = dynamic(() => import('./settings-dialog').then((loaded) => loaded.SettingsDialog), {
   ssr: false,
 });
+const SharingDialog = dynamic(() => import('./sharing-dialog').then((loaded) => loaded.SharingDialog), {
+  ssr: false,
+});
 
 export function DrvmScreen({ name, id }: { name: string; id: string | null }) {
   return (
@@ -87,17 +91,20 @@ export function DrvmScreen({ name, id }: { name: string; id: string | null }) {
 
 function Screen({ drvm }: { drvm: NonNullable<DrvmDetailQuery['drvm']> }) {
   const t = useTranslations('drvm');
-  const viewer = useViewer();
+  const tSharing = useTranslations('sharing');
+  const access = useDrvmAccess(drvm.id);
+  const address = useAddress();
   const { phrase } = useWords();
   const [updatedAt, setUpdatedAt] = useState<Date | null>(null);
-  const linkedPid = useAddress().written('pid') ?? '';
+  const linkedPid = address.written('pid') ?? '';
   const [chosenPid, setChosenPid] = useState(/^\d{1,9}$/.test(linkedPid) ? Number(linkedPid) : null);
   const choose = (pid: number): void => {
     setChosenPid(pid);
     // For a reload; the router would fetch the page again.
-    const address = new URL(location.href);
-    address.searchParams.set('pid', String(pid));
-    history.replaceState(null, '', address);
+    const url = new URL(location.href);
+    url.searchParams.set('pid', String(pid));
+    url.searchParams.delete('run');
+    history.replaceState(null, '', url);
   };
   const isUp = drvm.state === 'running' || drvm.state === 'degraded';
   const ended =
@@ -117,7 +124,8 @@ function Screen({ drvm }: { drvm: NonNullable<DrvmDetailQuery['drvm']> }) {
   });
   const [draggedFrom, setDraggedFrom] = useState<string | null>(null);
   const [isDeleting, setDeleting] = useState(false);
-  const [isRunning, setRunning] = useState(false);
+  const [isRunning, setRunning] = useState(address.written('run') !== null);
+  const [isSharing, setSharing] = useState(false);
   const [isResizing, setResizing] = useState(false);
   const [isSettling, setSettling] = useState(false);
   const [operation, setOperation] = useState<string | null>(null);
@@ -143,8 +151,8 @@ function Screen({ drvm }: { drvm: NonNullable<DrvmDetailQuery['drvm']> }) {
       const others = before.filter(({ pid }) => pid !== process.pid);
       return isMarked ? [...others, process] : others;
     });
-  const mayManage = mayManageDrvms(viewer.role);
-  const mayRun = mayRunPrograms(viewer.role);
+  const mayManage = allows(access, 'manage');
+  const mayRun = allows(access, 'use');
   const kind = useDvosKind(drvm.dvos);
 
   const begun = async (
@@ -181,6 +189,7 @@ function Screen({ drvm }: { drvm: NonNullable<DrvmDetailQuery['drvm']> }) {
           </Group>
           <Text c="dimmed" size="sm">
             {t('summary', { department: drvm.tenant, dvos: drvm.dvos, nodes: drvm.slices.length })}
+            {drvm.owner && ` · ${tSharing('owner', { owner: drvm.owner })}`}
           </Text>
           {drvm.detail && <Text size="sm">{phrase(drvm.detail)}</Text>}
           {drvm.protection && <ProtectionLine protection={drvm.protection} />}
@@ -202,21 +211,33 @@ function Screen({ drvm }: { drvm: NonNullable<DrvmDetailQuery['drvm']> }) {
               <MenuItem icon={IconPlayerStop} onClick={stopDrvm}>
                 {t('stop')}
               </MenuItem>
-              <MenuItem icon={IconArrowsMaximize} onClick={() => setResizing(true)}>
-                {t('resize')}
+              <MenuItem icon={IconShare} onClick={() => setSharing(true)}>
+                {tSharing('menu')}
               </MenuItem>
-              <MenuItem icon={IconAdjustmentsHorizontal} onClick={() => setSettling(true)}>
-                {t('settings')}
-              </MenuItem>
-              <hr />
-              <MenuItem isDanger icon={IconTrash} onClick={() => setDeleting(true)}>
-                {t('delete')}
-              </MenuItem>
+              {access === 'admin' && (
+                <>
+                  <MenuItem icon={IconArrowsMaximize} onClick={() => setResizing(true)}>
+                    {t('resize')}
+                  </MenuItem>
+                  <MenuItem icon={IconAdjustmentsHorizontal} onClick={() => setSettling(true)}>
+                    {t('settings')}
+                  </MenuItem>
+                </>
+              )}
+              {allows(access, 'owner') && (
+                <>
+                  <hr />
+                  <MenuItem isDanger icon={IconTrash} onClick={() => setDeleting(true)}>
+                    {t('delete')}
+                  </MenuItem>
+                </>
+              )}
             </Menu>
           )}
         </Group>
       </Group>
       {operation && <OperationProgress key={operation} id={operation} onClose={() => setOperation(null)} />}
+      {access === 'none' && <Text>{tSharing('recordsOnly')}</Text>}
       <SimpleGrid cols={{ base: 1, sm: 2, lg: Math.min(4, Math.max(3, drvm.slices.length)) }}>
         {drvm.slices.map((slice) => (
           <SliceCard
@@ -338,6 +359,7 @@ function Screen({ drvm }: { drvm: NonNullable<DrvmDetailQuery['drvm']> }) {
           onClose={() => setRunning(false)}
         />
       )}
+      {isSharing && <SharingDialog drvm={drvm} onClose={() => setSharing(false)} />}
       {isSettling && <SettingsDialog drvm={drvm.id} name={drvm.name} onClose={() => setSettling(false)} />}
       {isResizing && <ResizeDialog drvm={drvm} onClose={() => setResizing(false)} />}
       {isDeleting && (

@@ -46,6 +46,7 @@ export function NewDrvmScreen() {
   const viewer = useViewer();
   const [{ data }] = useQuery({ query: QuotasQuery });
   const [name, setName] = useState('');
+  const [owner, setOwner] = useState('');
   // What is in the address is the proposal of whoever led here.
   const { written } = useAddress();
   const [chosenTenant, setTenant] = useState<string | null>(written('tenant'));
@@ -82,6 +83,7 @@ export function NewDrvmScreen() {
     policy,
     dvos,
     ...(image !== '' && { image }),
+    ...(owner.trim() !== '' && { owner: owner.trim() }),
   };
   const department = data?.tenants.nodes.find((each) => each.name === tenant);
   const isAllowed =
@@ -201,6 +203,12 @@ export function NewDrvmScreen() {
                 onChange={(event) => setImage(event.currentTarget.value)}
               />
             )}
+            <TextInput
+              label={t('owner')}
+              description={t('ownerHint')}
+              value={owner}
+              onChange={(event) => setOwner(event.currentTarget.value)}
+            />
           </SimpleGrid>
         </Paper>
         {isAllowed && (

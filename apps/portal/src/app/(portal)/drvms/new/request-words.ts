@@ -14,6 +14,7 @@ export interface WishedDrvm {
   policy: string;
   dvos?: string;
   image?: string;
+  owner?: string;
 }
 
 /** The request that the form would make, as a command line of `drvs`. Names are of letters, digits and hyphens. */
@@ -22,6 +23,7 @@ export function asCommand(wished: WishedDrvm): string {
   return [
     `drvs drvm create ${name}`,
     ...(tenant === null ? [] : [`--tenant ${tenant}`]),
+    ...(wished.owner === undefined ? [] : [`--owner ${wished.owner}`]),
     ...(dvos === DEFAULT_DVOS ? [] : [`--dvos ${dvos}`]),
     ...(wished.image === undefined ? [] : [`--image ${wished.image}`]),
     `--cpu ${cpu}`,

@@ -18,11 +18,11 @@ import { MenuItem } from '@/parts/menu';
 import { notifyDone, notifyFailure } from '@/parts/notify';
 import { RowMenu } from '@/parts/row-menu';
 import { useAsked } from '@/parts/use-asked';
-import { mayRunPrograms, useViewer } from '@/session/session';
+import { allows, useDrvmAccess } from '@/session/drvm-access';
 
 export function SnapshotsPanel({ drvm, isUp }: { drvm: string; isUp: boolean }) {
   const t = useTranslations('backups');
-  const mayChange = mayRunPrograms(useViewer().role);
+  const mayChange = allows(useDrvmAccess(drvm), 'use');
   const { data, error, refresh } = useAsked({ query: SnapshotsQuery, variables: { drvm }, pause: !isUp });
   const [asked, setAsked] = useState<{ name: string; action: 'restore' | 'delete' }>();
   const [, create] = useMutation(CreateSnapshotMutation);

@@ -12,7 +12,7 @@ import Link from '@/parts/link';
 import { notifyFailure } from '@/parts/notify';
 import { useAsked } from '@/parts/use-asked';
 import { useKept } from '@/parts/use-kept';
-import { mayRunPrograms, useViewer } from '@/session/session';
+import { allows, useDrvmAccess } from '@/session/drvm-access';
 import { useKiosk, useKioskHref } from '@/shell/kiosk';
 import { FoundDrvm, WayBelowDrvm } from '../found-drvm';
 import styles from './console.module.css';
@@ -37,7 +37,7 @@ export function ConsoleScreen({ name, id }: { name: string; id: string | null })
 
 function Consoles({ drvm, name, department }: { drvm: string; name: string; department: string }) {
   const t = useTranslations('console');
-  const viewer = useViewer();
+  const mayUse = allows(useDrvmAccess(drvm), 'use');
   const isDark = useComputedColorScheme('light') === 'dark';
   const { data, error, refresh } = useAsked({ query: ConsolesQuery, variables: { drvm } }, REFRESH_MS);
   const isAlone = useKiosk();
@@ -108,7 +108,7 @@ function Consoles({ drvm, name, department }: { drvm: string; name: string; depa
               {t('popOut')}
             </Button>
           )}
-          {mayRunPrograms(viewer.role) && (
+          {mayUse && (
             <Button leftSection={<IconPlus size={16} aria-hidden />} loading={isOpening} onClick={openOne}>
               {t('open')}
             </Button>
@@ -128,7 +128,7 @@ function Consoles({ drvm, name, department }: { drvm: string; name: string; depa
                 className={styles.tab}
                 aria-selected={number === chosen}
                 tabIndex={number === (chosen ?? numbers[0]) ? 0 : -1}
-                disabled={!mayRunPrograms(viewer.role)}
+                disabled={!mayUse}
                 onClick={() => choose(number)}
               >
                 {t('tab', { number, command: commandOf(number) })}

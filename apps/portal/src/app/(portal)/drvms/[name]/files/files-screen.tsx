@@ -27,7 +27,7 @@ import { useAddress } from '@/parts/use-address';
 import { useAsked } from '@/parts/use-asked';
 import { useDvosKinds } from '@/parts/use-dvos-kinds';
 import { useMoment } from '@/parts/use-moment';
-import { mayRunPrograms, useViewer } from '@/session/session';
+import { allows, useDrvmAccess } from '@/session/drvm-access';
 import { FoundDrvm, WayBelowDrvm } from '../found-drvm';
 import { contentOf, remove } from './file-requests';
 import classes from './files.module.css';
@@ -71,7 +71,6 @@ function Files({
   root: string;
 }) {
   const t = useTranslations('files');
-  const { role } = useViewer();
   const { written, choose } = useAddress();
   const folder = written('path') ?? root;
   const { data, error, refresh } = useAsked(
@@ -81,7 +80,7 @@ function Files({
   const [asked, setAsked] = useState<Asked | null>(null);
   const [isOver, setOver] = useState(false);
   const uploads = useUploads(drvm, folder, refresh);
-  const mayChange = mayRunPrograms(role);
+  const mayChange = allows(useDrvmAccess(drvm), 'use');
   const files = [...(data?.files ?? [])].sort(
     (a, b) =>
       Number(b.kind === 'directory') - Number(a.kind === 'directory') ||

@@ -1,0 +1,166 @@
+'use client';
+import { Button, Checkbox, Divider, Group, NativeSelect, Stack, Text, TextInput } from '@mantine/core';
+import { useTranslations } from 'next-intl';
+import { useId, useState } from 'react';
+import { type CombinedError, useMutation } from 'urql';
+import { GroupsQuery } from '@/graphql/groups';
+import { SetOwnerMutation, ShareMutation, SharingQuery, UnshareMutation } from '@/graphql/sharing';
+import { Awaited } from '@/parts/awaited';
+import { Dialog } from '@/parts/dialog';
+import { Form } from '@/parts/form';
+import { Refusal } from '@/parts/refusal';
+import { useAsked } from '@/parts/use-asked';
+
+const ACCESS = ['view', 'use', 'manage'] as const;
+
+/** The owner of a DRVM and its shares. Each change takes effect at once. */
+export function SharingDialog({
+  drvm: { id: drvm, name, tenant },
+  onClose,
+}: {
+  drvm: { id: string; name: string; tenant: string };
+  onClose: () => void;
+}) {
+  const t = useTranslations('sharing');
+  const { data, error, refresh } = useAsked({
+    query: SharingQuery,
+    variables: { drvm },
+    requestPolicy: 'network-only',
+  });
+  const groups = useAsked({ query: GroupsQuery }).data?.groups.nodes.filter(
+    (group) => group.tenant === tenant,
+  );
+  const groupList = useId();
+  const [grantee, setGrantee] = useState('');
+  const [access, setAccess] = useState('view');
+  const [refusal, setRefusal] = useState<CombinedError>();
+  const [, share] = useMutation(ShareMutation);
+  const [, unshare] = useMutation(UnshareMutation);
+  const [, setOwner] = useMutation(SetOwnerMutation);
+  const apply = async (change: Promise<{ error?: CombinedError }>): Promise<boolean> => {
+    const answer = await change;
+    setRefusal(answer.error);
+    refresh();
+    return answer.error === undefined;
+  };
+  const add = async () => {
+    if (await apply(share({ drvm, grantee: grantee.trim(), access }))) setGrantee('');
+  };
+  const levels = ACCESS.map((value) => ({ value, label: t(`access.${value}`) }));
+  const sharing = data?.sharing;
+  return (
+    <Dialog title={t('title', { name })} size="lg" onClose={onClose}>
+      {!sharing ? (
+        <Awaited error={error} onRetry={refresh} height={160} />
+      ) : (
+        <Stack>
+          <Text size="sm">
+            {sharing.owner
+              ? t('private', { owner: sharing.owner })
+              : t(sharing.isPrivate ? 'ownerless' : 'open')}
+          </Text>
+          {sharing.access === 'admin' && (
+            <OwnerForm
+              key={sharing.owner}
+              isPrivate={sharing.isPrivate}
+              onSubmit={(owner) => apply(setOwner({ drvm, owner }))}
+            />
+          )}
+          {sharing.isPrivate && (
+            <>
+              <Divider />
+              {sharing.shares.length === 0 && <Text size="sm">{t('none')}</Text>}
+              {sharing.shares.map(({ grantee, access }) => (
+                <Group key={grantee} gap="xs">
+                  <Text flex="1 1 140px" style={{ overflowWrap: 'anywhere' }}>
+                    {grantee}
+                  </Text>
+                  <NativeSelect
+                    aria-label={t('accessOf', { grantee })}
+                    data={levels}
+                    value={access}
+                    onChange={(event) => apply(share({ drvm, grantee, access: event.currentTarget.value }))}
+                  />
+                  <Button
+                    variant="default"
+                    aria-label={t('withdrawOf', { grantee })}
+                    onClick={() => apply(unshare({ drvm, grantee }))}
+                  >
+                    {t('withdraw')}
+                  </Button>
+                </Group>
+              ))}
+              <Form onSubmit={add} gap="xs">
+                <Group gap="xs" align="flex-end">
+                  <TextInput
+                    flex="1 1 200px"
+                    label={t('grantee')}
+                    description={t('granteeHint')}
+                    list={groupList}
+                    autoComplete="off"
+                    value={grantee}
+                    onChange={(event) => setGrantee(event.currentTarget.value)}
+                    required
+                  />
+                  <NativeSelect
+                    label={t('level')}
+                    data={levels}
+                    value={access}
+                    onChange={(event) => setAccess(event.currentTarget.value)}
+                  />
+                  <Button type="submit">{t('share')}</Button>
+                </Group>
+                <Text size="xs" c="dimmed">
+                  {t('levels')}
+                </Text>
+                <datalist id={groupList}>
+                  {groups?.map((group) => (
+                    <option key={group.id} value={`group:${group.name}`} />
+                  ))}
+                </datalist>
+              </Form>
+            </>
+          )}
+          <Refusal error={refusal} />
+        </Stack>
+      )}
+    </Dialog>
+  );
+}
+
+function OwnerForm({
+  isPrivate,
+  onSubmit,
+}: {
+  isPrivate: boolean;
+  onSubmit: (owner: string | null) => void;
+}) {
+  const t = useTranslations('sharing');
+  const [owner, setOwner] = useState('');
+  const [isTicked, setTicked] = useState(false);
+  const opens = isTicked && isPrivate;
+  return (
+    <Form onSubmit={() => onSubmit(opens ? null : owner.trim())} gap="xs">
+      <Group gap="xs" align="flex-end">
+        <TextInput
+          flex="1 1 200px"
+          label={t('newOwner')}
+          value={owner}
+          onChange={(event) => setOwner(event.currentTarget.value)}
+          disabled={opens}
+          required={!opens}
+        />
+        <Button type="submit" variant="default">
+          {t('changeOwner')}
+        </Button>
+      </Group>
+      {isPrivate && (
+        <Checkbox
+          label={t('makeOpen')}
+          checked={opens}
+          onChange={(event) => setTicked(event.currentTarget.checked)}
+        />
+      )}
+    </Form>
+  );
+}

@@ -1,0 +1,39 @@
+import { graphql } from './document';
+
+export const SharingQuery = graphql(`
+  query Sharing($drvm: ID!) {
+    sharing(drvm: $drvm) {
+      owner
+      isPrivate
+      access
+      shares {
+        grantee
+        access
+      }
+    }
+  }
+`);
+
+export const ShareMutation = graphql(`
+  mutation Share($drvm: ID!, $grantee: String!, $access: String!) {
+    shareDrvm(drvm: $drvm, grantee: $grantee, access: $access) {
+      drvmId
+    }
+  }
+`);
+
+export const UnshareMutation = graphql(`
+  mutation Unshare($drvm: ID!, $grantee: String!) {
+    unshareDrvm(drvm: $drvm, grantee: $grantee) {
+      drvmId
+    }
+  }
+`);
+
+export const SetOwnerMutation = graphql(`
+  mutation SetOwner($drvm: ID!, $owner: String) {
+    setDrvmOwner(drvm: $drvm, owner: $owner) {
+      drvmId
+    }
+  }
+`);

@@ -1,0 +1,19 @@
+import { SharingQuery } from '@/graphql/sharing';
+import { useAsked } from '@/parts/use-asked';
+import { mayManageDrvms, mayRunPrograms, useViewer } from './session';
+
+const REFRESH_MS = 10_000;
+const LEVELS = ['none', 'view', 'use', 'manage', 'owner', 'admin'] as const;
+type Level = (typeof LEVELS)[number];
+
+export const allows = (access: string, needed: Level): boolean =>
+  LEVELS.indexOf(access as Level) >= LEVELS.indexOf(needed);
+
+/** The viewer's access to a DRVM. Until it is known, that which the role has to a DRVM without an owner. */
+export function useDrvmAccess(drvm: string): string {
+  const { role } = useViewer();
+  const isAdmin = mayManageDrvms(role);
+  const { data } = useAsked({ query: SharingQuery, variables: { drvm }, pause: isAdmin }, REFRESH_MS);
+  if (isAdmin) return 'admin';
+  return data?.sharing.access ?? (mayRunPrograms(role) ? 'use' : 'view');
+}
