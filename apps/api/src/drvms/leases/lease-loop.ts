@@ -20,13 +20,11 @@ import {
 } from '../placement/lease-machine.js';
 import { ResizeService } from '../resize/resize.service.js';
 import { type LeaseChange, leaseRepository } from '../state/lease.repository.js';
+import { isIdle } from './idle.js';
 import { shrunkTo } from './shrink.js';
 
 const LOOK_EVERY_MS = 5_000;
 const CLOCK_SETTING = 'lease.clock';
-/** Idle: what is used is at most this part of what is held, or so little that it is the DVOS's own. */
-const IDLE_SHARE = 0.02;
-const IDLE_CPU_MILLI = 20;
 const LEASES_PER_LOOK = 10_000;
 
 const WITH_DRVM = {
@@ -196,11 +194,9 @@ function factsOf(lease: Lease) {
 }
 
 function drvmFactsOf({ drvm }: LeaseRow): DrvmFacts {
-  const held = drvm.slices.reduce((sum, { cpuMilli }) => sum + cpuMilli, 0);
-  const used = drvm.slices.reduce((sum, { usedCpuMilli }) => sum + usedCpuMilli, 0);
   return {
     isRunning: drvm.wantedState === 'running' && (drvm.state === 'running' || drvm.state === 'degraded'),
-    isIdle: used <= Math.max(IDLE_CPU_MILLI * drvm.slices.length, held * IDLE_SHARE),
+    isIdle: isIdle(drvm.slices),
     isBusy: drvm.operations.length > 0,
   };
 }

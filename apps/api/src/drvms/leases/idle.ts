@@ -1,0 +1,17 @@
+import type { Slice } from '../../gen/client.js';
+
+/** Idle: what is used is at most this part of what is held, or so little that it is the DVOS's own. */
+const IDLE_SHARE = 0.02;
+const IDLE_CPU_MILLI = 20;
+/** A single program uses only one slice, and the sum over a large DRVM would hide it. */
+const BUSY_CPU_MILLI = 250;
+const BUSY_SHARE = 0.8;
+
+export function isIdle(slices: readonly Pick<Slice, 'cpuMilli' | 'usedCpuMilli'>[]): boolean {
+  const held = slices.reduce((sum, { cpuMilli }) => sum + cpuMilli, 0);
+  const used = slices.reduce((sum, { usedCpuMilli }) => sum + usedCpuMilli, 0);
+  const hasBusySlice = slices.some(
+    ({ cpuMilli, usedCpuMilli }) => usedCpuMilli > Math.min(BUSY_CPU_MILLI, cpuMilli * BUSY_SHARE),
+  );
+  return !hasBusySlice && used <= Math.max(IDLE_CPU_MILLI * slices.length, held * IDLE_SHARE);
+}
