@@ -211,6 +211,24 @@ describeAsRoot('The isolation of a linux DRVM', () => {
       expect([await alive(), supervisorPid()]).toEqual([[neighbour], before]);
     });
 
+    it('ends an older task that grows, though a newer neighbour is larger', async () => {
+      const grower = await start('exec ./guest hold 200');
+      await prints(grower, 'ready');
+      await signal(neighbour, 'SIGKILL');
+      await ending(neighbour);
+      await soon('its memory is free', async () => !existsSync(join(tasksFolder(), String(neighbour))));
+      neighbour = await startLimited('hold 160');
+      await prints(neighbour, 'held');
+      await soon('the agent has measured it', async () =>
+        (await stack.list('drvms/lab/processes')).some(
+          ({ pid, memoryBytes }) => pid === neighbour && memoryBytes > 160 * MIB,
+        ),
+      );
+      await signal(grower, 'SIGUSR1');
+      expect(await ending(grower)).toMatchObject({ exitCode: 137, reason: expect.stringMatching(/memory/) });
+      expect(await alive()).toEqual([neighbour]);
+    });
+
     it('gives running tasks the memory of a resize', async () => {
       await stack.json(...words('drvm resize lab memory=640Mi'));
       expect(limitsOf(neighbour).memoryMiB).toBe(480);

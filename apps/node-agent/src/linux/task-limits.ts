@@ -14,8 +14,8 @@ const MAX_PROCESSES = 16_384;
 /**
  * The memory and process limits of a slice's tasks.
  *
- * When their common group runs out of memory, the kernel kills its largest process, which may be an innocent long job. So
- * each task is also limited to what the older ones leave, and a newcomer that wants too much is killed inside its own group.
+ * Each task is limited to what the older ones leave, so a newcomer that wants too much is killed inside its own group. When
+ * an older one grows, their common group runs out of memory, and oom-scores.ts decides.
  */
 export class TaskLimits {
   #memoryMiB = 0;
