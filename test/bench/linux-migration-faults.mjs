@@ -22,9 +22,21 @@ const WITHIN_MS = 180_000;
 
 const stack = await startStack(3);
 const data = join(stack.folder, 'data');
-/** The API may be restarting. */
-const until = (what, condition) =>
-  timeUntil(what, WITHIN_MS, () => (async () => condition())().catch(() => false));
+/** The API may be restarting, so an error counts only at the end. */
+async function until(what, condition) {
+  let cause;
+  const check = async () => {
+    try {
+      return await condition();
+    } catch (error) {
+      cause = error;
+      return false;
+    }
+  };
+  await timeUntil(what, WITHIN_MS, check).catch(({ message }) => {
+    throw new Error(message, { cause });
+  });
+}
 const get = (path) => stack.rest('GET', path);
 let drvmId;
 
@@ -50,8 +62,8 @@ async function startCounter(name, home) {
   let pid;
   await until('all nodes run tasks', async () => {
     await stack.rest('POST', '/drvms/lab/processes', { program: 'true', node: TARGET });
-    const { state } = await get('/drvms/lab');
-    if (state !== 'running') return false;
+    const { state, detail } = await get('/drvms/lab');
+    assert.equal(state, 'running', detail);
     const request = {
       program: '/usr/bin/python3',
       args: ['counter.py', name, '64'],

@@ -36,6 +36,14 @@ export const CheckpointFile = z.object({
 });
 export type CheckpointFile = z.infer<typeof CheckpointFile>;
 
+export const CheckpointProgress = z.object({
+  /** What CRIU is doing; null also while it holds the task. */
+  step: z.enum(['dump', 'restore']).nullable(),
+  /** Changes with any progress in saving, receiving or restoring. */
+  mark: z.string().max(100),
+});
+export type CheckpointProgress = z.infer<typeof CheckpointProgress>;
+
 const Checkpoint = z.object({ id: z.uuid() });
 const OfTask = Checkpoint.extend({ task: TaskIdentity });
 const Done = z.object({});
@@ -55,6 +63,9 @@ export const CheckpointServices = {
   },
   /** Source: ends the frozen task. It fails if the task has run since it was saved. */
   'checkpoint.retire': { params: Checkpoint, result: Done },
+  'checkpoint.progress': { params: Checkpoint, result: CheckpointProgress },
+  /** Source: makes a `checkpoint.dump` that is under way end, by force if it hangs. */
+  'checkpoint.abortDump': { params: Checkpoint, result: Done },
   /** Source: makes the task run here again, from its checkpoint if it has ended. */
   'checkpoint.revert': { params: OfTask, result: z.object({ isRestored: z.boolean() }) },
   /** Target: checks that such a task can be restored here, and makes room for its files in `folder`. */

@@ -12,6 +12,7 @@ export type { ContainerStatus, DvosContainer, Instrument } from './driver/contai
 export type { Launch } from './driver/driver.js';
 export { createContainer, DVOS_DRIVERS, fingerprintHost } from './kinds.js';
 export { type CommandResult, runOnPool, unlessHung } from './linux/files/pool-command.js';
+export { within } from './linux/waiting.js';
 export { LOADER_VERSION, type ModuleMeta, readMeta } from './loader/meta.js';
 export { MolContainer } from './mol/container/container.js';
 export { NOT_INTERNET } from './mol/inet/outbound-rules.js';

@@ -30,6 +30,8 @@ const HANDLERS: Handlers = {
   'checkpoint.dump': ({ checkpoints }, { id, task, keepsRunning }) =>
     checkpoints.dump(id, task, keepsRunning),
   'checkpoint.retire': ({ checkpoints }, { id }) => checkpoints.retire(id),
+  'checkpoint.progress': ({ checkpoints }, { id }) => checkpoints.progress(id),
+  'checkpoint.abortDump': ({ checkpoints }, { id }) => checkpoints.abortDump(id),
   'checkpoint.revert': ({ checkpoints }, { id, task }) => checkpoints.revert(id, task),
   'checkpoint.reserve': ({ checkpoints }, { id, profile }) => checkpoints.reserve(id, profile),
   'checkpoint.allocate': ({ checkpoints }, { id, ...file }) => checkpoints.allocate(id, file),

@@ -29,6 +29,7 @@ import type { LinuxHost } from './host.js';
 import { SliceNetwork } from './network/slice-network.js';
 import { nameTasks } from './network/task-names.js';
 import { ociSpec } from './oci-spec.js';
+import { OomScores } from './oom-scores.js';
 import { execute } from './programs.js';
 import { SliceDevices } from './slice-devices.js';
 import { makeFolder, type SliceFolder, sliceFolder, takeOverFolder } from './slice-folder.js';
@@ -56,6 +57,7 @@ export class LinuxSlice {
   readonly checkpoints: Checkpoints;
   readonly #mounts: SliceMounts;
   readonly #devices: SliceDevices;
+  readonly #oomScores = new OomScores();
   readonly #tasks = new Map<number, Task>();
   /** By pid, the last request that is running or waiting. */
   readonly #turns = new Map<number, Promise<unknown>>();
@@ -175,6 +177,10 @@ export class LinuxSlice {
     return result;
   }
 
+  get tasks(): Task[] {
+    return [...this.#tasks.values()];
+  }
+
   /** @throws DrvsError NotFound */
   task(pid: number): Task {
     const task = this.#tasks.get(pid);
@@ -244,10 +250,12 @@ export class LinuxSlice {
     return usage;
   }
 
-  /** Also shares the memory out anew. */
+  /** Also shares the memory out anew, and ranks the tasks for the OOM killer. */
   usage(): TaskUsage[] {
     this.limits.share();
-    return [...this.#tasks.values()].map((task) => task.usage());
+    const usages = new Map(this.tasks.map((task) => [task, task.usage()]));
+    this.#oomScores.update(usages, this.limits.memoryMiB * MIB);
+    return [...usages.values()];
   }
 
   /** Kills the tasks and removes everything but the supervisor's group, also what a former agent has left. */
@@ -256,8 +264,7 @@ export class LinuxSlice {
     const removeTasks = () => this.host.hierarchies.remove(...this.#groupPath(TASKS_GROUP));
     try {
       // First so that requests end soon, then for what they have started meanwhile.
-      await removeTasks();
-      await Promise.all([...this.#turns.values(), this.checkpoints.removeAll()]);
+      await Promise.all([removeTasks(), this.checkpoints.removeAll(), ...this.#turns.values()]);
       rmSync(this.folder.opened, { force: true });
       this.#opened = null;
       await removeTasks();
@@ -318,6 +325,7 @@ export class LinuxSlice {
   /** Does what `runc delete` would, also for a container that runc had only begun. */
   async #destroy(task: Task): Promise<void> {
     const { pid, slot } = task.identity;
+    this.checkpoints.killSteps(task);
     await this.host.hierarchies.remove(...this.#groupPath(TASKS_GROUP, String(pid)));
     await this.network.removeTask(slot);
     rmSync(join(this.folder.runc, task.id), { recursive: true, force: true });

@@ -15,6 +15,7 @@ import type { CgroupTree } from '../limits/cgroup-tree.js';
 import type { LinuxHost } from '../linux/host.js';
 import type { Log } from '../log.js';
 import type { Privileges } from '../namespaces/privileges.js';
+import { unlessAborted } from '../unless-aborted.js';
 import { certificateRequest, newKey } from './certificate-request.js';
 import { checkSpec } from './check-spec.js';
 import { Confinement } from './confinement.js';
@@ -554,16 +555,6 @@ export class ContainerSupervisor {
     }
     await this.#confinement.remove();
   }
-}
-
-/** The work itself goes on. */
-function unlessAborted<T>(work: Promise<T>, aborted: AbortSignal): Promise<T> {
-  return new Promise((resolve, reject) => {
-    const onAbort = () => reject(aborted.reason);
-    if (aborted.aborted) onAbort();
-    aborted.addEventListener('abort', onAbort, { once: true });
-    work.then(resolve, reject).finally(() => aborted.removeEventListener('abort', onAbort));
-  });
 }
 
 type Counted = Required<Pick<ContainerState, 'incarnation' | 'countedAtMs' | 'io' | 'network' | 'refused'>>;

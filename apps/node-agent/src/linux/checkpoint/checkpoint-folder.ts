@@ -5,6 +5,7 @@
  *     images/                      CRIU's files; the supervisor reads or writes `state` and the pages
  *     work/                        the logs of runc and CRIU
  *     STEP.{lock,begun,status}     locked while the dump or restore runs; it has begun; its exit status
+ *     STEP.{container,pid,killed}  whose step it is; the process group of runc and CRIU; they must die
  *     STEP.{held,wake}             CRIU waits at the end of the step, on this FIFO, with the task frozen
  *     STEP.{hold,released}         the decision: `hold` is renamed to complete the step, or removed to undo it
  */
@@ -15,18 +16,23 @@ import {
   mkdirSync,
   readdirSync,
   readFileSync,
+  readlinkSync,
+  realpathSync,
   renameSync,
   rmSync,
+  type Stats,
   statSync,
   writeFileSync,
 } from 'node:fs';
 import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { within } from '@drvs/dvos';
 import { execute } from '../programs.js';
 import type { CriuEnvironment } from './criu-programs.js';
 
-type Step = 'dump' | 'restore';
+export const STEPS = ['dump', 'restore'] as const;
+type Step = (typeof STEPS)[number];
 
 export interface Runtime {
   /** runc and its global options. */
@@ -45,10 +51,19 @@ const POLL_MS = 3;
 /** A dump is held while its files are sent, and a restore waits for any file lock that another task took meanwhile. */
 const STEP_TIMEOUT_SECONDS = 3_600;
 const MAX_REASON_CHARACTERS = 400;
-/** Runs step $1 once, however often it is asked. A step that began and left no status was killed. */
+/** An aborted step is killed once it has had `graceMs` to end, and has written nothing for `silenceMs`. */
+const PATIENCE = { graceMs: 10_000, silenceMs: 60_000 };
+/**
+ * Runs step $1 once, however often it is asked. A step that began and left no status was killed.
+ * Either `kill` finds the pid, or this script finds its mark.
+ */
 const ONCE = `step=$1; shift; umask 022
 [ -e $step.status ] && exit
-if [ -e $step.begun ]; then status=137; else : > $step.begun; timeout -s KILL ${STEP_TIMEOUT_SECONDS} "$@"; status=$?; fi
+if [ -e $step.begun ] || [ -e $step.killed ]; then status=137; else
+  : > $step.begun; timeout -s KILL ${STEP_TIMEOUT_SECONDS} "$@" &
+  echo $! > $step.pid && [ ! -e $step.killed ] || kill -KILL $! -$!
+  wait $!; status=$?
+fi
 echo $status > $step.part && mv $step.part $step.status`;
 const HARMLESS_ERROR = /RLIMIT_NOFILE/;
 
@@ -82,10 +97,22 @@ export class CheckpointFolder {
   }
 
   get bytes(): number {
-    const sizeOf = (path: string): number => statSync(path, { throwIfNoEntry: false })?.size ?? 0;
-    return [this.path, this.images]
-      .flatMap((folder) => (existsSync(folder) ? readdirSync(folder).map((name) => join(folder, name)) : []))
-      .reduce((sum, path) => sum + sizeOf(path), 0);
+    return statsIn(this.path, this.images).reduce((sum, { size }) => sum + size, 0);
+  }
+
+  /** When a file of the checkpoint or a log was last written, by the wall clock. */
+  get writtenAtMs(): number {
+    const files = statsIn(this.images, join(this.path, 'work'));
+    return files.reduce((latest, { mtimeMs }) => Math.max(latest, mtimeMs), 0);
+  }
+
+  /** The container of a step that is running or held. */
+  containerIn(step: Step): string | undefined {
+    return (!this.#has(`${step}.status`) && this.#read(`${step}.container`)) || undefined;
+  }
+
+  isHeld(step: Step): boolean {
+    return this.#has(`${step}.held`) && this.#has(`${step}.hold`);
   }
 
   hasBegun(step: Step): boolean {
@@ -144,11 +171,24 @@ export class CheckpointFolder {
     this.#wake(step);
   }
 
-  /** Aborts both steps, and waits for their end. */
-  async cancel(): Promise<void> {
-    for (const step of ['dump', 'restore'] as const) {
-      this.abort(step);
-      await this.idle(step);
+  /** Aborts a step, and waits for its end. Killing is the last resort: CRIU then leaves the task's TCP sockets in repair mode. */
+  async stop(step: Step, { graceMs, silenceMs } = PATIENCE): Promise<void> {
+    this.abort(step);
+    const ending = this.idle(step).then(() => true);
+    while (!(await within(graceMs, ending))) if (Date.now() - this.writtenAtMs >= silenceMs) this.kill(step);
+  }
+
+  /** The step fails at once, even if CRIU is blocked in the kernel, and cannot begin later. */
+  kill(step: Step): void {
+    if (!existsSync(this.path)) return;
+    writeFileSync(join(this.path, `${step}.killed`), '');
+    const pid = Number(this.#read(`${step}.pid`));
+    try {
+      // The pid may have been reused.
+      if (readlinkSync(`/proc/${pid}/cwd`) !== realpathSync(this.path)) return;
+      for (const target of [pid, -pid]) process.kill(target, 'SIGKILL');
+    } catch (error) {
+      if (!['ENOENT', 'ESRCH'].includes((error as NodeJS.ErrnoException).code ?? '')) throw error;
     }
   }
 
@@ -157,7 +197,10 @@ export class CheckpointFolder {
   }
 
   async #runUntilHeld(step: Step, runtime: Runtime, action: string[], container: string): Promise<void> {
-    if (!this.hasBegun(step)) writeFileSync(join(this.path, `${step}.hold`), '');
+    if (!this.hasBegun(step)) {
+      writeFileSync(join(this.path, `${step}.hold`), '');
+      writeFileSync(join(this.path, `${step}.container`), container);
+    }
     let hasEnded = false;
     const running = this.#run(step, runtime, action, container);
     const settle = (): void => {
@@ -220,6 +263,13 @@ export class CheckpointFolder {
     return this.#has(name) ? readFileSync(join(this.path, name), 'utf8') : '';
   }
 }
+
+const statsIn = (...folders: string[]): Stats[] =>
+  folders.flatMap((folder) =>
+    (existsSync(folder) ? readdirSync(folder) : []).flatMap(
+      (name) => statSync(join(folder, name), { throwIfNoEntry: false }) ?? [],
+    ),
+  );
 
 /** The first error is the cause; the others follow from it. File names in it are the guest's, so controls are dropped. */
 function criuReason(log: string): string | undefined {

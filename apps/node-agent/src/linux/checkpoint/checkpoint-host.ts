@@ -3,17 +3,20 @@ import { chmodSync, copyFileSync, readFileSync, renameSync, rmSync, writeFileSyn
 import { readlink } from 'node:fs/promises';
 import { basename, join } from 'node:path';
 import { DrvsError, hostUidOf, TASK_UID, type TaskIdentity } from '@drvs/contracts';
+import { unlessAborted } from '../../unless-aborted.js';
 import { ociSpec } from '../oci-spec.js';
 import { program } from '../programs.js';
 import { runc } from '../runc.js';
 import type { LinuxSlice } from '../slice.js';
 import { makeFolder } from '../slice-folder.js';
-import type { Runtime } from './checkpoint-folder.js';
+import { type Runtime, STEPS } from './checkpoint-folder.js';
 import { CheckpointStore } from './checkpoint-store.js';
 import type { CriuEnvironment } from './criu-programs.js';
+import { canReopen } from './home-access.js';
 
 const MIB = 1_048_576;
 const INIT = 'drvs-init';
+const PROBE_TIMEOUT_MS = 120_000;
 
 export class CheckpointHost {
   readonly store: CheckpointStore;
@@ -43,9 +46,19 @@ export class CheckpointHost {
     return this.slice.limits.memoryMiB * MIB - this.slice.limits.usedBytes;
   }
 
-  /** @throws DrvsError if this node cannot save tasks */
+  /** A slice that closes waits for its own probe, but not for a download. @throws DrvsError if this node cannot save tasks */
   async runtime(): Promise<Runtime> {
-    return this.#runtimeWith(await this.slice.host.criu.require((environment) => this.#probe(environment)));
+    const { host, signal } = this.slice;
+    let probing: Promise<void> | undefined;
+    const probe = (environment: CriuEnvironment): Promise<void> => {
+      probing = this.#probe(environment);
+      return probing;
+    };
+    try {
+      return await this.#runtimeWith(await unlessAborted(host.criu.require(probe, signal), signal));
+    } finally {
+      await Promise.allSettled([probing]);
+    }
   }
 
   containerOf(pid: number): string {
@@ -61,6 +74,11 @@ export class CheckpointHost {
     return this.slice.task(pid).group.memoryBytes();
   }
 
+  /** Of a container that may be gone. */
+  memoryIn(container: string): number {
+    return this.slice.tasks.find(({ id }) => id === container)?.group.memoryBytes() ?? 0;
+  }
+
   async requireMovable(pid: number): Promise<void> {
     const [device] = this.slice.task(pid).devices;
     const programs = await Promise.all(
@@ -73,6 +91,16 @@ export class CheckpointHost {
       ? 'one of its programs runs from a memfd'
       : `it has the device ${device} mounted`;
     throw new DrvsError('MigrationFailed', pinned, { details: { pinned } });
+  }
+
+  /** Without this check, a task with file locks would end at the source and could be restored nowhere. */
+  async requireReopenableHome(): Promise<void> {
+    if (await canReopen(this.poolFolder, hostUidOf(this.slice.spec.linux!, 0))) return;
+    const pinned = 'the server of the storage pool would not let CRIU reopen its files in /home';
+    throw new DrvsError('MigrationFailed', pinned, {
+      hint: 'Tasks cannot migrate or be checkpointed on a pool whose server checks permissions, such as NFS. See docs/operating/linux-nodes.md.',
+      details: { pinned },
+    });
   }
 
   /**
@@ -137,14 +165,18 @@ export class CheckpointHost {
     const { folder, host, drvmId } = this.slice;
     const [id, group] = ['probe', ['drvms', drvmId, 'probe']];
     const bundle = join(folder.path, 'probe');
+    const kill = (): void => {
+      if (this.store.ids.includes(id)) for (const step of STEPS) this.store.folder(id).kill(step);
+    };
     // Also what an agent that crashed during its probe has left.
     const clean = async (): Promise<void> => {
-      if (this.store.ids.includes(id)) await this.store.folder(id).cancel();
+      kill();
       await this.store.remove(id);
       await host.hierarchies.remove(...group);
       for (const path of [bundle, join(folder.runc, 'probe')]) rmSync(path, { recursive: true, force: true });
     };
     await clean();
+    const timer = setTimeout(kill, PROBE_TIMEOUT_MS);
     try {
       this.#writeProbe(bundle, host.hierarchies.pathOf(...group));
       const files = { root: folder.runc, log: join(bundle, 'runc.log') };
@@ -155,6 +187,7 @@ export class CheckpointHost {
       await checkpoint.restore(runtime, 'probe', { bundle, pidFile: join(bundle, 'init.pid') });
       await checkpoint.release('restore');
     } finally {
+      clearTimeout(timer);
       await clean();
     }
   }

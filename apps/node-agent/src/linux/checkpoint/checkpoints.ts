@@ -1,9 +1,16 @@
 /** Serves a supervisor's CheckpointServices. The requests about one checkpoint run one after another. */
 import { chmodSync, existsSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { type CheckpointFile, DrvsError, type TaskIdentity, type TaskProfile } from '@drvs/contracts';
+import {
+  type CheckpointFile,
+  type CheckpointProgress,
+  DrvsError,
+  type TaskIdentity,
+  type TaskProfile,
+} from '@drvs/contracts';
 import { runOnPool, unlessHung } from '@drvs/dvos';
-import { type Bundle, type CheckpointFolder, StepFailed } from './checkpoint-folder.js';
+import type { Task } from '../task.js';
+import { type Bundle, type CheckpointFolder, STEPS, StepFailed } from './checkpoint-folder.js';
 import type { CheckpointHost } from './checkpoint-host.js';
 import { mib } from './checkpoint-store.js';
 import { temporaryNames, withoutSharedSizes } from './shared-files.js';
@@ -43,6 +50,7 @@ export class Checkpoints {
   prepare(id: string, { pid }: TaskIdentity): Promise<{ folder: string; profile: TaskProfile }> {
     return this.#inTurn(id, async () => {
       await this.host.requireMovable(pid);
+      await this.host.requireReopenableHome();
       await this.host.runtime();
       const node = await this.#nodeProfile();
       const pids = this.host.processesOf(pid);
@@ -73,11 +81,24 @@ export class Checkpoints {
     return this.#inTurn(id, () => this.host.store.existing(id).release('dump').catch(failed('save')));
   }
 
+  /** Out of turn, as the request that has the turn may hang. */
+  async abortDump(id: string): Promise<void> {
+    await this.host.store.folder(id).stop('dump');
+  }
+
+  /** Out of turn. Restoring a task and ending it write no file, but change its memory. */
+  progress(id: string): CheckpointProgress {
+    const folder = this.host.store.existing(id);
+    const step = STEPS.find((each) => folder.containerIn(each) && !folder.isHeld(each)) ?? null;
+    const isMemoryWork = step === 'restore' || (step === 'dump' && folder.isReleased(step));
+    const memoryBytes = isMemoryWork ? this.host.memoryIn(folder.containerIn(step) ?? '') : 0;
+    return { step, mark: `${folder.writtenAtMs} ${folder.bytes} ${memoryBytes}` };
+  }
+
   revert(id: string, task: TaskIdentity): Promise<{ isRestored: boolean }> {
     return this.#inTurn(id, async () => {
       const folder = this.host.store.folder(id);
-      folder.abort('dump');
-      await folder.idle('dump');
+      await folder.stop('dump');
       if (!folder.hasBegun('restore') && this.host.processesOf(task.pid).length > 0) {
         await this.host.connect(task);
         return { isRestored: false };
@@ -91,6 +112,7 @@ export class Checkpoints {
 
   reserve(id: string, profile: TaskProfile): Promise<{ folder: string }> {
     return this.#inTurn(id, async () => {
+      await this.host.requireReopenableHome();
       await this.host.runtime();
       await requireCompatible(profile, await this.#nodeProfile());
       this.#requireMemory(id, profile.memoryBytes);
@@ -127,20 +149,30 @@ export class Checkpoints {
       folder.abort('dump');
       folder.abort('restore');
       if (pid !== undefined && !folder.isReleased('restore')) await this.host.remove(pid);
+      for (const step of STEPS) await folder.stop(step);
     };
     await abort();
     await this.#inTurn(id, async () => {
       await abort();
-      await folder.idle('dump');
-      await folder.idle('restore');
       await this.host.store.remove(id);
       this.#restoring.delete(id);
       this.#arriving.delete(id);
     });
   }
 
-  /** When the slice closes. Without its folder, a dump or restore that is under way fails. */
+  /** For a task that is being removed, as CRIU may never notice. The task dies first, or it would run on. */
+  killSteps(task: Task): void {
+    for (const folder of this.host.store.ids.map((id) => this.host.store.folder(id))) {
+      for (const step of STEPS.filter((each) => folder.containerIn(each) === task.id)) {
+        task.group.kill();
+        folder.kill(step);
+      }
+    }
+  }
+
+  /** When the slice closes, and has sent its tasks SIGKILL. */
   async removeAll(): Promise<void> {
+    for (const id of this.host.store.ids) for (const step of STEPS) this.host.store.folder(id).kill(step);
     await this.host.store.removeAll();
     await Promise.allSettled(this.#turns.values());
     await this.host.store.removeAll();

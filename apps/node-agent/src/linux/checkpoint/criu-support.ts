@@ -7,6 +7,8 @@ import { type CriuEnvironment, environmentOf, fetchCriu, hostCriu } from './criu
 const RETRY_AFTER_MS = 60_000;
 const REMEDY = 'Install CRIU 4.2 or later on the node; its kernel needs CONFIG_CHECKPOINT_RESTORE.';
 
+type Probe = (environment: CriuEnvironment) => Promise<void>;
+
 export class CriuSupport {
   /** Called when `notes` has changed. */
   onChange: () => void = () => {};
@@ -20,17 +22,21 @@ export class CriuSupport {
       : [];
   }
 
-  /** @param probe saves and restores a container @throws DrvsError MigrationFailed */
-  require(probe: (environment: CriuEnvironment) => Promise<void>): Promise<CriuEnvironment> {
+  /**
+   * @param probe saves and restores a container
+   * @param signal aborted when the probe's slice closes, which says nothing about the node
+   * @throws DrvsError MigrationFailed
+   */
+  require(probe: Probe, signal: AbortSignal): Promise<CriuEnvironment> {
     if (this.#failure && performance.now() - this.#failure.atMs > RETRY_AFTER_MS) {
       this.#failure.atMs = Number.POSITIVE_INFINITY;
       this.#found = undefined;
     }
-    this.#found ??= this.#find(probe);
+    this.#found ??= this.#find(probe, signal);
     return this.#found;
   }
 
-  async #find(probe: (environment: CriuEnvironment) => Promise<void>): Promise<CriuEnvironment> {
+  async #find(probe: Probe, signal: AbortSignal): Promise<CriuEnvironment> {
     const reasons: string[] = [];
     const candidates = { "the host's CRIU": async () => hostCriu(), "Debian's CRIU": fetchCriu };
     for (const [name, find] of Object.entries(candidates)) {
@@ -38,10 +44,15 @@ export class CriuSupport {
         const criu = await find();
         if (criu === undefined) continue;
         const environment = await environmentOf(criu);
+        signal.throwIfAborted();
         await probe(environment);
         this.#record(undefined);
         return environment;
       } catch (error) {
+        if (signal.aborted) {
+          this.#found = undefined;
+          throw signal.reason;
+        }
         reasons.push(`${name}: ${reasonOf(error)}`);
       }
     }

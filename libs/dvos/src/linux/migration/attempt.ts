@@ -5,6 +5,7 @@ import type { Primary } from '../primary/primary.js';
 import type { Task } from '../primary/task.js';
 import { callPeer, type Method, NO_TIMEOUT, type Params, type Result } from '../slice/protocol.js';
 import { logFailure, within } from '../waiting.js';
+import { POLL_MS, unlessStalled } from './stall-watch.js';
 
 /** An init closes its link at once, but its slice may have very little CPU. */
 const DETACH_TIMEOUT_MS = 60_000;
@@ -43,6 +44,16 @@ export class Attempt implements Disposable {
         throw peers.isUp(index) ? error : peers.unreachable(index);
       },
     );
+  }
+
+  /** For a call during which the task is paused. @throws DrvsError Timeout when none of these nodes makes progress */
+  watch<T>(indexes: readonly number[], call: Promise<T>): Promise<T> {
+    const { peers } = this.primary;
+    const nodes = indexes.map((index) => ({
+      name: peers.nameOf(index),
+      progress: () => callPeer(peers, index, 'migration.progress', { id: this.id }, { timeoutMs: POLL_MS }),
+    }));
+    return unlessStalled(call, nodes);
   }
 
   requireCurrent(): void {

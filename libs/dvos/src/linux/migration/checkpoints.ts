@@ -105,7 +105,7 @@ export class Checkpoints {
     let failure: unknown;
     try {
       await attempt.disconnect();
-      await attempt.call(task.index, 'checkpoint.save', {});
+      await attempt.watch([task.index], attempt.call(task.index, 'checkpoint.save', {}));
     } catch (error) {
       failure = error;
     }

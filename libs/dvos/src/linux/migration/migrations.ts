@@ -105,10 +105,11 @@ export class Migrations {
         await attempt.disconnect();
       },
       async transfer() {
-        move.bytes = (await attempt.call(target, 'migration.receive', { source })).bytes;
+        const receiving = attempt.call(target, 'migration.receive', { source });
+        move.bytes = (await attempt.watch([source, target], receiving)).bytes;
       },
       async retire() {
-        await attempt.call(source, 'migration.retire', {});
+        await attempt.watch([source], attempt.call(source, 'migration.retire', {}));
       },
       async commit() {
         attempt.requireCurrent();

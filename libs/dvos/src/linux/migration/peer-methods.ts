@@ -19,6 +19,7 @@ export const MigrationMethods = {
   /** The source ends its frozen copy. */
   'migration.retire': { params: Attempt, result: Done },
   'migration.release': { params: Attempt, result: Done },
+  'migration.progress': { params: Attempt, result: CheckpointServices['checkpoint.progress'].result },
   'migration.revert': { params: Attempt, result: CheckpointServices['checkpoint.revert'].result },
   /** Does nothing if the task was removed from the node since, so a late one cannot hit a later copy. */
   'migration.discard': { params: Attempt.extend({ withTask: z.boolean() }), result: Done },

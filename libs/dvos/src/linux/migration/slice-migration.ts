@@ -67,6 +67,9 @@ export class SliceMigration {
         this.#persist(attempt, () => agent('checkpoint.release', { id, task: attempt.task })),
       );
     });
+    servePeers(peers, 'migration.progress', ({ id }, _from, { signal }) =>
+      agent('checkpoint.progress', { id }, { signal }),
+    );
     servePeers(peers, 'migration.revert', ({ id }) => this.#revert(this.#known(id)));
     servePeers(peers, 'migration.discard', async ({ id, withTask }) => {
       const attempt = this.#attempts.get(id);
@@ -197,6 +200,8 @@ export class SliceMigration {
   async #revert(attempt: Attempt): Promise<{ isRestored: boolean }> {
     const { id, task } = attempt;
     attempt.ended.abort(new DrvsError('Cancelled', 'the move was rolled back'));
+    if (attempt.calls.size > 0)
+      await this.#persist(attempt, () => this.agent('checkpoint.abortDump', { id }));
     await Promise.allSettled(attempt.calls);
     return this.#persist(attempt, () => this.agent('checkpoint.revert', { id, task }));
   }

@@ -1,0 +1,40 @@
+import type { CheckpointProgress } from '@drvs/contracts';
+import { expect, test } from '@jest/globals';
+import { unlessStalled } from './stall-watch.js';
+
+const never = new Promise<never>(() => {});
+const node = (name: string, report: (poll: number) => CheckpointProgress | null) => {
+  let polls = 0;
+  return { name, progress: async () => report(++polls) ?? Promise.reject(new Error('no response')) };
+};
+const stuck = (name: string, step: CheckpointProgress['step']) => node(name, () => ({ step, mark: 'same' }));
+
+test.each([
+  ['CRIU on source hangs while saving it', stuck('source', 'dump'), stuck('target', null)],
+  ['CRIU on target hangs while restoring it', stuck('source', null), stuck('target', 'restore')],
+  ['its checkpoint is not arriving on target', stuck('source', null), stuck('target', null)],
+  ['target or its agent is not responding', stuck('source', 'dump'), node('target', () => null)],
+])('a step without progress is given up: %s', async (cause, source, target) => {
+  await expect(unlessStalled(never, [source, target], 0)).rejects.toMatchObject({
+    code: 'Timeout',
+    message: expect.stringContaining(`no progress for 90 s: ${cause}`),
+  });
+});
+
+test('a node that responds only now and then makes no progress by that', async () => {
+  const flapping = node('target', (poll) => (poll % 2 ? null : { step: null, mark: 'same' }));
+  await expect(unlessStalled(never, [flapping], 0)).rejects.toThrow('no progress');
+});
+
+test('a slow step goes on as long as one node makes some progress', async () => {
+  const work = Promise.withResolvers<string>();
+  const slow = node('target', (poll) => {
+    if (poll === 60) work.resolve('moved');
+    return { step: null, mark: String(Math.floor(poll / 15)) };
+  });
+  expect(await unlessStalled(work.promise, [stuck('source', null), slow], 0)).toBe('moved');
+});
+
+test('the error of a step is passed on', async () => {
+  await expect(unlessStalled(Promise.reject(new Error('refused')), [], 0)).rejects.toThrow('refused');
+});
