@@ -1,5 +1,6 @@
 import { DrvsError } from '@drvs/contracts';
 import { afterAll, afterEach, beforeAll, describe, expect, test } from '@jest/globals';
+import { NodeReports } from '../../apps/api/src/drvms/agent-channel/node-reports.js';
 import { FailureWatch } from '../../apps/api/src/orchestration/failure/failure-watch.js';
 import { type Database } from '../../apps/api/src/platform/database/database.js';
 import { type StartedCluster, startCluster, type TestCluster, until } from '../support/cluster.js';
@@ -13,6 +14,7 @@ let db: Database['unrestricted'];
 let member: string;
 /** The tasks of the one DRVM that a test has. */
 let tasks = [];
+let homeBytes = 0;
 
 beforeAll(async () => {
   started = await startCluster();
@@ -33,6 +35,7 @@ const rest = (method, path, body, token = started.admin) => cluster.rest(token, 
 
 function containerCall(agent, drvmId, method, params) {
   if (method === 'process.list') return tasks;
+  if (method === 'pool.usage') return { usedBytes: homeBytes };
   if (method === 'home.move') {
     const homeEpoch = agent.specs.get(drvmId).homeEpoch + 1;
     return { home: params.to, homeEpoch, bytes: 0, files: 0, pauseMs: 0, totalMs: 0, rounds: 1 };
@@ -289,6 +292,20 @@ describe('when the node of the primary is lost', () => {
         linux: { homeGiB: 4 },
       });
       expect(await db.event.count({ where: { kind: 'drvm.home-lost' } })).toBe(0);
+      await started.api.app
+        .get(NodeReports, { strict: false })
+        .containerEvent(second.specs.get(id).peers[0].nodeId, {
+          kind: 'home.moved',
+          drvmId: id,
+          at: new Date().toISOString(),
+          pid: null,
+          node: 'n2',
+          text: 'the primary of the DRVM is now n2',
+          takeoverEpoch: 2,
+        });
+      expect(await db.event.findMany({ where: { kind: 'home.moved', drvmId: id } })).toMatchObject([
+        { text: expect.stringContaining('n1 is fenced') },
+      ]);
 
       await succeeds(apply({ kind: 'evacuate', node: 'n1' }));
       expect(await placesOf()).toEqual(['n2*', 'n3']);
@@ -412,6 +429,29 @@ test(
     await allow([]);
     await expect(create({ name: 'second' }, member)).rejects.toMatchObject({ code: 'NotAllowed' });
     await succeeds(rest('POST', 'drvms/lab/stop', undefined, member));
+  },
+  TEST_MS,
+);
+
+test(
+  'the disk shrinks to what /home uses and no further, and there is no stale copy to start from',
+  async () => {
+    await nodes('n1', 'n2');
+    await create({ nodes: ['n1', 'n2'] });
+    homeBytes = 2_500 * MIB;
+    for (const dryRun of [true, false]) {
+      await expect(rest('PATCH', 'drvms/lab', { diskGiB: 2, dryRun })).rejects.toMatchObject({
+        code: 'StateConflict',
+        message: expect.stringContaining('uses 2500 MiB'),
+        details: { fits: 3 },
+      });
+    }
+    await succeeds(rest('PATCH', 'drvms/lab', { diskGiB: 3 }));
+    await succeeds(rest('POST', 'drvms/lab/stop'));
+    await expect(rest('POST', 'drvms/lab/start', { acceptStale: true })).rejects.toMatchObject({
+      code: 'InvalidInput',
+      field: 'acceptStale',
+    });
   },
   TEST_MS,
 );

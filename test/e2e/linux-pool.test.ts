@@ -121,6 +121,10 @@ describeAsRoot('A storage pool', () => {
       const untilLonger = (than: string) =>
         soon('it writes', async () => (await read('/home/lines')).length > than.length);
       await untilLonger('');
+      // Without the flag, the server checks permissions as NFS does.
+      await node1.sh(`mfsdeleattr -f noowner ${folder}/home`);
+      expect((await attempt('migrate', 'lab', String(pid), '--to', 'node2')).stderr).toContain('such as NFS');
+      await node1.sh(`mfsseteattr -f noowner ${folder}/home`);
       await drvs('migrate', 'lab', String(pid), '--to', 'node2');
       await untilLonger(await read('/home/lines'));
       expect(
@@ -205,7 +209,9 @@ describeAsRoot('A storage pool', () => {
     test('a DRVM whose folder is gone starts empty only with --fresh', async () => {
       await drvs('drvm', 'stop', 'lab');
       await node1.sh(`mv ${folder} ${pool}/aside`);
-      expect((await attempt('drvm', 'start', 'lab')).stderr).toMatch(/has no folder[\s\S]*--fresh/);
+      const { stderr } = await attempt('drvm', 'start', 'lab');
+      expect(stderr).toMatch(/has no folder[\s\S]*--fresh/);
+      expect(stderr).not.toContain('--accept-stale');
       await drvs('drvm', 'start', 'lab', '--fresh');
       expect(await sh('node2', 'ls')).toBe('');
     });

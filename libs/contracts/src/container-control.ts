@@ -441,6 +441,8 @@ export const ContainerMethods = {
     params: z.object({ to: z.int().min(0).max(1023), requestKey: z.string().max(200) }),
     result: HomeMoveResult,
   },
+  /** (home) What the files of a DRVM in a storage pool take, measured anew unless that takes long. */
+  'pool.usage': { params: z.object({}), result: z.object({ usedBytes: z.number() }) },
   /** (home) Writes the body at `offset`, making the file (and with `parents` its directories). `truncate` first. */
   'file.write': {
     params: z.object({

@@ -1,4 +1,5 @@
 import { z } from 'zod';
+import { capabilitiesOf } from './dvos.js';
 
 /**
  * How far a copy of a DRVM's files has come: [lineage, epoch, generation], compared in that order.
@@ -29,5 +30,7 @@ export const StorageStatus = z.object({
 });
 export type StorageStatus = z.infer<typeof StorageStatus>;
 
-export const storageLostHint = (drvm: string): string =>
-  `Bring the disk back, or restore a backup (\`drvs backup list\`). To go on without the lost data: \`drvs drvm start ${drvm} --accept-stale\` uses the newest outdated copy, \`drvs drvm start ${drvm} --fresh\` starts empty. Both keep what remains on the nodes.`;
+export const storageLostHint = (drvm: string, dvos?: string): string =>
+  capabilitiesOf(dvos).pooledFiles
+    ? `Mount the right storage pool, bring the folder back, or restore a backup (\`drvs backup list\`). To go on without the files: \`drvs drvm start ${drvm} --fresh\`.`
+    : `Bring the disk back, or restore a backup (\`drvs backup list\`). To go on without the lost data: \`drvs drvm start ${drvm} --accept-stale\` uses the newest outdated copy, \`drvs drvm start ${drvm} --fresh\` starts empty. Both keep what remains on the nodes.`;

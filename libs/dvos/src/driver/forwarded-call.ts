@@ -27,6 +27,7 @@ const REPEATABLE_METHODS: ReadonlySet<ContainerMethod> = new Set([
   'process.migrate',
   'home.move',
   'device.move',
+  'pool.usage',
   'file.read',
   'file.stat',
   'file.list',

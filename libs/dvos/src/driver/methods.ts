@@ -40,6 +40,7 @@ export interface OptionalMethods {
   consoles: Group<`console.${string}`>;
   deviceMoves: Group<'device.move'>;
   portForwarding: Group<`port.${string}`>;
+  pooledFiles: Group<'pool.usage'>;
 }
 
 export type DrvmMethods = ProcessMethods &

@@ -1,5 +1,11 @@
 import { isDeepStrictEqual } from 'node:util';
-import type { ContainerEvent, ContainerState, Heartbeat, NodeInventory } from '@drvs/contracts';
+import {
+  type ContainerEvent,
+  type ContainerState,
+  capabilitiesOf,
+  type Heartbeat,
+  type NodeInventory,
+} from '@drvs/contracts';
 import { Injectable } from '@nestjs/common';
 import { applyInventory } from '../../cluster/enrolment/enrolment.service.js';
 import { nodeRepository } from '../../cluster/nodes/node.repository.js';
@@ -174,7 +180,15 @@ export class NodeReports {
       where: { drvmId_nodeId: { drvmId: event.drvmId, nodeId } },
       select: {
         index: true,
-        drvm: { select: { name: true, tenantId: true, tenant: { select: { name: true } } } },
+        drvm: {
+          select: {
+            name: true,
+            dvos: true,
+            homeEpoch: true,
+            tenantId: true,
+            tenant: { select: { name: true } },
+          },
+        },
       },
     });
     if (!slice) return;
@@ -191,6 +205,8 @@ export class NodeReports {
       });
       await this.database.unrestricted
         .$executeRaw`SELECT pg_notify('drvs_takeover', ${`${id}/${slice.index}`})`;
+      // The API has appointed this primary, and recorded that with the reason (pool-failover.ts).
+      if (capabilitiesOf(slice.drvm.dvos).pooledFiles && slice.drvm.homeEpoch >= homeEpoch) return;
     }
     await recordEvent(this.database.unrestricted, {
       kind: event.kind,

@@ -189,7 +189,7 @@ export class ContainerWork {
       const { state, detail } = status;
       if (state === 'running' || status.isReady) break;
       if (status.storage?.isLost)
-        throw new DrvsError('StorageLost', detail, { hint: storageLostHint(drvm.name) });
+        throw new DrvsError('StorageLost', detail, { hint: storageLostHint(drvm.name, drvm.dvos) });
       if (state === 'degraded' && (await this.#missesOnlyWhoIsDown(drvm, status))) break;
       if (Date.now() >= until) {
         throw new DrvsError('Timeout', `the container on ${slice.node.name} is ${state}: ${detail}`, {

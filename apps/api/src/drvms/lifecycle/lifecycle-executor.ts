@@ -275,9 +275,9 @@ export class LifecycleExecutor implements StepExecutor<LifecycleStep> {
         { timeoutMs: STATUS_TIMEOUT_MS, signal },
       );
       if (result.storage?.isLost) {
-        const { name } = await this.#drvm(drvmId);
+        const { name, dvos } = await this.#drvm(drvmId);
         throw new DrvsError('StorageLost', `${name} cannot start: ${result.detail}`, {
-          hint: storageLostHint(name),
+          hint: storageLostHint(name, dvos),
         });
       }
       if (result.state !== 'running' && !result.isReady && !servesWithoutThem(context, result))
@@ -368,12 +368,18 @@ export class LifecycleExecutor implements StepExecutor<LifecycleStep> {
     const { name, homeIndex } = await this.#drvm(context.drvmId);
     const home = primarySliceOf({ name, homeIndex, slices: context.slices });
     const { pid, to, mode } = context.params as { pid: number; to: string; mode?: MigrationMode };
+    const deadlineMs = performance.now() + options.withinMs;
+    const isOverdue = () => performance.now() >= deadlineMs && this.links.get(home.nodeId) !== undefined;
     const answer = await this.#run(
       home,
       'process.migrate',
       { ...ids(context), pid, to, mode, bytes },
       options,
-    );
+    ).catch((error: unknown) => {
+      throw DrvsError.from(error).code === 'NodeUnreachable' && isOverdue()
+        ? stillMigrating(name, pid)
+        : error;
+    });
     const result = MigrationResult.parse(answer);
     return {
       result,
@@ -426,3 +432,13 @@ export function stateColumns(state: ContainerState) {
     processes: state.processes,
   };
 }
+
+/** The node responds, and goes on with a move that nobody waits for. */
+const stillMigrating = (drvm: string, pid: number): DrvsError =>
+  new DrvsError(
+    'Timeout',
+    `the migration of process ${pid} did not finish in time, and may still be under way`,
+    {
+      hint: `\`drvs ps ${drvm}\` shows where it is, and \`drvs events\` how the migration ends.`,
+    },
+  );

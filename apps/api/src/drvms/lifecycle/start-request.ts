@@ -1,4 +1,4 @@
-import { DrvsError, type StorageReset, StorageVersion, UNVERSIONED } from '@drvs/contracts';
+import { capabilitiesOf, DrvsError, type StorageReset, StorageVersion, UNVERSIONED } from '@drvs/contracts';
 import { z } from 'zod';
 
 export const StartDrvm = z
@@ -16,13 +16,23 @@ export type StartDrvm = z.infer<typeof StartDrvm>;
 /** What a start operation has in its `params` for this request. @throws DrvsError InvalidInput */
 export function resetParams(
   { fresh, acceptStale }: StartDrvm,
-  drvm: { storageVersion: unknown },
+  drvm: { storageVersion: unknown; dvos?: string },
 ): { reset?: StorageReset } {
   if (fresh && acceptStale) {
     throw new DrvsError('InvalidInput', 'a DRVM starts either empty or from an outdated copy', {
       field: 'fresh',
       hint: 'Choose one of `fresh` and `acceptStale`.',
     });
+  }
+  if (acceptStale && capabilitiesOf(drvm.dvos).pooledFiles) {
+    throw new DrvsError(
+      'InvalidInput',
+      `a ${drvm.dvos} DRVM has no outdated copy: its files are only in the storage pool`,
+      {
+        field: 'acceptStale',
+        hint: 'Bring its folder back, restore a backup, or start it empty with `--fresh`.',
+      },
+    );
   }
   if (!fresh && !acceptStale) return {};
   const [lineage] = StorageVersion.parse(drvm.storageVersion ?? UNVERSIONED);

@@ -42,6 +42,7 @@ import type { ResizeChange } from './resize-work.js';
 
 const LIST_TIMEOUT_MS = 10_000;
 const MIB = 1_048_576;
+const GIB = 1_024 * MIB;
 
 /** What the programs of a DRVM use on each of its nodes, by the node's name; null for one that is stopped. */
 type Use = ReadonlyMap<string, { memoryMiB: number; processes: number }> | null;
@@ -65,6 +66,7 @@ export class ResizeService {
   ): Promise<PlanView> {
     const { id } = await this.#resolve(actor, reference);
     const use = await this.#use(id);
+    await this.#requireRoomForHome(id, input);
     return this.database.system(async (tx) => {
       const { drvm, plan, nodes } = await this.#prepare(tx, actor, id, input, generation, use);
       return planViewOf(drvm, plan, nodes, seesWholeCluster(actor));
@@ -83,6 +85,7 @@ export class ResizeService {
   ): Promise<OperationView> {
     const { id } = await this.#resolve(actor, reference);
     const use = await this.#use(id);
+    await this.#requireRoomForHome(id, input);
     const operationId = await this.database.system(async (tx) => {
       const { drvm, plan } = await this.#prepare(tx, actor, id, input, generation, use);
       const changes = await takeGrowth(tx, id, plan);
@@ -154,6 +157,29 @@ export class ResizeService {
     }
     await requireQuotaFor(tx, drvm, plan);
     return { drvm, plan, nodes };
+  }
+
+  /** Pooled files are limited by the disk of all slices together, so no single container can refuse its share. */
+  async #requireRoomForHome(drvmId: string, input: ResizeDrvm): Promise<void> {
+    const { diskGiB } = totalsOf(input);
+    if (diskGiB === undefined) return;
+    const drvm = await findSpecifiedDrvm(this.database.unrestricted, drvmId);
+    if (drvm?.wantedState !== 'running' || !capabilitiesOf(drvm.dvos).pooledFiles) return;
+    if (diskGiB >= drvm.slices.reduce((sum, slice) => sum + slice.diskGiB, 0)) return;
+    const { nodeId: id, node } = primarySliceOf(drvm);
+    const { result } = await this.links.callContainer({ id, name: node.name }, drvmId, 'pool.usage', {});
+    // An empty /home takes some space too.
+    if (result.usedBytes <= Math.max(diskGiB * GIB, MIB)) return;
+    const fits = Math.ceil(result.usedBytes / GIB);
+    throw new DrvsError(
+      'StateConflict',
+      `/home of ${drvm.name} uses ${Math.ceil(result.usedBytes / MIB)} MiB, more than the requested ${diskGiB} GiB`,
+      {
+        field: 'diskGiB',
+        hint: `${fits} GiB would fit now. Remove some files to go below that.`,
+        details: { class: 'diskGiB', requested: diskGiB, fits },
+      },
+    );
   }
 
   /** @throws DrvsError ContainerUnreachable: what is in use is not guessed */

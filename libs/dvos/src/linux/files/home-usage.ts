@@ -1,8 +1,9 @@
 /** The size of /home against its limit: read from the pool's directory quota if it has one, otherwise measured. */
 import { DrvsError } from '@drvs/contracts';
+import { within } from '../waiting.js';
 import { MORE_DISK_HINT } from './file-errors.js';
 import type { PoolAccess } from './pool-access.js';
-import { unlessHung } from './pool-command.js';
+import { POOL_TIMEOUT_MS, unlessHung } from './pool-command.js';
 
 const MIB = 1_048_576;
 const GIB = 1_024 * MIB;
@@ -24,6 +25,7 @@ export class HomeUsage {
   #measuring: Promise<void> | null = null;
   #timer: NodeJS.Timeout | undefined;
   #isWatching = false;
+  #isKnown = false;
 
   constructor(
     private readonly access: PoolAccess,
@@ -59,6 +61,17 @@ export class HomeUsage {
     return this.#measuring;
   }
 
+  /** Measures anew. If that takes long, the last result decides. @throws DrvsError Timeout when there is none */
+  async latest(): Promise<number> {
+    // A measurement that is under way may have missed the latest changes.
+    const measuring = Promise.resolve(this.#measuring).then(() => this.measure());
+    await within(POOL_TIMEOUT_MS, measuring);
+    if (this.#isKnown) return this.usedBytes;
+    throw new DrvsError('Timeout', 'the size of /home has not been measured yet', {
+      hint: 'Try again later. If it persists, check the storage pool.',
+    });
+  }
+
   /** Counts bytes that are about to be written. A quota needs no help. @throws DrvsError InsufficientResources */
   async reserve(bytes: number, refused: string): Promise<void> {
     const fits = (): boolean => this.hasQuota || this.usedBytes + bytes <= this.limitBytes;
@@ -81,6 +94,7 @@ export class HomeUsage {
     const result = await this.access.command(MEASURE, this.folder).catch(() => null);
     const [, mode, bytes] = /^(quota|measured) +(\d+)/.exec(result?.line ?? '') ?? [];
     if (bytes !== undefined) Object.assign(this, { hasQuota: mode === 'quota', usedBytes: Number(bytes) });
+    this.#isKnown ||= bytes !== undefined;
     if (!this.#isWatching) return;
     const delayMs = bytes === undefined ? 0 : (performance.now() - startedMs) / MEASURING_SHARE;
     this.#timer = setTimeout(() => void this.measure(), Math.max(MEASURE_EVERY_MS, delayMs)).unref();

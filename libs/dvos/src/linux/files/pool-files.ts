@@ -100,6 +100,11 @@ export class PoolFiles {
     await this.#usage.reserve(0, 'no task can start');
   }
 
+  /** Of /home. @throws DrvsError Timeout while that is unknown */
+  usedBytes(): Promise<number> {
+    return this.#usage.latest();
+  }
+
   /** Runs the supervisor's own work in `state/`, one at a time. A full or hung pool becomes a DrvsError. */
   async guard<T>(work: () => Promise<T>): Promise<T> {
     try {

@@ -9,6 +9,7 @@ export const linuxMethods = (primary: Primary): Omit<DrvmMethods, 'home.move'> =
   ...processMethods(primary),
   ...inputMethods(primary),
   ...consoleMethods(primary),
+  'pool.usage': async () => ({ usedBytes: await primary.files.usedBytes() }),
   'process.migrate': ({ pid, to, requestKey }) => primary.migrations.migrate(pid, to, requestKey),
 });
 

@@ -3,11 +3,11 @@ import { fileMethods } from '../../storage/files/file-methods.js';
 import type { PrimarySeat, Switchover } from '../switchover/switchover.js';
 import type { Primary } from './primary.js';
 
-/** `mol` has every capability but port forwarding. */
+/** `mol` has every capability but port forwarding and pooled files. */
 export const molMethods = (
   { primary, storage }: PrimarySeat,
   moves: Switchover,
-): Required<Omit<DrvmMethods, `port.${string}`>> => ({
+): Required<Omit<DrvmMethods, `port.${string}` | 'pool.usage'>> => ({
   ...processMethods(primary),
   ...consoleMethods(primary),
   ...fileMethods(storage.vfs),
