@@ -10,6 +10,8 @@ export const MAX_LINUX_DRVMS = 12_288;
 export const TASK_UID = 1_000;
 /** Tasks of one DRVM at a time. */
 export const MAX_TASKS = 4_096;
+/** Kept from newer tasks and from a shrink, so that running tasks can still grow a little. */
+export const TASK_HEADROOM_MIB = 4;
 /** The built-in image: the node's own `/usr`. */
 export const HOST_IMAGE = 'host';
 

@@ -1,9 +1,7 @@
-import { DrvsError } from '@drvs/contracts';
+import { DrvsError, TASK_HEADROOM_MIB } from '@drvs/contracts';
 import type { Cgroup } from '../limits/cgroup-tree.js';
 
 const MIB = 1_048_576;
-/** Kept from newer tasks, so that an older one can still grow a little. */
-const HEADROOM_MIB = 4;
 /** runc, an init and a small program. */
 const MIN_TASK_MEMORY_MIB = 12;
 /** Many tasks may end at once, and `share` reads the usage of all. */
@@ -46,7 +44,7 @@ export class TaskLimits {
   set(memoryMiB: number): void {
     this.all.create();
     const usedMiB = Math.ceil(this.usedBytes / MIB);
-    if (memoryMiB < this.#memoryMiB && usedMiB > 0 && usedMiB + HEADROOM_MIB > memoryMiB) {
+    if (memoryMiB < this.#memoryMiB && usedMiB > 0 && usedMiB + TASK_HEADROOM_MIB > memoryMiB) {
       throw new DrvsError(
         'StateConflict',
         `the tasks on this node use ${usedMiB} MiB, and the new size leaves them ${memoryMiB} MiB, which is too little`,
@@ -107,7 +105,9 @@ export class TaskLimits {
   }
 
   #leftMiB(olderBytes: number): number {
-    return olderBytes === 0 ? this.#memoryMiB : Math.floor(this.#memoryMiB - olderBytes / MIB) - HEADROOM_MIB;
+    return olderBytes === 0
+      ? this.#memoryMiB
+      : Math.floor(this.#memoryMiB - olderBytes / MIB) - TASK_HEADROOM_MIB;
   }
 }
 

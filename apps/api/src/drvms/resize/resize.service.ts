@@ -7,6 +7,7 @@ import {
   type ProcessRow,
   RESOURCE_CLASSES,
   type ResourceAmounts,
+  TASK_HEADROOM_MIB,
 } from '@drvs/contracts';
 import {
   type PlacementRequest,
@@ -195,8 +196,13 @@ export class ResizeService {
       { timeoutMs: LIST_TIMEOUT_MS },
     );
     const { memoryOverheadMiB } = capabilitiesOf(drvm.dvos);
+    // Twice what the agent requires, as the tasks are measured again later.
+    const headroomMiB = drvm.linuxNumber === null ? 0 : 2 * TASK_HEADROOM_MIB;
     const use = new Map(
-      drvm.slices.map(({ node }) => [node.name, { memoryMiB: memoryOverheadMiB, processes: 0 }]),
+      drvm.slices.map(({ node }) => [
+        node.name,
+        { memoryMiB: memoryOverheadMiB + headroomMiB, processes: 0 },
+      ]),
     );
     for (const { node, memoryBytes, state } of result as ProcessRow[]) {
       const there = use.get(node);
