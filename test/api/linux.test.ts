@@ -1,6 +1,7 @@
 import { DrvsError } from '@drvs/contracts';
 import { afterAll, afterEach, beforeAll, describe, expect, test } from '@jest/globals';
 import { NodeReports } from '../../apps/api/src/drvms/agent-channel/node-reports.js';
+import { LeaseLoop } from '../../apps/api/src/drvms/leases/lease-loop.js';
 import { FailureWatch } from '../../apps/api/src/orchestration/failure/failure-watch.js';
 import { type Database } from '../../apps/api/src/platform/database/database.js';
 import { type StartedCluster, startCluster, type TestCluster, until } from '../support/cluster.js';
@@ -460,6 +461,25 @@ test(
     tasks = [task(1, 'n2', { memoryBytes: 400 * MIB })];
     const { steps } = await rest('PATCH', 'drvms/lab', { memoryMiB: 900, dryRun: true });
     expect(steps.find(({ node }) => node === 'n2').memoryMiB).toBe(160 + 400 + 8);
+  },
+  TEST_MS,
+);
+
+test(
+  'the end of a lease keeps the folder in the pool until the retention period is over',
+  async () => {
+    const [agent] = await nodes('n1');
+    const drvmId = await create({ lease: { forSeconds: 3600 } });
+    const isDeleted = () => agent.calls.some(({ method }) => method === 'pool.deleteFolder');
+    const afterLook = (what, condition) =>
+      until(what, () => started.api.app.get(LeaseLoop, { strict: false }).look().then(condition), TEST_MS);
+    const hoursAgo = (hours) => new Date(Date.now() - hours * 3_600_000);
+    await db.lease.update({ where: { drvmId }, data: { startsAt: hoursAgo(2), endsAt: hoursAgo(1) } });
+    await afterLook('it is stopped', () => db.drvm.count({ where: { id: drvmId, state: 'stopped' } }));
+    expect(isDeleted()).toBe(false);
+    await db.lease.update({ where: { drvmId }, data: { keepSeconds: 0 } });
+    await afterLook('it is deleted', async () => (await db.drvm.count({ where: { id: drvmId } })) === 0);
+    expect(isDeleted()).toBe(true);
   },
   TEST_MS,
 );
