@@ -32,6 +32,17 @@ export function mountOf(mounts: readonly Mount[], path: string): Mount | undefin
     .at(-1);
 }
 
+/** Detaches every mount at or below a path without symbolic links. */
+export async function unmountAll(folder: string): Promise<void> {
+  for (;;) {
+    const paths = hostMounts().map(({ path }) => path);
+    // The outermost, which may hide the others and takes them with it.
+    const [path] = paths.filter((each) => `${each}/`.startsWith(`${folder}/`)).sort();
+    if (path === undefined) return;
+    await execute('umount', ['--no-mtab', '--no-canonicalize', '--internal-only', '--lazy', path]);
+  }
+}
+
 /**
  * A folder of mount points. runc and CRIU mount from inside the user namespace, whose root may not traverse the folders
  * above a pool or an image. Users' data is mounted here, so nothing below it is ever removed recursively.
@@ -50,15 +61,7 @@ export class MountPoints {
   }
 
   async unmount(name: string): Promise<void> {
-    while (hostMounts().some(({ path }) => path === this.path(name))) {
-      await execute('umount', [
-        '--no-mtab',
-        '--no-canonicalize',
-        '--internal-only',
-        '--lazy',
-        this.path(name),
-      ]);
-    }
+    await unmountAll(this.path(name));
   }
 
   /** Removing a mount point also drops the copies of its mount in containers that have started since. */

@@ -1,7 +1,9 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { readFileSync, rmSync } from 'node:fs';
+import { existsSync, readFileSync, rmdirSync, rmSync } from 'node:fs';
+import { join } from 'node:path';
 import { DrvsError } from '@drvs/contracts';
+import { unmountAll } from './mounts.js';
 import { hostEnvironment, program } from './programs.js';
 
 const DEFAULT_TIMEOUT_MS = 120_000;
@@ -47,6 +49,16 @@ export async function runc(
   throw new DrvsError('Internal', `runc ${args[0]} failed: ${reason}`, {
     hint: "Check the node's storage pool and its agent's log.",
   });
+}
+
+/** Removes runc's state of a container whose processes are gone. A restore that was killed leaves the container's root mounted there. */
+export async function removeRuncState(root: string, container: string): Promise<void> {
+  const mountPoint = join(root, container, 'criu-root');
+  if (existsSync(mountPoint)) {
+    await unmountAll(mountPoint);
+    rmdirSync(mountPoint);
+  }
+  rmSync(join(root, container), { recursive: true, force: true });
 }
 
 function lastError(log: string): string | undefined {

@@ -1,3 +1,4 @@
+import { execFileSync } from 'node:child_process';
 import {
   chmodSync,
   existsSync,
@@ -18,6 +19,7 @@ import { afterEach, beforeEach, expect, test } from '@jest/globals';
 import { describeAsRoot } from '../../../../test/support/requirements.js';
 import { CgroupTree } from '../limits/cgroup-tree.js';
 import { mountOf, parseMounts } from './mounts.js';
+import { removeRuncState } from './runc.js';
 import { takeOverFolder } from './slice-folder.js';
 import { missingSupport } from './support.js';
 import { Hierarchies } from './task-groups.js';
@@ -103,6 +105,14 @@ describeAsRoot('as root', () => {
     takeOverFolder(at('8'), 12_345);
     expect(lstatSync(at('8'))).toMatchObject({ uid: 0, gid: 12_345 });
   });
+
+  test('the root that a killed restore has left mounted is detached, and keeps its files', async () => {
+    put('root/etc/passwd', 'user');
+    mkdirSync(at('runc/task-7/criu-root'), { recursive: true });
+    execFileSync('mount', ['--bind', at('root'), at('runc/task-7/criu-root')]);
+    await removeRuncState(at('runc'), 'task-7');
+    expect([readdirSync(at('runc')), readdirSync(at('root/etc'))]).toEqual([[], ['passwd']]);
+  }, 60_000);
 
   test('a host says what it lacks', () => {
     const privileges = { namespaces: [], canGiveUpPrivileges: true };

@@ -26,11 +26,13 @@ import { StartGate } from '../supervisor/start-gate.js';
 import { CheckpointHost } from './checkpoint/checkpoint-host.js';
 import { Checkpoints } from './checkpoint/checkpoints.js';
 import type { LinuxHost } from './host.js';
+import { unmountAll } from './mounts.js';
 import { SliceNetwork } from './network/slice-network.js';
 import { nameTasks } from './network/task-names.js';
 import { ociSpec } from './oci-spec.js';
 import { OomScores } from './oom-scores.js';
 import { execute } from './programs.js';
+import { removeRuncState } from './runc.js';
 import { SliceDevices } from './slice-devices.js';
 import { makeFolder, type SliceFolder, sliceFolder, takeOverFolder } from './slice-folder.js';
 import { type MountSources, SliceMounts } from './slice-mounts.js';
@@ -272,6 +274,8 @@ export class LinuxSlice {
       this.#networkSpec = null;
       await this.network.close();
       await this.#mounts.remove();
+      // What a killed restore has left, which can include /home.
+      await unmountAll(this.folder.path);
       await removeUntrusted(this.folder.path);
     } finally {
       this.#closing = new AbortController();
@@ -328,7 +332,7 @@ export class LinuxSlice {
     this.checkpoints.killSteps(task);
     await this.host.hierarchies.remove(...this.#groupPath(TASKS_GROUP, String(pid)));
     await this.network.removeTask(slot);
-    rmSync(join(this.folder.runc, task.id), { recursive: true, force: true });
+    await removeRuncState(this.folder.runc, task.id);
     rmSync(task.bundle, { recursive: true, force: true });
     this.#tasks.delete(pid);
   }

@@ -6,7 +6,7 @@ import { DrvsError, hostUidOf, TASK_UID, type TaskIdentity } from '@drvs/contrac
 import { unlessAborted } from '../../unless-aborted.js';
 import { ociSpec } from '../oci-spec.js';
 import { program } from '../programs.js';
-import { runc } from '../runc.js';
+import { removeRuncState, runc } from '../runc.js';
 import type { LinuxSlice } from '../slice.js';
 import { makeFolder } from '../slice-folder.js';
 import { type Runtime, STEPS } from './checkpoint-folder.js';
@@ -173,7 +173,8 @@ export class CheckpointHost {
       kill();
       await this.store.remove(id);
       await host.hierarchies.remove(...group);
-      for (const path of [bundle, join(folder.runc, 'probe')]) rmSync(path, { recursive: true, force: true });
+      await removeRuncState(folder.runc, 'probe');
+      rmSync(bundle, { recursive: true, force: true });
     };
     await clean();
     const timer = setTimeout(kill, PROBE_TIMEOUT_MS);
