@@ -23,7 +23,7 @@ const PROGRAMS = {
   }),
 };
 
-/** `linux` needs an agent that runs as root: see test/e2e/linux-run.test.ts. */
+/** `linux` needs an agent that runs as root: see test/e2e/linux-cluster.test.ts. */
 const IN_PROCESS_KINDS = DvosKind.options.filter((kind) => kind !== 'linux');
 
 describe.each(IN_PROCESS_KINDS)('the %s DVOS', (dvos) => {

@@ -1,4 +1,4 @@
-// `on` between real inits, with a task table of a few lines. test/e2e/linux-one-machine.test.ts uses the real one.
+// `on` between real inits, with a task table of a few lines. test/e2e/linux-cluster.test.ts uses the real one.
 import { createHash, randomBytes } from 'node:crypto';
 import { once } from 'node:events';
 import { connect } from 'node:net';

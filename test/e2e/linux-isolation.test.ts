@@ -16,8 +16,9 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it, jest } from '@jest/globals';
 import { operate, putFile, succeed } from '../support/drvm-files.js';
 import { cgroupFile, scopeOf, tracesOf } from '../support/linux-host.js';
+import { signalTask, startLinuxStack, startTask, supervisorPidOf } from '../support/linux-stack.js';
 import { describeAsRoot, describeWith } from '../support/requirements.js';
-import { eventually, ROOT, type Stack, startStackFrom, words } from '../support/stack.js';
+import { eventually, ROOT, type Stack, words } from '../support/stack.js';
 
 const SLOW_MS = 400_000;
 const MIB = 1_048_576;
@@ -34,14 +35,8 @@ describeAsRoot('The isolation of a linux DRVM', () => {
     const soon = <T>(what: string, condition: () => Promise<T | null | undefined | false>) =>
       eventually(what, condition, SLOW_MS / 2);
     const get = async (path: string) => (await stack.rest('GET', path)).body;
-    const start = async (script: string, drvm = 'lab') => {
-      const { status, body } = await stack.rest('POST', `drvms/${drvm}/processes`, {
-        program: 'bash',
-        args: ['-c', script],
-      });
-      if (status >= 300) throw new Error(JSON.stringify(body));
-      return body.pid;
-    };
+    const start = async (script: string, drvm = 'lab') =>
+      (await startTask(stack, drvm, ['bash', '-c', script])).pid;
     const read = async (drvm: string, pid: number, follow: boolean) => {
       const response = await fetch(
         `${stack.url}/api/v1/drvms/${drvm}/processes/${pid}/output?follow=${follow}`,
@@ -64,7 +59,7 @@ describeAsRoot('The isolation of a linux DRVM', () => {
       (await ending(await start(script, drvm), drvm)).output;
     const prints = (pid: number, text: string) =>
       soon(`task ${pid} prints ${text}`, async () => (await printed(pid)).includes(text));
-    const signal = (pid: number, name: string) => stack.json('kill', 'lab', String(pid), name);
+    const signal = (pid: number, name: string) => signalTask(stack, 'lab', pid, name);
     const alive = async () =>
       (await stack.list('drvms/lab/processes'))
         .filter(({ exitCode }) => exitCode === null)
@@ -73,8 +68,7 @@ describeAsRoot('The isolation of a linux DRVM', () => {
     const initOf = (pid: number) =>
       Number(readFileSync(join(tasksFolder(), String(pid), 'init.pid'), 'utf8'));
     const agentFolder = () => join(stack.data, 'nodes/node1');
-    const supervisorPid = () =>
-      JSON.parse(readFileSync(join(agentFolder(), 'drvms', ids.lab, 'runtime.json'), 'utf8')).process.pid;
+    const supervisorPid = () => supervisorPidOf(stack, 'node1', ids.lab);
     const limitsOf = (pid: number) => {
       const number = (...file) => Number(readFileSync(cgroupFile(initOf(pid), ...file), 'utf8'));
       return {
@@ -103,18 +97,10 @@ describeAsRoot('The isolation of a linux DRVM', () => {
       execFileSync('chmod', ['-R', 'a+rX', shared]);
       execFileSync('mknod', ['-m', '600', join(shared, 'zeros'), 'c', '1', '5']);
       const DRVS_DEVICES = `climate=${shared}/climate zeros=${shared}/zeros`;
-      stack = await startStackFrom(ROOT, words('--no-demo --no-portal --nodes 1'), { DRVS_DEVICES });
+      stack = await startLinuxStack(1, { DRVS_DEVICES });
       scope = scopeOf('node1', agentFolder());
-      // On a slow host, the restart of the agent must not be taken for the loss of its node.
-      await stack.json(...words('node failures --mode off'));
-      await stack.rest('POST', 'tenants', { name: 'fisica' });
-      for (const [name, cpu] of [
-        ['lab', 1],
-        ['other', 0.3],
-      ]) {
-        await stack.json(
-          ...words(`drvm create ${name} --tenant fisica --dvos linux --nodes 1 --cpu ${cpu} --memory 416Mi`),
-        );
+      for (const [name, cpu] of Object.entries({ lab: 1, other: 1 })) {
+        await succeed(stack, 'drvms', { name, tenant: 'fisica', dvos: 'linux', cpu, memoryMiB: 416 });
         ids[name] = (await get(`drvms/${name}`)).id;
       }
       await putFile(

@@ -13,9 +13,11 @@ import {
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it, jest } from '@jest/globals';
+import { readTaskJournal } from '../../libs/dvos/src/linux/state/task-journal.js';
 import { operate, putFile } from '../support/drvm-files.js';
+import { startLinuxStack, startTask, supervisorPidOf } from '../support/linux-stack.js';
 import { describeAsRoot, describeWith } from '../support/requirements.js';
-import { eventually, ROOT, type Stack, startStack, untilNodesReport, words } from '../support/stack.js';
+import { eventually, ROOT, type Stack, untilNodesReport, words } from '../support/stack.js';
 
 const SLOW_MS = 900_000;
 const GUESTS = join(ROOT, 'test/e2e/programs/migration');
@@ -52,16 +54,8 @@ describeAsRoot('The migration of linux tasks', () => {
     const events = async (pid: number) =>
       (await stack.list('events?limit=500')).filter(({ data }) => data?.pid === pid);
 
-    async function start(node: string, [program, ...args]: string[], more = {}): Promise<number> {
-      const { status, body } = await stack.rest('POST', 'drvms/lab/processes', {
-        program,
-        args,
-        node,
-        ...more,
-      });
-      if (status >= 300) throw new Error(JSON.stringify(body));
-      return body.pid;
-    }
+    const start = async (node: string, argv: string[], more = {}): Promise<number> =>
+      (await startTask(stack, 'lab', argv, { node, ...more })).pid;
 
     const tryMove = (pid: number, to: string) =>
       operate(stack, 'POST', `drvms/lab/processes/${pid}/migrate`, { to });
@@ -90,10 +84,7 @@ describeAsRoot('The migration of linux tasks', () => {
       expect(await stack.printed('lab', pid)).toContain(`counted to ${numbers.length}\n`);
     }
 
-    function killSupervisor(node: string): void {
-      const runtime = join(stack.data, 'nodes', node, 'drvms', drvmId, 'runtime.json');
-      process.kill(JSON.parse(readFileSync(runtime, 'utf8')).process.pid, 'SIGKILL');
-    }
+    const killSupervisor = (node: string) => process.kill(supervisorPidOf(stack, node, drvmId), 'SIGKILL');
 
     /** It runs a task again, and the API knows that. */
     const isBack = (node: string) =>
@@ -137,8 +128,7 @@ describeAsRoot('The migration of linux tasks', () => {
     }
 
     beforeAll(async () => {
-      stack = await startStack('--no-demo', '--no-portal');
-      await stack.rest('POST', 'tenants', { name: 'fisica' });
+      stack = await startLinuxStack(NODES.length);
       await stack.json(
         ...words(`drvm create lab --tenant fisica --dvos linux --nodes ${NODES} --cpu 1.9 --memory 1920Mi`),
       );
@@ -242,11 +232,11 @@ describeAsRoot('The migration of linux tasks', () => {
     });
 
     it('refuses a target without room before it freezes the task', async () => {
-      const pids = [
-        await startCounter('node2', 'large', ['330']),
-        await startCounter('node3', 'other', ['330']),
-      ];
-      expect((await tryMove(pids[0]!, 'node3')).error?.message).toMatch(/needs 3\d\d MiB.* free/);
+      const pids = await Promise.all([
+        startCounter('node2', 'large', ['100']),
+        startCounter('node3', 'other', ['380']),
+      ]);
+      expect((await tryMove(pids[0]!, 'node3')).error?.message).toMatch(/needs 1\d\d MiB.* free/);
       await Promise.all([expectOneRun(pids[0]!, 'large'), expectOneRun(pids[1]!, 'other')]);
     });
 
@@ -292,11 +282,10 @@ describeAsRoot('The migration of linux tasks', () => {
 
     it('reports the loss of a task whose source dies, and resumes another from its checkpoint', async () => {
       const saved = await startCounter('node2', 'saved', [], { checkpointEverySeconds: 1 });
-      const seen = new Set<string>();
-      // One begins only when the one before is on record, and the first two may be older than the first line of the log.
-      await soon('it has a checkpoint', () => {
-        for (const id of readdirSync(inPool('state/checkpoints'))) seen.add(id);
-        return seen.size >= 4;
+      const countingSince = Date.now();
+      await soon('a checkpoint of its counting is on record', async () => {
+        const { records } = await readTaskJournal({ path: inPool('state'), guard: (work) => work() });
+        return records.find(({ pid }) => pid === saved).checkpoints.last.at > countingSince;
       });
       const { pid, unlock, outcome } = await parkMove('source');
       const counted = numbersIn('source.log');

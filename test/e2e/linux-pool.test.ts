@@ -76,11 +76,9 @@ describeAsRoot('A storage pool', () => {
         ),
       );
       await untilPools([true, true]);
-      await drvs(
-        ...'drvm create lab --tenant physics --dvos linux --nodes 2 --cpu 1 --memory 1Gi --disk 2Gi'.split(
-          ' ',
-        ),
-      );
+      // The first is the primary, which must keep its pool.
+      const create = 'drvm create lab --tenant physics --dvos linux --nodes node1,node2';
+      await drvs(...`${create} --cpu 1 --memory 1Gi --disk 2Gi`.split(' '));
       folder = join(pool, 'drvms', (await site.drvm('lab')).id);
       await write('/home/thesis', 'chapter 1\n');
     });
@@ -149,7 +147,7 @@ describeAsRoot('A storage pool', () => {
       expect(await sh('node2', `${check}; rm thesis; touch later`)).toBe(expected);
       await drvs('backup', 'restore', stdout.trim(), '--yes');
       expect(await sh('node2', `${check}; [ ! -e later ]`)).toBe(expected);
-      await drvs('backup', 'restore', stdout.trim(), '--as', 'twin');
+      await drvs('backup', 'restore', stdout.trim(), ...'--as twin --nodes node1 --cpu 0.5'.split(' '));
       expect(await sh('node1', `${check}; cmp second copy/sub/large`, 'twin')).toBe(expected);
       await drvs('drvm', 'delete', 'twin', '--yes');
       await soon('its files are gone', async () => (await node1.sh(`ls -A ${pool}/trash`)) === '');
@@ -185,6 +183,7 @@ describeAsRoot('A storage pool', () => {
     test('a node without the pool, or with another or a copy, takes no tasks and writes nothing there', async () => {
       await mfs.unmount(node2);
       await untilDetail(`${pool} is not a storage pool`);
+      await untilPools([true, false]);
       expect(await drvs('node', 'show', 'node2')).toContain('Mount the pool there');
       expect(await node2.sh(`ls -A ${pool}`)).toBe('');
 

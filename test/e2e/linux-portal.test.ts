@@ -113,6 +113,8 @@ describeAsRoot('A linux DRVM in the portal', () => {
         await page.getByRole('button', { name: 'New console' }).click();
         await page.locator('[role=status][data-state=live]').waitFor();
         const screen = page.locator('.xterm-rows');
+        // What is typed before the prompt is shown twice.
+        await screen.getByText('$').waitFor();
         await page.keyboard.type('kept=$((6 * 7)); vim -n -u NONE -N -c "set showmode" notes.txt\n');
         await screen.getByText('[New').waitFor();
         await page.keyboard.type('ityped before');

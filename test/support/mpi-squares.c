@@ -11,6 +11,14 @@
 enum { RING_WORDS = 16384 };
 static uint64_t ring[RING_WORDS];
 
+/* Sleeps while it waits for the other ranks: in a blocking call it would spin for as long as one of them is frozen. */
+static void rest(void) {
+  MPI_Request request;
+  int is_done = 0;
+  MPI_Ibarrier(MPI_COMM_WORLD, &request);
+  while (!is_done) usleep(30000), MPI_Test(&request, &is_done, MPI_STATUS_IGNORE);
+}
+
 int main(int count, char **arguments) {
   int rank, size, goes_on = 1;
   MPI_Init(&count, &arguments);
@@ -32,7 +40,7 @@ int main(int count, char **arguments) {
     goes_on = ++round < rounds || (count > 3 && access(arguments[3], F_OK) == 0);
     MPI_Bcast(&goes_on, 1, MPI_INT, 0, MPI_COMM_WORLD);
     if (rank == 0 && round == 1) printf("running on %d ranks\n", size), fflush(stdout);
-    if (count > 3) usleep(100000);
+    if (count > 3) rest();
   }
   if (rank == 0) printf("numbers %" PRIu64 " sum %" PRIu64 " seconds %.3f\n", round * numbers, total, MPI_Wtime() - start);
   return MPI_Finalize();

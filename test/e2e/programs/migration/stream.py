@@ -13,12 +13,14 @@ if len(sys.argv) == 1:
 else:
     with open("/tmp/sent", "w") as sent, socket.create_connection((sys.argv[1], 7000)) as connection:
         replies, number = connection.makefile(), 0
-        print("connected", flush=True)
         while not os.path.exists("stream.end"):
             number += 1
             print(number, file=sent, flush=True)
             connection.sendall(b"%d\n" % number)
             assert int(replies.readline()) == number
+            # Only now is the connection known to be accepted. CRIU cannot save one that is not.
+            if number == 1:
+                print("connected", flush=True)
             time.sleep(0.02)
     assert open("/tmp/sent").read().split() == [str(each + 1) for each in range(number)]
     print("intact")

@@ -1,85 +1,45 @@
-// A linux DRVM as its user sees it. The tests share one DRVM and run in order.
+// A linux DRVM as its user sees it.
 import { createHash, randomBytes } from 'node:crypto';
 import { once } from 'node:events';
 import { readdir, readFile, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { afterAll, beforeAll, expect, jest, test } from '@jest/globals';
-import { describeAsRoot } from '../support/requirements.js';
-import { eventually, type Stack, startStack, words } from '../support/stack.js';
+import { signalTask, supervisorPidOf } from '../../support/linux-stack.js';
+import { words } from '../../support/stack.js';
+import {
+  drvm,
+  exitOf,
+  kill,
+  otherNodes,
+  primaryNode,
+  SLOW_MS,
+  spawn,
+  stack,
+  start,
+  tasks,
+  until,
+  untilNoTasks,
+} from './lab.js';
 
-const SLOW_MS = 600_000;
-const WAIT_MS = 240_000;
 jest.setTimeout(SLOW_MS);
 
-describeAsRoot('A linux DRVM', () => {
-  let stack: Stack;
+export function runTests() {
   let folder: string;
-  const children = [];
   const sockets = [];
 
-  beforeAll(async () => {
-    stack = await startStack('--no-demo', '--no-portal');
+  beforeAll(() => {
     folder = dirname(stack.data);
-    await stack.rest('POST', 'tenants', { name: 'fisica' });
-    await stack.json(
-      ...words('drvm create lab --tenant fisica --dvos linux --nodes 3 --cpu 1.5 --memory 900Mi'),
-    );
-  }, SLOW_MS);
-  afterAll(async () => {
-    for (const child of children) child.kill('SIGKILL');
+  });
+  afterAll(() => {
     for (const socket of sockets) socket.close();
-    await stack?.stop();
-  }, SLOW_MS);
+  });
 
-  const until = (what, condition) => eventually(what, condition, WAIT_MS);
-  const tasks = () => stack.list('drvms/lab/processes');
   const taskOf = async (pid) => (await tasks()).find((task) => task.pid === pid);
-  const drvm = async () => (await stack.rest('GET', 'drvms/lab')).body;
-  const primaryNode = async () => (await drvm()).nodes.find(({ isHome }) => isHome).node;
-  const otherNodes = async () => (await drvm()).nodes.filter(({ isHome }) => !isHome).map(({ node }) => node);
   const sha256 = (bytes) => createHash('sha256').update(bytes).digest('hex');
 
-  async function start(script, more = {}) {
-    const { status, body } = await stack.rest('POST', 'drvms/lab/processes', {
-      program: 'sh',
-      args: ['-c', script],
-      ...more,
-    });
-    expect({ status, body }).toMatchObject({ status: 201 });
-    return body;
-  }
-
-  const exitOf = (pid) =>
-    until(`task ${pid} ends`, async () => {
-      const { status, body } = await stack.rest('GET', `drvms/lab/processes/${pid}/wait`);
-      return status === 200 && body;
-    });
-
-  async function kill(pid) {
-    await stack.rest('POST', `drvms/lab/processes/${pid}/kill`, { signal: 'KILL' });
-    expect(await exitOf(pid)).toMatchObject({ exitCode: 137, reason: null });
-  }
-
-  /** A command that keeps running, with what it has printed so far. */
-  function spawn(...args) {
-    const child = stack.spawn(args);
-    children.push(child);
-    const command = {
-      stdin: child.stdin,
-      stdout: '',
-      stderr: '',
-      code: once(child, 'close').then(([code]) => code),
-    };
-    for (const stream of ['stdout', 'stderr'])
-      child[stream].setEncoding('utf8').on('data', (text) => {
-        command[stream] += text;
-      });
-    return command;
-  }
-
   async function piped(input, ...args) {
-    const command = spawn(...args);
-    command.stdin.end(input);
+    const command = spawn(args);
+    command.child.stdin.end(input);
     const code = await command.code;
     return { code, stdout: command.stdout, stderr: command.stderr };
   }
@@ -100,17 +60,6 @@ describeAsRoot('A linux DRVM', () => {
     await once(socket, 'open');
     socket.send(JSON.stringify({ offset: null, rows: 30, columns: 100 }));
     return viewer;
-  }
-
-  /** Kills the supervisor on a node of this stack, which its agent then starts again. */
-  async function killSupervisor(node) {
-    const own = join(stack.data, 'nodes', node, 'drvms', (await drvm()).id);
-    const killed = [];
-    for (const pid of (await readdir('/proc')).filter((name) => /^\d+$/.test(name))) {
-      const args = (await readFile(`/proc/${pid}/cmdline`, 'utf8').catch(() => '')).split('\0');
-      if (args[0].endsWith('node') && args.includes(own)) killed.push(process.kill(Number(pid), 'SIGKILL'));
-    }
-    expect(killed).toHaveLength(1);
   }
 
   /** Until each node runs a task again: the DRVM's state may not have shown the failure yet. */
@@ -166,14 +115,13 @@ describeAsRoot('A linux DRVM', () => {
   });
 
   test('gives SIGPIPE to a program whose reader has gone', async () => {
-    const child = stack.spawn(words('run lab yes'));
-    children.push(child);
+    const { child, code } = spawn(words('run lab yes'));
     child.stdout.once('data', () => child.stdout.destroy());
-    expect((await once(child, 'exit'))[0]).toBe(141);
+    expect(await code).toBe(141);
   });
 
   test('spreads tasks that start together, lists them, and signals them', async () => {
-    await until('no task is left', async () => (await tasks()).length === 0);
+    await untilNoTasks();
     const script = 'trap "echo bye; exit 9" TERM; echo ready; sleep 3000 & wait';
     const started = await Promise.all([1, 2, 3].map(() => start(script)));
     expect(started.map(({ node }) => node).sort()).toEqual(['node1', 'node2', 'node3']);
@@ -186,7 +134,7 @@ describeAsRoot('A linux DRVM', () => {
       ['STOP', 'stopped'],
       ['CONT', 'running'],
     ]) {
-      await stack.rest('POST', `drvms/lab/processes/${pid}/kill`, { signal });
+      await signalTask(stack, 'lab', pid, signal);
       await until(state, async () => (await taskOf(pid)).state === state);
     }
     expect(await stack.drvs('kill', 'lab', String(pid))).toMatchObject({ code: 0 });
@@ -222,7 +170,7 @@ describeAsRoot('A linux DRVM', () => {
       exitCode: 137,
       reason: expect.stringContaining('out of memory'),
     });
-    await stack.json(...words('drvm resize lab memory=1200Mi'));
+    await stack.json(...words('drvm resize lab memory=1500Mi'));
     expect(await exitOf((await start(hog, { node: 'node2' })).pid)).toMatchObject({ exitCode: 0 });
     await kill(neighbour.pid);
   });
@@ -238,7 +186,8 @@ describeAsRoot('A linux DRVM', () => {
       const script = `exec 9> lock-${plain.pid}; flock -n 9 || exit 99; echo up >> starts-${plain.pid}; cat starts-${plain.pid} | wc -l; sleep 3000`;
       const { pid } = await start(script, { node, restart: true });
       await until('it has the lock', async () => (await stack.printed('lab', pid)) === '1\n');
-      await killSupervisor(node);
+      // Its agent starts it again.
+      process.kill(supervisorPidOf(stack, node, (await drvm()).id), 'SIGKILL');
       await until('it has restarted', async () => (await stack.printed('lab', pid)).endsWith('2\n'));
       expect(await exitOf(plain.pid)).toMatchObject({
         exitCode: 137,
@@ -264,37 +213,6 @@ describeAsRoot('A linux DRVM', () => {
     expect(await exitOf(pid)).toMatchObject({ exitCode: 4 });
     expect(await exitOf(1)).toMatchObject({ exitCode: 3 });
     expect((await start('true')).pid).toBe(pid + 1);
+    await exitOf(pid + 1);
   });
-
-  test('drains the primary’s node under an attached program and a console, which lose and repeat nothing', async () => {
-    await until('no task is left', async () => (await tasks()).length === 0);
-    // So that one node can take two slices.
-    await stack.json(...words('drvm resize lab cpu=0.9'));
-    const former = await primaryNode();
-    const [one, other] = await otherNodes();
-    const counter = 'i=0; until [ -e done ]; do i=$((i + 1)); echo $i; sleep 0.05; done; echo end';
-    const cat = spawn('run', '-i', '--node', one, 'lab', 'cat');
-    const counting = spawn('console', 'lab', '--node', other, 'sh', '-c', counter);
-    let sent = '';
-    const feeding = setInterval(() => {
-      const line = `${sent.length}\n`;
-      sent += line;
-      cat.stdin.write(line);
-    }, 50);
-    try {
-      await until('both run', async () => cat.stdout !== '' && counting.stdout !== '');
-      await stack.json('node', 'drain', former);
-    } finally {
-      clearInterval(feeding);
-    }
-    expect((await drvm()).nodes.map(({ node }) => node)).not.toContain(former);
-    cat.stdin.end();
-    expect({ code: await cat.code, stdout: cat.stdout }).toEqual({ code: 0, stdout: sent });
-    await start('touch done');
-    expect(await counting.code).toBe(0);
-    const lines = counting.stdout.trim().split('\n');
-    expect(lines).toEqual(lines.map((_, at) => (at === lines.length - 1 ? 'end' : String(at + 1))));
-    expect(await exitOf(1)).toMatchObject({ exitCode: 3 });
-    expect(await stack.printed('lab', 1)).toContain('a ñ fast');
-  });
-});
+}

@@ -12,32 +12,30 @@ import {
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { afterAll, beforeAll, expect, it, jest } from '@jest/globals';
-import { operate, succeed } from '../support/drvm-files.js';
-import { digestOf, ociLayout, symlink, tarOf } from '../support/image-archives.js';
-import { scopeOf } from '../support/linux-host.js';
-import { freePort } from '../support/ports.js';
-import { describeAsRoot, describeWith } from '../support/requirements.js';
-import { eventually, type Stack, startStack, words } from '../support/stack.js';
+import { operate, succeed } from '../../support/drvm-files.js';
+import { digestOf, ociLayout, symlink, tarOf } from '../../support/image-archives.js';
+import { scopeOf } from '../../support/linux-host.js';
+import { freePort } from '../../support/ports.js';
+import { describeWith } from '../../support/requirements.js';
+import { words } from '../../support/stack.js';
+import { NODES, prints, SLOW_MS, stack, start, until } from './lab.js';
 
-const SLOW_MS = 600_000;
-const NODES = ['node1', 'node2'];
 const tenant = 'fisica';
 jest.setTimeout(SLOW_MS);
 
-describeAsRoot('Images', () => {
+/** They need nodes without a DRVM, and leave them so. */
+export const imageTests = () =>
   describeWith(
     'busybox',
     'cc',
     'registry',
     'restic',
-  )('of a department', () => {
-    let stack: Stack;
+  )("with a department's images, which", () => {
     let folder: string;
     let registry: ChildProcess;
     let registryHost: string;
     let layout: ReturnType<typeof ociLayout>;
 
-    const soon = (what: string, condition) => eventually(what, condition, SLOW_MS / 2);
     const imageOf = async (name: string) => (await stack.rest('GET', `images/${name}`)).body;
     const nodeFolder = (node: string, name = '') => join(stack.data, 'nodes', node, name);
     const listed = (path: string) => (existsSync(path) ? readdirSync(path) : []);
@@ -74,8 +72,6 @@ describeAsRoot('Images', () => {
         mkdirSync(dirname(join(folder, 'layout', name)), { recursive: true });
         writeFileSync(join(folder, 'layout', name), content);
       }
-      stack = await startStack(...words('--no-demo --no-portal --nodes 2'));
-      await stack.rest('POST', 'tenants', { name: tenant });
       registryHost = `127.0.0.1:${await freePort()}`;
       // `validation` lets it accept a manifest with a foreign layer.
       const settings = {
@@ -86,15 +82,14 @@ describeAsRoot('Images', () => {
       };
       writeFileSync(join(folder, 'registry.yml'), JSON.stringify(settings));
       registry = spawn('docker-registry', ['serve', join(folder, 'registry.yml')], { stdio: 'ignore' });
-      await soon('the registry serves', async () => (await fetch(`http://${registryHost}/v2/`)).ok);
+      await until('the registry serves', async () => (await fetch(`http://${registryHost}/v2/`)).ok);
       await set('images.registries', [`http://${registryHost}`]);
-    }, SLOW_MS);
+    });
 
     afterAll(async () => {
       if (registry?.kill('SIGKILL')) await once(registry, 'exit');
-      await stack?.stop();
       rmSync(folder, { recursive: true, force: true });
-    }, SLOW_MS);
+    });
 
     it('are imported, and pulled from a registry, with one copy of equal contents', async () => {
       const base = await stack.json('image', 'import', 'base', join(folder, 'layout'), '--tenant', tenant);
@@ -180,22 +175,16 @@ describeAsRoot('Images', () => {
         cpu: 1,
         memoryMiB: 640,
         diskGiB: 2,
-        nodes: NODES,
+        nodes: ['node1', 'node2'],
       });
       const script =
         'hello; ls /bin/dd 2>&1; echo 2>&1 >/bin/new; until [ -e /home/moved ]; do sleep 0.2; done; hello; echo end';
-      const { body } = await stack.rest('POST', 'drvms/lab/processes', {
-        program: 'sh',
-        args: ['-c', script],
-        node: 'node1',
-      });
-      const prints = (text: string) =>
-        soon(`it prints ${text}`, async () => (await stack.printed('lab', body.pid)).includes(text));
-      await prints('Read-only');
-      await succeed(stack, `drvms/lab/processes/${body.pid}/migrate`, { to: 'node2' });
+      const { pid } = await start(script, { node: 'node1' });
+      await prints(pid, 'Read-only');
+      await succeed(stack, `drvms/lab/processes/${pid}/migrate`, { to: 'node2' });
       await stack.rest('POST', 'drvms/lab/files/directories', { path: '/home/moved' });
-      await prints('end');
-      expect(await stack.printed('lab', body.pid)).toMatch(
+      await prints(pid, 'end');
+      expect(await stack.printed('lab', pid)).toMatch(
         /^base yes \/home 1000\n.*No such file.*\n.*Read-only.*\nbase yes \/home 1000\nend\n$/,
       );
     });
@@ -204,7 +193,7 @@ describeAsRoot('Images', () => {
       const { id } = await succeed(stack, 'backups', { drvm: 'lab' });
       const { digest } = await imageOf('tools');
       await operate(stack, 'DELETE', 'drvms/lab');
-      await succeed(stack, `backups/${id}/restore`, { nodes: 1 });
+      await succeed(stack, `backups/${id}/restore`, { nodes: 1, cpu: 0.5 });
       expect((await stack.rest('GET', 'drvms/lab')).body.image).toBe(`tools@${digest}`);
       await operate(stack, 'DELETE', 'drvms/lab');
       for (const name of ['tools', 'base', 'pulled']) await operate(stack, 'DELETE', `images/${name}`);
@@ -214,4 +203,3 @@ describeAsRoot('Images', () => {
       );
     });
   });
-});

@@ -1,0 +1,22 @@
+import { describe } from '@jest/globals';
+import { describeAsRoot } from '../support/requirements.js';
+import { drainTests } from './linux-cluster/drains.js';
+import { imageTests } from './linux-cluster/images.js';
+import { setUpLab, setUpStack } from './linux-cluster/lab.js';
+import { oneMachineTests } from './linux-cluster/one-machine.js';
+import { portTests } from './linux-cluster/ports.js';
+import { runTests } from './linux-cluster/run.js';
+
+// One stack serves all groups, in this order.
+describeAsRoot('A cluster of four nodes', () => {
+  setUpStack();
+  imageTests();
+  describe('with a linux DRVM on three', () => {
+    setUpLab();
+    runTests();
+    portTests();
+    oneMachineTests();
+    // Last, since they take nodes away.
+    drainTests();
+  });
+});
