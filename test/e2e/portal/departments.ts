@@ -56,9 +56,7 @@ export function departmentTests() {
     await dialog.getByLabel('Memory').fill('1,5 GiB');
     await dialog.getByRole('button', { name: 'Change quota' }).click();
     await dialog.waitFor({ state: 'hidden' });
-    expect((await stack.rest('GET', 'tenants/musica')).body).toMatchObject({
-      quota: { cpu: null, memoryMiB: 1536 },
-    });
+    expect((await stack.rest('GET', 'tenants/musica')).body).toHaveProperty('quota', { memoryMiB: 1536 });
 
     await choose('clara', 'Change role');
     await dialog.getByRole('combobox', { name: 'Role' }).click();
