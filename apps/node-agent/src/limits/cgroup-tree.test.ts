@@ -57,6 +57,18 @@ test('version 1: quota, period and shares; never a quota below what the kernel t
   expect(read('fisica', 'cpu.cfs_quota_us')).toBe('-1');
 });
 
+test('version 1: a slice that is larger than its node gets the quota of the node', () => {
+  const tree = treeOf(1, ['cpu']);
+  const [node, slice] = [tree.group('drvms'), tree.group('drvms', 'fisica')];
+  slice.create();
+  node.set({ cpuMilli: 500 });
+  slice.set({ cpuMilli: 2_000 });
+  expect(read('drvms', 'fisica', 'cpu.cfs_quota_us')).toBe('10000');
+  node.clearCpu();
+  slice.set({ cpuMilli: 2_000 });
+  expect(read('drvms', 'fisica', 'cpu.cfs_quota_us')).toBe('40000');
+});
+
 test('version 1: memory with swap is never below memory, whichever way the limit goes', () => {
   const group = treeOf(1, ['memory']).group('fisica');
   group.create();

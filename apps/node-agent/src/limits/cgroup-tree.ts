@@ -1,5 +1,5 @@
 import { existsSync, mkdirSync, readdirSync, readFileSync, rmdirSync, writeFileSync } from 'node:fs';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Pressure } from '@drvs/contracts';
 import { groupPressure } from '../inventory/pressure.js';
@@ -57,6 +57,15 @@ function read(path: string): string | null {
   } catch {
     return null;
   }
+}
+
+/** Version 1 refuses a quota above that of an ancestor, where version 2 applies the lower one. With overcommit, a slice may exceed its node. */
+function inheritedQuotaUs(folder: string): number {
+  const parent = dirname(folder);
+  const quota = read(join(parent, 'cpu.cfs_quota_us'));
+  if (quota === null) return Number.POSITIVE_INFINITY;
+  if (Number(quota) < 0) return inheritedQuotaUs(parent);
+  return Math.floor((Number(quota) * CPU_PERIOD_US) / Number(read(join(parent, 'cpu.cfs_period_us'))));
 }
 
 /** The number after `key` in a flat keyed file such as cpu.stat. */
@@ -134,7 +143,7 @@ export class Cgroup {
           // The quota goes first to "none": a new period alone could ask for more than the parent has.
           put('cpu.cfs_quota_us', -1);
           put('cpu.cfs_period_us', CPU_PERIOD_US);
-          put('cpu.cfs_quota_us', quota);
+          put('cpu.cfs_quota_us', Math.min(quota, inheritedQuotaUs(folder)));
         }
       }
       if (controller === 'cpu' && limits.cpuWeight !== undefined) {
