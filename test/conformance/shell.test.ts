@@ -135,7 +135,7 @@ describe('the shell of a DRVM over two nodes', () => {
     await jobRuns();
     await type('\u0003', prompt);
     // Until the loop runs, the line editor would take ^C for an ordinary key.
-    await type('i=; while :; do [ $i ] || echo loops; i=1; done\r', '\r\nloops\r\n');
+    await type('i=; while :; do [ "$i" ] || echo loops >&2; i=1; done\r', '\r\nloops\r\n');
     await type('\u0003', prompt);
     await type('for i in 1 2; do sh -c "echo round$i; exec sleep 100"; done\r', 'round1');
     await type('\u0003', prompt);
