@@ -26,12 +26,17 @@ export function SetPasswordForm() {
     () => location.hash.slice(1),
     () => null,
   );
+  // Using the link would refetch it, and show it as used while the user is being signed in.
+  const [submitted, setSubmitted] = useState<string | null>(null);
   const [{ data, error }] = useQuery({
     query: AccountLinkQuery,
     variables: { token: token ?? '' },
-    pause: token === null,
+    pause: token === null || token === submitted,
   });
-  if (token !== null && data) return <NewPassword key={token} token={token} {...data.accountLink} />;
+  if (token !== null && data)
+    return (
+      <NewPassword key={token} token={token} onSubmit={() => setSubmitted(token)} {...data.accountLink} />
+    );
   return (
     <EntryCard title={t('title')}>
       {error ? <Refusal error={error} /> : <Loader mx="auto" />}
@@ -42,7 +47,17 @@ export function SetPasswordForm() {
   );
 }
 
-function NewPassword({ token, user, purpose }: { token: string; user: string; purpose: string }) {
+function NewPassword({
+  token,
+  user,
+  purpose,
+  onSubmit,
+}: {
+  token: string;
+  user: string;
+  purpose: string;
+  onSubmit: () => void;
+}) {
   const t = useTranslations('setPassword');
   const tAccount = useTranslations('account');
   const tLogin = useTranslations('login');
@@ -51,6 +66,7 @@ function NewPassword({ token, user, purpose }: { token: string; user: string; pu
   const [{ data, error, fetching }, redeem] = useMutation(UseAccountLinkMutation);
   const [, login] = useMutation(LoginMutation);
   const submit = async () => {
+    onSubmit();
     if ((await redeem({ token, password })).error) return;
     // With a second factor, the sign-in page takes over.
     const signedIn = await login({ name: user, password });
