@@ -153,3 +153,23 @@ it('follows the groups of a provider that takes client_secret_basic only', async
     await stop();
   }
 });
+
+it('does not move an owner away from their DRVMs', async () => {
+  const database = api.app.get(Database);
+  (await api.admin.post('/tenants', { name: 'biology' })).expect(201);
+  const { id: ownerId, tenantId } = await person('campus|20', 'olga', 'physics');
+  const { id } = await database.unrestricted.drvm.create({
+    data: { tenantId, name: 'thesis', state: 'stopped', isPrivate: true },
+  });
+  const own = (ownerId: string | null) =>
+    database.unrestricted.drvm.update({ where: { id }, data: { ownerId } });
+  const moved = { subject: 'campus|20', name: 'olga', groups: ['biologists'] };
+  const admit = () =>
+    database.system((tx) =>
+      knownPerson(tx, moved, null, [{ group: 'biologists', role: 'member', tenant: 'biology' }]),
+    );
+  await own(ownerId);
+  expect(await admit()).toMatchObject({ user: { tenantId }, refusal: { details: { refused: 'owner' } } });
+  await own(null);
+  expect(await admit()).toMatchObject({ user: { tenant: { name: 'biology' } }, refusal: undefined });
+});

@@ -18,8 +18,8 @@ export interface Admission {
   user: UserRow;
   /** What the sign-in did to the account, for the audit. */
   changes: ('create' | 'link' | 'role')[];
-  /** The user has left the groups that gave their role. Their credentials have ended; commit that, then refuse them. */
-  isShutOut: boolean;
+  /** The user has lost the role that their groups gave. Their credentials have ended; commit that, then throw this. */
+  refusal?: DrvsError;
 }
 
 /**
@@ -56,7 +56,7 @@ export async function knownPerson(
       ...given,
       roleFromProvider: rule !== undefined,
     });
-    return { user, changes: ['create'], isShutOut: false };
+    return { user, changes: ['create'] };
   }
 
   let user = await userRepository.lock(tx, found.id);
@@ -77,26 +77,36 @@ export async function knownPerson(
   // A supra-administrator who was appointed here stays one, whatever the groups say.
   const followsGroups =
     rules.length > 0 && (user.roleFromProvider || (rule !== undefined && user.role !== 'supra-admin'));
-  if (!followsGroups) return { user, changes, isShutOut: false };
+  if (!followsGroups) return { user, changes };
   const given = await rights();
   const isSame = given?.role === user.role && given.tenantId === user.tenantId;
   if (isSame) {
     if (!user.roleFromProvider) user = await userRepository.revise(tx, user.id, { roleFromProvider: true });
-    return { user, changes, isShutOut: false };
+    return { user, changes };
   }
   // The password goes too: a department's administrator may know it, and must not gain the new role by it.
   await credentialRepository.revokeAllOf(tx, user.id);
-  user = await userRepository.revise(tx, user.id, {
-    ...given,
-    roleFromProvider: true,
-    passwordHash: NO_PASSWORD,
-  });
-  return given === null
-    ? { user, changes, isShutOut: true }
-    : { user, changes: [...changes, 'role'], isShutOut: false };
+  const refusal = await obstacle(tx, user, given);
+  const change = { ...(refusal ? {} : given), roleFromProvider: true, passwordHash: NO_PASSWORD };
+  user = await userRepository.revise(tx, user.id, change);
+  return { user, changes: refusal ? changes : [...changes, 'role'], refusal };
 }
 
-export const refused = (why: string, message: string): DrvsError =>
+async function obstacle(
+  tx: Transaction,
+  user: UserRow,
+  given: Rights | null,
+): Promise<DrvsError | undefined> {
+  if (given === null) return refused('ungrouped', `${user.name} is no longer in a group that has access`);
+  // As for an administrator: an owner is not moved away from their DRVMs.
+  const isStuck =
+    given.tenantId !== user.tenantId && (await tx.drvm.count({ where: { ownerId: user.id } })) > 0;
+  return isStuck
+    ? refused('owner', `${user.name} is now in another department, but still owns DRVMs`)
+    : undefined;
+}
+
+const refused = (why: string, message: string): DrvsError =>
   new DrvsError('NotAllowed', message, {
     details: { refused: why },
     hint: 'Ask an administrator of your department.',

@@ -11,7 +11,7 @@ import { SettingsService } from '../../platform/settings/settings.service.js';
 import { AuthService, type Client, type SignedIn } from '../auth/auth.service.js';
 import type { UserRow } from '../auth/user.repository.js';
 import { claimOf, type ProvenPerson, personOf } from './claims.js';
-import { knownPerson, refused } from './known-person.js';
+import { knownPerson } from './known-person.js';
 
 const PROVIDER = systemActor('(identity provider)');
 const SEALED_FOR = 'sign-in';
@@ -106,7 +106,7 @@ export class SingleSignOn {
   }
 
   async #admit(person: ProvenPerson, { newcomersTo, groups }: IdentityProvider): Promise<UserRow> {
-    const { user, isShutOut } = await this.database.system(async (tx) => {
+    const { user, refusal } = await this.database.system(async (tx) => {
       const admission = await knownPerson(tx, person, newcomersTo, groups);
       const { name, role, tenantId } = admission.user;
       const { changes } = admission;
@@ -120,7 +120,7 @@ export class SingleSignOn {
       }
       return admission;
     });
-    if (isShutOut) throw refused('ungrouped', `${user.name} is no longer in a group that has access`);
+    if (refusal) throw refusal;
     return user;
   }
 
