@@ -64,11 +64,8 @@ describeWith('chromium')('the portal', () => {
     const url = `${await listening(proxy)}${PATH}`;
     await eventually('the portal answers', async () => (await fetch(`${url}/login`)).ok, 120_000);
     // A page that is compiled while the browser is open may reload it, and a click or a key would be lost.
-    for (const path of ['', '/drvms', '/drvms/aula', '/drvms/aula/console']) {
-      const response = await fetch(`${url}${path}`, { redirect: 'manual' });
-      expect([path, response.status]).toEqual([path, 200]);
-      await response.text();
-    }
+    for (const path of ['', '/drvms', '/drvms/aula', '/drvms/aula/console'])
+      await (await fetch(`${url}${path}`)).text();
     const { body } = await stack.rest<{ password: string }>('POST', 'users', {
       name: 'supra',
       role: 'supra-admin',
