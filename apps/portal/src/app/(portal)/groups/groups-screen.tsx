@@ -1,6 +1,7 @@
 'use client';
 import { Button, NativeSelect, Stack, Text } from '@mantine/core';
 import { IconPencil, IconPlus, IconTrash } from '@tabler/icons-react';
+import dynamic from 'next/dynamic';
 import { useTranslations } from 'next-intl';
 import { useState } from 'react';
 import { useMutation } from 'urql';
@@ -17,8 +18,12 @@ import { ScreenHead } from '@/parts/screen-head';
 import { useAddress } from '@/parts/use-address';
 import { useAsked } from '@/parts/use-asked';
 import { mayManageDrvms, useViewer } from '@/session/session';
-import { type Group, GroupDialog } from './group-dialog';
+import type { Group } from './group-dialog';
 import { SelfServicePanel } from './self-service-panel';
+
+const GroupDialog = dynamic(() => import('./group-dialog').then((loaded) => loaded.GroupDialog), {
+  ssr: false,
+});
 
 type Asked = { about: 'edit'; group: Group | null } | { about: 'delete'; group: Group };
 

@@ -1,0 +1,68 @@
+'use client';
+import { Checkbox, Text } from '@mantine/core';
+import { useTranslations } from 'next-intl';
+import { useState } from 'react';
+import { useMutation } from 'urql';
+import type { SelfServiceQuery } from '@/gen/graphql';
+import { SetSelfServiceMutation } from '@/graphql/groups';
+import { METRICS } from '@/parts/amounts';
+import { Dialog } from '@/parts/dialog';
+import { Form, FormEnd } from '@/parts/form';
+import { type Quantity, QuantityInput } from '@/parts/quantity-input';
+import { AmountFields, type TypedAmounts } from '../departments/amount-fields';
+
+type Quota = SelfServiceQuery['selfService']['personalQuota'];
+
+export function PersonalQuotaDialog({
+  tenant,
+  quota,
+  onClose,
+}: {
+  tenant: string;
+  quota: Quota;
+  onClose: () => void;
+}) {
+  const t = useTranslations('groups.selfService');
+  const [isOn, setOn] = useState(true);
+  const [drvms, setDrvms] = useState<Quantity>(quota?.drvms ?? 1);
+  const [amounts, setAmounts] = useState<TypedAmounts>({
+    cpu: quota?.cpu ?? '',
+    memoryMiB: quota?.memoryMiB ?? '',
+    diskGiB: quota?.diskGiB ?? '',
+  });
+  const [{ error, fetching }, set] = useMutation(SetSelfServiceMutation);
+  const submit = async () => {
+    const limits = Object.fromEntries(
+      METRICS.map((metric) => [metric, amounts[metric] === '' ? null : Number(amounts[metric])]),
+    );
+    if (!(await set({ tenant, quota: isOn ? { drvms: Number(drvms), ...limits } : null })).error) onClose();
+  };
+  return (
+    <Dialog title={t('title')} onClose={onClose}>
+      <Form onSubmit={submit}>
+        <Checkbox
+          label={t('allow')}
+          checked={isOn}
+          onChange={(event) => setOn(event.currentTarget.checked)}
+        />
+        {isOn && (
+          <>
+            <QuantityInput
+              kind="whole"
+              label={t('count')}
+              value={drvms}
+              onChange={setDrvms}
+              min={1}
+              required
+            />
+            <AmountFields typed={amounts} onType={setAmounts} />
+            <Text size="xs" c="dimmed">
+              {t('noLimit')}
+            </Text>
+          </>
+        )}
+        <FormEnd error={error} does={t('save')} isSending={fetching} onClose={onClose} />
+      </Form>
+    </Dialog>
+  );
+}
