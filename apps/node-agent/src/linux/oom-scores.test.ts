@@ -68,6 +68,17 @@ test('a task that grows between two measurements is the victim, though its neigh
   expect(victim(...tasks)).toBe(0);
 });
 
+test('a task that is measured just before it reaches the limit is the victim, though its neighbour grew more a moment ago', () => {
+  const tasks = [task(5), task(700)];
+  measure(1, ...tasks);
+  tasks[0]!.sizes[1] = 296;
+  measure(1, ...tasks);
+  expect(victim(...tasks)).toBe(0);
+  // The kernel reclaims what it can before it kills.
+  measure(1, ...tasks);
+  expect(victim(...tasks)).toBe(0);
+});
+
 test.each([
   ['slowly', (grower: FakeTask) => grower.sizes[1]!++],
   ['in /tmp', (grower: FakeTask) => grower.temporaryMiB++],

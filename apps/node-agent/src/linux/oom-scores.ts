@@ -20,6 +20,8 @@ const HEAD_START_SHARE = 0.02;
 /** More than the resident memory of a small command. */
 const MIN_HEAD_START_BYTES = 8 * 1_048_576;
 const GROWTH_HALF_LIFE_MS = 2_000;
+/** So that a large allocation that has finished does not outweigh one in progress. */
+const MAX_REMEMBERED_BYTES = 8 * 1_048_576;
 /** Less is noise. */
 const MIN_GROWTH_BYTES = 65_536;
 
@@ -47,7 +49,8 @@ export class OomScores {
     const ranked: Ranked[] = [];
     for (const [task, { memoryBytes: bytes }] of usages) {
       const last = this.#histories.get(task) ?? { bytes: 0, atMs: nowMs, growthBytes: 0, isRanked: false };
-      const kept = last.growthBytes * 0.5 ** ((nowMs - last.atMs) / GROWTH_HALF_LIFE_MS);
+      const decay = 0.5 ** ((nowMs - last.atMs) / GROWTH_HALF_LIFE_MS);
+      const kept = Math.min(last.growthBytes, MAX_REMEMBERED_BYTES) * decay;
       const growthBytes = Math.max(0, kept + bytes - last.bytes);
       // CRIU must be free to restore the adjustments itself.
       const isRanked = last.isRanked || (bytes >= limitBytes * MIN_SHARE && task.wasStarted);
