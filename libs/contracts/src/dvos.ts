@@ -127,7 +127,7 @@ export const DVOS_CAPABILITIES = {
     memoryOverheadMiB: DVOS_MEMORY_MIB,
     migration: {
       unit: 'task',
-      cost: { pauseMsFixed: 500, pauseMsPerMiB: 4, preCopyFromMiB: NO_PRE_COPY },
+      cost: { pauseMsFixed: 310, pauseMsPerMiB: 12.7, preCopyFromMiB: NO_PRE_COPY },
     },
     switchover: true,
     replicas: false,
