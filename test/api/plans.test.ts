@@ -605,6 +605,23 @@ describe('carrying a plan out', () => {
     expect(Object.keys((await given()).a1!)).not.toContain('node2');
   }, 120_000);
 
+  test('is cancelled when a move can no longer be rolled back: it counts as done, and a restore brings it back', async () => {
+    const id = await drvm('a1', 0.5, 256, ['node2']);
+    guests.run(id, 1, 'node2');
+    let deletions = 0;
+    // The first outlasts the grace period; the second finishes the move.
+    nodes[1]!.before = (method) => {
+      if (method === 'drvm.delete' && ++deletions === 1) return new Promise<void>(() => undefined);
+    };
+    const { id: operation } = await rest<OperationView>('POST', 'nodes/node2/drain');
+    await until('the former slice is being deleted', () => deletions > 0);
+    await rest('POST', `operations/${operation}/cancel`);
+    expect(outcomeOf(await ended(operation))).toMatchObject({ slices: [{ drvm: 'a1' }], notDone: [] });
+    const back = await rest<OperationView>('POST', 'nodes/node2/restore', { mode: 'return' });
+    expect(await ended(back.id)).toMatchObject({ state: 'succeeded' });
+    expect(await given()).toEqual({ a1: { node2: 0.5 } });
+  }, 120_000);
+
   test('is taken back by a plan of its own, as far as the cluster lets it', async () => {
     const [a, b] = [await drvm('aula', 0.5, 256, ['node2']), await drvm('banco', 0.5, 256, ['node2'])];
     guests.run(a, 1, 'node2');

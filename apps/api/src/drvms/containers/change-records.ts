@@ -107,6 +107,12 @@ export class ChangeRecords {
     return now?.endedAt === null;
   }
 
+  /** @returns null unless it has ended as done */
+  async resultIfDone({ id }: SliceChange): Promise<unknown> {
+    const now = await this.database.unrestricted.sliceChange.findUnique({ where: { id } });
+    return now?.outcome === 'done' ? now.result : null;
+  }
+
   /**
    * Ends it in the transaction that makes it true in the ledger.
    * @throws DrvsError StateConflict when somebody has given back meanwhile what is to end as done

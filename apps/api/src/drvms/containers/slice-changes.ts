@@ -244,7 +244,7 @@ export class SliceChanges {
       },
     });
     if (record.outcome === 'done') return SliceMove.parse(record.result);
-    return this.#through(record, options, (own) => this.#leave(record, own));
+    return this.#throughDeparture(record, options, (own) => this.#leave(record, own));
   }
 
   /** Moves what a DRVM has on one node to another that it is not on yet, with all that runs there. */
@@ -254,7 +254,7 @@ export class SliceChanges {
   ): Promise<SliceMove> {
     const record = await this.#beginExchange('move', change, options);
     if (record.outcome === 'done') return SliceMove.parse(record.result);
-    return this.#through(record, options, async (own) => {
+    return this.#throughDeparture(record, options, async (own) => {
       if (await this.#hasContainers(record, own)) await this.#join(record, own);
       return this.#leave(record, own);
     });
@@ -267,7 +267,7 @@ export class SliceChanges {
   ): Promise<void> {
     const record = await this.#beginExchange('rebuild', change, options);
     if (record.outcome === 'done') return;
-    await this.#through(record, options, async (own) => {
+    await this.#throughDeparture(record, options, async (own) => {
       if (await this.#hasContainers(record, own)) await this.#join(record, own);
       return this.#leave(record, own);
     });
@@ -561,6 +561,22 @@ export class SliceChanges {
     moved.bytes += bytes;
     moved.pauseMs = Math.max(moved.pauseMs, pauseMs);
     await this.records.note(record, record.stage, { ...details, moved });
+  }
+
+  /** A cancellation that comes too late for a rollback finishes the departure, which then counts as a success. */
+  async #throughDeparture(
+    record: SliceChange,
+    options: SliceChangeOptions,
+    work: (options: SliceChangeOptions) => Promise<SliceMove>,
+  ): Promise<SliceMove> {
+    try {
+      return await this.#through(record, options, work);
+    } catch (error) {
+      if (options.signal.aborted || !options.cancel?.aborted) throw error;
+      const result = await this.records.resultIfDone(record);
+      if (result === null) throw error;
+      return SliceMove.parse(result);
+    }
   }
 
   /** Does the work of a change until it is done or its time is over; then, or at an error that will not pass, gives it back. */
