@@ -357,6 +357,33 @@ describe('templates', () => {
     });
   });
 
+  it('change only in what is mentioned, and only for those who own them', async () => {
+    const own = await api.clientFor('tenant-admin', 'fisica');
+    const lease = { forSeconds: 86_400, keepSeconds: 600, idleAction: 'stop' };
+    const body = { cpu: 0.5, memoryMiB: 300, require: ['ssd'], lease };
+    (await own.post('/templates', { name: 'term', description: 'lab', body })).expect(201);
+    const endsAt = '2040-01-01T00:00:00Z';
+    const change = { body: { memoryMiB: 400, require: null, lease: { endsAt } } };
+    const changed = (await own.patch<TemplateView>('/templates/term', change)).expect(200);
+    expect(changed).toMatchObject({ description: 'lab', generation: 2 });
+    expect(changed.body).toEqual({
+      cpu: 0.5,
+      memoryMiB: 400,
+      lease: { endsAt, keepSeconds: 600, idleAction: 'stop' },
+    });
+
+    (await own.patch('/templates/term', { description: 'lost', body: { cpu: -1 } })).expect(400);
+    (await own.patch('/templates/term', { body: { cup: 1 } })).expect(400);
+    (await own.patch('/templates/term', { description: 'lost' }, { 'if-match': '"1"' })).expect(412);
+    expect((await own.get('/templates/term')).expect(200)).toEqual(changed);
+    (await own.patch('/templates/course', { description: 'ours' })).expect(403);
+    (await (await api.clientFor('tenant-admin', 'quimica')).patch('/templates/term', {})).expect(404);
+    (await (await api.clientFor('member', 'fisica')).patch('/templates/term', {})).expect(403);
+
+    (await own.patch('/templates/term', { body: { lease: null } })).expect(200);
+    (await own.patch('/templates/term', { body: { lease: { keepSeconds: 60 } } })).expect(400);
+  });
+
   it('are a department’s own or for all, and are checked when they are made', async () => {
     const own = await api.clientFor('tenant-admin', 'fisica');
     (await own.post('/templates', { name: 'course', body: { cpu: 0.5, memoryMiB: 300 } })).expect(201);

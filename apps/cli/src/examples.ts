@@ -45,6 +45,7 @@ const EXAMPLES: Readonly<Record<string, readonly string[]>> = {
     'drvs drvm resize aula nodes=+node4,-node2 --dry-run',
   ],
   'drvm rules': ['drvs drvm rules aula', 'drvs drvm rules aula anti-affinity=banco require=ssd tolerate='],
+  'drvm stop': ['drvs drvm stop aula', 'drvs drvm stop aula banco'],
   'drvm snapshot': ['drvs drvm snapshot aula --name monday'],
   'drvm delete-snapshot': ['drvs drvm delete-snapshot aula monday'],
   'image import': ['drvs image import tools tools.tar.gz --tenant fisica'],
@@ -99,6 +100,7 @@ const EXAMPLES: Readonly<Record<string, readonly string[]>> = {
     'drvs drvm lease aula --until 2026-12-20 --keep 14d',
     'drvs drvm lease aula --for 30d --idle stop:2h',
   ],
+  'template change': ['drvs template change redes --memory 1Gi --unset require'],
   'template create': ['drvs template create redes --cpu 0.5 --memory 512Mi --nodes 2'],
   'batch submit': [
     'drvs batch submit nightly render.wasm --frame 12',

@@ -7,10 +7,13 @@ import { registerCreate } from './create.js';
 import { registerLimits } from './limits.js';
 import { registerNetwork } from './network.js';
 import { noWait } from './no-wait.js';
+import { operateEach } from './operate-each.js';
 import { registerResize } from './resize.js';
 import { registerRules } from './rules.js';
 import { registerSharing } from './sharing.js';
 import { registerSnapshots } from './snapshots.js';
+
+type Names = [string, ...string[]];
 
 export function registerDrvm(program: Command, shell: Shell): void {
   const drvm = program
@@ -66,19 +69,19 @@ export function registerDrvm(program: Command, shell: Shell): void {
       .command(action)
       .description(
         action === 'start'
-          ? 'start a stopped DRVM'
-          : 'stop a DRVM and terminate its processes; its files are kept',
+          ? 'start stopped DRVMs'
+          : 'stop DRVMs and terminate their processes; their files are kept',
       )
-      .argument('<drvm>')
+      .argument('<drvm...>')
       .addOption(noWait())
-      .action(async (name: string, options: { wait: boolean; fresh?: boolean; acceptStale?: boolean }) => {
+      .action(async (names: Names, options: { wait: boolean; fresh?: boolean; acceptStale?: boolean }) => {
         const { api } = shell;
         const { fresh, acceptStale } = options;
-        const operation = await api.post(`/drvms/{drvm}/${action}`, {
-          drvm: name,
-          body: fresh || acceptStale ? { fresh, acceptStale } : undefined,
-        });
-        if ((await shell.ended(operation, options.wait)) === null) return;
+        const body = fresh || acceptStale ? { fresh, acceptStale } : undefined;
+        const begin = (drvm: string) => api.post(`/drvms/{drvm}/${action}`, { drvm, body });
+        if (names.length > 1) return operateEach(shell, names, begin, done, options.wait);
+        const [name] = names;
+        if ((await shell.ended(await begin(name), options.wait)) === null) return;
         shell.answer(await api.get('/drvms/{drvm}', { drvm: name }), () => `${name} ${done}\n`);
       });
     if (action === 'stop') continue;
@@ -90,14 +93,22 @@ export function registerDrvm(program: Command, shell: Shell): void {
   drvm
     .command('delete')
     .alias('rm')
-    .description('delete a DRVM and its files')
-    .argument('<drvm>')
+    .description('delete DRVMs and their files')
+    .argument('<drvm...>')
     .option('-y, --yes', 'do not ask for confirmation')
     .addOption(noWait())
-    .action(async (name: string, options: { yes?: boolean; wait: boolean }) => {
+    .action(async (names: Names, options: { yes?: boolean; wait: boolean }) => {
+      const begin = (drvm: string) => shell.api.delete('/drvms/{drvm}', { drvm });
+      if (names.length > 1) {
+        await shell.confirm(
+          `Delete the DRVMs ${names.join(', ')} with all their files and processes?`,
+          options.yes,
+        );
+        return operateEach(shell, names, begin, 'deleted', options.wait);
+      }
+      const [name] = names;
       await shell.confirm(`Delete DRVM ${name} with all its files and processes?`, options.yes);
-      const operation = await shell.api.delete('/drvms/{drvm}', { drvm: name });
-      const ended = await shell.ended(operation, options.wait);
+      const ended = await shell.ended(await begin(name), options.wait);
       if (ended) shell.answer(ended, () => `${name} deleted\n`);
     });
 }

@@ -1,22 +1,28 @@
 import { parseDurationSeconds } from '@drvs/input';
 import type { Command } from 'commander';
+import { Failure } from '../failure.js';
 import { parseTime } from '../quantities.js';
 import type { Shell } from '../shell.js';
-import { type LeaseOptions, noteLease, wholeLease } from './lease.js';
+import { type LeaseOptions, leaseBody, noteLease, wholeLease } from './lease.js';
 import { addPlacementOptions, type PlacementOptions, placementBody } from './placement-options.js';
+
+type TemplateOptions = PlacementOptions & LeaseOptions & { description?: string };
+
+const addTemplateOptions = (command: Command): Command =>
+  addPlacementOptions(command)
+    .option('--description <text>', 'a description of the template')
+    .option('--lease <duration>', 'lease duration of each DRVM, such as 12h or 120d', parseDurationSeconds)
+    .option('--lease-end <time>', 'end time of all leases', parseTime)
+    .option('--keep <duration>', 'how long to keep files after the lease ends', parseDurationSeconds)
+    .option('--idle <action>', 'action when idle: stop:2h, shrink:30m or notify:1d');
 
 export function registerTemplate(program: Command, shell: Shell): void {
   const template = program
     .command('template')
     .description('manage templates of common DRVM settings, such as for a course');
 
-  addPlacementOptions(template.command('create').description('create a template').argument('<name>'))
-    .option('--description <text>', 'a description of the template')
-    .option('--lease <duration>', 'lease duration of each DRVM, such as 12h or 120d', parseDurationSeconds)
-    .option('--lease-end <time>', 'end time of all leases', parseTime)
-    .option('--keep <duration>', 'how long to keep files after the lease ends', parseDurationSeconds)
-    .option('--idle <action>', 'action when idle: stop:2h, shrink:30m or notify:1d')
-    .action(async (name: string, options: PlacementOptions & LeaseOptions & { description?: string }) => {
+  addTemplateOptions(template.command('create').description('create a template').argument('<name>')).action(
+    async (name: string, options: TemplateOptions) => {
       const { tenant, ...said } = placementBody(options);
       const made = await shell.api.post('/templates', {
         body: {
@@ -28,6 +34,31 @@ export function registerTemplate(program: Command, shell: Shell): void {
       });
       noteLease(shell, options);
       shell.answer(made, () => `${name} created\n`);
+    },
+  );
+
+  addTemplateOptions(
+    template
+      .command('change')
+      .description('change the given settings of a template; existing DRVMs stay as they are')
+      .argument('<name>'),
+  )
+    .option('--unset <field...>', 'remove settings, named as in `template show`, such as lease or require')
+    .action(async (name: string, options: TemplateOptions & { unset?: string[] }) => {
+      const { tenant, ...said } = placementBody(options);
+      const { items } = await shell.api.get('/templates');
+      const matches = items.filter((each) => [each.name, each.id].includes(name) && each.tenant === tenant);
+      if (tenant !== undefined && matches.length === 0)
+        throw new Failure('NotFound', `${tenant} has no template ${name}`, {
+          hint: 'See `drvs template list`.',
+        });
+      const removed = Object.fromEntries((options.unset ?? []).map((field) => [field, null]));
+      const changed = await shell.api.patch('/templates/{template}', {
+        template: matches[0]?.id ?? name,
+        body: { description: options.description, body: { ...said, lease: leaseBody(options), ...removed } },
+      });
+      noteLease(shell, options);
+      shell.answer(changed, () => `${name} changed\n`);
     });
 
   template

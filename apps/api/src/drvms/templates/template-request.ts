@@ -1,3 +1,4 @@
+import { DrvsError } from '@drvs/contracts';
 import { z } from 'zod';
 import { Name } from '../../identity/tenants/tenants.service.js';
 import { MAX_IMPORT_ROWS, TableFile } from '../../platform/http/table-file.js';
@@ -16,6 +17,15 @@ export const NewTemplate = z.strictObject({
   description: z.string().max(500).default(''),
   body: z.record(z.string(), z.unknown()),
 });
+
+export const TemplateChange = z.strictObject({
+  description: z.string().max(500).optional(),
+  body: z
+    .record(z.string(), z.unknown())
+    .optional()
+    .describe('Only the fields to change, also within lease and ceiling; null removes a field'),
+});
+export type TemplateChange = z.infer<typeof TemplateChange>;
 
 /** One DRVM: its name, and what is other than in the template. */
 export const TemplateUse = TemplateBody.extend({
@@ -50,4 +60,33 @@ export function requestFrom(template: Fields, over: Fields): NewDrvm {
     ...(before.lease && change.lease && { lease: changedTerms(before.lease, change.lease) }),
     ...(before.ceiling && change.ceiling && { ceiling: { ...before.ceiling, ...change.ceiling } }),
   });
+}
+
+const isFields = (value: unknown): value is Fields =>
+  typeof value === 'object' && value !== null && !Array.isArray(value);
+
+const merged = (before: unknown, change: Fields): Fields =>
+  Object.fromEntries(
+    Object.entries({ ...(isFields(before) && before), ...change }).filter(([, value]) => value !== null),
+  );
+
+/** A template's body after a change. A lease's new end replaces its duration, and the reverse. @throws ZodError */
+export function changedBody(before: Fields, change: Fields): Fields {
+  const { lease, ceiling } = change;
+  const hasEnd = isFields(lease) && (lease.endsAt ?? lease.forSeconds ?? null) !== null;
+  if (isFields(lease) && !hasEnd && before.lease === undefined) {
+    throw new DrvsError('InvalidInput', 'a lease needs either an end time or a duration', {
+      field: 'lease.endsAt',
+      hint: 'Give endsAt or forSeconds.',
+    });
+  }
+  const body = merged(before, {
+    ...change,
+    ...(isFields(lease) && {
+      lease: merged(before.lease, { ...(hasEnd && { endsAt: null, forSeconds: null }), ...lease }),
+    }),
+    ...(isFields(ceiling) && { ceiling: merged(before.ceiling, ceiling) }),
+  });
+  TemplateBody.parse(body);
+  return body;
 }

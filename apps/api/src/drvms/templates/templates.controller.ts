@@ -1,5 +1,5 @@
 import { ImportView, TemplateView } from '@drvs/contracts';
-import { Body, Controller, Delete, Get, HttpCode, Param, Post, Res } from '@nestjs/common';
+import { Body, Controller, Delete, Get, HttpCode, Param, Patch, Post, Res } from '@nestjs/common';
 import { ApiTags } from '@nestjs/swagger';
 import type { FastifyReply } from 'fastify';
 import { z } from 'zod';
@@ -16,7 +16,7 @@ import {
 } from '../lifecycle/creation-response.js';
 import { DrvmsService } from '../lifecycle/drvms.service.js';
 import { QueueService } from '../lifecycle/queue.service.js';
-import { Import, NewTemplate, TemplateUse } from './template-request.js';
+import { Import, NewTemplate, TemplateChange, TemplateUse } from './template-request.js';
 import { TemplatesService } from './templates.service.js';
 
 const Use = z.record(z.string(), z.unknown());
@@ -57,6 +57,23 @@ export class TemplatesController {
   @Endpoint({ summary: 'Show a template, by name or id', response: TemplateView })
   show(@CurrentActor() actor: Actor, @Param('template') reference: string): Promise<TemplateView> {
     return this.templates.show(actor, reference);
+  }
+
+  @Patch(':template')
+  @Endpoint({
+    summary: 'Change a template; DRVMs created from it stay as they are',
+    body: TemplateChange,
+    response: TemplateView,
+    ifMatch: true,
+    idempotent: true,
+  })
+  change(
+    @CurrentActor() actor: Actor,
+    @Param('template') reference: string,
+    @Body(new ZodPipe(TemplateChange)) change: TemplateChange,
+    @IfMatch() generation: number | null,
+  ): Promise<TemplateView> {
+    return this.templates.change(actor, reference, change, generation);
   }
 
   @Delete(':template')

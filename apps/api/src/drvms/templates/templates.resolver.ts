@@ -12,7 +12,7 @@ import { DrvmsService } from '../lifecycle/drvms.service.js';
 import { requestParts } from '../placement/create-drvm-input.js';
 import { LeaseInput } from '../placement/placement.types.js';
 import { DrvmOperation } from '../state/drvms.types.js';
-import { Import, NewTemplate } from './template-request.js';
+import { Import, NewTemplate, TemplateChange } from './template-request.js';
 import { TemplatesService } from './templates.service.js';
 
 const Template = objectType('Template', TemplateView.extend({ body: jsonText() }));
@@ -67,6 +67,26 @@ export class TemplatesResolver {
       withoutNulls({ name, tenant, description, body: parseJson(body, 'body') }),
     );
     return templateObject(await this.templates.create(actor, template));
+  }
+
+  @Mutation(() => Template)
+  async changeTemplate(
+    @Changer() actor: Actor,
+    @Args('template', { type: () => ID }) template: string,
+    @Args('body', {
+      type: () => String,
+      nullable: true,
+      description: 'JSON of the fields to change; null removes one',
+    })
+    body?: string | null,
+    @Args('description', { type: () => String, nullable: true }) description?: string | null,
+    @Args('generation', { type: () => Int, nullable: true }) generation?: number | null,
+  ): Promise<Template> {
+    const change = TemplateChange.parse({
+      description: description ?? undefined,
+      body: typeof body === 'string' ? parseJson(body, 'body') : undefined,
+    });
+    return templateObject(await this.templates.change(actor, template, change, generation ?? null));
   }
 
   @Mutation(() => Boolean)

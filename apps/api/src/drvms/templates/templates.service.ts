@@ -18,7 +18,14 @@ import type { NewDrvm } from '../placement/drvm-request.js';
 import { leaseColumns } from '../placement/lease-request.js';
 import { type ImportRow, readImportFile } from './import-file.js';
 import { type ForkedLedger, ImportPlanner } from './import-planner.js';
-import { type Import, type NewTemplate, requestFrom, TemplateBody } from './template-request.js';
+import {
+  changedBody,
+  type Import,
+  type NewTemplate,
+  requestFrom,
+  TemplateBody,
+  type TemplateChange,
+} from './template-request.js';
 
 /** What the DRVMs of a course have in common. A department uses its own, and those that are for all. */
 @Injectable()
@@ -79,6 +86,34 @@ export class TemplatesService {
         cause: error,
       });
     }
+  }
+
+  /** DRVMs that were made from it stay as they are. */
+  async change(
+    actor: Actor,
+    reference: string,
+    { description, body: change = {} }: TemplateChange,
+    generation: number | null,
+  ): Promise<TemplateView> {
+    requirePermission(actor, 'template:write');
+    return this.database.as(actor, async (tx) => {
+      const { id, name, tenantId } = await findTemplate(tx, actor, reference);
+      // Written first, which locks the row: concurrent changes are merged one after the other.
+      const [row] = await tx.template.updateManyAndReturn({
+        where: { id },
+        data: { description, generation: { increment: 1 } },
+      });
+      if (!row) {
+        throw new DrvsError('NotAllowed', `the template ${name} is for all departments`, {
+          hint: 'Only a supra-administrator changes it.',
+        });
+      }
+      requireGeneration(`the template ${name}`, generation, row.generation - 1);
+      const body = changedBody(row.body as Record<string, unknown>, change) as Prisma.InputJsonObject;
+      const changed = await tx.template.update({ where: { id }, data: { body } });
+      await this.audit.append(tx, actor, 'template.change', `template/${name}`, tenantId, { body });
+      return viewOf(changed, await tenantNames(tx, [changed]));
+    });
   }
 
   /** DRVMs that were made from it stay as they are. */

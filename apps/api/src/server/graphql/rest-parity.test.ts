@@ -176,6 +176,7 @@ const COUNTERPARTS = {
     list: 'templates',
     create: 'createTemplate',
     show: 'templates',
+    change: 'changeTemplate',
     remove: 'deleteTemplate',
     use: 'createDrvmFromTemplate',
     import: 'importDrvms',
