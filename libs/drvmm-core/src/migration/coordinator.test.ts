@@ -7,6 +7,7 @@ import {
   MigrationCoordinator,
   type MigrationEffect,
   type MigrationEvent,
+  MOVE_MS_PER_GIB,
   MOVE_TIMEOUT_MS,
 } from './coordinator.js';
 
@@ -39,6 +40,15 @@ describe('a migration as home decides it', () => {
     expect(home.holds(P)).toBe(true);
     home.step({ kind: 'released', id: begun.id }, 9);
     expect(home.holds(P)).toBe(false);
+  });
+
+  it('gives a large process more time', () => {
+    const home = new MigrationCoordinator();
+    const { id } = home.begin(request('k'), 0);
+    home.step({ kind: 'sized', id, bytes: 2 * 2 ** 30 }, 10_000);
+    const deadline = MOVE_TIMEOUT_MS + 2 * MOVE_MS_PER_GIB;
+    expect(kinds(home.step({ kind: 'tick' }, deadline - 1))).toEqual([]);
+    expect(kinds(home.step({ kind: 'tick' }, deadline))).toContain('rollback');
   });
 
   it('gives the same answer to the same key, and refuses another migration meanwhile', () => {

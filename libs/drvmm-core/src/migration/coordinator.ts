@@ -39,6 +39,8 @@ export interface MigrationRequest {
 export type MigrationEvent =
   /** The source could not freeze, pack or send. */
   | { kind: 'failed'; id: number; reason: string }
+  /** The process has so much memory: the move gets time for it. */
+  | { kind: 'sized'; id: number; bytes: number }
   /** The target holds the whole image, frozen. */
   | { kind: 'prepared'; id: number; bytes: number; at: number }
   /** The target has no such image, or could not install it. */
@@ -77,8 +79,10 @@ export enum MigrationState {
   Done = 'done',
 }
 
-/** From start to prepared; an image of some GiB over a slow link needs a while. */
+/** From start to prepared. */
 export const MOVE_TIMEOUT_MS = 60_000;
+/** On top of it, for each GiB of memory: pre-copy may send an image twice. */
+export const MOVE_MS_PER_GIB = 25_000;
 /** A lost source's image is complete at the target by then, or never will be. */
 export const ORPHAN_TIMEOUT_MS = 10_000;
 /** An effect whose answer stays out is given again after this. */
@@ -266,6 +270,11 @@ export class MigrationCoordinator {
         if (isMoving || state === MigrationState.Orphaned)
           this.#commit(migration, event.bytes, nowMs, effects);
         return;
+      case 'sized':
+        if (isMoving)
+          migration.deadlineMs =
+            migration.startedMs + MOVE_TIMEOUT_MS + (MOVE_MS_PER_GIB * event.bytes) / 2 ** 30;
+        return;
       case 'failed':
         if (isMoving) this.#restore(migration, event.reason, nowMs, effects);
         return;
@@ -403,7 +412,8 @@ export class MigrationCoordinator {
   #tick(migration: Migration, nowMs: number, effects: MigrationEffect[]): void {
     if (nowMs >= migration.deadlineMs) {
       if (migration.state === MigrationState.Moving) {
-        this.#restore(migration, `it took longer than ${MOVE_TIMEOUT_MS} ms`, nowMs, effects);
+        const allowedMs = Math.round(migration.deadlineMs - migration.startedMs);
+        this.#restore(migration, `it took longer than ${allowedMs} ms`, nowMs, effects);
       } else if (migration.state === MigrationState.Orphaned) {
         this.#discard(migration, nowMs, effects);
       }

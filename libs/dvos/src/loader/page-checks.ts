@@ -100,7 +100,8 @@ function checkedBody(bytes: Uint8Array, { start, end }: Range, firstCheck: numbe
   return out;
 }
 
-function operandOf({ code, sub }: Instruction): number | null {
+/** The type of what a load or store takes besides its address. */
+export function operandOf({ code, sub }: Instruction): number | null {
   if (code !== op.simd) return code < op.i32Store ? null : STORED[code - op.i32Store]!;
   return sub === V128_STORE || (sub >= LANE_ACCESSES.first && sub <= LANE_ACCESSES.last) ? V128 : null;
 }

@@ -5,10 +5,13 @@ import { changeSections, extended, Section } from './sections.js';
 
 /** The import that takes the place of the program's own memory. */
 const GUEST_MEMORY = 'guest_memory';
+/** An imported shared memory with a byte for each card (write-marks.ts). */
+export const CARD_TABLE = 'card_table';
 /** Bytes of a WebAssembly page, and how many pages a memory may have. */
 export const PAGE_BYTES = 65_536;
 export const PAGES_MOST = 65_536;
 
+const WITHOUT_MAXIMUM = 0;
 const SHARED_WITH_MAXIMUM = 3;
 const Segment = { passive: 1, activeInMemory: 2 } as const;
 
@@ -18,25 +21,39 @@ const Segment = { passive: 1, activeInMemory: 2 } as const;
  * by the other.
  */
 export function withSharedMemory(instrumented: Uint8Array): Uint8Array {
+  return withImportedMemory(instrumented, true);
+}
+
+/** The same for a memory of either kind. */
+export function withImportedMemory(instrumented: Uint8Array, isShared: boolean): Uint8Array {
   return changeSections(instrumented, {
-    [Section.import]: (imports) => importSharedMemory(imports, GUEST_MEMORY),
+    [Section.import]: (imports) =>
+      isShared
+        ? importSharedMemory(imports, GUEST_MEMORY)
+        : importMemory(imports, GUEST_MEMORY).u8(WITHOUT_MAXIMUM).u32(0),
     [Section.memory]: () => null,
     [Section.data]: withoutActiveData,
   });
 }
 
-/** The imports for such a module. */
+/** The imports for such a module; with `cards`, for its build that marks writes. */
 export function withGuestMemory(
   imports: WebAssembly.Imports,
   memory: WebAssembly.Memory,
+  cards?: WebAssembly.Memory,
 ): WebAssembly.Imports {
-  return { ...imports, [DRVS_MODULE]: { ...imports[DRVS_MODULE], [GUEST_MEMORY]: memory } };
+  const memories = { [GUEST_MEMORY]: memory, ...(cards && { [CARD_TABLE]: cards }) };
+  return { ...imports, [DRVS_MODULE]: { ...imports[DRVS_MODULE], ...memories } };
 }
 
 /** The import section with one more memory, of any size. */
 export function importSharedMemory(imports: BinaryReader, name: string): BinaryWriter {
-  const out = extended(imports, 1).name(DRVS_MODULE).name(name).u8(external.memory);
-  return out.u8(SHARED_WITH_MAXIMUM).u32(0).u32(PAGES_MOST);
+  return importMemory(imports, name).u8(SHARED_WITH_MAXIMUM).u32(0).u32(PAGES_MOST);
+}
+
+/** Its limits are to follow. */
+function importMemory(imports: BinaryReader, name: string): BinaryWriter {
+  return extended(imports, 1).name(DRVS_MODULE).name(name).u8(external.memory);
 }
 
 /** Active segments become passive and empty, as they are after instantiation. */

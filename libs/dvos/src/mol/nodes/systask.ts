@@ -8,7 +8,6 @@ import { ProcessTerms } from '../../abi/process-terms.js';
 import { PAGE_BYTES, PAGES_MOST } from '../../loader/shared-memory.js';
 import type { Kernel, ProcessOutline } from '../../wasm/kernel/kernel.js';
 import {
-  BLOCK_BYTES,
   COPY_BYTES_FREE,
   memoryParts,
   NO_PART,
@@ -19,6 +18,7 @@ import {
   unpackPart,
 } from '../../wasm/kernel/machine-state.js';
 import { Shadows } from '../../wasm/kernel/shadows.js';
+import { PART_BLOCKS, type Round, type TrackedCopy } from '../../wasm/kernel/tracked-copy.js';
 import { TaskRecord } from '../servers/rs/task-supervisor.js';
 import type { LocalForks } from '../slots/local-forks.js';
 
@@ -26,8 +26,8 @@ import type { LocalForks } from '../slots/local-forks.js';
  * The system task of a container: what PM at home has its kernel do, and how kernels hand processes to each other.
  *
  *     home ──start, signal, counters, depart, rollback, departed, activate, callOff──▶ any container
- *     source ──expect, part…, record, part…, install──▶ target  (straight, while home waits for `depart`)
- *            ──postCopy, record, part…, install──────▶         (the same by post-copy)
+ *     source ──expect, part…, record, part…, install────▶ target  (straight, while home waits for `depart`)
+ *            ──postCopy, part…, record, part…, install──▶         (the same by post-copy)
  *     any container ──ended──▶ home                      (again and again until home has it)
  *
  * The calls go over the control lane of the transport. Each may be made twice without harm: endpoints are never used
@@ -164,8 +164,16 @@ export const SystaskMethods = {
   'systask.expect': { params: Outline, result: Expected },
   /** The same, with its record first. Answers when the target is ready to let it run. */
   'systask.postCopy': { params: Outline, result: Expected },
-  /** From the source. Body: the record. */
-  'systask.record': { params: z.object({ id: z.int() }), result: z.object({}) },
+  /** From the source: the process has grown during pre-copy. */
+  'systask.grown': {
+    params: z.object({ id: z.int(), memoryPages: z.int().min(0).max(PAGES_MOST) }),
+    result: z.object({}),
+  },
+  /** From the source. Body: the record. `missingParts`: in post-copy, what is still to come, unless that is everything. */
+  'systask.record': {
+    params: z.object({ id: z.int(), missingParts: z.array(z.int().min(0)).optional() }),
+    result: z.object({}),
+  },
   /** From the source. Body: a part of the memory, or its packed form. */
   'systask.part': {
     params: z.object({
@@ -205,7 +213,7 @@ const BYTES_UNDER_WAY = 7 * PART_BYTES;
 const PART_TIMEOUT_MS = 100_000;
 /** The guests of a node let a small image pass before them; a large one shares the thread with them. */
 const HOLD_MS = 20;
-/** Larger images are sent at a standstill: pre-copy needs a copy of what it has sent. */
+/** A large program is compared with a shadow up to this size, which spares it a second compilation. */
 const SHADOW_BYTES_MOST = 512 * 1024 * 1024;
 /** So much is sent in a few milliseconds: no further round before the process stops. */
 const REST_BYTES = 1024 * 1024;
@@ -233,7 +241,9 @@ interface Departure {
   /** A rollback stops the sending. */
   readonly abort: AbortController;
   reservedBytes: number;
+  /** What tells the changes since pre-copy: one of the two, or none without pre-copy. */
   shadow: Uint8Array | null;
+  tracked: TrackedCopy | null;
 }
 
 export class Systask {
@@ -340,9 +350,12 @@ export class Systask {
         return kernel
           .expectRecordFirst(p.id, { ...(params as Params<'systask.postCopy'>), endpoint })
           .then(() => ({ takesPacked: true }));
+      case 'systask.grown':
+        kernel.expectMore(p.id, p.memoryPages);
+        return {};
       case 'systask.record':
         kernel.scheduler.hold(HOLD_MS);
-        kernel.arrive(p.id, body);
+        kernel.arrive(p.id, body, p.missingParts);
         return {};
       case 'systask.part': {
         kernel.addPart(p.id, p.isPacked ? unpackPart(body) : body);
@@ -371,7 +384,13 @@ export class Systask {
         },
       );
     }
-    const departure: Departure = { id, abort: new AbortController(), reservedBytes: 0, shadow: null };
+    const departure: Departure = {
+      id,
+      abort: new AbortController(),
+      reservedBytes: 0,
+      shadow: null,
+      tracked: null,
+    };
     this.#departures.set(endpoint, departure);
     try {
       const { signal } = departure.abort;
@@ -383,19 +402,25 @@ export class Systask {
         sending.expect(outline, isPostCopy ? 'systask.postCopy' : 'systask.expect');
         await sending.settled();
       }
-      const rounds =
-        outline !== null && mode === 'pre-copy' ? await this.#preCopy(outline, sending, departure) : 0;
+      let rounds = 0;
+      if (outline !== null && mode === 'pre-copy') rounds = await this.#preCopy(outline, sending, departure);
+      // System calls wait for the last page, so a large process must not leave its whole memory behind.
+      else if (isPostCopy && outline.memoryPages * PAGE_BYTES > COPY_BYTES_FREE)
+        rounds = await this.#preCopyTracked(outline, sending, departure);
       await this.#freeze(endpoint, signal);
       const began = performance.now();
       this.#kernel.scheduler.hold(HOLD_MS);
       const { record, memory, parts } = this.#kernel.depart(endpoint, departure.shadow);
-      sending.record(record);
-      if (isPostCopy) await sending.onDemand(memory);
-      else for (const part of parts) await sending.part(part);
+      if (isPostCopy) await sending.onDemand(record, memory, departure.tracked?.takeWritten());
+      else {
+        sending.record(record);
+        for (const part of departure.tracked?.changes().parts ?? parts) await sending.part(part);
+      }
       const computedMs = await sending.end();
       const frozenMs = performance.now() - began - computedMs;
       return { bytes: sending.bytes, frozenMs, rounds: rounds + 1 };
     } finally {
+      departure.tracked?.close();
       this.#kernel.release(departure.reservedBytes);
       if (departure.shadow !== null) this.#shadows.giveBack(departure.shadow);
       this.#kernel.scheduler.resume();
@@ -436,18 +461,19 @@ export class Systask {
 
   /**
    * Sends the memory while the process goes on, and then what has changed since, until little is left to be sent while it
-   * stands still or it gets no less. The departure's shadow is what the target has of it then; none when it was not worth it.
-   * @returns the rounds that it took
+   * stands still or it gets no less. A small memory is compared with a shadow; the writes to a large one are tracked.
+   * @returns the rounds that it took; 0 when there was room for neither
    */
   async #preCopy(outline: ProcessOutline, sending: Sending, departure: Departure): Promise<number> {
     const { endpoint } = outline;
     const bytes = outline.memoryPages * PAGE_BYTES;
-    if (bytes > SHADOW_BYTES_MOST) return 0;
+    sending.expect(outline);
     if (bytes > COPY_BYTES_FREE) {
-      if (!this.#kernel.reserve(bytes)) return 0;
+      const prefersShadow = bytes <= SHADOW_BYTES_MOST && !this.#kernel.isCheapToTrack(endpoint);
+      if (!prefersShadow || !this.#kernel.reserve(bytes))
+        return this.#preCopyTracked(outline, sending, departure);
       departure.reservedBytes = bytes;
     }
-    sending.expect(outline);
     const shadow = this.#shadows.take(bytes);
     departure.shadow = shadow;
     let rounds = 0;
@@ -459,6 +485,25 @@ export class Systask {
       const sent = sending.bytes - before;
       if (sent <= REST_BYTES || sent > last / 2) break;
       last = sent;
+    }
+    return rounds;
+  }
+
+  /** The size of a round is known beforehand here, so one that would gain little is not begun. */
+  async #preCopyTracked(outline: ProcessOutline, sending: Sending, departure: Departure): Promise<number> {
+    const tracked = await this.#kernel.trackedCopy(outline.endpoint);
+    departure.tracked = tracked;
+    // A target that has no room has said so by now.
+    await sending.settled();
+    if (tracked === null) return 0;
+    const first = tracked.everything();
+    await sending.round(first);
+    let rounds = 1;
+    for (let last = first.memoryPages * PAGE_BYTES; rounds < ROUNDS_MOST; rounds++) {
+      const written = await tracked.writtenBytes();
+      if (written <= REST_BYTES || written > last / 2) break;
+      await sending.round(tracked.changes());
+      last = written;
     }
     return rounds;
   }
@@ -498,27 +543,43 @@ class Sending {
     );
   }
 
-  /** Sends each part of the memory once: the one that the process waits for, then those behind it, which it may want next. */
-  async onDemand(memory: Uint8Array): Promise<void> {
-    const isSent = new Uint8Array(Math.ceil(memory.length / PART_BYTES));
+  async round({ memoryPages, parts }: Round): Promise<void> {
+    this.#call('systask.grown', { id: this.id, memoryPages });
+    await this.settled();
+    for (const part of parts) await this.part(part);
+    await this.settled();
+  }
+
+  /**
+   * Sends the record, then each part of the memory once: the one that the process waits for, then those behind it, which it
+   * may want next.
+   * @param written the blocks that the target lacks, if it has the others
+   */
+  async onDemand(record: Uint8Array, memory: Uint8Array, written?: readonly number[]): Promise<void> {
+    const byPart = written && Map.groupBy(written, (block) => Math.floor(block / PART_BLOCKS));
+    const isSent = new Uint8Array(Math.ceil(memory.length / PART_BYTES)).fill(byPart ? 1 : 0);
+    for (const part of byPart?.keys() ?? []) isSent[part] = 0;
+    this.record(record, byPart && [...byPart.keys()]);
     let next = 0;
-    for (let left = isSent.length; left > 0; left--) {
+    for (let left = byPart?.size ?? isSent.length; left > 0; left--) {
       const wanted = Math.floor((this.#wanted ?? 0) / PART_PAGES);
       if (isSent[wanted] === 0) next = wanted;
       while (isSent[next] === 1) next = (next + 1) % isSent.length;
       isSent[next] = 1;
       const piece = memory.subarray(next * PART_BYTES, (next + 1) * PART_BYTES);
-      const [part = NO_PART] = memoryParts(piece, nonZeroBlocks(piece), (next * PART_BYTES) / BLOCK_BYTES);
+      const [part = NO_PART] = byPart
+        ? memoryParts(memory, byPart.get(next))
+        : memoryParts(piece, nonZeroBlocks(piece), next * PART_BLOCKS);
       await this.#sendPart(part, next * PART_PAGES);
       this.signal.throwIfAborted();
     }
   }
 
-  record(record: Uint8Array): void {
+  record(record: Uint8Array, missingParts?: number[]): void {
     this.#ownUntil = 0;
     this.#count(record);
     this.bytes += record.length;
-    this.#call('systask.record', { id: this.id }, record);
+    this.#call('systask.record', { id: this.id, missingParts }, record);
   }
 
   /** The part's buffer may be used again when this returns. */

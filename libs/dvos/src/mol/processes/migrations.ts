@@ -53,7 +53,9 @@ interface Waiter {
 }
 
 /** Longer than the coordinator waits for an image, which calls it off by a rollback. */
-const DEPART_TIMEOUT_MS = 120_000;
+const DEPART_TIMEOUT_MS = 165_000;
+/** A move that takes longer is asked for its size. */
+const SIZE_AFTER_MS = 20_000;
 /** The coordinator repeats an effect that stays unanswered. */
 const STEP_TIMEOUT_MS = 4_500;
 const TICK_MS = 500;
@@ -226,9 +228,13 @@ export class Migrations {
           const mode = this.#modes.get(id)!;
           await this.#o.provide(effect.to, entry.programHash);
           const depart = { id, endpoint, to: effect.to, mode };
+          const sizing = setTimeout(
+            () => void this.#allowForSize(id, endpoint, systask),
+            SIZE_AFTER_MS,
+          ).unref();
           const { bytes, frozenMs, rounds } = await systask('systask.depart', depart, {
             timeoutMs: DEPART_TIMEOUT_MS,
-          });
+          }).finally(() => clearTimeout(sizing));
           this.#frozen.set(id, { frozenMs, rounds, at: performance.now() });
           this.#step({ kind: 'prepared', id, bytes, at: effect.to });
           return;
@@ -265,6 +271,13 @@ export class Migrations {
       else if (!NO_ANSWER.has(error.code))
         console.error(`migration ${id}: ${effect.kind} at node ${at}:`, error);
     }
+  }
+
+  /** Without an answer the move keeps its usual time. */
+  async #allowForSize(id: number, endpoint: number, systask: SystaskPort): Promise<void> {
+    const counters = await systask('systask.counters', {}).catch(() => null);
+    const bytes = counters?.processes.find((each) => each.endpoint === endpoint)?.memoryBytes;
+    if (bytes !== undefined) this.#step({ kind: 'sized', id, bytes });
   }
 
   #finish({ id, request, outcome }: MigrationEffect & { kind: 'finished' }): void {

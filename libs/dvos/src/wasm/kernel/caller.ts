@@ -45,6 +45,8 @@ export interface Caller {
   /** The guest's memory now. Never kept across a call of `sendrec` or across suspension: growth detaches it. */
   bytes(): Uint8Array;
   view(): DataView;
+  /** To be called after writing to `bytes()` by index or through its buffer: only its methods are seen by write tracking. */
+  wrote(address: number, length: number): void;
 
   /** Where requests are written; it holds the reply when the sendrec has ended. */
   readonly message: Message;

@@ -70,13 +70,17 @@ export class HeadStart {
     return this.#computedMs + (this.#since === null ? 0 : performance.now() - this.#since);
   }
 
-  /** The record has come, and no page. A process that waits for something has nothing to gain. */
-  begin(): void {
+  /**
+   * The record has come. A process that waits for something has nothing to gain.
+   * @param missingParts those that are still to come, by their numbers; by default all
+   */
+  begin(missingParts?: readonly number[]): void {
     const { process } = this;
     const mayRun =
       process.isSuspended && process.wait === Wait.turn && !process.isStopped && process.signals.due === 0;
     if (!mayRun || !this.#thread.isIdle || process.module.meta.globals.length > GLOBALS_MOST) return;
-    this.#table.expect(process.memoryBytes / PAGE_BYTES);
+    if (missingParts === undefined) this.#table.expect(0, process.memoryBytes / PAGE_BYTES);
+    for (const part of missingParts ?? []) this.#table.expect(part * PART_PAGES, (part + 1) * PART_PAGES);
     this.#since = performance.now();
     this.#thread.run(process, Number.POSITIVE_INFINITY);
   }

@@ -39,6 +39,7 @@ import { type CompiledModule, isCheapToCompile, type Modules } from './modules.j
 import { type Alarm, GuestProcess, type ProcessHost, type ProcessIdentity, Wait } from './process.js';
 import type { Processor } from './processor.js';
 import { Scheduler } from './scheduler.js';
+import { TrackedCopy } from './tracked-copy.js';
 import { THREAD_BYTES } from './vcpu/thread.js';
 
 /** What one container knows of a process of its own. */
@@ -392,7 +393,7 @@ export class Kernel implements ProcessHost {
       if (process === undefined) return;
       process.materialize();
       const piece = shadow.subarray(at, at + PART_BYTES);
-      const memory = process.bytes().subarray(at, at + piece.length);
+      const memory = process.memory.subarray(at, at + piece.length);
       // A vCPU may write meanwhile: what is sent is read from the shadow, and nothing else changes there.
       if (isFirst) piece.set(memory);
       const blocks = [...(isFirst ? nonZeroBlocks(piece) : changedBlocks(memory, piece))];
@@ -400,6 +401,16 @@ export class Kernel implements ProcessHost {
       if (blocks.length > 0) yield* memoryParts(piece, blocks, at / BLOCK_BYTES);
       else if ((at + PART_BYTES) % STRETCH_BYTES === 0) yield NO_PART;
     }
+  }
+
+  /** The other way to pre-copy, which needs no shadow. Null: the process's writes cannot be tracked. */
+  trackedCopy(endpoint: Endpoint): Promise<TrackedCopy | null> {
+    return TrackedCopy.begin(this.#resident(endpoint));
+  }
+
+  /** Whether tracking needs no second copy of a large program. */
+  isCheapToTrack(endpoint: Endpoint): boolean {
+    return isCheapToCompile(this.#resident(endpoint).module);
   }
 
   /**
@@ -415,7 +426,7 @@ export class Kernel implements ProcessHost {
       throw new DrvsError('Internal', `process ${process.pid} is not frozen`);
     const record = packRecord(packProcess(process, this.ipc.extract(endpoint)));
     if (!process.isSuspended) return { record, memory: NO_PART, parts: [] };
-    const memory = process.bytes();
+    const { memory } = process;
     return { record, memory, parts: shadow === null ? memoryParts(memory) : changedParts(memory, shadow) };
   }
 
@@ -496,8 +507,21 @@ export class Kernel implements ProcessHost {
     this.release(THREAD_BYTES);
   }
 
-  /** The record of migration `id` has come. @throws DrvsError as `expect`, and when the record is not whole. */
-  arrive(id: number, recordBytes: Uint8Array): void {
+  /** The process that is expected has grown at its source. @throws DrvsError as `expect` */
+  expectMore(id: number, memoryPages: number): void {
+    const { process } = this.#arriving(id);
+    const bytes = memoryPages * PAGE_BYTES + process.fixedBytes;
+    if (bytes <= process.chargedBytes) return;
+    if (!this.memory.charge(process, bytes))
+      throw this.memory.refusal(`process ${process.pid}`, bytes, process.terms);
+    process.growTo(memoryPages);
+  }
+
+  /**
+   * The record of migration `id` has come. @throws DrvsError as `expect`, and when the record is not whole.
+   * @param missingParts as in `HeadStart.begin`
+   */
+  arrive(id: number, recordBytes: Uint8Array, missingParts?: readonly number[]): void {
     const packed = unpackRecord(recordBytes);
     const { record } = packed;
     if (!this.#arrivals.has(id)) {
@@ -511,12 +535,12 @@ export class Kernel implements ProcessHost {
     if (record.isSuspended) process.restoreMachine(record);
     arrival.ipc = packed.ipc;
     arrival.checksum = crc32(recordBytes, arrival.checksum);
-    this.#headStarts.get(process)?.begin();
+    this.#headStarts.get(process)?.begin(missingParts);
   }
 
   addPart(id: number, part: Uint8Array): void {
     const arrival = this.#arriving(id);
-    applyPart(arrival.process.bytes(), part);
+    applyPart(arrival.process.memory, part);
     arrival.checksum = crc32(part, arrival.checksum);
   }
 

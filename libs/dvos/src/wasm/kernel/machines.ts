@@ -51,6 +51,15 @@ export class Machines {
     return new WebAssembly.Instance(sharedModuleOf(module), withGuestMemory(this.imports, memory)).exports;
   }
 
+  /** Another machine over the memory of a process, which marks its writes in `cards`. */
+  makeMarking(
+    build: WebAssembly.Module,
+    memory: WebAssembly.Memory,
+    cards: WebAssembly.Memory,
+  ): WebAssembly.Exports {
+    return new WebAssembly.Instance(build, withGuestMemory(this.imports, memory, cards)).exports;
+  }
+
   /** V8 does not count shared memories, so they are no reason for it to collect garbage: so many bytes are garbage now. */
   dropped(bytes: number): void {
     const isDue = this.#droppedBytes > DROPPED_BYTES_MOST;

@@ -1,7 +1,9 @@
+import { setImmediate as nextTurn } from 'node:timers/promises';
 import { decompress, decompressSync } from '../../loader/compression.js';
 import { compileRestricted, limitCompilerThreads } from '../../loader/engine.js';
 import { type ModuleMeta, readMeta } from '../../loader/meta.js';
-import { withSharedMemory } from '../../loader/shared-memory.js';
+import { withImportedMemory, withSharedMemory } from '../../loader/shared-memory.js';
+import { withWriteMarks } from '../../loader/write-marks.js';
 import { type CompilePlan, planCompilation } from './compile-plan.js';
 import { giveMemoryBack } from './give-memory-back.js';
 import type { Beginning } from './machines.js';
@@ -25,6 +27,15 @@ export interface CompiledModule {
   compileShared(): WebAssembly.Module;
   /** See `sharedModuleOf`. */
   shared?: WebAssembly.Module;
+  /** For processes whose writes are tracked. The first call begins to compile it. */
+  markingBuild(isShared: boolean): MarkingBuild;
+}
+
+export interface MarkingBuild {
+  /** Null until it is compiled. */
+  module: WebAssembly.Module | null;
+  /** Null: it cannot be had now. */
+  readonly ready: Promise<WebAssembly.Module | null>;
 }
 
 /** The program for processes with shared memory; compiled when the first one needs it. */
@@ -39,6 +50,8 @@ export const isCheapToCompile = ({ meta, plan }: CompiledModule): boolean =>
 
 /** Code that is idle or being loaded fits in the DVOS's own part of a slice up to this; more needs free guest memory. */
 const UNCHARGED_BYTES = 32 * 1024 * 1024;
+/** A marking build that could not be compiled is not tried again for so long. */
+const MARKING_RETRY_MS = 10_000;
 const MAX_IDLE_BYTES = 1024 * 1024 * 1024;
 
 /** The guests' memory, as the ledger offers it to the loading of programs. */
@@ -132,6 +145,7 @@ export class Modules {
   async #compile(hash: string, bytes: Uint8Array): Promise<CompiledModule> {
     const meta = readMeta(bytes);
     const plan = planCompilation(meta.cost, this.#freeBytes);
+    const marking = new Map<boolean, MarkingBuild>();
     const module: CompiledModule = {
       hash,
       meta,
@@ -142,6 +156,7 @@ export class Modules {
       beginning: null,
       module: await this.#load(bytes, meta, plan),
       compileShared: () => this.#compileShared(module),
+      markingBuild: (isShared) => marking.get(isShared) ?? this.#beginMarking(module, isShared, marking),
     };
     if (meta.compressed) setImmediate(giveMemoryBack);
     // A process may have retained an evicted copy meanwhile.
@@ -160,6 +175,50 @@ export class Modules {
     return await WebAssembly.compile(bytes as Uint8Array<ArrayBuffer>);
   }
 
+  #beginMarking(module: CompiledModule, isShared: boolean, builds: Map<boolean, MarkingBuild>): MarkingBuild {
+    const build: MarkingBuild = {
+      module: null,
+      ready: this.#compileMarking(module, isShared).then(
+        (compiled) => {
+          build.module = compiled;
+          return compiled;
+        },
+        (error: unknown) => {
+          console.error(`the writes of program ${module.hash} cannot be tracked: ${String(error)}`);
+          setTimeout(() => builds.delete(isShared), MARKING_RETRY_MS).unref();
+          return null;
+        },
+      ),
+    };
+    builds.set(isShared, build);
+    return build;
+  }
+
+  async #compileMarking(module: CompiledModule, isShared: boolean): Promise<WebAssembly.Module> {
+    const { meta, plan } = module;
+    const isCheap = isCheapToCompile(module);
+    using _ = isCheap ? null : this.memory?.borrow('tracking writes', 2 * plan.loadingBytes);
+    const rewriting = withWriteMarks(withImportedMemory(await decompress(module.bytes, meta), isShared));
+    let step = rewriting.next();
+    for (; !step.done; step = rewriting.next()) await nextTurn();
+    const compiled =
+      plan.baselineOnly.length > 0
+        ? compileRestricted(step.value, plan.baselineOnly)
+        : await WebAssembly.compile(step.value as Uint8Array<ArrayBuffer>);
+    if (!isCheap) this.#chargeCopy(module);
+    return compiled;
+  }
+
+  /** Another build of a large program stays in memory. */
+  #chargeCopy({ hash, plan }: CompiledModule): void {
+    setImmediate(giveMemoryBack);
+    const entry = this.#compiled.get(hash);
+    if (entry === undefined) return;
+    entry.module.codeBytes += plan.runningBytes;
+    if (entry.users > 0) this.codeBytes += plan.runningBytes;
+    else this.#idleBytes += plan.runningBytes;
+  }
+
   /** Called for a running process, so `module` is retained. */
   #compileShared(module: CompiledModule): WebAssembly.Module {
     const { bytes, meta, plan } = module;
@@ -169,9 +228,7 @@ export class Modules {
       throw new RangeError('no room for a second copy of the code');
     using _ = this.memory?.borrow('compiling the program', plan.loadingBytes);
     const shared = compileRestricted(withSharedMemory(decompressSync(bytes, meta)), plan.baselineOnly);
-    this.#compiled.get(module.hash)!.module.codeBytes += plan.runningBytes;
-    this.codeBytes += plan.runningBytes;
-    setImmediate(giveMemoryBack);
+    this.#chargeCopy(module);
     return shared;
   }
 }

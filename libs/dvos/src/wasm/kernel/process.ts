@@ -20,6 +20,7 @@ import { PAGE_BYTES, PAGES_MOST } from '../../loader/shared-memory.js';
 import type { GuestStreams } from '../../sockets/guest-streams.js';
 import type { CachedDescriptors } from './cached-descriptors.js';
 import type { Caller } from './caller.js';
+import { MarkingBytes, MarkingView } from './card-table.js';
 import { fixedBytesOf, footprintOf, savedBytesOf } from './footprint.js';
 import { type Controls, controlsOf, enterGuest, type GuestExports } from './guest-exports.js';
 import type { HeapEntry } from './heap.js';
@@ -48,6 +49,7 @@ import { DEFAULT, IGNORE, SignalState } from './signal-state.js';
 import { STACK_HEADER } from './stack-slot.js';
 import { Habit } from './vcpu/habit.js';
 import type { VcpuThread } from './vcpu/thread.js';
+import { WriteTracker, type WriteWatch } from './write-tracker.js';
 
 /** What a process that does not run waits for. */
 export const Wait = {
@@ -161,6 +163,8 @@ export class GuestProcess implements Caller, Owner, HeapEntry, Account {
   thread: VcpuThread | null = null;
   /** vCPU threads can see its memory. */
   isShared = false;
+  /** Set while its writes are watched. */
+  tracker: WriteTracker | null = null;
   readonly habit = new Habit();
   isStopped = false;
   isFrozen = false;
@@ -223,6 +227,8 @@ export class GuestProcess implements Caller, Owner, HeapEntry, Account {
   #away: (MachineState & { parts: Uint8Array[] }) | null = null;
   #controls: Controls | null = null;
   #bytes!: Uint8Array;
+  /** The same as system calls see it. */
+  #callBytes!: Uint8Array;
   #view!: DataView;
 
   constructor(
@@ -289,7 +295,11 @@ export class GuestProcess implements Caller, Owner, HeapEntry, Account {
   }
 
   bytes(): Uint8Array {
-    return this.#bytes;
+    return this.#callBytes;
+  }
+
+  wrote(address: number, length: number): void {
+    this.tracker?.cards.mark(address, length);
   }
 
   view(): DataView {
@@ -412,7 +422,7 @@ export class GuestProcess implements Caller, Owner, HeapEntry, Account {
       length,
       bytes: () => {
         this.materialize();
-        return this.#bytes;
+        return this.#callBytes;
       },
     };
   }
@@ -426,6 +436,36 @@ export class GuestProcess implements Caller, Owner, HeapEntry, Account {
   /** Of a process that is live. */
   get exports(): GuestExports {
     return this.#exports!;
+  }
+
+  /** Its memory, for the kernel's own copies: write tracking does not see them. */
+  get memory(): Uint8Array {
+    return this.#bytes;
+  }
+
+  /** Calls `work` between two of its turns: at once, unless it is running. */
+  whenAtRest(work: () => void): void {
+    if (this.thread !== null) this.thread.recall(work);
+    else if (this === this.host.processor.current) queueMicrotask(() => this.whenAtRest(work));
+    else work();
+  }
+
+  atRest<T>(work: () => T): Promise<T> {
+    // An async function turns what `work` throws into a rejection, and still calls it at once.
+    return new Promise((resolve) => this.whenAtRest(() => resolve((async () => work())())));
+  }
+
+  /** Begins to note which blocks it writes; until the watch is closed, it runs more slowly. */
+  watchWrites(): WriteWatch {
+    this.tracker ??= new WriteTracker(this);
+    return this.tracker.watch();
+  }
+
+  /** Goes on, between two turns, with another machine over the same memory. */
+  changeBuild(exports: WebAssembly.Exports): void {
+    const state = this.captureMachine();
+    this.#mount(exports);
+    this.restoreMachine(state);
   }
 
   get canRun(): boolean {
@@ -455,7 +495,9 @@ export class GuestProcess implements Caller, Owner, HeapEntry, Account {
   /** Takes a machine with shared memory, all zero. @returns false when V8 has no address space for another memory */
   mountShared(memoryPages: number): boolean {
     try {
-      this.#mount(this.host.machines.makeShared(this.module, memoryPages));
+      const exports = this.host.machines.makeShared(this.module, memoryPages);
+      this.tracker?.machineLost();
+      this.#mount(exports);
     } catch (error) {
       if (error instanceof RangeError) return false;
       throw error;
@@ -512,18 +554,18 @@ export class GuestProcess implements Caller, Owner, HeapEntry, Account {
     for (const block of this.module.dataBlocks) {
       this.#bytes.fill(0, block * BLOCK_BYTES, (block + 1) * BLOCK_BYTES);
     }
-    this.#growTo(memoryPages);
+    this.growTo(memoryPages);
   }
 
   /** Takes on globals and tables, and the memory's size if it has grown since it was prepared. */
   restoreMachine({ globals, tables, memoryPages }: MachineState): void {
     const exports = this.exports;
-    this.#growTo(memoryPages);
+    this.growTo(memoryPages);
     restoreGlobals(exports, this.module.meta, globals);
     restoreTables(exports, this.module.meta, tables, this.#functionNames);
   }
 
-  #growTo(memoryPages: number): void {
+  growTo(memoryPages: number): void {
     const pages = this.#bytes.length / PAGE_BYTES;
     if (memoryPages <= pages) return;
     this.#exports!.memory.grow(memoryPages - pages);
@@ -540,7 +582,7 @@ export class GuestProcess implements Caller, Owner, HeapEntry, Account {
   /** Becomes what `parent` is, in the middle of the call that makes this process its child; both have their machines. */
   copyFrom(parent: GuestProcess): void {
     const pages = parent.#bytes.length / PAGE_BYTES;
-    if (this.#isUsed || this.isShared) this.#growTo(pages);
+    if (this.#isUsed || this.isShared) this.growTo(pages);
     else this.prepareMachine(pages);
     for (const { export: name } of this.module.meta.globals) {
       const exports = (process: GuestProcess) =>
@@ -590,7 +632,7 @@ export class GuestProcess implements Caller, Owner, HeapEntry, Account {
   /** The process is over: another one of its program may have the machine. */
   leaveMachine(): void {
     const isAtRest = !this.isUnwinding && !this.isRewinding;
-    if (this.#exports !== null && isAtRest && !this.isShared)
+    if (this.#exports !== null && isAtRest && !this.isShared && this.tracker === null)
       this.host.machines.keep(this.module, this.exports);
     this.demolish();
   }
@@ -601,7 +643,9 @@ export class GuestProcess implements Caller, Owner, HeapEntry, Account {
     this.isShared = false;
     this.#exports = null;
     this.#functionNames = null;
+    this.tracker?.machineLost();
     this.#bytes = NO_BYTES;
+    this.#callBytes = NO_BYTES;
     this.#view = NO_VIEW;
     this.#controls = null;
   }
@@ -609,7 +653,9 @@ export class GuestProcess implements Caller, Owner, HeapEntry, Account {
   #refreshMemory(): void {
     const { buffer } = this.#exports!.memory;
     this.#bytes = new Uint8Array(buffer);
-    this.#view = new DataView(buffer);
+    const cards = this.tracker?.marking ? this.tracker.cards : null;
+    this.#callBytes = cards === null ? this.#bytes : new MarkingBytes(buffer, cards);
+    this.#view = cards === null ? new DataView(buffer) : new MarkingView(buffer, cards);
     this.memoryBytes = buffer.byteLength;
   }
 

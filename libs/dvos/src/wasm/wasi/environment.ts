@@ -32,6 +32,7 @@ function put(c: Caller, strings: readonly string[], pointers: number, buffer: nu
     at += memory.write(text, at, 'utf8');
     memory[at++] = 0;
   }
+  c.wrote(buffer >>> 0, total);
   return ERRNO.SUCCESS;
 }
 

@@ -94,6 +94,7 @@ export function scatter(
     const piece = Math.min(length - left, data.length - done);
     const target = address + left;
     copyBytes(data, done, bytes, target, piece);
+    caller.wrote(target, piece);
     done += piece;
     left = 0;
   }

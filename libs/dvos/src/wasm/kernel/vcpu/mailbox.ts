@@ -85,6 +85,8 @@ export interface Mail {
   readonly parts?: {
     readonly module: WebAssembly.Module;
     readonly memory: WebAssembly.Memory;
+    /** For a module that marks its writes. */
+    readonly cards?: WebAssembly.Memory;
     readonly globals: ModuleMeta['globals'];
   };
 }

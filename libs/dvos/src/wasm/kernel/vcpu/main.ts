@@ -98,10 +98,10 @@ class Vcpu implements Clocks {
       this.#machines.delete(machine);
       return;
     }
-    const { module, memory, globals } = parts;
+    const { module, memory, cards, globals } = parts;
     const { exports } = new WebAssembly.Instance(
       this.#paged?.module ?? module,
-      withGuestMemory(this.#imports, memory),
+      withGuestMemory(this.#imports, memory, cards),
     );
     this.#machines.set(machine, {
       exports: exports as GuestExports,

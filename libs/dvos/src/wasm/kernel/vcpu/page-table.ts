@@ -16,9 +16,9 @@ export class PageTable {
     this.fault = new Uint32Array(memory.buffer, FAULT_AT, 2);
   }
 
-  /** Before the process runs: so many pages are to come. */
-  expect(pages: number): void {
-    this.#isMissing.fill(1, 0, pages);
+  /** Before the process runs: these pages are to come. */
+  expect(first: number, end: number): void {
+    this.#isMissing.fill(1, first, end);
   }
 
   /** After the page was written. */

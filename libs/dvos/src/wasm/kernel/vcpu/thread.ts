@@ -48,8 +48,8 @@ export class VcpuThread {
   readonly #mailbox = new Mailbox();
   readonly #worker: Worker;
   readonly #port: MessagePort;
-  /** The numbers by which the thread knows its machines. */
-  readonly #machines = new Map<GuestProcess, number>();
+  /** The numbers by which the thread knows its machines, and where those that mark writes do so. */
+  readonly #machines = new Map<GuestProcess, { machine: number; cards?: WebAssembly.Memory }>();
   #nextMachine = 0;
   #isAsking = false;
   #isClosed = false;
@@ -100,11 +100,14 @@ export class VcpuThread {
 
   #machineOf(process: GuestProcess): number {
     const known = this.#machines.get(process);
-    if (known !== undefined) return known;
+    const { module, exports, tracker } = process;
+    const cards = tracker?.marking ? tracker.cards.memory : undefined;
+    if (known !== undefined && known.cards === cards) return known.machine;
+    if (known !== undefined) this.#port.postMessage({ machine: known.machine } satisfies Mail);
     const machine = this.#nextMachine++;
-    this.#machines.set(process, machine);
-    const { module, exports } = process;
-    const parts = { module: sharedModuleOf(module), memory: exports.memory, globals: module.meta.globals };
+    this.#machines.set(process, { machine, cards });
+    const build = tracker?.marking?.build ?? sharedModuleOf(module);
+    const parts = { module: build, memory: exports.memory, cards, globals: module.meta.globals };
     this.#port.postMessage({ machine, parts } satisfies Mail);
     return machine;
   }
@@ -134,7 +137,7 @@ export class VcpuThread {
 
   /** The process has ended, left, or become another program: a turn of it is abandoned, its machine dropped. */
   forget(process: GuestProcess): void {
-    const machine = this.#machines.get(process);
+    const machine = this.#machines.get(process)?.machine;
     if (machine === undefined) return;
     if (process === this.process) {
       this.#mailbox.order = Order.abandon;
@@ -156,10 +159,14 @@ export class VcpuThread {
     void this.#worker.terminate();
   }
 
-  #detach(): GuestProcess | null {
+  /** @param takeBack brings the process up to date, before those who wait for it see it */
+  #detach(takeBack?: (process: GuestProcess) => void): GuestProcess | null {
     const { process } = this;
     this.process = null;
-    if (process !== null) process.thread = null;
+    if (process !== null) {
+      process.thread = null;
+      takeBack?.(process);
+    }
     while (this.#whenBack.length > 0) this.#whenBack.pop()!();
     return process;
   }
@@ -183,14 +190,13 @@ export class VcpuThread {
     const cpuMs = fields[Field.threadCpuMs]! - this.cpuMs;
     this.cpuMs += cpuMs;
     this.#mailbox.state = State.idle;
-    const process = this.#detach();
-    if (process !== null) {
-      if (trap !== null) process.trap(trap.error, trap.isUnwinding);
-      else this.#mailbox.takeContext(process.exports, process.module.meta.globals, process);
-      if (state === State.returned) process.goOn();
-      process.charge(cpuMs);
-      this.events.returned(process, state === State.preempted, fields[Field.ranMs]!);
-    }
+    const process = this.#detach((back) => {
+      if (trap !== null) back.trap(trap.error, trap.isUnwinding);
+      else this.#mailbox.takeContext(back.exports, back.module.meta.globals, back);
+      if (state === State.returned) back.goOn();
+      back.charge(cpuMs);
+    });
+    if (process !== null) this.events.returned(process, state === State.preempted, fields[Field.ranMs]!);
     if (this.#isClosed) return;
     // Only now, so that a process that was back for a call is among those that may have the next turn.
     this.isIdle = true;

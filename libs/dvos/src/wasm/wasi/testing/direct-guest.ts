@@ -118,6 +118,8 @@ export class DirectGuest implements Caller {
     return this.#memory;
   }
 
+  wrote(): void {}
+
   view(): DataView {
     return this.#view;
   }
