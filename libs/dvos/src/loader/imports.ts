@@ -307,7 +307,7 @@ export const DRVS_MODULE = 'drvs';
 export const STACK_MEMORY = 'stack_memory';
 /** `() -> ()`, called when the fuel has fallen below zero: refill it, or unwind the process. Blocking. */
 export const SAFEPOINT = 'safepoint';
-/** `(i32 pages) -> i32`, takes the place of every `memory.grow`: the old size in pages, or -1. Immediate. */
+/** `(i32 pages) -> i32`, takes the place of every `memory.grow`: the old size in pages, or -1. It may unwind, to wait for memory. */
 export const MEMORY_GROW = 'memory_grow';
 /** The exported mutable i32 global that counts down as the guest runs. */
 export const FUEL = 'drvs.fuel';

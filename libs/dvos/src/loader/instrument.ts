@@ -1,7 +1,7 @@
 import { DrvsError } from '@drvs/contracts';
 import { BinaryWriter } from './binary.js';
 import { type CompileCost, estimateCompileCost } from './compile-cost.js';
-import { DRVS_MODULE, knownImport, SAFEPOINT } from './imports.js';
+import { DRVS_MODULE, knownImport, MEMORY_GROW, SAFEPOINT } from './imports.js';
 import { instanceBytes } from './instance-bytes.js';
 import { UnsupportedInstruction } from './instructions.js';
 import { mergeLocals } from './merge-locals.js';
@@ -69,7 +69,9 @@ export function instrument(module: Uint8Array): Instrumented {
 }
 
 const isBlocking = (module: string, name: string): boolean =>
-  module === DRVS_MODULE ? name === SAFEPOINT : knownImport(module, name)?.kind === 'blocking';
+  module === DRVS_MODULE
+    ? name === SAFEPOINT || name === MEMORY_GROW
+    : knownImport(module, name)?.kind === 'blocking';
 
 function transform(bytes: Uint8Array): Uint8Array {
   try {
