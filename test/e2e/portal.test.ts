@@ -1,4 +1,5 @@
 import { describeWith } from '../support/requirements.js';
+import { administrationTests } from './portal/administration.js';
 import { backupTests } from './portal/backups.js';
 import { clusterTests } from './portal/cluster.js';
 import { departmentTests } from './portal/departments.js';
@@ -24,6 +25,7 @@ describeWith('chromium')('the portal, in a real browser on the real stack', () =
   // From here on the demo DRVM is deleted.
   dvosKindTests();
   backupTests();
+  administrationTests();
   // Last, since it kills nodes.
   failoverTests();
 });

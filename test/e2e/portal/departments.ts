@@ -28,7 +28,7 @@ export function departmentTests() {
     await page.getByRole('button', { name: 'Add a user' }).click();
     await dialog.getByLabel(/^Name/).fill('hector');
     await dialog.getByRole('combobox', { name: 'Department' }).click();
-    await page.getByRole('option', { name: 'historia' }).click();
+    await page.getByRole('listbox').getByRole('option', { name: 'historia' }).click();
     await dialog.getByRole('button', { name: 'Add a user' }).click();
     const password = (await dialog.getByTestId('secret').textContent()) ?? '';
     await keepScreenshot(page, 'departments-light-en');
@@ -60,9 +60,9 @@ export function departmentTests() {
 
     await choose('clara', 'Change role');
     await dialog.getByRole('combobox', { name: 'Role' }).click();
-    await page.getByRole('option', { name: 'Auditor' }).click();
+    await page.getByRole('listbox').getByRole('option', { name: 'Auditor' }).click();
     await dialog.getByRole('button', { name: 'Change role' }).click();
-    await page.getByRole('row', { name: /^clara musica Auditor/ }).waitFor();
+    await page.getByRole('row', { name: / clara musica Auditor/ }).waitFor();
 
     await choose('clara', 'Reset password');
     await dialog.getByRole('button', { name: 'Reset password' }).click();
@@ -78,7 +78,7 @@ export function departmentTests() {
     for (const name of ['clara', 'musica']) {
       await choose(name, 'Remove');
       await dialog.getByRole('button', { name: 'Remove' }).click();
-      await page.getByRole('row', { name: new RegExp(`^${name}`) }).waitFor({ state: 'detached' });
+      await page.getByRole('button', { name: `Actions for ${name}` }).waitFor({ state: 'detached' });
     }
   }, 90_000);
 

@@ -67,6 +67,7 @@ export function screenTests() {
     '/drvms/aula/console',
     '/drvms/aula/files',
     '/drvms/new',
+    '/templates',
     '/plans',
     '/what-if',
     '/energy',

@@ -30,14 +30,13 @@ export const QuotasQuery = graphql(`
   }
 `);
 
-export const DepartmentsQuery = graphql(`
-  query Departments {
-    tenants(first: 100) {
-      nodes {
-        ...DepartmentFields
+export const PeopleQuery = graphql(`
+  query People($after: String) {
+    users(first: 500, after: $after) {
+      pageInfo {
+        hasNextPage
+        endCursor
       }
-    }
-    users(first: 500) {
       nodes {
         id
         name

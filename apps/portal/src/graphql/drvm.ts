@@ -1,8 +1,12 @@
 import { graphql } from './document';
 
 export const DrvmsQuery = graphql(`
-  query Drvms {
-    drvms(first: 500) {
+  query Drvms($after: String) {
+    drvms(first: 500, after: $after) {
+      pageInfo {
+        hasNextPage
+        endCursor
+      }
       nodes {
         id
         name

@@ -11,6 +11,7 @@ import {
   IconRoute,
   IconServer2,
   IconSettings,
+  IconTemplate,
   IconUsers,
   IconUsersGroup,
 } from '@tabler/icons-react';
@@ -24,6 +25,7 @@ const PLACES = [
   { href: '/', key: 'home', letter: 'h', icon: IconHome, isFor: isMember },
   { href: '/', key: 'cluster', letter: 'c', icon: IconLayoutGrid, isFor: isStaff },
   { href: '/drvms', key: 'drvms', letter: 'd', icon: IconServer2 },
+  { href: '/templates', key: 'templates', letter: 'm', icon: IconTemplate, isFor: isStaff },
   { href: '/images', key: 'images', letter: 'i', icon: IconPackage },
   { href: '/backups', key: 'backups', letter: 'b', icon: IconArchive },
   { href: '/plans', key: 'plans', letter: 'p', icon: IconRoute, isFor: isStaff },

@@ -108,7 +108,7 @@ export function Shell({ children }: { children: ReactNode }) {
           </Group>
         </Group>
       </AppShell.Header>
-      <AppShell.Navbar p="xs" aria-label={t('navigation')}>
+      <AppShell.Navbar p="xs" aria-label={t('navigation')} style={{ overflowY: 'auto' }}>
         {placesFor(viewer).map(({ href, key, icon: Icon }) => (
           <NavLink
             key={href}

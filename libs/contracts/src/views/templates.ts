@@ -22,6 +22,7 @@ export const ImportRowView = z.object({
   values: z
     .object({
       tenant: z.string().nullable(),
+      owner: z.string().nullable(),
       cpu: z.number(),
       memoryMiB: z.int(),
       diskGiB: z.int(),

@@ -254,10 +254,24 @@ function requireName(name: string): void {
   );
 }
 
-function valuesOf({ tenant, cpu, memoryMiB, diskGiB, networkMbps, lease }: NewDrvm): ImportRowView['values'] {
+function valuesOf({
+  tenant,
+  owner,
+  cpu,
+  memoryMiB,
+  diskGiB,
+  networkMbps,
+  lease,
+}: NewDrvm): ImportRowView['values'] {
   const amounts = { cpu, memoryMiB, diskGiB, networkMbps };
   const leaseEndsAt = lease?.endsAt === undefined ? null : new Date(lease.endsAt).toISOString();
-  return { tenant: tenant ?? null, ...amounts, leaseSeconds: lease?.forSeconds ?? null, leaseEndsAt };
+  return {
+    tenant: tenant ?? null,
+    owner: owner ?? null,
+    ...amounts,
+    leaseSeconds: lease?.forSeconds ?? null,
+    leaseEndsAt,
+  };
 }
 
 /** By id or name; a department's own before one of the same name that is for all. */

@@ -8,10 +8,11 @@ import { Awaited } from '@/parts/awaited';
 import { Empty } from '@/parts/empty';
 import { ListTable } from '@/parts/list-table';
 import { notifyFailure } from '@/parts/notify';
+import { saveCsv } from '@/parts/save-csv';
+import { toCsv } from '@/parts/to-csv';
 import { Trouble } from '@/parts/trouble';
 import { useAddress } from '@/parts/use-address';
 import { useAsked } from '@/parts/use-asked';
-import { toCsv } from './to-csv';
 
 const PAGE = 100;
 /** So many are kept on the page; older ones are asked for again. */
@@ -109,7 +110,7 @@ export function LogList<Row extends { id: string }>({
         <Button
           variant="default"
           leftSection={<IconDownload size={18} aria-hidden />}
-          onClick={() => save(toCsv(shown.map(columns)), file)}
+          onClick={() => saveCsv(toCsv(shown.map(columns)), file)}
         >
           {t('export')}
         </Button>
@@ -130,12 +131,4 @@ export function LogList<Row extends { id: string }>({
       )}
     </Stack>
   );
-}
-
-function save(csv: string, name: string): void {
-  const link = document.createElement('a');
-  link.href = URL.createObjectURL(new Blob([csv], { type: 'text/csv' }));
-  link.download = name;
-  link.click();
-  URL.revokeObjectURL(link.href);
 }

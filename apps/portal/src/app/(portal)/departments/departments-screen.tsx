@@ -1,27 +1,27 @@
 'use client';
-import { Button, Group, Stack, Text, Title } from '@mantine/core';
+import { Button, Group, Stack, Text } from '@mantine/core';
 import { IconPencil, IconPlus, IconShield, IconTrash } from '@tabler/icons-react';
 import dynamic from 'next/dynamic';
-import { useFormatter, useTranslations } from 'next-intl';
+import { useTranslations } from 'next-intl';
 import { useState } from 'react';
 import { useMutation } from 'urql';
-import type { DepartmentFieldsFragment } from '@/gen/graphql';
-import { DepartmentsQuery, RemoveDepartmentMutation } from '@/graphql/departments';
+import type { DepartmentFieldsFragment, PeopleQuery as People } from '@/gen/graphql';
+import { PeopleQuery, QuotasQuery, RemoveDepartmentMutation } from '@/graphql/departments';
 import { METRICS, useAmounts } from '@/parts/amounts';
 import { Awaited } from '@/parts/awaited';
 import { byName } from '@/parts/by-name';
 import { Empty } from '@/parts/empty';
 import { ConfirmDialog } from '@/parts/lazy-confirm';
 import { ListTable } from '@/parts/list-table';
+import { useAllPages } from '@/parts/lists/use-all-pages';
 import { MenuItem } from '@/parts/menu';
 import { Meter } from '@/parts/meter';
 import { RowMenu } from '@/parts/row-menu';
 import { ScreenHead } from '@/parts/screen-head';
-import { Tag } from '@/parts/tag';
 import { Trouble } from '@/parts/trouble';
 import { useAsked } from '@/parts/use-asked';
 import { mayManageDrvms, useViewer } from '@/session/session';
-import { type Person, type PersonAction, PersonMenu } from './person-menu';
+import { PeoplePanel } from './people-panel';
 import { QuotaRequests } from './quota-requests';
 import { ViewAsButton } from './view-as-button';
 
@@ -34,33 +34,36 @@ const AllowedDvosDialog = dynamic(
   { ssr: false },
 );
 const UserDialog = dynamic(() => import('./user-dialog').then((loaded) => loaded.UserDialog), { ssr: false });
-const PersonDialog = dynamic(() => import('./person-dialog').then((loaded) => loaded.PersonDialog), {
-  ssr: false,
-});
 
 type Asked =
   | { about: 'department'; department: DepartmentFieldsFragment | null }
   | { about: 'remove-department' | 'dvos'; department: DepartmentFieldsFragment }
-  | { about: 'user' }
-  | { about: 'person'; action: PersonAction; person: Person };
+  | { about: 'user' };
+
+const usersOf = ({ users }: People) => users;
 
 /** Departments with what they may have and what they hold, and the people of each. */
 export function DepartmentsScreen() {
   const t = useTranslations('departments');
-  const tShell = useTranslations('shell');
   const tCluster = useTranslations('cluster');
-  const format = useFormatter();
   const { amount } = useAmounts();
   const viewer = useViewer();
-  const { data, error, refresh } = useAsked({ query: DepartmentsQuery });
+  const quotas = useAsked({ query: QuotasQuery });
+  const users = useAllPages(PeopleQuery, usersOf);
+  const { data } = quotas;
+  const error = quotas.error ?? users.error;
+  const refresh = () => {
+    quotas.refresh();
+    users.refresh();
+  };
   const [asked, setAsked] = useState<Asked | null>(null);
   const [, removeDepartment] = useMutation(RemoveDepartmentMutation);
   const isSupra = viewer.role === 'supra-admin';
   const mayManage = mayManageDrvms(viewer.role);
 
-  if (!data) return <Awaited error={error} onRetry={refresh} height={240} />;
+  if (!data || !users.items) return <Awaited error={error} onRetry={refresh} height={240} />;
   const departments = [...data.tenants.nodes].sort((a, b) => byName(a.name, b.name));
-  const people = [...data.users.nodes].sort((a, b) => byName(a.name, b.name));
+  const people = users.items.toSorted((a, b) => byName(a.name, b.name));
   const close = () => setAsked(null);
   const done = () => {
     close();
@@ -160,60 +163,7 @@ export function DepartmentsScreen() {
         </ListTable>
       )}
       <QuotaRequests departments={departments} onDecided={refresh} />
-      <Title order={2} fz={18}>
-        {t('people')}
-      </Title>
-      <ListTable
-        label={t('people')}
-        heads={[
-          t('name'),
-          t('department'),
-          t('role'),
-          t('state'),
-          t('since'),
-          mayManage ? t('actions') : null,
-        ]}
-      >
-        {people.map((person) => (
-          <tr key={person.id}>
-            <th scope="row">
-              {person.name}
-              <Text size="xs" c="dimmed" fw={400}>
-                {[person.displayName, person.email]
-                  .filter((text) => text && text !== person.name)
-                  .join(' · ')}
-              </Text>
-            </th>
-            <td>{person.tenant ?? t('wholeCluster')}</td>
-            <td>{tShell.has(`roles.${person.role}`) ? tShell(`roles.${person.role}`) : person.role}</td>
-            <td>
-              <Tag color={person.state === 'active' ? 'teal' : 'orange'}>{t(`states.${person.state}`)}</Tag>
-              {person.expiresAt && (
-                <Text size="xs" c="dimmed">
-                  {t('until', { day: format.dateTime(new Date(person.expiresAt), { dateStyle: 'medium' }) })}
-                </Text>
-              )}
-            </td>
-            <td className="numeric">
-              {format.dateTime(new Date(person.createdAt), { dateStyle: 'medium' })}
-            </td>
-            {mayManage && (
-              <td>
-                <Group gap={4} wrap="nowrap">
-                  {isSupra && person.role !== 'supra-admin' && <ViewAsButton user={person.name} />}
-                  {/* One's own rights somebody else changes, and one's own password needs the present one. */}
-                  {person.id !== viewer.id && (
-                    <PersonMenu
-                      person={person}
-                      onAsked={(action) => setAsked({ about: 'person', action, person })}
-                    />
-                  )}
-                </Group>
-              </td>
-            )}
-          </tr>
-        ))}
-      </ListTable>
+      <PeoplePanel people={people} departments={names} onChanged={refresh} />
       {asked?.about === 'department' && (
         <DepartmentDialog department={asked.department} onClose={close} onDone={done} />
       )}
@@ -231,15 +181,6 @@ export function DepartmentsScreen() {
         />
       )}
       {asked?.about === 'user' && <UserDialog departments={names} onClose={close} onDone={refresh} />}
-      {asked?.about === 'person' && (
-        <PersonDialog
-          action={asked.action}
-          person={asked.person}
-          departments={names}
-          onClose={close}
-          onDone={done}
-        />
-      )}
     </Stack>
   );
 }

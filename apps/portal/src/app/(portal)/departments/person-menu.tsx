@@ -10,11 +10,11 @@ import {
   IconUserOff,
 } from '@tabler/icons-react';
 import { useTranslations } from 'next-intl';
-import type { DepartmentsQuery } from '@/gen/graphql';
+import type { PeopleQuery } from '@/gen/graphql';
 import { MenuItem } from '@/parts/menu';
 import { RowMenu } from '@/parts/row-menu';
 
-export type Person = DepartmentsQuery['users']['nodes'][number];
+export type Person = PeopleQuery['users']['nodes'][number];
 
 /** Each is also the key of its label; with `Of` appended, of its dialog's title. */
 const ICONS = {

@@ -4,13 +4,10 @@ import { useTranslations } from 'next-intl';
 import { useState } from 'react';
 import { useMutation } from 'urql';
 import { ChangeUserMutation } from '@/graphql/departments';
+import { dayOf, endOfDay } from '@/parts/days';
 import { Dialog } from '@/parts/dialog';
 import { Form, FormEnd } from '@/parts/form';
 import { type Profile, ProfileFields } from '@/parts/profile-fields';
-
-/** YYYY-MM-DD in the browser's time zone, which is how Swedish writes it. */
-const dayOf = (instant?: string | null): string =>
-  instant ? new Date(instant).toLocaleDateString('sv') : '';
 
 /** Another user's profile and expiry. */
 export function ProfileDialog({
@@ -28,7 +25,7 @@ export function ProfileDialog({
   const [lastDay, setLastDay] = useState(dayOf(person.expiresAt));
   const [{ error, fetching }, change] = useMutation(ChangeUserMutation);
   const submit = async () => {
-    const expiresAt = lastDay === '' ? null : new Date(`${lastDay}T23:59:59`).toISOString();
+    const expiresAt = lastDay === '' ? null : endOfDay(lastDay);
     const input = lastDay === dayOf(person.expiresAt) ? profile : { ...profile, expiresAt };
     if (!(await change({ name: person.name, input })).error) onDone();
   };

@@ -1,7 +1,10 @@
 'use client';
-import { Button, Stack, Text } from '@mantine/core';
-import { IconPlus } from '@tabler/icons-react';
+import { Button, Group, Stack, Text } from '@mantine/core';
+import { IconFileImport, IconPlus } from '@tabler/icons-react';
+import dynamic from 'next/dynamic';
 import { useTranslations } from 'next-intl';
+import { useMemo, useState } from 'react';
+import type { DrvmsQuery as Known } from '@/gen/graphql';
 import { DrvmsQuery } from '@/graphql/drvm';
 import { useAmounts } from '@/parts/amounts';
 import { Awaited } from '@/parts/awaited';
@@ -10,33 +13,77 @@ import { Empty } from '@/parts/empty';
 import Link from '@/parts/link';
 import { DrvmLink } from '@/parts/links';
 import { ListTable } from '@/parts/list-table';
+import { ListControls, Selectable } from '@/parts/lists/list-controls';
+import { useAllPages } from '@/parts/lists/use-all-pages';
+import { type Filter, useList } from '@/parts/lists/use-list';
 import { ScreenHead } from '@/parts/screen-head';
 import { StateBadge } from '@/parts/state-badge';
 import { Trouble } from '@/parts/trouble';
-import { useAsked } from '@/parts/use-asked';
 import { useWords } from '@/parts/use-words';
 import { mayManageDrvms, useViewer } from '@/session/session';
+import { useDrvmActions } from './use-drvm-actions';
+
+const ImportDrvmsDialog = dynamic(
+  () => import('../templates/import-drvms-dialog').then((loaded) => loaded.ImportDrvmsDialog),
+  { ssr: false },
+);
 
 const REFRESH_MS = 3_000;
+type Drvm = Known['drvms']['nodes'][number];
+const drvmsOf = ({ drvms }: Known) => drvms;
 
 export function DrvmsScreen() {
   const t = useTranslations('drvms');
+  const tStates = useTranslations('states');
   const tSharing = useTranslations('sharing');
   const { amounts } = useAmounts();
   const { phrase } = useWords();
   const viewer = useViewer();
-  const { data, error, refresh } = useAsked({ query: DrvmsQuery }, REFRESH_MS);
-
-  if (!data) return <Awaited error={error} onRetry={refresh} height={240} />;
-  const drvms = [...data.drvms.nodes].sort((a, b) => byName(a.name, b.name));
+  const { items, error, refresh } = useAllPages(DrvmsQuery, drvmsOf, REFRESH_MS);
+  const [isImporting, setImporting] = useState(false);
+  const drvms = useMemo(() => items?.toSorted((a, b) => byName(a.name, b.name)) ?? [], [items]);
   const mayCreate = mayManageDrvms(viewer.role);
+  const byDepartment: Filter<Drvm> = {
+    name: 'tenant',
+    label: t('department'),
+    pick: ({ tenant }) => tenant,
+  };
+  const list = useList(drvms, {
+    textsOf: ({ name, owner, slices }) => [name, owner, ...slices.map(({ node }) => node)],
+    filters: [
+      {
+        name: 'state',
+        label: t('state'),
+        pick: ({ state }) => state,
+        labelOf: (state) => (tStates.has(state) ? tStates(state) : state),
+      },
+      ...(viewer.tenant ? [] : [byDepartment]),
+      { name: 'owner', label: t('owner'), pick: ({ owner }) => owner },
+      { name: 'dvos', label: 'DVOS', pick: ({ dvos }) => dvos },
+    ],
+  });
+  const { buttons, dialog } = useDrvmActions(list.selected, (failed) => {
+    list.select(failed);
+    refresh();
+  });
+
+  if (!items) return <Awaited error={error} onRetry={refresh} height={240} />;
   return (
     <Stack gap="lg">
       <ScreenHead title={t('title')}>
         {mayCreate && (
-          <Button component={Link} href="/drvms/new" leftSection={<IconPlus size={18} aria-hidden />}>
-            {t('create')}
-          </Button>
+          <Group>
+            <Button
+              variant="default"
+              leftSection={<IconFileImport size={18} aria-hidden />}
+              onClick={() => setImporting(true)}
+            >
+              {t('import')}
+            </Button>
+            <Button component={Link} href="/drvms/new" leftSection={<IconPlus size={18} aria-hidden />}>
+              {t('create')}
+            </Button>
+          </Group>
         )}
       </ScreenHead>
       {error && <Trouble error={error} />}
@@ -48,52 +95,66 @@ export function DrvmsScreen() {
           action={t('create')}
         />
       ) : (
-        <ListTable
-          label={t('title')}
-          isLoose
-          hasHover
-          heads={[t('name'), t('state'), t('department'), t('nodes'), t('cpu'), t('memory'), t('processes')]}
-        >
-          {drvms.map((drvm) => {
-            const sum = (pick: (slice: (typeof drvm.slices)[number]) => number) =>
-              drvm.slices.reduce((total, slice) => total + pick(slice), 0);
-            return (
-              <tr key={drvm.id}>
-                <td>
-                  <DrvmLink name={drvm.name} id={drvm.id} fw={600} />
-                </td>
-                <td>
-                  <StateBadge state={drvm.state} />
-                  {drvm.detail && (
-                    <Text size="xs" c="dimmed" maw={260}>
-                      {phrase(drvm.detail)}
-                    </Text>
-                  )}
-                </td>
-                <td>
-                  {drvm.tenant}
-                  {drvm.owner && (
-                    <Text size="xs" c="dimmed">
-                      {tSharing('owner', { owner: drvm.owner })}
-                    </Text>
-                  )}
-                </td>
-                <td style={{ minWidth: 200 }}>{drvm.slices.map((slice) => slice.node).join(', ')}</td>
-                <td className="numeric">
-                  {amounts('cpu', [sum((slice) => slice.usedCpu), sum((slice) => slice.cpu)])}
-                </td>
-                <td className="numeric">
-                  {amounts('memoryMiB', [
-                    sum((slice) => slice.usedMemoryMiB),
-                    sum((slice) => slice.memoryMiB),
-                  ])}
-                </td>
-                <td className="figure">{sum((slice) => slice.processes)}</td>
-              </tr>
-            );
-          })}
-        </ListTable>
+        <ListControls list={list} searchHint={t('searchHint')} actions={mayCreate && buttons}>
+          <ListTable
+            label={t('title')}
+            isLoose
+            hasHover
+            heads={[
+              t('name'),
+              t('state'),
+              t('department'),
+              t('nodes'),
+              t('cpu'),
+              t('memory'),
+              t('processes'),
+            ]}
+          >
+            {list.shown.map((drvm) => {
+              const sum = (pick: (slice: (typeof drvm.slices)[number]) => number) =>
+                drvm.slices.reduce((total, slice) => total + pick(slice), 0);
+              return (
+                <tr key={drvm.id}>
+                  <td>
+                    <Selectable list={mayCreate ? list : null} item={drvm}>
+                      <DrvmLink name={drvm.name} id={drvm.id} fw={600} />
+                    </Selectable>
+                  </td>
+                  <td>
+                    <StateBadge state={drvm.state} />
+                    {drvm.detail && (
+                      <Text size="xs" c="dimmed" maw={260}>
+                        {phrase(drvm.detail)}
+                      </Text>
+                    )}
+                  </td>
+                  <td>
+                    {drvm.tenant}
+                    {drvm.owner && (
+                      <Text size="xs" c="dimmed">
+                        {tSharing('owner', { owner: drvm.owner })}
+                      </Text>
+                    )}
+                  </td>
+                  <td style={{ minWidth: 200 }}>{drvm.slices.map((slice) => slice.node).join(', ')}</td>
+                  <td className="numeric">
+                    {amounts('cpu', [sum((slice) => slice.usedCpu), sum((slice) => slice.cpu)])}
+                  </td>
+                  <td className="numeric">
+                    {amounts('memoryMiB', [
+                      sum((slice) => slice.usedMemoryMiB),
+                      sum((slice) => slice.memoryMiB),
+                    ])}
+                  </td>
+                  <td className="figure">{sum((slice) => slice.processes)}</td>
+                </tr>
+              );
+            })}
+          </ListTable>
+        </ListControls>
       )}
+      {dialog}
+      {isImporting && <ImportDrvmsDialog onClose={() => setImporting(false)} />}
     </Stack>
   );
 }

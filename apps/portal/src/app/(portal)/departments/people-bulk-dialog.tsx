@@ -1,0 +1,73 @@
+'use client';
+import { NativeSelect, TextInput } from '@mantine/core';
+import { useTranslations } from 'next-intl';
+import { useState } from 'react';
+import { useClient } from 'urql';
+import { ChangeUserMutation, RemoveUserMutation } from '@/graphql/departments';
+import { ChangeGroupMutation, GroupsQuery } from '@/graphql/groups';
+import { endOfDay } from '@/parts/days';
+import { BulkDialog } from '@/parts/lists/bulk-dialog';
+import { useAsked } from '@/parts/use-asked';
+import type { Person } from './person-menu';
+
+export type PeopleAction = 'group' | 'expire' | 'enable' | 'disable' | 'remove';
+
+export function PeopleBulkDialog({
+  action,
+  people,
+  onClose,
+}: {
+  action: PeopleAction;
+  people: readonly Person[];
+  onClose: (failed: Person[] | null) => void;
+}) {
+  const t = useTranslations(`departments.bulk.${action}`);
+  const tProfile = useTranslations('profile');
+  const client = useClient();
+  const [group, setGroup] = useState('');
+  const [lastDay, setLastDay] = useState('');
+  const groups = useAsked({ query: GroupsQuery, pause: action !== 'group' })
+    .data?.groups.nodes.filter(({ tenant }) => people.some((person) => person.tenant === tenant))
+    .map(({ id, name, tenant }) => ({ value: id, label: `${name} (${tenant})` }));
+  const begin = async ({ name }: Person) => {
+    if (action === 'remove') return client.mutation(RemoveUserMutation, { name });
+    if (action === 'group') return client.mutation(ChangeGroupMutation, { group, input: { add: [name] } });
+    const input =
+      action === 'expire'
+        ? { expiresAt: lastDay === '' ? null : endOfDay(lastDay) }
+        : { disabled: action === 'disable' };
+    return client.mutation(ChangeUserMutation, { name, input });
+  };
+  return (
+    <BulkDialog
+      items={people}
+      title={(count) => t('title', { count })}
+      what={t('what')}
+      does={t('does')}
+      isIrreversible={action === 'remove'}
+      begin={async (person) => ({ error: (await begin(person)).error })}
+      onClose={onClose}
+    >
+      {action === 'group' && (
+        <NativeSelect
+          label={t('label')}
+          required
+          data={['', ...(groups ?? [])]}
+          error={groups?.length === 0 && t('none')}
+          value={group}
+          onChange={(event) => setGroup(event.currentTarget.value)}
+        />
+      )}
+      {action === 'expire' && (
+        <TextInput
+          label={tProfile('lastDay')}
+          description={tProfile('lastDayHint')}
+          type="date"
+          max="9999-12-30"
+          value={lastDay}
+          onChange={(event) => setLastDay(event.currentTarget.value)}
+        />
+      )}
+    </BulkDialog>
+  );
+}

@@ -1,0 +1,46 @@
+import { Button } from '@mantine/core';
+import dynamic from 'next/dynamic';
+import { useTranslations } from 'next-intl';
+import { useState } from 'react';
+import type { DrvmAction } from './drvm-bulk-dialog';
+
+const DrvmBulkDialog = dynamic(() => import('./drvm-bulk-dialog').then((loaded) => loaded.DrvmBulkDialog), {
+  ssr: false,
+});
+
+interface Drvm {
+  id: string;
+  name: string;
+  state: string;
+}
+
+const APPLIES: Record<DrvmAction, (drvm: Drvm) => boolean> = {
+  start: ({ state }) => state === 'stopped' || state === 'failed',
+  stop: ({ state }) => state !== 'stopped',
+  delete: () => true,
+};
+
+/** Start, stop and delete for selected DRVMs. The dialog is rendered apart from the buttons, as it outlives the selection. */
+export function useDrvmActions(selected: readonly Drvm[], onDone: (failed: { id: string }[]) => void) {
+  const t = useTranslations('drvms.bulk');
+  const [asked, setAsked] = useState<{ action: DrvmAction; drvms: Drvm[] } | null>(null);
+  const buttons = (Object.keys(APPLIES) as DrvmAction[]).map((action) => {
+    const drvms = selected.filter(APPLIES[action]);
+    return (
+      <Button
+        key={action}
+        size="xs"
+        variant="default"
+        disabled={drvms.length === 0}
+        onClick={() => setAsked({ action, drvms })}
+      >
+        {t(`${action}.does`)}
+      </Button>
+    );
+  });
+  const close = (failed: { id: string }[] | null) => {
+    setAsked(null);
+    if (failed) onDone(failed);
+  };
+  return { buttons, dialog: asked && <DrvmBulkDialog {...asked} onClose={close} /> };
+}

@@ -1,0 +1,71 @@
+'use client';
+import { NativeSelect, TextInput } from '@mantine/core';
+import { useRouter } from 'next/navigation';
+import { useTranslations } from 'next-intl';
+import { useState } from 'react';
+import { useMutation } from 'urql';
+import { QuotasQuery } from '@/graphql/departments';
+import { UseTemplateMutation } from '@/graphql/templates';
+import { Dialog } from '@/parts/dialog';
+import { Form, FormEnd } from '@/parts/form';
+import { drvmHref } from '@/parts/links';
+import { useAsked } from '@/parts/use-asked';
+import { useViewer } from '@/session/session';
+import type { Template } from './template-dialog';
+
+/** Creates one DRVM from a template, and opens its page. */
+export function FromTemplateDialog({ template, onClose }: { template: Template; onClose: () => void }) {
+  const t = useTranslations('templates');
+  const tNew = useTranslations('newDrvm');
+  const router = useRouter();
+  const fixedTenant = useViewer().tenant ?? template.tenant;
+  const departments = useAsked({ query: QuotasQuery, pause: !!fixedTenant }).data?.tenants.nodes.map(
+    ({ name }) => name,
+  );
+  const [name, setName] = useState('');
+  const [owner, setOwner] = useState('');
+  const [chosenTenant, setTenant] = useState<string>();
+  const tenant = fixedTenant ?? chosenTenant ?? departments?.[0];
+  const [{ error, fetching }, create] = useMutation(UseTemplateMutation);
+  const submit = async () => {
+    const { data } = await create({
+      template: template.id,
+      name: name.trim(),
+      tenant,
+      owner: owner.trim() || null,
+    });
+    const drvm = data?.createDrvmFromTemplate.drvm;
+    if (drvm) router.push(drvmHref(drvm.name, drvm.id));
+  };
+  return (
+    <Dialog title={t('useOf', { name: template.name })} onClose={onClose}>
+      <Form onSubmit={submit}>
+        <TextInput
+          name="name"
+          label={tNew('name')}
+          description={tNew('nameHint')}
+          value={name}
+          onChange={(event) => setName(event.currentTarget.value)}
+          required
+          data-autofocus
+        />
+        {!fixedTenant && (
+          <NativeSelect
+            label={tNew('department')}
+            data={departments}
+            value={tenant}
+            onChange={(event) => setTenant(event.currentTarget.value)}
+          />
+        )}
+        <TextInput
+          name="owner"
+          label={tNew('owner')}
+          description={tNew('ownerHint')}
+          value={owner}
+          onChange={(event) => setOwner(event.currentTarget.value)}
+        />
+        <FormEnd error={error} does={tNew('create')} isSending={fetching} onClose={onClose} />
+      </Form>
+    </Dialog>
+  );
+}

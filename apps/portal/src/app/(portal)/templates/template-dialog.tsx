@@ -1,0 +1,188 @@
+'use client';
+import { Checkbox, NativeSelect, SimpleGrid, Text, TextInput } from '@mantine/core';
+import { useTranslations } from 'next-intl';
+import { useState } from 'react';
+import { useMutation } from 'urql';
+import type { TemplatesQuery } from '@/gen/graphql';
+import { QuotasQuery } from '@/graphql/departments';
+import { ChangeTemplateMutation, CreateTemplateMutation } from '@/graphql/templates';
+import { Dialog } from '@/parts/dialog';
+import { Form, FormEnd } from '@/parts/form';
+import { type Quantity, QuantityInput } from '@/parts/quantity-input';
+import { useAsked } from '@/parts/use-asked';
+import { useDvosKinds } from '@/parts/use-dvos-kinds';
+import { useMoment } from '@/parts/use-moment';
+import { useViewer } from '@/session/session';
+import { DEFAULT_DVOS } from '../drvms/new/request-words';
+import { changeOf, type Draft, draftOf, otherSettings, type TemplateBody } from './template-draft';
+
+export type Template = TemplatesQuery['templates'][number];
+
+const PROPOSED: TemplateBody = { cpu: 0.5, memoryMiB: 512, diskGiB: 1 };
+const IDLE_ACTIONS = ['stop', 'shrink', 'notify'];
+const withoutNull = (_name: string, value: unknown): unknown => value ?? undefined;
+
+/** Creates a template, or changes one. */
+export function TemplateDialog({
+  template,
+  department = '',
+  onClose,
+  onDone,
+}: {
+  template: Template | null;
+  /** Proposed for a new one. */
+  department?: string;
+  onClose: () => void;
+  onDone: (id: string) => void;
+}) {
+  const t = useTranslations('templates');
+  const tNew = useTranslations('newDrvm');
+  const moment = useMoment();
+  const viewer = useViewer();
+  const kinds = useDvosKinds();
+  const asksDepartment = template === null && !viewer.tenant;
+  const departments = useAsked({ query: QuotasQuery, pause: !asksDepartment }).data?.tenants.nodes ?? [];
+  const body: TemplateBody = template ? JSON.parse(template.body) : {};
+  const [name, setName] = useState('');
+  const [tenant, setTenant] = useState(department);
+  const [description, setDescription] = useState(template?.description ?? '');
+  const [draft, setDraft] = useState(draftOf(template ? body : PROPOSED));
+  const [created, create] = useMutation(CreateTemplateMutation);
+  const [changed, change] = useMutation(ChangeTemplateMutation);
+
+  const edit = (fields: Partial<Draft>) => setDraft({ ...draft, ...fields });
+  const amount = (field: Exclude<keyof Draft, 'dvos' | 'onDemand' | 'idleAction'>) => ({
+    value: draft[field],
+    onChange: (value: Quantity) => edit({ [field]: value }),
+  });
+  const endsAt = body.lease?.endsAt;
+  const hasLease =
+    draft.leaseDays !== '' || (body.lease !== undefined && body.lease.forSeconds === undefined);
+  const others = otherSettings(body).map(([field, value]) => `${field}: ${JSON.stringify(value)}`);
+  const submit = async () => {
+    const fields = changeOf(body, draft);
+    const saved = template
+      ? (await change({ template: template.id, description, body: JSON.stringify(fields) })).data
+          ?.changeTemplate
+      : (
+          await create({
+            name: name.trim(),
+            tenant: tenant || null,
+            description,
+            body: JSON.stringify(fields, withoutNull),
+          })
+        ).data?.createTemplate;
+    if (saved) onDone(saved.id);
+  };
+
+  return (
+    <Dialog title={template ? t('editOf', { name: template.name }) : t('create')} size="xl" onClose={onClose}>
+      <Form onSubmit={submit} gap="sm">
+        {template === null && (
+          <SimpleGrid cols={{ base: 1, sm: 2 }} className="fields">
+            <TextInput
+              name="name"
+              label={tNew('name')}
+              description={tNew('nameHint')}
+              value={name}
+              onChange={(event) => setName(event.currentTarget.value)}
+              required
+              data-autofocus
+            />
+            {asksDepartment && (
+              <NativeSelect
+                label={tNew('department')}
+                data={[{ value: '', label: t('allDepartments') }, ...departments.map((each) => each.name)]}
+                value={tenant}
+                onChange={(event) => setTenant(event.currentTarget.value)}
+              />
+            )}
+          </SimpleGrid>
+        )}
+        <TextInput
+          label={t('description')}
+          maxLength={500}
+          value={description}
+          onChange={(event) => setDescription(event.currentTarget.value)}
+        />
+        <SimpleGrid cols={{ base: 1, sm: 3 }} verticalSpacing="sm">
+          <QuantityInput kind="cpu" label={tNew('cpu')} min={0.05} required={!template} {...amount('cpu')} />
+          <QuantityInput
+            kind="memoryMiB"
+            label={tNew('memory')}
+            min={192}
+            required={!template}
+            {...amount('memoryMiB')}
+          />
+          <QuantityInput kind="diskGiB" label={tNew('disk')} min={0} {...amount('diskGiB')} />
+          <QuantityInput
+            kind="whole"
+            label={tNew('nodes')}
+            min={1}
+            placeholder={tNew('nodesAny')}
+            {...amount('nodes')}
+          />
+          <NativeSelect
+            label={tNew('dvos')}
+            data={[...new Set([draft.dvos || DEFAULT_DVOS, ...kinds.map((kind) => kind.name)])].sort()}
+            value={draft.dvos || DEFAULT_DVOS}
+            onChange={(event) => edit({ dvos: event.currentTarget.value })}
+          />
+          <QuantityInput
+            kind="number"
+            label={t('leaseDays')}
+            min={0}
+            placeholder={endsAt ? moment(endsAt) : t('noLease')}
+            {...amount('leaseDays')}
+          />
+          {hasLease && (
+            <>
+              <QuantityInput
+                kind="number"
+                label={t('keepDays')}
+                min={0}
+                placeholder="7"
+                {...amount('keepDays')}
+              />
+              <NativeSelect
+                label={t('idleAction')}
+                data={[
+                  { value: '', label: t('idleActions.none') },
+                  ...IDLE_ACTIONS.map((value) => ({ value, label: t(`idleActions.${value}`) })),
+                ]}
+                value={draft.idleAction}
+                onChange={(event) => edit({ idleAction: event.currentTarget.value })}
+              />
+              {draft.idleAction && (
+                <QuantityInput
+                  kind="number"
+                  label={t('idleMinutes')}
+                  min={1}
+                  placeholder="120"
+                  {...amount('idleMinutes')}
+                />
+              )}
+            </>
+          )}
+        </SimpleGrid>
+        <Checkbox
+          label={t('onDemand')}
+          description={t('onDemandHint')}
+          checked={draft.onDemand}
+          onChange={(event) => edit({ onDemand: event.currentTarget.checked })}
+        />
+        {template && (
+          <Text size="xs" c="dimmed">
+            {t('editWhat')} {others.length > 0 && t('others', { settings: others.join('; ') })}
+          </Text>
+        )}
+        <FormEnd
+          error={created.error ?? changed.error}
+          does={t('save')}
+          isSending={created.fetching || changed.fetching}
+          onClose={onClose}
+        />
+      </Form>
+    </Dialog>
+  );
+}

@@ -1,0 +1,81 @@
+/** A template's body as the fields of a form, and the change that an edited form stands for. */
+type Amount = number | '';
+
+const DAY_S = 86_400;
+
+export interface TemplateBody {
+  dvos?: string;
+  cpu?: number;
+  memoryMiB?: number;
+  diskGiB?: number;
+  nodes?: number | string[];
+  onDemand?: boolean;
+  lease?: {
+    forSeconds?: number;
+    endsAt?: string;
+    keepSeconds?: number;
+    idleAction?: string;
+    idleAfterSeconds?: number;
+  };
+}
+
+export interface Draft {
+  dvos: string;
+  cpu: Amount;
+  memoryMiB: Amount;
+  diskGiB: Amount;
+  nodes: Amount;
+  onDemand: boolean;
+  leaseDays: Amount;
+  keepDays: Amount;
+  idleAction: string;
+  idleMinutes: Amount;
+}
+
+const PLAIN = ['dvos', 'cpu', 'memoryMiB', 'diskGiB', 'nodes', 'onDemand'] as const;
+
+const inUnits = (seconds: number | undefined, unit: number): Amount =>
+  seconds === undefined ? '' : Number((seconds / unit).toFixed(4));
+const inSeconds = (amount: Amount, unit: number): number | null =>
+  amount === '' ? null : Math.round(amount * unit);
+
+export function draftOf({ dvos, cpu, memoryMiB, diskGiB, nodes, onDemand, lease = {} }: TemplateBody): Draft {
+  return {
+    dvos: dvos ?? '',
+    cpu: cpu ?? '',
+    memoryMiB: memoryMiB ?? '',
+    diskGiB: diskGiB ?? '',
+    nodes: typeof nodes === 'number' ? nodes : '',
+    onDemand: onDemand ?? false,
+    leaseDays: inUnits(lease.forSeconds, DAY_S),
+    keepDays: inUnits(lease.keepSeconds, DAY_S),
+    idleAction: lease.idleAction === 'none' ? '' : (lease.idleAction ?? ''),
+    idleMinutes: inUnits(lease.idleAfterSeconds, 60),
+  };
+}
+
+/** The settings that the form has no field for, such as `require` or named nodes. */
+export const otherSettings = (body: TemplateBody): [string, unknown][] =>
+  Object.entries(body).filter(
+    ([name, value]) => name !== 'lease' && (Array.isArray(value) || !PLAIN.some((each) => each === name)),
+  );
+
+/** Only the edited fields, with null for those that were emptied. */
+export function changeOf(body: TemplateBody, draft: Draft): Record<string, unknown> {
+  const before = draftOf(body);
+  const edited = (...names: (keyof Draft)[]): boolean => names.some((name) => draft[name] !== before[name]);
+  const change = Object.fromEntries(
+    PLAIN.filter((name) => edited(name)).map((name) => [name, draft[name] === '' ? null : draft[name]]),
+  );
+  if (draft.leaseDays === '' && edited('leaseDays')) return { ...change, lease: null };
+  if (draft.leaseDays === '' && body.lease === undefined) return change;
+  const lease = {
+    ...(edited('leaseDays') && { forSeconds: inSeconds(draft.leaseDays, DAY_S) }),
+    ...(edited('keepDays') && { keepSeconds: inSeconds(draft.keepDays, DAY_S) }),
+    ...(edited('idleAction', 'idleMinutes') && {
+      idleAction: draft.idleAction || null,
+      idleAfterSeconds: draft.idleAction ? inSeconds(draft.idleMinutes, 60) : null,
+    }),
+  };
+  return Object.keys(lease).length === 0 ? change : { ...change, lease };
+}
