@@ -1,7 +1,7 @@
-import type { ClusterPlanView, NodeView, PlanOutcome, ProcessRow } from '@drvs/contracts';
+import type { ClusterPlanView, DrvmView, NodeView, PlanOutcome, ProcessRow } from '@drvs/contracts';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { Computations } from '../support/computations.js';
-import { succeed } from '../support/drvm-files.js';
+import { describeFiles, putFile, succeed } from '../support/drvm-files.js';
 import { type Stack, startStack } from '../support/stack.js';
 
 describe('plans over a running cluster', () => {
@@ -139,5 +139,34 @@ describe('plans over a running cluster', () => {
 
   it('what was moved about prints exactly what one prints that stays where it is', async () => {
     await computations.expectExactOutputs(2);
+  }, 240_000);
+
+  it('DRVMs on demand keep their files through a drain, and through a start on a node with more room', async () => {
+    await stack.json('drvm', 'delete', 'reactor', '--yes');
+    const nodes = await stack.list<NodeView>('nodes');
+    const free = Math.min(...nodes.map(({ capacity, reserved }) => capacity.memoryMiB - reserved.memoryMiB));
+    // Each needs a node to itself.
+    const size = { tenant: 'fisica', cpu: 0.1, memoryMiB: Math.floor(free * 0.6), nodes: 1, onDemand: true };
+    const names = ['ana', 'luis'];
+    const shown = () => Promise.all(names.map((name) => stack.json<DrvmView>('drvm', 'show', name)));
+    const hosts = async () => (await shown()).map((drvm) => drvm.nodes.map(({ node }) => node).join());
+    const files: object[] = [];
+    for (const name of names) {
+      await succeed(stack, 'drvms', { name, ...size });
+      await putFile(stack, name, '/home/result', name);
+      files.push(await describeFiles(stack, name));
+      await succeed(stack, `drvms/${name}/stop`);
+    }
+    const [first] = await hosts();
+    const others = nodes.map(({ name }) => name).filter((name) => name !== first);
+    for (const name of others) await stack.json('node', 'drain', name);
+    expect(await hosts()).toEqual([first, first]);
+    for (const name of others) await stack.json('node', 'uncordon', name);
+
+    expect(await Promise.all(names.map((name) => describeFiles(stack, name)))).toEqual(files);
+    expect(new Set(await hosts()).size).toBe(2);
+    expect(await shown()).toMatchObject(
+      names.map(() => ({ state: 'running', nodes: [{ cpu: 0.1, memoryMiB: size.memoryMiB }] })),
+    );
   }, 240_000);
 });

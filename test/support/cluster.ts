@@ -161,7 +161,7 @@ export class TestCluster {
    */
   async ledgerAddsUp(): Promise<boolean> {
     const rows = await this.database.unrestricted.$queryRaw<{ sound: boolean }[]>`
-      SELECT i.used = coalesce(sum(s.cpu_milli), 0) AND i.held = coalesce(sum(s.held_cpu_milli), 0)
+      SELECT i.used = coalesce(sum(s.charged_cpu_milli), 0) AND i.held = coalesce(sum(s.charged_held_cpu_milli), 0)
         AND i.held <= i.total - i.reserved AND i.used <= i.total - i.reserved AS sound
       FROM inventory i LEFT JOIN slice s ON s.node_id = i.node_id
       WHERE i.class = 'cpuMilli' GROUP BY i.node_id, i.class`;

@@ -15,6 +15,7 @@ export interface PlacementOptions {
   network?: number;
   nodes?: number | string[];
   exclusive?: boolean;
+  onDemand?: boolean;
   replicas?: number;
   policy?: Placement['policy'];
   maxCpu?: number;
@@ -48,6 +49,10 @@ export function addPlacementOptions(command: Command): Command {
     .option('--nodes <nodes>', 'number of nodes (2), or their names (node1,node2)', parseNodes)
     .option('--exclusive', 'do not share its nodes with other DRVMs')
     .option(
+      '--on-demand',
+      'create it stopped; it starts when used, and holds CPU and memory only while it runs',
+    )
+    .option(
       '--replicas <nodes>',
       'replicate the primary on this many nodes to survive the loss of any one (needs 3 nodes)',
       parseReplicas,
@@ -80,6 +85,7 @@ export function placementBody(options: PlacementOptions): Placement {
     networkMbps: options.network,
     nodes: options.nodes,
     exclusive: options.exclusive,
+    onDemand: options.onDemand,
     replicas: options.replicas,
     policy: options.policy,
     ceiling: ceilingOf(options),

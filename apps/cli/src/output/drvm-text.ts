@@ -13,6 +13,7 @@ export function renderDrvm(view: DrvmView): string {
       ['DVOS', view.dvos],
       ['Image', view.image],
       ['State', view.state],
+      ...(view.onDemand ? [['On demand', 'starts when it is used'] as [string, string]] : []),
       ['Detail', view.detail],
       ...(view.replicas > 1 ? [['Protected', protection(view)] as [string, string]] : []),
       ['Created', formatAgo(view.createdAt, Date.now())],

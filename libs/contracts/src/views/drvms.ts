@@ -35,6 +35,7 @@ export const DrvmView = z.object({
   tenant: z.string(),
   owner: z.string().nullable().describe("A user's name"),
   isPrivate: z.boolean().describe('Hidden from members other than its owner and those it is shared with'),
+  onDemand: z.boolean().describe('It holds CPU and memory only while it runs, and starts when it is used'),
   dvos: z.string(),
   image: z
     .string()

@@ -11,7 +11,7 @@ import {
 import type { Inventory, Node, Slice } from '../../gen/client.js';
 import { type Actor } from '../../platform/access/actor.js';
 import { seesWholeCluster } from '../../platform/access/permissions.js';
-import { sumAmounts, toAmounts } from '../../platform/resources/amounts.js';
+import { chargedOf, sumAmounts, toAmounts } from '../../platform/resources/amounts.js';
 import { placeOf, probationOf, traitsOf } from './node-rules.js';
 
 export const WITH_LEDGER = {
@@ -113,7 +113,7 @@ export function summaryOf({ slices, ...node }: NodeRow): NodeSummary {
     ...node,
     occupied: slices.filter(occupies).length,
     exclusiveTo: slices.find(({ exclusive }) => exclusive)?.drvm.name ?? null,
-    given: sumAmounts(slices),
+    given: sumAmounts(slices.map(chargedOf)),
     usedByGiven,
   };
 }

@@ -61,7 +61,7 @@ export class NodeDraws {
       FROM node n LEFT JOIN node_power p ON p.node_id = n.id
       LEFT JOIN inventory i ON i.node_id = n.id AND i.class = 'cpuMilli' ORDER BY n.name`;
     const slices = await unrestricted.$queryRaw<SliceRow[]>`
-      SELECT s.node_id, s.drvm_id, d.name AS drvm, s.tenant_id, s.cpu_milli, s.used_cpu_milli
+      SELECT s.node_id, s.drvm_id, d.name AS drvm, s.tenant_id, s.charged_cpu_milli AS cpu_milli, s.used_cpu_milli
       FROM slice s JOIN drvm d ON d.id = s.drvm_id`;
     const onNode = Map.groupBy(slices, ({ node_id }) => node_id);
     const holders = new Map(

@@ -77,6 +77,11 @@ export const sliceRepository = {
     await tx.slice.updateMany({ where: { id }, data });
   },
 
+  /** Charges the CPU and memory of one slice of a released DRVM. */
+  async claim(tx: Writer, id: string): Promise<void> {
+    await tx.slice.update({ where: { id }, data: { isReleased: false } });
+  },
+
   /** Changes nothing when the slice is leaving, or is no longer as it was seen. */
   setHeldCpu(
     tx: Writer,

@@ -1,14 +1,11 @@
-import { randomUUID } from 'node:crypto';
 import { setTimeout as delay } from 'node:timers/promises';
 import { DrvsError } from '@drvs/contracts';
 import type { AgentLinks } from '../../cluster/agents/agent-links.js';
 import { operationRepository } from '../../operations/operation.repository.js';
-import { phasesOf } from '../../operations/operation-plan.js';
 import type { OperationContext } from '../../operations/step-executor.js';
 import type { Database } from '../../platform/database/database.js';
 import { TRANSIENT_ERRORS } from '../../platform/jobs/transient-errors.js';
 import type { LifecycleExecutor } from '../lifecycle/lifecycle-executor.js';
-import { type LifecycleStep, lifecycleSteps } from '../lifecycle/lifecycle-steps.js';
 import { BackupWork } from '../state/backup-work.js';
 import { drvmRepository, type RestoreColumns } from '../state/drvm.repository.js';
 import { type DrvmRow, WITH_SLICES } from '../state/drvm-view.js';
@@ -94,29 +91,8 @@ export class BackupStep {
     return this.#walk('drvm.stop', {});
   }
 
-  /** All steps of another kind of operation, within this step. Each may be done twice. */
   async #walk(kind: 'drvm.create' | 'drvm.stop', params: Record<string, unknown>): Promise<void> {
-    const outputs = new Map<string, unknown>();
-    const context: OperationContext = {
-      ...this.context,
-      params,
-      outputOf: (action, index) => outputs.get(`${action}/${index}`),
-    };
-    const perform = async (step: LifecycleStep): Promise<void> => {
-      const key = `${context.operationId}.${randomUUID()}`;
-      const withinMs = this.lifecycle.deadlineMs(step);
-      const { output, settle } = await this.lifecycle.perform(step, context, {
-        key,
-        withinMs,
-        signal: this.signal,
-      });
-      outputs.set(`${step.action}/${step.slice?.index ?? null}`, output);
-      if (settle && !(params.storageOnly && step.action === 'await-running'))
-        await this.database.system(settle);
-    };
-    for (const phase of phasesOf(lifecycleSteps(kind, context.slices))) {
-      for (const outcome of await Promise.allSettled(phase.map(perform)))
-        if (outcome.status === 'rejected') throw outcome.reason;
-    }
+    const { settle } = await this.lifecycle.walk(kind, { ...this.context, params }, this.signal);
+    if (settle) await this.database.system(settle);
   }
 }

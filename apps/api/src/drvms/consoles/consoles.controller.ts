@@ -6,7 +6,7 @@ import type { Actor } from '../../platform/access/actor.js';
 import { CurrentActor } from '../../platform/access/current-actor.js';
 import { ZodPipe } from '../../platform/http/zod.pipe.js';
 import { Endpoint } from '../../platform/openapi/endpoint.js';
-import { THROUGH_CONTAINER } from '../../platform/openapi/problems.js';
+import { ON_FIRST_USE, THROUGH_CONTAINER } from '../../platform/openapi/problems.js';
 import { ConsolesService } from './consoles.service.js';
 
 const Console = z.coerce.number().int().min(1).max(63);
@@ -39,7 +39,7 @@ export class ConsolesController {
     response: ConsoleRow,
     status: 201,
     problems: [
-      ...THROUGH_CONTAINER,
+      ...ON_FIRST_USE,
       'InsufficientResources',
       'NotWebAssembly',
       'UnsupportedModule',

@@ -30,7 +30,7 @@ export class ConsolesService {
 
   async open(actor: Actor, drvm: string, request: Omit<OpenConsole, 'user' | 'avoid'>): Promise<ConsoleRow> {
     requirePermission(actor, 'process:write');
-    const found = await this.home.find(actor, drvm, 'use');
+    const found = await this.home.use(actor, drvm, 'use');
     const avoid = closedNodes(found);
     if (request.node !== null) requireOpen(avoid, request.node, 'node');
     const params = { ...request, user: await this.#personOf(actor), avoid };

@@ -55,6 +55,14 @@ export interface SliceAddition {
   ceiling: ResourceAmounts;
 }
 
+export interface SliceExchange {
+  drvmId: string;
+  from: string;
+  to: string;
+  /** Of a released DRVM: the new slice is charged at once, so that nobody takes its room during the move. */
+  claims?: boolean;
+}
+
 export interface SliceRemoval {
   drvmId: string;
   nodeId: string;
@@ -248,10 +256,7 @@ export class SliceChanges {
   }
 
   /** Moves what a DRVM has on one node to another that it is not on yet, with all that runs there. */
-  async move(
-    change: { drvmId: string; from: string; to: string },
-    options: SliceChangeOptions,
-  ): Promise<SliceMove> {
+  async move(change: SliceExchange, options: SliceChangeOptions): Promise<SliceMove> {
     const record = await this.#beginExchange('move', change, options);
     if (record.outcome === 'done') return SliceMove.parse(record.result);
     return this.#throughDeparture(record, options, async (own) => {
@@ -332,7 +337,7 @@ export class SliceChanges {
 
   #beginExchange(
     kind: 'move' | 'rebuild',
-    { drvmId, from, to }: { drvmId: string; from: string; to: string },
+    { drvmId, from, to, claims }: SliceExchange,
     { operationId }: SliceChangeOptions,
   ): Promise<SliceChange> {
     return this.records.begin({
@@ -364,6 +369,7 @@ export class SliceChanges {
           }
           const terms = termsOf(source);
           const sliceId = await insertSlice(tx, drvm, to, terms, source.exclusive);
+          if (claims) await sliceRepository.claim(tx, sliceId);
           await replaceFencedPrimary(tx, drvmId);
           return {
             sliceId,

@@ -16,7 +16,7 @@ import { binaryBody, OCTET_STREAM } from '../../platform/http/binary-body.js';
 import { requireValidInput } from '../../platform/http/valid-input.js';
 import { ZodPipe } from '../../platform/http/zod.pipe.js';
 import { Endpoint } from '../../platform/openapi/endpoint.js';
-import { THROUGH_CONTAINER } from '../../platform/openapi/problems.js';
+import { ON_FIRST_USE } from '../../platform/openapi/problems.js';
 import { FileTreeService } from './file-tree.service.js';
 
 /** A batch that was almost full, one more file, and the list of entries. */
@@ -42,7 +42,7 @@ export class FileTreeController {
     description: `${FORMAT} Its field \`next\` is the \`after\` of the next batch, or null. Files up to 1 MiB are inline.`,
     query: PageQuery,
     media: { type: OCTET_STREAM },
-    problems: THROUGH_CONTAINER,
+    problems: ON_FIRST_USE,
   })
   async read(
     @CurrentActor() actor: Actor,
@@ -65,7 +65,7 @@ export class FileTreeController {
     description: `${FORMAT} The body has at most 3 MiB. A file that is not inline must exist, and gets the mode and time.`,
     query: Root,
     status: 204,
-    problems: [...THROUGH_CONTAINER, 'AlreadyExists', 'InsufficientResources', 'PayloadTooLarge'],
+    problems: [...ON_FIRST_USE, 'AlreadyExists', 'InsufficientResources', 'PayloadTooLarge'],
   })
   async write(
     @CurrentActor() actor: Actor,

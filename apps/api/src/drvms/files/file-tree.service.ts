@@ -16,7 +16,7 @@ export class FileTreeService {
 
   async read(actor: Actor, drvm: string, path: string, after: string | null): Promise<Reply<TreePage>> {
     requirePermission(actor, 'file:read');
-    const found = await this.home.find(actor, drvm, 'view');
+    const found = await this.home.use(actor, drvm, 'view');
     await this.audit.record(actor, 'file.read', `drvm/${found.name}`, found.tenantId, {
       path,
       recursive: true,
@@ -33,7 +33,7 @@ export class FileTreeService {
     body: Uint8Array,
   ): Promise<void> {
     requirePermission(actor, 'file:write');
-    const found = await this.home.find(actor, drvm, 'use');
+    const found = await this.home.use(actor, drvm, 'use');
     const details =
       entries.length === 1
         ? { path: `${path.replace(/\/$/, '')}/${entries[0]!.path}` }

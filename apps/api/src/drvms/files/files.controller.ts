@@ -23,7 +23,7 @@ import { CurrentActor } from '../../platform/access/current-actor.js';
 import { hangUpSignal } from '../../platform/http/hang-up.js';
 import { ZodPipe } from '../../platform/http/zod.pipe.js';
 import { Endpoint } from '../../platform/openapi/endpoint.js';
-import { THROUGH_CONTAINER } from '../../platform/openapi/problems.js';
+import { ON_FIRST_USE } from '../../platform/openapi/problems.js';
 import { MakeDirectory, Path, Rename } from './file-requests.js';
 import { FilesService } from './files.service.js';
 
@@ -45,7 +45,7 @@ const WriteQuery = z.object({
 });
 const RemoveQuery = z.object({ path: Path, recursive: z.stringbool().default(false) });
 const FileList = z.object({ items: z.array(FileStat), nextCursor: z.null() });
-const PROBLEMS = [...THROUGH_CONTAINER, 'AlreadyExists', 'InsufficientResources'] as const;
+const PROBLEMS = [...ON_FIRST_USE, 'AlreadyExists', 'InsufficientResources'] as const;
 
 @ApiTags('files')
 @Controller('api/v1/drvms/:drvm/files')

@@ -129,12 +129,12 @@ export class FilesService {
 
   #readable(actor: Actor, drvm: string): Promise<DrvmRow> {
     requirePermission(actor, 'file:read');
-    return this.home.find(actor, drvm, 'view');
+    return this.home.use(actor, drvm, 'view');
   }
 
   #writable(actor: Actor, drvm: string): Promise<DrvmRow> {
     requirePermission(actor, 'file:write');
-    return this.home.find(actor, drvm, 'use');
+    return this.home.use(actor, drvm, 'use');
   }
 
   #audited(

@@ -13,6 +13,7 @@ import { acceptedView, type OperationRows } from '../../operations/operation-vie
 import { newId } from '../../platform/database/new-id.js';
 import { sumAmounts } from '../../platform/resources/amounts.js';
 import type { SealedNode } from '../placement/cluster-snapshot.js';
+import { chargeOf } from '../placement/on-demand.js';
 import type { Affinities } from '../placement/placement-terms.js';
 import { ceilingColumns } from '../placement/placement-writes.js';
 import { type DrvmViewRow, drvmViewOf, INITIAL_COLUMNS } from '../state/drvm.repository.js';
@@ -61,6 +62,7 @@ interface DrvmRows {
   request: Prisma.InputJsonObject;
   host: PlacementRequest['host'];
   replicas: number;
+  onDemand: boolean;
   detail: string;
 }
 
@@ -73,14 +75,17 @@ export class Creation {
   constructor(
     readonly tenant: CreationTenant,
     placed: readonly PlacedMember[],
-    operationOf: (drvm: { id: string; name: string }, slices: PlannedSlice[]) => OperationRows,
+    operationOf: (
+      drvm: { id: string; name: string; onDemand: boolean },
+      slices: PlannedSlice[],
+    ) => OperationRows,
   ) {
-    this.#total = sumAmounts(placed.map(({ request: { total } }) => total));
+    this.#total = sumAmounts(placed.map(({ input, request }) => chargeOf(input, request.total)));
     this.drvms = placed.map(({ input, request, plan, owner }) => {
       const id = newId();
       const slices = plan.slices.map((slice) => ({ ...slice, sliceId: newId(), nodeName: slice.node }));
-      const operation = operationOf({ id, name: input.name }, slices);
-      const { name, dvos, image, replicas } = input;
+      const { name, dvos, image, replicas, onDemand = false } = input;
+      const operation = operationOf({ id, name, onDemand }, slices);
       const drvm = {
         id,
         name,
@@ -88,8 +93,15 @@ export class Creation {
         dvos,
         image: image ?? null,
         replicas,
+        onDemand,
         // A trigger moves `ownerId` to its column.
-        request: { ...requestColumn(request), replicas, image, ownerId: owner?.id },
+        request: {
+          ...requestColumn(request),
+          replicas,
+          image,
+          ownerId: owner?.id,
+          ...(onDemand && { onDemand }),
+        },
       };
       return { ...drvm, host: request.host, detail: 'being created', slices, operation };
     });
@@ -169,31 +181,34 @@ export class Creation {
     }
     const createdAt = new Date(answer.createdAtMs);
     const slicesOf = Map.groupBy(answer.slices, ({ drvmId }) => drvmId);
-    return this.drvms.map(({ id, name, owner, dvos, image, replicas, detail, slices: chosen, operation }) => {
-      const nameOf = new Map(chosen.map(({ nodeId, node }) => [nodeId, node]));
-      const slices = (slicesOf.get(id) ?? []).map((slice) => ({
-        ...slice,
-        node: { name: nameOf.get(slice.nodeId) ?? '' },
-        isInStep: false,
-      }));
-      return {
-        operation: acceptedView(operation, createdAt),
-        drvm: drvmViewOf({
-          ...INITIAL_COLUMNS,
-          id,
-          name,
-          dvos,
-          image,
-          replicas,
-          detail,
-          createdAt,
-          tenant: this.tenant,
-          owner: owner ?? null,
-          isPrivate: owner !== undefined,
-          slices,
-        }),
-      };
-    });
+    return this.drvms.map(
+      ({ id, name, owner, dvos, image, replicas, onDemand, detail, slices: chosen, operation }) => {
+        const nameOf = new Map(chosen.map(({ nodeId, node }) => [nodeId, node]));
+        const slices = (slicesOf.get(id) ?? []).map((slice) => ({
+          ...slice,
+          node: { name: nameOf.get(slice.nodeId) ?? '' },
+          isInStep: false,
+        }));
+        return {
+          operation: acceptedView(operation, createdAt),
+          drvm: drvmViewOf({
+            ...INITIAL_COLUMNS,
+            id,
+            name,
+            dvos,
+            image,
+            replicas,
+            onDemand,
+            detail,
+            createdAt,
+            tenant: this.tenant,
+            owner: owner ?? null,
+            isPrivate: owner !== undefined,
+            slices,
+          }),
+        };
+      },
+    );
   }
 }
 

@@ -4,6 +4,7 @@ import { z } from 'zod';
 import { type Named } from '../../identity/users/department-users.js';
 import { eachClass } from '../../platform/resources/amounts.js';
 import { NewDrvm } from '../placement/drvm-request.js';
+import { chargeOf } from '../placement/on-demand.js';
 import type { BackupWork } from '../state/backup-work.js';
 
 /** DRVMs created together at most: about half a second of the ledger. */
@@ -48,14 +49,14 @@ export type PlacedMember = BatchMember & { plan: PlacementPlan };
 export function placeAll(
   members: readonly BatchMember[],
   snapshot: readonly NodeSnapshot[],
-  place: (request: PlacementRequest, snapshot: readonly NodeSnapshot[]) => PlacementPlan,
+  place: (member: BatchMember, snapshot: readonly NodeSnapshot[]) => PlacementPlan,
 ): PlacedMember[] {
   const nodes = snapshot.map((node) => ({ ...node, free: { ...node.free } }));
   const byId = new Map(nodes.map((node) => [node.id, node]));
   return members.map((member, nth) => {
     let plan: PlacementPlan;
     try {
-      plan = place(member.request, nodes);
+      plan = place(member, nodes);
     } catch (error) {
       const { code, message, hint, details } = DrvsError.from(error);
       throw new DrvsError(code, `${member.input.name} (${nth + 1} of ${members.length}): ${message}`, {
@@ -68,7 +69,7 @@ export function placeAll(
     for (const { nodeId, amounts, exclusive } of plan.slices) {
       const node = byId.get(nodeId);
       if (!node) continue;
-      node.free = minus(node.free, amounts);
+      node.free = minus(node.free, chargeOf(member.input, amounts));
       node.slices++;
       node.isExclusive ||= exclusive;
     }

@@ -78,6 +78,7 @@ export class DrvmsController {
   @HttpCode(202)
   @Endpoint({
     summary: 'Start a DRVM',
+    problems: FROM_LEDGER,
     description: 'The operation fails with `StorageLost` when no node has a current copy of its files.',
     body: StartDrvm,
     ...STARTS_OPERATION,

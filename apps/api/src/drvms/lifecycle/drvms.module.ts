@@ -14,6 +14,7 @@ import { CandidatesController } from './candidates.controller.js';
 import { DrvmsController } from './drvms.controller.js';
 import { DrvmsService } from './drvms.service.js';
 import { DvosKindsController } from './dvos-kinds.controller.js';
+import { FirstUse } from './first-use.js';
 import { LifecycleExecutor } from './lifecycle-executor.js';
 import { QueueService } from './queue.service.js';
 
@@ -25,6 +26,7 @@ const SERVICES = [
   DrvmKeys,
   CandidatesService,
   QueueService,
+  FirstUse,
   LifecycleExecutor,
 ];
 

@@ -5,15 +5,8 @@ import {
   type OperationView,
   type Page,
   type PlanView,
-  type ResourceAmounts,
 } from '@drvs/contracts';
-import {
-  isEligible,
-  type NodeSnapshot,
-  type PlacementPlan,
-  type PlacementRequest,
-  placeDrvm,
-} from '@drvs/policy';
+import { isEligible, type NodeSnapshot, type PlacementPlan, type PlacementRequest } from '@drvs/policy';
 import { Injectable } from '@nestjs/common';
 import { z } from 'zod';
 import { requireAllowedDvos } from '../../identity/tenants/allowed-dvos.js';
@@ -47,7 +40,7 @@ import { administersDrvms, personOf, requireAccess } from '../../platform/grants
 import { requireGeneration } from '../../platform/http/etag.js';
 import { keyset } from '../../platform/http/paging.js';
 import { isId } from '../../platform/http/reference.js';
-import { fromAmounts, sumAmounts } from '../../platform/resources/amounts.js';
+import { sumAmounts } from '../../platform/resources/amounts.js';
 import { requireNothingUnderWay } from '../containers/change-records.js';
 import { claimedPlan } from '../placement/candidate-store.js';
 import { clusterSnapshot, type SealedNode } from '../placement/cluster-snapshot.js';
@@ -60,6 +53,7 @@ import {
 } from '../placement/drvm-request.js';
 import { withHostNotes } from '../placement/host-notes.js';
 import { leaseColumns } from '../placement/lease-request.js';
+import { chargeOf, placeNew, requireQuotaToStart, withoutLoad } from '../placement/on-demand.js';
 import { type Affinities, devicesAsked, NO_AFFINITIES } from '../placement/placement-terms.js';
 import { resolveAffinities, writeDevices } from '../placement/placement-writes.js';
 import type { BackupWork } from '../state/backup-work.js';
@@ -79,6 +73,7 @@ import {
 } from './creation.js';
 import { type BatchMember, type NewDrvms, type PlacedMember, placeAll } from './drvm-batch.js';
 import { conditionOf, type DrvmQuery } from './drvm-query.js';
+import { movesToStart } from './room-to-start.js';
 import { refuseUnfinishedRestore, resetParams, type StartDrvm } from './start-request.js';
 
 /** Plans made without locks that may be overtaken by others; after these one is made under the lock of the ledger. */
@@ -195,10 +190,10 @@ export class DrvmsService {
       .system(async (tx) => {
         await refuseTakenName(tx, tenant, input.name);
         if (!administersDrvms(actor)) await requirePersonalQuota(tx, tenant.id, owner!.id, request.total);
-        await this.#requireQuota(tx, tenant.id, fromAmounts(input));
+        await this.#requireQuota(tx, tenant.id, [{ input, request }]);
         await requireDeviceQuota(tx, tenant.id, devicesAsked(input));
         const snapshot = await clusterSnapshot(tx, undefined, Date.now(), deviceTypesOf(request));
-        return planViewOf(place(actor, request, snapshot), snapshot, seesWholeCluster(actor));
+        return planViewOf(place(actor, { input, request }, snapshot), snapshot, seesWholeCluster(actor));
       })
       .catch(async (error: unknown) => {
         throw await withHostNotes(this.database.unrestricted, error, input.dvos);
@@ -271,7 +266,7 @@ export class DrvmsService {
       planned = await claimedPlan(this.database, tenant.id, input, request);
     } else if (!underLock) {
       seen = await this.#snapshotFor(this.database.unrestricted, request, affinities);
-      planned = place(actor, request, seen);
+      planned = place(actor, member, seen);
     }
     const creationOf = (plan: PlacementPlan) => this.#creation(actor, tenant, [{ ...member, plan }]);
     const namesOf = ({ slices }: PlacementPlan) => ({
@@ -286,7 +281,8 @@ export class DrvmsService {
         owner: member.owner?.name,
       }),
     });
-    const isAlone = input.devices === undefined && input.lease === undefined && !isBound(affinities);
+    const isAlone =
+      input.devices === undefined && input.lease === undefined && !input.onDemand && !isBound(affinities);
     const isSelfService = !administersDrvms(actor);
     if (planned && isAlone && input.candidate === undefined && !isSelfService) {
       const creation = creationOf(planned);
@@ -298,10 +294,10 @@ export class DrvmsService {
       await tx.$queryRaw`SELECT 1 FROM tenant WHERE id = ${tenant.id}::uuid FOR UPDATE`;
       await refuseTakenName(tx, tenant, input.name);
       if (isSelfService) await requirePersonalQuota(tx, tenant.id, member.owner!.id, request.total);
-      await this.#requireQuota(tx, tenant.id, request.total);
+      await this.#requireQuota(tx, tenant.id, [member]);
       await requireDeviceQuota(tx, tenant.id, devicesAsked(input));
-      const plan = planned ?? (await this.#planUnderLock(tx, actor, request, affinities));
-      const now = await requireStillFree(tx, plan, request);
+      const plan = planned ?? (await this.#planUnderLock(tx, actor, member, affinities));
+      const now = await requireStillFree(tx, plan, member);
       const creation = creationOf(plan);
       const [made] = await this.#writeIn(tx, creation, now, affinities, namesOf(plan));
       const drvm = { id: made!.drvm.id, tenantId: tenant.id };
@@ -320,7 +316,7 @@ export class DrvmsService {
         subject: `drvm/${drvm.name}`,
         tenantId: tenant.id,
         drvmId: drvm.id,
-        params: restore ?? {},
+        params: restore ?? (drvm.onDemand ? { storageOnly: true } : {}),
         actor,
         slices,
       }),
@@ -380,8 +376,8 @@ export class DrvmsService {
     members: readonly BatchMember[],
     underLock: boolean,
   ): Promise<Created[]> {
-    const placeEach = (request: PlacementRequest, snapshot: readonly NodeSnapshot[]) =>
-      place(actor, request, snapshot);
+    const placeEach = (member: BatchMember, snapshot: readonly NodeSnapshot[]) =>
+      place(actor, member, snapshot);
     const total = sumAmounts(members.map(({ request }) => request.total));
     const names = {
       label: actorLabel(actor),
@@ -389,14 +385,14 @@ export class DrvmsService {
       object: `tenant/${tenant.name}`,
       details: auditDetails(actor, { drvms: members.map(({ input }) => input.name), total: { ...total } }),
     };
-    if (!underLock) {
+    if (!underLock && !members.some(({ input }) => input.onDemand)) {
       const seen = await clusterSnapshot(this.database.unrestricted, undefined, Date.now(), [], []);
       const creation = this.#creation(actor, tenant, placeAll(members, seen, placeEach));
       return this.#write(creation, seen, NO_AFFINITIES, names);
     }
     return this.database.system(async (tx) => {
       await tx.$queryRaw`SELECT 1 FROM tenant WHERE id = ${tenant.id}::uuid FOR UPDATE`;
-      await this.#requireQuota(tx, tenant.id, total);
+      await this.#requireQuota(tx, tenant.id, members);
       await tx.$queryRaw`SELECT 1 FROM inventory ORDER BY node_id, class FOR UPDATE`;
       const seen = await clusterSnapshot(tx, undefined, Date.now(), [], []);
       const creation = this.#creation(actor, tenant, placeAll(members, seen, placeEach));
@@ -440,7 +436,22 @@ export class DrvmsService {
       if (isOwnersDeletion && (await personalQuotaOf(tx, drvm.tenantId)) === null) throw noSelfService();
       return drvm;
     });
-    const operationId = await this.database.system(async (tx) => {
+    return this.operations.show(actor, await this.#accept(actor, id, generation, kind, request));
+  }
+
+  /** Starts a DRVM on demand for an actor who is known to be allowed to use it. @returns the operation's id */
+  startForUse(actor: Actor, id: string): Promise<string> {
+    return this.#accept(actor, id, null, 'drvm.start', {});
+  }
+
+  #accept(
+    actor: Actor,
+    id: string,
+    generation: number | null,
+    kind: 'drvm.start' | 'drvm.stop' | 'drvm.delete',
+    request: StartDrvm,
+  ): Promise<string> {
+    return this.database.system(async (tx) => {
       await tx.$queryRaw`SELECT 1 FROM drvm WHERE id = ${id}::uuid FOR UPDATE`;
       const drvm = await findDrvm(tx, id);
       requireGeneration(`the DRVM ${drvm.name}`, generation, drvm.generation);
@@ -457,8 +468,10 @@ export class DrvmsService {
           hint: `Start it with \`drvs drvm start ${drvm.name}\`.`,
         });
       }
+      const wasReleased = kind === 'drvm.start' && drvm.isReleased;
+      const needsRoom = wasReleased && (await movesToStart(tx, id)).length > 0;
       await drvmRepository.revise(tx, id, {
-        wantedState: kind === 'drvm.start' ? 'running' : 'stopped',
+        wantedState: kind === 'drvm.start' && !needsRoom ? 'running' : 'stopped',
         ...(request.fresh && { awaitsRestore: false }),
       });
       const operation = await this.operations.start(tx, {
@@ -466,7 +479,11 @@ export class DrvmsService {
         subject: `drvm/${drvm.name}`,
         tenantId: drvm.tenantId,
         drvmId: drvm.id,
-        params: { wantedBefore: drvm.wantedState, ...resetParams(request, drvm) },
+        params: {
+          wantedBefore: drvm.wantedState,
+          ...(wasReleased && { wasReleased, needsRoom }),
+          ...resetParams(request, drvm),
+        },
         actor,
       });
       const verb = { 'drvm.start': 'starts', 'drvm.stop': 'stops', 'drvm.delete': 'deletes' }[kind];
@@ -482,7 +499,6 @@ export class DrvmsService {
       });
       return operation.id;
     });
-    return this.operations.show(actor, operationId);
   }
 
   /** @throws DrvsError NotAllowed if the tenant may not have one of these kinds */
@@ -500,9 +516,12 @@ export class DrvmsService {
     return inputs.map(({ owner }) => (owner === undefined ? undefined : users.get(owner)));
   }
 
-  async #requireQuota(tx: Transaction, tenantId: string, asked: ResourceAmounts): Promise<void> {
+  async #requireQuota(tx: Transaction, tenantId: string, members: readonly BatchMember[]): Promise<void> {
     const tenant = await tx.tenant.findUnique({ where: { id: tenantId } });
     if (!tenant) throw new DrvsError('NotFound', 'the tenant was removed meanwhile', { field: 'tenant' });
+    for (const { input, request } of members)
+      if (input.onDemand) requireQuotaToStart(tenant.name, quotaOf(tenant), request.total);
+    const asked = sumAmounts(members.map(({ input, request }) => chargeOf(input, request.total)));
     requireQuota(tenant.name, quotaOf(tenant), await usedBy(tx, tenantId), asked);
   }
 
@@ -523,11 +542,11 @@ export class DrvmsService {
   async #planUnderLock(
     tx: Transaction,
     actor: Actor,
-    request: PlacementRequest,
+    member: BatchMember,
     affinities: Affinities,
   ): Promise<PlacementPlan> {
     await tx.$queryRaw`SELECT 1 FROM inventory ORDER BY node_id, class FOR UPDATE`;
-    return place(actor, request, await this.#snapshotFor(tx, request, affinities, true));
+    return place(actor, member, await this.#snapshotFor(tx, member.request, affinities, true));
   }
 }
 
@@ -538,9 +557,13 @@ function jsonOf(creation: Creation, [seen, affinities, names]: WhatWasSeen): str
 }
 
 /** Plans for the actor: a refusal tells a tenant nothing about nodes that it may not see. */
-function place(actor: Actor, request: PlacementRequest, snapshot: readonly NodeSnapshot[]): PlacementPlan {
+function place(
+  actor: Actor,
+  { input, request }: BatchMember,
+  snapshot: readonly NodeSnapshot[],
+): PlacementPlan {
   try {
-    return placeDrvm(request, snapshot);
+    return placeNew(input, request, snapshot);
   } catch (error) {
     if (error instanceof DrvsError && !seesWholeCluster(actor)) throw withoutNodes(error);
     throw error;
@@ -555,12 +578,12 @@ function inNodeOrder(plan: PlacementPlan): PlacementPlan['slices'] {
 async function requireStillFree(
   tx: Transaction,
   plan: PlacementPlan,
-  request: PlacementRequest,
+  { input, request }: BatchMember,
 ): Promise<SealedNode[]> {
   const ids = inNodeOrder(plan).map(({ nodeId }) => nodeId);
   await tx.$queryRaw`SELECT 1 FROM inventory WHERE node_id = ANY(${ids}::uuid[]) ORDER BY node_id, class FOR UPDATE`;
   const nodes = await clusterSnapshot(tx, ids);
-  const now = new Map(nodes.map((node) => [node.id, node]));
+  const now = new Map(nodes.map((node) => [node.id, input.onDemand ? withoutLoad(node) : node]));
   for (const { nodeId, amounts, exclusive } of plan.slices) {
     const node = now.get(nodeId);
     const fits =

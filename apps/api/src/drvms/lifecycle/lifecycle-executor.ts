@@ -1,3 +1,4 @@
+import { randomUUID } from 'node:crypto';
 import { setTimeout as delay } from 'node:timers/promises';
 import {
   type AgentJob,
@@ -18,7 +19,7 @@ import { AgentLinks } from '../../cluster/agents/agent-links.js';
 import { unlessDown, whileUp } from '../../cluster/nodes/while-up.js';
 import { sliceRepository } from '../../cluster/slices/slice.repository.js';
 import { OperationHandlers } from '../../operations/operation-handlers.js';
-import type { PlannedSlice } from '../../operations/operation-plan.js';
+import { type PlannedSlice, phasesOf } from '../../operations/operation-plan.js';
 import type {
   OperationContext,
   Rollback,
@@ -33,14 +34,22 @@ import { JobsService } from '../../platform/jobs/jobs.service.js';
 import type { AgentJobData, NodeJobOptions } from '../../platform/jobs/node-jobs.js';
 import { ContainerWork } from '../containers/container-work.js';
 import { ReplicaHandover } from '../containers/replica-handover.js';
+import { SliceChanges } from '../containers/slice-changes.js';
 import { specifiedDrvm, specOf } from '../state/container-spec.js';
 import { drvmRepository } from '../state/drvm.repository.js';
 import { deletePoolFolder } from '../state/pool-folder.js';
 import { primarySliceOf } from '../state/primary-slice.js';
 import { openAuthority, sealedAuthority } from '../state/sealed-authority.js';
 import { recordDeletion, recordFailedCreation } from '../state/tombstones.js';
-import { DEADLINE_MS, LIFECYCLE_OPERATIONS, type LifecycleStep, lifecycleSteps } from './lifecycle-steps.js';
+import {
+  DEADLINE_MS,
+  LIFECYCLE_OPERATIONS,
+  type LifecycleParams,
+  type LifecycleStep,
+  lifecycleSteps,
+} from './lifecycle-steps.js';
 import { isLeftOut, mayStartWithout, STARTED_LATER, servesWithoutThem } from './partial-start.js';
+import { makeRoom } from './room-to-start.js';
 
 /** Guests get this long to end on SIGTERM. */
 const STOP_GRACE_MS = 5_000;
@@ -67,14 +76,15 @@ export class LifecycleExecutor implements StepExecutor<LifecycleStep> {
     private readonly links: AgentLinks,
     private readonly secrets: SecretBox,
     private readonly containers: ContainerWork,
+    private readonly changes: SliceChanges,
     handlers: OperationHandlers,
   ) {
     handlers.register(this);
   }
 
   plan(kind: OperationKind, slices: readonly PlannedSlice[], params?: unknown): LifecycleStep[] {
-    const { memoryBytes } = (params ?? {}) as { memoryBytes?: number };
-    return lifecycleSteps(kind, slices).map((step) => ({ ...step, memoryBytes }));
+    const { memoryBytes, ...variant } = (params ?? {}) as LifecycleParams & { memoryBytes?: number };
+    return lifecycleSteps(kind, slices, variant).map((step) => ({ ...step, memoryBytes }));
   }
 
   deadlineMs({ action, memoryBytes = 0 }: LifecycleStep): number {
@@ -104,7 +114,52 @@ export class LifecycleExecutor implements StepExecutor<LifecycleStep> {
         return this.#release(context);
       case 'migrate':
         return this.#migrate(context, step.memoryBytes, options);
+      case 'make-room':
+        return this.#makeRoom(context, options);
+      case 'start-moved':
+        return this.#startMoved(context, options);
     }
+  }
+
+  /**
+   * Performs all steps of a kind of operation within one step of another. Each may be done twice.
+   * @returns the outcome of the last step, which the caller settles
+   */
+  async walk(kind: OperationKind, outer: OperationContext, signal: AbortSignal): Promise<StepOutcome> {
+    const outputs = new Map<string, unknown>();
+    const context: OperationContext = {
+      ...outer,
+      outputOf: (action, index) => outputs.get(`${action}/${index}`),
+    };
+    const perform = (step: LifecycleStep): Promise<StepOutcome> => {
+      const key = `${context.operationId}.${randomUUID()}`;
+      return this.perform(step, context, { key, withinMs: this.deadlineMs(step), signal });
+    };
+    const performAndSettle = async (step: LifecycleStep): Promise<void> => {
+      const { output, settle } = await perform(step);
+      outputs.set(`${step.action}/${step.slice?.index ?? null}`, output);
+      if (settle) await this.database.system(settle);
+    };
+    const steps = lifecycleSteps(kind, context.slices);
+    for (const phase of phasesOf(steps.slice(0, -1))) {
+      for (const outcome of await Promise.allSettled(phase.map(performAndSettle)))
+        if (outcome.status === 'rejected') throw outcome.reason;
+    }
+    return perform(steps.at(-1)!);
+  }
+
+  async #makeRoom({ drvmId, operationId }: OperationContext, options: NodeJobOptions): Promise<StepOutcome> {
+    await makeRoom(this.database, this.changes, drvmId, { ...options, operationId });
+    return {};
+  }
+
+  async #startMoved(context: OperationContext, { signal }: NodeJobOptions): Promise<StepOutcome> {
+    return this.walk('drvm.start', { ...context, slices: await this.#slicesNow(context) }, signal);
+  }
+
+  async #slicesNow({ drvmId }: OperationContext): Promise<OperationContext['slices']> {
+    const { slices } = await this.#drvm(drvmId);
+    return slices.map(({ id, index, nodeId, node }) => ({ sliceId: id, index, nodeId, nodeName: node.name }));
   }
 
   /**
@@ -116,8 +171,16 @@ export class LifecycleExecutor implements StepExecutor<LifecycleStep> {
     const creation = context.kind === 'drvm.create' || context.kind === 'drvm.import';
     if (!creation && context.params.wantedBefore !== 'stopped') return null;
     if (creation) await recordFailedCreation(this.database.unrestricted, context.drvmId);
+    const { operationId, params } = context;
+    if (params.needsRoom) {
+      const options = { key: `${operationId}.undo`, withinMs: DEADLINE_MS['make-room'], signal };
+      await this.changes.giveBack(operationId, options).catch((error: Error) => {
+        signal.throwIfAborted();
+        context.log(`a move is rolled back later: ${error.message}`);
+      });
+    }
     await Promise.all(
-      context.slices.map(async (slice) => {
+      (params.needsRoom ? await this.#slicesNow(context) : context.slices).map(async (slice) => {
         const key = `${context.operationId}.undo.${slice.index}.${Date.now()}`;
         try {
           const options = { key, signal, withinMs: UNDO_MS };
@@ -145,6 +208,7 @@ export class LifecycleExecutor implements StepExecutor<LifecycleStep> {
     return async (tx) => {
       await drvmRepository.setState(tx, context.drvmId, { wantedState: 'stopped', state: 'stopped' });
       await sliceRepository.markStopped(tx, { drvmId: context.drvmId });
+      await drvmRepository.release(tx, context.drvmId, params.wasReleased === true);
     };
   }
 
@@ -241,13 +305,13 @@ export class LifecycleExecutor implements StepExecutor<LifecycleStep> {
         )
       ).filter((reason) => reason !== null);
       if (waiting.length === 0) {
+        if (!context.params.storageOnly) return this.#isRunning(context);
         // It is stopped again soon, and would then stay without a replica in sync.
-        if (context.params.storageOnly)
-          await new ReplicaHandover(this.containers).settle(context.drvmId, {
-            ...options,
-            operationId: context.operationId,
-          });
-        return this.#isRunning(context);
+        await new ReplicaHandover(this.containers).settle(context.drvmId, {
+          ...options,
+          operationId: context.operationId,
+        });
+        return {};
       }
       if (Date.now() >= until) {
         throw new DrvsError('ContainerUnreachable', `Not all containers are running: ${waiting.join('; ')}`, {
@@ -319,15 +383,25 @@ export class LifecycleExecutor implements StepExecutor<LifecycleStep> {
     return this.#unlessDown(slice, options, STOPPED_LATER, (o) => this.#run(slice, 'drvm.stop', params, o));
   }
 
-  async #settleStopped({ drvmId }: OperationContext): Promise<StepOutcome> {
+  async #settleStopped({ drvmId, kind, slices }: OperationContext): Promise<StepOutcome> {
     const { name } = await this.#drvm(drvmId);
+    const nodes = slices.map(({ nodeName }) => nodeName);
     return {
       settle: async (tx) => {
         await sliceRepository.markStopped(tx, { drvmId });
         await drvmRepository.setState(tx, drvmId, { state: 'stopped', wantedState: 'stopped', detail: '' });
+        // A restore stops it only for a moment, and must find its room again.
+        if (kind === 'drvm.stop') await drvmRepository.release(tx, drvmId);
       },
-      result: { drvm: name, drvmId },
-      event: { kind: 'drvm.stopped', text: `${name} is stopped` },
+      result: { drvm: name, drvmId, ...(kind === 'drvm.create' && { nodes }) },
+      event:
+        kind === 'drvm.create'
+          ? {
+              kind: 'drvm.created',
+              text: `${name} is on ${nodes.join(', ')}, and starts when it is used`,
+              data: { nodes: nodes.join(', ') },
+            }
+          : { kind: 'drvm.stopped', text: `${name} is stopped` },
     };
   }
 

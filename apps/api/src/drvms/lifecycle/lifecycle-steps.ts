@@ -20,6 +20,8 @@ export const DEADLINE_MS = {
   delete: 90_000,
   release: 30_000,
   migrate: 180_000,
+  'make-room': 900_000,
+  'start-moved': 330_000,
 };
 type Action = keyof typeof DEADLINE_MS;
 export interface LifecycleStep extends PlannedStep<Action> {
@@ -50,6 +52,23 @@ const PHASES: Partial<Record<OperationKind, readonly Phase<Action>[]>> = {
 };
 export const LIFECYCLE_OPERATIONS = Object.keys(PHASES) as OperationKind[];
 
-export function lifecycleSteps(kind: OperationKind, slices: readonly PlannedSlice[]): LifecycleStep[] {
+export interface LifecycleParams {
+  /** Of a creation: the containers only make the DRVM's storage, and stop again. */
+  storageOnly?: boolean;
+  /** Of a start: slices move first, so its nodes are not known yet. */
+  needsRoom?: boolean;
+}
+
+export function lifecycleSteps(
+  kind: OperationKind,
+  slices: readonly PlannedSlice[],
+  { storageOnly, needsRoom }: LifecycleParams = {},
+): LifecycleStep[] {
+  if (needsRoom)
+    return stepsOf(
+      [once('make-room', 'move to nodes with room'), once('start-moved', 'start the containers')],
+      [],
+    );
+  if (storageOnly) return stepsOf([...PHASES['drvm.create']!, ...PHASES['drvm.stop']!], slices);
   return stepsOf(PHASES[kind] ?? [], slices);
 }

@@ -21,6 +21,7 @@ import { toAmounts } from '../../platform/resources/amounts.js';
 import { offerOf } from './candidate-store.js';
 import { clusterSnapshot } from './cluster-snapshot.js';
 import { NewDrvm, placementRequestOf, tenantAsked } from './drvm-request.js';
+import { chargeOf, requireQuotaToStart, withoutLoad } from './on-demand.js';
 import { devicesAsked } from './placement-terms.js';
 import { resolveAffinities } from './placement-writes.js';
 
@@ -167,7 +168,7 @@ export class CandidatesService {
     const request = placementRequestOf({ ...input, name: 'hypothetical', dryRun: true }, affinities);
     const types = (request.devices ?? []).map(({ type }) => type);
     const snapshot = await clusterSnapshot(this.database.unrestricted, undefined, Date.now(), types);
-    return { tenant, request, snapshot };
+    return { tenant, request, snapshot: input.onDemand ? snapshot.map(withoutLoad) : snapshot };
   }
 
   async #overQuota(
@@ -177,7 +178,8 @@ export class CandidatesService {
   ): Promise<DrvsError | null> {
     const tx = this.database.unrestricted;
     try {
-      requireQuota(tenant.name, quotaOf(tenant), await usedBy(tx, tenant.id), total);
+      if (input.onDemand) requireQuotaToStart(tenant.name, quotaOf(tenant), total);
+      requireQuota(tenant.name, quotaOf(tenant), await usedBy(tx, tenant.id), chargeOf(input, total));
       await requireDeviceQuota(tx, tenant.id, devicesAsked(input));
       return null;
     } catch (error) {

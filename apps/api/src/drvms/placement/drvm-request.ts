@@ -54,6 +54,10 @@ export const NewDrvm = z.strictObject({
   replicas: z.int().min(1).max(MAX_REPLICAS).default(1),
   /** Without it: `spread` over the nodes asked for, `pack` into as few as suffice when none were. */
   policy: z.enum(['spread', 'pack']).optional(),
+  onDemand: z
+    .boolean()
+    .optional()
+    .describe('It is created stopped, starts when it is used, and holds CPU and memory only while it runs'),
   ...PLACEMENT_TERMS,
   /** Only plan: nothing is changed, and the plan is answered. */
   dryRun: z.boolean().default(false),

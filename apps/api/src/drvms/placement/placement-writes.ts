@@ -1,10 +1,10 @@
-import { DrvsError, type ResourceAmounts } from '@drvs/contracts';
-import type { PlacementPlan } from '@drvs/policy';
+import { DrvsError, NO_RESOURCES, type ResourceAmounts } from '@drvs/contracts';
+import type { PlacementPlan, PlacementRequest } from '@drvs/policy';
 import type { Actor } from '../../platform/access/actor.js';
 import type { Database, Transaction } from '../../platform/database/database.js';
 import { deviceRepository } from '../state/device.repository.js';
-import { findDrvm } from '../state/drvm-view.js';
-import type { Affinities, PlacementTerms } from './placement-terms.js';
+import { type DrvmRow, findDrvm } from '../state/drvm-view.js';
+import { type Affinities, hostOf, nodeTermsOf, type PlacementTerms } from './placement-terms.js';
 
 /** @throws DrvsError NotFound for a DRVM that the actor may not see */
 export async function resolveAffinities(
@@ -29,6 +29,27 @@ export async function resolveAffinities(
     }
     return { together, apart };
   });
+}
+
+/** What an existing DRVM demands of a node that it comes to, amounts aside. */
+export async function rulesOf(
+  tx: Transaction,
+  drvm: Pick<DrvmRow, 'id' | 'dvos' | 'replicas' | 'request'> & { slices: { exclusive: boolean }[] },
+): Promise<PlacementRequest> {
+  const rules = await tx.drvmAffinity.findMany({ where: { drvmId: drvm.id } });
+  const others = (kind: string): string[] =>
+    rules.filter((rule) => rule.kind === kind).map(({ otherId }) => otherId);
+  return {
+    total: NO_RESOURCES,
+    replicas: drvm.replicas,
+    nodes: null,
+    exclusive: drvm.slices.some(({ exclusive }) => exclusive),
+    policy: 'spread',
+    ...nodeTermsOf(drvm.request),
+    host: hostOf(drvm),
+    togetherWith: others('together'),
+    apartFrom: others('apart'),
+  };
 }
 
 interface NewRow {

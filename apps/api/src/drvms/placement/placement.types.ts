@@ -51,6 +51,11 @@ export class CreateDrvmInput {
   })
   replicas?: number;
   @Field(() => Boolean, { nullable: true, defaultValue: false }) exclusive!: boolean;
+  @Field(() => Boolean, {
+    nullable: true,
+    description: 'It is created stopped, starts when it is used, and holds CPU and memory only while it runs',
+  })
+  onDemand?: boolean;
   @Field(() => String, { nullable: true }) policy?: string;
   @Field(() => CeilingInput, { nullable: true, description: 'The totals up to which it may borrow' })
   ceiling?: CeilingInput;

@@ -1,12 +1,19 @@
 import { EventEmitter } from 'node:events';
-import { type ContainerMethod, DrvsError, type ErrorCode, type RpcCallOptions } from '@drvs/contracts';
+import {
+  type ContainerMethod,
+  DrvsError,
+  type ErrorCode,
+  includesAccess,
+  type RpcCallOptions,
+} from '@drvs/contracts';
 import { Injectable } from '@nestjs/common';
 import type { ContainerParams, ContainerResult, Reply } from '../../cluster/agents/agent-link.js';
 import type { Actor } from '../../platform/access/actor.js';
 import { Database } from '../../platform/database/database.js';
-import { requireAccess } from '../../platform/grants/drvm-access.js';
+import { accessTo, requireAccess } from '../../platform/grants/drvm-access.js';
 import { LedgerSession } from '../../platform/jobs/ledger-session.js';
 import { AgentsService } from '../agent-channel/agents.service.js';
+import { FirstUse, isUp } from '../lifecycle/first-use.js';
 import { type DrvmRow, findDrvm } from '../state/drvm-view.js';
 
 /** The container was not reached, or went while it was asked. */
@@ -21,6 +28,7 @@ export class PrimaryService {
   constructor(
     private readonly database: Database,
     private readonly agents: AgentsService,
+    private readonly firstUse: FirstUse,
     ledger: LedgerSession,
   ) {
     ledger.onTold('drvs_takeover', (notice) => {
@@ -40,6 +48,14 @@ export class PrimaryService {
       await requireAccess(tx, actor, drvm, needed);
       return drvm;
     });
+  }
+
+  /** As `find`, and a DRVM on demand is started first if the actor may use it. */
+  async use(actor: Actor, reference: string, needed: 'view' | 'use'): Promise<DrvmRow> {
+    const drvm = await this.find(actor, reference, needed);
+    if (!drvm.onDemand || isUp(drvm)) return drvm;
+    const access = await this.database.as(actor, (tx) => accessTo(tx, actor, [drvm.id]));
+    return includesAccess(access(drvm.id), 'use') ? this.firstUse.start(actor, drvm) : drvm;
   }
 
   /** @throws DrvsError StateConflict for a DRVM that is not up, and all that `containerCall` throws */

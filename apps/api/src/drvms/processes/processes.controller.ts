@@ -16,7 +16,7 @@ import { hangUpSignal } from '../../platform/http/hang-up.js';
 import { StreamedResponse } from '../../platform/http/streamed-response.js';
 import { ZodPipe } from '../../platform/http/zod.pipe.js';
 import { Endpoint, STARTS_OPERATION } from '../../platform/openapi/endpoint.js';
-import { THROUGH_CONTAINER } from '../../platform/openapi/problems.js';
+import { ON_FIRST_USE, THROUGH_CONTAINER } from '../../platform/openapi/problems.js';
 import { AttachmentService } from './attachment.service.js';
 import { ProcessesService } from './processes.service.js';
 
@@ -84,7 +84,7 @@ export class ProcessesController {
     body: StartProcess,
     response: Started,
     status: 201,
-    problems: [...THROUGH_CONTAINER, 'NotWebAssembly', 'UnsupportedModule', 'ProgramTooLarge'],
+    problems: [...ON_FIRST_USE, 'NotWebAssembly', 'UnsupportedModule', 'ProgramTooLarge'],
     idempotent: true,
   })
   start(

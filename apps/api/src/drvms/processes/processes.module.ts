@@ -1,6 +1,7 @@
 import { Module } from '@nestjs/common';
 import { OperationsModule } from '../../operations/operations.module.js';
 import { AgentsModule } from '../agent-channel/agents.module.js';
+import { DrvmsModule } from '../lifecycle/drvms.module.js';
 import { AttachmentController } from './attachment.controller.js';
 import { AttachmentService } from './attachment.service.js';
 import { PrimaryService } from './primary.service.js';
@@ -8,7 +9,7 @@ import { ProcessesController } from './processes.controller.js';
 import { ProcessesService } from './processes.service.js';
 
 @Module({
-  imports: [AgentsModule, OperationsModule],
+  imports: [AgentsModule, DrvmsModule, OperationsModule],
   controllers: [ProcessesController, AttachmentController],
   providers: [AttachmentService, PrimaryService, ProcessesService],
   exports: [PrimaryService, ProcessesService],

@@ -84,7 +84,7 @@ export class ProcessesService {
 
   async start(actor: Actor, drvm: string, request: StartProcess): Promise<{ pid: number; node: string }> {
     requirePermission(actor, 'process:write');
-    const found = await this.home.find(actor, drvm, 'use');
+    const found = await this.home.use(actor, drvm, 'use');
     checkStart(request, found.dvos);
     const closed = closedNodes(found);
     if (request.node !== null) requireOpen(closed, request.node, 'node');

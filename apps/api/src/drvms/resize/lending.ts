@@ -143,6 +143,7 @@ export class Lending extends RecurringService {
         JOIN drvm d ON d.id = s.drvm_id
         JOIN tenant t ON t.id = s.tenant_id
         JOIN inventory i ON i.node_id = s.node_id AND i.class = 'cpuMilli'
+      WHERE NOT s.is_released
       ORDER BY s.node_id, s.id`;
   }
 

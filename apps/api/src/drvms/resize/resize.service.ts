@@ -10,7 +10,6 @@ import {
   TASK_HEADROOM_MIB,
 } from '@drvs/contracts';
 import {
-  type PlacementRequest,
   planResize,
   type ResizableSlice,
   type ResizeNode,
@@ -33,7 +32,8 @@ import { sumAmounts, toAmounts } from '../../platform/resources/amounts.js';
 import { requireNothingUnderWay } from '../containers/change-records.js';
 import { endLoansOn, insertSlice, largest, writeTerms } from '../containers/slice-changes.js';
 import { clusterSnapshot } from '../placement/cluster-snapshot.js';
-import { hostOf, nodeTermsOf } from '../placement/placement-terms.js';
+import { chargeOf, withoutLoad } from '../placement/on-demand.js';
+import { rulesOf } from '../placement/placement-writes.js';
 import { ceilingOf, findSpecifiedDrvm, guaranteedOf, termsOf, WITH_SPEC } from '../state/container-spec.js';
 import { drvmRepository } from '../state/drvm.repository.js';
 import { type DrvmRow, findDrvm } from '../state/drvm-view.js';
@@ -215,21 +215,9 @@ export class ResizeService {
 }
 
 async function resizeNodes(tx: Transaction, drvm: DrvmRow): Promise<ResizeNode[]> {
-  const rules = await tx.drvmAffinity.findMany({ where: { drvmId: drvm.id } });
-  const others = (kind: string): string[] =>
-    rules.filter((rule) => rule.kind === kind).map(({ otherId }) => otherId);
-  const request: PlacementRequest = {
-    total: NO_RESOURCES,
-    replicas: drvm.replicas,
-    nodes: null,
-    exclusive: drvm.slices.some(({ exclusive }) => exclusive),
-    policy: 'spread',
-    ...nodeTermsOf(drvm.request),
-    host: hostOf(drvm),
-    togetherWith: others('together'),
-    apartFrom: others('apart'),
-  };
-  return (await clusterSnapshot(tx)).map((node) => ({
+  const request = await rulesOf(tx, drvm);
+  const nodes = await clusterSnapshot(tx);
+  return (drvm.isReleased ? nodes.map(withoutLoad) : nodes).map((node) => ({
     id: node.id,
     name: node.name,
     free: node.free,
@@ -280,7 +268,10 @@ function requireKnownDisk(drvm: DrvmRow, diskGiB: number | undefined, use: Use):
 
 async function requireQuotaFor(tx: Transaction, drvm: DrvmRow, plan: ResizePlan): Promise<void> {
   const sum = (terms: readonly ({ guaranteed: ResourceAmounts } | null)[]): ResourceAmounts =>
-    sumAmounts(terms.flatMap((one) => (one === null ? [] : [one.guaranteed])));
+    chargeOf(
+      { onDemand: drvm.isReleased },
+      sumAmounts(terms.flatMap((one) => (one === null ? [] : [one.guaranteed]))),
+    );
   const before = sum(plan.slices.map((slice) => slice.before));
   const after = sum(plan.slices.map((slice) => slice.after));
   const growth = { ...NO_RESOURCES };

@@ -18,7 +18,10 @@ import { SpecPush } from './spec-push.js';
 export class DrvmStateModule {
   constructor(conditions: DrvmConditions, operations: OperationHandlers, nodes: NodesService) {
     operations.registerDrvms({
-      restoreWantedState: drvmRepository.setWantedState,
+      restoreWantedState: async (tx, id, before) => {
+        await drvmRepository.setWantedState(tx, id, before);
+        await drvmRepository.release(tx, id);
+      },
       refreshState: (tx, id) => conditions.refreshOne(tx, id),
     });
     nodes.onLostNodeRemoved(loseSlices);

@@ -18,6 +18,7 @@ export const DRVM_FIELDS = [
   'id',
   'name',
   'isPrivate',
+  'onDemand',
   'dvos',
   'image',
   'state',
@@ -63,6 +64,7 @@ export function drvmViewOf(row: DrvmViewRow): DrvmView {
     tenant: row.tenant.name,
     owner: row.owner?.name ?? null,
     isPrivate: row.isPrivate,
+    onDemand: row.onDemand,
     dvos: row.dvos,
     image: row.image,
     state: row.state,
@@ -176,7 +178,7 @@ export const drvmRepository = {
   async setState(
     tx: Writer,
     id: string,
-    data: { state: DrvmState; wantedState?: DrvmWantedState; detail?: string },
+    data: { state: DrvmState; wantedState?: DrvmWantedState; detail?: string; isReleased?: boolean },
   ): Promise<void> {
     await tx.drvm.update({ where: { id }, data });
   },
@@ -184,6 +186,12 @@ export const drvmRepository = {
   /** Does nothing when the DRVM is gone. */
   async setWantedState(tx: Writer, id: string, wantedState: DrvmWantedState): Promise<void> {
     await tx.drvm.updateMany({ where: { id }, data: { wantedState } });
+  },
+
+  /** A stopped DRVM gives its CPU and memory back if it is on demand, or had given them back before a failed start. */
+  async release(tx: Writer, id: string, wasReleased = false): Promise<void> {
+    const where = { id, wantedState: 'stopped', ...(!wasReleased && { onDemand: true }) } as const;
+    await tx.drvm.updateMany({ where, data: { isReleased: true } });
   },
 
   /** Whether a restore is unfinished, and the grants that it brings. Does nothing when the DRVM is gone. */

@@ -1,5 +1,5 @@
 import { DrvsError, RESOURCE_CLASSES, type ResourceAmounts } from '@drvs/contracts';
-import { type NodeSnapshot, type PlacementPlan, placeDrvm } from '@drvs/policy';
+import { type NodeSnapshot, type PlacementPlan } from '@drvs/policy';
 import { Injectable } from '@nestjs/common';
 import { requireAllowedDvos } from '../../identity/tenants/allowed-dvos.js';
 import { requireDeviceQuota } from '../../identity/tenants/device-quota.js';
@@ -12,6 +12,7 @@ import { Database } from '../../platform/database/database.js';
 import { sumAmounts } from '../../platform/resources/amounts.js';
 import { clusterSnapshot } from '../placement/cluster-snapshot.js';
 import { type NewDrvm, placementRequestOf, withoutNodes } from '../placement/drvm-request.js';
+import { chargeOf, placeNew, requireQuotaToStart } from '../placement/on-demand.js';
 import { devicesAsked } from '../placement/placement-terms.js';
 import { resolveAffinities } from '../placement/placement-writes.js';
 
@@ -58,12 +59,14 @@ export class ImportPlanner {
           devices: {},
         };
         const placement = placementRequestOf(request, await resolveAffinities(this.database, actor, request));
-        requireQuota(tenant.name, quotaOf(tenant), before.amounts, placement.total);
+        const charge = chargeOf(request, placement.total);
+        if (request.onDemand) requireQuotaToStart(tenant.name, quotaOf(tenant), placement.total);
+        requireQuota(tenant.name, quotaOf(tenant), before.amounts, charge);
         const devices = sum(before.devices, devicesAsked(request));
         await requireDeviceQuota(tx, tenant.id, devices);
-        const plan = placed(actor, () => placeDrvm(placement, nodes));
-        nodes = afterPlan(nodes, plan);
-        const amounts = sumAmounts([before.amounts, placement.total]);
+        const plan = placed(actor, () => placeNew(request, placement, nodes));
+        nodes = afterPlan(nodes, plan, request);
+        const amounts = sumAmounts([before.amounts, charge]);
         taken.set(tenant.id, { amounts, devices });
         return plan.slices.map(({ node }) => node);
       },
@@ -80,13 +83,17 @@ function placed(actor: Actor, work: () => PlacementPlan): PlacementPlan {
   }
 }
 
-function afterPlan(nodes: readonly NodeSnapshot[], { slices }: PlacementPlan): NodeSnapshot[] {
+function afterPlan(
+  nodes: readonly NodeSnapshot[],
+  { slices }: PlacementPlan,
+  request: NewDrvm,
+): NodeSnapshot[] {
   const byNode = new Map(slices.map((slice) => [slice.nodeId, slice]));
   return nodes.map((node) => {
     const slice = byNode.get(node.id);
     if (!slice) return node;
     const free = { ...node.free };
-    for (const name of RESOURCE_CLASSES) free[name] -= slice.amounts[name];
+    for (const name of RESOURCE_CLASSES) free[name] -= chargeOf(request, slice.amounts)[name];
     const given = new Set((slice.devices ?? []).map(({ id }) => id));
     return {
       ...node,

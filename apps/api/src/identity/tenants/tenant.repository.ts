@@ -50,7 +50,7 @@ export const CHANGE_QUOTA = {
       used.cpu AS "usedCpuMilli", used.memory AS "usedMemoryMiB", used.disk AS "usedDiskGiB",
       used.network AS "usedNetworkMbps", held.devices AS "usedDevices", (SELECT count(*) FROM written)::int AS "entries"
     FROM now, before, LATERAL (
-      SELECT coalesce(sum(cpu_milli), 0)::float8 AS cpu, coalesce(sum(memory_mib), 0)::float8 AS memory,
+      SELECT coalesce(sum(charged_cpu_milli), 0)::float8 AS cpu, coalesce(sum(charged_memory_mib), 0)::float8 AS memory,
         coalesce(sum(disk_gib), 0)::float8 AS disk, coalesce(sum(network_mbps), 0)::float8 AS network
       FROM slice WHERE tenant_id = now.id
     ) AS used, LATERAL (

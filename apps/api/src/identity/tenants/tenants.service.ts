@@ -271,14 +271,14 @@ export async function usedByTenant(tx: Transaction, ids: string[]): Promise<Map<
   const rows = await tx.slice.groupBy({
     by: ['tenantId'],
     where: { tenantId: { in: ids } },
-    _sum: { cpuMilli: true, memoryMiB: true, diskGiB: true, networkMbps: true },
+    _sum: { chargedCpuMilli: true, chargedMemoryMiB: true, diskGiB: true, networkMbps: true },
   });
   const used = new Map(
     rows.map(({ tenantId, _sum }) => [
       tenantId,
       {
-        cpuMilli: _sum.cpuMilli ?? 0,
-        memoryMiB: _sum.memoryMiB ?? 0,
+        cpuMilli: _sum.chargedCpuMilli ?? 0,
+        memoryMiB: _sum.chargedMemoryMiB ?? 0,
         diskGiB: _sum.diskGiB ?? 0,
         networkMbps: _sum.networkMbps ?? 0,
       },

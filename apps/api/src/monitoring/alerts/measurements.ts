@@ -42,8 +42,8 @@ const SQL: Readonly<Record<Exclude<AlertMetric, 'drvm.unprotected'>, string>> = 
   'node.quarantine': `SELECT 'node/' || n.name AS subject, NULL::text AS tenant_id, count(*)::float8 AS value
     FROM quarantined_copy q JOIN node n ON n.id = q.node_id GROUP BY n.name`,
   'tenant.quota': `SELECT 'tenant/' || t.name AS subject, t.id::text AS tenant_id, greatest(
-      100.0 * coalesce(sum(s.cpu_milli), 0) / nullif(t.quota_cpu_milli, 0),
-      100.0 * coalesce(sum(s.memory_mib), 0) / nullif(t.quota_memory_mib, 0),
+      100.0 * coalesce(sum(s.charged_cpu_milli), 0) / nullif(t.quota_cpu_milli, 0),
+      100.0 * coalesce(sum(s.charged_memory_mib), 0) / nullif(t.quota_memory_mib, 0),
       100.0 * (coalesce(sum(s.disk_gib), 0)
         + (SELECT ceil(coalesce(sum(size_bytes), 0) / 1073741824) FROM image WHERE tenant_id = t.id))
         / nullif(t.quota_disk_gib, 0),

@@ -152,7 +152,7 @@ export class UsageService {
       (tx) => tx.$queryRaw<
         { tenant: string; cpu: number; memory: number; used_cpu: number; used_memory: number }[]
       >`
-        SELECT t.name AS tenant, sum(s.cpu_milli)::float8 AS cpu, sum(s.memory_mib)::float8 AS memory,
+        SELECT t.name AS tenant, sum(s.charged_cpu_milli)::float8 AS cpu, sum(s.charged_memory_mib)::float8 AS memory,
           sum(s.used_cpu_milli)::float8 AS used_cpu, sum(s.used_memory_mib)::float8 AS used_memory
         FROM slice s JOIN tenant t ON t.id = s.tenant_id GROUP BY t.name`,
     );

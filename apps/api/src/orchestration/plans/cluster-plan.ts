@@ -19,7 +19,7 @@ import {
   planWake,
   type RestoreMode,
 } from '@drvs/policy';
-import { fromAmounts, sumAmounts, toAmounts } from '../../platform/resources/amounts.js';
+import { chargedOf, fromAmounts, sumAmounts, toAmounts } from '../../platform/resources/amounts.js';
 import { liveSnapshot } from './live-snapshot.js';
 import type { Observation } from './live-state.service.js';
 
@@ -174,7 +174,7 @@ function stepOf(seen: Observation, step: PlanStep, earlier: readonly PlanStep[])
       const isWhole =
         slice !== undefined &&
         (['cpuMilli', 'memoryMiB', 'diskGiB', 'networkMbps'] as const).every(
-          (name) => slice[name] === sumAmounts(parts)[name],
+          (name) => chargedOf(slice)[name] === sumAmounts(parts)[name],
         );
       return {
         action,

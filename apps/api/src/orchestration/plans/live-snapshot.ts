@@ -16,7 +16,7 @@ import { hostOf, nodeTermsOf } from '../../drvms/placement/placement-terms.js';
 import { ceilingOf, heldOf } from '../../drvms/state/container-spec.js';
 import { isReplicated } from '../../drvms/state/protection.js';
 import type { Drvm, DrvmAffinity, Inventory, Node, NodeFailure, NodePower, Slice } from '../../gen/client.js';
-import { eachClass, sumAmounts } from '../../platform/resources/amounts.js';
+import { chargedOf, eachClass, sumAmounts } from '../../platform/resources/amounts.js';
 import type { MeasuredProcess } from './measured-load.js';
 
 const MIB = 1_048_576;
@@ -161,9 +161,12 @@ function sliceRecord(
   { processes, movedAtMs, busy }: LiveState,
   hasNodeDown: boolean,
 ): SliceRecord {
-  const { drvmId, nodeId, cpuMilli, memoryMiB, diskGiB, networkMbps } = slice;
-  const guaranteed = { cpuMilli, memoryMiB, diskGiB, networkMbps };
-  const stored = { ceiling: ceilingOf(slice), held: heldOf(slice) };
+  const { drvmId, nodeId, diskGiB, isReleased } = slice;
+  const guaranteed = chargedOf(slice);
+  const stored = {
+    ceiling: chargedOf({ ...ceilingOf(slice), isReleased }),
+    held: chargedOf({ ...heldOf(slice), isReleased }),
+  };
   const ceiling = eachClass((name) => Math.max(guaranteed[name], stored.ceiling[name]));
   // An idle owner may hold less than it is guaranteed. It can wake at any moment, so plans reckon with the guarantee.
   const held = eachClass((name) => Math.min(ceiling[name], Math.max(guaranteed[name], stored.held[name])));
@@ -251,7 +254,7 @@ function nodeRecord(
     state: powerStateOf(node, atMs),
     isCordoned: node.wantedState !== 'active' || !isThroughProbation(node) || phase !== 'well',
     isFenced: isFenced(node),
-    total: isSeenWhole ? total : sumAmounts(node.slices),
+    total: isSeenWhole ? total : sumAmounts(node.slices.map(chargedOf)),
     reserved: isSeenWhole ? heldBack : NO_RESOURCES,
     ratio,
     traits: [

@@ -20,7 +20,7 @@ import { eachAtMost } from '../../platform/jobs/each-at-most.js';
 import { JobsService } from '../../platform/jobs/jobs.service.js';
 import type { NodeJobOptions } from '../../platform/jobs/node-jobs.js';
 import { TRANSIENT_ERRORS } from '../../platform/jobs/transient-errors.js';
-import { eachClass, fromAmounts } from '../../platform/resources/amounts.js';
+import { eachClass, fromAmounts, toAmounts } from '../../platform/resources/amounts.js';
 import { SettingsService } from '../../platform/settings/settings.service.js';
 import { noteMove } from './departures.js';
 import { PlanWork } from './plan-work.js';
@@ -114,6 +114,8 @@ export class PlanSlices {
     if (!isBegun && node?.wantedState !== 'active') return { skipped: `${to} was cordoned meanwhile` };
     if (!isBegun && (target !== undefined) !== step.merges)
       return { skipped: `${drvm} has gained or lost a slice on ${to} meanwhile` };
+    if (!isBegun && step.isPart && source?.isReleased)
+      return { skipped: `${drvm} has released its resources, and moves only as a whole` };
     const { operationId } = context;
     const moved =
       step.merges || step.isPart
@@ -125,11 +127,16 @@ export class PlanSlices {
             return NOTHING_MOVED;
           });
     const output: MovedSlice = { drvm, drvmId, from, to, toId, pids: step.pids, ...moved };
+    // It may run again by the time that it is brought back.
+    const size = source?.isReleased && {
+      guaranteed: toAmounts(guaranteedOf(source)),
+      ceiling: toAmounts(ceilingOf(source)),
+    };
     const drained = kind === 'drain' ? nodeId : null;
     return {
       output,
       settle: async (tx) => {
-        await noteMove(tx, step, { drained, operationId, position });
+        await noteMove(tx, { ...step, ...size }, { drained, operationId, position });
         const text = `${isWhole(step) ? '' : 'a part of '}the slice of ${drvm} moved from ${from} to ${to}: ${step.reason}`;
         await recordEvent(tx, {
           kind: step.action === 'move-slice' ? 'slice.moved' : 'slice.rebuilt',
@@ -158,7 +165,9 @@ export class PlanSlices {
     if (!row) throw new DrvsError('NotFound', `${step.drvm} was deleted meanwhile`);
     const target = row.slices.find((slice) => slice.nodeId === toId);
     const source = row.slices.find((slice) => slice.nodeId === fromId);
-    const part: Size = { guaranteed: fromAmounts(step.guaranteed), ceiling: fromAmounts(step.ceiling) };
+    const planned: Size = { guaranteed: fromAmounts(step.guaranteed), ceiling: fromAmounts(step.ceiling) };
+    // A plan counts no CPU or memory for a released slice, but the DRVM keeps its size.
+    const part = source && !step.isPart ? sizeOf(source) : planned;
     const aims = known ?? {
       target: target ? sum(sizeOf(target), part, 1) : null,
       source: step.isPart && source ? sum(sizeOf(source), part, -1) : null,

@@ -22,6 +22,14 @@ export const THROUGH_CONTAINER = [
 /** A change of what a DRVM holds is refused where the ledger or the quota is too small. */
 export const FROM_LEDGER = ['InsufficientResources', 'QuotaExceeded'] as const satisfies readonly ErrorCode[];
 
+/** What starts a DRVM on demand first can meet what refuses a start. */
+export const ON_FIRST_USE = [
+  ...THROUGH_CONTAINER,
+  ...FROM_LEDGER,
+  'OperationUnderWay',
+  'StorageLost',
+] as const satisfies readonly ErrorCode[];
+
 /** The codes that follow from what a route takes, and those that it names itself; in the order of the table. */
 export function problemCodesOf(traits: RouteTraits, own: readonly ErrorCode[] = []): ErrorCode[] {
   const codes = new Set<ErrorCode>([...own, 'TooManyRequests', 'Internal', 'Timeout']);

@@ -29,3 +29,7 @@ export function sumAmounts(all: Iterable<ResourceAmounts>): ResourceAmounts {
   for (const amounts of all) for (const name of RESOURCE_CLASSES) sum[name] += amounts[name];
   return sum;
 }
+
+/** What the ledger counts for a slice: no CPU and no memory while it is released. */
+export const chargedOf = (slice: ResourceAmounts & { isReleased: boolean }): ResourceAmounts =>
+  eachClass((name) => (slice.isReleased && (name === 'cpuMilli' || name === 'memoryMiB') ? 0 : slice[name]));

@@ -1,0 +1,132 @@
+/** A DRVM that released its CPU and memory claims them again when it starts: on its own nodes, or on others with room. */
+
+import { DrvsError, NO_RESOURCES } from '@drvs/contracts';
+import { isEligible, type NodeSnapshot } from '@drvs/policy';
+import { z } from 'zod';
+import { requireQuota } from '../../identity/tenants/quota.js';
+import { quotaOf, usedBy } from '../../identity/tenants/tenants.service.js';
+import type { Database, Transaction } from '../../platform/database/database.js';
+import { sumAmounts, toAmounts } from '../../platform/resources/amounts.js';
+import type { SliceChangeOptions } from '../containers/container-work.js';
+import type { SliceChanges } from '../containers/slice-changes.js';
+import { clusterSnapshot } from '../placement/cluster-snapshot.js';
+import { rulesOf } from '../placement/placement-writes.js';
+import { guaranteedOf, type SpecifiedDrvm, specifiedDrvm } from '../state/container-spec.js';
+import { drvmRepository } from '../state/drvm.repository.js';
+
+/** Times that others may take the room that a move was planned for. */
+const MAX_LOST_RACES = 20;
+/** Such a request chose its nodes, or rules among them that single moves do not keep. */
+const FixedNodes = z.union([
+  z.object({ nodes: z.array(z.string()) }),
+  z.object({ spreadOver: z.enum(['rack', 'site']) }),
+]);
+
+interface Move {
+  from: string;
+  to: string;
+}
+type Slice = SpecifiedDrvm['slices'][number];
+
+/**
+ * The moves after which it fits; none if it fits now. The ledger stays locked until the transaction ends.
+ * @throws DrvsError QuotaExceeded, InsufficientResources
+ */
+export async function movesToStart(tx: Transaction, drvmId: string): Promise<Move[]> {
+  const drvm = await specifiedDrvm(tx, drvmId);
+  const released = drvm.slices.filter(({ isReleased }) => isReleased);
+  if (released.length === 0) return [];
+  await tx.$queryRaw`SELECT 1 FROM tenant WHERE id = ${drvm.tenantId}::uuid FOR UPDATE`;
+  await tx.$queryRaw`SELECT 1 FROM inventory ORDER BY node_id, class FOR UPDATE`;
+  await requireQuotaFor(tx, drvm, released);
+  const nodes = await withoutLentMemory(tx, await clusterSnapshot(tx));
+  const rules = await rulesOf(tx, drvm);
+  const isOwn = (node: NodeSnapshot): boolean => drvm.slices.some(({ nodeId }) => nodeId === node.id);
+  let others = nodes
+    .filter((node) => !isOwn(node) && isEligible(node, rules))
+    .sort((a, b) => b.free.memoryMiB - a.free.memoryMiB);
+  return released
+    .filter((slice) => !nodes.some((node) => node.id === slice.nodeId && canRun(node, slice)))
+    .sort((a, b) => b.memoryMiB - a.memoryMiB)
+    .map((slice) => {
+      const target = isPinned(drvm, slice) ? undefined : others.find((node) => canTake(node, slice));
+      if (!target) throw noRoom(drvm, slice);
+      others = others.filter((node) => node !== target);
+      return { from: slice.nodeId, to: target.id };
+    });
+}
+
+/** Moves the stopped DRVM's slices until it fits, and claims its resources. It may be called again after a crash. */
+export async function makeRoom(
+  database: Database,
+  changes: SliceChanges,
+  drvmId: string,
+  options: SliceChangeOptions,
+): Promise<void> {
+  await changes.giveBack(options.operationId, options);
+  for (let lost = 0; ; ) {
+    const move = await database.system(async (tx) => {
+      await tx.$queryRaw`SELECT 1 FROM drvm WHERE id = ${drvmId}::uuid FOR UPDATE`;
+      const [first] = await movesToStart(tx, drvmId);
+      if (!first) await drvmRepository.revise(tx, drvmId, { wantedState: 'running' });
+      return first;
+    });
+    if (!move) return;
+    try {
+      await changes.move({ drvmId, ...move, claims: true }, options);
+    } catch (error) {
+      if (DrvsError.from(error).code !== 'InsufficientResources' || ++lost === MAX_LOST_RACES) throw error;
+    }
+  }
+}
+
+/** A loan of CPU ends when its room is claimed; one of memory cannot. */
+async function withoutLentMemory(tx: Transaction, nodes: NodeSnapshot[]): Promise<NodeSnapshot[]> {
+  const rows = await tx.inventory.findMany({ where: { class: 'memoryMiB' } });
+  const lent = new Map(rows.map(({ nodeId, held, used }) => [nodeId, held - used]));
+  return nodes.map((node) => ({
+    ...node,
+    free: { ...node.free, memoryMiB: node.free.memoryMiB - (lent.get(node.id) ?? 0) },
+  }));
+}
+
+const canRun = ({ free }: NodeSnapshot, slice: Slice): boolean =>
+  free.cpuMilli >= slice.cpuMilli && free.memoryMiB >= slice.memoryMiB;
+
+const canTake = (node: NodeSnapshot, slice: Slice): boolean =>
+  canRun(node, slice) &&
+  Math.max(0, node.free.diskGiB) >= slice.diskGiB &&
+  Math.max(0, node.free.networkMbps) >= slice.networkMbps;
+
+const isPinned = ({ request, devices, ports }: SpecifiedDrvm, slice: Slice): boolean =>
+  FixedNodes.safeParse(request).success ||
+  [...devices, ...ports].some(({ nodeId }) => nodeId === slice.nodeId);
+
+async function requireQuotaFor(tx: Transaction, drvm: SpecifiedDrvm, released: Slice[]): Promise<void> {
+  const tenant = await tx.tenant.findUniqueOrThrow({ where: { id: drvm.tenantId } });
+  const { cpuMilli, memoryMiB } = sumAmounts(released.map(guaranteedOf));
+  const quota = { ...quotaOf(tenant), diskGiB: null, networkMbps: null };
+  const used = await usedBy(tx, tenant.id);
+  try {
+    requireQuota(tenant.name, quota, used, { ...NO_RESOURCES, cpuMilli, memoryMiB });
+  } catch (error) {
+    const { code, message, details } = DrvsError.from(error);
+    throw new DrvsError(code, `${drvm.name} cannot start now: ${message}`, {
+      hint: 'Try again when another DRVM of the department has stopped, or have the quota raised.',
+      details: { ...details, reason: 'start', drvm: drvm.name },
+    });
+  }
+}
+
+function noRoom(drvm: SpecifiedDrvm, slice: Slice): DrvsError {
+  const { cpu, memoryMiB } = toAmounts(guaranteedOf(slice));
+  const where = isPinned(drvm, slice) ? 'the node that it is bound to lacks' : 'no node has';
+  return new DrvsError(
+    'InsufficientResources',
+    `${drvm.name} cannot start now: ${where} ${cpu} vCPU and ${memoryMiB} MiB of free memory`,
+    {
+      hint: 'Its files are safe. Try again when another DRVM has stopped.',
+      details: { reason: 'start', drvm: drvm.name, cpu, memoryMiB },
+    },
+  );
+}
