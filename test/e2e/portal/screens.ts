@@ -11,6 +11,28 @@ import { browser, hasArrived, open, pages, stack, supra } from './site.js';
 const FIRST_LOAD_JS_MAX = 230 * 1024;
 
 export function screenTests() {
+  it('shows a refusal in Spanish under its field, until the field is edited', async () => {
+    await using context = await browser.newContext({
+      locale: 'es-AR',
+      viewport: { width: 1366, height: 768 },
+      storageState: await (await open(supra, '/departments')).context().storageState(),
+    });
+    const page = await context.newPage();
+    await page.goto(`${stack.url}/departments`);
+    await hasArrived(page);
+    await page.getByRole('button', { name: 'Crear un departamento' }).click();
+    const dialog = page.getByRole('dialog');
+    const name = dialog.getByRole('textbox', { name: 'Nombre' });
+    await name.fill('fisica');
+    await dialog.getByRole('button', { name: 'Crear un departamento' }).click();
+    const refusal = dialog.getByText('ya existe un departamento llamado fisica.');
+    await refusal.waitFor();
+    expect(await name.getAttribute('aria-errormessage')).toBe(await refusal.getAttribute('id'));
+    await keepScreenshot(page, 'refusal-light-es');
+    await name.fill('fisica-2');
+    await refusal.waitFor({ state: 'detached' });
+  }, 60_000);
+
   it('speaks Spanish, on a phone, in the dark', async () => {
     const context = await browser.newContext({
       locale: 'es-AR',

@@ -5,7 +5,10 @@ import type { Locale } from '@/i18n/locales';
 export interface Said {
   code: string;
   message: string;
-  hint?: string;
+  hint?: string | null;
+  /** The part of the request that was refused. */
+  field?: string;
+  details?: object;
 }
 
 /** Told by notices, too, which no component renders: hence in the language that the page says it has. */
@@ -22,11 +25,12 @@ const AWAY: Record<Locale, Omit<Said, 'code'>> = {
 
 export const errorCode = (error: CombinedError): string => said(error).code;
 
-export function said(error: CombinedError): Said {
+export function said(error: CombinedError | Said): Said {
+  if (!('graphQLErrors' in error)) return error;
   const first = error.graphQLErrors[0];
   if (first) {
-    const { code, hint } = first.extensions as { code?: string; hint?: string };
-    return { code: code ?? 'Internal', message: first.message, hint };
+    const { code, hint, field, details } = first.extensions as Partial<Said>;
+    return { code: code ?? 'Internal', message: first.message, hint, field, details };
   }
   const status = (error.response as Response | undefined)?.status;
   if (status === 401) return { code: 'NotAuthenticated', message: error.message };

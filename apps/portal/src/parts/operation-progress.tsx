@@ -5,7 +5,10 @@ import { useTranslations } from 'next-intl';
 import { useSubscription } from 'urql';
 import { OperationSubscription } from '@/graphql/operations';
 import { useAmounts } from './amounts';
+import { ErrorText } from './error-text';
+import { said } from './errors';
 import { OperationActions } from './operation-actions';
+import { Refusal } from './refusal';
 import { StateBadge } from './state-badge';
 import { useWords } from './use-words';
 
@@ -35,13 +38,13 @@ function movedOf(result: string | null | undefined): Moved | null {
 export function OperationProgress({ id, onClose }: { id: string; onClose?: () => void }) {
   const t = useTranslations('operation');
   const { bytes, duration } = useAmounts();
-  const { phrase, named } = useWords();
+  const { phrase } = useWords();
   const [{ data, error }] = useSubscription({ query: OperationSubscription, variables: { id } });
   const operation = data?.operation;
   if (!operation) {
     return (
       <Paper className="card" p="md" radius="md" role="status">
-        <Text size="sm">{error ? error.message : t('waiting')}</Text>
+        <Text size="sm">{error ? <ErrorText error={said(error)} /> : t('waiting')}</Text>
       </Paper>
     );
   }
@@ -97,16 +100,7 @@ export function OperationProgress({ id, onClose }: { id: string; onClose?: () =>
             })}
           </Alert>
         )}
-        {operation.error && (
-          <Alert
-            color="red"
-            role="alert"
-            title={named(`errors.${operation.error.code}`, operation.error.message)}
-          >
-            {named(`errors.${operation.error.code}`, '') !== '' && <div>{operation.error.message}</div>}
-            {operation.error.hint}
-          </Alert>
-        )}
+        {operation.error && <Refusal error={operation.error} />}
       </Stack>
     </Paper>
   );

@@ -19,12 +19,14 @@ export function ProfileFields({
     <>
       <TextInput
         label={t('displayName')}
+        name="displayName"
         maxLength={200}
         value={profile.displayName ?? ''}
         onChange={(event) => onChange({ ...profile, displayName: event.currentTarget.value || null })}
       />
       <TextInput
         label={t('email')}
+        name="email"
         description={t('emailHint')}
         type="email"
         value={profile.email ?? ''}

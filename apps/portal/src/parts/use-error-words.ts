@@ -1,7 +1,8 @@
 import { useTranslations } from 'next-intl';
 import type { CombinedError } from 'urql';
+import { useErrorText } from '@/i18n/use-error-text';
 import { type Metric, useAmounts } from './amounts';
-import { said } from './errors';
+import { type Said, said } from './errors';
 
 /** By class of resources, as a refusal tells it: thousandths of a vCPU, MiB, GiB. */
 interface Short {
@@ -17,16 +18,25 @@ interface Over {
 }
 interface Details {
   reason?: string;
+  faults?: { field: string; message: string }[];
   short?: Short[];
   over?: Over[];
   nearest?: { cpuMilli: number; memoryMiB: number; diskGiB: number; nodes: number } | null;
 }
 
-/**
- * An error as the reader is told it: what happened, and what more there is to say. Where the language has no sentence of
- * its own for it, the API's English one stands below what its code means.
- */
-export function useErrorWords(): (error: CombinedError) => { code: string; title: string; more: string[] } {
+interface ErrorWords {
+  code: string;
+  title: string;
+  more: string[];
+  /** All of it in one line, to stand under the input that it is about. */
+  atField: string;
+}
+
+const sentence = (text: string): string => (/[.!?`]$/.test(text) ? text : `${text}.`);
+
+/** An error in the reader's language. In English its message is the title; elsewhere, the meaning of its code. */
+export function useErrorWords(): (error: CombinedError | Said) => ErrorWords {
+  const translate = useErrorText();
   const t = useTranslations('said');
   const { amount } = useAmounts();
   const amountOf = (name: string, value: number): string =>
@@ -59,13 +69,19 @@ export function useErrorWords(): (error: CombinedError) => { code: string; title
   ];
 
   return (error) => {
-    const { code, message, hint } = said(error);
-    const english = [message, hint].filter((line) => line !== undefined);
-    if (!t.has(`errors.${code}`)) return { code, title: message, more: english.slice(1) };
-    const details = (error.graphQLErrors[0]?.extensions.details ?? {}) as Details;
+    const { code, message, hint, details: known } = said(error);
+    const details = (known ?? {}) as Details;
+    const texts = (hint ? [message, hint] : [message]).map(translate);
+    // The hint of a failed validation is for programmers, and its message repeats the name of the field.
+    const fault = details.faults?.[0]?.message;
+    const inOneLine = (all: string[]): string => (fault ? translate(fault) : all.map(sentence).join(' '));
+    if (!t.has(`errors.${code}`))
+      return { code, title: message, more: texts.slice(1), atField: inOneLine(texts) };
     const own = t.has(`hints.${code}`)
       ? [t(`hints.${code}`, { reason: details.reason ?? '' })]
       : lines(details);
-    return { code, title: t(`errors.${code}`), more: own.length > 0 ? own : english };
+    const title = t(`errors.${code}`);
+    if (own.length > 0) return { code, title, more: own, atField: inOneLine([title, ...own]) };
+    return { code, title, more: texts, atField: inOneLine(texts) };
   };
 }

@@ -3,6 +3,7 @@ import { Anchor, Group, Progress, Text } from '@mantine/core';
 import { useFormatter, useNow, useTranslations } from 'next-intl';
 import { OperationsQuery } from '@/graphql/operations';
 import { Awaited } from '@/parts/awaited';
+import { ErrorText } from '@/parts/error-text';
 import Link from '@/parts/link';
 import { OperationActions } from '@/parts/operation-actions';
 import { StateBadge } from '@/parts/state-badge';
@@ -53,7 +54,7 @@ export function OperationsPanel({ onLeave }: { onLeave: () => void }) {
             )}
             {operation.error && (
               <Text size="xs" c="dimmed">
-                {operation.error.message} {operation.error.hint}
+                <ErrorText error={operation.error} />
               </Text>
             )}
             <OperationActions operation={operation} onDone={refresh} />

@@ -19,6 +19,7 @@ export function CreateOwnDialog({ templates, onClose }: { templates: string[]; o
       <Form onSubmit={() => create({ template, name: name.trim() })}>
         <TextInput
           label={tNew('name')}
+          name="name"
           description={tNew('nameHint')}
           value={name}
           onChange={(event) => setName(event.currentTarget.value)}
@@ -27,6 +28,7 @@ export function CreateOwnDialog({ templates, onClose }: { templates: string[]; o
         />
         <NativeSelect
           label={t('template')}
+          name="template"
           data={templates}
           value={template}
           onChange={(event) => setTemplate(event.currentTarget.value)}

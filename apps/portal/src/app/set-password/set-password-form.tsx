@@ -78,6 +78,7 @@ function NewPassword({
         <input type="text" autoComplete="username" value={user} readOnly hidden />
         <PasswordInput
           label={tAccount('newPassword')}
+          name="password"
           description={tAccount('newPasswordHint')}
           value={password}
           onChange={(event) => setPassword(event.currentTarget.value)}

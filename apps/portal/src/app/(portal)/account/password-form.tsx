@@ -30,6 +30,7 @@ export function PasswordForm() {
         <input type="text" autoComplete="username" value={name} readOnly hidden />
         <PasswordInput
           label={t('presentPassword')}
+          name="currentPassword"
           value={present}
           onChange={(event) => setPresent(event.currentTarget.value)}
           autoComplete="current-password"
@@ -38,6 +39,7 @@ export function PasswordForm() {
         />
         <PasswordInput
           label={t('newPassword')}
+          name="password"
           description={t('newPasswordHint')}
           value={next}
           onChange={(event) => setNext(event.currentTarget.value)}

@@ -36,6 +36,7 @@ export function ProfileForm({ saved, onDone }: { saved: Profile; onDone: () => v
         {changesEmail && (
           <PasswordInput
             label={t('confirm')}
+            name="currentPassword"
             value={password}
             onChange={(event) => setPassword(event.currentTarget.value)}
             autoComplete="current-password"

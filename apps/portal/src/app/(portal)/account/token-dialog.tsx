@@ -42,6 +42,7 @@ export function TokenDialog({ onClose, onDone }: { onClose: () => void; onDone: 
         <Form onSubmit={submit}>
           <TextInput
             label={t('name')}
+            name="name"
             description={t('tokenNameHint')}
             required
             maxLength={100}

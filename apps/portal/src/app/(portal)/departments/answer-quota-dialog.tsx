@@ -113,6 +113,7 @@ export function AnswerQuotaDialog({
         <AmountFields typed={typed} onType={setTyped} most={request.more} />
         <Textarea
           label={t('answer')}
+          name="answer"
           description={t('answerHint')}
           autosize
           minRows={2}

@@ -55,6 +55,7 @@ export function AskQuotaDialog({
         <AmountFields typed={typed} onType={setTyped} />
         <Textarea
           label={t('reason')}
+          name="reason"
           description={t('reasonHint')}
           required
           autosize

@@ -50,6 +50,7 @@ export function DepartmentDialog({
         {!department && (
           <TextInput
             label={t('name')}
+            name="name"
             description={t('nameHint')}
             required
             value={name}

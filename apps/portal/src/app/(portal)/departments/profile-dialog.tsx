@@ -35,6 +35,7 @@ export function ProfileDialog({
         <ProfileFields profile={profile} onChange={setProfile} />
         <TextInput
           label={t('lastDay')}
+          name="expiresAt"
           description={t('lastDayHint')}
           type="date"
           max="9999-12-30"

@@ -58,6 +58,7 @@ export function UserDialog({
         <Form onSubmit={submit}>
           <TextInput
             label={t('name')}
+            name="name"
             required
             value={name}
             onChange={(change) => setName(change.currentTarget.value)}

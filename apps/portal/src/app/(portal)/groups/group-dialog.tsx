@@ -47,6 +47,7 @@ export function GroupDialog({
         {group === null && (
           <TextInput
             label={t('name')}
+            name="name"
             description={tNew('nameHint')}
             value={name}
             onChange={(event) => setName(event.currentTarget.value)}
@@ -56,6 +57,7 @@ export function GroupDialog({
         )}
         <Textarea
           label={t('people')}
+          name="users"
           description={t('peopleHint')}
           rows={8}
           value={people}

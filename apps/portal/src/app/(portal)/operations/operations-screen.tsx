@@ -4,6 +4,7 @@ import { useTranslations } from 'next-intl';
 import { OperationsQuery } from '@/graphql/operations';
 import { Awaited } from '@/parts/awaited';
 import { Empty } from '@/parts/empty';
+import { ErrorText } from '@/parts/error-text';
 import { ListTable } from '@/parts/list-table';
 import { OperationActions } from '@/parts/operation-actions';
 import { ScreenHead } from '@/parts/screen-head';
@@ -67,7 +68,7 @@ export function OperationsScreen() {
                   </Group>
                   {operation.error && (
                     <Text size="xs" c="dimmed" maw={420}>
-                      {operation.error.message} {operation.error.hint}
+                      <ErrorText error={operation.error} />
                     </Text>
                   )}
                 </td>

@@ -47,6 +47,7 @@ export function ScheduleDialog({
       <Form onSubmit={submit}>
         <TextInput
           label={t('name')}
+          name="name"
           description={t('nameHint')}
           required
           value={name}
@@ -63,6 +64,7 @@ export function ScheduleDialog({
           {OF_A_NODE.includes(kind) && (
             <NativeSelect
               label={t('node')}
+              name="node"
               data={[...nodes]}
               value={node}
               onChange={(event) => setNode(event.currentTarget.value)}
@@ -82,6 +84,7 @@ export function ScheduleDialog({
           />
           <TextInput
             label={t('timeZone')}
+            name="timeZone"
             required
             value={timeZone}
             onChange={(event) => setTimeZone(event.currentTarget.value)}
@@ -90,6 +93,7 @@ export function ScheduleDialog({
         {time === OWN && (
           <TextInput
             label={t('cron')}
+            name="cron"
             description={t('cronHint')}
             required
             ff="monospace"

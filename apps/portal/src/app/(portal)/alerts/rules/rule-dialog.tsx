@@ -79,6 +79,7 @@ export function RuleDialog({
           <SimpleGrid cols={{ base: 1, xs: 2 }} className="fields">
             <TextInput
               label={t('name')}
+              name="name"
               required
               value={typed.name}
               onChange={(event) => type({ name: event.currentTarget.value })}
@@ -86,6 +87,7 @@ export function RuleDialog({
             />
             <NativeSelect
               label={t('metric')}
+              name="metric"
               data={metrics.map((value) => ({ value, label: metricWords(value) }))}
               value={typed.metric}
               onChange={(event) => type({ metric: event.currentTarget.value })}
@@ -108,6 +110,7 @@ export function RuleDialog({
           <QuantityInput
             kind="number"
             label={t('threshold')}
+            name="threshold"
             required
             value={typed.threshold}
             onChange={(threshold) => type({ threshold })}
@@ -115,6 +118,7 @@ export function RuleDialog({
           <QuantityInput
             kind="number"
             label={t('clears')}
+            name="clearThreshold"
             placeholder={String(typed.threshold)}
             value={typed.clearThreshold}
             onChange={(clearThreshold) => type({ clearThreshold })}
@@ -139,6 +143,7 @@ export function RuleDialog({
         </SimpleGrid>
         <TextInput
           label={t('mailTo')}
+          name="mailTo"
           description={t('mailToHint')}
           value={typed.mailTo}
           onChange={(event) => type({ mailTo: event.currentTarget.value })}

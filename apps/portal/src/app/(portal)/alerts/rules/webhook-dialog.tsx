@@ -34,6 +34,7 @@ export function WebhookDialog({ onClose, onDone }: { onClose: () => void; onDone
         <Form onSubmit={submit}>
           <TextInput
             label={t('url')}
+            name="url"
             type="url"
             placeholder="https://chat.example.org/hooks/drvs"
             required
@@ -43,6 +44,7 @@ export function WebhookDialog({ onClose, onDone }: { onClose: () => void; onDone
           />
           <TextInput
             label={t('events')}
+            name="events"
             description={t('eventsHint')}
             required
             value={events}
@@ -50,6 +52,7 @@ export function WebhookDialog({ onClose, onDone }: { onClose: () => void; onDone
           />
           <TextInput
             label={t('description')}
+            name="description"
             value={description}
             onChange={(event) => setDescription(event.currentTarget.value)}
           />

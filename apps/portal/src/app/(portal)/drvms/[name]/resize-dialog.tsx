@@ -94,6 +94,7 @@ export function ResizeDialog({ drvm, onClose }: { drvm: Drvm; onClose: () => voi
           <QuantityInput
             kind="cpu"
             label={t('cpu')}
+            name="cpu"
             description={t('now', { amount: amount('cpu', before.cpu) })}
             value={cpu}
             onChange={setCpu}
@@ -103,6 +104,7 @@ export function ResizeDialog({ drvm, onClose }: { drvm: Drvm; onClose: () => voi
           <QuantityInput
             kind="memoryMiB"
             label={t('memory')}
+            name="memoryMiB"
             description={t('now', { amount: amount('memoryMiB', before.memoryMiB) })}
             value={memoryMiB}
             onChange={setMemory}
@@ -111,6 +113,7 @@ export function ResizeDialog({ drvm, onClose }: { drvm: Drvm; onClose: () => voi
           <QuantityInput
             kind="diskGiB"
             label={t('disk')}
+            name="diskGiB"
             description={t('now', { amount: amount('diskGiB', before.diskGiB) })}
             value={diskGiB}
             onChange={setDisk}
@@ -119,6 +122,7 @@ export function ResizeDialog({ drvm, onClose }: { drvm: Drvm; onClose: () => voi
           <QuantityInput
             kind="cpu"
             label={t('ceiling')}
+            name="ceiling"
             description={t('now', { amount: amount('cpu', before.ceilingCpu) })}
             value={ceilingCpu}
             onChange={setCeiling}
@@ -127,6 +131,7 @@ export function ResizeDialog({ drvm, onClose }: { drvm: Drvm; onClose: () => voi
           <QuantityInput
             kind="whole"
             label={t('nodeCount')}
+            name="nodes"
             description={t(namesNodes ? 'nodesNamed' : 'nodesAny')}
             value={namesNodes ? chosen.length : nodeCount}
             onChange={setNodeCount}

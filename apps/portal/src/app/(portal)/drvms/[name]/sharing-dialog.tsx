@@ -145,6 +145,7 @@ function OwnerForm({
         <TextInput
           flex="1 1 200px"
           label={t('newOwner')}
+          name="owner"
           value={owner}
           onChange={(event) => setOwner(event.currentTarget.value)}
           disabled={opens}

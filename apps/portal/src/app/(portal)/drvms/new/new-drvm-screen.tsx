@@ -105,6 +105,7 @@ export function NewDrvmScreen() {
           <SimpleGrid cols={{ base: 1, sm: 2 }}>
             <TextInput
               label={t('name')}
+              name="name"
               description={t('nameHint')}
               value={name}
               onChange={(event) => setName(event.currentTarget.value)}
@@ -198,6 +199,7 @@ export function NewDrvmScreen() {
             {hasImages && (
               <NativeSelect
                 label={t('image')}
+                name="image"
                 data={[{ value: '', label: t('hostImage') }, ...images]}
                 value={image}
                 onChange={(event) => setImage(event.currentTarget.value)}
@@ -205,6 +207,7 @@ export function NewDrvmScreen() {
             )}
             <TextInput
               label={t('owner')}
+              name="owner"
               description={t('ownerHint')}
               value={owner}
               onChange={(event) => setOwner(event.currentTarget.value)}

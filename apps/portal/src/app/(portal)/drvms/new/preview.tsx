@@ -59,7 +59,7 @@ export function Preview({
           {t('plan')}
         </Title>
         {planned.error ? (
-          <Refusal error={planned.error} color="orange" />
+          <Refusal error={planned.error} isPreview />
         ) : planned.data ? (
           <ScrollBox label={t('plan')}>
             <Table heads={[t('node'), t('cpu'), t('memory'), t('disk'), t('reason')]}>
