@@ -630,9 +630,14 @@ describe('an owner', () => {
     ]);
     expect((await as.reader.get('/drvms/orphan')).body).toMatchObject({ owner: null, isPrivate: true });
     expect((await as.classmate.get('/drvms/orphan')).status).toBe(404);
+    const sees = async (path: string) =>
+      JSON.stringify((await as.classmate.get(`${path}limit=200`)).expect(200)).includes('orphan');
+    const history = () => Promise.all(['/operations?', '/events?order=newest&'].map(sees));
+    expect(await history()).toEqual([false, false]);
     const opened = (await as.teacher.send('PUT', '/drvms/orphan/owner', { owner: null })).expect(200);
     expect(opened).toMatchObject({ isPrivate: false, shares: [] });
     expect((await as.classmate.get('/drvms/orphan')).status).toBe(200);
+    expect(await history()).toEqual([true, true]);
   }, 120_000);
 
   test('does not pass access to tokens that were made for another role', async () => {

@@ -38,6 +38,11 @@ async function fill(tenant, nodeIds) {
      SELECT id, tenant_id, ($2::uuid[])[1 + substr(name, 2)::int % $3], 0, 100, 256, 1, 0 FROM drvm WHERE tenant_id = $1`,
     [id, nodeIds, NODES],
   );
+  return id;
+}
+
+/** An operation and an event for each DRVM, which has its owner by then. */
+async function writeHistory(id) {
   await client.query(
     `INSERT INTO operation (kind, state, ended_at, subject, tenant_id, drvm_id, requested_by)
      SELECT 'drvm.create', 'succeeded', now(), 'drvm/' || name, tenant_id, id, 'user/admin' FROM drvm WHERE tenant_id = $1`,
@@ -48,7 +53,6 @@ async function fill(tenant, nodeIds) {
      SELECT 'drvm.stopped', name || ' is stopped', tenant_id, id, name FROM drvm WHERE tenant_id = $1 ORDER BY id`,
     [id],
   );
-  return id;
 }
 
 async function list(token, path) {
@@ -76,7 +80,7 @@ try {
   });
   for (const key of ['rateLimits.token', 'rateLimits.tenant'])
     await api.rest('PUT', `/settings/${key}`, { value: null });
-  await fill('open', nodeIds);
+  const open = await fill('open', nodeIds);
   const owned = await fill('owned', nodeIds);
   const member = await person('member', 'member', 'open');
   const cases = [
@@ -98,6 +102,7 @@ try {
       FROM drvm d JOIN app_user u ON u.name = 'p' || (substr(d.name, 2)::int + 1) % ${PEOPLE} WHERE d.tenant_id = '${owned}';
     INSERT INTO drvm_share (id, drvm_id, group_id, access) SELECT gen_random_uuid(), id, '${group.id}', 'view'
       FROM drvm WHERE tenant_id = '${owned}' AND substr(name, 2)::int < ${TUTORED}`);
+  for (const tenant of [open, owned]) await writeHistory(tenant);
   await client.query('VACUUM ANALYZE');
   for (const path of ['/drvms', '/operations', '/events']) {
     for (const [who, token, peer] of cases) {

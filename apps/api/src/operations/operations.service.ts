@@ -13,7 +13,7 @@ import { requirePermission } from '../platform/access/permissions.js';
 import { AuditService } from '../platform/audit/audit.service.js';
 import { Database, type Transaction } from '../platform/database/database.js';
 import { newId } from '../platform/database/new-id.js';
-import { requireUseOfAll } from '../platform/grants/drvm-access.js';
+import { requireUseOfAll, withinReach } from '../platform/grants/drvm-access.js';
 import { keyset, type PageQuery } from '../platform/http/paging.js';
 import { isId } from '../platform/http/reference.js';
 import { LedgerSession } from '../platform/jobs/ledger-session.js';
@@ -157,10 +157,10 @@ export class OperationsService {
   async list(actor: Actor, filter: OperationFilter): Promise<Page<OperationView>> {
     requirePermission(actor, 'operation:read');
     const page = keyset(filter, 'id', 'desc', z.uuid());
-    const rows = await this.database.as(actor, (tx) =>
+    const rows = await this.database.as(actor, async (tx) =>
       tx.operation.findMany({
         ...page.args,
-        where: { AND: [conditionOf(filter), page.where] },
+        where: { AND: [await withinReach(tx, actor), conditionOf(filter), page.where] },
         include: withSteps,
       }),
     );

@@ -4,6 +4,7 @@ import type { Prisma } from '../../gen/client.js';
 import type { Actor } from '../access/actor.js';
 import { requirePermission } from '../access/permissions.js';
 import { Database } from '../database/database.js';
+import { withinReach } from '../grants/drvm-access.js';
 import { eventHorizon } from './event-horizon.js';
 
 interface EventRow {
@@ -29,12 +30,12 @@ export class EventsService {
   async since(actor: Actor, after: string | null, limit: number): Promise<EventView[]> {
     requirePermission(actor, 'event:read');
     const horizon = await eventHorizon(this.database);
-    const rows = await this.database.as(
-      actor,
-      (tx) => tx.$queryRaw<EventRow[]>`
-        SELECT id, at, kind, tenant, drvm, node, text, data FROM event
-        WHERE id > ${BigInt(after ?? 0)} AND id <= ${horizon}
-        ORDER BY id LIMIT ${limit}`,
+    const rows = await this.database.as(actor, async (tx) =>
+      tx.event.findMany({
+        where: { ...(await withinReach(tx, actor)), id: { gt: BigInt(after ?? 0), lte: horizon } },
+        orderBy: { id: 'asc' },
+        take: limit,
+      }),
     );
     return rows.map(viewOf);
   }
@@ -47,9 +48,10 @@ export class EventsService {
     since: string | null = null,
   ): Promise<EventView[]> {
     requirePermission(actor, 'event:read');
-    const rows = await this.database.as(actor, (tx) =>
+    const rows = await this.database.as(actor, async (tx) =>
       tx.event.findMany({
         where: {
+          ...(await withinReach(tx, actor)),
           id: {
             ...(before === null ? {} : { lt: BigInt(before) }),
             ...(since === null ? {} : { gt: BigInt(since) }),

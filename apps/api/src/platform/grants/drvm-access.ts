@@ -27,6 +27,17 @@ export async function accessTo(
   return (id) => ceiling(highest.get(id) ?? 'use');
 }
 
+/** Narrows a list of operations or events to what the actor may reach, by an index. Row-level security still checks each row. */
+export async function withinReach(
+  tx: Transaction,
+  { role, tenantId }: Actor,
+): Promise<{ tenantId?: string; OR?: { privateId: null | { in: string[] } }[] }> {
+  if (tenantId === null) return {};
+  if (role !== 'member') return { tenantId };
+  const granted = await tx.$queryRaw<{ id: string }[]>`SELECT DISTINCT id::text FROM app_grants()`;
+  return { tenantId, OR: [{ privateId: null }, { privateId: { in: granted.map(({ id }) => id) } }] };
+}
+
 /** The access that each request or subscription has relied on. Each has an Actor object of its own. */
 const reliedOn = new WeakMap<Actor, Map<string, DrvmAccess>>();
 
