@@ -622,6 +622,35 @@ describe('carrying a plan out', () => {
     expect(await given()).toEqual({ a1: { node2: 0.5 } });
   }, 120_000);
 
+  test('fails when a move can no longer be rolled back: it is finished, and counts as done', async () => {
+    await drvm('a1', 0.5, 256, ['node2']);
+    let deletions = 0;
+    nodes[1]!.before = (method) => {
+      if (method === 'drvm.delete' && ++deletions === 1) throw new DrvsError('StateConflict', 'not now');
+    };
+    const done = await ended((await rest<OperationView>('POST', 'nodes/node2/drain')).id);
+    expect([done.state, deletions]).toEqual(['succeeded', 2]);
+    expect(outcomeOf(done)).toMatchObject({ slices: [{ drvm: 'a1' }], notDone: [] });
+  }, 120_000);
+
+  test('that leaves a busy DRVM away lets the next restore bring it back', async () => {
+    await drvm('a1', 0.5, 256, ['node2']);
+    await ended((await rest<OperationView>('POST', 'nodes/node2/drain')).id);
+    const restore = async () =>
+      outcomeOf(
+        await ended((await rest<OperationView>('POST', 'nodes/node2/restore', { mode: 'return' })).id),
+      );
+    for (const node of nodes) {
+      node.before = (method) => {
+        if (method === 'container.call') throw new DrvsError('ContainerUnreachable', 'it is silent');
+      };
+    }
+    expect((await restore()).stays[0]).toMatchObject({ what: expect.stringMatching(/^a1@/), rule: 'busy' });
+    for (const node of nodes) node.before = () => undefined;
+    await restore();
+    expect(await given()).toEqual({ a1: { node2: 0.5 } });
+  }, 120_000);
+
   test('is taken back by a plan of its own, as far as the cluster lets it', async () => {
     const [a, b] = [await drvm('aula', 0.5, 256, ['node2']), await drvm('banco', 0.5, 256, ['node2'])];
     guests.run(a, 1, 'node2');

@@ -569,7 +569,7 @@ export class SliceChanges {
     await this.records.note(record, record.stage, { ...details, moved });
   }
 
-  /** A cancellation that comes too late for a rollback finishes the departure, which then counts as a success. */
+  /** A failure or cancellation that comes too late for a rollback finishes the departure, which then counts as a success. */
   async #throughDeparture(
     record: SliceChange,
     options: SliceChangeOptions,
@@ -578,7 +578,7 @@ export class SliceChanges {
     try {
       return await this.#through(record, options, work);
     } catch (error) {
-      if (options.signal.aborted || !options.cancel?.aborted) throw error;
+      if (options.signal.aborted) throw error;
       const result = await this.records.resultIfDone(record);
       if (result === null) throw error;
       return SliceMove.parse(result);

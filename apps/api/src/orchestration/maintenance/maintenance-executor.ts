@@ -21,6 +21,7 @@ import { Database, type Transaction } from '../../platform/database/database.js'
 import { recordEvent } from '../../platform/events/record-event.js';
 import { LedgerSession } from '../../platform/jobs/ledger-session.js';
 import type { NodeJobOptions } from '../../platform/jobs/node-jobs.js';
+import { leftBusy } from '../plans/departures.js';
 import { PlansService } from '../plans/plans.service.js';
 import { awaitedOf } from './maintenance-awaits.js';
 import {
@@ -37,6 +38,7 @@ const LOOK_EVERY_MS = 1_000;
 const ASK_AGAIN_MS = 2_000;
 /** A DRVM that is being changed now keeps a node from being empty: drained again after this. */
 const BUSY_PAUSE_MS = 5_000;
+const RESTORE_ATTEMPTS = 5;
 /** For each restore on the way back of a maintenance that was cancelled. */
 const WAY_BACK_MS = 1_200_000;
 /** Longer than all tries of the power's own state machine together: it says what failed, not this. */
@@ -271,31 +273,35 @@ export class MaintenanceExecutor implements StepExecutor<MaintenanceStep> {
     context: OperationContext,
     { withinMs, signal }: NodeJobOptions,
   ): Promise<StepOutcome> {
-    const cause = causeOf(context, position);
-    const until = Date.now() + withinMs;
-    const id =
-      (await this.#childOf(cause, context.operationId)) ??
-      (await this.#beginRestore(node, cause, until, context, signal));
-    const child = await this.#ended(id, signal);
-    if (child.state !== 'succeeded') throw notDone(`${node.name} could not be restored`, child);
+    const child = await this.#restored(
+      node,
+      causeOf(context, position),
+      Date.now() + withinMs,
+      context,
+      signal,
+    );
     return { output: childOutput(child) };
   }
 
-  async #beginRestore(
+  /** Repeats the restore a few times while a DRVM that should come back is busy. */
+  async #restored(
     node: MaintainedNode,
     cause: string,
     until: number,
     context: OperationContext,
     signal: AbortSignal,
-  ): Promise<string> {
-    await this.#untilUp(node, until, signal);
-    const { mode } = workOf(context);
-    return this.#begin(
-      () => this.plans.restore(actorOf(context), node.id, mode, cause),
-      until,
-      context,
-      signal,
-    );
+  ): Promise<Child> {
+    const begin = () => this.plans.restore(actorOf(context), node.id, workOf(context).mode, cause);
+    let id = await this.#childOf(cause, context.operationId);
+    for (let attempt = 1; ; attempt++, id = null) {
+      if (id === null) await this.#untilUp(node, until, signal);
+      const child = await this.#ended(id ?? (await this.#begin(begin, until, context, signal)), signal);
+      if (child.state !== 'succeeded') throw notDone(`${node.name} could not be restored`, child);
+      const busy = leftBusy(outcomeIn(child));
+      if (busy.length === 0 || attempt === RESTORE_ATTEMPTS) return child;
+      context.log(`${busy.join(', ')}: another change is in progress; retrying the restore`);
+      await delay(BUSY_PAUSE_MS, undefined, { signal });
+    }
   }
 
   /** It is well when it is heard, and every container that is to run on it does. */
@@ -500,11 +506,7 @@ export class MaintenanceExecutor implements StepExecutor<MaintenanceStep> {
         log: context.log,
       });
     }
-    const id =
-      (await this.#childOf(cause, context.operationId)) ??
-      (await this.#beginRestore(node, cause, until, context, signal));
-    const child = await this.#ended(id, signal);
-    if (child.state !== 'succeeded') throw notDone(`${node.name} could not be restored`, child);
+    await this.#restored(node, cause, until, context, signal);
   }
 
   async #forgetResponse(operationId: string, nodeId: string): Promise<void> {

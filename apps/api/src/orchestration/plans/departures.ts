@@ -1,4 +1,4 @@
-import type { ClusterPlanStep } from '@drvs/contracts';
+import type { ClusterPlanStep, PlanOutcome } from '@drvs/contracts';
 import type { Prisma } from '../../gen/client.js';
 import type { Transaction } from '../../platform/database/database.js';
 
@@ -37,3 +37,7 @@ export async function noteMove(
 export async function forgetDepartures(tx: Transaction, nodeId: string): Promise<void> {
   await tx.departure.deleteMany({ where: { nodeId } });
 }
+
+/** The slices, as `drvm@node`, that a restore left away only because their DRVM was busy. */
+export const leftBusy = ({ stays }: PlanOutcome): string[] =>
+  stays.flatMap(({ what, rule }) => (rule === 'busy' && what.includes('@') ? [what] : []));

@@ -27,7 +27,7 @@ import { recordEvent } from '../../platform/events/record-event.js';
 import { JobsService } from '../../platform/jobs/jobs.service.js';
 import type { NodeJobOptions } from '../../platform/jobs/node-jobs.js';
 import { TRANSIENT_ERRORS } from '../../platform/jobs/transient-errors.js';
-import { forgetDepartures } from './departures.js';
+import { forgetDepartures, leftBusy } from './departures.js';
 import { outcomeOf, summaryOf } from './plan-outcome.js';
 import { PlanSlices } from './plan-slices.js';
 import { type ApplyStep, DEADLINE_MS, planSteps } from './plan-steps.js';
@@ -286,7 +286,10 @@ export class PlanExecutor implements StepExecutor<ApplyStep> {
       },
       settle: async (tx) => {
         await this.#reopen(tx, work, outcome, requestedBy);
-        if (work.kind === 'restore' && work.nodeId !== null) await forgetDepartures(tx, work.nodeId);
+        // What was busy may still come back, with the next restore.
+        const isFinal = leftBusy(outcome).length === 0;
+        if (work.kind === 'restore' && work.nodeId !== null && isFinal)
+          await forgetDepartures(tx, work.nodeId);
       },
     };
   }
