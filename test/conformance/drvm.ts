@@ -36,6 +36,8 @@ export interface DrvmOptions {
   /** Silence after which a container is lost. Long by default: a busy machine is silent, too. */
   lostAfterMs?: number;
   supervision?: Supervision;
+  /** In the specs of all containers. */
+  spec?: Partial<ContainerSpec>;
 }
 
 /** Instrumented programs, shared by all DRVMs of a test file: it takes a second each. */
@@ -49,6 +51,10 @@ export class Drvm {
   readonly events: ContainerEvent[] = [];
   readonly containers: DvosContainer[] = [];
   #generation = 1;
+  /** Overrides in the specs of containers that start or are updated from now on. */
+  spec: Partial<ContainerSpec> = {};
+  /** What the hosts' disks have free for an image; null: enough. */
+  freeBytes: number | null = null;
   /** By index of the node that they are on. */
   readonly #devices = new Map<number, GivenDevice[]>();
   readonly #networks = new Map<number, NetworkGrants>();
@@ -60,7 +66,7 @@ export class Drvm {
     readonly peers: ContainerPeer[],
     private readonly memoryMiB: number,
     private readonly dvos: DvosKind,
-    private readonly folder: string,
+    readonly folder: string,
     private readonly lostAfterMs: number,
     private readonly supervision?: Supervision,
   ) {}
@@ -71,6 +77,7 @@ export class Drvm {
     dvos = 'mol',
     lostAfterMs = 30_000,
     supervision,
+    spec = {},
   }: DrvmOptions = {}): Promise<Drvm> {
     const id = randomUUID();
     const authority = await Authority.create();
@@ -93,6 +100,7 @@ export class Drvm {
       lostAfterMs,
       supervision,
     );
+    drvm.spec = spec;
     for (let index = 0; index < nodes; index++) drvm.containers.push(await drvm.startContainer(index));
     await drvm.until(() => drvm.containers.every((container) => container.status().state === 'running'));
     return drvm;
@@ -112,6 +120,7 @@ export class Drvm {
       peers: this.peers,
       authorityCertificate: this.authority.pem,
       certificate: this.identities[index]!.certificate,
+      ...this.spec,
     };
   }
 
@@ -165,6 +174,7 @@ export class Drvm {
         return bytes;
       },
       supervision: this.supervision,
+      freeBytes: async () => this.freeBytes ?? Number.POSITIVE_INFINITY,
       emit: (event) => this.events.push(event),
     });
     await container.start();
@@ -251,6 +261,21 @@ export class Drvm {
       if (performance.now() > deadline) throw new Error('it did not come about in time');
       await new Promise((resolve) => setTimeout(resolve, 10));
     }
+  }
+
+  /** Stops all containers at once, and keeps their folders. */
+  async powerOff(): Promise<void> {
+    await Promise.all(this.containers.map((container) => container.stop(500)));
+  }
+
+  /** Starts the containers that the spec lists. */
+  async powerOn(): Promise<void> {
+    for (const { index } of this.spec.peers ?? this.peers) this.containers[index] = await this.startContainer(index);
+  }
+
+  untilReady(): Promise<void> {
+    const peers = this.spec.peers ?? this.peers;
+    return this.until(() => peers.every(({ index }) => this.containers[index]!.status().isReady));
   }
 
   async stop(): Promise<void> {

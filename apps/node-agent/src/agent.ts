@@ -42,6 +42,7 @@ import { DeviceAccess } from './supervisor/device-access.js';
 import { diskBytes } from './supervisor/drvm-store.js';
 import { PortHolder } from './supervisor/ports.js';
 import { StartGate } from './supervisor/start-gate.js';
+import { forgetSuspendRequest, suspendIfRequested } from './supervisor/shutdown-suspension.js';
 import { Supervisor } from './supervisor/supervisor.js';
 import { AGENT_VERSION } from './version.js';
 
@@ -186,6 +187,7 @@ export class Agent {
   async run(): Promise<void> {
     const { enforcement, offered } = this.#inventory;
     this.log.info({ version: AGENT_VERSION, offered, enforcement }, 'agent starting');
+    forgetSuspendRequest(this.data.path);
     await this.supervisor.open();
     // Containers first: they must be up again also where the API is not to be reached.
     await this.membership.resume();
@@ -210,6 +212,7 @@ export class Agent {
   /** Stops the containers that an earlier agent left running, without the API. */
   async stopContainers(graceMs: number): Promise<void> {
     await this.supervisor.open({ resumes: false });
+    await suspendIfRequested(this.data.path, this.supervisor.all());
     await this.supervisor.park(graceMs);
     await this.#removeGroups();
   }
@@ -223,6 +226,7 @@ export class Agent {
 
   /** Ends the agent and its containers; the next agent starts them again. */
   async leaveAndStopContainers(graceMs: number): Promise<void> {
+    await suspendIfRequested(this.data.path, this.supervisor.all());
     await this.supervisor.park(graceMs);
     await this.leave();
     await this.#removeGroups();
@@ -360,6 +364,7 @@ export class Agent {
       await supervisor.stop(drvmId, graceMs);
       return {};
     });
+    serve('drvm.suspend', ({ drvmId, timeoutMs }) => supervisor.get(drvmId).suspendAndStop(timeoutMs));
     serve('drvm.delete', async ({ drvmId }) => {
       await supervisor.remove(drvmId);
       return {};

@@ -1,4 +1,5 @@
 import { z } from 'zod';
+import { SuspendResult } from './suspension.js';
 import {
   ContainerEvent,
   ContainerMethods,
@@ -179,6 +180,12 @@ export const AgentMethods = {
   'drvm.stop': {
     params: z.object({ drvmId: z.string(), graceMs: z.number().default(5_000) }),
     result: z.object({}),
+  },
+  /** On the primary's node: suspends the whole DRVM, then stops this container. After an error all programs run on. */
+  'drvm.suspend': {
+    params: z.object({ drvmId: z.string(), timeoutMs: z.number().positive() }),
+    /** Null: the container was stopped already. */
+    result: SuspendResult.nullable(),
   },
   /** Stops it and removes all that this node holds of the DRVM. */
   'drvm.delete': { params: z.object({ drvmId: z.string() }), result: z.object({}) },

@@ -7,6 +7,7 @@ import { LinuxSpec } from './linux.js';
 import { PortMethods } from './port-forward.js';
 import { ResourceAmounts } from './resources.js';
 import { StorageSpec, StorageStatus, StorageVersion } from './storage.js';
+import { ResumeRefusal, SuspendMethods } from './suspension.js';
 import { Tuning } from './tuning.js';
 
 /**
@@ -110,6 +111,8 @@ export const ContainerSpec = z.object({
   /** Without it the DRVM is new, and its home may create empty storage. */
   storage: StorageSpec.optional(),
   storageOnly: z.boolean().optional(),
+  /** How often the DRVM was stopped without being suspended. An image from before the latest stop is discarded. */
+  stops: z.int().min(0).optional(),
   limits: ResourceAmounts,
   tuning: Tuning.optional(),
   /** Of a `linux` DRVM. */
@@ -321,6 +324,7 @@ export const ContainerMethods = {
       /** It serves although it is degraded: a file is damaged, or the disk is full. */
       isReady: z.boolean().optional(),
       storage: StorageStatus.optional(),
+      resumeRefusal: ResumeRefusal.optional(),
       incarnation: z.string(),
       osPid: z.int(),
       processes: z.int(),
@@ -472,6 +476,7 @@ export const ContainerMethods = {
     params: z.object({ from: z.string().max(200), to: z.string().max(200) }),
     result: z.object({ copiedBytes: z.number(), sizeBytes: z.number(), isDone: z.boolean() }),
   },
+  ...SuspendMethods,
   ...PortMethods,
   ...FileTreeMethods,
   'file.stat': { params: z.object({ path: z.string() }), result: FileStat },
@@ -510,6 +515,9 @@ export const ContainerEvent = z.object({
     'peer.lost',
     'peer.back',
     'system.restarted',
+    'system.suspended',
+    'system.resumed',
+    'system.resume-failed',
     'server.restarted',
     'home.moved',
     'storage.closed',

@@ -51,6 +51,8 @@ export interface DvosCapabilities {
   readonly streamedInput: boolean;
   readonly deviceMoves: boolean;
   readonly portForwarding: boolean;
+  /** All programs can be saved, and resumed after the DRVM has stopped. */
+  readonly suspension: boolean;
   /**
    * Its programs run on the host's kernel. They are commands in a PATH, scripts or executables; a department needs permission
    * for the kind; and its nodes need the trait `dvos:KIND` and one architecture.
@@ -103,6 +105,7 @@ export const DVOS_CAPABILITIES = {
     snapshots: true,
     streamedInput: true,
     deviceMoves: true,
+    suspension: true,
     portForwarding: false,
   },
   batch: {
@@ -116,6 +119,7 @@ export const DVOS_CAPABILITIES = {
     snapshots: true,
     streamedInput: false,
     deviceMoves: false,
+    suspension: false,
     portForwarding: false,
   },
   linux: {
@@ -135,6 +139,7 @@ export const DVOS_CAPABILITIES = {
     snapshots: false,
     streamedInput: true,
     deviceMoves: false,
+    suspension: false,
     portForwarding: true,
   },
 } as const satisfies Record<string, DvosCapabilities>;
@@ -160,6 +165,7 @@ const FEATURE_NAMES = {
   streamedInput: 'streamed input',
   deviceMoves: 'device moves',
   portForwarding: 'port forwarding',
+  suspension: 'suspension',
 } as const;
 export type DvosFeature = keyof typeof FEATURE_NAMES;
 

@@ -119,6 +119,9 @@ export const EVENT_DATA = {
   'storage.recovered': [],
   'storage.repaired': ['path'],
   'system.restarted': [],
+  'system.resume-failed': [],
+  'system.resumed': ['processes'],
+  'system.suspended': ['processes', 'bytes'],
   'webhook.failed': ['url'],
 } as const satisfies Record<string, readonly string[]>;
 

@@ -20,5 +20,6 @@ export * from './quarantine.js';
 export * from './resources.js';
 export * from './rpc.js';
 export * from './storage.js';
+export * from './suspension.js';
 export * from './tuning.js';
 export * from './views/index.js';

@@ -57,6 +57,7 @@ export type { IpcCounters } from './ipc/parts.js';
 export type { IpcNetwork } from './ipc/places.js';
 export * from './ipc/privileges.js';
 export { ProcessStateInvalid } from './ipc/process-state.js';
+export { restoredState, type SavedCalls, savedCallsOf } from './ipc/restored-state.js';
 export type { MemberUpdate } from './membership/membership-frame.js';
 export { type Member, Swim } from './membership/swim.js';
 export { CompressionChoice } from './migration/compression-choice.js';

@@ -61,11 +61,12 @@ export function registerStack(program: Command, shell: Shell): void {
 
   program
     .command('down')
-    .description('stop what `up` started')
+    .description('stop what `up` started; programs are suspended, and continue at the next `up`')
     .option('--data <dir>', 'data folder (default: .drvs in the repository)')
+    .option('--no-suspend', 'end the programs instead')
     .option('--purge', 'also delete its data')
     .option('-y, --yes', 'do not ask for confirmation before deleting data')
-    .action(async (options: { data?: string; purge?: boolean; yes?: boolean }) => {
+    .action(async (options: { data?: string; suspend: boolean; purge?: boolean; yes?: boolean }) => {
       const root = repositoryRoot();
       const folder = folderOf(options);
       if (options.purge) {
@@ -79,7 +80,8 @@ export function registerStack(program: Command, shell: Shell): void {
         if (count === 1) shell.note('stopping; another ^C exits before everything has stopped');
         else shell.exit(EXIT_INTERRUPTED);
       });
-      const ran = await stopStack(root, folder, (text) => shell.note(text));
+      const suspend = options.suspend && !options.purge;
+      const ran = await stopStack(root, folder, (text) => shell.note(text), { suspend });
       if (options.purge) await purge(folder);
       if (options.purge && existsSync(folder.backups))
         shell.note(`the backups in ${folder.backups} are kept`);

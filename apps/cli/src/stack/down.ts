@@ -14,6 +14,7 @@ import {
 } from './process-identity.js';
 import { isSupervised, liveProcessOf, type RunFile, readRunFile, removeRunFile } from './run-file.js';
 import { stopOrder, stopPart } from './supervisor.js';
+import { requestSuspension } from './suspension.js';
 
 /** All parts one after another take less; then the supervisor itself is stuck. */
 const SUPERVISOR_STOP_MS = 180_000;
@@ -21,12 +22,17 @@ const LEFTOVER_GRACE_MS = 5_000;
 /** A backup repository inside the data folder is looked for this many levels down. */
 const REPOSITORY_DEPTH = 4;
 
-/** Stops all that runs of the stack. @returns whether anything ran */
+/** Stops all that runs of the stack. With `suspend`, programs continue at the next start. @returns whether anything ran */
 export async function stopStack(
   root: string,
   folder: DataFolder,
   say: (text: string) => void,
+  { suspend = true } = {},
 ): Promise<boolean> {
+  // Read leniently: what runs must be stoppable also when the folder is damaged.
+  const stack = await readStack(folder).catch(() => null);
+  const agentFolders = suspend ? (stack?.nodes ?? []).map(({ name }) => folder.node(name)) : [];
+  const reportSuspensions = requestSuspension(agentFolders, say);
   const before = readRunFile(folder);
   let ran = false;
   if (isSupervised(before)) {
@@ -34,8 +40,6 @@ export async function stopStack(
     await stopBySupervisor(folder, before, say);
   }
   const left = readRunFile(folder);
-  // Read leniently: what runs must be stoppable also when the folder is damaged.
-  const stack = await readStack(folder).catch(() => null);
   if (stack !== null) ran = (await stopWithoutSupervisor(root, folder, stack, left, say)) || ran;
   else
     for (const part of left?.parts ?? []) {
@@ -47,6 +51,7 @@ export async function stopStack(
     say(`process ${process.pid} was left over and has been terminated`);
     await endProcess(process, 'SIGTERM', LEFTOVER_GRACE_MS);
   }
+  reportSuspensions();
   await removeRunFile(folder);
   return ran;
 }

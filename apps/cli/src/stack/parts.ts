@@ -2,6 +2,7 @@
 import { existsSync, readdirSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
+import { SUSPEND_AT_SHUTDOWN_MS, SUSPEND_REQUEST_FILE } from '@drvs/contracts';
 import type { NodeView } from '@drvs/contracts';
 import { backupPrograms } from './backup-programs.js';
 import { type DataFolder, type StackFile, writeDurably } from './data-folder.js';
@@ -46,7 +47,7 @@ export interface Part {
 
 /** Containers get this long to end their guests and to flush their files. */
 const STOP_CONTAINERS_GRACE_MS = 30_000;
-export const AFTER_STOP_MS = STOP_CONTAINERS_GRACE_MS + 10_000;
+export const AFTER_STOP_MS = STOP_CONTAINERS_GRACE_MS + SUSPEND_AT_SHUTDOWN_MS + 10_000;
 const PROBE_MS = 3_000;
 /** Each node's containers get ports of their own from here on. */
 const CONTAINER_PORTS_FROM = 20_000;
@@ -228,7 +229,10 @@ function agentPart(
     after: ['api'],
     // Ends its containers first; SIGTERM would leave them to the next agent.
     stopSignal: 'SIGUSR2',
-    stopGraceMs: STOP_CONTAINERS_GRACE_MS,
+    get stopGraceMs() {
+      const isSuspending = existsSync(join(data, SUSPEND_REQUEST_FILE));
+      return STOP_CONTAINERS_GRACE_MS + (isSuspending ? SUSPEND_AT_SHUTDOWN_MS : 0);
+    },
     async launch() {
       launchedAtMs = Date.now();
       const isEnrolled = existsSync(join(data, 'credential.json'));

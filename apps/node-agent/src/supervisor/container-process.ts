@@ -1,7 +1,7 @@
 import { type ChildProcess, spawn } from 'node:child_process';
 import { closeSync, openSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { type ContainerSpec, DrvsError } from '@drvs/contracts';
+import { type ContainerSpec, DrvsError, type SuspendParams, SuspendResult } from '@drvs/contracts';
 import { linuxServices } from '../linux/services.js';
 import type { Confinement } from './confinement.js';
 import { ContainerLink, type ContainerStatus } from './container-link.js';
@@ -215,6 +215,14 @@ export class ContainerProcess {
       pauseMs = Math.min(POLL_SLOW_MS, pauseMs * 1.5);
     }
     throw new Error(`it was not up after ${START_TIMEOUT_MS / 1_000} s: ${trouble}`);
+  }
+
+  async suspend(running: Running, params: SuspendParams): Promise<SuspendResult> {
+    running.link ??= (await this.#serveTasks(running)) ?? (await this.openLink(running));
+    // One that hangs is not waited for as long as a large image may take.
+    await running.link.status();
+    const timeoutMs = params.timeoutMs + FLUSH_MS;
+    return SuspendResult.parse((await running.link.peer.call('system.suspend', params, { timeoutMs })).result);
   }
 
   /** Asks it to stop, then signals it, then kills it. `onStatus` gets its last counters. */

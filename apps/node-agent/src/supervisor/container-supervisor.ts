@@ -9,6 +9,8 @@ import {
   DrvsError,
   type RpcContext,
   withBody,
+  type SuspendParams,
+  type SuspendResult,
 } from '@drvs/contracts';
 import { LoadMeter } from '../inventory/load-meter.js';
 import type { CgroupTree } from '../limits/cgroup-tree.js';
@@ -198,6 +200,41 @@ export class ContainerSupervisor {
       await this.#end(graceMs);
       this.#become('stopped', 'stopped on request');
     });
+  }
+
+  /** Has the DRVM's primary save all programs; the container must be stopped next. @returns null when it does not run */
+  suspend(params: SuspendParams): Promise<SuspendResult | null> {
+    return this.#inTurn(() => this.#suspend(params));
+  }
+
+  /** @returns null when it was stopped already */
+  suspendAndStop(timeoutMs: number): Promise<SuspendResult | null> {
+    return this.#inTurn(async () => {
+      const result = await this.#suspend({ timeoutMs, unlessIdle: false });
+      if (result === null && this.store.wanted() === 'running') {
+        throw new DrvsError('StateConflict', `the container of the primary is not running: ${this.#detail}`, {
+          hint: 'Try again when the DRVM runs, or stop it instead.',
+        });
+      }
+      this.store.setWanted('stopped');
+      await this.#end(FLUSH_MS);
+      this.#become('stopped', 'suspended on request');
+      return result;
+    });
+  }
+
+  async #suspend(params: SuspendParams): Promise<SuspendResult | null> {
+    await this.#adoption?.catch(() => null);
+    const running = this.#running ?? (this.#watch === null ? this.#leftRunning() : null);
+    if (running === null || !isAlive(running.process)) return null;
+    this.#running = running;
+    return this.#process.suspend(running, params);
+  }
+
+  /** What an earlier agent has started. */
+  #leftRunning(): Running | null {
+    const runtime = this.store.exists ? this.store.runtime(bootId()) : null;
+    return runtime && { ...runtime, startedAtMs: 0, link: null, status: null, applied: null, exit: null };
   }
 
   /** Stops the process and leaves what is wanted as it is: the next agent starts it again. */
@@ -538,13 +575,8 @@ export class ContainerSupervisor {
   /** Ends the watch and the process: asked first, then told, then killed. */
   async #end(graceMs: number): Promise<void> {
     await this.#endWatch();
-    let running = this.#running;
+    const running = this.#running ?? this.#leftRunning();
     this.#running = null;
-    if (!running) {
-      const runtime = this.store.exists ? this.store.runtime(bootId()) : null;
-      if (runtime)
-        running = { ...runtime, startedAtMs: 0, link: null, status: null, applied: null, exit: null };
-    }
     if (running)
       await this.#process.terminate(running, graceMs, (status) => this.#count(this.#withTasks(status)));
     if (this.store.exists) {

@@ -195,6 +195,10 @@ export class Supervisor {
     await new DrvmStore(root, drvmId).remove();
   }
 
+  all(): ContainerSupervisor[] {
+    return [...this.#containers.values()];
+  }
+
   list(): ContainerState[] {
     return [...this.#containers.values()].map((container) => {
       const report = { ...container.report(), host: this.host };

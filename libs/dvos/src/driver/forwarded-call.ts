@@ -10,6 +10,7 @@ export const WAITING_METHODS: ReadonlySet<ContainerMethod> = new Set([
   'port.connect',
   'port.write',
   'home.move',
+  'system.suspend',
 ]);
 /** Doing these a second time does no harm: they are retried when the former primary is gone before it answered. */
 const REPEATABLE_METHODS: ReadonlySet<ContainerMethod> = new Set([

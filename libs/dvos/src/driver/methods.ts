@@ -41,6 +41,7 @@ export interface OptionalMethods {
   deviceMoves: Group<'device.move'>;
   portForwarding: Group<`port.${string}`>;
   pooledFiles: Group<'pool.usage'>;
+  suspension: Group<'system.suspend'>;
 }
 
 export type DrvmMethods = ProcessMethods &
@@ -62,6 +63,7 @@ const FEATURE_OF: Partial<Record<DrvmMethod, DvosFeature & keyof OptionalMethods
   'device.move': 'deviceMoves',
   'port.connect': 'portForwarding',
   'port.write': 'portForwarding',
+  'system.suspend': 'suspension',
 };
 
 /** @throws DrvsError StateConflict when the kind lacks the method's capability */

@@ -436,6 +436,18 @@ export class Streams {
     this.#wake(key);
   }
 
+  /**
+   * An end comes out of an image.
+   * @param peer where the other end is now; null: that is over, or has yet to be accepted
+   */
+  restore(packed: Buffer, peer: number | null, isReset: boolean): void {
+    const end = StreamEnd.unpack(packed, this.#room);
+    if (end.peer !== NOWHERE) end.peer = peer ?? this.#host.index;
+    if (isReset) end.fail(ECONNRESET);
+    this.#ends.set(keyOf(end.connection, end.side), end);
+    this.#tell(end);
+  }
+
   /** All ends of processes go there: this container stops. */
   leave(to: number): void {
     for (const end of [...this.#ends.values()]) this.give(end, to);

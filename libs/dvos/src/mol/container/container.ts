@@ -64,7 +64,7 @@ export class MolContainer implements DvosContainer {
       : this.#parts.replicas.isOn && this.#parts.switchover.isUndecided;
     if (isClaimant) this.#parts.ipc.setHome(NOBODY);
     else if (isPrimary) {
-      this.#parts.seat = this.#parts.servers.open(this.#parts.record.primaryFolder);
+      this.#parts.seat = this.#parts.suspension.open(this.#parts.record.primaryFolder);
       this.#parts.versions.opened(this.#parts.seat.storage.files);
       this.#parts.record.dropFormer();
       this.#parts.replicas.serve();
@@ -85,7 +85,7 @@ export class MolContainer implements DvosContainer {
     ).unref();
     this.#applyGrants();
     void this.#parts.coldStart.run(isClaimant);
-    this.#parts.role.reportRestart();
+    this.#parts.role.started();
   }
 
   #beat(): void {
@@ -129,6 +129,7 @@ export class MolContainer implements DvosContainer {
     this.#parts.versions.check();
     this.#applyGrants();
     if (isShrinking) giveMemoryBack();
+    this.#parts.suspension.resume();
   }
 
   /** What the DRVM has of this node besides amounts. */
@@ -149,11 +150,13 @@ export class MolContainer implements DvosContainer {
         blocking: [
           this.#parts.switchover.trouble,
           this.#parts.coldStart.trouble,
+          this.#parts.suspension.trouble,
           ...this.#parts.inet.troubles,
         ],
         other: hasFiles ? [this.#parts.servers.trouble, this.#parts.scrubber.trouble] : [],
       }),
       storage: { version: this.#parts.versions.committed, isLost: this.#parts.coldStart.isLost },
+      resumeRefusal: this.#parts.suspension.refusal ?? undefined,
       processes: this.#parts.kernel.size,
       guestMemoryBytes: this.#parts.kernel.memoryBytes,
       refused: {
@@ -174,6 +177,11 @@ export class MolContainer implements DvosContainer {
     return this.#stopping;
   }
 
+  #endPrograms(graceMs: number): Promise<void> {
+    const { seat, exits } = this.#parts;
+    return seat === null ? exits.endGuests(graceMs) : seat.primary.stopAll(graceMs);
+  }
+
   async #stop(graceMs: number): Promise<void> {
     this.#parts.state = 'stopping';
     clearInterval(this.#chaser);
@@ -182,9 +190,9 @@ export class MolContainer implements DvosContainer {
     this.#parts.switchover.close();
     this.#parts.coldStart.close();
     const lingering = this.#parts.replicas.stopping(graceMs);
+    await this.#parts.suspension.close();
     await this.#parts.switchover.passGate();
-    if (this.#parts.seat !== null) await this.#parts.seat.primary.stopAll(graceMs);
-    else await this.#parts.exits.endGuests(graceMs);
+    if (this.#parts.suspension.result === null) await this.#endPrograms(graceMs);
     await Promise.all([lingering, this.#parts.versions.close()]);
     this.#parts.scrubber.close();
     this.#parts.forks.clear();

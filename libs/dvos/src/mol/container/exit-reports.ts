@@ -25,6 +25,10 @@ export class ExitReports {
     else this.#report(report);
   }
 
+  get held(): readonly EndedReport[] {
+    return this.#held;
+  }
+
   releaseHeld(): void {
     const held = this.#held;
     this.#held = [];

@@ -29,6 +29,8 @@ import { Replicas } from '../replication/replicas.js';
 import { ReincarnationServer, SUPERVISION, type Supervision } from '../servers/rs/rs.js';
 import { type SupervisorHost, TaskSupervisor } from '../servers/rs/task-supervisor.js';
 import { LocalForks } from '../slots/local-forks.js';
+import type { FreeBytes } from '../suspend/image-folder.js';
+import { Suspension } from '../suspend/suspension.js';
 import { type PrimarySeat, Switchover, type SwitchoverStep } from '../switchover/switchover.js';
 import { DiskGate } from './disk-gate.js';
 import { ExitReports } from './exit-reports.js';
@@ -47,6 +49,8 @@ export interface MolContainerOptions extends ContainerOptions {
   readonly onHomeStep?: (step: SwitchoverStep) => void;
   /** Puts something between a server and its messages: tests, which make servers fail. */
   readonly dress?: (server: Server, port: ServerPort) => Server;
+  /** Measures the room for the image of a suspension. Default: what the host's disk has free. */
+  readonly freeBytes?: FreeBytes;
   /** The least time between two scrubs. */
   readonly scrubRestMs?: number;
   /** How RS looks after the servers, and for how long a device may not answer. */
@@ -76,6 +80,7 @@ export class ContainerParts {
   readonly versions: Versions;
   readonly scrubber: Scrubber;
   readonly coldStart: ColdStart;
+  readonly suspension: Suspension;
   readonly rs: ReincarnationServer;
   readonly schedSupervisor: TaskSupervisor;
   /** Since this process started, in all the times that it was the primary. */
@@ -98,6 +103,7 @@ export class ContainerParts {
     const { spec, transport } = options;
     this.options = options;
     this.spec = spec;
+    this.suspension = new Suspension(this);
     this.record = new PrimaryRecord(options.dataFolder, placeIn(spec), spec.replication !== undefined);
     this.ipc = new IpcKernel({
       index: spec.index,
@@ -286,6 +292,7 @@ export class ContainerParts {
       incarnationOf: (peer) => this.peers.incarnationOf(peer),
       primary: () => this.seat?.storage ?? null,
       replica: () => this.replicas.storage,
+      willStamp: (version) => this.suspension.willStamp(version),
       isPacking: () => this.switchover.isPacking,
       isReceiving: () => this.switchover.isReceiving,
       askGroup: (command) => this.replicas.askGroup(command),

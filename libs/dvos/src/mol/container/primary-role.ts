@@ -13,7 +13,7 @@ export class PrimaryRole {
   resume(): void {
     const { index, epoch } = this.parts.record.place;
     this.parts.peers.isPrimaryLost = true;
-    const seat = this.parts.servers.open(this.parts.record.primaryFolder);
+    const seat = this.parts.suspension.open(this.parts.record.primaryFolder);
     this.parts.ipc.pauseServers();
     this.parts.record.dropFormer();
     this.parts.switchover.succeed(
@@ -22,7 +22,7 @@ export class PrimaryRole {
       [],
       new Map(this.parts.peers.incarnations).set(index, this.parts.options.incarnation),
     );
-    this.reportRestart();
+    this.started();
   }
 
   /** The primary was lost, and this container is an in-sync replica. */
@@ -30,6 +30,8 @@ export class PrimaryRole {
     const journal = new ProcessJournal(this.parts.record.folderOf(epoch));
     const { table, places } = tables;
     journal.catchUp(table.entries, { lastPid: table.lastPid, lastGeneration: table.generation });
+    const sessions = new Set(tables.terminals.terminals.map(({ session }) => session));
+    for (const [pid, params] of tables.births) if (!sessions.has(pid)) journal.restartable(pid, params);
     const seat = this.parts.servers.bindAll(journal, storage, tables);
     this.parts.ipc.pauseServers();
     this.parts.switchover.succeed(
@@ -43,6 +45,7 @@ export class PrimaryRole {
 
   take(seat: PrimarySeat, incarnations: ReadonlyMap<number, string | null>): void {
     this.parts.seat = seat;
+    this.parts.suspension.taken(seat);
     this.parts.versions.opened(seat.storage.files);
     this.parts.replicas.serve();
     this.parts.replicas.hasPrimary();
@@ -74,6 +77,7 @@ export class PrimaryRole {
     const seat = this.parts.seat;
     this.parts.seat = null;
     this.parts.replicas.left();
+    this.parts.suspension.left();
     this.parts.servers.trouble = null;
     this.parts.ipc.dropServers(this.parts.primaryIndex);
     seat?.primary.leave(
@@ -83,8 +87,11 @@ export class PrimaryRole {
     this.parts.peers.primaryChanged();
   }
 
-  reportRestart(): void {
-    if (this.parts.seat === null || this.parts.seat.journal.former.length === 0) return;
+  /** The container serves; if it is the primary, it has opened the files of a former life. */
+  started(): void {
+    const { seat, suspension } = this.parts;
+    suspension.resume();
+    if (seat === null || suspension.isDormant || seat.journal.former.length === 0) return;
     this.parts.options.emit(
       this.parts.event(
         'system.restarted',

@@ -31,7 +31,11 @@ export class Requests {
   async request<M extends DrvmMethod>(method: M, params: Params<M>, context: RpcContext): Promise<Reply<M>> {
     const asked = new ForwardedCall(method, params, context);
     for (let attempt = 1; ; attempt++) {
-      await this.parts.switchover.passGate();
+      const { suspension } = this.parts;
+      // The primary may have stopped by now, even before its response left.
+      const isSuspended = () => method === 'system.suspend' && this.parts.seat === null && !!suspension.result;
+      if (isSuspended()) return suspension.result as Reply<M>;
+      await this.#passGates(method);
       this.parts.coldStart.requireStorage();
       const { epoch } = this.parts.switchover.place;
       try {
@@ -42,6 +46,7 @@ export class Requests {
         return asked.answer(answer) as Reply<M>;
       } catch (error) {
         context.signal.throwIfAborted();
+        if (isSuspended()) continue;
         const place = elsewhere(error);
         if (place !== null && place.index !== this.parts.spec.index) this.parts.switchover.learn(place);
         const hasMoved = this.parts.switchover.place.epoch > epoch;
@@ -67,12 +72,24 @@ export class Requests {
     params: Params<M>,
     context: RpcContext,
   ): Promise<Reply<M>> {
-    await this.parts.switchover.passGate();
+    await this.#passGates(method);
     if (this.parts.seat === null) throw this.parts.redirect();
     return this.#execute(method, params, context);
   }
 
+  async #passGates(method: DrvmMethod): Promise<void> {
+    const { switchover, suspension } = this.parts;
+    // It joins a suspension that has closed the gate.
+    if (method === 'system.suspend') return;
+    do {
+      await switchover.passGate();
+      if (suspension.isGuarding) await suspension.admit(method);
+    } while (switchover.isFrozen);
+  }
+
   #execute<M extends DrvmMethod>(method: M, params: Params<M>, context: RpcContext): Promise<Reply<M>> {
+    if (method === 'system.suspend')
+      return this.parts.suspension.suspend(params as Params<'system.suspend'>) as Promise<Reply<M>>;
     const { primary } = this.parts.seat!;
     const work = async () => {
       const answer = await this.parts.scrubber.retrying(() =>
@@ -98,13 +115,15 @@ export class Requests {
     this.parts.replicas.serveMethods(peer, rpc);
     this.parts.switchover.serve(peer, rpc);
     this.parts.caching.serve(rpc);
+    this.parts.suspension.serve(peer, rpc);
     for (const part of [this.parts.versions, this.parts.scrubber, this.parts.coldStart]) part.serve(rpc);
   }
 
   /** Answers when what `work` has done survives the loss of this container. @throws DrvsError when the primary is elsewhere */
   async #onPrimary<T>(work: (primary: Primary) => T): Promise<T> {
     await this.parts.switchover.passGate();
-    if (this.parts.seat === null) throw this.parts.redirect();
+    // After a suspension the image has the exits that were not recorded.
+    if (this.parts.seat === null || this.parts.suspension.result !== null) throw this.parts.redirect();
     const answer = work(this.parts.seat.primary);
     await this.parts.replicas.settled();
     return answer;

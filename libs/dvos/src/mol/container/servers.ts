@@ -2,6 +2,7 @@ import { mkdirSync } from 'node:fs';
 import { type Endpoint, PM, VFS } from '@drvs/drvmm-core';
 import type { Server, ServerPort } from '../../abi/server.js';
 import { openStorage, type Storage, type StorageHandover } from '../../storage/storage.js';
+import type { FormerLife } from '../primary/exit-reasons.js';
 import { Primary } from '../primary/primary.js';
 import type { PrimaryState, PrimaryTables } from '../primary/primary-state.js';
 import { ProcessJournal } from '../processes/process-journal.js';
@@ -22,7 +23,7 @@ export class Servers {
   constructor(private readonly parts: ContainerParts) {}
 
   /** Opens what a primary keeps and binds its servers. With `former`, it continues where another primary stopped. */
-  open(folder: string, former?: PrimaryState): PrimarySeat {
+  open(folder: string, former?: PrimaryState, formerLife?: FormerLife): PrimarySeat {
     mkdirSync(folder, { recursive: true, mode: 0o700 });
     const journal = new ProcessJournal(folder);
     const storage = this.openStorage(folder, (endpoint) => this.portOf(endpoint), former);
@@ -34,7 +35,7 @@ export class Servers {
       installSystemPrograms(storage.vfs);
       installAccounts(storage.vfs);
     }
-    return this.bindAll(journal, storage, former);
+    return this.bindAll(journal, storage, former, formerLife);
   }
 
   /** The servers with stored state, for the primary or a replica. */
@@ -76,7 +77,12 @@ export class Servers {
     return this.parts.scrubber.watch(storage);
   }
 
-  bindAll(journal: ProcessJournal, opened: Storage, former?: PrimaryTables): PrimarySeat {
+  bindAll(
+    journal: ProcessJournal,
+    opened: Storage,
+    former?: PrimaryTables,
+    formerLife?: FormerLife,
+  ): PrimarySeat {
     const storage = this.parts.replicas.recorder.watch(opened);
     const { vfs, tty, ds, servers } = storage;
     const primary = new Primary({
@@ -99,6 +105,7 @@ export class Servers {
         return followers && { ...followers, lags };
       },
       former,
+      formerLife,
     });
     const pm = new Pm(this.portOf(PM), primary.table, primary);
     this.#bind(pm);
@@ -125,6 +132,21 @@ export class Servers {
     this.parts.rs.run(this.parts.options.dress?.(server, this.portOf(server.endpoint)) ?? server);
   }
 
+  /** Replaces the servers, which must be paused, with new ones on the same files. */
+  reopen(state?: PrimaryState, formerLife?: FormerLife): PrimarySeat {
+    const former = this.parts.seat!;
+    // What its former instances have yet to say is of no interest any more.
+    this.#life++;
+    former.primary.leave(this.parts.redirect());
+    former.storage.close();
+    former.journal.close();
+    const seat = this.open(this.parts.record.primaryFolder, state, formerLife);
+    this.parts.seat = seat;
+    this.parts.versions.opened(seat.storage.files);
+    seat.storage.vfs.setLimit(this.parts.diskBytes);
+    return seat;
+  }
+
   /** Restarts all servers. Nothing that was stored is lost by it, and no process of which the tables are sound. */
   async restart(): Promise<void> {
     const handBack = () => {
@@ -142,15 +164,7 @@ export class Servers {
       const former = this.parts.seat!;
       this.parts.rs.recall();
       const { state } = salvage(former);
-      // What its former instances have yet to say is of no interest any more.
-      this.#life++;
-      former.primary.leave(this.parts.redirect());
-      former.storage.close();
-      former.journal.close();
-      this.parts.seat = this.open(this.parts.record.primaryFolder, state);
-      const { primary, storage } = this.parts.seat;
-      this.parts.versions.opened(storage.files);
-      storage.vfs.setLimit(this.parts.diskBytes);
+      const { primary } = this.reopen(state);
       primary.reconciler.endStrays();
       if (!isQuiet) void primary.recover(state);
       this.parts.tellNodes();

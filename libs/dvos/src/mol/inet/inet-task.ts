@@ -41,6 +41,7 @@ import { isSegment } from '../../sockets/segment.js';
 import { NOWHERE, type StreamEnd } from '../../sockets/stream-end.js';
 import { type Guard, Streams } from '../../sockets/streams.js';
 import { type SupervisorHost, TaskSupervisor } from '../servers/rs/task-supervisor.js';
+import type { SavedEnd } from '../suspend/image-format.js';
 import { Gateway } from './gateway.js';
 
 const NO_GRANTS: NetworkGrants = { outbound: [], publish: [] };
@@ -281,6 +282,19 @@ export class InetTask {
   lost(place: number): void {
     this.#behind.delete(place);
     this.supervisor.guard(() => this.#streams.lost(place));
+  }
+
+  /** For the image of a suspension; the ends stay as they are. Those of hosts outside cannot be saved. */
+  saveEnds(): SavedEnd[] {
+    return Array.from(this.#streams.all(), (end) => ({
+      connection: end.connection,
+      side: end.side,
+      packed: this.#streams.hasUser(end) ? null : end.pack().toString('base64'),
+    }));
+  }
+
+  restoreEnd(packed: Uint8Array, peer: number | null, isReset: boolean): void {
+    this.#streams.restore(Buffer.from(packed), peer, isReset);
   }
 
   /** All processes of the DRVM have ended. */

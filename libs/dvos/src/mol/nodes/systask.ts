@@ -699,6 +699,10 @@ export class EndReports {
     return this.#unreported.size;
   }
 
+  get pending(): Iterable<EndedReport> {
+    return this.#unreported.values();
+  }
+
   /** This container has become home: what was to be reported is its own to note. */
   takeAll(): EndedReport[] {
     const reports = [...this.#unreported.values()];

@@ -27,5 +27,13 @@ export const MISSING = endingOfSignal(
 );
 export const FORMER_LIFE = endingOfSignal(SIGKILL, 'the DRVM’s home container was restarted');
 
+/** What becomes of the processes that the journal knows as alive when a primary begins without them. */
+export interface FormerLife {
+  /** Default: FORMER_LIFE. */
+  readonly ending?: Ending;
+  /** Whether those that were started with `restart` begin again. Default: they do. */
+  readonly restarts?: boolean;
+}
+
 export const alreadyEnded = ({ pid, ending }: ProcessEntry): DrvsError =>
   new DrvsError('NotFound', `process ${pid} has already exited (exit code ${ending?.exitCode})`);

@@ -7,7 +7,7 @@ import type { Primary } from './primary.js';
 export const molMethods = (
   { primary, storage }: PrimarySeat,
   moves: Switchover,
-): Required<Omit<DrvmMethods, `port.${string}` | 'pool.usage'>> => ({
+): Required<Omit<DrvmMethods, `port.${string}` | 'pool.usage' | 'system.suspend'>> => ({
   ...processMethods(primary),
   ...consoleMethods(primary),
   ...fileMethods(storage.vfs),

@@ -32,7 +32,7 @@ import type { TaskSupervisor } from '../servers/rs/task-supervisor.js';
 import { Sched } from '../servers/sched/sched.js';
 import { Accounts } from '../userland/accounts.js';
 import { Consoles } from './consoles.js';
-import { alreadyEnded, NODE_LOST } from './exit-reasons.js';
+import { alreadyEnded, FORMER_LIFE, type FormerLife, NODE_LOST } from './exit-reasons.js';
 import type { PrimaryState, PrimaryTables } from './primary-state.js';
 import { type Copies, lookAtAll } from './proc-view.js';
 import { ProcessExits } from './process-exits.js';
@@ -44,6 +44,8 @@ import { Reconciler } from './reconciler.js';
 const MAX_REQUEST_KEYS = 10_000;
 /** While guests are asked to end, looked at so often. */
 const STOP_POLL_MS = 20;
+/** After a restart of the primary, processes that begin again wait so long for nodes that are absent. */
+const NODES_RETURN_MS = 5_000;
 
 export interface PrimaryOptions {
   readonly drvmId: string;
@@ -62,6 +64,7 @@ export interface PrimaryOptions {
   services(): readonly ServiceRow[];
   /** What the former primary knew: this one goes on where that stopped. Without it, a new life begins. */
   readonly former?: PrimaryTables;
+  readonly formerLife?: FormerLife;
   /** What is done is where it survives the loss of this container. */
   settled(): Promise<void>;
   /** Which containers have the files, too, and how many there are to be; null: none. */
@@ -200,7 +203,21 @@ export class Primary implements PmActions {
       tty.terminals.restore(state.terminals);
       return;
     }
-    this.exits.restoreFromJournal();
+    const { ending = FORMER_LIFE, restarts = true } = options.formerLife ?? {};
+    const survivors = restarts ? this.origins.reenterFromJournal() : [];
+    this.exits.restoreFromJournal(ending);
+    for (const entry of survivors) void this.#outlive(entry, ending.reason!);
+  }
+
+  /** Begins a process of the former primary again, once the nodes have had time to return. */
+  async #outlive(entry: ProcessEntry, reason: string): Promise<void> {
+    const { nodes } = this.#o;
+    const until = performance.now() + NODES_RETURN_MS;
+    await this.whileUnderWay(async () => {
+      do await new Promise((resolve) => setTimeout(resolve, STOP_POLL_MS));
+      while (nodes.up().length < nodes.count && performance.now() < until && !this.origins.isClosed);
+      if (!this.origins.isClosed && !this.#leaving.signal.aborted) await this.#beginAgain(entry, reason);
+    });
   }
 
   /** Nothing is being done that began on this primary and would end on another. */

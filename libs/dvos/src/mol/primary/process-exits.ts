@@ -9,7 +9,7 @@ import type { ProcessMaker } from '../processes/process-maker.js';
 import type { ProcessStreams } from '../processes/process-streams.js';
 import type { SignalDelivery } from '../processes/signal-delivery.js';
 import type { ProcessEntry, ProcessTable } from '../servers/pm/table.js';
-import { endData, endText, FORMER_LIFE, isLost } from './exit-reasons.js';
+import { endData, endText, isLost } from './exit-reasons.js';
 import type { PrimaryOptions } from './primary.js';
 
 export type EmitProcessEvent = (
@@ -39,21 +39,23 @@ export class ProcessExits {
   constructor(private readonly o: ExitsOptions) {}
 
   /** After a restart of the container: what the journal knows as alive has ended with it. */
-  restoreFromJournal(): void {
+  restoreFromJournal(ending: Ending): void {
     const { journal } = this.o;
     const now = Date.now();
     for (const former of journal.former) {
+      // It begins again.
+      if (this.o.table.byPid(former.pid) !== undefined) continue;
       if (former.ending === null) {
-        journal.ended(former.pid, FORMER_LIFE, now);
+        journal.ended(former.pid, ending, now);
         this.o.say(
           'process.exited',
           former.pid,
           former.index,
-          `${former.command}: ${FORMER_LIFE.reason}`,
-          endData(former.command, FORMER_LIFE),
+          `${former.command}: ${ending.reason}`,
+          endData(former.command, ending),
         );
       }
-      this.#remember(former, former.ending ?? FORMER_LIFE, former.ending === null ? now : former.endedAt);
+      this.#remember(former, former.ending ?? ending, former.ending === null ? now : former.endedAt);
     }
   }
 

@@ -9,6 +9,7 @@ import {
   writeSync,
 } from 'node:fs';
 import { dirname, join } from 'node:path';
+import { StartProcess } from '@drvs/contracts';
 import type { Ending } from '../../abi/ending.js';
 import type { LedgerStart } from '../slots/ledger.js';
 
@@ -35,7 +36,18 @@ type Line =
       generation: number;
       lastPid?: number;
     }
-  | { t: 'end'; pid: number; ending: Ending; at: number };
+  | { t: 'end'; pid: number; ending: Ending; at: number }
+  | ({ t: 'restart'; pid: number } & Restart);
+
+interface Restart {
+  readonly params: StartProcess;
+  /** When it began again after the latest crashes of the primary. */
+  readonly times: readonly number[];
+}
+
+/** A process that has seen so many crashes of the primary in this time may be their cause, and ends. */
+const MAX_RESTARTS = 5;
+const RESTARTS_WITHIN_MS = 10 * 60_000;
 
 /** Former processes remembered over a restart. */
 const FORMER_MOST = 1_000;
@@ -51,6 +63,7 @@ export class ProcessJournal {
   #file = -1;
   #lines = 0;
   readonly #former = new Map<number, FormerProcess>();
+  readonly #restarts = new Map<number, Restart>();
   lastPid = 0;
   lastGeneration = 0;
 
@@ -88,6 +101,23 @@ export class ProcessJournal {
 
   ended(pid: number, ending: Ending, at: number): void {
     this.#note({ t: 'end', pid, ending: { ...ending }, at });
+  }
+
+  /** The process is to begin again should the primary crash. Durable when this returns. */
+  restartable(pid: number, params: StartProcess): void {
+    if (this.#restarts.has(pid) || this.living(pid) === undefined) return;
+    this.#note({ t: 'restart', pid, params, times: [] });
+    if (this.#file >= 0) fsyncSync(this.#file);
+  }
+
+  /** The processes that begin again now; each such call counts against their limit. */
+  takeRestarts(now: number): { process: FormerProcess; params: StartProcess }[] {
+    return [...this.#restarts].flatMap(([pid, { params, times }]) => {
+      const recent = times.filter((at) => now - at < RESTARTS_WITHIN_MS);
+      if (recent.length >= MAX_RESTARTS) return [];
+      this.#note({ t: 'restart', pid, params, times: [...recent, now] });
+      return [{ process: this.#former.get(pid)!, params }];
+    });
   }
 
   /** What a home that was lost knew of processes, and this journal does not. */
@@ -139,7 +169,11 @@ export class ProcessJournal {
         if (this.#former.size <= FORMER_MOST) break;
         if (ending !== null) this.#former.delete(oldest);
       }
+    } else if (line.t === 'restart') {
+      const params = StartProcess.parse(line.params);
+      if (this.living(line.pid) !== undefined) this.#restarts.set(line.pid, { params, times: line.times });
     } else {
+      this.#restarts.delete(line.pid);
       const former = this.#former.get(line.pid);
       if (former) this.#former.set(line.pid, { ...former, ending: line.ending, endedAt: line.at });
     }
@@ -153,6 +187,7 @@ export class ProcessJournal {
       lines.push({ t: 'start', pid, ppid, command, index, at: startedAt, generation, lastPid });
       if (ending) lines.push({ t: 'end', pid, ending, at: endedAt });
     }
+    for (const [pid, restart] of this.#restarts) lines.push({ t: 'restart', pid, ...restart });
     const half = `${this.#path}.half`;
     writeFileSync(half, lines.map((line) => `${JSON.stringify(line)}\n`).join(''));
     const file = openSync(half, 'r+');

@@ -99,8 +99,29 @@ export class ProcessMaker implements ProcessOrigins {
       vfs.attach(endpoint, { stdinPath, directories, ttyId, client: params.attach });
       terminal?.take(pid);
     });
-    if (params.restart && entry.ending === null) this.births.set(entry.pid, params);
+    if (params.restart && entry.ending === null) {
+      this.births.set(entry.pid, params);
+      // A console does not outlive its primary.
+      if (terminal === null) this.#o.journal.restartable(entry.pid, params);
+    }
     return entry;
+  }
+
+  /**
+   * After a crash of the primary: rows for the processes that are to begin again, with their pids and logs. Their endpoints
+   * are new, so that a copy on a node that was cut off can do nothing.
+   */
+  reenterFromJournal(): ProcessEntry[] {
+    const { journal, table, tty, ipc } = this.#o;
+    return journal.takeRestarts(Date.now()).map(({ process: { pid, command, startedAt }, params }) => {
+      const slot = { pid, endpoint: table.slots.take().endpoint };
+      const entry = table.addIn(slot, { command, startedAt, programHash: '', index: ipc.index }, null);
+      journal.started(entry, table.slots.mark);
+      tty.reopen(pid);
+      // Its client's stream ended with the primary.
+      this.births.set(pid, { ...params, attach: undefined });
+      return entry;
+    });
   }
 
   /**

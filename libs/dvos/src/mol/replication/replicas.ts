@@ -268,6 +268,11 @@ export class Replicas {
     this.#release(Number.POSITIVE_INFINITY);
   }
 
+  /** The DRVM is suspended: this container does not take over when the primary stops. */
+  stayReplica(): void {
+    this.#isStopping = true;
+  }
+
   /** This container stops. A replica stays in sync until home has stopped too, so that both have the same files. */
   async stopping(graceMs: number): Promise<void> {
     this.#isStopping = true;
@@ -728,7 +733,10 @@ export class Replicas {
     for (const effect of effects) {
       switch (effect.kind) {
         case 'ask':
-          void this.#decide(this.#succession, effect.command);
+          this.#decide(this.#succession, effect.command).catch((error: unknown) => {
+            // The others may have stopped first, and left no majority.
+            if (!this.#isClosed) throw error;
+          });
           break;
         case 'release':
           this.#release(effect.upTo);

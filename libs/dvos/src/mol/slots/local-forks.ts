@@ -33,6 +33,8 @@ export class LocalForks {
   /** What is to be done when a process has no pending birth any more. */
   readonly #deferred = new Map<Endpoint, (() => void)[]>();
   #immediate: NodeJS.Immediate | null = null;
+  /** Every fork asks PM. */
+  isPaused = false;
 
   constructor(host: LocalForksHost) {
     this.#host = host;
@@ -70,7 +72,7 @@ export class LocalForks {
   /** Null: PM is to be asked, which alone can count processes against a limit, and names who runs into one. */
   #slotFor({ endpoint, terms, chargedBytes }: GuestProcess): Slot | null {
     const kernel = this.#host.kernel();
-    if (this.#host.isHome() || terms.limits.processes.soft !== null) return null;
+    if (this.isPaused || this.#host.isHome() || terms.limits.processes.soft !== null) return null;
     if (!kernel.memory.hasRoom(terms, chargedBytes)) return null;
     // A migration waits for it, and would for ever if it went on forking.
     if (this.#deferred.has(endpoint)) return null;
@@ -94,6 +96,10 @@ export class LocalForks {
       parent.hasResult = true;
     }
     kernel.wake(parent);
+  }
+
+  get hasPendingBirths(): boolean {
+    return this.#stock.hasBirths;
   }
 
   /** Calls `then` as soon as home knows the process and all its children, which may be at once. */

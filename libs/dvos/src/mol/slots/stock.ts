@@ -22,6 +22,10 @@ export class SlotStock {
     this.#births.push({ parent, child: this.#free.shift()!.endpoint });
   }
 
+  get hasBirths(): boolean {
+    return this.#births.length > 0;
+  }
+
   /** Whether the process is parent or child in a birth that home may not know. Asked at each system call: no allocation. */
   isPending(endpoint: Endpoint): boolean {
     for (let at = 0; at < this.#births.length; at++) {

@@ -1,5 +1,6 @@
 import { HomeMoveResult, HomePlace, type RpcPeer } from '@drvs/contracts';
 import { z } from 'zod';
+import { IMAGE_PATH } from '../../storage/transfer/folder-copy.js';
 
 /** Names one attempt to move home. */
 const Move = z.object({ move: z.string().min(1).max(64) });
@@ -7,7 +8,8 @@ const KeptPath = z
   .string()
   .regex(
     /^(vfs\/metadata|vfs\/data\/[0-9a-f]{2}\/[0-9a-f]{2,14}|vfs\/sums\/[0-9a-f]{1,14}|tty\/\d{1,10}\.\d{1,16}|processes\.jsonl)$/,
-  );
+  )
+  .or(z.string().regex(IMAGE_PATH));
 /** `isServing`: the speaker has the files open as home. An earlier release does not say. */
 const Known = HomePlace.extend({ isServing: z.boolean().default(true) });
 const Offset = z.number().int().min(0);

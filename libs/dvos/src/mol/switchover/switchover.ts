@@ -100,6 +100,18 @@ export interface SwitchoverHost {
   restart(reason: string): void;
 }
 
+/** The sole right to freeze the primary: no switchover, copy or restart of the servers happens meanwhile. */
+export interface Standstill {
+  /** Why the frozen state is no longer all there is; null: it is. */
+  readonly disturbed: string | null;
+  /** Requests and system calls wait, and every reply has arrived. @throws DrvsError when it does not come to that */
+  freeze(signal: AbortSignal): Promise<void>;
+  /** Everything continues. */
+  release(): void;
+  /** The servers stay paused for good; requests that waited go on. */
+  end(): void;
+}
+
 interface Arrival {
   readonly move: string;
   readonly epoch: number;
@@ -463,6 +475,31 @@ export class Switchover {
     }
   }
 
+  /** Waits for a switchover, a copy or a restart of the servers that is under way. @throws DrvsError when the primary has left */
+  async reserve(signal: AbortSignal): Promise<Standstill> {
+    while (this.#departure !== null || this.#isRenewing) {
+      signal.throwIfAborted();
+      await pause(POLL_MS);
+    }
+    const seat = this.host.seat();
+    if (seat === null) throw new DrvsError('StateConflict', 'its primary has moved', { hint: 'Try again.' });
+    const { promise, resolve } = Promise.withResolvers<void>();
+    const departure: Departure = { to: this.host.index, requestKey: null, done: promise, disturbed: null };
+    this.#departure = departure;
+    return {
+      get disturbed() {
+        return departure.disturbed;
+      },
+      freeze: (until) => this.#freeze(seat, departure, until),
+      release: () => {
+        this.#thaw();
+        this.#departure = null;
+        resolve();
+      },
+      end: () => this.#openGate(),
+    };
+  }
+
   /** Copies what home has, at last at a standstill: it is whole at the other one then, and everything here still waits. */
   async #bring(
     departure: Departure,
@@ -545,9 +582,10 @@ export class Switchover {
    * Nothing that users have asked for is under way, guests' calls wait, and every answer given has arrived.
    * @throws DrvsError when it does not come to that; then everything goes on.
    */
-  async #freeze(seat: PrimarySeat, departure: Departure): Promise<void> {
+  async #freeze(seat: PrimarySeat, departure: Departure, signal?: AbortSignal): Promise<void> {
     const { ipc } = this.host;
     for (let attempt = 1; attempt <= QUIET_TRIES && !this.#isClosed; attempt++) {
+      signal?.throwIfAborted();
       this.#closeGate();
       departure.disturbed = null;
       if (await within(QUIET_WITHIN_MS, () => seat.primary.isQuiet)) {

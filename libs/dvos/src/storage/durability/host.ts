@@ -15,6 +15,8 @@ export interface StorageHost {
   replica(): Storage | null;
   /** The last round of a copy is under way: the files must not change. */
   isPacking(): boolean;
+  /** The primary's files are about to get this version. @throws when they must not */
+  willStamp?(version: StorageVersion): void;
   emit(event: ContainerEvent): void;
   restart(reason: string): void;
 }

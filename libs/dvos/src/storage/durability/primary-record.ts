@@ -17,7 +17,7 @@ const INCOMPLETE = 'incomplete';
 const DOOMED = '.removed';
 const FOLDER = /^home-(\d+)$/;
 /** What a home keeps: of the first one right in the data folder, of later ones in a folder with the home's epoch. */
-const PARTS = ['vfs', 'tty', 'processes.jsonl'];
+const PARTS = ['vfs', 'tty', 'processes.jsonl', 'image'];
 /** What the last home here kept that counts no more. */
 const FORMER = 'former';
 

@@ -121,6 +121,13 @@ export class Versions {
     const [lineage, epoch, generation] = files.stamp!.version;
     const version: StorageVersion = [lineage, Math.max(epoch, host.record.place.epoch), generation + 1];
     const stamp = { drvmId: host.spec().drvmId, version };
+    try {
+      host.willStamp?.(version);
+    } catch (error) {
+      // The next tick tries again.
+      console.error(`the files keep their version: ${(error as Error).message}`);
+      return;
+    }
     this.#checkpointed = files.changeCount;
     files.setStamp(stamp);
     this.#underWay++;

@@ -15,6 +15,9 @@ const PART_BLOCKS = 8;
 const OFFER_BLOCKS = 16;
 const OFFERS_UNDER_WAY = 8;
 
+/** The files of a suspended DRVM's image. */
+export const IMAGE_PATH = /^image\/(manifest\.json|state|memory\.\d{1,4}|program\.[0-9a-f]{64})$/;
+
 /** Where the copy goes. Calls keep their order; each waits only while too much is under way. */
 export interface CopyTarget {
   /** Asks which blocks of a file it has not got, by their digests (SwitchoverMethods). */
@@ -103,7 +106,8 @@ export class FolderCopy implements FileChanges {
     // By the store's list: a file of data that is missing is damage too.
     const contents = new Set([...(this.#isFirst ? this.seals.contents() : []), ...paths.map(contentOf)]);
     this.#isFirst = false;
-    const others = ['vfs/metadata', 'processes.jsonl', ...(await this.#list('tty', 1))];
+    const image = (await this.#list('image', 1)).filter((path) => IMAGE_PATH.test(path));
+    const others = ['vfs/metadata', 'processes.jsonl', ...(await this.#list('tty', 1)), ...image];
     await this.#forgetOthers(new Set(others));
     // Data before the journal that counts on it, as the store itself writes them.
     if (isOffered) for (const some of [paths, others]) await this.#offerAll(some);

@@ -278,6 +278,11 @@ export class VfsControl {
   clearAttached(): void {
     sweepSnapshots(this.#vfs);
     for (const { path } of this.list('/dev')) if (/\/tty\d+$/.test(path)) this.remove(path);
+    this.clearHostDevices();
+  }
+
+  /** The nodes announce theirs anew. */
+  clearHostDevices(): void {
     if (this.#lookUp(ATTACHED_DIRECTORY, KEEP_LAST) === OK && this.#vfs.lookup.inode !== null) {
       this.remove(ATTACHED_DIRECTORY, true);
     }

@@ -168,6 +168,11 @@ export class Kernel implements ProcessHost {
     return this.#processes.has(endpoint);
   }
 
+  /** It is here, and is not about to be buried. */
+  isAlive(endpoint: Endpoint): boolean {
+    return this.#processes.get(endpoint)?.ending === null;
+  }
+
   counters(isRunningOnly = false): ProcessCounters[] {
     const wanted = [...this.#processes.values()].filter(
       (process) => !isRunningOnly || stateOf(process) === 'running',
@@ -558,6 +563,10 @@ export class Kernel implements ProcessHost {
     arrival.isInstalled = true;
     // With its grants.
     this.#recharge(arrival.process);
+  }
+
+  isArriving(id: number): boolean {
+    return this.#arrivals.has(id);
   }
 
   isInstalled(id: number): boolean {

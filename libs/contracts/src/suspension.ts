@@ -1,0 +1,43 @@
+import { z } from 'zod';
+
+/** Suspending a whole DRVM. It resumes by itself when its containers next start, unless they start `storageOnly`. */
+export const SuspendResult = z.object({
+  processes: z.int().min(0),
+  /** Of the image. 0: none was written, because `unlessIdle` applied. */
+  bytes: z.number().min(0),
+  totalMs: z.number(),
+});
+export type SuspendResult = z.infer<typeof SuspendResult>;
+
+export const SuspendMethods = {
+  /**
+   * (home) Saves all programs at one instant. They run no more, and all containers must be stopped next. After an error,
+   * they all run on. Concurrent and repeated calls get the same result.
+   */
+  'system.suspend': {
+    params: z.object({
+      timeoutMs: z.number().positive(),
+      /** Writes no image if no program runs. */
+      unlessIdle: z.boolean().default(false),
+    }),
+    result: SuspendResult,
+  },
+} as const;
+export type SuspendParams = z.infer<(typeof SuspendMethods)['system.suspend']['params']>;
+
+/** Why the primary cannot resume its image at present. It keeps the image and tries again. */
+export const ResumeRefusal = z.object({ code: z.string(), message: z.string(), hint: z.string().optional() });
+export type ResumeRefusal = z.infer<typeof ResumeRefusal>;
+
+/**
+ * `drvs down` writes the request into each agent's data folder before it signals the agent. The agent then suspends its
+ * DRVMs before it stops their containers, and leaves the report.
+ */
+export const SUSPEND_REQUEST_FILE = 'suspend-request';
+export const SUSPEND_REPORT_FILE = 'suspend-report.json';
+/** A DRVM that is not saved by then is stopped instead. */
+export const SUSPEND_AT_SHUTDOWN_MS = 45_000;
+export const SuspendReport = z.array(
+  z.object({ drvm: z.string(), result: SuspendResult.optional(), error: z.string().optional() }),
+);
+export type SuspendReport = z.infer<typeof SuspendReport>;

@@ -1,0 +1,433 @@
+/**
+ * Suspends and resumes a `mol` DRVM (docs/internals/suspend.md).
+ *
+ *     running ──system.suspend──▶ suspended ──all containers stop and start──▶ dormant ──load, revoke, activate──▶ running
+ *                                                                                 └─ damaged, restored or stopped: no programs
+ *
+ * Invariants:
+ * - An image exists only while no program runs and no request can change the files: the primary revokes it before either.
+ * - An image names the versions of the files that it fits. Resuming commits a later version first, so no other copy of it,
+ *   and no disk that was rolled back, counts as current again.
+ */
+import { setTimeout as sleep } from 'node:timers/promises';
+import {
+  compareVersions,
+  DrvsError,
+  type ResumeRefusal,
+  type RpcPeer,
+  type StorageVersion,
+  type SuspendResult,
+} from '@drvs/contracts';
+import { endingOfSignal } from '../../abi/ending.js';
+import { SIGKILL } from '../../abi/signals.js';
+import type { DrvmMethod, Params } from '../../driver/methods.js';
+import type { ContainerParts } from '../container/parts.js';
+import { type FormerLife, NODE_LOST } from '../primary/exit-reasons.js';
+import type { PrimarySeat, Standstill } from '../switchover/switchover.js';
+import { installSystemPrograms } from '../userland/system-programs.js';
+import { ImageFolder } from './image-folder.js';
+import { IMAGE_FORMAT, type ImageState } from './image-format.js';
+import { ImageLoad } from './load.js';
+import { NodeImages } from './node-images.js';
+import { type ImageNode, NodeMethods } from './node-methods.js';
+import { dormantState } from './restored-primary.js';
+import { commitFiles, stageImage, unlessAborted } from './save.js';
+
+/** Nodes do not all boot at once. The processes of one that is still absent then resume on the others. */
+const AWAIT_NODES_MS = 30_000;
+const POLL_MS = 20;
+const RETRY_MS = 5_000;
+/** For one call to a node; the longest carries a few MiB over a link that may be held to 1 Mbit/s. */
+const CALL_TIMEOUT_MS = 100_000;
+const FINISH_TIMEOUT_MS = 5_000;
+/** A suspended container that nobody stops restarts, so that the DRVM resumes. */
+const STOPPED_WITHIN_MS = 120_000;
+
+/** Served while an image waits: they change no file. */
+const READING: ReadonlySet<DrvmMethod> = new Set([
+  'file.read',
+  'file.readTree',
+  'file.stat',
+  'file.list',
+  'archive.beginExport',
+  'archive.read',
+  'archive.endExport',
+  'home.move',
+]);
+/** Also served to drains and backups, which see no processes. */
+const LISTING: ReadonlySet<DrvmMethod> = new Set(['process.list', 'process.listEnded', 'console.list']);
+
+const STOPPED: FormerLife = { ending: endingOfSignal(SIGKILL, 'the DRVM was stopped'), restarts: false };
+const FILES_CHANGED = 'the files have changed since it was suspended';
+
+export class Suspension {
+  /** Set once this container's processes are in an image. */
+  result: SuspendResult | null = null;
+  /** Why the image that waits here is not being resumed. */
+  refusal: ResumeRefusal | null = null;
+  readonly #node: NodeImages;
+  readonly #closed = new AbortController();
+  /** Decided once: a spec that comes later must not run programs in a DRVM that is stopped. */
+  readonly #isStorageOnly: boolean;
+  /** The image in the folder of the primary, if that is here. */
+  #image: ImageFolder | null = null;
+  #suspending: Promise<SuspendResult> | null = null;
+  /** A resume or a discard, for which requests wait. */
+  #busy: Promise<void> | null = null;
+  #timer: NodeJS.Timeout | undefined;
+
+  constructor(private readonly parts: ContainerParts) {
+    this.#isStorageOnly = parts.options.spec.storageOnly === true;
+    this.#node = new NodeImages(parts, (result) => this.#finished(result));
+  }
+
+  get isDormant(): boolean {
+    return this.#image !== null;
+  }
+
+  /** Why the container is not ready. */
+  get trouble(): string | null {
+    if (this.#image === null || this.#isStorageOnly || this.parts.state !== 'running') return null;
+    return this.refusal?.message ?? 'its programs are being resumed';
+  }
+
+  serve(peer: number, rpc: RpcPeer): void {
+    this.#node.serve(peer, rpc);
+  }
+
+  /** The container stops. A suspension that is under way fails; an image that waits stays. */
+  async close(): Promise<void> {
+    clearTimeout(this.#timer);
+    this.#closed.abort(new DrvsError('Cancelled', 'the container was stopped'));
+    await Promise.allSettled([this.#suspending, this.#busy]);
+    this.#node.abort();
+  }
+
+  #nodes(signal: AbortSignal): ImageNode[] {
+    const { nodes, spec, options } = this.parts;
+    return nodes.up().map(({ index, name }): ImageNode => {
+      if (index === spec.index) {
+        const call: ImageNode['call'] = (...request) => unlessAborted(this.#node.local(...request), signal);
+        return { index, name, call };
+      }
+      // A later session would be with a container that knows nothing of this attempt.
+      const rpc = options.transport.control(index);
+      const call: ImageNode['call'] = async (method, params, body) => {
+        if (rpc === undefined) throw new DrvsError('ContainerUnreachable', `${name} is not responding`);
+        const reply = await rpc.call(method, params, { body, signal, timeoutMs: CALL_TIMEOUT_MS });
+        return { result: NodeMethods[method].result.parse(reply.result) as never, body: reply.body };
+      };
+      return { index, name, call };
+    });
+  }
+
+  /** No node is waited for: one that does not hear this hears the next attempt begin, or the session end. */
+  #abortAll(): void {
+    this.#node.abort();
+    for (const node of this.#nodes(AbortSignal.timeout(CALL_TIMEOUT_MS)))
+      node.call('image.abort', {}).catch(() => undefined);
+  }
+
+  // ── suspending
+
+  /** At the primary. */
+  suspend(params: Params<'system.suspend'>): Promise<SuspendResult> {
+    this.#suspending ??= this.#suspend(params).finally(() => {
+      this.#suspending = null;
+    });
+    return this.#suspending;
+  }
+
+  async #suspend({ timeoutMs, unlessIdle }: Params<'system.suspend'>): Promise<SuspendResult> {
+    const { parts } = this;
+    const beganMs = performance.now();
+    const overdue = new AbortController();
+    const hint = 'Try again when the DRVM is less busy, or stop it instead.';
+    const error = new DrvsError('Timeout', `it was not saved within ${Math.ceil(timeoutMs / 1000)} s`, {
+      hint,
+    });
+    const timer = setTimeout(() => overdue.abort(error), timeoutMs);
+    const signal = AbortSignal.any([overdue.signal, this.#closed.signal]);
+    try {
+      // A resume that has not revoked its image yet gives up.
+      if (this.#busy !== null && this.#image === null) await unlessAborted(this.#busy, signal);
+      if (this.result !== null) return this.result;
+      if (this.#image !== null) {
+        const { processes, bytes } = this.#image.manifest();
+        return await this.#finishAll({ processes, bytes, totalMs: 0 });
+      }
+      if (unlessIdle && parts.seat?.primary.table.live === 0) return { processes: 0, bytes: 0, totalMs: 0 };
+      return await this.#save(await parts.switchover.reserve(signal), signal, beganMs);
+    } catch (thrown) {
+      const { code, message, hint } = DrvsError.from(signal.aborted ? signal.reason : thrown);
+      throw new DrvsError(code, `${parts.spec.drvmName} cannot be suspended: ${message}`, {
+        hint,
+        cause: thrown,
+      });
+    } finally {
+      clearTimeout(timer);
+    }
+  }
+
+  async #save(standstill: Standstill, signal: AbortSignal, beganMs: number): Promise<SuspendResult> {
+    const { parts } = this;
+    const folder = new ImageFolder(parts.record.primaryFolder, parts.options.freeBytes);
+    const nodes = this.#nodes(signal);
+    let result: SuspendResult;
+    try {
+      result = await stageImage({ parts, nodes, folder, standstill, signal, beganMs });
+    } catch (error) {
+      this.#abortAll();
+      standstill.release();
+      await folder.remove();
+      throw error;
+    }
+    await this.#finishAll(result);
+    try {
+      folder.commit();
+      this.#image = folder;
+    } finally {
+      standstill.end();
+    }
+    const text = `${parts.spec.drvmName} is suspended with ${result.processes} processes`;
+    this.#say('system.suspended', text, { processes: result.processes, bytes: result.bytes });
+    return result;
+  }
+
+  /** A node that does not confirm ends its processes when it finds the primary gone. */
+  async #finishAll(result: SuspendResult): Promise<SuspendResult> {
+    const nodes = this.#nodes(AbortSignal.timeout(FINISH_TIMEOUT_MS));
+    const calls = nodes.map((node) => node.call('image.finish', result));
+    this.#finished(result);
+    await Promise.allSettled(calls);
+    return result;
+  }
+
+  #finished(result: SuspendResult): void {
+    if (this.result !== null) return;
+    this.result = result;
+    // No failover and no election follows when the others stop.
+    this.parts.state = 'stopping';
+    this.parts.coldStart.close();
+    this.parts.replicas.stayReplica();
+    clearTimeout(this.#timer);
+    if (this.#closed.signal.aborted) return;
+    const reason = 'it was suspended and then not stopped';
+    this.#timer = setTimeout(() => this.parts.restart(reason), STOPPED_WITHIN_MS).unref();
+  }
+
+  // ── waiting
+
+  /** Opens the files of a primary that has no predecessor in this life: dormant, if an image fits them. */
+  open(primaryFolder: string): PrimarySeat {
+    const { servers } = this.parts;
+    const folder = new ImageFolder(primaryFolder);
+    const found = this.#examine(folder, this.parts.record.inspect(primaryFolder)?.version);
+    if (found !== null && 'primary' in found) {
+      const seat = servers.open(primaryFolder, dormantState(found.primary));
+      this.#image = folder;
+      return seat;
+    }
+    this.#remove(folder);
+    return servers.open(primaryFolder, undefined, found ?? (this.#isStorageOnly ? { restarts: false } : {}));
+  }
+
+  /** This container has become the primary by a switchover or a failover. An image has come with the files, if they were dormant. */
+  taken(seat: PrimarySeat): void {
+    if (this.#image !== null) return;
+    const folder = new ImageFolder(this.parts.record.primaryFolder);
+    const found = this.#examine(folder, seat.storage.files.stamp?.version);
+    if (found !== null && 'primary' in found) this.#image = folder;
+    else this.#remove(folder);
+    setImmediate(() => this.resume());
+  }
+
+  left(): void {
+    this.#image = null;
+    this.refusal = null;
+  }
+
+  /** @returns the image; how its processes have ended, if it is useless; null: there is none */
+  #examine(folder: ImageFolder, version: StorageVersion | undefined): ImageState | FormerLife | null {
+    const { spec, versions } = this.parts;
+    try {
+      const head = folder.head();
+      if (head === null) return null;
+      if (head.stops < (spec.stops ?? 0)) return STOPPED;
+      if (head.format > IMAGE_FORMAT) {
+        throw new DrvsError(
+          'StateConflict',
+          `a later version of DRVS has suspended it (image format ${head.format}): upgrade, or end its programs with \`drvs drvm stop\``,
+        );
+      }
+      const manifest = folder.manifest();
+      const fits =
+        version !== undefined && manifest.versions.some((each) => compareVersions(each, version) === 0);
+      if (!fits || manifest.drvmId !== spec.drvmId || versions.reset !== undefined)
+        return this.#lose(FILES_CHANGED);
+      return folder.state();
+    } catch (error) {
+      if (DrvsError.from(error).code !== 'StorageDamaged') throw error;
+      return this.#lose((error as Error).message);
+    }
+  }
+
+  #lose(reason: string): FormerLife {
+    this.#say('system.resume-failed', `${this.parts.spec.drvmName} starts without its programs: ${reason}`);
+    return {
+      ending: endingOfSignal(SIGKILL, `${NODE_LOST}: the DRVM could not be resumed: ${reason}`),
+      restarts: !this.#isStorageOnly,
+    };
+  }
+
+  #remove(folder: ImageFolder): void {
+    folder.revoke();
+    folder.remove().catch((error: unknown) => console.error(`${folder.path} cannot be removed:`, error));
+  }
+
+  /** The files are about to get this version. */
+  willStamp(version: StorageVersion): void {
+    this.#image?.allowVersion(version);
+  }
+
+  /** Called at the primary before each request. @throws DrvsError when the request needs running programs */
+  async admit(method: DrvmMethod): Promise<void> {
+    while (this.#busy !== null) await this.#busy;
+    if (this.result !== null) throw this.#suspended();
+    if (this.#image === null || READING.has(method)) return;
+    if (!this.#isStorageOnly) {
+      const { code = 'OperationUnderWay', message = this.trouble!, hint } = this.refusal ?? {};
+      throw new DrvsError(code as DrvsError['code'], message, { hint });
+    }
+    if (LISTING.has(method)) return;
+    if (method !== 'archive.beginImport') throw this.#suspended();
+    await this.#exclusively(async (standstill) => {
+      await standstill.freeze(this.#closed.signal);
+      await this.#discard('its files are being restored from a backup');
+    });
+  }
+
+  /** Whether `admit` can have anything to do. */
+  get isGuarding(): boolean {
+    return this.#busy !== null || this.#image !== null || this.result !== null;
+  }
+
+  #suspended(): DrvsError {
+    const { drvmName } = this.parts.spec;
+    return new DrvsError('StateConflict', `${drvmName} is suspended`, {
+      hint: `Resume it with \`drvs drvm resume ${drvmName}\`.`,
+    });
+  }
+
+  // ── resuming
+
+  /** Begins to resume, if an image waits for that. */
+  resume(): void {
+    if (this.#image === null || this.#isStorageOnly || this.#busy !== null) return;
+    if (this.parts.state !== 'running' || this.parts.seat === null) return;
+    clearTimeout(this.#timer);
+    this.#exclusively((standstill) => this.#resume(this.#image!, standstill)).catch((error: unknown) => {
+      if (this.#closed.signal.aborted || this.result !== null) return;
+      if (this.#image === null)
+        return this.parts.restart(`the resume failed: ${DrvsError.from(error).message}`);
+      this.#refuse(DrvsError.from(error));
+      this.#timer = setTimeout(() => this.resume(), RETRY_MS).unref();
+    });
+  }
+
+  #exclusively(work: (standstill: Standstill) => Promise<void>): Promise<void> {
+    const done = this.parts.switchover
+      .reserve(this.#closed.signal)
+      .then((standstill) => work(standstill).finally(() => standstill.release()))
+      .finally(() => {
+        this.#busy = null;
+      });
+    this.#busy = done.catch(() => undefined);
+    return done;
+  }
+
+  async #resume(folder: ImageFolder, standstill: Standstill): Promise<void> {
+    const { parts } = this;
+    const { signal } = this.#closed;
+    const until = performance.now() + (this.refusal === null ? AWAIT_NODES_MS : 0);
+    while (parts.nodes.up().length < parts.nodes.count && performance.now() < until)
+      await sleep(POLL_MS, null, { signal });
+    const beganMs = performance.now();
+    await standstill.freeze(signal);
+    let image: ImageState;
+    let load: ImageLoad;
+    try {
+      image = folder.state();
+      load = new ImageLoad(parts, this.#nodes(signal), folder, image);
+      await load.load();
+      await this.#fence();
+      if (standstill.disturbed !== null) throw new DrvsError('StateConflict', standstill.disturbed);
+    } catch (error) {
+      this.#abortAll();
+      if (DrvsError.from(error).code !== 'StorageDamaged') throw error;
+      return this.#discard((error as Error).message);
+    }
+    this.#revoke();
+    const state = await load.restoreEnds();
+    const { primary, storage } = parts.servers.reopen(state);
+    parts.ipc.becomeHome(state.places);
+    storage.vfs.clearHostDevices();
+    installSystemPrograms(storage.vfs);
+    const failed = await load.activate();
+    for (const report of image.nodes.flatMap(({ exits }) => exits)) primary.exits.ended(report);
+    for (const { index } of parts.nodes.all()) {
+      if (parts.nodes.isUp(index) && !failed.includes(index)) continue;
+      primary.nodeLost(index);
+      storage.vfs.nodeLost(index);
+    }
+    this.#announce();
+    const processes = state.places.length;
+    const totalMs = Math.round(performance.now() - beganMs);
+    this.#say('system.resumed', `${parts.spec.drvmName} has resumed ${processes} processes`, {
+      processes,
+      totalMs,
+    });
+  }
+
+  /** Leaves the replicas, which may have copies of the image, behind with an outdated version. */
+  async #fence(): Promise<void> {
+    const { signal } = this.#closed;
+    await unlessAborted(this.parts.replicas.dismiss(), signal);
+    await unlessAborted(commitFiles(this.parts), signal);
+    if (this.result !== null) throw this.#suspended();
+  }
+
+  #revoke(): void {
+    this.#remove(this.#image!);
+    this.left();
+  }
+
+  async #discard(reason: string): Promise<void> {
+    await this.#fence();
+    this.#revoke();
+    this.parts.servers.reopen(undefined, this.#lose(reason));
+    this.#announce();
+  }
+
+  /** The servers are new, and know of no node's devices. */
+  #announce(): void {
+    this.parts.tellNodes();
+    for (const node of this.#nodes(this.#closed.signal))
+      node.call('image.announce', {}).catch(() => undefined);
+  }
+
+  #refuse({ code, message, hint }: DrvsError): void {
+    const { drvmName } = this.parts.spec;
+    const isNew = this.refusal?.code !== code;
+    this.refusal = {
+      code,
+      message: `${drvmName} cannot resume: ${message}`,
+      hint: `${hint ?? 'Try again.'} Its programs are kept; \`drvs drvm stop ${drvmName}\` ends them.`,
+    };
+    if (isNew) this.#say('system.resume-failed', this.refusal.message);
+  }
+
+  #say(kind: `system.${'suspended' | 'resumed' | 'resume-failed'}`, text: string, data = {}): void {
+    this.parts.options.emit({ ...this.parts.event(kind, null, this.parts.spec.index, text), data });
+  }
+}
