@@ -28,6 +28,7 @@ type Params<M extends ContainerMethod> = z.input<(typeof ContainerMethods)[M]['p
 type Result<M extends ContainerMethod> = z.output<(typeof ContainerMethods)[M]['result']>;
 
 export interface DrvmOptions {
+  id?: string;
   nodes?: number;
   memoryMiB?: number;
   dvos?: DvosKind;
@@ -72,6 +73,7 @@ export class Drvm {
   ) {}
 
   static async start({
+    id = randomUUID(),
     nodes = 3,
     memoryMiB = 512,
     dvos = 'mol',
@@ -79,7 +81,6 @@ export class Drvm {
     supervision,
     spec = {},
   }: DrvmOptions = {}): Promise<Drvm> {
-    const id = randomUUID();
     const authority = await Authority.create();
     const peers: ContainerPeer[] = [];
     const identities: Identity[] = [];
@@ -270,7 +271,8 @@ export class Drvm {
 
   /** Starts the containers that the spec lists. */
   async powerOn(): Promise<void> {
-    for (const { index } of this.spec.peers ?? this.peers) this.containers[index] = await this.startContainer(index);
+    for (const { index } of this.spec.peers ?? this.peers)
+      this.containers[index] = await this.startContainer(index);
   }
 
   untilReady(): Promise<void> {

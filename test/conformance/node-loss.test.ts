@@ -149,6 +149,24 @@ describe('when containers are killed', () => {
     expect(await finish(pid)).toMatchObject({ exitCode: 0 });
   });
 
+  test('the primary dies: a program that was started with restart begins again under its pid', async () => {
+    const script =
+      'echo once >> /starts; sync; echo ready; until [ -e /end ]; do sleep 0.05; done; cat /starts';
+    const { pid } = await drvm.call('process.start', {
+      program: '/bin/sh',
+      args: ['-c', script],
+      env: { PATH: '/bin' },
+      node: 'node2',
+      restart: true,
+    });
+    while ((await outputOf(pid)) === '') await pause(20);
+    await drvm.kill(0);
+    await bringBack(0);
+    await drvm.call('file.write', { path: '/end' });
+    expect(await drvm.call('process.wait', { pid })).toMatchObject({ exitCode: 0 });
+    expect(await outputOf(pid)).toMatch(/ready\nonce\nonce\n$/);
+  }, 60_000);
+
   test('home dies: all processes are told dead, files, output and pids are not forgotten', async () => {
     const pid = await startLarge('node2');
     await drvm.kill(0);

@@ -60,7 +60,7 @@ export function registerRun(program: Command, shell: Shell): void {
       'make the program treat its output as a terminal (line-buffered) even when redirected',
     )
     .option('--name <name>', 'its argv[0]')
-    .option('--restart', 'restart it from the beginning on another node if its node is lost')
+    .option('--restart', 'restart it from the beginning if its node or the DRVM’s primary is lost')
     .option(
       '--checkpoint-every <duration>',
       'in a linux DRVM: save it this often (such as 30m), and resume it on another node if its node is lost',

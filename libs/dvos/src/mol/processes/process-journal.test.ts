@@ -1,6 +1,7 @@
 import { appendFileSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { StartProcess } from '@drvs/contracts';
 import { afterEach, beforeEach, describe, expect, test } from '@jest/globals';
 import { endingOfExit } from '../../abi/ending.js';
 import { ProcessTable } from '../servers/pm/table.js';
@@ -34,6 +35,22 @@ describe('process journal', () => {
       { pid: 2, ending: null },
     ]);
     after.close();
+  });
+
+  test('restarts a process after each crash, until it has seen five in ten minutes', () => {
+    const first = new ProcessJournal(folder);
+    write(first, 4);
+    const params = StartProcess.parse({ program: '/bin/server', restart: true });
+    for (const pid of [2, 4]) first.restartable(pid, params);
+    first.ended(4, endingOfExit(0), 9);
+    first.close();
+    const restartedAt = (minute: number) => {
+      const journal = new ProcessJournal(folder);
+      const restarts = journal.takeRestarts(minute * 60_000);
+      journal.close();
+      return restarts.map(({ process, params }) => `${process.pid} ${params.program}`).join();
+    };
+    expect([0, 20, 21, 22, 23, 24, 25].map(restartedAt)).toEqual([...Array(6).fill('2 /bin/server'), '']);
   });
 
   test('drops a line that a crash cut short', () => {
