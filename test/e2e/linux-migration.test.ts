@@ -192,6 +192,30 @@ describeAsRoot('The migration of linux tasks', () => {
       expect(await stack.printed('lab', client)).toBe('connected\nintact\n');
     });
 
+    it('continues its tasks, a TCP connection, a lock and `on` after `down` and `up`', async () => {
+      const counter = await startCounter('node3', 'asleep', ['lock']);
+      rmSync(inPool('home/stream.end'), { force: true });
+      const server = await start('node1', [PYTHON, 'stream.py']);
+      await prints(server, '\n');
+      const client = await start('node2', [PYTHON, 'stream.py', (await stack.printed('lab', server)).trim()]);
+      const remote = 'echo early >&2; echo one; until [ -e stream.end ]; do sleep 0.1; done; echo two';
+      const parent = await start('node1', ['sh', '-c', `on node2 sh -c '${remote}' | wc -l`]);
+      await Promise.all([prints(client, 'connected'), prints(parent, 'early')]);
+      const down = await stack.drvs('down', '--data', stack.data);
+      expect(down.stderr).toContain('lab suspended with 5 processes');
+      expect(checkpointFolders()).toEqual([]);
+      const up = words(
+        `up --detach --no-demo --no-portal --port ${new URL(stack.url).port} --data ${stack.data}`,
+      );
+      expect(await stack.drvs(...up)).toMatchObject({ code: 0 });
+      await soon('it has resumed', async () => (await row(counter)).state === 'running');
+      await touch('stream.end');
+      for (const pid of [client, server, parent]) expect(await ending(pid)).toMatchObject({ exitCode: 0 });
+      expect(await stack.printed('lab', client)).toBe('connected\nintact\n');
+      expect(await stack.printed('lab', parent)).toBe('early\n2\n');
+      await expectOneRun(counter, 'asleep');
+    });
+
     it('moves a console with bash, a stopped job and an open editor', async () => {
       const opened = (
         await stack.rest('POST', 'drvms/lab/consoles', { node: 'node1', env: { TERM: 'xterm' } })

@@ -139,7 +139,7 @@ export const DVOS_CAPABILITIES = {
     snapshots: false,
     streamedInput: true,
     deviceMoves: false,
-    suspension: false,
+    suspension: true,
     portForwarding: true,
   },
 } as const satisfies Record<string, DvosCapabilities>;

@@ -58,7 +58,11 @@ export const CheckpointServices = {
    * then gives CRIU's reason, if it has refused.
    */
   'checkpoint.dump': {
-    params: OfTask.extend({ keepsRunning: z.boolean() }),
+    params: OfTask.extend({
+      keepsRunning: z.boolean(),
+      /** It stays frozen even if it holds file locks, which a move must free for the target. */
+      keepsLocks: z.boolean().optional(),
+    }),
     result: z.object({ files: z.array(CheckpointFile) }),
   },
   /** Source: ends the frozen task. It fails if the task has run since it was saved. */

@@ -27,8 +27,8 @@ const HANDLERS: Handlers = {
   'task.remove': (slice, { pid }) => slice.inTurn(pid, () => slice.removeTask(pid)),
   'task.usage': (slice) => slice.usage(),
   'checkpoint.prepare': ({ checkpoints }, { id, task }) => checkpoints.prepare(id, task),
-  'checkpoint.dump': ({ checkpoints }, { id, task, keepsRunning }) =>
-    checkpoints.dump(id, task, keepsRunning),
+  'checkpoint.dump': ({ checkpoints }, { id, task, keepsRunning, keepsLocks }) =>
+    checkpoints.dump(id, task, keepsRunning, keepsLocks),
   'checkpoint.retire': ({ checkpoints }, { id }) => checkpoints.retire(id),
   'checkpoint.progress': ({ checkpoints }, { id }) => checkpoints.progress(id),
   'checkpoint.abortDump': ({ checkpoints }, { id }) => checkpoints.abortDump(id),

@@ -61,7 +61,13 @@ export class LinuxContainer implements DvosContainer {
     });
     this.#peers = peers;
     this.#slice = slice;
-    this.#role = new Role({ peers, slice, spec, emit: (event) => this.#emit(event) });
+    this.#role = new Role({
+      peers,
+      slice,
+      spec,
+      isStorageOnly: options.spec.storageOnly === true,
+      emit: (event) => this.#emit(event),
+    });
     this.#requests = new Requests(this.#role, slice, peers, transport);
     new SliceMigration(peers, agent, slice).serve();
     const host = spec().peers.find(({ index }) => index === peers.self)?.host ?? '127.0.0.1';
@@ -108,10 +114,11 @@ export class LinuxContainer implements DvosContainer {
     const other = [...(slice.isOpen ? slice.files.troubles() : []), ...this.#published.troubles];
     return {
       ...commonStatus(this.options, this.#spec, isJoining ? 'starting' : this.#state, {
-        blocking: [problem],
+        blocking: [problem, this.#role.primary?.suspension.trouble ?? null],
         other,
       }),
       storage: { version: null, isLost: slice.failure?.code === 'StorageLost' },
+      resumeRefusal: this.#role.primary?.suspension.refusal ?? undefined,
       processes: slice.tasks.pids().length,
       guestMemoryBytes: slice.memoryBytes,
       refused: { ...this.options.transport.refused, frames: 0 },

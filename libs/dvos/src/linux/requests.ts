@@ -59,6 +59,7 @@ export class Requests {
     }
     if (primary === null)
       throw (role.place.index === this.peers.self && (this.slice.failure ?? role.failure)) || role.redirect();
+    if (method !== 'system.suspend' && primary.suspension.isHolding) await primary.suspension.admit(method);
     const methods = { ...linuxMethods(primary), 'home.move': ({ to }: Params<'home.move'>) => role.move(to) };
     const reply = Promise.resolve(invoke('linux', methods, method, params, context));
     return WAITING_METHODS.has(method) ? reply : primary.track(reply);

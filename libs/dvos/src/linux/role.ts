@@ -19,7 +19,7 @@ const QUIESCE_TIMEOUT_MS = 20_000;
 /** How long a request waits for a change of the role. */
 const SETTLE_TIMEOUT_MS = 25_000;
 
-type RoleOptions = Pick<PrimaryOptions, 'peers' | 'slice' | 'spec' | 'emit'>;
+type RoleOptions = Pick<PrimaryOptions, 'peers' | 'slice' | 'spec' | 'emit' | 'isStorageOnly'>;
 
 export class Role {
   /** The primary as far as it is known here. */
@@ -176,7 +176,7 @@ export class Role {
         text: `the primary of the DRVM is now ${node}`,
         takeoverEpoch,
       });
-    } else if (!handed && this.primary.table.alive().length > 0)
+    } else if (!handed && this.primary.table.alive().some(({ record }) => !record.suspended))
       emit({ kind: 'system.restarted', pid: null, node, text: 'the primary container was restarted' });
     await this.primary.open();
   }

@@ -60,7 +60,12 @@ export class Checkpoints {
     });
   }
 
-  dump(id: string, task: TaskIdentity, keepsRunning: boolean): Promise<{ files: CheckpointFile[] }> {
+  dump(
+    id: string,
+    task: TaskIdentity,
+    keepsRunning: boolean,
+    keepsLocks = false,
+  ): Promise<{ files: CheckpointFile[] }> {
     return this.#inTurn(id, async () => {
       const folder = this.host.store.existing(id);
       const [runtime, key] = [await this.host.runtime(), await this.#readKey()];
@@ -68,7 +73,8 @@ export class Checkpoints {
       await this.#withinRoom(id, folder, () =>
         folder.dump(runtime, this.host.containerOf(task.pid), keepsRunning),
       );
-      if (keepsRunning || folder.hasLocks) await folder.release('dump').catch(failed('save'));
+      if (keepsRunning || (folder.hasLocks && !keepsLocks))
+        await folder.release('dump').catch(failed('save'));
       if (keepsRunning) {
         await this.host.connect(task);
         await this.#syncHome(task.pid);

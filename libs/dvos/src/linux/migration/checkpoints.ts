@@ -42,6 +42,11 @@ export class Checkpoints {
     primary.signal.addEventListener('abort', () => clearInterval(timer));
   }
 
+  /** Stored checkpoints that no task names any more go at the next check. */
+  collectGarbage(): void {
+    this.#hasGarbage = true;
+  }
+
   #scheduleOf(task: Task): Schedule {
     const { checkpoints, startedAt } = task.record;
     const dueAt = (checkpoints?.last?.at ?? startedAt) + (checkpoints?.everySeconds ?? 0) * 1_000;

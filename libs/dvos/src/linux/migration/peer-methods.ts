@@ -25,6 +25,8 @@ export const MigrationMethods = {
   'migration.discard': { params: Attempt.extend({ withTask: z.boolean() }), result: Done },
   /** After `migration.prepare`: saves the task, which runs on. */
   'checkpoint.save': { params: Attempt, result: Done },
+  /** The same, but it stays frozen until `migration.retire` or `migration.revert`. */
+  'checkpoint.freeze': { params: Attempt, result: z.object({ bytes: z.number() }) },
   /** Copies the saved task to the pool. */
   'checkpoint.store': { params: Attempt, result: Done },
   /** Like `migration.reserve`, for the stored checkpoint `stored`. */

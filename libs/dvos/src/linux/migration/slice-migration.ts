@@ -85,6 +85,11 @@ export class SliceMigration {
       attempt.files = await this.#dump(attempt, true);
       return {};
     });
+    servePeers(peers, 'checkpoint.freeze', async ({ id }) => {
+      const attempt = this.#known(id);
+      attempt.files = await this.#dump(attempt, false, true);
+      return { bytes: attempt.files.reduce((sum, file) => sum + file.bytes, 0) };
+    });
     servePeers(peers, 'checkpoint.store', async ({ id }) => {
       const { folder, profile, files } = this.#known(id);
       const bytes = files.reduce((sum, file) => sum + file.bytes, 0);
@@ -160,9 +165,11 @@ export class SliceMigration {
     return {};
   }
 
-  async #dump(attempt: Attempt, keepsRunning: boolean): Promise<CheckpointFile[]> {
+  async #dump(attempt: Attempt, keepsRunning: boolean, keepsLocks = false): Promise<CheckpointFile[]> {
     const { id, task } = attempt;
-    return (await this.#ask(attempt, () => this.agent('checkpoint.dump', { id, task, keepsRunning }))).files;
+    return (
+      await this.#ask(attempt, () => this.agent('checkpoint.dump', { id, task, keepsRunning, keepsLocks }))
+    ).files;
   }
 
   #send(attempt: Attempt, context: RpcContext): Promise<CheckpointFile[]> {

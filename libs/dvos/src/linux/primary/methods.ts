@@ -10,6 +10,7 @@ export const linuxMethods = (primary: Primary): Omit<DrvmMethods, 'home.move'> =
   ...inputMethods(primary),
   ...consoleMethods(primary),
   'pool.usage': async () => ({ usedBytes: await primary.files.usedBytes() }),
+  'system.suspend': (params) => primary.suspension.suspend(params),
   'process.migrate': ({ pid, to, requestKey }) => primary.migrations.migrate(pid, to, requestKey),
 });
 

@@ -5,6 +5,7 @@ import type { PoolFiles } from '../files/pool-files.js';
 import { serveGuestRequest } from '../guest-commands.js';
 import { Checkpoints } from '../migration/checkpoints.js';
 import { Migrations } from '../migration/migrations.js';
+import { Suspension } from '../migration/suspension.js';
 import { Turns } from '../migration/turns.js';
 import { TaskPorts } from '../network/task-ports.js';
 import type { Peers } from '../slice/peers.js';
@@ -32,6 +33,8 @@ export interface PrimaryOptions {
   readonly peers: Peers;
   readonly slice: Slice;
   readonly stateFolder: StateFolder;
+  /** As the container was started: a later spec must not resume tasks in a DRVM that is stopped. */
+  readonly isStorageOnly: boolean;
   spec(): ContainerSpec;
   emit(event: Omit<ContainerEvent, 'drvmId' | 'at'>): void;
   /** A later primary may exist. */
@@ -49,6 +52,7 @@ export class Primary {
   readonly launcher = new Launcher(this);
   readonly consoles = new Consoles(this);
   readonly ports = new TaskPorts(() => this.table);
+  readonly suspension: Suspension = new Suspension(this);
   readonly links: Links;
   readonly streams: Streams;
   readonly recovery: Recovery;
@@ -84,14 +88,14 @@ export class Primary {
 
   /** Whether work may begin that the primary's move would have to wait for. */
   get acceptsWork(): boolean {
-    return this.#isOpen && !this.isStopping && !this.o.spec().storageOnly;
+    return this.#isOpen && !this.isStopping && !this.o.spec().storageOnly && !this.suspension.isHolding;
   }
 
   /** Takes charge of the tasks and slices. Those tasks whose sessions it did not get ended with the former primary. */
   async open(): Promise<void> {
     const { table, tasks, peers, nodes, launcher } = this;
     for (const task of table.alive()) {
-      if (task.state !== 'running')
+      if (task.state !== 'running' || task.record.suspended)
         tasks.lose(task, 'node lost: the DRVM’s primary was restarted or replaced');
       else if (!peers.isUp(task.index)) tasks.lose(task, `node lost: ${task.record.node} is not responding`);
       else if (task.streams.inputOffset !== null) launcher.feed(task, task.streams.inputOffset);
@@ -99,10 +103,11 @@ export class Primary {
     const up = peers.all().filter(({ index }) => peers.isUp(index));
     await within(JOIN_WAIT_MS, Promise.all(up.map(({ index }) => nodes.join(index))));
     this.#isOpen = !this.signal.aborted;
+    void this.suspension.resume();
     this.recovery.check();
   }
 
-  rows(tasks: readonly Task[] = this.table.alive()): ProcessRow[] {
+  rows(tasks: readonly Task[] = this.table.alive().filter(({ record }) => !record.suspended)): ProcessRow[] {
     return tasks.map((task) => task.row((index) => this.peers.nameOf(index)));
   }
 
@@ -146,6 +151,11 @@ export class Primary {
     }
   }
 
+  /** Waits for the work in progress. */
+  async untilQuiet(signal: AbortSignal): Promise<void> {
+    while (this.#underWay > 0) await this.#changes.until(() => this.#underWay === 0, signal);
+  }
+
   /** Waits for the work in progress, then closes. @returns null, and stays open, if that takes longer than `timeoutMs` */
   async handOver(timeoutMs: number): Promise<Handover | null> {
     const timeout = AbortSignal.timeout(timeoutMs);
@@ -164,10 +174,13 @@ export class Primary {
   async stop(graceMs: number): Promise<void> {
     const { table, tasks } = this;
     this.isStopping = true;
-    const alive = table.alive();
+    await this.suspension.close();
+    // In a suspended DRVM, a task that waits to start again waits on.
+    const toEnd = () => (this.suspension.isHolding ? [] : table.alive());
+    const alive = toEnd();
     for (const task of alive) tasks.terminate(task);
     await within(graceMs, Promise.allSettled(alive.map(({ pid }) => tasks.wait(pid, this.signal))));
-    for (const task of table.alive()) tasks.abort(task, DRVM_STOPPED);
+    for (const task of toEnd()) tasks.abort(task, DRVM_STOPPED);
     await within(FLUSH_AT_STOP_MS, table.flush()).catch(logFailure('storing the task table'));
   }
 

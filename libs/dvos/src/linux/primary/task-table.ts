@@ -51,7 +51,11 @@ export class TaskTable {
       records: this.all().map(({ record }) => record),
     }));
     for (const { record, segments, live } of tasks)
-      this.#insert(record, new OutputLog(state, record.pid, segments, record.outputEnd), live);
+      this.#insert(
+        record,
+        new OutputLog(state, record.pid, segments, record.outputEnd),
+        live ?? LiveState.safeParse(record.suspended?.live).data,
+      );
     this.#prune();
   }
 

@@ -50,7 +50,7 @@ export class Tasks {
 
   /** Asks a task to end for good. */
   terminate(task: Task, reason = DRVM_STOPPED): void {
-    if (task.isTerminating) return;
+    if (task.isTerminating || task.record.suspended) return;
     task.isTerminating = true;
     if (task.state === 'starting' || task.state === 'lost') {
       this.abort(task, reason);
@@ -93,7 +93,11 @@ export class Tasks {
   /** Its node has failed, or its container is beyond use. It ends, or waits to start again (recovery.ts). */
   lose(task: Task, reason: string): void {
     if (task.state === 'ended' || task.state === 'lost') return;
-    if (task.isTerminating) this.end(task, endingOfSignal(SIGKILL));
+    if (task.record.suspended) {
+      // Its checkpoint is all that it has, and its session stays for that.
+      task.state = 'lost';
+      task.changes.notify();
+    } else if (task.isTerminating) this.end(task, endingOfSignal(SIGKILL));
     else if (this.primary.recovery.isRecoverable(task)) this.#awaitRecovery(task, reason);
     else this.end(task, endingOfSignal(SIGKILL, reason), reason);
   }
@@ -141,6 +145,7 @@ export class Tasks {
       ending,
       restart: undefined,
       lost: undefined,
+      suspended: undefined,
       target: undefined,
       pinned: undefined,
     });

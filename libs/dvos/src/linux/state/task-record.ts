@@ -36,6 +36,8 @@ export const TaskRecord = z.object({
   checkpoints: z
     .object({ everySeconds: z.int(), last: z.object({ id: z.uuid(), at: z.number() }).optional() })
     .optional(),
+  /** Its checkpoint while the DRVM is suspended; `stops` as in the spec then, and its LiveState. */
+  suspended: z.object({ id: z.uuid(), stops: z.int(), live: z.unknown() }).optional(),
   /** Why it cannot migrate. */
   pinned: z.string().optional(),
   /** Used by its containers that are gone. */

@@ -21,6 +21,7 @@ import {
   UNVERSIONED,
 } from '@drvs/contracts';
 import { OK } from '@drvs/drvmm-core';
+import { unlessAborted } from '../../driver/suspension.js';
 import { LOADER_VERSION } from '../../loader/meta.js';
 import type { ContainerParts } from '../container/parts.js';
 import type { PrimaryState } from '../primary/primary-state.js';
@@ -157,13 +158,4 @@ async function savePrograms(job: SaveJob, { table }: PrimaryState): Promise<Imag
     programs.push({ hash, crc: crc32(bytes) });
   }
   return programs;
-}
-
-export async function unlessAborted<T>(work: Promise<T>, signal: AbortSignal): Promise<T> {
-  work.catch(() => undefined);
-  signal.throwIfAborted();
-  const { promise, reject } = Promise.withResolvers<never>();
-  const abort = (): void => reject(signal.reason);
-  signal.addEventListener('abort', abort);
-  return Promise.race([work, promise]).finally(() => signal.removeEventListener('abort', abort));
 }

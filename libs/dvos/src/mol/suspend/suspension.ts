@@ -21,6 +21,17 @@ import {
 import { endingOfSignal } from '../../abi/ending.js';
 import { SIGKILL } from '../../abi/signals.js';
 import type { DrvmMethod, Params } from '../../driver/methods.js';
+import {
+  AWAIT_NODES_MS,
+  discardsImage,
+  RESTORED,
+  RESUME_RETRY_MS,
+  RESUMING,
+  refusalOf,
+  suspendedError,
+  suspendWithin,
+  unlessAborted,
+} from '../../driver/suspension.js';
 import type { ContainerParts } from '../container/parts.js';
 import { type FormerLife, NODE_LOST } from '../primary/exit-reasons.js';
 import type { PrimarySeat, Standstill } from '../switchover/switchover.js';
@@ -31,31 +42,14 @@ import { ImageLoad } from './load.js';
 import { NodeImages } from './node-images.js';
 import { type ImageNode, NodeMethods } from './node-methods.js';
 import { dormantState } from './restored-primary.js';
-import { commitFiles, stageImage, unlessAborted } from './save.js';
+import { commitFiles, stageImage } from './save.js';
 
-/** Nodes do not all boot at once. The processes of one that is still absent then resume on the others. */
-const AWAIT_NODES_MS = 30_000;
 const POLL_MS = 20;
-const RETRY_MS = 5_000;
 /** For one call to a node; the longest carries a few MiB over a link that may be held to 1 Mbit/s. */
 const CALL_TIMEOUT_MS = 100_000;
 const FINISH_TIMEOUT_MS = 5_000;
 /** A suspended container that nobody stops restarts, so that the DRVM resumes. */
 const STOPPED_WITHIN_MS = 120_000;
-
-/** Served while an image waits: they change no file. */
-const READING: ReadonlySet<DrvmMethod> = new Set([
-  'file.read',
-  'file.readTree',
-  'file.stat',
-  'file.list',
-  'archive.beginExport',
-  'archive.read',
-  'archive.endExport',
-  'home.move',
-]);
-/** Also served to drains and backups, which see no processes. */
-const LISTING: ReadonlySet<DrvmMethod> = new Set(['process.list', 'process.listEnded', 'console.list']);
 
 const STOPPED: FormerLife = { ending: endingOfSignal(SIGKILL, 'the DRVM was stopped'), restarts: false };
 const FILES_CHANGED = 'the files have changed since it was suspended';
@@ -88,7 +82,7 @@ export class Suspension {
   /** Why the container is not ready. */
   get trouble(): string | null {
     if (this.#image === null || this.#isStorageOnly || this.parts.state !== 'running') return null;
-    return this.refusal?.message ?? 'its programs are being resumed';
+    return this.refusal?.message ?? RESUMING;
   }
 
   serve(peer: number, rpc: RpcPeer): void {
@@ -131,42 +125,28 @@ export class Suspension {
   // ── suspending
 
   /** At the primary. */
-  suspend(params: Params<'system.suspend'>): Promise<SuspendResult> {
-    this.#suspending ??= this.#suspend(params).finally(() => {
+  suspend({ timeoutMs, unlessIdle }: Params<'system.suspend'>): Promise<SuspendResult> {
+    const { parts } = this;
+    this.#suspending ??= suspendWithin(
+      parts.spec.drvmName,
+      timeoutMs,
+      this.#closed.signal,
+      async (signal) => {
+        const beganMs = performance.now();
+        // A resume that has not revoked its image yet gives up.
+        if (this.#busy !== null && this.#image === null) await unlessAborted(this.#busy, signal);
+        if (this.result !== null) return this.result;
+        if (this.#image !== null) {
+          const { processes, bytes } = this.#image.manifest();
+          return this.#finishAll({ processes, bytes, totalMs: 0 });
+        }
+        if (unlessIdle && parts.seat?.primary.table.live === 0) return { processes: 0, bytes: 0, totalMs: 0 };
+        return this.#save(await parts.switchover.reserve(signal), signal, beganMs);
+      },
+    ).finally(() => {
       this.#suspending = null;
     });
     return this.#suspending;
-  }
-
-  async #suspend({ timeoutMs, unlessIdle }: Params<'system.suspend'>): Promise<SuspendResult> {
-    const { parts } = this;
-    const beganMs = performance.now();
-    const overdue = new AbortController();
-    const hint = 'Try again when the DRVM is less busy, or stop it instead.';
-    const error = new DrvsError('Timeout', `it was not saved within ${Math.ceil(timeoutMs / 1000)} s`, {
-      hint,
-    });
-    const timer = setTimeout(() => overdue.abort(error), timeoutMs);
-    const signal = AbortSignal.any([overdue.signal, this.#closed.signal]);
-    try {
-      // A resume that has not revoked its image yet gives up.
-      if (this.#busy !== null && this.#image === null) await unlessAborted(this.#busy, signal);
-      if (this.result !== null) return this.result;
-      if (this.#image !== null) {
-        const { processes, bytes } = this.#image.manifest();
-        return await this.#finishAll({ processes, bytes, totalMs: 0 });
-      }
-      if (unlessIdle && parts.seat?.primary.table.live === 0) return { processes: 0, bytes: 0, totalMs: 0 };
-      return await this.#save(await parts.switchover.reserve(signal), signal, beganMs);
-    } catch (thrown) {
-      const { code, message, hint } = DrvsError.from(signal.aborted ? signal.reason : thrown);
-      throw new DrvsError(code, `${parts.spec.drvmName} cannot be suspended: ${message}`, {
-        hint,
-        cause: thrown,
-      });
-    } finally {
-      clearTimeout(timer);
-    }
   }
 
   async #save(standstill: Standstill, signal: AbortSignal, beganMs: number): Promise<SuspendResult> {
@@ -293,30 +273,18 @@ export class Suspension {
   /** Called at the primary before each request. @throws DrvsError when the request needs running programs */
   async admit(method: DrvmMethod): Promise<void> {
     while (this.#busy !== null) await this.#busy;
-    if (this.result !== null) throw this.#suspended();
-    if (this.#image === null || READING.has(method)) return;
-    if (!this.#isStorageOnly) {
-      const { code = 'OperationUnderWay', message = this.trouble!, hint } = this.refusal ?? {};
-      throw new DrvsError(code as DrvsError['code'], message, { hint });
-    }
-    if (LISTING.has(method)) return;
-    if (method !== 'archive.beginImport') throw this.#suspended();
+    if (this.result !== null) throw suspendedError(this.parts.spec.drvmName);
+    if (this.#image === null) return;
+    if (!discardsImage(method, this.parts.spec.drvmName, this.#isStorageOnly, this.refusal)) return;
     await this.#exclusively(async (standstill) => {
       await standstill.freeze(this.#closed.signal);
-      await this.#discard('its files are being restored from a backup');
+      await this.#discard(RESTORED);
     });
   }
 
   /** Whether `admit` can have anything to do. */
   get isGuarding(): boolean {
     return this.#busy !== null || this.#image !== null || this.result !== null;
-  }
-
-  #suspended(): DrvsError {
-    const { drvmName } = this.parts.spec;
-    return new DrvsError('StateConflict', `${drvmName} is suspended`, {
-      hint: `Resume it with \`drvs drvm resume ${drvmName}\`.`,
-    });
   }
 
   // ── resuming
@@ -331,7 +299,7 @@ export class Suspension {
       if (this.#image === null)
         return this.parts.restart(`the resume failed: ${DrvsError.from(error).message}`);
       this.#refuse(DrvsError.from(error));
-      this.#timer = setTimeout(() => this.resume(), RETRY_MS).unref();
+      this.#timer = setTimeout(() => this.resume(), RESUME_RETRY_MS).unref();
     });
   }
 
@@ -394,7 +362,7 @@ export class Suspension {
     const { signal } = this.#closed;
     await unlessAborted(this.parts.replicas.dismiss(), signal);
     await unlessAborted(commitFiles(this.parts), signal);
-    if (this.result !== null) throw this.#suspended();
+    if (this.result !== null) throw suspendedError(this.parts.spec.drvmName);
   }
 
   #revoke(): void {
@@ -416,15 +384,10 @@ export class Suspension {
       node.call('image.announce', {}).catch(() => undefined);
   }
 
-  #refuse({ code, message, hint }: DrvsError): void {
-    const { drvmName } = this.parts.spec;
-    const isNew = this.refusal?.code !== code;
-    this.refusal = {
-      code,
-      message: `${drvmName} cannot resume: ${message}`,
-      hint: `${hint ?? 'Try again.'} Its programs are kept; \`drvs drvm stop ${drvmName}\` ends them.`,
-    };
-    if (isNew) this.#say('system.resume-failed', this.refusal.message);
+  #refuse(error: DrvsError): void {
+    const refusal = refusalOf(this.parts.spec.drvmName, error);
+    if (refusal.code !== this.refusal?.code) this.#say('system.resume-failed', refusal.message);
+    this.refusal = refusal;
   }
 
   #say(kind: `system.${'suspended' | 'resumed' | 'resume-failed'}`, text: string, data = {}): void {

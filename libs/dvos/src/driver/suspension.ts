@@ -1,0 +1,91 @@
+/** What the kinds that can be suspended have in common: which requests an image survives, and what users are told. */
+import { DrvsError, type ResumeRefusal } from '@drvs/contracts';
+import type { DrvmMethod } from './methods.js';
+
+/** Nodes do not all boot at once. The programs of one that is still absent then resume on the others. */
+export const AWAIT_NODES_MS = 30_000;
+export const RESUME_RETRY_MS = 5_000;
+export const RESUMING = 'its programs are being resumed';
+export const RESTORED = 'its files are being restored from a backup';
+
+/** They change no file. */
+const READING: ReadonlySet<DrvmMethod> = new Set([
+  'file.read',
+  'file.readTree',
+  'file.stat',
+  'file.list',
+  'archive.beginExport',
+  'archive.read',
+  'archive.endExport',
+  'pool.usage',
+  'home.move',
+]);
+/** Drains and backups ask these, and see no processes. */
+const LISTING: ReadonlySet<DrvmMethod> = new Set(['process.list', 'process.listEnded', 'console.list']);
+
+export const suspendedError = (drvm: string): DrvsError =>
+  new DrvsError('StateConflict', `${drvm} is suspended`, {
+    hint: `Resume it with \`drvs drvm resume ${drvm}\`.`,
+  });
+
+/**
+ * For a request that comes while an image waits.
+ * @returns whether the image must be discarded first. @throws DrvsError when the request is refused
+ */
+export function discardsImage(
+  method: DrvmMethod,
+  drvm: string,
+  isStorageOnly: boolean,
+  refusal: ResumeRefusal | null,
+): boolean {
+  if (READING.has(method)) return false;
+  if (!isStorageOnly) {
+    if (refusal !== null)
+      throw new DrvsError(refusal.code as DrvsError['code'], refusal.message, { hint: refusal.hint });
+    throw new DrvsError('OperationUnderWay', `${drvm} is resuming its programs`, {
+      hint: 'Try again in a moment.',
+    });
+  }
+  if (LISTING.has(method)) return false;
+  if (method === 'archive.beginImport') return true;
+  throw suspendedError(drvm);
+}
+
+export const refusalOf = (drvm: string, { code, message, hint }: DrvsError): ResumeRefusal => ({
+  code,
+  message: `${drvm} cannot resume: ${message}`,
+  hint: `${hint ?? 'Try again.'} Its programs are kept; \`drvs drvm stop ${drvm}\` ends them.`,
+});
+
+/** Gives `work` a signal that aborts at the deadline or with `closed`, and says in its error that the DRVM is not suspended. */
+export async function suspendWithin<T>(
+  drvm: string,
+  timeoutMs: number,
+  closed: AbortSignal,
+  work: (signal: AbortSignal) => Promise<T>,
+): Promise<T> {
+  const overdue = new AbortController();
+  const late = new DrvsError('Timeout', `it was not saved within ${Math.ceil(timeoutMs / 1000)} s`, {
+    hint: 'Try again when the DRVM is less busy, or stop it instead.',
+  });
+  const timer = setTimeout(() => overdue.abort(late), timeoutMs);
+  const signal = AbortSignal.any([overdue.signal, closed]);
+  try {
+    return await work(signal);
+  } catch (cause) {
+    const { code, message, hint } = DrvsError.from(signal.aborted ? signal.reason : cause);
+    throw new DrvsError(code, `${drvm} cannot be suspended: ${message}`, { hint, cause });
+  } finally {
+    clearTimeout(timer);
+  }
+}
+
+/** Stops waiting when `signal` aborts; `work` goes on. */
+export async function unlessAborted<T>(work: Promise<T>, signal: AbortSignal): Promise<T> {
+  work.catch(() => undefined);
+  signal.throwIfAborted();
+  const { promise, reject } = Promise.withResolvers<never>();
+  const abort = (): void => reject(signal.reason);
+  signal.addEventListener('abort', abort);
+  return Promise.race([work, promise]).finally(() => signal.removeEventListener('abort', abort));
+}

@@ -1,0 +1,338 @@
+/**
+ * Suspends and resumes a `linux` DRVM by a checkpoint of each task (docs/internals/suspend.md).
+ *
+ *     suspend   prepare ─▶ freeze and save ─▶ copy to the pool ─▶ end the frozen tasks ─▶ record the checkpoints
+ *     resume    reserve ─▶ restore and hold ─▶ forget the checkpoints ─▶ release
+ *
+ * Each step is complete for all tasks before the next begins. A task's network is cut before it is saved and returns only
+ * at its release, so TCP sends again what was in flight. A record names a checkpoint only while no copy of the task can run.
+ * Between the two, a task is `lost`, and recovery.ts leaves it alone.
+ */
+import { setTimeout as sleep } from 'node:timers/promises';
+import { DrvsError, type ResumeRefusal, type SuspendParams, type SuspendResult } from '@drvs/contracts';
+import type { DrvmMethod } from '../../driver/methods.js';
+import {
+  AWAIT_NODES_MS,
+  discardsImage,
+  RESTORED,
+  RESUME_RETRY_MS,
+  RESUMING,
+  refusalOf,
+  suspendedError,
+  suspendWithin,
+  unlessAborted,
+} from '../../driver/suspension.js';
+import type { Primary } from '../primary/primary.js';
+import type { Task } from '../primary/task.js';
+import { DRVM_STOPPED } from '../primary/tasks.js';
+import { logFailure } from '../waiting.js';
+import { Attempt } from './attempt.js';
+
+/** More would only slow each other down. */
+const TASKS_AT_ONCE = 4;
+const POLL_MS = 50;
+
+interface Work {
+  readonly task: Task;
+  attempt: Attempt;
+  /** Its init may have closed its link. */
+  isTouched?: boolean;
+}
+
+export class Suspension {
+  /** Why the checkpoints that wait are not being resumed. */
+  refusal: ResumeRefusal | null = null;
+  /** Set once the tasks are saved. */
+  result: SuspendResult | null = null;
+  readonly #closed = new AbortController();
+  #suspending: Promise<SuspendResult> | null = null;
+  #resuming: Promise<void> | null = null;
+
+  constructor(private readonly primary: Primary) {}
+
+  get #waiting(): Task[] {
+    return this.primary.table.alive().filter(({ record }) => record.suspended);
+  }
+
+  get #name(): string {
+    return this.primary.o.spec().drvmName;
+  }
+
+  /** No task may start, move or restart. */
+  get isHolding(): boolean {
+    return this.#suspending !== null || this.result !== null || this.#waiting.length > 0;
+  }
+
+  /** Why the DRVM is not ready. */
+  get trouble(): string | null {
+    if (this.primary.o.isStorageOnly || this.result !== null || this.#suspending !== null) return null;
+    return this.#waiting.length > 0 || this.#resuming ? (this.refusal?.message ?? RESUMING) : null;
+  }
+
+  /** The primary stops. A suspension that is under way fails; checkpoints that wait stay. */
+  async close(): Promise<void> {
+    this.#closed.abort(new DrvsError('Cancelled', 'the container was stopped'));
+    await Promise.allSettled([this.#suspending, this.#resuming]);
+  }
+
+  /** Called before each request while `isHolding`. @throws DrvsError when the request needs running tasks */
+  async admit(method: DrvmMethod): Promise<void> {
+    while (this.#suspending ?? this.#resuming) await Promise.allSettled([this.#suspending, this.#resuming]);
+    if (this.result !== null) throw suspendedError(this.#name);
+    if (this.#waiting.length === 0) return;
+    if (discardsImage(method, this.#name, this.primary.o.isStorageOnly, this.refusal))
+      await this.#discard(RESTORED);
+  }
+
+  // ── suspending
+
+  suspend({ timeoutMs, unlessIdle }: SuspendParams): Promise<SuspendResult> {
+    const closed = AbortSignal.any([this.#closed.signal, this.primary.signal]);
+    this.#suspending ??= suspendWithin(this.#name, timeoutMs, closed, async (signal) => {
+      const beganMs = performance.now();
+      if (this.#waiting.length === 0 && this.#resuming) await unlessAborted(this.#resuming, signal);
+      if (this.result !== null) return this.result;
+      const waiting = this.#waiting.length;
+      if (waiting === 0) await this.primary.untilQuiet(signal);
+      const tasks = this.primary.table.alive().filter(({ state }) => state === 'running');
+      if (unlessIdle && this.primary.table.alive().length === 0)
+        return { processes: 0, bytes: 0, totalMs: 0 };
+      // A resume that has not forgotten its checkpoints yet gives up.
+      const bytes = waiting === 0 ? await this.#save(tasks, signal) : 0;
+      const processes = this.#waiting.length;
+      this.result = { processes, bytes, totalMs: performance.now() - beganMs };
+      this.#say('system.suspended', `${this.#name} is suspended with ${processes} processes`, {
+        processes,
+        bytes,
+      });
+      return this.result;
+    }).finally(() => {
+      this.#suspending = null;
+    });
+    return this.#suspending;
+  }
+
+  /** @returns the bytes saved */
+  async #save(tasks: readonly Task[], signal: AbortSignal): Promise<number> {
+    const { primary } = this;
+    using attempts = new DisposableStack();
+    const all = tasks.map((task): Work => ({ task, attempt: attempts.use(new Attempt(primary, task)) }));
+    let bytes = 0;
+    // A task that ends or is lost meanwhile is left out.
+    const step = (work: (each: Work) => Promise<unknown>) =>
+      forEach(all, async (each) => {
+        const { task, attempt } = each;
+        try {
+          signal.throwIfAborted();
+          if (!attempt.isObsolete) await unlessAborted(work(each), signal);
+        } catch (error) {
+          if (!attempt.isObsolete) throw about(task, error);
+        }
+      });
+    for (const task of tasks) task.state = 'migrating';
+    try {
+      await step(({ task, attempt }) =>
+        attempt.call(task.index, 'migration.prepare', { task: attempt.identity }),
+      );
+      await step(async (each) => {
+        const { task, attempt } = each;
+        each.isTouched = true;
+        await attempt.disconnect();
+        signal.throwIfAborted();
+        const saved = await attempt.watch([task.index], attempt.call(task.index, 'checkpoint.freeze', {}));
+        bytes += saved.bytes;
+      });
+      await step(({ task, attempt }) => attempt.call(task.index, 'checkpoint.store', {}));
+      await step(({ task, attempt }) => attempt.call(task.index, 'migration.retire', {}));
+      await this.#record(all.filter(({ attempt }) => !attempt.isObsolete));
+    } catch (error) {
+      await forEach(all, (each) => this.#revert(each));
+      primary.checkpoints.collectGarbage();
+      throw error;
+    }
+    for (const { task } of all) primary.tasks.lose(task, 'suspended');
+    await forEach(all, ({ task, attempt }) => attempt.discard(task.index, true));
+    return bytes;
+  }
+
+  async #record(all: readonly Work[]): Promise<void> {
+    const { table, o } = this.primary;
+    for (const { task, attempt } of all) {
+      task.settleUsage();
+      task.record.suspended = {
+        id: attempt.id,
+        stops: o.spec().stops ?? 0,
+        live: structuredClone(task.save()),
+      };
+    }
+    await Promise.all(all.map(({ task }) => table.save(task)));
+    await table.flush();
+  }
+
+  async #revert({ task, attempt, isTouched }: Work): Promise<void> {
+    const { tasks, table } = this.primary;
+    try {
+      if (task.record.suspended) {
+        task.record.suspended = undefined;
+        await table.save(task);
+      }
+      if (isTouched) {
+        await attempt.call(task.index, 'migration.revert', {});
+        await attempt.connect();
+      }
+      tasks.finishMove(task);
+    } catch (error) {
+      if (!attempt.isObsolete) tasks.lose(task, `suspension failed: ${DrvsError.from(error).message}`);
+    }
+    await attempt.discard(task.index, false);
+  }
+
+  // ── resuming
+
+  /** Called when the primary has opened. It goes on until the tasks run, are given up, or the primary closes. */
+  async resume(): Promise<void> {
+    const { o, nodes, peers, tasks } = this.primary;
+    const signal = AbortSignal.any([this.#closed.signal, this.primary.signal]);
+    for (const task of this.#waiting)
+      if (task.record.suspended!.stops < (o.spec().stops ?? 0)) tasks.abort(task, DRVM_STOPPED);
+    if (o.isStorageOnly) return;
+    const until = performance.now() + AWAIT_NODES_MS;
+    const isOver = (): boolean => signal.aborted || this.result !== null || this.#waiting.length === 0;
+    const attempt = async (): Promise<void> => {
+      while (nodes.usable().length < peers.all().length && performance.now() < until && !isOver())
+        await sleep(POLL_MS);
+      if (!isOver()) await this.#restoreAll(signal);
+    };
+    while (!isOver()) {
+      this.#resuming = attempt().catch((error: unknown) => {
+        if (isOver()) return;
+        const refusal = refusalOf(this.#name, DrvsError.from(error));
+        if (refusal.code !== this.refusal?.code) this.#say('system.resume-failed', refusal.message);
+        this.refusal = refusal;
+      });
+      await this.#resuming;
+      this.#resuming = null;
+      if (!isOver()) await sleep(RESUME_RETRY_MS, null, { ref: false });
+    }
+    this.refusal = null;
+  }
+
+  async #restoreAll(signal: AbortSignal): Promise<void> {
+    const { primary } = this;
+    const beganMs = performance.now();
+    using attempts = new DisposableStack();
+    const all = this.#waiting.map((task): Work => {
+      task.state = 'starting';
+      return { task, attempt: attempts.use(new Attempt(primary, task)) };
+    });
+    try {
+      for (const each of all) await unlessAborted(this.#reserve(each, attempts), signal);
+      await forEach(all, async ({ task, attempt }) => {
+        const loading = attempt.call(task.index, 'checkpoint.load', { stored: task.record.suspended!.id });
+        await unlessAborted(attempt.watch([task.index], loading), signal).catch((error: unknown) => {
+          throw about(task, error);
+        });
+      });
+      for (const { attempt } of all) attempt.requireCurrent();
+      if (this.result !== null || this.#suspending !== null) throw suspendedError(this.#name);
+    } catch (error) {
+      for (const { task } of all) primary.tasks.lose(task, 'suspended');
+      await forEach(all, ({ task, attempt }) => attempt.discard(task.index, true));
+      if (DrvsError.from(error).code !== 'StorageDamaged') throw error;
+      return this.#discard((error as Error).message);
+    }
+    for (const { task } of all) task.record.suspended = undefined;
+    const forgotten = Promise.all(all.map(({ task }) => primary.table.save(task))).then(() =>
+      primary.nodes.route(),
+    );
+    await forEach(all, (each) => this.#release(each, forgotten));
+    primary.checkpoints.collectGarbage();
+    const data = { processes: all.length, totalMs: Math.round(performance.now() - beganMs) };
+    this.#say('system.resumed', `${this.#name} has resumed ${all.length} processes`, data);
+  }
+
+  /** On its own node if that takes it, else where most memory is free. */
+  async #reserve(work: Work, attempts: DisposableStack): Promise<void> {
+    const { task } = work;
+    const { record, index: own } = task;
+    const nodes = this.primary.nodes
+      .usable()
+      .sort((a, b) => Number(b.index === own) - Number(a.index === own) || b.freeBytes - a.freeBytes);
+    let refusal: unknown;
+    for (const { index, name } of nodes) {
+      const { attempt } = work;
+      Object.assign(record, { index, node: name });
+      try {
+        await attempt.call(index, 'checkpoint.reserve', {
+          task: attempt.identity,
+          stored: record.suspended!.id,
+        });
+        return;
+      } catch (error) {
+        refusal ??= error;
+        if (attempt.isObsolete || DrvsError.from(error).code === 'StorageDamaged') throw about(task, error);
+        await attempt.discard(index, true);
+        work.attempt = attempts.use(new Attempt(this.primary, task));
+      }
+    }
+    throw about(task, refusal ?? this.primary.peers.unreachable(own));
+  }
+
+  async #release({ task, attempt }: Work, forgotten: Promise<void>): Promise<void> {
+    const { tasks, launcher } = this.primary;
+    try {
+      await forgotten;
+      await attempt.call(task.index, 'migration.release', {});
+      await attempt.connect();
+      attempt.requireCurrent();
+    } catch (error) {
+      if (!attempt.isObsolete) tasks.lose(task, notResumed(DrvsError.from(error).message));
+      return attempt.discard(task.index, true);
+    }
+    task.state = 'running';
+    task.changes.notify();
+    if (task.streams.inputOffset !== null) launcher.feed(task, task.streams.inputOffset);
+    await attempt.discard(task.index, false);
+  }
+
+  /** The tasks are lost, as with their nodes. A restore of the files also ends those that would start again. */
+  async #discard(reason: string): Promise<void> {
+    const { tasks, table, checkpoints, o } = this.primary;
+    for (const task of this.#waiting) {
+      task.record.suspended = undefined;
+      task.state = 'starting';
+      if (o.isStorageOnly) tasks.abort(task, notResumed(reason));
+      else tasks.lose(task, notResumed(reason));
+    }
+    checkpoints.collectGarbage();
+    this.#say('system.resume-failed', `${this.#name} starts without its programs: ${reason}`);
+    await table.flush().catch(o.isStorageOnly ? undefined : logFailure('storing the task table'));
+  }
+
+  #say(kind: `system.${'suspended' | 'resumed' | 'resume-failed'}`, text: string, data = {}): void {
+    const { peers, o } = this.primary;
+    o.emit({ kind, pid: null, node: peers.nameOf(peers.self), text, data });
+  }
+}
+
+const notResumed = (reason: string): string => `node lost: the DRVM could not be resumed: ${reason}`;
+
+function about({ pid, command }: Task, cause: unknown): DrvsError {
+  const { code, message, hint } = DrvsError.from(cause);
+  const known = code === 'MigrationFailed' ? 'StateConflict' : code;
+  return new DrvsError(known, `process ${pid} (${command.slice(0, 60)}): ${message}`, { hint, cause });
+}
+
+/** A few at a time. After a failure no more begin, and it rejects when those under way have ended. */
+async function forEach<T>(items: readonly T[], work: (item: T) => Promise<unknown>): Promise<void> {
+  const rest = [...items];
+  const workers = Array.from({ length: TASKS_AT_ONCE }, async () => {
+    try {
+      while (rest.length > 0) await work(rest.shift()!);
+    } finally {
+      rest.length = 0;
+    }
+  });
+  await Promise.allSettled(workers);
+  await Promise.all(workers);
+}
