@@ -212,11 +212,11 @@ describe('a suspended DRVM', () => {
   test('ends its programs when a backup is restored into it', async () => {
     const pid = await startWaiting();
     await suspend();
-    drvm.spec = { stops: 1, storageOnly: true };
+    drvm.spec = { ...drvm.spec, storageOnly: true };
     await restart();
     await expect(call('file.write', { path: '/other' })).rejects.toThrow('fisica is suspended');
     await call('archive.beginImport', { session: randomUUID(), files: 0, bytes: 0 });
-    drvm.spec = { stops: 1 };
+    drvm.spec = { ...drvm.spec, storageOnly: false };
     await restart();
     expect((await call('process.wait', { pid })).reason).toContain('restored from a backup');
   }, 60_000);
@@ -229,14 +229,14 @@ describe('a suspended DRVM', () => {
     const holder = await startWaiting(before, 'cat - /run/file <&5; ds get key');
     await drvm.until(async () => (await sizeOf('/copy2')) === 2 * MIB);
     await suspend();
-    drvm.spec = { stops: 1, storageOnly: true };
+    drvm.spec = { ...drvm.spec, storageOnly: true };
     await restart();
     const session = randomUUID();
     await call('archive.beginExport', { session });
     await call('archive.read', { session, sequence: 0 });
     await call('archive.endExport', { session });
     await call('home.move', { to: 2, requestKey: 'drain' });
-    drvm.spec = { stops: 1, peers: drvm.peers.slice(1), home: 2, homeEpoch: 1 };
+    drvm.spec = { ...drvm.spec, storageOnly: false, peers: drvm.peers.slice(1), home: 2, homeEpoch: 1 };
     await restart();
     expect((await call('process.list', {})).map(({ node }) => node)).not.toContain('node1');
     await call('file.write', { path: '/go' });

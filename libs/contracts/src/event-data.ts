@@ -121,7 +121,7 @@ export const EVENT_DATA = {
   'system.restarted': [],
   'system.resume-failed': [],
   'system.resumed': ['processes'],
-  'system.suspended': ['processes', 'bytes'],
+  'system.suspended': ['processes'],
   'webhook.failed': ['url'],
 } as const satisfies Record<string, readonly string[]>;
 
