@@ -229,13 +229,13 @@ function tablesOf(server: Server, choose: number): Target[] {
         [server, 'control'],
       ];
     default: {
-      const { entries, locks, groups } = server as DsServer;
+      const { entries, coordination } = server as DsServer;
       const [entry] = entries.values();
       return [
         [server, 'entries'],
         [server, 'subscriptions'],
         [server, 'waiting'],
-        ...[entry ?? {}, locks, groups].flatMap(fieldsOf),
+        ...[entry ?? {}, coordination.locks, coordination.groups].flatMap(fieldsOf),
       ];
     }
   }
@@ -367,9 +367,14 @@ function tableOf(results: readonly (Fault & { outcome: Outcome })[]): string {
 }
 
 test.each<[string, Endpoint, Fault['target'], Outcome]>([
-  ['the locks', DS, (ds) => [(ds as DsServer).locks, 'clients'], 'it is ended'],
-  ['the groups', DS, (ds) => [(ds as DsServer).groups, 'groups'], 'it is ended'],
-  ['what only the end of a process looks at', DS, (ds) => [(ds as DsServer).groups, 'joined'], 'goes on'],
+  ['the locks', DS, (ds) => [(ds as DsServer).coordination.locks, 'clients'], 'it is ended'],
+  ['the groups', DS, (ds) => [(ds as DsServer).coordination.groups, 'groups'], 'it is ended'],
+  [
+    'what only the end of a process looks at',
+    DS,
+    (ds) => [(ds as DsServer).coordination.groups, 'joined'],
+    'goes on',
+  ],
   ['the slots of the nodes', PM, (pm) => [(pm as Pm).state.table.slots, 'byNode'], 'goes on'],
 ])(
   'the container outlives the loss of %s',
@@ -382,7 +387,7 @@ test.each<[string, Endpoint, Fault['target'], Outcome]>([
 
 test('a process that has nothing to do with damaged locks goes on', async () => {
   const { pid } = await call<{ pid: number }>('process.start', { program: '/bin/sleep', args: ['999'] });
-  const target = (ds: Server): Target => [(ds as DsServer).locks, 'machine'];
+  const target = (ds: Server): Target => [(ds as DsServer).coordination.locks, 'machine'];
   await suffer({ server: DS, kind: 'corrupt state', choose: 1, after: 0, target });
   await call('process.kill', { pid, signal: 'TERM' });
   expect(await call('process.wait', { pid })).toMatchObject({ signal: 'SIGTERM' });

@@ -5,6 +5,23 @@ export type { LogEntry, ReplicaId } from './consensus/log-entry.js';
 export { RecordReader } from './consensus/log-record.js';
 export { Raft, type RaftOptions } from './consensus/raft.js';
 export type { RaftMessage } from './consensus/raft-message.js';
+export { GroupEventKind } from './coordination/group-log.js';
+export {
+  GROUP_WINDOW_BYTES,
+  type GroupCall,
+  GroupService,
+  GroupsHandover,
+  MAX_GROUP_EVENT_BYTES,
+  MAX_GROUPS_PER_PROCESS,
+  MAX_MEMBERS_PER_GROUP,
+} from './coordination/group-service.js';
+export {
+  type LockCall,
+  LockService,
+  LocksHandover,
+  MAX_HOLDS,
+  MAX_HOLDS_PER_PROCESS,
+} from './coordination/lock-service.js';
 export type { BlockDevice } from './devices/block-device.js';
 export { DeviceBackEnd, type DeviceHost } from './devices/device-back-end.js';
 export {

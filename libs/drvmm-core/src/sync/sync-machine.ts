@@ -172,6 +172,8 @@ export class SyncMachine implements StateMachine {
 
   protected isAdmitted(holders: readonly Hold[], request: Request, capacity: number): boolean {
     if (request.mode === GateMode.Permits) {
+      // The name may have become a semaphore's while its exclusive holder waited for a condition.
+      if (holders[0]?.mode === GateMode.Exclusive) return false;
       return holders.reduce((sum, { permits }) => sum + permits, request.permits) <= capacity;
     }
     if (request.mode === GateMode.Exclusive) return holders.length === 0;

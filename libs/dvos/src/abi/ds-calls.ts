@@ -59,12 +59,3 @@ export const DS_EXCLUSIVE = 2;
 export const DS_WITH_STATE = 1;
 /** The double of a reply that holds a fencing token. */
 export const DS_TOKEN = 1;
-
-export enum GroupEventKind {
-  Message = 1,
-  /** Data: the members' endpoints as i32, oldest first. */
-  View = 2,
-  /** A joiner waits for the state as it is at this event. */
-  StateWanted = 3,
-  State = 4,
-}

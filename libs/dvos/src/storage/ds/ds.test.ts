@@ -1,3 +1,4 @@
+import { readFileSync } from 'node:fs';
 import {
   E2BIG,
   EACCES,
@@ -14,7 +15,14 @@ import {
   type Endpoint,
   EPERM,
   ESRCH,
+  GROUP_WINDOW_BYTES,
+  GroupEventKind,
   INTERRUPT_MESSAGE,
+  MAX_GROUP_EVENT_BYTES,
+  MAX_GROUPS_PER_PROCESS,
+  MAX_HOLDS,
+  MAX_HOLDS_PER_PROCESS,
+  MAX_MEMBERS_PER_GROUP,
   Message,
   OK,
   SUSPENDED,
@@ -25,10 +33,8 @@ import { type Credentials, ROOT } from '../../abi/credentials.js';
 import * as calls from '../../abi/ds-calls.js';
 import type { ServerPort } from '../../abi/server.js';
 import { DsHandover, DsServer, UNTOLD_MOST } from './ds.js';
-import { BYTES_MOST, GROUPS_PER_PROCESS_MOST, MEMBERS_MOST, WINDOW_BYTES } from './groups.js';
-import { HOLDS_MOST, HOLDS_PER_PROCESS_MOST } from './locks.js';
 
-const { DS_EXCLUSIVE, DS_NOHANG, DS_SHARED, DS_WITH_STATE, GroupEventKind } = calls;
+const { DS_EXCLUSIVE, DS_NOHANG, DS_SHARED, DS_WITH_STATE } = calls;
 const [A, B, C, D] = [101, 102, 103, 104];
 
 /** DS with callers. */
@@ -52,7 +58,11 @@ class World {
     post() {},
     isOwn() {},
   };
-  ds = this.#start();
+  ds: DsServer;
+
+  constructor(handover?: DsHandover) {
+    this.ds = this.#start(handover);
+  }
 
   #start(handover?: DsHandover): DsServer {
     return new DsServer(
@@ -233,6 +243,18 @@ describe('locks', () => {
     expect([world.status(A), unlock(A)]).toEqual([OK, OK]);
   });
 
+  test('a lock regained after a condition excludes the permits of a semaphore that has taken its name', () => {
+    const take = (who: number) => world.ask(who, calls.DS_SEM_ACQUIRE, 'l', [0, 1, 3]);
+    lock(A);
+    world.ask(A, calls.DS_COND_WAIT, 'c', [], 'l');
+    take(B);
+    world.ask(C, calls.DS_COND_SIGNAL, 'c');
+    unlock(B);
+    expect([world.status(A), take(C)]).toEqual([OK, SUSPENDED]);
+    unlock(A);
+    expect(world.status(C)).toBe(OK);
+  });
+
   test('the next candidate leads when the leader dies', () => {
     expect(world.ask(C, calls.DS_LEADER, 'l')).toBe(ENOENT);
     world.ask(A, calls.DS_LOCK, 'l', [DS_EXCLUSIVE], 'ana');
@@ -256,9 +278,9 @@ describe('locks', () => {
   });
 
   test('holds are bounded for a process and for all', () => {
-    for (let i = 0; i < HOLDS_PER_PROCESS_MOST; i++) lock(A, DS_EXCLUSIVE, `${i}`);
+    for (let i = 0; i < MAX_HOLDS_PER_PROCESS; i++) lock(A, DS_EXCLUSIVE, `${i}`);
     expect([lock(A), lock(B)]).toEqual([ENOLCK, OK]);
-    for (let i = HOLDS_PER_PROCESS_MOST + 1; i < HOLDS_MOST; i++) lock(i, DS_EXCLUSIVE, `${i}`);
+    for (let i = MAX_HOLDS_PER_PROCESS + 1; i < MAX_HOLDS; i++) lock(i, DS_EXCLUSIVE, `${i}`);
     world.move();
     expect(lock(C)).toBe(ENOLCK);
     world.kill(B);
@@ -345,7 +367,7 @@ describe('groups', () => {
     let sent = 0;
     for (; send(A, LARGE) === OK; sent++) drain(A);
     expect([sent, world.status(A), send(B, '')]).toEqual([
-      Math.ceil(WINDOW_BYTES / LARGE.length),
+      Math.ceil(GROUP_WINDOW_BYTES / LARGE.length),
       SUSPENDED,
       EAGAIN,
     ]);
@@ -366,16 +388,30 @@ describe('groups', () => {
   });
 
   test('members, groups and bytes are bounded, and the room of the dead is free', () => {
-    for (let i = 0; i < MEMBERS_MOST; i++) join(1_000 + i);
-    for (let i = 0; i < GROUPS_PER_PROCESS_MOST; i++) join(A, 0, `${i}`);
+    for (let i = 0; i < MAX_MEMBERS_PER_GROUP; i++) join(1_000 + i);
+    for (let i = 0; i < MAX_GROUPS_PER_PROCESS; i++) join(A, 0, `${i}`);
     expect([join(B), join(A, 0, 'one more')]).toEqual([ENOSPC, ENOSPC]);
     let sent = 0;
-    while (send(A, LARGE, `${sent % GROUPS_PER_PROCESS_MOST}`) === OK) sent++;
-    expect(sent * LARGE.length).toBeLessThan(BYTES_MOST);
+    while (send(A, LARGE, `${sent % MAX_GROUPS_PER_PROCESS}`) === OK) sent++;
+    expect(sent * LARGE.length).toBeLessThan(MAX_GROUP_EVENT_BYTES);
     expect(send(1_000, '')).toBe(ENOSPC);
     world.kill(A);
     expect(send(1_000, '')).toBe(OK);
   });
+});
+
+// In the file A leads 'l' with token 5,000,000 and has sent 'hi' to group 'g'; B and then C wait for 'l'.
+test('holders, queues, tokens and events survive in the handover of release 0.1.0', () => {
+  const text = readFileSync(new URL('handover.golden.json', import.meta.url), 'utf8');
+  world = new World(DsHandover.parse(JSON.parse(text)));
+  const token = (who: number) => world.answers.get(who)!.message.doubles[calls.DS_TOKEN];
+  for (const who of [C, B]) world.ask(who, calls.DS_LOCK, 'l', [DS_EXCLUSIVE]);
+  world.ask(D, calls.DS_LEADER, 'l');
+  expect([textFor(D), token(D)]).toEqual(['ana', 5_000_000]);
+  world.ask(A, calls.DS_UNLOCK, 'l');
+  expect([...statuses(A, B, C), token(B)]).toEqual([OK, OK, SUSPENDED, 5_000_001]);
+  const receive = () => world.ask(A, calls.DS_GROUP_RECEIVE, 'g', [DS_NOHANG, 4]);
+  expect([receive(), receive(), textFor(A), receive()]).toEqual([4, 2, 'hi', EAGAIN]);
 });
 
 test('any calls, signals and deaths get the same answers when DS moves after each, and leave nothing behind', () => {

@@ -10,7 +10,9 @@ import {
   ENOSPC,
   type Endpoint,
   ESRCH,
+  GroupsHandover,
   INTERRUPT_MESSAGE,
+  LocksHandover,
   Message,
   NOTIFY_MESSAGE,
   OK,
@@ -19,14 +21,10 @@ import { z } from 'zod';
 import type { Credentials } from '../../abi/credentials.js';
 import {
   DS_CHECK,
-  DS_COND_SIGNAL,
   DS_DELETE,
-  DS_GROUP_JOIN,
   DS_GROUP_LEAVE,
-  DS_GROUP_STATE,
   DS_INITIAL,
   DS_LIST,
-  DS_LOCK,
   DS_NEW,
   DS_NOHANG,
   DS_PUBLISH,
@@ -36,9 +34,8 @@ import {
 } from '../../abi/ds-calls.js';
 import { packEach, packOne, type Server, type ServerPort } from '../../abi/server.js';
 import { mayUse } from './access.js';
-import { Groups, GroupsHandover } from './groups.js';
-import { Locks, LocksHandover } from './locks.js';
-import { type NamedService, namedRequest, nameOf, textOf } from './request.js';
+import { Coordination, isCoordinationCall } from './coordination.js';
+import { nameOf, textOf } from './names.js';
 
 const ENTRIES_MOST = 4_096;
 /** Names and values together: they are in the container's memory. */
@@ -85,7 +82,7 @@ export interface DsControl {
 /**
  * DS, the data store: names with values that programs and servers of a DRVM share, on whichever nodes they are, and word of
  * their changes. As MINIX's, it keeps them while the DRVM runs; what is to outlive it belongs into a file.
- * It also has their locks (`locks.ts`) and process groups (`groups.ts`).
+ * Calls about locks and process groups go on to the DRVMM's services (`coordination.ts`).
  */
 export class DsServer implements Server {
   readonly endpoint = ENDPOINT;
@@ -97,9 +94,7 @@ export class DsServer implements Server {
   readonly waiting = new Map<Endpoint, Message>();
   #bytes = 0;
   readonly #answer = new Message();
-  readonly locks: Locks;
-  readonly groups: Groups;
-  readonly #services: readonly NamedService[];
+  readonly coordination: Coordination;
   readonly #credentialsOf: (endpoint: Endpoint) => Credentials | undefined;
 
   /** @param credentialsOf undefined unless `detach` is still to come for the process; followers must get the same answers */
@@ -108,9 +103,8 @@ export class DsServer implements Server {
     credentialsOf: (endpoint: Endpoint) => Credentials | undefined,
     handover?: DsHandover,
   ) {
-    this.locks = new Locks(port, handover?.locks);
-    this.groups = new Groups(port, handover?.groups);
-    this.#services = [this.locks, this.groups];
+    const coordination = new Coordination(port, handover);
+    this.coordination = coordination;
     this.#credentialsOf = credentialsOf;
     this.#port = port;
     for (const [name, value, version] of handover?.entries ?? [])
@@ -121,17 +115,17 @@ export class DsServer implements Server {
       handover: (isDamaged = false) => ({
         entries: packTable(this.entries, packEntry, isDamaged),
         subscriptions: packTable(this.subscriptions, packSubscription, isDamaged),
-        locks: packOne(() => this.locks.handover(), isDamaged),
-        groups: packOne(() => this.groups.handover(), isDamaged),
+        locks: packOne(() => coordination.locks.handover(), isDamaged),
+        groups: packOne(() => coordination.groups.handover(), isDamaged),
       }),
-      parties: (service) => packOne(() => this[service].parties(), true),
+      parties: (service) => packOne(() => coordination[service].parties(), true),
       detach: (endpoint) => {
-        for (const service of this.#services) service.detach(endpoint);
+        coordination.detach(endpoint);
         this.waiting.delete(endpoint);
         this.subscriptions.delete(endpoint);
       },
       putBackWaiting: () => {
-        for (const service of this.#services) service.putBackWaiting();
+        coordination.putBackWaiting();
         for (const [caller, request] of this.waiting) port.putBack(caller, request, NO_BYTES);
         this.waiting.clear();
       },
@@ -143,7 +137,7 @@ export class DsServer implements Server {
     if (type === NOTIFY_MESSAGE) this.#port.notify(source);
     else if (type === INTERRUPT_MESSAGE) {
       if (this.waiting.delete(source)) this.#reply(source, EINTR);
-      for (const service of this.#services) service.interrupt(source);
+      this.coordination.interrupt(source);
     } else {
       const status = this.#serve(message, data);
       if (status !== null) this.#reply(source, status);
@@ -169,20 +163,17 @@ export class DsServer implements Server {
       case DS_LIST:
         return this.#list(source, textOf(data.subarray(0, words[2]!)), textOf(data.subarray(words[2]!)));
       default:
-        if (type >= DS_LOCK && type <= DS_COND_SIGNAL) return this.#pass(this.locks, message, data);
-        if (type >= DS_GROUP_JOIN && type <= DS_GROUP_STATE) return this.#pass(this.groups, message, data);
-        return EBADCALL;
+        return isCoordinationCall(type) ? this.#pass(message, data) : EBADCALL;
     }
   }
 
-  #pass(service: NamedService, message: Message, data: Uint8Array): number | null {
-    const request = namedRequest(message, data);
-    if (request === null) return EINVAL;
+  #pass(message: Message, data: Uint8Array): number | null {
+    const name = nameOf(data, message.words[2]!);
+    if (name === null) return EINVAL;
     // Who has become another user may still give up what it has.
     const givesUp = message.type === DS_UNLOCK || message.type === DS_GROUP_LEAVE;
-    if (!givesUp && !this.#mayUse(message.source, request.name)) return EACCES;
-    service.serve(request);
-    return null;
+    if (!givesUp && !this.#mayUse(message.source, name)) return EACCES;
+    return this.coordination.serve(message, data, name) ? null : EINVAL;
   }
 
   #mayUse(process: Endpoint, name: string): boolean {
@@ -197,7 +188,7 @@ export class DsServer implements Server {
 
   onCancelled(caller: Endpoint): void {
     this.waiting.delete(caller);
-    for (const service of this.#services) service.cancel(caller);
+    this.coordination.cancel(caller);
   }
 
   #publish(source: Endpoint, length: number, flags: number, data: Uint8Array): number {

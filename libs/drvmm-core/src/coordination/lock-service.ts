@@ -1,43 +1,42 @@
+import { z } from 'zod';
+import type { Endpoint } from '../ipc/endpoint.js';
+import { E2BIG, EAGAIN, EDEADLK, EINTR, EINVAL, ENOENT, ENOLCK, EPERM, OK } from '../ipc/errors.js';
+import { SyncMachine } from '../sync/sync-machine.js';
 import {
-  E2BIG,
-  EAGAIN,
-  EDEADLK,
-  EINTR,
-  EINVAL,
-  ENOENT,
-  ENOLCK,
-  type Endpoint,
-  EPERM,
   GateMode,
   MAX_LEASE_MS,
-  Message,
-  OK,
-  SyncMachine,
   type SyncOperation,
   type SyncResult,
   SyncStatus,
-} from '@drvs/drvmm-core';
-import { z } from 'zod';
-import {
-  DS_BARRIER,
-  DS_COND_SIGNAL,
-  DS_COND_WAIT,
-  DS_EXCLUSIVE,
-  DS_LEADER,
-  DS_NOHANG,
-  DS_SEM_ACQUIRE,
-  DS_SHARED,
-  DS_TOKEN,
-  DS_UNLOCK,
-} from '../../abi/ds-calls.js';
-import type { ServerPort } from '../../abi/server.js';
-import { type NamedRequest, NamedService, nameOf } from './request.js';
+} from '../sync/sync-operation.js';
+import { CoordinationService } from './service.js';
 
 /** Holds are in the container's memory, about 1 KiB each at most. Who waits already may still get one beyond these. */
-export const HOLDS_MOST = 16_384;
-export const HOLDS_PER_PROCESS_MOST = 1_024;
+export const MAX_HOLDS = 16_384;
+export const MAX_HOLDS_PER_PROCESS = 1_024;
 /** What a leader says of itself: an address, not a document. */
-const VALUE_BYTES_MOST = 256;
+const MAX_LEADER_VALUE_BYTES = 256;
+
+/**
+ * The machine's operations without their tokens, which the service keeps. `type` is the DVOS's number for the call:
+ * with the name, it identifies a call that is served again.
+ */
+export type LockCall = { readonly type: number } & (
+  | Extract<SyncOperation, { kind: 'acquire' | 'enter' | 'signal' }>
+  | { readonly kind: 'release' | 'leader'; readonly name: string }
+  | { readonly kind: 'wait'; readonly name: string; readonly lock: string }
+);
+
+export interface LockServiceHost {
+  /**
+   * Must not call the service.
+   * @param status an error, OK, 1 for the last at a barrier, the number that a signal woke, or the length of a leader's `value`
+   * @param token of the grant or the leader, else 0
+   */
+  answer(to: Endpoint, status: number, token: number, value?: Uint8Array): void;
+  /** Milliseconds since 1970; the same at every replica. */
+  now(): number;
+}
 
 /** The call that a process is in. It outlives this instance, so that the caller keeps its place in the queue. */
 const Call = z.object({
@@ -78,39 +77,44 @@ const STATUSES: Partial<Record<SyncStatus, number>> = {
   [SyncStatus.Cancelled]: EINTR,
 };
 
-/** Files outlive DS, and so may a token in one: a token is at least the time in µs, which also grows over a restart of the DRVM. */
+/** A token in a file outlives the service. So a token is at least the time in µs, which also grows across a restart of the DRVM. */
 class ClockedMachine extends SyncMachine {
-  constructor(private readonly port: ServerPort) {
+  constructor(private readonly host: LockServiceHost) {
     super();
   }
 
   protected override tokenAfter(lastToken: number): number {
-    return Math.max(lastToken + 1, Math.floor(this.port.now() * 1_000));
+    return Math.max(lastToken + 1, Math.floor(this.host.now() * 1_000));
   }
 }
 
 /**
- * Locks, semaphores, elections, barriers and conditions for guests: the monitor's SyncMachine behind calls of DS.
+ * The locks, semaphores, elections, barriers and conditions of a DRVM: SyncMachine with a session for each process.
  *
- * A session lasts as long as its process, of whose end PM tells, so the machine's time stands still and no lease runs out.
+ * A session lasts as long as its process, so the machine's time stands still and no lease runs out.
  *
- * When home moves or DS begins anew, waiting calls are asked again, in any order. Their operations stay in the machine
- * meanwhile: the second asking only collects the outcome.
+ * Between two instances the operations of waiting calls stay in the machine: serving a call again only collects its outcome.
  */
-export class Locks extends NamedService {
+export class LockService extends CoordinationService<LockCall, LocksHandover> {
   private readonly machine: SyncMachine;
   private readonly clients = new Map<number, Client>();
-  readonly #answer = new Message();
+  readonly #host: LockServiceHost;
   private holds = 0;
 
   /** @throws CodecGarbage when the handover is damaged */
-  constructor(port: ServerPort, handover?: LocksHandover) {
-    super(port);
-    this.machine = new ClockedMachine(port);
+  constructor(host: LockServiceHost, handover?: LocksHandover) {
+    super();
+    this.#host = host;
+    this.machine = new ClockedMachine(host);
     if (handover === undefined) return;
     this.machine.restore(Buffer.from(handover.machine, 'base64'));
     for (const [endpoint, sequence, held, call] of handover.clients) {
-      this.clients.set(endpoint, { endpoint: endpoint as Endpoint, sequence, held: new Map(held), call });
+      this.clients.set(endpoint, {
+        endpoint: endpoint as Endpoint,
+        sequence,
+        held: new Map(held),
+        call,
+      });
       this.holds += held.length;
     }
   }
@@ -131,18 +135,17 @@ export class Locks extends NamedService {
     return [...this.clients.keys()];
   }
 
-  serve(request: NamedRequest): void {
-    const { source, type } = request.message;
-    if (type === DS_LEADER) {
-      this.#tellLeader(source, request.name);
+  serve(caller: Endpoint, request: LockCall): void {
+    if (request.kind === 'leader') {
+      this.#tellLeader(caller, request.name);
       return;
     }
-    const client = this.clients.get(source) ?? this.#open(source);
-    if (client.call?.type !== type || client.call.name !== request.name) {
+    const client = this.clients.get(caller) ?? this.#open(caller);
+    if (client.call?.type !== request.type || client.call.name !== request.name) {
       this.#abandon(client);
       this.#begin(client, request);
     }
-    this.waiting.set(source, request);
+    this.waiting.set(caller, request);
     this.#conclude(client);
     this.#wake();
   }
@@ -171,11 +174,8 @@ export class Locks extends NamedService {
     this.#wake();
   }
 
-  #begin(client: Client, request: NamedRequest): void {
-    const {
-      name,
-      message: { type },
-    } = request;
+  #begin(client: Client, request: LockCall): void {
+    const { type, name } = request;
     const call = { type, name, gate: name, outcome: null };
     const operation = this.#operationOf(client, request);
     if (typeof operation === 'number') {
@@ -193,35 +193,22 @@ export class Locks extends NamedService {
   }
 
   /** @returns what the machine is to do, or the status that refuses the request */
-  #operationOf(client: Client, request: NamedRequest): SyncOperation | number {
-    const { message, name, value } = request;
-    switch (message.type) {
-      case DS_UNLOCK:
-        return { kind: 'release', name, token: client.held.get(name) ?? 0 };
-      case DS_BARRIER:
-        return { kind: 'enter', name, parties: message.words[4]! >>> 0 };
-      case DS_COND_SIGNAL:
-        return { kind: 'signal', name, isAll: message.words[4] !== 0 };
-      case DS_COND_WAIT: {
-        const lock = nameOf(value);
-        return lock === null ? EINVAL : { kind: 'wait', name, lock, token: client.held.get(lock) ?? 0 };
-      }
+  #operationOf({ held }: Client, request: LockCall): SyncOperation | number {
+    const { name } = request;
+    switch (request.kind) {
+      case 'acquire':
+        if (request.permits <= 0) return EINVAL;
+        if (request.value.length > MAX_LEADER_VALUE_BYTES) return E2BIG;
+        if (held.has(name)) return EDEADLK;
+        return held.size >= MAX_HOLDS_PER_PROCESS || this.holds >= MAX_HOLDS ? ENOLCK : request;
+      case 'enter':
+      case 'signal':
+        return request;
+      case 'wait':
+        return { kind: 'wait', name, lock: request.lock, token: held.get(request.lock) ?? 0 };
       default:
-        return this.#acquisitionOf(client, request);
+        return { kind: 'release', name, token: held.get(name) ?? 0 };
     }
-  }
-
-  #acquisitionOf(
-    { held }: Client,
-    { message: { type, words }, name, value }: NamedRequest,
-  ): SyncOperation | number {
-    const mode = modeOf(type, words[3]! & ~DS_NOHANG);
-    const [permits, capacity] = mode === GateMode.Permits ? [words[4]!, words[5]!] : [1, 0];
-    if (mode === null || permits <= 0) return EINVAL;
-    if (value.length > VALUE_BYTES_MOST) return E2BIG;
-    if (held.has(name)) return EDEADLK;
-    if (held.size >= HOLDS_PER_PROCESS_MOST || this.holds >= HOLDS_MOST) return ENOLCK;
-    return { kind: 'acquire', name, mode, permits, capacity, isTry: (words[3]! & DS_NOHANG) !== 0, value };
   }
 
   /** The client's call has its outcome. `whenDone`: its status if it has succeeded without a grant. */
@@ -242,13 +229,14 @@ export class Locks extends NamedService {
     if (!call?.outcome || !this.waiting.delete(endpoint)) return;
     client.call = null;
     if (client.held.size === 0) this.#close(client);
-    this.#reply(endpoint, call.outcome.status, call.outcome.token);
+    this.#host.answer(endpoint, call.outcome.status, call.outcome.token);
   }
 
   #tellLeader(to: Endpoint, name: string): void {
     const [holder] = this.machine.holdersOf(name);
-    if (holder?.mode === GateMode.Exclusive) this.#reply(to, holder.value.length, holder.token, holder.value);
-    else this.#reply(to, ENOENT, 0);
+    if (holder?.mode === GateMode.Exclusive)
+      this.#host.answer(to, holder.value.length, holder.token, holder.value);
+    else this.#host.answer(to, ENOENT, 0);
   }
 
   /** Answers those whose turn has come. */
@@ -299,16 +287,4 @@ export class Locks extends NamedService {
     this.holds -= held.size;
     this.machine.perform({ kind: 'close', timeMs: 0, session: endpoint }, 0);
   }
-
-  #reply(to: Endpoint, status: number, token: number, data?: Uint8Array): void {
-    this.#answer.type = status;
-    this.#answer.doubles[DS_TOKEN] = token;
-    this.port.reply(to, this.#answer, data);
-  }
-}
-
-function modeOf(type: number, flags: number): GateMode | null {
-  if (type === DS_SEM_ACQUIRE) return flags === 0 ? GateMode.Permits : null;
-  if (flags === DS_SHARED) return GateMode.Shared;
-  return flags === DS_EXCLUSIVE ? GateMode.Exclusive : null;
 }

@@ -1,10 +1,19 @@
 import { z } from 'zod';
-import { GroupEventKind } from '../../abi/ds-calls.js';
+
+/** Guests see these numbers. */
+export enum GroupEventKind {
+  Message = 1,
+  /** Data: the members' endpoints as i32, oldest first. */
+  View = 2,
+  /** A joiner waits for the state as it is at this event. */
+  StateWanted = 3,
+  State = 4,
+}
 
 /** What an event is taken to cost beside its data, so that empty ones are bounded too. */
 const EVENT_OVERHEAD_BYTES = 256;
 
-export interface GroupEvent {
+export interface MemberEvent {
   readonly kind: GroupEventKind;
   /** The endpoint of the sender, or of who has joined or left. */
   readonly member: number;
@@ -19,7 +28,7 @@ interface Member {
   cursor: number;
   wantsState: boolean;
   /** Given to it and not yet received: it comes before the log. */
-  state: GroupEvent | null;
+  state: MemberEvent | null;
 }
 
 /** Its data in base64. */
@@ -56,10 +65,10 @@ export type PackedGroup = z.infer<typeof PackedGroup>;
  * State transfer: a request follows the joiner's view in the log, so every older member meets it with the same state, and the
  * first answer counts. A joiner that has become the oldest member has nobody left to ask, and goes on without a state.
  */
-export class Group {
+export class GroupLog {
   /** By endpoint, oldest first. */
   readonly #members = new Map<number, Member>();
-  private readonly log: GroupEvent[] = [];
+  private readonly log: MemberEvent[] = [];
   /** The position of the log's first event. */
   private start = 0;
   private view = 0;
@@ -133,7 +142,7 @@ export class Group {
   }
 
   /** The member's next event, which stays until `advance`; null when there is none yet. */
-  peek(endpoint: number): GroupEvent | null {
+  peek(endpoint: number): MemberEvent | null {
     const member = this.#members.get(endpoint)!;
     if (member.wantsState || member.state !== null) return member.state;
     for (;;) {
@@ -159,7 +168,7 @@ export class Group {
     this.log.push(this.#keep({ kind, member, view: this.view, data }));
   }
 
-  #keep(event: GroupEvent): GroupEvent {
+  #keep(event: MemberEvent): MemberEvent {
     this.#bytes += costOf(event);
     return event;
   }
@@ -178,12 +187,12 @@ export class Group {
 
 /** A view's number is a call's result, so it stays a positive i32. */
 const nextView = (view: number): number => (view % 0x7fff_ffff) + 1;
-const costOf = ({ data }: GroupEvent): number => EVENT_OVERHEAD_BYTES + data.length;
-const packEvent = (event: GroupEvent): PackedEvent => ({
+const costOf = ({ data }: MemberEvent): number => EVENT_OVERHEAD_BYTES + data.length;
+const packEvent = (event: MemberEvent): PackedEvent => ({
   ...event,
   data: Buffer.from(event.data).toString('base64'),
 });
-const unpackEvent = (event: PackedEvent): GroupEvent => ({
+const unpackEvent = (event: PackedEvent): MemberEvent => ({
   ...event,
   data: Buffer.from(event.data, 'base64'),
 });
