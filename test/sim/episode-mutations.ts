@@ -2,15 +2,26 @@ import {
   DEVICE_AFRESH,
   type DeviceRequest,
   type DevicesHandover,
+  type Endpoint,
   EPISODE_CORES,
   type EpisodeCores,
+  type GroupsHandover,
+  type LocksHandover,
   type MigrationEffect,
   type MigrationEvent,
 } from '@drvs/drvmm-core';
 import type { ProtocolMutation } from './protocol-mutations.js';
 
-const { DeviceBackEnd, DeviceRegistry, LinkSession, LoadBoard, MigrationCoordinator, SendGate } =
-  EPISODE_CORES;
+const {
+  DeviceBackEnd,
+  DeviceRegistry,
+  GroupService,
+  LinkSession,
+  LoadBoard,
+  LockService,
+  MigrationCoordinator,
+  SendGate,
+} = EPISODE_CORES;
 
 const mutation = (name: string, cores: Partial<EpisodeCores>): ProtocolMutation => ({
   name,
@@ -73,6 +84,48 @@ export const EPISODE_MUTATIONS: readonly ProtocolMutation[] = [
     LoadBoard: class extends LoadBoard {
       override take(bytesMax: number): Uint8Array {
         return super.take(bytesMax, 0);
+      }
+    },
+  }),
+  mutation('a process that has ended keeps its locks', {
+    LockService: class extends LockService {
+      override detach(endpoint: Endpoint): void {
+        this.cancel(endpoint);
+      }
+    },
+  }),
+  mutation('the next primary takes a waiting call for a new one', {
+    LockService: class extends LockService {
+      override handover(): LocksHandover {
+        const handover = super.handover();
+        for (const client of handover.clients) client[3] &&= { ...client[3], type: 0 };
+        return handover;
+      }
+    },
+  }),
+  mutation('fencing tokens start again when the DRVM does', {
+    LockService: class extends LockService {
+      constructor(...[host, handover]: ConstructorParameters<typeof LockService>) {
+        super({ ...host, now: () => 0 }, handover);
+      }
+    },
+  }),
+  mutation('the next primary delivers events of a group again', {
+    GroupService: class extends GroupService {
+      override handover(): GroupsHandover {
+        const handover = super.handover();
+        for (const [, { members, start }] of handover)
+          for (const [, member] of members) member.cursor = start;
+        return handover;
+      }
+    },
+  }),
+  mutation('a joiner no longer waits for its state at the next primary', {
+    GroupService: class extends GroupService {
+      override handover(): GroupsHandover {
+        const handover = super.handover();
+        for (const [, { members }] of handover) for (const [, member] of members) member.wantsState = false;
+        return handover;
       }
     },
   }),

@@ -1,3 +1,5 @@
+import { GroupService } from '../coordination/group-service.js';
+import { LockService } from '../coordination/lock-service.js';
 import { DeviceBackEnd } from '../devices/device-back-end.js';
 import { DeviceRegistry } from '../devices/device-registry.js';
 import { MigrationCoordinator } from '../migration/coordinator.js';
@@ -10,8 +12,10 @@ import type { FaultKind } from './faults.js';
 export const EPISODE_CORES = {
   DeviceBackEnd,
   DeviceRegistry,
+  GroupService,
   LinkSession,
   LoadBoard,
+  LockService,
   MigrationCoordinator,
   SendGate,
 };

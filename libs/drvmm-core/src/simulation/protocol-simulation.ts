@@ -1,4 +1,5 @@
 import { DEFAULT_SWIM_TIMING, type SwimTiming } from '../membership/swim.js';
+import { coordinationEpisode } from './coordination-world.js';
 import { deviceEpisode } from './device-world.js';
 import { diskEpisode } from './disk-world.js';
 import { type AsyncEpisode, EPISODE_CORES, type Episode, type EpisodeCores } from './episode.js';
@@ -71,6 +72,7 @@ const EPISODES: readonly { name: string; play: Episode | AsyncEpisode; times: nu
   { name: 'devices', play: deviceEpisode, times: 2 },
   { name: 'disks', play: diskEpisode, times: 1 },
   { name: 'sensing', play: sensingEpisode, times: 1 },
+  { name: 'coordination', play: coordinationEpisode, times: 1 },
 ];
 /** Clocks jump in every third group; the others are held to their leases. */
 const JUMPY_GROUP_EVERY = 3;
