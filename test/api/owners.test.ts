@@ -177,8 +177,10 @@ describe('the permission matrix', () => {
         lease drvmLimits drvmNetwork drvmRules sharing`,
       view: `consoles.list files.look files.read fileTree.read processes.list processes.show processes.output
         processes.wait processes.previewMigration snapshots.list
+        runs.list runs.show runs.output runs run runOutput fileTree.archive files.readText textFile
         consoles endedProcesses file files migrationPreview output snapshots processes processPage`,
       use: `consoles.open consoles.close consoles.ticket files.remove files.write files.makeDirectory files.rename
+        files.saveText saveTextFile
         fileTree.write processes.start processes.kill processes.migrate attachment.acknowledge attachment.input
         snapshots.create openConsole closeConsole consoleTicket removeFile makeDirectory renameFile runProgram
         killProcess migrateProcess createSnapshot snapshots.remove snapshots.restore deleteSnapshot restoreSnapshot`,
@@ -226,6 +228,7 @@ describe('the permission matrix', () => {
         id,
         pid: 1,
         pids: 1,
+        run: 1,
         console: 1,
         offset: 0,
         path: '/a',

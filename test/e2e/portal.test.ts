@@ -8,6 +8,7 @@ import { failoverTests } from './portal/failover.js';
 import { monitoringTests } from './portal/monitoring.js';
 import { operationTests } from './portal/operations.js';
 import { programTests } from './portal/programs.js';
+import { resultTests } from './portal/results.js';
 import { screenTests } from './portal/screens.js';
 import { signInTests } from './portal/sign-in.js';
 import { setUpSite } from './portal/site.js';
@@ -18,6 +19,7 @@ describeWith('chromium')('the portal, in a real browser on the real stack', () =
   signInTests();
   clusterTests();
   programTests();
+  resultTests();
   operationTests();
   monitoringTests();
   departmentTests();

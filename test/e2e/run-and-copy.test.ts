@@ -1,14 +1,16 @@
 import { execFileSync, spawn } from 'node:child_process';
 import { createHash, randomBytes } from 'node:crypto';
 import { once } from 'node:events';
-import { mkdtempSync, rmSync } from 'node:fs';
+import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { buffer, text } from 'node:stream/consumers';
 import { encodeFrame, OUTPUT_WINDOW_BYTES } from '@drvs/contracts';
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
+import { unzipSync } from 'fflate';
 import { guestPath } from '../conformance/drvm.js';
 import { cCompiler, compileC } from '../support/c-program.js';
+import { putFile, succeed } from '../support/drvm-files.js';
 import { testWith } from '../support/requirements.js';
 import { eventually, ROOT, type Stack, startStack, untilNodesReport, words } from '../support/stack.js';
 
@@ -277,6 +279,43 @@ describe('drvs cp', () => {
     ).toBe('piped');
   });
 
+  test(
+    'copies several sources into a directory, in both directions',
+    async () => {
+      const result =
+        await sh(`mkdir -p several/dir returned; cd several; echo a > a; echo b > b; echo c > dir/a
+      drvs cp -r a absent b dir lab:/run`);
+      expect(result).toMatchObject(failure(/absent was not copied.*CopyIncomplete/s));
+      expect(
+        await output('drvs cp -r lab:/run/a lab:/run/b lab:/run/dir returned; diff -r several returned'),
+      ).toBe('3 files, 6 B');
+      for (const [line, message] of [
+        ['several/a several/b lab:/run/a', /is not a directory/],
+        ['several/a several/dir/a lab:/tmp', /several sources are named a/],
+        ['lab:/run/a jobs:/b returned', /several DRVMs/],
+      ] as const)
+        expect(await sh(`drvs cp ${line}`)).toMatchObject({
+          code: 2,
+          stderr: expect.stringMatching(message),
+        });
+    },
+    LONG_MS,
+  );
+
+  test(
+    '--zip saves a directory as an archive',
+    async () => {
+      await output(`mkdir zipped; (cd zipped; touch $(seq 600); head -c 2500000 /dev/urandom > large; ln -s large link)
+      drvs cp -r zipped lab:/; drvs cp --zip lab:/zipped .`);
+      const files = unzipSync(readFileSync(join(folder, 'zipped.zip')));
+      expect(Object.keys(files)).toHaveLength(603);
+      expect(sha256(files['zipped/large'])).toBe(sha256(readFileSync(join(folder, 'zipped/large'))));
+      expect(Buffer.from(files['zipped/link']).toString()).toBe('large');
+      expect(await sh('drvs cp --zip lab:/zipped/large x.zip')).toMatchObject(failure(/is not a directory/));
+    },
+    LONG_MS,
+  );
+
   const file = { path: 'x', kind: 'file', mode: 0o644, modifiedMs: 0, inline: true };
   test.each([
     [
@@ -297,3 +336,68 @@ describe('drvs cp', () => {
     expect(await response.json()).toMatchObject({ code });
   });
 });
+
+describe('text files', () => {
+  const read = async (path: string) => (await stack.rest('GET', `drvms/lab/files/text?path=${path}`)).body;
+  const save = (path: string, text: string, version: string) =>
+    stack.rest('PUT', 'drvms/lab/files/text', { path, text, version });
+
+  test(
+    'drvs edit keeps the mode, the byte order mark and the line ends',
+    async () => {
+      const script = `printf '\\xef\\xbb\\xbfold\\r\\n' > script; chmod 751 script; drvs cp script lab:/
+      EDITOR='sed -i s/old/new/' drvs edit lab:/script >&2`;
+      await output(script);
+      expect(await read('/script')).toMatchObject({ text: '\uFEFFnew\r\n', encoding: 'utf-8' });
+      expect((await stack.rest('GET', 'drvms/lab/files?path=/script')).body).toMatchObject({ mode: 0o751 });
+    },
+    LONG_MS,
+  );
+
+  test('of concurrent saves one wins, and the others change nothing', async () => {
+    await putFile(stack, 'lab', '/shared/notes', 'first');
+    const { version } = await read('/shared/notes');
+    const saves = await Promise.all(['a', 'b', 'c'].map((text) => save('/shared/notes', text, version)));
+    expect(saves.map(({ status }) => status).sort()).toEqual([200, 412, 412]);
+    expect(await read('/shared/notes')).toEqual(saves.find(({ status }) => status === 200).body);
+    expect(await namesIn('/shared')).toEqual(['notes']);
+  });
+
+  test.each([
+    ['windows-1252', Buffer.from('a\xf1o', 'latin1'), 'año'],
+    ['utf-16le', Buffer.from('\uFEFFaño', 'utf16le'), '\uFEFFaño'],
+    ['binary', Buffer.from('\0asm'), ''],
+    ['utf-8', Buffer.from('€'.repeat(400_000)), '€'.repeat(349_525)],
+  ])('a file that is read-only is shown as %s', async (encoding, bytes, text) => {
+    await putFile(stack, 'lab', '/other', bytes);
+    expect(await read('/other')).toMatchObject({ encoding, text, version: null });
+    expect((await save('/other', 'x', sha256(bytes))).status).toBe(412);
+  });
+});
+
+// Last, since it stops the DRVM.
+test(
+  'the history has the results of a stopped DRVM',
+  async () => {
+    const started = async (script: string) =>
+      (await stack.rest('POST', 'drvms/lab/processes', { program: '/bin/sh', args: ['-c', script] })).body
+        .pid;
+    await stack.rest(
+      'GET',
+      `drvms/lab/processes/${await started('echo out; echo err >&2; exit 3')}/wait?timeoutSeconds=120`,
+    );
+    const pid = await started('echo begun; sleep 9999');
+    await eventually('it has begun', async () => (await stack.printed('lab', pid)) === 'begun\n');
+    await succeed(stack, 'drvms/lab/stop');
+    expect(await output('drvs runs lab -n 2')).toMatch(/stopped .*sleep 9999'\n.* exit 3 .*exit 3'$/);
+    expect(await sh('drvs output lab')).toMatchObject({
+      code: 0,
+      stdout: 'begun\n',
+      stderr: expect.stringContaining('cut off'),
+    });
+    const [, { number }] = await stack.list('drvms/lab/runs');
+    expect(await output(`drvs output lab ${number}`)).toBe('out\nerr');
+    expect(await stack.list('drvms/jobs/runs')).toEqual([]);
+  },
+  LONG_MS,
+);

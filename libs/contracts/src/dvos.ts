@@ -53,6 +53,8 @@ export interface DvosCapabilities {
   readonly portForwarding: boolean;
   /** All programs can be saved, and resumed after the DRVM has stopped. */
   readonly suspension: boolean;
+  /** The API records each program that a user starts, with its output. */
+  readonly runHistory: boolean;
   /**
    * Its programs run on the host's kernel. They are commands in a PATH, scripts or executables; a department needs permission
    * for the kind; and its nodes need the trait `dvos:KIND` and one architecture.
@@ -106,6 +108,7 @@ export const DVOS_CAPABILITIES = {
     streamedInput: true,
     deviceMoves: true,
     suspension: true,
+    runHistory: true,
     portForwarding: false,
   },
   batch: {
@@ -118,6 +121,7 @@ export const DVOS_CAPABILITIES = {
     consoles: false,
     snapshots: true,
     streamedInput: false,
+    runHistory: false,
     deviceMoves: false,
     suspension: false,
     portForwarding: false,
@@ -141,6 +145,7 @@ export const DVOS_CAPABILITIES = {
     deviceMoves: false,
     suspension: true,
     portForwarding: true,
+    runHistory: true,
   },
 } as const satisfies Record<string, DvosCapabilities>;
 

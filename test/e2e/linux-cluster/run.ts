@@ -4,6 +4,7 @@ import { once } from 'node:events';
 import { readdir, readFile, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { afterAll, beforeAll, expect, jest, test } from '@jest/globals';
+import { unzipSync } from 'fflate';
 import { signalTask, supervisorPidOf } from '../../support/linux-stack.js';
 import { words } from '../../support/stack.js';
 import {
@@ -36,6 +37,21 @@ export function runTests() {
 
   const taskOf = async (pid) => (await tasks()).find((task) => task.pid === pid);
   const sha256 = (bytes) => createHash('sha256').update(bytes).digest('hex');
+
+  test('the history has a run with its output, and /home can be edited and archived', async () => {
+    const pid = await start('mkdir -p /home/result; echo old > /home/result/a; echo out; exit 3');
+    await exitOf(pid);
+    const [run] = await stack.list('drvms/lab/runs');
+    expect(run).toMatchObject({ pid, state: 'exited', exitCode: 3 });
+    expect((await stack.rest('GET', `drvms/lab/runs/${run.number}/output`)).body).toBe('out\n');
+    const { body: file } = await stack.rest('GET', 'drvms/lab/files/text?path=/home/result/a');
+    const edit = { path: file.path, version: file.version, text: 'new\n' };
+    expect((await stack.rest('PUT', 'drvms/lab/files/text', edit)).status).toBe(200);
+    expect(await stack.drvs('cp', '--zip', 'lab:/home/result', folder)).toMatchObject({ code: 0 });
+    const archive = unzipSync(await readFile(join(folder, 'result.zip')));
+    expect(Buffer.from(archive['result/a']).toString()).toBe('new\n');
+    await stack.rest('DELETE', 'drvms/lab/files?path=/home/result&recursive=true');
+  });
 
   async function piped(input, ...args) {
     const command = spawn(args);

@@ -88,6 +88,7 @@ export function screenTests() {
     '/drvms/aula',
     '/drvms/aula/console',
     '/drvms/aula/files',
+    '/drvms/aula/runs',
     '/drvms/new',
     '/templates',
     '/plans',

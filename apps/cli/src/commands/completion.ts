@@ -130,7 +130,7 @@ export async function candidatesFor(
   if (argument.argChoices) return starting([...commands, ...argument.argChoices]);
   if (argument.name().includes('|')) return starting([...commands, ...argument.name().split('|')]);
   // A file of a DRVM is written with its name before a colon.
-  if (command.name() === 'cp')
+  if (command.name() === 'cp' || command.name() === 'edit')
     return typed.includes(':') ? [] : colons(await names({ path: '/drvms', key: 'name' }));
   const listing = listingOf(argument.name(), target, operands);
   return listing ? starting([...commands, ...(await names(listing))]) : commands;

@@ -1,9 +1,11 @@
+import { statSync } from 'node:fs';
 import { posix } from 'node:path';
 import type { Command } from 'commander';
 import { statInside } from '../api/upload.js';
+import { copyArchive } from '../copy/copy-archive.js';
 import { copyIn } from '../copy/copy-in.js';
 import { copyOut } from '../copy/copy-out.js';
-import { Transfer } from '../copy/transfer.js';
+import { nameOf, Transfer } from '../copy/transfer.js';
 import { EXIT_INTERRUPTED, Exit, Failure, usage } from '../failure.js';
 import { formatBytes } from '../quantities.js';
 import type { Shell } from '../shell.js';
@@ -25,27 +27,28 @@ export function registerCopy(program: Command, shell: Shell): void {
     .command('cp')
     .description('copy files to or from a DRVM, preserving links, modes and times')
     .argument('<source>', 'FILE, or DRVM:/path')
-    .argument('<target>', 'DRVM:/path, or FILE (- for standard output)')
+    .argument(
+      '<target...>',
+      'more sources, if any, then the target: DRVM:/path, or FILE (- for standard output)',
+    )
+    .usage('[options] <source>... <target>')
     .option('-r, --recursive', 'copy directories recursively')
-    .action(async (sourceText: string, targetText: string, options: { recursive?: boolean }) => {
-      const source = parsePlace(sourceText);
-      const target = parsePlace(targetText);
-      if ((source.drvm === null) === (target.drvm === null)) {
-        throw usage(
-          source.drvm === null ? 'neither side is in a DRVM' : 'both sides are in a DRVM',
-          'One side must be a local path and the other DRVM:/path.',
-        );
-      }
-      if (source.path === '' || target.path === '')
-        throw usage('a path is empty', 'Write . for the current directory.');
+    .option('--zip', 'download one directory of a DRVM as a ZIP archive')
+    .action(async (first: string, rest: string[], options: { recursive?: boolean; zip?: boolean }) => {
+      const typed = [first, ...rest.slice(0, -1)];
+      const target = parsePlace(rest.at(-1)!);
+      const drvm = drvmOf(typed.map(parsePlace), target);
+      if (options.zip && (typed.length > 1 || target.drvm !== null))
+        throw usage('--zip needs one source in a DRVM', 'Write drvs cp --zip DRVM:/directory FILE.zip.');
       const abort = new AbortController();
-      const drvm = source.drvm ?? target.drvm!;
       const transfer = new Transfer(shell, shell.api, drvm, options.recursive === true, abort.signal);
       using _ = shell.interrupts.take((_signal, count) =>
         count === 1 ? abort.abort(new Exit(EXIT_INTERRUPTED)) : shell.exit(EXIT_INTERRUPTED),
       );
       try {
-        await copy(transfer, source, sourceText, target);
+        if (options.zip) await copyArchive(transfer, parsePlace(first).path, target.path);
+        else if (typed.length === 1) await copy(transfer, first, target);
+        else await copySeveral(transfer, typed, target);
       } catch (error) {
         abort.signal.throwIfAborted();
         throw explained(error);
@@ -60,7 +63,56 @@ export function registerCopy(program: Command, shell: Shell): void {
     });
 }
 
-async function copy(transfer: Transfer, source: Place, sourceText: string, target: Place): Promise<void> {
+/** The one DRVM that has either all the sources or the target. */
+function drvmOf(sources: readonly Place[], target: Place): string {
+  for (const source of sources) {
+    if ((source.drvm === null) === (target.drvm === null)) {
+      throw usage(
+        source.drvm === null ? 'neither side is in a DRVM' : 'both sides are in a DRVM',
+        'One side must be a local path and the other DRVM:/path.',
+      );
+    }
+    if (source.path === '' || target.path === '')
+      throw usage('a path is empty', 'Write . for the current directory.');
+  }
+  const [drvm, other] = new Set(sources.map((source) => source.drvm ?? target.drvm!));
+  if (other !== undefined) throw usage('the sources are in several DRVMs', 'Copy from one DRVM at a time.');
+  return drvm!;
+}
+
+/** As with cp, the target must be a directory, and a source that cannot be copied does not stop the others. */
+async function copySeveral(transfer: Transfer, typed: readonly string[], target: Place): Promise<void> {
+  const isDirectory =
+    target.drvm === null
+      ? target.path !== '-' && statSync(target.path, { throwIfNoEntry: false })?.isDirectory()
+      : (await statInside(transfer.api, target.drvm, target.path))?.kind === 'directory';
+  if (!isDirectory) {
+    throw usage(
+      `${target.path} is not a directory`,
+      'With several sources, the target must be an existing directory.',
+    );
+  }
+  const names = typed.flatMap((source) => nameOf(source.slice(source.indexOf(':/') + 1)) ?? []);
+  const seen = new Set<string>();
+  const repeated = names.find((name) => seen.size === seen.add(name).size);
+  if (repeated !== undefined)
+    throw usage(
+      `several sources are named ${repeated}`,
+      'One would replace the other. Copy them to different places.',
+    );
+  for (const source of typed) {
+    try {
+      await copy(transfer, source, target);
+    } catch (error) {
+      if (!(error instanceof Failure) || !['NotFound', 'NotAFile', 'WrongUsage'].includes(error.code))
+        throw error;
+      transfer.failed(source, [error.message, error.hint].filter(Boolean).join('. '));
+    }
+  }
+}
+
+async function copy(transfer: Transfer, sourceText: string, target: Place): Promise<void> {
+  const source = parsePlace(sourceText);
   if (source.drvm === null) return copyIn(transfer, source.path, target.path);
   const found = await statInside(transfer.api, transfer.drvm, source.path);
   if (found === null) throw new Failure('NotFound', `there is no ${source.path} in ${source.drvm}`);

@@ -40,6 +40,7 @@ export const DvosKindsQuery = graphql(`
       migration
       replicas
       snapshots
+      runHistory
       nativePrograms
       pooledFiles
       filesRoot

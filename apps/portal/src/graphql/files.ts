@@ -10,3 +10,22 @@ export const FilesQuery = graphql(`
     }
   }
 `);
+
+export const TextFileQuery = graphql(`
+  query TextFile($drvm: ID!, $path: String!) {
+    textFile(drvm: $drvm, path: $path) {
+      encoding
+      text
+      isTruncated
+      version
+    }
+  }
+`);
+
+export const SaveTextFileMutation = graphql(`
+  mutation SaveTextFile($drvm: ID!, $path: String!, $text: String!, $version: String!) {
+    saveTextFile(drvm: $drvm, path: $path, text: $text, version: $version) {
+      version
+    }
+  }
+`);

@@ -9,6 +9,7 @@ export const DvosKindView = z
     replicas: z.boolean(),
     consoles: z.boolean(),
     snapshots: z.boolean(),
+    runHistory: z.boolean().describe('The programs that users start are recorded, with their output'),
     nativePrograms: z
       .boolean()
       .describe("Its programs run on the host's kernel; a tenant needs the kind in its allowedDvos"),

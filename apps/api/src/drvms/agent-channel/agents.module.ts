@@ -8,6 +8,7 @@ import { EnrolmentService } from '../../cluster/enrolment/enrolment.service.js';
 import { PowerCoreModule } from '../../cluster/power/power-core.module.js';
 import { OperationsModule } from '../../operations/operations.module.js';
 import { QuarantineModule } from '../quarantine/quarantine.module.js';
+import { RunsModule } from '../runs/runs.module.js';
 import { DrvmStateModule } from '../state/drvm-state.module.js';
 import { AgentJobProcessor } from './agent-jobs.js';
 import { AgentsService } from './agents.service.js';
@@ -16,7 +17,7 @@ import { NodeWatch } from './node-watch.js';
 import { Reconciliation } from './reconciliation.js';
 
 @Module({
-  imports: [DrvmStateModule, OperationsModule, PowerCoreModule, QuarantineModule],
+  imports: [RunsModule, DrvmStateModule, OperationsModule, PowerCoreModule, QuarantineModule],
   controllers: [EnrolmentController],
   providers: [
     AgentsService,

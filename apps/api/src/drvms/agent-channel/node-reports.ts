@@ -17,6 +17,7 @@ import { recordLostProcess } from '../../operations/lost-processes.js';
 import { Database } from '../../platform/database/database.js';
 import { aboutDrvm } from '../../platform/events/about-drvm.js';
 import { type NewEvent, recordEvent } from '../../platform/events/record-event.js';
+import { RunRecorder } from '../runs/run-recorder.js';
 import { drvmRepository } from '../state/drvm.repository.js';
 import { DrvmConditions } from '../state/drvm-conditions.js';
 import { HeartbeatBatch } from './heartbeat-batch.js';
@@ -55,6 +56,7 @@ export class NodeReports {
     private readonly database: Database,
     private readonly conditions: DrvmConditions,
     private readonly energy: HeartbeatEnergy,
+    private readonly runs: RunRecorder,
   ) {}
 
   async seen(nodeId: string): Promise<void> {
@@ -217,5 +219,7 @@ export class NodeReports {
       text: event.text,
       data: { ...event.data, ...(event.pid === null ? {} : { pid: event.pid }) },
     } as NewEvent);
+    if (event.kind === 'process.exited' && capabilitiesOf(slice.drvm.dvos).runHistory)
+      this.runs.exited(event);
   }
 }

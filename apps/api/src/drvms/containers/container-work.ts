@@ -20,6 +20,7 @@ import { SecretBox } from '../../platform/config/secret-box.js';
 import { Database } from '../../platform/database/database.js';
 import { JobsService } from '../../platform/jobs/jobs.service.js';
 import type { NodeJobOptions } from '../../platform/jobs/node-jobs.js';
+import { RunRecorder } from '../runs/run-recorder.js';
 import { type SpecifiedDrvm, specifiedDrvm, specOf } from '../state/container-spec.js';
 import { drvmRepository } from '../state/drvm.repository.js';
 import { appointPrimary } from '../state/pool-failover.js';
@@ -56,6 +57,7 @@ export class ContainerWork {
     private readonly jobs: JobsService,
     private readonly links: AgentLinks,
     private readonly secrets: SecretBox,
+    private readonly runs: RunRecorder,
   ) {}
 
   drvm(drvmId: string): Promise<SpecifiedDrvm> {
@@ -149,6 +151,7 @@ export class ContainerWork {
 
   /** Stops all containers of the DRVM at once; a node that is down stops its own when it is back. */
   async stopAll(drvmId: string, options: SliceChangeOptions): Promise<void> {
+    await this.runs.beforeStop(drvmId);
     const params = { operationId: options.operationId, drvmId, graceMs: STOP_GRACE_MS };
     const slices = (await this.drvm(drvmId)).slices.filter(
       ({ leaving, certificate }) => !leaving && certificate !== null,

@@ -1,4 +1,5 @@
 import { Module } from '@nestjs/common';
+import { RunsModule } from '../runs/runs.module.js';
 import { DrvmStateModule } from '../state/drvm-state.module.js';
 import { ChangeRecords } from './change-records.js';
 import { ContainerWork } from './container-work.js';
@@ -6,7 +7,7 @@ import { SliceChanges } from './slice-changes.js';
 
 /** Changes of single slices, for the operations that are made of them. */
 @Module({
-  imports: [DrvmStateModule],
+  imports: [RunsModule, DrvmStateModule],
   providers: [ChangeRecords, ContainerWork, SliceChanges],
   exports: [ContainerWork, SliceChanges],
 })

@@ -8,3 +8,14 @@ export const Path = z
   .refine((path) => !path.includes('\0'), 'a path must not contain NUL');
 export const MakeDirectory = z.object({ path: Path, parents: z.boolean().default(false) });
 export const Rename = z.object({ from: Path, to: Path });
+
+/** Its JSON fits into the body of a request. */
+export const MAX_EDITED_BYTES = 256 * 1024;
+export const SaveText = z.object({
+  path: Path,
+  text: z
+    .string()
+    .refine((text) => Buffer.byteLength(text) <= MAX_EDITED_BYTES, 'at most 256 KiB; upload a larger file'),
+  version: z.string().min(1).max(100).describe('As it was read'),
+});
+export type SaveText = z.infer<typeof SaveText>;

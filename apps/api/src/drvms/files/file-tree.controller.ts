@@ -1,3 +1,4 @@
+import { posix } from 'node:path';
 import {
   DrvsError,
   decodeFrame,
@@ -12,12 +13,15 @@ import type { FastifyReply, FastifyRequest } from 'fastify';
 import { z } from 'zod';
 import type { Actor } from '../../platform/access/actor.js';
 import { CurrentActor } from '../../platform/access/current-actor.js';
+import { attachmentHeaders } from '../../platform/http/attachment.js';
 import { binaryBody, OCTET_STREAM } from '../../platform/http/binary-body.js';
+import { hangUpSignal } from '../../platform/http/hang-up.js';
 import { requireValidInput } from '../../platform/http/valid-input.js';
 import { ZodPipe } from '../../platform/http/zod.pipe.js';
 import { Endpoint } from '../../platform/openapi/endpoint.js';
 import { ON_FIRST_USE } from '../../platform/openapi/problems.js';
 import { FileTreeService } from './file-tree.service.js';
+import { zipStream } from './zip.js';
 
 /** A batch that was almost full, one more file, and the list of entries. */
 const MAX_BODY_BYTES = 3 * TREE_BATCH_BYTES;
@@ -25,6 +29,8 @@ const FORMAT =
   'A batch is a 32-bit big-endian length, that many bytes of JSON, and the contents of its inline files in order. ' +
   'The JSON is `{entries: [{path, kind, mode, modifiedMs, size, inline, target}]}`, with up to 500 entries whose paths ' +
   'are relative to the directory `path`. Links below that directory are not followed.';
+
+const ZIP = 'application/zip';
 
 const Root = z.object({
   path: z.string().max(4_096).startsWith('/', 'a path inside the DRVM begins with /'),
@@ -55,6 +61,25 @@ export class FileTreeController {
       .header('content-type', OCTET_STREAM)
       .header('content-disposition', 'attachment')
       .send(Buffer.from(encodeFrame(result, body)));
+  }
+
+  @Get('archive')
+  @Endpoint({
+    summary: 'Download a directory as a ZIP archive',
+    description: 'Links are stored as links. If a file cannot be read, the response breaks off.',
+    query: Root,
+    media: { type: ZIP },
+    problems: THROUGH_CONTAINER,
+  })
+  async archive(
+    @CurrentActor() actor: Actor,
+    @Param('drvm') drvm: string,
+    @Query(new ZodPipe(Root)) { path }: z.infer<typeof Root>,
+    @Res() reply: FastifyReply,
+  ): Promise<void> {
+    const name = posix.basename(posix.normalize(path)) || 'files';
+    const entries = await this.trees.entries(actor, drvm, path, name, hangUpSignal(reply));
+    await reply.headers(attachmentHeaders(`${name}.zip`, ZIP)).send(zipStream(entries));
   }
 
   @Put('tree')

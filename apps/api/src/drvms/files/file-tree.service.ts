@@ -1,10 +1,14 @@
-import type { TreeEntry, TreePage } from '@drvs/contracts';
+import { posix } from 'node:path';
+import { DrvsError, splitContents, type TreeEntry, type TreePage } from '@drvs/contracts';
 import { Injectable } from '@nestjs/common';
 import type { Reply } from '../../cluster/agents/agent-link.js';
 import type { Actor } from '../../platform/access/actor.js';
 import { requirePermission } from '../../platform/access/permissions.js';
 import { AuditService } from '../../platform/audit/audit.service.js';
 import { PrimaryService } from '../processes/primary.service.js';
+import type { DrvmRow } from '../state/drvm-view.js';
+import { FilesService } from './files.service.js';
+import type { ZipEntry } from './zip.js';
 
 /** Directory trees of a DRVM, read and written in batches. Each batch is audited. */
 @Injectable()
@@ -12,6 +16,7 @@ export class FileTreeService {
   constructor(
     private readonly home: PrimaryService,
     private readonly audit: AuditService,
+    private readonly files: FilesService,
   ) {}
 
   async read(actor: Actor, drvm: string, path: string, after: string | null): Promise<Reply<TreePage>> {
@@ -23,6 +28,51 @@ export class FileTreeService {
       after,
     });
     return this.home.call(found, 'file.readTree', { path, after });
+  }
+
+  /**
+   * All that is below a directory, for an archive, under the name `prefix`. Special files are left out. The first batch
+   * is read before this resolves, so that an error about the directory can still be the response.
+   */
+  async entries(
+    actor: Actor,
+    drvm: string,
+    path: string,
+    prefix: string,
+    signal: AbortSignal,
+  ): Promise<AsyncIterable<ZipEntry>> {
+    const { kind, mode, modifiedAt } = await this.files.stat(actor, drvm, path);
+    if (kind !== 'directory')
+      throw new DrvsError('InvalidInput', `${path} is not a directory`, { field: 'path' });
+    const first = await this.read(actor, drvm, path, null);
+    const below = this.#below(await this.home.find(actor, drvm, 'view'), path, first, signal);
+    return (async function* (): AsyncGenerator<ZipEntry> {
+      yield { name: prefix, kind, mode, modifiedMs: Date.parse(modifiedAt) };
+      for await (const entry of below) yield { ...entry, name: `${prefix}/${entry.name}` };
+    })();
+  }
+
+  async *#below(
+    found: DrvmRow,
+    root: string,
+    first: Reply<TreePage>,
+    signal: AbortSignal,
+  ): AsyncGenerator<ZipEntry> {
+    for (let { result, body } = first; ; ) {
+      const pairs = splitContents(result.entries, body);
+      if (pairs === null) throw new DrvsError('Internal', `${found.name} sent a malformed batch of files`);
+      for (const [{ path: name, kind, mode, modifiedMs, target = '' }, inline] of pairs) {
+        if (kind === 'special') continue;
+        const content =
+          kind === 'file'
+            ? (inline ?? (await this.files.pieces(found, posix.join(root, name), signal)))
+            : Buffer.from(target);
+        yield { name, kind, mode, modifiedMs, content };
+      }
+      if (result.next === null) return;
+      const next = { path: root, after: result.next };
+      ({ result, body } = await this.home.call(found, 'file.readTree', next, { signal }));
+    }
   }
 
   async write(

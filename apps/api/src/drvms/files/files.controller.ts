@@ -1,5 +1,6 @@
+import { posix } from 'node:path';
 import { Readable } from 'node:stream';
-import { DrvsError, FileStat } from '@drvs/contracts';
+import { DrvsError, FileStat, TextFileView } from '@drvs/contracts';
 import {
   Body,
   Controller,
@@ -20,12 +21,14 @@ import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify';
 import { z } from 'zod';
 import type { Actor } from '../../platform/access/actor.js';
 import { CurrentActor } from '../../platform/access/current-actor.js';
+import { attachmentHeaders } from '../../platform/http/attachment.js';
 import { hangUpSignal } from '../../platform/http/hang-up.js';
 import { ZodPipe } from '../../platform/http/zod.pipe.js';
 import { Endpoint } from '../../platform/openapi/endpoint.js';
 import { ON_FIRST_USE } from '../../platform/openapi/problems.js';
-import { MakeDirectory, Path, Rename } from './file-requests.js';
+import { MakeDirectory, Path, Rename, SaveText } from './file-requests.js';
 import { FilesService } from './files.service.js';
+import { TextFilesService } from './text-files.service.js';
 
 const STREAM = 'application/octet-stream';
 const LookQuery = z.object({
@@ -52,6 +55,7 @@ const PROBLEMS = [...ON_FIRST_USE, 'AlreadyExists', 'InsufficientResources'] as 
 export class FilesController implements OnModuleInit {
   constructor(
     private readonly files: FilesService,
+    private readonly texts: TextFilesService,
     private readonly adapter: HttpAdapterHost,
   ) {}
 
@@ -95,8 +99,7 @@ export class FilesController implements OnModuleInit {
   ): Promise<void> {
     const pieces = await this.files.read(actor, drvm, path, hangUpSignal(reply));
     await reply
-      .header('content-type', STREAM)
-      .header('content-disposition', 'attachment')
+      .headers(attachmentHeaders(posix.basename(path), STREAM))
       .header('x-content-type-options', 'nosniff')
       .send(Readable.from(pieces, { objectMode: false, highWaterMark: 1 }));
   }
@@ -139,6 +142,37 @@ export class FilesController implements OnModuleInit {
       if (!request.raw.complete) void reply.header('connection', 'close');
       throw error;
     }
+  }
+
+  @Get('text')
+  @Endpoint({
+    summary: 'Read the first 1 MiB of a file as text',
+    query: ReadQuery,
+    response: TextFileView,
+    problems: PROBLEMS,
+  })
+  readText(
+    @CurrentActor() actor: Actor,
+    @Param('drvm') drvm: string,
+    @Query(new ZodPipe(ReadQuery)) { path }: z.infer<typeof ReadQuery>,
+  ): Promise<TextFileView> {
+    return this.texts.read(actor, drvm, path);
+  }
+
+  @Put('text')
+  @HttpCode(200)
+  @Endpoint({
+    summary: 'Save an edited text file, unless it has changed since it was read',
+    body: SaveText,
+    response: TextFileView,
+    problems: [...PROBLEMS, 'StaleGeneration'],
+  })
+  saveText(
+    @CurrentActor() actor: Actor,
+    @Param('drvm') drvm: string,
+    @Body(new ZodPipe(SaveText)) request: SaveText,
+  ): Promise<TextFileView> {
+    return this.texts.save(actor, drvm, request);
   }
 
   @Post('directories')

@@ -4,11 +4,12 @@ import { FileTreeController } from './file-tree.controller.js';
 import { FileTreeService } from './file-tree.service.js';
 import { FilesController } from './files.controller.js';
 import { FilesService } from './files.service.js';
+import { TextFilesService } from './text-files.service.js';
 
 @Module({
   imports: [ProcessesModule],
   controllers: [FilesController, FileTreeController],
-  providers: [FilesService, FileTreeService],
-  exports: [FilesService],
+  providers: [FilesService, FileTreeService, TextFilesService],
+  exports: [FilesService, FileTreeService, TextFilesService],
 })
 export class FilesModule {}

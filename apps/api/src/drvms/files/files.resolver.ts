@@ -1,17 +1,22 @@
-import { FileStat as FileStatView } from '@drvs/contracts';
+import { FileStat as FileStatView, TextFileView } from '@drvs/contracts';
 import { Args, Mutation, Query, Resolver } from '@nestjs/graphql';
 import type { Actor } from '../../platform/access/actor.js';
 import { Changer, Reader } from '../../platform/graphql/current-actor.js';
 import { objectType } from '../../platform/graphql/derived-types.js';
 import { IdArg } from '../../platform/graphql/id-argument.js';
-import { Path, Rename } from './file-requests.js';
+import { Path, Rename, SaveText } from './file-requests.js';
 import { FilesService } from './files.service.js';
+import { TextFilesService } from './text-files.service.js';
 
 const FileStat = objectType('FileStat', FileStatView);
+const TextFile = objectType('TextFile', TextFileView);
 
 @Resolver()
 export class FilesResolver {
-  constructor(private readonly fileService: FilesService) {}
+  constructor(
+    private readonly fileService: FilesService,
+    private readonly texts: TextFilesService,
+  ) {}
 
   @Query(() => [FileStat])
   files(
@@ -29,6 +34,28 @@ export class FilesResolver {
     @Args('path') path: string,
   ): Promise<FileStatView> {
     return this.fileService.stat(actor, drvm, Path.parse(path));
+  }
+
+  @Query(() => TextFile, { description: 'The first 1 MiB of a file, as text' })
+  textFile(
+    @Reader() actor: Actor,
+    @IdArg('drvm') drvm: string,
+    @Args('path') path: string,
+  ): Promise<TextFileView> {
+    return this.texts.read(actor, drvm, Path.parse(path));
+  }
+
+  @Mutation(() => TextFile, {
+    description: 'Fails with StaleGeneration if the file has changed since it was read',
+  })
+  saveTextFile(
+    @Changer() actor: Actor,
+    @IdArg('drvm') drvm: string,
+    @Args('path') path: string,
+    @Args('text') text: string,
+    @Args('version') version: string,
+  ): Promise<TextFileView> {
+    return this.texts.save(actor, drvm, SaveText.parse({ path, text, version }));
   }
 
   @Mutation(() => FileStat)

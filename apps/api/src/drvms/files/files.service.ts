@@ -13,6 +13,8 @@ import { primarySliceOf } from '../state/primary-slice.js';
 const PIECE_BYTES = 1_048_576;
 const GIB = 1_073_741_824;
 
+type Chunks = AsyncIterable<Uint8Array> | Iterable<Uint8Array>;
+
 export interface UploadRequest {
   path: string;
   /** Make the directories above it. */
@@ -20,6 +22,8 @@ export interface UploadRequest {
   mode: number;
   /** What the client says that will come; null when it does not. */
   announcedBytes: number | null;
+  /** Runs when the new content is complete. If it throws, the file stays as it is. */
+  beforeReplace?: () => Promise<void>;
 }
 
 /** The files of a DRVM. */
@@ -50,6 +54,19 @@ export class FilesService {
   ): Promise<AsyncGenerator<Uint8Array>> {
     const found = await this.#readable(actor, drvm);
     await this.audit.record(actor, 'file.read', `drvm/${found.name}`, found.tenantId, { path });
+    return this.pieces(found, path, signal);
+  }
+
+  /** The first piece of a file, and the size of the whole. */
+  async readStart(actor: Actor, drvm: string, path: string): Promise<{ bytes: Uint8Array; size: number }> {
+    const found = await this.#readable(actor, drvm);
+    await this.audit.record(actor, 'file.read', `drvm/${found.name}`, found.tenantId, { path });
+    const { result, body } = await this.home.call(found, 'file.read', { path, length: PIECE_BYTES });
+    return { bytes: body, size: result.size };
+  }
+
+  /** As `read`, for a caller that has checked and audited the access. */
+  async pieces(found: DrvmRow, path: string, signal: AbortSignal): Promise<AsyncGenerator<Uint8Array>> {
     const fetch = (offset: number) =>
       this.home.call(found, 'file.read', { path, offset, length: PIECE_BYTES }, { signal });
     const first = await fetch(0);
@@ -73,11 +90,11 @@ export class FilesService {
   async write(
     actor: Actor,
     drvm: string,
-    { path, parents, mode, announcedBytes }: UploadRequest,
-    source: AsyncIterable<Uint8Array>,
+    { path, parents, mode, announcedBytes, beforeReplace }: UploadRequest,
+    source: Chunks,
     signal: AbortSignal,
   ): Promise<FileStat> {
-    const found = await this.#writable(actor, drvm);
+    const found = await this.writable(actor, drvm);
     const limit = diskBytes(found);
     requireFits(announcedBytes ?? 0, limit, found.name);
     const draft = posix.join(posix.dirname(path), `.${posix.basename(path).slice(0, 100)}.${randomUUID()}`);
@@ -95,6 +112,7 @@ export class FilesService {
           );
           size += piece.length;
         }
+        await beforeReplace?.();
         await this.home.call(found, 'file.rename', { from: draft, to: path }, { signal });
       } catch (error) {
         await this.home.call(found, 'file.remove', { path: draft }).catch(() => undefined);
@@ -105,7 +123,7 @@ export class FilesService {
   }
 
   async makeDirectory(actor: Actor, drvm: string, path: string, parents: boolean): Promise<FileStat> {
-    const found = await this.#writable(actor, drvm);
+    const found = await this.writable(actor, drvm);
     await this.#audited(actor, found, 'file.mkdir', { path }, () =>
       this.home.call(found, 'file.makeDirectory', { path, parents }),
     );
@@ -113,7 +131,7 @@ export class FilesService {
   }
 
   async rename(actor: Actor, drvm: string, from: string, to: string): Promise<FileStat> {
-    const found = await this.#writable(actor, drvm);
+    const found = await this.writable(actor, drvm);
     await this.#audited(actor, found, 'file.rename', { from, to }, () =>
       this.home.call(found, 'file.rename', { from, to }),
     );
@@ -121,7 +139,7 @@ export class FilesService {
   }
 
   async remove(actor: Actor, drvm: string, path: string, recursive: boolean): Promise<void> {
-    const found = await this.#writable(actor, drvm);
+    const found = await this.writable(actor, drvm);
     await this.#audited(actor, found, 'file.remove', { path }, () =>
       this.home.call(found, 'file.remove', { path, recursive }),
     );
@@ -132,7 +150,7 @@ export class FilesService {
     return this.home.use(actor, drvm, 'view');
   }
 
-  #writable(actor: Actor, drvm: string): Promise<DrvmRow> {
+  writable(actor: Actor, drvm: string): Promise<DrvmRow> {
     requirePermission(actor, 'file:write');
     return this.home.use(actor, drvm, 'use');
   }
@@ -168,7 +186,7 @@ function requireFits(bytes: number, limit: number, drvm: string): void {
 }
 
 /** Bytes as they come, gathered to pieces of PIECE_BYTES; one empty piece when there are none. */
-export async function* inPieces(source: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
+export async function* inPieces(source: Chunks): AsyncGenerator<Uint8Array> {
   let gathered: Uint8Array[] = [];
   let bytes = 0;
   let isEmpty = true;

@@ -9,6 +9,7 @@ import { DrvmRulesController } from '../configuration/drvm-rules.controller.js';
 import { DrvmRules } from '../configuration/drvm-rules.service.js';
 import { SliceChangesModule } from '../containers/slice-changes.module.js';
 import { CandidatesService } from '../placement/candidates.service.js';
+import { RunsModule } from '../runs/runs.module.js';
 import { DrvmStateModule } from '../state/drvm-state.module.js';
 import { CandidatesController } from './candidates.controller.js';
 import { DrvmsController } from './drvms.controller.js';
@@ -31,7 +32,7 @@ const SERVICES = [
 ];
 
 @Module({
-  imports: [DrvmStateModule, OperationsModule, SliceChangesModule],
+  imports: [RunsModule, DrvmStateModule, OperationsModule, SliceChangesModule],
   controllers: [
     DrvmsController,
     DrvmRulesController,

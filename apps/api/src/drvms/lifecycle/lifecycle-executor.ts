@@ -35,6 +35,7 @@ import type { AgentJobData, NodeJobOptions } from '../../platform/jobs/node-jobs
 import { ContainerWork } from '../containers/container-work.js';
 import { ReplicaHandover } from '../containers/replica-handover.js';
 import { SliceChanges } from '../containers/slice-changes.js';
+import { RunRecorder } from '../runs/run-recorder.js';
 import { specifiedDrvm, specOf } from '../state/container-spec.js';
 import { drvmRepository } from '../state/drvm.repository.js';
 import { deletePoolFolder } from '../state/pool-folder.js';
@@ -77,6 +78,7 @@ export class LifecycleExecutor implements StepExecutor<LifecycleStep> {
     private readonly secrets: SecretBox,
     private readonly containers: ContainerWork,
     private readonly changes: SliceChanges,
+    private readonly runs: RunRecorder,
     handlers: OperationHandlers,
   ) {
     handlers.register(this);
@@ -283,6 +285,7 @@ export class LifecycleExecutor implements StepExecutor<LifecycleStep> {
     const spec = await this.#specification(context.drvmId, slice.index);
     if (context.params.storageOnly) spec.storageOnly = true;
     if (spec.storage && context.params.reset) spec.storage.reset = StorageReset.parse(context.params.reset);
+    if (context.params.reset) await this.runs.abandonAll(context.drvmId);
     const answer = await this.#run(slice, 'drvm.start', { operationId: context.operationId, spec }, options);
     const state = AgentMethods['drvm.start'].result.parse(answer);
     return {
@@ -379,6 +382,7 @@ export class LifecycleExecutor implements StepExecutor<LifecycleStep> {
   }
 
   async #stop(context: OperationContext, slice: PlannedSlice, options: NodeJobOptions): Promise<StepOutcome> {
+    await this.runs.beforeStop(context.drvmId);
     const params = { ...ids(context), graceMs: STOP_GRACE_MS };
     return this.#unlessDown(slice, options, STOPPED_LATER, (o) => this.#run(slice, 'drvm.stop', params, o));
   }

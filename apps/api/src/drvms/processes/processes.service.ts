@@ -16,6 +16,7 @@ import type { Actor } from '../../platform/access/actor.js';
 import { requirePermission } from '../../platform/access/permissions.js';
 import { AuditService } from '../../platform/audit/audit.service.js';
 import { Database } from '../../platform/database/database.js';
+import { RunRecorder } from '../runs/run-recorder.js';
 import type { DrvmRow } from '../state/drvm-view.js';
 import { checkStart } from './check-start.js';
 import { previewMigration } from './migration-preview.js';
@@ -44,7 +45,7 @@ const START_TIMEOUT_MS = 600_000;
 const ENDED_WITHIN_MS = 2_000;
 const MAX_ENDED_LISTED = 20;
 
-/** The processes of a DRVM; it itself knows them, so nothing of this is in the ledger but the migrations. */
+/** The processes of a DRVM; it knows them itself, and the database has only their migrations and history. */
 @Injectable()
 export class ProcessesService {
   constructor(
@@ -52,6 +53,7 @@ export class ProcessesService {
     private readonly home: PrimaryService,
     private readonly operations: OperationsService,
     private readonly audit: AuditService,
+    private readonly runs: RunRecorder,
   ) {}
 
   async list(actor: Actor, drvm: string): Promise<ProcessRow[]> {
@@ -98,6 +100,7 @@ export class ProcessesService {
       () => this.home.call(found, 'process.start', params, { timeoutMs: START_TIMEOUT_MS }),
       (reply) => reply.result,
     );
+    await this.runs.started(actor, found, request, result.pid);
     return result;
   }
 

@@ -47,12 +47,12 @@ export function pageQuery({ first, after }: ConnectionArgs): PageQuery {
 }
 
 /** `key` is the field that the list is ordered by. Without `objectOf`, the nodes are the views themselves. */
-export function connection<Key extends string, V extends Record<Key, string>, T = V>(
+export function connection<Key extends string, V extends Record<Key, string | number>, T = V>(
   { items, nextCursor }: Page<V>,
   key: Key,
   objectOf: (view: V) => T = (view) => view as unknown as T,
 ): Connection<NoInfer<T>> {
-  const edges = items.map((view) => ({ node: objectOf(view), cursor: encodeCursor(view[key]) }));
+  const edges = items.map((view) => ({ node: objectOf(view), cursor: encodeCursor(String(view[key])) }));
   return {
     edges,
     nodes: edges.map(({ node }) => node),

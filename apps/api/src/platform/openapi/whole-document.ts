@@ -99,6 +99,7 @@ const PATH_PARAMETERS: Readonly<Record<string, { description: string; example: s
   node: { description: 'Name or id', example: 'node1' },
   tenant: { description: 'Name or id', example: 'fisica' },
   user: { description: 'Name or id', example: 'ana' },
+  run: { description: 'The number of the run within the DRVM', example: 3 },
   pid: { description: 'The process id within the DRVM', example: 12 },
 };
 const PROBLEM = '#/components/schemas/Problem';

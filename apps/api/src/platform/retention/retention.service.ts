@@ -14,6 +14,7 @@ const KEPT_DAYS = {
   mail: 30,
   events: 90,
   alerts: 90,
+  runs: 90,
   /** A counter that returns after this starts at zero. */
   usageCounters: 90,
   /** A year can be compared with the ones before. */
@@ -53,6 +54,8 @@ export class RetentionService extends RecurringService {
     await unrestricted.apiToken.deleteMany({ where: { OR: [{ revokedAt: dead }, { expiresAt: dead }] } });
     await unrestricted.plan.deleteMany({ where: { createdAt: older(KEPT_DAYS.plans) } });
     await unrestricted.event.deleteMany({ where: { at: older(KEPT_DAYS.events) } });
+    const runs = before(KEPT_DAYS.runs);
+    await unrestricted.$executeRaw`DELETE FROM run WHERE state <> 'running' AND coalesce(ended_at, started_at) < ${runs}`;
     await unrestricted.energyHour.deleteMany({ where: { hour: older(KEPT_DAYS.energy) } });
     await unrestricted.energyShare.deleteMany({ where: { hour: older(KEPT_DAYS.energy) } });
     await unrestricted.demandHour.deleteMany({ where: { hour: older(KEPT_DAYS.demand) } });

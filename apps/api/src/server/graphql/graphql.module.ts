@@ -19,6 +19,7 @@ import { DrvmsModule } from '../../drvms/lifecycle/drvms.module.js';
 import { ProcessesModule } from '../../drvms/processes/processes.module.js';
 import { QuarantineModule } from '../../drvms/quarantine/quarantine.module.js';
 import { ReconfigureModule } from '../../drvms/resize/reconfigure.module.js';
+import { RunsModule } from '../../drvms/runs/runs.module.js';
 import { SharingModule } from '../../drvms/sharing/sharing.module.js';
 import { TemplatesModule } from '../../drvms/templates/templates.module.js';
 import { AuthService } from '../../identity/auth/auth.service.js';
@@ -82,6 +83,7 @@ const MAX_COMPILED_FIELDS = 300;
     DrvmsModule,
     EventStreamModule,
     FilesModule,
+    RunsModule,
     ImagesModule,
     LeasesModule,
     NodesModule,

@@ -17,6 +17,7 @@ import { DvosKindsResolver } from '../../drvms/lifecycle/dvos-kinds.resolver.js'
 import { ProcessesResolver } from '../../drvms/processes/processes.resolver.js';
 import { QuarantineResolver } from '../../drvms/quarantine/quarantine.resolver.js';
 import { ReconfigureResolver } from '../../drvms/resize/reconfigure.resolver.js';
+import { RunsResolver } from '../../drvms/runs/runs.resolver.js';
 import { SharingResolver } from '../../drvms/sharing/sharing.resolver.js';
 import { TemplatesResolver } from '../../drvms/templates/templates.resolver.js';
 import { GroupsResolver } from '../../identity/groups/groups.resolver.js';
@@ -91,6 +92,7 @@ export const RESOLVERS = [
   DevicesResolver,
   MaintenanceResolver,
   FilesResolver,
+  RunsResolver,
   DrvmNetworkResolver,
   DvosKindsResolver,
   DrvmContainersResolver,

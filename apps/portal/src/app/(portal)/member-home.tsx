@@ -1,7 +1,14 @@
 'use client';
 import { Anchor, Button, Group, Paper, SimpleGrid, Stack, Text, Title } from '@mantine/core';
 import { useDocumentTitle } from '@mantine/hooks';
-import { IconFolder, IconPlayerPlay, IconPlus, IconPower, IconTerminal2 } from '@tabler/icons-react';
+import {
+  IconFolder,
+  IconListCheck,
+  IconPlayerPlay,
+  IconPlus,
+  IconPower,
+  IconTerminal2,
+} from '@tabler/icons-react';
 import { useFormatter, useTranslations } from 'next-intl';
 import { useState } from 'react';
 import { useMutation } from 'urql';
@@ -122,6 +129,7 @@ function DrvmCard({ drvm }: { drvm: Drvm }) {
             link(t('console'), IconTerminal2, '/console')}
           {isUp && link(t('files'), IconFolder, '/files')}
           {isUp && allows(access, 'use') && link(t('run'), IconPlayerPlay, '', '&run=1')}
+          {kind?.runHistory && link(t('runs'), IconListCheck, '/runs')}
           {(state === 'stopped' || state === 'failed') && mayStart && (
             <Button
               leftSection={<IconPower size={16} aria-hidden />}

@@ -19,6 +19,7 @@ import {
   IconChevronDown,
   IconFolder,
   IconHistory,
+  IconListCheck,
   IconPlayerPlay,
   IconPlayerStop,
   IconShare,
@@ -125,6 +126,7 @@ function Screen({ drvm }: { drvm: NonNullable<DrvmDetailQuery['drvm']> }) {
   const [draggedFrom, setDraggedFrom] = useState<string | null>(null);
   const [isDeleting, setDeleting] = useState(false);
   const [isRunning, setRunning] = useState(address.written('run') !== null);
+  const [startedPid, setStartedPid] = useState<number | null>(null);
   const [isSharing, setSharing] = useState(false);
   const [isResizing, setResizing] = useState(false);
   const [isSettling, setSettling] = useState(false);
@@ -276,6 +278,16 @@ function Screen({ drvm }: { drvm: NonNullable<DrvmDetailQuery['drvm']> }) {
             >
               {t('backups')}
             </Button>
+            {kind?.runHistory && access !== 'none' && (
+              <Button
+                variant="light"
+                component={Link}
+                href={`/drvms/${encodeURIComponent(drvm.name)}/runs?id=${drvm.id}`}
+                leftSection={<IconListCheck size={16} aria-hidden />}
+              >
+                {t('runs')}
+              </Button>
+            )}
             {drvm.state !== 'stopped' && (
               <Button
                 variant="light"
@@ -326,15 +338,16 @@ function Screen({ drvm }: { drvm: NonNullable<DrvmDetailQuery['drvm']> }) {
         />
         <EndedPrograms programs={ended} chosenPid={shownPid} onChoose={choose} />
       </Paper>
-      <HistoryPanel subject={{ drvm: drvm.id }} operations={drvm.operations} />
-      {shownPid !== null && (
+      {shownPid !== null && drvm.state !== 'stopped' && (
         <OutputPanel
           key={`${drvm.id}/${shownPid}`}
           drvm={drvm.id}
           pid={shownPid}
+          isJustStarted={shownPid === startedPid}
           command={[...known, ...ended].find((process) => process.pid === shownPid)?.command ?? ''}
         />
       )}
+      <HistoryPanel subject={{ drvm: drvm.id }} operations={drvm.operations} />
       {migrating !== null && (
         <MigrateDialog
           wish={migrating.to}
@@ -355,7 +368,10 @@ function Screen({ drvm }: { drvm: NonNullable<DrvmDetailQuery['drvm']> }) {
           drvm={drvm.id}
           isNative={kind?.nativePrograms === true}
           nodes={drvm.slices.map((slice) => slice.node)}
-          onStarted={choose}
+          onStarted={(started) => {
+            choose(started);
+            setStartedPid(started);
+          }}
           onClose={() => setRunning(false)}
         />
       )}

@@ -1,27 +1,38 @@
 'use client';
 import { Group, Paper, Switch, Text, Title } from '@mantine/core';
 import { useTranslations } from 'next-intl';
-import { useEffect, useMemo, useRef, useState } from 'react';
+import { useEffect, useRef, useState } from 'react';
 import { Refusal } from '@/parts/refusal';
-import { styledOutput } from '@/parts/styled-output';
 import { Tag } from '@/parts/tag';
+import { OutputText } from './output-text';
 import { useOutput } from './use-output';
 
+/** Room for the output to come, so that it is in view too. */
+const STARTED_HEIGHT = 260;
+
 /** What a program prints, while it runs and after it has ended. */
-export function OutputPanel({ drvm, pid, command }: { drvm: string; pid: number; command: string }) {
+export function OutputPanel({
+  drvm,
+  pid,
+  command,
+  isJustStarted = false,
+}: {
+  drvm: string;
+  pid: number;
+  command: string;
+  isJustStarted?: boolean;
+}) {
   const t = useTranslations('output');
   const shown = useOutput(drvm, pid);
-  const runs = useMemo(() => styledOutput(shown.text), [shown.text]);
   const [isFollowing, setFollowing] = useState(true);
-  const panel = useRef<HTMLPreElement>(null);
+  const panel = useRef<HTMLDivElement>(null);
 
-  // biome-ignore lint/correctness/useExhaustiveDependencies: new text is what moves the view
   useEffect(() => {
-    if (isFollowing && panel.current) panel.current.scrollTop = panel.current.scrollHeight;
-  }, [shown.text, isFollowing]);
+    if (isJustStarted) panel.current?.scrollIntoView({ block: 'center' });
+  }, [isJustStarted]);
 
   return (
-    <Paper className="card" p="md" radius="md" component="section">
+    <Paper className="card" p="md" radius="md" component="section" ref={panel}>
       <Group justify="space-between" mb="xs">
         <Group gap="sm">
           <Title order={2} fz={18}>
@@ -51,26 +62,15 @@ export function OutputPanel({ drvm, pid, command }: { drvm: string; pid: number;
           {t('partial')}
         </Text>
       )}
-      <pre
-        className="output"
-        ref={panel}
-        // biome-ignore lint/a11y/noNoninteractiveTabindex: a scrolling region must be reachable by keyboard
-        tabIndex={0}
-        role="log"
-        aria-label={t('title', { pid })}
-        data-testid="output"
-      >
-        {shown.text === '' &&
-          !shown.error &&
-          !shown.isPartial &&
-          t(shown.exitCode === null ? 'nothingYet' : 'nothing')}
-        {runs.map(({ text, style }, index) => (
-          // biome-ignore lint/suspicious/noArrayIndexKey: runs of text have no identity or state
-          <span key={index} style={style}>
-            {text}
-          </span>
-        ))}
-      </pre>
+      <OutputText
+        text={shown.text}
+        label={t('title', { pid })}
+        placeholder={
+          shown.error || shown.isPartial ? '' : t(shown.exitCode === null ? 'nothingYet' : 'nothing')
+        }
+        isFollowing={isFollowing}
+        minHeight={isJustStarted ? STARTED_HEIGHT : undefined}
+      />
     </Paper>
   );
 }

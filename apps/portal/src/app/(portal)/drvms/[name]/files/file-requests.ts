@@ -1,6 +1,8 @@
 import { CombinedError } from '@urql/core';
 import { BASE_PATH } from '@/graphql/addresses';
 import { csrfHeaders } from '@/graphql/connection';
+import { within } from './paths';
+import type { UploadPart } from './upload-parts';
 
 /**
  * Bytes, and changes of names, go over REST: GraphQL carries no files. Every call gives why it failed, as questions in GraphQL
@@ -14,6 +16,8 @@ const addressOf = (drvm: string, what: string, query: Record<string, string> = {
 /** Where a browser gets the file itself. */
 export const contentOf = (drvm: string, path: string): string => addressOf(drvm, '/content', { path });
 
+export const archiveOf = (drvm: string, path: string): string => addressOf(drvm, '/archive', { path });
+
 export const makeFolder = (drvm: string, path: string): Outcome =>
   ask('POST', addressOf(drvm, '/directories'), { path });
 
@@ -26,13 +30,18 @@ export const remove = (drvm: string, path: string): Outcome =>
 /** @param onProgress hears which part has been sent, 0 to 1 */
 export function upload(
   drvm: string,
-  path: string,
-  file: Blob,
+  folder: string,
+  { path, body }: UploadPart,
   { signal, onProgress }: { signal: AbortSignal; onProgress: (part: number) => void },
 ): Outcome {
   // `fetch` does not tell how far it is.
   const request = new XMLHttpRequest();
-  request.open('PUT', addressOf(drvm, '/content', { path }));
+  request.open(
+    'PUT',
+    path === null
+      ? addressOf(drvm, '/tree', { path: folder })
+      : addressOf(drvm, '/content', { path: within(folder, path) }),
+  );
   const headers = { ...csrfHeaders(), 'content-type': 'application/octet-stream' };
   for (const [name, value] of Object.entries(headers)) request.setRequestHeader(name, value);
   request.upload.onprogress = ({ loaded, total }) => onProgress(total > 0 ? loaded / total : 1);
@@ -42,7 +51,7 @@ export function upload(
       resolve(request.status < 300 ? null : failure(request.status, request.responseText));
     request.onerror = () => resolve(away());
     request.onabort = () => resolve(null);
-    request.send(file);
+    request.send(body);
   });
 }
 

@@ -1,17 +1,29 @@
 'use client';
-import { Anchor, Breadcrumbs, Button, FileButton, Group, Stack, Text } from '@mantine/core';
+import {
+  ActionIcon,
+  Alert,
+  Anchor,
+  Breadcrumbs,
+  Button,
+  FileButton,
+  Group,
+  Stack,
+  Text,
+} from '@mantine/core';
 import {
   IconDownload,
+  IconEye,
   IconFile,
   IconFolder,
   IconFolderPlus,
+  IconFolderUp,
   IconPencil,
   IconTrash,
   IconUpload,
 } from '@tabler/icons-react';
 import dynamic from 'next/dynamic';
 import { useTranslations } from 'next-intl';
-import { type DragEvent, useState } from 'react';
+import { type DragEvent, useRef, useState } from 'react';
 import type { FilesQuery as Answer } from '@/gen/graphql';
 import { FilesQuery } from '@/graphql/files';
 import { useAmounts } from '@/parts/amounts';
@@ -29,19 +41,21 @@ import { useDvosKinds } from '@/parts/use-dvos-kinds';
 import { useMoment } from '@/parts/use-moment';
 import { allows, useDrvmAccess } from '@/session/drvm-access';
 import { FoundDrvm, WayBelowDrvm } from '../found-drvm';
-import { contentOf, remove } from './file-requests';
+import { type Chosen, droppedFiles, pickedFiles, pickFolder, topNameOf } from './chosen-files';
+import { archiveOf, contentOf, remove } from './file-requests';
 import classes from './files.module.css';
 import { nameOf, stepsTo } from './paths';
 import { Uploads, useUploads } from './uploads';
 
 const REFRESH_MS = 5_000;
 const NameDialog = dynamic(() => import('./name-dialog').then((loaded) => loaded.NameDialog), { ssr: false });
+const FileDialog = dynamic(() => import('./file-dialog').then((loaded) => loaded.FileDialog), { ssr: false });
 
 type File = Answer['files'][number];
 type Asked =
   | { about: 'folder' }
-  | { about: 'rename' | 'remove'; file: File }
-  | { about: 'replace'; files: globalThis.File[]; names: string[] };
+  | { about: 'open' | 'rename' | 'remove'; file: File }
+  | { about: 'replace'; files: Chosen[]; names: string[] };
 
 export function FilesScreen({ name, id }: { name: string; id: string | null }) {
   const kinds = useDvosKinds();
@@ -79,6 +93,8 @@ function Files({
   );
   const [asked, setAsked] = useState<Asked | null>(null);
   const [isOver, setOver] = useState(false);
+  const [isUnreadable, setUnreadable] = useState(false);
+  const resetPicker = useRef<() => void>(null);
   const uploads = useUploads(drvm, folder, refresh);
   const mayChange = allows(useDrvmAccess(drvm), 'use');
   const files = [...(data?.files ?? [])].sort(
@@ -87,16 +103,17 @@ function Files({
       byName(nameOf(a.path), nameOf(b.path)),
   );
 
-  const send = (chosen: globalThis.File[]) => {
+  const send = (chosen: Chosen[]) => {
     const known = new Set(files.map(({ path }) => nameOf(path)));
-    const names = chosen.map((file) => file.name).filter((each) => known.has(each));
+    const names = [...new Set(chosen.map(topNameOf))].filter((each) => known.has(each));
     if (names.length > 0) setAsked({ about: 'replace', files: chosen, names });
     else uploads.send(chosen);
   };
   const drop = (event: DragEvent) => {
     event.preventDefault();
     setOver(false);
-    if (mayChange) send([...event.dataTransfer.files]);
+    setUnreadable(false);
+    if (mayChange) droppedFiles(event.dataTransfer).then(send, () => setUnreadable(true));
   };
   const done = () => {
     setAsked(null);
@@ -107,24 +124,50 @@ function Files({
     <Stack gap="md">
       <WayBelowDrvm drvm={drvm} name={name} here={t('files')} />
       <ScreenHead title={t('title', { name })} what={t('what', { department })}>
-        {mayChange && (
-          <Group>
-            <Button
-              variant="default"
-              leftSection={<IconFolderPlus size={16} aria-hidden />}
-              onClick={() => setAsked({ about: 'folder' })}
-            >
-              {t('newFolder')}
-            </Button>
-            <FileButton multiple onChange={send}>
-              {(props) => (
-                <Button {...props} leftSection={<IconUpload size={16} aria-hidden />}>
-                  {t('upload')}
-                </Button>
-              )}
-            </FileButton>
-          </Group>
-        )}
+        <Group>
+          <Button
+            variant="default"
+            component="a"
+            href={archiveOf(drvm, folder)}
+            download
+            leftSection={<IconDownload size={16} aria-hidden />}
+          >
+            {t('downloadFolder')}
+          </Button>
+          {mayChange && (
+            <>
+              <Button
+                variant="default"
+                leftSection={<IconFolderPlus size={16} aria-hidden />}
+                onClick={() => setAsked({ about: 'folder' })}
+              >
+                {t('newFolder')}
+              </Button>
+              <Button
+                variant="default"
+                leftSection={<IconFolderUp size={16} aria-hidden />}
+                onClick={() => pickFolder(send)}
+              >
+                {t('uploadFolder')}
+              </Button>
+              <FileButton
+                multiple
+                resetRef={resetPicker}
+                onChange={(picked) => {
+                  send(pickedFiles(picked));
+                  // Otherwise picking the same file again is no change.
+                  resetPicker.current?.();
+                }}
+              >
+                {(props) => (
+                  <Button {...props} leftSection={<IconUpload size={16} aria-hidden />}>
+                    {t('upload')}
+                  </Button>
+                )}
+              </FileButton>
+            </>
+          )}
+        </Group>
       </ScreenHead>
       <nav aria-label={t('way')}>
         <Breadcrumbs>
@@ -142,6 +185,7 @@ function Files({
         </Breadcrumbs>
       </nav>
       <Uploads {...uploads} />
+      {isUnreadable && <Alert color="red" role="alert" title={t('unreadable')} />}
       {/* biome-ignore lint/a11y/noStaticElementInteractions: a shortcut for the button above */}
       <div
         className={classes.target}
@@ -175,6 +219,9 @@ function Files({
       {asked?.about === 'folder' && (
         <NameDialog drvm={drvm} folder={folder} onClose={() => setAsked(null)} onDone={done} />
       )}
+      {asked?.about === 'open' && (
+        <FileDialog drvm={drvm} path={asked.file.path} mayChange={mayChange} onClose={done} />
+      )}
       {asked?.about === 'rename' && (
         <NameDialog
           drvm={drvm}
@@ -197,7 +244,11 @@ function Files({
       {asked?.about === 'replace' && (
         <ConfirmDialog
           title={t('replaceTitle', { count: asked.names.length, name: asked.names[0] ?? '' })}
-          what={asked.names.join(', ')}
+          what={
+            asked.files.some(({ file }) => file === null)
+              ? t('merge', { names: asked.names.join(', ') })
+              : asked.names.join(', ')
+          }
           does={t('replace')}
           act={async () => ({})}
           onClose={() => setAsked(null)}
@@ -210,6 +261,10 @@ function Files({
     </Stack>
   );
 }
+
+/** Unlike navigating, it leaves this page in place when the response is an error. */
+const download = (href: string): void =>
+  Object.assign(document.createElement('a'), { href, download: '' }).click();
 
 function Place({
   path,
@@ -241,7 +296,7 @@ function Row({
   file: File;
   mayChange: boolean;
   onEnter: () => void;
-  onAsked: (about: 'rename' | 'remove') => void;
+  onAsked: (about: 'open' | 'rename' | 'remove') => void;
 }) {
   const t = useTranslations('files');
   const { bytes } = useAmounts();
@@ -270,25 +325,43 @@ function Row({
       <td className="numeric">{isFile ? bytes(file.size) : t(`kinds.${file.kind}`)}</td>
       <td className="numeric">{moment(file.modifiedAt)}</td>
       <td>
-        {(isFile || mayChange) && (
-          <RowMenu label={t('actionsOf', { name })}>
-            {isFile && (
-              <MenuItem icon={IconDownload} onClick={() => location.assign(contentOf(drvm, file.path))}>
-                {t('download')}
-              </MenuItem>
-            )}
-            {mayChange && (
-              <>
-                <MenuItem icon={IconPencil} onClick={() => onAsked('rename')}>
-                  {t('rename')}
+        <Group gap={4} justify="flex-end" wrap="nowrap">
+          {isFile && (
+            <ActionIcon
+              variant="subtle"
+              color="gray"
+              aria-label={t('openOf', { name })}
+              title={t('open')}
+              onClick={() => onAsked('open')}
+            >
+              <IconEye size={18} aria-hidden />
+            </ActionIcon>
+          )}
+          {(isFile || isFolder || mayChange) && (
+            <RowMenu label={t('actionsOf', { name })}>
+              {isFolder && (
+                <MenuItem icon={IconDownload} onClick={() => download(archiveOf(drvm, file.path))}>
+                  {t('downloadZip')}
                 </MenuItem>
-                <MenuItem isDanger icon={IconTrash} onClick={() => onAsked('remove')}>
-                  {t('remove')}
+              )}
+              {isFile && (
+                <MenuItem icon={IconDownload} onClick={() => download(contentOf(drvm, file.path))}>
+                  {t('download')}
                 </MenuItem>
-              </>
-            )}
-          </RowMenu>
-        )}
+              )}
+              {mayChange && (
+                <>
+                  <MenuItem icon={IconPencil} onClick={() => onAsked('rename')}>
+                    {t('rename')}
+                  </MenuItem>
+                  <MenuItem isDanger icon={IconTrash} onClick={() => onAsked('remove')}>
+                    {t('remove')}
+                  </MenuItem>
+                </>
+              )}
+            </RowMenu>
+          )}
+        </Group>
       </td>
     </tr>
   );

@@ -1,11 +1,14 @@
 import { Button, Group, Paper, Progress, Stack, Text } from '@mantine/core';
 import { useTranslations } from 'next-intl';
-import { useEffect, useRef, useState } from 'react';
+import { useRef, useState } from 'react';
 import type { CombinedError } from 'urql';
 import { useAmounts } from '@/parts/amounts';
 import { Refusal } from '@/parts/refusal';
+import { type Chosen, topNameOf } from './chosen-files';
 import { upload } from './file-requests';
 import { within } from './paths';
+import { uploadParts } from './upload-parts';
+import { useLeaveWarning } from './use-leave-warning';
 
 interface Upload {
   id: number;
@@ -24,31 +27,33 @@ export function useUploads(drvm: string, folder: string, onDone: () => void) {
   const change = (id: number, changes: Partial<Upload>) =>
     setAll((before) => before.map((each) => (each.id === id ? { ...each, ...changes } : each)));
   const drop = (id: number) => setAll((before) => before.filter((each) => each.id !== id));
-  const isUnderWay = all.some(({ error }) => error === null);
-  useEffect(() => {
-    if (!isUnderWay) return;
-    // Who leaves now is asked: what is half sent is lost.
-    const warn = (event: BeforeUnloadEvent) => event.preventDefault();
-    addEventListener('beforeunload', warn);
-    return () => removeEventListener('beforeunload', warn);
-  }, [isUnderWay]);
+  useLeaveWarning(all.some(({ error }) => error === null));
 
-  const sendOne = async (file: File) => {
+  /** @param chosen one file, or one folder with its contents */
+  const sendOne = async (name: string, chosen: readonly Chosen[]) => {
     const id = next.current++;
     const abort = new AbortController();
-    const path = within(folder, file.name);
-    setAll((before) => [...before, { id, path, bytes: file.size, part: 0, error: null, abort }]);
-    const error = await upload(drvm, path, file, {
-      signal: abort.signal,
-      onProgress: (part) => change(id, { part }),
-    });
+    const bytes = chosen.reduce((sum, { file }) => sum + (file?.size ?? 0), 0);
+    setAll((before) => [...before, { id, path: within(folder, name), bytes, part: 0, error: null, abort }]);
+    let sent = 0;
+    let error: CombinedError | null = null;
+    for (const each of uploadParts(chosen)) {
+      const onProgress = (part: number) => change(id, { part: (sent + part * each.bytes) / (bytes || 1) });
+      error = await upload(drvm, folder, each, { signal: abort.signal, onProgress });
+      if (error || abort.signal.aborted) break;
+      sent += each.bytes;
+    }
     if (error) change(id, { error });
     else drop(id);
     onDone();
   };
-  const send = async (files: readonly File[]) => {
+  const send = async (chosen: readonly Chosen[]) => {
     // One after another: side by side none would be there sooner.
-    for (const file of files) await sendOne(file);
+    for (const name of new Set(chosen.map(topNameOf)))
+      await sendOne(
+        name,
+        chosen.filter((entry) => topNameOf(entry) === name),
+      );
   };
   return { all, send, drop };
 }

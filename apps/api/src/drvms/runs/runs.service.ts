@@ -1,0 +1,72 @@
+import { DrvsError, type Page, type RunView } from '@drvs/contracts';
+import { Injectable } from '@nestjs/common';
+import { z } from 'zod';
+import type { Actor } from '../../platform/access/actor.js';
+import { requirePermission } from '../../platform/access/permissions.js';
+import { Database } from '../../platform/database/database.js';
+import { requireAccess } from '../../platform/grants/drvm-access.js';
+import { keyset, type PageQuery } from '../../platform/http/paging.js';
+import { type DrvmRow, findDrvm } from '../state/drvm-view.js';
+import { RunRecorder } from './run-recorder.js';
+import { runViewOf } from './run-state.js';
+
+export const RunNumber = z.coerce.number().int().min(1).max(2_147_483_647);
+
+/** Reads the history of runs. It works while the DRVM is stopped, and never starts it. */
+@Injectable()
+export class RunsService {
+  constructor(
+    private readonly database: Database,
+    private readonly recorder: RunRecorder,
+  ) {}
+
+  async list(actor: Actor, drvm: string, query: PageQuery): Promise<Page<RunView>> {
+    const found = await this.#find(actor, drvm);
+    const page = keyset(query, 'number', 'desc', RunNumber);
+    await this.recorder.refresh(found);
+    const rows = await this.database.as(actor, (tx) =>
+      tx.run.findMany({ ...page.args, where: { ...page.where, drvmId: found.id } }),
+    );
+    return page.of(rows, (run) => runViewOf(run, found));
+  }
+
+  async show(actor: Actor, drvm: string, number: number): Promise<RunView> {
+    return this.#show(actor, await this.#find(actor, drvm), number);
+  }
+
+  /** Standard output and standard error, in the order in which they were written. */
+  async output(actor: Actor, drvm: string, number: number): Promise<{ name: string; bytes: Uint8Array }> {
+    const found = await this.#find(actor, drvm);
+    // To get this far with a private DRVM, an auditor has a share.
+    if (actor.role === 'auditor' && !found.isPrivate) {
+      throw new DrvsError('NotAllowed', 'auditors may not read the saved output of runs', {
+        hint: 'Ask a member or an administrator of the department.',
+      });
+    }
+    await this.#show(actor, found, number);
+    const output = await this.database.as(actor, (tx) =>
+      tx.runOutput.findUnique({ where: { drvmId_number: { drvmId: found.id, number } } }),
+    );
+    return { name: `${found.name}-run-${number}.txt`, bytes: output?.bytes ?? new Uint8Array() };
+  }
+
+  async #show(actor: Actor, drvm: DrvmRow, number: number): Promise<RunView> {
+    await this.recorder.refresh(drvm, number);
+    const run = await this.database.as(actor, (tx) =>
+      tx.run.findUnique({ where: { drvmId_number: { drvmId: drvm.id, number } } }),
+    );
+    if (run) return runViewOf(run, drvm);
+    throw new DrvsError('NotFound', `${drvm.name} has no run ${number}`, {
+      hint: `It may have expired. See \`drvs runs ${drvm.name}\`.`,
+    });
+  }
+
+  #find(actor: Actor, reference: string): Promise<DrvmRow> {
+    requirePermission(actor, 'process:read');
+    return this.database.as(actor, async (tx) => {
+      const drvm = await findDrvm(tx, reference);
+      await requireAccess(tx, actor, drvm, 'view');
+      return drvm;
+    });
+  }
+}

@@ -1,0 +1,30 @@
+import { randomUUID } from 'node:crypto';
+import { createWriteStream, renameSync, rmSync, statSync } from 'node:fs';
+import { posix } from 'node:path';
+import { pipeline } from 'node:stream/promises';
+import { sinkOf } from '../attach/output-sink.js';
+import { nameOf, type Transfer } from './transfer.js';
+
+/** Saves a directory of the DRVM as a ZIP archive, which appears only when it is whole. */
+export async function copyArchive(transfer: Transfer, path: string, target: string): Promise<void> {
+  const { api, drvm, signal } = transfer;
+  const response = await api.open('get', '/drvms/{drvm}/files/archive', { drvm, query: { path }, signal });
+  if (target === '-') {
+    const sink = sinkOf(transfer.shell);
+    for await (const chunk of response) await sink.write('stdout', chunk);
+    return;
+  }
+  const existing = statSync(target, { throwIfNoEntry: false });
+  const local = existing?.isDirectory() ? `${target}/${nameOf(path) ?? 'files'}.zip` : target;
+  const isDevice = existing?.isCharacterDevice() || existing?.isFIFO() || /^\/dev\/(std|fd\/)/.test(target);
+  const draft = `${posix.dirname(local)}/.${randomUUID()}.part`;
+  const file = isDevice ? createWriteStream(local, { flags: 'a' }) : createWriteStream(draft);
+  try {
+    await pipeline(response, file);
+    if (!isDevice) renameSync(draft, local);
+  } catch (error) {
+    rmSync(draft, { force: true });
+    throw error;
+  }
+  transfer.copied(file.bytesWritten);
+}

@@ -1,0 +1,194 @@
+'use client';
+import { Alert, Button, Group, Image, Stack, Text, Textarea } from '@mantine/core';
+import { IconDownload } from '@tabler/icons-react';
+import { useTranslations } from 'next-intl';
+import { useEffect, useMemo, useState } from 'react';
+import { type CombinedError, useClient, useMutation } from 'urql';
+import type { TextFileQuery as Answer } from '@/gen/graphql';
+import { SaveTextFileMutation, TextFileQuery } from '@/graphql/files';
+import { Awaited } from '@/parts/awaited';
+import { Dialog } from '@/parts/dialog';
+import { said } from '@/parts/errors';
+import { Refusal } from '@/parts/refusal';
+import { editedText } from './edited-text';
+import { contentOf } from './file-requests';
+import classes from './files.module.css';
+import { nameOf } from './paths';
+import { useLeaveWarning } from './use-leave-warning';
+
+const RASTER_IMAGE = /\.(png|jpe?g|gif|webp|avif|bmp|ico)$/i;
+
+interface Props {
+  drvm: string;
+  path: string;
+  mayChange: boolean;
+  onClose: () => void;
+}
+
+/** Shows a file as an image or as text. Its content is never parsed as part of this page. */
+export function FileDialog(props: Props) {
+  const { drvm, path, onClose } = props;
+  if (!RASTER_IMAGE.test(path)) return <TextDialog {...props} />;
+  return (
+    <Dialog title={nameOf(path)} size="xl" onClose={onClose}>
+      <Stack>
+        <Picture src={contentOf(drvm, path)} name={nameOf(path)} />
+        <Group>
+          <Download drvm={drvm} path={path} />
+        </Group>
+      </Stack>
+    </Dialog>
+  );
+}
+
+function Picture({ src, name }: { src: string; name: string }) {
+  const t = useTranslations('files');
+  const [isBroken, setBroken] = useState(false);
+  if (isBroken) return <Text size="sm">{t('notAnImage')}</Text>;
+  return <Image src={src} alt={name} className={classes.picture} onError={() => setBroken(true)} />;
+}
+
+function Download({ drvm, path }: { drvm: string; path: string }) {
+  const t = useTranslations('files');
+  return (
+    <Button
+      variant="default"
+      component="a"
+      href={contentOf(drvm, path)}
+      download={nameOf(path)}
+      leftSection={<IconDownload size={16} aria-hidden />}
+    >
+      {t('download')}
+    </Button>
+  );
+}
+
+function TextDialog(props: Props) {
+  const { drvm, path, onClose } = props;
+  const client = useClient();
+  const [attempt, setAttempt] = useState(0);
+  const [result, setResult] = useState<{ attempt: number; data?: Answer; error?: CombinedError }>();
+  // Read once: a query that refreshed itself would replace the version on which the edits are based.
+  useEffect(() => {
+    void client
+      .query(TextFileQuery, { drvm, path }, { requestPolicy: 'network-only' })
+      .then(({ data, error }) => setResult({ attempt, data, error }));
+  }, [client, drvm, path, attempt]);
+  const reload = () => setAttempt(attempt + 1);
+  if (result?.data)
+    return <Editor key={result.attempt} {...props} file={result.data.textFile} onReload={reload} />;
+  return (
+    <Dialog title={nameOf(path)} size="xl" onClose={onClose}>
+      <Awaited error={result?.error} onRetry={reload} height={300} />
+    </Dialog>
+  );
+}
+
+function Editor({
+  drvm,
+  path,
+  mayChange,
+  file,
+  onReload,
+  onClose,
+}: Props & { file: Answer['textFile']; onReload: () => void }) {
+  const t = useTranslations('files');
+  const { shown, restore } = useMemo(() => editedText(file.text), [file.text]);
+  const [saved, setSaved] = useState({ text: shown, version: file.version });
+  const [text, setText] = useState(shown);
+  const [isLeaving, setLeaving] = useState(false);
+  const [{ error, fetching }, saveText] = useMutation(SaveTextFileMutation);
+  const name = nameOf(path);
+  const isChanged = text !== saved.text;
+  const isEditable = mayChange && !!saved.version && restore !== null;
+  const isStale = error !== undefined && said(error).code === 'StaleGeneration';
+  useLeaveWarning(isChanged);
+
+  const save = async () => {
+    if (!saved.version || !restore) return;
+    setLeaving(false);
+    const { data } = await saveText({ drvm, path, text: restore(text), version: saved.version });
+    if (data) setSaved({ text, version: data.saveTextFile.version });
+  };
+  const limit = (): string | null => {
+    if (file.encoding === 'binary') return t('binary');
+    if (file.isTruncated) return t('truncated');
+    if (!mayChange || isEditable) return null;
+    if (file.encoding !== 'utf-8') return t('otherEncoding', { encoding: file.encoding });
+    return t(restore ? 'notEditable' : 'mixedLineEnds');
+  };
+  return (
+    <Dialog title={name} size="xl" onClose={() => (isChanged ? setLeaving(true) : onClose())}>
+      <Stack>
+        {limit() && <Text size="sm">{limit()}</Text>}
+        {/* A data URL has an origin of its own, so its scripts are harmless even when it is opened in a tab. */}
+        {/\.svg$/i.test(name) && file.encoding !== 'binary' && !file.isTruncated && (
+          <Picture
+            key={saved.version}
+            src={`data:image/svg+xml;charset=utf-8,${encodeURIComponent(saved.text)}`}
+            name={name}
+          />
+        )}
+        {file.encoding !== 'binary' && (
+          <Textarea
+            aria-label={t('contentOf', { name })}
+            classNames={{ input: classes.text }}
+            value={text}
+            onChange={(event) => setText(event.currentTarget.value)}
+            readOnly={!isEditable}
+            spellCheck={false}
+            autoCapitalize="off"
+            wrap="off"
+          />
+        )}
+        {isStale ? (
+          <Question
+            title={t('changedMeanwhile')}
+            text={t('changedHint')}
+            does={t('reload')}
+            onDo={onReload}
+          />
+        ) : (
+          <Refusal error={error} />
+        )}
+        {isLeaving && isChanged && <Question title={t('unsaved')} does={t('discard')} onDo={onClose} />}
+        <Group justify="space-between">
+          <Download drvm={drvm} path={path} />
+          {isEditable && (
+            <Group>
+              <Text size="sm" c="dimmed" role="status">
+                {!isChanged && saved.version !== file.version && t('saved')}
+              </Text>
+              <Button onClick={save} loading={fetching} disabled={!isChanged}>
+                {t('save')}
+              </Button>
+            </Group>
+          )}
+        </Group>
+      </Stack>
+    </Dialog>
+  );
+}
+
+function Question({
+  title,
+  text,
+  does,
+  onDo,
+}: {
+  title: string;
+  text?: string;
+  does: string;
+  onDo: () => void;
+}) {
+  return (
+    <Alert color="red" role="alert" title={title}>
+      <Group justify="space-between">
+        {text}
+        <Button size="xs" variant="default" onClick={onDo}>
+          {does}
+        </Button>
+      </Group>
+    </Alert>
+  );
+}

@@ -1,0 +1,93 @@
+'use client';
+import { Button, Group, Paper, Stack, Text, Title } from '@mantine/core';
+import { IconDownload } from '@tabler/icons-react';
+import { useTranslations } from 'next-intl';
+import { useQuery } from 'urql';
+import type { RunsQuery } from '@/gen/graphql';
+import { BASE_PATH } from '@/graphql/addresses';
+import { RunOutputQuery } from '@/graphql/runs';
+import { useAmounts } from '@/parts/amounts';
+import { Awaited } from '@/parts/awaited';
+import { Tag } from '@/parts/tag';
+import { useWords } from '@/parts/use-words';
+import { OutputPanel } from '../output-panel';
+import { OutputText } from '../output-text';
+
+type Run = RunsQuery['runs']['nodes'][number];
+
+/** More takes long to render; the download has all. */
+const SHOWN_CHARACTERS = 256 * 1024;
+
+export function RunResult({ run: { state, exitCode, signal } }: { run: Run }) {
+  const t = useTranslations('runs');
+  const tOutput = useTranslations('output');
+  if (state === 'running') return <Tag color="blue">{t('running')}</Tag>;
+  if (state !== 'exited') return <Tag color="red">{t(state === 'stopped' ? 'stopped' : 'lost')}</Tag>;
+  return (
+    <Tag color={exitCode === 0 ? 'teal' : 'orange'}>
+      {signal ? tOutput('signalled', { signal }) : tOutput('exited', { code: exitCode ?? 0 })}
+    </Tag>
+  );
+}
+
+/** A running program's output comes from the DRVM, and any other's from the history. */
+export function RunOutput({ drvm, run }: { drvm: string; run: Run }) {
+  if (run.state === 'running') return <OutputPanel drvm={drvm} pid={run.pid} command={run.command} />;
+  return <SavedOutput key={run.outputBytes} drvm={drvm} run={run} />;
+}
+
+function SavedOutput({ drvm, run }: { drvm: string; run: Run }) {
+  const t = useTranslations('runs');
+  const tOutput = useTranslations('output');
+  const { bytes } = useAmounts();
+  const { phrase } = useWords();
+  const { number, command, state, reason, outputBytes, keptBytes } = run;
+  const [{ data, error }, ask] = useQuery({
+    query: RunOutputQuery,
+    variables: { drvm, run: number },
+    requestPolicy: 'network-only',
+  });
+  const title = t('outputOf', { number });
+  const isCutOff = state === 'stopped' || state === 'lost';
+  const notes = [
+    isCutOff ? t(state === 'stopped' ? 'stoppedNote' : 'lostNote') : reason && phrase(reason),
+    keptBytes < outputBytes && t('partlyKept', { kept: bytes(keptBytes), all: bytes(outputBytes) }),
+    data && data.runOutput.length > SHOWN_CHARACTERS && t('partlyShown'),
+  ];
+  return (
+    <Paper className="card" p="md" radius="md" component="section">
+      <Stack gap="xs">
+        <Group justify="space-between">
+          <Title order={2} fz={18}>
+            {title}
+          </Title>
+          {data && keptBytes > 0 && (
+            <Button
+              variant="light"
+              component="a"
+              href={`${BASE_PATH}/api/v1/drvms/${drvm}/runs/${number}/output`}
+              download
+              leftSection={<IconDownload size={16} aria-hidden />}
+            >
+              {t('download')}
+            </Button>
+          )}
+        </Group>
+        <Text ff="monospace" size="sm" c="dimmed" style={{ overflowWrap: 'anywhere' }}>
+          {command}
+        </Text>
+        {notes.some(Boolean) && <Text size="sm">{notes.filter(Boolean).join(' ')}</Text>}
+        {data ? (
+          <OutputText
+            text={data.runOutput.slice(-SHOWN_CHARACTERS)}
+            label={title}
+            placeholder={outputBytes === 0 && !isCutOff ? tOutput('nothing') : t('nothingKept')}
+            isFollowing
+          />
+        ) : (
+          <Awaited error={error} onRetry={() => ask()} height={80} />
+        )}
+      </Stack>
+    </Paper>
+  );
+}

@@ -1,0 +1,23 @@
+import { z } from 'zod';
+import { Timestamp } from './common.js';
+
+export const RunView = z
+  .object({
+    number: z.int().describe('Counts the runs of its DRVM'),
+    pid: z.int(),
+    command: z.string(),
+    startedBy: z.string(),
+    startedAt: Timestamp,
+    state: z
+      .enum(['running', 'exited', 'stopped', 'lost'])
+      .describe('stopped: cut off by a stop of the DRVM. lost: cut off by a failure, such as of its node'),
+    endedAt: Timestamp.nullable().describe('Null while it runs, and if the time of its end is unknown'),
+    durationMs: z.number().nullable().describe('So far, if it still runs'),
+    exitCode: z.int().nullable(),
+    signal: z.string().nullable(),
+    reason: z.string().nullable().describe('Why the DVOS ended it'),
+    outputBytes: z.number().describe('All that it had written when its output was last saved'),
+    keptBytes: z.int().describe('How much of the end of that is kept'),
+  })
+  .describe('A program that a user started');
+export type RunView = z.infer<typeof RunView>;
