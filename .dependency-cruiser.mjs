@@ -62,6 +62,7 @@ const apiLayers = {
     'allocations',
     'containers',
     'devices',
+    'runs',
     'placement',
     'state',
   ],
