@@ -55,6 +55,7 @@ export const DrvmQuery = graphql(`
       name
       tenant
       owner
+      onDemand
       dvos
       state
       detail

@@ -69,7 +69,7 @@ export class FileTreeController {
     description: 'Links are stored as links. If a file cannot be read, the response breaks off.',
     query: Root,
     media: { type: ZIP },
-    problems: THROUGH_CONTAINER,
+    problems: ON_FIRST_USE,
   })
   async archive(
     @CurrentActor() actor: Actor,

@@ -66,6 +66,7 @@ export function FilesScreen({ name, id }: { name: string; id: string | null }) {
           drvm={drvm.id}
           name={drvm.name}
           department={drvm.tenant}
+          isOnDemand={drvm.onDemand}
           root={kinds.find((kind) => kind.name === drvm.dvos)?.filesRoot ?? '/'}
         />
       )}
@@ -77,11 +78,13 @@ function Files({
   drvm,
   name,
   department,
+  isOnDemand,
   root,
 }: {
   drvm: string;
   name: string;
   department: string;
+  isOnDemand: boolean;
   root: string;
 }) {
   const t = useTranslations('files');
@@ -89,7 +92,8 @@ function Files({
   const folder = written('path') ?? root;
   const { data, error, refresh } = useAsked(
     { query: FilesQuery, variables: { drvm, path: folder } },
-    REFRESH_MS,
+    // Listing starts a DRVM on demand, so a page that is left open would undo each stop.
+    isOnDemand ? undefined : REFRESH_MS,
   );
   const [asked, setAsked] = useState<Asked | null>(null);
   const [isOver, setOver] = useState(false);
