@@ -3,6 +3,7 @@ import { parseDurationSeconds } from '@drvs/input';
 import { Command } from 'commander';
 import { registerAlert } from './commands/alert.js';
 import { registerAllocation } from './commands/allocation.js';
+import { registerApply } from './commands/apply.js';
 import { registerAudit } from './commands/audit.js';
 import { registerBackup } from './commands/backup.js';
 import { registerBatch } from './commands/batch.js';
@@ -94,6 +95,7 @@ export function buildProgram(shell: Shell): Command {
   registerAllocation(program, shell);
   registerInventory(program, shell);
   registerTemplate(program, shell);
+  registerApply(program, shell);
   registerRun(program, shell);
   registerProcess(program, shell);
   registerRuns(program, shell);

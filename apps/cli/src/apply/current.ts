@@ -1,0 +1,125 @@
+/** The cluster as it is, in the form of the file. */
+import type { AllocationView, DrvmView, TenantView } from '@drvs/contracts';
+import { stringify } from 'yaml';
+import type { ApiClient } from '../api/client.js';
+import { fromApi, written } from './amounts.js';
+import type { Cluster, Department, Drvm, Policy, Template } from './cluster-file.js';
+
+export interface Current {
+  /** With all parameters of the policy, also those that have their default. */
+  cluster: Cluster;
+  changedParameters: readonly string[];
+  /** By `department/name`; a shared template has no department. */
+  templateIds: ReadonlyMap<string, string>;
+  /** By `department/name`. */
+  drvmIds: ReadonlyMap<string, string>;
+}
+
+export async function readCurrent(api: ApiClient): Promise<Current> {
+  const { tenant: own } = await api.get('/auth/me');
+  const [tenants, { items: templates }, drvms, allocations, planner] = await Promise.all([
+    api.list('/tenants'),
+    api.get('/templates'),
+    api.list('/drvms'),
+    api.list('/allocations'),
+    own === null ? api.get('/planner') : undefined,
+  ]);
+  const slices = Map.groupBy(allocations, ({ drvmId }) => drvmId);
+  const templatesOf = (owner: string | null): Record<string, Template> =>
+    sorted(
+      templates
+        .filter(({ tenant }) => tenant === owner)
+        .map(({ name, description, body }) => [name, { description, ...fromApi(body) }]),
+    );
+  const departmentOf = (view: TenantView): Department => ({
+    quota: { ...fromApi(view.quota), devices: view.devices.quota },
+    weight: view.weight,
+    allow: view.allowedDvos as Department['allow'],
+    templates: templatesOf(view.name),
+    drvms: sorted(
+      drvms
+        .filter(({ tenant }) => tenant === view.name)
+        .map((drvm) => [drvm.name, drvmOf(drvm, slices.get(drvm.id) ?? [])]),
+    ),
+  });
+  const policy: Policy | undefined = planner && {
+    modes: planner.modes as Policy['modes'],
+    parameters: Object.fromEntries(
+      Object.entries(planner.policy).flatMap(([name, value]) =>
+        typeof value === 'number'
+          ? [[name, value]]
+          : Object.entries(value).map(([inner, number]) => [`${name}.${inner}`, number]),
+      ),
+    ),
+    windows: planner.windows,
+  };
+  return {
+    cluster: {
+      version: 1,
+      policy,
+      templates: own === null ? templatesOf(null) : undefined,
+      departments: sorted(tenants.map((view) => [view.name, departmentOf(view)])),
+    },
+    changedParameters: planner?.changed ?? [],
+    templateIds: new Map(templates.map(({ id, tenant, name }) => [`${tenant ?? ''}/${name}`, id])),
+    drvmIds: new Map(drvms.map(({ id, tenant, name }) => [`${tenant}/${name}`, id])),
+  };
+}
+
+const sorted = <T>(entries: [string, T][]): Record<string, T> =>
+  Object.fromEntries(entries.sort(([a], [b]) => (a < b ? -1 : 1)));
+
+function drvmOf(view: DrvmView, slices: readonly AllocationView[]): Drvm {
+  const sum = (name: 'cpu' | 'memoryMiB' | 'diskGiB' | 'networkMbps'): number =>
+    Math.round(1000 * slices.reduce((total, slice) => total + slice[name], 0)) / 1000;
+  return {
+    cpu: sum('cpu'),
+    memory: sum('memoryMiB'),
+    disk: sum('diskGiB'),
+    network: sum('networkMbps'),
+    nodes: slices.length,
+    owner: view.owner,
+    dvos: view.dvos,
+    image: view.image?.split('@')[0],
+    replicas: view.replicas,
+    onDemand: view.onDemand,
+  };
+}
+
+/** Left out of an export where a DRVM has them. */
+const DEFAULTS: Readonly<Record<string, unknown>> = {
+  network: 0,
+  owner: null,
+  dvos: 'mol',
+  replicas: 1,
+  onDemand: false,
+};
+
+/** What `drvs export` prints: amounts with their units, and without defaults. */
+export function exported({ cluster, changedParameters }: Current): object {
+  const each = <T>(entries: Record<string, T> | undefined, change: (value: T, key: string) => unknown) =>
+    entries && Object.fromEntries(Object.entries(entries).map(([key, value]) => [key, change(value, key)]));
+  const withUnits = (values: object | undefined) =>
+    each(values as Record<string, unknown>, (value, key) => written(key, value));
+  const { policy, templates, departments } = cluster;
+  return {
+    version: 1,
+    policy: policy && {
+      ...policy,
+      parameters: each(policy.parameters, (value, name) =>
+        changedParameters.includes(name) ? value : undefined,
+      ),
+    },
+    templates: each(templates, withUnits),
+    departments: each(departments, (department) => ({
+      ...department,
+      quota: withUnits(department.quota),
+      templates: each(department.templates, withUnits),
+      drvms: each(department.drvms, (drvm) =>
+        each(drvm, (value, key) => (DEFAULTS[key] === value ? undefined : written(key, value))),
+      ),
+    })),
+  };
+}
+
+export const toYaml = (value: object): string => stringify(value, { aliasDuplicateObjects: false });
