@@ -123,6 +123,80 @@ const limitsOf = (agent: AgentPeer, drvm: DrvmView) => agent.specs.get(drvm.id)?
 const peersOf = (agent: AgentPeer, drvm: DrvmView) =>
   agent.specs.get(drvm.id)?.peers.map(({ nodeName }) => nodeName);
 
+describe('a process that outgrows its slice', () => {
+  /** The primary on node1 asks for `wantedMiB` more on node2, whose programs use 340 MiB. @returns the API's decision */
+  async function want(agents: AgentPeer[], drvm: DrvmView, wantedMiB: number): Promise<string> {
+    const { promise: decision, resolve } = Promise.withResolvers<string>();
+    agents[1]!.guestMemoryBytes = 340 * 1_048_576;
+    agents[0]!.containerCall = (_drvmId, _method, { state }) => {
+      if (state !== 'working') resolve(String(state));
+      return { isAwaited: true };
+    };
+    const data = { id: 'shift', bytes: wantedMiB * 1_048_576 };
+    const at = new Date().toISOString();
+    agents[0]!.emit('container.event', {
+      kind: 'memory.wanted',
+      drvmId: drvm.id,
+      pid: 7,
+      node: 'node2',
+      text: '',
+      data,
+      at,
+    });
+    return decision;
+  }
+
+  const shifts = () => database.unrestricted.operation.findMany({ where: { kind: 'drvm.resize' } });
+  const shifted = async () => ended((await shifts())[0] as unknown as OperationView);
+  const memories = async () => (await show()).nodes.map(({ memoryMiB }) => memoryMiB);
+
+  test('gets memory from the other slices, which shrink first, within a full quota', async () => {
+    const agents = await nodes('node1', 'node2');
+    const drvm = await create();
+    await database.unrestricted.tenant.updateMany({ data: { quotaMemoryMiB: 1024 } });
+    expect(await want(agents, drvm, 100)).toBe('granted');
+    const { state, steps } = await shifted();
+    expect(state).toBe('succeeded');
+    expect(steps.slice(0, 2).map(({ name }) => name)).toEqual([
+      'resize the slice on node1',
+      'resize the slice on node2',
+    ]);
+    const [donor, grown] = await memories();
+    expect(grown).toBeGreaterThan(600);
+    expect(donor! + grown!).toBe(1024);
+    expect(agents.map((agent) => limitsOf(agent, drvm)?.memoryMiB)).toEqual([donor, grown]);
+    await ledgerAddsUp();
+  });
+
+  test('gets nothing when a slice refuses to shrink', async () => {
+    const agents = await nodes('node1', 'node2');
+    const drvm = await create();
+    const limits: number[] = [];
+    for (const agent of agents) {
+      agent.before = (method, _drvmId, params) => {
+        if (method !== 'drvm.update') return;
+        const { memoryMiB } = (params as ContainerSpec).limits;
+        if (memoryMiB < 512) throw new DrvsError('StateConflict', 'its programs have grown meanwhile');
+        limits.push(memoryMiB);
+      };
+    }
+    const decision = await want(agents, drvm, 100);
+    expect([decision, (await shifted()).state]).toEqual(['refused', 'compensated']);
+    expect(limits.filter((limit) => limit !== 512)).toEqual([]);
+    expect(await memories()).toEqual([512, 512]);
+    await ledgerAddsUp();
+  });
+
+  test('is refused what the other slices cannot spare, or its node does not have', async () => {
+    const agents = await nodes('node1', 'node2');
+    const drvm = await create();
+    expect(await want(agents, drvm, 400)).toBe('refused');
+    await create({ name: 'vecina', nodes: ['node2'], memoryMiB: 4096 - 512 - 50 });
+    expect(await want(agents, drvm, 100)).toBe('refused');
+    expect(await shifts()).toEqual([]);
+  });
+});
+
 describe('a running DRVM', () => {
   test('grows and shrinks as it runs: its containers get their new limits and nothing is started again', async () => {
     const agents = await nodes('node1', 'node2');

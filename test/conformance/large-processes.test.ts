@@ -1,4 +1,5 @@
-import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
+import type { ContainerEvent, MemoryShiftState } from '@drvs/contracts';
+import { afterAll, afterEach, beforeAll, describe, expect, test } from '@jest/globals';
 import { Drvm } from './drvm.js';
 import { assemble } from './programs.js';
 
@@ -86,4 +87,83 @@ describe('a process that fills most of its slice', () => {
     await drvm.call('process.kill', { pid, signal: 'USR1' });
     expect(await drvm.call('process.wait', { pid })).toEqual({ exitCode: 0, signal: null, reason: null });
   }, 120_000);
+});
+
+/** Stops itself; then grows by `mib` MiB at once, uses the new memory and exits with 0; with 1 if it is refused. */
+const grower = (mib: number) =>
+  assemble(`(module
+    (import "wasi_snapshot_preview1" "proc_exit" (func $exit (param i32)))
+    (import "dvos" "getpid" (func $getpid (result i32)))
+    (import "dvos" "kill" (func $kill (param i32 i32) (result i32)))
+    (memory (export "memory") 1)
+    (func (export "_start") (local $page i32)
+      (drop (call $kill (call $getpid) (i32.const 19)))
+      (local.set $page (i32.add (i32.const ${mib * 16 - 1}) (memory.grow (i32.const ${mib * 16}))))
+      (if (i32.ne (local.get $page) (i32.const ${mib * 16})) (then (call $exit (i32.const 1))))
+      (i32.store (i32.shl (local.get $page) (i32.const 16)) (i32.const 1))))`);
+
+describe('a process that outgrows its slice', () => {
+  let drvm: Drvm;
+
+  afterEach(() => drvm?.stop());
+
+  /** Slices of 512 MiB on node1 and 256 MiB on node2, and a process on node2 that wants `mib` MiB. */
+  async function outgrow(mib: number, isPinned: boolean): Promise<number> {
+    drvm = await Drvm.start({ nodes: 2, memoryMiB: 512, lostAfterMs: 60_000 });
+    await drvm.limit(1, { memoryMiB: 1024 });
+    await drvm.upload('/bin/grower', grower(mib));
+    // Unpinned, it starts on the node with the most free memory.
+    const { pid, node } = await drvm.call('process.start', {
+      program: '/bin/grower',
+      node: isPinned ? 'node2' : null,
+    });
+    expect(node).toBe('node2');
+    await drvm.until(async () => (await drvm.call('process.list', {}))[0]?.state === 'stopped');
+    await drvm.limit(1, { memoryMiB: 256 });
+    await drvm.call('process.kill', { pid, signal: 'CONT' });
+    return pid;
+  }
+
+  const eventsOf = (kind: ContainerEvent['kind']) => drvm.events.filter((event) => event.kind === kind);
+
+  /** Responds as the control plane does. */
+  async function respond(state: MemoryShiftState): Promise<ContainerEvent> {
+    await drvm.until(() => eventsOf('memory.wanted').length > 0);
+    const [event] = eventsOf('memory.wanted');
+    expect(await drvm.call('memory.answer', { id: String(event!.data!.id), state })).toEqual({
+      isAwaited: true,
+    });
+    return event!;
+  }
+
+  const exitCodeOf = async (pid: number) => (await drvm.call('process.wait', { pid })).exitCode;
+
+  test('waits until memory has been shifted to it', async () => {
+    const pid = await outgrow(200, true);
+    expect(await respond('granted')).toMatchObject({ pid, node: 'node2', data: { bytes: 200 * MIB } });
+    await drvm.limit(1, { memoryMiB: 400 });
+    expect(await exitCodeOf(pid)).toBe(0);
+    expect([...eventsOf('process.limited'), ...eventsOf('process.migrated')]).toEqual([]);
+    expect(await drvm.call('memory.answer', { id: 'outdated', state: 'working' })).toEqual({
+      isAwaited: false,
+    });
+  });
+
+  test('moves to a slice with room when the control plane does not respond', async () => {
+    const pid = await outgrow(200, false);
+    expect(await exitCodeOf(pid)).toBe(0);
+    expect(eventsOf('process.migrated')).toMatchObject([{ pid, data: { from: 'node2', to: 'node1' } }]);
+  });
+
+  test('is refused when nothing can be shifted and it is pinned', async () => {
+    const pid = await outgrow(200, true);
+    await respond('refused');
+    expect(await exitCodeOf(pid)).toBe(1);
+    expect(eventsOf('process.limited')).toMatchObject([{ pid }]);
+  });
+
+  test('is refused without asking when the whole DRVM has too little', async () => {
+    expect(await exitCodeOf(await outgrow(900, false))).toBe(1);
+    expect(eventsOf('memory.wanted')).toEqual([]);
+  });
 });

@@ -62,6 +62,8 @@ export class AgentPeer {
   });
   /** Without it, the agent is of a version that cannot describe its copies. */
   describe: ((drvmId: string) => StoredCopy | null) | null = null;
+  /** What each of its containers says that its programs use. */
+  guestMemoryBytes = 0;
   /** What its host has drawn since the agent started. */
   energy: Heartbeat['energy'];
   /** What it says of other agents. */
@@ -296,7 +298,7 @@ export class AgentPeer {
       incarnation: 'i',
       osPid: 1,
       processes: 0,
-      guestMemoryBytes: 0,
+      guestMemoryBytes: this.guestMemoryBytes,
       residentBytes: 0,
       cpuMs: 0,
       links: peers

@@ -310,6 +310,9 @@ export const Refused = z.object({
   frames: z.number().min(0),
 });
 
+export const MemoryShiftState = z.enum(['working', 'granted', 'refused']);
+export type MemoryShiftState = z.infer<typeof MemoryShiftState>;
+
 /** Methods of a container. Those marked (home) are served by the home container only. */
 export const ContainerMethods = {
   /** Answers at once; also the liveness check. */
@@ -477,6 +480,11 @@ export const ContainerMethods = {
     result: z.object({ copiedBytes: z.number(), sizeBytes: z.number(), isDone: z.boolean() }),
   },
   ...SuspendMethods,
+  /** (home) Responds to the event `memory.wanted`, first with `working`. `isAwaited` false: the request is outdated. */
+  'memory.answer': {
+    params: z.object({ id: z.string().max(100), state: MemoryShiftState }),
+    result: z.object({ isAwaited: z.boolean() }),
+  },
   ...PortMethods,
   ...FileTreeMethods,
   'file.stat': { params: z.object({ path: z.string() }), result: FileStat },
@@ -512,6 +520,8 @@ export const ContainerEvent = z.object({
     'process.restarted',
     'process.migrated',
     'process.migration-failed',
+    /** For the API alone, which responds with `memory.answer`. Data: `id`, and the `bytes` that the process wants. */
+    'memory.wanted',
     'peer.lost',
     'peer.back',
     'system.restarted',

@@ -27,6 +27,7 @@ export { planWake, type WakeInput } from './power/wake.js';
 export { type DemandHour, type ExpectedHour, expectedDemand, mostWithin } from './power/week-forecast.js';
 export * from './reallocate/lending.js';
 export { planReallocation } from './reallocate/reallocate.js';
+export * from './resize/memory-shift.js';
 export * from './resize/resize.js';
 export type { Departure } from './restore/bring-back.js';
 export { planRestore, type RestoreMode } from './restore/restore.js';

@@ -28,6 +28,7 @@ const REPEATABLE_METHODS: ReadonlySet<ContainerMethod> = new Set([
   'process.migrate',
   'home.move',
   'device.move',
+  'memory.answer',
   'pool.usage',
   'file.read',
   'file.stat',

@@ -20,6 +20,7 @@ import { type NewEvent, recordEvent } from '../../platform/events/record-event.j
 import { RunRecorder } from '../runs/run-recorder.js';
 import { drvmRepository } from '../state/drvm.repository.js';
 import { DrvmConditions } from '../state/drvm-conditions.js';
+import { MemoryRequests, memoryRequestOf } from '../state/memory-requests.js';
 import { HeartbeatBatch } from './heartbeat-batch.js';
 import { recordReplicaReports } from './replica-reports.js';
 import { recordStorageVersions } from './storage-versions.js';
@@ -53,6 +54,7 @@ export class NodeReports {
   readonly #beats = new HeartbeatBatch<Beat>((beats) => this.#write(beats));
 
   constructor(
+    private readonly memoryRequests: MemoryRequests,
     private readonly database: Database,
     private readonly conditions: DrvmConditions,
     private readonly energy: HeartbeatEnergy,
@@ -194,6 +196,7 @@ export class NodeReports {
       },
     });
     if (!slice) return;
+    if (event.kind === 'memory.wanted') return this.memoryRequests.listener?.(memoryRequestOf(nodeId, event));
     if (event.storageVersion !== undefined)
       return recordStorageVersions(this.database, [
         { nodeId, drvmId: event.drvmId, version: event.storageVersion },

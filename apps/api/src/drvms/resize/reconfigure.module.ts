@@ -5,6 +5,7 @@ import { DrvmStateModule } from '../state/drvm-state.module.js';
 import { Lending } from './lending.js';
 import { LoansController } from './loans.controller.js';
 import { LoansService } from './loans.service.js';
+import { MemoryShifts } from './memory-shifts.js';
 import { ResizeController } from './resize.controller.js';
 import { ResizeService } from './resize.service.js';
 import { ResizeExecutor } from './resize-executor.js';
@@ -12,7 +13,7 @@ import { ResizeExecutor } from './resize-executor.js';
 @Module({
   imports: [DrvmStateModule, OperationsModule, SliceChangesModule],
   controllers: [LoansController, ResizeController],
-  providers: [Lending, LoansService, ResizeExecutor, ResizeService],
+  providers: [Lending, LoansService, MemoryShifts, ResizeExecutor, ResizeService],
   exports: [LoansService, ResizeService],
 })
 export class ReconfigureModule {}

@@ -285,7 +285,7 @@ async function requireQuotaFor(tx: Transaction, drvm: DrvmRow, plan: ResizePlan)
 }
 
 /** @returns the changes in the order in which they are to be done: what comes, what grows, what goes, what shrinks */
-async function takeGrowth(tx: Transaction, drvmId: string, plan: ResizePlan): Promise<ResizeChange[]> {
+export async function takeGrowth(tx: Transaction, drvmId: string, plan: ResizePlan): Promise<ResizeChange[]> {
   const drvm = await tx.drvm.findUniqueOrThrow({ where: { id: drvmId }, include: WITH_SPEC });
   const changes: ResizeChange[] = [];
   for (const { nodeId, node, before, after } of plan.slices) {

@@ -7,13 +7,14 @@ import { OperationsModule } from '../../operations/operations.module.js';
 import { drvmRepository } from './drvm.repository.js';
 import { DrvmConditions } from './drvm-conditions.js';
 import { loseSlices } from './lost-slices.js';
+import { MemoryRequests } from './memory-requests.js';
 import { SpecPush } from './spec-push.js';
 
 /** Keeps the recorded state of DRVMs up to date, also when the layers below change it. */
 @Module({
   imports: [LinksModule, NodesModule, OperationsModule],
-  providers: [DrvmConditions, SpecPush],
-  exports: [LinksModule, DrvmConditions, SpecPush],
+  providers: [DrvmConditions, MemoryRequests, SpecPush],
+  exports: [LinksModule, DrvmConditions, MemoryRequests, SpecPush],
 })
 export class DrvmStateModule {
   constructor(conditions: DrvmConditions, operations: OperationHandlers, nodes: NodesService) {

@@ -176,6 +176,7 @@ export class ContainerParts {
         earlyWrites.ended(identity.endpoint, () =>
           this.forks.whenRegistered(identity.endpoint, () => this.exits.ended(identity, ending, cpuMs)),
         ),
+      findMemory: (process, bytes) => this.requests.askForMemory(process, bytes),
       onLimited: ({ pid, args }, text) => this.limitWarnings.about(pid, args.join(' '), text),
     });
     this.kernel.scheduler.cpuMilli = spec.limits.cpuMilli;

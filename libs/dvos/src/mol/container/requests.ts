@@ -13,15 +13,21 @@ import {
   type Reply,
   serveForwarded,
 } from '../../driver/methods.js';
+import type { GuestProcess } from '../../wasm/kernel/process.js';
 import { EndedReport, PM_ENDED } from '../nodes/systask.js';
 import { molMethods } from '../primary/methods.js';
 import type { Primary } from '../primary/primary.js';
+import { MemoryAnswer, MemoryRequest, SCHED_MEMORY } from '../servers/sched/memory-relief.js';
 import { PM_SLOTS, SlotAnswer, SlotRequest } from '../slots/protocol.js';
 import type { ContainerParts } from './parts.js';
 
 /** For a request that finds no primary, because that is moving. */
 const MAX_ATTEMPTS = 100;
 const RETRY_MS = 100;
+/** For a shift of memory and a migration, one after the other. */
+const MEMORY_TIMEOUT_MS = 240_000;
+/** Before a process asks another primary for memory. */
+const MEMORY_RETRY_MS = 1_000;
 
 /** Routes requests about the whole DRVM to the primary, and serves those of other containers. */
 export class Requests {
@@ -111,6 +117,9 @@ export class Requests {
     rpc.handle(PM_SLOTS, (params) =>
       this.#onPrimary((primary) => primary.origins.register(peer, SlotRequest.parse(params))),
     );
+    rpc.handle(SCHED_MEMORY, async (params) => ({
+      isFound: await this.#findMemory(MemoryRequest.parse(params)),
+    }));
     serveForwarded(rpc, (method, params, context) => this.#serveForwarded(method, params, context));
     this.parts.replicas.serveMethods(peer, rpc);
     this.parts.switchover.serve(peer, rpc);
@@ -127,6 +136,30 @@ export class Requests {
     const answer = work(this.parts.seat.primary);
     await this.parts.replicas.settled();
     return answer;
+  }
+
+  /** Whether the process should try again to grow by `bytes`. Never rejects. */
+  async askForMemory({ endpoint, chargedBytes }: GuestProcess, bytes: number): Promise<boolean> {
+    if (this.parts.nodes.count < 2) return false;
+    await new Promise<void>((resolve) => this.parts.forks.whenRegistered(endpoint, resolve));
+    const request = { endpoint, bytes, totalBytes: chargedBytes + bytes };
+    const rpc = this.parts.options.transport.control(this.parts.primaryIndex);
+    try {
+      if (rpc === undefined) return await this.#findMemory(request);
+      const { result } = await rpc.call(SCHED_MEMORY, request, { timeoutMs: MEMORY_TIMEOUT_MS });
+      return MemoryAnswer.parse(result).isFound;
+    } catch (error) {
+      if (DrvsError.from(error).code === 'Timeout') return false;
+      // The primary has moved, or is being replaced.
+      await pause(MEMORY_RETRY_MS);
+      return true;
+    }
+  }
+
+  async #findMemory(request: MemoryRequest): Promise<boolean> {
+    await this.parts.switchover.passGate();
+    if (this.parts.seat === null) throw this.parts.redirect();
+    return this.parts.seat.primary.memoryRelief.find(request);
   }
 
   async askForSlots(request: SlotRequest): Promise<SlotAnswer> {

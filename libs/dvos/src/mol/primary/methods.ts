@@ -16,6 +16,7 @@ export const molMethods = (
   'process.awaitInputRoom': ({ pid }, { signal }) =>
     primary.streams.awaitInputRoom(pid, signal).then(() => ({})),
   'process.migrate': (params) => primary.migrateTo(params),
+  'memory.answer': ({ id, state }) => ({ isAwaited: primary.memoryRelief.answer(id, state) }),
   'device.move': ({ from, to }) => storage.vfs.moveDevice(from, to),
   'home.move': ({ to, requestKey }) => moves.move(to, requestKey),
 });

@@ -29,6 +29,7 @@ import { SignalDelivery } from '../processes/signal-delivery.js';
 import type { PmActions } from '../servers/pm/state.js';
 import { type ProcessEntry, ProcessTable } from '../servers/pm/table.js';
 import type { TaskSupervisor } from '../servers/rs/task-supervisor.js';
+import { MemoryRelief } from '../servers/sched/memory-relief.js';
 import { Sched } from '../servers/sched/sched.js';
 import { Accounts } from '../userland/accounts.js';
 import { Consoles } from './consoles.js';
@@ -81,6 +82,7 @@ export class Primary implements PmActions {
   readonly accounts: Accounts;
   readonly consoles: Consoles;
   readonly sched: Sched;
+  readonly memoryRelief: MemoryRelief;
   readonly streams: ProcessStreams;
   readonly exits: ProcessExits;
   readonly reconciler: Reconciler;
@@ -134,15 +136,18 @@ export class Primary implements PmActions {
     });
     this.#temporaryFiles = new TemporaryFiles(vfs, () => this.origins.births.values());
     this.accounts = new Accounts(vfs);
-    this.sched = new Sched({
-      supervisor: options.schedSupervisor,
+    const move = (entry: ProcessEntry, to: number) =>
+      this.whileUnderWay(() =>
+        this.#mover.move(entry, to, `sched:${entry.endpoint}:${++this.#guestMigrations}`),
+      );
+    this.sched = new Sched({ supervisor: options.schedSupervisor, nodes, table, vfs, move });
+    this.memoryRelief = new MemoryRelief({
       nodes,
       table,
-      vfs,
-      move: (entry, to) =>
-        this.whileUnderWay(() =>
-          this.#mover.move(entry, to, `sched:${entry.endpoint}:${++this.#guestMigrations}`),
-        ),
+      move,
+      leaving: this.#leaving.signal,
+      ask: (id, { pid, index }, bytes) =>
+        this.#say('memory.wanted', pid, index, `process ${pid} needs more memory`, { id, bytes }),
     });
     const startedAt = Date.now();
     const copies = () => this.#o.copies();

@@ -35,6 +35,7 @@ import {
 } from './machine-state.js';
 import { Machines } from './machines.js';
 import { MemoryLedger } from './memory-ledger.js';
+import { type FindMemory, MemoryWaits } from './memory-waits.js';
 import { type CompiledModule, isCheapToCompile, type Modules } from './modules.js';
 import { type Alarm, GuestProcess, type ProcessHost, type ProcessIdentity, Wait } from './process.js';
 import type { Processor } from './processor.js';
@@ -82,6 +83,8 @@ export interface KernelOptions {
   readonly liveMachinesMost?: number;
   /** A process of this container has ended and is gone from it. */
   onEnded(identity: ProcessIdentity, ending: Ending, cpuMs: number): void;
+  /** For a process that outgrows the limit. Default: it is refused at once. */
+  readonly findMemory?: FindMemory;
   /** A process has come up against a limit, and goes on. */
   onLimited?(identity: ProcessIdentity, text: string): void;
 }
@@ -98,6 +101,7 @@ export class Kernel implements ProcessHost {
   readonly answerHere: ProcessHost['answerHere'];
   readonly modules: Modules;
   readonly memory: MemoryLedger;
+  readonly memoryWaits: MemoryWaits;
   readonly scheduler: Scheduler;
   readonly #processes = new Map<Endpoint, GuestProcess>();
   /** By the migration's id. */
@@ -117,6 +121,7 @@ export class Kernel implements ProcessHost {
     this.streams = options.streams;
     this.answerHere = options.answerHere ?? (() => null);
     this.memory = new MemoryLedger(options.memoryLimitBytes, this.modules);
+    this.memoryWaits = new MemoryWaits(options.findMemory, ({ endpoint }) => this.rouse(endpoint));
     this.modules.memory = this.memory;
     this.modules.onForgotten = (module) => this.machines.forget(module);
     this.#onEnded = options.onEnded;

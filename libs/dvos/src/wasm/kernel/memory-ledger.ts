@@ -66,6 +66,11 @@ export class MemoryLedger {
     return moreBytes <= this.#roomOnNode(terms) && moreBytes <= this.#roomOfUser(terms);
   }
 
+  /** Whether the node lacks `moreBytes` that the user's quota would allow. */
+  lacksOnNodeOnly(terms: ProcessTerms, moreBytes: number): boolean {
+    return moreBytes > this.#roomOnNode(terms) && moreBytes <= this.#roomOfUser(terms);
+  }
+
   /**
    * The account holds `bytes` in all from now on. @returns false, and nothing is changed, when it may not grow so much
    * @param overdraftBytes by so much the limits may be exceeded

@@ -43,6 +43,7 @@ import {
 } from './machine-state.js';
 import type { Machines } from './machines.js';
 import type { Account, MemoryLedger } from './memory-ledger.js';
+import type { MemoryWaits } from './memory-waits.js';
 import type { CompiledModule } from './modules.js';
 import type { Processor } from './processor.js';
 import { DEFAULT, IGNORE, SignalState } from './signal-state.js';
@@ -82,6 +83,7 @@ export interface ProcessHost {
   readonly processor: Processor;
   readonly machines: Machines;
   readonly memory: MemoryLedger;
+  readonly memoryWaits: MemoryWaits;
   readonly streams: GuestStreams;
   /**
    * Asks the instance that a server may have in this container, beside home. The answer takes the place of the process's message.
@@ -659,10 +661,20 @@ export class GuestProcess implements Caller, Owner, HeapEntry, Account {
     this.memoryBytes = buffer.byteLength;
   }
 
+  /** Whether `memory.grow` is to wait while room is sought: only the slice is too small for it. */
+  mustWaitToGrow(pages: number): boolean {
+    const bytes = (pages >>> 0) * PAGE_BYTES;
+    if (bytes === 0 || !this.host.memory.lacksOnNodeOnly(this.terms, bytes)) return false;
+    const maximumBytes = (this.module.meta.memory.maximumPages ?? PAGES_MOST) * PAGE_BYTES;
+    if (this.memoryBytes + bytes > Math.min(maximumBytes, mostOf(this.terms, 'memory'))) return false;
+    return this.host.memoryWaits.mayWait(this, bytes);
+  }
+
   /** `memory.grow` of the guest. @returns the former size in pages, or -1. */
   grow(pages: number): number {
     const before = this.#grow(pages);
     this.#lacksMemory = before < 0;
+    if (before >= 0) this.host.memoryWaits.granted(this);
     return before;
   }
 

@@ -2,6 +2,7 @@
 import { performance } from 'node:perf_hooks';
 import { SUSPENDED } from '@drvs/drvmm-core';
 import { type ImportModule, KNOWN_IMPORTS, type KnownImport } from '../../loader/imports.js';
+import { PAGE_BYTES } from '../../loader/shared-memory.js';
 import type { SystemCall } from './caller.js';
 import type { GuestProcess } from './process.js';
 import { type GatedCall, gateStack } from './stack-gate.js';
@@ -66,7 +67,7 @@ export class Processor {
         name: 'memory_grow',
         parameters: ['i32'],
         results: ['i32'],
-        call: (pages: number) => this.current!.grow(pages),
+        call: (pages: number) => this.#grow(pages),
       },
     ];
     for (const known of KNOWN_IMPORTS) {
@@ -155,6 +156,14 @@ export class Processor {
     process.refuel(this.sliceMs);
     process.fuelMs = this.#turnBegan - now;
     process.leave();
+  }
+
+  #grow(pages: number): number {
+    const process = this.current!;
+    if (process.isRewinding) process.arrive();
+    if (!process.mustWaitToGrow(pages)) return process.grow(pages);
+    process.host.memoryWaits.wait(process, (pages >>> 0) * PAGE_BYTES);
+    return this.#suspend(process);
   }
 
   /** A blocking call has its result: it goes back to the guest, or is kept where the guest must make room. */

@@ -10,6 +10,7 @@ import { clock_time_get } from '../../wasi/clocks.js';
 import type { SystemCall } from '../caller.js';
 import { dvosCalls } from '../dvos-calls.js';
 import { Kernel } from '../kernel.js';
+import type { FindMemory } from '../memory-waits.js';
 import { Modules } from '../modules.js';
 import { Processor, type SystemCalls } from '../processor.js';
 
@@ -62,7 +63,12 @@ export interface Machine {
 
 const machines: Machine[] = [];
 
-export function makeMachine(memoryMiB = 64, lines: string[] = [], liveMachinesMost?: number): Machine {
+export function makeMachine(
+  memoryMiB = 64,
+  lines: string[] = [],
+  liveMachinesMost?: number,
+  findMemory?: FindMemory,
+): Machine {
   const endings = new Map<number, Ending>();
   const limitWarnings: string[] = [];
   const waiters = new Map<number, (ending: Ending) => void>();
@@ -78,6 +84,7 @@ export function makeMachine(memoryMiB = 64, lines: string[] = [], liveMachinesMo
     modules: new Modules(),
     memoryLimitBytes: memoryMiB * 1_048_576,
     liveMachinesMost,
+    findMemory,
     onLimited: ({ pid }, text) => limitWarnings.push(`${pid} ${text}`),
     onEnded: ({ pid }, ending) => {
       endings.set(pid, ending);

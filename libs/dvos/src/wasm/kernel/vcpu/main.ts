@@ -9,6 +9,7 @@ import { type Clocks, isClock, readClock, setNanos } from '../../wasi/time.js';
 import { threadCpuMs } from '../cpu-allowance.js';
 import { giveMemoryBack } from '../give-memory-back.js';
 import { enterGuest, type GuestExports } from '../guest-exports.js';
+import { MUST_WAIT } from '../memory-waits.js';
 import { type SavedStack, STACK_HEADER, StackSlot } from '../stack-slot.js';
 import {
   Field,
@@ -55,7 +56,7 @@ class Vcpu implements Clocks {
     this.#imports[DRVS_MODULE] = {
       [STACK_MEMORY]: this.#slot.memory,
       [SAFEPOINT]: () => this.#safePoint(),
-      [MEMORY_GROW]: (pages: number) => this.#call(GROW, pages),
+      [MEMORY_GROW]: (pages: number) => this.#grow(pages),
     };
     for (const [index, { module, name, kind }] of data.imports.entries()) {
       const immediate =
@@ -190,6 +191,14 @@ class Vcpu implements Clocks {
     if (this.#arrives() && this.#fields[Field.hasResult] === 1) return this.#fields[Field.result]!;
     this.#leave(State.unwound);
     return 0;
+  }
+
+  /** If it must wait, the kernel's thread rewinds the process into this call. */
+  #grow(pages: number): number {
+    this.#arrives();
+    const result = this.#call(GROW, pages);
+    if (result === MUST_WAIT) this.#leave(State.unwound);
+    return result;
   }
 
   /** No stack can be unwound in an immediate call: the thread waits while the kernel makes it. */

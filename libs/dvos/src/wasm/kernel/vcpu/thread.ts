@@ -2,6 +2,7 @@ import { MessageChannel, type MessagePort, receiveMessageOnPort, Worker } from '
 import { endingOfSignal } from '../../../abi/ending.js';
 import { SIGKILL } from '../../../abi/signals.js';
 import { KNOWN_IMPORTS } from '../../../loader/imports.js';
+import { MUST_WAIT } from '../memory-waits.js';
 import { sharedModuleOf } from '../modules.js';
 import type { GuestProcess } from '../process.js';
 import {
@@ -19,6 +20,9 @@ import {
 export const THREAD_BYTES = 16 * 1024 * 1024;
 
 const MAIN = new URL('../../../../dist/wasm/kernel/vcpu/main.js', import.meta.url);
+
+const grow = (process: GuestProcess, pages: number): number =>
+  process.mustWaitToGrow(pages) ? MUST_WAIT : process.grow(pages);
 
 /** Told from the event loop, never from within a turn on the kernel's thread. */
 export interface ThreadEvents {
@@ -122,7 +126,7 @@ export class VcpuThread {
       const call = fields[Field.call]!;
       fields[Field.result] =
         call === GROW
-          ? process.grow(fields[Field.arguments]!)
+          ? grow(process, fields[Field.arguments]!)
           : process.host.processor.callFor(process, call, fields.subarray(Field.arguments));
       fields[Field.memoryBytes] = process.memoryBytes;
     }
