@@ -1,5 +1,6 @@
 // Migration of a computing process between two containers, each an OS process, over TLS: for how long it stands still, in each
 // of the modes. The peer: an image of that size sent and acknowledged over a bare TLS socket, in turn with each move.
+// `migration/large` moves only the large, mostly idle process.
 import { setTimeout as pause } from 'node:timers/promises';
 import { startBareTls } from './support/bare-tls.mjs';
 import { startDrvm } from './support/drvm.mjs';
@@ -10,7 +11,7 @@ const MIB = 1_048_576;
 const FIVE_PERCENT = Math.ceil(0.05 * 64 * MIB);
 const ROUNDS = 14;
 const LARGE_MIB = 1536;
-const LARGE_ROUNDS = 4;
+const LARGE_ROUNDS = 3;
 /** Without pre-copy: 5 ms, and the image at 0.3 of the bare socket's rate. */
 const atStandstill = (bareMs) => Math.round(5 + bareMs / 0.3);
 
@@ -63,10 +64,11 @@ async function moveLargeProcess() {
   await drvm.call('file.write', { path, parents: true, mode: 0o755 }, { body: idler(LARGE_MIB) });
   const { pid } = await drvm.call('process.start', { program: path, node: 'node1' });
   while ((await drvm.call('process.output', { pid })).nextOffset === 0) await pause(200);
+  let to = 'node1';
   for (const mode of ['pre-copy', 'post-copy']) {
     const [ours, peers] = [[], []];
     for (let round = 0; round < LARGE_ROUNDS; round++) {
-      const to = round % 2 === 0 ? 'node2' : 'node1';
+      to = to === 'node1' ? 'node2' : 'node1';
       ours.push((await drvm.call('process.migrate', { pid, to, mode, requestKey: mode + round })).pauseMs);
       peers.push(await bare.send(16 * LARGE_MIB));
     }
@@ -81,7 +83,7 @@ const report = new Report();
 const drvm = await startDrvm({ nodes: 2, memoryMiB: 2048, lostAfterMs: 10_000 });
 const bare = await startBareTls(drvm.identities[0]);
 try {
-  for (const { mib, written, mode, most } of CASES) {
+  for (const { mib, written, mode, most } of process.argv.includes('large') ? [] : CASES) {
     const path = `/bin/fill${mib}.wasm`;
     await drvm.call('file.write', { path, parents: true, mode: 0o755 }, { body: program(mib, written) });
     const { pid } = await drvm.call('process.start', { program: path, node: 'node1' });
