@@ -12,6 +12,7 @@ import {
 import { afterAll, afterEach, beforeAll, describe, expect, test } from '@jest/globals';
 import { SliceChanges } from '../../apps/api/src/drvms/containers/slice-changes.js';
 import { Lending } from '../../apps/api/src/drvms/resize/lending.js';
+import { MemoryReturns } from '../../apps/api/src/drvms/resize/memory-returns.js';
 import type { Database } from '../../apps/api/src/platform/database/database.js';
 import { newId } from '../../apps/api/src/platform/database/new-id.js';
 import { LedgerSession } from '../../apps/api/src/platform/jobs/ledger-session.js';
@@ -146,7 +147,11 @@ describe('a process that outgrows its slice', () => {
     return decision;
   }
 
-  const shifts = () => database.unrestricted.operation.findMany({ where: { kind: 'drvm.resize' } });
+  const shifts = () =>
+    database.unrestricted.operation.findMany({
+      where: { kind: 'drvm.resize' },
+      orderBy: { createdAt: 'desc' },
+    });
   const shifted = async () => ended((await shifts())[0] as unknown as OperationView);
   const memories = async () => (await show()).nodes.map(({ memoryMiB }) => memoryMiB);
 
@@ -165,6 +170,28 @@ describe('a process that outgrows its slice', () => {
     expect(grown).toBeGreaterThan(600);
     expect(donor! + grown!).toBe(1024);
     expect(agents.map((agent) => limitsOf(agent, drvm)?.memoryMiB)).toEqual([donor, grown]);
+    await ledgerAddsUp();
+  });
+
+  test('gives it all back when it has ended, also after several shifts', async () => {
+    const agents = await nodes('node1', 'node2');
+    const drvm = await create({ memoryMiB: 2048 });
+    const giveBack = () =>
+      api.app.get(MemoryReturns, { strict: false }).returnShiftedBefore(new Date(Date.now() + 60_000));
+    for (const wantedMiB of [600, 1000]) {
+      expect(await want(agents, drvm, wantedMiB)).toBe('granted');
+      await shifted();
+    }
+    agents[1]!.guestMemoryBytes = 1340 * 1_048_576;
+    await giveBack();
+    expect(await shifts()).toHaveLength(2);
+    agents[1]!.guestMemoryBytes = 0;
+    await giveBack();
+    expect(await shifted()).toMatchObject({ state: 'succeeded' });
+    await giveBack();
+    expect(await shifts()).toHaveLength(3);
+    expect(await memories()).toEqual([1024, 1024]);
+    expect(agents.map((agent) => limitsOf(agent, drvm)?.memoryMiB)).toEqual([1024, 1024]);
     await ledgerAddsUp();
   });
 

@@ -1,6 +1,6 @@
 import { describe, expect, test } from '@jest/globals';
 import fc from 'fast-check';
-import { planMemoryShift } from './memory-shift.js';
+import { planMemoryReturn, planMemoryShift } from './memory-shift.js';
 
 const slices = (...used: (number | null)[]) =>
   used.map((each, index) => ({ nodeId: `n${index}`, guaranteed: 1024, used: each }));
@@ -22,6 +22,19 @@ describe('shifting memory between slices', () => {
   test('leaves a slice a quarter of the average, and takes nothing from one whose use is unknown', () => {
     expect(planMemoryShift(slices(1000, 128, null), 'n0', 1792, 4096)?.get('n1')).toBe(-768);
     expect(planMemoryShift(slices(1000, 128, null), 'n0', 1793, 4096)).toBeNull();
+  });
+
+  test('returns it only when it is no longer used, and the other node still has it', () => {
+    const plan = (used: number | null, free: number) =>
+      planMemoryReturn([
+        { nodeId: 'n0', guaranteed: 800, original: 512, used, free: 0 },
+        { nodeId: 'n1', guaranteed: 224, original: 512, used: 160, free },
+      ]);
+    expect([...plan(200, 288)!]).toEqual([
+      ['n0', -288],
+      ['n1', 288],
+    ]);
+    expect([plan(500, 288), plan(null, 288), plan(200, 287)]).toEqual([null, null, null]);
   });
 
   test('keeps the sum, meets the need, and leaves every slice what it uses', () => {

@@ -14,6 +14,8 @@ const KEPT_OF_AVERAGE = 1 / 4;
 const KEPT_ABOVE_USE = 1 / 4;
 /** A slice that grows gets so much more than it needs, if it can: a program seldom grows only once. */
 const HEADROOM = 1 / 4;
+/** Half of what the smallest slice has for programs. */
+const ROOM_AFTER_RETURN_MIB = 16;
 
 /**
  * Shifts memory between the slices of a DRVM so that the one on `nodeId` has `neededMiB`; their sum stays the same. The others
@@ -48,4 +50,21 @@ export function planMemoryShift(
   )!;
   const changes = donors.map((slice, index) => [slice.nodeId, -given[index]!] as const);
   return new Map([...changes.filter(([, change]) => change < 0), [nodeId, amount]]);
+}
+
+/**
+ * Brings all slices back to their `original` memory, or none: each must fit in it with room to spare, and its node must have it `free`.
+ * @returns as `planMemoryShift`; null also when nothing is shifted
+ */
+export function planMemoryReturn(
+  slices: readonly (SliceMemory & { original: number; free: number })[],
+): Map<string, number> | null {
+  const shifted = slices.filter(({ guaranteed, original }) => guaranteed !== original);
+  const fits = shifted.every(
+    ({ guaranteed, used, original, free }) =>
+      used !== null &&
+      (original > guaranteed ? original - guaranteed <= free : used + ROOM_AFTER_RETURN_MIB <= original),
+  );
+  if (shifted.length === 0 || !fits) return null;
+  return new Map(shifted.map(({ nodeId, guaranteed, original }) => [nodeId, original - guaranteed]));
 }

@@ -1,21 +1,12 @@
 import { setTimeout as pause } from 'node:timers/promises';
-import { capabilitiesOf, DrvsError, type MemoryShiftState } from '@drvs/contracts';
-import { planMemoryShift, type ResizedSlice } from '@drvs/policy';
+import { DrvsError, type MemoryShiftState } from '@drvs/contracts';
+import { planMemoryShift } from '@drvs/policy';
 import { type BeforeApplicationShutdown, Injectable, Logger } from '@nestjs/common';
 import { AgentLinks } from '../../cluster/agents/agent-links.js';
-import { OperationsService } from '../../operations/operations.service.js';
-import { actorLabel, SYSTEM } from '../../platform/access/actor.js';
-import { AuditService } from '../../platform/audit/audit.service.js';
 import { Database, type Transaction } from '../../platform/database/database.js';
-import { aboutDrvm } from '../../platform/events/about-drvm.js';
-import { recordEvent } from '../../platform/events/record-event.js';
-import { requireNothingUnderWay } from '../containers/change-records.js';
-import { clusterSnapshot } from '../placement/cluster-snapshot.js';
-import { ceilingOf, findSpecifiedDrvm, guaranteedOf } from '../state/container-spec.js';
-import { drvmRepository } from '../state/drvm.repository.js';
-import { findDrvm } from '../state/drvm-view.js';
+import { findSpecifiedDrvm } from '../state/container-spec.js';
 import { type MemoryRequest, MemoryRequests } from '../state/memory-requests.js';
-import { takeGrowth } from './resize.service.js';
+import { type ByNode, ShiftOperations } from './shift-operations.js';
 
 const MIB = 1_048_576;
 const CALL = { timeoutMs: 5_000 };
@@ -23,13 +14,7 @@ const CALL = { timeoutMs: 5_000 };
 const WITHIN_MS = 25_000;
 const POLL_MS = 100;
 
-/** MiB in use on each slice that has said so, with the system's share, by node id. */
-type Use = ReadonlyMap<string, number>;
-
-/**
- * Shifts memory to a slice whose process has outgrown it, from the DRVM's other slices. It is a resize that keeps the totals,
- * so the ledger, the quota and recovery are those of any resize.
- */
+/** Shifts memory to a slice whose process has outgrown it, from the DRVM's other slices. */
 @Injectable()
 export class MemoryShifts implements BeforeApplicationShutdown {
   readonly #logger = new Logger('MemoryShifts');
@@ -40,8 +25,7 @@ export class MemoryShifts implements BeforeApplicationShutdown {
   constructor(
     private readonly database: Database,
     private readonly links: AgentLinks,
-    private readonly operations: OperationsService,
-    private readonly audit: AuditService,
+    private readonly shifts: ShiftOperations,
     requests: MemoryRequests,
   ) {
     requests.listener = (request) => this.#take(request);
@@ -94,7 +78,7 @@ export class MemoryShifts implements BeforeApplicationShutdown {
     const deadline = performance.now() + WITHIN_MS;
     const hasTime = () => !this.#isClosing && performance.now() < deadline;
     while (hasTime()) {
-      const use = await this.#use(request.drvmId);
+      const use = await this.shifts.use(request.drvmId);
       try {
         const outcome = await this.database.system((tx) => this.#shift(tx, request, use));
         return typeof outcome === 'boolean' ? outcome : await this.#mayHaveSucceeded(outcome.id, hasTime);
@@ -119,38 +103,20 @@ export class MemoryShifts implements BeforeApplicationShutdown {
     return true;
   }
 
-  async #use(drvmId: string): Promise<Use> {
-    const drvm = await findSpecifiedDrvm(this.database.unrestricted, drvmId);
-    const use = new Map<string, number>();
-    if (!drvm) return use;
-    const { memoryOverheadMiB } = capabilitiesOf(drvm.dvos);
-    await Promise.allSettled(
-      drvm.slices.map(async ({ nodeId: id, node: { name } }) => {
-        const { result } = await this.links.callContainer({ id, name }, drvmId, 'container.status', {}, CALL);
-        use.set(id, memoryOverheadMiB + Math.ceil(result.guestMemoryBytes / MIB));
-      }),
-    );
-    return use;
-  }
-
   /** @returns the operation; without one, whether the slice has what the process needs */
   async #shift(
     tx: Transaction,
     { drvmId, node, pid, bytes }: MemoryRequest,
-    use: Use,
+    use: ByNode,
   ): Promise<{ id: string } | boolean> {
-    await tx.$queryRaw`SELECT 1 FROM drvm WHERE id = ${drvmId}::uuid FOR UPDATE`;
-    const drvm = await findDrvm(tx, drvmId);
+    const locked = await this.shifts.lock(tx, drvmId);
+    if (locked === null) return false;
+    const { drvm, free } = locked;
     const own = drvm.slices.find((slice) => slice.node.name === node);
     const used = own && use.get(own.nodeId);
-    if (drvm.wantedState !== 'running' || own === undefined || used === undefined) return false;
-    await requireNothingUnderWay(tx, drvmId, null);
+    if (own === undefined || used === undefined) return false;
     const neededMiB = used + Math.ceil(bytes / MIB);
     if (neededMiB <= own.heldMemoryMiB) return true;
-    // The locks of a resize, in its order.
-    await tx.$queryRaw`SELECT 1 FROM tenant WHERE id = ${drvm.tenantId}::uuid FOR UPDATE`;
-    await tx.$queryRaw`SELECT 1 FROM inventory ORDER BY node_id, class FOR UPDATE`;
-    const free = (await clusterSnapshot(tx, [own.nodeId]))[0]?.free.memoryMiB ?? 0;
     const shift = planMemoryShift(
       drvm.slices.map(({ nodeId, memoryMiB }) => ({
         nodeId,
@@ -159,55 +125,14 @@ export class MemoryShifts implements BeforeApplicationShutdown {
       })),
       own.nodeId,
       neededMiB,
-      free,
+      free.get(own.nodeId) ?? 0,
     );
     if (shift === null) return false;
-    const slices = drvm.slices.flatMap((slice): ResizedSlice[] => {
-      const change = shift.get(slice.nodeId);
-      if (change === undefined) return [];
-      const before = { guaranteed: guaranteedOf(slice), ceiling: ceilingOf(slice) };
-      const after = structuredClone(before);
-      after.guaranteed.memoryMiB += change;
-      after.ceiling.memoryMiB += change;
-      const reason = `${before.guaranteed.memoryMiB} MiB → ${after.guaranteed.memoryMiB} MiB`;
-      return [
-        {
-          nodeId: slice.nodeId,
-          node: slice.node.name,
-          before,
-          after,
-          reason,
-          why: { code: 'in-proportion' },
-        },
-      ];
-    });
-    const taken = await takeGrowth(tx, drvmId, { slices, rejected: [] });
-    // Growth comes last: a slice may refuse to shrink, and memory that the process has filled could not be taken back.
-    const changes = taken.toSorted(
-      (a, b) => Number(a.nodeId === own.nodeId) - Number(b.nodeId === own.nodeId),
+    return this.shifts.start(
+      tx,
+      drvm,
+      shift,
+      `memory of ${drvm.name} is shifted to process ${pid} on ${node}`,
     );
-    await drvmRepository.revise(tx, drvmId);
-    const subject = `drvm/${drvm.name}`;
-    const operation = await this.operations.start(tx, {
-      kind: 'drvm.resize',
-      subject,
-      tenantId: drvm.tenantId,
-      drvmId,
-      params: { changes: JSON.parse(JSON.stringify(changes)) },
-      actor: SYSTEM,
-    });
-    const words = slices.map((slice) => `${slice.node}: ${slice.reason}`).join('; ');
-    await recordEvent(tx, {
-      kind: 'drvm.resize',
-      ...aboutDrvm(drvm),
-      text: `process ${pid} of ${drvm.name} needs more memory on ${node}, so memory is shifted: ${words}`,
-      data: { by: actorLabel(SYSTEM) },
-    });
-    await this.audit.append(tx, SYSTEM, 'drvm.resize', subject, drvm.tenantId, {
-      operation: operation.id,
-      shiftedMiB: shift.get(own.nodeId) ?? 0,
-      to: node,
-    });
-    return operation;
   }
 }
