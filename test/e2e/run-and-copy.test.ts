@@ -401,3 +401,33 @@ test(
   },
   LONG_MS,
 );
+
+test(
+  'drvs course hands files out to stopped DRVMs, keeps a changed one, and collects after the end',
+  async () => {
+    const created = await output(`mkdir -p course/tp1 && cd course
+      printf 'Nombre,Apellido(s),Dirección de correo\\nMaría,Núñez,maria@example.edu\\nLuis,Paz,luis@example.edu\\n' > roster.csv
+      drvs template create small --tenant physics --cpu 100m --memory 256Mi --lease 30d > /dev/null
+      drvs course create redes --template small --roster roster.csv
+      stat -c %a redes-invitations.csv; grep -c 'set-password#' redes-invitations.csv`);
+    expect(created).toMatch(/María Núñez .* redes-maria +added\n[\s\S]*\n600\n2$/);
+
+    const second = await output(`cd course; echo v1 > tp1/main.c; echo mine > mine
+      drvs course hand-out redes tp1 > /dev/null
+      drvs cp mine redes-maria:/home/tp1/main.c > /dev/null
+      echo v2 > tp1/main.c; drvs course hand-out redes tp1`);
+    expect(second.split('\n')).toEqual([
+      'redes-maria: /home/tp1/main.c had been changed, and was kept',
+      '1 file in /home: delivered to 2 of 2 DRVMs',
+    ]);
+
+    expect(await output('cd course; drvs course end redes > /dev/null')).toBe('');
+    expect(await output('cd course; drvs course collect redes /home/tp1')).toBe(
+      'redes.zip: complete for 2 of 2 people',
+    );
+    const archive = unzipSync(readFileSync(join(folder, 'course/redes.zip')));
+    const handedIn = (who: string) => Buffer.from(archive[`redes/${who}/main.c`]).toString();
+    expect([handedIn('maria'), handedIn('luis')]).toEqual(['mine\n', 'v2\n']);
+  },
+  LONG_MS,
+);

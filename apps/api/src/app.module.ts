@@ -4,6 +4,7 @@ import { AgentsModule } from './drvms/agent-channel/agents.module.js';
 import { AllocationsModule } from './drvms/allocations/allocations.module.js';
 import { BackupsModule } from './drvms/backups/backups.module.js';
 import { ConsolesModule } from './drvms/consoles/consoles.module.js';
+import { CoursesModule } from './drvms/courses/courses.module.js';
 import { DevicesModule } from './drvms/devices/devices.module.js';
 import { FilesModule } from './drvms/files/files.module.js';
 import { ImagesModule } from './drvms/images/images.module.js';
@@ -90,6 +91,7 @@ export class AppModule {
         LeasesModule,
         TemplatesModule,
         SharingModule,
+        CoursesModule,
         GroupsModule,
         OperationsModule,
         ProcessesModule,

@@ -32,6 +32,15 @@ const EXAMPLES: Readonly<Record<string, readonly string[]>> = {
   ],
   'drvm owner': ['drvs drvm owner aula ana', 'drvs drvm owner aula --none'],
   'drvm share': ['drvs drvm share aula bruno --access use', 'drvs drvm share aula group:tutors'],
+  'course create': [
+    'drvs course create redes --template curso --roster participants.csv --dry-run',
+    'drvs course create redes --template curso --roster participants.csv --teams --mail --language es',
+  ],
+  'course sync': ['drvs course sync redes --roster participants.csv'],
+  'course invite': ['drvs course invite redes', 'drvs course invite redes ana --mail'],
+  'course hand-out': ['drvs course hand-out redes tp1 --to /home'],
+  'course collect': ['drvs course collect redes /home/tp1 --output tp1.zip'],
+  'course extend': ['drvs course extend redes --by 14d'],
   'group create': ['drvs group create tutors ana bruno --tenant fisica'],
   'group show': ['drvs group show tutors'],
   'group add': ['drvs group add tutors carla'],
@@ -167,6 +176,7 @@ const NAMES: Readonly<Record<string, string>> = {
   user: 'ana',
   token: 'nightly',
   template: 'curso',
+  course: 'redes',
   schedule: 'nightly',
   webhook: 'pager',
 };

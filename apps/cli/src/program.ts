@@ -10,6 +10,7 @@ import { registerBatch } from './commands/batch.js';
 import { registerCompletion } from './commands/completion.js';
 import { registerConsole } from './commands/console.js';
 import { registerCopy } from './commands/copy.js';
+import { registerCourse } from './commands/course.js';
 import { registerDrvm } from './commands/drvm.js';
 import { registerEdit } from './commands/edit.js';
 import { registerEnergy } from './commands/energy.js';
@@ -84,6 +85,7 @@ export function buildProgram(shell: Shell): Command {
   registerQuota(program, shell);
   registerUser(program, shell);
   registerGroup(program, shell);
+  registerCourse(program, shell);
   registerToken(program, shell);
   registerSession(program, shell);
   registerTotp(program, shell);

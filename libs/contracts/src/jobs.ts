@@ -26,6 +26,7 @@ export const OPERATION_KINDS = [
   'backup.verify',
   'backup.prune',
   'drvm.backup',
+  'drvm.open',
   'drvm.restore',
   'drvm.import',
   'image.import',

@@ -90,6 +90,7 @@ export const ROLLBACK_MODES: Readonly<Record<OperationKind, RollbackMode>> = {
   'backup.verify': 'whole',
   'backup.prune': 'whole',
   'drvm.backup': 'whole',
+  'drvm.open': 'whole',
   'drvm.restore': 'whole',
   'drvm.import': 'whole',
   'image.import': 'by-steps',

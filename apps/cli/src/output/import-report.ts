@@ -16,14 +16,19 @@ export function reportImport<T extends Row>(
 ): void {
   for (const notice of notices)
     shell.note(shell.isJson ? JSON.stringify({ notice }) : `notice: ${onOneLine(notice)}`);
-  const faults = rows.flatMap(({ line, column, error }) => {
-    if (error === null) return [];
-    const place = column === null ? `line ${line}` : `line ${line}, column ${column}`;
-    return [onOneLine(`${place}: ${error.message}. ${error.hint ?? ''}`.trim())];
-  });
+  const faults = faultsOf(rows);
   shell.answer(rows, () => render(rows) + (faults.length === 0 ? '' : `\n${faults.join('\n')}\n`));
   if (faults.length === 0) return;
   throw new Failure('OperationFailed', `${faults.length} of ${rows.length} rows were rejected`, {
     hint: 'The other rows are unaffected. Fix the rejected rows and import only those.',
+  });
+}
+
+/** A line for each refused row. */
+export function faultsOf(rows: readonly Row[]): string[] {
+  return rows.flatMap(({ line, column, error }) => {
+    if (error === null) return [];
+    const place = column === null ? `line ${line}` : `line ${line}, column ${column}`;
+    return [onOneLine(`${place}: ${error.message}. ${error.hint ?? ''}`.trim())];
   });
 }

@@ -97,6 +97,9 @@ export type TelemetryMetric = (typeof TELEMETRY_METRICS)[number];
 /** The largest CSV or xlsx file of an import; in base64 it fits a JSON request. */
 export const MAX_TABLE_BYTES = 700 * 1024;
 
+export const MAX_HAND_OUT_FILES = 500;
+export const MAX_HAND_OUT_BYTES = 32 * 1024 * 1024;
+
 export const DRVM_STATES = ['creating', 'running', 'stopped', 'degraded', 'failed'] as const;
 
 export const SHARE_ACCESS = ['view', 'use', 'manage'] as const;

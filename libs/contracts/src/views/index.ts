@@ -8,6 +8,7 @@ export * from './administration.js';
 export * from './alerts.js';
 export * from './allocations.js';
 export * from './common.js';
+export * from './courses.js';
 export * from './drvms.js';
 export * from './dvos-kinds.js';
 export * from './energy.js';

@@ -1,12 +1,5 @@
 import { posix } from 'node:path';
-import {
-  DrvsError,
-  decodeFrame,
-  encodeFrame,
-  RelativePath,
-  TREE_BATCH_BYTES,
-  TreeBatch,
-} from '@drvs/contracts';
+import { encodeFrame, RelativePath, TREE_BATCH_BYTES } from '@drvs/contracts';
 import { Controller, Get, HttpCode, Param, Put, Query, Req, Res } from '@nestjs/common';
 import { ApiConsumes, ApiTags } from '@nestjs/swagger';
 import type { FastifyReply, FastifyRequest } from 'fastify';
@@ -14,21 +7,18 @@ import { z } from 'zod';
 import type { Actor } from '../../platform/access/actor.js';
 import { CurrentActor } from '../../platform/access/current-actor.js';
 import { attachmentHeaders } from '../../platform/http/attachment.js';
-import { binaryBody, OCTET_STREAM } from '../../platform/http/binary-body.js';
+import { OCTET_STREAM } from '../../platform/http/binary-body.js';
 import { hangUpSignal } from '../../platform/http/hang-up.js';
-import { requireValidInput } from '../../platform/http/valid-input.js';
 import { ZodPipe } from '../../platform/http/zod.pipe.js';
 import { Endpoint } from '../../platform/openapi/endpoint.js';
 import { ON_FIRST_USE } from '../../platform/openapi/problems.js';
+import { BATCH_FORMAT, readBatch } from './batch-body.js';
 import { FileTreeService } from './file-tree.service.js';
 import { zipStream } from './zip.js';
 
 /** A batch that was almost full, one more file, and the list of entries. */
 const MAX_BODY_BYTES = 3 * TREE_BATCH_BYTES;
-const FORMAT =
-  'A batch is a 32-bit big-endian length, that many bytes of JSON, and the contents of its inline files in order. ' +
-  'The JSON is `{entries: [{path, kind, mode, modifiedMs, size, inline, target}]}`, with up to 500 entries whose paths ' +
-  'are relative to the directory `path`. Links below that directory are not followed.';
+const FORMAT = `${BATCH_FORMAT} Links below that directory are not followed.`;
 
 const ZIP = 'application/zip';
 
@@ -98,16 +88,7 @@ export class FileTreeController {
     @Query(new ZodPipe(Root)) { path }: z.infer<typeof Root>,
     @Req() request: FastifyRequest,
   ): Promise<void> {
-    const { header, body } = decodeBatch(await binaryBody(request, MAX_BODY_BYTES));
-    requireValidInput(header);
-    await this.trees.write(actor, drvm, path, new ZodPipe(TreeBatch).transform(header).entries, body);
-  }
-}
-
-function decodeBatch(bytes: Uint8Array): ReturnType<typeof decodeFrame> {
-  try {
-    return decodeFrame(bytes);
-  } catch (cause) {
-    throw new DrvsError('InvalidInput', 'The body is not a batch of files', { hint: FORMAT, cause });
+    const { entries, body } = await readBatch(request, MAX_BODY_BYTES);
+    await this.trees.write(actor, drvm, path, entries, body);
   }
 }

@@ -24,7 +24,7 @@ import { type DrvmRow, findDrvm } from '../state/drvm-view.js';
 
 const GROUP_PREFIX = 'group:';
 /** More people than this are a group. */
-const MAX_SHARES = 200;
+export const MAX_SHARES = 200;
 
 export const NewShare = z.strictObject({ access: z.enum(SHARE_ACCESS) });
 export const OwnerChange = z.strictObject({
@@ -146,6 +146,16 @@ export class SharingService {
     const access = await this.database.as(actor, (tx) => accessTo(tx, actor, [id]));
     return { ...sharing, access: access(id) };
   }
+}
+
+/** Lets people manage DRVMs. A share that exists stays as it is. */
+export async function addManagers(
+  tx: Transaction,
+  shares: readonly { drvmId: string; userId: string }[],
+): Promise<void> {
+  if (shares.length === 0) return;
+  const data = shares.map((share) => ({ ...share, access: 'manage' }));
+  await tx.drvmShare.createMany({ data, skipDuplicates: true });
 }
 
 /** @param grantee a user's name or id, or `group:NAME` */

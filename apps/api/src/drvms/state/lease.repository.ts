@@ -12,6 +12,13 @@ export const leaseRepository = {
   create: (tx: Writer, data: NewLease): Promise<unknown> =>
     tx.lease.create({ data, select: { drvmId: true } }),
 
+  /** A DRVM that has a lease keeps it. */
+  createMissing: (tx: Writer, data: Prisma.LeaseCreateManyInput[]): Promise<unknown> =>
+    tx.lease.createMany({ data, skipDuplicates: true }),
+
+  reviseAll: (tx: Writer, where: Prisma.LeaseWhereInput, data: LeaseChange): Promise<unknown> =>
+    tx.lease.updateMany({ where, data: { ...data, generation: { increment: 1 } } }),
+
   /** Creates the lease, or replaces its terms and resets its idle time. `startsAt` applies to a replaced one. */
   set(tx: Writer, { drvmId, tenantId, ...terms }: NewLease, startsAt: Date): Promise<Lease> {
     const update = { ...terms, ...REACTIVATED, startsAt, idleSince: null, idleActedAt: null };

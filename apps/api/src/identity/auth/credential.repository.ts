@@ -35,7 +35,7 @@ export const credentialRepository = {
     return (await tx.session.deleteMany({ where })).count;
   },
 
-  async createLink(tx: Transaction, data: Prisma.AccountLinkCreateManyInput): Promise<void> {
+  async createLinks(tx: Transaction, data: Prisma.AccountLinkCreateManyInput[]): Promise<void> {
     await tx.accountLink.createMany({ data });
   },
 
@@ -43,8 +43,8 @@ export const credentialRepository = {
     await tx.accountLink.update({ where: { hash }, data: { usedAt: new Date() } });
   },
 
-  async revokeLinksOf(tx: Transaction, userId: string): Promise<void> {
-    const where = { userId, usedAt: null, revokedAt: null };
+  async revokeLinksOf(tx: Transaction, ...userIds: string[]): Promise<void> {
+    const where = { userId: { in: userIds }, usedAt: null, revokedAt: null };
     await tx.accountLink.updateMany({ where, data: { revokedAt: new Date() } });
   },
 

@@ -23,6 +23,10 @@ export const userRepository = {
     return tx.user.create({ data, include: WITH_TENANT });
   },
 
+  async createMany(tx: Transaction, data: Prisma.UserCreateManyInput[]): Promise<void> {
+    await tx.user.createMany({ data });
+  },
+
   /** Raises the generation. */
   revise(tx: Transaction, id: string, change: Prisma.UserUncheckedUpdateManyInput): Promise<UserRow> {
     const data = { ...change, generation: { increment: 1 } };

@@ -67,7 +67,7 @@ export class GroupsService {
     const tenant = await this.database.as(actor, (tx) => findTenant(tx, reference));
     try {
       return await this.database.system(async (tx) => {
-        const { id } = await tx.userGroup.create({ data: { name, tenantId: tenant.id } });
+        const id = await createGroup(tx, tenant.id, name);
         await addMembers(tx, id, await userIds(tx, tenant, members, 'members'));
         await this.audit.append(tx, actor, 'group.create', `group/${name}`, tenant.id, { members });
         return viewOf(await findGroup(tx, id));
@@ -90,10 +90,9 @@ export class GroupsService {
     generation: number | null,
   ): Promise<GroupView> {
     return this.#locked(actor, reference, generation, async (tx, { id, name, tenant }) => {
-      await addMembers(tx, id, await userIds(tx, tenant, add, 'add'));
+      await joinGroup(tx, id, await userIds(tx, tenant, add, 'add'));
       const removed = await userIds(tx, tenant, remove, 'remove');
       await tx.groupMember.deleteMany({ where: { groupId: id, userId: { in: removed } } });
-      await tx.userGroup.update({ where: { id }, data: { generation: { increment: 1 } } });
       await this.audit.append(tx, actor, 'group.change', `group/${name}`, tenant.id, { add, remove });
       return viewOf(await findGroup(tx, id));
     });
@@ -149,6 +148,16 @@ async function userIds(
 ): Promise<string[]> {
   const users = await findUsersOf(tx, tenant, references, field);
   return references.map((reference) => users.get(reference)!.id);
+}
+
+export async function createGroup(tx: Transaction, tenantId: string, name: string): Promise<string> {
+  return (await tx.userGroup.create({ data: { name, tenantId }, select: { id: true } })).id;
+}
+
+/** Raises the group's generation. */
+export async function joinGroup(tx: Transaction, id: string, ids: readonly string[]): Promise<void> {
+  await addMembers(tx, id, ids);
+  await tx.userGroup.update({ where: { id }, data: { generation: { increment: 1 } }, select: { id: true } });
 }
 
 async function addMembers(tx: Transaction, groupId: string, ids: readonly string[]): Promise<void> {

@@ -79,7 +79,7 @@ export class LinksService {
     wanted: NewLink,
     origin: string,
   ): Promise<NewAccountLinkView> {
-    const portalUrl = (await this.settings.get('signIn.portalUrl')) ?? origin;
+    const portalUrl = await this.portalUrl(origin, false);
     const hasMail = (await this.settings.get('mail.smtp')) !== null;
     const instead = 'Change your password under Your account, or with `drvs user password`.';
     return administer(this.database, actor, reference, instead, async (tx, user) => {
@@ -98,24 +98,46 @@ export class LinksService {
     wanted: NewLink,
     portalUrl: string,
   ): Promise<NewAccountLinkView> {
-    const { purpose, mail, language, expiresInHours = DEFAULT_HOURS[purpose] } = wanted;
-    const mailedTo = mail ? user.email : null;
-    if (mail && mailedTo === null) throw cannotMail(`${user.name} has no e-mail address`, 'Set one');
-    const token = newSecret();
+    if (wanted.mail && user.email === null) throw cannotMail(`${user.name} has no e-mail address`, 'Set one');
+    const [link] = await this.issueAll(tx, [user], wanted, portalUrl);
+    const { url: _, ...details } = link!;
+    await this.audit.append(tx, actor, 'user.link', `user/${user.name}`, user.tenantId, details);
+    return link!;
+  }
+
+  /** As `issue`, but the caller audits. The link of a user without an address is returned, also with `mail`. */
+  async issueAll(
+    tx: Transaction,
+    users: readonly Pick<User, 'id' | 'name' | 'displayName' | 'email' | 'tenantId'>[],
+    { purpose, mail, language, expiresInHours = DEFAULT_HOURS[purpose] }: NewLink,
+    portalUrl: string,
+  ): Promise<NewAccountLinkView[]> {
     const expiresAt = new Date(Date.now() + expiresInHours * HOUR_MS);
-    await credentialRepository.createLink(tx, { hash: sha256(token), userId: user.id, purpose, expiresAt });
-    const view = { user: user.name, purpose, expiresAt: expiresAt.toISOString() };
-    // A fragment reaches no access log and no Referer header.
-    const url = `${portalUrl.replace(/\/$/, '')}/set-password#${token}`;
-    if (mailedTo !== null) {
-      const text = linkMail(view, url, user.displayName, language);
-      await queueSecretMail(tx, this.secrets, { tenantId: user.tenantId, to: mailedTo, ...text });
+    const secrets = users.map((user) => ({ user, token: newSecret() }));
+    await credentialRepository.createLinks(
+      tx,
+      secrets.map(({ user, token }) => ({ hash: sha256(token), userId: user.id, purpose, expiresAt })),
+    );
+    const links: NewAccountLinkView[] = [];
+    for (const { user, token } of secrets) {
+      const view = { user: user.name, purpose, expiresAt: expiresAt.toISOString() };
+      // A fragment reaches no access log and no Referer header.
+      const url = `${portalUrl.replace(/\/$/, '')}/set-password#${token}`;
+      const mailedTo = mail ? user.email : null;
+      if (mailedTo !== null) {
+        const text = linkMail(view, url, user.displayName, language);
+        await queueSecretMail(tx, this.secrets, { tenantId: user.tenantId, to: mailedTo, ...text });
+      }
+      links.push({ ...view, url: mailedTo === null ? url : null, mailedTo });
     }
-    await this.audit.append(tx, actor, 'user.link', `user/${user.name}`, user.tenantId, {
-      ...view,
-      mailedTo,
-    });
-    return { ...view, url: mail ? null : url, mailedTo };
+    return links;
+  }
+
+  /** The URL that links begin with. @throws DrvsError StateConflict if they are to be mailed and cannot be */
+  async portalUrl(origin: string, mail: boolean): Promise<string> {
+    if (mail && (await this.settings.get('mail.smtp')) === null)
+      throw cannotMail('no mail server is configured', 'Set mail.smtp');
+    return (await this.settings.get('signIn.portalUrl')) ?? origin;
   }
 
   async offersReset(): Promise<boolean> {

@@ -24,11 +24,12 @@ export async function setPersonalQuota(
   await tx.personalQuota.create({ data: { tenantId, cpuMilli, ...others } });
 }
 
-/** Every DRVM of the person counts, whoever created it. */
+/** Every DRVM of the person counts, whoever created it, except those of courses. */
 export async function ownedBy(tx: Transaction, ownerId: string): Promise<HomeView['owned']> {
-  const drvms = await tx.drvm.count({ where: { ownerId } });
+  const owned = { ownerId, seat: null };
+  const drvms = await tx.drvm.count({ where: owned });
   const { _sum: sum } = await tx.slice.aggregate({
-    where: { drvm: { ownerId } },
+    where: { drvm: owned },
     _sum: { cpuMilli: true, memoryMiB: true, diskGiB: true },
   });
   return { drvms, cpu: (sum.cpuMilli ?? 0) / 1000, memoryMiB: sum.memoryMiB ?? 0, diskGiB: sum.diskGiB ?? 0 };

@@ -1,8 +1,8 @@
 /** The people in a CSV or xlsx file, such as Moodle's exports of participants and grades. */
 import { DrvsError, type Role } from '@drvs/contracts';
 import { suggestName } from '@drvs/input';
-import type { TableRow } from '@drvs/input/tables';
-import type { z } from 'zod';
+import type { Columns, TableRow } from '@drvs/input/tables';
+import { z } from 'zod';
 import { readTableFile } from '../../platform/http/table-file.js';
 import { DisplayName, Email, UserName } from './user-input.js';
 
@@ -12,6 +12,7 @@ export interface RosterEntry {
   displayName: string | null;
   email: string | null;
   role: Role | null;
+  team: string | null;
   fault: { error: DrvsError; column: string | null } | null;
 }
 
@@ -40,7 +41,13 @@ const HEADERS = {
   surname: ['last name', 'surname', 'family name', 'apellido', 'apellidos'],
   role: ['role', 'roles', 'rol'],
 } as const;
-type Column = keyof typeof HEADERS;
+const TEAM_HEADERS = ['team', 'group', 'groups', 'equipo', 'grupo', 'grupos'] as const;
+type Column = keyof typeof HEADERS | 'team';
+
+const TeamName = z
+  .string()
+  .max(100)
+  .regex(/^\P{Cc}*$/u, 'it has a control character');
 
 /** A teacher is not made an administrator by inference: only DRVS's own name for the role does that. */
 const ROLE_WORDS = new Map<string, Role>([
@@ -51,8 +58,13 @@ const ROLE_WORDS = new Map<string, Role>([
   ['tenant-admin', 'tenant-admin'],
 ]);
 
-export async function readRoster(file: string): Promise<{ entries: RosterEntry[]; notices: string[] }> {
-  const { rows, notices } = await readTableFile(file, { headers: HEADERS, required: ['username', 'email'] });
+/** @param hasTeams without it, a column of teams is reported as not used */
+export async function readRoster(
+  file: string,
+  { hasTeams = false, maxRows }: { hasTeams?: boolean; maxRows?: number } = {},
+): Promise<{ entries: RosterEntry[]; notices: string[] }> {
+  const headers = { ...HEADERS, ...(hasTeams && { team: TEAM_HEADERS }) } as Columns<Column>['headers'];
+  const { rows, notices } = await readTableFile(file, { headers, required: ['username', 'email'] }, maxRows);
   return { entries: rows.map(entryOf), notices };
 }
 
@@ -92,5 +104,7 @@ function entryOf({ line, cells, fault: rowFault }: TableRow<Column>): RosterEntr
   check(cells.fullName ? 'fullName' : 'givenName', DisplayName, displayName);
   if (role === null)
     refuse('role', `"${cells.role?.text}" is not a role`, 'Write member, auditor or tenant-admin.');
-  return { line, name, displayName, email, role, fault };
+  const team = cells.team?.text.replace(/\s+/g, ' ').normalize() ?? null;
+  check('team', TeamName, team);
+  return { line, name, displayName, email, role, team, fault };
 }

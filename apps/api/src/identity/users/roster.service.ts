@@ -4,9 +4,11 @@ import { z } from 'zod';
 import type { Actor } from '../../platform/access/actor.js';
 import { requirePermission } from '../../platform/access/permissions.js';
 import { Database } from '../../platform/database/database.js';
+import { errorSummary } from '../../platform/http/error-summary.js';
 import { TableFile } from '../../platform/http/table-file.js';
 import { findTenant } from '../tenants/tenants.service.js';
-import { type RosterEntry, readRoster } from './roster-file.js';
+import { readRoster } from './roster-file.js';
+import { matchRoster, type RosterMatch } from './roster-match.js';
 import { UsersService } from './users.service.js';
 
 export const RosterImport = z.strictObject({
@@ -36,9 +38,14 @@ export class RosterService {
     const { id: tenantId } = await this.database.as(actor, (tx) => findTenant(tx, reference));
     const { entries, notices } = await readRoster(file);
     const rows: RosterRowView[] = [];
-    for (const { fault, ...person } of entries) {
+    for (const match of await matchRoster(this.database.unrestricted, tenantId, entries)) {
+      const { line, name, displayName, email, role, fault } = match;
       const row: RosterRowView = {
-        ...person,
+        line,
+        name,
+        displayName,
+        email,
+        role,
         outcome: 'refused',
         password: null,
         column: fault?.column ?? null,
@@ -46,12 +53,10 @@ export class RosterService {
       };
       try {
         if (fault) throw fault.error;
-        requireFirst(row, entries);
-        rows.push({ ...row, ...(await this.#add(actor, tenantId, person, dryRun)) });
+        rows.push({ ...row, ...(await this.#add(actor, tenantId, match, dryRun)) });
       } catch (error) {
         if (!(error instanceof DrvsError)) throw error;
-        const { code, message, hint } = error;
-        rows.push({ ...row, error: { code, message, ...(hint ? { hint } : {}) } });
+        rows.push({ ...row, error: errorSummary(error) });
       }
     }
     return { rows, notices };
@@ -59,47 +64,13 @@ export class RosterService {
 
   async #add(
     actor: Actor,
-    tenantId: string,
-    { name, displayName, email, role }: Omit<RosterEntry, 'fault'>,
+    tenant: string,
+    { name, displayName, email, role, userId }: RosterMatch,
     dryRun: boolean,
   ): Promise<Partial<RosterRowView>> {
-    // User names are unique across departments, so a taken one is no secret.
-    const known = await this.database.unrestricted.user.findMany({
-      where: { OR: [{ name }, ...(email === null ? [] : [{ tenantId, email }])] },
-      select: { name: true, tenantId: true, email: true },
-      orderBy: { name: 'asc' },
-    });
-    const [user] = known.filter(
-      (each) => each.tenantId === tenantId && (email === null || (each.email ?? email) === email),
-    );
-    if (user) return { outcome: 'exists', name: user.name };
-    if (known.length > 0) {
-      throw new DrvsError('AlreadyExists', `the user name ${name} is taken`, {
-        hint: 'Its user has another department or e-mail address. Give another in a column `username`.',
-      });
-    }
+    if (userId !== null) return { outcome: 'exists' };
     if (dryRun) return { outcome: 'new' };
-    const made = await this.users.create(actor, {
-      name,
-      displayName,
-      email,
-      tenant: tenantId,
-      role: role ?? 'member',
-    });
+    const made = await this.users.create(actor, { name, displayName, email, tenant, role: role ?? 'member' });
     return { outcome: 'created', password: made.password ?? null };
   }
-}
-
-function requireFirst({ line, name, email }: RosterRowView, entries: readonly RosterEntry[]): void {
-  const first = entries.find(
-    (each) => !each.fault && (each.name === name || (email !== null && each.email === email)),
-  );
-  if (first === undefined || first.line === line) return;
-  throw new DrvsError(
-    'AlreadyExists',
-    `${first.name === name ? name : email} is also on line ${first.line}`,
-    {
-      hint: 'Remove or correct one of the two.',
-    },
-  );
 }

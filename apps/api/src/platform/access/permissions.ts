@@ -17,6 +17,8 @@ const PERMISSIONS = {
   'user:write': ['supra-admin', 'tenant-admin'],
   'group:read': ['supra-admin', 'tenant-admin', 'member', 'auditor'],
   'group:write': ['supra-admin', 'tenant-admin'],
+  'course:read': ['supra-admin', 'tenant-admin', 'auditor'],
+  'course:write': ['supra-admin', 'tenant-admin'],
   'token:read': ['supra-admin', 'tenant-admin', 'auditor'],
   'token:write': ['supra-admin', 'tenant-admin'],
   'drvm:read': ['supra-admin', 'tenant-admin', 'member', 'auditor'],

@@ -14,12 +14,13 @@ export const TableFile = z
 export async function readTableFile<Key extends string>(
   file: string,
   columns: Columns<Key>,
+  maxRows = MAX_IMPORT_ROWS,
 ): Promise<Table<Key>> {
   const { readTable } = await import('@drvs/input/tables');
   const table = readTable(Buffer.from(file, 'base64'), columns);
-  if (table.rows.length >= 1 && table.rows.length <= MAX_IMPORT_ROWS) return table;
+  if (table.rows.length >= 1 && table.rows.length <= maxRows) return table;
   throw new DrvsError('InvalidInput', `the file has ${table.rows.length} rows below its header`, {
     field: 'file',
-    hint: `One import takes 1 to ${MAX_IMPORT_ROWS} rows.`,
+    hint: `One import takes 1 to ${maxRows} rows.`,
   });
 }

@@ -64,6 +64,7 @@ const TAGS: Readonly<Record<string, string>> = {
   tenants: 'Tenants (departments) and their quotas',
   users: 'Users and their roles',
   groups: 'Groups of people within a tenant',
+  courses: 'The people of a roster, with a private DRVM for each person or team',
   'self-service': "A person's own DRVMs, and personal quotas",
   tokens: 'API tokens',
   drvms: 'Virtual machines over one or more nodes',
@@ -95,6 +96,8 @@ const TAGS: Readonly<Record<string, string>> = {
 const PATH_PARAMETERS: Readonly<Record<string, { description: string; example: string | number }>> = {
   drvm: { description: 'Id, name, or tenant~name', example: 'aula' },
   group: { description: 'Id, name, or tenant~name', example: 'lab-a' },
+  course: { description: 'Id, name, or tenant~name', example: 'redes' },
+  handOut: { description: 'The id of a hand-out', example: '019b5a1e-7c2d-7e41-9a3b-5d6f8c0e2a47' },
   grantee: { description: "A user's name, or group:NAME", example: 'ana' },
   node: { description: 'Name or id', example: 'node1' },
   tenant: { description: 'Name or id', example: 'fisica' },

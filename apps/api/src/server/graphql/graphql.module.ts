@@ -10,6 +10,7 @@ import { NodeObjects } from '../../cluster/nodes/node-objects.js';
 import { NodesModule } from '../../cluster/nodes/nodes.module.js';
 import { BackupsModule } from '../../drvms/backups/backups.module.js';
 import { ConsolesModule } from '../../drvms/consoles/consoles.module.js';
+import { CoursesModule } from '../../drvms/courses/courses.module.js';
 import { DevicesModule } from '../../drvms/devices/devices.module.js';
 import { FilesModule } from '../../drvms/files/files.module.js';
 import { ImagesModule } from '../../drvms/images/images.module.js';
@@ -102,6 +103,7 @@ const MAX_COMPILED_FIELDS = 300;
     SingleSignOnModule,
     TemplatesModule,
     SharingModule,
+    CoursesModule,
     GroupsModule,
     TenantsModule,
     TokensModule,

@@ -6,6 +6,7 @@ import { DrvmContainersResolver } from '../../drvms/configuration/drvm-container
 import { DrvmNetworkResolver } from '../../drvms/configuration/drvm-network.resolver.js';
 import { DrvmRulesResolver } from '../../drvms/configuration/drvm-rules.resolver.js';
 import { ConsolesResolver } from '../../drvms/consoles/consoles.resolver.js';
+import { CoursesResolver } from '../../drvms/courses/courses.resolver.js';
 import { DevicesResolver } from '../../drvms/devices/devices.resolver.js';
 import { FilesResolver } from '../../drvms/files/files.resolver.js';
 import { ImagesResolver } from '../../drvms/images/images.resolver.js';
@@ -75,6 +76,7 @@ export const RESOLVERS = [
   DrvmRulesResolver,
   TemplatesResolver,
   SharingResolver,
+  CoursesResolver,
   GroupsResolver,
   CandidatesResolver,
   TenantsResolver,

@@ -46,6 +46,23 @@ const COUNTERPARTS = {
     cancel: 'cancelQueued',
   },
   consoles: { list: 'consoles', open: 'openConsole', close: 'closeConsole', ticket: 'consoleTicket' },
+  courseFiles: {
+    handOuts: 'courseHandOuts',
+    handOut: 'handOutToCourse',
+    showHandOut: 'courseHandOut',
+    retry: 'retryCourseHandOut',
+  },
+  courses: {
+    list: 'courses',
+    create: 'createCourse',
+    show: 'course',
+    remove: 'deleteCourse',
+    members: 'courseMembers',
+    sync: 'syncCourse',
+    invite: 'inviteCourse',
+    extend: 'extendCourse',
+    end: 'endCourse',
+  },
   devices: {
     list: 'devices',
     change: 'setDevice',
@@ -227,6 +244,7 @@ test('GraphQL lacks only byte streams, the route of agents, browser redirects an
   expect(routes.filter((route) => !counterparts.has(route)).sort()).toEqual([
     'attachment.acknowledge',
     'attachment.input',
+    'courseFiles.collect',
     'enrolment.enrol',
     'fileTree.read',
     'fileTree.write',

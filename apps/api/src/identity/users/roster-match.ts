@@ -1,0 +1,62 @@
+import { DrvsError } from '@drvs/contracts';
+import type { Transaction } from '../../platform/database/database.js';
+import type { RosterEntry } from './roster-file.js';
+
+export interface RosterMatch extends RosterEntry {
+  /** Of a person who has an account in the department; `name` is then that account's. */
+  userId: string | null;
+}
+
+/** Finds the accounts of a roster's people, and refuses rows that repeat a person or take another's name. */
+export async function matchRoster(
+  tx: Pick<Transaction, 'user'>,
+  tenantId: string,
+  entries: readonly RosterEntry[],
+): Promise<RosterMatch[]> {
+  const valid = entries.filter(({ fault }) => fault === null);
+  // User names are unique across departments, so a taken one is no secret.
+  const known = await tx.user.findMany({
+    where: {
+      OR: [
+        { name: { in: valid.map(({ name }) => name) } },
+        { tenantId, email: { in: valid.flatMap(({ email }) => email ?? []) } },
+      ],
+    },
+    select: { id: true, name: true, tenantId: true, email: true },
+    orderBy: { name: 'desc' },
+  });
+  const byName = new Map(known.map((user) => [user.name, user]));
+  const byEmail = new Map(
+    known.filter((user) => user.tenantId === tenantId).map((user) => [user.email, user]),
+  );
+  const firstLines = new Map<string, number>();
+
+  return entries.map((entry): RosterMatch => {
+    const { line, name, email, fault } = entry;
+    const refused = (error: DrvsError): RosterMatch => ({
+      ...entry,
+      userId: null,
+      fault: { error, column: null },
+    });
+    if (fault) return { ...entry, userId: null };
+    const named = byName.get(name);
+    const isSame = named?.tenantId === tenantId && (email === null || (named.email ?? email) === email);
+    const user = isSame ? named : email === null ? undefined : byEmail.get(email);
+    const keys = [name, email, user?.name].filter((key) => typeof key === 'string');
+    const repeated = keys.find((key) => firstLines.has(key));
+    if (repeated !== undefined)
+      return refused(
+        new DrvsError('AlreadyExists', `${repeated} is also on line ${firstLines.get(repeated)}`, {
+          hint: 'Remove or correct one of the two.',
+        }),
+      );
+    for (const key of keys) firstLines.set(key, line);
+    if (user) return { ...entry, name: user.name, userId: user.id };
+    if (named === undefined) return { ...entry, userId: null };
+    return refused(
+      new DrvsError('AlreadyExists', `the user name ${name} is taken`, {
+        hint: 'Its user has another department or e-mail address. Give another in a column `username`.',
+      }),
+    );
+  });
+}

@@ -1,0 +1,526 @@
+import { randomBytes } from 'node:crypto';
+import { DrvsError, encodeFrame } from '@drvs/contracts';
+import { afterAll, afterEach, beforeAll, describe, expect, test } from '@jest/globals';
+import { parse } from 'csv-parse/sync';
+import { unzipSync } from 'fflate';
+import { HandOutLoop } from '../../apps/api/src/drvms/courses/hand-out-loop.js';
+import { LeaseLoop } from '../../apps/api/src/drvms/leases/lease-loop.js';
+import { newApiToken } from '../../apps/api/src/platform/access/secrets.js';
+import { MailDispatcher } from '../../apps/api/src/platform/mail/mail-dispatcher.js';
+import type { AgentPeer } from '../support/agent-peer.js';
+import { ApiClient } from '../support/api.js';
+import { graphqlCalls, restCalls } from '../support/api-surface.js';
+import { type StartedCluster, startCluster, until } from '../support/cluster.js';
+import { MemoryFiles } from '../support/memory-files.js';
+
+const DAY_S = 86_400;
+const SMALL = { cpu: 1, memoryMiB: 256, diskGiB: 1 };
+const files = new MemoryFiles();
+let site: StartedCluster;
+let agent: AgentPeer;
+let teacher: ApiClient;
+
+const db = () => site.database.unrestricted;
+const csv = (...lines: string[]): string => Buffer.from(lines.join('\n')).toString('base64');
+const people = (...names: string[]): string => csv('username', ...names);
+const settled = () =>
+  until(
+    'no operation is open',
+    async () => (await db().operation.count({ where: { state: { in: ['queued', 'running'] } } })) === 0,
+  );
+const idOf = async (name: string): Promise<string> =>
+  (await db().drvm.findFirstOrThrow({ where: { name } })).id;
+const outcomes = ({ rows }) => rows.map(({ name, outcome, drvm }) => `${name} ${outcome} ${drvm}`);
+const members = async (course: string) => (await teacher.get(`/courses/${course}/members`)).expect(200).items;
+const leaseOf = async (drvm: string) => (await teacher.get(`/drvms/${drvm}/lease`)).expect(200);
+const setQuota = (quota: object) => db().tenant.update({ where: { id: site.tenantId }, data: quota });
+
+async function create(name: string, file: string, more = {}) {
+  const report = (await teacher.post('/courses', { name, template: 'small', file, ...more })).expect(200);
+  await settled();
+  return report;
+}
+
+async function sync(name: string, file: string) {
+  const report = (await teacher.post(`/courses/${name}/sync`, { file })).expect(200);
+  await settled();
+  return report;
+}
+
+async function clientOf(name: string): Promise<ApiClient> {
+  const { id: createdById, role, tenantId } = await db().user.findUniqueOrThrow({ where: { name } });
+  const { id, token, hash } = newApiToken();
+  await db().apiToken.create({ data: { id, hash, name: id, role, tenantId, createdById } });
+  return new ApiClient(site.api.url, token);
+}
+
+const seenBy = async (name: string) =>
+  (await (await clientOf(name)).get('/drvms'))
+    .expect(200)
+    .items.map((drvm) => drvm.name)
+    .sort();
+
+const accept = (url: string) =>
+  new ApiClient(site.api.url, null).post('/auth/links/use', {
+    token: url.split('#')[1],
+    password: 'seven quiet harbours',
+  });
+
+beforeAll(async () => {
+  site = await startCluster();
+  for (const key of ['rateLimits.token', 'rateLimits.tenant'])
+    (await site.api.admin.send('PUT', `/settings/${key}`, { value: null })).expect(200);
+  await site.api.app.get(MailDispatcher).stop();
+  await site.api.app.get(LeaseLoop).stop();
+  agent = await site.cluster.node('node1');
+  agent.containerCall = files.call;
+  teacher = await site.api.clientFor('tenant-admin', 'physics');
+  const body = { ...SMALL, lease: { forSeconds: 120 * DAY_S, keepSeconds: 30 * DAY_S } };
+  (await teacher.post('/templates', { name: 'small', body })).expect(201);
+  (await teacher.post('/templates', { name: 'endless', body: SMALL })).expect(201);
+}, 120_000);
+
+afterEach(async () => {
+  agent.containerCall = files.call;
+  await setQuota({ quotaDiskGiB: null, quotaCpuMilli: null });
+});
+
+afterAll(async () => {
+  site?.cluster.stop();
+  await site?.stop();
+});
+
+describe('a roster', () => {
+  const MOODLE = csv(
+    'Nombre;Apellido(s);Dirección de correo;Grupos',
+    'María;Núñez;Maria.Nunez@example.edu;A',
+    '=cmd|x;Pérez;luis@example.edu;A',
+    'Luis;Otro;luis@example.org;B',
+    'María;Otra vez;maria.nunez@example.edu;B',
+    'Sin;Correo;not an address;B',
+  );
+
+  test('is previewed without a change, and then becomes people, a group, private DRVMs and links', async () => {
+    const preview = await create('redes', MOODLE, { dryRun: true });
+    expect(outcomes(preview)).toEqual([
+      'maria.nunez@example.edu new redes-maria-nunez',
+      'luis@example.edu new redes-luis',
+      'luis@example.org new redes-luis-2',
+      'maria.nunez@example.edu refused null',
+      'not an address refused null',
+    ]);
+    expect(preview).toMatchObject({
+      course: null,
+      each: SMALL,
+      notices: [expect.stringContaining('Grupos')],
+    });
+    expect(preview.rows.slice(3)).toMatchObject([
+      { line: 5, error: { message: 'maria.nunez@example.edu is also on line 2' } },
+      { line: 6, column: 'Dirección de correo' },
+    ]);
+    expect([await db().course.count(), await db().drvm.count(), await db().userGroup.count()]).toEqual([
+      0, 0, 0,
+    ]);
+
+    const made = await create('redes', MOODLE);
+    expect(outcomes(made)).toEqual(outcomes(preview).map((line) => line.replace(' new ', ' added ')));
+    expect(made.course).toMatchObject({
+      people: 3,
+      accepted: 0,
+      drvms: 3,
+      group: 'redes',
+      keepSeconds: 30 * DAY_S,
+    });
+    expect((await teacher.get('/groups/redes')).expect(200).members).toHaveLength(3);
+    expect(await seenBy('luis@example.org')).toEqual(['redes-luis-2']);
+    expect((await teacher.get('/drvms/redes-luis')).expect(200)).toMatchObject({
+      state: 'stopped',
+      onDemand: true,
+    });
+    expect(await leaseOf('redes-luis')).toMatchObject({ endsAt: made.course.endsAt, idleAction: 'stop' });
+
+    const links = parse(made.invitations.csv, { bom: true, columns: true });
+    expect(links.map(({ displayName }) => displayName)).toEqual([
+      "'=cmd|x Pérez",
+      'Luis Otro',
+      'María Núñez',
+    ]);
+    expect((await accept(links[2].url)).expect(200).user).toBe('maria.nunez@example.edu');
+    expect((await accept(links[2].url)).body).toMatchObject({ code: 'LinkNotValid' });
+    expect((await teacher.get('/courses/redes')).expect(200).accepted).toBe(1);
+  });
+
+  test('adds and reports when it is repeated, and deletes nothing', async () => {
+    await create('again', people('a1', 'a2'));
+    const repeated = await create('again', people('a2', 'a3'));
+    expect(outcomes(repeated)).toEqual(['a2 exists again-a2', 'a3 added again-a3']);
+    expect(repeated).toMatchObject({
+      absent: ['a1'],
+      course: { drvms: 3 },
+      invitations: { items: [{ user: 'a3' }] },
+    });
+    const other = await teacher.post('/courses', { name: 'again', template: 'endless', file: people('a4') });
+    expect(other.body).toMatchObject({ code: 'AlreadyExists', hint: expect.stringContaining('course sync') });
+    expect((await teacher.delete('/users/a1')).body).toMatchObject({ detail: 'a1 owns again-a1' });
+  });
+
+  test('finishes an import that was cut off before or after a DRVM was created', async () => {
+    await create('cut', people('c1', 'c2'), { invite: 'none' });
+    (await teacher.delete('/drvms/cut-c1')).expect(202);
+    await settled();
+    const drvmId = await idOf('cut-c2');
+    await db().courseSeat.update({ where: { drvmId }, data: { drvmId: null } });
+    await db().lease.delete({ where: { drvmId } });
+
+    const report = await sync('cut', people('c1', 'c2'));
+    expect(report.rows).toMatchObject([
+      { outcome: 'added', drvm: 'cut-c1', isNewUser: false, isNewDrvm: true },
+      { outcome: 'added', drvm: 'cut-c2', isNewUser: false, isNewDrvm: false },
+    ]);
+    expect(report.invitations.items).toHaveLength(2);
+    expect(await leaseOf(drvmId)).toMatchObject({ endsAt: report.course.endsAt });
+  });
+
+  test("leaves somebody else's DRVM, group and user name alone", async () => {
+    (await teacher.post('/users', { name: 'k0', role: 'member', withoutPassword: true })).expect(201);
+    (await teacher.post('/drvms', { name: 'clash-k1', owner: 'k0', ...SMALL, onDemand: true })).expect(202);
+    await db().user.create({
+      data: {
+        name: 'k2',
+        role: 'member',
+        passwordHash: '',
+        tenantId: await site.cluster.tenant('chemistry'),
+      },
+    });
+    const report = await create('clash', people('k1', 'k2'));
+    expect(outcomes(report)).toEqual(['k1 added clash-k1-2', 'k2 refused null']);
+    expect(report.invitations.items).toMatchObject([{ user: 'k1' }]);
+    (await teacher.post('/groups', { name: 'staff' })).expect(201);
+    const refused = await teacher.post('/courses', { name: 'staff', template: 'small', file: people('k3') });
+    expect(refused.body).toMatchObject({ code: 'AlreadyExists', field: 'name' });
+  });
+
+  test('above the quota is refused by line, and finished when the quota is raised', async () => {
+    const { used } = (await teacher.get('/tenants/physics')).expect(200);
+    await setQuota({ quotaDiskGiB: used.diskGiB + 2, quotaCpuMilli: 1_000 });
+    const roster = people('q1', 'q2', 'q3');
+    for (const dryRun of [true, false]) {
+      const { rows } = await create('quota', roster, { dryRun });
+      expect(rows.map(({ line, error }) => [line, error?.code])).toEqual([
+        [2, undefined],
+        [3, undefined],
+        [4, 'QuotaExceeded'],
+      ]);
+    }
+    await setQuota({ quotaDiskGiB: null });
+    expect(outcomes(await sync('quota', roster)).at(-1)).toBe('q3 added quota-q3');
+  });
+
+  test("is refused where the nodes' disks end, and whole above 2,000 rows", async () => {
+    const names = Array.from({ length: 2_001 }, (_, n) => `many${n}`);
+    const { rows } = await create('many', people(...names.slice(1)), { dryRun: true });
+    expect([rows[0].outcome, rows[100].error.code]).toEqual(['new', 'InsufficientResources']);
+    const refused = await teacher.post('/courses', {
+      name: 'many',
+      template: 'small',
+      file: people(...names),
+    });
+    expect(refused.body).toMatchObject({ field: 'file', hint: 'One import takes 1 to 2000 rows.' });
+  });
+
+  test('gives a team one DRVM, and a person who changes teams both', async () => {
+    const made = await create('lab', csv('username,Grupos', 't1,Ñandú', 't2,ñandú', 't3,火', 't4,'), {
+      perTeam: true,
+    });
+    expect(made.rows.map(({ drvm }) => drvm)).toEqual(['lab-nandu', 'lab-nandu', 'lab-team', 'lab-t4']);
+    expect([await seenBy('t2'), await seenBy('t3')]).toEqual([['lab-nandu'], ['lab-team']]);
+    const moved = await sync('lab', csv('username,team', 't2,火', 't5,Ñandú'));
+    expect(moved.notices).toEqual(['line 2: t2 joins 火, and keeps access to lab-nandu']);
+    expect([await seenBy('t2'), await seenBy('t5')]).toEqual([['lab-nandu', 'lab-team'], ['lab-nandu']]);
+    expect(moved.course.drvms).toBe(3);
+  });
+
+  test('does not use up a personal quota', async () => {
+    await create('own', people('o1'));
+    await db().personalQuota.create({ data: { tenantId: site.tenantId, drvms: 1 } });
+    const student = await clientOf('o1');
+    expect((await student.get('/home')).expect(200).owned.drvms).toBe(0);
+    (await student.post('/templates/small/drvms', { name: 'notes', dryRun: true })).expect(200);
+  });
+});
+
+test('invitations are reissued for expired links, and never for a person who has a password or has left', async () => {
+  const roster = csv('username,email', 'i1,i1@example.edu', 'i2,', 'i3,i3@example.edu', 'i4,');
+  const { items } = (await create('inv', roster)).invitations;
+  const invite = async (body = {}) => (await teacher.post('/courses/inv/invitations', body)).expect(200);
+  (await accept(items[2].url)).expect(200);
+  await db().user.update({ where: { name: 'i4' }, data: { tenantId: await site.cluster.tenant('biology') } });
+  await db().accountLink.updateMany({ where: { user: { name: 'i1' } }, data: { expiresAt: new Date(0) } });
+  expect((await members('inv')).map(({ invitation }) => invitation)).toEqual([
+    'expired',
+    'pending',
+    'accepted',
+  ]);
+  expect((await invite()).items).toMatchObject([{ user: 'i1' }]);
+  expect((await teacher.post('/courses/inv/invitations', { users: ['i4'] })).status).toBe(404);
+  expect((await teacher.post('/courses/inv/invitations', { mail: true })).body).toMatchObject({
+    field: 'mail',
+  });
+
+  const value = { host: '127.0.0.1', port: 2525, from: 'drvs@example.edu' };
+  (await site.api.admin.send('PUT', '/settings/mail.smtp', { value })).expect(200);
+  const mailed = await invite({ all: true, mail: true, language: 'es' });
+  expect(mailed.items).toMatchObject([
+    { user: 'i1', url: null, mailedTo: 'i1@example.edu' },
+    { user: 'i2', url: expect.any(String), mailedTo: null },
+  ]);
+  expect((await site.database.pool.query('SELECT recipients, subject FROM mail_outbox')).rows).toEqual([
+    { recipients: ['i1@example.edu'], subject: 'Su cuenta de DRVS' },
+  ]);
+  expect((await accept(items[1].url)).body).toMatchObject({ details: { reason: 'revoked' } });
+});
+
+async function handOut(course: string, contents: Record<string, string>, replace = false) {
+  const entries = Object.entries(contents).map(([path, text]) => ({
+    path,
+    kind: 'file',
+    mode: 0o644,
+    modifiedMs: 0,
+    size: text.length,
+    inline: true,
+  }));
+  const response = await fetch(
+    `${site.api.url}/api/v1/courses/${course}/hand-outs?path=/home/tp&replace=${replace}`,
+    {
+      method: 'POST',
+      headers: { authorization: `Bearer ${teacher.token}`, 'content-type': 'application/octet-stream' },
+      body: encodeFrame({ entries }, Buffer.from(Object.values(contents).join(''))),
+    },
+  );
+  const view = await response.json();
+  return response.ok ? delivered(course, view.id) : view;
+}
+
+async function delivered(course: string, id: string) {
+  const view = await until('the deliveries have ended or are waiting', async () => {
+    void site.api.app.get(HandOutLoop).now();
+    const now = (await teacher.get(`/courses/${course}/hand-outs/${id}`)).expect(200);
+    return now.deliveries.every(({ state, error }) => state !== 'pending' || error) && now;
+  });
+  await settled();
+  return view;
+}
+
+const textsOf = async (drvm: string) =>
+  Object.fromEntries(
+    [...files.of(await idOf(drvm))].map(([path, content]) => [
+      path.replace('/home/tp/', ''),
+      String(content),
+    ]),
+  );
+
+describe('a hand-out', () => {
+  test('reaches stopped DRVMs without room to start, and never loses a changed file', async () => {
+    await create('tp', people('h1', 'h2'));
+    await setQuota({ quotaCpuMilli: 0 });
+    expect(await handOut('tp', { 'main.c': 'v1', 'doc/empty': '' })).toMatchObject({
+      delivered: 2,
+      files: 2,
+    });
+    expect((await members('tp')).map(({ drvmState }) => drvmState)).toEqual(['stopped', 'stopped']);
+    expect(agent.containers.get(await idOf('tp-h1')).state).toBe('stopped');
+    files.of(await idOf('tp-h1')).set('/home/tp/main.c', Buffer.from('me'));
+
+    const second = await handOut('tp', { 'main.c': 'v2' });
+    expect(second.deliveries.map(({ changed }) => changed)).toEqual([['/home/tp/main.c'], []]);
+    expect([(await textsOf('tp-h1'))['main.c'], (await textsOf('tp-h2'))['main.c']]).toEqual(['me', 'v2']);
+
+    await handOut('tp', { 'main.c': 'v3' }, true);
+    expect(await textsOf('tp-h1')).toEqual({ 'main.c': 'v3', 'main.c.~1~': 'me', 'doc/empty': '' });
+    expect(await textsOf('tp-h2')).toEqual({ 'main.c': 'v3', 'doc/empty': '' });
+
+    await setQuota({ quotaCpuMilli: null });
+    await sync('tp', people('h3'));
+    await delivered('tp', (await teacher.get('/courses/tp/hand-outs')).expect(200).items[0].id);
+    expect(await textsOf('tp-h3')).toEqual(await textsOf('tp-h2'));
+  });
+
+  test('keeps a file that is saved during the upload', async () => {
+    await create('race', people('r1'));
+    agent.containerCall = (drvmId, method, ...rest) => {
+      if (method === 'file.write') files.of(drvmId).set('/home/tp/a', Buffer.from('mine'));
+      return files.call(drvmId, method, ...rest);
+    };
+    expect((await handOut('race', { a: 'theirs' })).deliveries).toMatchObject([{ changed: ['/home/tp/a'] }]);
+    expect(await textsOf('race-r1')).toEqual({ a: 'mine' });
+  });
+
+  test('reports a full disk and an unreachable DRVM, and a retry finishes it', async () => {
+    await create('bad', people('b1', 'b2', 'b3'));
+    const faults = {
+      [await idOf('bad-b1')]: 'InsufficientResources',
+      [await idOf('bad-b2')]: 'ContainerUnreachable',
+    };
+    agent.containerCall = (drvmId, method, ...rest) => {
+      if (method === 'file.write' && faults[drvmId]) throw new DrvsError(faults[drvmId], 'no');
+      return files.call(drvmId, method, ...rest);
+    };
+    const { id, deliveries } = await handOut('bad', { a: '1' });
+    expect(deliveries.map(({ state }) => state)).toEqual(['failed', 'pending', 'delivered']);
+    agent.containerCall = files.call;
+    (await teacher.post(`/courses/bad/hand-outs/${id}/retry`)).expect(200);
+    expect((await delivered('bad', id)).delivered).toBe(3);
+    for (const contents of [{}, { '../up': 'x' }, { a: 'x', 'a/b': 'y' }])
+      expect(await handOut('bad', contents)).toMatchObject({ code: 'InvalidInput' });
+  });
+});
+
+const archiveOf = (course: string, signal?: AbortSignal) =>
+  fetch(`${site.api.url}/api/v1/courses/${course}/archive?path=/home/tp`, {
+    headers: { authorization: `Bearer ${teacher.token}` },
+    signal,
+  });
+
+describe('a collection', () => {
+  test('after the end has safe names, and says whose work is missing or unreadable', async () => {
+    await create('exam', csv('username,full name', 'e1,@Ana', 'e2,', 'e3,', 'e4,', 'e5,'));
+    const large = randomBytes(1_200_000);
+    files
+      .of(await idOf('exam-e1'))
+      .set('/home/tp/large', large)
+      .set('/home/tp/..\\up', Buffer.from('a'));
+    files
+      .of(await idOf('exam-e2'))
+      .set('/home/tp/a', Buffer.from('b'))
+      .set('/home/tp/link', '/etc/passwd');
+    files.of(await idOf('exam-e5')).set('/home/tp/large', large);
+    const [broken, cut] = [await idOf('exam-e4'), await idOf('exam-e5')];
+    agent.containerCall = (drvmId, method, params, context) => {
+      if (drvmId === broken || (drvmId === cut && params.offset > 0))
+        throw new DrvsError('StorageDamaged', 'damaged');
+      return files.call(drvmId, method, params, context);
+    };
+    (await teacher.post('/courses/exam/end')).expect(200);
+    await site.api.app.get(LeaseLoop).look();
+
+    const archive = unzipSync(new Uint8Array(await (await archiveOf('exam')).arrayBuffer()));
+    expect(
+      Object.keys(archive)
+        .filter((name) => !name.endsWith('/'))
+        .sort(),
+    ).toEqual(['e1/..%5Cup', 'e1/large', 'e2/a', 'e5/large', 'report.csv'].map((name) => `exam/${name}`));
+    expect(large.equals(archive['exam/e1/large'])).toBe(true);
+    expect(parse(Buffer.from(archive['exam/report.csv']), { bom: true, columns: true })).toMatchObject([
+      { folder: 'e1', outcome: 'collected', names: "'@Ana", files: '2' },
+      { folder: 'e2', outcome: 'partial', detail: 'link is a link and was left out' },
+      { folder: 'e3', outcome: 'missing', detail: 'there is no file in /home/tp' },
+      { folder: 'e4', outcome: 'failed', detail: 'damaged' },
+      { folder: 'e5', outcome: 'partial', detail: '/home/tp/large is incomplete: damaged' },
+    ]);
+    expect((await members('exam'))[2]).toMatchObject({
+      drvmState: 'stopped',
+      collection: { outcome: 'missing' },
+    });
+  });
+
+  test('closes the DRVM when its reader leaves', async () => {
+    await create('left', people('l1'));
+    const reached = Promise.withResolvers<void>();
+    agent.containerCall = async (_drvm, _method, _params, { signal }) => {
+      reached.resolve();
+      await new Promise((resolve) => signal.addEventListener('abort', resolve));
+      throw signal.reason;
+    };
+    const reader = new AbortController();
+    await archiveOf('left', reader.signal);
+    await reached.promise;
+    reader.abort();
+    await settled();
+    expect(agent.containers.get(await idOf('left-l1')).state).toBe('stopped');
+  });
+});
+
+describe('the end of a course', () => {
+  test('stops its DRVMs and keeps their files, and an extension undoes it', async () => {
+    await create('term', people('n1', 'n2'));
+    (
+      await teacher.send('PUT', '/drvms/term-n2/lease', { forSeconds: 400 * DAY_S, keepSeconds: 90 * DAY_S })
+    ).expect(200);
+    const own = await leaseOf('term-n2');
+    const extended = (await teacher.post('/courses/term/extend', { bySeconds: DAY_S })).expect(200);
+    expect([(await leaseOf('term-n1')).endsAt, (await leaseOf('term-n2')).endsAt]).toEqual([
+      extended.endsAt,
+      own.endsAt,
+    ]);
+    const earlier = { endsAt: new Date(Date.now() + 1000 * DAY_S).toISOString() };
+    expect((await teacher.post('/courses/term/extend', earlier)).body).toMatchObject({ field: 'endsAt' });
+    (await teacher.post('/drvms/term-n1/start')).expect(202);
+    await settled();
+
+    expect((await teacher.post('/courses/term/end', { keepSeconds: 0 })).body).toMatchObject({
+      field: 'keepSeconds',
+    });
+    expect((await teacher.post('/courses/term/end', { keepSeconds: 2 * DAY_S })).expect(200).state).toBe(
+      'ended',
+    );
+    await site.api.app.get(LeaseLoop).look();
+    await settled();
+    expect([await leaseOf('term-n1'), await leaseOf('term-n2')]).toMatchObject([
+      { state: 'ended', keepSeconds: 2 * DAY_S },
+      { state: 'ended', keepSeconds: 90 * DAY_S },
+    ]);
+    expect((await teacher.get('/courses/term')).expect(200)).toMatchObject({ drvms: 2, running: 0 });
+    for (const refused of [
+      await teacher.post('/courses/term/sync', { file: people('n3') }),
+      await teacher.delete('/courses/term'),
+    ])
+      expect(refused.body).toMatchObject({ code: 'StateConflict' });
+
+    expect((await teacher.post('/courses/term/extend', { bySeconds: DAY_S })).expect(200).state).toBe(
+      'active',
+    );
+    expect(await leaseOf('term-n1')).toMatchObject({ state: 'active', filesUntil: null });
+  });
+
+  test('gives leases to a course that had none, which can be deleted once its DRVMs are', async () => {
+    const { notices } = await create('open', people('p1'), { template: 'endless' });
+    expect(notices).toEqual([expect.stringContaining('has no end')]);
+    expect((await teacher.get('/drvms/open-p1/lease')).status).toBe(404);
+    (await teacher.post('/courses/open/end')).expect(200);
+    expect(await leaseOf('open-p1')).toMatchObject({ keepSeconds: 7 * DAY_S });
+    (await teacher.delete('/drvms/open-p1')).expect(202);
+    await settled();
+    (await teacher.delete('/courses/open')).expect(204);
+    expect((await teacher.get('/groups/open')).expect(200).members).toEqual(['p1']);
+  });
+});
+
+test('every route and field of a course refuses members and other departments, and lets auditors only read', async () => {
+  await create('closed', people('m1'));
+  const { id: handOutId } = await handOut('closed', { a: '1' });
+  await site.cluster.tenant('geology');
+  const samples = {
+    ...{ course: 'physics~closed', handOut: handOutId, path: '/home', file: people('m2') },
+    CourseExtensionInput: { bySeconds: DAY_S },
+  };
+  const bodies = {
+    'courses.sync': { file: samples.file },
+    'courses.extend': samples.CourseExtensionInput,
+    'courses.end': {},
+    'courses.invite': {},
+  };
+  const calls = [...restCalls(bodies), ...graphqlCalls()].filter(({ required }) =>
+    required.includes('course'),
+  );
+  expect(calls).toHaveLength(23);
+  const [member, auditor] = [await clientOf('m1'), await site.api.clientFor('auditor', 'physics')];
+  const outsider = await site.api.clientFor('tenant-admin', 'geology');
+  for (const { name, isRead, send } of calls) {
+    const codes = [];
+    for (const { token } of [member, outsider, auditor])
+      codes.push((await send(site.api.url, token, samples)).code);
+    const isAudited = isRead && name !== 'courseFiles.collect';
+    expect([name, ...codes]).toEqual([name, 'NotAllowed', 'NotFound', isAudited ? null : 'NotAllowed']);
+  }
+  expect((await outsider.get('/courses')).expect(200).items).toEqual([]);
+});
