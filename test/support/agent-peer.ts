@@ -250,6 +250,9 @@ export class AgentPeer {
         if (drvmId && this.containers.has(drvmId))
           this.containers.set(drvmId, containerState(drvmId, 1, 'stopped'));
         return {};
+      case 'drvm.suspend':
+        this.containers.set(drvmId!, containerState(drvmId!, 1, 'stopped'));
+        return { processes: 2, bytes: 4_096, totalMs: 5 };
       case 'drvm.delete':
         if (drvmId) {
           this.containers.delete(drvmId);

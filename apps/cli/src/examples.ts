@@ -55,6 +55,8 @@ const EXAMPLES: Readonly<Record<string, readonly string[]>> = {
     'drvs drvm resize aula nodes=+node4,-node2 --dry-run',
   ],
   'drvm rules': ['drvs drvm rules aula', 'drvs drvm rules aula anti-affinity=banco require=ssd tolerate='],
+  'drvm suspend': ['drvs drvm suspend aula'],
+  'drvm resume': ['drvs drvm resume aula'],
   'drvm stop': ['drvs drvm stop aula', 'drvs drvm stop aula banco'],
   'drvm snapshot': ['drvs drvm snapshot aula --name monday'],
   'drvm delete-snapshot': ['drvs drvm delete-snapshot aula monday'],

@@ -37,6 +37,8 @@ export const EVENT_DATA = {
   'drvm.started': ['nodes'],
   'drvm.stop': ['by'],
   'drvm.stopped': [],
+  'drvm.suspend': ['by'],
+  'drvm.suspended': [],
   'drvm.unshared': ['by', 'grantee'],
   'home.moved': [],
   'image.created': ['by', 'image'],

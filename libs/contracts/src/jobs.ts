@@ -14,6 +14,7 @@ export const OPERATION_KINDS = [
   'drvm.create',
   'drvm.start',
   'drvm.stop',
+  'drvm.suspend',
   'drvm.delete',
   'drvm.resize',
   'drvm.reconfigure',
@@ -54,6 +55,7 @@ export const AgentJobs = {
   'drvm.start': z.object({ operationId: z.string(), spec: ContainerSpec }),
   'drvm.update': z.object({ operationId: z.string(), spec: ContainerSpec }),
   'drvm.stop': z.object({ operationId: z.string(), drvmId: z.string(), graceMs: z.number() }),
+  'drvm.suspend': z.object({ operationId: z.string(), drvmId: z.string(), timeoutMs: z.number() }),
   'drvm.delete': z.object({ operationId: z.string(), drvmId: z.string() }),
   'process.migrate': z.object({
     operationId: z.string(),

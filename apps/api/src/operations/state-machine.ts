@@ -78,6 +78,7 @@ export const ROLLBACK_MODES: Readonly<Record<OperationKind, RollbackMode>> = {
   'drvm.create': 'whole',
   'drvm.start': 'whole',
   'drvm.stop': 'none',
+  'drvm.suspend': 'none',
   'drvm.delete': 'none',
   'drvm.resize': 'whole',
   'drvm.reconfigure': 'whole',

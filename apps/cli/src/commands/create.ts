@@ -50,7 +50,7 @@ export function registerCreate(drvm: Command, shell: Shell): void {
       'how long to keep its files after the lease ends (default: 7d)',
       parseDurationSeconds,
     )
-    .option('--idle <action>', 'action when idle: stop:2h, shrink:30m or notify:1d')
+    .option('--idle <action>', 'action when idle: stop:2h, suspend:2h, shrink:30m or notify:1d')
     .option('--dry-run', 'show the plan and its reasons without applying it')
     .option('--count <drvms>', 'create this many DRVMs, all or none: NAME-1, NAME-2, …', parseCount)
     .option(

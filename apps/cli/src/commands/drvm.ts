@@ -35,7 +35,7 @@ export function registerDrvm(program: Command, shell: Shell): void {
         {
           NAME: ({ name }) => name,
           DEPARTMENT: ({ tenant }) => tenant,
-          STATE: ({ state }) => state,
+          STATE: ({ state, suspended }) => (suspended ? 'suspended' : state),
           CPU: ({ nodes }) => formatCpu(sum(nodes, ({ cpu }) => cpu)),
           MEMORY: ({ nodes }) => formatMiB(sum(nodes, ({ memoryMiB }) => memoryMiB)),
           DISK: ({ nodes }) => `${sum(nodes, ({ diskGiB }) => diskGiB)} GiB`,
@@ -61,17 +61,15 @@ export function registerDrvm(program: Command, shell: Shell): void {
   registerLimits(drvm, shell);
   registerSnapshots(drvm, shell);
 
-  for (const [action, done] of [
-    ['start', 'is running'],
-    ['stop', 'is stopped'],
+  for (const [action, done, description] of [
+    ['start', 'is running', 'start stopped DRVMs; those that are suspended resume'],
+    ['stop', 'is stopped', 'stop DRVMs and terminate their processes; their files are kept'],
+    ['suspend', 'is suspended', 'save the programs of DRVMs, stop them, and release their CPU and memory'],
+    ['resume', 'is running', 'start suspended DRVMs; their programs continue'],
   ] as const) {
     const command = drvm
       .command(action)
-      .description(
-        action === 'start'
-          ? 'start stopped DRVMs'
-          : 'stop DRVMs and terminate their processes; their files are kept',
-      )
+      .description(description)
       .argument('<drvm...>')
       .addOption(noWait())
       .action(async (names: Names, options: { wait: boolean; fresh?: boolean; acceptStale?: boolean }) => {
@@ -84,7 +82,7 @@ export function registerDrvm(program: Command, shell: Shell): void {
         if ((await shell.ended(await begin(name), options.wait)) === null) return;
         shell.answer(await api.get('/drvms/{drvm}', { drvm: name }), () => `${name} ${done}\n`);
       });
-    if (action === 'stop') continue;
+    if (action !== 'start') continue;
     command
       .option('--fresh', 'if its storage is lost, start empty; any remaining data is set aside')
       .option('--accept-stale', 'if its storage is lost, start from the newest stale copy');

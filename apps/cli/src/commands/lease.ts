@@ -23,7 +23,7 @@ interface ChangeOptions extends LeaseOptions {
   none?: boolean;
 }
 
-const IDLE_ACTIONS = ['stop', 'shrink', 'notify', 'none'] as const;
+const IDLE_ACTIONS = ['stop', 'suspend', 'shrink', 'notify', 'none'] as const;
 
 export function registerLease(drvm: Command, shell: Shell): void {
   drvm
@@ -33,7 +33,7 @@ export function registerLease(drvm: Command, shell: Shell): void {
     .option('--for <duration>', 'lease duration from now, such as 30d', parseDurationSeconds)
     .option('--until <time>', 'end time of the lease', parseTime)
     .option('--keep <duration>', 'how long to keep its files after the lease ends', parseDurationSeconds)
-    .option('--idle <action>', 'action when idle: stop:2h, shrink:30m, notify:1d or none')
+    .option('--idle <action>', 'action when idle: stop:2h, suspend:2h, shrink:30m, notify:1d or none')
     .addOption(
       new Option('--extend <duration>', 'extend the lease by this duration')
         .argParser(parseDurationSeconds)
@@ -74,7 +74,7 @@ export function leaseBody({ lease, leaseStart, leaseEnd, keep, idle }: LeaseOpti
   const [action, after] = idle === undefined ? [] : idle.split(':', 2);
   const idleAction = IDLE_ACTIONS.find((known) => known === action?.toLowerCase());
   if (idle !== undefined && idleAction === undefined)
-    throw usage(`"${idle}" is not an idle action`, 'Write stop:2h, shrink:30m, notify:1d or none.');
+    throw usage(`"${idle}" is not an idle action`, 'Write stop:2h, suspend:2h, shrink:30m, notify:1d or none.');
   return {
     startsAt: leaseStart,
     endsAt: leaseEnd,

@@ -12,7 +12,7 @@ export function renderDrvm(view: DrvmView): string {
       ['Owner', view.owner],
       ['DVOS', view.dvos],
       ['Image', view.image],
-      ['State', view.state],
+      ['State', view.suspended ? 'suspended' : view.state],
       ...(view.onDemand ? [['On demand', 'starts when it is used'] as [string, string]] : []),
       ['Detail', view.detail],
       ...(view.replicas > 1 ? [['Protected', protection(view)] as [string, string]] : []),

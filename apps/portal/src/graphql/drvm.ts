@@ -14,6 +14,7 @@ export const DrvmsQuery = graphql(`
         owner
         dvos
         state
+        suspended
         detail
         createdAt
         slices {
@@ -41,6 +42,7 @@ export const DvosKindsQuery = graphql(`
       replicas
       snapshots
       runHistory
+      suspension
       nativePrograms
       pooledFiles
       filesRoot
@@ -58,6 +60,7 @@ export const DrvmQuery = graphql(`
       onDemand
       dvos
       state
+      suspended
       detail
       createdAt
       generation
@@ -190,6 +193,14 @@ export const StartDrvmMutation = graphql(`
 export const StopDrvmMutation = graphql(`
   mutation StopDrvm($id: ID!) {
     stopDrvm(id: $id) {
+      id
+    }
+  }
+`);
+
+export const SuspendDrvmMutation = graphql(`
+  mutation SuspendDrvm($id: ID!) {
+    suspendDrvm(id: $id) {
       id
     }
   }

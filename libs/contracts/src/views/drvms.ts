@@ -36,6 +36,7 @@ export const DrvmView = z.object({
   owner: z.string().nullable().describe("A user's name"),
   isPrivate: z.boolean().describe('Hidden from members other than its owner and those it is shared with'),
   onDemand: z.boolean().describe('It holds CPU and memory only while it runs, and starts when it is used'),
+  suspended: z.boolean().describe('It is stopped, and its programs continue when it starts'),
   dvos: z.string(),
   image: z
     .string()

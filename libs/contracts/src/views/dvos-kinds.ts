@@ -10,6 +10,7 @@ export const DvosKindView = z
     consoles: z.boolean(),
     snapshots: z.boolean(),
     runHistory: z.boolean().describe('The programs that users start are recorded, with their output'),
+    suspension: z.boolean().describe('A DRVM can be suspended and resumed with its programs'),
     nativePrograms: z
       .boolean()
       .describe("Its programs run on the host's kernel; a tenant needs the kind in its allowedDvos"),

@@ -31,7 +31,7 @@ export const PROBATIONS = ['pending', 'passed', 'failed', 'accepted'] as const;
 /** A node gets new slices only after its burn-in check has passed or an administrator has accepted it. */
 export type Probation = (typeof PROBATIONS)[number];
 
-export const IDLE_ACTIONS = ['stop', 'shrink', 'notify'] as const;
+export const IDLE_ACTIONS = ['stop', 'suspend', 'shrink', 'notify'] as const;
 export type IdleAction = (typeof IDLE_ACTIONS)[number];
 
 export const POWER_STATES = [

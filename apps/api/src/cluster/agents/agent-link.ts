@@ -66,6 +66,7 @@ const CHANGES_CONTAINER: ReadonlySet<AgentMethod> = new Set([
   'drvm.start',
   'drvm.update',
   'drvm.stop',
+  'drvm.suspend',
 ]);
 
 /** One agent that is connected to this process. */

@@ -11,6 +11,8 @@ const TIMEOUT_MS: Readonly<Record<AgentJob, number>> = {
   'drvm.start': 110_000,
   'drvm.update': 30_000,
   'drvm.stop': 50_000,
+  /** Beyond the time for saving, which the job names. */
+  'drvm.suspend': 40_000,
   'drvm.delete': 80_000,
   'process.migrate': 170_000,
   'node.shutdown': 25_000,
@@ -57,6 +59,11 @@ export class AgentJobProcessor {
       case 'drvm.stop': {
         const { drvmId, graceMs } = AgentJobs[name].parse(data);
         return (await link.call(name, { drvmId, graceMs }, options)).result;
+      }
+      case 'drvm.suspend': {
+        const { drvmId, timeoutMs } = AgentJobs[name].parse(data);
+        const patient = { signal, timeoutMs: timeoutMs + TIMEOUT_MS[name] };
+        return (await link.call(name, { drvmId, timeoutMs }, patient)).result;
       }
       case 'drvm.delete': {
         const { drvmId } = AgentJobs[name].parse(data);

@@ -20,7 +20,7 @@ export async function loadBackup(step: BackupStep, catalog: BackupCatalog): Prom
   await importFiles(await step.primary(), manifest, (write) =>
     readBackup(restic, manifest, write, onProgress),
   );
-  await step.updateDrvm({ awaitsRestore: false });
+  await step.updateDrvm({ awaitsRestore: false, suspendedAt: null });
   return { output: { isRestored: true } };
 }
 

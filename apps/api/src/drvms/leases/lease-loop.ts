@@ -1,5 +1,4 @@
-import type { EventWords } from '@drvs/contracts';
-import { DrvsError } from '@drvs/contracts';
+import { capabilitiesOf, DrvsError, type EventWords, type IdleAction } from '@drvs/contracts';
 import { Injectable, Logger } from '@nestjs/common';
 import type { Lease, Prisma } from '../../gen/client.js';
 import { SYSTEM } from '../../platform/access/actor.js';
@@ -137,17 +136,20 @@ export class LeaseLoop extends RecurringService {
     }
   }
 
-  async #idle(lease: LeaseRow, action: 'stop' | 'shrink' | 'notify', at: Date): Promise<void> {
-    const { name } = lease.drvm;
+  async #idle(lease: LeaseRow, wanted: IdleAction, at: Date): Promise<void> {
+    const { name, dvos } = lease.drvm;
+    const action = wanted === 'suspend' && !capabilitiesOf(dvos).suspension ? 'stop' : wanted;
     const since = lease.idleSince?.toISOString() ?? 'some time ago';
     const said = `${name} has been idle since ${since}`;
     if (action === 'stop') await this.drvms.stop(SYSTEM, lease.drvmId, null);
+    if (action === 'suspend') await this.drvms.suspend(SYSTEM, lease.drvmId, null);
     if (action === 'shrink') {
       const target = shrunkTo(lease.drvm.slices, lease.drvm.dvos);
       if (target !== null) await this.resizes.resize(SYSTEM, lease.drvmId, target, null);
     }
     const done = {
       stop: 'it is stopped',
+      suspend: 'it is being suspended',
       shrink: 'it is shrunk to what it needs',
       notify: 'no action is taken',
     }[action];
@@ -185,7 +187,7 @@ function factsOf(lease: Lease) {
     endsAtMs: lease.endsAt.getTime(),
     endedAtMs: lease.endedAt?.getTime() ?? null,
     keepMs: lease.keepSeconds * 1000,
-    idleAction: lease.idleAction as 'stop' | 'shrink' | 'notify' | null,
+    idleAction: lease.idleAction as IdleAction | null,
     idleAfterMs: lease.idleAfterSeconds === null ? null : lease.idleAfterSeconds * 1000,
     idleSinceMs: lease.idleSince?.getTime() ?? null,
     idleActedAtMs: lease.idleActedAt?.getTime() ?? null,

@@ -108,6 +108,39 @@ export class DrvmsController {
     return this.drvms.stop(actor, reference, generation);
   }
 
+  @Post(':drvm/suspend')
+  @HttpCode(202)
+  @Endpoint({
+    summary: 'Save the programs of a DRVM, stop it, and release its CPU and memory',
+    description: 'It is then `stopped` and `suspended`. If the operation fails, its programs keep running.',
+    ...STARTS_OPERATION,
+    ifMatch: true,
+  })
+  suspend(
+    @CurrentActor() actor: Actor,
+    @Param('drvm') reference: string,
+    @IfMatch() generation: number | null,
+  ): Promise<OperationView> {
+    return this.drvms.suspend(actor, reference, generation);
+  }
+
+  @Post(':drvm/resume')
+  @HttpCode(202)
+  @Endpoint({
+    summary: 'Start a suspended DRVM; its programs continue',
+    problems: FROM_LEDGER,
+    description: 'The operation is a `drvm.start`. If it fails, the DRVM stays suspended.',
+    ...STARTS_OPERATION,
+    ifMatch: true,
+  })
+  resume(
+    @CurrentActor() actor: Actor,
+    @Param('drvm') reference: string,
+    @IfMatch() generation: number | null,
+  ): Promise<OperationView> {
+    return this.drvms.resume(actor, reference, generation);
+  }
+
   @Delete(':drvm')
   @HttpCode(202)
   @Endpoint({

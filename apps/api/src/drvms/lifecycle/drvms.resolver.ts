@@ -103,6 +103,16 @@ export class DrvmsResolver {
     return operationObject(await this.drvms.stop(actor, id, null));
   }
 
+  @Mutation(() => Operation, { description: 'Saves its programs, stops it, and releases its CPU and memory' })
+  async suspendDrvm(@Changer() actor: Actor, @IdArg('id') id: string): Promise<Operation> {
+    return operationObject(await this.drvms.suspend(actor, id, null));
+  }
+
+  @Mutation(() => Operation, { description: 'Starts a suspended DRVM; its programs continue' })
+  async resumeDrvm(@Changer() actor: Actor, @IdArg('id') id: string): Promise<Operation> {
+    return operationObject(await this.drvms.resume(actor, id, null));
+  }
+
   @Mutation(() => Operation)
   async deleteDrvm(@Changer() actor: Actor, @IdArg('id') id: string): Promise<Operation> {
     return operationObject(await this.drvms.remove(actor, id, null));

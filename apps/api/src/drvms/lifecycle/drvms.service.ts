@@ -75,6 +75,7 @@ import { type BatchMember, type NewDrvms, type PlacedMember, placeAll } from './
 import { conditionOf, type DrvmQuery } from './drvm-query.js';
 import { movesToStart } from './room-to-start.js';
 import { refuseUnfinishedRestore, resetParams, type StartDrvm } from './start-request.js';
+import { memoryBytesOf, requireSuspendable, requireSuspended } from './suspension.js';
 
 /** Plans made without locks that may be overtaken by others; after these one is made under the lock of the ledger. */
 const OPTIMISTIC_PLANS = 2;
@@ -413,6 +414,14 @@ export class DrvmsService {
     return this.#command(actor, reference, generation, 'drvm.stop');
   }
 
+  async suspend(actor: Actor, reference: string, generation: number | null): Promise<OperationView> {
+    return this.#command(actor, reference, generation, 'drvm.suspend');
+  }
+
+  async resume(actor: Actor, reference: string, generation: number | null): Promise<OperationView> {
+    return this.#command(actor, reference, generation, 'drvm.start', { resume: true });
+  }
+
   /** The operation stops its containers, removes its files, gives its resources back, and at last removes its row. */
   async remove(actor: Actor, reference: string, generation: number | null): Promise<OperationView> {
     return this.#command(actor, reference, generation, 'drvm.delete');
@@ -422,8 +431,8 @@ export class DrvmsService {
     actor: Actor,
     reference: string,
     generation: number | null,
-    kind: 'drvm.start' | 'drvm.stop' | 'drvm.delete',
-    request: StartDrvm = {},
+    kind: LifecycleCommand,
+    request: StartRequest = {},
   ): Promise<OperationView> {
     // Only an administrator gives up files that may yet be recovered.
     requirePermission(actor, request.fresh || request.acceptStale ? 'drvm:write' : 'drvm:read');
@@ -448,14 +457,16 @@ export class DrvmsService {
     actor: Actor,
     id: string,
     generation: number | null,
-    kind: 'drvm.start' | 'drvm.stop' | 'drvm.delete',
-    request: StartDrvm,
+    kind: LifecycleCommand,
+    request: StartRequest,
   ): Promise<string> {
     return this.database.system(async (tx) => {
       await tx.$queryRaw`SELECT 1 FROM drvm WHERE id = ${id}::uuid FOR UPDATE`;
       const drvm = await findDrvm(tx, id);
       requireGeneration(`the DRVM ${drvm.name}`, generation, drvm.generation);
       await requireNothingUnderWay(tx, drvm.id, null);
+      if (kind === 'drvm.suspend') requireSuspendable(drvm);
+      if (request.resume) requireSuspended(drvm);
       if (kind === 'drvm.start' && !request.fresh) refuseUnfinishedRestore(drvm);
       if (kind === 'drvm.start') await refuseWhenLeaseEnded(tx, drvm);
       if (kind === 'drvm.start' && drvm.state === 'running') {
@@ -463,15 +474,17 @@ export class DrvmsService {
           hint: `See \`drvs drvm show ${drvm.name}\`.`,
         });
       }
-      if (kind === 'drvm.stop' && drvm.state === 'stopped') {
+      if (kind === 'drvm.stop' && drvm.state === 'stopped' && drvm.suspendedAt === null) {
         throw new DrvsError('StateConflict', `${drvm.name} is stopped already`, {
           hint: `Start it with \`drvs drvm start ${drvm.name}\`.`,
         });
       }
+      const isResume = kind === 'drvm.start' && drvm.suspendedAt !== null;
       const wasReleased = kind === 'drvm.start' && drvm.isReleased;
       const needsRoom = wasReleased && (await movesToStart(tx, id)).length > 0;
       await drvmRepository.revise(tx, id, {
-        wantedState: kind === 'drvm.start' && !needsRoom ? 'running' : 'stopped',
+        ...(kind !== 'drvm.suspend' && { wantedState: kind === 'drvm.start' && !needsRoom ? 'running' : 'stopped' }),
+        ...(kind === 'drvm.stop' && { suspendedAt: null, stops: { increment: 1 } }),
         ...(request.fresh && { awaitsRestore: false }),
       });
       const operation = await this.operations.start(tx, {
@@ -482,11 +495,13 @@ export class DrvmsService {
         params: {
           wantedBefore: drvm.wantedState,
           ...(wasReleased && { wasReleased, needsRoom }),
+          ...(isResume && { isResume }),
+          ...((isResume || kind === 'drvm.suspend') && { memoryBytes: memoryBytesOf(drvm) }),
           ...resetParams(request, drvm),
         },
         actor,
       });
-      const verb = { 'drvm.start': 'starts', 'drvm.stop': 'stops', 'drvm.delete': 'deletes' }[kind];
+      const verb = { 'drvm.start': isResume ? 'resumes' : 'starts', 'drvm.stop': 'stops', 'drvm.suspend': 'suspends', 'drvm.delete': 'deletes' }[kind];
       await recordEvent(tx, {
         kind,
         ...aboutDrvm(drvm),
@@ -549,6 +564,10 @@ export class DrvmsService {
     return place(actor, member, await this.#snapshotFor(tx, member.request, affinities, true));
   }
 }
+
+type LifecycleCommand = 'drvm.start' | 'drvm.stop' | 'drvm.suspend' | 'drvm.delete';
+/** `resume`: it is refused unless the DRVM is suspended. */
+type StartRequest = StartDrvm & { resume?: boolean };
 
 const isBound = ({ together, apart }: Affinities): boolean => together.length > 0 || apart.length > 0;
 

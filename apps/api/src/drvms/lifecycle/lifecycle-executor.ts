@@ -51,6 +51,7 @@ import {
 } from './lifecycle-steps.js';
 import { isLeftOut, mayStartWithout, STARTED_LATER, servesWithoutThem } from './partial-start.js';
 import { makeRoom } from './room-to-start.js';
+import { isLasting, resumeError, saveWithinMs } from './suspension.js';
 
 /** Guests get this long to end on SIGTERM. */
 const STOP_GRACE_MS = 5_000;
@@ -108,6 +109,8 @@ export class LifecycleExecutor implements StepExecutor<LifecycleStep> {
         return this.#awaitRunning(context, options);
       case 'stop':
         return this.#stop(context, slice!, options);
+      case 'suspend':
+        return this.#suspend(context, step.memoryBytes, options);
       case 'settle-stopped':
         return this.#settleStopped(context);
       case 'delete':
@@ -142,7 +145,7 @@ export class LifecycleExecutor implements StepExecutor<LifecycleStep> {
       outputs.set(`${step.action}/${step.slice?.index ?? null}`, output);
       if (settle) await this.database.system(settle);
     };
-    const steps = lifecycleSteps(kind, context.slices);
+    const steps = this.plan(kind, context.slices, { memoryBytes: context.params.memoryBytes });
     for (const phase of phasesOf(steps.slice(0, -1))) {
       for (const outcome of await Promise.allSettled(phase.map(performAndSettle)))
         if (outcome.status === 'rejected') throw outcome.reason;
@@ -181,6 +184,7 @@ export class LifecycleExecutor implements StepExecutor<LifecycleStep> {
         context.log(`a move is rolled back later: ${error.message}`);
       });
     }
+    if (params.isResume) await this.#suspendAgain(context, signal);
     await Promise.all(
       (params.needsRoom ? await this.#slicesNow(context) : context.slices).map(async (slice) => {
         const key = `${context.operationId}.undo.${slice.index}.${Date.now()}`;
@@ -212,6 +216,17 @@ export class LifecycleExecutor implements StepExecutor<LifecycleStep> {
       await sliceRepository.markStopped(tx, { drvmId: context.drvmId });
       await drvmRepository.release(tx, context.drvmId, params.wasReleased === true);
     };
+  }
+
+  /** The programs may be running again by the time that a resume is rolled back. */
+  async #suspendAgain(context: OperationContext, signal: AbortSignal): Promise<void> {
+    const memoryBytes = context.params.memoryBytes as number;
+    const withinMs = DEADLINE_MS.suspend + transferTimeMs(memoryBytes);
+    const options = { key: `${context.operationId}.undo.suspend.${Date.now()}`, signal, withinMs };
+    await this.#saveAtPrimary(context, memoryBytes, options).catch((error: Error) => {
+      signal.throwIfAborted();
+      context.log(`programs that had resumed already were not saved again (${error.message})`);
+    });
   }
 
   async #makeAuthority({ drvmId }: OperationContext): Promise<StepOutcome> {
@@ -347,12 +362,14 @@ export class LifecycleExecutor implements StepExecutor<LifecycleStep> {
           hint: storageLostHint(name, dvos),
         });
       }
+      if (result.resumeRefusal && isLasting(result.resumeRefusal)) throw resumeError(result.resumeRefusal);
       if (result.state !== 'running' && !result.isReady && !servesWithoutThem(context, result))
         return `${slice.nodeName}: ${result.detail || result.state}`;
       this.links.get(slice.nodeId)?.sawRunning(drvmId);
       return null;
     } catch (error) {
-      if (DrvsError.from(error).code === 'StorageLost') throw error;
+      const { code, details } = DrvsError.from(error);
+      if (code === 'StorageLost' || details?.reason === 'resume') throw error;
       signal.throwIfAborted();
       return `${slice.nodeName}: ${(error as Error).message}`;
     }
@@ -370,7 +387,7 @@ export class LifecycleExecutor implements StepExecutor<LifecycleStep> {
           { id: { in: started.map(({ sliceId }) => sliceId) } },
           { containerState: 'running' },
         );
-        await drvmRepository.setState(tx, context.drvmId, { state, wantedState: 'running', detail: '' });
+        await drvmRepository.setState(tx, context.drvmId, { state, wantedState: 'running', detail: '', suspendedAt: null });
       },
       result: { drvm: name, drvmId: context.drvmId, nodes },
       event: {
@@ -387,17 +404,42 @@ export class LifecycleExecutor implements StepExecutor<LifecycleStep> {
     return this.#unlessDown(slice, options, STOPPED_LATER, (o) => this.#run(slice, 'drvm.stop', params, o));
   }
 
-  async #settleStopped({ drvmId, kind, slices }: OperationContext): Promise<StepOutcome> {
+  /** Until this has succeeded the DRVM is wanted to run, so a failure leaves it running. */
+  async #suspend(
+    context: OperationContext,
+    memoryBytes: number | undefined,
+    options: NodeJobOptions,
+  ): Promise<StepOutcome> {
+    const saved = await this.#saveAtPrimary(context, memoryBytes, options);
+    return {
+      output: saved ?? {},
+      settle: (tx) =>
+        drvmRepository.revise(tx, context.drvmId, { wantedState: 'stopped', suspendedAt: new Date() }),
+    };
+  }
+
+  async #saveAtPrimary(context: OperationContext, memoryBytes: number | undefined, options: NodeJobOptions) {
+    const { name, homeIndex } = await this.#drvm(context.drvmId);
+    const primary = primarySliceOf({ name, homeIndex, slices: await this.#slicesNow(context) });
+    const params = { ...ids(context), timeoutMs: saveWithinMs(memoryBytes) };
+    const work = (own: NodeJobOptions) => this.#run(primary, 'drvm.suspend', params, own);
+    const answer = await whileUp(this.database, primary.nodeId, options, work, AWAY_GRACE_MS);
+    return AgentMethods['drvm.suspend'].result.parse(answer);
+  }
+
+  async #settleStopped(context: OperationContext): Promise<StepOutcome> {
+    const { drvmId, kind, slices } = context;
     const { name } = await this.#drvm(drvmId);
+    const isSuspend = kind === 'drvm.suspend';
     const nodes = slices.map(({ nodeName }) => nodeName);
     return {
       settle: async (tx) => {
         await sliceRepository.markStopped(tx, { drvmId });
         await drvmRepository.setState(tx, drvmId, { state: 'stopped', wantedState: 'stopped', detail: '' });
         // A restore stops it only for a moment, and must find its room again.
-        if (kind === 'drvm.stop') await drvmRepository.release(tx, drvmId);
+        if (kind === 'drvm.stop' || isSuspend) await drvmRepository.release(tx, drvmId, isSuspend);
       },
-      result: { drvm: name, drvmId, ...(kind === 'drvm.create' && { nodes }) },
+      result: { drvm: name, drvmId, ...(kind === 'drvm.create' && { nodes }), ...(isSuspend && (context.outputOf('suspend', null) as object)) },
       event:
         kind === 'drvm.create'
           ? {
@@ -405,7 +447,9 @@ export class LifecycleExecutor implements StepExecutor<LifecycleStep> {
               text: `${name} is on ${nodes.join(', ')}, and starts when it is used`,
               data: { nodes: nodes.join(', ') },
             }
-          : { kind: 'drvm.stopped', text: `${name} is stopped` },
+          : isSuspend
+ ? { kind: 'drvm.suspended', text: `${name} is suspended, and its CPU and memory are free` }
+ : { kind: 'drvm.stopped', text: `${name} is stopped` },
     };
   }
 

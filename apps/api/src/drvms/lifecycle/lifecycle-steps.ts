@@ -16,6 +16,7 @@ export const DEADLINE_MS = {
   start: 120_000,
   'await-running': 120_000,
   stop: 60_000,
+  suspend: 180_000,
   'settle-stopped': 30_000,
   delete: 90_000,
   release: 30_000,
@@ -25,7 +26,7 @@ export const DEADLINE_MS = {
 };
 type Action = keyof typeof DEADLINE_MS;
 export interface LifecycleStep extends PlannedStep<Action> {
-  /** Of the process that is migrated. */
+  /** Of the process that is migrated, or the DRVM that is suspended or resumed. */
   memoryBytes?: number;
 }
 
@@ -46,6 +47,11 @@ const PHASES: Partial<Record<OperationKind, readonly Phase<Action>[]>> = {
   'drvm.stop': [
     onEachNode('stop', 'stop the container on'),
     once('settle-stopped', 'mark the DRVM as stopped'),
+  ],
+  'drvm.suspend': [
+    once('suspend', 'save the programs'),
+    onEachNode('stop', 'stop the container on'),
+    once('settle-stopped', 'mark the DRVM as suspended'),
   ],
   'drvm.delete': [onEachNode('delete', 'delete the container on'), once('release', 'release the resources')],
   'process.migrate': [once('migrate', 'migrate the process')],

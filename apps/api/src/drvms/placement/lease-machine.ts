@@ -8,12 +8,14 @@
  * Warnings are told once each; a late look tells the last one that is due only. At the end the DRVM is stopped, and its
  * files stay for as long as the lease says. The idle action is done once for each time that it falls idle.
  */
+import type { IdleAction } from '@drvs/contracts';
+
 export interface LeaseFacts {
   state: 'active' | 'ended';
   endsAtMs: number;
   endedAtMs: number | null;
   keepMs: number;
-  idleAction: 'stop' | 'shrink' | 'notify' | null;
+  idleAction: IdleAction | null;
   idleAfterMs: number | null;
   idleSinceMs: number | null;
   idleActedAtMs: number | null;
@@ -35,7 +37,7 @@ export type LeaseEffect =
   | { do: 'stop' }
   | { do: 'delete' }
   | { do: 'idle-since'; atMs: number | null }
-  | { do: 'idle'; action: 'stop' | 'shrink' | 'notify' };
+  | { do: 'idle'; action: IdleAction };
 
 /** Before the end, largest first. */
 export const WARNINGS_S = [7 * 86_400, 86_400, 3_600, 300] as const;

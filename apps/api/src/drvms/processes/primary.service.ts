@@ -121,7 +121,12 @@ export class PrimaryService {
   }
 }
 
-function requireUp({ name, state }: DrvmRow): void {
+function requireUp({ name, state, suspendedAt }: DrvmRow): void {
+  if (state === 'stopped' && suspendedAt !== null) {
+    throw new DrvsError('StateConflict', `${name} is suspended`, {
+      hint: `Resume it with \`drvs drvm resume ${name}\`.`,
+    });
+  }
   if (state === 'stopped') {
     throw new DrvsError('StateConflict', `The DRVM ${name} is stopped`, {
       hint: `Start it first: drvs drvm start ${name}`,

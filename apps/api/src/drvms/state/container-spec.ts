@@ -68,6 +68,7 @@ export function specOf(drvm: SpecifiedDrvm, index: number, limits?: ResourceAmou
     ...(drvm.state === 'creating' && drvm.storageVersion === null
       ? {}
       : { storage: { version: StorageVersion.parse(drvm.storageVersion ?? UNVERSIONED) } }),
+    ...(drvm.stops > 0 && { stops: drvm.stops }),
     limits: limits ?? heldOf(own),
     tuning: tuningOf(drvm),
     ...(drvm.linuxNumber !== null && {

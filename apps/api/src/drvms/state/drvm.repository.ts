@@ -19,6 +19,7 @@ export const DRVM_FIELDS = [
   'name',
   'isPrivate',
   'onDemand',
+  'suspendedAt',
   'dvos',
   'image',
   'state',
@@ -32,6 +33,7 @@ export const DRVM_FIELDS = [
 /** Their values in a new row, which the response to a creation uses without reading the row back. */
 export const INITIAL_COLUMNS = {
   state: 'creating',
+  suspendedAt: null,
   generation: 1,
   homeEpoch: 0,
   replicaReport: null,
@@ -65,6 +67,7 @@ export function drvmViewOf(row: DrvmViewRow): DrvmView {
     owner: row.owner?.name ?? null,
     isPrivate: row.isPrivate,
     onDemand: row.onDemand,
+    suspended: row.state === 'stopped' && row.suspendedAt !== null,
     dvos: row.dvos,
     image: row.image,
     state: row.state,
@@ -151,7 +154,7 @@ export const drvmRepository = {
     tx: Writer,
     id: string,
     data: Columns<
-      'wantedState' | 'state' | 'detail' | 'awaitsRestore' | 'request' | 'outbound' | 'replicaReport'
+      'wantedState' | 'state' | 'detail' | 'awaitsRestore' | 'request' | 'outbound' | 'replicaReport' | 'suspendedAt' | 'stops'
     > = {},
   ): Promise<void> {
     await tx.drvm.update({ where: { id }, data: { ...data, ...NEXT_GENERATION }, select: { id: true } });
@@ -178,7 +181,7 @@ export const drvmRepository = {
   async setState(
     tx: Writer,
     id: string,
-    data: { state: DrvmState; wantedState?: DrvmWantedState; detail?: string; isReleased?: boolean },
+    data: { state: DrvmState; wantedState?: DrvmWantedState; detail?: string; isReleased?: boolean; suspendedAt?: null },
   ): Promise<void> {
     await tx.drvm.update({ where: { id }, data });
   },
@@ -188,9 +191,9 @@ export const drvmRepository = {
     await tx.drvm.updateMany({ where: { id }, data: { wantedState } });
   },
 
-  /** A stopped DRVM gives its CPU and memory back if it is on demand, or had given them back before a failed start. */
-  async release(tx: Writer, id: string, wasReleased = false): Promise<void> {
-    const where = { id, wantedState: 'stopped', ...(!wasReleased && { onDemand: true }) } as const;
+  /** A stopped DRVM gives its CPU and memory back if it is on demand, or `always`: at a suspension, or after a failed start. */
+  async release(tx: Writer, id: string, always = false): Promise<void> {
+    const where = { id, wantedState: 'stopped', ...(!always && { onDemand: true }) } as const;
     await tx.drvm.updateMany({ where, data: { isReleased: true } });
   },
 
@@ -264,4 +267,4 @@ export const drvmRepository = {
   },
 };
 
-export type RestoreColumns = Columns<'awaitsRestore' | 'outbound' | 'cpuWeight' | 'diskMiBps'>;
+export type RestoreColumns = Columns<'awaitsRestore' | 'suspendedAt' | 'outbound' | 'cpuWeight' | 'diskMiBps'>;

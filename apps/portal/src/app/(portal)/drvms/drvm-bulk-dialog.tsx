@@ -1,10 +1,10 @@
 'use client';
 import { useTranslations } from 'next-intl';
 import { useClient } from 'urql';
-import { DeleteDrvmMutation, StartDrvmMutation, StopDrvmMutation } from '@/graphql/drvm';
+import { DeleteDrvmMutation, StartDrvmMutation, StopDrvmMutation, SuspendDrvmMutation } from '@/graphql/drvm';
 import { BulkDialog } from '@/parts/lists/bulk-dialog';
 
-const MUTATIONS = { start: StartDrvmMutation, stop: StopDrvmMutation, delete: DeleteDrvmMutation };
+const MUTATIONS = { start: StartDrvmMutation, stop: StopDrvmMutation, suspend: SuspendDrvmMutation, delete: DeleteDrvmMutation };
 export type DrvmAction = keyof typeof MUTATIONS;
 
 export function DrvmBulkDialog({

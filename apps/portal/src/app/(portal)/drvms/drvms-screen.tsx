@@ -121,7 +121,7 @@ export function DrvmsScreen() {
                     </Selectable>
                   </td>
                   <td>
-                    <StateBadge state={drvm.state} />
+                    <StateBadge state={drvm.suspended ? 'suspended' : drvm.state} />
                     {drvm.detail && (
                       <Text size="xs" c="dimmed" maw={260}>
                         {phrase(drvm.detail)}

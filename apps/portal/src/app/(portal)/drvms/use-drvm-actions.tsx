@@ -17,10 +17,11 @@ interface Drvm {
 const APPLIES: Record<DrvmAction, (drvm: Drvm) => boolean> = {
   start: ({ state }) => state === 'stopped' || state === 'failed',
   stop: ({ state }) => state !== 'stopped',
+  suspend: ({ state }) => state === 'running' || state === 'degraded',
   delete: () => true,
 };
 
-/** Start, stop and delete for selected DRVMs. The dialog is rendered apart from the buttons, as it outlives the selection. */
+/** Start, stop, suspend and delete for selected DRVMs. The dialog is rendered apart from the buttons, as it outlives the selection. */
 export function useDrvmActions(selected: readonly Drvm[], onDone: (failed: { id: string }[]) => void) {
   const t = useTranslations('drvms.bulk');
   const [asked, setAsked] = useState<{ action: DrvmAction; drvms: Drvm[] } | null>(null);

@@ -19,7 +19,7 @@ import { changeOf, type Draft, draftOf, otherSettings, type TemplateBody } from 
 export type Template = TemplatesQuery['templates'][number];
 
 const PROPOSED: TemplateBody = { cpu: 0.5, memoryMiB: 512, diskGiB: 1 };
-const IDLE_ACTIONS = ['stop', 'shrink', 'notify'];
+const IDLE_ACTIONS = ['stop', 'suspend', 'shrink', 'notify'];
 const withoutNull = (_name: string, value: unknown): unknown => value ?? undefined;
 
 /** Creates a template, or changes one. */

@@ -20,6 +20,7 @@ import {
   IconFolder,
   IconHistory,
   IconListCheck,
+  IconPlayerPause,
   IconPlayerPlay,
   IconPlayerStop,
   IconShare,
@@ -37,6 +38,7 @@ import {
   ProcessesSubscription,
   StartDrvmMutation,
   StopDrvmMutation,
+  SuspendDrvmMutation,
 } from '@/graphql/drvm';
 import Link from '@/parts/link';
 import { LiveBadge } from '@/parts/live-badge';
@@ -133,6 +135,7 @@ function Screen({ drvm }: { drvm: NonNullable<DrvmDetailQuery['drvm']> }) {
   const [operation, setOperation] = useState<string | null>(null);
   const [, start] = useMutation(StartDrvmMutation);
   const [, stop] = useMutation(StopDrvmMutation);
+  const [, suspend] = useMutation(SuspendDrvmMutation);
   const [, remove] = useMutation(DeleteDrvmMutation);
 
   // What was there stays until what is looked for now has come.
@@ -168,6 +171,7 @@ function Screen({ drvm }: { drvm: NonNullable<DrvmDetailQuery['drvm']> }) {
   const { id } = drvm;
   const startDrvm = () => begun(start({ id }), t('startFailed'));
   const stopDrvm = () => begun(stop({ id }), t('stopFailed'));
+  const suspendDrvm = () => begun(suspend({ id }), t('suspendFailed'));
   const deleteDrvm = () => {
     setDeleting(false);
     return begun(remove({ id }), t('deleteFailed'));
@@ -187,7 +191,7 @@ function Screen({ drvm }: { drvm: NonNullable<DrvmDetailQuery['drvm']> }) {
             <Title order={1} fz={26}>
               {drvm.name}
             </Title>
-            <StateBadge state={drvm.state} size="md" />
+            <StateBadge state={drvm.suspended ? 'suspended' : drvm.state} size="md" />
           </Group>
           <Text c="dimmed" size="sm">
             {t('summary', { department: drvm.tenant, dvos: drvm.dvos, nodes: drvm.slices.length })}
@@ -208,10 +212,15 @@ function Screen({ drvm }: { drvm: NonNullable<DrvmDetailQuery['drvm']> }) {
               )}
             >
               <MenuItem icon={IconPlayerPlay} onClick={startDrvm}>
-                {t('start')}
+                {t(drvm.suspended ? 'resume' : 'start')}
               </MenuItem>
+              {kind?.suspension && drvm.state !== 'stopped' && (
+                <MenuItem icon={IconPlayerPause} onClick={suspendDrvm}>
+                  {t('suspend')}
+                </MenuItem>
+              )}
               <MenuItem icon={IconPlayerStop} onClick={stopDrvm}>
-                {t('stop')}
+                {t(drvm.suspended ? 'discard' : 'stop')}
               </MenuItem>
               <MenuItem icon={IconShare} onClick={() => setSharing(true)}>
                 {tSharing('menu')}
@@ -324,6 +333,7 @@ function Screen({ drvm }: { drvm: NonNullable<DrvmDetailQuery['drvm']> }) {
         <ProcessesPanel
           drvm={drvm.id}
           isStopped={drvm.state === 'stopped'}
+          isSuspended={drvm.suspended}
           page={page}
           search={search}
           onSearch={setSearch}
