@@ -184,7 +184,8 @@ describe('the permission matrix', () => {
         fileTree.write processes.start processes.kill processes.migrate attachment.acknowledge attachment.input
         snapshots.create openConsole closeConsole consoleTicket removeFile makeDirectory renameFile runProgram
         killProcess migrateProcess createSnapshot snapshots.remove snapshots.restore deleteSnapshot restoreSnapshot`,
-      manage: 'drvms.start drvms.stop sharing.share sharing.unshare startDrvm stopDrvm shareDrvm unshareDrvm',
+      manage: `drvms.start drvms.stop drvms.suspend drvms.resume sharing.share sharing.unshare
+        startDrvm stopDrvm suspendDrvm resumeDrvm shareDrvm unshareDrvm`,
       admin: `drvms.remove resize.resize devices.attach devices.detach devices.move leases.set leases.remove leases.extend
         drvmContainers.changeLimits drvmContainers.rotateKeys drvmNetwork.change drvmRules.change mending.mend
         sharing.setOwner quarantine.adopt quarantine.purge deleteDrvm resizeDrvm planResize attachDevice detachDevice
@@ -259,10 +260,10 @@ describe('the permission matrix', () => {
         const values = { ...samples, ...(/rename/.test(call.name) && { to: '/b' }) };
         const send = (more) => call.send(site.api.url, as[who].token, { ...values, ...more }, ['owner']);
         const { code, text } = await send();
-        if (code === null && /^(drvms\.(start|stop)|(start|stop)Drvm)$/.test(call.name)) {
+        if (code === null && /^(drvms\.(start|stop|suspend)|(start|stop|suspend)Drvm)$/.test(call.name)) {
           const answer = JSON.parse(text);
           await ended(as.teacher, answer.data?.result ?? answer);
-          if (/stop/.test(call.name))
+          if (/stop|suspend/.test(call.name))
             await ended(as.teacher, (await as.teacher.post('/drvms/matrix/start')).expect(202));
         }
         const isUnknown = code === 'NotFound' && /there is no DRVM|"result":null/.test(text);

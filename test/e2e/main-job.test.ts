@@ -1,3 +1,4 @@
+import { hash } from 'node:crypto';
 import { chmod, mkdir, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -276,9 +277,45 @@ describe('a cluster of three nodes, as ./drvs up makes it', () => {
     expect(await allocated()).toBe(before);
   }, 120_000);
 
+  /** Over three nodes. It has passed on half of its numbers, and waits for `expectWhole`. */
+  async function startPipeline(path: string) {
+    const numbers = `seq 1 20000; until [ -e ${path}.go ]; do sleep 0.1; done; seq 20001 40000`;
+    const script = `(${numbers}) | on node2 tee ${path} | on node3 sha256sum`;
+    const run = words('run aula --detach --node node1 --env PATH=/bin /bin/sh -c');
+    const { pid } = await stack.json<{ pid: number }>(...run, script);
+    await eventually('the pipeline is half way', async () =>
+      (await stack.drvs('run', 'aula', '/bin/tail', '-n', '1', path)).stdout.startsWith('20000'),
+    );
+    return {
+      async expectWhole() {
+        await putFile(stack, 'aula', `${path}.go`, '');
+        const all = Array.from({ length: 40_000 }, (_, index) => `${index + 1}\n`).join('');
+        const { stdout } = await stack.drvs('logs', 'aula', String(pid), '--follow');
+        expect(stdout).toBe(`${hash('sha256', all)}  -\n`);
+      },
+    };
+  }
+
+  it('suspends a DRVM, which frees its CPU, and resumes its pipeline', async () => {
+    const pipeline = await startPipeline('/home/resumed');
+    const allocated = async () =>
+      (await stack.list<NodeView>('nodes')).reduce((sum, node) => sum + node.allocated.cpu, 0);
+    const before = await allocated();
+    expect(await stack.json('drvm', 'suspend', 'aula')).toMatchObject({ state: 'stopped', suspended: true });
+    expect(await allocated()).toBeLessThan(before);
+    expect((await stack.drvs('ps', 'aula')).stderr).toContain('drvs drvm resume aula');
+    expect(await stack.json('drvm', 'resume', 'aula')).toMatchObject({ state: 'running', suspended: false });
+    await pipeline.expectWhole();
+  }, 120_000);
+
   it('finds everything as it was at a second up', async () => {
     const before = await stack.json<DrvmView[]>('drvm', 'list');
-    expect((await stack.drvs('down', '--data', stack.data)).code).toBe(0);
+    const pipeline = await startPipeline('/home/up');
+    const down = await stack.drvs('down', '--data', stack.data);
+    expect(down).toMatchObject({
+      code: 0,
+      stderr: expect.stringMatching(/aula suspended with \d+ processes/),
+    });
     const downAtMs = Date.now();
     const port = new URL(stack.url).port;
     const again = await stack.drvs('up', '--detach', '--port', port, '--data', stack.data);
@@ -289,5 +326,6 @@ describe('a cluster of three nodes, as ./drvs up makes it', () => {
     expect(after.map(({ id, name }) => ({ id, name }))).toEqual(before.map(({ id, name }) => ({ id, name })));
     await untilRunning(stack, 'aula');
     expect((await stack.drvs('cp', 'aula:/home/notes.txt', join(folder, 'after'))).code).toBe(0);
+    await pipeline.expectWhole();
   }, 120_000);
 });

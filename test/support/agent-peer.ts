@@ -12,6 +12,7 @@ import {
   type NodeCheck,
   type NodeInventory,
   type ResourceAmounts,
+  type ResumeRefusal,
   type RpcContext,
   RpcPeer,
   type StoredCopy,
@@ -45,6 +46,8 @@ export class AgentPeer {
   /** Called before a method does its work; what it throws is the answer, what it waits for delays it. */
   before: (method: AgentMethod, drvmId: string | undefined, params: unknown) => void | Promise<void> = () =>
     undefined;
+  /** What its containers report. */
+  resumeRefusal: ResumeRefusal | undefined;
   containerCall: ContainerCall = (_, method) => {
     throw new DrvsError('NotFound', `no ${method} here`);
   };
@@ -298,6 +301,7 @@ export class AgentPeer {
       index,
       state: state === 'running' ? running : 'starting',
       detail: missing.map(({ nodeName }) => `no link to ${nodeName}`).join('; '),
+      resumeRefusal: this.resumeRefusal,
       incarnation: 'i',
       osPid: 1,
       processes: 0,

@@ -1,6 +1,7 @@
 import { expect, it } from '@jest/globals';
 import { keepScreenshot } from '../../support/browser.js';
-import { deleteDrvms, open, stack, stranger } from './site.js';
+import { eventually } from '../../support/stack.js';
+import { deleteDrvms, open, stack, stranger, supra } from './site.js';
 
 export function dvosKindTests() {
   it('lists the kinds of DVOS with their capabilities', async () => {
@@ -10,6 +11,29 @@ export function dvosKindTests() {
       { name: 'linux', migration: true, replicas: false, consoles: true },
     ]);
   });
+
+  it('suspends a DRVM and resumes it', async () => {
+    const page = await open(supra, '/drvms/aula');
+    const choose = async (name: string) => {
+      await page.getByRole('button', { name: 'Actions', exact: true }).click();
+      await page.getByRole('menuitem', { name, exact: true }).click();
+    };
+    const note = page.getByText('The DRVM is suspended.');
+    const isSettled = (suspended: boolean) =>
+      eventually(`suspended is ${suspended}`, async () => {
+        const operations = await stack.list<{ endedAt: string | null }>('operations?drvm=aula');
+        const { body } = await stack.rest<{ suspended: boolean }>('GET', 'drvms/aula');
+        return body.suspended === suspended && operations.every(({ endedAt }) => endedAt !== null);
+      });
+    await choose('Suspend');
+    await isSettled(true);
+    await note.waitFor();
+    await keepScreenshot(page, 'suspended-drvm');
+    await choose('Resume');
+    await isSettled(false);
+    await note.waitFor({ state: 'detached' });
+    expect((await stack.rest('GET', 'drvms/aula')).body).toMatchObject({ state: 'running' });
+  }, 180_000);
 
   it('shows only the controls that a kind of DVOS supports', async () => {
     await deleteDrvms();

@@ -8,6 +8,7 @@ export const HomeQuery = graphql(`
         name
         dvos
         state
+        suspended
         owner
         access
         expiresAt

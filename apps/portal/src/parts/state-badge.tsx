@@ -16,6 +16,7 @@ const COLORS: Record<string, string> = {
   down: 'red',
   failed: 'red',
   stopped: 'gray',
+  suspended: 'indigo',
   drained: 'gray',
   off: 'gray',
   zombie: 'gray',

@@ -53,6 +53,7 @@ export const HomeView = z.object({
   drvms: z
     .array(
       DrvmView.pick({ id: true, name: true, tenant: true, dvos: true, state: true, owner: true }).extend({
+        suspended: DrvmView.shape.suspended,
         access: Access,
         expiresAt: Timestamp.nullable().describe('When its lease ends and it is stopped'),
         deletesAt: Timestamp.nullable().describe('When it is deleted with its files'),

@@ -90,12 +90,13 @@ async function homeDrvms(
   const access = await accessTo(tx, actor, ids);
   const drvms = rows
     .sort((a, b) => ids.indexOf(a.id) - ids.indexOf(b.id))
-    .map(({ id, name, tenant, dvos, state, owner, lease }) => ({
+    .map(({ id, name, tenant, dvos, state, suspendedAt, owner, lease }) => ({
       id,
       name,
       tenant: tenant.name,
       dvos,
       state,
+      suspended: state === 'stopped' && suspendedAt !== null,
       owner: owner?.name ?? null,
       access: access(id),
       expiresAt: lease?.endsAt.toISOString() ?? null,

@@ -92,7 +92,7 @@ function DrvmCard({ drvm }: { drvm: Known['drvms']['nodes'][number] }) {
     <Paper className="card" p="md" radius="md">
       <Group justify="space-between" wrap="nowrap" mb={6}>
         <DrvmLink name={drvm.name} id={drvm.id} fw={600} truncate />
-        <StateBadge state={drvm.state} />
+        <StateBadge state={drvm.suspended ? 'suspended' : drvm.state} />
       </Group>
       <Sparkline
         points={points.map(([at, value]) => [Date.parse(at), value] as const)}

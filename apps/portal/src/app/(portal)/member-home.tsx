@@ -106,7 +106,7 @@ function DrvmCard({ drvm }: { drvm: Drvm }) {
           <Title order={2} fz={18} style={{ overflowWrap: 'anywhere' }}>
             <DrvmLink name={name} id={id} />
           </Title>
-          <StateBadge state={state} />
+          <StateBadge state={drvm.suspended ? 'suspended' : state} />
         </Group>
         <div>
           <Text size="sm" c="dimmed">
@@ -136,7 +136,7 @@ function DrvmCard({ drvm }: { drvm: Drvm }) {
               loading={started.fetching}
               onClick={async () => setOperation((await start({ id })).data?.startDrvm.id ?? null)}
             >
-              {t('start')}
+              {t(drvm.suspended ? 'resume' : 'start')}
             </Button>
           )}
         </Group>

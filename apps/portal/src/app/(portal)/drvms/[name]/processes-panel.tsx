@@ -12,18 +12,20 @@ export type ShownProcesses = ProcessesSubscription['processPage'] & { after: num
 /** The processes of a DRVM, a page at a time: there may be ten thousand. */
 export function ProcessesPanel({
   isStopped,
+  isSuspended,
   page,
   search,
   onSearch,
   ...table
 }: Omit<Parameters<typeof ProcessTable>[0], 'processes'> & {
   isStopped: boolean;
+  isSuspended: boolean;
   page: ShownProcesses | null;
   search: Search;
   onSearch: (search: Search) => void;
 }) {
   const t = useTranslations('processes');
-  if (isStopped) return <Text c="dimmed">{t('stopped')}</Text>;
+  if (isStopped) return <Text c="dimmed">{t(isSuspended ? 'suspended' : 'stopped')}</Text>;
   if (!page) return <Text c="dimmed">{t('loading')}</Text>;
   if (page.all === 0) return <Text c="dimmed">{t('none')}</Text>;
   const isLong = page.all > PROCESSES_SHOWN;
