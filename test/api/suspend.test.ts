@@ -100,7 +100,7 @@ test('a DRVM that cannot be saved keeps running', async () => {
 
 test('it stays suspended while the cluster, or its own memory, has no room for it', async () => {
   await command('suspend');
-  await create('other');
+  await create('other', { cpu: 6 });
   expect((await refusal('resume', 422)).code).toBe('InsufficientResources');
   await ended((await site.api.admin.delete<OperationView>('/drvms/other')).expect(202).id);
 
