@@ -387,7 +387,12 @@ export class LifecycleExecutor implements StepExecutor<LifecycleStep> {
           { id: { in: started.map(({ sliceId }) => sliceId) } },
           { containerState: 'running' },
         );
-        await drvmRepository.setState(tx, context.drvmId, { state, wantedState: 'running', detail: '', suspendedAt: null });
+        await drvmRepository.setState(tx, context.drvmId, {
+          state,
+          wantedState: 'running',
+          detail: '',
+          suspendedAt: null,
+        });
       },
       result: { drvm: name, drvmId: context.drvmId, nodes },
       event: {
@@ -399,7 +404,9 @@ export class LifecycleExecutor implements StepExecutor<LifecycleStep> {
   }
 
   async #stop(context: OperationContext, slice: PlannedSlice, options: NodeJobOptions): Promise<StepOutcome> {
-    await this.runs.beforeStop(context.drvmId);
+    // A backup also stops the containers of a DRVM that stays suspended.
+    const { suspendedAt } = await this.#drvm(context.drvmId);
+    if (suspendedAt === null) await this.runs.beforeStop(context.drvmId);
     const params = { ...ids(context), graceMs: STOP_GRACE_MS };
     return this.#unlessDown(slice, options, STOPPED_LATER, (o) => this.#run(slice, 'drvm.stop', params, o));
   }
@@ -410,6 +417,7 @@ export class LifecycleExecutor implements StepExecutor<LifecycleStep> {
     memoryBytes: number | undefined,
     options: NodeJobOptions,
   ): Promise<StepOutcome> {
+    await this.runs.beforeStop(context.drvmId, { isSuspend: true });
     const saved = await this.#saveAtPrimary(context, memoryBytes, options);
     return {
       output: saved ?? {},
@@ -439,7 +447,12 @@ export class LifecycleExecutor implements StepExecutor<LifecycleStep> {
         // A restore stops it only for a moment, and must find its room again.
         if (kind === 'drvm.stop' || isSuspend) await drvmRepository.release(tx, drvmId, isSuspend);
       },
-      result: { drvm: name, drvmId, ...(kind === 'drvm.create' && { nodes }), ...(isSuspend && (context.outputOf('suspend', null) as object)) },
+      result: {
+        drvm: name,
+        drvmId,
+        ...(kind === 'drvm.create' && { nodes }),
+        ...(isSuspend && (context.outputOf('suspend', null) as object)),
+      },
       event:
         kind === 'drvm.create'
           ? {
@@ -448,8 +461,8 @@ export class LifecycleExecutor implements StepExecutor<LifecycleStep> {
               data: { nodes: nodes.join(', ') },
             }
           : isSuspend
- ? { kind: 'drvm.suspended', text: `${name} is suspended, and its CPU and memory are free` }
- : { kind: 'drvm.stopped', text: `${name} is stopped` },
+            ? { kind: 'drvm.suspended', text: `${name} is suspended, and its CPU and memory are free` }
+            : { kind: 'drvm.stopped', text: `${name} is stopped` },
     };
   }
 

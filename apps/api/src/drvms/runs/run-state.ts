@@ -4,7 +4,7 @@ import type { DrvmRow } from '../state/drvm-view.js';
 
 /** How the kinds of DVOS word an end that a failure has caused. */
 const FAILURE =
-  /^(node lost|migration failed|checkpoint failed)|home (container|of the DRVM)|server of the DRVM/;
+  /^(node lost|migration failed|checkpoint failed|suspension failed)|home (container|of the DRVM)|server of the DRVM/;
 
 export function stateOfExit({ reason }: Pick<ExitStatus, 'reason'>): RunView['state'] {
   if (reason === 'the DRVM was stopped') return 'stopped';
@@ -21,7 +21,7 @@ export function isPrimaryLost({ state, replicas, dvos, homeIndex, slices }: Drvm
 
 function shownState({ state }: Run, drvm: DrvmRow): RunView['state'] {
   if (state !== 'running') return state as RunView['state'];
-  if (drvm.state === 'stopped') return 'stopped';
+  if (drvm.state === 'stopped') return drvm.suspendedAt === null ? 'stopped' : 'running';
   return isPrimaryLost(drvm) ? 'lost' : 'running';
 }
 
