@@ -74,7 +74,10 @@ export function leaseBody({ lease, leaseStart, leaseEnd, keep, idle }: LeaseOpti
   const [action, after] = idle === undefined ? [] : idle.split(':', 2);
   const idleAction = IDLE_ACTIONS.find((known) => known === action?.toLowerCase());
   if (idle !== undefined && idleAction === undefined)
-    throw usage(`"${idle}" is not an idle action`, 'Write stop:2h, suspend:2h, shrink:30m, notify:1d or none.');
+    throw usage(
+      `"${idle}" is not an idle action`,
+      'Write stop:2h, suspend:2h, shrink:30m, notify:1d or none.',
+    );
   return {
     startsAt: leaseStart,
     endsAt: leaseEnd,

@@ -483,7 +483,9 @@ export class DrvmsService {
       const wasReleased = kind === 'drvm.start' && drvm.isReleased;
       const needsRoom = wasReleased && (await movesToStart(tx, id)).length > 0;
       await drvmRepository.revise(tx, id, {
-        ...(kind !== 'drvm.suspend' && { wantedState: kind === 'drvm.start' && !needsRoom ? 'running' : 'stopped' }),
+        ...(kind !== 'drvm.suspend' && {
+          wantedState: kind === 'drvm.start' && !needsRoom ? 'running' : 'stopped',
+        }),
         ...(kind === 'drvm.stop' && { suspendedAt: null, stops: { increment: 1 } }),
         ...(request.fresh && { awaitsRestore: false }),
       });
@@ -501,7 +503,12 @@ export class DrvmsService {
         },
         actor,
       });
-      const verb = { 'drvm.start': isResume ? 'resumes' : 'starts', 'drvm.stop': 'stops', 'drvm.suspend': 'suspends', 'drvm.delete': 'deletes' }[kind];
+      const verb = {
+        'drvm.start': isResume ? 'resumes' : 'starts',
+        'drvm.stop': 'stops',
+        'drvm.suspend': 'suspends',
+        'drvm.delete': 'deletes',
+      }[kind];
       await recordEvent(tx, {
         kind,
         ...aboutDrvm(drvm),

@@ -28,7 +28,8 @@ export function requireSuspendable({ name, dvos, state, suspendedAt }: DrvmRow):
 export function requireSuspended({ name, state, suspendedAt }: DrvmRow): void {
   if (state === 'stopped' && suspendedAt !== null) return;
   throw new DrvsError('StateConflict', `${name} is not suspended`, {
-    hint: state === 'stopped' ? `Start it with \`drvs drvm start ${name}\`.` : `See \`drvs drvm show ${name}\`.`,
+    hint:
+      state === 'stopped' ? `Start it with \`drvs drvm start ${name}\`.` : `See \`drvs drvm show ${name}\`.`,
   });
 }
 

@@ -90,7 +90,11 @@ export function keepAndIdleColumns({
   idleAfterSeconds,
 }: LeaseTerms): Pick<LeaseColumns, 'keepSeconds' | 'idleAction' | 'idleAfterSeconds'> {
   if (idleAfterSeconds !== undefined && idleAction === undefined) {
-    throw wrong('lease.idleAction', 'idleAfterSeconds needs an idleAction', 'Give stop, suspend, shrink or notify.');
+    throw wrong(
+      'lease.idleAction',
+      'idleAfterSeconds needs an idleAction',
+      'Give stop, suspend, shrink or notify.',
+    );
   }
   return idleAction === undefined || idleAction === 'none'
     ? { keepSeconds, idleAction: null, idleAfterSeconds: null }

@@ -154,7 +154,15 @@ export const drvmRepository = {
     tx: Writer,
     id: string,
     data: Columns<
-      'wantedState' | 'state' | 'detail' | 'awaitsRestore' | 'request' | 'outbound' | 'replicaReport' | 'suspendedAt' | 'stops'
+      | 'wantedState'
+      | 'state'
+      | 'detail'
+      | 'awaitsRestore'
+      | 'request'
+      | 'outbound'
+      | 'replicaReport'
+      | 'suspendedAt'
+      | 'stops'
     > = {},
   ): Promise<void> {
     await tx.drvm.update({ where: { id }, data: { ...data, ...NEXT_GENERATION }, select: { id: true } });
@@ -181,7 +189,13 @@ export const drvmRepository = {
   async setState(
     tx: Writer,
     id: string,
-    data: { state: DrvmState; wantedState?: DrvmWantedState; detail?: string; isReleased?: boolean; suspendedAt?: null },
+    data: {
+      state: DrvmState;
+      wantedState?: DrvmWantedState;
+      detail?: string;
+      isReleased?: boolean;
+      suspendedAt?: null;
+    },
   ): Promise<void> {
     await tx.drvm.update({ where: { id }, data });
   },
@@ -267,4 +281,6 @@ export const drvmRepository = {
   },
 };
 
-export type RestoreColumns = Columns<'awaitsRestore' | 'suspendedAt' | 'outbound' | 'cpuWeight' | 'diskMiBps'>;
+export type RestoreColumns = Columns<
+  'awaitsRestore' | 'suspendedAt' | 'outbound' | 'cpuWeight' | 'diskMiBps'
+>;

@@ -4,7 +4,12 @@ import { useClient } from 'urql';
 import { DeleteDrvmMutation, StartDrvmMutation, StopDrvmMutation, SuspendDrvmMutation } from '@/graphql/drvm';
 import { BulkDialog } from '@/parts/lists/bulk-dialog';
 
-const MUTATIONS = { start: StartDrvmMutation, stop: StopDrvmMutation, suspend: SuspendDrvmMutation, delete: DeleteDrvmMutation };
+const MUTATIONS = {
+  start: StartDrvmMutation,
+  stop: StopDrvmMutation,
+  suspend: SuspendDrvmMutation,
+  delete: DeleteDrvmMutation,
+};
 export type DrvmAction = keyof typeof MUTATIONS;
 
 export function DrvmBulkDialog({
