@@ -355,6 +355,26 @@ describe('a hand-out', () => {
     expect(await textsOf('race-r1')).toEqual({ a: 'mine' });
   });
 
+  test('waits while a DRVM is suspended, whose work can still be collected', async () => {
+    await create('nap', people('n1'));
+    const command = async (verb: string) => {
+      (await teacher.post(`/drvms/nap-n1/${verb}`)).expect(202);
+      await settled();
+    };
+    await command('start');
+    await command('suspend');
+    const { id, deliveries } = await handOut('nap', { a: '1' });
+    expect(deliveries).toMatchObject([{ state: 'pending', error: { message: 'nap-n1 is suspended' } }]);
+    await (await archiveOf('nap')).arrayBuffer();
+    await settled();
+    expect(await members('nap')).toMatchObject([{ collection: { outcome: 'missing' } }]);
+
+    await command('resume');
+    (await teacher.post(`/courses/nap/hand-outs/${id}/retry`)).expect(200);
+    expect((await delivered('nap', id)).delivered).toBe(1);
+    await command('stop');
+  });
+
   test('reports a full disk and an unreachable DRVM, and a retry finishes it', async () => {
     await create('bad', people('b1', 'b2', 'b3'));
     const faults = {

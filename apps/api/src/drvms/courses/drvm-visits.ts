@@ -23,6 +23,8 @@ const MAX_WAIT_MS = 5 * 60_000;
 const EXPIRY_WAIT_MS = 30_000;
 const PAUSE_MS = 100;
 
+type Access = 'read' | 'write';
+
 /** Calls the primary container of the visited DRVM. */
 export type Call = <M extends ContainerMethod>(
   method: M,
@@ -64,13 +66,14 @@ export class DrvmVisits {
     drvmId: string,
     signal: AbortSignal,
     work: (call: Call, drvm: DrvmRow) => Promise<void>,
+    access: Access = 'read',
   ): Promise<void> {
     const lock = `visit/${randomUUID()}`;
     let operationId: string | undefined;
     const visit = async (held: AbortSignal): Promise<void> => {
       const deadline = performance.now() + MAX_WAIT_MS;
       await this.#awaitExpiry(drvmId, held);
-      const { drvm, opening } = await this.#begin(drvmId, lock, deadline, held);
+      const { drvm, opening } = await this.#begin(drvmId, access, lock, deadline, held);
       operationId = opening;
       if (opening !== undefined) await this.#awaitOpen(drvm, opening, held);
       // The containers of an open DRVM respond, although it counts as stopped.
@@ -101,6 +104,7 @@ export class DrvmVisits {
   /** @returns the DRVM, and the operation that opens it unless it runs */
   async #begin(
     drvmId: string,
+    access: Access,
     lock: string,
     deadline: number,
     signal: AbortSignal,
@@ -112,6 +116,7 @@ export class DrvmVisits {
         const drvm = await findDrvm(tx, drvmId);
         if (drvm.wantedState === 'running') return { drvm };
         refuseUnfinishedRestore(drvm);
+        if (access === 'write') refuseSuspended(drvm);
         requireNodesUp(drvm);
         const { id } = await this.operations.start(tx, {
           kind: 'drvm.open',
@@ -130,7 +135,7 @@ export class DrvmVisits {
       await this.operations.wait(SYSTEM, details.operation, leftMs, signal);
       // A slice may still be moving back after its operation has ended.
       await sleep(PAUSE_MS, undefined, { signal });
-      return this.#begin(drvmId, lock, deadline, signal);
+      return this.#begin(drvmId, access, lock, deadline, signal);
     }
   }
 
@@ -151,6 +156,14 @@ export class DrvmVisits {
     }
     throw new DrvsError('Timeout', `the files of ${name} were not opened`, { hint });
   }
+}
+
+/** Its programs can only continue with the files that they had. */
+function refuseSuspended({ name, suspendedAt }: DrvmRow): void {
+  if (suspendedAt === null) return;
+  throw new DrvsError('StateConflict', `${name} is suspended`, {
+    hint: `Resume it with \`drvs drvm resume ${name}\`.`,
+  });
 }
 
 /** Otherwise each DRVM of a node that is down would be waited for in turn. */

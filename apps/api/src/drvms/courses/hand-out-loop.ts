@@ -56,17 +56,18 @@ export class HandOutLoop extends RecurringService {
   async #deliver(drvmId: string, filesOf: Files, signal: AbortSignal): Promise<void> {
     const { unrestricted } = this.database;
     const pending = { drvmId, state: 'pending' };
-    try {
-      await this.visits.visit(drvmId, signal, async (call) => {
-        const handOuts = await unrestricted.handOut.findMany({
-          where: { deliveries: { some: pending } },
-          orderBy: { number: 'asc' },
-        });
-        for (const handOut of handOuts) {
-          const outcome = await putAll(call, await filesOf(handOut), handOut.replace, signal);
-          await handOutRepository.reviseDeliveries(unrestricted, { drvmId, handOutId: handOut.id }, outcome);
-        }
+    const deliver = async (call: Call): Promise<void> => {
+      const handOuts = await unrestricted.handOut.findMany({
+        where: { deliveries: { some: pending } },
+        orderBy: { number: 'asc' },
       });
+      for (const handOut of handOuts) {
+        const outcome = await putAll(call, await filesOf(handOut), handOut.replace, signal);
+        await handOutRepository.reviseDeliveries(unrestricted, { drvmId, handOutId: handOut.id }, outcome);
+      }
+    };
+    try {
+      await this.visits.visit(drvmId, signal, deliver, 'write');
     } catch (thrown) {
       signal.throwIfAborted();
       await handOutRepository.reviseDeliveries(unrestricted, pending, {
