@@ -598,4 +598,31 @@ describe('a DRVM with replicas', () => {
       { isHome: false, isInStep: true },
     ]);
   });
+
+  test('replicates its programs by default if it was created so, which one without replicas refuses', async () => {
+    const wanted = { name: 'safe', cpu: 0.6, memoryMiB: 768, diskGiB: 3, replicate: true };
+    const refusal = { code: 'InvalidInput', field: 'replicate' };
+    await expect(rest('POST', 'drvms', wanted)).rejects.toMatchObject(refusal);
+    const create = async (body: object) => {
+      const { operation } = await rest<{ operation: OperationView }>('POST', 'drvms', body);
+      await rest('GET', `operations/${operation.id}/wait?timeoutSeconds=120`);
+    };
+    await create({ ...wanted, replicas: 2 });
+    await create({ name: 'plain', cpu: 0.2, memoryMiB: 256 });
+    expect(await rest('GET', 'drvms/safe')).toMatchObject({ replicate: true });
+    const asked: unknown[] = [];
+    for (const agent of cluster.agents)
+      agent.containerCall = (_, method, params) => {
+        if (method !== 'process.start') return [];
+        asked.push((params as { replicate?: boolean }).replicate);
+        return { pid: asked.length, node: 'node1' };
+      };
+    const run = (drvm: string, replicate?: boolean) =>
+      rest('POST', `drvms/${drvm}/processes`, { program: '/bin/pi', replicate });
+    await run('safe');
+    await run('safe', false);
+    await run('plain');
+    await expect(run('plain', true)).rejects.toMatchObject(refusal);
+    expect(asked).toEqual([true, undefined, undefined]);
+  });
 });

@@ -15,7 +15,8 @@ const compiler = await cCompiler();
 
 let drvm: Drvm;
 const primary = () => drvm.containers[drvm.spec.peers?.[0]?.index ?? 0]!.status().home!.index;
-const call: Drvm['call'] = (method, params, options) => drvm.call(method, params, { at: primary(), ...options });
+const call: Drvm['call'] = (method, params, options) =>
+  drvm.call(method, params, { at: primary(), ...options });
 const suspend = () => call('system.suspend', { timeoutMs: 60_000 });
 const sizeOf = (path: string) =>
   call('file.stat', { path }).then(
@@ -42,12 +43,13 @@ async function finish(pid: number) {
   return output;
 }
 
-async function startScript(script: string): Promise<number> {
+async function startScript(script: string, more: object = {}): Promise<number> {
   const started = await call('process.start', {
     program: '/bin/sh',
     args: ['-c', `exec 2>&1; ${script}`],
     env: { PATH: '/bin' },
     directories: [{ path: '/', as: '/' }],
+    ...more,
   });
   return started.pid;
 }
@@ -145,7 +147,9 @@ describe('a suspended DRVM', () => {
       const pid = await startWaiting('sleep 0');
       await suspend();
       await drvm.powerOff();
-      const paths = readdirSync(imageOn(0)).flatMap((each) => (each.startsWith(name) ? join(imageOn(0), each) : []));
+      const paths = readdirSync(imageOn(0)).flatMap((each) =>
+        each.startsWith(name) ? join(imageOn(0), each) : [],
+      );
       for (const path of paths) if (readFileSync(path).length > 0) damage(path);
       await drvm.powerOn();
       await drvm.untilReady();
@@ -153,7 +157,9 @@ describe('a suspended DRVM', () => {
         exitCode: 137,
         reason: expect.stringContaining('could not be resumed: the image is damaged'),
       });
-      expect(lastEvent('system.resume-failed')).toMatch(/^fisica starts without its programs: the image is damaged/);
+      expect(lastEvent('system.resume-failed')).toMatch(
+        /^fisica starts without its programs: the image is damaged/,
+      );
       expect(await drvm.read('/data')).toEqual(DATA.subarray(0, MIB));
       expect(drvm.containers.map((container) => container.status().processes)).toEqual([0, 0, 0]);
     },
@@ -206,7 +212,10 @@ describe('a suspended DRVM', () => {
     await suspend();
     drvm.spec = { stops: 1 };
     await restart();
-    expect(await call('process.wait', { pid })).toMatchObject({ exitCode: 137, reason: 'the DRVM was stopped' });
+    expect(await call('process.wait', { pid })).toMatchObject({
+      exitCode: 137,
+      reason: 'the DRVM was stopped',
+    });
   }, 60_000);
 
   test('ends its programs when a backup is restored into it', async () => {
@@ -256,7 +265,9 @@ describe('a suspended DRVM with replicas', () => {
 
   test('resumes, and is protected again', async () => {
     await drvm.until(isProtected);
-    const pid = await startScript(`(cat /data; ${WAIT}; cat /data) | on node2 tee /copy | on node3 sha256sum`);
+    const pid = await startScript(
+      `(cat /data; ${WAIT}; cat /data) | on node2 tee /copy | on node3 sha256sum`,
+    );
     await drvm.until(async () => (await sizeOf('/copy')) > 0.2 * MIB);
     await suspend();
     await drvm.powerOff();
@@ -264,6 +275,24 @@ describe('a suspended DRVM with replicas', () => {
     await drvm.until(() => lastEvent('system.resumed') !== undefined && isProtected());
     expect((await finish(pid)).stdout).toBe(`${TWICE}  -\n`);
   }, 90_000);
+
+  test('gives replicated processes new backups, and lets them finish when their backups stop first', async () => {
+    await drvm.until(isProtected);
+    const script = `trap 'echo saved > /last; exit' TERM; (cat /data; ${WAIT}; cat /data) | sha256sum > /sum; touch /summed`;
+    const node = `node${primary() + 1}`;
+    const pid = await startScript(`${script}; while :; do sleep 0.05; done`, { replicate: true, node });
+    const hasBackup = async () =>
+      (await call('process.list', {})).find((row) => row.pid === pid)!.replication!.state === 'protected';
+    await drvm.until(async () => (await sizeOf('/sum')) === 0 && (await hasBackup()));
+    await suspend();
+    await restart();
+    await call('file.write', { path: '/go' });
+    await drvm.until(async () => (await sizeOf('/summed')) === 0 && (await hasBackup()));
+    expect(String(await drvm.read('/sum', primary()))).toBe(`${TWICE}  -\n`);
+    await Promise.all(drvm.containers.map((container) => container.stop(60_000)));
+    await restart();
+    expect(String(await drvm.read('/last', primary()))).toBe('saved\n');
+  }, 120_000);
 });
 
 function flipByte(path: string): void {

@@ -160,6 +160,15 @@ export const ProcessRow = z.object({
   exitCode: z.int().nullable(),
   signal: z.string().nullable(),
   pinned: z.string().optional().describe('Why it cannot be migrated; absent if it can'),
+  replication: z
+    .object({
+      state: z
+        .enum(['protected', 'unprotected', 'recovering'])
+        .describe('Whether it would survive the loss of its node'),
+      backupNode: z.string().nullable().describe('The node that holds its checkpoint and log'),
+    })
+    .optional()
+    .describe('Absent unless the process is replicated'),
 });
 export type ProcessRow = z.infer<typeof ProcessRow>;
 
@@ -187,6 +196,10 @@ export const StartProcess = z.object({
   avoid: z.array(z.string()).max(1024).default([]),
   /** When its node is lost it begins again on another, from its beginning, under the same pid. */
   restart: z.boolean().default(false),
+  replicate: z.boolean().optional().meta({
+    description:
+      'Keep a backup of the process and its children on another node, where they continue if their node is lost. Needs a mol DRVM with replicas. Default: the setting of the DRVM.',
+  }),
   checkpointEverySeconds: z.int().min(1).max(604_800).optional().meta({
     description:
       'In a linux DRVM: save the task this often, and resume it from its last checkpoint if its node is lost.',
@@ -518,6 +531,9 @@ export const ContainerEvent = z.object({
     'process.exited',
     'process.limited',
     'process.restarted',
+    'process.recovered',
+    'process.unprotected',
+    'process.protected',
     'process.migrated',
     'process.migration-failed',
     /** For the API alone, which responds with `memory.answer`. Data: `id`, and the `bytes` that the process wants. */

@@ -31,6 +31,8 @@ export interface ProcessDrvm {
   isAlive(index: number): boolean;
   /** SIGSTOP, SIGCONT and the like: the process is not waited for. */
   signal(index: number, name: NodeJS.Signals): void;
+  /** Nothing passes between that container and the others; null: all are linked again. Needs `isRelayed`. */
+  cutOff(index: number | null): void;
   stop(): Promise<void>;
 }
 
@@ -39,6 +41,8 @@ export function startDrvm(options?: {
   memoryMiB?: number;
   lostAfterMs?: number;
   scrubRestMs?: number;
+  /** The links pass through the test's process. */
+  isRelayed?: boolean;
   /** Copies of home, home with them; more than 1 needs three nodes. */
   replicas?: number;
   /** That each of the nodes has given to it. */

@@ -9,6 +9,7 @@ import { fileURLToPath } from 'node:url';
 import { containerName } from '@drvs/contracts';
 import * as x509 from '@peculiar/x509';
 import { freePort } from './ports.mjs';
+import { startRelays } from './relays.mjs';
 
 const ALGORITHM = { name: 'ECDSA', namedCurve: 'P-256', hash: 'SHA-256' };
 const DAY_MS = 86_400_000;
@@ -67,6 +68,7 @@ export async function startDrvm({
   replicas = 1,
   devices = [],
   scrubRestMs,
+  isRelayed = false,
 } = {}) {
   const drvmId = randomUUID();
   const authority = await makeAuthority();
@@ -79,6 +81,7 @@ export async function startDrvm({
   const identities = await Promise.all(
     peers.map(({ index }) => issue(authority, containerName(drvmId, index), index)),
   );
+  const relays = isRelayed ? await startRelays(peers) : null;
   const events = [];
   const containers = [];
   let nextId = 1;
@@ -104,7 +107,7 @@ export async function startDrvm({
         replicas > 1 ? { replicas, founders: peers.slice(0, 3).map((peer) => peer.index) } : undefined,
       limits: { cpuMilli: 1000, memoryMiB, diskGiB: 1, networkMbps: 0 },
       devices,
-      peers,
+      peers: relays?.peersOf(index) ?? peers,
       authorityCertificate: authority.pem,
       certificate: identities[index].certificate,
     };
@@ -175,7 +178,9 @@ export async function startDrvm({
     signal(index, name) {
       containers[index].child.kill(name);
     },
+    cutOff: (index) => relays.cutOff(index),
     async stop() {
+      relays?.close();
       await Promise.all(
         containers.map(
           ({ child }) =>

@@ -17,6 +17,7 @@ export interface PlacementOptions {
   exclusive?: boolean;
   onDemand?: boolean;
   replicas?: number;
+  replicate?: boolean;
   policy?: Placement['policy'];
   maxCpu?: number;
   ceiling?: string;
@@ -57,6 +58,7 @@ export function addPlacementOptions(command: Command): Command {
       'replicate the primary on this many nodes to survive the loss of any one (needs 3 nodes)',
       parseReplicas,
     )
+    .option('--replicate', 'replicate the programs that are run in it by default (needs --replicas)')
     .addOption(new Option('--policy <policy>', 'placement policy').choices(['spread', 'pack']))
     .option('--max-cpu <cpus>', 'total vCPUs it may reach by borrowing', (text) => parseCpu(text))
     .option('--ceiling <amounts>', 'totals it may reach by borrowing, such as cpu=4,memory=8Gi')
@@ -87,6 +89,7 @@ export function placementBody(options: PlacementOptions): Placement {
     exclusive: options.exclusive,
     onDemand: options.onDemand,
     replicas: options.replicas,
+    replicate: options.replicate,
     policy: options.policy,
     ceiling: ceilingOf(options),
     require: options.require,

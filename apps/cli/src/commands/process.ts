@@ -22,7 +22,9 @@ export function registerProcess(program: Command, shell: Shell): void {
     .option('--ended', 'list the last 20 programs that exited instead; `drvs logs` shows their output')
     .action(async (drvm: string, { ended }: { ended?: boolean }) => {
       const rows = await shell.api.list('/drvms/{drvm}/processes', { drvm, query: { ended } });
-      const columns = rows.some(({ pinned }) => pinned !== undefined) ? PINNED_COLUMNS : PROCESS_COLUMNS;
+      const hasReplicated = rows.some(({ replication }) => replication !== undefined);
+      const plain = hasReplicated ? REPLICATED_COLUMNS : PROCESS_COLUMNS;
+      const columns = rows.some(({ pinned }) => pinned !== undefined) ? PINNED_COLUMNS : plain;
       shell.table(rows, ended ? ENDED_COLUMNS : columns, 'no processes');
     });
 
@@ -115,6 +117,14 @@ const PROCESS_COLUMNS: Readonly<Record<string, (row: ProcessRow) => string>> = {
 };
 
 const PINNED_COLUMNS: typeof PROCESS_COLUMNS = { ...PROCESS_COLUMNS, PINNED: ({ pinned }) => pinned ?? '-' };
+
+const { COMMAND, ...BEFORE_COMMAND } = PROCESS_COLUMNS;
+const REPLICATED_COLUMNS: typeof PROCESS_COLUMNS = {
+  ...BEFORE_COMMAND,
+  BACKUP: ({ replication }) =>
+    replication?.state === 'protected' ? (replication.backupNode ?? '-') : (replication?.state ?? '-'),
+  COMMAND: COMMAND!,
+};
 
 const ENDED_COLUMNS: typeof PROCESS_COLUMNS = {
   ...PROCESS_COLUMNS,

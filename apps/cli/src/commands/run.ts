@@ -25,6 +25,7 @@ interface RunOptions {
   tty?: boolean;
   name?: string;
   restart?: boolean;
+  replicate?: boolean;
   checkpointEvery?: number;
 }
 
@@ -61,6 +62,11 @@ export function registerRun(program: Command, shell: Shell): void {
     )
     .option('--name <name>', 'its argv[0]')
     .option('--restart', 'restart it from the beginning if its node or the DRVM’s primary is lost')
+    .option(
+      '--replicate',
+      'keep a backup on another node, where it continues if its node is lost (needs a DRVM with --replicas)',
+    )
+    .option('--no-replicate', 'do not, although the DRVM does so by default')
     .option(
       '--checkpoint-every <duration>',
       'in a linux DRVM: save it this often (such as 30m), and resume it on another node if its node is lost',
@@ -111,6 +117,7 @@ async function run(
       stdinPath,
       node: options.node ?? null,
       restart: options.restart === true ? true : undefined,
+      replicate: options.replicate,
       checkpointEverySeconds: options.checkpointEvery,
       attach: options.detach ? undefined : attachmentOf(shell, isStreamed, options.tty === true),
       temporaryFiles: uploads.paths,

@@ -16,6 +16,7 @@ export function renderDrvm(view: DrvmView): string {
       ...(view.onDemand ? [['On demand', 'starts when it is used'] as [string, string]] : []),
       ['Detail', view.detail],
       ...(view.replicas > 1 ? [['Protected', protection(view)] as [string, string]] : []),
+      ...(view.replicate ? [['Programs', 'replicated by default'] as [string, string]] : []),
       ['Created', formatAgo(view.createdAt, Date.now())],
     ]) +
     (view.nodes.length === 0

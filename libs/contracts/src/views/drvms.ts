@@ -37,6 +37,7 @@ export const DrvmView = z.object({
   isPrivate: z.boolean().describe('Hidden from members other than its owner and those it is shared with'),
   onDemand: z.boolean().describe('It holds CPU and memory only while it runs, and starts when it is used'),
   suspended: z.boolean().describe('It is stopped, and its programs continue when it starts'),
+  replicate: z.boolean().describe('Programs that are run in it are replicated by default'),
   dvos: z.string(),
   image: z
     .string()

@@ -55,6 +55,21 @@ export class HomeChange {
     this.#postponed.set(message.source, { server, sequence, message, data: new Uint8Array(data) });
   }
 
+  dropPostponed(caller: Endpoint): boolean {
+    return this.#postponed.delete(caller);
+  }
+
+  /** No server owes `caller` an answer any more, and none is told. @returns whether one of them holds its call */
+  takeCall(caller: Endpoint): boolean {
+    let isOwed = false;
+    for (const server of this.#servers()) {
+      isOwed ||= server.owed.has(caller);
+      server.owed.delete(caller);
+      server.queue.delete(caller);
+    }
+    return !this.dropPostponed(caller) && isOwed;
+  }
+
   resumePostponed(): void {
     this.#putBackPostponed();
     for (const server of this.#servers()) this.#parts.rendezvous.drain(server);

@@ -767,6 +767,29 @@ export class IpcKernel {
     this.#parts.migration.commitAway(endpoint, to, epoch);
   }
 
+  // ── recovery ────────────────────────────────────────────────────────────────────────────────────────────────────
+
+  /**
+   * (home) The process goes on at `index`, from a backup. Unlike after a migration, nothing from its former place is believed
+   * any more, and its call is taken out of the servers' queues. @returns whether a server has taken that call and still holds it
+   */
+  fence(endpoint: Endpoint, index: number, epoch: number): boolean {
+    this.#parts.places.directory.forget(endpoint);
+    this.setLocation(endpoint, index, epoch);
+    return this.#parts.homeChange.takeCall(endpoint);
+  }
+
+  /** The next call of a recovered process is the one after `sequence`. */
+  resumeSequence(endpoint: Endpoint, sequence: number): void {
+    const process = this.#table.find(endpoint);
+    if (process !== undefined) process.sequence = sequence;
+  }
+
+  /** @returns whether a request of `caller` was postponed; it does not come again */
+  dropPostponed(caller: Endpoint): boolean {
+    return this.#parts.homeChange.dropPostponed(caller);
+  }
+
   // ── home ────────────────────────────────────────────────────────────────────────────────────────────────────────
 
   get home(): number {

@@ -19,6 +19,8 @@ export const ProcessTerms = z.object({
   quota: z.object({ uid: z.int(), bytes: z.number() }).optional(),
   /** It belongs to a console that was opened when memory had run out, and may use RESERVE_BYTES. */
   hasReserve: z.boolean().optional(),
+  /** It has a backup on another node, and goes on there when its own is lost. */
+  isReplicated: z.boolean().optional(),
 });
 export type ProcessTerms = z.infer<typeof ProcessTerms>;
 export type LimitName = keyof ProcessTerms['limits'];

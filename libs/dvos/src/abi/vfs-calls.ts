@@ -121,7 +121,7 @@ export const VFS_SOCKET_NAME = 147;
 export const VFS_SENDTO = 148;
 /** [FD], (LENGTH), [PEEK]. Reply: type bytes, data, [ADDRESS], [PORT], [DATAGRAM_BYTES] of which these are the first. */
 export const VFS_RECVFROM = 149;
-/** [FD]. Reply: type IS_STREAM, STREAM_*; or 0: its bytes pass through VFS. */
+/** [FD], [SHUT] what to shut down if VFS keeps the connection. Reply: type IS_STREAM, STREAM_*; or 0: its bytes pass through VFS. */
 export const VFS_STREAM = 150;
 /** Data: a name. Reply: [ADDRESS]. */
 export const VFS_RESOLVE = 151;
@@ -171,6 +171,10 @@ export const SOCKET_KIND = 3;
 export const BACKLOG = 3;
 export const OF_PEER = 3;
 export const PEEK = 3;
+/** SHUT_* bits, which are WASI's. */
+export const SHUT = 3;
+export const SHUT_READ = 1;
+export const SHUT_WRITE = 2;
 export const ADDRESS = 4;
 export const PORT = 5;
 export const SOCKET_FLAGS = 6;
@@ -190,6 +194,8 @@ export const STREAM_CONNECTION = 4;
 export const STREAM_SIDE = 10;
 export const STREAM_PLACE = 11;
 export const STREAM_RIGHTS = 12;
+/** Word of a reply about a socket: 1 when it is a connection whose bytes VFS keeps (vfs/kept-connection.ts). */
+export const IS_KEPT = 13;
 
 /** Reply of READ: 1 when one read gives no more than this, however much was asked for. */
 export const READ_IS_ALL = 2;

@@ -46,6 +46,7 @@ export function definitionOf(drvm: DrvmRow): Definition {
       dvos,
       ...(drvm.image !== null && { image: drvm.image }),
       replicas: drvm.replicas,
+      ...(drvm.replicate && { replicate: true }),
       nodes: slices.length,
     },
     placement: Object.fromEntries(
@@ -66,6 +67,7 @@ export function requestFrom(definition: Definition, overrides: Overrides, isFore
     ...(capabilitiesOf(NewDrvm.shape.dvos.parse(definition.request.dvos)).replicas ? {} : { replicas: 1 }),
     ...(isForeign || overrides.nodes !== undefined ? {} : definition.placement),
     ...(isResized ? { ceiling: undefined } : {}),
+    ...(overrides.replicas === 1 ? { replicate: undefined } : {}),
     ...overrides,
   });
 }

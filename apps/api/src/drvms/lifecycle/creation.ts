@@ -63,6 +63,7 @@ interface DrvmRows {
   host: PlacementRequest['host'];
   replicas: number;
   onDemand: boolean;
+  replicate: boolean;
   detail: string;
 }
 
@@ -84,7 +85,7 @@ export class Creation {
     this.drvms = placed.map(({ input, request, plan, owner }) => {
       const id = newId();
       const slices = plan.slices.map((slice) => ({ ...slice, sliceId: newId(), nodeName: slice.node }));
-      const { name, dvos, image, replicas, onDemand = false } = input;
+      const { name, dvos, image, replicas, onDemand = false, replicate = false } = input;
       const operation = operationOf({ id, name, onDemand }, slices);
       const drvm = {
         id,
@@ -94,6 +95,7 @@ export class Creation {
         image: image ?? null,
         replicas,
         onDemand,
+        replicate,
         // A trigger moves `ownerId` to its column.
         request: {
           ...requestColumn(request),
@@ -101,6 +103,7 @@ export class Creation {
           image,
           ownerId: owner?.id,
           ...(onDemand && { onDemand }),
+          ...(replicate && { replicate }),
         },
       };
       return { ...drvm, host: request.host, detail: 'being created', slices, operation };
@@ -182,7 +185,19 @@ export class Creation {
     const createdAt = new Date(answer.createdAtMs);
     const slicesOf = Map.groupBy(answer.slices, ({ drvmId }) => drvmId);
     return this.drvms.map(
-      ({ id, name, owner, dvos, image, replicas, onDemand, detail, slices: chosen, operation }) => {
+      ({
+        id,
+        name,
+        owner,
+        dvos,
+        image,
+        replicas,
+        onDemand,
+        replicate,
+        detail,
+        slices: chosen,
+        operation,
+      }) => {
         const nameOf = new Map(chosen.map(({ nodeId, node }) => [nodeId, node]));
         const slices = (slicesOf.get(id) ?? []).map((slice) => ({
           ...slice,
@@ -199,6 +214,7 @@ export class Creation {
             image,
             replicas,
             onDemand,
+            replicate,
             detail,
             createdAt,
             tenant: this.tenant,

@@ -25,7 +25,7 @@ import { LedgerSession } from '../../platform/jobs/ledger-session.js';
 import { Recurring } from '../../platform/jobs/recurring.js';
 import { RecurringService } from '../../platform/jobs/recurring-service.js';
 import { fromAmounts } from '../../platform/resources/amounts.js';
-import { NewDrvm } from '../placement/drvm-request.js';
+import { NewDrvm, requireReplicas } from '../placement/drvm-request.js';
 import { leaseColumns } from '../placement/lease-request.js';
 import { devicesAsked } from '../placement/placement-terms.js';
 import { DrvmsService } from './drvms.service.js';
@@ -66,6 +66,7 @@ export class QueueService extends RecurringService {
     if (startsAt !== null && startsAt.getTime() > Date.now()) {
       requirePermission(actor, 'drvm:write');
       if (input.replicas > 1) requireFeature(input.dvos, 'replicas', 'replicas');
+      if (input.replicate) requireReplicas(input);
       return {
         waiting: await this.#enqueue(actor, input, startsAt, `its lease begins at ${startsAt.toISOString()}`),
       };

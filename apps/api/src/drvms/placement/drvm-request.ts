@@ -52,6 +52,10 @@ export const NewDrvm = z.strictObject({
   exclusive: z.boolean().default(false),
   /** On so many nodes its home is kept, so that it survives the loss of any; more than 1 takes three nodes at least. */
   replicas: z.int().min(1).max(MAX_REPLICAS).default(1),
+  replicate: z
+    .boolean()
+    .optional()
+    .describe('Replicate the programs that are run in it by default; needs replicas'),
   /** Without it: `spread` over the nodes asked for, `pack` into as few as suffice when none were. */
   policy: z.enum(['spread', 'pack']).optional(),
   onDemand: z
@@ -76,6 +80,7 @@ export function tenantAsked({ tenantId }: Actor, { tenant }: Pick<NewDrvm, 'tena
 
 export function placementRequestOf(input: NewDrvm, affinities = NO_AFFINITIES): PlacementRequest {
   if (input.replicas > 1) requireFeature(input.dvos, 'replicas', 'replicas');
+  if (input.replicate) requireReplicas(input);
   const total = fromAmounts(input);
   const nodes = nodesFor(input);
   const { replicas } = input;
@@ -90,6 +95,16 @@ export function placementRequestOf(input: NewDrvm, affinities = NO_AFFINITIES): 
     exclusive: input.exclusive,
     policy: input.policy ?? (nodes === null ? 'pack' : 'spread'),
   };
+}
+
+/** @throws DrvsError InvalidInput when the DRVM cannot replicate processes */
+export function requireReplicas({ dvos, replicas }: { dvos: string; replicas: number }): void {
+  requireFeature(dvos, 'replicas', 'replicate');
+  if (replicas > 1) return;
+  throw new DrvsError('InvalidInput', 'a process can be replicated only in a DRVM that has replicas', {
+    field: 'replicate',
+    hint: 'Create the DRVM with at least three nodes and `--replicas 2`, or run the program without `--replicate`.',
+  });
 }
 
 /** @throws DrvsError InvalidInput when they are too few for what is to be kept on them */

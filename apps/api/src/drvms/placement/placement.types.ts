@@ -56,6 +56,11 @@ export class CreateDrvmInput {
     description: 'It is created stopped, starts when it is used, and holds CPU and memory only while it runs',
   })
   onDemand?: boolean;
+  @Field(() => Boolean, {
+    nullable: true,
+    description: 'Replicate the programs that are run in it by default',
+  })
+  replicate?: boolean;
   @Field(() => String, { nullable: true }) policy?: string;
   @Field(() => CeilingInput, { nullable: true, description: 'The totals up to which it may borrow' })
   ceiling?: CeilingInput;

@@ -16,6 +16,7 @@ import type { Actor } from '../../platform/access/actor.js';
 import { requirePermission } from '../../platform/access/permissions.js';
 import { AuditService } from '../../platform/audit/audit.service.js';
 import { Database } from '../../platform/database/database.js';
+import { requireReplicas } from '../placement/drvm-request.js';
 import { RunRecorder } from '../runs/run-recorder.js';
 import type { DrvmRow } from '../state/drvm-view.js';
 import { checkStart } from './check-start.js';
@@ -88,9 +89,11 @@ export class ProcessesService {
     requirePermission(actor, 'process:write');
     const found = await this.home.use(actor, drvm, 'use');
     checkStart(request, found.dvos);
+    const replicate = request.replicate ?? found.replicate;
+    if (replicate) requireReplicas(found);
     const closed = closedNodes(found);
     if (request.node !== null) requireOpen(closed, request.node, 'node');
-    const params = { ...request, avoid: [...request.avoid, ...closed] };
+    const params = { ...request, replicate: replicate || undefined, avoid: [...request.avoid, ...closed] };
     const { result } = await this.audit.around(
       actor,
       'process.start',

@@ -67,6 +67,12 @@ export class RunProgramInput {
   @Field(() => String, { nullable: true }) node?: string;
   @Field(() => Boolean, { nullable: true, description: 'Restart it from the beginning if its node is lost' })
   restart?: boolean;
+  @Field(() => Boolean, {
+    nullable: true,
+    description:
+      'Keep a backup of it on another node, where it continues if its node is lost; default: as the DRVM says',
+  })
+  replicate?: boolean;
   @Field(() => Int, { nullable: true, description: 'Save it this often, and resume it if its node is lost' })
   checkpointEverySeconds?: number;
   @Field(() => String, { nullable: true }) requestKey?: string;

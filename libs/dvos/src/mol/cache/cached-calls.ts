@@ -97,9 +97,14 @@ export class CachedCalls {
     });
   }
 
+  /** What a replicated process reads must be in its log. */
+  #isUncached(c: Caller): boolean {
+    return c.cached === null && (this.isHome() || c.isReplicated === true);
+  }
+
   #open(plain: SystemCall): SystemCall {
     return (c, ...args) => {
-      if (c.cached === null && this.isHome()) return plain(c, ...args);
+      if (this.#isUncached(c)) return plain(c, ...args);
       if (c.step === 0) this.#asks(c);
       const errno = plain(c, ...args);
       return this.#answered(c, c.message.type, errno);
@@ -108,7 +113,7 @@ export class CachedCalls {
 
   #read(plain: Read): Read {
     return (c, fd, vectors, count, out) => {
-      if (c.cached === null && this.isHome()) return plain(c, fd, vectors, count, out);
+      if (this.#isUncached(c)) return plain(c, fd, vectors, count, out);
       const errno = this.#readCached(c, fd, vectors, count, AT_POSITION, out);
       return errno === MISS ? this.#answered(c, fd, plain(c, fd, vectors, count, out)) : errno;
     };
@@ -116,8 +121,7 @@ export class CachedCalls {
 
   #pread(plain: Pread): Pread {
     return (c, fd, vectors, count, offset, out) => {
-      if ((c.cached === null && this.isHome()) || toSize(offset) < 0)
-        return plain(c, fd, vectors, count, offset, out);
+      if (this.#isUncached(c) || toSize(offset) < 0) return plain(c, fd, vectors, count, offset, out);
       const errno = this.#readCached(c, fd, vectors, count, toSize(offset), out);
       return errno === MISS ? this.#answered(c, fd, plain(c, fd, vectors, count, offset, out)) : errno;
     };

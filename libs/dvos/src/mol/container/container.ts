@@ -127,6 +127,7 @@ export class MolContainer implements DvosContainer {
     this.#parts.options.transport.setPeers(spec.peers);
     this.#parts.switchover.learn(placeIn(spec));
     this.#parts.versions.check();
+    this.#parts.seat?.primary.protection.nodesChanged();
     this.#applyGrants();
     if (isShrinking) giveMemoryBack();
     this.#parts.suspension.resume();

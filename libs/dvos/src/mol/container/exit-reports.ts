@@ -1,8 +1,9 @@
-import { type Endpoint, PM } from '@drvs/drvmm-core';
+import { PM } from '@drvs/drvmm-core';
 import { type Ending, endingOfSignal } from '../../abi/ending.js';
 import { SIGKILL, SIGTERM } from '../../abi/signals.js';
 import type { ProcessIdentity } from '../../wasm/kernel/process.js';
 import type { EndedReport } from '../nodes/systask.js';
+import { NODE_LOST } from '../primary/exit-reasons.js';
 import type { Primary } from '../primary/primary.js';
 import type { ContainerParts } from './parts.js';
 
@@ -54,10 +55,12 @@ export class ExitReports {
   async endGuests(graceMs: number): Promise<void> {
     const reason = `the DRVM was stopped on ${this.parts.nodes.nameOf(this.parts.spec.index)}`;
     const deadline = performance.now() + graceMs;
-    for (const { endpoint } of this.parts.kernel.counters()) {
-      this.parts.kernel.signal(endpoint as Endpoint, SIGTERM, reason);
-    }
+    // Replicated processes get their signal from the primary if that stops too, and go on elsewhere if not.
+    for (const { endpoint, log } of this.parts.kernel.all())
+      if (log === null) this.parts.kernel.signal(endpoint, SIGTERM, reason);
     while (this.parts.kernel.size > 0 && performance.now() < deadline) await pause(POLL_MS);
+    for (const { endpoint, log } of this.parts.kernel.all())
+      if (log !== null) this.parts.kernel.end(endpoint, endingOfSignal(SIGKILL, `${NODE_LOST}: ${reason}`));
     this.parts.kernel.endAll(endingOfSignal(SIGKILL, reason));
     const until = performance.now() + REPORTS_GRACE_MS;
     while (this.parts.reports.size > 0 && performance.now() < until) await pause(POLL_MS);

@@ -24,6 +24,8 @@ import { DEVICE_PATIENCE_MS, DeviceTask, DRIVER_FAILURES_MOST } from '../devices
 import { InetTask } from '../inet/inet-task.js';
 import { Nodes } from '../nodes/nodes.js';
 import { EndReports, remoteSystask, Systask } from '../nodes/systask.js';
+import { withInputLog } from '../process-replication/logged-calls.js';
+import { ReplicationTask } from '../process-replication/replication-task.js';
 import { EarlyWrites, isContained } from '../replication/early-writes.js';
 import { Replicas } from '../replication/replicas.js';
 import { ReincarnationServer, SUPERVISION, type Supervision } from '../servers/rs/rs.js';
@@ -76,6 +78,7 @@ export class ContainerParts {
   readonly switchover: Switchover;
   readonly record: PrimaryRecord;
   readonly replicas: Replicas;
+  readonly replication: ReplicationTask;
   readonly caching: FileCaching;
   readonly versions: Versions;
   readonly scrubber: Scrubber;
@@ -164,7 +167,9 @@ export class ContainerParts {
       }),
     });
     const cached = this.caching.calls.wrap(calls);
-    const processor = new Processor(spec.replication === undefined ? cached : earlyWrites.guard(cached));
+    const processor = new Processor(
+      spec.replication === undefined ? cached : earlyWrites.guard(withInputLog(cached)),
+    );
     this.kernel = new Kernel({
       ipc: this.ipc,
       processor,
@@ -178,6 +183,16 @@ export class ContainerParts {
         ),
       findMemory: (process, bytes) => this.requests.askForMemory(process, bytes),
       onLimited: ({ pid, args }, text) => this.limitWarnings.about(pid, args.join(' '), text),
+      logOf: (process, packed) => this.replication.logOf(process, packed),
+    });
+    this.replication = new ReplicationTask({
+      index: spec.index,
+      kernel: this.kernel,
+      primaryIndex: () => this.primaryIndex,
+      nameOf: (index) => this.nodes.nameOf(index),
+      control: (peer) => transport.control(peer),
+      unsettled: ({ endpoint }) => (earlyWrites.has(endpoint) ? this.replicas.settled() : null),
+      backupFailed: (endpoint, peer) => this.seat?.primary.protection.backupFailed(endpoint, peer),
     });
     this.kernel.scheduler.cpuMilli = spec.limits.cpuMilli;
     transport.setSendLimit(spec.limits.networkMbps * BYTES_PER_SECOND_OF_MBPS);
@@ -275,6 +290,7 @@ export class ContainerParts {
         portOf: (endpoint) => this.servers.portOf(endpoint),
         succeed: (epoch, storage, tables) => this.role.takeOver(epoch, storage, tables),
         versions: this.versions,
+        fellSilent: (peer) => this.seat?.primary.protection.nodeSilent(peer),
         giveUp: () => this.abandonGuests('node lost: the DRVM has no primary'),
         restart: (reason) => this.restart(reason),
       },
@@ -329,6 +345,7 @@ export class ContainerParts {
 
   abandonGuests(reason: string): void {
     this.kernel.endAll(endingOfSignal(SIGKILL, reason));
+    this.replication.dropBackups();
     this.inet.clear();
     this.forks.clear();
     this.reports.clear();

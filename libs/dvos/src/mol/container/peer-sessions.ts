@@ -47,6 +47,7 @@ export class PeerSessions {
     this.incarnations.delete(peer);
     this.parts.ipc.peerLost(peer);
     this.parts.inet.lost(peer);
+    this.parts.replication.peerLost(peer);
     if (this.parts.state === 'stopping') return;
     this.parts.switchover.peerLost(peer);
     this.parts.replicas.peerLost(peer);

@@ -59,6 +59,7 @@ export class PrimaryRole {
         seat.storage.vfs.nodeLost(index);
       }
     }
+    seat.primary.protection.resume();
     this.parts.tellNodes();
     this.parts.announce();
     const name = this.parts.nodes.nameOf(this.parts.spec.index);

@@ -1,4 +1,5 @@
 import { DrvsError, type RpcContext, type RpcPeer } from '@drvs/contracts';
+import type { Endpoint } from '@drvs/drvmm-core';
 import {
   elsewhere,
   ForwardedCall,
@@ -111,7 +112,11 @@ export class Requests {
   serve(peer: number, rpc: RpcPeer): void {
     this.parts.systask.serve(rpc);
     rpc.handle(PM_ENDED, async (params) => {
-      await this.#onPrimary((primary) => this.parts.exits.record(primary, EndedReport.parse(params)));
+      const report = EndedReport.parse(params);
+      await this.#onPrimary((primary) => {
+        if (!primary.protection.isStale(report.endpoint as Endpoint, peer))
+          this.parts.exits.record(primary, report);
+      });
       return {};
     });
     rpc.handle(PM_SLOTS, (params) =>
@@ -125,6 +130,7 @@ export class Requests {
     this.parts.switchover.serve(peer, rpc);
     this.parts.caching.serve(rpc);
     this.parts.suspension.serve(peer, rpc);
+    this.parts.replication.serve(peer, rpc);
     for (const part of [this.parts.versions, this.parts.scrubber, this.parts.coldStart]) part.serve(rpc);
   }
 

@@ -26,6 +26,7 @@ export class Servers {
   open(folder: string, former?: PrimaryState, formerLife?: FormerLife): PrimarySeat {
     mkdirSync(folder, { recursive: true, mode: 0o700 });
     const journal = new ProcessJournal(folder);
+    this.parts.replicas.calls.restore(former?.calls ?? []);
     const storage = this.openStorage(folder, (endpoint) => this.portOf(endpoint), former);
     if (former === undefined) {
       const known = new Set(journal.former.map(({ pid }) => pid));
@@ -85,6 +86,8 @@ export class Servers {
   ): PrimarySeat {
     const storage = this.parts.replicas.recorder.watch(opened);
     const { vfs, tty, ds, servers } = storage;
+    const { replicas, replication } = this.parts;
+    replicas.calls.droppedAll();
     const primary = new Primary({
       drvmId: this.parts.spec.drvmId,
       ipc: this.parts.ipc,
@@ -97,6 +100,12 @@ export class Servers {
       emit: this.parts.options.emit,
       limitWarnings: this.parts.limitWarnings,
       schedSupervisor: this.parts.schedSupervisor,
+      replication: {
+        call: replication.call,
+        calls: replicas.calls,
+        isAvailable: replicas.isOn,
+        hasReplica: () => Boolean(replicas.followers?.indexes.length),
+      },
       services: () => this.parts.rs.rows(),
       repairing: (read) => this.parts.scrubber.retrying(read),
       settled: () => this.parts.replicas.settled(),
@@ -122,7 +131,10 @@ export class Servers {
       },
       notify: (to) => void this.parts.ipc.notify(self, to),
       post: (to, message, data) => void this.parts.ipc.post(self, to, message, data),
-      putBack: (caller, message, data) => void this.parts.ipc.putBack(self, caller, message, data),
+      putBack: (caller, message, data) => {
+        this.parts.replicas.calls.dropped(caller);
+        this.parts.ipc.putBack(self, caller, message, data);
+      },
       isOwn: () => this.parts.replicas.recorder.spare(),
       now: () => this.parts.replicas.recorder.now(),
     };
@@ -164,9 +176,10 @@ export class Servers {
       const former = this.parts.seat!;
       this.parts.rs.recall();
       const { state } = salvage(former);
-      const { primary } = this.reopen(state);
+      const { primary } = this.reopen({ ...state, calls: this.parts.replicas.calls.pack() });
       primary.reconciler.endStrays();
       if (!isQuiet) void primary.recover(state);
+      primary.protection.resume();
       this.parts.tellNodes();
       this.parts.announce();
     });

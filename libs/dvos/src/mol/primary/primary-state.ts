@@ -2,6 +2,7 @@ import { StartProcess } from '@drvs/contracts';
 import { z } from 'zod';
 import { StorageHandover } from '../../storage/storage.js';
 import { TerminalsSnapshot } from '../../storage/tty/terminals.js';
+import { LedgerState } from '../process-replication/call-ledger.js';
 import { MigrationsState } from '../processes/migrations.js';
 import { TableSnapshot } from '../servers/pm/table.js';
 
@@ -15,12 +16,14 @@ export const PrimaryState = z.object({
   guestMigrations: z.int(),
   births: z.array(z.tuple([z.int(), StartProcess])).default([]),
   terminals: TerminalsSnapshot,
+  /** The latest answers to replicated processes. */
+  calls: LedgerState.optional(),
   /** Endpoint, container, epoch of every process that lives. */
   places: z.array(z.tuple([z.int(), z.int(), z.int()])),
 });
 export type PrimaryState = z.infer<typeof PrimaryState>;
 /** What the primary knows besides its files and who has them open. */
-export type PrimaryTables = Omit<PrimaryState, keyof StorageHandover>;
+export type PrimaryTables = Omit<PrimaryState, keyof StorageHandover | 'calls'>;
 
 /** @throws ZodError or SyntaxError when it is not well formed. */
 export function parseState(body: Uint8Array): PrimaryState {

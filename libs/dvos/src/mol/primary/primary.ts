@@ -20,6 +20,7 @@ import type { ServiceRow } from '../../storage/vfs/procfs.js';
 import type { Programs } from '../../wasm/programs.js';
 import type { LimitWarnings } from '../container/limit-warnings.js';
 import type { Nodes } from '../nodes/nodes.js';
+import { Protection, type ReplicationLink } from '../process-replication/protection.js';
 import { Launcher } from '../processes/launcher.js';
 import { Migrations } from '../processes/migrations.js';
 import type { ProcessJournal } from '../processes/process-journal.js';
@@ -62,6 +63,7 @@ export interface PrimaryOptions {
   readonly emit: (event: ContainerEvent) => void;
   readonly limitWarnings: LimitWarnings;
   readonly schedSupervisor: TaskSupervisor;
+  readonly replication: ReplicationLink;
   services(): readonly ServiceRow[];
   /** What the former primary knew: this one goes on where that stopped. Without it, a new life begins. */
   readonly former?: PrimaryTables;
@@ -86,6 +88,7 @@ export class Primary implements PmActions {
   readonly streams: ProcessStreams;
   readonly exits: ProcessExits;
   readonly reconciler: Reconciler;
+  readonly protection: Protection;
   readonly #mover: ProcessMover;
   readonly #temporaryFiles: TemporaryFiles;
   readonly #o: PrimaryOptions;
@@ -94,6 +97,8 @@ export class Primary implements PmActions {
   readonly #signals: SignalDelivery;
   /** Answers to starts, by their callers' keys. */
   readonly #started = new Map<string, { pid: number; node: string }>();
+  /** The same list until they change, so that replicas need not compare it. */
+  #startedList: PrimaryTables['starts'] | null = null;
   /** Aborted, with the reason for those who wait here, when another container becomes the primary. */
   readonly #leaving = new AbortController();
   /** Lost with their nodes, and being started on others by this primary. */
@@ -105,13 +110,29 @@ export class Primary implements PmActions {
   constructor(options: PrimaryOptions) {
     this.#o = options;
     const { journal, former: state } = options;
+    const hasReplicas = options.replication.isAvailable;
     this.table = state
-      ? ProcessTable.restore(state.table)
-      : new ProcessTable({ lastPid: journal.lastPid, lastGeneration: journal.lastGeneration });
+      ? ProcessTable.restore(state.table, hasReplicas)
+      : new ProcessTable({ lastPid: journal.lastPid, lastGeneration: journal.lastGeneration }, hasReplicas);
     const { ipc, nodes, programs, vfs, tty } = options;
     const { table } = this;
     const launcher = new Launcher({ ipc, nodes, programs, table });
-    this.#signals = new SignalDelivery(table, nodes);
+    const protection = new Protection({
+      ...options.replication,
+      ipc,
+      nodes,
+      table,
+      say: this.#say.bind(this),
+      leaving: this.#leaving.signal,
+      settled: options.settled,
+      isStopping: () => this.origins.isClosed,
+      signalled: ({ index, endpoint }, signal, change) =>
+        this.#signals.report(index, endpoint, signal, change),
+      recovered: (entry) => this.#mover.landed(entry),
+      lost: (entry, reason) => this.#lose(entry, reason),
+    });
+    this.protection = protection;
+    this.#signals = new SignalDelivery(table, nodes, (entry, signal) => protection.signal(entry, signal));
     this.origins = new ProcessMaker({
       ipc,
       nodes,
@@ -123,6 +144,7 @@ export class Primary implements PmActions {
       limitWarnings: options.limitWarnings,
       repairing: options.repairing,
       signals: this.#signals,
+      protection,
       move: (entry, to) => this.#migrations.move(entry, to, `fork:${entry.endpoint}`, 'stop-and-copy'),
       atRest: (entry, work) => this.#mover.atRest(entry, work),
     });
@@ -191,11 +213,21 @@ export class Primary implements PmActions {
       signals,
       streams,
       say,
+      protection,
+      landed: (entry) => this.#mover.landed(entry),
       temporaryFiles: this.#temporaryFiles,
       leaving: this.#leaving.signal,
     });
     this.exits = exits;
-    this.#mover = new ProcessMover({ nodes, migrations: this.#migrations, sched, signals, exits, say });
+    this.#mover = new ProcessMover({
+      nodes,
+      migrations: this.#migrations,
+      sched,
+      signals,
+      exits,
+      protection,
+      say,
+    });
     this.reconciler = new Reconciler({ nodes, vfs, ds: options.ds, table, exits });
     if (state) {
       this.#guestMigrations = state.guestMigrations;
@@ -227,7 +259,7 @@ export class Primary implements PmActions {
 
   /** Nothing is being done that began on this primary and would end on another. */
   get isQuiet(): boolean {
-    return this.#underWay === 0 && this.#migrations.isIdle;
+    return this.#underWay === 0 && this.#migrations.isIdle && !this.protection.isRecovering;
   }
 
   /** Counts what must be over before a switchover. */
@@ -242,26 +274,36 @@ export class Primary implements PmActions {
 
   /** Everything that the next primary must know and that no file says. Only while quiet. */
   pack(): PrimaryState {
-    return { ...this.tables(), vfs: this.#o.vfs.handover(), ds: this.#o.ds.handover() };
+    const { vfs, ds, replication } = this.#o;
+    return { ...this.tables(), vfs: vfs.handover(), ds: ds.handover(), calls: replication.calls.pack() };
   }
 
   /** All of it but what VFS knows; at any time. `isDamaged`: as far as it can be read. */
-  tables(isDamaged = false, history?: Iterable<number>): PrimaryTables {
-    const { ipc, tty } = this.#o;
+  tables(isDamaged = false): PrimaryTables {
+    return {
+      ...this.otherTables(isDamaged),
+      table: this.table.snapshot(isDamaged),
+      places: [...this.table.alive()].map((entry) => this.placeOf(entry)),
+    };
+  }
+
+  /** The same without the rows and places of processes. */
+  otherTables(isDamaged = false): PrimaryTables {
+    this.#startedList ??= [...this.#started];
     return {
       version: 1,
-      table: this.table.snapshot(isDamaged, history),
+      table: { entries: [], ...this.table.slots.snapshot(isDamaged) },
       migrations: this.#migrations.pack(),
-      starts: [...this.#started],
+      starts: this.#startedList,
       births: [...this.origins.births],
       guestMigrations: this.#guestMigrations,
-      terminals: tty.terminals.pack(),
-      places: [...this.table.alive()].map(({ endpoint, index }) => [
-        endpoint,
-        index,
-        ipc.epochOf(endpoint) ?? 1,
-      ]),
+      terminals: this.#o.tty.terminals.pack(),
+      places: [],
     };
+  }
+
+  placeOf({ endpoint, index }: ProcessEntry): PrimaryTables['places'][number] {
+    return [endpoint, index, this.#o.ipc.epochOf(endpoint) ?? 1];
   }
 
   /**
@@ -308,13 +350,17 @@ export class Primary implements PmActions {
       started = this.#start(params);
       this.#starts.set(requestKey, started);
       started.then(
-        (answer) => this.#started.set(requestKey, answer),
+        (answer) => {
+          this.#started.set(requestKey, answer);
+          this.#startedList = null;
+        },
         () => this.#starts.delete(requestKey),
       );
       for (const oldest of this.#starts.keys()) {
         if (this.#starts.size <= MAX_REQUEST_KEYS) break;
         this.#starts.delete(oldest);
         this.#started.delete(oldest);
+        this.#startedList = null;
       }
     }
     return started;
@@ -330,7 +376,7 @@ export class Primary implements PmActions {
   }
 
   list(): Promise<ProcessRow[]> {
-    return listProcesses(this.table, this.#o.nodes);
+    return listProcesses(this.table, this.#o.nodes, (entry) => this.protection.describe(entry));
   }
 
   listEnded(limit: number): ProcessRow[] {
@@ -363,6 +409,11 @@ export class Primary implements PmActions {
   }
 
   /** PmActions */
+  repeatsKill(caller: ProcessEntry): boolean {
+    return this.protection.repeatsKill(caller);
+  }
+
+  /** PmActions */
   signalGroup(entries: readonly ProcessEntry[], signal: number): Promise<void> {
     return this.whileUnderWay(() => this.#signals.toGroup(entries, signal));
   }
@@ -374,19 +425,31 @@ export class Primary implements PmActions {
 
   nodeBack(index: number): void {
     this.#migrations.nodeBack(index);
+    this.protection.nodesChanged();
   }
 
   /** The container is gone, or was out of reach so long that it has ended its guests itself. */
   nodeLost(index: number): void {
+    this.protection.nodeLost(index);
     this.#migrations.nodeLost(index);
     this.table.slots.reclaim(index);
     for (const entry of this.table.aliveOn(index)) {
       // One that is on its way from there may be whole at its target: its migration decides.
       if (this.#migrations.isUndecided(entry)) continue;
       const reason = `${NODE_LOST}: ${this.#o.nodes.nameOf(index)} is not responding`;
-      if (this.origins.births.has(entry.pid)) void this.whileUnderWay(() => this.#beginAgain(entry, reason));
-      else this.exits.end(entry, endingOfSignal(SIGKILL, reason));
+      if (this.protection.recover(entry, reason)) continue;
+      this.#lose(
+        entry,
+        entry.replication ? `${reason}, and the process had no backup on another node` : reason,
+      );
     }
+  }
+
+  #lose(entry: ProcessEntry, reason: string): void {
+    this.protection.forget(entry);
+    if (this.origins.births.has(entry.pid)) void this.whileUnderWay(() => this.#beginAgain(entry, reason));
+    else this.exits.end(entry, endingOfSignal(SIGKILL, reason));
+    this.#mover.landed(entry);
   }
 
   async #beginAgain(entry: ProcessEntry, reason: string): Promise<void> {
@@ -400,6 +463,7 @@ export class Primary implements PmActions {
       this.#say('process.restarted', entry.pid, entry.index, text, { command: entry.command, lost: reason });
     } catch (error) {
       const { message } = DrvsError.from(error);
+      this.protection.forget(entry);
       this.exits.end(entry, endingOfSignal(SIGKILL, `${reason}, and it could not be restarted: ${message}`));
     } finally {
       this.#beginningAgain.delete(entry);
@@ -418,7 +482,9 @@ export class Primary implements PmActions {
   async setTerms(entry: ProcessEntry, terms: ProcessTerms): Promise<number> {
     const { endpoint } = entry;
     try {
-      await this.#mover.atRest(entry, (systask) => systask('systask.terms', { endpoint, terms }));
+      const tell = () =>
+        this.#mover.atRest(entry, (systask) => systask('systask.terms', { endpoint, terms }));
+      await this.protection.despiteLosses(entry, tell);
     } catch {
       return EAGAIN;
     }

@@ -4,12 +4,13 @@ import { type Ending, isFault } from '../../abi/ending.js';
 import { DEFAULT_TERMS } from '../../abi/process-terms.js';
 import type { TemporaryFiles } from '../../storage/files/temporary-files.js';
 import type { EndedReport } from '../nodes/systask.js';
+import type { Protection } from '../process-replication/protection.js';
 import type { FormerProcess } from '../processes/process-journal.js';
 import type { ProcessMaker } from '../processes/process-maker.js';
 import type { ProcessStreams } from '../processes/process-streams.js';
 import type { SignalDelivery } from '../processes/signal-delivery.js';
 import type { ProcessEntry, ProcessTable } from '../servers/pm/table.js';
-import { endData, endText, isLost } from './exit-reasons.js';
+import { endData, endText, isLost, NODE_LOST } from './exit-reasons.js';
 import type { PrimaryOptions } from './primary.js';
 
 export type EmitProcessEvent = (
@@ -26,6 +27,9 @@ interface ExitsOptions
   readonly origins: ProcessMaker;
   readonly signals: SignalDelivery;
   readonly streams: ProcessStreams;
+  readonly protection: Protection;
+  /** A replicated process has ended, perhaps while it was being recovered. */
+  landed(entry: ProcessEntry): void;
   readonly temporaryFiles: TemporaryFiles;
   /** Aborted when another container becomes the primary. */
   readonly leaving: AbortSignal;
@@ -139,7 +143,9 @@ export class ProcessExits {
   }
 
   end(entry: ProcessEntry, ending: Ending): void {
-    const { vfs, tty, ds, journal, ipc } = this.o;
+    const { vfs, tty, ds, journal, ipc, protection } = this.o;
+    if (ending.reason?.startsWith(NODE_LOST) && protection.recover(entry, ending.reason)) return;
+    protection.forget(entry);
     const now = Date.now();
     vfs.detach(entry.endpoint);
     ds.detach(entry.endpoint);
@@ -151,6 +157,7 @@ export class ProcessExits {
     for (const forgotten of this.o.table.end(entry, ending, now)) tty.remove(forgotten.pid);
     journal.ended(entry.pid, ending, now);
     this.o.signals.release(entry);
+    if (entry.replication !== undefined) this.o.landed(entry);
     // Of what users have started: a shell's commands are told to the shell, thousands in a second.
     if (entry.origin === entry.pid || isLost(ending)) {
       const data = endData(entry.command, ending);

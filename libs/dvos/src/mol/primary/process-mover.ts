@@ -3,6 +3,7 @@ import { type Ending, endingOfSignal } from '../../abi/ending.js';
 import { SIGKILL } from '../../abi/signals.js';
 import type { Nodes } from '../nodes/nodes.js';
 import type { SystaskPort } from '../nodes/systask.js';
+import type { Protection } from '../process-replication/protection.js';
 import type { MigrationOutcome, Migrations } from '../processes/migrations.js';
 import type { SignalDelivery } from '../processes/signal-delivery.js';
 import type { ProcessEntry } from '../servers/pm/table.js';
@@ -16,6 +17,7 @@ interface MoverOptions {
   readonly sched: Sched;
   readonly signals: SignalDelivery;
   readonly exits: ProcessExits;
+  readonly protection: Protection;
   readonly say: EmitProcessEvent;
 }
 
@@ -34,7 +36,7 @@ export class ProcessMover {
    */
   async atRest<T>(entry: ProcessEntry, work: (systask: SystaskPort) => Promise<T>): Promise<T> {
     await Promise.resolve();
-    while (entry.state === 'migrating') {
+    while (entry.state === 'migrating' || isRecovering(entry)) {
       await new Promise<void>((resolve) => this.#landings.push({ entry, resolve }));
     }
     if (entry.ending !== null) throw alreadyEnded(entry);
@@ -63,6 +65,10 @@ export class ProcessMover {
     if (earlier !== undefined) return earlier;
     await this.#restUntil.get(entry.pid);
     if (entry.ending !== null) throw alreadyEnded(entry);
+    if (isRecovering(entry))
+      throw new DrvsError('MigrationUnderWay', `process ${entry.pid} is being recovered from its backup`, {
+        hint: 'Try again in a moment.',
+      });
     try {
       return await this.o.migrations.move(entry, to, requestKey, mode);
     } catch (error) {
@@ -81,8 +87,6 @@ export class ProcessMover {
   migrated(entry: ProcessEntry, outcome: MigrationOutcome): void {
     // The child of a fork onto another node: its parent hears how it went.
     if (entry.state === 'starting') return;
-    const landed = this.#landings.filter((landing) => landing.entry === entry);
-    this.#landings = this.#landings.filter((landing) => landing.entry !== entry);
     if (outcome.kind === 'moved') {
       this.o.sched.migrated(outcome.result);
       const { from, to, pauseMs, bytes } = outcome.result;
@@ -93,7 +97,18 @@ export class ProcessMover {
       if (outcome.kind === 'lost')
         this.o.exits.end(entry, endingOfSignal(SIGKILL, `${NODE_LOST}: ${outcome.reason}`));
     }
-    for (const { resolve } of landed) resolve();
+    this.landed(entry);
     this.o.signals.release(entry);
+    this.o.protection.refresh(entry);
+  }
+
+  /** Its migration or recovery is over. */
+  landed(entry: ProcessEntry): void {
+    const landed = this.#landings.filter((landing) => landing.entry === entry);
+    this.#landings = this.#landings.filter((landing) => landing.entry !== entry);
+    for (const { resolve } of landed) resolve();
   }
 }
+
+const isRecovering = ({ replication, ending }: ProcessEntry): boolean =>
+  ending === null && replication?.isRecovering === true;

@@ -13,7 +13,11 @@ export async function countersOn(nodes: Nodes, index: number): Promise<Counters[
   return (await systask('systask.counters', {}, { timeoutMs: COUNTERS_TIMEOUT_MS })).processes;
 }
 
-export async function listProcesses(table: ProcessTable, nodes: Nodes): Promise<ProcessRow[]> {
+export async function listProcesses(
+  table: ProcessTable,
+  nodes: Nodes,
+  replicationOf: (entry: ProcessEntry) => ProcessRow['replication'],
+): Promise<ProcessRow[]> {
   const states = new Map<number, Counters>();
   const indexes = new Set([...table.alive()].map(({ index }) => index));
   await Promise.all(
@@ -27,7 +31,11 @@ export async function listProcesses(table: ProcessTable, nodes: Nodes): Promise<
       }
     }),
   );
-  return rowsOf(nodes, [...table.present()], states);
+  const entries = [...table.present()];
+  return rowsOf(nodes, entries, states).map((row, at) => {
+    const replication = replicationOf(entries[at]!);
+    return replication === undefined ? row : { ...row, replication };
+  });
 }
 
 /** Those whose output is still kept. */

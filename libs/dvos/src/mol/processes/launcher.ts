@@ -185,17 +185,21 @@ export class Launcher {
 
   /** Makes the process's place known while `begin` has it come to life there. Where that fails, nothing of it lives on. */
   async placed({ endpoint, index }: ProcessEntry, begin: () => Promise<unknown>): Promise<void> {
-    const { ipc, nodes } = this.#o;
-    ipc.setLocation(endpoint, index, 1);
+    this.#o.ipc.setLocation(endpoint, index, 1);
     try {
       await begin();
     } catch (error) {
-      ipc.forgetLocation(endpoint);
       // The node may have got it all the same, only its answer was lost.
-      const { systask } = nodes.at(index);
-      void systask('systask.signal', { endpoint, signal: SIGKILL, reason: null }).catch(() => undefined);
+      this.abandon({ endpoint, index });
       throw DrvsError.from(error);
     }
+  }
+
+  /** Ends a process whose start is undone. */
+  abandon({ endpoint, index }: Pick<ProcessEntry, 'endpoint' | 'index'>): void {
+    this.#o.ipc.forgetLocation(endpoint);
+    const { systask } = this.#o.nodes.at(index);
+    void systask('systask.signal', { endpoint, signal: SIGKILL, reason: null }).catch(() => undefined);
   }
 
   /** Asks a system task for what it can do only when it has the program, and sends that if it must. */

@@ -13,6 +13,7 @@ import { FIRST_TERMINAL_LINE } from '../../storage/vfs/terminal-files.js';
 import type { LimitWarnings } from '../container/limit-warnings.js';
 import type { Nodes } from '../nodes/nodes.js';
 import type { SystaskPort } from '../nodes/systask.js';
+import type { Protection } from '../process-replication/protection.js';
 import type { ProcessOrigins, ProgramRequest, SpawnRequest } from '../servers/pm/state.js';
 import type { ProcessEntry, ProcessTable } from '../servers/pm/table.js';
 import type { SlotAnswer, SlotRequest } from '../slots/protocol.js';
@@ -43,6 +44,7 @@ export interface ProcessMakerOptions {
   readonly tty: TtyControl;
   readonly limitWarnings: LimitWarnings;
   readonly signals: SignalDelivery;
+  readonly protection: Protection;
   /** Migrates a process that is starting. @throws DrvsError when it stays where it is */
   move(entry: ProcessEntry, to: number): Promise<unknown>;
   /** Does `work` with the system task of the node that has the process, which stays there meanwhile. */
@@ -72,6 +74,7 @@ export class ProcessMaker implements ProcessOrigins {
   /** With `terminal`, the process founds its session. */
   async start(params: StartProcess, terminal: Terminal | null = null): Promise<ProcessEntry> {
     const { nodes, launcher, vfs, tty } = this.#o;
+    if (params.replicate) this.#o.protection.requireAvailable();
     const chosen = params.node === null ? null : nodes.named(params.node);
     const args = [params.name ?? params.program, ...params.args];
     const env = Object.entries(params.env).map(([key, value]) => `${key}=${value}`);
@@ -91,12 +94,18 @@ export class ProcessMaker implements ProcessOrigins {
     const index = launcher.place(seen, bytes, params.program, null, terms);
     const entry = await this.#begin({ program, args: given, env, index, parent: null }, (entry) => {
       const { endpoint, pid } = entry;
-      entry.terms = terms;
+      entry.terms = params.replicate ? { ...terms, isReplicated: true } : terms;
       entry.isPlaced = chosen !== null || isAvoiding;
       tty.open(pid);
       const { stdinPath, directories = defaultDirectories(usesDirectories) } = params;
       const ttyId = terminal === null ? pid : FIRST_TERMINAL_LINE + terminal.id;
-      vfs.attach(endpoint, { stdinPath, directories, ttyId, client: params.attach });
+      vfs.attach(endpoint, {
+        stdinPath,
+        directories,
+        ttyId,
+        client: params.attach,
+        isReplicated: params.replicate,
+      });
       terminal?.take(pid);
     });
     if (params.restart && entry.ending === null) {
@@ -130,8 +139,9 @@ export class ProcessMaker implements ProcessOrigins {
    */
   async beginAgain(entry: ProcessEntry): Promise<void> {
     const { launcher, vfs } = this.#o;
+    const params = this.births.get(entry.pid)!;
+    if (params.replicate) entry.terms = { ...entry.terms, isReplicated: true };
     const { pid, endpoint, terms } = entry;
-    const params = this.births.get(pid)!;
     entry.state = 'starting';
     entry.credentials = ROOT;
     vfs.detach(endpoint);
@@ -145,7 +155,9 @@ export class ProcessMaker implements ProcessOrigins {
     const ttyId = terminal === undefined ? pid : FIRST_TERMINAL_LINE + terminal.id;
     const { stdinPath, directories = defaultDirectories(usesDirectories) } = params;
     vfs.attach(endpoint, { stdinPath, directories, ttyId, client: params.attach });
-    await launcher.launch(entry, { endpoint, pid, args, env, programHash: program.hash, terms }, program);
+    await this.#launch(entry, () =>
+      launcher.launch(entry, { endpoint, pid, args, env, programHash: program.hash, terms }, program),
+    );
     this.#begun(entry);
   }
 
@@ -194,7 +206,7 @@ export class ProcessMaker implements ProcessOrigins {
   #makeChild(parent: ProcessEntry, make: () => Promise<ProcessEntry | number>): Promise<number> {
     return statusOf(async () => {
       try {
-        const child = await make();
+        const child = await this.#o.protection.despiteLosses(parent, make);
         return typeof child === 'number' ? child : child.pid;
       } catch (error) {
         if (isShortage(error))
@@ -222,8 +234,13 @@ export class ProcessMaker implements ProcessOrigins {
       const args = argumentsFor(program, asked);
       if ((await launcher.prepare(program)).bytes > mostOf(entry.terms, 'memory')) return ENOMEM;
       const identity = { endpoint, pid, args: [...args], env: [...env], programHash: program.hash };
-      await this.#o.atRest(entry, (systask) =>
-        launcher.withProgram(systask, program, () => systask('systask.exec', identity)),
+      const { protection, atRest } = this.#o;
+      await protection.despiteLosses(entry, () =>
+        atRest(entry, (systask) =>
+          protection.replaceProgram(entry, () =>
+            launcher.withProgram(systask, program, () => systask('systask.exec', identity)),
+          ),
+        ),
       );
       vfs.closeAtExec(endpoint);
       entry.command = commandOf(args);
@@ -251,12 +268,13 @@ export class ProcessMaker implements ProcessOrigins {
     const child = this.#enter({ command, programHash, index, isPlaced, startedAt: Date.now() }, parent);
     const { endpoint, pid } = child;
     const isLeaving = to !== null && to !== index;
+    const begin = async () => {
+      await systask('systask.fork', { endpoint: parent.endpoint, child: { endpoint, pid }, isLeaving });
+      if (isLeaving) await move(child, to);
+    };
     await this.#bringUp(child, async () => {
       vfs.fork(parent.endpoint, endpoint);
-      await launcher.placed(child, async () => {
-        await systask('systask.fork', { endpoint: parent.endpoint, child: { endpoint, pid }, isLeaving });
-        if (isLeaving) await move(child, to);
-      });
+      await this.#launch(child, () => launcher.placed(child, begin));
     });
     return child;
   }
@@ -289,7 +307,8 @@ export class ProcessMaker implements ProcessOrigins {
     await this.#bringUp(entry, async () => {
       equip(entry);
       const { endpoint, pid, terms } = entry;
-      await this.#o.launcher.launch(entry, { endpoint, pid, args, env, programHash, terms }, program);
+      const identity = { endpoint, pid, args, env, programHash, terms };
+      await this.#launch(entry, () => this.#o.launcher.launch(entry, identity, program));
     });
     return entry;
   }
@@ -315,8 +334,28 @@ export class ProcessMaker implements ProcessOrigins {
     this.#begun(entry);
   }
 
+  /** For a process that has its terms and its descriptors. A replicated one makes no call before it has its backup. */
+  #launch(entry: ProcessEntry, launch: () => Promise<void>): Promise<void> {
+    return entry.terms.isReplicated ? this.#launchReplicated(entry, launch) : launch();
+  }
+
+  async #launchReplicated(entry: ProcessEntry, launch: () => Promise<void>): Promise<void> {
+    const { vfs, protection, launcher } = this.#o;
+    vfs.setReplicated(entry.endpoint);
+    const launched = protection.enter(entry).then(launch);
+    try {
+      await protection.unlessLost(entry, launched);
+      await protection.protect(entry);
+    } catch (error) {
+      // A silent node may yet carry the launch out. One that fails is abandoned anyway.
+      launched.then(() => launcher.abandon(entry)).catch(() => undefined);
+      throw error;
+    }
+  }
+
   #begun(entry: ProcessEntry): void {
     if (entry.state === 'starting') entry.state = 'alive';
+    this.#o.protection.refresh(entry);
     this.#o.signals.release(entry);
   }
 
@@ -324,6 +363,7 @@ export class ProcessMaker implements ProcessOrigins {
   undo(entry: ProcessEntry): void {
     const { table, journal, vfs, tty } = this.#o;
     const { pid, endpoint } = entry;
+    this.#o.protection.forget(entry);
     vfs.detach(endpoint);
     if (vfs.attachments.has(pid)) vfs.fromClient(pid, { kind: 'remove' });
     tty.remove(pid);

@@ -17,7 +17,12 @@ function build() {
     () => true,
   );
   nodes.setPeers([{ index: 0, nodeId: 'node1', nodeName: 'node1', host: '', port: 0 }]);
-  return { table, calls, parent: table.add(ROW)!, signals: new SignalDelivery(table, nodes) };
+  return {
+    table,
+    calls,
+    parent: table.add(ROW)!,
+    signals: new SignalDelivery(table, nodes, async () => undefined),
+  };
 }
 
 describe('a signal to a group', () => {

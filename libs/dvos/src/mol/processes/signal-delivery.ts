@@ -26,6 +26,8 @@ export class SignalDelivery {
   constructor(
     private readonly table: ProcessTable,
     private readonly nodes: Nodes,
+    /** A signal to a replicated process must outlive its node. */
+    private readonly toReplicated: (entry: ProcessEntry, signal: number) => Promise<void>,
   ) {}
 
   /**
@@ -33,36 +35,43 @@ export class SignalDelivery {
    * @throws DrvsError when the node does not answer
    */
   async toProcess(entry: ProcessEntry, signal: number): Promise<void> {
+    if (entry.replication !== undefined) return this.toReplicated(entry, signal);
     if (isInTransit(entry)) return this.#hold(entry, signal, false);
     const { endpoint, index } = entry;
     const { change } = await this.nodes
       .at(index)
       .systask('systask.signal', { endpoint, signal, reason: null });
-    this.#report(index, endpoint, signal, change);
+    this.report(index, endpoint, signal, change);
   }
 
   /** The same by one call to each node. A node that does not answer is lost, and its processes end for that. */
-  async toGroup(entries: readonly ProcessEntry[], signal: number): Promise<void> {
+  async toGroup(group: readonly ProcessEntry[], signal: number): Promise<void> {
+    const entries = group.filter(({ replication }) => replication === undefined);
+    const replicated = group
+      .filter(({ replication }) => replication !== undefined)
+      .map((entry) => this.#whileUnderWay([entry], this.toReplicated(entry, signal)));
     const held = entries.filter(isInTransit).map((entry) => this.#hold(entry, signal, true));
     const byNode = Map.groupBy(
       entries.filter((entry) => !isInTransit(entry)),
       ({ index }) => index,
     );
-    const sent = [...byNode].map(async ([index, members]) => {
-      const delivery = this.#toNode(index, members, signal);
-      for (const member of members) this.#underWay.set(member, delivery);
-      await delivery;
-      for (const member of members)
-        if (this.#underWay.get(member) === delivery) this.#underWay.delete(member);
-    });
-    await Promise.all([...held, ...sent]);
+    const sent = [...byNode].map(([index, members]) =>
+      this.#whileUnderWay(members, this.#toNode(index, members, signal)),
+    );
+    await Promise.all([...held, ...sent, ...replicated]);
+  }
+
+  async #whileUnderWay(members: readonly ProcessEntry[], delivery: Promise<void>): Promise<void> {
+    for (const member of members) this.#underWay.set(member, delivery);
+    await delivery;
+    for (const member of members) if (this.#underWay.get(member) === delivery) this.#underWay.delete(member);
   }
 
   async #toNode(index: number, members: readonly ProcessEntry[], signal: number): Promise<void> {
     const endpoints = members.map(({ endpoint }) => endpoint);
     try {
       const { changes } = await this.nodes.at(index).systask('systask.signalGroup', { endpoints, signal });
-      for (const { endpoint, change } of changes) this.#report(index, endpoint as Endpoint, signal, change);
+      for (const { endpoint, change } of changes) this.report(index, endpoint as Endpoint, signal, change);
     } catch (error) {
       const { code } = DrvsError.from(error);
       if (code === 'TooManyRequests') await this.#toNode(index, members, signal);
@@ -72,7 +81,8 @@ export class SignalDelivery {
     }
   }
 
-  #report(index: number, endpoint: Endpoint, signal: number, change: SignalEffect['change']): void {
+  /** Tells its parent what a signal has done to a process. */
+  report(index: number, endpoint: Endpoint, signal: number, change: SignalEffect['change']): void {
     if (change === null) return;
     const status = change === 'stopped' ? STATUS_STOPPED | (signal << 8) : STATUS_CONTINUED;
     const entry = this.table.byEndpoint(endpoint);

@@ -83,6 +83,11 @@ export class EarlyWrites {
     return true;
   }
 
+  /** Whether the process was told of a write that followers do not have yet. */
+  has(endpoint: Endpoint): boolean {
+    return this.#writers.has(endpoint);
+  }
+
   /** Calls `report` as soon as followers have all that the process, which has ended, was told is written. */
   ended(endpoint: Endpoint, report: () => void): void {
     const writer = this.#writers.get(endpoint);

@@ -5,6 +5,7 @@ import type { Storage } from '../../storage/storage.js';
 import type { Stamp } from '../../storage/vfs/metadata-record.js';
 import { READS } from '../../storage/vfs/reads.js';
 import type { PrimaryTables } from '../primary/primary-state.js';
+import type { CallLedger } from '../process-replication/call-ledger.js';
 import { Answers, NO_BYTES } from './answers.js';
 import type { AskedEntry, ControlEntry, LogEntry } from './log.js';
 import { PrimaryRows } from './primary-rows.js';
@@ -37,7 +38,11 @@ export class Follower {
   /** Syncs of the batches taken so far that have not ended. */
   #syncing: Promise<boolean> | null = null;
 
-  constructor(open: (port: (endpoint: Endpoint) => ServerPort) => Storage, tables: PrimaryTables) {
+  constructor(
+    open: (port: (endpoint: Endpoint) => ServerPort) => Storage,
+    tables: PrimaryTables,
+    private readonly ledger: CallLedger,
+  ) {
     this.#storage = open((endpoint) => this.#portOf(endpoint));
     this.#storage.deferSyncs();
     this.#rows.update(tables);
@@ -47,6 +52,7 @@ export class Follower {
   take(entries: readonly LogEntry[]): void {
     for (const entry of entries) {
       if (entry.kind === 'home') this.#rows.take(entry.rows);
+      else if (entry.kind === 'kept') this.ledger.keep(entry.caller, entry);
       else if (entry.kind === 'stamp') this.#stamp(entry);
       else {
         this.#at = entry.at;
@@ -84,6 +90,7 @@ export class Follower {
     message.bytes.set(bytes);
     const { source, type } = message;
     if (sequence !== 0) this.#calls.set(source, { server, sequence });
+    if (sequence !== 0 && this.ledger.size > 0) this.ledger.asked(source, server, sequence);
     this.#caller = source;
     this.#result = SUSPENDED;
     this.#serverOf(server).onMessage(message, data);
@@ -103,6 +110,7 @@ export class Follower {
       throw new Error(`${server}.${method} ${isDone ? 'failed here' : 'failed on the primary'}`, {
         cause: failure,
       });
+    this.ledger.controlled(server, method, args);
     if (method === 'detach') this.#calls.delete(args[0] as Endpoint);
   }
 

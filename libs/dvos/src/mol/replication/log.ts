@@ -2,6 +2,7 @@ import { deserialize, serialize } from 'node:v8';
 import { StorageVersion } from '@drvs/contracts';
 import { type Endpoint, MESSAGE_BYTES } from '@drvs/drvmm-core';
 import { z } from 'zod';
+import type { KeptAnswer } from '../process-replication/call-ledger.js';
 
 const Bytes = z.custom<Uint8Array>((value) => value instanceof Uint8Array);
 const Address = z.int().transform((endpoint) => endpoint as Endpoint);
@@ -17,6 +18,11 @@ export interface AskedEntry {
   result: number;
   readonly message: Buffer;
   readonly data: Uint8Array;
+}
+/** A server has answered a replicated process (process-replication/call-ledger.ts). */
+export interface KeptEntry extends KeptAnswer {
+  readonly kind: 'kept';
+  readonly caller: Endpoint;
 }
 /** A caller waits no longer. */
 const Cancelled = z.object({ kind: z.literal('cancelled'), server: Address, at: At, caller: Address });
@@ -54,41 +60,46 @@ const OtherEntry = z.discriminatedUnion('kind', [Cancelled, Control, Answered, R
  * same servers, asks them the same, and so has the same files, descriptors and output. The process table, whose
  * changes come from everywhere, is sent as it is.
  */
-export type LogEntry = AskedEntry | z.output<typeof OtherEntry>;
+export type LogEntry = AskedEntry | KeptEntry | z.output<typeof OtherEntry>;
 export type ControlEntry = z.output<typeof Control>;
 
 /**
  * An entry is `u8 kind | u32 bytes of its body | [fields] | body`, little-endian. Requests, which most are, have the fields
- * `i32 server | u32 sequence | f64 result | f64 at | message`, and their data as body. The body of all others is V8's serialization.
+ * `i32 server | u32 sequence | f64 result | f64 at | message`, and their data as body. So have kept answers, with the caller
+ * for the result. The body of all others is V8's serialization.
  */
 const ASKED = 1;
 const OTHER = 2;
+const KEPT = 3;
 const HEAD_BYTES = 5;
 const MESSAGE_AT = HEAD_BYTES + 24;
 const ASKED_BYTES = MESSAGE_AT + MESSAGE_BYTES;
+
+const hasFields = (entry: LogEntry): entry is AskedEntry | KeptEntry =>
+  entry.kind === 'asked' || entry.kind === 'kept';
 
 /** Batches of the usual size are put together here. */
 const room = Buffer.alloc(128 * 1024);
 
 /** @returns bytes that are valid until the next call */
 export function encodeEntries(entries: readonly LogEntry[]): Uint8Array {
-  const bodies = entries.map((entry) => (entry.kind === 'asked' ? entry.data : serialize(entry)));
+  const bodies = entries.map((entry) => (hasFields(entry) ? entry.data : serialize(entry)));
   const most = bodies.reduce((sum, { length }) => sum + ASKED_BYTES + length, 0);
   const bytes = most <= room.length ? room : Buffer.allocUnsafe(most);
   let at = 0;
   for (const [index, entry] of entries.entries()) {
-    const isAsked = entry.kind === 'asked';
+    const isFixed = hasFields(entry);
     const body = bodies[index]!;
-    bytes[at] = isAsked ? ASKED : OTHER;
+    bytes[at] = entry.kind === 'asked' ? ASKED : isFixed ? KEPT : OTHER;
     bytes.writeUInt32LE(body.length, at + 1);
-    if (isAsked) {
+    if (isFixed) {
       bytes.writeInt32LE(entry.server, at + HEAD_BYTES);
       bytes.writeUInt32LE(entry.sequence, at + HEAD_BYTES + 4);
-      bytes.writeDoubleLE(entry.result, at + HEAD_BYTES + 8);
-      bytes.writeDoubleLE(entry.at, at + HEAD_BYTES + 16);
+      bytes.writeDoubleLE(entry.kind === 'asked' ? entry.result : entry.caller, at + HEAD_BYTES + 8);
+      bytes.writeDoubleLE(entry.kind === 'asked' ? entry.at : 0, at + HEAD_BYTES + 16);
       bytes.set(entry.message, at + MESSAGE_AT);
     }
-    at += isAsked ? ASKED_BYTES : HEAD_BYTES;
+    at += isFixed ? ASKED_BYTES : HEAD_BYTES;
     bytes.set(body, at);
     at += body.length;
   }
@@ -100,26 +111,32 @@ export function decodeEntries({ buffer, byteOffset, length }: Uint8Array): LogEn
   const bytes = Buffer.from(buffer, byteOffset, length);
   const entries: LogEntry[] = [];
   for (let at = 0; at < length; ) {
-    const isAsked = bytes[at] === ASKED;
-    const from = at + (isAsked ? ASKED_BYTES : HEAD_BYTES);
+    const isFixed = bytes[at] === ASKED || bytes[at] === KEPT;
+    const from = at + (isFixed ? ASKED_BYTES : HEAD_BYTES);
     const to = from + bytes.readUInt32LE(at + 1);
     if (to > length) throw new Error(`the entry at byte ${at} of a batch is truncated`);
     // No Buffer: servers count on `slice` to copy.
     const body = new Uint8Array(buffer, byteOffset + from, to - from);
-    entries.push(
-      isAsked
-        ? {
-            kind: 'asked',
-            server: bytes.readInt32LE(at + HEAD_BYTES) as Endpoint,
-            sequence: bytes.readUInt32LE(at + HEAD_BYTES + 4),
-            result: bytes.readDoubleLE(at + HEAD_BYTES + 8),
-            at: bytes.readDoubleLE(at + HEAD_BYTES + 16),
-            message: bytes.subarray(at + MESSAGE_AT, from),
-            data: body,
-          }
-        : OtherEntry.parse(deserialize(body.slice())),
-    );
+    entries.push(isFixed ? withFields(bytes, at, body) : OtherEntry.parse(deserialize(body.slice())));
     at = to;
   }
   return entries;
+}
+
+function withFields(bytes: Buffer, at: number, data: Uint8Array): AskedEntry | KeptEntry {
+  const server = bytes.readInt32LE(at + HEAD_BYTES) as Endpoint;
+  const sequence = bytes.readUInt32LE(at + HEAD_BYTES + 4);
+  const result = bytes.readDoubleLE(at + HEAD_BYTES + 8);
+  const message = bytes.subarray(at + MESSAGE_AT, at + ASKED_BYTES);
+  return bytes[at] === KEPT
+    ? { kind: 'kept', server, sequence, caller: result as Endpoint, message, data }
+    : {
+        kind: 'asked',
+        server,
+        sequence,
+        result,
+        at: bytes.readDoubleLE(at + HEAD_BYTES + 16),
+        message,
+        data,
+      };
 }

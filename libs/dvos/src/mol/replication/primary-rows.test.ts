@@ -2,22 +2,32 @@ import { World } from '@drvs/drvmm-core';
 import { expect, test } from '@jest/globals';
 import { endingOfExit } from '../../abi/ending.js';
 import type { PrimaryTables } from '../primary/primary-state.js';
-import { ENDED_KEPT, ENDED_MOST, ProcessTable } from '../servers/pm/table.js';
+import { ENDED_KEPT, ENDED_MOST, type ProcessEntry, ProcessTable } from '../servers/pm/table.js';
 import { PrimaryRows } from './primary-rows.js';
 
-test('a follower has every row of the table, though home looks at no ended process twice', () => {
+test('a follower has every row of the table, though the primary looks only at those that have changed', () => {
   const { random } = new World(1, 0, 0);
-  const table = new ProcessTable({ lastPid: 0, lastGeneration: 0 });
+  const table = new ProcessTable({ lastPid: 0, lastGeneration: 0 }, true);
   const fields = { command: 'sh', programHash: '', startedAt: 0, index: 0 };
   const others = { places: [], starts: [], migrations: { results: [] }, terminals: { terminals: [] } };
   let lookedAt = 0;
-  const tables = (isDamaged?: boolean, history?: Iterable<number>) => {
-    const snapshot = table.snapshot(isDamaged, history);
-    lookedAt = snapshot.entries.length;
-    return { ...others, table: snapshot } as unknown as PrimaryTables;
+  const placeOf = ({ endpoint, index }: ProcessEntry): [number, number, number] => {
+    lookedAt++;
+    return [endpoint, index, 1];
   };
+  const otherTables = () =>
+    ({ ...others, table: { entries: [], ...table.slots.snapshot() } }) as unknown as PrimaryTables;
+  const tables = () => ({
+    ...otherTables(),
+    table: table.snapshot(),
+    places: [...table.alive()].map(placeOf),
+  });
   const [home, follower] = [new PrimaryRows(), new PrimaryRows()];
-  const send = () => follower.take(home.follow({ table, tables }));
+  const send = () => {
+    lookedAt = 0;
+    follower.take(home.follow({ table, tables, otherTables, placeOf }));
+  };
+  const idle = Array.from({ length: 500 }, () => table.add(fields)!);
   const shell = table.add(fields)!;
   let now = 0;
   const runCommands = (count: number, between: () => void) => {
@@ -30,6 +40,7 @@ test('a follower has every row of the table, though home looks at no ended proce
       table.taken(child);
       const stillborn = table.add(fields, shell)!;
       shell.terms = { ...shell.terms, nice: made % 19 };
+      random.pick(idle).index = made % 3;
       between();
       table.remove(stillborn);
     }

@@ -2,19 +2,21 @@ import type { Primary } from '../primary/primary.js';
 import { PrimaryState, type PrimaryTables } from '../primary/primary-state.js';
 import { ENDED_MOST, type ProcessEntry, type ProcessTable } from '../servers/pm/table.js';
 
-const TablesShape = PrimaryState.omit({ vfs: true, ds: true });
+const TablesShape = PrimaryState.omit({ vfs: true, ds: true, calls: true });
 
 /** Lists that grow long, each item of which is a row. */
-const LISTS = ['entry', 'place', 'start', 'result', 'terminal'] as const;
+const LISTS = ['start', 'result', 'terminal'] as const;
 type ListName = (typeof LISTS)[number];
 type Id = number | string;
 /** A row that is new (JSON) or gone (null), by its key. */
 type Change = [string, string | null];
 
+type Followed = Pick<Primary, 'table' | 'tables' | 'otherTables' | 'placeOf'>;
+
 const REST = 'rest';
 const first = ([id]: readonly [Id, ...unknown[]]): Id => id;
 
-/** Items are copies, and what they refer to (terms, credentials, results) is replaced, never changed. */
+/** Items are copies, and what they refer to (results) is replaced, never changed. */
 function isSame(one: unknown, other: unknown): boolean {
   if (one === other) return true;
   if (!Array.isArray(one) || !Array.isArray(other)) return false;
@@ -33,49 +35,66 @@ export class PrimaryRows {
   /** The items as they were last seen, and in which round: comparing one is much quicker than writing it down. */
   readonly #seen = new Map(LISTS.map((name) => [name, new Map<Id, { item: object; round: number }>()]));
   #round = 0;
-  /** The table whose history is followed, and the pids that it has retired or forgotten since the last `follow`. */
+  /** The lists as they were last compared: the same list has the same items. */
+  readonly #lists = new Map<ListName, readonly object[]>();
+  /** The table that is followed, and its rows that have changed since the last `follow`. */
   #table: ProcessTable | null = null;
-  readonly #history = new Set<number>();
+  readonly #changed = new Set<ProcessEntry>();
 
-  /** As `update`, in a time that does not grow with the number of processes that have ended. */
-  follow(primary: Pick<Primary, 'table' | 'tables'>): Change[] {
+  /**
+   * As `update`, in a time that does not grow with the number of processes.
+   * @param onAlive is given each living process whose row has changed
+   */
+  follow(primary: Followed, onAlive: (entry: ProcessEntry) => void = () => {}): Change[] {
     const { table } = primary;
-    const changed = table === this.#table ? this.#catchUp(primary) : this.update(primary.tables());
-    this.#history.clear();
+    const isKnown = table === this.#table;
+    const changed = isKnown ? this.#catchUp(primary) : this.update(primary.tables());
+    for (const entry of isKnown ? this.#changed : table.alive()) if (entry.ending === null) onAlive(entry);
+    this.#changed.clear();
     this.#table = table;
-    table.onHistory = this.#noteHistory;
+    table.onChange = this.#noteChange;
     return changed;
   }
 
-  #catchUp(primary: Pick<Primary, 'table' | 'tables'>): Change[] {
+  #catchUp(primary: Followed): Change[] {
+    const { table } = primary;
     const changed: Change[] = [];
-    this.#compare(primary.tables(false, this.#history), changed);
-    for (const pid of this.#history) if (!primary.table.byPid(pid)) this.#put(`entry ${pid}`, null, changed);
+    this.#compare(primary.otherTables(), changed);
+    for (const { pid, endpoint } of this.#changed) {
+      const [row, living] = [table.byPid(pid), table.byEndpoint(endpoint)];
+      this.#put(`entry ${pid}`, row ? JSON.stringify(row) : null, changed);
+      this.#put(`place ${endpoint}`, living ? JSON.stringify(primary.placeOf(living)) : null, changed);
+    }
     return changed;
   }
 
-  readonly #noteHistory = (pid: number): void => {
+  readonly #noteChange = (entry: ProcessEntry): void => {
     // Without followers nobody collects them.
-    if (this.#history.size >= ENDED_MOST) this.#table = null;
-    else this.#history.add(pid);
+    if (this.#changed.size >= ENDED_MOST) this.#table = null;
+    else this.#changed.add(entry);
   };
 
   /** @returns what is new since the last time. */
   update(state: PrimaryTables): Change[] {
     const changed: Change[] = [];
     for (const seen of this.#seen.values()) seen.clear();
+    this.#lists.clear();
     this.#compare(state, changed);
-    const present = new Set([REST]);
+    const processRows = [
+      ...state.table.entries.map((entry): [string, object] => [`entry ${entry.pid}`, entry]),
+      ...state.places.map((place): [string, object] => [`place ${place[0]}`, place]),
+    ];
+    for (const [key, row] of processRows) this.#put(key, JSON.stringify(row), changed);
+    const present = new Set([REST, ...processRows.map(([key]) => key)]);
     for (const [name, seen] of this.#seen) for (const id of seen.keys()) present.add(`${name} ${id}`);
     for (const key of this.#rows.keys()) if (!present.has(key)) this.#put(key, null, changed);
     return changed;
   }
 
+  /** All but the processes. */
   #compare(state: PrimaryTables, changed: Change[]): void {
     const { table, migrations, terminals } = state;
     this.#round++;
-    this.#compareList('entry', table.entries, ({ pid }) => pid, changed);
-    this.#compareList('place', state.places, first, changed);
     this.#compareList('start', state.starts, first, changed);
     this.#compareList('result', migrations.results, first, changed);
     this.#compareList('terminal', terminals.terminals, ({ id }) => id, changed);
@@ -96,6 +115,8 @@ export class PrimaryRows {
     idOf: (item: Item) => Id,
     changed: Change[],
   ): void {
+    if (this.#lists.get(name) === items) return;
+    this.#lists.set(name, items);
     const seen = this.#seen.get(name)!;
     const round = this.#round;
     for (const item of items) {
@@ -111,8 +132,7 @@ export class PrimaryRows {
     for (const [id, known] of seen) {
       if (known.round === round) continue;
       seen.delete(id);
-      const isRetired = name === 'entry' && this.#table?.byPid(id as number) !== undefined;
-      if (!isRetired) this.#put(`${name} ${id}`, null, changed);
+      this.#put(`${name} ${id}`, null, changed);
     }
   }
 

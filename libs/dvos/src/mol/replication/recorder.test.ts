@@ -1,12 +1,14 @@
 import { type Endpoint, INTERRUPT_MESSAGE, type IpcKernel, Message, VFS } from '@drvs/drvmm-core';
 import { expect, it } from '@jest/globals';
 import type { Storage } from '../../storage/storage.js';
+import { CallLedger } from '../process-replication/call-ledger.js';
 import { Answers } from './answers.js';
 import { Recorder } from './recorder.js';
 
 it('lets home do a thing at the very time at which followers are to do it, however long it takes', () => {
   const recorder = new Recorder({
     ipc: {} as IpcKernel,
+    calls: new CallLedger(),
     answers: () => new Answers(),
     sent: () => 0,
     isRecalling: () => false,
@@ -37,6 +39,7 @@ it('holds an answer back until followers have what led to it, and no longer', ()
   } as unknown as IpcKernel;
   const host = {
     ipc,
+    calls: new CallLedger(),
     answers: () => new Answers(),
     sent: () => 4,
     isRecalling: () => false,

@@ -10,6 +10,7 @@ import {
 import type { Server } from '../../abi/server.js';
 import { FD, VFS_PWRITE, VFS_WRITE, WRITE_IS_BUFFERED } from '../../abi/vfs-calls.js';
 import type { Storage } from '../../storage/storage.js';
+import type { CallLedger, KeptAnswer } from '../process-replication/call-ledger.js';
 import { type Answers, NO_BYTES } from './answers.js';
 import type { AskedEntry, LogEntry } from './log.js';
 
@@ -53,6 +54,7 @@ interface HeldAnswer {
 
 export interface RecorderHost {
   readonly ipc: IpcKernel;
+  readonly calls: CallLedger;
   /** Of calls that the home before this one has answered. */
   answers(): Answers;
   /** The numbers of the latest batch, and of the latest that all followers have. */
@@ -117,14 +119,17 @@ export class Recorder {
 
   /** Gives `server` a message, unless it was answered already, by a home that was lost before the answer had arrived. */
   serve(server: Server, message: Message, data: Uint8Array): void {
-    const { ipc } = this.#host;
+    const { ipc, calls } = this.#host;
     const answers = this.#host.answers();
     const { endpoint } = server;
     const { source } = message;
+    const isReplicated = calls.size > 0 && calls.has(source);
+    if (isReplicated && this.#isRepeated(endpoint, message)) return;
     if (answers.size > 0) {
       answers.forget(Date.now());
       const known = answers.find(endpoint, source, ipc.sequenceOf(endpoint, source));
       if (known !== undefined) {
+        if (isReplicated) this.#keep(endpoint, source, known.message, known.data);
         this.#send(endpoint, source, known.message, known.data);
         return;
       }
@@ -135,6 +140,23 @@ export class Recorder {
     const isSpared = message.type === INTERRUPT_MESSAGE && this.#spared.has(source);
     if (!this.#isOn || endpoint === PM || isSpared) server.onMessage(message, data);
     else this.#record(server, message, data);
+  }
+
+  /** Whether a recovered process repeats a call that its lost copy has made. It then gets the same answer. */
+  #isRepeated(server: Endpoint, { source, type }: Message): boolean {
+    const sequence = type === INTERRUPT_MESSAGE ? 0 : this.#host.ipc.sequenceOf(server, source);
+    const known = sequence === 0 ? null : this.#host.calls.asked(source, server, sequence);
+    if (known === null || known === 'pending') return known !== null;
+    if (this.#isOn || this.#host.isRecalling()) this.#holdBack({ ...known, caller: source });
+    else this.#send(server, source, known.message, known.data);
+    return true;
+  }
+
+  /** Enters the answer to a replicated process in the ledger, here and with followers. */
+  #keep(server: Endpoint, caller: Endpoint, message: Uint8Array, data: Uint8Array): KeptAnswer | null {
+    const kept = this.#host.calls.answered(caller, server, message, data);
+    if (kept !== null && this.#isOn) this.#note({ ...kept, kind: 'kept', caller });
+    return kept;
   }
 
   #record(server: Server, message: Message, data: Uint8Array): void {
@@ -166,6 +188,14 @@ export class Recorder {
   }
 
   cancelled(server: Server, caller: Endpoint): void {
+    const { ipc, calls } = this.#host;
+    // Its node is lost. The server keeps the call, and so its place in any queue, for the process's next copy.
+    const place = calls.has(caller) ? (ipc.locate(caller) ?? ipc.index) : ipc.index;
+    if (place !== ipc.index && !ipc.isUp(place) && !ipc.dropPostponed(caller)) {
+      calls.orphan(caller);
+      return;
+    }
+    calls.dropped(caller);
     this.#spared.delete(caller);
     const at = Date.now();
     if (this.#isOn && server.endpoint !== PM)
@@ -175,11 +205,15 @@ export class Recorder {
 
   /** What a server answers. */
   reply(server: Endpoint, caller: Endpoint, message: Message, data: Uint8Array = NO_BYTES): void {
-    if (this.#isOn || this.#host.isRecalling()) this.#hold(server, caller, message, data);
-    else this.#host.ipc.reply(server, caller, message, data);
+    const { ipc, calls } = this.#host;
+    // A recovered process may still be repeating earlier calls than this one.
+    const answered = calls.size > 0 ? this.#keep(server, caller, message.bytes, data)?.sequence : undefined;
+    if (this.#isOn || this.#host.isRecalling()) this.#hold(server, caller, message, data, answered);
+    else if (answered === undefined || answered === ipc.sequenceOf(server, caller))
+      ipc.reply(server, caller, message, data);
   }
 
-  #hold(server: Endpoint, caller: Endpoint, message: Message, data: Uint8Array): void {
+  #hold(server: Endpoint, caller: Endpoint, message: Message, data: Uint8Array, answered?: number): void {
     const { ipc } = this.#host;
     const asked = this.#asked;
     if (asked !== null && asked.server === server && sourceOf(asked) === caller) {
@@ -194,7 +228,7 @@ export class Recorder {
         return;
       }
     }
-    const sequence = ipc.sequenceOf(server, caller);
+    const sequence = answered ?? ipc.sequenceOf(server, caller);
     const kept = message.bytes.slice();
     const bytes = data.length === 0 ? NO_BYTES : data.slice();
     const isSpared = server !== PM && this.#spared.delete(caller);
@@ -212,11 +246,15 @@ export class Recorder {
         data: bytes,
       });
     }
+    this.#holdBack({ server, caller, sequence, message: kept, data: bytes });
+  }
+
+  #holdBack({ server, caller, sequence, message, data }: Omit<HeldAnswer, 'batch'>): void {
     // What led to an answer that comes late (the disk has synced) may be with all followers by now.
     const sent = this.#host.sent();
     const released = this.#host.released();
     const batch = this.#entries.length === 0 ? sent : sent + 1;
-    this.#held.push({ batch, server, caller, sequence, message: kept, data: bytes });
+    this.#held.push({ batch, server, caller, sequence, message, data });
     if (batch <= released) this.release(released);
   }
 
@@ -268,6 +306,7 @@ export class Recorder {
   }
 
   #use(server: 'vfs' | 'tty' | 'ds', method: string, args: unknown[], work: () => unknown): unknown {
+    this.#host.calls.controlled(server, method, args);
     if (!this.#isOn) return work();
     const entry: LogEntry = { kind: 'control', server, at: Date.now(), method, args, isDone: false };
     this.#note(entry);

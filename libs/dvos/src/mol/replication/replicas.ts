@@ -27,8 +27,8 @@ import type { Stamp } from '../../storage/vfs/metadata-record.js';
 import type { GuestProcess } from '../../wasm/kernel/process.js';
 import type { Programs } from '../../wasm/programs.js';
 import type { FileCaching } from '../cache/file-caching.js';
-import type { Primary } from '../primary/primary.js';
 import type { PrimaryState, PrimaryTables } from '../primary/primary-state.js';
+import { CallLedger } from '../process-replication/call-ledger.js';
 import type { PrimarySeat, Switchover } from '../switchover/switchover.js';
 import { Answers } from './answers.js';
 import { BatchChannel } from './batch-channel.js';
@@ -79,6 +79,8 @@ export interface ReplicasHost extends GroupHost {
   portOf(endpoint: Endpoint): ServerPort;
   /** This container is home, with what its follower had. */
   succeed(epoch: number, storage: Storage, tables: PrimaryTables): void;
+  /** The node answers no probes. */
+  fellSilent(peer: number): void;
   /** No home has come: processes here end. */
   giveUp(): void;
 }
@@ -97,6 +99,8 @@ export interface ReplicasHost extends GroupHost {
 export class Replicas {
   readonly recorder: Recorder;
   readonly batches: BatchChannel;
+  /** Of the primary that is here, or that is followed here. */
+  readonly calls = new CallLedger();
   readonly #host: ReplicasHost;
   readonly #self: CharterMember;
   #settings: Replication | null;
@@ -148,6 +152,7 @@ export class Replicas {
     this.#succession = new Succession(this.#self);
     this.recorder = new Recorder({
       ipc: host.ipc,
+      calls: this.calls,
       answers: () => this.#answers,
       sent: () => this.#succession.sent,
       released: () => this.#succession.released,
@@ -380,9 +385,8 @@ export class Replicas {
     const entries = this.recorder.takeEntries();
     if (this.#isHomeTouched) {
       this.#isHomeTouched = false;
-      const rows = this.#rows.follow(seat.primary);
+      const rows = this.#rows.follow(seat.primary, ({ programHash }) => this.#sendProgram(programHash));
       if (rows.length > 0) entries.push({ kind: 'home', rows });
-      this.#sendPrograms(seat.primary);
     }
     if (this.#stamp !== null) entries.push({ ...this.#stamp, kind: 'stamp' });
     this.#stamp = null;
@@ -418,18 +422,16 @@ export class Replicas {
   }
 
   /** A process that migrates later may need its program again. */
-  #sendPrograms({ table }: Primary): void {
-    for (const { programHash: hash } of table.alive()) {
-      if (this.#sentPrograms.has(hash)) continue;
-      this.#sentPrograms.add(hash);
-      void this.#host.programs.instrumented(hash, null).then(
-        (body) => {
-          for (const { index } of this.#succession.followers)
-            this.#call(index, 'replica.program', { hash }, body).catch(() => undefined);
-        },
-        () => undefined,
-      );
-    }
+  #sendProgram(hash: string): void {
+    if (this.#sentPrograms.has(hash)) return;
+    this.#sentPrograms.add(hash);
+    void this.#host.programs.instrumented(hash, null).then(
+      (body) => {
+        for (const { index } of this.#succession.followers)
+          this.#call(index, 'replica.program', { hash }, body).catch(() => undefined);
+      },
+      () => undefined,
+    );
   }
 
   // ── home: leases
@@ -539,6 +541,8 @@ export class Replicas {
     const life = this.#host.incarnationOf(to);
     if (life === null || this.#succession.sent !== batches)
       throw new DrvsError('StateConflict', "the replica's synchronization was interrupted");
+    // It has only the programs that are running now.
+    this.#sentPrograms.clear();
     this.#carryOut(this.#succession.recruited({ index: to, life }));
     // Its own slice may have another.
     const { vfs } = this.#host.seat()!.storage;
@@ -552,8 +556,13 @@ export class Replicas {
     this.unfollow();
     const life = this.#host.incarnationOf(from);
     if (life === null) throw new DrvsError('ContainerUnreachable', 'the primary is unreachable');
-    const { vfs, ds, ...tables } = state;
-    const seat = new Follower((portOf) => this.#host.openStorage(folder, portOf, { vfs, ds }), tables);
+    const { vfs, ds, calls, ...tables } = state;
+    this.calls.restore(calls ?? []);
+    const seat = new Follower(
+      (portOf) => this.#host.openStorage(folder, portOf, { vfs, ds }),
+      tables,
+      this.calls,
+    );
     this.#following = { home: { index: from, life }, seat, lease: new ReadLease() };
     this.#tookAt = performance.now();
     this.#changedBy = batches;
@@ -661,6 +670,7 @@ export class Replicas {
 
   #fellSilent(peer: number): void {
     this.#strikeOff(peer);
+    this.#host.fellSilent(peer);
     const home = this.#following?.home;
     if (home?.index === peer) void this.#homeSilent(home);
   }

@@ -69,10 +69,11 @@ export class LocalForks {
     return suspend(process);
   }
 
-  /** Null: PM is to be asked, which alone can count processes against a limit, and names who runs into one. */
+  /** Null: PM is to be asked, which alone can count processes against a limit and give a child its backup. */
   #slotFor({ endpoint, terms, chargedBytes }: GuestProcess): Slot | null {
     const kernel = this.#host.kernel();
     if (this.isPaused || this.#host.isHome() || terms.limits.processes.soft !== null) return null;
+    if (terms.isReplicated) return null;
     if (!kernel.memory.hasRoom(terms, chargedBytes)) return null;
     // A migration waits for it, and would for ever if it went on forking.
     if (this.#deferred.has(endpoint)) return null;

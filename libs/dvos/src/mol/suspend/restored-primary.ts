@@ -73,7 +73,10 @@ export function resumedState(state: PrimaryState, places: NewPlaces): PrimarySta
       donated: [],
       entries: table.entries.map((entry) => {
         const place = entry.ending === null ? places.processes.get(entry.endpoint) : undefined;
-        return place === undefined ? entry : { ...entry, index: place.index };
+        if (place === undefined) return entry;
+        // Backups are in no image.
+        const replication = entry.replication && { ...entry.replication, backup: null };
+        return { ...entry, index: place.index, ...(replication && { replication }) };
       }),
     },
     places: [...places.processes].map(([endpoint, { index, epoch }]) => [endpoint, index, epoch]),

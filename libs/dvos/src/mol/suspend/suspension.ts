@@ -348,6 +348,7 @@ export class Suspension {
       primary.nodeLost(index);
       storage.vfs.nodeLost(index);
     }
+    primary.protection.resume();
     this.#announce();
     const processes = state.places.length;
     const totalMs = Math.round(performance.now() - beganMs);

@@ -57,6 +57,8 @@ export interface AttachOptions {
   ttyId: number;
   /** The client that is attached to the line, if any. */
   client?: Attach;
+  /** It is going to be replicated: a device of a host is refused. */
+  isReplicated?: boolean;
 }
 
 /** One `readFile` at most; more is read in several calls. */
@@ -102,7 +104,7 @@ export class VfsControl {
    * Gives a new process its descriptors: 0 the file at `stdinPath` or nothing, 1 and 2 its TTY line, then the
    * directories. @throws NotFound or InvalidInput when one of the paths is not there or not a directory.
    */
-  attach(endpoint: Endpoint, { stdinPath, directories, ttyId, client }: AttachOptions): void {
+  attach(endpoint: Endpoint, { stdinPath, directories, ttyId, client, isReplicated }: AttachOptions): void {
     if (directories.length > PREOPEN_MAX) {
       throw new DrvsError(
         'InvalidInput',
@@ -111,6 +113,15 @@ export class VfsControl {
     }
     const opened = directories.map(({ path, as }) => ({ inode: this.#directory(path), as }));
     const stdin = stdinPath === null ? null : this.#file(stdinPath);
+    if (isReplicated && stdin !== null && isAttached(stdin.device))
+      throw new DrvsError(
+        'InvalidInput',
+        `a replicated process cannot read ${stdinPath}, which is a device of a host`,
+        {
+          field: 'replicate',
+          hint: 'Copy the data into a file first, or run the program without `--replicate`.',
+        },
+      );
     if (stdin !== null && isAttached(stdin.device)) {
       this.#check(this.#vfs.attached.refusal(stdin.device), stdinPath!, 'opened');
     }
@@ -169,6 +180,12 @@ export class VfsControl {
   limitFiles(endpoint: Endpoint, most: number): void {
     const process = this.#vfs.processes.get(endpoint);
     if (process) process.most = Math.min(most, OPEN_MAX);
+  }
+
+  /** From now on the process is refused what a recovery could not give it again. */
+  setReplicated(endpoint: Endpoint): void {
+    const process = this.#vfs.processes.get(endpoint);
+    if (process) process.isReplicated = true;
   }
 
   /** Undefined when VFS does not know the process. */

@@ -53,6 +53,8 @@ export class ProcessFiles {
   credentials: Credentials = ROOT;
   /** Its numbers are below this. */
   most = OPEN_MAX;
+  /** It may go on from a backup on another node, so it must use nothing that exists only on a node or outside. */
+  isReplicated = false;
   /** Parts of files that are locked for the process itself (range-lock.ts). */
   readonly locks = new Map<Inode, LockHolder>();
 

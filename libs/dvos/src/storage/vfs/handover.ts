@@ -75,6 +75,7 @@ export const VfsHandover = z.object({
       umask: z.int().optional(),
       credentials: Credentials.optional(),
       most: z.int().optional(),
+      isReplicated: z.boolean().optional(),
       /** Of the process itself: one of its descriptors of the file, and the parts. */
       locks: z.array(z.tuple([z.int(), Ranges])).optional(),
       /** Number, place in `files`, rights, inheriting rights, name (base64), whether it closes at exec, whether it is passed. */
@@ -143,6 +144,7 @@ export function packVfs(vfs: VfsState, isDamaged = false): VfsHandover {
     umask: process.umask,
     credentials: process.credentials,
     most: process.most,
+    ...(process.isReplicated && { isReplicated: true }),
     locks: packLocks(process),
     descriptors: [...process.numbers()].map((fd): VfsHandover['processes'][number]['descriptors'][number] => {
       const descriptor = process.find(fd, 0);
@@ -153,12 +155,13 @@ export function packVfs(vfs: VfsState, isDamaged = false): VfsHandover {
     }),
   });
   const processes = packEach(vfs.processes.values(), packed, isDamaged);
+  const packedSockets = packSockets(vfs.sockets, sockets, placeOfPipe);
   return {
     nextInode: vfs.tree.nextNumber,
     orphans: [...inodes].filter(({ links }) => links === 0).map(describeOrphan),
     files,
     pipes: pipes.map((pipe) => Buffer.from(pipe.content()).toString('base64')),
-    sockets: packSockets(vfs.sockets, sockets),
+    sockets: packedSockets,
     processes,
     directories: [...inodes].flatMap(({ number, entries, links }) =>
       entries === null || links === 0
@@ -229,7 +232,11 @@ export function unpackVfs(vfs: VfsState, handover: VfsHandover): void {
     pipe.write(Buffer.from(content, 'base64'));
     return new PipeInode(pipe, vfs.now());
   });
-  const sockets = unpackSockets(vfs.sockets, handover.sockets);
+  const sockets = unpackSockets(
+    vfs.sockets,
+    handover.sockets,
+    pipes.map(({ pipe }) => pipe),
+  );
   const files = handover.files.map((file) => {
     const { inode: number, device, flags, minor, position, pipe, socket, text, imported } = file;
     let inode = number === 0 ? anonymousDevice(device) : tree.get(number);
@@ -249,11 +256,21 @@ export function unpackVfs(vfs: VfsState, handover: VfsHandover): void {
     setRanges(vfs, inode, filp, file.ranges ?? []);
     return filp;
   });
-  for (const { endpoint, line, umask, credentials, most, locks, descriptors } of handover.processes) {
+  for (const {
+    endpoint,
+    line,
+    umask,
+    credentials,
+    most,
+    isReplicated,
+    locks,
+    descriptors,
+  } of handover.processes) {
     const process = new ProcessFiles(endpoint as Endpoint, line, vfs.descriptorRoom);
     process.umask = umask ?? process.umask;
     process.credentials = credentials ?? process.credentials;
     process.most = most ?? process.most;
+    process.isReplicated = isReplicated ?? false;
     for (const [fd, place, rights, inheriting, name, closesAtExec, isPassed] of descriptors) {
       const filp = files[place];
       if (filp === undefined) throw new Error(`open file ${place} is not there`);

@@ -102,6 +102,7 @@ export class VfsServer implements Server {
       },
     });
     this.state = new VfsState(port, store, devices, attached, folders, waiting, limitBytes, lessor, placeOf);
+    this.state.onLimited = onLimited;
     this.control = new VfsControl(this.state);
     const { tree } = this.state;
     store.load({

@@ -53,6 +53,7 @@ import { offerLease } from './lease.js';
 import { resize } from './link.js';
 import { FOLLOW, KEEP_LAST } from './path.js';
 import { isVirtual } from './procfs.js';
+import { refuse } from './replicated-callers.js';
 import { hasSnapshots, isFrozen, takeSnapshot } from './snapshots.js';
 import type { VfsCall, VfsState } from './state.js';
 import { minorOf } from './terminal-files.js';
@@ -114,6 +115,8 @@ export const open: VfsCall = (vfs, process, request, data) => {
   const waived = rights & RIGHT.PATH_FILESTAT_SET_SIZE;
   const status = vfs.find(process, words[FD]!, needed, data, follow, waived);
   if (status !== OK) return status;
+  if (process.isReplicated && vfs.lookup.inode && isAttached(vfs.lookup.inode.device))
+    return refuse(vfs, process, 'open a device of a host');
   // Go asks for the right to resize also when it only reads: it gets a file that it may not write without that right.
   const existing = vfs.lookup.inode;
   if (existing && rights & RIGHT.FD_READ && !mayAccess(existing, process.credentials, WRITE))

@@ -108,7 +108,7 @@ export const write: VfsCall = (vfs, process, request, data) => {
   const { filp } = descriptor;
   const { inode } = filp;
   if (inode.kind === FILE_PIPE) return writePipe(vfs, descriptor, request, data);
-  if (inode instanceof SocketInode) return writeSocket(vfs, descriptor, data);
+  if (inode instanceof SocketInode) return writeSocket(vfs, descriptor, request, data);
   if (isDisk(filp)) {
     const count = writeDisk(vfs, filp, filp.position, request, data);
     if (count > 0) filp.position += count;

@@ -51,8 +51,9 @@ export const select: VfsCall = (vfs, process, request, data) => {
       if ((kind === POLL_READ ? pipe.writers : pipe.readers) === 0) state = POLL_HUNG_UP;
       else if (bytes < (kind === POLL_READ ? 1 : PIPE_BUF_BYTES)) state = POLL_NOTHING_YET;
     } else if (descriptor.filp.inode instanceof SocketInode) {
-      awaited.add(descriptor.filp.inode.socket);
-      [status, state, bytes] = readinessOf(descriptor.filp.inode.socket, kind);
+      const { socket } = descriptor.filp.inode;
+      awaited.add((kind === POLL_READ ? socket.kept?.incoming : socket.kept?.outgoing) ?? socket);
+      [status, state, bytes] = readinessOf(socket, kind);
     } else if (kind === POLL_READ && isLine(descriptor.filp.inode.device)) {
       const terminal = terminalOf(vfs, descriptor.filp, isRevived);
       const input = inputOf(vfs, descriptor.filp);

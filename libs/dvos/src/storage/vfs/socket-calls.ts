@@ -22,6 +22,8 @@ import * as calls from '../../abi/vfs-calls.js';
 import { isLoopback, LOOPBACK, nodeOfAddress } from '../../sockets/addresses.js';
 import { NOWHERE } from '../../sockets/stream-end.js';
 import { type Descriptor, Filp, type ProcessFiles } from './filedes.js';
+import { KeptEnd } from './kept-connection.js';
+import { refuse } from './replicated-callers.js';
 import { type OpenEnd, Socket, SocketInode } from './socket-table.js';
 import type { VfsCall, VfsState } from './state.js';
 
@@ -41,6 +43,7 @@ function install(vfs: VfsState, process: ProcessFiles, made: Socket, flags: numb
   if (process.isFull) return EMFILE;
   if (vfs.sockets.count >= SOCKETS_MAX) return ENFILE;
   vfs.sockets.count++;
+  made.isOfReplicated = process.isReplicated;
   return vfs.install(process, {
     filp: new Filp(new SocketInode(made, vfs.now()), flags & calls.FD_NONBLOCK),
     rights: calls.RIGHTS_SOCKET,
@@ -73,7 +76,7 @@ export const listen: VfsCall = (vfs, process, request) => {
   if (typeof descriptor === 'number') return descriptor;
   const listener = socketOf(descriptor);
   if (!listener.isStream) return ENOTSUP;
-  if (listener.end !== null) return EISCONN;
+  if (listener.isConnected) return EISCONN;
   const status = listener.hasPort ? OK : vfs.sockets.bind(listener, 0, 0);
   if (status !== OK) return status;
   listener.backlog = Math.min(Math.max(1, request.words[calls.BACKLOG]!), BACKLOG_MAX);
@@ -88,14 +91,15 @@ export const connect: VfsCall = (vfs, process, request, data) => {
   const address = words[calls.ADDRESS]! >>> 0;
   const port = words[calls.PORT]!;
   if (port < 1 || port > 65_535) return EAFNOSUPPORT;
-  if (asking.end !== null || asking.backlog > 0) return EISCONN;
+  if (asking.isConnected || asking.backlog > 0) return EISCONN;
   const isInside = isLoopback(address) || vfs.sockets.nodes.has(nodeOfAddress(address) ?? NOWHERE);
   if (!isInside && (nodeOfAddress(address) !== null || !asking.isStream)) return ENETUNREACH;
+  if (!isInside && process.isReplicated) return refuse(vfs, process, 'connect to a host outside the DRVM');
   const remote = { address: address === 0 ? LOOPBACK : address, port };
   const listener = isInside ? vfs.sockets.find(asking.kind, address, port) : undefined;
   if (isInside && asking.isStream) {
     if (listener === undefined || listener.backlog === 0) return ECONNREFUSED;
-    if (listener.callers.length >= listener.backlog) {
+    if (listener.queued >= listener.backlog) {
       if (descriptor.filp.flags & calls.FD_NONBLOCK) return EAGAIN;
       vfs.waiting.add(listener, request, data);
       return SUSPENDED;
@@ -107,6 +111,14 @@ export const connect: VfsCall = (vfs, process, request, data) => {
   asking.local = { ...asking.local, address: vfs.sockets.sourceFor(asking, address, place) };
   asking.remote = remote;
   if (!asking.isStream) return OK;
+  if (listener !== undefined && (asking.isOfReplicated || listener.isOfReplicated)) {
+    const ends = KeptEnd.pair(vfs.pipeMemory);
+    if (ends === null) return ENFILE;
+    asking.kept = ends[0];
+    listener.keptCallers.push({ kept: ends[1], from: asking.local, to: remote.address });
+    vfs.waiting.changed(listener);
+    return OK;
+  }
   const connection = vfs.sockets.nextConnection++;
   const end: OpenEnd = { connection, side: 0, place, peer: NOWHERE, isDialled: !isInside };
   vfs.sockets.connected(asking, end, (descriptor.filp.flags & calls.FD_NONBLOCK) !== 0);
@@ -124,7 +136,7 @@ export const accept: VfsCall = (vfs, process, request, data) => {
   const listener = socketOf(descriptor);
   const flags = words[calls.SOCKET_FLAGS]!;
   if (listener.backlog === 0 || flags & ~KNOWN_FLAGS) return EINVAL;
-  const caller = listener.callers[0];
+  const caller = listener.keptCallers.at(0) ?? listener.callers.at(0);
   if (caller === undefined) {
     if (descriptor.filp.flags & calls.FD_NONBLOCK) return EAGAIN;
     vfs.waiting.add(listener, request, data);
@@ -135,13 +147,18 @@ export const accept: VfsCall = (vfs, process, request, data) => {
   made.remote = caller.from;
   const fd = install(vfs, process, made, flags);
   if (fd < 0) return fd;
-  listener.callers.shift();
   vfs.waiting.changed(listener);
+  tellName(vfs, caller.from);
+  if ('kept' in caller) {
+    made.kept = listener.keptCallers.shift()!.kept;
+    vfs.answer.words[calls.IS_KEPT] = 1;
+    return fd;
+  }
+  listener.callers.shift();
   const { connection, place: peer } = caller.end;
   const end: OpenEnd = { connection, side: 1, place: words[calls.NODE]!, peer, isDialled: false };
   vfs.sockets.connected(made, end, (flags & calls.FD_NONBLOCK) !== 0);
   tellStream(vfs, process.find(fd, 0) as Descriptor, end);
-  tellName(vfs, caller.from);
   return fd;
 };
 
@@ -175,8 +192,10 @@ export function tellStream({ answer }: VfsState, { rights }: Descriptor, end: Op
 export const stream: VfsCall = (vfs, process, request) => {
   const descriptor = find(process, request);
   if (typeof descriptor === 'number') return descriptor;
-  const { end, isStream } = socketOf(descriptor);
+  const { end, isStream, kept } = socketOf(descriptor);
   if (!isStream) return OK;
+  vfs.answer.words[calls.IS_KEPT] = Number(kept !== null);
+  if (kept !== null) return kept.shutDown(vfs.waiting, request.words[calls.SHUT]!);
   return end === null ? ENOTCONN : tellStream(vfs, descriptor, end);
 };
 
@@ -185,6 +204,8 @@ export const stream: VfsCall = (vfs, process, request) => {
 export const sendTo: VfsCall = (vfs, process, request, data) => {
   const descriptor = find(process, request, calls.RIGHT.FD_WRITE);
   if (typeof descriptor === 'number') return descriptor;
+  const { kept } = socketOf(descriptor);
+  if (kept !== null) return kept.write(vfs, descriptor.filp, request, data);
   const { words } = request;
   const to = { address: words[calls.ADDRESS]! >>> 0, port: words[calls.PORT]! };
   return send(vfs, descriptor, data, to.port === 0 ? null : to, words[calls.NODE]!);
@@ -232,6 +253,7 @@ function receive(
   isPeeking: boolean,
 ): number {
   const to = socketOf(descriptor);
+  if (to.kept !== null) return to.kept.read(vfs, descriptor.filp, length, request, isPeeking);
   if (to.isStream) return to.end === null ? ENOTCONN : tellStream(vfs, descriptor, to.end);
   const datagram = to.datagrams[0];
   if (datagram === undefined) {
@@ -255,7 +277,14 @@ export function readSocket(vfs: VfsState, descriptor: Descriptor, length: number
   return count;
 }
 
-export function writeSocket(vfs: VfsState, descriptor: Descriptor, data: Uint8Array): number {
+export function writeSocket(
+  vfs: VfsState,
+  descriptor: Descriptor,
+  request: Message,
+  data: Uint8Array,
+): number {
+  const { kept } = socketOf(descriptor);
+  if (kept !== null) return kept.write(vfs, descriptor.filp, request, data);
   // Connected: it has its address already.
   return send(vfs, descriptor, data, null, 0);
 }
@@ -263,10 +292,11 @@ export function writeSocket(vfs: VfsState, descriptor: Descriptor, data: Uint8Ar
 /** For `select`: status, POLL_*, bytes. */
 export function readinessOf(asked: Socket, kind: number): [number, number, number] {
   if (asked.end) return readinessOfEnd(asked.end);
+  if (asked.kept) return asked.kept.readiness(kind);
   if (kind === calls.POLL_WRITE)
     return [OK, asked.isStream ? calls.POLL_HUNG_UP : calls.POLL_READY, BLOCK_BYTES];
   if (asked.isStream && asked.backlog === 0) return [OK, calls.POLL_HUNG_UP, 0];
-  const count = asked.isStream ? asked.callers.length : asked.datagrams.length;
+  const count = asked.isStream ? asked.queued : asked.datagrams.length;
   if (count === 0) return [OK, calls.POLL_NOTHING_YET, 0];
   return [OK, calls.POLL_READY, asked.isStream ? count : asked.datagrams[0]!.data.length];
 }

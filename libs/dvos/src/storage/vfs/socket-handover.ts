@@ -1,6 +1,8 @@
 import { z } from 'zod';
 import { FILE_STREAM_SOCKET } from '../../abi/vfs-calls.js';
 import { ANY_ADDRESS } from '../../sockets/addresses.js';
+import { KeptEnd } from './kept-connection.js';
+import type { Pipe } from './pipe.js';
 import { Socket, type SocketTable } from './socket-table.js';
 
 const Name = z.object({ address: z.int(), port: z.int() });
@@ -15,6 +17,10 @@ export const End = z.object({
   former: z.array(z.int()).optional(),
 });
 
+/** The places of its pipes among those of the handover; whether it reads, and writes. */
+const Kept = z.tuple([z.int(), z.int(), z.boolean(), z.boolean()]);
+type Kept = z.infer<typeof Kept>;
+
 const OpenSocket = z.object({
   kind: z.int(),
   local: Name,
@@ -23,6 +29,9 @@ const OpenSocket = z.object({
   backlog: z.int(),
   callers: z.array(z.object({ end: End, from: Name, to: z.int() })),
   end: End.nullable(),
+  isOfReplicated: z.boolean().optional(),
+  kept: Kept.optional(),
+  keptCallers: z.array(z.object({ kept: Kept, from: Name, to: z.int() })).optional(),
   /** Base64. */
   datagrams: z.array(z.object({ from: Name, data: z.string() })),
 });
@@ -54,29 +63,64 @@ export const MendedSockets = SocketsHandover.extend({
   ),
 });
 
-export function packSockets(table: SocketTable, sockets: readonly Socket[]): SocketsHandover {
+export function packSockets(
+  table: SocketTable,
+  sockets: readonly Socket[],
+  placeOf: (pipe: Pipe) => number,
+): SocketsHandover {
+  const packKept = (end: KeptEnd): Kept => [
+    placeOf(end.incoming),
+    placeOf(end.outgoing),
+    end.isReading,
+    end.isWriting,
+  ];
   return {
     nextConnection: table.nextConnection,
     nodes: [...table.nodes],
-    open: sockets.map(({ kind, local, remote, hasPort, backlog, callers, end, datagrams }) => ({
-      kind,
-      local,
-      remote,
-      hasPort,
-      backlog,
-      callers,
-      end,
-      datagrams: datagrams.map(({ from, data }) => ({ from, data: Buffer.from(data).toString('base64') })),
-    })),
+    open: sockets.map(
+      ({
+        kind,
+        local,
+        remote,
+        hasPort,
+        backlog,
+        callers,
+        end,
+        datagrams,
+        isOfReplicated,
+        kept,
+        keptCallers,
+      }) => ({
+        kind,
+        local,
+        remote,
+        hasPort,
+        backlog,
+        callers,
+        end,
+        ...(isOfReplicated && { isOfReplicated }),
+        ...(kept && { kept: packKept(kept) }),
+        ...(keptCallers.length > 0 && {
+          keptCallers: keptCallers.map((each) => ({ ...each, kept: packKept(each.kept) })),
+        }),
+        datagrams: datagrams.map(({ from, data }) => ({ from, data: Buffer.from(data).toString('base64') })),
+      }),
+    ),
   };
 }
 
 /** @returns the sockets in their order */
-export function unpackSockets(table: SocketTable, handover: SocketsHandover | undefined): Socket[] {
+export function unpackSockets(
+  table: SocketTable,
+  handover: SocketsHandover | undefined,
+  pipes: readonly Pipe[],
+): Socket[] {
   if (handover === undefined) return [];
   table.nextConnection = handover.nextConnection;
   table.nodes = new Map(handover.nodes);
-  return handover.open.map(({ kind, local, remote, hasPort, backlog, callers, end, datagrams }) => {
+  const unpackKept = ([incoming, outgoing, isReading, isWriting]: Kept): KeptEnd =>
+    new KeptEnd(pipes[incoming]!, pipes[outgoing]!, isReading, isWriting);
+  return handover.open.map(({ kind, local, remote, hasPort, backlog, callers, end, datagrams, ...rest }) => {
     const socket = new Socket(kind);
     table.count++;
     if (hasPort) table.enter(socket, local);
@@ -85,6 +129,9 @@ export function unpackSockets(table: SocketTable, handover: SocketsHandover | un
     socket.backlog = backlog;
     socket.callers = callers;
     socket.end = end;
+    socket.isOfReplicated = rest.isOfReplicated ?? false;
+    socket.kept = rest.kept ? unpackKept(rest.kept) : null;
+    socket.keptCallers = (rest.keptCallers ?? []).map((each) => ({ ...each, kept: unpackKept(each.kept) }));
     if (end !== null) table.know(end);
     for (const { from, data } of datagrams)
       table.deliver(socket, { from, data: new Uint8Array(Buffer.from(data, 'base64')) });

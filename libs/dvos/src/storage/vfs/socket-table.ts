@@ -8,6 +8,7 @@ import { FILE_DATAGRAM_SOCKET, FILE_STREAM_SOCKET } from '../../abi/vfs-calls.js
 import { ANY_ADDRESS, addressOfNode, isLoopback, LOOPBACK, nodeOfAddress } from '../../sockets/addresses.js';
 import { NOWHERE } from '../../sockets/stream-end.js';
 import { Inode } from './inode.js';
+import type { KeptEnd } from './kept-connection.js';
 import type { WaitingCalls } from './waiting-calls.js';
 
 /** An IPv4 address and a port. */
@@ -40,6 +41,11 @@ export interface Caller {
   readonly to: number;
 }
 
+/** The same with a connection that VFS keeps: `kept` is the side for whoever accepts. */
+export interface KeptCaller extends Omit<Caller, 'end'> {
+  readonly kept: KeptEnd;
+}
+
 export interface Datagram {
   readonly from: SocketName;
   readonly data: Uint8Array;
@@ -53,6 +59,10 @@ export class Socket {
   callers: Caller[] = [];
   /** Of a connected stream. */
   end: OpenEnd | null = null;
+  /** A replicated process has made it: VFS keeps its connections, which are then in these two. */
+  isOfReplicated = false;
+  keptCallers: KeptCaller[] = [];
+  kept: KeptEnd | null = null;
   /** Of datagrams: what is to be read. */
   datagrams: Datagram[] = [];
   bytes = 0;
@@ -60,6 +70,15 @@ export class Socket {
   hasPort = false;
 
   constructor(readonly kind: number) {}
+
+  get isConnected(): boolean {
+    return this.end !== null || this.kept !== null;
+  }
+
+  /** Connections that are yet to be accepted. */
+  get queued(): number {
+    return this.callers.length + this.keptCallers.length;
+  }
 
   get isStream(): boolean {
     return this.kind === FILE_STREAM_SOCKET;
@@ -101,7 +120,7 @@ export class SocketTable {
 
   /** @returns OK, EADDRINUSE, EADDRNOTAVAIL (no node has the address) or EINVAL */
   bind(socket: Socket, address: number, port: number): number {
-    if (socket.hasPort || socket.end !== null || port < 0 || port > LAST_PORT) return EINVAL;
+    if (socket.hasPort || socket.isConnected || port < 0 || port > LAST_PORT) return EINVAL;
     const node = nodeOfAddress(address);
     if (!isLoopback(address) && (node === null || !this.nodes.has(node))) return EADDRNOTAVAIL;
     const free = port === 0 ? this.#freePort(socket.kind) : port;
@@ -195,6 +214,8 @@ export class SocketTable {
     }
     for (const { end } of socket.callers) this.#tell(inet.INET_REFUSE, end);
     socket.callers = [];
+    for (const { kept } of socket.keptCallers.splice(0)) kept.close(this.waiting);
+    socket.kept?.close(this.waiting);
     this.#datagramBytes -= socket.bytes;
     socket.datagrams = [];
     if (socket.end !== null) this.close(socket.end);
@@ -268,7 +289,7 @@ export class SocketTable {
     // Said again to another home.
     const isKnown = this.#ends.has(inet.keyOf(connection, 1));
     if (isKnown || listener?.callers.some((caller) => caller.end.connection === connection)) return;
-    if (listener === undefined || listener.callers.length >= listener.backlog) {
+    if (listener === undefined || listener.isOfReplicated || listener.queued >= listener.backlog) {
       this.#tell(inet.INET_REFUSE, end);
       return;
     }

@@ -78,6 +78,9 @@ export class VfsState {
   /** Stands in front of the store while a backup reads the files. */
   exporting: (ContentStore & Pick<FileStore, 'discard'>) | null = null;
 
+  /** A process has run into a limit: its user is to be told. */
+  onLimited?: (endpoint: Endpoint, text: string) => void;
+
   constructor(
     readonly port: ServerPort,
     readonly store: FileStore,

@@ -36,6 +36,8 @@ export interface Caller {
   /** `K=V` each. */
   readonly env: readonly string[];
 
+  /** Its inputs are logged, so it uses nothing that only its node has. */
+  readonly isReplicated?: boolean;
   /** Its descriptors that are connections. */
   readonly streams: GuestStreams;
   /** Those whose files it reads from the node's cache; null: none. */

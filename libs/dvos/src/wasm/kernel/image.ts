@@ -2,6 +2,7 @@ import type { ProcessIo } from '../../abi/process-io.js';
 import type { ProcessTerms } from '../../abi/process-terms.js';
 import { LOADER_VERSION } from '../../loader/meta.js';
 import type { PackedDescriptors } from './cached-descriptors.js';
+import type { PackedLog } from './input-log.js';
 import type { PackedInterrupted } from './interrupted.js';
 import { damaged, type GlobalValues, type TableValues } from './machine-state.js';
 import type { Wait } from './process.js';
@@ -52,6 +53,8 @@ export interface ProcessRecord {
   /** In the process's monotonic clock, ms; null: it has asked for no alarm. */
   readonly alarmDueMs: number | null;
   readonly cached?: PackedDescriptors;
+  /** Of a replicated process. */
+  readonly log?: PackedLog;
   readonly stackBytes: number;
   readonly replyBytes: number;
 }

@@ -43,6 +43,7 @@ export function packProcess(process: GuestProcess, ipc: Uint8Array): PackedRecor
     interrupted: process.interrupted.map(packInterrupted),
     alarmDueMs: Number.isFinite(process.alarm.dueMs) ? process.alarm.dueMs : null,
     cached: process.cached === null ? undefined : [...process.cached],
+    log: process.log?.pack(),
     stackBytes: stack.length,
     replyBytes: reply.length,
   };

@@ -19,6 +19,7 @@ import { AlarmClock } from './alarm-clock.js';
 import { fixedBytesOf, footprintOf } from './footprint.js';
 import { HeadStart } from './head-start.js';
 import { packRecord, unpackRecord } from './image.js';
+import type { InputLog, PackedLog } from './input-log.js';
 import { packProcess, unpackProcess } from './journey.js';
 import {
   applyPart,
@@ -87,6 +88,8 @@ export interface KernelOptions {
   readonly findMemory?: FindMemory;
   /** A process has come up against a limit, and goes on. */
   onLimited?(identity: ProcessIdentity, text: string): void;
+  /** For a replicated process that starts here, or arrives with `packed`. */
+  logOf?(process: GuestProcess, packed?: PackedLog): InputLog;
 }
 
 /**
@@ -112,6 +115,9 @@ export class Kernel implements ProcessHost {
   readonly #alarms = new AlarmClock<Alarm>((alarm) => this.#ringAlarm(alarm));
   readonly #onEnded: KernelOptions['onEnded'];
   readonly #onLimited: KernelOptions['onLimited'];
+  readonly #logOf: KernelOptions['logOf'];
+  /** Restored processes arrive under negative ids, which no migration has. */
+  #restored = 0;
 
   constructor(options: KernelOptions) {
     this.ipc = options.ipc;
@@ -126,6 +132,7 @@ export class Kernel implements ProcessHost {
     this.modules.onForgotten = (module) => this.machines.forget(module);
     this.#onEnded = options.onEnded;
     this.#onLimited = options.onLimited;
+    this.#logOf = options.logOf;
     this.scheduler = new Scheduler(this, (process) => this.#bury(process), options.liveMachinesMost);
   }
 
@@ -178,6 +185,14 @@ export class Kernel implements ProcessHost {
     return this.#processes.get(endpoint)?.ending === null;
   }
 
+  find(endpoint: Endpoint): GuestProcess | undefined {
+    return this.#processes.get(endpoint);
+  }
+
+  all(): GuestProcess[] {
+    return [...this.#processes.values()];
+  }
+
   counters(isRunningOnly = false): ProcessCounters[] {
     const wanted = [...this.#processes.values()].filter(
       (process) => !isRunningOnly || stateOf(process) === 'running',
@@ -202,9 +217,14 @@ export class Kernel implements ProcessHost {
   }
 
   #enter(process: GuestProcess): void {
+    this.#attachLog(process);
     this.#processes.set(process.endpoint, process);
     this.ipc.bind(process.endpoint, 'process', process, PEER_PRIVILEGES);
     this.scheduler.admit(process);
+  }
+
+  #attachLog(process: GuestProcess, packed?: PackedLog): void {
+    if (process.terms.isReplicated) process.log = this.#logOf?.(process, packed) ?? null;
   }
 
   /**
@@ -234,6 +254,9 @@ export class Kernel implements ProcessHost {
 
   /** The process goes on as another program, from its beginning, when its present call ends. @throws DrvsError as `fork` */
   exec(identity: ProcessIdentity, module: CompiledModule): void {
+    const known = this.#processes.get(identity.endpoint);
+    // It was recovered from a checkpoint that was taken after this very call.
+    if (known?.log && !known.isSuspended && known.wait === Wait.ipc) return;
     const process = this.#waiting(identity.endpoint);
     const bytes = module.meta.memory.initialPages * PAGE_BYTES + fixedBytesOf(identity, module);
     this.#makeRoom(process, module, bytes, identity.args[0] ?? 'the program');
@@ -255,6 +278,7 @@ export class Kernel implements ProcessHost {
   signal(endpoint: Endpoint, number: number, reason: string | null = null): SignalEffect {
     const process = this.#processes.get(endpoint);
     if (process === undefined) return { found: false, change: null };
+    process.log?.disturbed();
     const wasStopped = process.isStopped;
     const action = process.signals.take(number);
     if (action === 'terminate') this.end(endpoint, endingOfSignal(number, reason));
@@ -321,9 +345,17 @@ export class Kernel implements ProcessHost {
     this.#alarms.set(alarm, alarm.dueMs - clockOffsetMs);
   }
 
+  /** A recovered process has caught up: an alarm that has become due meanwhile rings now. */
+  checkAlarm(process: GuestProcess): void {
+    if (process.alarm.dueMs - process.clockOffsetMs <= performance.now()) {
+      this.#alarms.clear(process.alarm);
+      this.#ringAlarm(process.alarm);
+    } else this.#armAlarm(process);
+  }
+
   #ringAlarm(alarm: Alarm): void {
     // One that is just leaving is rung where it is next.
-    if (alarm.process.isFrozen) return;
+    if (alarm.process.isFrozen || alarm.process.log?.isReplaying) return;
     alarm.dueMs = Number.POSITIVE_INFINITY;
     this.signal(alarm.process.endpoint, SIGALRM);
   }
@@ -382,6 +414,7 @@ export class Kernel implements ProcessHost {
     process.isFrozen = false;
     this.#armAlarm(process);
     this.scheduler.admit(process);
+    process.log?.atRest();
   }
 
   /** What a target must know of a process to make ready for it; null when it has not begun. */
@@ -541,6 +574,7 @@ export class Kernel implements ProcessHost {
     const arrival = this.#arriving(id);
     const { process } = arrival;
     unpackProcess(process, packed);
+    this.#attachLog(process, record.log);
     this.#recharge(process);
     if (record.isSuspended) process.restoreMachine(record);
     arrival.ipc = packed.ipc;
@@ -613,6 +647,38 @@ export class Kernel implements ProcessHost {
     arrival.process.demolish();
   }
 
+  // ---- recovery of replicated processes
+
+  /** Makes a process from a checkpoint, which has no IPC state. @throws DrvsError as `arrive` */
+  restore(record: Uint8Array, parts: Iterable<Uint8Array>, epoch: number, monotonicMs: number): GuestProcess {
+    const id = --this.#restored;
+    try {
+      this.arrive(id, record);
+      for (const part of parts) applyPart(this.#arriving(id).process.memory, part);
+    } catch (error) {
+      this.callOff(id);
+      throw error;
+    }
+    const { process } = this.#arriving(id);
+    this.#arrivals.delete(id);
+    process.epoch = epoch;
+    process.clockOffsetMs = monotonicMs - performance.now();
+    process.isFrozen = false;
+    this.#processes.set(process.endpoint, process);
+    this.ipc.bind(process.endpoint, 'process', process, PEER_PRIVILEGES, epoch);
+    this.scheduler.adopt(process);
+    return process;
+  }
+
+  /** Removes a copy that has been replaced, between turns. Nobody is told of its end. */
+  discard(endpoint: Endpoint, ending: Ending): void {
+    const process = this.#processes.get(endpoint);
+    if (process === undefined) return;
+    process.ending = ending;
+    this.ipc.unbind(endpoint);
+    this.#remove(process);
+  }
+
   #resident(endpoint: Endpoint): GuestProcess {
     const process = this.#processes.get(endpoint);
     if (process === undefined || process.ending !== null) {
@@ -648,6 +714,7 @@ export class Kernel implements ProcessHost {
   }
 
   #giveBack(process: GuestProcess): void {
+    process.log?.close();
     this.memory.enter(process, 0);
     this.modules.release(process.module);
   }

@@ -24,6 +24,7 @@ import { MarkingBytes, MarkingView } from './card-table.js';
 import { fixedBytesOf, footprintOf, savedBytesOf } from './footprint.js';
 import { type Controls, controlsOf, enterGuest, type GuestExports } from './guest-exports.js';
 import type { HeapEntry } from './heap.js';
+import type { InputLog } from './input-log.js';
 import { copyOfInterrupted, type Interrupted, interruptedOf, mayNest, resume } from './interrupted.js';
 import {
   applyPart,
@@ -141,6 +142,8 @@ export class GuestProcess implements Caller, Owner, HeapEntry, Account {
   programHash: string;
 
   cached: CachedDescriptors | null = null;
+  /** Of a replicated process. */
+  log: InputLog | null = null;
   readonly message = new Message();
   readonly scratch = new Float64Array(4);
   step = 0;
@@ -264,10 +267,12 @@ export class GuestProcess implements Caller, Owner, HeapEntry, Account {
     this.cpuMsUsed += cpuMs;
     if (this.cpuMsUsed >= this.cpuAlertMs) this.#overdue();
     this.#chargeStack();
+    this.log?.atRest();
   }
 
   /** It has used the CPU that it may have: SIGXCPU each second from then on, and the end at the hard limit. */
   #overdue(): void {
+    this.log?.disturbed();
     const { soft, hard } = this.terms.limits.cpu;
     this.cpuAlertMs = Math.min(this.cpuMsUsed + 1000, hard === null ? Number.POSITIVE_INFINITY : hard * 1000);
     const reason = `it has used ${(this.cpuMsUsed / 1000).toFixed(1)} s of CPU; its limit is ${soft} s`;
@@ -292,6 +297,10 @@ export class GuestProcess implements Caller, Owner, HeapEntry, Account {
 
   // ---- Caller
 
+  get isReplicated(): boolean {
+    return this.log !== null;
+  }
+
   get streams(): GuestStreams {
     return this.host.streams;
   }
@@ -313,6 +322,7 @@ export class GuestProcess implements Caller, Owner, HeapEntry, Account {
   }
 
   sendrec(to: Endpoint, data: Uint8Array = NO_BYTES): number {
+    if (this.log !== null) return this.log.sendrec(to, data);
     const answer = this.host.answerHere(this, to, data);
     if (answer !== null) {
       this.outcome = OK;
@@ -359,15 +369,19 @@ export class GuestProcess implements Caller, Owner, HeapEntry, Account {
   }
 
   monotonicMs(): number {
-    return performance.now() + this.clockOffsetMs;
+    return this.#reading(performance.now() + this.clockOffsetMs);
   }
 
   realtimeMs(): number {
-    return performance.timeOrigin + performance.now();
+    return this.#reading(performance.timeOrigin + performance.now());
   }
 
   cpuMs(): number {
-    return this.cpuMsUsed + this.host.processor.msOfTurn(this);
+    return this.#reading(this.cpuMsUsed + this.host.processor.msOfTurn(this));
+  }
+
+  #reading(ms: number): number {
+    return this.log === null ? ms : this.log.clock(ms);
   }
 
   yield(): number {
@@ -405,6 +419,7 @@ export class GuestProcess implements Caller, Owner, HeapEntry, Account {
     this.outcome = status;
     if (message !== this.message) this.message.copyFrom(message);
     this.reply = data.length > 0 ? this.#keep(data) : NO_BYTES;
+    this.log?.completed();
     this.host.wake(this);
   }
 
@@ -612,6 +627,7 @@ export class GuestProcess implements Caller, Owner, HeapEntry, Account {
 
   /** Forgets all but who it is: what ends its present call lets it begin as another program. */
   become({ args, env, programHash }: ProcessIdentity, module: CompiledModule): void {
+    this.log?.replaced();
     this.leaveMachine();
     this.#away = null;
     this.args = args;
@@ -672,7 +688,7 @@ export class GuestProcess implements Caller, Owner, HeapEntry, Account {
 
   /** `memory.grow` of the guest. @returns the former size in pages, or -1. */
   grow(pages: number): number {
-    const before = this.#grow(pages);
+    const before = this.log === null ? this.#grow(pages) : this.log.grow(() => this.#grow(pages));
     this.#lacksMemory = before < 0;
     if (before >= 0) this.host.memoryWaits.granted(this);
     return before;
@@ -744,6 +760,7 @@ export class GuestProcess implements Caller, Owner, HeapEntry, Account {
 
   /** A signal is due: its handler is what runs next, over what was set aside. */
   #interrupt(): void {
+    this.log?.disturbed();
     const signal = this.signals.next();
     const handler = this.signals.dispositionOf(signal);
     if (handler <= IGNORE) {

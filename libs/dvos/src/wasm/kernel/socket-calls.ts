@@ -17,7 +17,7 @@ import * as calls from '../../abi/vfs-calls.js';
 import { parseAddress } from '../../sockets/addresses.js';
 import type { StreamEnd } from '../../sockets/stream-end.js';
 import { isInside } from '../wasi/guest-memory.js';
-import { reach, STREAM_WAIT, streamOf, waitFor } from '../wasi/streams.js';
+import { isKept, reach, STREAM_WAIT, streamOf, waitFor } from '../wasi/streams.js';
 import { ASKED, begin, mustWait, result } from '../wasi/vfs-request.js';
 import type { Caller } from './caller.js';
 import { ask } from './file-calls.js';
@@ -79,7 +79,7 @@ export const socketCalls = {
     const words = { [calls.SOCKET_FLAGS]: flags, [calls.NODE]: c.streams.node };
     const made = ask(c, calls.VFS_ACCEPT, fd, words);
     if (made < 0) return made;
-    c.streams.learn(c.endpoint, made, c.message);
+    if (!isKept(c)) c.streams.learn(c.endpoint, made, c.message);
     putName(c, pointer);
     return made;
   },
@@ -133,6 +133,7 @@ export const socketCalls = {
     const end = endOf(c, fd);
     if (option === SO_TYPE) {
       if (typeof end !== 'number' || end === ENOTCONN) return calls.FILE_STREAM_SOCKET;
+      if (end === OK && isKept(c)) return calls.FILE_STREAM_SOCKET;
       return end === OK ? calls.FILE_DATAGRAM_SOCKET : end;
     }
     if (typeof end === 'number') return end === ENOTCONN ? OK : end;
@@ -158,7 +159,7 @@ export const socketCalls = {
       else if (status !== ENOENT) return status;
       else c.scratch[PHASE] = 1;
     }
-    if (address < 0) address = c.streams.lookUp(text, c.endpoint);
+    if (address < 0 && !c.isReplicated) address = c.streams.lookUp(text, c.endpoint);
     if (address === SUSPENDED) {
       c.step = STREAM_WAIT;
       return c.sleepUntil(c.monotonicMs() + LOOK_AGAIN_MS, true);

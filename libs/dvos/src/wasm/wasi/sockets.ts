@@ -1,5 +1,5 @@
 /** sock_*. */
-import { SUSPENDED } from '@drvs/drvmm-core';
+import { EPIPE, SUSPENDED } from '@drvs/drvmm-core';
 import { countRead, countWrite } from '../../abi/process-io.js';
 import {
   DATAGRAM_BYTES,
@@ -7,6 +7,9 @@ import {
   LENGTH,
   NODE,
   PEEK,
+  SHUT,
+  SHUT_READ,
+  SHUT_WRITE,
   SOCKET_FLAGS,
   VFS_ACCEPT,
   VFS_RECVFROM,
@@ -17,15 +20,16 @@ import type { OpenStream } from '../../sockets/guest-streams.js';
 import type { Caller } from '../kernel/caller.js';
 import { ERRNO, errnoOf } from './errno.js';
 import { gather, isInside, scatter, vectorLength } from './guest-memory.js';
-import { BROKEN, failed, reach, readStream, streamOf, writeStream } from './streams.js';
+import { BROKEN, brokenPipe, failed, isKept, reach, readStream, streamOf, writeStream } from './streams.js';
 import { ASKED, begin, mustWait, result } from './vfs-request.js';
 
-/** WASI's riflags, roflags and sdflags. */
+/** WASI's riflags and roflags. */
 const RECV_PEEK = 1;
 const RECV_WAITALL = 2;
 const RECV_TRUNCATED = 1;
-const SHUT_READ = 1;
-const SHUT_WRITE = 2;
+/** In `scratch`: bytes done. The step between two requests for a connection that VFS keeps. */
+const DONE = 0;
+const NEXT = 2;
 
 export function sock_accept(c: Caller, fd: number, flags: number, resultAddress: number): number {
   if (!isInside(c, resultAddress, 4)) return ERRNO.FAULT;
@@ -37,7 +41,7 @@ export function sock_accept(c: Caller, fd: number, flags: number, resultAddress:
   }
   const made = result(c);
   if (made < 0) return errnoOf(made);
-  c.streams.learn(c.endpoint, made, c.message);
+  if (!isKept(c)) c.streams.learn(c.endpoint, made, c.message);
   c.view().setUint32(resultAddress >>> 0, made, true);
   return ERRNO.SUCCESS;
 }
@@ -64,20 +68,26 @@ export function sock_recv(
   };
   const stream = streamOf(c, fd);
   if (stream !== undefined) return ofStream(stream);
-  if (c.step !== ASKED) {
-    begin(c, VFS_RECVFROM, fd);
-    c.message.doubles[LENGTH] = total;
-    c.message.words[PEEK] = isPeeking ? 1 : 0;
-    if (mustWait(c)) return SUSPENDED;
+  const { scratch } = c;
+  for (;;) {
+    if (c.step !== ASKED) {
+      begin(c, VFS_RECVFROM, fd);
+      c.message.doubles[LENGTH] = total - scratch[DONE]!;
+      c.message.words[PEEK] = isPeeking ? 1 : 0;
+      if (mustWait(c)) return SUSPENDED;
+    }
+    const got = result(c);
+    if (got === IS_STREAM) return ofStream(c.streams.learn(c.endpoint, fd, c.message));
+    if (got < 0 && scratch[DONE] === 0) return errnoOf(got);
+    if (!isKnown) return ERRNO.INVAL;
+    if (got > 0) scatter(c, vectors, count >>> 0, scratch[DONE]!, c.replyData());
+    if (got >= 0) countRead(c.io, c.message);
+    scratch[DONE]! += Math.max(0, got);
+    if (got <= 0 || !isKept(c) || flags !== RECV_WAITALL || scratch[DONE] === total) break;
+    c.step = NEXT;
   }
-  const got = result(c);
-  if (got === IS_STREAM) return ofStream(c.streams.learn(c.endpoint, fd, c.message));
-  if (got < 0) return errnoOf(got);
-  if (!isKnown) return ERRNO.INVAL;
-  if (got > 0) scatter(c, vectors, count >>> 0, 0, c.replyData());
-  countRead(c.io, c.message);
-  c.view().setUint32(sizeAddress >>> 0, got, true);
-  const isCut = c.message.words[DATAGRAM_BYTES]! > got;
+  c.view().setUint32(sizeAddress >>> 0, scratch[DONE]!, true);
+  const isCut = c.message.words[DATAGRAM_BYTES]! > scratch[DONE]!;
   c.view().setUint16(flagsAddress >>> 0, isCut ? RECV_TRUNCATED : 0, true);
   return ERRNO.SUCCESS;
 }
@@ -99,19 +109,25 @@ export function sock_send(
     if (flags !== 0) return ERRNO.INVAL;
     return writeStream(c, fd, stream, vectors, count, total, sizeAddress);
   }
-  if (c.step !== ASKED) {
-    begin(c, VFS_SENDTO, fd);
-    c.message.words[NODE] = c.streams.node;
-    if (mustWait(c, gather(c, vectors, count >>> 0, 0))) return SUSPENDED;
+  const { scratch } = c;
+  for (;;) {
+    if (c.step !== ASKED) {
+      begin(c, VFS_SENDTO, fd);
+      c.message.words[NODE] = c.streams.node;
+      if (mustWait(c, gather(c, vectors, count >>> 0, scratch[DONE]!))) return SUSPENDED;
+    }
+    const sent = result(c);
+    if (sent === IS_STREAM) {
+      const learnt = c.streams.learn(c.endpoint, fd, c.message);
+      return writeStream(c, fd, learnt, vectors, count, total, sizeAddress);
+    }
+    if (sent < 0 && scratch[DONE] === 0) return sent === EPIPE ? brokenPipe(c) : errnoOf(sent);
+    if (sent >= 0) countWrite(c.io, c.message);
+    scratch[DONE]! += Math.max(0, sent);
+    if (sent <= 0 || !isKept(c) || scratch[DONE] === total) break;
+    c.step = NEXT;
   }
-  const sent = result(c);
-  if (sent === IS_STREAM) {
-    const learnt = c.streams.learn(c.endpoint, fd, c.message);
-    return writeStream(c, fd, learnt, vectors, count, total, sizeAddress);
-  }
-  if (sent < 0) return errnoOf(sent);
-  countWrite(c.io, c.message);
-  c.view().setUint32(sizeAddress >>> 0, sent, true);
+  c.view().setUint32(sizeAddress >>> 0, scratch[DONE]!, true);
   return ERRNO.SUCCESS;
 }
 
@@ -119,9 +135,11 @@ export function sock_shutdown(c: Caller, fd: number, how: number): number {
   if (streamOf(c, fd) === undefined) {
     if (c.step !== ASKED) {
       begin(c, VFS_STREAM, fd);
+      c.message.words[SHUT] = how;
       if (mustWait(c)) return SUSPENDED;
     }
     const answer = result(c);
+    if (isKept(c)) return how === 0 ? ERRNO.INVAL : errnoOf(answer);
     if (answer !== IS_STREAM) return answer < 0 ? errnoOf(answer) : ERRNO.NOTCONN;
     c.streams.learn(c.endpoint, fd, c.message);
   }

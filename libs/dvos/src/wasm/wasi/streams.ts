@@ -1,7 +1,7 @@
 /** Connections: what is written and read goes by the container's own end of them (sockets/), not by VFS. */
 import { EAGAIN, ECONNRESET, EINTR, EPIPE, SUSPENDED } from '@drvs/drvmm-core';
 import { SIGPIPE } from '../../abi/signals.js';
-import { RIGHT } from '../../abi/vfs-calls.js';
+import { IS_KEPT, RIGHT } from '../../abi/vfs-calls.js';
 import type { OpenStream } from '../../sockets/guest-streams.js';
 import type { StreamEnd } from '../../sockets/stream-end.js';
 import type { Caller } from '../kernel/caller.js';
@@ -28,6 +28,9 @@ export function streamOf(c: Caller, fd: number): OpenStream | undefined {
   if (stream === undefined && c.step === STREAM_WAIT) c.step = NEXT;
   return stream;
 }
+
+/** Whether the reply is about a connection whose bytes pass through VFS. */
+export const isKept = (c: Caller): boolean => c.outcome >= 0 && c.message.words[IS_KEPT] === 1;
 
 /** The end, here; or SUSPENDED while it comes from where it was, or EINTR or ECONNRESET. */
 export function reach(c: Caller, fd: number): StreamEnd | number {

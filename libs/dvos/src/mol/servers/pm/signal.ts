@@ -19,6 +19,10 @@ export const kill: PmCall = (pm, caller, { words }) => {
     return;
   }
   const alive = signal === 0 ? [] : targets.filter(({ ending }) => ending === null);
+  if (alive.includes(caller) && pm.actions.repeatsKill?.(caller)) {
+    pm.reply(endpoint, OK);
+    return;
+  }
   const delivered =
     pid > 0 && alive.length > 0
       ? pm.actions.signal(alive[0]!, signal)

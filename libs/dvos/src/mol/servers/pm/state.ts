@@ -25,6 +25,8 @@ export interface SpawnRequest extends ProgramRequest {
 
 /** What PM has done by the kernels, beyond its own table. */
 export interface PmActions {
+  /** Whether a replicated process repeats, after a failover, a `kill` that has had its effect. */
+  repeatsKill?(caller: ProcessEntry): boolean;
   /** Sends a signal to a process that lives; settled when it has had its effect. */
   signal(entry: ProcessEntry, signal: number): Promise<void>;
   /** The same to a group, and to the children that its members are just making. */

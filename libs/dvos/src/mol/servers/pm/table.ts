@@ -4,6 +4,7 @@ import { Credentials, ROOT, ROOT_UID } from '../../../abi/credentials.js';
 import { type Ending, EndingShape, waitStatusOf } from '../../../abi/ending.js';
 import { CHILD_DEFAULT, CHILD_IGNORED } from '../../../abi/pm-calls.js';
 import { DEFAULT_TERMS, mostOf, ProcessTerms } from '../../../abi/process-terms.js';
+import { ReplicationRow } from '../../process-replication/protocol.js';
 import { LedgerSnapshot, type LedgerStart, SlotLedger } from '../../slots/ledger.js';
 import type { Slot } from '../../slots/protocol.js';
 
@@ -39,6 +40,8 @@ export interface ProcessEntry {
   onChild: number;
   terms: ProcessTerms;
   credentials: Credentials;
+  /** Of a replicated process. */
+  replication?: ReplicationRow;
 }
 
 /** What a row begins with; the rest follows from its parent, or is counted. */
@@ -83,6 +86,7 @@ export const TableSnapshot = LedgerSnapshot.extend({
       onChild: z.int().default(0),
       terms: ProcessTerms.default(DEFAULT_TERMS),
       credentials: Credentials.default(ROOT),
+      replication: ReplicationRow.optional(),
     }),
   ),
 });
@@ -101,19 +105,27 @@ export class ProcessTable {
 
   /** Told when `wait` of a process may have another answer than before. */
   onNews: (parent: ProcessEntry) => void = () => {};
-  /** Told when a row is retired, after which it changes no more, and when it is forgotten. */
-  onHistory: (pid: number) => void = () => {};
+  /** Of a table that is observed: told when a row is made, written to or removed. */
+  onChange: (entry: ProcessEntry) => void = () => {};
+  /** Rows are written from everywhere, so each one reports its own changes. */
+  readonly #observer: ProxyHandler<ProcessEntry> = {
+    set: (row, field, value, entry: ProcessEntry) => {
+      this.onChange(entry);
+      return Reflect.set(row, field, value);
+    },
+  };
 
-  constructor(start: LedgerStart) {
+  /** @param isObserved replicas follow it. That makes every access to a row slower. */
+  constructor(
+    start: LedgerStart,
+    readonly isObserved = false,
+  ) {
     this.#slots = new SlotLedger(start, (pid) => this.#byPid.has(pid));
   }
 
-  /**
-   * In the order in which rows were made, those that ended in the order of their ends.
-   * @param history of the retired rows, only those with these pids
-   */
-  snapshot(isDamaged = false, history: Iterable<number> = this.#ended): TableSnapshot {
-    const ended = [...history].flatMap((pid) => (this.#ended.has(pid) && this.#byPid.get(pid)) || []);
+  /** In the order in which rows were made, those that ended in the order of their ends. */
+  snapshot(isDamaged = false): TableSnapshot {
+    const ended = [...this.#ended].flatMap((pid) => this.#byPid.get(pid) ?? []);
     return {
       entries: [...ended, ...this.#zombies(), ...this.#byEndpoint.values()].map((entry) => ({
         ...entry,
@@ -123,8 +135,8 @@ export class ProcessTable {
     };
   }
 
-  static restore(snapshot: TableSnapshot): ProcessTable {
-    const table = new ProcessTable({ lastPid: snapshot.lastPid, lastGeneration: 0 });
+  static restore(snapshot: TableSnapshot, isObserved = false): ProcessTable {
+    const table = new ProcessTable({ lastPid: snapshot.lastPid, lastGeneration: 0 }, isObserved);
     for (const row of snapshot.entries) {
       const entry: ProcessEntry = {
         ...row,
@@ -138,14 +150,19 @@ export class ProcessTable {
         table.addEnded(entry);
         continue;
       }
-      table.#enter(entry);
-      if (entry.ending === null) table.#byEndpoint.set(entry.endpoint, entry);
+      const live = table.#observed(entry);
+      table.#enter(live);
+      if (entry.ending === null) table.#byEndpoint.set(entry.endpoint, live);
     }
     // A parent's row may have been lost with a failed PM.
     for (const [ppid, children] of table.#children)
       if (!table.#byPid.has(ppid)) for (const child of [...children]) table.#orphan(child);
     table.#slots.restore(snapshot, table.#byEndpoint.keys());
     return table;
+  }
+
+  #observed(row: ProcessEntry): ProcessEntry {
+    return this.isObserved ? new Proxy(row, this.#observer) : row;
   }
 
   *#zombies(): Generator<ProcessEntry> {
@@ -216,7 +233,7 @@ export class ProcessTable {
   /** The same in a slot that was taken from `slots`. */
   addIn({ pid, endpoint }: Slot, fields: NewProcess, parent: ProcessEntry | null): ProcessEntry {
     const { pid: ppid, pgid, sid, origin } = parent ?? { pid: 0, pgid: pid, sid: pid, origin: pid };
-    const entry: ProcessEntry = {
+    const entry = this.#observed({
       isPlaced: false,
       ...fields,
       pid,
@@ -235,7 +252,8 @@ export class ProcessTable {
       onChild: parent?.onChild ?? CHILD_DEFAULT,
       terms: parent?.terms ?? DEFAULT_TERMS,
       credentials: parent?.credentials ?? ROOT,
-    };
+    });
+    this.onChange(entry);
     this.#enter(entry);
     this.#byEndpoint.set(entry.endpoint, entry);
     return entry;
@@ -245,7 +263,7 @@ export class ProcessTable {
   addEnded(entry: ProcessEntry): void {
     this.#byPid.set(entry.pid, entry);
     this.#ended.add(entry.pid);
-    this.onHistory(entry.pid);
+    this.onChange(entry);
   }
 
   byPid(pid: number): ProcessEntry | undefined {
@@ -339,12 +357,12 @@ export class ProcessTable {
     this.#leave(entry);
     entry.news = null;
     this.#ended.add(entry.pid);
-    this.onHistory(entry.pid);
   }
 
   /** It never began: no row remains. */
   remove(entry: ProcessEntry): void {
     this.#leave(entry);
+    this.onChange(entry);
     this.#byPid.delete(entry.pid);
     this.#byEndpoint.delete(entry.endpoint);
     this.#slots.release(entry.endpoint);
@@ -358,7 +376,7 @@ export class ProcessTable {
       if (this.#ended.size <= ENDED_MOST && now - entry.endedAt < ENDED_KEPT_MS) break;
       this.#ended.delete(pid);
       this.#byPid.delete(pid);
-      this.onHistory(pid);
+      this.onChange(entry);
       forgotten.push(entry);
     }
     return forgotten;

@@ -50,6 +50,7 @@ export const Field = {
   result: 5,
   stackBytes: 6,
   turnMs: 7,
+  /** NaN: the process is replicated, and reads its clocks through the kernel, which logs them. */
   clockOffsetMs: 8,
   processCpuMs: 9,
   /** Of the turn that is over. */

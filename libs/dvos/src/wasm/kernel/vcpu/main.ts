@@ -219,7 +219,9 @@ class Vcpu implements Clocks {
   #readClock(call: number, clock: number, _precision: bigint, pointer: number): number {
     const { view } = this.#current!;
     const address = pointer >>> 0;
-    if (!isClock(clock) || address + 8 > view.byteLength) return this.#call(call, clock, 0, pointer);
+    const isLogged = Number.isNaN(this.#fields[Field.clockOffsetMs]);
+    if (isLogged || !isClock(clock) || address + 8 > view.byteLength)
+      return this.#call(call, clock, 0, pointer);
     this.#awaitPages(address, 8);
     setNanos(view, address, readClock(this, clock));
     return 0;

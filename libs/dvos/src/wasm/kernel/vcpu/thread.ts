@@ -94,7 +94,7 @@ export class VcpuThread {
     fields[Field.hasResult] = Number(process.hasResult);
     fields[Field.result] = process.result;
     fields[Field.turnMs] = turnMs;
-    fields[Field.clockOffsetMs] = process.clockOffsetMs;
+    fields[Field.clockOffsetMs] = process.log === null ? process.clockOffsetMs : Number.NaN;
     fields[Field.processCpuMs] = process.cpuMsUsed;
     process.hasResult = false;
     this.#mailbox.putContext(process.exports, process.module.meta.globals, process);

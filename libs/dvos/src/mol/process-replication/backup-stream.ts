@@ -1,0 +1,260 @@
+import { randomUUID } from 'node:crypto';
+import { DrvsError } from '@drvs/contracts';
+import { packRecord } from '../../wasm/kernel/image.js';
+import { packProcess } from '../../wasm/kernel/journey.js';
+import { BLOCK_BYTES, NO_PART } from '../../wasm/kernel/machine-state.js';
+import type { CompiledModule } from '../../wasm/kernel/modules.js';
+import type { GuestProcess } from '../../wasm/kernel/process.js';
+import { KEPT_ANSWERS } from './call-ledger.js';
+import { type LoggedReply, LogWriter } from './log-format.js';
+import { type LogPosition, LogWindow, type Ticket } from './log-window.js';
+import { type ChangedPiece, MemoryCopy } from './memory-copy.js';
+import { type Params, type Progress, type ReplicationPort, TRANSFER_TIMEOUT_MS } from './protocol.js';
+
+/** A chunk is sent when it has half the replies that the servers keep, or so many bytes. */
+const CHUNK_REPLIES = KEPT_ANSWERS / 2;
+const CHUNK_BYTES = 64 * 1024;
+/** A log of this size calls for a checkpoint. At the bound, recording stops and calls wait for one. */
+const CHECKPOINT_LOG_BYTES = 4 * 1024 * 1024;
+const MAX_LOG_BYTES = 16 * 1024 * 1024;
+/** CPU time between checkpoints, which is what a recovery repeats: this much at least, and so many times the cost of one. */
+const MIN_INTERVAL_MS = 250;
+const INTERVAL_PER_COST = 30;
+/** For that cost: about what TLS carries on one core. */
+const BYTES_PER_MS = 400_000;
+/** They fill the window of the control lane. */
+const PIECES_UNDER_WAY = 6;
+/** All that is under way, over a link that is held to 1 Mbit/s. */
+const STEP_TIMEOUT_MS = 100_000;
+
+export interface StreamHost {
+  readonly call: ReplicationPort;
+  /** Null: all that the process was told has reached the primary's replicas. Else resolves when it has. */
+  unsettled(process: GuestProcess): Promise<void> | null;
+}
+
+export interface StreamEvents {
+  /** The IPC sequence number of the latest call that has ended. */
+  sequence(): number;
+  /** The backup has more than before. */
+  acknowledged(): void;
+  failed(error: DrvsError): void;
+}
+
+/** Sends one backup the log and the checkpoints of one process. A checkpoint has the blocks that differ from the last one. */
+export class BackupStream {
+  readonly window = new LogWindow();
+  failure: DrvsError | null = null;
+  readonly #name: { endpoint: number; stream: string };
+  readonly #writer = new LogWriter();
+  #replies = 0;
+  #shadow = new MemoryCopy();
+  #shadowBytes = 0;
+  /** After `exec` the shadow is of another memory. */
+  #isReplaced = false;
+  #isSending = false;
+  #isClosed = false;
+  /** Bytes of log since the latest checkpoint that was taken, and before it as long as the backup holds them. */
+  #logBytes = 0;
+  #formerLogBytes = 0;
+  #dueAtCpuMs = 0;
+  /** Keeps chunks in order while one waits for the primary's replicas. */
+  #queue: Promise<unknown> | null = null;
+
+  constructor(
+    readonly to: number,
+    private readonly process: GuestProcess,
+    private readonly host: StreamHost,
+    private readonly events: StreamEvents,
+  ) {
+    this.#name = { endpoint: process.endpoint, stream: randomUUID() };
+  }
+
+  /** Has the backup's node make room. @throws DrvsError */
+  async open(): Promise<void> {
+    const { epoch, programHash, memoryBytes } = this.process;
+    await this.#provide(this.process.module);
+    await this.host.call(this.to, 'replication.open', { ...this.#name, epoch, programHash, memoryBytes });
+  }
+
+  async #provide({ hash, bytes }: CompiledModule): Promise<void> {
+    const { call } = this.host;
+    if ((await call(this.to, 'replication.program', { hash })).has) return;
+    await call(this.to, 'replication.program', { hash }, { body: bytes, timeoutMs: TRANSFER_TIMEOUT_MS });
+  }
+
+  close(): void {
+    this.#isClosed = true;
+    this.window.gap();
+    this.#dropShadow();
+  }
+
+  // ── the log
+
+  number(value: number): void {
+    if (!this.window.isRecording) return;
+    this.#writer.number(value);
+    this.window.input();
+    this.#recorded();
+  }
+
+  bytes(result: number, bytes: Uint8Array): void {
+    if (bytes.length > CHUNK_BYTES) this.window.gap();
+    if (!this.window.isRecording) return;
+    this.#writer.bytes(result, bytes);
+    this.window.input();
+    this.#recorded();
+  }
+
+  /** @param isKept the servers keep it for a while */
+  reply(reply: LoggedReply, isKept: boolean): void {
+    if (!this.window.isRecording) return;
+    this.#writer.reply(reply);
+    if (isKept) this.window.reply(reply.data.length);
+    else this.window.input();
+    if (isKept) this.#replies++;
+    this.#recorded();
+  }
+
+  #recorded(): void {
+    if (this.#replies >= CHUNK_REPLIES || this.#writer.length >= CHUNK_BYTES) this.#flush();
+  }
+
+  /** Sends what the ticket waits for, if that is a chunk. */
+  request({ chunk }: Ticket): void {
+    if (chunk === this.window.chunk) this.#flush();
+  }
+
+  #flush(): void {
+    if (!this.window.isRecording || this.#writer.length === 0) return;
+    const body = this.#writer.take();
+    const { memoryBytes } = this.process;
+    const params = { ...this.#name, ...this.#progress(), memoryBytes, number: this.window.seal() };
+    this.#replies = 0;
+    this.#logBytes += body.length;
+    if (this.#logBytes + this.#formerLogBytes >= MAX_LOG_BYTES) this.window.gap();
+    this.#inOrder(() => {
+      this.host.call(this.to, 'replication.chunk', params, { body, timeoutMs: STEP_TIMEOUT_MS }).then(
+        () => {
+          this.window.acknowledged(params.number);
+          this.events.acknowledged();
+        },
+        (error: unknown) => this.fail(error),
+      );
+    });
+  }
+
+  /** The backup must not hear of a write that would be lost with the primary. */
+  #inOrder(send: () => void): void {
+    const unsettled = this.host.unsettled(this.process);
+    if (unsettled === null && this.#queue === null) {
+      send();
+      return;
+    }
+    const queue = Promise.all([this.#queue, unsettled]).then(() => {
+      if (this.#queue === queue) this.#queue = null;
+      send();
+    });
+    this.#queue = queue;
+  }
+
+  #progress(): Progress {
+    const { clockOffsetMs, cpuMsUsed, host } = this.process;
+    return {
+      sequence: this.events.sequence(),
+      monotonicMs: performance.now() + clockOffsetMs,
+      cpuMs: cpuMsUsed + host.processor.msOfTurn(this.process),
+    };
+  }
+
+  // ── checkpoints
+
+  /** The process has become another program. */
+  replaced(): void {
+    this.#isReplaced = true;
+    this.window.gap();
+  }
+
+  /** Takes a checkpoint of the process, which is at rest, if one is needed or due and none is under way. */
+  checkpoint(isNeeded: boolean): void {
+    if (this.#isSending || this.#isClosed) return;
+    const isDue = this.process.cpuMsUsed >= this.#dueAtCpuMs || this.#logBytes >= CHECKPOINT_LOG_BYTES;
+    if (!isNeeded && !isDue) return;
+    this.#isSending = true;
+    this.#send().then(
+      () => {
+        this.#isSending = false;
+        this.events.acknowledged();
+      },
+      (error: unknown) => this.fail(error),
+    );
+  }
+
+  /** The capture is synchronous. The process goes on while the blocks are sent, from the shadow. */
+  async #send(): Promise<void> {
+    const { process, host, to } = this;
+    const began = performance.now();
+    this.#flush();
+    this.#writer.take();
+    this.#replies = 0;
+    const body = packRecord(packProcess(process, NO_PART));
+    const { module } = process;
+    const isFull = this.#isReplaced;
+    if (isFull) this.#dropShadow();
+    this.#isReplaced = false;
+    const shadow = this.#shadow;
+    const changed = process.isSuspended ? shadow.update(process.memory, (bytes) => this.#reserve(bytes)) : [];
+    const position = this.window.capture();
+    const params = this.#describe(position, isFull);
+    const blocks = changed.reduce((sum, { blocks }) => sum + blocks.length, 0);
+    const costMs = performance.now() - began + (blocks * BLOCK_BYTES) / BYTES_PER_MS;
+    this.#dueAtCpuMs = process.cpuMsUsed + Math.max(MIN_INTERVAL_MS, INTERVAL_PER_COST * costMs);
+    this.#formerLogBytes = this.#logBytes;
+    this.#logBytes = 0;
+    await new Promise<void>((resolve) => this.#inOrder(resolve));
+    await this.#sendPieces(shadow, changed);
+    if (isFull) await this.#provide(module);
+    if (this.#isClosed) return;
+    await host.call(to, 'replication.checkpoint', params, { body, timeoutMs: STEP_TIMEOUT_MS });
+    this.#formerLogBytes = 0;
+    this.window.checkpointed(position);
+  }
+
+  #describe({ next }: LogPosition, isFull: boolean): Params<'replication.checkpoint'> {
+    const { programHash, memoryBytes } = this.process;
+    return { ...this.#name, ...this.#progress(), programHash, memoryBytes, next, isFull };
+  }
+
+  async #sendPieces(shadow: MemoryCopy, changed: readonly ChangedPiece[]): Promise<void> {
+    const underWay: Promise<unknown>[] = [];
+    for (const { piece, blocks } of changed) {
+      if (this.#isClosed) return;
+      const options = { body: shadow.read({ piece, blocks }), timeoutMs: STEP_TIMEOUT_MS };
+      const params = { ...this.#name, piece, blocks: [...blocks] };
+      const sent = this.host.call(this.to, 'replication.piece', params, options);
+      // Awaited in turn.
+      sent.catch(() => undefined);
+      if (underWay.push(sent) > PIECES_UNDER_WAY) await underWay.shift();
+    }
+    await Promise.all(underWay);
+  }
+
+  #reserve(bytes: number): void {
+    if (!this.process.host.reserve(bytes))
+      throw new DrvsError('InsufficientResources', 'its own node has no memory left for its checkpoints');
+    this.#shadowBytes += bytes;
+  }
+
+  #dropShadow(): void {
+    this.process.host.release(this.#shadowBytes);
+    this.#shadowBytes = 0;
+    this.#shadow = new MemoryCopy();
+  }
+
+  fail(error: unknown): void {
+    if (this.#isClosed) return;
+    this.failure = DrvsError.from(error);
+    this.close();
+    this.events.failed(this.failure);
+  }
+}

@@ -1,0 +1,75 @@
+import { BLOCK_BYTES, memoryParts, PART_BYTES } from '../../wasm/kernel/machine-state.js';
+
+const ZEROS = Buffer.alloc(PART_BYTES);
+const BLOCKS_PER_PIECE = PART_BYTES / BLOCK_BYTES;
+
+/** The blocks of one piece of a memory that have changed. */
+export interface ChangedPiece {
+  readonly piece: number;
+  readonly blocks: readonly number[];
+}
+
+/** A process's memory as of a checkpoint, in pieces of PART_BYTES. A piece that has always been zero takes no room. */
+export class MemoryCopy {
+  readonly #pieces = new Map<number, Buffer>();
+
+  get bytes(): number {
+    return this.#pieces.size * PART_BYTES;
+  }
+
+  /**
+   * Becomes what `memory` is, which is zero beyond its end.
+   * @param grow is called before a piece is added, and throws if there is no room for it
+   */
+  update(memory: Uint8Array, grow: (bytes: number) => void): ChangedPiece[] {
+    const whole = Buffer.from(memory.buffer, memory.byteOffset, memory.length);
+    const changed: ChangedPiece[] = [];
+    for (let at = 0; at < whole.length; at += PART_BYTES) {
+      const piece = at / PART_BYTES;
+      const length = Math.min(PART_BYTES, whole.length - at);
+      let copy = this.#pieces.get(piece);
+      if (whole.compare(copy ?? ZEROS, 0, length, at, at + length) === 0) continue;
+      if (copy === undefined) grow(PART_BYTES);
+      copy ??= this.#add(piece);
+      const blocks: number[] = [];
+      for (let from = 0; from < length; from += BLOCK_BYTES) {
+        const to = from + BLOCK_BYTES;
+        if (whole.compare(copy, from, to, at + from, at + to) === 0) continue;
+        whole.copy(copy, from, at + from, at + to);
+        blocks.push(from / BLOCK_BYTES);
+      }
+      changed.push({ piece, blocks });
+    }
+    return changed;
+  }
+
+  /** The changed blocks of a piece, one after the other. */
+  read({ piece, blocks }: ChangedPiece): Uint8Array {
+    const copy = this.#pieces.get(piece)!;
+    if (blocks.length === BLOCKS_PER_PIECE) return copy;
+    return Buffer.concat(
+      blocks.map((block) => copy.subarray(block * BLOCK_BYTES, (block + 1) * BLOCK_BYTES)),
+    );
+  }
+
+  /** The other side of `read`. */
+  write({ piece, blocks }: ChangedPiece, bytes: Uint8Array): void {
+    const copy = this.#pieces.get(piece) ?? this.#add(piece);
+    for (const [place, block] of blocks.entries())
+      copy.set(bytes.subarray(place * BLOCK_BYTES, (place + 1) * BLOCK_BYTES), block * BLOCK_BYTES);
+  }
+
+  /** As a migration would bring it. Each piece is given up once it has been read. */
+  *drain(): Generator<Uint8Array> {
+    for (const [piece, copy] of this.#pieces) {
+      this.#pieces.delete(piece);
+      yield* memoryParts(copy, undefined, piece * BLOCKS_PER_PIECE);
+    }
+  }
+
+  #add(piece: number): Buffer {
+    const copy = Buffer.alloc(PART_BYTES);
+    this.#pieces.set(piece, copy);
+    return copy;
+  }
+}
