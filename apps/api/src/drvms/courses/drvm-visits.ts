@@ -11,6 +11,7 @@ import { Database } from '../../platform/database/database.js';
 import { LedgerSession } from '../../platform/jobs/ledger-session.js';
 import { requireNothingUnderWay } from '../containers/change-records.js';
 import { refuseUnfinishedRestore } from '../lifecycle/start-request.js';
+import { refuseSuspended } from '../lifecycle/suspension.js';
 import { PrimaryService } from '../processes/primary.service.js';
 import { type DrvmRow, findDrvm } from '../state/drvm-view.js';
 
@@ -116,6 +117,7 @@ export class DrvmVisits {
         const drvm = await findDrvm(tx, drvmId);
         if (drvm.wantedState === 'running') return { drvm };
         refuseUnfinishedRestore(drvm);
+        // Suspended programs can only continue with the files that they had.
         if (access === 'write') refuseSuspended(drvm);
         requireNodesUp(drvm);
         const { id } = await this.operations.start(tx, {
@@ -156,14 +158,6 @@ export class DrvmVisits {
     }
     throw new DrvsError('Timeout', `the files of ${name} were not opened`, { hint });
   }
-}
-
-/** Its programs can only continue with the files that they had. */
-function refuseSuspended({ name, suspendedAt }: DrvmRow): void {
-  if (suspendedAt === null) return;
-  throw new DrvsError('StateConflict', `${name} is suspended`, {
-    hint: `Resume it with \`drvs drvm resume ${name}\`.`,
-  });
 }
 
 /** Otherwise each DRVM of a node that is down would be waited for in turn. */

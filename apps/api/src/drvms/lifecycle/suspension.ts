@@ -33,6 +33,13 @@ export function requireSuspended({ name, state, suspendedAt }: DrvmRow): void {
   });
 }
 
+export function refuseSuspended({ name, state, suspendedAt }: DrvmRow): void {
+  if (state !== 'stopped' || suspendedAt === null) return;
+  throw new DrvsError('StateConflict', `${name} is suspended`, {
+    hint: `Resume it with \`drvs drvm resume ${name}\`.`,
+  });
+}
+
 /** The primary tries again by itself, so only a refusal that waiting cannot end fails the start at once. */
 export const isLasting = ({ code }: ResumeRefusal): boolean =>
   code === 'InsufficientResources' || code === 'StateConflict';

@@ -14,6 +14,7 @@ import { accessTo, requireAccess } from '../../platform/grants/drvm-access.js';
 import { LedgerSession } from '../../platform/jobs/ledger-session.js';
 import { AgentsService } from '../agent-channel/agents.service.js';
 import { FirstUse, isUp } from '../lifecycle/first-use.js';
+import { refuseSuspended } from '../lifecycle/suspension.js';
 import { type DrvmRow, findDrvm } from '../state/drvm-view.js';
 
 /** The container was not reached, or went while it was asked. */
@@ -121,12 +122,9 @@ export class PrimaryService {
   }
 }
 
-function requireUp({ name, state, suspendedAt }: DrvmRow): void {
-  if (state === 'stopped' && suspendedAt !== null) {
-    throw new DrvsError('StateConflict', `${name} is suspended`, {
-      hint: `Resume it with \`drvs drvm resume ${name}\`.`,
-    });
-  }
+function requireUp(drvm: DrvmRow): void {
+  refuseSuspended(drvm);
+  const { name, state } = drvm;
   if (state === 'stopped') {
     throw new DrvsError('StateConflict', `The DRVM ${name} is stopped`, {
       hint: `Start it first: drvs drvm start ${name}`,
