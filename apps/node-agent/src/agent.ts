@@ -41,8 +41,8 @@ import { witness } from './power/witness.js';
 import { DeviceAccess } from './supervisor/device-access.js';
 import { diskBytes } from './supervisor/drvm-store.js';
 import { PortHolder } from './supervisor/ports.js';
-import { StartGate } from './supervisor/start-gate.js';
 import { forgetSuspendRequest, suspendIfRequested } from './supervisor/shutdown-suspension.js';
+import { StartGate } from './supervisor/start-gate.js';
 import { Supervisor } from './supervisor/supervisor.js';
 import { AGENT_VERSION } from './version.js';
 

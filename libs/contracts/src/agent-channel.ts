@@ -1,5 +1,4 @@
 import { z } from 'zod';
-import { SuspendResult } from './suspension.js';
 import {
   ContainerEvent,
   ContainerMethods,
@@ -14,6 +13,7 @@ import { NodeCheck } from './node-check.js';
 import { StoredCopy } from './quarantine.js';
 import { NodeInventory } from './resources.js';
 import { StorageStatus } from './storage.js';
+import { SuspendResult } from './suspension.js';
 import { ContainerLoad } from './tuning.js';
 
 /**

@@ -2,8 +2,8 @@
 import { existsSync, readdirSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { SUSPEND_AT_SHUTDOWN_MS, SUSPEND_REQUEST_FILE } from '@drvs/contracts';
 import type { NodeView } from '@drvs/contracts';
+import { SUSPEND_AT_SHUTDOWN_MS, SUSPEND_REQUEST_FILE } from '@drvs/contracts';
 import { backupPrograms } from './backup-programs.js';
 import { type DataFolder, type StackFile, writeDurably } from './data-folder.js';
 import { localPowerSocket } from './local-power.js';

@@ -36,8 +36,11 @@ function readReport(folder: string): SuspendReport {
 function describeSuspensions(reports: SuspendReport): string[] {
   return [...Map.groupBy(reports, ({ drvm }) => drvm)].flatMap(([drvm, all]) => {
     const result = all.find((each) => each.result !== undefined)?.result;
-    if (result === undefined) return [`warning: ${drvm} was stopped and its programs ended: ${all[0]!.error}`];
+    if (result === undefined)
+      return [`warning: ${drvm} was stopped and its programs ended: ${all[0]!.error}`];
     const { processes } = result;
-    return processes === 0 ? [] : [`${drvm} suspended with ${processes} ${processes === 1 ? 'process' : 'processes'}`];
+    return processes === 0
+      ? []
+      : [`${drvm} suspended with ${processes} ${processes === 1 ? 'process' : 'processes'}`];
   });
 }

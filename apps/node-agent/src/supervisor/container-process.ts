@@ -222,7 +222,9 @@ export class ContainerProcess {
     // One that hangs is not waited for as long as a large image may take.
     await running.link.status();
     const timeoutMs = params.timeoutMs + FLUSH_MS;
-    return SuspendResult.parse((await running.link.peer.call('system.suspend', params, { timeoutMs })).result);
+    return SuspendResult.parse(
+      (await running.link.peer.call('system.suspend', params, { timeoutMs })).result,
+    );
   }
 
   /** Asks it to stop, then signals it, then kills it. `onStatus` gets its last counters. */

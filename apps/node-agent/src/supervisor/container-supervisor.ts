@@ -8,9 +8,9 @@ import {
   containerName,
   DrvsError,
   type RpcContext,
-  withBody,
   type SuspendParams,
   type SuspendResult,
+  withBody,
 } from '@drvs/contracts';
 import { LoadMeter } from '../inventory/load-meter.js';
 import type { CgroupTree } from '../limits/cgroup-tree.js';

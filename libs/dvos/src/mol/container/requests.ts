@@ -40,7 +40,8 @@ export class Requests {
     for (let attempt = 1; ; attempt++) {
       const { suspension } = this.parts;
       // The primary may have stopped by now, even before its response left.
-      const isSuspended = () => method === 'system.suspend' && this.parts.seat === null && !!suspension.result;
+      const isSuspended = () =>
+        method === 'system.suspend' && this.parts.seat === null && !!suspension.result;
       if (isSuspended()) return suspension.result as Reply<M>;
       await this.#passGates(method);
       this.parts.coldStart.requireStorage();
