@@ -155,6 +155,8 @@ describe('processes', () => {
       calls.push([method, params]);
       if (method === 'process.list') return [row(1), row(12)];
       if (method === 'process.start') return { pid: 12, node: 'node2' };
+      // Closes its run, so that the history does not ask the containers of later tests.
+      if (method === 'process.output') throw new DrvsError('NotFound', 'the DRVM has no process 12');
       return { pid: 12, signal: 'SIGKILL' };
     };
     expect(

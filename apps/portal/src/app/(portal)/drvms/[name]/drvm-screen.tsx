@@ -53,7 +53,6 @@ import { useWords } from '@/parts/use-words';
 import { allows, useDrvmAccess } from '@/session/drvm-access';
 import { EndedPrograms } from './ended-programs';
 import { FoundDrvm } from './found-drvm';
-import { OutputPanel } from './output-panel';
 import { PROCESSES_SHOWN, WHOLE_LIST } from './process-search';
 import { ProcessesPanel, type ShownProcesses } from './processes-panel';
 import { ProtectionLine } from './protection-line';
@@ -65,6 +64,9 @@ const SEARCH_AFTER_MS = 300;
 const HistoryPanel = dynamic(() => import('@/parts/history-panel').then((loaded) => loaded.HistoryPanel), {
   ssr: false,
   loading: () => <Skeleton h={300} />,
+});
+const OutputPanel = dynamic(() => import('./output-panel').then((loaded) => loaded.OutputPanel), {
+  ssr: false,
 });
 const DeleteDialog = dynamic(() => import('./delete-dialog').then((loaded) => loaded.DeleteDialog), {
   ssr: false,
