@@ -141,6 +141,20 @@ test('a stop cuts off what still runs, and the next start adds its last output',
   expect(await outputOf('idle', 2)).toBe('half, interrupted');
 });
 
+test('a suspension cuts off nothing, unless a stop discards it', async () => {
+  await create('paused');
+  const [first] = [await start('paused', 'before'), await start('paused')];
+  const states = async () => (await runsOf('paused')).map(({ state }) => state);
+  await operate('drvms/paused/suspend');
+  expect([await states(), await outputOf('paused', 1)]).toEqual([['suspended', 'suspended'], 'before']);
+  await operate('drvms/paused/start');
+  programs.get(first)!.exit = exitWith(0);
+  await checked(first, ({ state }) => state === 'exited');
+  await operate('drvms/paused/suspend');
+  await operate('drvms/paused/stop');
+  expect(await states()).toEqual(['stopped', 'exited']);
+});
+
 test('numbers concurrent runs without gaps, and pages through them', async () => {
   await create('many');
   await Promise.all(Array.from({ length: 12 }, () => start('many', '', { program: '/bin/true' })));
@@ -163,6 +177,7 @@ test('keeps the last 1 MiB of a run, 16 MiB and 500 runs of a DRVM, for 90 days'
   await checked(pid, ({ keptBytes }) => keptBytes === MIB);
   write(pid, 'end');
   programs.get(pid)!.exit = exitWith(0);
+  await checked(pid, ({ state }) => state === 'exited');
   expect((await outputOf('limits', 501)) === `${text}end`.slice(-MIB)).toBe(true);
   const counts = async () =>
     (

@@ -40,8 +40,9 @@ export function runTests() {
 
   test('the history has a run with its output, and /home can be edited and archived', async () => {
     const pid = await start('mkdir -p /home/result; echo old > /home/result/a; echo out; exit 3');
-    await exitOf(pid);
-    const [run] = await stack.list('drvms/lab/runs');
+    const run = await until('its end is recorded', async () =>
+      (await stack.list('drvms/lab/runs')).find((each) => each.pid === pid && each.state !== 'running'),
+    );
     expect(run).toMatchObject({ pid, state: 'exited', exitCode: 3 });
     expect((await stack.rest('GET', `drvms/lab/runs/${run.number}/output`)).body).toBe('out\n');
     const { body: file } = await stack.rest('GET', 'drvms/lab/files/text?path=/home/result/a');

@@ -51,6 +51,7 @@ export function registerRuns(program: Command, shell: Shell): void {
 
 const UNFINISHED = {
   running: 'is still running',
+  suspended: 'is suspended with its DRVM',
   stopped: 'was cut off when the DRVM was stopped',
   lost: 'was cut off by a failure; its last output may be missing',
 };

@@ -9,7 +9,7 @@ export const RunView = z
     startedBy: z.string(),
     startedAt: Timestamp,
     state: z
-      .enum(['running', 'exited', 'stopped', 'lost'])
+      .enum(['running', 'suspended', 'exited', 'stopped', 'lost'])
       .describe('stopped: cut off by a stop of the DRVM. lost: cut off by a failure, such as of its node'),
     endedAt: Timestamp.nullable().describe('Null while it runs, and if the time of its end is unknown'),
     durationMs: z.number().nullable().describe('So far, if it still runs'),

@@ -404,9 +404,7 @@ export class LifecycleExecutor implements StepExecutor<LifecycleStep> {
   }
 
   async #stop(context: OperationContext, slice: PlannedSlice, options: NodeJobOptions): Promise<StepOutcome> {
-    // A backup also stops the containers of a DRVM that stays suspended.
-    const { suspendedAt } = await this.#drvm(context.drvmId);
-    if (suspendedAt === null) await this.runs.beforeStop(context.drvmId);
+    await this.runs.beforeStop(context.drvmId);
     const params = { ...ids(context), graceMs: STOP_GRACE_MS };
     return this.#unlessDown(slice, options, STOPPED_LATER, (o) => this.#run(slice, 'drvm.stop', params, o));
   }
@@ -417,7 +415,7 @@ export class LifecycleExecutor implements StepExecutor<LifecycleStep> {
     memoryBytes: number | undefined,
     options: NodeJobOptions,
   ): Promise<StepOutcome> {
-    await this.runs.beforeStop(context.drvmId, { isSuspend: true });
+    await this.runs.beforeSuspend(context.drvmId);
     const saved = await this.#saveAtPrimary(context, memoryBytes, options);
     return {
       output: saved ?? {},

@@ -81,7 +81,7 @@ export class RunRecorder extends RecurringService {
 
   /** Brings open runs up to date for a reader. Without `number`, only those that have ended get their output saved. */
   async refresh(drvm: DrvmRow, number?: number): Promise<void> {
-    if (drvm.state !== 'running' && drvm.state !== 'degraded') return;
+    if ((drvm.state !== 'running' && drvm.state !== 'degraded') || drvm.suspendedAt !== null) return;
     const signal = AbortSignal.timeout(REFRESH_MS);
     const runs = await runRepository.open(this.database.unrestricted, { drvmId: drvm.id, number });
     await eachAtMost(CALLS_AT_ONCE, runs, async (run) => {
@@ -93,13 +93,23 @@ export class RunRecorder extends RecurringService {
     });
   }
 
-  /** Saves the output that is there now, and marks what still runs as cut off unless it is to resume. One call serves all slices. */
-  beforeStop(drvmId: string, { isSuspend = false } = {}): Promise<void> {
+  /** Saves the output that is there now, and marks what still runs as cut off. One call serves all slices. */
+  beforeStop(drvmId: string): Promise<void> {
     const stop =
       this.#stops.get(drvmId) ??
-      this.#logged(() => this.#cutOff(drvmId, isSuspend)).finally(() => this.#stops.delete(drvmId));
+      this.#logged(() => this.#cutOff(drvmId)).finally(() => this.#stops.delete(drvmId));
     this.#stops.set(drvmId, stop);
     return stop;
+  }
+
+  /** Saves the output that is there now. The runs go on when the DRVM resumes. */
+  beforeSuspend(drvmId: string): Promise<void> {
+    return this.#logged(async () =>
+      this.#checkAll(
+        await runRepository.open(this.database.unrestricted, { drvmId }),
+        AbortSignal.timeout(BEFORE_STOP_MS),
+      ),
+    );
   }
 
   /** The DRVM starts on other storage, where the same pids may mean other programs. */
@@ -107,15 +117,18 @@ export class RunRecorder extends RecurringService {
     return runRepository.abandon(this.database.unrestricted, { drvmId });
   }
 
-  async #cutOff(drvmId: string, isSuspend: boolean): Promise<void> {
+  async #cutOff(drvmId: string): Promise<void> {
     const { unrestricted } = this.database;
     const runs = (await runRepository.open(unrestricted, { drvmId })).filter(
       ({ state }) => state === 'running',
     );
     if (runs.length === 0) return;
-    const isLost = isPrimaryLost(await findDrvm(unrestricted, drvmId));
+    const drvm = await findDrvm(unrestricted, drvmId);
+    // A suspension ends in a stop, and so does a backup of a DRVM that stays suspended.
+    if (drvm.suspendedAt !== null) return;
+    const isLost = isPrimaryLost(drvm);
     if (!isLost) await this.#checkAll(runs, AbortSignal.timeout(BEFORE_STOP_MS));
-    if (!isSuspend) await runRepository.cutOff(unrestricted, drvmId, isLost ? 'lost' : 'stopped');
+    await runRepository.cutOff(unrestricted, drvmId, isLost ? 'lost' : 'stopped');
   }
 
   async #checkDue(signal: AbortSignal): Promise<void> {

@@ -21,6 +21,7 @@ export function isPrimaryLost({ state, replicas, dvos, homeIndex, slices }: Drvm
 
 function shownState({ state }: Run, drvm: DrvmRow): RunView['state'] {
   if (state !== 'running') return state as RunView['state'];
+  if (drvm.suspendedAt !== null) return 'suspended';
   if (drvm.state === 'stopped') return drvm.suspendedAt === null ? 'stopped' : 'running';
   return isPrimaryLost(drvm) ? 'lost' : 'running';
 }

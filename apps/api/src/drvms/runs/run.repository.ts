@@ -51,6 +51,7 @@ export const runRepository = {
       UPDATE run SET check_at = ${nextCheck()} WHERE (drvm_id, number) IN (
         SELECT r.drvm_id, r.number FROM run r JOIN drvm d ON d.id = r.drvm_id
         WHERE r.check_at <= ${new Date()} AND d.state IN ('running', 'degraded') AND d.wanted_state = 'running'
+          AND d.suspended_at IS NULL
         ORDER BY r.check_at LIMIT ${limit} FOR UPDATE OF r SKIP LOCKED)
       RETURNING drvm_id::text AS "drvmId", number`;
     return keys.length === 0 ? [] : tx.run.findMany({ where: { OR: keys } });

@@ -22,6 +22,7 @@ export function RunResult({ run: { state, exitCode, signal } }: { run: Run }) {
   const t = useTranslations('runs');
   const tOutput = useTranslations('output');
   if (state === 'running') return <Tag color="blue">{t('running')}</Tag>;
+  if (state === 'suspended') return <Tag color="gray">{t('suspended')}</Tag>;
   if (state !== 'exited') return <Tag color="red">{t(state === 'stopped' ? 'stopped' : 'lost')}</Tag>;
   return (
     <Tag color={exitCode === 0 ? 'teal' : 'orange'}>
@@ -81,7 +82,7 @@ function SavedOutput({ drvm, run }: { drvm: string; run: Run }) {
           <OutputText
             text={data.runOutput.slice(-SHOWN_CHARACTERS)}
             label={title}
-            placeholder={outputBytes === 0 && !isCutOff ? tOutput('nothing') : t('nothingKept')}
+            placeholder={outputBytes === 0 && state === 'exited' ? tOutput('nothing') : t('nothingKept')}
             isFollowing
           />
         ) : (
