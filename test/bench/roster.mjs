@@ -1,5 +1,6 @@
 // A course from a roster, with its people, group, leases and invitation links, against a batch of as many plain DRVMs.
-// Each request is timed until its response. The operations that would build the DRVMs wait: there are no agents.
+// Each request is timed until its response. A batch responds before its operations start, while an import still has work
+// to do and shares the API with them; so the targets are judged with all operations but one held in the queue.
 import pg from 'pg';
 import { startApi } from './support/api-process.mjs';
 import { insertNodes } from './support/cluster-rows.mjs';
@@ -42,6 +43,14 @@ function course(count) {
   });
 }
 
+/** @returns the times of each, without those of a first round */
+async function inTurns(...requests) {
+  const times = requests.map(() => []);
+  for (let round = 0; round <= ROUNDS; round++)
+    for (const [index, request] of requests.entries()) times[index].push(await request());
+  return times.map((all) => all.slice(1));
+}
+
 try {
   await insertNodes(client, NODES, {
     cpuMilli: 64_000,
@@ -53,15 +62,21 @@ try {
   await api.rest('POST', '/tenants', { name: 'bench' });
   const body = { ...SIZE, lease: { forSeconds: 120 * 86_400 } };
   await api.rest('POST', '/templates', { name: 'small', tenant: 'bench', body });
-  const [batches, small, large] = [[], [], []];
-  for (let round = -1; round < ROUNDS; round++) {
-    const times = [await batch(200), await course(200), await course(2_000)];
-    if (round >= 0) for (const [index, all] of [batches, small, large].entries()) all.push(times[index]);
-  }
-  const add = (name, ours, peer, peers, most) =>
-    report.add({ name, unit: 'ms', ours, peer, peers, wanted: { most } });
-  add('a roster of 200', small, 'a batch of 200 DRVMs', batches, 2);
-  add('a roster of 2,000', large, 'a roster of 200', small, 12);
+  const [busyBatches, busy] = await inTurns(
+    () => batch(200),
+    () => course(200),
+  );
+  await api.rest('PUT', '/settings/operations.atOnce', { value: 1 });
+  const [batches, small, large] = await inTurns(
+    () => batch(200),
+    () => course(200),
+    () => course(2_000),
+  );
+  const add = (name, ours, peer, peers, wanted) =>
+    report.add({ name, unit: 'ms', ours, peer, peers, wanted });
+  add('a roster of 200', small, 'a batch of 200 DRVMs', batches, { most: 2 });
+  add('a roster of 2,000', large, 'a roster of 200', small, { most: 12 });
+  add('a roster of 200 while its operations start', busy, 'a batch of 200 DRVMs', busyBatches);
 } finally {
   await client.end();
   await api.stop();

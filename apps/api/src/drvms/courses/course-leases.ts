@@ -21,15 +21,11 @@ export async function addLeases(
   const terms = LeaseTerms.parse((request as { lease?: unknown }).lease ?? {});
   const columns = {
     ...keepAndIdleColumns({ ...(terms.idleAction ? terms : DEFAULT_IDLE), keepSeconds }),
-    tenantId,
     startsAt: new Date(Math.min(Date.now(), endsAt.getTime() - 1)),
     endsAt,
     warnedSeconds: warningsPassed(endsAt),
   };
-  await leaseRepository.createMissing(
-    tx,
-    drvmIds.map((drvmId) => ({ drvmId, ...columns })),
-  );
+  await leaseRepository.createMissing(tx, tenantId, drvmIds, columns);
 }
 
 /** A lease that ends later already stays as it is. @param before the course's earlier end */

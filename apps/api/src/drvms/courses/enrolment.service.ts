@@ -8,7 +8,6 @@
 import { type CourseImportView, type CourseRowView, DrvsError } from '@drvs/contracts';
 import { Injectable } from '@nestjs/common';
 import type { Prisma } from '../../gen/client.js';
-import { NO_PASSWORD } from '../../identity/auth/password.js';
 import { userRepository } from '../../identity/auth/user.repository.js';
 import { createGroup, joinGroup } from '../../identity/groups/groups.service.js';
 import { LinksService } from '../../identity/links/links.service.js';
@@ -169,8 +168,6 @@ export class EnrolmentService {
         displayName: entry.displayName,
         email: entry.email,
         role: entry.role ?? 'member',
-        tenantId,
-        passwordHash: NO_PASSWORD,
       }));
     const write = async (tx: Transaction): Promise<CourseRow> => {
       const groupId = before?.groupId ?? (await createGroup(tx, tenantId, name));
@@ -178,7 +175,7 @@ export class EnrolmentService {
       const course = before
         ? await courseRepository.revise(tx, before.id, { groupId })
         : await courseRepository.create(tx, { ...terms, request, groupId });
-      await userRepository.createMany(tx, users);
+      await userRepository.createInvited(tx, tenantId, users);
       await joinGroup(
         tx,
         groupId,

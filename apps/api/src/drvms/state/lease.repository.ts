@@ -3,6 +3,10 @@ import type { Transaction } from '../../platform/database/database.js';
 
 type Writer = Pick<Transaction, 'lease'>;
 type NewLease = Prisma.LeaseUncheckedCreateInput;
+type LeaseColumns = Pick<
+  Lease,
+  'startsAt' | 'endsAt' | 'keepSeconds' | 'idleAction' | 'idleAfterSeconds' | 'warnedSeconds'
+>;
 export type LeaseChange = Prisma.LeaseUpdateManyMutationInput;
 
 const REACTIVATED = { state: 'active', endedAt: null, generation: { increment: 1 } };
@@ -13,8 +17,17 @@ export const leaseRepository = {
     tx.lease.create({ data, select: { drvmId: true } }),
 
   /** A DRVM that has a lease keeps it. */
-  createMissing: (tx: Writer, data: Prisma.LeaseCreateManyInput[]): Promise<unknown> =>
-    tx.lease.createMany({ data, skipDuplicates: true }),
+  createMissing: (
+    tx: Transaction,
+    tenantId: string,
+    drvmIds: readonly string[],
+    terms: LeaseColumns,
+  ): Promise<unknown> =>
+    tx.$executeRaw`
+      INSERT INTO lease (drvm_id, tenant_id, starts_at, ends_at, keep_seconds, idle_action, idle_after_seconds, warned_seconds)
+      SELECT unnest(${drvmIds}::uuid[]), ${tenantId}::uuid, terms.* FROM json_to_record(${JSON.stringify(terms)}::json)
+        AS terms ("startsAt" timestamptz, "endsAt" timestamptz, "keepSeconds" int, "idleAction" text, "idleAfterSeconds" int, "warnedSeconds" int)
+      ON CONFLICT DO NOTHING`,
 
   reviseAll: (tx: Writer, where: Prisma.LeaseWhereInput, data: LeaseChange): Promise<unknown> =>
     tx.lease.updateMany({ where, data: { ...data, generation: { increment: 1 } } }),

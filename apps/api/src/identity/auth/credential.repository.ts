@@ -35,8 +35,16 @@ export const credentialRepository = {
     return (await tx.session.deleteMany({ where })).count;
   },
 
-  async createLinks(tx: Transaction, data: Prisma.AccountLinkCreateManyInput[]): Promise<void> {
-    await tx.accountLink.createMany({ data });
+  async createLinks(
+    tx: Transaction,
+    links: readonly { hash: string; userId: string }[],
+    purpose: string,
+    expiresAt: Date,
+  ): Promise<void> {
+    await tx.$executeRaw`
+      INSERT INTO account_link (hash, user_id, purpose, expires_at)
+      SELECT *, ${purpose}::text, ${expiresAt.toISOString()}::timestamptz
+      FROM json_to_recordset(${JSON.stringify(links)}::json) AS link (hash text, "userId" uuid)`;
   },
 
   async useLink(tx: Transaction, hash: string): Promise<void> {

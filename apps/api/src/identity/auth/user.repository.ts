@@ -2,6 +2,7 @@ import { DrvsError } from '@drvs/contracts';
 import type { Prisma, Tenant, User } from '../../gen/client.js';
 import type { Transaction } from '../../platform/database/database.js';
 import { byReference } from '../../platform/http/reference.js';
+import { NO_PASSWORD } from './password.js';
 import { lockCredentials } from './token-lineage.js';
 
 export type UserRow = User & { tenant: Tenant | null };
@@ -23,8 +24,16 @@ export const userRepository = {
     return tx.user.create({ data, include: WITH_TENANT });
   },
 
-  async createMany(tx: Transaction, data: Prisma.UserCreateManyInput[]): Promise<void> {
-    await tx.user.createMany({ data });
+  /** Without passwords. One parameter for all rows, which Prisma's `createMany` would bind value by value. */
+  async createInvited(
+    tx: Transaction,
+    tenantId: string,
+    users: readonly Pick<User, 'id' | 'name' | 'role' | 'displayName' | 'email'>[],
+  ): Promise<void> {
+    await tx.$executeRaw`
+      INSERT INTO app_user (id, name, role, display_name, email, tenant_id, password_hash)
+      SELECT *, ${tenantId}::uuid, ${NO_PASSWORD}::text FROM json_to_recordset(${JSON.stringify(users)}::json)
+        AS person (id uuid, name text, role text, "displayName" text, email text)`;
   },
 
   /** Raises the generation. */

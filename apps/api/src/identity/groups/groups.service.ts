@@ -161,7 +161,8 @@ export async function joinGroup(tx: Transaction, id: string, ids: readonly strin
 }
 
 async function addMembers(tx: Transaction, groupId: string, ids: readonly string[]): Promise<void> {
-  await tx.groupMember.createMany({ data: ids.map((userId) => ({ groupId, userId })), skipDuplicates: true });
+  await tx.$executeRaw`
+    INSERT INTO group_member (group_id, user_id) SELECT ${groupId}::uuid, unnest(${ids}::uuid[]) ON CONFLICT DO NOTHING`;
 }
 
 function viewOf({ id, name, tenant, members, createdAt, generation }: GroupRow): GroupView {

@@ -114,10 +114,8 @@ export class LinksService {
   ): Promise<NewAccountLinkView[]> {
     const expiresAt = new Date(Date.now() + expiresInHours * HOUR_MS);
     const secrets = users.map((user) => ({ user, token: newSecret() }));
-    await credentialRepository.createLinks(
-      tx,
-      secrets.map(({ user, token }) => ({ hash: sha256(token), userId: user.id, purpose, expiresAt })),
-    );
+    const hashes = secrets.map(({ user, token }) => ({ hash: sha256(token), userId: user.id }));
+    await credentialRepository.createLinks(tx, hashes, purpose, expiresAt);
     const links: NewAccountLinkView[] = [];
     for (const { user, token } of secrets) {
       const view = { user: user.name, purpose, expiresAt: expiresAt.toISOString() };

@@ -1,4 +1,5 @@
 import { DrvsError } from '@drvs/contracts';
+import type { User } from '../../gen/client.js';
 import type { Transaction } from '../../platform/database/database.js';
 import type { RosterEntry } from './roster-file.js';
 
@@ -9,22 +10,17 @@ export interface RosterMatch extends RosterEntry {
 
 /** Finds the accounts of a roster's people, and refuses rows that repeat a person or take another's name. */
 export async function matchRoster(
-  tx: Pick<Transaction, 'user'>,
+  tx: Transaction,
   tenantId: string,
   entries: readonly RosterEntry[],
 ): Promise<RosterMatch[]> {
   const valid = entries.filter(({ fault }) => fault === null);
   // User names are unique across departments, so a taken one is no secret.
-  const known = await tx.user.findMany({
-    where: {
-      OR: [
-        { name: { in: valid.map(({ name }) => name) } },
-        { tenantId, email: { in: valid.flatMap(({ email }) => email ?? []) } },
-      ],
-    },
-    select: { id: true, name: true, tenantId: true, email: true },
-    orderBy: { name: 'desc' },
-  });
+  const known = await tx.$queryRaw<Pick<User, 'id' | 'name' | 'tenantId' | 'email'>[]>`
+    SELECT id::text, name, tenant_id::text AS "tenantId", email FROM app_user
+    WHERE name = ANY(${valid.map(({ name }) => name)}::text[])
+      OR tenant_id = ${tenantId}::uuid AND email = ANY(${valid.flatMap(({ email }) => email ?? [])}::text[])
+    ORDER BY name DESC`;
   const byName = new Map(known.map((user) => [user.name, user]));
   const byEmail = new Map(
     known.filter((user) => user.tenantId === tenantId).map((user) => [user.email, user]),
