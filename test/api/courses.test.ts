@@ -1,4 +1,7 @@
 import { randomBytes } from 'node:crypto';
+import { once } from 'node:events';
+import { get, type IncomingMessage } from 'node:http';
+import { buffer } from 'node:stream/consumers';
 import { DrvsError, encodeFrame } from '@drvs/contracts';
 import { afterAll, afterEach, beforeAll, describe, expect, test } from '@jest/globals';
 import { parse } from 'csv-parse/sync';
@@ -395,11 +398,15 @@ describe('a hand-out', () => {
   });
 });
 
-const archiveOf = (course: string, signal?: AbortSignal) =>
-  fetch(`${site.api.url}/api/v1/courses/${course}/archive?path=/home/tp`, {
-    headers: { authorization: `Bearer ${teacher.token}` },
-    signal,
+/** Not by fetch, which replaces an aborted connection with an unused one that delays the API's shutdown. */
+async function archiveOf(course: string): Promise<IncomingMessage> {
+  const headers = { authorization: `Bearer ${teacher.token}` };
+  const request = get(`${site.api.url}/api/v1/courses/${course}/archive?path=/home/tp`, {
+    headers,
+    agent: false,
   });
+  return (await once(request, 'response'))[0];
+}
 
 describe('a collection', () => {
   test('after the end has safe names, and says whose work is missing or unreadable', async () => {
@@ -423,7 +430,7 @@ describe('a collection', () => {
     (await teacher.post('/courses/exam/end')).expect(200);
     await site.api.app.get(LeaseLoop).look();
 
-    const archive = unzipSync(new Uint8Array(await (await archiveOf('exam')).arrayBuffer()));
+    const archive = unzipSync(await buffer(await archiveOf('exam')));
     expect(
       Object.keys(archive)
         .filter((name) => !name.endsWith('/'))
@@ -451,10 +458,9 @@ describe('a collection', () => {
       await new Promise((resolve) => signal.addEventListener('abort', resolve));
       throw signal.reason;
     };
-    const reader = new AbortController();
-    await archiveOf('left', reader.signal);
+    const response = await archiveOf('left');
     await reached.promise;
-    reader.abort();
+    response.destroy();
     await settled();
     expect(agent.containers.get(await idOf('left-l1')).state).toBe('stopped');
   });
