@@ -45,6 +45,7 @@ const apiLayers = {
   ],
   orchestration: ['failure', 'maintenance', 'schedules', 'plans', 'power'],
   drvms: [
+    'courses',
     'backups',
     'ports',
     'consoles',

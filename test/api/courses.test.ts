@@ -4,7 +4,6 @@ import { get, type IncomingMessage } from 'node:http';
 import { buffer } from 'node:stream/consumers';
 import { DrvsError, encodeFrame } from '@drvs/contracts';
 import { afterAll, afterEach, beforeAll, describe, expect, test } from '@jest/globals';
-import { parse } from 'csv-parse/sync';
 import { unzipSync } from 'fflate';
 import { HandOutLoop } from '../../apps/api/src/drvms/courses/hand-out-loop.js';
 import { LeaseLoop } from '../../apps/api/src/drvms/leases/lease-loop.js';
@@ -37,6 +36,16 @@ const outcomes = ({ rows }) => rows.map(({ name, outcome, drvm }) => `${name} ${
 const members = async (course: string) => (await teacher.get(`/courses/${course}/members`)).expect(200).items;
 const leaseOf = async (drvm: string) => (await teacher.get(`/drvms/${drvm}/lease`)).expect(200);
 const setQuota = (quota: object) => db().tenant.update({ where: { id: site.tenantId }, data: quota });
+
+/** Of a CSV file with a byte-order mark and without quoted cells. */
+function recordsOf(text: string): Record<string, string>[] {
+  expect(text[0]).toBe('\uFEFF');
+  const [header, ...rows] = text
+    .trim()
+    .split('\r\n')
+    .map((line) => line.split(','));
+  return rows.map((cells) => Object.fromEntries(header.map((name, at) => [name, cells[at]])));
+}
 
 async function create(name: string, file: string, more = {}) {
   const report = (await teacher.post('/courses', { name, template: 'small', file, ...more })).expect(200);
@@ -142,7 +151,7 @@ describe('a roster', () => {
     });
     expect(await leaseOf('redes-luis')).toMatchObject({ endsAt: made.course.endsAt, idleAction: 'stop' });
 
-    const links = parse(made.invitations.csv, { bom: true, columns: true });
+    const links = recordsOf(made.invitations.csv);
     expect(links.map(({ displayName }) => displayName)).toEqual([
       "'=cmd|x Pérez",
       'Luis Otro',
@@ -368,7 +377,7 @@ describe('a hand-out', () => {
     await command('suspend');
     const { id, deliveries } = await handOut('nap', { a: '1' });
     expect(deliveries).toMatchObject([{ state: 'pending', error: { message: 'nap-n1 is suspended' } }]);
-    await (await archiveOf('nap')).arrayBuffer();
+    await buffer(await archiveOf('nap'));
     await settled();
     expect(await members('nap')).toMatchObject([{ collection: { outcome: 'missing' } }]);
 
@@ -437,7 +446,7 @@ describe('a collection', () => {
         .sort(),
     ).toEqual(['e1/..%5Cup', 'e1/large', 'e2/a', 'e5/large', 'report.csv'].map((name) => `exam/${name}`));
     expect(large.equals(archive['exam/e1/large'])).toBe(true);
-    expect(parse(Buffer.from(archive['exam/report.csv']), { bom: true, columns: true })).toMatchObject([
+    expect(recordsOf(Buffer.from(archive['exam/report.csv']).toString())).toMatchObject([
       { folder: 'e1', outcome: 'collected', names: "'@Ana", files: '2' },
       { folder: 'e2', outcome: 'partial', detail: 'link is a link and was left out' },
       { folder: 'e3', outcome: 'missing', detail: 'there is no file in /home/tp' },
