@@ -1,5 +1,14 @@
 import { createHash, randomBytes, randomUUID } from 'node:crypto';
-import { cpSync, existsSync, readdirSync, readFileSync, rmSync, truncateSync, writeFileSync } from 'node:fs';
+import {
+  cpSync,
+  existsSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  truncateSync,
+  writeFileSync,
+} from 'node:fs';
 import { join } from 'node:path';
 import { DVOS_MEMORY_MIB } from '@drvs/contracts';
 import { afterAll, afterEach, beforeAll, describe, expect, test } from '@jest/globals';
@@ -109,7 +118,7 @@ describe('a suspended DRVM', () => {
   }, 90_000);
 
   (compiler === null ? test.skip : test)(
-    'delivers each message that was in flight once',
+    'delivers each message that was in flight once, and keeps locks and groups',
     async () => {
       const source = join(import.meta.dirname, 'dvos/in-flight.c');
       await drvm.upload('/bin/in-flight', await moduleOfC(compiler!, ['-O1', source]));
@@ -119,10 +128,34 @@ describe('a suspended DRVM', () => {
         await suspend();
         await restart();
       }
-      expect((await finish(pid)).stdout).toBe('ready\n10 20 0 0 0');
+      expect((await finish(pid)).stdout).toBe('ready\n10 20 0 0 0 0');
     },
     90_000,
   );
+
+  test("keeps a console's session", async () => {
+    const { console } = await call('console.open', { command: [], user: 'ana', node: 'node2' });
+    const type = (keys: string) => call('console.input', { console }, { body: Buffer.from(keys) });
+    await type('code=7; > /tmp/typed\r');
+    await drvm.until(async () => (await sizeOf('/tmp/typed')) === 0);
+    await suspend();
+    await restart();
+    const attached = call('console.attach', { console }, { onChunk: () => undefined });
+    await type('exit $code\r');
+    expect((await attached).exit).toMatchObject({ exitCode: 7 });
+  }, 60_000);
+
+  test("runs on when a process has a host's file open", async () => {
+    const path = join(drvm.folder, 'shared');
+    mkdirSync(path);
+    writeFileSync(join(path, 'text'), 'of the host\n');
+    await drvm.give(1, [{ key: 'folder:shared', name: 'shared', path, isFolder: true }]);
+    const text = '/dev/host/node2/shared/text';
+    const pid = await startWaiting(`until [ -e ${text} ]; do sleep 0.05; done; exec 3< ${text}`, 'cat <&3');
+    await expect(suspend()).rejects.toThrow(/process \d+ .* has a device or folder of a host open/);
+    expect((await finish(pid)).stdout).toBe('of the host\n');
+    await drvm.give(1, []);
+  }, 60_000);
 
   test('runs on when the disk is too full for the image', async () => {
     const pid = await startWaiting();

@@ -1,4 +1,4 @@
-/* Leaves messages in every state of a rendezvous until the file /go exists, then completes them. */
+/* Leaves messages in every state of a rendezvous, and a lock with a waiter, until the file /go exists; then completes them. */
 #include "../../../libs/dvos/sdk/dvos.h"
 #include <stdio.h>
 #include <stdlib.h>
@@ -42,9 +42,26 @@ static void chatter(void) {
   }
 }
 
+/* A child that waits for the parent's lock while a message of its group is undelivered. */
+static void contend(uint64_t held) {
+  if (dvos_fork_on(2) != 0) return;
+  uint64_t token;
+  dvos_event event;
+  char text[64] = "";
+  if (dvos_group_join("group", 5, 0) < 0 || dvos_group_send("group", 5, "m", 1, 0) < 0) exit(8);
+  if (dvos_lock("door", 4, DVOS_LOCK_EXCLUSIVE, &token) != 0 || token <= held || access("/go", F_OK) != 0) exit(9);
+  do {
+    if (dvos_group_receive("group", 5, &event, text, sizeof text, 0) < 0) exit(10);
+  } while (event.kind != DVOS_EVENT_MESSAGE);
+  exit(text[0] == 'm' ? 0 : 11);
+}
+
 int main(void) {
   int self = dvos_endpoint();
   dvos_message taken, queued;
+  uint64_t token;
+  if (dvos_lock("door", 4, DVOS_LOCK_EXCLUSIVE, &token) != 0) return 12;
+  contend(token);
   chatter();
   ask(1, self, 10);
   if (dvos_receive(DVOS_ANY, &taken) != 0) return 6;
@@ -56,6 +73,7 @@ int main(void) {
   printf("%d %d", taken.type, queued.type);
   reply(&taken);
   reply(&queued);
+  if (dvos_unlock("door", 4) != 0) return 13;
   for (int32_t status; dvos_wait(-1, 0, &status) > 0;) printf(" %d", status);
   return 0;
 }

@@ -44,10 +44,6 @@ export class ImageFolder {
     this.#manifestPath = join(this.path, 'manifest.json');
   }
 
-  get writtenBytes(): number {
-    return this.#writtenBytes;
-  }
-
   // ── reading
 
   /** @returns null when there is no image. @throws DrvsError StorageDamaged */

@@ -68,6 +68,8 @@ export class Suspension {
   #suspending: Promise<SuspendResult> | null = null;
   /** A resume or a discard, for which requests wait. */
   #busy: Promise<void> | null = null;
+  /** Of earlier images. It would delete files of the next one. */
+  #removal: Promise<void> = Promise.resolve();
   #timer: NodeJS.Timeout | undefined;
 
   constructor(private readonly parts: ContainerParts) {
@@ -94,6 +96,7 @@ export class Suspension {
     clearTimeout(this.#timer);
     this.#closed.abort(new DrvsError('Cancelled', 'the container was stopped'));
     await Promise.allSettled([this.#suspending, this.#busy]);
+    await this.#removal;
     this.#node.abort();
   }
 
@@ -155,6 +158,7 @@ export class Suspension {
     const nodes = this.#nodes(signal);
     let result: SuspendResult;
     try {
+      await this.#removal;
       result = await stageImage({ parts, nodes, folder, standstill, signal, beganMs });
     } catch (error) {
       this.#abortAll();
@@ -262,7 +266,10 @@ export class Suspension {
 
   #remove(folder: ImageFolder): void {
     folder.revoke();
-    folder.remove().catch((error: unknown) => console.error(`${folder.path} cannot be removed:`, error));
+    const removal = folder
+      .remove()
+      .catch((error: unknown) => console.error(`${folder.path} cannot be removed:`, error));
+    this.#removal = this.#removal.then(() => removal);
   }
 
   /** The files are about to get this version. */
