@@ -125,6 +125,8 @@ const SCREENS = {
   activity: { path: '/activity' },
   audit: { path: '/activity?view=audit' },
   departments: { path: '/departments' },
+  templates: { path: '/templates' },
+  'new-course': { path: '/courses/new' },
   'quota-request': {
     path: '/departments',
     async act(page, say) {

@@ -2,6 +2,7 @@ import { describeWith } from '../support/requirements.js';
 import { administrationTests } from './portal/administration.js';
 import { backupTests } from './portal/backups.js';
 import { clusterTests } from './portal/cluster.js';
+import { courseTests } from './portal/courses.js';
 import { departmentTests } from './portal/departments.js';
 import { dvosKindTests } from './portal/dvos-kinds.js';
 import { failoverTests } from './portal/failover.js';
@@ -28,6 +29,7 @@ describeWith('chromium')('the portal, in a real browser on the real stack', () =
   dvosKindTests();
   backupTests();
   administrationTests();
+  courseTests();
   // Last, since it kills nodes.
   failoverTests();
 });

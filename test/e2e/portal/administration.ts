@@ -2,7 +2,7 @@ import { text } from 'node:stream/consumers';
 import { expect, it } from '@jest/globals';
 import { axeViolations, keepScreenshot, visit } from '../../support/browser.js';
 import { eventually } from '../../support/stack.js';
-import { create, open, stack } from './site.js';
+import { create, deleteDrvms, open, stack } from './site.js';
 
 const csv = (name: string, lines: string[], encoding: BufferEncoding = 'utf8') => ({
   name,
@@ -12,6 +12,7 @@ const csv = (name: string, lines: string[], encoding: BufferEncoding = 'utf8') =
 
 export function administrationTests() {
   it('imports people and DRVMs from files, and acts on several at once', async () => {
+    await deleteDrvms();
     await create('tenants', { name: 'letras' });
     const { password } = await create<{ password: string }>('users', {
       name: 'luis',

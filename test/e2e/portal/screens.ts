@@ -91,6 +91,7 @@ export function screenTests() {
     '/drvms/aula/runs',
     '/drvms/new',
     '/templates',
+    '/courses/new',
     '/plans',
     '/what-if',
     '/energy',

@@ -10,6 +10,7 @@ export const HomeQuery = graphql(`
         state
         suspended
         owner
+        onDemand
         access
         expiresAt
         deletesAt

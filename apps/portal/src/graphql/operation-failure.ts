@@ -1,18 +1,6 @@
-import { type Client, CombinedError } from '@urql/core';
+import type { Client } from '@urql/core';
+import { type Said, said } from '@/parts/errors';
 import { OperationSubscription } from './operations';
-
-/** An error that came as data, such as an operation's or a row's, in the form that the error components take. */
-export const asError = ({
-  message,
-  ...extensions
-}: {
-  message: string;
-  code?: string;
-  hint?: string | null;
-}) =>
-  new CombinedError({
-    graphQLErrors: [{ message, extensions: { ...extensions, hint: extensions.hint ?? undefined } }],
-  });
 
 /**
  * Waits until an operation has ended. After `signal` it never resolves.
@@ -23,7 +11,7 @@ export function failureOf(
   id: string,
   stateInWords: (state: string) => string,
   signal: AbortSignal,
-): Promise<CombinedError | undefined> {
+): Promise<Said | undefined> {
   return new Promise((resolve) => {
     const { unsubscribe } = client
       .subscription(OperationSubscription, { id })
@@ -31,11 +19,8 @@ export function failureOf(
         const operation = data?.operation;
         if (!error && !operation?.endedAt) return;
         queueMicrotask(() => unsubscribe());
-        if (error || !operation || operation.state === 'succeeded') resolve(error);
-        else
-          resolve(
-            asError(operation.error ?? { code: operation.state, message: stateInWords(operation.state) }),
-          );
+        if (error || !operation || operation.state === 'succeeded') resolve(error && said(error));
+        else resolve(operation.error ?? { code: operation.state, message: stateInWords(operation.state) });
       });
     signal.addEventListener('abort', unsubscribe, { once: true });
   });

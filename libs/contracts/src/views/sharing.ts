@@ -52,7 +52,15 @@ export type SelfServiceView = z.infer<typeof SelfServiceView>;
 export const HomeView = z.object({
   drvms: z
     .array(
-      DrvmView.pick({ id: true, name: true, tenant: true, dvos: true, state: true, owner: true }).extend({
+      DrvmView.pick({
+        id: true,
+        name: true,
+        tenant: true,
+        dvos: true,
+        state: true,
+        owner: true,
+        onDemand: true,
+      }).extend({
         suspended: DrvmView.shape.suspended,
         access: Access,
         expiresAt: Timestamp.nullable().describe('When its lease ends and it is stopped'),

@@ -90,7 +90,7 @@ async function homeDrvms(
   const access = await accessTo(tx, actor, ids);
   const drvms = rows
     .sort((a, b) => ids.indexOf(a.id) - ids.indexOf(b.id))
-    .map(({ id, name, tenant, dvos, state, suspendedAt, owner, lease }) => ({
+    .map(({ id, name, tenant, dvos, state, suspendedAt, owner, onDemand, lease }) => ({
       id,
       name,
       tenant: tenant.name,
@@ -98,6 +98,7 @@ async function homeDrvms(
       state,
       suspended: state === 'stopped' && suspendedAt !== null,
       owner: owner?.name ?? null,
+      onDemand,
       access: access(id),
       expiresAt: lease?.endsAt.toISOString() ?? null,
       deletesAt: lease && deletionOf(lease),

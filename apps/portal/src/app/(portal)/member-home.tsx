@@ -87,6 +87,8 @@ function DrvmCard({ drvm }: { drvm: Drvm }) {
   const { id, name, state, owner, access, expiresAt, deletesAt } = drvm;
   const isUp = state === 'running' || state === 'degraded';
   const hasExpired = !!expiresAt && Date.parse(expiresAt) < Date.now();
+  const startsOnUse = drvm.onDemand && state === 'stopped' && allows(access, 'use') && !hasExpired;
+  const isUsable = isUp || startsOnUse;
   const mayStart = allows(access, 'manage') && !hasExpired;
   const date = (at: string) => format.dateTime(new Date(at), { dateStyle: 'long', timeStyle: 'short' });
   const link = (label: string, Icon: typeof IconFolder, path: string, query = '') => (
@@ -116,19 +118,20 @@ function DrvmCard({ drvm }: { drvm: Drvm }) {
             {expiresAt ? t(hasExpired ? 'expired' : 'expires', { at: date(expiresAt) }) : t('noExpiry')}
           </Text>
           {deletesAt && <Text size="sm">{t('deleted', { at: date(deletesAt) })}</Text>}
-          {state === 'stopped' && !mayStart && (
+          {startsOnUse && <Text size="sm">{t('startsOnUse')}</Text>}
+          {state === 'stopped' && !mayStart && !startsOnUse && (
             <Text size="sm">{t(hasExpired ? 'askToExtend' : 'askToStart')}</Text>
           )}
         </div>
         <Refusal error={started.error} />
         {operation && <OperationProgress key={operation} id={operation} onClose={() => setOperation(null)} />}
         <Group gap="xs" mt="auto">
-          {isUp &&
+          {isUsable &&
             allows(access, 'use') &&
             kind?.consoles !== false &&
             link(t('console'), IconTerminal2, '/console')}
-          {isUp && link(t('files'), IconFolder, '/files')}
-          {isUp && allows(access, 'use') && link(t('run'), IconPlayerPlay, '', '&run=1')}
+          {isUsable && link(t('files'), IconFolder, '/files', '&path=/home')}
+          {isUsable && allows(access, 'use') && link(t('run'), IconPlayerPlay, '', '&run=1')}
           {kind?.runHistory && link(t('runs'), IconListCheck, '/runs')}
           {(state === 'stopped' || state === 'failed') && mayStart && (
             <Button

@@ -1,17 +1,27 @@
 import { Group, Stack, Text } from '@mantine/core';
 import { useTranslations } from 'next-intl';
 import { Fragment, type ReactNode } from 'react';
+import { useErrorText } from '@/i18n/use-error-text';
 import { Table } from '../table';
 import { Tag } from '../tag';
 import classes from './import-rows.module.css';
-import { type RowError, useImportWords } from './use-import-words';
 
-export interface ImportedRow {
+interface ImportedRow {
   line?: number | null;
   outcome: string;
   column?: string | null;
-  error?: RowError | null;
+  error?: { message: string; hint?: string | null } | null;
 }
+
+/** For the imports whose rows have their error as separate fields. */
+export const withRowError = <Row extends { error?: string | null; hint?: string | null }>({
+  error,
+  hint,
+  ...row
+}: Row) => ({
+  ...row,
+  error: error ? { message: error, hint } : null,
+});
 
 const COLORS: Record<string, string> = { refused: 'red', exists: 'gray', waiting: 'yellow' };
 
@@ -30,8 +40,16 @@ export function ImportRows<Row extends ImportedRow>({
   isStale?: boolean;
 }) {
   const t = useTranslations('importing');
-  const words = useImportWords();
+  const translate = useErrorText();
   const sorted = rows.toSorted((a, b) => Number(!a.error) - Number(!b.error));
+  // A full quota rejects many rows for one reason, which is written out once.
+  const firstWith = new Map(sorted.toReversed().map((row) => [row.error?.message, row]));
+  const reasonOf = (row: Row, { message, hint }: NonNullable<Row['error']>): string => {
+    const first = firstWith.get(message) ?? row;
+    return first === row
+      ? `${translate(message)}. ${hint ? translate(hint) : ''}`
+      : t('sameAs', { line: first.line ?? 0 });
+  };
   return (
     <Stack gap="xs">
       <Group gap="xs" role="status">
@@ -72,7 +90,7 @@ export function ImportRows<Row extends ImportedRow>({
                           column: row.column ?? '',
                         })}
                       </b>{' '}
-                      {words.error(row.error)}
+                      {reasonOf(row, row.error)}
                     </td>
                   </tr>
                 )}
@@ -83,7 +101,7 @@ export function ImportRows<Row extends ImportedRow>({
       </section>
       {notices.length > 0 && (
         <Text size="xs" c="dimmed">
-          {t('notices', { notices: notices.map(words.notice).join('; ') })}
+          {t('notices', { notices: notices.map(translate).join('; ') })}
         </Text>
       )}
     </Stack>

@@ -7,9 +7,8 @@ import { useMutation } from 'urql';
 import { ImportPeopleMutation } from '@/graphql/imports';
 import { Dialog } from '@/parts/dialog';
 import { DialogButtons, Form } from '@/parts/form';
-import { ImportRows } from '@/parts/import/import-rows';
+import { ImportRows, withRowError } from '@/parts/import/import-rows';
 import { TableDrop, type TableFile } from '@/parts/import/table-drop';
-import { withRowError } from '@/parts/import/use-import-words';
 import { PATIENT, usePreview } from '@/parts/import/use-preview';
 import { Refusal } from '@/parts/refusal';
 import { saveCsv } from '@/parts/save-csv';
@@ -107,7 +106,7 @@ export function ImportPeopleDialog({
           </Group>
         ) : (
           <DialogButtons
-            onClose={onClose}
+            onClose={() => imported.fetching || onClose()}
             type="submit"
             loading={imported.fetching || preview.isStale}
             disabled={count === 0}

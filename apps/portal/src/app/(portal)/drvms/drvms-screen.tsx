@@ -54,7 +54,7 @@ export function DrvmsScreen() {
       {
         name: 'state',
         label: t('state'),
-        pick: ({ state }) => state,
+        pick: ({ state, suspended }) => (suspended ? 'suspended' : state),
         labelOf: (state) => (tStates.has(state) ? tStates(state) : state),
       },
       ...(viewer.tenant ? [] : [byDepartment]),

@@ -160,6 +160,7 @@ function Screen({ drvm }: { drvm: NonNullable<DrvmDetailQuery['drvm']> }) {
     });
   const mayManage = allows(access, 'manage');
   const mayRun = allows(access, 'use');
+  const isUsable = drvm.state !== 'stopped' || (drvm.onDemand && mayRun);
   const kind = useDvosKind(drvm.dvos);
 
   const begun = async (
@@ -299,7 +300,7 @@ function Screen({ drvm }: { drvm: NonNullable<DrvmDetailQuery['drvm']> }) {
                 {t('runs')}
               </Button>
             )}
-            {drvm.state !== 'stopped' && (
+            {isUsable && (
               <Button
                 variant="light"
                 component={Link}
@@ -309,7 +310,7 @@ function Screen({ drvm }: { drvm: NonNullable<DrvmDetailQuery['drvm']> }) {
                 {t('files')}
               </Button>
             )}
-            {mayRun && drvm.state !== 'stopped' && (
+            {mayRun && isUsable && (
               <>
                 {kind?.consoles !== false && (
                   <Button

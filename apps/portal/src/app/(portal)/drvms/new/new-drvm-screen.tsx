@@ -1,6 +1,7 @@
 'use client';
 import {
   Button,
+  Checkbox,
   Group,
   NativeSelect,
   Paper,
@@ -42,6 +43,7 @@ const FEATURES = ['consoles', 'migration', 'replicas', 'snapshots'] as const;
 /** A DRVM asked for by what it needs; the placement that the same request would get is shown as one types. */
 export function NewDrvmScreen() {
   const t = useTranslations('newDrvm');
+  const tTemplates = useTranslations('templates');
   const router = useRouter();
   const viewer = useViewer();
   const [{ data }] = useQuery({ query: QuotasQuery });
@@ -58,6 +60,7 @@ export function NewDrvmScreen() {
   const [chosenImage, setImage] = useState('');
   const [replicas, setReplicas] = useState('1');
   const [policy, setPolicy] = useState('spread');
+  const [onDemand, setOnDemand] = useState(false);
   const [created, create] = useMutation(CreateDrvmMutation);
 
   const kinds = useDvosKinds();
@@ -84,6 +87,7 @@ export function NewDrvmScreen() {
     dvos,
     ...(image !== '' && { image }),
     ...(owner.trim() !== '' && { owner: owner.trim() }),
+    ...(onDemand && { onDemand }),
   };
   const department = data?.tenants.nodes.find((each) => each.name === tenant);
   const isAllowed =
@@ -211,6 +215,13 @@ export function NewDrvmScreen() {
               description={t('ownerHint')}
               value={owner}
               onChange={(event) => setOwner(event.currentTarget.value)}
+            />
+            <Checkbox
+              label={tTemplates('onDemand')}
+              description={tTemplates('onDemandHint')}
+              style={{ alignSelf: 'end' }}
+              checked={onDemand}
+              onChange={(event) => setOnDemand(event.currentTarget.checked)}
             />
           </SimpleGrid>
         </Paper>

@@ -15,6 +15,7 @@ export interface WishedDrvm {
   dvos?: string;
   image?: string;
   owner?: string;
+  onDemand?: boolean;
 }
 
 /** The request that the form would make, as a command line of `drvs`. Names are of letters, digits and hyphens. */
@@ -32,6 +33,7 @@ export function asCommand(wished: WishedDrvm): string {
     ...(nodeCount === null ? [] : [`--nodes ${nodeCount}`]),
     ...(replicas === 1 ? [] : [`--replicas ${replicas}`]),
     `--policy ${policy}`,
+    ...(wished.onDemand ? ['--on-demand'] : []),
   ].join(' ');
 }
 

@@ -30,12 +30,24 @@ const TerminalView = dynamic(() => import('./terminal-view').then((loaded) => lo
 export function ConsoleScreen({ name, id }: { name: string; id: string | null }) {
   return (
     <FoundDrvm name={name} id={id}>
-      {(drvm) => <Consoles drvm={drvm.id} name={drvm.name} department={drvm.tenant} />}
+      {(drvm) => (
+        <Consoles drvm={drvm.id} name={drvm.name} department={drvm.tenant} isOnDemand={drvm.onDemand} />
+      )}
     </FoundDrvm>
   );
 }
 
-function Consoles({ drvm, name, department }: { drvm: string; name: string; department: string }) {
+function Consoles({
+  drvm,
+  name,
+  department,
+  isOnDemand,
+}: {
+  drvm: string;
+  name: string;
+  department: string;
+  isOnDemand: boolean;
+}) {
   const t = useTranslations('console');
   const mayUse = allows(useDrvmAccess(drvm), 'use');
   const isDark = useComputedColorScheme('light') === 'dark';
@@ -48,13 +60,15 @@ function Consoles({ drvm, name, department }: { drvm: string; name: string; depa
   const [{ fetching: isOpening }, open] = useMutation(OpenConsoleMutation);
   const [, close] = useMutation(CloseConsoleMutation);
   const [reading, setReading] = useKept('drvs.console.read');
-  if (!data) return <Awaited error={error} onRetry={refresh} height={420} />;
+  // A stopped DRVM cannot list its consoles, but one on demand is started by opening the first.
+  const consoles = data?.consoles ?? (isOnDemand && error ? [] : null);
+  if (!consoles) return <Awaited error={error} onRetry={refresh} height={420} />;
 
   // One that has ended stays until another is chosen: its last words are on it.
-  const numbers = data.consoles.map(({ console }) => console);
+  const numbers = consoles.map(({ console }) => console);
   if (chosen !== null && !numbers.includes(chosen)) numbers.push(chosen);
   const commandOf = (number: number) =>
-    data.consoles.find(({ console }) => console === number)?.command || t('shell');
+    consoles.find(({ console }) => console === number)?.command || t('shell');
   const choose = (number: number | null) => {
     if (number === chosen) return;
     setState({ kind: 'connecting' });

@@ -55,12 +55,13 @@ export function upload(
   });
 }
 
-async function ask(method: string, address: string, body?: object): Outcome {
+export async function ask(method: string, address: string, body?: Blob | object): Outcome {
+  const type = body instanceof Blob ? 'application/octet-stream' : 'application/json';
   try {
     const answer = await fetch(address, {
       method,
-      headers: { ...csrfHeaders(), ...(body ? { 'content-type': 'application/json' } : {}) },
-      body: body && JSON.stringify(body),
+      headers: { ...csrfHeaders(), ...(body ? { 'content-type': type } : {}) },
+      body: body instanceof Blob ? body : body && JSON.stringify(body),
     });
     return answer.ok ? null : failure(answer.status, await answer.text());
   } catch {

@@ -67,6 +67,7 @@ export function FilesScreen({ name, id }: { name: string; id: string | null }) {
           name={drvm.name}
           department={drvm.tenant}
           isOnDemand={drvm.onDemand}
+          isStopped={drvm.state === 'stopped'}
           root={kinds.find((kind) => kind.name === drvm.dvos)?.filesRoot ?? '/'}
         />
       )}
@@ -79,12 +80,14 @@ function Files({
   name,
   department,
   isOnDemand,
+  isStopped,
   root,
 }: {
   drvm: string;
   name: string;
   department: string;
   isOnDemand: boolean;
+  isStopped: boolean;
   root: string;
 }) {
   const t = useTranslations('files');
@@ -189,6 +192,7 @@ function Files({
         </Breadcrumbs>
       </nav>
       <Uploads {...uploads} />
+      {isStopped && isOnDemand && data === undefined && !error && <Text role="status">{t('starting')}</Text>}
       {isUnreadable && <Alert color="red" role="alert" title={t('unreadable')} />}
       {/* biome-ignore lint/a11y/noStaticElementInteractions: a shortcut for the button above */}
       <div

@@ -30,7 +30,7 @@ export function* uploadParts(chosen: readonly Chosen[]): Generator<UploadPart> {
   for (const { path, file } of chosen) if (goesAlone(file)) yield { path, body: file, bytes: file.size };
 }
 
-function batchOf(batch: readonly Chosen[]): UploadPart {
+export function batchOf(batch: readonly Chosen[]): UploadPart {
   const modifiedMs = Date.now();
   const entries = batch.map(({ path, file }) =>
     file

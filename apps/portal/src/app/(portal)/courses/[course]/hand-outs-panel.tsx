@@ -1,0 +1,94 @@
+'use client';
+import { Button, Group, Stack, Text } from '@mantine/core';
+import { useTranslations } from 'next-intl';
+import { useState } from 'react';
+import { useMutation } from 'urql';
+import type { HandOutsQuery } from '@/gen/graphql';
+import { RetryHandOutMutation } from '@/graphql/courses';
+import { useAmounts } from '@/parts/amounts';
+import { ErrorText } from '@/parts/error-text';
+import { Refusal } from '@/parts/refusal';
+import { Section } from '@/parts/section';
+import { Tag } from '@/parts/tag';
+import { useMoment } from '@/parts/use-moment';
+
+const LATEST_SHOWN = 2;
+
+/** The deliveries of each hand-out, with the DRVMs where one failed or met a changed file. */
+export function HandOutsPanel({
+  course,
+  handOuts,
+  mayManage,
+  onChanged,
+}: {
+  course: string;
+  handOuts: HandOutsQuery['courseHandOuts'];
+  mayManage: boolean;
+  onChanged: () => void;
+}) {
+  const t = useTranslations('courses.handOuts');
+  const moment = useMoment();
+  const { bytes } = useAmounts();
+  const [showsAll, setShowsAll] = useState(false);
+  const [{ error }, retry] = useMutation(RetryHandOutMutation);
+  // An older one stays in view while it needs attention.
+  const shown = handOuts.filter(
+    ({ pending, failed }, index) => showsAll || index < LATEST_SHOWN || pending + failed > 0,
+  );
+  return (
+    <Section
+      title={t('title')}
+      aside={
+        shown.length < handOuts.length && (
+          <Button size="compact-sm" variant="subtle" onClick={() => setShowsAll(true)}>
+            {t('all', { count: handOuts.length })}
+          </Button>
+        )
+      }
+    >
+      <Stack gap="xs">
+        {shown.map(
+          ({ id, path, files, pending, delivered, failed, deliveries, replace, createdAt, ...handOut }) => {
+            const notable = deliveries.filter((delivery) => delivery.error || delivery.changed.length > 0);
+            return (
+              <div key={id}>
+                <Group gap="xs">
+                  <Text size="sm" style={{ overflowWrap: 'anywhere' }}>
+                    <b>{path}</b> · {t('files', { count: files })} · {bytes(handOut.bytes)} ·{' '}
+                    {moment(createdAt)}
+                  </Text>
+                  <Tag color={pending > 0 ? 'blue' : 'teal'}>
+                    {t('delivered', { delivered, all: deliveries.length })}
+                  </Tag>
+                  {failed > 0 && <Tag color="red">{t('failed', { count: failed })}</Tag>}
+                  {failed > 0 && mayManage && (
+                    <Button
+                      size="compact-sm"
+                      variant="light"
+                      onClick={() => retry({ course, handOut: id }).then(onChanged)}
+                    >
+                      {t('retry')}
+                    </Button>
+                  )}
+                </Group>
+                {notable.length > 0 && (
+                  <details>
+                    <summary>{t('details', { count: notable.length })}</summary>
+                    {notable.map((delivery) => (
+                      <Text key={delivery.drvm} size="sm" pl="md" style={{ overflowWrap: 'anywhere' }}>
+                        <b>{delivery.drvm}:</b> {delivery.error && <ErrorText error={delivery.error} />}{' '}
+                        {delivery.changed.length > 0 &&
+                          t(replace ? 'renamed' : 'kept', { files: delivery.changed.join(', ') })}
+                      </Text>
+                    ))}
+                  </details>
+                )}
+              </div>
+            );
+          },
+        )}
+        <Refusal error={error} />
+      </Stack>
+    </Section>
+  );
+}

@@ -1,0 +1,93 @@
+import { Text, TextInput } from '@mantine/core';
+import { useFormatter, useTranslations } from 'next-intl';
+import { useState } from 'react';
+import { useMutation } from 'urql';
+import type { CourseFieldsFragment as Course } from '@/gen/graphql';
+import { EndCourseMutation, ExtendCourseMutation } from '@/graphql/courses';
+import { dayOf, endOfDay } from '@/parts/days';
+import { Dialog } from '@/parts/dialog';
+import { DialogButtons, Form, FormEnd } from '@/parts/form';
+import { type Quantity, QuantityInput } from '@/parts/quantity-input';
+import { Refusal } from '@/parts/refusal';
+
+const DAY_S = 86_400;
+
+interface Props {
+  course: Course;
+  onClose: () => void;
+}
+
+export function ExtendDialog({ course, onClose }: Props) {
+  const t = useTranslations('courses');
+  const format = useFormatter();
+  const [lastDay, setLastDay] = useState('');
+  const [{ error, fetching }, extend] = useMutation(ExtendCourseMutation);
+  const earliest = dayOf((course.state === 'active' && course.endsAt) || new Date().toISOString());
+  const submit = async () => {
+    if (!(await extend({ course: course.id, endsAt: endOfDay(lastDay) })).error) onClose();
+  };
+  return (
+    <Dialog title={t('extend.title', { name: course.name })} onClose={onClose}>
+      <Form onSubmit={submit}>
+        <Text size="sm">{t('extend.what')}</Text>
+        <TextInput
+          name="endsAt"
+          label={t('lastDay')}
+          type="date"
+          min={earliest}
+          max="9999-12-30"
+          value={lastDay}
+          onChange={(event) => setLastDay(event.currentTarget.value)}
+          required
+          data-autofocus
+        />
+        {lastDay >= earliest && (
+          <Text size="sm">
+            {t('ends', {
+              at: format.dateTime(new Date(endOfDay(lastDay)), { dateStyle: 'long', timeStyle: 'long' }),
+            })}
+          </Text>
+        )}
+        <FormEnd error={error} does={t('extend.does')} isSending={fetching} onClose={onClose} />
+      </Form>
+    </Dialog>
+  );
+}
+
+export function EndDialog({ course, onClose }: Props) {
+  const t = useTranslations('courses');
+  const format = useFormatter();
+  const [days, setDays] = useState<Quantity>(Math.ceil(course.keepSeconds / DAY_S));
+  const [{ error, fetching }, end] = useMutation(EndCourseMutation);
+  const keepSeconds = Number(days) * DAY_S;
+  const submit = async () => {
+    if (!(await end({ course: course.id, keepSeconds })).error) onClose();
+  };
+  return (
+    <Dialog title={t('end.title', { name: course.name })} onClose={onClose}>
+      <Form onSubmit={submit}>
+        <Text size="sm">{t('end.what')}</Text>
+        <QuantityInput
+          kind="whole"
+          label={t('end.keepDays')}
+          min={1}
+          max={1830}
+          value={days}
+          onChange={setDays}
+          required
+        />
+        {keepSeconds > 0 && (
+          <Text size="sm" fw={600}>
+            {t('deletes', {
+              at: format.dateTime(Date.now() + keepSeconds * 1000, { dateStyle: 'long', timeStyle: 'short' }),
+            })}
+          </Text>
+        )}
+        <Refusal error={error} />
+        <DialogButtons onClose={onClose} type="submit" color="red" loading={fetching}>
+          {t('end.does')}
+        </DialogButtons>
+      </Form>
+    </Dialog>
+  );
+}

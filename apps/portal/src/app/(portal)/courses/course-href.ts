@@ -1,0 +1,2 @@
+export const courseHref = ({ tenant, name }: { tenant: string; name: string }): string =>
+  `/courses/${tenant}~${name}`;

@@ -1,0 +1,59 @@
+import { Alert, Button, NativeSelect, Stack, Text } from '@mantine/core';
+import { IconDownload } from '@tabler/icons-react';
+import { useTranslations } from 'next-intl';
+import type { InvitationFieldsFragment } from '@/gen/graphql';
+import { saveCsv } from '@/parts/save-csv';
+import { useMoment } from '@/parts/use-moment';
+
+export function InviteField({
+  value,
+  onChange,
+  options = ['links', 'mail', 'none'],
+}: {
+  value: string;
+  onChange: (value: string) => void;
+  options?: readonly string[];
+}) {
+  const t = useTranslations('courses.invitations');
+  return (
+    <NativeSelect
+      label={t('title')}
+      data={options.map((option) => ({ value: option, label: t(`ways.${option}`) }))}
+      value={value}
+      onChange={(event) => onChange(event.currentTarget.value)}
+    />
+  );
+}
+
+/** The invitations that were just issued: how many were mailed, and the file with the other links. */
+export function Invitations({
+  course,
+  invitations: { items, csv },
+}: {
+  course: string;
+  invitations: InvitationFieldsFragment;
+}) {
+  const t = useTranslations('courses.invitations');
+  const moment = useMoment();
+  const [first] = items;
+  if (first === undefined) return <Text size="sm">{t('none')}</Text>;
+  const mailed = items.filter(({ mailedTo }) => mailedTo).length;
+  return (
+    <Alert color={csv ? 'yellow' : 'teal'} title={t('title')} role="status">
+      <Stack gap="xs" align="flex-start">
+        <Text size="sm">
+          {mailed > 0 && t('mailed', { count: mailed })} {csv && t('links', { count: items.length - mailed })}{' '}
+          {t('validity', { until: moment(first.expiresAt) })}
+        </Text>
+        {csv && (
+          <Button
+            leftSection={<IconDownload size={18} aria-hidden />}
+            onClick={() => saveCsv(csv, `${course}-${t('file')}.csv`)}
+          >
+            {t('download')}
+          </Button>
+        )}
+      </Stack>
+    </Alert>
+  );
+}

@@ -1,0 +1,186 @@
+import { graphql } from './document';
+
+graphql(`
+  fragment CourseFields on Course {
+    id
+    name
+    tenant
+    template
+    perTeam
+    state
+    endsAt
+    deletesAt
+    keepSeconds
+    people
+    accepted
+    drvms
+    running
+  }
+`);
+
+graphql(`
+  fragment InvitationFields on CourseInvitations {
+    csv
+    items {
+      user
+      url
+      mailedTo
+      expiresAt
+    }
+  }
+`);
+
+graphql(`
+  fragment CourseImportFields on CourseImport {
+    course {
+      name
+      tenant
+    }
+    rows {
+      line
+      name
+      displayName
+      email
+      team
+      drvm
+      outcome
+      isNewUser
+      isNewDrvm
+      column
+      error {
+        code
+        message
+        hint
+      }
+    }
+    absent
+    notices
+    each {
+      cpu
+      memoryMiB
+      diskGiB
+    }
+    endsAt
+    invitations {
+      ...InvitationFields
+    }
+  }
+`);
+
+export const CoursesQuery = graphql(`
+  query Courses($after: String) {
+    courses(first: 100, after: $after) {
+      pageInfo {
+        hasNextPage
+        endCursor
+      }
+      nodes {
+        ...CourseFields
+      }
+    }
+  }
+`);
+
+export const CourseQuery = graphql(`
+  query CourseDetail($course: ID!) {
+    course(course: $course) {
+      ...CourseFields
+    }
+    courseMembers(course: $course) {
+      user
+      displayName
+      email
+      team
+      drvm
+      drvmId
+      drvmState
+      invitation
+      collection {
+        path
+        at
+        outcome
+        files
+        detail
+      }
+    }
+  }
+`);
+
+export const HandOutsQuery = graphql(`
+  query HandOuts($course: ID!) {
+    courseHandOuts(course: $course) {
+      id
+      path
+      files
+      bytes
+      replace
+      createdAt
+      pending
+      delivered
+      failed
+      deliveries {
+        drvm
+        changed
+        error {
+          code
+          message
+          hint
+        }
+      }
+    }
+  }
+`);
+
+export const CreateCourseMutation = graphql(`
+  mutation CreateCourse($input: NewCourseInput!) {
+    createCourse(input: $input) {
+      ...CourseImportFields
+    }
+  }
+`);
+
+export const SyncCourseMutation = graphql(`
+  mutation SyncCourse($course: ID!, $input: CourseSyncInput!) {
+    syncCourse(course: $course, input: $input) {
+      ...CourseImportFields
+    }
+  }
+`);
+
+export const InviteCourseMutation = graphql(`
+  mutation InviteCourse($course: ID!, $input: CourseInvitationInput!) {
+    inviteCourse(course: $course, input: $input) {
+      ...InvitationFields
+    }
+  }
+`);
+
+export const ExtendCourseMutation = graphql(`
+  mutation ExtendCourse($course: ID!, $endsAt: String!) {
+    extendCourse(course: $course, input: { endsAt: $endsAt }) {
+      id
+    }
+  }
+`);
+
+export const EndCourseMutation = graphql(`
+  mutation EndCourse($course: ID!, $keepSeconds: Int) {
+    endCourse(course: $course, input: { keepSeconds: $keepSeconds }) {
+      id
+    }
+  }
+`);
+
+export const DeleteCourseMutation = graphql(`
+  mutation DeleteCourse($course: ID!) {
+    deleteCourse(course: $course)
+  }
+`);
+
+export const RetryHandOutMutation = graphql(`
+  mutation RetryHandOut($course: ID!, $handOut: ID!) {
+    retryCourseHandOut(course: $course, handOut: $handOut) {
+      id
+    }
+  }
+`);
