@@ -205,7 +205,8 @@ export function departmentTests() {
     await dialog.getByRole('button', { name: `Remove ${member.name}` }).waitFor();
     await keepScreenshot(page, 'sharing-light-en');
     await shared.getByText('Owned by olga; you can view it').waitFor();
-    expect(await shared.getByRole('link').allTextContents()).toEqual(['tesis', 'Files']);
+    await shared.getByRole('link', { name: 'History' }).waitFor();
+    expect(await shared.getByRole('link').allTextContents()).toEqual(['tesis', 'Files', 'History']);
 
     const created = () =>
       stack.rest<{ items: { state: string }[] }>('GET', 'operations?drvm=tesis&kind=drvm.create');
