@@ -58,6 +58,7 @@ export const DrvmQuery = graphql(`
       tenant
       owner
       onDemand
+      replicate
       dvos
       state
       suspended

@@ -381,6 +381,7 @@ function Screen({ drvm }: { drvm: NonNullable<DrvmDetailQuery['drvm']> }) {
           drvm={drvm.id}
           isNative={kind?.nativePrograms === true}
           nodes={drvm.slices.map((slice) => slice.node)}
+          replicatesByDefault={drvm.replicas > 1 ? drvm.replicate : null}
           onStarted={(started) => {
             choose(started);
             setStartedPid(started);

@@ -1,5 +1,5 @@
 'use client';
-import { Button, Select, Text, TextInput } from '@mantine/core';
+import { Button, Select, Switch, Text, TextInput } from '@mantine/core';
 import { useTranslations } from 'next-intl';
 import { useEffect, useRef, useState } from 'react';
 import { useMutation } from 'urql';
@@ -34,6 +34,7 @@ export function RunDialog({
   drvm,
   isNative,
   nodes,
+  replicatesByDefault,
   onStarted,
   onClose,
 }: {
@@ -41,6 +42,8 @@ export function RunDialog({
   /** It takes a command line. */
   isNative: boolean;
   nodes: string[];
+  /** Null: the DRVM has no replicas, and cannot replicate a program. */
+  replicatesByDefault: boolean | null;
   onStarted: (pid: number) => void;
   onClose: () => void;
 }) {
@@ -48,18 +51,19 @@ export function RunDialog({
   const [program, setProgram] = useState(isNative ? '' : '/bin/primes');
   const [words, setWords] = useState('');
   const [node, setNode] = useState<string | null>(null);
+  const [replicate, setReplicate] = useState(replicatesByDefault);
   const [{ error, fetching }, run] = useMutation(RunProgramMutation);
 
   const asked = useRef({ text: '', requestKey: '' });
 
   const submit = async () => {
     // Asked again because no answer came, it is the same request: the program starts once.
-    const text = JSON.stringify([program, words, node]);
+    const text = JSON.stringify([program, words, node, replicate]);
     if (asked.current.text !== text) asked.current = { text, requestKey: crypto.randomUUID() };
     const { requestKey } = asked.current;
     const command = isNative ? commandOf(program) : { program, args: splitWords(words) };
     const { data } = await run(
-      { drvm, input: { ...command, node, requestKey } },
+      { drvm, input: { ...command, node, replicate, requestKey } },
       { fetch: fetchWithin(MAX_LOAD_MS) },
     );
     if (!data) return;
@@ -93,6 +97,15 @@ export function RunDialog({
           onChange={setNode}
           clearable
         />
+        {replicate !== null && (
+          <Switch
+            name="replicate"
+            label={t('replicate')}
+            description={t('replicateHint')}
+            checked={replicate}
+            onChange={(event) => setReplicate(event.currentTarget.checked)}
+          />
+        )}
         {fetching && !isNative && <LoadProgress />}
         <Refusal error={error} />
         <Button type="submit" loading={fetching}>
