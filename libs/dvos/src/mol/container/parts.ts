@@ -191,7 +191,7 @@ export class ContainerParts {
       primaryIndex: () => this.primaryIndex,
       nameOf: (index) => this.nodes.nameOf(index),
       control: (peer) => transport.control(peer),
-      unsettled: ({ endpoint }) => (earlyWrites.has(endpoint) ? this.replicas.settled() : null),
+      unsettled: ({ endpoint }) => earlyWrites.unreleased(endpoint),
       backupFailed: (endpoint, peer) => this.seat?.primary.protection.backupFailed(endpoint, peer),
     });
     this.kernel.scheduler.cpuMilli = spec.limits.cpuMilli;

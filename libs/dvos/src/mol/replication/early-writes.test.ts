@@ -41,6 +41,18 @@ it('lets a writer go on with its file, and tell nobody until followers have the 
   expect(call(writer, 'send', FILE)).toBe(DONE);
 });
 
+it('tells when followers have what a writer was told so far', async () => {
+  expect(early.unreleased(writer.endpoint)).toBeNull();
+  call(writer, 'fd_write', FILE);
+  const unreleased = early.unreleased(writer.endpoint)!.then(() => 'released');
+  early.release(BATCH - 1);
+  expect(await Promise.race([unreleased, new Promise((resolve) => setImmediate(resolve, 'held'))])).toBe(
+    'held',
+  );
+  early.release(BATCH);
+  expect(await unreleased).toBe('released');
+});
+
 it('keeps the end of a writer secret for as long', () => {
   const reported: string[] = [];
   call(writer, 'fd_write', FILE);

@@ -46,6 +46,7 @@ export class EarlyWrites {
   readonly #host: EarlyWritesHost;
   readonly #writers = new Map<Endpoint, EarlyWriter>();
   #writes = 0;
+  #waiting: { readonly batch: number; resolve(): void }[] = [];
   /** Whose write is being served within its system call. */
   #current: Caller | null = null;
 
@@ -83,9 +84,10 @@ export class EarlyWrites {
     return true;
   }
 
-  /** Whether the process was told of a write that followers do not have yet. */
-  has(endpoint: Endpoint): boolean {
-    return this.#writers.has(endpoint);
+  /** Resolves when followers have all that the process has been told is written so far; null: they have. */
+  unreleased(endpoint: Endpoint): Promise<void> | null {
+    const batch = this.#writers.get(endpoint)?.batch;
+    return batch === undefined ? null : new Promise((resolve) => this.#waiting.push({ batch, resolve }));
   }
 
   /** Calls `report` as soon as followers have all that the process, which has ended, was told is written. */
@@ -103,6 +105,9 @@ export class EarlyWrites {
       this.#writes -= writes;
       resume?.();
     }
+    if (this.#waiting.length === 0) return;
+    for (const { batch, resolve } of this.#waiting) if (batch <= upTo) resolve();
+    this.#waiting = this.#waiting.filter(({ batch }) => batch > upTo);
   }
 
   #mustWait(caller: Caller, fd: number | null): boolean {
