@@ -13,6 +13,8 @@ import { COMMANDS, FAULTS, NODES, PROCEDURES } from './steps.js';
 import { Workload } from './workload.js';
 
 const SEED = Number(process.env.CHAOS_SEED ?? 1);
+/** The writer in the DRVM with replicas is a replicated process. */
+const REPLICATES = process.env.CHAOS_REPLICATE === '1';
 const DURATION_MS = Number(process.env.CHAOS_MINUTES ?? 0) * 60_000;
 const RECOVERY_TIMEOUT_MS = 180_000;
 const ACTIONS = { ...COMMANDS, ...PROCEDURES };
@@ -136,7 +138,7 @@ async function run() {
   site = await Site.start(...NODES);
   const program = join(site.folder, 'ack.wasm');
   await compileC(await cCompiler(), join(ROOT, 'test/e2e/programs/ack.c'), program);
-  await site.create('replicated', NODES.slice(0, 3), { replicas: 2, cpu: 1.2 });
+  await site.create('replicated', NODES.slice(0, 3), { replicas: 2, replicate: REPLICATES, cpu: 1.2 });
   await site.create('plain', NODES.slice(2));
   workloads = ['replicated', 'plain'].map((drvm) => new Workload(site, drvm, program));
   let number = 0;
