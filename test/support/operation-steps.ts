@@ -1,5 +1,6 @@
 import type { OperationKind } from '@drvs/contracts';
 import { BACKUP_OPERATIONS, backupSteps } from '../../apps/api/src/drvms/backups/backup-steps.js';
+import { OpenExecutor } from '../../apps/api/src/drvms/courses/open-executor.js';
 import { IMAGE_OPERATIONS, imageSteps } from '../../apps/api/src/drvms/images/image-steps.js';
 import { LIFECYCLE_OPERATIONS, lifecycleSteps } from '../../apps/api/src/drvms/lifecycle/lifecycle-steps.js';
 import { resizeSteps } from '../../apps/api/src/drvms/resize/resize-steps.js';
@@ -14,6 +15,7 @@ export function planOperation(kind: OperationKind, slices: readonly PlannedSlice
   if (IMAGE_OPERATIONS.includes(kind)) return imageSteps(kind);
   if (POWER_OPERATIONS.includes(kind)) return powerSteps(kind);
   if (kind === 'drvm.resize' || kind === 'drvm.reconfigure') return resizeSteps([]);
+  if (kind === 'drvm.open') return OpenExecutor.prototype.plan();
   if (kind === 'plan.apply') return planSteps([]);
   if (kind === 'node.maintain') return [];
   throw new Error(`no steps are known for ${kind}`);
