@@ -3,6 +3,7 @@ import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import type { AlertView, DrvmView, NodeView, OperationView, PlanOutcome, ProcessRow } from '@drvs/contracts';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
+import { addBallast, BALLAST, BALLAST_SUM, extentsOf } from '../support/ballast.js';
 import { eventually, ROOT, type Stack, startStack, untilRunning, words } from '../support/stack.js';
 
 const HELLO = join(ROOT, 'libs/dvos/dist/guest/hello.wasm');
@@ -167,6 +168,29 @@ describe('a DRVM without replicas', () => {
     LIMIT_MS,
   );
 });
+
+it(
+  'a file on other slices than the primary’s moves with them, whether the DRVM runs or not',
+  async () => {
+    await create('wide', ['node1', 'node2'], ' --disk 2Gi');
+    const { id, usableDiskGiB } = await show('wide');
+    expect(usableDiskGiB).toBe(2);
+    const run = async (...program: string[]) =>
+      expect(await stack.drvs('run', 'wide', ...program)).toMatchObject({ code: 0 });
+    await addBallast(run, stack.data, id);
+    await drvs('drvm resize wide nodes=+node3,-node2');
+    expect(await readdir(folderOf('node2'))).not.toContain(id);
+    await drvs('drvm stop wide');
+    await drvs('node drain node3');
+    await open('node3');
+    expect(extentsOf(join(folderOf('node3'), '..'), id)).toEqual([]);
+    expect(extentsOf(stack.data, id)).not.toEqual([]);
+    await drvs('drvm start wide');
+    expect(await sh('wide', `sha256sum ${BALLAST}`)).toContain(BALLAST_SUM);
+    await drvs('drvm delete wide --yes');
+  },
+  LIMIT_MS,
+);
 
 describe('a replicated DRVM', () => {
   let pid: number;

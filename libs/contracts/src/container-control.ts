@@ -6,7 +6,7 @@ import { FileTreeMethods } from './file-tree.js';
 import { LinuxSpec } from './linux.js';
 import { PortMethods } from './port-forward.js';
 import { ResourceAmounts } from './resources.js';
-import { StorageSpec, StorageStatus, StorageVersion } from './storage.js';
+import { ExtentStatus, StorageSpec, StorageStatus, StorageVersion } from './storage.js';
 import { ResumeRefusal, SuspendMethods } from './suspension.js';
 import { Tuning } from './tuning.js';
 
@@ -30,6 +30,8 @@ export const ContainerPeer = z.object({
   isClosed: z.boolean().optional(),
   /** It is about to leave the DRVM: other containers take over its replica and its vote first. */
   isRetiring: z.boolean().optional(),
+  /** Of its slice, until it says otherwise. Without it, files stay within the primary's slice. */
+  diskGiB: z.int().min(0).optional(),
 });
 export type ContainerPeer = z.infer<typeof ContainerPeer>;
 
@@ -341,6 +343,8 @@ export const ContainerMethods = {
       isReady: z.boolean().optional(),
       storage: StorageStatus.optional(),
       resumeRefusal: ResumeRefusal.optional(),
+      /** Told by the primary of a DRVM whose files may use the disk of all slices. */
+      extents: ExtentStatus.optional(),
       incarnation: z.string(),
       osPid: z.int(),
       processes: z.int(),

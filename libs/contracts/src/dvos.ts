@@ -62,6 +62,8 @@ export interface DvosCapabilities {
   readonly nativePrograms: boolean;
   /** Its files are in a storage pool that all its nodes share, so no slice holds any. */
   readonly pooledFiles: boolean;
+  /** What its primary has no room for is kept on its other slices. */
+  readonly spreadFiles: boolean;
   /** The file API reaches this directory and what is below it. */
   readonly filesRoot: string;
   /** Where clients upload a program or an input file for one run. */
@@ -71,6 +73,7 @@ export interface DvosCapabilities {
 const WASM_SYSTEM = {
   nativePrograms: false,
   pooledFiles: false,
+  spreadFiles: false,
   filesRoot: '/',
   uploadFolder: UPLOAD_FOLDER,
 } as const;
@@ -101,6 +104,7 @@ export const DVOS_CAPABILITIES = {
     programFormat: WASI_MODULE,
     memoryOverheadMiB: DVOS_MEMORY_MIB,
     migration: { unit: 'process', cost: { pauseMsFixed: 1.5, pauseMsPerMiB: 1.6, preCopyFromMiB: 32 } },
+    spreadFiles: true,
     switchover: true,
     replicas: true,
     consoles: true,
@@ -129,6 +133,7 @@ export const DVOS_CAPABILITIES = {
   linux: {
     nativePrograms: true,
     pooledFiles: true,
+    spreadFiles: false,
     filesRoot: '/home',
     uploadFolder: '/home/.drvs/run',
     programFormat: LINUX_EXECUTABLE,

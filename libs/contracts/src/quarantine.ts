@@ -11,6 +11,8 @@ export const StoredCopy = z.object({
   home: HomePlace.nullable(),
   /** It holds a file system of the DRVM, current or not. */
   hasFiles: z.boolean(),
+  /** Copies of remote extents that it holds. Absent if neither it nor, as far as it knows, the DRVM has had any. */
+  extents: z.int().optional(),
   folder: z.string().max(4096),
 });
 export type StoredCopy = z.infer<typeof StoredCopy>;

@@ -27,8 +27,72 @@ export const StorageStatus = z.object({
   version: StorageVersion.nullable(),
   /** No node has a current copy. */
   isLost: z.boolean(),
+  /** The container has the files open as their primary. */
+  isPrimary: z.boolean().optional(),
 });
 export type StorageStatus = z.infer<typeof StorageStatus>;
+
+/** In a container's data folder: its copies of remote extents. */
+export const EXTENTS_FOLDER = 'extents';
+
+/** What files may occupy beyond the primary's slice: the map of their extents is in its memory. */
+export const MAX_OVERFLOW_GIB = 256;
+
+/** How the files of a DRVM are spread over its slices. */
+export const ExtentStatus = z.object({
+  usedBytes: z.number(),
+  /** Without the slices that are retiring. */
+  usableBytes: z.number(),
+  /** Data is on its way from one slice to another. */
+  isMoving: z.boolean(),
+  /** Why the latest attempt to move some failed. */
+  failure: z.string(),
+  /** Extents that have no good copy on a node that responds. */
+  unavailable: z.int(),
+  /** Those of the DRVM, and former ones on which it still has extents. */
+  slices: z.array(
+    z.object({
+      index: z.int(),
+      /** Of remote extents. */
+      heldBytes: z.number(),
+      /** By which it is beyond its disk. */
+      excessBytes: z.number(),
+      /** It has no file that is waiting to be removed. */
+      isClean: z.boolean(),
+      /** Some of the files that have data there and on no other node that responds. */
+      soleFiles: z.array(z.string()),
+    }),
+  ),
+});
+export type ExtentStatus = z.infer<typeof ExtentStatus>;
+
+/**
+ * What files can occupy on slices of these sizes when each byte is on `copies` of them: the largest T for which
+ * the sum of min(size, T) is at least copies × T.
+ */
+export function spreadCapacity(sizes: readonly number[], copies: number): number {
+  const descending = sizes.toSorted((a, b) => b - a);
+  let rest = descending.reduce((sum, size) => sum + size, 0);
+  for (let left = copies; left > 0; left--) {
+    const largest = descending[copies - left] ?? 0;
+    if (largest * left <= rest) return rest / left;
+    rest -= largest;
+  }
+  return 0;
+}
+
+/** What the files of a DRVM can occupy, in GiB, rounded down to a thousandth. */
+export function usableDiskGiB(
+  { dvos, replicas }: { dvos: string; replicas: number },
+  slices: readonly { diskGiB: number; isHome: boolean }[],
+): number {
+  const { pooledFiles, spreadFiles } = capabilitiesOf(dvos);
+  const sizes = slices.map(({ diskGiB }) => diskGiB);
+  const together = pooledFiles || spreadFiles ? spreadCapacity(sizes, replicas) : 0;
+  const own = slices.find(({ isHome }) => isHome)?.diskGiB ?? 0;
+  const usable = Math.max(own, Math.floor(together * 1_000) / 1_000);
+  return spreadFiles ? Math.min(usable, own + MAX_OVERFLOW_GIB) : usable;
+}
 
 export const storageLostHint = (drvm: string, dvos?: string): string =>
   capabilitiesOf(dvos).pooledFiles

@@ -6,13 +6,14 @@ import { instrumentOnce } from './instrument-cache.mjs';
 let diesAt = null;
 process.once(
   'message',
-  async ({ spec, incarnation, dataFolder, identity, authority, lostAfterMs, scrubRestMs }) => {
+  async ({ spec, incarnation, dataFolder, identity, authority, lostAfterMs, scrubRestMs, diskUnitBytes }) => {
     const { host, port } = spec.peers.find(({ index }) => index === spec.index);
     const container = new MolContainer({
       spec,
       incarnation,
       dataFolder,
       scrubRestMs,
+      diskUnitBytes,
       transport: createTransport({
         drvmId: spec.drvmId,
         index: spec.index,

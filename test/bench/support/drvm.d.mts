@@ -2,6 +2,7 @@ import type {
   ContainerEvent,
   ContainerMethod,
   ContainerMethods,
+  ContainerPeer,
   ContainerSpec,
   GivenDevice,
 } from '@drvs/contracts';
@@ -22,6 +23,10 @@ export interface ProcessDrvm {
     },
   ): Promise<z.output<(typeof ContainerMethods)[M]['result']>>;
   startContainer(index: number, storage?: ContainerSpec['storage']): Promise<void>;
+  /** What the specs say of the containers; it may be changed before an `update` or a start. */
+  readonly peers: ContainerPeer[];
+  /** Gives a container a newer spec. */
+  update(index: number, changes?: Partial<ContainerSpec>): Promise<unknown>;
   /** A container's data folder. */
   folderOf(index: number): string;
   /** SIGKILL; resolves when the OS process is gone. */
@@ -43,6 +48,8 @@ export function startDrvm(options?: {
   scrubRestMs?: number;
   /** The links pass through the test's process. */
   isRelayed?: boolean;
+  /** The disk of each slice. With it, files may use all slices. */
+  diskUnitBytes?: number;
   /** Copies of home, home with them; more than 1 needs three nodes. */
   replicas?: number;
   /** That each of the nodes has given to it. */

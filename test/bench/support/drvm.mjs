@@ -69,6 +69,7 @@ export async function startDrvm({
   devices = [],
   scrubRestMs,
   isRelayed = false,
+  diskUnitBytes,
 } = {}) {
   const drvmId = randomUUID();
   const authority = await makeAuthority();
@@ -76,7 +77,14 @@ export async function startDrvm({
   const peers = [];
   for (let index = 0; index < nodes; index++) {
     const nodeName = `node${index + 1}`;
-    peers.push({ index, nodeId: nodeName, nodeName, host: '127.0.0.1', port: await freePort() });
+    peers.push({
+      index,
+      nodeId: nodeName,
+      nodeName,
+      host: '127.0.0.1',
+      port: await freePort(),
+      ...(diskUnitBytes && { diskGiB: 1 }),
+    });
   }
   const identities = await Promise.all(
     peers.map(({ index }) => issue(authority, containerName(drvmId, index), index)),
@@ -85,6 +93,23 @@ export async function startDrvm({
   const events = [];
   const containers = [];
   let nextId = 1;
+
+  let generation = 1;
+
+  const specOf = (index) => ({
+    drvmId,
+    drvmName: 'fisica',
+    dvos: 'mol',
+    generation,
+    index,
+    home: 0,
+    replication: replicas > 1 ? { replicas, founders: [0, 1, 2] } : undefined,
+    limits: { cpuMilli: 1000, memoryMiB, diskGiB: peers[index].diskGiB ?? 1, networkMbps: 0 },
+    devices,
+    peers: relays?.peersOf(index) ?? peers,
+    authorityCertificate: authority.pem,
+    certificate: identities[index].certificate,
+  });
 
   const startContainer = async (index, storage) => {
     const child = fork(script, {
@@ -95,22 +120,7 @@ export async function startDrvm({
     const waiting = new Map();
     const container = { child, waiting };
     containers[index] = container;
-    const spec = {
-      drvmId,
-      drvmName: 'fisica',
-      dvos: 'mol',
-      storage,
-      generation: 1,
-      index,
-      home: 0,
-      replication:
-        replicas > 1 ? { replicas, founders: peers.slice(0, 3).map((peer) => peer.index) } : undefined,
-      limits: { cpuMilli: 1000, memoryMiB, diskGiB: 1, networkMbps: 0 },
-      devices,
-      peers: relays?.peersOf(index) ?? peers,
-      authorityCertificate: authority.pem,
-      certificate: identities[index].certificate,
-    };
+    const spec = { ...specOf(index), storage };
     await new Promise((resolve, reject) => {
       child.on('message', (message) => {
         if (message.started) resolve();
@@ -133,6 +143,7 @@ export async function startDrvm({
         identity: identities[index],
         authority: authority.pem,
         scrubRestMs,
+        diskUnitBytes,
         lostAfterMs,
       });
     });
@@ -162,6 +173,11 @@ export async function startDrvm({
     /** Key and certificate of each container. */
     identities,
     startContainer,
+    peers,
+    update: (at, changes) => {
+      generation++;
+      return call('container.update', { ...specOf(at), ...changes }, { at });
+    },
     folderOf: (index) => join(folder, String(index)),
     kill(index) {
       const { child } = containers[index];

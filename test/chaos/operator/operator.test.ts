@@ -1,4 +1,5 @@
 // Operator actions mixed with faults, on real processes. CHAOS_SEED chooses the rounds; CHAOS_MINUTES runs them for so long.
+// With CHAOS_EXTENTS=1 each DRVM also has a file with remote extents.
 import { spawnSync } from 'node:child_process';
 import { mkdir } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -16,6 +17,7 @@ const SEED = Number(process.env.CHAOS_SEED ?? 1);
 /** The writer in the DRVM with replicas is a replicated process. */
 const REPLICATES = process.env.CHAOS_REPLICATE === '1';
 const DURATION_MS = Number(process.env.CHAOS_MINUTES ?? 0) * 60_000;
+const HAS_BALLAST = process.env.CHAOS_EXTENTS === '1';
 const RECOVERY_TIMEOUT_MS = 180_000;
 const ACTIONS = { ...COMMANDS, ...PROCEDURES };
 
@@ -94,7 +96,7 @@ async function recover({ drvm }) {
       }
       const { state, detail, replicas, protection } = await site.drvm(drvm);
       if (state === 'running' && (replicas === 1 || protection.isProtected)) return { loss: null };
-      if (state === 'degraded' && detail.includes('/home/acknowledged')) return { loss: null };
+      if (state === 'degraded' && /\/home\/(acknowledged|ballast)/.test(detail)) return { loss: null };
       if (state === 'stopped' || state === 'failed') {
         const { stderr } = await site.drvs(`drvm start ${drvm}`);
         if (stderr.includes('StorageLost')) return { loss: stderr };
@@ -126,6 +128,17 @@ async function verify(workload, mayLose) {
     expect(await recover(workload)).toBeNull();
   }
   workload.verified = [...workload.acknowledged];
+  if (HAS_BALLAST) await verifyBallast(workload, mayLose, Boolean(storageLoss));
+}
+
+async function verifyBallast(workload, mayLose, isFresh) {
+  const error = isFresh ? null : await workload.checkBallast();
+  if (error !== null) {
+    log(`  ${workload.drvm} reports a loss: ${/^error: (.*)/m.exec(error)?.[1]}`);
+    expect(error).toMatch(/StorageDamaged/);
+    expect({ mayLose }).toEqual({ mayLose: true });
+  }
+  if (isFresh || error !== null) await workload.addBallast();
 }
 
 /** Whether a flipped byte is on some disk, where no scrub has reached it yet. */
@@ -144,6 +157,7 @@ async function run() {
   let number = 0;
   const write = (choice) =>
     Promise.all(workloads.map(async (each) => each.start(number, await nodeOf({ drvm: each.drvm, choice }))));
+  if (HAS_BALLAST) for (const workload of workloads) await workload.addBallast();
   await write(0);
   for (const workload of workloads) await verify(workload, false);
 

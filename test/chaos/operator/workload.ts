@@ -1,6 +1,8 @@
+import { hash } from 'node:crypto';
 import { globSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { startCommand } from '../../../apps/cli/src/testing/command-line.js';
+import { runCommand, startCommand } from '../../../apps/cli/src/testing/command-line.js';
+import { addBallast, BALLAST, BALLAST_SUM } from '../../support/ballast.js';
 import { type Site, soon } from '../../support/site.js';
 
 const FILE = '/home/acknowledged';
@@ -58,6 +60,30 @@ export class Workload {
 
   remove() {
     return this.site.drvs(`run ${this.drvm} /bin/rm ${FILE}`);
+  }
+
+  #run(...words) {
+    return runCommand(['run', this.drvm, ...words], {
+      DRVS_URL: this.site.api.url,
+      DRVS_TOKEN: this.site.token,
+    });
+  }
+
+  /** Gives the DRVM a file with remote extents, in place of the one that it may have. */
+  async addBallast() {
+    const run = async (...words) => {
+      const { code, stderr } = await this.#run(...words);
+      if (code !== 0) throw new Error(`${words} in ${this.drvm}: ${stderr}`);
+    };
+    await addBallast(run, this.site.folder, (await this.site.drvm(this.drvm)).id);
+  }
+
+  /** @returns null when the ballast is whole, else the error that a user gets */
+  async checkBallast() {
+    const copy = join(this.site.folder, 'ballast');
+    const { code, stderr } = await this.site.drvs(`cp ${this.drvm}:${BALLAST} ${copy}`);
+    if (code !== 0) return stderr;
+    return hash('sha256', readFileSync(copy)) === BALLAST_SUM ? null : 'it has other bytes than were written';
   }
 
   /** How this text differs from what was written. */

@@ -15,6 +15,7 @@ export function renderDrvm(view: DrvmView): string {
       ['State', view.suspended ? 'suspended' : view.state],
       ...(view.onDemand ? [['On demand', 'starts when it is used'] as [string, string]] : []),
       ['Detail', view.detail],
+      ['Disk', view.usableDiskGiB === undefined ? null : `${view.usableDiskGiB} GiB usable`],
       ...(view.replicas > 1 ? [['Protected', protection(view)] as [string, string]] : []),
       ...(view.replicate ? [['Programs', 'replicated by default'] as [string, string]] : []),
       ['Created', formatAgo(view.createdAt, Date.now())],
@@ -67,6 +68,7 @@ export function renderDrvmPlan(plan: Schema<'Plan'>): string {
         step.reason,
       ]),
     ) +
+    (plan.usableDiskGiB === undefined ? '' : `\nUsable disk: ${plan.usableDiskGiB} GiB\n`) +
     (plan.rejected.length === 0
       ? ''
       : `\n${renderTable(

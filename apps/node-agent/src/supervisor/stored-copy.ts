@@ -1,6 +1,6 @@
-import { closeSync, constants, existsSync, openSync, readdirSync, readSync } from 'node:fs';
+import { closeSync, constants, existsSync, lstatSync, openSync, readdirSync, readSync } from 'node:fs';
 import { join } from 'node:path';
-import { HomePlace, type StoredCopy } from '@drvs/contracts';
+import { EXTENTS_FOLDER, HomePlace, type StoredCopy } from '@drvs/contracts';
 import { DOOMED, type DrvmStore } from './drvm-store.js';
 
 const MAX_RECORD_BYTES = 16_384;
@@ -20,6 +20,7 @@ export function describeStored(store: DrvmStore): StoredCopy | null {
     wanted: store.wanted(),
     home: recorded && recorded.epoch >= (specified?.epoch ?? 0) ? recorded : specified,
     hasFiles: existsSync(data) && holdsFileSystem(data, MAX_DEPTH),
+    extents: countExtents(join(data, EXTENTS_FOLDER)),
     folder: root,
   };
 }
@@ -39,6 +40,17 @@ function recordedHome(data: string): HomePlace | null {
     }
   } catch {
     return null;
+  }
+}
+
+function countExtents(folder: string): number | undefined {
+  try {
+    return lstatSync(folder, { throwIfNoEntry: false })?.isDirectory()
+      ? readdirSync(folder).length
+      : undefined;
+  } catch {
+    // Unreadable: it may hold some.
+    return 1;
   }
 }
 

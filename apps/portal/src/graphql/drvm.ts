@@ -66,6 +66,7 @@ export const DrvmQuery = graphql(`
       createdAt
       generation
       replicas
+      usableDiskGiB
       protection {
         reason
         detail
@@ -154,6 +155,7 @@ export const PlanDrvmMutation = graphql(`
   mutation PlanDrvm($input: CreateDrvmInput!) {
     planDrvm(input: $input) {
       id
+      usableDiskGiB
       steps {
         action
         node

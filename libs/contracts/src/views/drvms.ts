@@ -51,6 +51,10 @@ export const DrvmView = z.object({
     .describe(
       'The number of nodes that keep its state once all are in sync; with 1, it is lost with its node',
     ),
+  usableDiskGiB: z
+    .number()
+    .optional()
+    .describe('What its files can occupy: less than the disk of its slices where they hold replicas'),
   protection: Protection.optional(),
   createdAt: Timestamp,
   generation: z.int(),

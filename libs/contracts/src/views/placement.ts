@@ -13,6 +13,7 @@ export const PlanView = z.object({
   steps: z.array(
     z.object({ action: z.string(), ...PlacedSlice.shape, reason: z.string(), why: PlanStepWhy }),
   ),
+  usableDiskGiB: z.number().optional().describe('Of a creation: what the files of the DRVM could occupy'),
   gain: z.record(z.string(), z.number()),
   cost: z.record(z.string(), z.number()),
   rejected: z.array(z.object({ what: z.string(), rule: z.string(), reason: z.string() })),

@@ -12,6 +12,8 @@ export interface ContainerUse {
   readonly home: number;
   readonly memoryBytes: number;
   readonly fileBytes: number;
+  /** What the files may occupy under `spec`, if that is not the disk of this slice. */
+  readonly usableBytes?: number;
   nameOf(index: number): string;
   processesOn(index: number): number;
   /** The primary is moving there. */
@@ -33,16 +35,8 @@ export function checkUse(use: ContainerUse): void {
       'Stop some of its processes or move them to another node, then shrink it.',
     );
   }
-  if (limits.diskGiB < before.limits.diskGiB && use.fileBytes > limits.diskGiB * GIB) {
-    const used = use.fileBytes / GIB;
-    throw inUse(
-      'diskGiB',
-      used,
-      limits.diskGiB,
-      `the DRVM’s files take ${used.toFixed(3)} GiB, more than the requested ${limits.diskGiB} GiB`,
-      'Remove some files, then shrink it.',
-    );
-  }
+  if (limits.diskGiB < before.limits.diskGiB)
+    requireDiskFor(use.fileBytes, use.usableBytes ?? limits.diskGiB * GIB);
   const stay = new Set(peers.map(({ index }) => index));
   if (!stay.has(spec.index) || !stay.has(home)) {
     const isOwn = !stay.has(spec.index);
@@ -66,6 +60,19 @@ export function checkUse(use: ContainerUse): void {
       'Move them to another node (`drvs migrate`) or stop them first.',
     );
   }
+}
+
+/** @throws DrvsError StateConflict */
+export function requireDiskFor(fileBytes: number, usableBytes: number): void {
+  if (fileBytes <= usableBytes) return;
+  const [used, wanted] = [fileBytes / GIB, Number((usableBytes / GIB).toFixed(3))];
+  throw inUse(
+    'diskGiB',
+    used,
+    wanted,
+    `the DRVM’s files take ${used.toFixed(3)} GiB, more than the requested ${wanted} GiB`,
+    'Remove some files, then shrink it.',
+  );
 }
 
 function inUse(of: string, used: number, wanted: number, message: string, hint: string): DrvsError {

@@ -5,6 +5,7 @@ import { z } from 'zod';
 import type { Server, ServerPort } from '../abi/server.js';
 import { Archives } from './backup/archives.js';
 import { type DsControl, DsHandover, DsServer } from './ds/ds.js';
+import type { ExtentStore } from './extents/extent-store.js';
 import { HostOutputStore } from './tty/host-output-store.js';
 import { type TtyControl, TtyServer } from './tty/main.js';
 import type { VfsControl } from './vfs/control.js';
@@ -13,7 +14,8 @@ import { VfsHandover } from './vfs/handover.js';
 import { type FileChanges, HostFileStore } from './vfs/host-store.js';
 import { type VfsOptions, VfsServer } from './vfs/main.js';
 
-export interface StorageOptions extends Pick<VfsOptions, 'lessor' | 'placeOf' | 'awaitsRepair'> {
+export interface StorageOptions
+  extends Pick<VfsOptions, 'lessor' | 'placeOf' | 'awaitsRepair' | 'awaitsExtents' | 'onMoved'> {
   readonly dataFolder: string;
   /** What the DRVM's files may occupy. */
   readonly diskBytes: number;
@@ -45,6 +47,8 @@ export interface Storage {
   readonly archives: Archives;
   /** Where VFS keeps its files on the host. */
   readonly files: HostFileStore;
+  /** Which of their data is on other slices. */
+  readonly extents: ExtentStore;
   /** The name of a file that has this data. */
   pathOf(content: number): string;
   readonly servers: readonly Server[];
@@ -69,6 +73,8 @@ export function openStorage({
   handover,
   lessor,
   awaitsRepair,
+  awaitsExtents,
+  onMoved,
   placeOf,
   onDevice,
   onLimited,
@@ -86,6 +92,8 @@ export function openStorage({
     handover: handover?.vfs,
     lessor,
     awaitsRepair,
+    awaitsExtents,
+    onMoved,
     placeOf,
     onDevice,
     onLimited,
@@ -98,9 +106,13 @@ export function openStorage({
     tty: tty.control,
     ds: ds.control,
     files: fileStore,
+    extents: vfs.state.store,
     pathOf: (content) =>
-      findPath(vfs.state.tree.root, (file) => fileStore.chainOf(file.content).includes(content)) ??
-      'a removed file',
+      findPath(vfs.state.tree.root, ({ content: own }) =>
+        [own, ...(vfs.state.store.map.layouts.get(own)?.local.values() ?? [])].some((each) =>
+          fileStore.chainOf(each).includes(content),
+        ),
+      ) ?? 'a removed file',
     servers: [vfs, tty, ds],
     flush() {
       outputStore.flush();

@@ -8,6 +8,7 @@ import {
   DrvsError,
   type ProcessRow,
   type ResourceAmounts,
+  type StoredCopy,
   storageLostHint,
 } from '@drvs/contracts';
 import { Injectable } from '@nestjs/common';
@@ -132,6 +133,14 @@ export class ContainerWork {
       ),
     );
     if (hasNewPorts) await this.announce(drvmId, options);
+  }
+
+  /** What a node has of the DRVM. Null: nothing; undefined: it cannot say. */
+  storedCopy(drvmId: string, nodeId: string): Promise<StoredCopy | null | undefined> {
+    return this.links
+      .reach(nodeId)
+      .then((agent) => describeCopy(agent, drvmId))
+      .catch(() => undefined);
   }
 
   async #isWiped(drvmId: string, nodeId: string, refusal: unknown): Promise<boolean> {

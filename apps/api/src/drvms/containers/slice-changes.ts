@@ -31,6 +31,7 @@ import { primarySliceOf } from '../state/primary-slice.js';
 import { isReplicated } from '../state/protection.js';
 import { ChangeRecords, type SliceChangeKind } from './change-records.js';
 import { ContainerWork, type SliceChangeOptions } from './container-work.js';
+import { ExtentHandover } from './extent-handover.js';
 import { spreadProcesses } from './process-moves.js';
 import { ReplicaHandover } from './replica-handover.js';
 import { StoppedContainers } from './stopped-containers.js';
@@ -144,13 +145,14 @@ export const NOTHING_MOVED: SliceMove = { processes: 0, bytes: 0, pauseMs: 0, ho
  *
  * Up to `leaving` it can be given back; once its peers know that a slice leaves, it only goes on.
  *
- * A slice of a replicated DRVM retires while it is `draining` (ReplicaHandover). A stopped DRVM takes the same steps where its
+ * A slice with a replica or with extents retires while it is `draining` (ReplicaHandover, ExtentHandover). A stopped DRVM takes the same steps where its
  * files or its quorum are concerned (StoppedContainers).
  */
 @Injectable()
 export class SliceChanges {
   readonly #logger = new Logger('SliceChanges');
   readonly #handover: ReplicaHandover;
+  readonly #extents: ExtentHandover;
   readonly #stopped: StoppedContainers;
 
   constructor(
@@ -158,6 +160,7 @@ export class SliceChanges {
     private readonly work: ContainerWork,
   ) {
     this.#handover = new ReplicaHandover(work);
+    this.#extents = new ExtentHandover(work);
     this.#stopped = new StoppedContainers(work);
   }
 
@@ -187,10 +190,14 @@ export class SliceChanges {
     });
     if (record.outcome === 'done') return;
     await this.#through(record, options, async (own) => {
-      const { sliceId, after } = Details.parse(record.details);
+      const { sliceId, before, after } = Details.parse(record.details);
       // A slice that is rebuilt in parts shrinks although its node is off.
       const isOff = isFenced(sliceOn(await this.work.drvm(drvmId), nodeId).node);
-      if (!isOff && (await this.#runs(drvmId))) await this.work.update(drvmId, sliceId, own, after!.held);
+      if (!isOff && (await this.#runs(drvmId))) {
+        await this.work.update(drvmId, sliceId, own, after!.held);
+        if (after!.held.diskGiB < before!.held.diskGiB)
+          await this.#extents.requireWithinDisk(drvmId, sliceId, own);
+      }
       await this.records.note(record, 'applied');
       await this.records.end(record, 'done', null, async (tx) => {
         if (!change.keepsLedger) await writeTerms(tx, sliceId, after!);
@@ -232,6 +239,7 @@ export class SliceChanges {
   /** Takes a DRVM off a node: its processes go to the DRVM's other nodes first. */
   async remove(change: SliceRemoval, options: SliceChangeOptions): Promise<SliceMove> {
     const { drvmId, nodeId, heirNodeId, keepsLedger } = change;
+    const isSpread = await this.#extents.isSpread(drvmId, nodeId);
     const record = await this.records.begin({
       kind: 'remove',
       drvmId,
@@ -248,7 +256,13 @@ export class SliceChanges {
         requireReachableOrFenced(drvm, slice);
         await replaceFencedPrimary(tx, drvmId);
         const heirId = heirNodeId && sliceOn(drvm, heirNodeId).id;
-        return { sliceId: slice.id, nodeId, heirId, keepsLedger, ...needsOf(drvm, 'remove', slice.index) };
+        return {
+          sliceId: slice.id,
+          nodeId,
+          heirId,
+          keepsLedger,
+          ...needsOf(drvm, 'remove', slice.index, isSpread),
+        };
       },
     });
     if (record.outcome === 'done') return SliceMove.parse(record.result);
@@ -335,11 +349,12 @@ export class SliceChanges {
     });
   }
 
-  #beginExchange(
+  async #beginExchange(
     kind: 'move' | 'rebuild',
     { drvmId, from, to, claims }: SliceExchange,
     { operationId }: SliceChangeOptions,
   ): Promise<SliceChange> {
+    const isSpread = await this.#extents.isSpread(drvmId, from);
     return this.records.begin({
       kind,
       drvmId,
@@ -376,7 +391,7 @@ export class SliceChanges {
             nodeId: to,
             sourceId: source.id,
             sourceNodeId: from,
-            ...needsOf(drvm, kind, source.index),
+            ...needsOf(drvm, kind, source.index, isSpread),
           };
         }),
     });
@@ -403,8 +418,10 @@ export class SliceChanges {
     if (runs && record.kind !== 'rebuild' && record.stage !== 'leaving' && record.stage !== 'deleting')
       await this.#drain(record, goes.id, options);
     // Without a quorum the lost voter cannot be replaced, and only its return can bring one back.
-    if (runs && record.kind === 'rebuild' && record.stage === 'draining')
+    if (runs && record.kind === 'rebuild' && record.stage === 'draining') {
       await this.#handover.requireReplaced(drvmId, 0, options);
+      await this.#vacate(record, goes.id, options);
+    }
     if (record.stage !== 'deleting') {
       if (record.stage !== 'leaving' && !runs) await this.#handOverStopped(drvmId, goes.id, heirOf(details));
       if (record.stage !== 'leaving') requireFilesMoved(await this.work.drvm(drvmId), goes.id);
@@ -502,6 +519,19 @@ export class SliceChanges {
     }
     await this.#moveHome(record, sliceId, moved, options);
     await this.#handover.requireReplaced(drvmId, Details.parse(record.details).hadReplicas ?? 0, options);
+    await this.#vacate(record, sliceId, options);
+  }
+
+  /** The extents of a slice that is to go move to those that stay. */
+  async #vacate(record: SliceChange, sliceId: string, options: SliceChangeOptions): Promise<void> {
+    const { drvmId } = record;
+    const slice = (await this.work.drvm(drvmId)).slices.find(({ id }) => id === sliceId);
+    if (!slice?.certificate || !(await this.#extents.isSpread(drvmId, slice.nodeId))) return;
+    if (slice.leaving) await this.records.setLeaving(sliceId, false);
+    await this.records.setRetiring(sliceId, true);
+    await this.#hasContainers(record, options);
+    await this.work.announce(drvmId, options);
+    await this.#extents.requireVacated(drvmId, sliceId, options);
   }
 
   async #setRetiring(
@@ -510,7 +540,11 @@ export class SliceChanges {
     retiring: boolean,
     options: SliceChangeOptions,
   ): Promise<void> {
-    if (Details.parse(record.details).hadReplicas === undefined) return;
+    if (Details.parse(record.details).hadReplicas === undefined) {
+      // Without replicas, a slice retires only for its extents.
+      const { slices } = await this.work.drvm(record.drvmId);
+      if (retiring || !slices.some((slice) => slice.id === sliceId && slice.retiring)) return;
+    }
     await this.records.setRetiring(sliceId, retiring);
     await this.work.announce(record.drvmId, options);
   }
@@ -643,6 +677,7 @@ export class SliceChanges {
     const isEmptying =
       record.stage === 'draining' && kind !== 'rebuild' && (await this.#hasContainers(record, options));
     if (isEmptying) await this.#setRetiring(record, sourceId ?? sliceId, false, options);
+    if (kind === 'rebuild') await this.records.setRetiring(sourceId!, false);
     if (kind === 'remove') {
       await this.#stopAgain(record, options);
       // What has gone to other nodes may stay there: the slice is as usable as before.
@@ -655,6 +690,7 @@ export class SliceChanges {
       await this.work.announce(drvmId, options);
       await this.#bringBack(record, options);
     }
+    if ((runs || starts) && record.stage !== 'taken') await this.#vacate(record, sliceId, options);
     await this.records.setLeaving(sliceId, true);
     if ((runs || starts) && record.stage !== 'taken') await this.work.announce(drvmId, options);
     if (isEmptying) await this.#handover.settle(drvmId, options);
@@ -733,13 +769,15 @@ function sliceOn(drvm: SpecifiedDrvm, nodeId: string): SpecifiedDrvm['slices'][n
 /**
  * What a change of a DRVM's nodes needs besides the ledger.
  * @param goes the index of the slice that leaves
+ * @param isSpread that slice may have extents
  */
 function needsOf(
   drvm: SpecifiedDrvm,
   kind: SliceChangeKind,
   goes?: number,
+  isSpread = false,
 ): Pick<Details, 'starts' | 'hadReplicas'> {
-  const movesFiles = goes === drvm.homeIndex && !capabilitiesOf(drvm.dvos).pooledFiles;
+  const movesFiles = (isSpread || goes === drvm.homeIndex) && !capabilitiesOf(drvm.dvos).pooledFiles;
   if (movesFiles && !capabilitiesOf(drvm.dvos).switchover && drvm.wantedState === 'running') {
     throw new DrvsError(
       'StateConflict',

@@ -1,13 +1,12 @@
 import { randomUUID } from 'node:crypto';
 import { posix } from 'node:path';
-import { capabilitiesOf, DrvsError, type FileStat } from '@drvs/contracts';
+import { DrvsError, type FileStat, usableDiskGiB } from '@drvs/contracts';
 import { Injectable } from '@nestjs/common';
 import type { Actor } from '../../platform/access/actor.js';
 import { requirePermission } from '../../platform/access/permissions.js';
 import { AuditService } from '../../platform/audit/audit.service.js';
 import { PrimaryService } from '../processes/primary.service.js';
 import type { DrvmRow } from '../state/drvm-view.js';
-import { primarySliceOf } from '../state/primary-slice.js';
 
 /** Files travel in pieces of this size, one at a time, so that neither end's memory holds more. */
 const PIECE_BYTES = 1_048_576;
@@ -166,12 +165,7 @@ export class FilesService {
   }
 }
 
-/** Files are on the primary's disk, or in a pool, where they may use the disk of all slices. */
-function diskBytes(drvm: DrvmRow): number {
-  const { dvos, slices } = drvm;
-  const holders = capabilitiesOf(dvos).pooledFiles ? slices : [primarySliceOf(drvm)];
-  return holders.reduce((sum, { diskGiB }) => sum + diskGiB, 0) * GIB;
-}
+const diskBytes = (drvm: DrvmRow): number => Math.floor(usableDiskGiB(drvm, drvm.slices) * GIB);
 
 function requireFits(bytes: number, limit: number, drvm: string): void {
   if (bytes <= limit) return;

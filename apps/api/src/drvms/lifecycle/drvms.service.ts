@@ -194,7 +194,12 @@ export class DrvmsService {
         await this.#requireQuota(tx, tenant.id, [{ input, request }]);
         await requireDeviceQuota(tx, tenant.id, devicesAsked(input));
         const snapshot = await clusterSnapshot(tx, undefined, Date.now(), deviceTypesOf(request));
-        return planViewOf(place(actor, { input, request }, snapshot), snapshot, seesWholeCluster(actor));
+        return planViewOf(
+          place(actor, { input, request }, snapshot),
+          input,
+          snapshot,
+          seesWholeCluster(actor),
+        );
       })
       .catch(async (error: unknown) => {
         throw await withHostNotes(this.database.unrestricted, error, input.dvos);

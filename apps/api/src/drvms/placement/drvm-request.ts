@@ -7,6 +7,7 @@ import {
   MIN_SLICE_MEMORY_MIB,
   type PlanView,
   requireFeature,
+  usableDiskGiB,
 } from '@drvs/contracts';
 import {
   MAX_SLICES,
@@ -125,6 +126,7 @@ function nodesFor({ nodes, replicas }: NewDrvm): NonNullable<NewDrvm['nodes']> |
  */
 export function planViewOf(
   plan: PlacementPlan,
+  asked: Pick<NewDrvm, 'dvos' | 'replicas'>,
   snapshot: readonly NodeSnapshot[],
   isForWholeCluster: boolean,
   now = new Date(),
@@ -155,6 +157,10 @@ export function planViewOf(
         why,
       };
     }),
+    usableDiskGiB: usableDiskGiB(
+      asked,
+      plan.slices.map(({ index, amounts }) => ({ diskGiB: amounts.diskGiB, isHome: index === 0 })),
+    ),
     gain: { slices: plan.slices.length },
     cost: isForWholeCluster
       ? {

@@ -55,7 +55,7 @@ export class AdoptionService {
     );
     const plan = planAdoption(reference, recorded, copies, [...empty.keys()]);
     for (const copy of copies)
-      if (!copy.hasFiles && !plan.members.includes(copy)) empty.set(copy.node, copy.nodeId);
+      if (!copy.hasFiles && !copy.extents && !plan.members.includes(copy)) empty.set(copy.node, copy.nodeId);
     const wiped = plan.missing.flatMap(({ index, node }) =>
       empty.has(node) ? [{ index, nodeId: empty.get(node)! }] : [],
     );
@@ -126,7 +126,7 @@ export class AdoptionService {
       const agent = row && (await this.links.reach(row.id, node).catch(() => null));
       const copy = agent ? await describeCopy(agent, drvmId) : undefined;
       if (!row || copy === undefined) continue;
-      if (copy && !copy.hasFiles && copy.index !== null)
+      if (copy && !copy.hasFiles && !copy.extents && copy.index !== null)
         fileless.push({ nodeId: row.id, sliceIndex: copy.index });
       if (!copy?.spec) {
         empty.set(node, row.id);

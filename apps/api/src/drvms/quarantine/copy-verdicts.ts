@@ -24,7 +24,8 @@ export interface FoundCopy {
  * A folder is erased only if all of these hold:
  * - a tombstone covers it;
  * - its spec was issued by this database, so that whoever deleted it knew of it;
- * - the whole DRVM was deleted, or the folder has no files, or a primary at least as new has them.
+ * - the whole DRVM was deleted, or the folder has no files, or a primary at least as new has them;
+ * - the whole DRVM was deleted, or the folder has no extents, or the primary needs none of them.
  */
 @Injectable()
 export class CopyVerdicts {
@@ -95,7 +96,9 @@ export class CopyVerdicts {
       where: { drvmId, OR: [{ nodeId: null }, { nodeId, sliceIndex: copy?.index ?? undefined }] },
     });
     if (tombstones.length === 0) return drvm ? 'detached' : 'unknown';
-    if (tombstones.some((tombstone) => tombstone.nodeId === null) || copy?.hasFiles === false) return 'erase';
+    if (tombstones.some((tombstone) => tombstone.nodeId === null)) return 'erase';
+    if (copy?.extents && !(await this.#hasAllExtents(drvm))) return drvm ? 'detached' : 'unknown';
+    if (copy?.hasFiles === false) return 'erase';
     if (!drvm) return 'unknown';
     const epoch = copy?.home?.epoch ?? 0;
     if (roleOf(copy) === 'primary' && epoch >= drvm.homeEpoch) return 'detached';
@@ -107,6 +110,15 @@ export class CopyVerdicts {
       .then((agent) => describeCopy(agent, drvmId))
       .catch(() => null);
     return there === undefined || there?.hasFiles ? 'erase' : 'superseded';
+  }
+
+  /** Whether the primary says that each extent has a good copy on the DRVM's present nodes. */
+  async #hasAllExtents(drvm: SpecifiedDrvm | null): Promise<boolean> {
+    const primary = drvm?.slices.find(({ index }) => index === drvm.homeIndex);
+    if (!drvm || !primary) return false;
+    const node = { id: primary.nodeId, name: primary.node.name };
+    const status = await this.links.callContainer(node, drvm.id, 'container.status', {}).catch(() => null);
+    return status?.result.extents?.unavailable === 0;
   }
 }
 

@@ -103,6 +103,7 @@ export function specOf(drvm: SpecifiedDrvm, index: number, limits?: ResourceAmou
         port: peer.port!,
         ...(peer.node.wantedState === 'active' ? {} : { isClosed: true }),
         ...(peer.retiring ? { isRetiring: true } : {}),
+        ...(capabilitiesOf(drvm.dvos).spreadFiles ? { diskGiB: peer.heldDiskGiB } : {}),
       })),
     authorityCertificate: drvm.authorityCertificate,
     certificate: own.certificate,

@@ -1,4 +1,4 @@
-import type { DrvmView } from '@drvs/contracts';
+import { type DrvmView, usableDiskGiB } from '@drvs/contracts';
 import type pg from 'pg';
 import type { Drvm, DrvmState, DrvmWantedState, Node, Prisma, Slice, Tenant } from '../../gen/client.js';
 import type { Transaction } from '../../platform/database/database.js';
@@ -88,6 +88,7 @@ export function drvmViewOf(row: DrvmViewRow): DrvmView {
       heldCpu: slice.heldCpuMilli / 1000,
     })),
     replicas: row.replicas,
+    usableDiskGiB: usableDiskGiB(row, row.slices),
     protection: protectionOf(row, Date.now()),
     createdAt: row.createdAt.toISOString(),
     generation: row.generation,

@@ -18,7 +18,7 @@ export async function describeCopy(
 
 /** What the copy takes itself for. */
 export function roleOf(copy: StoredCopy | undefined): QuarantinedCopy['role'] {
-  if (copy?.hasFiles === false) return 'compute';
+  if (copy?.hasFiles === false) return copy.extents ? 'unknown' : 'compute';
   if (!copy?.home) return 'unknown';
   return copy.home.index === copy.index ? 'primary' : 'replica';
 }

@@ -106,17 +106,12 @@ export class MolContainer implements DvosContainer {
       throw new DrvsError('InvalidInput', `the spec is of container ${spec.index} of DRVM ${spec.drvmId}`);
     }
     if (spec.generation < this.#parts.spec.generation) return;
-    const told = placeIn(spec);
-    checkUse({
-      spec,
-      before: this.#parts.spec,
-      home: told.epoch > this.#parts.switchover.place.epoch ? told.index : this.#parts.primaryIndex,
-      nameOf: (index) => this.#parts.nodes.nameOf(index),
-      memoryBytes: this.#parts.kernel.memoryBytes,
-      fileBytes: this.#parts.seat?.storage.vfs.usage().usedBytes ?? 0,
-      processesOn: (index) => this.#parts.seat?.primary.processesOn(index) ?? 0,
-      isGoingTo: (index) => this.#parts.switchover.isGoingTo(index),
-    });
+    this.#requireFits(spec);
+    if (spec.limits.diskGiB !== this.#parts.spec.limits.diskGiB) {
+      await this.#parts.overflow.negotiate(spec);
+      if (spec.generation < this.#parts.spec.generation) return;
+      this.#requireFits(spec);
+    }
     const isShrinking = spec.limits.memoryMiB < this.#parts.spec.limits.memoryMiB;
     this.#parts.spec = spec;
     this.#parts.kernel.memoryLimitBytes = guestMemoryBytes(spec);
@@ -128,9 +123,26 @@ export class MolContainer implements DvosContainer {
     this.#parts.switchover.learn(placeIn(spec));
     this.#parts.versions.check();
     this.#parts.seat?.primary.protection.nodesChanged();
+    this.#parts.overflow.updated();
     this.#applyGrants();
     if (isShrinking) giveMemoryBack();
     this.#parts.suspension.resume();
+  }
+
+  #requireFits(spec: ContainerSpec): void {
+    const told = placeIn(spec);
+    checkUse({
+      spec,
+      before: this.#parts.spec,
+      home: told.epoch > this.#parts.switchover.place.epoch ? told.index : this.#parts.primaryIndex,
+      nameOf: (index) => this.#parts.nodes.nameOf(index),
+      memoryBytes: this.#parts.kernel.memoryBytes,
+      fileBytes: this.#parts.seat?.storage.vfs.usage().usedBytes ?? 0,
+      usableBytes: this.#parts.overflow.usableBytes(spec),
+      processesOn: (index) => this.#parts.seat?.primary.processesOn(index) ?? 0,
+      isGoingTo: (index) => this.#parts.switchover.isGoingTo(index),
+    });
+    this.#parts.overflow.requireVacated(spec);
   }
 
   /** What the DRVM has of this node besides amounts. */
@@ -154,10 +166,17 @@ export class MolContainer implements DvosContainer {
           this.#parts.suspension.trouble,
           ...this.#parts.inet.troubles,
         ],
-        other: hasFiles ? [this.#parts.servers.trouble, this.#parts.scrubber.trouble] : [],
+        other: hasFiles
+          ? [this.#parts.servers.trouble, this.#parts.scrubber.trouble, this.#parts.overflow.trouble]
+          : [],
       }),
-      storage: { version: this.#parts.versions.committed, isLost: this.#parts.coldStart.isLost },
       resumeRefusal: this.#parts.suspension.refusal ?? undefined,
+      storage: {
+        version: this.#parts.versions.committed,
+        isLost: this.#parts.coldStart.isLost,
+        isPrimary: this.#parts.seat !== null,
+      },
+      extents: this.#parts.overflow.status,
       processes: this.#parts.kernel.size,
       guestMemoryBytes: this.#parts.kernel.memoryBytes,
       refused: {
@@ -194,7 +213,7 @@ export class MolContainer implements DvosContainer {
     await this.#parts.suspension.close();
     await this.#parts.switchover.passGate();
     if (this.#parts.suspension.result === null) await this.#endPrograms(graceMs);
-    await Promise.all([lingering, this.#parts.versions.close()]);
+    await Promise.all([lingering, this.#parts.overflow.close(graceMs), this.#parts.versions.close()]);
     this.#parts.scrubber.close();
     this.#parts.forks.clear();
     this.#parts.kernel.close();

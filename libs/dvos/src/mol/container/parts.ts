@@ -37,6 +37,7 @@ import { type PrimarySeat, Switchover, type SwitchoverStep } from '../switchover
 import { DiskGate } from './disk-gate.js';
 import { ExitReports } from './exit-reports.js';
 import { LimitWarnings } from './limit-warnings.js';
+import { Overflow } from './overflow.js';
 import { PeerSessions, PRIMARY_RESTARTED } from './peer-sessions.js';
 import { PrimaryRole } from './primary-role.js';
 import { Requests } from './requests.js';
@@ -55,6 +56,8 @@ export interface MolContainerOptions extends ContainerOptions {
   readonly freeBytes?: FreeBytes;
   /** The least time between two scrubs. */
   readonly scrubRestMs?: number;
+  /** What a GiB of a slice's disk stands for: tests, which fill slices. */
+  readonly diskUnitBytes?: number;
   /** How RS looks after the servers, and for how long a device may not answer. */
   readonly supervision?: Supervision & { readonly patienceMs?: number };
 }
@@ -84,6 +87,7 @@ export class ContainerParts {
   readonly scrubber: Scrubber;
   readonly coldStart: ColdStart;
   readonly suspension: Suspension;
+  readonly overflow: Overflow;
   readonly rs: ReincarnationServer;
   readonly schedSupervisor: TaskSupervisor;
   /** Since this process started, in all the times that it was the primary. */
@@ -244,6 +248,7 @@ export class ContainerParts {
     const storageHost = this.#storageHost();
     this.versions = new Versions(storageHost, (stamp) => this.replicas.replicate(stamp));
     this.scrubber = new Scrubber(storageHost, options.scrubRestMs);
+    this.overflow = new Overflow(this);
     this.coldStart = new ColdStart(storageHost, this.versions);
     this.switchover = new Switchover(
       {
@@ -253,7 +258,8 @@ export class ContainerParts {
         programs: this.programs,
         control: (peer) => transport.control(peer),
         incarnationOf: (peer) => this.peers.incarnationOf(peer),
-        diskBytes: () => this.diskBytes,
+        diskBytes: () => this.sliceBytes,
+        makeRoom: (to) => this.overflow.makeRoom(to),
         seat: () => this.seat,
         open: (folder, former) => this.servers.open(folder, former),
         take: (seat, incarnations) => this.role.take(seat, incarnations),
@@ -282,6 +288,7 @@ export class ContainerParts {
         earlyWrites,
         caching: this.caching,
         peers: () => this.spec.peers,
+        heldBytes: (index) => this.seat?.storage.extents.map.heldBytes.get(index) ?? 0,
         isAlive: async (peer) => transport.isAlive?.(peer) ?? false,
         control: (peer) => transport.control(peer),
         incarnationOf: (peer) => this.peers.incarnationOf(peer),
@@ -366,7 +373,16 @@ export class ContainerParts {
 
   /** What the DRVM's files may occupy. */
   get diskBytes(): number {
-    return this.spec.limits.diskGiB * GIB;
+    return this.overflow.usableBytes(this.spec);
+  }
+
+  /** The disk of this container's slice. */
+  get sliceBytes(): number {
+    return this.spec.limits.diskGiB * this.diskUnitBytes;
+  }
+
+  get diskUnitBytes(): number {
+    return this.options.diskUnitBytes ?? GIB;
   }
 }
 

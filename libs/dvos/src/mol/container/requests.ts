@@ -100,8 +100,11 @@ export class Requests {
       return this.parts.suspension.suspend(params as Params<'system.suspend'>) as Promise<Reply<M>>;
     const { primary } = this.parts.seat!;
     const work = async () => {
-      const answer = await this.parts.scrubber.retrying(() =>
-        invoke('mol', molMethods(this.parts.seat!, this.parts.switchover), method, params, context),
+      const { overflow, scrubber } = this.parts;
+      const answer = await overflow.serving(method, context, () =>
+        scrubber.retrying(() =>
+          invoke('mol', molMethods(this.parts.seat!, this.parts.switchover), method, params, context),
+        ),
       );
       await this.parts.versions.fence();
       await this.parts.replicas.settled();
@@ -132,6 +135,7 @@ export class Requests {
     this.parts.caching.serve(rpc);
     this.parts.suspension.serve(peer, rpc);
     this.parts.replication.serve(peer, rpc);
+    this.parts.overflow.serve(peer, rpc);
     for (const part of [this.parts.versions, this.parts.scrubber, this.parts.coldStart]) part.serve(rpc);
   }
 

@@ -73,6 +73,8 @@ export class Servers {
         void repair?.then(() => this.parts.ipc.resumePostponed());
         return repair !== null && this.parts.ipc.postpone(VFS, message, data);
       },
+      awaitsExtents: (message, data) => this.parts.overflow.postpone(message, data),
+      onMoved: (...moved) => this.parts.seat?.storage.vfs.setPosition(...moved),
     });
     this.trouble = null;
     return this.parts.scrubber.watch(storage);
@@ -88,6 +90,7 @@ export class Servers {
     const { vfs, tty, ds, servers } = storage;
     const { replicas, replication } = this.parts;
     replicas.calls.droppedAll();
+    this.parts.overflow.attach(storage);
     const primary = new Primary({
       drvmId: this.parts.spec.drvmId,
       ipc: this.parts.ipc,
@@ -107,7 +110,7 @@ export class Servers {
         hasReplica: () => Boolean(replicas.followers?.indexes.length),
       },
       services: () => this.parts.rs.rows(),
-      repairing: (read) => this.parts.scrubber.retrying(read),
+      repairing: (read) => this.parts.overflow.retrying(() => this.parts.scrubber.retrying(read)),
       settled: () => this.parts.replicas.settled(),
       copies: () => {
         const { followers, lags } = this.parts.replicas;

@@ -145,7 +145,7 @@ export class ProcessMaker implements ProcessOrigins {
     entry.state = 'starting';
     entry.credentials = ROOT;
     vfs.detach(endpoint);
-    const program = vfs.program(params.program);
+    const program = await this.#o.repairing(() => vfs.program(params.program));
     const args = argumentsFor(program, [params.name ?? params.program, ...params.args]);
     const env = Object.entries(params.env).map(([key, value]) => `${key}=${value}`);
     const { bytes, usesDirectories } = await launcher.prepare(program);

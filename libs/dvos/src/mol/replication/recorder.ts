@@ -224,6 +224,8 @@ export class Recorder {
         isBufferedWrite(asked, message) &&
         this.#host.answersEarly(caller, fd, this.#host.sent() + 1)
       ) {
+        // An earlier attempt at this call, which was postponed.
+        if (this.#spared.size > 0) this.#spared.delete(caller);
         ipc.reply(server, caller, message);
         return;
       }

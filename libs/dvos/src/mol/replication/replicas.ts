@@ -71,6 +71,8 @@ export interface ReplicasHost extends GroupHost {
   readonly earlyWrites: EarlyWrites;
   /** All containers of the DRVM, this one too. */
   peers(): readonly ContainerPeer[];
+  /** Of remote extents on a node. */
+  heldBytes(index: number): number;
   incarnationOf(peer: number): string | null;
   /** Whether the process of a peer that does not respond still exists. */
   isAlive(peer: number): Promise<boolean>;
@@ -503,6 +505,7 @@ export class Replicas {
     const to = this.#host.nodes
       .responsive()
       .filter(({ index }) => !this.#host.nodes.isRetiring(index))
+      .sort((a, b) => this.#host.heldBytes(a.index) - this.#host.heldBytes(b.index))
       .find(({ index }) => !taken.has(index) && (this.#refusedUntil.get(index) ?? 0) < now)?.index;
     if (to === undefined) return;
     this.#isRecruiting = true;

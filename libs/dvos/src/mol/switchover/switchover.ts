@@ -73,6 +73,8 @@ export interface SwitchoverHost {
   incarnationOf(peer: number): string | null;
   /** What files may occupy, were this container home. */
   diskBytes(): number;
+  /** Moves data off the primary until the rest fits on `to`, if it can. @returns what the rest needs of that slice's disk */
+  makeRoom(to: number): Promise<number>;
   seat(): PrimarySeat | null;
   /** Opens a home from what is in the folder and from the state, its servers bound. */
   open(folder: string, former: PrimaryState): PrimarySeat;
@@ -211,6 +213,11 @@ export class Switchover {
   /** Whether home is moving to this container, so that it must stay. */
   isGoingTo(index: number): boolean {
     return this.#departure?.to === index;
+  }
+
+  /** Whether this container is giving up the primary's role, and not only a copy. */
+  get isLeaving(): boolean {
+    return (this.#departure?.requestKey ?? null) !== null;
   }
 
   close(): void {
@@ -516,7 +523,7 @@ export class Switchover {
       .up()
       .map(({ index }) => index)
       .filter((index) => index !== to && index !== host.index);
-    const { usedBytes } = seat.storage.vfs.usage();
+    const usedBytes = await host.makeRoom(to);
     const { hasFiles } = await callSwitchover(rpc, 'home.receive', { move, epoch, usedBytes, linked });
     await host.scrub();
     const copy = new FolderCopy(record.primaryFolder, sending, seat.storage.files.seals, hasFiles);

@@ -2,7 +2,8 @@ import { randomUUID } from 'node:crypto';
 import { closeSync, openSync, readSync, unlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { OK } from '../../abi/statuses.js';
-import type { ContentStore, FileStore } from '../vfs/store.js';
+import type { ExtentStore } from '../extents/extent-store.js';
+import type { ContentStore } from '../vfs/store.js';
 
 /** Overwritten data is saved in blocks of this size. */
 const BLOCK_BYTES = 256 * 1024;
@@ -26,7 +27,7 @@ export class FrozenData implements ContentStore {
 
   /** @param sizes of the contents that are yet to be read */
   constructor(
-    private readonly store: FileStore,
+    private readonly store: ExtentStore,
     private readonly sizes: Map<number, number>,
     private readonly folder: string,
   ) {}
@@ -90,6 +91,8 @@ export class FrozenData implements ContentStore {
       if (end - from > MAX_SAVED_AT_ONCE_BYTES) throw new Error('a large file was truncated');
       for (let block = Math.floor(from / BLOCK_BYTES); block * BLOCK_BYTES < end; block++) {
         if (saved.has(block)) continue;
+        if (this.store.isRemote(content, block * BLOCK_BYTES, (block + 1) * BLOCK_BYTES))
+          throw new Error('a file with extents on other slices was truncated');
         const bytes = Buffer.allocUnsafe(Math.min(BLOCK_BYTES, size - block * BLOCK_BYTES));
         if (this.store.read(content, block * BLOCK_BYTES, bytes) !== OK) throw new Error('a file is damaged');
         saved.set(block, this.#append(bytes));

@@ -6,6 +6,7 @@ import { type ArchiveBatch, type ArchiveEntry, type ArchiveTotals, DrvsError } f
 import { INODE_MAX, NAME_MAX_BYTES, PATH_MAX_BYTES } from '../../abi/file-limits.js';
 import { OK } from '../../abi/statuses.js';
 import { FILE_DIRECTORY, FILE_REGULAR, FILE_SYMLINK } from '../../abi/vfs-calls.js';
+import { damagedFile } from '../vfs/damage.js';
 import type { Inode } from '../vfs/inode.js';
 import { LEFT_OUT, replaceFilesWith, SNAPSHOTS, sweepSnapshots, UNFINISHED } from '../vfs/snapshots.js';
 import type { VfsState } from '../vfs/state.js';
@@ -63,6 +64,9 @@ function write(vfs: VfsState, top: Inode, { pieces, body }: ArchiveBatch): void 
     if (entry.kind !== 'file') continue;
     if (inode?.kind !== FILE_REGULAR || inode.size !== offset || bytes.length !== length)
       throw malformed(entry);
+    // Only the first piece of a batch continues a file, so the batch can be repeated once the extent is back.
+    if (vfs.store.prepareWrite(inode.content, offset, length, null) !== OK)
+      throw damagedFile(`/${entry.path}`, 'restored');
     // Zeros stay a hole.
     if (bytes.some((byte) => byte !== 0)) requireStored(vfs.store.write(inode.content, offset, bytes));
     vfs.tree.setSize(inode, offset + length);

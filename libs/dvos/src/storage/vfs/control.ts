@@ -15,6 +15,7 @@ import {
   RIGHTS_FILE,
 } from '../../abi/vfs-calls.js';
 import { type ImportStep, importStep } from '../backup/tree-import.js';
+import type { ExtentChange } from '../extents/extent-store.js';
 import { isAttached } from './attached-devices.js';
 import type { AttachmentsView, ClientEvent } from './attachments.js';
 import { damagedFile } from './damage.js';
@@ -416,6 +417,16 @@ export class VfsControl {
     this.#vfs.limitBytes = limitBytes;
   }
 
+  /** @throws DrvsError when the host's disk does not take it */
+  changeExtents(change: ExtentChange): void {
+    this.#check(this.#vfs.store.change(change), 'an extent', 'stored');
+  }
+
+  /** For replicas, which cannot repeat a read of a remote extent. */
+  setPosition(process: Endpoint, fd: number, position: number): void {
+    (this.#vfs.processes.get(process)!.find(fd, 0) as Descriptor).filp.position = position;
+  }
+
   /** Makes everything durable. @throws InsufficientResources or Internal when the host cannot. */
   sync(): void {
     this.#check(this.#vfs.store.sync(null), 'the file system', 'stored');
@@ -527,7 +538,7 @@ export class VfsControl {
       throw new DrvsError('InvalidInput', `${path} is a device, not a file`);
     }
     if (truncate) this.#check(resize(this.#vfs, inode, 0), path, 'emptied');
-    const count = writeAt(this.#vfs, inode, offset, bytes);
+    const count = writeAt(this.#vfs, inode, offset, bytes, false);
     this.#check(count < 0 ? count : count < bytes.length ? ENOSPC : OK, path, 'written');
     return { size: inode.size };
   }

@@ -23,7 +23,7 @@ import type { MetadataRecord, Stamp } from './metadata-record.js';
 import { Overlays, pageRecords, pagesOf } from './overlays.js';
 import { CachedFile, PAGE_BYTES, type Page, PageCache } from './page-cache.js';
 import { Seals } from './seals.js';
-import type { FileStore, MetadataSource } from './store.js';
+import type { BackingStore, MetadataSource } from './store.js';
 
 /** Lost at most, should the host itself fail, of what no fsync was asked for. */
 export const FLUSH_MS = 200;
@@ -78,7 +78,7 @@ interface SyncRequest {
   readonly done: (status: number) => void;
 }
 
-export class HostFileStore implements FileStore {
+export class HostFileStore implements BackingStore {
   /** The container's data folder. */
   readonly #folder: string;
   readonly #host: HostFiles;
@@ -206,6 +206,18 @@ export class HostFileStore implements FileStore {
       this.#journalWaiters.add(done);
       this.#request({ inode: NO_FILE, isDataOnly: false, done });
     });
+  }
+
+  syncJournalSoon(): void {
+    void this.syncJournal();
+  }
+
+  storedBytes(inode: number): number {
+    return Math.max(this.seals.of(inode).size, this.#overlays.get(inode)?.visible ?? 0);
+  }
+
+  sharedBytes(inode: number): number {
+    return this.#overlays.seenOf(inode);
   }
 
   append(record: MetadataRecord): void {

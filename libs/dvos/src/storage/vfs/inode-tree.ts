@@ -36,6 +36,8 @@ export class InodeTree {
   #hasNewSize = false;
   /** Called when what the store has under this number is no longer needed. */
   onFreed: (content: number) => void = () => {};
+  /** Called when a regular file on the disk has got another size. */
+  onResized: (content: number, size: number) => void = () => {};
 
   constructor(at = 0) {
     const root = new Inode(ROOT, FILE_DIRECTORY, 0o755, 0, '', at);
@@ -182,6 +184,9 @@ export class InodeTree {
       }
       case 'overlay':
       case 'pages':
+      case 'split':
+      case 'extent':
+      case 'copies':
       case 'stamp':
       case 'synced':
         return;
@@ -192,8 +197,11 @@ export class InodeTree {
     const more = inode.kind === FILE_REGULAR ? blocksOf(size) - blocksOf(inode.size) : 0;
     if (inode.ram) this.#ramBytes += more;
     else this.#usedBytes += more;
-    if (inode.size !== size && !inode.ram) this.#hasNewSize = true;
+    const isNew = inode.size !== size && !inode.ram;
     inode.size = size;
+    if (!isNew) return;
+    this.#hasNewSize = true;
+    if (inode.kind === FILE_REGULAR) this.onResized(inode.content, size);
   }
 
   /** @param isSlight `fsync` need not wait for the journal on account of it */

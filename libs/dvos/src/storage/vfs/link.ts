@@ -220,8 +220,8 @@ export function resize(vfs: VfsState, inode: Inode, size: number): number {
   }
   const shrinks = size < inode.size;
   // The page that is cut in two gets a new checksum, so it must be verified first.
-  if (shrinks && size > 0 && vfs.storeOf(inode).read(inode.content, size - 1, new Uint8Array(1)) !== OK)
-    return EIO;
+  const cutsPage = shrinks && size > 0 && !vfs.store.isRemote(inode.content, size - 1, size);
+  if (cutsPage && vfs.storeOf(inode).read(inode.content, size - 1, new Uint8Array(1)) !== OK) return EIO;
   vfs.tree.setSize(inode, size);
   changed(vfs, inode);
   if (!shrinks) return OK;

@@ -8,21 +8,27 @@ import {
 } from '@drvs/drvmm-core';
 import type { Server, ServerPort } from '../../abi/server.js';
 import { EBADCALL, EIO, EMFILE, ENOSPC } from '../../abi/statuses.js';
+import { FD, VFS_READ } from '../../abi/vfs-calls.js';
+import { ExtentStore } from '../extents/extent-store.js';
+import type { Geometry } from '../extents/format.js';
 import { AttachedDevices } from './attached-devices.js';
 import { VfsControl } from './control.js';
 import type { DeviceDrivers } from './device.js';
+import type { Descriptor, ProcessFiles } from './filedes.js';
 import { unpackVfs, type VfsHandover } from './handover.js';
 import { HostFolders, type ImportedInode } from './host-folders.js';
 import { AWAITS_NAMES } from './inode.js';
+import { InodeTree } from './inode-tree.js';
 import type { Lessor } from './lease.js';
 import { AWAITS_PROC, VfsState } from './state.js';
-import type { FileStore } from './store.js';
+import type { BackingStore } from './store.js';
 import { table } from './table.js';
 import { WaitingCalls } from './waiting-calls.js';
 
 export interface VfsOptions {
   port: ServerPort;
-  store: FileStore;
+  store: BackingStore;
+  geometry?: Geometry;
   devices: DeviceDrivers;
   /** Bytes that all files may occupy (the DRVM's disk). */
   limitBytes: number;
@@ -38,6 +44,10 @@ export interface VfsOptions {
   onLimited?(endpoint: Endpoint, text: string): void;
   /** A call has met a damaged page. @returns whether it comes again after a repair, and so gets no answer now */
   awaitsRepair?(message: Message, data: Uint8Array): boolean;
+  /** The same for a call that waits for a remote extent, or for room in the store. */
+  awaitsExtents?(message: Message, data: Uint8Array): boolean;
+  /** A read that replicas cannot repeat has moved the position of a descriptor. */
+  onMoved?(process: Endpoint, fd: number, position: number): void;
 }
 
 /**
@@ -60,11 +70,14 @@ export class VfsServer implements Server {
   readonly state: VfsState;
   readonly #onLimited: VfsOptions['onLimited'];
   readonly #awaitsRepair: VfsOptions['awaitsRepair'];
+  readonly #awaitsExtents: VfsOptions['awaitsExtents'];
+  readonly #onMoved: VfsOptions['onMoved'];
 
   /** Loads the tree. @throws DrvsError naming the file when what is stored is damaged. */
   constructor({
     port,
-    store,
+    store: backing,
+    geometry,
     devices,
     limitBytes,
     handover,
@@ -73,7 +86,12 @@ export class VfsServer implements Server {
     onDevice,
     onLimited,
     awaitsRepair,
+    awaitsExtents,
+    onMoved,
   }: VfsOptions) {
+    const store = new ExtentStore(backing, new InodeTree(), geometry);
+    this.#awaitsExtents = awaitsExtents;
+    this.#onMoved = onMoved;
     this.#awaitsRepair = awaitsRepair;
     this.#onLimited = onLimited;
     const waiting = new WaitingCalls(port, ({ message, data }) => this.#serve(message, data));
@@ -153,9 +171,14 @@ export class VfsServer implements Server {
     state.ride = undefined;
     const process = state.processes.get(source);
     const call = table[message.type];
-    const { failedReads } = state.store;
+    const { failedReads, detours, waits } = state.store;
     const result = process && call ? call(state, process, message, data) : EBADCALL;
     if (result === SUSPENDED) return false;
+    if (state.store.detours !== detours) {
+      state.port.isOwn();
+      if (result < 0 && state.store.waits !== waits && this.#awaitsExtents?.(message, data)) return false;
+      if (result > 0 && message.type === VFS_READ) this.#moved(process!, message.words[FD]!);
+    }
     if (result === EIO && state.store.failedReads !== failedReads) {
       // Replicas have the page, and would do what has not been done here.
       state.port.isOwn();
@@ -177,6 +200,10 @@ export class VfsServer implements Server {
     answer.type = result;
     state.port.reply(source, answer, state.ride);
     return true;
+  }
+
+  #moved(process: ProcessFiles, fd: number): void {
+    this.#onMoved?.(process.endpoint, fd, (process.find(fd, 0) as Descriptor).filp.position);
   }
 
   onCancelled(caller: Endpoint): void {

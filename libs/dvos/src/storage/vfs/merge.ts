@@ -16,9 +16,11 @@ export const merge: VfsCall = (vfs, process, { words, doubles }, data) => {
   const after = data.subarray(length);
   if (position < inode.size) {
     const content = vfs.buffer.subarray(0, Math.min(length, inode.size - position));
+    const prepared = vfs.store.prepareWrite(inode.content, position, content.length, 0);
+    if (prepared !== OK) return prepared;
     if (readContent(vfs, inode, position, content) !== OK) return EIO;
     for (let i = 0; i < content.length; i++) if (after[i] !== data[i]) content[i] = after[i]!;
-    const written = writeAt(vfs, inode, position, content);
+    const written = writeAt(vfs, inode, position, content, false);
     if (written < 0) return written;
   }
   vfs.ride = vfs.riding.of(length);

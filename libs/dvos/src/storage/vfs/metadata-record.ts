@@ -1,4 +1,5 @@
 import type { StorageVersion } from '@drvs/contracts';
+import type { ExtentCopy, RemoteExtent } from '../extents/format.js';
 
 /**
  * One change of the file tree: what the journal stores and what `InodeTree.apply` takes. Every change of the tree is
@@ -46,9 +47,26 @@ export type MetadataRecord =
   | { kind: 'overlay'; content: number; base: number; visible: number }
   /** Of the store: so many pages of `content` are its own. */
   | { kind: 'pages'; content: number; first: number; count: number }
+  /** Of extents (extent-map.ts): the store's file of `content` has its bytes below `split` only. */
+  | { kind: 'split'; content: number; split: number }
+  /** Of extents: the same, and extent `index` is the store's file `local`, or `visible` bytes of `key`; both 0: a hole. */
+  | {
+      kind: 'extent';
+      content: number;
+      split: number;
+      index: number;
+      local: number;
+      key: number;
+      visible: number;
+    }
+  /** Of extents: where a remote one is. */
+  | ({ kind: 'copies' } & Readonly<RemoteExtent>)
   | ({ kind: 'stamp' } & Stamp)
   /** Of the journal itself: its records up to this one are durable. */
   | { kind: 'synced'; sequence: number };
+
+/** In place of `split`: the store's file has all bytes again. */
+export const NOT_SPLIT = -1;
 
 /** Whose storage this is, and the version that the records before it make. */
 export interface Stamp {
@@ -78,6 +96,9 @@ const KINDS = [
   'overlay',
   'pages',
   'stamp',
+  'split',
+  'extent',
+  'copies',
 ] as const;
 const decoder = new TextDecoder('utf-8', { fatal: true });
 
@@ -184,6 +205,28 @@ export function encodeRecord(record: MetadataRecord, bytes: Buffer, start: numbe
       to.text(record.drvmId);
       for (const part of record.version) to.f64(part);
       break;
+    case 'split':
+      to.f64(record.content);
+      to.f64(record.split);
+      break;
+    case 'extent':
+      to.f64(record.content);
+      to.f64(record.split);
+      to.u32(record.index);
+      to.f64(record.local);
+      to.f64(record.key);
+      to.u32(record.visible);
+      break;
+    case 'copies':
+      to.f64(record.key);
+      to.u32(record.length);
+      to.u8(record.copies.length);
+      for (const { node, lineage, tag } of record.copies) {
+        to.u32(node);
+        to.f64(lineage);
+        to.u32(tag);
+      }
+      break;
   }
   return to.at;
 }
@@ -208,6 +251,13 @@ class Reader {
     this.at = start + length;
     if (this.at > this.bytes.length) throw new RangeError('a string beyond the record');
     return decoder.decode(this.bytes.subarray(start, this.at));
+  }
+  copies(): ExtentCopy[] {
+    return Array.from({ length: this.u8() }, () => ({
+      node: this.u32(),
+      lineage: this.f64(),
+      tag: this.u32(),
+    }));
   }
   owner(): Owner {
     const isRoot = this.at === this.bytes.length;
@@ -274,6 +324,20 @@ export function decodeRecord(bytes: Buffer): MetadataRecord {
         return { kind, content: from.f64(), first: from.f64(), count: from.f64() };
       case 'stamp':
         return { kind, drvmId: from.text(), version: [from.f64(), from.f64(), from.f64()] };
+      case 'split':
+        return { kind, content: from.f64(), split: from.f64() };
+      case 'extent':
+        return {
+          kind,
+          content: from.f64(),
+          split: from.f64(),
+          index: from.u32(),
+          local: from.f64(),
+          key: from.f64(),
+          visible: from.u32(),
+        };
+      case 'copies':
+        return { kind, key: from.f64(), length: from.u32(), copies: from.copies() };
       default:
         throw new RangeError('a record of unknown kind');
     }

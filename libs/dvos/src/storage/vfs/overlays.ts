@@ -98,6 +98,11 @@ export class Overlays {
       for (const content of this.#above.get(base)!) yield [content, this.#all.get(content)!];
   }
 
+  /** How much of a base is seen through what lies on it. */
+  seenOf(base: number): number {
+    return Math.max(0, ...Array.from(this.#above.get(base) ?? [], (above) => this.#all.get(above)!.visible));
+  }
+
   /** The data itself, and all that it lies on. */
   *chain(content: number): Generator<number> {
     for (let each: number | undefined = content; each !== undefined; each = this.#all.get(each)?.base)

@@ -44,13 +44,17 @@ export function programIn(vfs: VfsState, inode: Inode, path: string): ProgramFil
     if (vfs.storeOf(inode).read(inode.content, 0, bytes) === OK) return bytes;
     throw damagedFile(path, 'read');
   };
-  inode.programHash ??= createHash('sha256').update(readAll()).digest('hex');
+  // `read` cannot wait for other nodes.
+  const fetched = vfs.store.isRemote(inode.content, 0, inode.size) ? readAll() : null;
+  inode.programHash ??= createHash('sha256')
+    .update(fetched ?? readAll())
+    .digest('hex');
   const hash = inode.programHash;
   return {
     hash,
     interpreted: [],
     read() {
-      if (inode.programHash === hash) return readAll();
+      if (inode.programHash === hash) return fetched ?? readAll();
       throw new DrvsError('StateConflict', `${path} was changed while it was being started`, {
         hint: 'Start it again.',
       });

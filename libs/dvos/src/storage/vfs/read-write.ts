@@ -186,8 +186,17 @@ export function readContent(vfs: VfsState, inode: Inode, position: number, targe
   return OK;
 }
 
-/** @returns bytes written (fewer when the disk limit is reached within them), or a negative status. */
-export function writeAt(vfs: VfsState, inode: Inode, position: number, bytes: Uint8Array): number {
+/**
+ * @param mayWait for room in the store; only a call of a process can
+ * @returns bytes written (fewer when the disk limit is reached within them), or a negative status.
+ */
+export function writeAt(
+  vfs: VfsState,
+  inode: Inode,
+  position: number,
+  bytes: Uint8Array,
+  mayWait = true,
+): number {
   if (inode.entries) return EISDIR;
   let data = bytes;
   if (data.length === 0) return 0;
@@ -203,6 +212,10 @@ export function writeAt(vfs: VfsState, inode: Inode, position: number, bytes: Ui
     }
   }
   const end = position + data.length;
+  const prepared = inode.ram
+    ? OK
+    : vfs.store.prepareWrite(inode.content, position, data.length, mayWait ? end - size : null);
+  if (prepared !== OK) return prepared;
   const status = vfs.storeOf(inode).write(inode.content, position, data);
   if (status !== OK) {
     // Some of it may have been taken.

@@ -112,6 +112,7 @@ function copy(vfs: VfsState, source: Inode, name: string): number {
   const bytes = inodes.reduce((sum, { size }) => sum + blocksOf(size), found.length * INODE_COST_BYTES);
   if (tree.hardLinks + found.length - inodes.length > MAX_HARD_LINKS) return ENOSPC;
   if (tree.count + found.length >= INODE_MAX || tree.usedBytes + bytes > vfs.limitBytes) return ENOSPC;
+  if (store.map.layouts.size > 0 && !store.map.hasRoomFor([...tree.inodes(), ...inodes])) return ENOSPC;
   const top = make(vfs, source, snapshots, UNFINISHED + name);
   const copies = new Map<Inode, Inode>([[source, top]]);
   for (const { inode, parent, name } of found) {

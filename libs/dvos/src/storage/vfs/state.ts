@@ -10,6 +10,7 @@ import { FirstBytes } from '../../abi/first-bytes.js';
 import type { ServerPort } from '../../abi/server.js';
 import { EMLINK, ENOSPC, ENOTDIR, EROFS, OK } from '../../abi/statuses.js';
 import { FILE_DIRECTORY, MEDIUM, MEDIUM_DISK, RIGHT } from '../../abi/vfs-calls.js';
+import type { ExtentStore } from '../extents/extent-store.js';
 import { mayName, SET_GROUP } from './access.js';
 import { type AttachedDevices, isAttached } from './attached-devices.js';
 import { Attachments } from './attachments.js';
@@ -17,7 +18,7 @@ import type { DeviceDrivers } from './device.js';
 import type { Descriptor, Filp, ProcessFiles } from './filedes.js';
 import { type HostFolders, ImportedInode } from './host-folders.js';
 import { AWAITS_NAMES, type Inode } from './inode.js';
-import { InodeTree } from './inode-tree.js';
+import type { InodeTree } from './inode-tree.js';
 import type { Lessor } from './lease.js';
 import { unlock } from './lock.js';
 import type { MetadataRecord } from './metadata-record.js';
@@ -54,7 +55,7 @@ const CHANGING_RIGHTS =
 
 /** What the calls of VFS share (MINIX's glo.h and fproc.h). */
 export class VfsState {
-  readonly tree = new InodeTree();
+  readonly tree: InodeTree;
   readonly processes = new Map<Endpoint, ProcessFiles>();
   readonly descriptorRoom = { left: SHARED_OPEN_MAX };
   readonly lookup = new Lookup();
@@ -83,7 +84,7 @@ export class VfsState {
 
   constructor(
     readonly port: ServerPort,
-    readonly store: FileStore,
+    readonly store: ExtentStore,
     readonly devices: DeviceDrivers,
     readonly attached: AttachedDevices,
     readonly folders: HostFolders,
@@ -94,6 +95,7 @@ export class VfsState {
     readonly lessor?: Lessor,
     readonly placeOf?: (process: Endpoint) => number | undefined,
   ) {
+    this.tree = store.tree;
     this.proc = new ProcFs(() => port.now());
     this.attachments = new Attachments(devices.terminal, waiting);
     this.sockets = new SocketTable(port, waiting);

@@ -46,6 +46,16 @@ export interface FileStore {
   close(): void;
 }
 
+/** What extents need besides of the store behind them. */
+export interface BackingStore extends FileStore {
+  /** After a flush: from here on the content has nothing but zeros. */
+  storedBytes(inode: number): number;
+  /** So much of the content's beginning is seen through others that `share` it. */
+  sharedBytes(inode: number): number;
+  /** Begins to make the records durable, so that what they have given up is removed. */
+  syncJournalSoon(): void;
+}
+
 /** Where the bytes of a file are. */
 export type ContentStore = Pick<FileStore, 'read' | 'write' | 'truncate'>;
 
@@ -66,7 +76,7 @@ export interface MetadataSource {
 }
 
 /** A store that forgets when it is dropped: for tests of the state machine. */
-export class MemoryStore implements FileStore {
+export class MemoryStore implements BackingStore {
   readonly records: MetadataRecord[] = [];
   readonly #data = new Map<number, Uint8Array>();
   #source: MetadataSource | null = null;
@@ -124,6 +134,16 @@ export class MemoryStore implements FileStore {
   syncLater(_inode: number | null, _isDataOnly: boolean, done: (status: number) => void): void {
     done(0);
   }
+
+  storedBytes(inode: number): number {
+    return this.#data.get(inode)?.length ?? 0;
+  }
+
+  sharedBytes(): number {
+    return 0;
+  }
+
+  syncJournalSoon(): void {}
 
   status(): number {
     return 0;

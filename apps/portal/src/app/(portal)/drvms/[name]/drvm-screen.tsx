@@ -263,6 +263,11 @@ function Screen({ drvm }: { drvm: NonNullable<DrvmDetailQuery['drvm']> }) {
           />
         ))}
       </SimpleGrid>
+      {typeof drvm.usableDiskGiB === 'number' && (
+        <Text size="sm" c="dimmed">
+          {t('usableDisk', { gib: drvm.usableDiskGiB })}
+        </Text>
+      )}
       <Paper className="card" p="md" radius="md" component="section">
         <Group justify="space-between" mb="xs">
           <Title order={2} fz={18}>

@@ -35,6 +35,7 @@ export function Preview({
   const { reason: inWords } = useWords();
   const [showsWords, setShowsWords] = useState(false);
   const [planned, plan] = useMutation(PlanDrvmMutation);
+  const usableGiB = planned.data?.planDrvm.usableDiskGiB;
   const [wished] = useDebouncedValue(JSON.stringify(input), PLAN_AFTER_MS);
   useEffect(() => {
     const asked = JSON.parse(wished) as WishedDrvm;
@@ -83,6 +84,11 @@ export function Preview({
         ) : (
           <Text c="dimmed" size="sm">
             {t('planning')}
+          </Text>
+        )}
+        {!planned.error && typeof usableGiB === 'number' && (
+          <Text size="sm" mt="xs">
+            {t('usableDisk', { gib: usableGiB })}
           </Text>
         )}
       </Paper>
