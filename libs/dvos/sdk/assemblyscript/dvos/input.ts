@@ -5,6 +5,9 @@ import { decodeText } from "./text";
 import { fd_read, fd_seek } from "./wasi";
 
 const SEEK_CUR: i32 = 1;
+const BUFFER: i32 = 32768;
+/** What one call carries at most. A long input gets such a buffer: with replicas, each call costs a round trip. */
+const LARGE_BUFFER: i32 = 65536;
 const vector: usize = memory.data(16, 8);
 
 /** Reads once. @returns the bytes read, 0 at the end, or -1 with `errno` */
@@ -26,13 +29,14 @@ export class Input {
   outlastsSignals: bool = false;
 
   /** With a `size` of 1 nothing is taken that the next reader of the descriptor needs. */
-  constructor(public fd: i32, size: i32 = 32768) {
+  constructor(public fd: i32, size: i32 = BUFFER) {
     this.buffer = new StaticArray<u8>(size);
   }
 
   /** Fills the buffer once all of it was taken. @returns whether there is anything */
   fill(): bool {
     if (this.at < this.end) return true;
+    if (this.end == BUFFER && this.buffer.length == BUFFER) this.buffer = new StaticArray<u8>(LARGE_BUFFER);
     let count = 0;
     do count = readSome(this.fd, changetype<usize>(this.buffer), this.buffer.length);
     while (count < 0 && errno == EINTR && this.outlastsSignals);
