@@ -261,6 +261,31 @@ describe('three slices without replicas', () => {
   });
 });
 
+describe('a suspended DRVM', () => {
+  useDrvm(1);
+
+  test('keeps the extents of a deleted file that a program has open', async () => {
+    const expected = await upload('/home/deleted', 44);
+    await settled();
+    expect(ALL.flatMap(extentsOn)).not.toEqual([]);
+    const script =
+      'exec 3< /home/deleted; rm /home/deleted; until [ -e /go ]; do sleep 0.05; done; sha256sum <&3';
+    await drvm.call('process.start', {
+      program: '/bin/sh',
+      args: ['-c', `(${script}) > /home/sum`],
+      env: { PATH: '/bin' },
+    });
+    await until('it is deleted', async () => !(await sh('ls /home')).includes('deleted'));
+    await drvm.call('system.suspend', { timeoutMs: 60_000 }, { at: (await primary()).index });
+    await restart('stop');
+    await settled();
+    expect(await sh('touch /go; until [ -s /home/sum ]; do sleep 0.05; done; cat /home/sum')).toBe(
+      `${expected}  -`,
+    );
+    await until('no extent is left', async () => ALL.flatMap(extentsOn).length === 0);
+  });
+});
+
 describe('three slices with two replicas', () => {
   useDrvm(2);
   let sum: string;
