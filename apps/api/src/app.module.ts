@@ -27,6 +27,7 @@ import { TokensModule } from './identity/tokens/tokens.module.js';
 import { TotpModule } from './identity/totp/totp.module.js';
 import { UsersModule } from './identity/users/users.module.js';
 import { AlertsModule } from './monitoring/alerts/alerts.module.js';
+import { DiagnosisModule } from './monitoring/diagnosis/diagnosis.module.js';
 import { EnergyModule } from './monitoring/energy/energy.module.js';
 import { EventStreamModule } from './monitoring/event-stream/event-stream.module.js';
 import { HealthModule } from './monitoring/health/health.module.js';
@@ -87,6 +88,7 @@ export class AppModule {
         DrvmsModule,
         TelemetryModule,
         UsageModule,
+        DiagnosisModule,
         AgentsModule,
         LeasesModule,
         TemplatesModule,

@@ -11,6 +11,7 @@ import { registerCompletion } from './commands/completion.js';
 import { registerConsole } from './commands/console.js';
 import { registerCopy } from './commands/copy.js';
 import { registerCourse } from './commands/course.js';
+import { registerDoctor } from './commands/doctor.js';
 import { registerDrvm } from './commands/drvm.js';
 import { registerEdit } from './commands/edit.js';
 import { registerEnergy } from './commands/energy.js';
@@ -78,6 +79,7 @@ export function buildProgram(shell: Shell): Command {
     shell.deadlineSeconds = deadline ?? null;
   });
   registerStack(program, shell);
+  registerDoctor(program, shell);
   registerLogin(program, shell);
   registerNode(program, shell);
   registerQuarantine(program, shell);

@@ -9,6 +9,7 @@ export * from './alerts.js';
 export * from './allocations.js';
 export * from './common.js';
 export * from './courses.js';
+export * from './diagnosis.js';
 export * from './drvms.js';
 export * from './dvos-kinds.js';
 export * from './energy.js';

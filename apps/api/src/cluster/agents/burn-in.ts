@@ -6,7 +6,7 @@ import { recordEvent } from '../../platform/events/record-event.js';
 import { Recurring } from '../../platform/jobs/recurring.js';
 import { RecurringService } from '../../platform/jobs/recurring-service.js';
 import { nodeRepository } from '../nodes/node.repository.js';
-import type { AgentLink } from './agent-link.js';
+import type { AgentCalls, AgentLink } from './agent-link.js';
 import { AgentLinks } from './agent-links.js';
 
 const CHECK_WITHIN_MS = 120_000;
@@ -68,12 +68,9 @@ export class BurnIn extends RecurringService {
       select: { probation: true },
     });
     if (node?.probation !== 'pending') return;
-    const sentAt = Date.now();
-    const asked = performance.now();
     let items: NodeCheckItem[];
     try {
-      const { result } = await link.call('node.check', {}, { timeoutMs: CHECK_WITHIN_MS });
-      items = withSkew(result, sentAt, performance.now() - asked - result.tookMs);
+      items = await checkNow(link, CHECK_WITHIN_MS);
     } catch (error) {
       if (link.peer.isClosed) throw error;
       // An agent of an older version does not know the check; one that takes too long is not sound.
@@ -108,6 +105,14 @@ export class BurnIn extends RecurringService {
       });
     });
   }
+}
+
+/** Has the agent check its node, and compares its clock with the API's. */
+export async function checkNow(agent: AgentCalls, timeoutMs: number): Promise<NodeCheckItem[]> {
+  const sentAt = Date.now();
+  const asked = performance.now();
+  const { result } = await agent.call('node.check', {}, { timeoutMs });
+  return withSkew(result, sentAt, performance.now() - asked - result.tookMs);
 }
 
 /** The agent read its clock when it was asked: half the time on the way after that was sent. */

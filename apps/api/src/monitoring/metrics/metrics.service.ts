@@ -2,10 +2,13 @@ import { Injectable } from '@nestjs/common';
 import type { FastifyInstance } from 'fastify';
 import { Counter, collectDefaultMetrics, Gauge, Histogram, Registry } from 'prom-client';
 import { nodeState, OCCUPYING } from '../../cluster/nodes/node-view.js';
+import type { Actor } from '../../platform/access/actor.js';
+import { requirePermission, seesWholeCluster } from '../../platform/access/permissions.js';
 import { Database } from '../../platform/database/database.js';
+import { NamedMetrics } from './named-metrics.js';
 import { Refusals } from './refusals.js';
 
-/** Counts of the process and sums of the ledger. No names: the numbers may be scraped without signing in. */
+/** Counts of the process and sums of the ledger. `scrape` has no names, so it needs no token. */
 @Injectable()
 export class MetricsService {
   readonly registry = new Registry();
@@ -61,6 +64,18 @@ export class MetricsService {
   async scrape(): Promise<string> {
     await this.#readLedger();
     return this.registry.metrics();
+  }
+
+  async scrapeNamed(actor: Actor): Promise<string> {
+    requirePermission(actor, 'usage:read');
+    const metrics = new NamedMetrics();
+    await this.database.as(actor, async (tx) => {
+      await metrics.addDrvms(tx, Date.now());
+      if (!seesWholeCluster(actor)) return;
+      await metrics.addNodes(tx, Date.now());
+      await metrics.addControlPlane(tx);
+    });
+    return metrics.text();
   }
 
   async #readLedger(): Promise<void> {

@@ -1,5 +1,6 @@
 import { AgentMethods, NODE_DOWN_AFTER_MS, NodeInventory } from '@drvs/contracts';
 import { Injectable } from '@nestjs/common';
+import { addressOf } from '../../cluster/agents/member-address.js';
 import { NeighboursService } from '../../cluster/nodes/neighbours.service.js';
 import { Database } from '../../platform/database/database.js';
 import { JobsService } from '../../platform/jobs/jobs.service.js';
@@ -104,9 +105,4 @@ export class Witnesses {
         WHERE own.node_id = ${nodeId}::uuid AND theirs.node_id = n.id
       ) DESC, n.id LIMIT ${WITNESSES_MAX}`;
   }
-}
-
-function addressOf(address: string): { host: string; port: number } {
-  const at = address.lastIndexOf(':');
-  return { host: address.slice(0, at), port: Number(address.slice(at + 1)) };
 }

@@ -1,0 +1,86 @@
+import { Redis } from 'ioredis';
+import type { Transaction } from '../../platform/database/database.js';
+import { lastBackups } from '../metrics/last-backups.js';
+import { certificateExpiries } from './certificate-expiries.js';
+import { failed, ok, someOf, type Verdict, warning } from './findings.js';
+
+const DAY_MS = 86_400_000;
+const EXPIRY_WARNING_DAYS = 30;
+const BACKUP_WARNING_DAYS = 2;
+const REDIS_WITHIN_MS = 5_000;
+
+export async function checkCertificates(tx: Transaction, nowMs: number): Promise<Verdict> {
+  const all = (await certificateExpiries(tx)).sort((a, b) => a.expiresAtMs - b.expiresAtMs);
+  const [first] = all;
+  if (!first) return ok('none has been issued yet');
+  const soon = all.filter(({ expiresAtMs }) => expiresAtMs < nowMs + EXPIRY_WARNING_DAYS * DAY_MS);
+  const day = new Date(first.expiresAtMs).toISOString().slice(0, 10);
+  if (soon.length === 0) return ok(`the first expires on ${day}`);
+  const names = soon.map(({ drvm, tenant }) =>
+    drvm === null ? "the cluster's authority" : `${tenant}~${drvm}`,
+  );
+  return (first.expiresAtMs < nowMs ? failed : warning)(
+    `those of ${someOf(names)} expire, the first on ${day}`,
+    'Renew those of a DRVM with `drvs drvm rotate-keys NAME`; see docs/operating/security.md.',
+  );
+}
+
+export async function checkDatabase(tx: Transaction, poolSize: number): Promise<Verdict> {
+  const [row] = await tx.$queryRaw<{ version: string; unsafe: string[]; free: number }[]>`
+    SELECT current_setting('server_version') AS version,
+      ARRAY(SELECT name::text FROM pg_settings WHERE name IN ('fsync', 'full_page_writes', 'autovacuum') AND setting = 'off') AS unsafe,
+      (current_setting('max_connections')::int - (SELECT sum(numbackends) FROM pg_stat_database))::int AS free`;
+  const { version, unsafe, free } = row!;
+  if (unsafe.length > 0) {
+    const losesData = unsafe.some((name) => name !== 'autovacuum');
+    return (losesData ? failed : warning)(`${unsafe.join(' and ')} off`, 'Turn it on in postgresql.conf.');
+  }
+  if (free < poolSize) return warning(`only ${free} connections are free`, 'Raise max_connections.');
+  return ok(`PostgreSQL ${version}, ${free} connections free`);
+}
+
+export async function checkRedis(url: string): Promise<Verdict> {
+  const timeouts = { connectTimeout: REDIS_WITHIN_MS, commandTimeout: REDIS_WITHIN_MS };
+  const redis = new Redis(url, { ...timeouts, retryStrategy: () => null });
+  let cause: Error | undefined;
+  redis.on('error', (error: Error) => {
+    cause = error;
+  });
+  try {
+    // INFO works also where CONFIG is disabled.
+    const info = await redis.info();
+    const lacking = [
+      ...(/^aof_enabled:1/m.test(info) ? [] : ['appendonly yes']),
+      ...(/^maxmemory_policy:noeviction/m.test(info) ? [] : ['maxmemory-policy noeviction']),
+    ];
+    if (lacking.length === 0) return ok('it keeps its jobs on disk, and evicts none');
+    return warning('it may lose queued jobs', `Set ${lacking.join(' and ')} in redis.conf.`);
+  } catch (error) {
+    return failed(
+      `it does not respond: ${(cause ?? (error as Error)).message}`,
+      'Start it, or correct REDIS_URL.',
+    );
+  } finally {
+    redis.disconnect();
+  }
+}
+
+export async function checkBackups(tx: Transaction, nowMs: number): Promise<Verdict> {
+  const last = await lastBackups(tx);
+  const sinceMs = nowMs - BACKUP_WARNING_DAYS * DAY_MS;
+  const drvms = await tx.drvm.findMany({
+    include: { tenant: { select: { name: true } } },
+    orderBy: { id: 'asc' },
+  });
+  // The files of a stopped DRVM do not change, and the schedule does not copy them again.
+  const overdue = drvms
+    .filter(({ id, wantedState }) => (last.get(id) ?? 0) < (wantedState === 'stopped' ? 1 : sinceMs))
+    .map(({ name, tenant }) => `${tenant.name}~${name}`);
+  if ((last.get(null) ?? 0) < sinceMs) overdue.unshift('the control plane');
+  if (overdue.length === 0)
+    return ok(`the last of the control plane is of ${new Date(last.get(null)!).toISOString()}`);
+  return warning(
+    `none within ${BACKUP_WARNING_DAYS} days of ${someOf(overdue)}`,
+    'Run `drvs backup create --all`, and schedule them: `drvs backup schedule @daily`.',
+  );
+}

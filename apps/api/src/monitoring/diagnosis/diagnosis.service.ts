@@ -1,0 +1,70 @@
+import type { DiagnosisView, Finding } from '@drvs/contracts';
+import { Inject, Injectable } from '@nestjs/common';
+import { AgentLinks } from '../../cluster/agents/agent-links.js';
+import { nodeState } from '../../cluster/nodes/node-view.js';
+import type { Actor } from '../../platform/access/actor.js';
+import { requirePermission } from '../../platform/access/permissions.js';
+import { CONFIG, type Config } from '../../platform/config/config.js';
+import { Database } from '../../platform/database/database.js';
+import { eachAtMost } from '../../platform/jobs/each-at-most.js';
+import { checkBackups, checkCertificates, checkDatabase, checkRedis } from './cluster-checks.js';
+import type { Verdict } from './findings.js';
+import { agentIsDown, type CheckedNode, checkNode } from './node-checks.js';
+
+const NODES_AT_ONCE = 32;
+/** Each node tries the ports of the next ones by name, so that each is tried from several others. */
+const PEERS_TRIED = 4;
+
+const findingsOf = (subject: string, verdicts: Partial<Record<Finding['check'], Verdict>>): Finding[] =>
+  Object.entries(verdicts).flatMap(([check, verdict]) =>
+    verdict ? { check: check as Finding['check'], subject, ...verdict } : [],
+  );
+
+/** Checks the set-up of the cluster. It changes nothing. */
+@Injectable()
+export class DiagnosisService {
+  constructor(
+    private readonly database: Database,
+    private readonly links: AgentLinks,
+    @Inject(CONFIG) private readonly config: Config,
+  ) {}
+
+  async diagnose(actor: Actor): Promise<DiagnosisView> {
+    requirePermission(actor, 'node:write');
+    const { unrestricted: tx } = this.database;
+    const { databasePool, redisUrl } = this.config;
+    const findings = [
+      ...findingsOf('cluster', {
+        database: await checkDatabase(tx, databasePool),
+        redis: redisUrl === null ? undefined : await checkRedis(redisUrl),
+        certificates: await checkCertificates(tx, Date.now()),
+        backups: await checkBackups(tx, Date.now()),
+      }),
+      ...(await this.#ofNodes()),
+    ];
+    return { isHealthy: findings.every(({ status }) => status !== 'failed'), findings };
+  }
+
+  async #ofNodes(): Promise<Finding[]> {
+    const nodes = await this.database.unrestricted.node.findMany({
+      where: { wantedState: { not: 'off' } },
+      include: { member: { select: { address: true } } },
+      orderBy: { name: 'asc' },
+    });
+    const up = nodes.filter((node) => nodeState(node, 0, Date.now()) !== 'down');
+    const members = up.filter(({ member }) => member !== null);
+    const found = new Map<CheckedNode, Finding[]>();
+    await eachAtMost(NODES_AT_ONCE, up, async (node) => {
+      const at = members.indexOf(node);
+      const peers = [...members.slice(at + 1), ...members.slice(0, Math.max(0, at))].slice(0, PEERS_TRIED);
+      const verdicts = await this.links.reach(node.id, node.name).then(
+        (agent) => checkNode(node, agent, peers, this.config.version),
+        (error: Error) => agentIsDown(node.name, error.message),
+      );
+      found.set(node, findingsOf(node.name, verdicts));
+    });
+    return nodes.flatMap(
+      (node) => found.get(node) ?? findingsOf(node.name, agentIsDown(node.name, 'it is down')),
+    );
+  }
+}

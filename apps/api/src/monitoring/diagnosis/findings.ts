@@ -1,0 +1,13 @@
+import type { Finding } from '@drvs/contracts';
+
+export type Verdict = Pick<Finding, 'status' | 'detail' | 'remedy'>;
+
+export const ok = (detail: string): Verdict => ({ status: 'ok', detail, remedy: null });
+export const warning = (detail: string, remedy: string): Verdict => ({ status: 'warning', detail, remedy });
+export const failed = (detail: string, remedy: string): Verdict => ({ status: 'failed', detail, remedy });
+
+const MAX_NAMED = 5;
+
+export const someOf = (names: readonly string[]): string =>
+  names.slice(0, MAX_NAMED).join(', ') +
+  (names.length > MAX_NAMED ? ` and ${names.length - MAX_NAMED} more` : '');

@@ -1,0 +1,103 @@
+import {
+  DrvsError,
+  type Finding,
+  type NodeCheckItem,
+  NodeInventory,
+  type ResourceAmounts,
+} from '@drvs/contracts';
+import type { AgentCalls } from '../../cluster/agents/agent-link.js';
+import { checkNow } from '../../cluster/agents/burn-in.js';
+import { addressOf } from '../../cluster/agents/member-address.js';
+import type { Node } from '../../gen/client.js';
+import { failed, ok, someOf, type Verdict, warning } from './findings.js';
+
+const RESPONSE_WITHIN_MS = 15_000;
+const DISK_WARNING = 0.85;
+const DISK_FAILURE = 0.95;
+
+export type CheckedNode = Node & { member: { address: string } | null };
+type Verdicts = Partial<Record<Finding['check'], Verdict>>;
+
+export const agentIsDown = (name: string, cause: string): Verdicts => ({
+  agent: failed(cause, `Start the agent on ${name}, and check that it reaches the API. See its log.`),
+});
+
+/** @param peers nodes whose ports it tries */
+export async function checkNode(
+  node: CheckedNode,
+  agent: AgentCalls,
+  peers: readonly CheckedNode[],
+  version: string,
+): Promise<Verdicts> {
+  try {
+    const items = await checkNow(agent, RESPONSE_WITHIN_MS);
+    const item = (wanted: NodeCheckItem['name']) => items.find(({ name }) => name === wanted)!;
+    const inventory = NodeInventory.parse(node.inventory);
+    return {
+      agent:
+        node.agentVersion === version
+          ? ok(`version ${version}`)
+          : warning(
+              `version ${node.agentVersion}, and the API has ${version}`,
+              'Upgrade the older of the two.',
+            ),
+      clock: clockOf(item('clock')),
+      cgroups: cgroupsOf(inventory),
+      ports: peers.length > 0 ? await portsOf(agent, peers) : undefined,
+      disk: diskOf(item('disk'), inventory, node.used),
+      ...linuxOf(inventory),
+    };
+  } catch (error) {
+    return agentIsDown(node.name, `it cannot be checked: ${DrvsError.from(error).message}`);
+  }
+}
+
+function clockOf({ passed, detail, figures }: NodeCheckItem): Verdict {
+  return passed
+    ? ok(`${figures.skewMs} ms from the API's clock`)
+    : failed(detail, 'Run chrony or systemd-timesyncd on the node and on the API host.');
+}
+
+function cgroupsOf({ enforcement: { cpu, memory } }: NodeInventory): Verdict {
+  if (cpu !== 'fuel-only' && memory !== 'kernel-only') return ok(`CPU by ${cpu}, memory by ${memory}`);
+  return warning(
+    `the kernel does not enforce all limits (CPU: ${cpu}, memory: ${memory})`,
+    'Run the agent as root or with a delegated cgroup: docs/operating/limits-and-isolation.md.',
+  );
+}
+
+async function portsOf(agent: AgentCalls, peers: readonly CheckedNode[]): Promise<Verdict> {
+  const targets = peers.map(({ member }) => addressOf(member!.address));
+  const { result } = await agent.call('node.witness', { targets }, { timeoutMs: RESPONSE_WITHIN_MS });
+  const blocked = result.flatMap(({ host, port, met }, nth) =>
+    met === 'connected' ? [] : `${peers[nth]!.name} at ${host}:${port} (${met})`,
+  );
+  if (blocked.length === 0) return ok(`it reaches ${someOf(peers.map(({ name }) => name))} by TCP`);
+  return failed(
+    `it does not reach ${someOf(blocked)}`,
+    'Open DRVS_PORTS (20000-29999) between the nodes for TCP and UDP, and set DRVS_HOST to an address that the others reach.',
+  );
+}
+
+function diskOf({ passed, detail }: NodeCheckItem, { host }: NodeInventory, used: unknown): Verdict {
+  if (!passed)
+    return failed(detail, 'Check the disk and the permissions of the data folder; drain the node meanwhile.');
+  const { diskGiB = 0 } = used as Partial<ResourceAmounts>;
+  const part = diskGiB / Math.max(1, host.diskGiB);
+  const text = `${Math.round(part * 100)} % of ${host.diskGiB} GiB in use`;
+  if (part < DISK_WARNING) return ok(text);
+  return (part < DISK_FAILURE ? warning : failed)(text, 'Free space on the node, or move DRVMs off it.');
+}
+
+/** A site that does not use `linux` needs neither, so these only warn. */
+function linuxOf({ traits, enforcement: { notes } }: NodeInventory): Verdicts {
+  const remedy = 'For linux DRVMs, see docs/operating/linux-nodes.md.';
+  const pool = traits.find((trait) => trait.startsWith('pool:'));
+  const obstacle = notes.find((note) => note.startsWith('linux: ') || note.includes('cannot migrate here'));
+  return {
+    pool: pool ? ok(pool) : warning('it has no storage pool', remedy),
+    checkpoints: obstacle
+      ? warning(obstacle, remedy)
+      : ok('nothing is known to be missing; CRIU is tried at the first checkpoint'),
+  };
+}

@@ -1,0 +1,28 @@
+import { z } from 'zod';
+
+export const Finding = z.object({
+  check: z.enum([
+    'agent',
+    'clock',
+    'cgroups',
+    'ports',
+    'disk',
+    'checkpoints',
+    'pool',
+    'certificates',
+    'database',
+    'redis',
+    'backups',
+  ]),
+  subject: z.string().describe("A node's name, or `cluster`"),
+  status: z.enum(['ok', 'warning', 'failed']),
+  detail: z.string(),
+  remedy: z.string().nullable(),
+});
+export type Finding = z.infer<typeof Finding>;
+
+export const DiagnosisView = z.object({
+  isHealthy: z.boolean().describe('No check has failed; there may be warnings'),
+  findings: z.array(Finding),
+});
+export type DiagnosisView = z.infer<typeof DiagnosisView>;
