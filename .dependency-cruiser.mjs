@@ -36,6 +36,7 @@ const apiLayers = {
     'telemetry',
     'alerts',
     'cluster-map',
+    'diagnosis',
     'energy',
     'event-stream',
     'health',

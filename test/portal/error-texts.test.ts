@@ -49,7 +49,8 @@ describe('Errors in Spanish', () => {
   });
 
   it('leave an unknown sentence alone', () => {
-    expect(catalog.translate('the flux capacitor is out of order')).toBeUndefined();
+    for (const text of ['the fan is out of order', 'cats have no lease and are not stopped'])
+      expect(catalog.translate(text)).toBeUndefined();
   });
 
   it("keep users' text as it is", () => {

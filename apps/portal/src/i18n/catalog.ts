@@ -5,9 +5,9 @@
  */
 
 /** A longer text stays as it is. */
-const MAX_LENGTH = 2_000;
+const MAX_LENGTH = 1_000;
 const MAX_DEPTH = 4;
-/** A template with fewer letters, such as `{0} is {1}`, fits too many sentences: its untranslated values must be single words. */
+/** A template with fewer letters, such as `{0} is {1}`, fits too many sentences: its values must be single words, or known. */
 const DISTINCT_LENGTH = 12;
 
 interface Entry {
@@ -36,11 +36,12 @@ export class Catalog {
     for (const { literals, length, translation } of this.#entries) {
       const values = valuesOf(text, literals);
       if (values === null) continue;
-      const isPhrase = (value: string, nth: number) =>
-        value.includes(' ') && !translation.includes(`{${nth}*}`);
-      if (length < DISTINCT_LENGTH && values.some(isPhrase)) continue;
+      const isUnknown = (value: string, nth: number): boolean =>
+        value.includes(' ') &&
+        (!translation.includes(`{${nth}*}`) || this.#value(value, depth + 1) === value);
+      if (length < DISTINCT_LENGTH && values.some(isUnknown)) continue;
       // `node1: 512 has no unit` is not about the amount `node1: 512`.
-      if (literals[0] === '' && isPhrase(values[0]!, 0) && values[0]!.includes(': ')) continue;
+      if (literals[0] === '' && values[0]!.includes(': ') && isUnknown(values[0]!, 0)) continue;
       return translation.replace(/\{(\d)(\*?)\}/g, (_, nth: string, star: string) => {
         const value = values[Number(nth)] ?? '';
         return star ? this.#value(value, depth + 1) : value;

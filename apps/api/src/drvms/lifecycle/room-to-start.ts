@@ -120,10 +120,11 @@ async function requireQuotaFor(tx: Transaction, drvm: SpecifiedDrvm, released: S
 
 function noRoom(drvm: SpecifiedDrvm, slice: Slice): DrvsError {
   const { cpu, memoryMiB } = toAmounts(guaranteedOf(slice));
-  const where = isPinned(drvm, slice) ? 'the node that it is bound to lacks' : 'no node has';
   return new DrvsError(
     'InsufficientResources',
-    `${drvm.name} cannot start now: ${where} ${cpu} vCPU and ${memoryMiB} MiB of free memory`,
+    isPinned(drvm, slice)
+      ? `${drvm.name} cannot start now: the node that it is bound to lacks ${cpu} vCPU and ${memoryMiB} MiB of free memory`
+      : `${drvm.name} cannot start now: no node has ${cpu} vCPU and ${memoryMiB} MiB of free memory`,
     {
       hint: 'Its files are safe. Try again when another DRVM has stopped.',
       details: { reason: 'start', drvm: drvm.name, cpu, memoryMiB },

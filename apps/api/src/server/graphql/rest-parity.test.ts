@@ -240,17 +240,19 @@ const counterparts = new Map(
   ),
 );
 
-test('GraphQL lacks only byte streams, the route of agents, browser redirects and the description of REST', () => {
+test("GraphQL lacks only byte streams, the operator's diagnosis and metrics, the route of agents, browser redirects and the description of REST", () => {
   expect(routes.filter((route) => !counterparts.has(route)).sort()).toEqual([
     'attachment.acknowledge',
     'attachment.input',
     'courseFiles.collect',
+    'diagnosis.diagnose',
     'enrolment.enrol',
     'fileTree.read',
     'fileTree.write',
     'files.read',
     'files.write',
     'images.import',
+    'namedMetrics.scrape',
     'openapi.show',
     'singleSignOn.begin',
     'singleSignOn.finish',
