@@ -18,7 +18,7 @@ export class Slices {
   readonly bad = new Set<string>();
   /** Bytes of the store that are being evicted. */
   leavingBytes = 0;
-  /** Why the latest write of a copy failed. */
+  /** Why the latest write of a copy failed, if it did. */
   failure = '';
 
   constructor(
@@ -96,7 +96,9 @@ export class Slices {
     for (const copy of copies) this.arriving.set(nameOf(key, copy), copy.node);
     try {
       const written = await Promise.all(copies.map((copy) => this.#write(key, copy, stored)));
-      return !written.includes(false) && (await commit(copies)) ? [] : copies;
+      if (written.includes(false) || !(await commit(copies))) return copies;
+      this.failure = '';
+      return [];
     } finally {
       reserve(-length);
       for (const copy of copies) this.arriving.delete(nameOf(key, copy));
