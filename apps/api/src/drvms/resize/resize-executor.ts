@@ -4,7 +4,7 @@ import { sliceRepository } from '../../cluster/slices/slice.repository.js';
 import { OperationHandlers } from '../../operations/operation-handlers.js';
 import type { PlannedSlice } from '../../operations/operation-plan.js';
 import type { OperationContext, StepExecutor, StepOutcome } from '../../operations/step-executor.js';
-import { transferTimeMs } from '../../operations/transfer-time.js';
+import { transferTimeMs, vacateTimeMs } from '../../operations/transfer-time.js';
 import { Database, type Transaction } from '../../platform/database/database.js';
 import type { NodeJobOptions } from '../../platform/jobs/node-jobs.js';
 import { sumAmounts, toAmounts } from '../../platform/resources/amounts.js';
@@ -39,7 +39,9 @@ export class ResizeExecutor implements StepExecutor<ResizeStep> {
 
   deadlineMs({ action, change }: ResizeStep): number {
     const memoryMiB = change?.kind === 'remove' ? change.before.held.memoryMiB : 0;
-    return DEADLINE_MS[action] + transferTimeMs(memoryMiB * 2 ** 20);
+    const beforeGiB = change === undefined || change.kind === 'add' ? 0 : change.before.held.diskGiB;
+    const afterGiB = change?.kind === 'resize' ? change.after.held.diskGiB : 0;
+    return DEADLINE_MS[action] + transferTimeMs(memoryMiB * 2 ** 20) + vacateTimeMs(beforeGiB - afterGiB);
   }
 
   async perform(

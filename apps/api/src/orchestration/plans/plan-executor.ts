@@ -21,7 +21,7 @@ import type {
   StepExecutor,
   StepOutcome,
 } from '../../operations/step-executor.js';
-import { transferTimeMs } from '../../operations/transfer-time.js';
+import { transferTimeMs, vacateTimeMs } from '../../operations/transfer-time.js';
 import { Database, type Transaction } from '../../platform/database/database.js';
 import { recordEvent } from '../../platform/events/record-event.js';
 import { JobsService } from '../../platform/jobs/jobs.service.js';
@@ -66,7 +66,8 @@ export class PlanExecutor implements StepExecutor<ApplyStep> {
 
   deadlineMs({ action, work }: ApplyStep): number {
     const isMove = work?.action === 'migrate-process' || work?.action === 'move-slice';
-    return DEADLINE_MS[action] + (isMove ? transferTimeMs(work.bytes) : 0);
+    const diskGiB = work?.action === 'move-slice' ? work.guaranteed.diskGiB : 0;
+    return DEADLINE_MS[action] + (isMove ? transferTimeMs(work.bytes) : 0) + vacateTimeMs(diskGiB);
   }
 
   mayFailAlone({ action }: ApplyStep): boolean {
