@@ -39,7 +39,7 @@ export function runTests() {
   const sha256 = (bytes) => createHash('sha256').update(bytes).digest('hex');
 
   test('the history has a run with its output, and /home can be edited and archived', async () => {
-    const pid = await start('mkdir -p /home/result; echo old > /home/result/a; echo out; exit 3');
+    const { pid } = await start('mkdir -p /home/result; echo old > /home/result/a; echo out; exit 3');
     const run = await until('its end is recorded', async () =>
       (await stack.list('drvms/lab/runs')).find((each) => each.pid === pid && each.state !== 'running'),
     );

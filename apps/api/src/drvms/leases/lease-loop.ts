@@ -66,7 +66,8 @@ export class LeaseLoop extends RecurringService {
         orderBy: { endsAt: 'asc' },
         take: LEASES_PER_LOOK,
       });
-      for (const lease of leases) {
+      // The DRVMs are read by a second statement, and one may have been deleted in between.
+      for (const lease of leases.filter(({ drvm }) => drvm !== null)) {
         for (const effect of lookAtLease(factsOf(lease), drvmFactsOf(lease), nowMs, isSure)) {
           held.throwIfAborted();
           await this.#carryOut(lease, effect, nowMs).catch((error: unknown) =>
