@@ -255,13 +255,24 @@ describe('a replicated DRVM', () => {
   it(
     'fails over after a drain and a resize have replaced all the nodes that it began with',
     async () => {
+      const safe = await drvs<{ pid: number }>('run lab --detach --replicate --node node1 /bin/sleep 3000');
       await drvs('node drain node1');
       expect((await show('lab')).protection).toMatchObject({ isProtected: true });
       await open('node1');
       await drvs('drvm resize lab nodes=+node1,-node2');
       expect(await nodesOf('lab')).toEqual(['node1', 'node3', 'node4']);
-      expect(await living('lab')).toEqual([pid]);
+      expect(await living('lab')).toEqual([pid, safe.pid]);
+      const primary = await primaryOf('lab');
+      const safeRow = async () =>
+        (await stack.rest<ProcessRow>('GET', `drvms/lab/processes/${safe.pid}`)).body;
+      if ((await safeRow()).node !== primary) await drvs(`migrate lab ${safe.pid} --to ${primary}`);
+      await eventually(
+        'the process has a backup',
+        async () => (await safeRow()).replication?.state === 'protected',
+      );
+      expect((await stack.drvs('ps', 'lab')).stdout).toMatch(/BACKUP +COMMAND/);
       await expectFailover('lab');
+      expect(await living('lab')).toContain(safe.pid);
     },
     LIMIT_MS,
   );
