@@ -23,13 +23,13 @@ export function screenTests() {
     await page.getByRole('button', { name: 'Crear un departamento' }).click();
     const dialog = page.getByRole('dialog');
     const name = dialog.getByRole('textbox', { name: 'Nombre' });
-    await name.fill('fisica');
+    await name.fill('demo');
     await dialog.getByRole('button', { name: 'Crear un departamento' }).click();
-    const refusal = dialog.getByText('ya existe un departamento llamado fisica.');
+    const refusal = dialog.getByText('ya existe un departamento llamado demo.');
     await refusal.waitFor();
     expect(await name.getAttribute('aria-errormessage')).toBe(await refusal.getAttribute('id'));
     await keepScreenshot(page, 'refusal-light-es');
-    await name.fill('fisica-2');
+    await name.fill('demo-2');
     await refusal.waitFor({ state: 'detached' });
   }, 60_000);
 
