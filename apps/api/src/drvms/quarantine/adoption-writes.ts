@@ -93,6 +93,7 @@ async function writeDrvm(tx: Transaction, secrets: SecretBox, adoption: Adoption
       dvos: latest.dvos,
       linuxNumber: latest.linux?.number ?? null,
       storageVersion: latest.storage?.version ?? Prisma.DbNull,
+      stops: latest.stops ?? 0,
       wantedState: primary.wanted,
       state: primary.wanted,
       detail: '',

@@ -136,6 +136,7 @@ function configurationOf(spec: ContainerSpec): unknown {
       home: 0,
       homeEpoch: 0,
       certificate: '',
+      stops: 0,
       limits: null,
       storage: null,
     }),
