@@ -7,7 +7,7 @@ import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import type { ProcessRow } from '@drvs/contracts';
-import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
+import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import { type ProcessDrvm, startDrvm } from '../bench/support/drvm.mjs';
 import { cCompiler, moduleOfC } from '../support/c-program.js';
 import { describeWith } from '../support/requirements.js';
@@ -228,14 +228,15 @@ describeWith('clang')('replicated processes', () => {
     LONG_MS,
   );
 
-  (ROUNDS > 0 ? describeWith('debian-sources') : describe.skip)('built by others', () => {
-    test(
-      'SQLite in a pipeline leaves the output and the database of an undisturbed run',
-      async () => {
-        const folder = join(import.meta.dirname, '../../.cache/upstream');
-        await promisify(execFile)(join(import.meta.dirname, 'upstream/build.sh'), [folder]);
-        await upload('/bin/sqlite3', await readFile(join(folder, 'sqlite3.wasm')));
-        const script = (database: string, goesOn: string) => `
+  if (ROUNDS > 0)
+    describeWith('debian-sources')('built by others', () => {
+      test(
+        'SQLite in a pipeline leaves the output and the database of an undisturbed run',
+        async () => {
+          const folder = join(import.meta.dirname, '../../.cache/upstream');
+          await promisify(execFile)(join(import.meta.dirname, 'upstream/build.sh'), [folder]);
+          await upload('/bin/sqlite3', await readFile(join(folder, 'sqlite3.wasm')));
+          const script = (database: string, goesOn: string) => `
           i=0
           { echo 'CREATE TABLE r(n INTEGER PRIMARY KEY, text); CREATE INDEX t ON r(text);'
             while ${goesOn}; do
@@ -244,20 +245,20 @@ describeWith('clang')('replicated processes', () => {
               sleep 0.02
             done
           } | sqlite3 ${database}`;
-        const pid = await start('/bin/sh', ['-c', script('/home/a.db', '[ ! -e /tmp/enough ]')]);
-        const text = await disturbed(pid, '/tmp/enough');
-        const count = text.trimEnd().split('\n').length;
-        const plain = { node: nameOf(await steadyPrimary()) };
-        expect(text).toBe(
-          await shell(script('/home/b.db', `[ $i -lt ${count} ]`).replace('sleep', ':'), plain),
-        );
-        expect(
-          await shell('cmp /home/a.db /home/b.db && sqlite3 /home/a.db "PRAGMA integrity_check"', plain),
-        ).toBe('ok\n');
-      },
-      LONG_MS + 300_000,
-    );
-  });
+          const pid = await start('/bin/sh', ['-c', script('/home/a.db', '[ ! -e /tmp/enough ]')]);
+          const text = await disturbed(pid, '/tmp/enough');
+          const count = text.trimEnd().split('\n').length;
+          const plain = { node: nameOf(await steadyPrimary()) };
+          expect(text).toBe(
+            await shell(script('/home/b.db', `[ $i -lt ${count} ]`).replace('sleep', ':'), plain),
+          );
+          expect(
+            await shell('cmp /home/a.db /home/b.db && sqlite3 /home/a.db "PRAGMA integrity_check"', plain),
+          ).toBe('ok\n');
+        },
+        LONG_MS + 300_000,
+      );
+    });
 
   test('signals, sockets and mappings behave as for any process', async () => {
     await upload('/bin/posix', await compile('posix'));
