@@ -38,22 +38,6 @@ export function runTests() {
   const taskOf = async (pid) => (await tasks()).find((task) => task.pid === pid);
   const sha256 = (bytes) => createHash('sha256').update(bytes).digest('hex');
 
-  test('the history has a run with its output, and /home can be edited and archived', async () => {
-    const { pid } = await start('mkdir -p /home/result; echo old > /home/result/a; echo out; exit 3');
-    const run = await until('its end is recorded', async () =>
-      (await stack.list('drvms/lab/runs')).find((each) => each.pid === pid && each.state !== 'running'),
-    );
-    expect(run).toMatchObject({ pid, state: 'exited', exitCode: 3 });
-    expect((await stack.rest('GET', `drvms/lab/runs/${run.number}/output`)).body).toBe('out\n');
-    const { body: file } = await stack.rest('GET', 'drvms/lab/files/text?path=/home/result/a');
-    const edit = { path: file.path, version: file.version, text: 'new\n' };
-    expect((await stack.rest('PUT', 'drvms/lab/files/text', edit)).status).toBe(200);
-    expect(await stack.drvs('cp', '--zip', 'lab:/home/result', folder)).toMatchObject({ code: 0 });
-    const archive = unzipSync(await readFile(join(folder, 'result.zip')));
-    expect(Buffer.from(archive['result/a']).toString()).toBe('new\n');
-    await stack.rest('DELETE', 'drvms/lab/files?path=/home/result&recursive=true');
-  });
-
   async function piped(input, ...args) {
     const command = spawn(args);
     command.child.stdin.end(input);
@@ -102,6 +86,22 @@ export function runTests() {
     });
     expect(await stack.drvs('cp', 'lab:/home/result', 'result')).toMatchObject({ code: 0 });
     expect(await readFile(join(folder, 'result'), 'utf8')).toBe('kept\n');
+  });
+
+  test('the history has a run with its output, and /home can be edited and archived', async () => {
+    const { pid } = await start('mkdir -p /home/report; echo old > /home/report/a; echo out; exit 3');
+    const run = await until('its end is recorded', async () =>
+      (await stack.list('drvms/lab/runs')).find((each) => each.pid === pid && each.state !== 'running'),
+    );
+    expect(run).toMatchObject({ pid, state: 'exited', exitCode: 3 });
+    expect((await stack.rest('GET', `drvms/lab/runs/${run.number}/output`)).body).toBe('out\n');
+    const { body: file } = await stack.rest('GET', 'drvms/lab/files/text?path=/home/report/a');
+    const edit = { path: file.path, version: file.version, text: 'new\n' };
+    expect((await stack.rest('PUT', 'drvms/lab/files/text', edit)).status).toBe(200);
+    expect(await stack.drvs('cp', '--zip', 'lab:/home/report', folder)).toMatchObject({ code: 0 });
+    const archive = unzipSync(await readFile(join(folder, 'report.zip')));
+    expect(Buffer.from(archive['report/a']).toString()).toBe('new\n');
+    await stack.rest('DELETE', 'drvms/lab/files?path=/home/report&recursive=true');
   });
 
   test('says why a program cannot start', async () => {
