@@ -21,10 +21,20 @@ async function timed(path, body, made) {
   const response = await api.rest('POST', path, body);
   const ms = performance.now() - begun;
   made(response);
-  await client.query(`DELETE FROM operation; DELETE FROM course; DELETE FROM drvm; DELETE FROM user_group;
-    DELETE FROM private_drvm; DELETE FROM app_user WHERE role = 'member'`);
+  await emptyTables();
   await client.query('VACUUM ANALYZE');
   return ms;
+}
+
+async function emptyTables() {
+  try {
+    await client.query(`DELETE FROM operation; DELETE FROM course; DELETE FROM drvm; DELETE FROM user_group;
+      DELETE FROM private_drvm; DELETE FROM app_user WHERE role = 'member'`);
+  } catch (error) {
+    // It deletes operations that the API is running, and may deadlock with them.
+    if (error.code !== '40P01') throw error;
+    await emptyTables();
+  }
 }
 
 function batch(count) {
