@@ -324,6 +324,8 @@ describe('three slices with two replicas', () => {
     await until('the repair is reported', async () =>
       drvm.events.some(({ kind, data }) => kind === 'storage.repaired' && data?.path === '/home/large'),
     );
+    // A copy's file exists before it is complete.
+    await settled();
   });
 
   test('it is whole after the primary’s node is lost with its disk', async () => {

@@ -2,7 +2,8 @@
  * Removes copies that the map no longer names, and finds those that it names and the nodes lack.
  *
  * A copy is removed only after a checkpoint that began when the map had dropped it: until then a crash or a failover may
- * bring back a map that needs it.
+ * bring back a map that needs it. An unnamed copy of an extent that is still in use may be its last good one, so it is kept
+ * as a spare until a named copy has been verified.
  */
 import type { ExtentMap } from './extent-map.js';
 import { nameOf, parseName, type RemoteExtent } from './format.js';
@@ -49,7 +50,10 @@ export class Collector {
 
   /** Whether the node is known to have no file that the map does not name. */
   isClean(node: number): boolean {
-    return !this.#garbage.get(node)?.size && this.#swept.get(node) === this.slices.node(node)?.session;
+    const hasSpare = [...this.slices.spares.values()].flat().some((copy) => copy.node === node);
+    return (
+      !hasSpare && !this.#garbage.get(node)?.size && this.#swept.get(node) === this.slices.node(node)?.session
+    );
   }
 
   tick(): void {
@@ -62,6 +66,7 @@ export class Collector {
     try {
       for (const { index, session } of this.slices.nodes)
         if (session !== null && this.#swept.get(index) !== session) await this.#sweep(index, session);
+      await this.#releaseSpares();
       for (const node of this.#garbage.keys()) if (!this.slices.node(node)) this.#garbage.delete(node);
       const due = [...this.#garbage]
         .filter(([node, names]) => names.size > 0 && this.slices.isUp(node))
@@ -89,17 +94,55 @@ export class Collector {
     const named = this.#namesOn(node);
     const present = new Set(listed);
     for (const name of before) if (named.has(name) && !present.has(name)) this.slices.bad.add(name);
+    const unnamed: string[] = [];
     const foreign: string[] = [];
     for (const name of listed) {
       if (named.has(name) || this.slices.arriving.has(name) || this.#garbage.get(node)?.has(name)) continue;
-      if (parseName(name).lineage === this.host.lineage()) this.#addName(node, name);
+      if (parseName(name).lineage === this.host.lineage()) unnamed.push(name);
       else foreign.push(name);
     }
+    for (const name of unnamed) if (!(await this.#classify(node, name))) return;
     // They belong to storage that an operator has given up, whose remains are kept.
     if (foreign.length > 0 && !(await this.host.checkpoint())) return;
     for (let first = 0; first < foreign.length; first += BATCH_NAMES)
       if (!(await succeeds(holder.keepAside(foreign.slice(first, first + BATCH_NAMES))))) return;
     this.#swept.set(node, session);
+  }
+
+  /** Makes an unnamed copy a spare or garbage. @returns false when its node did not respond */
+  async #classify(node: number, name: string): Promise<boolean> {
+    const { key, ...rest } = parseName(name);
+    const extent = this.map.extents.get(key);
+    const spares = this.slices.spares.get(key) ?? [];
+    if (spares.some((spare) => nameOf(key, spare) === name)) return true;
+    const isIntact = extent !== undefined && (await this.#isIntact(node, name, extent));
+    if (isIntact === null) return false;
+    if (isIntact) this.slices.spares.set(key, [...spares, { node, ...rest }]);
+    else this.#addName(node, name);
+    return true;
+  }
+
+  async #releaseSpares(): Promise<void> {
+    const { slices } = this;
+    for (const [key, copies] of slices.spares) {
+      const extent = this.map.extents.get(key);
+      // Copies that are known to be bad or away are not read again at each tick.
+      const isNeeded =
+        extent !== undefined &&
+        copies.some((spare) => slices.node(spare.node) && !slices.isBad(extent, spare)) &&
+        !(extent.copies.some((copy) => slices.isGood(extent, copy)) && (await this.#verifyCopies(extent)));
+      if (isNeeded) continue;
+      slices.spares.delete(key);
+      this.add({ key, copies });
+    }
+  }
+
+  /** @returns null when the node did not respond */
+  #isIntact(node: number, name: string, { length }: RemoteExtent): Promise<boolean | null> {
+    return this.host
+      .holder(node)
+      .verify(name, length)
+      .catch(() => null);
   }
 
   #namesOn(node: number): Set<string> {
@@ -134,18 +177,19 @@ export class Collector {
     this.#isVerifying = false;
   }
 
-  async #verifyCopies(extent: RemoteExtent): Promise<void> {
+  /** @returns whether one of them is intact */
+  async #verifyCopies(extent: RemoteExtent): Promise<boolean> {
+    let hasIntact = false;
     for (const copy of extent.copies) {
       if (!this.slices.isUp(copy.node)) continue;
       const name = nameOf(extent.key, copy);
-      const isIntact = await this.host
-        .holder(copy.node)
-        .verify(name, extent.length)
-        .catch(() => null);
+      const isIntact = await this.#isIntact(copy.node, name, extent);
+      hasIntact ||= isIntact === true;
       if (isIntact === true) this.slices.bad.delete(name);
       else if (isIntact === false && this.map.extents.get(extent.key)?.copies.includes(copy))
         this.slices.bad.add(name);
     }
+    return hasIntact;
   }
 }
 

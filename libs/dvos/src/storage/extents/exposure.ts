@@ -14,7 +14,7 @@ export interface Exposure {
 export function exposureOf({ map }: ExtentStore, slices: Slices): Exposure {
   const exposure: Exposure = { unavailable: new Set(), sole: new Map() };
   for (const extent of map.extents.values()) {
-    const good = extent.copies.filter((copy) => slices.isUp(copy.node) && !slices.isBad(extent, copy));
+    const good = extent.copies.filter((copy) => slices.isGood(extent, copy));
     if (good.length === 0) exposure.unavailable.add(extent);
     if (good.length > 1) continue;
     for (const { node } of good.length === 1 ? good : extent.copies)

@@ -37,9 +37,9 @@ export const NAME_PATTERN = /^[0-9a-f]{1,13}-[0-9a-f]{1,13}-[0-9a-f]{1,8}$/;
 export const nameOf = (key: number, { lineage, tag }: ExtentCopy): string =>
   [lineage, key, tag].map((number) => number.toString(16)).join('-');
 
-export function parseName(name: string): { lineage: number; key: number } {
-  const [lineage, key] = name.split('-').map((digits) => Number.parseInt(digits, 16));
-  return { lineage: lineage!, key: key! };
+export function parseName(name: string): { lineage: number; key: number; tag: number } {
+  const [lineage, key, tag] = name.split('-').map((digits) => Number.parseInt(digits, 16));
+  return { lineage: lineage!, key: key!, tag: tag! };
 }
 
 function sumOf(key: number, part: number, bytes: Uint8Array): number {

@@ -67,7 +67,7 @@ export class RemoteReads {
   /** Whether a copy can be asked for now, or may soon be. */
   availability(extent: RemoteExtent): 'now' | 'soon' | 'no' {
     const { slices } = this;
-    if (extent.copies.some(({ node }) => slices.isUp(node))) return 'now';
+    if (slices.sourcesOf(extent).some(({ node }) => slices.isUp(node))) return 'now';
     return extent.copies.some(({ node }) => slices.downMs(node) < PATIENCE_MS) ? 'soon' : 'no';
   }
 
@@ -96,7 +96,7 @@ export class RemoteReads {
     const isBad = (index: number): number => Number(slices.isBad(extent, copies[index]!));
     // Parts alternate between the copies, which spreads the load.
     const order = copies.map((_, i) => (i + number) % copies.length).sort((a, b) => isBad(a) - isBad(b));
-    for (const copy of order.map((index) => copies[index]!)) {
+    for (const copy of [...order.map((index) => copies[index]!), ...(slices.spares.get(key) ?? [])]) {
       if (!slices.isUp(copy.node)) continue;
       const name = nameOf(key, copy);
       const stored = await this.host
@@ -106,7 +106,7 @@ export class RemoteReads {
       if (stored === null) continue;
       const bytes = stored.length === count ? decodePart(key, number, stored) : null;
       if (bytes !== null) return bytes;
-      if (extent.copies === copies) slices.bad.add(name);
+      if (extent.copies === copies && copies.includes(copy)) slices.bad.add(name);
     }
     slices.refresh();
     const mayReturn = copies.some(({ node }) => !slices.isUp(node) && slices.downMs(node) < PATIENCE_MS);

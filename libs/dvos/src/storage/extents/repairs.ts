@@ -60,13 +60,14 @@ export class Repairs {
   #plan(extent: RemoteExtent, view: readonly Slice[]): { old: ExtentCopy; node: number } | null {
     const { slices } = this;
     const { copies } = extent;
-    const isLost = copies.every((copy) => slices.isBad(extent, copy) || !slices.node(copy.node));
+    const sources = slices.sourcesOf(extent);
+    const isLost = sources.every((copy) => slices.isBad(extent, copy) || !slices.node(copy.node));
     if (isLost && !this.#reported.has(extent)) {
       this.#reported.add(extent);
       this.host.report('damaged', extent.key, copies[0]!.node);
     }
-    if (!copies.some(({ node }) => slices.isUp(node))) return null;
-    const hasGood = copies.some((copy) => slices.isUp(copy.node) && !slices.isBad(extent, copy));
+    if (!sources.some(({ node }) => slices.isUp(node))) return null;
+    const hasGood = sources.some((copy) => slices.isGood(extent, copy));
     for (const old of copies) {
       const isUnfit = this.#isUnfit(old.node, view);
       // Without a good copy, only what is certainly all that remains moves: an absent node may have a better one.
@@ -126,7 +127,7 @@ export class Repairs {
       Array.from({ length: Math.ceil(length / geometry.partBytes) }, (_, part) => part),
     );
     let isOldRead = false;
-    for (const copy of [...extent.copies.filter((each) => each !== old), old]) {
+    for (const copy of [...slices.sourcesOf(extent).filter((each) => each !== old), old]) {
       if (missing.size === 0 || !slices.isUp(copy.node)) continue;
       const name = nameOf(key, copy);
       const bytes = await this.host
@@ -140,7 +141,8 @@ export class Repairs {
         const found = bytes.subarray(at, at + count);
         stored.fill(0, at, at + count).set(found, at);
         if (found.length === count && decodePart(key, part, found) !== null) missing.delete(part);
-        else if (this.store.map.extents.get(key)?.copies.includes(copy)) slices.bad.add(name);
+        else if (this.store.map.extents.has(key) && slices.sourcesOf(extent).includes(copy))
+          slices.bad.add(name);
       }
     }
     const isIntact = missing.size === 0;

@@ -16,6 +16,8 @@ export class Slices {
   readonly arriving = new Map<string, number>();
   /** Copies in the map that were found damaged or missing. */
   readonly bad = new Set<string>();
+  /** By key: intact copies that the map does not name, left by a repair or move that a crash interrupted. */
+  readonly spares = new Map<number, ExtentCopy[]>();
   /** Bytes of the store that are being evicted. */
   leavingBytes = 0;
   /** Why the latest write of a copy failed, if it did. */
@@ -55,6 +57,16 @@ export class Slices {
 
   isBad({ key }: RemoteExtent, copy: ExtentCopy): boolean {
     return this.bad.size > 0 && this.bad.has(nameOf(key, copy));
+  }
+
+  /** The copies that an extent can be read from, spares last. */
+  sourcesOf({ key, copies }: RemoteExtent): readonly ExtentCopy[] {
+    const spares = this.spares.get(key);
+    return spares === undefined ? copies : [...copies, ...spares];
+  }
+
+  isGood(extent: RemoteExtent, copy: ExtentCopy): boolean {
+    return this.isUp(copy.node) && !this.isBad(extent, copy);
   }
 
   heldBytes(index: number): number {

@@ -3,7 +3,7 @@ import { DrvsError } from '@drvs/contracts';
 import { OK } from '../../../abi/statuses.js';
 import { resize } from '../../vfs/link.js';
 import { LATER } from '../extent-store.js';
-import { isIntact, nameOf } from '../format.js';
+import { type ExtentCopy, isIntact, nameOf } from '../format.js';
 import { type Plant, SimulatedCluster, type SimulatedNode, SLICE_BYTES, TINY } from './simulated-cluster.js';
 
 const NAMES = ['/home/a', '/home/b', '/home/c'];
@@ -68,6 +68,7 @@ class Simulation {
       [2, () => this.#drain()],
       [2, () => this.#damage()],
       [3, () => this.#freeze()],
+      [1, () => this.#strand()],
     ];
     const choices = weighted.flatMap(([weight, operation]) =>
       Array<typeof operation>(weight).fill(operation),
@@ -292,6 +293,27 @@ class Simulation {
       return this.#isRedundant;
     });
     this.#sync();
+  }
+
+  /** A crash has left a new copy that the map does not name, and the named ones are lost or damaged. */
+  async #strand(): Promise<void> {
+    const cluster = this.#cluster;
+    this.#sync();
+    const extent = this.#pick(this.#store.map.extents.values());
+    if (extent === undefined) return;
+    const { key, length, copies } = extent;
+    const filesOf = ({ node }: ExtentCopy) => cluster.nodes.get(node)!.files;
+    const stored = filesOf(copies[0]!).get(nameOf(key, copies[0]!))!;
+    const spare = { node: this.#pickHolder().index, lineage: 0, tag: 1 + this.#below(2 ** 30) };
+    filesOf(spare).set(nameOf(key, spare), stored.slice());
+    for (const copy of copies) {
+      if (this.#random() < 0.5) filesOf(copy).delete(nameOf(key, copy));
+      else filesOf(copy).get(nameOf(key, copy))![this.#below(length)]! ^= 1;
+    }
+    cluster.cutPower();
+    await this.#until('an extent is restored from its spare', () => this.#isRedundant);
+    this.#sync();
+    for (const path of this.#files.keys()) await this.#check(path);
   }
 
   async #freeze(): Promise<void> {
