@@ -89,6 +89,7 @@ async function checksum(path: string): Promise<string> {
 const folderOf = (index: number) => join(drvm.folderOf(index), 'extents');
 const extentsOn = (index: number): string[] =>
   existsSync(folderOf(index)) ? readdirSync(folderOf(index)).map((name) => join(folderOf(index), name)) : [];
+const keyOf = (path: string) => path.split('-').at(-2);
 const updateAll = () => Promise.all(alive().map((index) => drvm.update(index)));
 
 async function restart(how: 'stop' | 'blackout') {
@@ -302,7 +303,7 @@ describe('three slices with two replicas', () => {
     sum = hash.update('x').digest('hex');
     await settled();
     await until('each extent has two copies', async () => {
-      const keys = Map.groupBy(ALL.flatMap(extentsOn), (path) => path.split('-').at(-2));
+      const keys = Map.groupBy(ALL.flatMap(extentsOn), keyOf);
       return keys.size > 0 && [...keys.values()].every((copies) => copies.length === 2);
     });
     expect(await sh('exec 3<> /home/large; cat <&3 | wc -c; printf x >&3')).toBe(String(40 * MIB + 111));
@@ -314,12 +315,13 @@ describe('three slices with two replicas', () => {
     const [damaged, missing] = extentsOn(
       ALL.toSorted((a, b) => extentsOn(b).length - extentsOn(a).length)[0]!,
     );
-    const count = ALL.flatMap(extentsOn).length;
     damage(damaged!);
     rmSync(missing!);
+    // By key: an eviction that adds other files may still be due.
+    const copiesOf = (path: string) => ALL.flatMap(extentsOn).filter((each) => keyOf(each) === keyOf(path));
     await until(
       'both are replaced',
-      async () => !existsSync(damaged!) && ALL.flatMap(extentsOn).length >= count,
+      async () => !existsSync(damaged!) && [damaged!, missing!].every((path) => copiesOf(path).length === 2),
     );
     await until('the repair is reported', async () =>
       drvm.events.some(({ kind, data }) => kind === 'storage.repaired' && data?.path === '/home/large'),
