@@ -327,6 +327,7 @@ export class HostFileStore implements BackingStore {
       const isOwn = overlay?.own.has(last - 1) ?? true;
       this.seals.willCut(inode, size, isOwn ? file.pages.get(last - 1)?.bytes : undefined);
       this.#host.resize(this.#descriptor(inode), size);
+      this.#unsynced.add(inode);
       this.#changes?.cut(dataPath(inode), size);
       file.hostSize = size;
       return OK;
@@ -924,6 +925,7 @@ export class HostFileStore implements BackingStore {
           this.seals.willCut(Number.parseInt(name, 16), size);
           const file = this.#host.open(path, false);
           this.#host.resize(file, size);
+          this.#host.sync(file);
           this.#host.close(file);
         }
       }

@@ -4,6 +4,7 @@ import { ENOSPC, OK } from '../../abi/statuses.js';
 import { DirectSystem } from '../../wasm/wasi/testing/direct-guest.js';
 import type { ProcessFiles } from './filedes.js';
 import { HostFileStore } from './host-store.js';
+import { resize } from './link.js';
 import { VfsServer } from './main.js';
 import { FailingHost } from './testing/failing-host.js';
 
@@ -318,6 +319,33 @@ describe('files when the power fails', () => {
       const again = open(host);
       expect(again.vfs.readWhole('/table', size).at(-1)).toBe(7);
       expect(again.tree.get(inode.number)).toMatchObject({ mode, size, modifiedMs });
+      again.store.close();
+    },
+  );
+
+  it.each(['a truncation', 'the cleanup after a crash'])(
+    'bytes that %s has cut off do not return in a file that has grown again',
+    (cause) => {
+      const host = new FailingHost();
+      let { vfs, store, state } = open(host);
+      const setSize = (size: number) => {
+        vfs.stat('/table');
+        expect(resize(state, state.lookup.inode!, size)).toBe(OK);
+      };
+      vfs.writeFile('/table', new Uint8Array(40_000).fill(7));
+      vfs.sync();
+      setSize(100);
+      if (cause !== 'a truncation') {
+        store.abandon();
+        host.restart(() => false);
+        ({ vfs, store, state } = open(host));
+      }
+      setSize(40_000);
+      vfs.sync();
+      store.abandon();
+      host.restart(() => false);
+      const again = open(host);
+      expect(again.vfs.readWhole('/table', 40_000).lastIndexOf(7)).toBe(99);
       again.store.close();
     },
   );
