@@ -88,11 +88,13 @@ export class RemoteReads {
     this.host.wake();
   }
 
-  /** @returns the part; EIO when no node has it; LATER when a node that may have it has just gone, or a copy has moved */
+  /** @returns the part; EIO when no node has it; LATER when a node that may have it has just gone or returned, or a copy has moved */
   async fetch(extent: RemoteExtent, number: number): Promise<Uint8Array | number> {
     const { slices } = this;
     const { key, length, copies } = extent;
     const [at, count] = rangeOf(this.geometry, length, number);
+    const sessions = (): string => copies.map(({ node }) => slices.node(node)?.session).join();
+    const sessionsBefore = sessions();
     const isBad = (index: number): number => Number(slices.isBad(extent, copies[index]!));
     // Parts alternate between the copies, which spreads the load.
     const order = copies.map((_, i) => (i + number) % copies.length).sort((a, b) => isBad(a) - isBad(b));
@@ -110,7 +112,8 @@ export class RemoteReads {
     }
     slices.refresh();
     const mayReturn = copies.some(({ node }) => !slices.isUp(node) && slices.downMs(node) < PATIENCE_MS);
-    return extent.copies !== copies || (mayReturn && this.availability(extent) !== 'now') ? LATER : EIO;
+    const hasChanged = extent.copies !== copies || sessions() !== sessionsBefore;
+    return hasChanged || (mayReturn && this.availability(extent) !== 'now') ? LATER : EIO;
   }
 
   /** In the buffer of a part that it displaces: frames that outlive a scavenge stay in memory for long. */

@@ -19,6 +19,10 @@ describe('extents in virtual time', () => {
     }
     expect(Math.min(...Object.values(seen))).toBeGreaterThan(0);
   });
+
+  test('a read survives that one holder reconnects and the other then goes', async () => {
+    expect(await simulateExtents(22, 2)).toMatchObject({ violation: null });
+  });
 });
 
 const MISTAKES: [name: string, copies: number, plant: Plant][] = [
