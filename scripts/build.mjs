@@ -17,6 +17,7 @@ import { dirname, join, relative } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';
 import { apps, bundle } from './bundle.mjs';
+import { CLI_PACKAGE } from './package/runtime.mjs';
 
 const root = join(dirname(fileURLToPath(import.meta.url)), '..');
 const libraries = [
@@ -167,8 +168,20 @@ async function buildPackages(names) {
       ...[app, ...sources, 'package-lock.json', 'tsconfig.json', 'scripts/bundle.mjs'],
       '.cache/build/database-client', // which says what the client among the API's sources was made from
     ];
-    await step(app, { reads, makes: `${app}/dist/main.js` }, () => bundle(app));
+    if (app === 'apps/cli') {
+      const options = {
+        reads: [...reads, 'package.json', 'scripts/package/npm-cli.mjs'],
+        makes: CLI_PACKAGE,
+      };
+      await step(app, options, buildCommandLine);
+    } else await step(app, { reads, makes: `${app}/dist/main.js` }, () => bundle(app));
   }
+}
+
+async function buildCommandLine() {
+  await bundle('apps/cli');
+  const { packCommandLine } = await import('./package/npm-cli.mjs');
+  await packCommandLine();
 }
 
 async function buildPortal() {

@@ -114,7 +114,15 @@ function npmCi() {
     const isTty = process.stderr.isTTY === true;
     const child = spawn(
       'npm',
-      ['ci', '--ignore-scripts', '--no-audit', '--no-fund', '--prefer-offline', '--loglevel=error'],
+      [
+        'ci',
+        '--ignore-scripts',
+        '--include=dev',
+        '--no-audit',
+        '--no-fund',
+        '--prefer-offline',
+        '--loglevel=error',
+      ],
       {
         cwd: root,
         stdio: ['ignore', 'pipe', 'pipe'],

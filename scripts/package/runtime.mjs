@@ -9,6 +9,8 @@ import { fileURLToPath } from 'node:url';
 import { apps } from '../bundle.mjs';
 
 const root = join(dirname(fileURLToPath(import.meta.url)), '../..');
+/** The command line as an npm package, which the API serves. */
+export const CLI_PACKAGE = 'apps/cli/dist/drvs-cli.tgz';
 const STANDALONE = 'apps/portal/.next/standalone';
 
 /**
@@ -35,7 +37,7 @@ const PARTS = {
     packageFiles: ['package.json', 'LICENSE', 'swagger-ui.css', 'swagger-ui-bundle.js'].map(
       (name) => `swagger-ui-dist/${name}`,
     ),
-    files: ['prisma/migrations', STANDALONE],
+    files: ['prisma/migrations', STANDALONE, CLI_PACKAGE, 'scripts/find-node.mjs'],
   },
 };
 

@@ -12,6 +12,7 @@ import {
   writeFileSync,
 } from 'node:fs';
 import { join } from 'node:path';
+import { standaloneNode } from '../../scripts/find-node.mjs';
 import { source } from '../bench/support/source.mjs';
 
 process.chdir(join(import.meta.dirname, '../..'));
@@ -38,7 +39,7 @@ const { AgentWorld } = await source('apps/node-agent/src/testing/agent-process.t
   rmSync(join(root, 'var/lib/drvs'), { recursive: true, force: true });
   install(world.data, 'var/lib/drvs');
 }
-install(process.execPath, 'usr/bin/node');
+install(await standaloneNode(), 'usr/bin/node');
 for (const path of ['apps/node-agent/dist', 'apps/node-agent/package.json', 'libs/dvos/dist'])
   install(path, join('opt/drvs', path));
 // The bundle leaves pino out.

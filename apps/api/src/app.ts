@@ -12,6 +12,7 @@ import { migrate } from './platform/database/migrator.js';
 import { logAccess, newRequestId } from './platform/http/access-log.js';
 import { serveBelow } from './platform/http/base-path.js';
 import { closeIdleConnections } from './platform/http/close-idle.js';
+import { serveCommandLine } from './platform/http/command-line-download.js';
 import { sendETags } from './platform/http/etag.js';
 import { PinoLogger } from './platform/http/log.js';
 import { proxyPortal } from './platform/http/portal-proxy.js';
@@ -66,6 +67,7 @@ export async function createApp(config: Config): Promise<NestFastifyApplication>
   app.useGlobalFilters(new ProblemFilter());
   serveOpenApi(app, config.version, config.basePath);
   serveReference(fastify);
+  serveCommandLine(fastify);
   if (config.portalUrl !== null) await proxyPortal(app, `${config.portalUrl}${config.basePath}`);
   return app;
 }

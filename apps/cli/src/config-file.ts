@@ -10,6 +10,7 @@ import { dirname, join } from 'node:path';
 import { parseJsonFile } from '@drvs/input';
 import { z } from 'zod';
 import { Failure } from './failure.js';
+import { DRVS } from './stack/repository.js';
 
 const ConfigFile = z.object({
   url: z.url(),
@@ -43,7 +44,7 @@ export function readConfig(env: Environment): ConfigFile | null {
     return ConfigFile.parse(parseJsonFile(bytes));
   } catch (error) {
     throw new Failure('ConfigDamaged', `${path} is not a valid configuration file`, {
-      hint: 'Remove it, then run `drvs login URL` (or `./drvs up` for a stack on this machine).',
+      hint: `Remove it, then run \`drvs login URL\` (or \`${DRVS} up\` for a stack on this machine).`,
       cause: error,
     });
   }
@@ -74,7 +75,7 @@ export function credentials(env: Environment): Credentials {
   const url = fromEnv.url ?? config?.url;
   if (!url) {
     throw new Failure('NotSignedIn', 'no cluster is configured', {
-      hint: 'Start one with `./drvs up`, or sign in with `drvs login URL`, or set DRVS_URL and DRVS_TOKEN.',
+      hint: `Start one with \`${DRVS} up\`, or sign in with \`drvs login URL\`, or set DRVS_URL and DRVS_TOKEN.`,
     });
   }
   // A secret is for the address that it was made for, never for another that DRVS_URL names.

@@ -32,6 +32,7 @@ const files = globSync(SOURCES, { cwd: ROOT })
 const commandsIn = (text: string) =>
   [
     ...text
+      .replaceAll(/\$\{DRVS\}/g, 'drvs')
       .replaceAll(/\$\{[^{}`]*\}/g, 'VALUE')
       .matchAll(
         /(?:(?<![\w/@.=-])|\.\/)drvs ((?:[a-z]|--).*?)(?= {2}|[`'"\\;)#]|<\/|[.,:](?: |$)| [|&>(]|$)/gm,

@@ -1,4 +1,5 @@
 #!/usr/bin/env node
+import './polyfills.js';
 import { CommanderError } from 'commander';
 import { bodyOf, EXIT_USAGE, Exit, exitCodeOf, type FailureBody } from './failure.js';
 import { buildProgram, prepareWords } from './program.js';

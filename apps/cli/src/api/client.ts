@@ -20,8 +20,10 @@ import {
   type RouteResponse,
 } from '@drvs/client';
 import { DrvsError, type OperationView, type Page } from '@drvs/contracts';
+import type { WebSocket } from 'ws';
 import type { Credentials } from '../config-file.js';
 import { Failure } from '../failure.js';
+import { DRVS } from '../stack/repository.js';
 import { HttpConnections } from './http-request.js';
 
 export { FOLLOW_RETRY_MS, isNodeAway, isPassing, sleep } from '@drvs/client';
@@ -186,13 +188,16 @@ export class ApiClient {
   }
 
   /** A WebSocket of the API, opened with the same credentials. */
-  socket(path: string, query: Query): WebSocket {
+  async socket(path: string, query: Query): Promise<WebSocket> {
+    // Node.js 20 has none of its own.
+    const { WebSocket } = await import('ws');
     const url = new URL(`${this.url}/api/v1${path}`);
     url.protocol = url.protocol === 'https:' ? 'wss:' : 'ws:';
     for (const [name, value] of Object.entries(query)) url.searchParams.set(name, String(value));
     const socket = new WebSocket(url, { headers: this.#credentialHeaders() });
     socket.binaryType = 'arraybuffer';
-    return socket;
+    // `close` follows every error, and the callers report that.
+    return socket.on('error', () => undefined);
   }
 
   #credentialHeaders(): Record<string, string> {
@@ -230,7 +235,7 @@ function unreachable(url: string, cause: unknown): Failure {
   const reason = cause instanceof AggregateError ? cause.errors[0] : cause;
   const text = (reason as NodeJS.ErrnoException).code ?? (reason as Error).message;
   return new Failure('ApiUnreachable', `${url} is not responding (${text})`, {
-    hint: 'Is it running? See `./drvs status`; start it with `./drvs up`, or sign in elsewhere with `drvs login URL`.',
+    hint: `Is it running? See \`${DRVS} status\`; start it with \`${DRVS} up\`, or sign in elsewhere with \`drvs login URL\`.`,
     cause,
   });
 }

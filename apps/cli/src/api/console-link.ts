@@ -1,4 +1,5 @@
 import { DrvsError, type ExitStatus } from '@drvs/contracts';
+import type { WebSocket } from 'ws';
 import { type ApiClient, type ConsoleId, FOLLOW_RETRY_MS, isNodeAway, isPassing, sleep } from './client.js';
 
 export interface ConsoleScreen {
@@ -67,9 +68,14 @@ export class ConsoleLink {
   }
 
   /** One connection. @returns undefined when it broke. */
-  #attach(ticket: string, signal: AbortSignal, onHeard: () => void): Promise<ExitStatus | null | undefined> {
-    const socket = this.api.socket('/console', { ticket });
+  async #attach(
+    ticket: string,
+    signal: AbortSignal,
+    onHeard: () => void,
+  ): Promise<ExitStatus | null | undefined> {
+    const socket = await this.api.socket('/console', { ticket });
     const leave = () => socket.close();
+    if (signal.aborted) leave();
     signal.addEventListener('abort', leave, { once: true });
     return new Promise<ExitStatus | null | undefined>((resolve, reject) => {
       socket.addEventListener('open', () => {

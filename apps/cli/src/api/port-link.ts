@@ -1,6 +1,7 @@
 /** One forwarded TCP connection, over a WebSocket of the API. */
 import type { Socket } from 'node:net';
 import { DrvsError, PORT_FORWARD_WINDOW_BYTES, type PortForwardMessage } from '@drvs/contracts';
+import type { WebSocket } from 'ws';
 import type { ApiClient } from './client.js';
 
 const MAX_MESSAGE_BYTES = 64 * 1024;
@@ -13,12 +14,18 @@ type Said =
   | { problem: { code: DrvsError['code']; detail: string; hint?: string } };
 
 /** @throws DrvsError unless the user may forward ports of this DRVM */
-export const checkPortForward = (api: ApiClient, drvm: string): Promise<void> =>
-  follow(api, { drvm }, open(api, { drvm }), () => {});
+export const checkPortForward = async (api: ApiClient, drvm: string): Promise<void> =>
+  follow(api, { drvm }, await open(api, { drvm }), () => {});
 
 /** Carries `local`, which must be paused and allow half-closing, until either end closes. */
 export async function forwardConnection(api: ApiClient, target: PortTarget, local: Socket): Promise<void> {
-  const socket = open(api, target);
+  const opening = open(api, target);
+  let isAbandoned = false;
+  local.setNoDelay().on('error', async () => {
+    isAbandoned = true;
+    (await opening).close();
+  });
+  const socket = await opening;
   const say = (message: PortForwardMessage) => socket.send(JSON.stringify(message));
   let room = 0;
   const upload = (): void => {
@@ -40,11 +47,6 @@ export async function forwardConnection(api: ApiClient, target: PortTarget, loca
       local.on('readable', upload).on('end', () => say({ end: true }));
     }
   };
-  let isAbandoned = false;
-  local.setNoDelay().on('error', () => {
-    isAbandoned = true;
-    socket.close();
-  });
   try {
     await follow(api, target, socket, receive);
     local.destroySoon();
@@ -54,7 +56,7 @@ export async function forwardConnection(api: ApiClient, target: PortTarget, loca
   }
 }
 
-const open = (api: ApiClient, target: PortTarget): WebSocket =>
+const open = (api: ApiClient, target: PortTarget): Promise<WebSocket> =>
   api.socket('/port-forward', Object.fromEntries(Object.entries(target).filter(([, value]) => value)));
 
 /** Resolves when the API closes the socket in good order. */

@@ -23,7 +23,7 @@ export function registerSecret(program: Command, shell: Shell): void {
     )
     .option(
       '--data <dir>',
-      'the data folder of `up` (default: use DATABASE_URL and DRVS_SECRET_FILE if set, else .drvs in the repository)',
+      'the data folder of `up` (default: use DATABASE_URL and DRVS_SECRET_FILE if set, else the default of `up`)',
     )
     .option('-y, --yes', 'do not ask for confirmation')
     .action(async ({ data, yes }: { data?: string; yes?: boolean }) => {

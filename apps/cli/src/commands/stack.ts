@@ -5,12 +5,13 @@ import { renderTable } from '../output/table.js';
 import type { Shell } from '../shell.js';
 import { type DataFolder, dataFolder } from '../stack/data-folder.js';
 import { assertPurgeable, purge, stopStack } from '../stack/down.js';
-import { defaultData, repositoryRoot } from '../stack/repository.js';
+import { DRVS, defaultData, repositoryRoot } from '../stack/repository.js';
 import { isSupervised, readRunFile } from '../stack/run-file.js';
 import { statusOf } from '../stack/status.js';
 import { type UpResult, up } from '../stack/up.js';
 
 const FOREGROUND_POLL_MS = 500;
+const DATA_HELP = 'data folder (default: .drvs in a checkout, else ~/.local/share/drvs/stack)';
 
 function parsePort(text: string): number {
   const port = Number(text);
@@ -30,10 +31,10 @@ export function registerStack(program: Command, shell: Shell): void {
 
   program
     .command('up')
-    .description('build and start a complete cluster on this machine')
+    .description('start a complete cluster on this machine')
     .option('--nodes <count>', 'number of nodes to run on this machine (default: 3)', parseCount)
     .option('--port <port>', 'port of the portal and the API (default: 3000)', parsePort)
-    .option('--data <dir>', 'data folder (default: .drvs in the repository)')
+    .option('--data <dir>', DATA_HELP)
     .option('-d, --detach', 'return once everything is healthy; `drvs down` stops it')
     .option('--demo', 'create a demo department and DRVM with a running program (the default)', true)
     .option('--no-demo', 'do not create the demo')
@@ -62,7 +63,7 @@ export function registerStack(program: Command, shell: Shell): void {
   program
     .command('down')
     .description('stop what `up` started; programs are suspended, and continue at the next `up`')
-    .option('--data <dir>', 'data folder (default: .drvs in the repository)')
+    .option('--data <dir>', DATA_HELP)
     .option('--no-suspend', 'end the programs instead')
     .option('--purge', 'also delete its data')
     .option('-y, --yes', 'do not ask for confirmation before deleting data')
@@ -95,7 +96,7 @@ export function registerStack(program: Command, shell: Shell): void {
   program
     .command('status')
     .description('show the health of each local component; exit 1 unless all are healthy')
-    .option('--data <dir>', 'data folder (default: .drvs in the repository)')
+    .option('--data <dir>', DATA_HELP)
     .action((options: { data?: string }) => {
       const folder = folderOf(options);
       const status = statusOf(folder);
@@ -127,12 +128,12 @@ function renderUp(result: UpResult): string {
       ? [`  password         ${result.password}   (shown this once; keep it)`]
       : result.user
         ? [
-            `  password         was shown at the first start; a new one: ./drvs user password ${result.user} --secret-file ${dataFolder(result.data).apiSecretFile}`,
+            `  password         was shown at the first start; a new one: ${DRVS} user password ${result.user} --secret-file ${dataFolder(result.data).apiSecretFile}`,
           ]
         : []),
     `  data and logs    ${result.data}`,
     '',
-    '  ./drvs drvm list    ./drvs ps aula    ./drvs status    ./drvs down',
+    `  ${DRVS} drvm list    ${DRVS} ps aula    ${DRVS} status    ${DRVS} down`,
   ];
   return `${lines.join('\n')}\n`;
 }
@@ -169,7 +170,7 @@ async function stayInForeground(shell: Shell, root: string, folder: DataFolder):
       'SupervisorEnded',
       'the supervisor was killed; the components keep running without it',
       {
-        hint: '`./drvs up` resumes supervising them, `./drvs down` stops them.',
+        hint: `\`${DRVS} up\` resumes supervising them, \`${DRVS} down\` stops them.`,
       },
     );
   }

@@ -48,7 +48,7 @@ export function registerUserAccess(user: Command, shell: Shell): void {
     .option('--create', 'create a new supra-administrator with this name instead')
     .option(
       '--data <dir>',
-      'the data folder of `up` (default: use DATABASE_URL if set, else .drvs in the repository)',
+      'the data folder of `up` (default: use DATABASE_URL if set, else the default of `up`)',
     )
     .action(async (name: string, { create, data }: { create?: boolean; data?: string }) => {
       const root = repositoryRoot();

@@ -7,7 +7,7 @@ import { formatAgo, formatInstant, parseExpiry } from '../quantities.js';
 import type { Shell } from '../shell.js';
 import { dataFolder } from '../stack/data-folder.js';
 import { adminToken } from '../stack/parts.js';
-import { defaultData, isCheckout, repositoryRoot } from '../stack/repository.js';
+import { defaultData, hasServer, repositoryRoot } from '../stack/repository.js';
 import { registerUserAccess } from './user-access.js';
 import { registerUserImport } from './user-import.js';
 
@@ -232,10 +232,10 @@ function readSecret(file: string): Promise<Buffer> {
   });
 }
 
-/** The secret file of this checkout's stack, if the CLI is signed in with that stack's own token. */
+/** The secret file of the local stack, if the CLI is signed in with that stack's own token. */
 async function localSecretFile(shell: Shell): Promise<string | null> {
   const { token } = shell.api.credentials;
-  if (token === null || !isCheckout()) return null;
+  if (token === null || !hasServer()) return null;
   const folder = dataFolder(defaultData(repositoryRoot()));
   return token === (await adminToken(folder)) ? folder.apiSecretFile : null;
 }

@@ -20,6 +20,7 @@ import { access, chmod, mkdir, readdir, readFile, rename, stat, writeFile } from
 import { dirname, join, resolve } from 'node:path';
 import { z } from 'zod';
 import { Failure } from '../failure.js';
+import { DRVS } from './repository.js';
 
 /** Grows when an older drvs could not work with the folder any more. */
 export const DATA_FORMAT = 1;
@@ -96,7 +97,7 @@ const damaged = (folder: DataFolder, what: string, cause?: unknown): Failure =>
   new Failure('DataFolderDamaged', `the data folder ${folder.root} is damaged: ${what}`, {
     hint:
       'Nothing was changed. Restore it from a backup, or start over in another folder (--data DIR), ' +
-      'or delete its contents: `./drvs down --purge`.',
+      `or delete its contents: \`${DRVS} down --purge\`.`,
     cause,
   });
 
@@ -138,7 +139,7 @@ export async function readStack(folder: DataFolder): Promise<StackFile | null> {
     throw new Failure(
       'DataFolderNewer',
       `the data folder ${folder.root} was written by a later version (format ${format}; this one knows ${DATA_FORMAT})`,
-      { hint: 'Nothing was changed. Update this checkout, or use another folder: --data DIR.' },
+      { hint: 'Nothing was changed. Update DRVS, or use another folder: --data DIR.' },
     );
   }
   const parsed = StackFile.safeParse(json);

@@ -16,7 +16,7 @@ import {
   serverArguments,
 } from './postgres.js';
 import type { ProcessIdentity } from './process-identity.js';
-import { programs } from './repository.js';
+import { programs, serverNode } from './repository.js';
 
 interface Launch {
   command: string;
@@ -137,7 +137,7 @@ function apiPart(settings: StackSettings): Part {
           ? await databaseUrl(folder.databasePasswordFile, stack.database.port)
           : settings.env.DATABASE_URL;
       return {
-        command: process.execPath,
+        command: serverNode(root),
         args: [programs(root).api],
         env: environment(settings, {
           DATABASE_URL: url,
@@ -178,7 +178,7 @@ function portalPart(settings: StackSettings, port: number): Part {
     stopGraceMs: 5_000,
     async launch() {
       return {
-        command: process.execPath,
+        command: serverNode(settings.root),
         args: [programs(settings.root).portal],
         env: environment(settings, {
           PORT: String(port),
@@ -237,7 +237,7 @@ function agentPart(
       launchedAtMs = Date.now();
       const isEnrolled = existsSync(join(data, 'credential.json'));
       return {
-        command: process.execPath,
+        command: serverNode(root),
         args: [programs(root).agent, 'run'],
         env: env(isEnrolled ? undefined : await enrolmentToken(settings)),
       };
@@ -248,7 +248,7 @@ function agentPart(
     // An agent that was killed, or asked to end before it listened, leaves its containers running.
     afterStop: () =>
       leftContainers(data)
-        ? { command: process.execPath, args: [programs(root).agent, 'stop-containers'], env: env() }
+        ? { command: serverNode(root), args: [programs(root).agent, 'stop-containers'], env: env() }
         : null,
   };
 }

@@ -1,24 +1,19 @@
-import { existsSync } from 'node:fs';
-import { dirname, join } from 'node:path';
+/** Where the servers' programs are. A checkout and an installed package have the same layout (scripts/package/runtime.mjs). */
+import { execFileSync } from 'node:child_process';
+import { existsSync, readFileSync } from 'node:fs';
+import { homedir } from 'node:os';
+import { dirname, isAbsolute, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { Failure } from '../failure.js';
 
-/** The checkout that this command line runs from: <root>/apps/cli/{src,dist}/stack/repository. */
+const SERVER_NODE_MAJOR = 24;
+
+/** This file is <root>/apps/cli/{src,dist}/stack/repository. */
 const here = join(dirname(fileURLToPath(import.meta.url)), '../../../..');
-
-export const isCheckout = (): boolean =>
-  existsSync(join(here, 'scripts/build.mjs')) && existsSync(join(here, 'apps/api/package.json'));
-
-/** @throws Failure NotACheckout where only the command line is installed */
-export function repositoryRoot(): string {
-  if (isCheckout()) return here;
-  throw new Failure('NotACheckout', 'this command needs a checkout of the DRVS repository', {
-    hint: 'Run ./drvs from the root of the repository. An installed drvs works with a remote cluster: `drvs login URL`.',
-  });
-}
 
 export const programs = (root: string) => ({
   build: join(root, 'scripts/build.mjs'),
+  findNode: join(root, 'scripts/find-node.mjs'),
   api: join(root, 'apps/api/dist/main.js'),
   restore: join(root, 'apps/api/dist/restore.js'),
   agent: join(root, 'apps/node-agent/dist/main.js'),
@@ -27,4 +22,79 @@ export const programs = (root: string) => ({
   demo: join(root, 'libs/dvos/dist/guest/primes.wasm'),
 });
 
-export const defaultData = (root: string): string => join(root, '.drvs');
+export const isCheckout = (root = here): boolean =>
+  existsSync(programs(root).build) && existsSync(join(root, 'apps/api/package.json'));
+
+export const hasServer = (): boolean => isCheckout() || existsSync(programs(here).api);
+
+/** How hints spell the command. */
+export const DRVS = isCheckout() ? './drvs' : 'drvs';
+
+/** @throws Failure NotACheckout where only the command line is installed */
+export function repositoryRoot(): string {
+  if (hasServer()) return here;
+  throw new Failure(
+    'NotACheckout',
+    'this command needs the DRVS server, and only the command line is installed',
+    {
+      hint:
+        'On Linux, replace it by the full package: `npm uninstall -g @drvs/cli && npm install -g ./drvs-VERSION.tgz`. ' +
+        'To use an existing cluster, run `drvs login URL`.',
+    },
+  );
+}
+
+/** An installation may be read-only, shared by several users, and replaced by the next version. */
+export function defaultData(root: string, env = process.env): string {
+  if (isCheckout(root)) return join(root, '.drvs');
+  // The XDG specification says to ignore a relative path.
+  const { XDG_DATA_HOME: data = '' } = env;
+  return join(isAbsolute(data) ? data : join(env.HOME || homedir(), '.local/share'), 'drvs/stack');
+}
+
+let foundNode: string | undefined;
+
+/** The Node.js that runs the servers, fetched if this one is too old for them. @throws Failure NodeMissing */
+export function serverNode(root: string): string {
+  if (Number.parseInt(process.versions.node, 10) >= SERVER_NODE_MAJOR) return process.execPath;
+  try {
+    foundNode ??= execFileSync(process.execPath, [programs(root).findNode], {
+      encoding: 'utf8',
+      stdio: ['ignore', 'pipe', 'inherit'],
+    }).trim();
+    return foundNode;
+  } catch (cause) {
+    throw new Failure('NodeMissing', `the servers need Node.js ${SERVER_NODE_MAJOR}, and none was found`, {
+      hint: `See the lines above. Install Node.js ${SERVER_NODE_MAJOR} and run this again.`,
+      cause,
+    });
+  }
+}
+
+/** What `up` checks of an installation, in place of building. */
+export function assertInstalled(root: string, hasPortal: boolean, basePath: string): void {
+  if (process.platform !== 'linux') {
+    throw new Failure('UnsupportedSystem', 'the DRVS servers run on Linux only', {
+      hint: 'To use an existing cluster, run `drvs login URL`.',
+    });
+  }
+  const { api, agent, supervisor, portal } = programs(root);
+  const missing = [api, agent, supervisor, ...(hasPortal ? [portal] : [])].find((path) => !existsSync(path));
+  if (missing) {
+    throw new Failure('IncompleteInstallation', `${missing} is missing`, {
+      hint: '`up` needs the command line, the server and the agent. Install the missing package, or reinstall it.',
+    });
+  }
+  if (!hasPortal) return;
+  const manifest = readFileSync(join(dirname(portal), '.next/required-server-files.json'), 'utf8');
+  const built = (JSON.parse(manifest) as { config: { basePath: string } }).config.basePath;
+  if (built !== basePath) {
+    throw new Failure(
+      'StateConflict',
+      `this package's portal was built for the path ${built}/, not ${basePath}/`,
+      {
+        hint: 'The path is fixed when the package is made: set the same DRVS_BASE_PATH for `npm pack` and for `drvs up`.',
+      },
+    );
+  }
+}

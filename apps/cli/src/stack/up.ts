@@ -1,5 +1,5 @@
 /**
- * `drvs up`: looks first and changes nothing until it is known that it can work; then builds, prepares the database,
+ * `drvs up`: looks first and changes nothing until it is known that it can work; then builds (in a checkout), prepares the database,
  * leaves the supervisor behind and waits until every part is healthy.
  */
 import { spawn } from 'node:child_process';
@@ -33,7 +33,7 @@ import { adminToken, readBootstrap, STACK_MARK, setAdminToken, urlOf } from './p
 import { freePort, holderOf, portNear, whyNotFree } from './ports.js';
 import { clusterFolder, findPostmaster, initialise, isInitialised, preparePostgres } from './postgres.js';
 import { endProcess, isAlive, type ProcessIdentity } from './process-identity.js';
-import { programs } from './repository.js';
+import { assertInstalled, DRVS, isCheckout, programs, serverNode } from './repository.js';
 import { restoreControlPlane } from './restore.js';
 import { isSupervised, liveProcessOf, type RunFile, readRunFile } from './run-file.js';
 import { NODES_MAX, shareOf } from './shares.js';
@@ -107,6 +107,7 @@ async function upLocked(
     await stopStack(root, folder, () => undefined);
   }
 
+  if (!isCheckout(root)) assertInstalled(root, options.portal, shell.env.DRVS_BASE_PATH ?? '');
   const found = await readStack(folder);
   const isDatabaseGone = found?.database.kind === 'embedded' && !existsSync(found.database.folder);
   if (found && !(isDatabaseGone && options.restore !== undefined)) await assertWhole(folder, found);
@@ -115,12 +116,14 @@ async function upLocked(
   await assertPortFree(port, found, run);
   const planned = found ?? (await newStack(folder, options, port, Boolean(shell.env.DATABASE_URL)));
 
+  serverNode(root);
+
   // From here on something is changed.
   await makeFolders(folder);
   let stack = await settle(planned, port, run);
   await writeStack(folder, stack);
   await makeLocalPool(folder);
-  await build(shell, root, options);
+  if (isCheckout(root)) await build(shell, root, options);
   if (stack.database.kind === 'embedded') {
     const { database } = stack;
     const program = await preparePostgres(database.folder, (text) => shell.note(text));
@@ -202,7 +205,7 @@ async function joinRunning(
   }
   if (options.port !== undefined && found !== null && options.port !== found.port) {
     throw new Failure('StateConflict', `DRVS is already running at ${run.url}`, {
-      hint: `To move it to port ${options.port}: ./drvs down, then ./drvs up --port ${options.port}.`,
+      hint: `To move it to port ${options.port}: ${DRVS} down, then ${DRVS} up --port ${options.port}.`,
     });
   }
   if (found) await assertSetting(folder, found, options, found.database.kind === 'external' ? '' : null);
@@ -268,7 +271,7 @@ async function assertPortFree(port: number, found: StackFile | null, run: RunFil
     'PortBusy',
     `port ${port} is in use${holder ? ` by process ${holder.pid} (${holder.command})` : ''}`,
     {
-      hint: `Stop that program, or choose another port: ./drvs up --port ${await freePort()}.`,
+      hint: `Stop that program, or choose another port: ${DRVS} up --port ${await freePort()}.`,
       details: { port, ...holder },
     },
   );
@@ -336,7 +339,7 @@ async function settle(stack: StackFile, port: number, run: RunFile | null): Prom
 
 async function build(shell: Shell, root: string, options: UpOptions): Promise<void> {
   const args = [programs(root).build, '--all', ...(options.portal ? [] : ['--no-portal'])];
-  const child = spawn(process.execPath, args, { stdio: ['ignore', 2, 2] });
+  const child = spawn(serverNode(root), args, { stdio: ['ignore', 2, 2] });
   using _ = shell.interrupts.take((signal) => {
     child.kill(signal);
     shell.exit(EXIT_INTERRUPTED);
@@ -362,7 +365,7 @@ async function startSupervisor(
   const log = openLog(folder.logOf('supervisor'));
   try {
     const child = spawn(
-      process.execPath,
+      serverNode(root),
       [programs(root).supervisor, root, folder.root, ...(options.portal ? [] : ['--no-portal'])],
       {
         cwd: '/',

@@ -1,0 +1,65 @@
+// The root package's `prepare` script. npm runs it for `npm pack`, for an installation from a git URL, and also after a plain
+// `npm ci` or `npm install`, which must not start a build. Runs under Node.js 20, possibly before any package is installed.
+import { spawnSync } from 'node:child_process';
+import { existsSync, lstatSync, mkdirSync, realpathSync, rmSync } from 'node:fs';
+import { delimiter, dirname, join } from 'node:path';
+import { fileURLToPath } from 'node:url';
+import { stage } from './runtime.mjs';
+
+const root = join(dirname(fileURLToPath(import.meta.url)), '../..');
+const { env } = process;
+
+/** @param {string | undefined} path */
+const isRoot = (path) => path !== undefined && existsSync(path) && realpathSync(path) === root;
+
+/**
+ * Standard output is npm's: it prints the tarball's name there.
+ * @param {string} command
+ * @param {string[]} args
+ */
+function run(command, ...args) {
+  // These options of the npm that runs this script are not meant for the one that installs the checkout's packages.
+  const own = /^npm_config_(global|location|dry_run|json|allow_scripts)$/;
+  const { status } = spawnSync(command, args, {
+    cwd: root,
+    env: {
+      ...Object.fromEntries(Object.entries(env).filter(([name]) => !own.test(name))),
+      PATH: `${join(root, 'node_modules/.bin')}${delimiter}${env.PATH}`,
+    },
+    stdio: ['ignore', 2, 2],
+  });
+  return status === 0;
+}
+
+/**
+ * For `npm install --global GIT-URL`, npm runs `npm install` in its temporary clone with `--global` still set. That links the
+ * clone where the package is about to be unpacked, and the package would be deleted with the clone.
+ */
+function unlinkTemporaryClone() {
+  const installed = join(env.npm_config_global_prefix ?? '/', 'lib/node_modules', env.npm_package_name);
+  const isTemporary = /\/git-clone[^/]+$/.test(root);
+  if (!isTemporary || !isRoot(installed) || !lstatSync(installed).isSymbolicLink()) return;
+  rmSync(installed);
+  mkdirSync(installed);
+}
+
+async function build() {
+  // `./drvs` installs the packages and Node.js 24 if they are missing.
+  if (!run(join(root, 'drvs'), '--version') || !run('node', 'scripts/build.mjs', '--all')) process.exit(1);
+  rmSync(join(root, 'dist'), { recursive: true, force: true });
+  await stage('all', join(root, 'dist'));
+}
+
+if (isRoot(env.npm_package_resolved)) {
+  // npm packs this folder: for `npm pack`, or as the last step for a git URL.
+  unlinkTemporaryClone();
+  await build();
+} else if (env._PACOTE_NO_PREPARE_) {
+  // The first step for a git URL, which only installs the clone's packages.
+} else if (env.npm_config_global === 'true' || !isRoot(env.npm_config_local_prefix)) {
+  // The folder is linked into another place, as by `npm install --global .`
+  await build();
+} else {
+  // npm scripts find Node.js 24 here. If there is none, `./drvs` says so when it is needed.
+  run(process.execPath, 'scripts/find-node.mjs', '--link', 'node_modules/.bin/node');
+}
