@@ -24,9 +24,9 @@ function install(command, args) {
   spawnSync(command, args, { stdio: ['ignore', 'ignore', 'inherit'], env });
 }
 
-/** @returns {string[]} the requirements that are still missing */
-export function installRequirements() {
-  const missing = missingOf(Object.keys(REQUIREMENTS));
+/** @type {(names?: string[]) => string[]} returns the requirements that are still missing */
+export function installRequirements(names = Object.keys(REQUIREMENTS)) {
+  const missing = missingOf(names);
   const packages = debianPackages(missing);
   if (packages.length > 0 && process.getuid() === 0 && exists('apt-get')) {
     install('apt-get', ['update', '-qq']);

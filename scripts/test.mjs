@@ -1,7 +1,8 @@
-// All tests, as CI runs them: build, check, then Jest over every package and test/, and the simulator. Its last line is `N passed, N failed`,
+// Builds, runs the static checks, then Jest and the simulator. The last line is `N passed, N failed`,
 // followed by `, N skipped` if any were.
 //
-//   ./drvs test                    everything
+//   ./drvs test                    every package and the main flows (test/runner/quick.mjs)
+//   ./drvs test --all              everything, as in CI
 //   ./drvs test -- PATH…           only these test files (nothing else is checked)
 //   --no-check                     without types, lint and the rest of scripts/check.mjs
 //   --json FILE                    Jest's results, too
@@ -11,6 +12,7 @@ import { availableParallelism, constants, setPriority, tmpdir } from 'node:os';
 import { dirname, join, relative } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';
+import { isQuick, requirementsOf } from '../test/runner/quick.mjs';
 import { installLine, installRequirements } from './test-setup.mjs';
 
 const root = join(dirname(fileURLToPath(import.meta.url)), '..');
@@ -19,14 +21,14 @@ const WORKERS_MAX = 8;
 /** Behind UTC, as many sites are: code that assumes UTC fails here. TEST_TZ names another zone. */
 process.env.TZ = process.env.TEST_TZ ?? 'America/Argentina/Buenos_Aires';
 /** Of the simulator of the protocols. */
-const SEEDS = 200;
+const SEEDS = { quick: 10, all: 200 };
 const SLOWEST_SHOWN = 15;
 /**
  * Both at once. Tests often wait (for a database, for processes that start, for a node to be missed), so that there are
  * more workers than processors; with twice as many, all of them take longer, and some too long.
  */
 const RUNS = [
-  { name: 'packages', workersPerProcessor: 0.5, pattern: /^(apps|libs|test\/(api|portal|sim))\// },
+  { name: 'packages', workersPerProcessor: 0.5, pattern: /^(apps|libs|test\/(api|packages|portal|sim))\// },
   // These start whole DRVMs or clusters.
   { name: 'whole', workersPerProcessor: 1, pattern: /^test\/(chaos|compatibility|conformance|e2e)\// },
 ];
@@ -35,13 +37,19 @@ let parsed;
 try {
   parsed = parseArgs({
     allowPositionals: true,
-    options: { 'no-check': { type: 'boolean', default: false }, json: { type: 'string' } },
+    options: {
+      all: { type: 'boolean', default: false },
+      'no-check': { type: 'boolean', default: false },
+      json: { type: 'string' },
+    },
   });
 } catch (error) {
   console.error(`error: ${error.message}`);
   process.exit(2);
 }
 const { values: options, positionals: paths } = parsed;
+const isQuickRun = paths.length === 0 && !options.all;
+process.env.TEST_QUICK = isQuickRun ? '1' : '';
 
 const running = new Set();
 for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) {
@@ -126,9 +134,13 @@ const testFiles = () =>
 /** The protocols in virtual time. It uses the CPU time that the tests leave, and counts as one test. */
 async function simulate() {
   if (interrupted) return;
-  const code = await run(process.execPath, ['scripts/sim.mjs', '--seeds', String(SEEDS)], {
-    isBackground: true,
-  });
+  const code = await run(
+    process.execPath,
+    ['scripts/sim.mjs', '--seeds', String(isQuickRun ? SEEDS.quick : SEEDS.all)],
+    {
+      isBackground: true,
+    },
+  );
   if (code === 0) passed++;
   else {
     failed++;
@@ -143,7 +155,11 @@ function printSlowest(files) {
     console.log(`${String(seconds(file)).padStart(5)} s  ${relative(root, file.name)}`);
 }
 
-const missing = installRequirements();
+const everyFile = paths.length > 0 ? [] : await testFiles();
+const files = isQuickRun ? everyFile.filter(isQuick) : everyFile;
+const missing = installRequirements(
+  isQuickRun ? [...new Set(files.flatMap((file) => requirementsOf(join(root, file))))] : undefined,
+);
 const folder = await mkdtemp(join(tmpdir(), 'drvs-test-'));
 let passed = 0;
 let failed = 0;
@@ -163,7 +179,6 @@ try {
   } else isBuilt = (await run(process.execPath, ['scripts/build.mjs', '--quiet'])) === 0;
   if (!isBuilt) failed++;
   if (isBuilt && !interrupted) {
-    const files = paths.length > 0 ? [] : await testFiles();
     const simulation = paths.length === 0 ? simulate() : null;
     const groups = await (paths.length > 0
       ? Promise.all([jest('paths', [`--maxWorkers=${workersFor(1)}`, ...paths], folder)])
@@ -216,5 +231,9 @@ if (missing.length > 0) {
     failed += missing.length;
   }
 }
+if (isQuickRun)
+  console.log(
+    `This was ${files.length} of ${everyFile.length} test files. \`./drvs test --all\` runs all, as CI does.`,
+  );
 console.log(`${passed} passed, ${failed} failed${skipped > 0 ? `, ${skipped} skipped` : ''}`);
 process.exit(failed === 0 ? 0 : 1);

@@ -20,6 +20,8 @@ describeWith('chromium')('the portal, in a real browser on the real stack', () =
   signInTests();
   clusterTests();
   programTests();
+  // The rest needs `./drvs test --all`, or this file's path.
+  if (process.env.TEST_QUICK) return;
   resultTests();
   operationTests();
   monitoringTests();

@@ -1,0 +1,35 @@
+// What `./drvs test` runs without `--all`: the unit tests of every package, and the main flows at each level above.
+import { readFileSync } from 'node:fs';
+import { matchesGlob } from 'node:path';
+
+const INCLUDED = [
+  '{apps,libs}/**',
+  'test/portal/**',
+  'test/api/{accounts,allocation,apply,client,courses,graphql,manual-links,one-origin,processes-files}.test.ts',
+  'test/conformance/{batch,commands,home-failover,kinds,linux-on,processes,shell,terminals}.test.ts',
+  'test/e2e/{main-job,portal}.test.ts',
+];
+
+/** Unit tests that take more than about ten seconds, or need a large outside program. */
+const EXCLUDED = [
+  'apps/api/src/drvms/backups/**',
+  'apps/api/src/platform/jobs/ledger-session.test.ts',
+  'apps/cli/src/commands/completion-shells.test.ts',
+  'apps/node-agent/src/{agent,guest,update}.test.ts',
+  'libs/drvmm-core/src/{simulation/ipc-world,transport/link-session}.test.ts',
+  'libs/dvos/src/linux/files/pool-files.test.ts',
+  'libs/dvos/src/loader/{compile-cost,guest-programs,instrument}.test.ts',
+  'libs/dvos/src/mol/cache/cache.test.ts',
+  'libs/dvos/src/storage/extents/simulation.test.ts',
+  'libs/dvos/src/wasm/wasi/differential.test.ts',
+];
+
+/** @type {(file: string) => boolean} */
+export const isQuick = (file) =>
+  INCLUDED.some((glob) => matchesGlob(file, glob)) && !EXCLUDED.some((glob) => matchesGlob(file, glob));
+
+/** @type {(path: string) => string[]} the outside programs that a test file declares */
+export function requirementsOf(path) {
+  const calls = readFileSync(path, 'utf8').matchAll(/\b(?:describeWith|testWith)\(([^)]*)\)/g);
+  return [...calls].flatMap(([, names]) => Array.from(names.matchAll(/'([^']+)'/g), ([, name]) => name));
+}
