@@ -85,6 +85,7 @@ const apiLayers = {
     'tenants',
   ],
   platform: [
+    'tls',
     'mail',
     'rate-limits',
     'retention',
@@ -154,7 +155,7 @@ export default {
         path: '^libs/([^/]+)/(src|dist)/',
         pathNot: [
           '^libs/$2/',
-          '/(src|dist)/((loader|graphql|host|membership|storage|tables)/)?index\\.(ts|js)$',
+          '/(src|dist)/((loader|graphql|host|membership|node|storage|tables)/)?index\\.(ts|js)$',
         ],
       },
     },

@@ -22,7 +22,7 @@ export const apps = {
       loader: 'libs/dvos/src/loader/main.ts',
       'image-converter': 'apps/node-agent/src/linux/images/converter/main.ts',
     },
-    libraries: ['contracts', 'drvmm-core', 'dvos'],
+    libraries: ['client', 'contracts', 'drvmm-core', 'dvos'],
   },
   'apps/cli': {
     programs: { main: 'apps/cli/src/main.ts', supervisor: 'apps/cli/src/stack/supervisor-main.ts' },

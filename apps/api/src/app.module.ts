@@ -53,6 +53,7 @@ import { MailModule } from './platform/mail/mail.module.js';
 import { RateLimitsModule } from './platform/rate-limits/rate-limits.module.js';
 import { RetentionModule } from './platform/retention/retention.module.js';
 import { SettingsModule } from './platform/settings/settings.module.js';
+import { TlsModule } from './platform/tls/tls.module.js';
 import { GraphqlModule } from './server/graphql/graphql.module.js';
 
 @Module({})
@@ -73,6 +74,7 @@ export class AppModule {
         HealthModule,
         JobsModule,
         ApiProcessesModule,
+        TlsModule,
         RetentionModule,
         MetricsModule,
         TenantsModule,

@@ -20,6 +20,9 @@ import { ProblemFilter, sendProblem } from './platform/http/problem.filter.js';
 import { sendSecurityHeaders } from './platform/http/security-headers.js';
 import { serveOpenApi } from './platform/openapi/document.js';
 import { REFERENCE_PATH, serveReference } from './platform/openapi/swagger-ui.js';
+import { acceptTls } from './platform/tls/accept-tls.js';
+import { ServerCertificates } from './platform/tls/server-certificates.js';
+import { readSiteCertificate } from './platform/tls/site-certificate.js';
 import { openSecret } from './server/secret/installation-secret.js';
 
 /** JSON bodies; files have a limit and a parser of their own. */
@@ -38,6 +41,8 @@ class ApiAdapter extends FastifyAdapter {
 /** The whole API process, ready to listen. The database is at its newest migration when it returns. */
 export async function createApp(config: Config): Promise<NestFastifyApplication> {
   const logger = new PinoLogger(config.logLevel);
+  // A fault in these files ends the start before anything is changed.
+  if (config.tls?.site) await readSiteCertificate(config.tls.site);
   const migrations = await migrate(config.databaseUrl);
   if (migrations.length > 0) logger.log(`migrations applied: ${migrations.join(', ')}`, 'Migrator');
   const secretBox = await openSecret(config, (text) => logger.warn(text, 'Secret'));
@@ -53,6 +58,7 @@ export async function createApp(config: Config): Promise<NestFastifyApplication>
   });
   const fastify = adapter.getInstance() as unknown as FastifyInstance;
   closeIdleConnections(fastify);
+  if (config.tls !== null) acceptTls(fastify, app.get(ServerCertificates).server, config.tls.plainFrom);
   if (config.basePath !== '') serveBelow(fastify, config.basePath, config.trustProxy);
   acceptDeadlines(fastify);
   sendSecurityHeaders(fastify, REFERENCE_PATH);

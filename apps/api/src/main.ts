@@ -52,7 +52,8 @@ async function main(): Promise<void> {
   await app.listen(config.port, config.host).catch((cause: unknown) => {
     throw busyPort(config, cause);
   });
-  log.info(`listening on ${await app.getUrl()}`);
+  const url = await app.getUrl();
+  log.info(`listening on ${config.tls === null ? url : url.replace('http:', 'https:')}`);
 }
 
 function busyPort({ host, port }: Config, cause: unknown): unknown {

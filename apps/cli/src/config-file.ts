@@ -7,8 +7,10 @@ import { readFileSync } from 'node:fs';
 import { chmod, mkdir, rename, rm, writeFile } from 'node:fs/promises';
 import { homedir } from 'node:os';
 import { dirname, join } from 'node:path';
+import type { Trust } from '@drvs/client/node';
 import { parseJsonFile } from '@drvs/input';
 import { z } from 'zod';
+import { trustOf } from './api/trust.js';
 import { Failure } from './failure.js';
 import { DRVS } from './stack/repository.js';
 
@@ -17,6 +19,8 @@ const ConfigFile = z.object({
   token: z.string().optional(),
   /** From `drvs login`: a session, for those who may not make tokens. */
   session: z.object({ cookie: z.string(), csrfToken: z.string() }).optional(),
+  /** In place of the system's authorities. */
+  trust: z.union([z.object({ fingerprint: z.string() }), z.object({ ca: z.string() })]).optional(),
 });
 export type ConfigFile = z.infer<typeof ConfigFile>;
 
@@ -24,6 +28,7 @@ export interface Credentials {
   url: string;
   token: string | null;
   session: { cookie: string; csrfToken: string } | null;
+  trust?: Trust;
 }
 
 type Environment = Readonly<Record<string, string | undefined>>;
@@ -84,7 +89,13 @@ export function credentials(env: Environment): Credentials {
     url: url.replace(/\/+$/, ''),
     token: fromEnv.token ?? (isSame ? (config.token ?? null) : null),
     session: fromEnv.token || !isSame || config.token ? null : (config.session ?? null),
+    trust: trustFor(env, url, config),
   };
 }
+
+/** `DRVS_FINGERPRINT` or `DRVS_CA_FILE`, else what was saved for this address. */
+export const trustFor = (env: Environment, url: string, config: ConfigFile | null): Trust | undefined =>
+  trustOf({ fingerprint: env.DRVS_FINGERPRINT || undefined, ca: env.DRVS_CA_FILE || undefined }) ??
+  (config !== null && sameOrigin(config.url, url) ? config.trust : undefined);
 
 const sameOrigin = (a: string, b: string): boolean => new URL(a).origin === new URL(b).origin;

@@ -5,10 +5,14 @@ const ID = '0199f3a2-7c41-7d2e-9b1a-5f0c2e8d4a11';
 
 /** Commands whose use is not plain from their arguments. What is not here gets an example made of its arguments. */
 const EXAMPLES: Readonly<Record<string, readonly string[]>> = {
-  up: ['drvs up --nodes 6 --port 8080 --detach', 'drvs up --data /srv/drvs --no-demo'],
+  up: [
+    'drvs up --nodes 6 --port 8080 --detach',
+    'drvs up --data /srv/drvs --no-demo',
+    'drvs up --listen 0.0.0.0 --tls',
+  ],
   down: ['drvs down --purge --yes'],
   apply: ['drvs apply -f cluster.yaml --dry-run', 'drvs apply -f cluster.yaml --prune'],
-  login: ['drvs login https://drvs.example.org'],
+  login: ['drvs login https://drvs.example.org', 'drvs login https://10.0.0.5:3000 --ca authority.crt'],
   'node label': ['drvs node label node1 rack=a1 ssd=yes old-'],
   'tenant create': ['drvs tenant create fisica cpu=4 memory=8Gi disk=100Gi'],
   'tenant quota': ['drvs tenant quota fisica cpu=8 disk=none'],

@@ -5,6 +5,7 @@ import { registerAlert } from './commands/alert.js';
 import { registerAllocation } from './commands/allocation.js';
 import { registerApply } from './commands/apply.js';
 import { registerAudit } from './commands/audit.js';
+import { registerAuthority } from './commands/authority.js';
 import { registerBackup } from './commands/backup.js';
 import { registerBatch } from './commands/batch.js';
 import { registerCompletion } from './commands/completion.js';
@@ -81,6 +82,7 @@ export function buildProgram(shell: Shell): Command {
   registerStack(program, shell);
   registerDoctor(program, shell);
   registerLogin(program, shell);
+  registerAuthority(program, shell);
   registerNode(program, shell);
   registerQuarantine(program, shell);
   registerTenant(program, shell);

@@ -9,12 +9,14 @@ import {
   AgentMethods,
   DrvsError,
   HEARTBEAT_MS,
+  isPlainBeyondLoopback,
   type NodeInventory,
   type RpcContext,
   type RpcPeer,
 } from '@drvs/contracts';
 import { LOADER_VERSION } from '@drvs/dvos';
 import type { z } from 'zod';
+import { type ApiAddress, apiAddress } from './channel/api-address.js';
 import { Channel } from './channel/channel.js';
 import { ReconnectPolicy } from './channel/reconnect-policy.js';
 import { Membership } from './cluster/membership.js';
@@ -187,20 +189,30 @@ export class Agent {
   async run(): Promise<void> {
     const { enforcement, offered } = this.#inventory;
     this.log.info({ version: AGENT_VERSION, offered, enforcement }, 'agent starting');
+    if (isPlainBeyondLoopback(this.config.apiUrl)) {
+      this.log.warn(
+        { apiUrl: this.config.apiUrl },
+        'plain HTTP: the credential and all files cross the network unencrypted; set DRVS_TLS=on in the API, and use https://',
+      );
+    }
     forgetSuspendRequest(this.data.path);
     await this.supervisor.open();
     // Containers first: they must be up again also where the API is not to be reached.
     await this.membership.resume();
     await this.pool.watch(() => this.#refreshInventory());
     this.linux.criu.onChange = () => this.#refreshInventory();
-    const credential = await this.#credential();
+    const api = apiAddress(this.config, this.data.credential()?.fingerprint);
+    const credential = await this.#credential(api);
     if (!credential) return;
     this.#channel = new Channel({
-      apiUrl: this.config.apiUrl,
+      api,
       credential: credential.credential,
       log: this.log,
-      renewCredential: () => this.#enrolAgain(),
-      onConnected: (peer) => this.#serve(peer),
+      renewCredential: () => this.#enrolAgain(api),
+      onConnected: (peer) => {
+        this.#serve(peer);
+        this.#keepFingerprint(api);
+      },
     });
     await Promise.all([
       this.#channel.run(this.#abort.signal),
@@ -281,7 +293,7 @@ export class Agent {
   }
 
   /** The kept credential, or a new one for the token. Null when the agent ends before it has one. */
-  async #credential(): Promise<Credential | null> {
+  async #credential(api: ApiAddress): Promise<Credential | null> {
     const { nodeName, enrolToken } = this.config;
     const kept = this.data.credential();
     if (kept) {
@@ -300,15 +312,15 @@ export class Agent {
         hint: 'Create a one-time token with `drvs node enroll-token` and start the agent with DRVS_ENROL_TOKEN.',
       });
     }
-    return this.#enrol(enrolToken);
+    return this.#enrol(api, enrolToken);
   }
 
   /** For a node that was removed, or that a restored database does not know. */
-  async #enrolAgain(): Promise<string | undefined> {
+  async #enrolAgain(api: ApiAddress): Promise<string | undefined> {
     const { enrolToken } = this.config;
     if (enrolToken === undefined || this.#isTokenSpent) return undefined;
     try {
-      return (await this.#enrol(enrolToken))?.credential;
+      return (await this.#enrol(api, enrolToken))?.credential;
     } catch (error) {
       this.#isTokenSpent = DrvsError.from(error).code === 'NotAuthenticated';
       this.log.warn({ reason: reasonOf(error) }, 'cannot enrol again');
@@ -316,13 +328,13 @@ export class Agent {
     }
   }
 
-  async #enrol(enrolToken: string): Promise<Credential | null> {
+  async #enrol(api: ApiAddress, enrolToken: string): Promise<Credential | null> {
     const { nodeName, apiUrl } = this.config;
     const policy = new ReconnectPolicy();
     while (!this.#abort.signal.aborted) {
       try {
-        const answer = await enrol(apiUrl, enrolToken, nodeName, this.#inventory, this.#abort.signal);
-        const credential = { ...answer, nodeName };
+        const answer = await enrol(api, enrolToken, nodeName, this.#inventory, this.#abort.signal);
+        const credential = { ...answer, nodeName, fingerprint: api.fingerprint ?? undefined };
         this.data.setCredential(credential);
         this.#isTokenSpent = true;
         this.log.info({ nodeId: answer.nodeId }, 'enrolled');
@@ -336,6 +348,18 @@ export class Agent {
       }
     }
     return null;
+  }
+
+  /** One that has worked stays pinned, also when the token or the setting is removed. */
+  #keepFingerprint(api: ApiAddress): void {
+    const fingerprint = api.fingerprint ?? undefined;
+    if (fingerprint === undefined && this.config.apiFingerprint !== 'none') return;
+    try {
+      const kept = this.data.credential();
+      if (kept && kept.fingerprint !== fingerprint) this.data.setCredential({ ...kept, fingerprint });
+    } catch (error) {
+      this.log.warn({ err: error }, "the API's fingerprint could not be saved");
+    }
   }
 
   #serve(peer: RpcPeer): void {

@@ -1,7 +1,7 @@
 import { hostname } from 'node:os';
 import { resolve } from 'node:path';
 import { parseArgs } from 'node:util';
-import { DrvsError, GivenDevice } from '@drvs/contracts';
+import { DrvsError, GivenDevice, parseFingerprint, parseJoinToken } from '@drvs/contracts';
 import { z } from 'zod';
 import type { DeclaredDevice } from './inventory/devices.js';
 import type { PortRange } from './supervisor/ports.js';
@@ -23,7 +23,20 @@ const Settings = z.object({
   DRVS_API_URL: z.url({ protocol: /^https?$/ }).transform((url) => url.replace(/\/+$/, '')),
   DRVS_NODE_NAME: z.string().regex(/^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$/),
   DRVS_DATA: z.string().min(1),
-  DRVS_ENROL_TOKEN: z.string().min(1).optional(),
+  DRVS_ENROL_TOKEN: z
+    .string()
+    .min(1)
+    .refine((token) => parseJoinToken(token) !== null, 'the fingerprint after its dot is cut off or damaged')
+    .optional(),
+  /** In place of the fingerprint from the join token; `none` trusts the system's authorities instead. */
+  DRVS_API_FINGERPRINT: z
+    .string()
+    .transform((text) => parseFingerprint(text) ?? text)
+    .refine(
+      (text) => text === 'none' || parseFingerprint(text),
+      'must be none, or as `drvs authority` prints it',
+    )
+    .optional(),
   DRVS_OFFER_CPU: z.coerce.number().min(0.05).max(10_000).optional(),
   DRVS_OFFER_MEMORY_MIB: z.coerce.number().int().min(192).optional(),
   DRVS_OFFER_DISK_GIB: z.coerce.number().int().min(0).optional(),
@@ -64,6 +77,7 @@ const Settings = z.object({
 
 export interface AgentConfig {
   apiUrl: string;
+  apiFingerprint: string | undefined;
   nodeName: string;
   data: string;
   enrolToken: string | undefined;
@@ -136,6 +150,7 @@ export function parseConfig(args: readonly string[], environment: NodeJS.Process
   const settings = result.data;
   return {
     apiUrl: settings.DRVS_API_URL,
+    apiFingerprint: settings.DRVS_API_FINGERPRINT,
     nodeName: settings.DRVS_NODE_NAME,
     data: settings.DRVS_DATA,
     enrolToken: settings.DRVS_ENROL_TOKEN,

@@ -8,13 +8,19 @@ import { z } from 'zod';
 import { StateFile } from './state-file.js';
 
 /** What enrolment gave; kept with mode 0600. */
-export const Credential = z.object({ nodeId: z.string(), nodeName: z.string(), credential: z.string() });
+export const Credential = z.object({
+  nodeId: z.string(),
+  nodeName: z.string(),
+  credential: z.string(),
+  /** Of the API's authority, where it is pinned. */
+  fingerprint: z.string().optional(),
+});
 export type Credential = z.infer<typeof Credential>;
 
 /**
  * The agent's folder, held by one agent at a time.
  *
- *     credential.json   node id and credential
+ *     credential.json   node id, credential, and the fingerprint of the API's authority
  *     agent.json        the process that holds the folder
  *     drvms/            one folder per DRVM
  *     modules/          instrumented programs

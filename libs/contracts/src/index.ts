@@ -1,4 +1,5 @@
 export * from './agent-channel.js';
+export * from './api-trust.js';
 export * from './attachment.js';
 export * from './audit-archive.js';
 export * from './backups.js';

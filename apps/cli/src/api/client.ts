@@ -19,12 +19,13 @@ import {
   type RouteRequest,
   type RouteResponse,
 } from '@drvs/client';
-import { DrvsError, type OperationView, type Page } from '@drvs/contracts';
+import { DrvsError, isPlainBeyondLoopback, type OperationView, type Page } from '@drvs/contracts';
 import type { WebSocket } from 'ws';
 import type { Credentials } from '../config-file.js';
-import { Failure } from '../failure.js';
+import { Failure, usage } from '../failure.js';
 import { DRVS } from '../stack/repository.js';
 import { HttpConnections } from './http-request.js';
+import { tlsFailure } from './trust.js';
 
 export { FOLLOW_RETRY_MS, isNodeAway, isPassing, sleep } from '@drvs/client';
 
@@ -60,7 +61,7 @@ type Call<M extends Method> = <R extends Route<M>>(
 type ItemOf<List> = List extends { items: (infer Item)[] } ? Item : never;
 
 export class ApiClient {
-  readonly #connections = new HttpConnections();
+  readonly #connections: HttpConnections;
   readonly #retries: Retries;
 
   /** @param onSilence told when a request waits for an API that does not answer, and (null) when it does again */
@@ -69,6 +70,10 @@ export class ApiClient {
     onSilence: (text: string | null) => void = () => undefined,
     private readonly deadlineSeconds: number | null = null,
   ) {
+    const { url, trust } = credentials;
+    if (trust && isPlainBeyondLoopback(url))
+      throw usage(`an authority is given, but ${url} does not use TLS`, 'Change the URL to https://.');
+    this.#connections = new HttpConnections(trust);
     this.#retries = new Retries((isSilent) =>
       onSilence(isSilent && `${this.url} is not responding; retrying`),
     );
@@ -183,21 +188,15 @@ export class ApiClient {
       return await this.#retries.run(attempt, options);
     } catch (error) {
       options.signal?.throwIfAborted();
-      throw isPassing(error) ? unreachable(this.url, error) : error;
+      throw isPassing(error) ? unreachable(this.url, error) : (tlsFailure(this.url, error) ?? error);
     }
   }
 
   /** A WebSocket of the API, opened with the same credentials. */
-  async socket(path: string, query: Query): Promise<WebSocket> {
-    // Node.js 20 has none of its own.
-    const { WebSocket } = await import('ws');
+  socket(path: string, query: Query): Promise<WebSocket> {
     const url = new URL(`${this.url}/api/v1${path}`);
-    url.protocol = url.protocol === 'https:' ? 'wss:' : 'ws:';
     for (const [name, value] of Object.entries(query)) url.searchParams.set(name, String(value));
-    const socket = new WebSocket(url, { headers: this.#credentialHeaders() });
-    socket.binaryType = 'arraybuffer';
-    // `close` follows every error, and the callers report that.
-    return socket.on('error', () => undefined);
+    return this.#connections.socket(url, this.#credentialHeaders());
   }
 
   #credentialHeaders(): Record<string, string> {

@@ -2,6 +2,8 @@
 import { Agent, type IncomingMessage, type RequestOptions } from 'node:http';
 import type { Readable } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
+import type { Trust } from '@drvs/client/node';
+import type { WebSocket } from 'ws';
 
 const CONNECT_TIMEOUT_MS = 5_000;
 /** How long nothing may come or go until the answer begins; after that it may be silent as long as it likes. */
@@ -19,6 +21,26 @@ export interface HttpRequest {
 export class HttpConnections {
   #agent: Agent | null = null;
 
+  /** @param trust in place of the system's authorities */
+  constructor(private readonly trust?: Trust) {}
+
+  async #agentFor(url: URL): Promise<Agent> {
+    if (url.protocol !== 'https:') this.#agent ??= new Agent({ keepAlive: true });
+    if (this.#agent !== null) return this.#agent;
+    const [https, { trustingAgent }] = await Promise.all([import('node:https'), import('@drvs/client/node')]);
+    this.#agent ??= this.trust ? trustingAgent(this.trust) : new https.Agent({ keepAlive: true });
+    return this.#agent;
+  }
+
+  /** Its events begin after the caller has it. */
+  async socket(url: URL, headers: Record<string, string>): Promise<WebSocket> {
+    const [{ WebSocket }, agent] = await Promise.all([import('ws'), this.#agentFor(url)]);
+    const socket = new WebSocket(url, { headers, agent, perMessageDeflate: false });
+    socket.binaryType = 'arraybuffer';
+    // `close` follows every error.
+    return socket.on('error', () => undefined);
+  }
+
   /** The answer, its body unread. @throws the system's error when nobody answers, ETIMEDOUT when it takes too long */
   async request(
     url: URL,
@@ -26,8 +48,7 @@ export class HttpConnections {
   ): Promise<IncomingMessage> {
     const isSecure = url.protocol === 'https:';
     const http = isSecure ? await import('node:https') : await import('node:http');
-    this.#agent ??= new http.Agent({ keepAlive: true });
-    const options: RequestOptions = { method, headers, signal, agent: this.#agent };
+    const options: RequestOptions = { method, headers, signal, agent: await this.#agentFor(url) };
     return new Promise((resolve, reject) => {
       const request = http.request(url, options);
       const giveUp = (what: string): void => {

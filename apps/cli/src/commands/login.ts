@@ -1,8 +1,9 @@
 import type { Schema } from '@drvs/client';
-import { DrvsError } from '@drvs/contracts';
+import { DrvsError, isPlainBeyondLoopback } from '@drvs/contracts';
 import type { Command } from 'commander';
 import { ApiClient } from '../api/client.js';
-import { readConfig, removeConfig, writeConfig } from '../config-file.js';
+import { type TrustOptions, trustOf } from '../api/trust.js';
+import { type ConfigFile, readConfig, removeConfig, trustFor, writeConfig } from '../config-file.js';
 import { Failure, usage } from '../failure.js';
 import type { Shell } from '../shell.js';
 
@@ -17,31 +18,36 @@ export function registerLogin(program: Command, shell: Shell): void {
     .option('--password-stdin', 'read the password from standard input')
     .option('--code <code>', 'a one-time code or a recovery code (prompted for if needed)')
     .option('--token <token>', 'sign in with an API token instead')
+    .option('--fingerprint <sha256>', "trust the cluster's own authority, as `drvs authority` prints it")
+    .option('--ca <file>', 'trust the authorities in this file')
     .action(async (address: string | undefined, options: LoginOptions) => {
-      const url = clusterUrl(shell, address);
-      const me = options.token ? await withToken(url, options.token) : await withPassword(url, options);
+      const cluster = clusterOf(shell, address, options);
+      const { url } = cluster;
+      const me = options.token
+        ? await withToken(cluster, options.token)
+        : await withPassword(cluster, options);
       shell.answer({ url, ...me }, () => `signed in to ${url} as ${me.name} (${me.role})\n`);
     });
 
-  async function withToken(url: string, token: string): Promise<Me> {
-    using api = new ApiClient({ url, token, session: null });
+  async function withToken(cluster: Cluster, token: string): Promise<Me> {
+    using api = new ApiClient({ ...cluster, token, session: null });
     const me = await api.get('/auth/me');
-    await writeConfig(shell.env, { url, token });
+    await writeConfig(shell.env, { ...cluster, token });
     return me;
   }
 
-  async function withPassword(url: string, options: LoginOptions): Promise<Me> {
+  async function withPassword(cluster: Cluster, options: LoginOptions): Promise<Me> {
     const credentials = await askCredentials(shell, options);
-    using api = new ApiClient({ url, token: null, session: null });
+    using api = new ApiClient({ ...cluster, token: null, session: null });
     const signIn = (code?: string) => api.send('post', '/auth/login', { body: { ...credentials, code } });
     const { value, headers } = await signIn(options.code).catch(async (error: unknown) => {
       if (!(error instanceof DrvsError && error.code === 'CodeRequired' && shell.stdin.isTTY)) throw error;
       return signIn(await shell.ask('code: '));
     });
     const cookies = [headers['set-cookie'] ?? []].flat().map((cookie) => cookie.split(';')[0]!);
-    if (cookies.length === 0) throw new Failure('NotDrvs', `${url} returned no session cookie`);
+    if (cookies.length === 0) throw new Failure('NotDrvs', `${api.url} returned no session cookie`);
     await writeConfig(shell.env, {
-      url,
+      ...cluster,
       session: { cookie: cookies.join('; '), csrfToken: value.csrfToken },
     });
     return value.user;
@@ -78,7 +84,9 @@ export function registerLogin(program: Command, shell: Shell): void {
     });
 }
 
-export interface SignInOptions {
+type Cluster = Pick<ConfigFile, 'url' | 'trust'>;
+
+export interface SignInOptions extends TrustOptions {
   user?: string;
   passwordStdin?: boolean;
   code?: string;
@@ -88,7 +96,25 @@ interface LoginOptions extends SignInOptions {
   token?: string;
 }
 
-export function clusterUrl(shell: Shell, address: string | undefined): string {
+/** Where a password or a token is about to be sent. */
+export function clusterOf(shell: Shell, address: string | undefined, options: TrustOptions): Cluster {
+  const url = clusterUrl(shell, address);
+  const trust = trustOf(options) ?? trustFor(shell.env, url, savedConfig(shell));
+  if (trust === undefined && isPlainBeyondLoopback(url))
+    shell.note(`warning: ${url} is plain HTTP: your password or token crosses the network unencrypted`);
+  return { url, trust };
+}
+
+/** Signing in is how a damaged file is replaced. */
+function savedConfig(shell: Shell): ConfigFile | null {
+  try {
+    return readConfig(shell.env);
+  } catch {
+    return null;
+  }
+}
+
+function clusterUrl(shell: Shell, address: string | undefined): string {
   const url = (address ?? shell.env.DRVS_URL ?? readConfig(shell.env)?.url)?.replace(/\/+$/, '');
   if (!url) throw usage('a URL to sign in to is required', 'drvs login http://127.0.0.1:3000');
   if (!URL.canParse(url) || !/^https?:/.test(url)) {

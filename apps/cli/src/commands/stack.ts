@@ -1,10 +1,11 @@
 import { existsSync } from 'node:fs';
-import { type Command, InvalidArgumentError } from 'commander';
+import { type Command, InvalidArgumentError, Option } from 'commander';
 import { EXIT_INTERRUPTED, Exit, Failure } from '../failure.js';
 import { renderTable } from '../output/table.js';
 import type { Shell } from '../shell.js';
 import { type DataFolder, dataFolder } from '../stack/data-folder.js';
 import { assertPurgeable, purge, stopStack } from '../stack/down.js';
+import { type Exposure, LISTEN_ADDRESSES } from '../stack/exposure.js';
 import { DRVS, defaultData, repositoryRoot } from '../stack/repository.js';
 import { isSupervised, readRunFile } from '../stack/run-file.js';
 import { statusOf } from '../stack/status.js';
@@ -34,6 +35,13 @@ export function registerStack(program: Command, shell: Shell): void {
     .description('start a complete cluster on this machine')
     .option('--nodes <count>', 'number of nodes to run on this machine (default: 3)', parseCount)
     .option('--port <port>', 'port of the portal and the API (default: 3000)', parsePort)
+    .addOption(
+      new Option('--listen <address>', '0.0.0.0 or :: serves other machines too').choices(LISTEN_ADDRESSES),
+    )
+    .option('--tls', "serve HTTPS with the cluster's own certificate")
+    .option('--no-tls', 'serve plain HTTP again')
+    .option('--tls-cert <file>', "serve HTTPS with the site's certificate and chain")
+    .option('--tls-key <file>', 'the key of that certificate')
     .option('--data <dir>', DATA_HELP)
     .option('-d, --detach', 'return once everything is healthy; `drvs down` stops it')
     .option('--demo', 'create a demo department and DRVM with a running program (the default)', true)
@@ -42,19 +50,23 @@ export function registerStack(program: Command, shell: Shell): void {
     .option('--restore <repository>', 'restore the database and the secret from a backup repository')
     .option('--backup <id>', 'with --restore: the control plane backup to use (default: the newest)')
     .action(
-      async (options: {
-        nodes?: number;
-        port?: number;
-        data?: string;
-        detach?: boolean;
-        demo: boolean;
-        portal: boolean;
-        restore?: string;
-        backup?: string;
-      }) => {
+      async (
+        options: Exposure & {
+          nodes?: number;
+          port?: number;
+          data?: string;
+          detach?: boolean;
+          demo: boolean;
+          portal: boolean;
+          restore?: string;
+          backup?: string;
+        },
+      ) => {
         const root = repositoryRoot();
         const folder = folderOf(options);
         const result = await up(shell, root, { ...options, data: folder.root });
+        if (result.publicUrl?.startsWith('http:') && !shell.env.DRVS_TRUST_PROXY)
+          shell.note('warning: passwords and tokens cross the network unencrypted; add --tls');
         shell.answer(result, renderUp);
         if (!options.detach && !result.wasRunning) await stayInForeground(shell, root, folder);
       },
@@ -123,6 +135,7 @@ function renderUp(result: UpResult): string {
     result.wasRunning ? 'DRVS is already running' : 'DRVS is up',
     '',
     `  portal and API   ${result.url}`,
+    ...(result.publicUrl ? [`  also at          ${result.publicUrl}`] : []),
     ...(result.user ? [`  user             ${result.user}`] : []),
     ...(result.password
       ? [`  password         ${result.password}   (shown this once; keep it)`]

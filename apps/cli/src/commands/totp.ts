@@ -2,7 +2,7 @@ import type { Command } from 'commander';
 import { ApiClient } from '../api/client.js';
 import { usage } from '../failure.js';
 import type { Shell } from '../shell.js';
-import { askCredentials, clusterUrl, type SignInOptions } from './login.js';
+import { askCredentials, clusterOf, type SignInOptions } from './login.js';
 
 export function registerTotp(program: Command, shell: Shell): void {
   const totp = program.command('totp').description('manage two-factor authentication');
@@ -25,8 +25,10 @@ export function registerTotp(program: Command, shell: Shell): void {
     .option('--user <name>', 'user name (prompted for if omitted)')
     .option('--password-stdin', 'read the password from standard input')
     .option('--code <code>', 'confirm the secret that an earlier run without a terminal printed')
+    .option('--fingerprint <sha256>', 'as for `drvs login`')
+    .option('--ca <file>', 'as for `drvs login`')
     .action(async (address: string | undefined, options: SignInOptions) => {
-      using api = new ApiClient({ url: clusterUrl(shell, address), token: null, session: null });
+      using api = new ApiClient({ ...clusterOf(shell, address, options), token: null, session: null });
       const credentials = await askCredentials(shell, options);
       if (options.code === undefined) {
         const setup = await api.post('/auth/totp/setup', { body: credentials });

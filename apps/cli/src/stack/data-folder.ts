@@ -20,6 +20,7 @@ import { access, chmod, mkdir, readdir, readFile, rename, stat, writeFile } from
 import { dirname, join, resolve } from 'node:path';
 import { z } from 'zod';
 import { Failure } from '../failure.js';
+import { Exposure } from './exposure.js';
 import { DRVS } from './repository.js';
 
 /** Grows when an older drvs could not work with the folder any more. */
@@ -31,6 +32,7 @@ const StackFile = z.object({
   createdAt: z.iso.datetime(),
   port,
   portalPort: port.nullable(),
+  exposure: Exposure.optional(),
   nodes: z
     .array(
       z.object({

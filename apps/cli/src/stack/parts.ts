@@ -6,6 +6,7 @@ import type { NodeView } from '@drvs/contracts';
 import { SUSPEND_AT_SHUTDOWN_MS, SUSPEND_REQUEST_FILE } from '@drvs/contracts';
 import { backupPrograms } from './backup-programs.js';
 import { type DataFolder, type StackFile, writeDurably } from './data-folder.js';
+import { exposureVariables } from './exposure.js';
 import { localPowerSocket } from './local-power.js';
 import {
   asUser,
@@ -145,7 +146,7 @@ function apiPart(settings: StackSettings): Part {
           PORT: String(stack.port),
           DRVS_BASE_PATH: settings.env.DRVS_BASE_PATH || undefined,
           DRVS_TRUST_PROXY: settings.env.DRVS_TRUST_PROXY || undefined,
-          HOST: settings.env.DRVS_LISTEN || '127.0.0.1',
+          ...exposureVariables(stack.exposure, settings.env),
           PORTAL_URL:
             settings.hasPortal && stack.portalPort !== null
               ? urlOf(stack.portalPort)

@@ -27,6 +27,7 @@ import {
 } from './data-folder.js';
 import { DEMO_DRVM, DEMO_TENANT, keepDemo, makeDemo } from './demo.js';
 import { stopStack } from './down.js';
+import { changedExposure, type Exposure, publicUrlOf } from './exposure.js';
 import { makeLocalPool } from './local-pool.js';
 import { openLog, tail } from './log-file.js';
 import { adminToken, readBootstrap, STACK_MARK, setAdminToken, urlOf } from './parts.js';
@@ -39,7 +40,7 @@ import { isSupervised, liveProcessOf, type RunFile, readRunFile } from './run-fi
 import { NODES_MAX, shareOf } from './shares.js';
 import { type StackStatus, statusOf } from './status.js';
 
-export interface UpOptions {
+export interface UpOptions extends Exposure {
   nodes?: number;
   port?: number;
   data: string;
@@ -56,6 +57,8 @@ export interface UpResult extends StackStatus {
   password: string | null;
   /** Whether it ran before. */
   wasRunning: boolean;
+  /** For other machines, or with TLS. */
+  publicUrl: string | null;
   data: string;
 }
 
@@ -115,12 +118,13 @@ async function upLocked(
   const port = options.port ?? found?.port ?? DEFAULT_PORT;
   await assertPortFree(port, found, run);
   const planned = found ?? (await newStack(folder, options, port, Boolean(shell.env.DATABASE_URL)));
+  const exposure = changedExposure(planned.exposure, options);
 
   serverNode(root);
 
   // From here on something is changed.
   await makeFolders(folder);
-  let stack = await settle(planned, port, run);
+  let stack = await settle(planned, port, exposure, run);
   await writeStack(folder, stack);
   await makeLocalPool(folder);
   if (isCheckout(root)) await build(shell, root, options);
@@ -208,6 +212,11 @@ async function joinRunning(
       hint: `To move it to port ${options.port}: ${DRVS} down, then ${DRVS} up --port ${options.port}.`,
     });
   }
+  if (found && isChanged(found.exposure, changedExposure(found.exposure, options))) {
+    throw new Failure('StateConflict', `DRVS is already running at ${run.url}`, {
+      hint: `To change its address or TLS: ${DRVS} down, then this command again.`,
+    });
+  }
   if (found) await assertSetting(folder, found, options, found.database.kind === 'external' ? '' : null);
   if (run.state === 'starting') await waitUntilHealthy(shell, '', folder, run.supervisor);
   const token = await adminToken(folder);
@@ -218,6 +227,7 @@ async function joinRunning(
     user: bootstrap?.user ?? null,
     password: null,
     wasRunning: true,
+    publicUrl: found && publicUrlOf(found.exposure, found.port, shell.env),
     data: folder.root,
   };
 }
@@ -315,10 +325,16 @@ async function freeDiskGiB(path: string): Promise<number> {
 }
 
 /** Ports inside of the stack: the same as the last time when they are free (or still its own), else others. */
-async function settle(stack: StackFile, port: number, run: RunFile | null): Promise<StackFile> {
+async function settle(
+  stack: StackFile,
+  port: number,
+  exposure: Exposure | undefined,
+  run: RunFile | null,
+): Promise<StackFile> {
   // An API that its supervisor left behind keeps its port only when that is the wanted one.
   const api = liveProcessOf(run, 'api');
-  if (api && port !== stack.port) await endProcess(api, 'SIGTERM', 15_000);
+  if (api && (port !== stack.port || isChanged(stack.exposure, exposure)))
+    await endProcess(api, 'SIGTERM', 15_000);
   const portal = liveProcessOf(run, 'portal');
   const portalPort = portal && stack.portalPort ? stack.portalPort : await portNear(stack.portalPort);
   let { database } = stack;
@@ -334,8 +350,13 @@ async function settle(stack: StackFile, port: number, run: RunFile | null): Prom
   ) {
     await endProcess(api, 'SIGTERM', 15_000); // It knows the database by its former port.
   }
-  return { ...stack, port, portalPort, database };
+  return { ...stack, port, exposure, portalPort, database };
 }
+
+const isChanged = (before: Exposure | undefined, after: Exposure | undefined): boolean =>
+  (['listen', 'tls', 'tlsCert', 'tlsKey'] as const).some(
+    (name) => (before?.[name] || null) !== (after?.[name] || null),
+  );
 
 async function build(shell: Shell, root: string, options: UpOptions): Promise<void> {
   const args = [programs(root).build, '--all', ...(options.portal ? [] : ['--no-portal'])];
@@ -523,6 +544,7 @@ async function finish(
     user: bootstrap?.user ?? null,
     password,
     wasRunning: false,
+    publicUrl: publicUrlOf(stack.exposure, stack.port, shell.env),
     data: folder.root,
   };
 }

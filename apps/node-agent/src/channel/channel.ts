@@ -1,8 +1,10 @@
 import { setTimeout as sleep } from 'node:timers/promises';
+import { trustingAgent, UntrustedApi } from '@drvs/client/node';
 import { MAX_FRAME_BYTES, RpcPeer } from '@drvs/contracts';
 import { WebSocket } from 'ws';
 import type { Log } from '../log.js';
 import { WebSocketPipe } from '../pipes/web-socket-pipe.js';
+import type { ApiAddress } from './api-address.js';
 import { ReconnectPolicy } from './reconnect-policy.js';
 
 const CONNECT_TIMEOUT_MS = 15_000;
@@ -12,8 +14,7 @@ const EVENTS_KEPT_MAX = 2_000;
 const STEADY_AFTER_MS = 5_000;
 
 export interface ChannelSettings {
-  /** http(s) address of the API. */
-  apiUrl: string;
+  api: ApiAddress;
   credential: string;
   log: Log;
   /** Asked when the API refuses the credential. */
@@ -53,10 +54,12 @@ export class Channel {
 
   /** Runs until aborted. */
   async run(aborted: AbortSignal): Promise<void> {
-    const { log, apiUrl } = this.settings;
+    const { log } = this.settings;
+    const apiUrl = this.settings.api.url;
     while (!aborted.aborted) {
       let wasRefused = false;
       let reason: string;
+      let hint: string | undefined;
       try {
         const connectedAt = performance.now();
         reason = await this.#connection(aborted);
@@ -64,6 +67,8 @@ export class Channel {
       } catch (error) {
         wasRefused = error instanceof Refused;
         reason = (error as Error).message;
+        if (error instanceof UntrustedApi)
+          hint = `${error.hint} DRVS_API_FINGERPRINT replaces the fingerprint.`;
       }
       if (aborted.aborted) return;
       const renewed = wasRefused ? await this.settings.renewCredential?.() : undefined;
@@ -78,7 +83,8 @@ export class Channel {
           'the API does not accept this node: its credential is revoked or the node was removed, or the database is older than it. ' +
             'Containers keep running. Restart the agent with a new DRVS_ENROL_TOKEN (`drvs node enroll-token`).',
         );
-      } else log.warn({ reason, apiUrl, retryMs: delayMs }, 'not connected to the API');
+      } else
+        log[hint ? 'error' : 'warn']({ reason, hint, apiUrl, retryMs: delayMs }, 'not connected to the API');
       await sleep(delayMs, undefined, { signal: aborted }).catch(() => {});
     }
   }
@@ -94,7 +100,7 @@ export class Channel {
     const kept = this.#kept;
     this.#kept = [];
     for (const { name, params } of kept) peer.emit(name, params);
-    this.settings.log.info({ apiUrl: this.settings.apiUrl }, 'connected to the API');
+    this.settings.log.info({ apiUrl: this.settings.api.url }, 'connected to the API');
     try {
       return await ended;
     } finally {
@@ -104,9 +110,12 @@ export class Channel {
   }
 
   #open(): Promise<RpcPeer> {
-    const url = `${this.settings.apiUrl.replace(/^http/, 'ws')}/agent/v1/channel`;
+    const { url: apiUrl, fingerprint } = this.settings.api;
+    const url = `${apiUrl.replace(/^http/, 'ws')}/agent/v1/channel`;
+    const mayNeedTls = url.startsWith('ws:') ? '; if it serves TLS, change DRVS_API_URL to https://' : '';
     return new Promise((resolve, reject) => {
       const socket = new WebSocket(url, {
+        agent: fingerprint === null ? undefined : trustingAgent({ fingerprint }),
         headers: { authorization: `Bearer ${this.settings.credential}` },
         handshakeTimeout: CONNECT_TIMEOUT_MS,
         maxPayload: MAX_FRAME_BYTES,
@@ -126,7 +135,7 @@ export class Channel {
         reject(
           wasRefused
             ? new Refused(`status ${statusCode}`)
-            : new Error(`the API returned status ${statusCode}`),
+            : new Error(`the API returned status ${statusCode}${statusCode === 400 ? mayNeedTls : ''}`),
         );
       });
     });

@@ -1,4 +1,6 @@
+import { trustingFetch, UntrustedApi } from '@drvs/client/node';
 import { DrvsError, EnrolmentAnswer, ERROR_CODES, type ErrorCode, type NodeInventory } from '@drvs/contracts';
+import type { ApiAddress } from '../channel/api-address.js';
 
 const ANSWER_MAX_BYTES = 64 * 1024;
 const TIMEOUT_MS = 15_000;
@@ -9,21 +11,26 @@ export class EnrolmentRefused extends DrvsError {}
 /**
  * Trades the one-time token for this node's credential.
  *
- * @throws EnrolmentRefused when the API says no; any other error means that it could not be asked (try again).
+ * @throws EnrolmentRefused when the API says no, or is not the one of the fingerprint; any other error means that it could not be asked (try again).
  */
 export async function enrol(
-  apiUrl: string,
+  { url, fingerprint }: ApiAddress,
   token: string,
   name: string,
   inventory: NodeInventory,
   signal: AbortSignal,
 ): Promise<EnrolmentAnswer> {
-  const response = await fetch(`${apiUrl}/agent/v1/enrol`, {
+  const send = fingerprint === null ? fetch : trustingFetch({ fingerprint });
+  const request = new Request(`${url}/agent/v1/enrol`, {
     method: 'POST',
     headers: { 'content-type': 'application/json' },
     body: JSON.stringify({ token, name, inventory }),
     signal: AbortSignal.any([signal, AbortSignal.timeout(TIMEOUT_MS)]),
     redirect: 'error',
+  });
+  const response = await send(request).catch((error: unknown) => {
+    if (!(error instanceof UntrustedApi)) throw error;
+    throw new EnrolmentRefused(error.code, error.message, { hint: error.hint, field: 'DRVS_ENROL_TOKEN' });
   });
   const text = (await response.text()).slice(0, ANSWER_MAX_BYTES);
   if (response.ok) return EnrolmentAnswer.parse(JSON.parse(text));

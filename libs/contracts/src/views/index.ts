@@ -7,6 +7,7 @@
 export * from './administration.js';
 export * from './alerts.js';
 export * from './allocations.js';
+export * from './authority.js';
 export * from './common.js';
 export * from './courses.js';
 export * from './diagnosis.js';

@@ -4,6 +4,7 @@ import {
   type EnrolmentAnswer,
   NODE_DOWN_AFTER_MS,
   type NodeInventory,
+  parseJoinToken,
   RESOURCE_CLASSES,
 } from '@drvs/contracts';
 import { Injectable } from '@nestjs/common';
@@ -32,7 +33,8 @@ export class EnrolmentService {
     private readonly links: AgentLinks,
   ) {}
 
-  async enrol({ token, name, inventory }: Enrolment): Promise<EnrolmentAnswer> {
+  async enrol({ token: given, name, inventory }: Enrolment): Promise<EnrolmentAnswer> {
+    const token = parseJoinToken(given)?.secret ?? given;
     const credential = newSecret();
     const nodeId = await this.database.system(async (tx) => {
       await this.#useToken(tx, token);

@@ -1,4 +1,4 @@
-import { DrvsError, type NodeDetailView, type NodeView, type Page } from '@drvs/contracts';
+import { DrvsError, joinToken, type NodeDetailView, type NodeView, type Page } from '@drvs/contracts';
 import { Injectable } from '@nestjs/common';
 import { z } from 'zod';
 import { credentialRepository } from '../../identity/auth/credential.repository.js';
@@ -12,6 +12,7 @@ import { recordEvent } from '../../platform/events/record-event.js';
 import { requireGeneration } from '../../platform/http/etag.js';
 import { decodeCursor, keyset, type PageQuery } from '../../platform/http/paging.js';
 import { byReference } from '../../platform/http/reference.js';
+import { ApiAuthority } from '../../platform/tls/api-authority.js';
 import { requireLost } from './lost-node.js';
 import { nodeRepository } from './node.repository.js';
 import { NodeReads } from './node-reads.js';
@@ -41,6 +42,7 @@ export class NodesService {
   constructor(
     private readonly database: Database,
     private readonly audit: AuditService,
+    private readonly authority: ApiAuthority,
   ) {
     this.#reads = new NodeReads(database);
   }
@@ -90,6 +92,7 @@ export class NodesService {
   ): Promise<{ token: string; expiresAt: string }> {
     requirePermission(actor, 'node:write');
     const { token, hash } = newEnrolmentToken();
+    const fingerprint = await this.authority.fingerprint();
     return this.database.as(actor, async (tx) => {
       const expiresAt = earliest(new Date(Date.now() + expiresIn * 1000), await lockIssuer(tx, actor));
       const issuer = { createdBy: actorLabel(actor), createdById: actor.userId, parentId: actor.tokenId };
@@ -97,7 +100,7 @@ export class NodesService {
       await this.audit.append(tx, actor, 'node.enrolment-token', 'node', null, {
         expiresAt: expiresAt.toISOString(),
       });
-      return { token, expiresAt: expiresAt.toISOString() };
+      return { token: joinToken(token, fingerprint), expiresAt: expiresAt.toISOString() };
     });
   }
 

@@ -1,10 +1,12 @@
 import { rm, writeFile } from 'node:fs/promises';
+import { joinToken } from '@drvs/contracts';
 import { Inject, Injectable, Logger, type OnApplicationBootstrap } from '@nestjs/common';
 import { SYSTEM } from '../../platform/access/actor.js';
 import { newApiToken, newEnrolmentToken, newPassword } from '../../platform/access/secrets.js';
 import { AuditService } from '../../platform/audit/audit.service.js';
 import { CONFIG, type Config } from '../../platform/config/config.js';
 import { Database } from '../../platform/database/database.js';
+import { ApiAuthority } from '../../platform/tls/api-authority.js';
 import { credentialRepository } from '../auth/credential.repository.js';
 import { hashPassword } from '../auth/password.js';
 import { userRepository } from '../auth/user.repository.js';
@@ -24,6 +26,7 @@ export class FirstStart implements OnApplicationBootstrap {
   constructor(
     private readonly database: Database,
     private readonly audit: AuditService,
+    private readonly authority: ApiAuthority,
     @Inject(CONFIG) private readonly config: Config,
   ) {}
 
@@ -31,6 +34,7 @@ export class FirstStart implements OnApplicationBootstrap {
     if ((await this.database.unrestricted.user.count()) > 0) return;
     const password = newPassword();
     const passwordHash = await hashPassword(password);
+    const fingerprint = await this.authority.fingerprint();
     const made = await this.database.system(async (tx) => {
       await tx.$queryRaw`SELECT 1 FROM pg_advisory_xact_lock(${FIRST_START_LOCK}::bigint)`;
       if ((await tx.user.count()) > 0) return false;
@@ -56,7 +60,7 @@ export class FirstStart implements OnApplicationBootstrap {
       await rm(bootstrapFile, { force: true });
       await writeFile(
         bootstrapFile,
-        `${JSON.stringify({ user: FIRST_USER, password, token: token.token, enrolTokens: enrolment.map((one) => one.token) }, null, 2)}\n`,
+        `${JSON.stringify({ user: FIRST_USER, password, token: token.token, enrolTokens: enrolment.map((one) => joinToken(one.token, fingerprint)) }, null, 2)}\n`,
         { mode: 0o600, flag: 'wx' },
       );
       return true;

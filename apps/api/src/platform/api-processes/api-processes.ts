@@ -13,6 +13,17 @@ const NOBODY_AFTER_MS = 3 * SEEN_EVERY_MS;
 const RECONNECT_MS = 15_000;
 const ROWS_KEPT_MS = 86_400_000;
 
+/** How a process serves its port, for whichever process diagnoses or alerts. */
+export interface Listener {
+  host: string;
+  /** Beyond loopback, without TLS and without a reverse proxy. */
+  isPlain: boolean;
+  ownExpiresAtMs: number | null;
+  siteExpiresAtMs: number | null;
+  /** Why the files of the site's certificate cannot be loaded. */
+  siteProblem: string | null;
+}
+
 /**
  * The API processes that work on this ledger. Each tells every two seconds that it lives.
  *
@@ -64,6 +75,13 @@ export class ApiProcesses implements OnModuleInit, OnApplicationShutdown {
   /** Called with each process that has ended, or has not said for a while that it lives; more than once. */
   onGone(listener: (id: string) => void): void {
     this.#gone.push(listener);
+  }
+
+  async describe(listener: Listener): Promise<void> {
+    await this.database.pool.query(
+      'UPDATE api_process SET listener = $2 WHERE id = $1 AND listener IS DISTINCT FROM $2',
+      [this.id, listener],
+    );
   }
 
   async #sign(): Promise<void> {

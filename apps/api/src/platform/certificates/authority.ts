@@ -1,5 +1,6 @@
 import 'reflect-metadata';
-import { webcrypto, X509Certificate } from 'node:crypto';
+import { KeyObject, webcrypto, X509Certificate } from 'node:crypto';
+import { isIP } from 'node:net';
 import { containerName, DrvsError } from '@drvs/contracts';
 import * as x509 from '@peculiar/x509';
 
@@ -14,6 +15,15 @@ export interface Authority {
   certificate: string;
   /** PKCS #8, DER. To be kept sealed. */
   privateKey: Uint8Array;
+}
+
+/** What a TLS server presents. */
+export interface ServerIdentity {
+  /** PEM: its certificate, then the chain. */
+  cert: string;
+  /** PEM. */
+  key: string;
+  expiresAtMs: number;
 }
 
 const ALGORITHM = { name: 'ECDSA', namedCurve: 'P-256', hash: 'SHA-256' } as const;
@@ -31,8 +41,23 @@ const validity = (now: Date, validMs = VALIDITY_MS) => ({
 
 export async function createAuthority(drvmId: string, now = new Date()): Promise<Authority> {
   const keys = await webcrypto.subtle.generateKey(ALGORITHM, true, ['sign', 'verify']);
+  const privateKey = new Uint8Array(await webcrypto.subtle.exportKey('pkcs8', keys.privateKey));
+  return { certificate: await selfSigned(`CN=drvs:${drvmId}:authority`, keys, now), privateKey };
+}
+
+/** A new certificate for the same name and key: what either has signed is valid under both. */
+export async function renewAuthority(authority: Authority, now: Date): Promise<string> {
+  const former = new x509.X509Certificate(authority.certificate);
+  const keys = { publicKey: await former.publicKey.export(), privateKey: await signingKeyOf(authority) };
+  return selfSigned(former.subject, keys, now);
+}
+
+const signingKeyOf = ({ privateKey }: Authority): Promise<webcrypto.CryptoKey> =>
+  webcrypto.subtle.importKey('pkcs8', privateKey, ALGORITHM, false, ['sign']);
+
+async function selfSigned(name: string, keys: webcrypto.CryptoKeyPair, now: Date): Promise<string> {
   const certificate = await x509.X509CertificateGenerator.createSelfSigned({
-    name: `CN=drvs:${drvmId}:authority`,
+    name,
     keys,
     signingAlgorithm: ALGORITHM,
     ...validity(now),
@@ -42,8 +67,7 @@ export async function createAuthority(drvmId: string, now = new Date()): Promise
       await x509.SubjectKeyIdentifierExtension.create(keys.publicKey),
     ],
   });
-  const privateKey = new Uint8Array(await webcrypto.subtle.exportKey('pkcs8', keys.privateKey));
-  return { certificate: certificate.toString('pem'), privateKey };
+  return certificate.toString('pem');
 }
 
 /**
@@ -82,25 +106,53 @@ export async function signAs(
   certificateRequest: string,
   validMs = VALIDITY_MS,
 ): Promise<string> {
-  const request = await verifiedRequest(certificateRequest);
-  const issuer = new x509.X509Certificate(authority.certificate);
-  const signingKey = await webcrypto.subtle.importKey('pkcs8', authority.privateKey, ALGORITHM, false, [
-    'sign',
+  const { publicKey } = await verifiedRequest(certificateRequest);
+  const { serverAuth, clientAuth } = x509.ExtendedKeyUsage;
+  return sign(authority, name, publicKey, validity(new Date(), validMs), [
+    new x509.ExtendedKeyUsageExtension([serverAuth, clientAuth]),
   ]);
+}
+
+/** A new key, certified for these DNS names and IP addresses. */
+export async function issueServerIdentity(
+  authority: Authority,
+  names: readonly string[],
+  now: Date,
+  validMs: number,
+): Promise<ServerIdentity> {
+  const keys = await webcrypto.subtle.generateKey(ALGORITHM, true, ['sign', 'verify']);
+  const certificate = await sign(authority, 'DRVS API', keys.publicKey, validity(now, validMs), [
+    new x509.ExtendedKeyUsageExtension([x509.ExtendedKeyUsage.serverAuth]),
+    new x509.SubjectAlternativeNameExtension(
+      names.map((value) => ({ type: isIP(value) ? 'ip' : 'dns', value })),
+    ),
+  ]);
+  return {
+    cert: `${certificate}\n${authority.certificate}\n`,
+    key: String(KeyObject.from(keys.privateKey).export({ type: 'pkcs8', format: 'pem' })),
+    expiresAtMs: now.getTime() + validMs,
+  };
+}
+
+async function sign(
+  authority: Authority,
+  name: string,
+  publicKey: x509.PublicKey | webcrypto.CryptoKey,
+  period: { notBefore: Date; notAfter: Date },
+  purpose: x509.Extension[],
+): Promise<string> {
+  const issuer = new x509.X509Certificate(authority.certificate);
   const certificate = await x509.X509CertificateGenerator.create({
     subject: `CN=${name}`,
     issuer: issuer.subjectName,
-    publicKey: request.publicKey,
-    signingKey,
+    publicKey,
+    signingKey: await signingKeyOf(authority),
     signingAlgorithm: ALGORITHM,
-    ...validity(new Date(), validMs),
+    ...period,
     extensions: [
       new x509.BasicConstraintsExtension(false, undefined, true),
       new x509.KeyUsagesExtension(x509.KeyUsageFlags.digitalSignature, true),
-      new x509.ExtendedKeyUsageExtension([
-        x509.ExtendedKeyUsage.serverAuth,
-        x509.ExtendedKeyUsage.clientAuth,
-      ]),
+      ...purpose,
       await x509.AuthorityKeyIdentifierExtension.create(issuer.publicKey),
     ],
   });

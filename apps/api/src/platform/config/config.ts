@@ -6,6 +6,12 @@ import { z } from 'zod';
 
 const port = z.coerce.number().int().min(0).max(65_535);
 const address = z.url({ protocol: /^https?$/ });
+const listOf = (item: z.ZodType<string, string>) =>
+  z
+    .string()
+    .transform((text) => text.split(/[\s,]+/).filter(Boolean))
+    .pipe(z.array(item).max(100))
+    .default([]);
 
 /** The environment of the API process; parsed once, at start. An empty variable is one that is not set. */
 const Environment = z.object({
@@ -15,6 +21,15 @@ const Environment = z.object({
   REDIS_URL: z.url({ protocol: /^rediss?$/ }).optional(),
   PORT: port.default(3000),
   HOST: z.string().default('127.0.0.1'),
+  /** `on` serves HTTPS with a certificate of the cluster's own authority. */
+  DRVS_TLS: z.enum(['on', 'off']).optional(),
+  /** The site's certificate, followed by its chain, and its key: PEM files. They turn TLS on. */
+  DRVS_TLS_CERT: z.string().optional(),
+  DRVS_TLS_KEY: z.string().optional(),
+  /** For the cluster's own certificate, besides the name and the addresses of this host. */
+  DRVS_TLS_NAMES: listOf(z.union([z.ipv4(), z.ipv6(), z.hostname()], 'a host name or an IP address')),
+  /** With TLS on: networks from which plain HTTP is accepted all the same. */
+  DRVS_PLAIN_HTTP_FROM: listOf(z.union([z.cidrv4(), z.cidrv6()], 'a network such as 10.0.0.0/24')),
   /** Where the portal's server listens; what is not the API's is handed on to it. */
   PORTAL_URL: address.optional(),
   /** Below which a reverse proxy shows DRVS, such as /drvs. The portal has to be built for the same. */
@@ -48,11 +63,23 @@ const Environment = z.object({
   LOG_LEVEL: z.enum(['fatal', 'error', 'warn', 'info', 'debug', 'trace', 'silent']).default('info'),
 });
 
+export interface SiteFiles {
+  certificateFile: string;
+  keyFile: string;
+}
+
+export interface TlsConfig {
+  site: SiteFiles | null;
+  names: readonly string[];
+  plainFrom: readonly string[];
+}
+
 export interface Config {
   databaseUrl: string;
   redisUrl: string | null;
   port: number;
   host: string;
+  tls: TlsConfig | null;
   portalUrl: string | null;
   /** Empty at the root of its host. */
   basePath: string;
@@ -91,11 +118,14 @@ export function readConfig(environment: Record<string, string | undefined>): Con
     });
   }
   const env = parsed.data;
+  const tls = tlsOf(env);
   return {
     databaseUrl: env.DATABASE_URL,
     redisUrl: env.REDIS_URL ?? null,
     port: env.PORT,
-    host: env.HOST,
+    // For `localhost`, Fastify would open a second server, without TLS.
+    host: tls !== null && env.HOST === 'localhost' ? '127.0.0.1' : env.HOST,
+    tls,
     portalUrl: env.PORTAL_URL ?? null,
     basePath: env.DRVS_BASE_PATH ?? '',
     dataFolder: env.DRVS_DATA,
@@ -113,4 +143,20 @@ export function readConfig(environment: Record<string, string | undefined>): Con
     logLevel: env.LOG_LEVEL,
     version: manifest.version,
   };
+}
+
+function tlsOf(env: z.infer<typeof Environment>): TlsConfig | null {
+  const { DRVS_TLS: mode, DRVS_TLS_CERT: certificateFile, DRVS_TLS_KEY: keyFile } = env;
+  const site = certificateFile && keyFile ? { certificateFile, keyFile } : null;
+  if ((certificateFile ?? keyFile) !== undefined && (site === null || mode === 'off')) {
+    throw new DrvsError(
+      'InvalidInput',
+      'DRVS_TLS_CERT and DRVS_TLS_KEY need each other, and TLS must not be off',
+      {
+        hint: 'Correct these variables and start again.',
+      },
+    );
+  }
+  if (site === null && mode !== 'on') return null;
+  return { site, names: env.DRVS_TLS_NAMES, plainFrom: env.DRVS_PLAIN_HTTP_FROM };
 }

@@ -47,6 +47,7 @@ import { PowerResolver } from '../../orchestration/power/power.resolver.js';
 import { SchedulesResolver } from '../../orchestration/schedules/schedules.resolver.js';
 import { AuditResolver } from '../../platform/audit/audit.resolver.js';
 import { SettingsResolver } from '../../platform/settings/settings.resolver.js';
+import { AuthorityResolver } from '../../platform/tls/authority.resolver.js';
 
 export const RESOLVERS = [
   ViewerResolver,
@@ -85,6 +86,7 @@ export const RESOLVERS = [
   SessionsResolver,
   TotpResolver,
   EnrolmentTokensResolver,
+  AuthorityResolver,
   TokensResolver,
   EnergyResolver,
   PlannerSettingsResolver,

@@ -25,6 +25,7 @@ const COUNTERPARTS = {
   allocations: { list: 'drvms' },
   audit: { list: 'audit', archive: 'archiveAudit', verify: 'verifyAudit' },
   auth: { login: 'login', logout: 'logout', me: 'me', viewAs: 'viewAs', endViewAs: 'endViewAs' },
+  authority: { show: 'authority', download: 'authority' },
   backups: {
     list: 'backups',
     create: 'createBackup',

@@ -11,6 +11,7 @@ import { newSecret } from '../../platform/access/secrets.js';
 import type { SecretBox } from '../../platform/config/secret-box.js';
 import type { Transaction } from '../../platform/database/database.js';
 import { settingRepository } from '../../platform/settings/setting.repository.js';
+import { API_AUTHORITY_CONTEXT, replaceApiAuthority } from '../../platform/tls/api-authority.js';
 
 export interface SealedValue {
   context: string;
@@ -44,6 +45,15 @@ async function authorities(tx: Transaction): Promise<SealedValue[]> {
       context: CLUSTER_AUTHORITY_CONTEXT,
       sealed: key,
       replace: (secrets) => replaceClusterAuthority(tx, id, secrets),
+    });
+  }
+  for (const { key } of await tx.apiAuthority.findMany()) {
+    values.push({
+      context: API_AUTHORITY_CONTEXT,
+      sealed: key,
+      action:
+        'the TLS authority is new: give the fingerprint from `drvs authority` to each agent (DRVS_API_FINGERPRINT) and to `drvs login`',
+      replace: (secrets) => replaceApiAuthority(tx, secrets),
     });
   }
   for (const { id, authorityKey, authorityCertificate } of await tx.drvm.findMany()) {
