@@ -30,7 +30,8 @@ describe('a simulated day', () => {
 
   test('is shown as a table, one line for each contender', async () => {
     const { stdout } = await day();
-    expect(stdout.toString('utf8')).toMatch(/^POLICY +USED +KWH/m);
+    expect(stdout.toString('utf8')).toMatch(/^POLICY +USED +KWH +BOUND +RATIO/m);
+    expect(stdout.toString('utf8')).toMatch(/^threshold +[\d.]+ % +\d+ +\d+ +\d\.\d\d /m);
     expect(stdout.toString('utf8')).toMatch(/^best-fit-shares +\d/m);
   });
 

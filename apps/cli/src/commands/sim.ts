@@ -23,7 +23,7 @@ export function registerSim(program: Command, shell: Shell): void {
   sim
     .command('day')
     .description(
-      'simulate a day of load and compare the planners with no action and with simple placement rules',
+      'simulate a day of load and compare the planners with static placement, a threshold policy and a lower bound on energy',
     )
     .option('--nodes <count>', 'number of nodes', '1000')
     .option('--hours <count>', 'simulated duration in hours', '24')
@@ -97,6 +97,8 @@ function render(report: DayReport): string {
     day.name,
     percent(day.utilisation),
     day.energyKWh.toFixed(0),
+    day.lowerBoundKWh.toFixed(0),
+    (day.lowerBoundKWh > 0 ? day.energyKWh / day.lowerBoundKWh : 1).toFixed(2),
     (day.cpuHours.delivered > 0 ? (day.energyKWh * 1000) / day.cpuHours.delivered : 0).toFixed(1),
     day.nodeHoursOn.toFixed(0),
     percent(day.cpuHours.wanted > 0 ? day.cpuHours.delivered / day.cpuHours.wanted : 1),
@@ -110,6 +112,8 @@ function render(report: DayReport): string {
     'POLICY',
     'USED',
     'KWH',
+    'BOUND',
+    'RATIO',
     'WH/VCPU-H',
     'NODE-H',
     'DELIVERED',
@@ -124,7 +128,9 @@ function render(report: DayReport): string {
     trace ? `load of a trace (${trace.format}, ${trace.lines} lines, ${trace.unused} unused)\n\n` : '\n',
     renderTable(head, rows),
     '\nUSED: of the nodes that were on; DELIVERED: of CPU demand up to ceilings; MISSED: vCPU hours within guarantees;\n',
-    'MOVES: of slices and of processes; BATCHES: placed and rejected.\n',
+    'MOVES: of slices and of processes; BATCHES: placed and rejected;\n',
+    'BOUND: least kWh for the work that this policy delivered; RATIO: KWH over BOUND.\n',
+    'threshold: powers nodes off below 45 % and on above 81 %, like vSphere DPM; planned: DRVS.\n',
     ...violations.map((violation) => `violation: ${violation}\n`),
   ].join('');
 }

@@ -7,6 +7,8 @@ export interface Contender {
   sharesIdle: boolean;
   /** The planners of this library run: reallocation, balance, consolidation, power, evacuation. */
   isPlanned: boolean;
+  /** Nodes are powered on and off by the band of `thresholdPolicy`, without a forecast. */
+  usesThresholds?: true;
 }
 
 export type ContenderName =
@@ -15,6 +17,7 @@ export type ContenderName =
   | 'best-fit'
   | 'round-robin'
   | 'best-fit-shares'
+  | 'threshold'
   | 'planned';
 
 export const CONTENDERS: readonly Contender[] = [
@@ -23,5 +26,6 @@ export const CONTENDERS: readonly Contender[] = [
   { name: 'best-fit', placement: 'tightest', sharesIdle: false, isPlanned: false },
   { name: 'round-robin', placement: 'next', sharesIdle: false, isPlanned: false },
   { name: 'best-fit-shares', placement: 'tightest', sharesIdle: true, isPlanned: false },
+  { name: 'threshold', placement: 'tightest', sharesIdle: false, isPlanned: true, usesThresholds: true },
   { name: 'planned', placement: 'tightest', sharesIdle: false, isPlanned: true },
 ];

@@ -16,6 +16,7 @@ import { Ledger } from '../snapshot/ledger.js';
 import type { Contender } from './contenders.js';
 import { type DayLaws, levelAt, type SliceShape, type Workload, wanderAt } from './laws.js';
 import { type DayResult, Meter } from './meter.js';
+import { POWER_OFF_WINDOW_SECONDS, thresholdPolicy } from './threshold-policy.js';
 
 const TICK_S = 600;
 const DAY_SLOTS = 86_400 / TICK_S;
@@ -49,6 +50,8 @@ export class DayRun {
   >();
   readonly #booting = new Map<string, number>();
   readonly #history: number[][];
+  /** The cluster's CPU demand in each tick so far. */
+  readonly #demands: number[] = [];
   readonly #movesAt: { atMs: number; moves: number }[] = [];
   #waiting: Batch[] = [];
   #nextBatch = 0;
@@ -64,7 +67,7 @@ export class DayRun {
     this.#contender = contender;
     this.#hours = day.hours;
     this.#seed = day.seed;
-    this.#policy = day.policy;
+    this.#policy = contender.usesThresholds ? thresholdPolicy(day.policy, 'on') : day.policy;
     this.#state = new ClusterState({
       id: `day-${day.seed}`,
       atMs: 0,
@@ -74,7 +77,7 @@ export class DayRun {
       processes: [],
       movesLastHour: 0,
     });
-    this.#history = contender.isPlanned && laws.hasPast ? this.#pastDays() : [];
+    this.#history = contender.isPlanned && !contender.usesThresholds && laws.hasPast ? this.#pastDays() : [];
     const { placement } = contender;
     // What was there before the day was placed one by one, with no thought of the morrow.
     const ledger = new Ledger(this.#state.snapshot(), { moves: false });
@@ -190,6 +193,7 @@ export class DayRun {
     for (const node of this.#state.nodes.values())
       for (const slice of this.#state.slicesOn(node.id))
         present += Math.min(slice.wanted.cpuMilli, slice.ceiling.cpuMilli);
+    this.#demands.push(present);
     const expect = (seconds: number): number | null =>
       seasonalForecast(this.#history, tick, present, tick, tick + Math.ceil(seconds / TICK_S));
     const bootSeconds = TICK_S;
@@ -199,8 +203,16 @@ export class DayRun {
     const moved = this.#carryOut(planBalance(this.#input()));
     if (moved > 0) this.#carryOut(planReallocation(this.#input()));
     if (tick % CONSOLIDATE_EVERY_TICKS !== 0) return;
-    const forecastCpuMilli = expect(this.#policy.power.offSeconds);
-    this.#carryOut(planConsolidation({ ...this.#input(), forecastCpuMilli }));
+    const outlook = this.#contender.usesThresholds
+      ? { policy: thresholdPolicy(this.#policy, 'off'), forecastCpuMilli: this.#recentDemand() }
+      : { forecastCpuMilli: expect(this.#policy.power.offSeconds) };
+    this.#carryOut(planConsolidation({ ...this.#input(), ...outlook }));
+  }
+
+  /** Mean CPU demand over the threshold policy's power-off window. */
+  #recentDemand(): number {
+    const recent = this.#demands.slice(-POWER_OFF_WINDOW_SECONDS / TICK_S);
+    return Math.round(recent.reduce((sum, demand) => sum + demand, 0) / recent.length);
   }
 
   #input(): PlanInput {

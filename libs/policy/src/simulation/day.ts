@@ -35,6 +35,8 @@ export interface DayReport {
 
 export const NODES_MAX = 20_000;
 export const HOURS_MAX = 24 * 7;
+/** Relative error of floating-point sums: a cluster of one node meets its bound exactly. */
+const ROUNDING = 1e-9;
 
 /**
  * Lets each contender manage the same day of the same cluster, in virtual time, and compares. The same options give
@@ -56,6 +58,8 @@ export function simulateDay(options: DayOptions): DayReport {
     const result = run.run();
     if (result.overAllocations > 0)
       violations.push(`${name} over-allocated a node ${result.overAllocations} times`);
+    if (result.energyKWh < result.lowerBoundKWh * (1 - ROUNDING))
+      violations.push(`${name} used less energy than the lower bound`);
     return { name, ...result };
   });
   return {

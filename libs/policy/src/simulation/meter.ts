@@ -2,6 +2,7 @@ import type { ClusterState } from '../plan/cluster-state.js';
 import { wattsOf } from '../plan/score.js';
 import { capacityOf } from '../snapshot/amounts.js';
 import type { SliceRecord } from '../snapshot/cluster-snapshot.js';
+import { minWatts } from './lower-bound.js';
 
 const HOUR_S = 3600;
 
@@ -10,6 +11,10 @@ export interface DayResult {
   /** CPU time delivered, of that which the nodes that were on could give, 0 to 1. */
   utilisation: number;
   energyKWh: number;
+  /** The least energy for the CPU time that was delivered in each step, with all guarantees reserved (`minWatts`). */
+  lowerBoundKWh: number;
+  /** The same if guarantees needed no room on nodes that are on. */
+  workOnlyBoundKWh: number;
   nodeHoursOn: number;
   cpuHours: { wanted: number; delivered: number };
   /** vCPU hours that slices wanted within their guarantees and did not get. */
@@ -28,6 +33,8 @@ export class Meter {
   readonly #result: DayResult = {
     utilisation: 0,
     energyKWh: 0,
+    lowerBoundKWh: 0,
+    workOnlyBoundKWh: 0,
     nodeHoursOn: 0,
     cpuHours: { wanted: 0, delivered: 0 },
     guaranteeMissedCpuHours: 0,
@@ -43,6 +50,10 @@ export class Meter {
   #missed = 0;
   #offered = 0;
   #joules = 0;
+  #boundJoules = 0;
+  #workOnlyJoules = 0;
+  /** `#delivered` at the end of the previous tick. */
+  #deliveredBefore = 0;
   #onSeconds = 0;
   #waited = 0;
 
@@ -61,6 +72,7 @@ export class Meter {
   }
 
   tick(state: ClusterState, seconds: number, sharesIdle: boolean): void {
+    let guaranteedMilli = 0;
     for (const node of state.nodes.values()) {
       const capacityMilli = capacityOf(node).cpuMilli;
       const capacity = capacityMilli / 1000;
@@ -73,6 +85,7 @@ export class Meter {
         const wanted = Math.min(slice.wanted.cpuMilli, slice.ceiling.cpuMilli) / 1000;
         const got = !isUp ? 0 : given ? given[place] : Math.min(wanted, slice.held.cpuMilli / 1000);
         heldMilli += slice.held.cpuMilli;
+        if (isUp) guaranteedMilli += slice.guaranteed.cpuMilli;
         delivered += got;
         this.#wanted += wanted * seconds;
         this.#missed += Math.max(0, Math.min(wanted, slice.guaranteed.cpuMilli / 1000) - got) * seconds;
@@ -84,6 +97,10 @@ export class Meter {
       this.#onSeconds += seconds;
       if (isUp) this.#offered += capacity * seconds;
     }
+    const busyCpus = (this.#delivered - this.#deliveredBefore) / seconds;
+    this.#deliveredBefore = this.#delivered;
+    this.#boundJoules += minWatts(state.nodes.values(), busyCpus, guaranteedMilli / 1000) * seconds;
+    this.#workOnlyJoules += minWatts(state.nodes.values(), busyCpus, 0) * seconds;
   }
 
   result(): DayResult {
@@ -92,6 +109,8 @@ export class Meter {
       ...this.#result,
       utilisation: this.#offered > 0 ? this.#delivered / this.#offered : 0,
       energyKWh: this.#joules / 3.6e6,
+      lowerBoundKWh: this.#boundJoules / 3.6e6,
+      workOnlyBoundKWh: this.#workOnlyJoules / 3.6e6,
       nodeHoursOn: this.#onSeconds / HOUR_S,
       cpuHours: { wanted: this.#wanted / HOUR_S, delivered: this.#delivered / HOUR_S },
       guaranteeMissedCpuHours: this.#missed / HOUR_S,
