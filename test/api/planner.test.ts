@@ -219,11 +219,11 @@ describe('the planner by itself', () => {
     const shown = await rest<PlannerSettingsView>('GET', 'planner');
     expect(shown).toMatchObject({
       modes: { balance: 'manual', consolidate: 'manual', reallocate: 'manual', power: 'manual' },
-      policy: { hotUtilisation: 0.81, power: { nodesMin: 1 } },
+      policy: { hotUtilisation: 0.9, power: { nodesMin: 1 } },
       changed: [],
       windows: [],
     });
-    const after = await set({ policy: { hotUtilisation: 0.9, power: { nodesMin: 2 } } });
+    const after = await set({ policy: { hotUtilisation: 0.95, power: { nodesMin: 2 } } });
     expect(after.changed).toEqual(['hotUtilisation', 'power.nodesMin']);
     for (const [change, message] of [
       [{ policy: { coldUtilisation: 0.95 } }, 'contradicts itself'],

@@ -1,8 +1,8 @@
 import { DEFAULT_DVOS, DrvsError, DVOS_CAPABILITIES } from '@drvs/contracts';
 
 /**
- * All that the planners let an administrator decide. Shares are of the capacity, 0 to 1; the marks and the two hold
- * times follow vSphere DPM: 63 % ± 18 %, quick to help (5 minutes), slow to take away (40 minutes).
+ * All that the planners let an administrator decide. Shares are of the capacity, 0 to 1. The thresholds are tuned
+ * on the simulated day (docs/reference/simulation.md); the two hold times are those of vSphere DPM.
  */
 export interface PlannerPolicy {
   /** A node above this CPU utilisation is hot, and no plan makes one so. */
@@ -63,14 +63,14 @@ export interface MigrationModel {
 }
 
 export const DEFAULT_POLICY: PlannerPolicy = {
-  hotUtilisation: 0.81,
-  targetUtilisation: 0.63,
-  coldUtilisation: 0.45,
+  hotUtilisation: 0.9,
+  targetUtilisation: 0.8,
+  coldUtilisation: 0.7,
   hotHoldSeconds: 300,
   coldHoldSeconds: 2400,
   coolDownSeconds: 1800,
   movesPerHourPerNode: 4,
-  balance: { horizonSeconds: 600, payback: 2, gainMin: 0.25 },
+  balance: { horizonSeconds: 600, payback: 2, gainMin: 0.5 },
   power: {
     nodesMin: 1,
     headroomKept: 0.15,
@@ -109,12 +109,28 @@ const WHOLE = new Set([
   'preCopyFromMiB',
 ]);
 
+/** The distance between the default thresholds, which keeps powering on and off from undoing each other. */
+const THRESHOLD_GAP = 0.1;
+
+/** `usual`, lowered to a gap below `above`; halfway between `below` and `above` where they leave no room for that. */
+function thresholdBetween(below: number, usual: number, above: number): number {
+  const highest = Math.max(above - THRESHOLD_GAP, (below + above) / 2);
+  return Math.min(usual, Number(highest.toPrecision(12)));
+}
+
 /**
- * The default policy with these values in place of its own.
+ * The default policy with these values in place of its own. Thresholds that are not given stay below those that are, so
+ * that one threshold can be lowered alone, and settings that were stored under lower defaults stay valid.
  * @throws DrvsError InvalidInput for an unknown name, a value out of range, or values that contradict each other
  */
 export function plannerPolicy(changes: Partial2<PlannerPolicy> = {}): PlannerPolicy {
   const policy = merge(DEFAULT_POLICY as unknown as Tree, changes as Tree, '') as unknown as PlannerPolicy;
+  if (changes.targetUtilisation === undefined) {
+    const cold = changes.coldUtilisation ?? 0;
+    policy.targetUtilisation = thresholdBetween(cold, policy.targetUtilisation, policy.hotUtilisation);
+  }
+  if (changes.coldUtilisation === undefined)
+    policy.coldUtilisation = thresholdBetween(0, policy.coldUtilisation, policy.targetUtilisation);
   const contradiction = (field: string, message: string): DrvsError =>
     new DrvsError('InvalidInput', `the policy contradicts itself: ${message}`, {
       field,

@@ -38,7 +38,7 @@ describe('consolidation', () => {
 
   it('keeps what the forecast says will be wanted', () => {
     const input = inputFor(aCluster(six, light));
-    expect(planConsolidation({ ...input, forecastCpuMilli: 12_000 }).gain.nodesOnAfter).toBe(5);
+    expect(planConsolidation({ ...input, forecastCpuMilli: 12_000 }).gain.nodesOnAfter).toBe(4);
   });
 
   it('refuses what does not earn its cost', () => {
@@ -65,6 +65,44 @@ describe('consolidation', () => {
     expect(steps).toEqual([]);
     expect(gain.wattsAfter).toBe(gain.wattsBefore);
     expect(rejected).toContainEqual(expect.objectContaining({ what: 'frugal', rule: 'no-payback' }));
+  });
+
+  it('keeps an efficient node that is empty rather than an inefficient one that is in use', () => {
+    const drawing = (name: string, idleWatts: number) => ({
+      ...aNode(name),
+      power: { ...aNode(name).power, idleWatts, fullWatts: idleWatts + 100 },
+    });
+    const cluster = aCluster(
+      [drawing('new', 75), drawing('old', 100)],
+      [{ drvm: 'one', node: 'old', guaranteed: 3000, wants: [300] }],
+    );
+    expect(planConsolidation(inputFor(cluster)).steps).toMatchObject([
+      { action: 'cordon', node: 'old' },
+      { action: 'move-slice', to: 'new' },
+      { action: 'power-off', node: 'old' },
+    ]);
+  });
+
+  it.each([
+    ['spreads the headroom over the nodes that stay on', [500], ['b']],
+    ['packs by best fit where spreading leaves a slice without room', [1200, 1000, 1000], ['a', 'b', 'b']],
+  ])('%s', (_, sizes, targets) => {
+    const staying = (name: string) => ({
+      ...aNode(name),
+      power: { ...aNode(name).power, isControlled: false },
+    });
+    const cluster = aCluster(
+      [staying('a'), staying('b'), aNode('c')],
+      [
+        { drvm: 'on-a', node: 'a', guaranteed: 2700, wants: [100] },
+        { drvm: 'on-b', node: 'b', guaranteed: 1950, wants: [100] },
+        ...sizes.map((guaranteed, n) => ({ drvm: `on-c${n}`, node: 'c', guaranteed, wants: [100] })),
+      ],
+    );
+    const { steps } = planConsolidation(
+      inputFor(cluster, { power: { headroomKept: 0.01, headroomLeast: 0 } }),
+    );
+    expect(steps.flatMap((step) => (step.action === 'move-slice' ? [step.to] : []))).toEqual(targets);
   });
 
   it('empties a node as a whole or not at all', () => {

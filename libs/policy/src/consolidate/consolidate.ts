@@ -32,7 +32,7 @@ interface Emptying extends ConsolidateInput {
 }
 
 /**
- * Empties nodes and switches them off, those with the least on them first, onto the fullest that have room. A node
+ * Empties nodes and switches them off, the least efficient first and of similar ones the emptiest. A node
  * is emptied as a whole or not at all; none is made hot; headroom, a minimum of nodes and what is forecast stay on;
  * and what is saved while the node is off must be several times what emptying and booting it costs.
  */
@@ -93,11 +93,20 @@ function coldNodes({ ledger, snapshot, policy, rejections, except }: Emptying): 
   return cold;
 }
 
-/** What a node offers and what would have to be moved off it, in CPU, for each watt that it draws when idle. */
+/**
+ * A full node counts as this much more efficient than an empty one. It is small because moves are paid for once, and an
+ * inefficient node for as long as it stays on.
+ */
+const FILL_WEIGHT = 0.1;
+
+/** The CPU that a node offers for each watt that it draws when idle, and a little more the fuller it is. */
 function worthKeeping(ledger: Ledger, node: number): number {
   const { idleWatts, offWatts } = ledger.nodes[node].power;
   const filled = ledger.slicesOn[node].reduce((sum, slice) => sum + sizeOf(ledger, slice), 0);
-  return (ledger.capacity[node * CLASS_COUNT + CPU] * (1 + filled)) / Math.max(1, idleWatts - offWatts);
+  return (
+    (ledger.capacity[node * CLASS_COUNT + CPU] * (1 + FILL_WEIGHT * filled)) /
+    Math.max(1, idleWatts - offWatts)
+  );
 }
 
 /** Marks those that headroom lets go, were it for that alone: nothing moves there as long as others have room. */
@@ -178,6 +187,36 @@ function empty(emptying: Emptying, node: number): PlanStep[] {
 }
 
 /**
+ * A target for each slice, with the ledger left as it was; or null, after calling `onStuck` with the first slice that
+ * fits nowhere. `addedWatts` is what the targets would draw more.
+ */
+function findTargets(
+  { ledger, wish, leaving }: Emptying,
+  slices: readonly number[],
+  taste: TargetWish['taste'],
+  onStuck?: (slice: number) => void,
+): { targets: number[]; addedWatts: number } | null {
+  const draw = (target: number): number => wattsOf(ledger.nodes[target], ledger.utilisationOf(target));
+  const undo: Relocation[] = [];
+  const targets: number[] = [];
+  let addedWatts = 0;
+  for (const slice of slices) {
+    let target = findTarget(ledger, slice, { ...wish, taste, except: leaving });
+    if (target < 0) target = findTarget(ledger, slice, { ...wish, taste });
+    if (target < 0) {
+      onStuck?.(slice);
+      break;
+    }
+    const before = draw(target);
+    undo.push(ledger.relocate(slice, target));
+    addedWatts += draw(target) - before;
+    targets.push(target);
+  }
+  for (const relocation of undo.reverse()) ledger.undo(relocation);
+  return targets.length === slices.length ? { targets, addedWatts } : null;
+}
+
+/**
  * @param watts what the node itself draws more than when it is off
  * @param joules what emptying and booting it costs
  */
@@ -188,46 +227,33 @@ function moveAll(
   watts: number,
   joules: number,
 ): PlanStep[] | null {
-  const { ledger, policy, rejections, wish, except, leaving } = emptying;
+  const { ledger, policy, rejections, wish, except } = emptying;
   const { name } = ledger.nodes[node];
-  const undo: Relocation[] = [];
-  const targets: number[] = [];
-  const draw = (target: number) => wattsOf(ledger.nodes[target], ledger.utilisationOf(target));
-  /** Of the nodes that take something over, before they do. */
-  const drawBefore = new Map<number, number>();
   except[node] = 1;
-  for (const slice of slices) {
-    let target = findTarget(ledger, slice, { ...wish, except: leaving });
-    if (target < 0) target = findTarget(ledger, slice, wish);
-    if (target < 0) {
+  // Headroom that is spread over many nodes absorbs rising demand without further moves, and takes a new DRVM with many
+  // slices without waking a node for each. Best fit packs more, so it has the last word.
+  const found =
+    findTargets(emptying, slices, 'roomiest') ??
+    findTargets(emptying, slices, 'tightest', (slice) => {
       const { rule, words, counts } = explainNoTarget(ledger, slice, wish);
       rejections.add(name, rule, `${sliceName(ledger, slice)}: ${words}`, counts);
-      for (const relocation of undo.reverse()) ledger.undo(relocation);
-      except[node] = 0;
-      return null;
-    }
-    targets.push(target);
-    if (!drawBefore.has(target)) drawBefore.set(target, draw(target));
-    undo.push(ledger.relocate(slice, target));
-  }
+    });
+  except[node] = 0;
+  if (found === null) return null;
+  const { targets, addedWatts } = found;
   // The load goes on elsewhere, where it may cost more watts than here: what counts is what the cluster draws.
-  let savedWatts = watts;
-  for (const [target, before] of drawBefore) savedWatts -= draw(target) - before;
+  const savedWatts = watts - addedWatts;
   if (savedWatts <= 0 || savedWatts * policy.power.offSeconds < policy.power.payback * joules) {
     rejections.add(
       name,
       'no-payback',
       `${((savedWatts * policy.power.offSeconds) / 1000).toFixed(0)} kJ saved, ${(joules / 1000).toFixed(0)} kJ spent`,
     );
-    for (const relocation of undo.reverse()) ledger.undo(relocation);
-    except[node] = 0;
     return null;
   }
-  // Once it is sure that all fit: back, and forth again with the steps that say so.
-  for (const relocation of undo.reverse()) ledger.undo(relocation);
   return slices.map((slice, place) =>
     moveSlice(ledger, slice, targets[place], policy.migration, {
-      reason: `${name} can be drained; ${ledger.nodes[targets[place]].name} is the best fit`,
+      reason: `${name} can be drained; ${ledger.nodes[targets[place]].name} has room for this slice`,
       why: {
         code: 'node-can-be-emptied',
         data: { memoryMiB: ledger.sliceFloor[slice * CLASS_COUNT + MEMORY] },

@@ -7,7 +7,7 @@ const off = (name: string, idleWatts = 100) => {
   const node = aNode(name, { state: 'off' });
   return { ...node, power: { ...node.power, idleWatts } };
 };
-const busy = { drvm: 'x', node: 'a', guaranteed: 2000, held: 3500, wants: [3500] };
+const busy = { drvm: 'x', node: 'a', guaranteed: 2000, held: 3700, wants: [3700] };
 
 describe('waking', () => {
   it('switches on the node with the least draw for its size when demand is above the hot mark', () => {

@@ -4,8 +4,8 @@ import { CLASS_COUNT, CPU } from './amounts.js';
 import type { Ledger } from './ledger.js';
 
 export interface TargetWish {
-  /** `tightest` leaves large holes whole; `coolest` goes where the least is wanted. */
-  taste: 'tightest' | 'coolest';
+  /** `tightest` leaves large holes whole; `roomiest` goes where the most CPU is free, `coolest` where the least is wanted. */
+  taste: 'tightest' | 'roomiest' | 'coolest';
   /** No target above this CPU utilisation after the move; infinite where the move must be made anyway. */
   utilisationMax: number;
   /** `free` is free now; `floorFree` would be, if borrowers gave back. */
@@ -35,7 +35,9 @@ export function findTarget(ledger: Ledger, slice: number, wish: TargetWish): num
     if (utilisation > wish.utilisationMax) continue;
     if (wish.isGentle && Math.min(load, ledger.sliceHeld[slice * CLASS_COUNT + CPU]) > ledger.free[at])
       continue;
-    const score = wish.taste === 'tightest' ? ledger.leftAfter(slice, node) : utilisation;
+    let score = utilisation;
+    if (wish.taste === 'tightest') score = ledger.leftAfter(slice, node);
+    else if (wish.taste === 'roomiest') score = -ledger.free[at];
     if (score > bestScore || (score === bestScore && wish.rank[node] >= wish.rank[best])) continue;
     if (ledger.isKeptOut(slice, node) || !ledger.keepsReplicasApart(slice, node)) continue;
     best = node;

@@ -22,10 +22,10 @@ const window = (effect: string, from: string, to: string, more: object = {}) => 
 describe('what the planners go by', () => {
   test('is the default until somebody sets it, and again when it is unset', () => {
     expect(modeOf(fresh, 'balance')).toBe('manual');
-    expect(policyOf(fresh).hotUtilisation).toBe(0.81);
-    const set = change({ policy: { hotUtilisation: 0.9, power: { nodesMin: 3, payback: 4 } } });
+    expect(policyOf(fresh).hotUtilisation).toBe(0.9);
+    const set = change({ policy: { hotUtilisation: 0.95, power: { nodesMin: 3, payback: 4 } } });
     expect(policyOf(set)).toMatchObject({
-      hotUtilisation: 0.9,
+      hotUtilisation: 0.95,
       power: { nodesMin: 3, payback: 4, offSeconds: 3600 },
     });
     expect(settingsView(set).changed).toEqual(['hotUtilisation', 'power.nodesMin', 'power.payback']);
