@@ -87,6 +87,8 @@ describe('Phrases without a code', () => {
       by: { userId: null, tokenId: null, name: 'rosa' },
     };
     steps.push(...works.flatMap((work) => maintenanceSteps({ ...asked, work })));
+    const upgrade = { version: '0.3.0', confirmEach: false, restarts: [{ id: 'd', name: 'lab' }] };
+    steps.push(...maintenanceSteps({ ...asked, work: works[1], upgrade }));
     expect(steps.length).toBeGreaterThan(20);
     expect(unknown(steps.map(({ name }) => name))).toEqual([]);
   });

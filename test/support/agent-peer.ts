@@ -1,6 +1,7 @@
 import 'reflect-metadata';
 import { webcrypto } from 'node:crypto';
 import {
+  AGENT_VERSION_HEADER,
   type AgentMethod,
   AgentMethods,
   type ContainerSpec,
@@ -21,6 +22,7 @@ import {
 import * as x509 from '@peculiar/x509';
 import { WebSocket } from 'ws';
 import { websocketPipe } from '../../apps/api/src/cluster/agents/websocket-pipe.js';
+import { AGENT_VERSION } from '../../apps/node-agent/src/version.js';
 
 const EC = { name: 'ECDSA', namedCurve: 'P-256', hash: 'SHA-256' } as const;
 
@@ -71,6 +73,8 @@ export class AgentPeer {
   energy: Heartbeat['energy'];
   /** What it says of other agents. */
   known: Heartbeat['known'];
+  /** Of the agent from its next connection on, and of the containers that it starts. */
+  version = AGENT_VERSION;
   #credential = '';
   #peer: RpcPeer | null = null;
   #socket: WebSocket | null = null;
@@ -104,7 +108,7 @@ export class AgentPeer {
       devices: [],
       traits: [],
       enforcement: { cpu: 'fuel-only', memory: 'kernel-only', namespaces: [], user: 'shared-uid', notes: [] },
-      agentVersion: '0.1.0',
+      agentVersion: this.version,
     };
   }
 
@@ -125,7 +129,7 @@ export class AgentPeer {
   /** @throws Error with the HTTP status when the API refuses the channel */
   async connect(credential = this.#credential): Promise<void> {
     const socket = new WebSocket(`${this.url.replace('http', 'ws')}/agent/v1/channel`, {
-      headers: { authorization: `Bearer ${credential}` },
+      headers: { authorization: `Bearer ${credential}`, [AGENT_VERSION_HEADER]: this.version },
     });
     await new Promise<void>((resolve, reject) => {
       socket.once('open', () => {
@@ -234,7 +238,7 @@ export class AgentPeer {
       case 'drvm.start': {
         const spec = AgentMethods[method].params.parse(raw);
         this.specs.set(spec.drvmId, spec);
-        const state = containerState(spec.drvmId, spec.generation, 'running');
+        const state = { ...containerState(spec.drvmId, spec.generation, 'running'), version: this.version };
         this.containers.set(spec.drvmId, state);
         return state;
       }
@@ -343,6 +347,7 @@ export function containerState(
     guestMemoryBytes: 0,
     processes: state === 'running' ? 3 : 0,
     restarts: 0,
+    ...(state === 'running' && { version: AGENT_VERSION }),
     isolation: 'cpu: fuel-only',
   };
 }

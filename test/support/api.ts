@@ -9,6 +9,7 @@ import { OperationQueue } from '../../apps/api/src/operations/operation-queue.js
 import { sha256 } from '../../apps/api/src/platform/access/secrets.js';
 import { type Config, readConfig } from '../../apps/api/src/platform/config/config.js';
 import { Database } from '../../apps/api/src/platform/database/database.js';
+import { AGENT_VERSION } from '../../apps/node-agent/src/version.js';
 import { DocumentedAnswers } from './documented-answers.js';
 
 /** What the first start writes down. */
@@ -150,14 +151,14 @@ export async function addNode(
     devices: [],
     traits: [],
     enforcement: { cpu: 'fuel-only', memory: 'kernel-only', namespaces: [], user: 'shared-uid', notes: [] },
-    agentVersion: '0.1.0',
+    agentVersion: AGENT_VERSION,
   };
   const node = await api.app.get(Database).unrestricted.node.create({
     data: {
       name,
       credentialHash: sha256(randomBytes(16).toString('hex')),
       inventory,
-      agentVersion: '0.1.0',
+      agentVersion: AGENT_VERSION,
       // Far in the future: nobody sends heartbeats for it.
       lastSeenAt: new Date(Date.now() + 3_600_000),
       inventories: { create: RESOURCE_CLASSES.map((name) => ({ class: name, total: total[name] })) },

@@ -98,8 +98,9 @@ export class TestCluster {
   }
 
   /** A node whose agent is connected. */
-  async node(name: string): Promise<AgentPeer> {
+  async node(name: string, version?: string): Promise<AgentPeer> {
     const agent = new AgentPeer(this.api.url, name);
+    if (version) agent.version = version;
     const response = await agent.enrol(await this.enrolToken());
     if (!response.ok) throw new Error(`enrolment of ${name}: HTTP ${response.status}`);
     await agent.connect();

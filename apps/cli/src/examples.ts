@@ -13,6 +13,7 @@ const EXAMPLES: Readonly<Record<string, readonly string[]>> = {
   down: ['drvs down --purge --yes'],
   apply: ['drvs apply -f cluster.yaml --dry-run', 'drvs apply -f cluster.yaml --prune'],
   login: ['drvs login https://drvs.example.org', 'drvs login https://10.0.0.5:3000 --ca authority.crt'],
+  upgrade: ['drvs upgrade', 'drvs upgrade --apply --run ./install-agent'],
   'node label': ['drvs node label node1 rack=a1 ssd=yes old-'],
   'tenant create': ['drvs tenant create fisica cpu=4 memory=8Gi disk=100Gi'],
   'tenant quota': ['drvs tenant quota fisica cpu=8 disk=none'],

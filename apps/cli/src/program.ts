@@ -46,6 +46,7 @@ import { registerTenant } from './commands/tenant.js';
 import { registerToken } from './commands/token.js';
 import { registerTop } from './commands/top.js';
 import { registerTotp } from './commands/totp.js';
+import { registerUpgrade } from './commands/upgrade.js';
 import { registerUsage } from './commands/usage.js';
 import { registerUser } from './commands/user.js';
 import { registerWebhook } from './commands/webhook.js';
@@ -84,6 +85,7 @@ export function buildProgram(shell: Shell): Command {
   registerLogin(program, shell);
   registerAuthority(program, shell);
   registerNode(program, shell);
+  registerUpgrade(program, shell);
   registerQuarantine(program, shell);
   registerTenant(program, shell);
   registerQuota(program, shell);

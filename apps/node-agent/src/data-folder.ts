@@ -5,7 +5,9 @@ import { join } from 'node:path';
 import { DrvsError } from '@drvs/contracts';
 import { writeDurably } from '@drvs/drvmm-core/storage';
 import { z } from 'zod';
+import { claimForVersion } from './folder-version.js';
 import { StateFile } from './state-file.js';
+import { AGENT_VERSION } from './version.js';
 
 /** What enrolment gave; kept with mode 0600. */
 export const Credential = z.object({
@@ -22,6 +24,7 @@ export type Credential = z.infer<typeof Credential>;
  *
  *     credential.json   node id, credential, and the fingerprint of the API's authority
  *     agent.json        the process that holds the folder
+ *     version.json      the latest version that has used the folder
  *     drvms/            one folder per DRVM
  *     modules/          instrumented programs
  *     cluster.json      what makes this agent a member among those of the cluster
@@ -35,7 +38,7 @@ export class DataFolder {
     private readonly lock: Server,
   ) {}
 
-  /** @throws DrvsError StateConflict when another agent holds it. */
+  /** @throws DrvsError StateConflict when another agent holds it, or it belongs to another release. */
   static async open(path: string): Promise<DataFolder> {
     try {
       mkdirSync(path, { recursive: true, mode: 0o711 });
@@ -47,6 +50,7 @@ export class DataFolder {
     }
     const resolved = realpathSync(path);
     const lock = await takeLock(resolved);
+    claimForVersion(resolved, AGENT_VERSION);
     chmodSync(resolved, 0o711);
     writeDurably(
       join(resolved, 'agent.json'),

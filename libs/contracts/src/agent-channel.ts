@@ -11,6 +11,7 @@ import {
 import { ImageMethods } from './images.js';
 import { NodeCheck } from './node-check.js';
 import { StoredCopy } from './quarantine.js';
+import { FIRST_RELEASE, isVersion } from './releases.js';
 import { NodeInventory } from './resources.js';
 import { StorageStatus } from './storage.js';
 import { SuspendResult } from './suspension.js';
@@ -53,6 +54,8 @@ export const ContainerState = z.object({
   guestMemoryBytes: z.number(),
   processes: z.int(),
   restarts: z.int(),
+  /** Of the DRVS that its process runs. Absent when it has none, and from agents of the first release. */
+  version: z.string().refine(isVersion).optional().catch(undefined),
   /** The address on which it listens for its peers. */
   host: z.string().max(255).optional(),
   /** Of the process whose counters these are: with another one they begin anew. */
@@ -79,6 +82,10 @@ export const ContainerState = z.object({
   replicaError: z.string().optional(),
 });
 export type ContainerState = z.infer<typeof ContainerState>;
+
+/** Null when it has no process. */
+export const containerVersionOf = ({ version, osPid }: ContainerState): string | null =>
+  version ?? (osPid === null ? null : FIRST_RELEASE);
 
 /** Another node as an agent knows it by the agents' own membership. */
 export const KnownNode = z.object({

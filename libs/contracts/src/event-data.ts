@@ -78,6 +78,7 @@ export const EVENT_DATA = {
   'node.powering-off': ['by'],
   'node.powering-on': ['by'],
   'node.quarantined': [],
+  'node.refused': ['version'],
   'node.released': [],
   'node.removed': ['by'],
   'node.restored': ['by'],

@@ -18,6 +18,7 @@ export * from './migration-preview.js';
 export * from './node-check.js';
 export * from './port-forward.js';
 export * from './quarantine.js';
+export * from './releases.js';
 export * from './resources.js';
 export * from './rpc.js';
 export * from './storage.js';

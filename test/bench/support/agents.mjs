@@ -1,8 +1,9 @@
 // Simulated agents: each is a real WebSocket of the agents' channel and sends a heartbeat every second.
 import { createHash, randomBytes } from 'node:crypto';
 import { setTimeout as delay } from 'node:timers/promises';
-import { RpcPeer } from '@drvs/contracts';
+import { AGENT_VERSION_HEADER, RpcPeer } from '@drvs/contracts';
 import { WebSocket } from 'ws';
+import { VERSION } from './cluster-rows.mjs';
 import { source } from './source.mjs';
 
 const { websocketPipe } = await source('apps/api/src/cluster/agents/websocket-pipe.ts');
@@ -41,7 +42,7 @@ export async function startAgents(apiUrl, client, nodes) {
       hash,
     ]);
     const socket = new WebSocket(`${apiUrl.replace('http', 'ws')}/agent/v1/channel`, {
-      headers: { authorization: `Bearer ${credential}` },
+      headers: { authorization: `Bearer ${credential}`, [AGENT_VERSION_HEADER]: VERSION },
     });
     await new Promise((resolve, reject) => {
       socket.once('open', resolve);

@@ -1,6 +1,8 @@
 // A large cluster as rows of the ledger: nodes that are up for the length of the benchmark, and DRVMs on them.
 import { createHash, randomBytes } from 'node:crypto';
+import manifest from '../../../package.json' with { type: 'json' };
 
+export const VERSION = manifest.version;
 const HOST = { arch: 'x64', os: 'linux', kernel: '6.1', cpuModel: 'bench' };
 const CLASSES = ['cpuMilli', 'memoryMiB', 'diskGiB', 'networkMbps'];
 
@@ -15,13 +17,13 @@ export async function insertNodes(client, count, total) {
     devices: [],
     traits: [],
     enforcement: { cpu: 'fuel-only', memory: 'kernel-only', namespaces: [], user: 'shared-uid', notes: [] },
-    agentVersion: '0.1.0',
+    agentVersion: VERSION,
   };
   const ids = [];
   for (let n = 1; n <= count; n++) {
     const { rows } = await client.query(
       `INSERT INTO node (name, credential_hash, inventory, agent_version, last_seen_at)
-       VALUES ($1, $2, $3, '0.1.0', now() + interval '1 hour') RETURNING id`,
+       VALUES ($1, $2, $3, '${VERSION}', now() + interval '1 hour') RETURNING id`,
       [`node${n}`, createHash('sha256').update(randomBytes(16)).digest('hex'), inventory],
     );
     ids.push(rows[0].id);

@@ -121,12 +121,6 @@ async function copy(transfer: Transfer, sourceText: string, target: Place): Prom
 
 function explained(cause: unknown): unknown {
   const { syscall, code, message } = cause as NodeJS.ErrnoException;
-  if (code === 'NotFound' && /no call named|has no method/.test(message)) {
-    return new Failure('StateConflict', 'the DRVM still runs an older version of DRVS', {
-      hint: 'Stop and start the DRVM, then copy again.',
-      cause,
-    });
-  }
   if (syscall === undefined && code !== 'ECONNRESET') return cause;
   return new Failure('CopyIncomplete', `the copy stopped: ${message}`, {
     hint: 'Files that were copied are complete. Fix the cause, and copy again.',

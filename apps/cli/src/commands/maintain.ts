@@ -84,7 +84,7 @@ async function work(
     return;
   }
   for (const node of awaits) {
-    const failure = await run(shell, options.run, node);
+    const failure = await runForNode(shell, options.run, node);
     await api.post('/operations/{id}/continue', {
       id,
       body: { nodes: [node], ...(failure === null ? {} : { failure }) },
@@ -133,7 +133,7 @@ function renderMaintained({ node, drained, restored }: MaintenanceOutcome['nodes
 }
 
 /** What it prints goes to standard error: standard output is for the answer. @returns why it failed; null if not */
-async function run(shell: Shell, command: string, node: string): Promise<string | null> {
+export async function runForNode(shell: Shell, command: string, node: string): Promise<string | null> {
   shell.note(`${node}: ${command}`);
   const child = spawn(command, {
     shell: true,

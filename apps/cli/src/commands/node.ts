@@ -5,6 +5,7 @@ import type { Command } from 'commander';
 import { usage } from '../failure.js';
 import { renderDrained, renderRestored } from '../output/plan-text.js';
 import { renderFacts, renderTable } from '../output/table.js';
+import { versionsOf } from '../output/upgrade-text.js';
 import { formatAgo, formatBytes, formatCpu, formatMiB } from '../quantities.js';
 import type { Shell } from '../shell.js';
 import { registerFailure } from './failure.js';
@@ -36,6 +37,7 @@ export function registerNode(program: Command, shell: Shell): void {
           MEMORY: ({ used, capacity }) => of(formatMiB(used.memoryMiB), formatMiB(capacity.memoryMiB)),
           DISK: ({ used, capacity }) => of(`${used.diskGiB} GiB`, `${capacity.diskGiB} GiB`),
           EXCLUSIVE: ({ exclusiveTo }) => exclusiveTo ?? '-',
+          VERSION: versionsOf,
           SEEN: ({ lastSeenAt }) => formatAgo(lastSeenAt, Date.now()),
         },
         'no nodes yet; `drvs node enroll-token` creates a token for an agent to join with',
@@ -182,7 +184,7 @@ function renderNode(node: NodeDetailView & Omit<NeighboursView, 'node'>): string
     ['Id', node.id],
     ['State', node.state],
     ['Seen', formatAgo(node.lastSeenAt, Date.now())],
-    ['Agent', node.agentVersion],
+    ['Agent', versionsOf(node)],
     [
       'Raft leader',
       node.consensus && `${node.consensus.leader} (voters: ${node.consensus.voters.join(', ')})`,

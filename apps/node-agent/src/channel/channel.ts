@@ -1,11 +1,17 @@
+import type { IncomingMessage } from 'node:http';
+import { json } from 'node:stream/consumers';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { trustingAgent, UntrustedApi } from '@drvs/client/node';
-import { MAX_FRAME_BYTES, RpcPeer } from '@drvs/contracts';
+import { AGENT_VERSION_HEADER, MAX_FRAME_BYTES, RpcPeer } from '@drvs/contracts';
 import { WebSocket } from 'ws';
+import { z } from 'zod';
 import type { Log } from '../log.js';
 import { WebSocketPipe } from '../pipes/web-socket-pipe.js';
+import { AGENT_VERSION } from '../version.js';
 import type { ApiAddress } from './api-address.js';
 import { ReconnectPolicy } from './reconnect-policy.js';
+
+const Problem = z.object({ detail: z.string(), hint: z.string() });
 
 const CONNECT_TIMEOUT_MS = 15_000;
 /** Events kept for the API while it is away; the oldest go first. */
@@ -24,6 +30,12 @@ export interface ChannelSettings {
 }
 
 class Refused extends Error {}
+
+/** The API's reason for not working with this agent's release. */
+async function problemOf(response: IncomingMessage): Promise<string> {
+  const problem = Problem.safeParse(await json(response).catch(() => null));
+  return problem.success ? `${problem.data.detail}. ${problem.data.hint}` : 'the API returned status 409';
+}
 
 /** The channel to the API: kept open for ever, whatever happens to the API; nothing on the node waits for it. */
 export class Channel {
@@ -116,7 +128,10 @@ export class Channel {
     return new Promise((resolve, reject) => {
       const socket = new WebSocket(url, {
         agent: fingerprint === null ? undefined : trustingAgent({ fingerprint }),
-        headers: { authorization: `Bearer ${this.settings.credential}` },
+        headers: {
+          authorization: `Bearer ${this.settings.credential}`,
+          [AGENT_VERSION_HEADER]: AGENT_VERSION,
+        },
         handshakeTimeout: CONNECT_TIMEOUT_MS,
         maxPayload: MAX_FRAME_BYTES,
         perMessageDeflate: false,
@@ -130,6 +145,10 @@ export class Channel {
       socket.on('error', reject);
       socket.once('unexpected-response', (_request, response) => {
         const { statusCode } = response;
+        if (statusCode === 409) {
+          void problemOf(response).then((problem) => reject(new Error(problem)));
+          return;
+        }
         response.destroy();
         const wasRefused = statusCode === 401 || statusCode === 403;
         reject(

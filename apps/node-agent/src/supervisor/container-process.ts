@@ -1,8 +1,15 @@
 import { type ChildProcess, spawn } from 'node:child_process';
 import { closeSync, openSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { type ContainerSpec, DrvsError, type SuspendParams, SuspendResult } from '@drvs/contracts';
+import {
+  type ContainerSpec,
+  DrvsError,
+  hasOldProcessFormat,
+  type SuspendParams,
+  SuspendResult,
+} from '@drvs/contracts';
 import { linuxServices } from '../linux/services.js';
+import { AGENT_VERSION, installedVersion } from '../version.js';
 import type { Confinement } from './confinement.js';
 import { ContainerLink, type ContainerStatus } from './container-link.js';
 import { logTail, rotateLog } from './container-log.js';
@@ -29,6 +36,8 @@ export interface Running {
   /** The host user that it runs as; null: the agent's. */
   uid: number | null;
   isolation: string;
+  /** Of the DRVS that it runs. */
+  version: string;
   startedAtMs: number;
   link: ContainerLink | null;
   status: ContainerStatus | null;
@@ -63,6 +72,7 @@ export class ContainerProcess {
       wrapper: runtime.wrapper,
       uid: runtime.uid,
       isolation: runtime.isolation,
+      version: runtime.version,
       startedAtMs: Date.parse(runtime.startedAt),
       link: null,
       status: null,
@@ -175,6 +185,7 @@ export class ContainerProcess {
           wrapper: wrapper && { pid: wrapper.pid, startTicks: wrapper.startTicks },
           uid: this.confinement.uid(this.store.place() as Place),
           isolation: this.confinement.describe(spec, this.store.place() as Place),
+          version: installedVersion(),
           startedAtMs: Date.now(),
           link: null,
           status: null,
@@ -305,6 +316,7 @@ export class ContainerProcess {
       wrapper: running.wrapper,
       uid: running.uid,
       isolation: running.isolation,
+      version: running.version,
       startedAt: new Date(running.startedAtMs).toISOString(),
     };
     this.store.setRuntime(runtime);
@@ -338,15 +350,22 @@ export class ContainerProcess {
     return `the kernel killed it for exceeding its ${this.spec().limits.memoryMiB} MiB of memory`;
   }
 
-  openLink({ uid }: Running): Promise<ContainerLink> {
+  openLink({ uid, version }: Running): Promise<ContainerLink> {
     const slice = this.confinement.slice();
     const services = slice ? linuxServices(slice) : {};
-    return ContainerLink.open(
-      this.store.folder.socket,
-      this.store.drvmId,
-      uid,
-      this.settings.hooks,
-      services,
+    const hooks = hasOldProcessFormat(version)
+      ? { ...this.settings.hooks, instrument: () => this.#refuseNewProgram(version) }
+      : this.settings.hooks;
+    return ContainerLink.open(this.store.folder.socket, this.store.drvmId, uid, hooks, services);
+  }
+
+  /** The container could not run what this agent's loader makes. */
+  #refuseNewProgram(version: string): never {
+    const { drvmName } = this.spec();
+    throw new DrvsError(
+      'StateConflict',
+      `${drvmName} still runs DRVS ${version} on a node that has ${AGENT_VERSION}, and can start only programs that it has run there before`,
+      { hint: `Stop and start it: drvs drvm stop ${drvmName}, then drvs drvm start ${drvmName}` },
     );
   }
 }

@@ -278,6 +278,7 @@ export class ContainerSupervisor {
       guestMemoryBytes: taskBytes ?? running?.status?.guestMemoryBytes ?? 0,
       processes: running?.status?.processes ?? 0,
       restarts: this.#restarts,
+      version: (running ?? (this.#state === 'starting' ? this.#leftRunning() : null))?.version,
       ...this.#counted,
       ...(running && { load: this.#load }),
       pressure: running ? (this.#confinement.group()?.pressure() ?? null) : null,

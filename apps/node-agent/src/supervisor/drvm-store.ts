@@ -2,7 +2,7 @@ import { createPrivateKey } from 'node:crypto';
 import { chmodSync, chownSync, existsSync, mkdirSync, readdirSync, rmSync, statSync } from 'node:fs';
 import { lstat, readdir, rename, rm } from 'node:fs/promises';
 import { join } from 'node:path';
-import { ContainerSpec, DrvsError, pemBlocks } from '@drvs/contracts';
+import { ContainerSpec, DrvsError, FIRST_RELEASE, pemBlocks } from '@drvs/contracts';
 import { z } from 'zod';
 import { StateFile } from '../state-file.js';
 import { type DrvmFolder, drvmFolder } from './drvm-folder.js';
@@ -33,6 +33,8 @@ export const Runtime = z.object({
   uid: z.int().nullable(),
   isolation: z.string(),
   startedAt: z.string(),
+  /** Of the DRVS that it runs. */
+  version: z.string().default(FIRST_RELEASE),
 });
 export type Runtime = z.infer<typeof Runtime> & {
   process: ProcessIdentity;

@@ -17,6 +17,7 @@ graphql(`
     exclusiveTo
     lastSeenAt
     agentVersion
+    containerVersions
     isolation
     capacity {
       ...AmountFields

@@ -30,6 +30,7 @@ export * from './sharing.js';
 export * from './templates.js';
 export * from './tenants.js';
 export * from './text-files.js';
+export * from './upgrade.js';
 export * from './usage.js';
 export * from './users.js';
 export * from './what-if.js';

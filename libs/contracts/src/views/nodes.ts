@@ -20,6 +20,9 @@ export const NodeView = z.object({
   labels: z.record(z.string(), z.string()),
   lastSeenAt: Timestamp.nullable(),
   agentVersion: z.string(),
+  containerVersions: z
+    .array(z.string())
+    .describe("The versions of its running containers that differ from the agent's"),
   generation: z.int(),
 });
 export type NodeView = z.infer<typeof NodeView>;

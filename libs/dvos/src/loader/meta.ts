@@ -4,7 +4,8 @@ import type { ImportKind, ImportModule, ValueType } from './imports.js';
 
 /**
  * Names the transformation that the loader makes: part of every cache key, and checked when an image is restored,
- * because an unwound stack fits only the module whose code wrote it. Raise it with each change of the code.
+ * because an unwound stack fits only the module whose code wrote it. Raise it with each change of the code,
+ * and with it `SAME_PROCESS_FORMAT_SINCE` in libs/contracts: a rolling upgrade cannot move processes across it.
  */
 export const LOADER_VERSION = 'drvs-loader-8';
 

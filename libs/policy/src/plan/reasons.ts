@@ -50,6 +50,7 @@ export type RejectionRule =
   | 'no-migration'
   | 'quorum'
   | 'replica-down'
+  | 'old-release'
   | 'home-lost';
 
 const RULE_WORDS: Record<RejectionRule, string> = {
@@ -84,6 +85,7 @@ const RULE_WORDS: Record<RejectionRule, string> = {
   'no-migration': 'its DVOS cannot migrate running programs',
   quorum: 'its replicated DRVM would have too few nodes to fail over',
   'replica-down': 'another node of its replicated DRVM is down',
+  'old-release': 'its DRVM runs containers of a release whose programs cannot move to newer ones',
   'home-lost': 'the primary of its DRVM was there, with the servers and files',
 };
 
@@ -119,6 +121,7 @@ const ADVICE: Partial<Record<RejectionRule, string>> = {
   quorum:
     'add or uncordon a node that the DRVM is not on, or accept the risk (`drvs node drain NODE --allow-unprotected`)',
   'replica-down': 'bring that node back, or replace it (`drvs plan evacuate NODE`)',
+  'old-release': 'finish the upgrade and restart the DRVM (`drvs upgrade`)',
   busy: 'wait for the operation to finish (`drvs op list`), or check the DRVM (`drvs drvm show`)',
 };
 

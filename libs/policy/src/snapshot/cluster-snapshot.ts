@@ -98,7 +98,14 @@ export interface SliceRecord {
    * Why it cannot move for now, whatever is in it: it has a device of its node, its DRVM is busy or silent, it holds
    * files or programs that cannot be moved, or its DRVM is replicated and has another node down.
    */
-  stays?: 'pinned-process' | 'busy' | 'stopped-home' | 'batch-primary' | 'no-migration' | 'replica-down';
+  stays?:
+    | 'pinned-process'
+    | 'busy'
+    | 'stopped-home'
+    | 'batch-primary'
+    | 'no-migration'
+    | 'replica-down'
+    | 'old-release';
   /** The servers and files of its DRVM are in it: they are lost with its node. */
   isHome?: boolean;
   /** Bytes that go with it besides its processes, where they are more than SLICE_STATE_BYTES: the files of a home. */

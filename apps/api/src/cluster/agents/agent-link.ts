@@ -41,7 +41,9 @@ export class AgentCalls {
     params: AgentParams<M>,
     options: RpcCallOptions = {},
   ): Promise<Reply<AgentResult<M>>> {
-    const { result, body } = await this.send(method, params, options);
+    const { result, body } = await this.send(method, params, options).catch((error: unknown) => {
+      throw explainUnknownCall(error, method, this.nodeName);
+    });
     return {
       result: parsed(AgentMethods[method].result, result, method, this.nodeName) as AgentResult<M>,
       body,
@@ -108,6 +110,31 @@ export class AgentLink extends AgentCalls {
         : report,
     );
   }
+}
+
+/** An agent or container of the previous release rejects what it does not know in words that say nothing to a user. */
+function explainUnknownCall(error: unknown, method: AgentMethod, node: string): unknown {
+  if (!(error instanceof DrvsError)) return error;
+  const { code, field, message } = error;
+  const isUnknown = code === 'NotFound' && /there is no call named|a container has no method/.test(message);
+  const isUnknownToAgent =
+    method === 'container.call' ? field === 'method' && message.startsWith('container.call:') : isUnknown;
+  if (isUnknownToAgent) {
+    // Callers that can do without a call of the agent itself recognize NotFound.
+    return new DrvsError(
+      code === 'NotFound' ? code : 'StateConflict',
+      `the agent of ${node} is too old for this`,
+      {
+        hint: 'Finish the upgrade: drvs upgrade',
+        cause: error,
+      },
+    );
+  }
+  if (!isUnknown) return error;
+  return new DrvsError('StateConflict', 'the DRVM still runs an older version of DRVS', {
+    hint: 'Stop and start the DRVM, then try again.',
+    cause: error,
+  });
 }
 
 function parsed(shape: z.ZodType, value: unknown, method: string, node: string): unknown {

@@ -7,15 +7,17 @@ import {
   parseJoinToken,
   RESOURCE_CLASSES,
 } from '@drvs/contracts';
-import { Injectable } from '@nestjs/common';
+import { Inject, Injectable } from '@nestjs/common';
 import type { Prisma } from '../../gen/client.js';
 import { credentialRepository } from '../../identity/auth/credential.repository.js';
 import { type Actor, systemActor } from '../../platform/access/actor.js';
 import { newSecret, sha256 } from '../../platform/access/secrets.js';
 import { AuditService } from '../../platform/audit/audit.service.js';
+import { CONFIG, type Config } from '../../platform/config/config.js';
 import { Database, type Transaction } from '../../platform/database/database.js';
 import { recordEvent } from '../../platform/events/record-event.js';
 import { AgentLinks } from '../agents/agent-links.js';
+import { versionRefusal } from '../agents/agent-version.js';
 import { recordFound } from '../nodes/found-devices.js';
 import { inventoryRepository } from '../nodes/inventory.repository.js';
 import { nodeRepository } from '../nodes/node.repository.js';
@@ -31,6 +33,7 @@ export class EnrolmentService {
     private readonly database: Database,
     private readonly audit: AuditService,
     private readonly links: AgentLinks,
+    @Inject(CONFIG) private readonly config: Config,
   ) {}
 
   async enrol({ token: given, name, inventory }: Enrolment): Promise<EnrolmentAnswer> {
@@ -38,6 +41,8 @@ export class EnrolmentService {
     const credential = newSecret();
     const nodeId = await this.database.system(async (tx) => {
       await this.#useToken(tx, token);
+      const refusal = versionRefusal(name, inventory.agentVersion, this.config.version);
+      if (refusal) throw refusal;
       const node = await this.#join(tx, name, sha256(credential), inventory);
       await credentialRepository.setEnrolledNode(tx, sha256(token), node);
       await this.audit.append(tx, agentActor(name), 'node.enrol', `node/${name}`, null, {

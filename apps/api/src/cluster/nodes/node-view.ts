@@ -45,6 +45,8 @@ export type NodeSummary = Pick<Node, (typeof NODE_FIELDS)[number]> & {
   occupied: number;
   /** The DRVM that has the node for itself. */
   exclusiveTo: string | null;
+  /** Of its containers, each once. */
+  versions: string[];
   given: ResourceAmounts;
   usedByGiven: Pick<ResourceAmounts, 'cpuMilli' | 'memoryMiB'>;
 };
@@ -113,6 +115,7 @@ export function summaryOf({ slices, ...node }: NodeRow): NodeSummary {
     ...node,
     occupied: slices.filter(occupies).length,
     exclusiveTo: slices.find(({ exclusive }) => exclusive)?.drvm.name ?? null,
+    versions: [...new Set(slices.flatMap(({ containerVersion }) => containerVersion ?? []))],
     given: sumAmounts(slices.map(chargedOf)),
     usedByGiven,
   };
@@ -133,6 +136,7 @@ export function nodeViewOf(node: NodeSummary, actor: Actor, now = Date.now()): N
     ...(seesWholeCluster(actor) ? placeOf(node) : { rack: null, site: null }),
     lastSeenAt: (node.heardAt ?? node.lastSeenAt)?.toISOString() ?? null,
     agentVersion: node.agentVersion,
+    containerVersions: node.versions.filter((version) => version !== node.agentVersion).sort(),
     generation: node.generation,
   };
   if (!seesWholeCluster(actor)) {

@@ -1,12 +1,15 @@
 import type { IncomingMessage } from 'node:http';
 import type { Duplex } from 'node:stream';
 import {
+  AGENT_VERSION_HEADER,
   AgentEvents,
   type AgentMethod,
   type ContainerMethod,
   type ContainerState,
   DrvsError,
   ERROR_CODES,
+  FIRST_RELEASE,
+  isVersion,
   MAX_FRAME_BYTES,
   NODE_DOWN_AFTER_MS,
   type RpcCallOptions,
@@ -14,6 +17,7 @@ import {
 } from '@drvs/contracts';
 import {
   type BeforeApplicationShutdown,
+  Inject,
   Injectable,
   Logger,
   type OnApplicationBootstrap,
@@ -31,6 +35,7 @@ import {
   type Reply,
 } from '../../cluster/agents/agent-link.js';
 import { AgentLinks } from '../../cluster/agents/agent-links.js';
+import { versionRefusal } from '../../cluster/agents/agent-version.js';
 import { BurnIn } from '../../cluster/agents/burn-in.js';
 import { ClusterMembers, WELCOME_EVERY_MS } from '../../cluster/agents/cluster-members.js';
 import { ClusterRoster } from '../../cluster/agents/cluster-roster.js';
@@ -40,6 +45,7 @@ import { websocketPipe } from '../../cluster/agents/websocket-pipe.js';
 import { requireNotQuarantined } from '../../operations/quarantine-guard.js';
 import { sha256 } from '../../platform/access/secrets.js';
 import { ApiProcesses } from '../../platform/api-processes/api-processes.js';
+import { CONFIG, type Config } from '../../platform/config/config.js';
 import { Database } from '../../platform/database/database.js';
 import { toProblem } from '../../platform/http/problem.filter.js';
 import { isId } from '../../platform/http/reference.js';
@@ -78,6 +84,7 @@ export class AgentsService implements OnApplicationBootstrap, BeforeApplicationS
     private readonly members: ClusterMembers,
     private readonly roster: ClusterRoster,
     private readonly processes: ApiProcesses,
+    @Inject(CONFIG) private readonly config: Config,
   ) {}
 
   onApplicationBootstrap(): void {
@@ -132,7 +139,7 @@ export class AgentsService implements OnApplicationBootstrap, BeforeApplicationS
   }
 
   async #open(request: IncomingMessage, socket: Duplex, head: Buffer): Promise<void> {
-    const node = await this.#nodeOf(request).catch((error: unknown) => DrvsError.from(error));
+    const node = await this.#admit(request).catch((error: unknown) => DrvsError.from(error));
     if (node instanceof DrvsError || this.#closing) {
       const error =
         node instanceof DrvsError ? node : new DrvsError('NodeUnreachable', 'The API is going down');
@@ -143,11 +150,22 @@ export class AgentsService implements OnApplicationBootstrap, BeforeApplicationS
     this.#server.handleUpgrade(request, socket, head, (websocket) => this.#connected(node, websocket));
   }
 
-  async #nodeOf(request: IncomingMessage): Promise<{ id: string; name: string }> {
+  /** @throws DrvsError for an unknown credential, or an agent of a release that the API does not work with */
+  async #admit(request: IncomingMessage): Promise<{ id: string; name: string }> {
+    const { inventory, ...node } = await this.#nodeOf(request);
+    const version = String(request.headers[AGENT_VERSION_HEADER] ?? FIRST_RELEASE);
+    if (!isVersion(version)) throw new DrvsError('InvalidInput', "the agent's version is malformed");
+    const refusal = versionRefusal(node.name, version, this.config.version, inventory);
+    if (refusal === null) return node;
+    await this.reports.refused(node, version, refusal);
+    throw refusal;
+  }
+
+  async #nodeOf(request: IncomingMessage): Promise<{ id: string; name: string; inventory: unknown }> {
     const credential = /^Bearer +(\S+)$/i.exec(request.headers.authorization ?? '')?.[1] ?? '';
     const node = await this.database.unrestricted.node.findUnique({
       where: { credentialHash: sha256(credential) },
-      select: { id: true, name: true },
+      select: { id: true, name: true, inventory: true },
     });
     if (node) return node;
     throw new DrvsError('NotAuthenticated', 'The credential does not belong to any node', {

@@ -3,6 +3,8 @@ import {
   type ContainerEvent,
   type ContainerState,
   capabilitiesOf,
+  containerVersionOf,
+  type DrvsError,
   type Heartbeat,
   type NodeInventory,
 } from '@drvs/contracts';
@@ -65,6 +67,28 @@ export class NodeReports {
     await nodeRepository.markSeen(this.database.unrestricted, nodeId);
   }
 
+  /** Records the version of an agent that was refused for it, and one event however often the agent retries. */
+  async refused(node: { id: string; name: string }, version: string, refusal: DrvsError): Promise<void> {
+    await this.database.system(async (tx) => {
+      const where = { id: node.id, agentVersion: { not: version } };
+      await nodeRepository.reviseIf(tx, where, { agentVersion: version });
+      const last = await tx.event.findFirst({
+        where: { nodeId: node.id, kind: { in: ['node.refused', 'node.up'] } },
+        orderBy: { id: 'desc' },
+        select: { text: true },
+      });
+      const text = `${refusal.message}. ${refusal.hint}`;
+      if (last?.text === text) return;
+      await recordEvent(tx, {
+        kind: 'node.refused',
+        nodeId: node.id,
+        node: node.name,
+        text,
+        data: { version },
+      });
+    });
+  }
+
   /** False when there is no such node any more. */
   async heartbeat(
     nodeId: string,
@@ -105,6 +129,7 @@ export class NodeReports {
         // It may quote a log; PostgreSQL refuses NUL and lone surrogates.
         detail: container.detail.slice(0, MAX_DETAIL_LENGTH).replace(/[\p{Cc}\p{Cs}]/gu, ' '),
         is_storage_lost: container.storage?.isLost,
+        version: containerVersionOf(container),
       })),
     );
     // The database's clock is read first, so a delay anywhere makes a report look older, never newer than a later change.
@@ -160,8 +185,15 @@ export class NodeReports {
     // An agent tells it at each connection: a node that was switched on has joined.
     await powerRepository.setInventoryAt(this.database.unrestricted, nodeId, new Date());
     await this.database.system(async (tx) => {
-      const node = await tx.node.findUnique({ where: { id: nodeId }, select: { inventory: true } });
-      if (!node || isDeepStrictEqual(node.inventory, JSON.parse(JSON.stringify(inventory)))) return;
+      const node = await tx.node.findUnique({
+        where: { id: nodeId },
+        select: { inventory: true, agentVersion: true },
+      });
+      const known = {
+        inventory: JSON.parse(JSON.stringify(inventory)),
+        agentVersion: inventory.agentVersion,
+      };
+      if (!node || isDeepStrictEqual(node, known)) return;
       await nodeRepository.revise(tx, nodeId, {
         inventory: inventory as unknown as Prisma.InputJsonObject,
         agentVersion: inventory.agentVersion,

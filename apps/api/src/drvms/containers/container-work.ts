@@ -5,6 +5,7 @@ import {
   type ContainerSpec,
   type ContainerState,
   capabilitiesOf,
+  containerVersionOf,
   DrvsError,
   type ProcessRow,
   type ResourceAmounts,
@@ -297,11 +298,17 @@ export class ContainerWork {
     return { drvm, slice };
   }
 
-  async #note(sliceId: string, { state, isolation, generation }: ContainerState): Promise<void> {
+  async #note(sliceId: string, container: ContainerState): Promise<void> {
+    const { state, isolation, generation } = container;
     await sliceRepository.setContainers(
       this.database.unrestricted,
       { id: sliceId },
-      { containerState: state, isolation, appliedGeneration: generation },
+      {
+        containerState: state,
+        containerVersion: containerVersionOf(container),
+        isolation,
+        appliedGeneration: generation,
+      },
     );
   }
 

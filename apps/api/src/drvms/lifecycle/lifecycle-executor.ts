@@ -6,6 +6,7 @@ import {
   type ContainerSpec,
   type ContainerState,
   capabilitiesOf,
+  containerVersionOf,
   DrvsError,
   DvosKind,
   type MigrationMode,
@@ -560,6 +561,7 @@ const ids = ({ operationId, drvmId }: OperationContext) => ({ operationId, drvmI
 export function stateColumns(state: ContainerState) {
   return {
     containerState: state.state,
+    containerVersion: containerVersionOf(state),
     isolation: state.isolation,
     usedMemoryMiB: Math.round(state.residentBytes / 1_048_576),
     processes: state.processes,

@@ -63,18 +63,21 @@ export interface LifecycleParams {
   storageOnly?: boolean;
   /** Of a start: slices move first, so its nodes are not known yet. */
   needsRoom?: boolean;
+  /** Of a start: all containers are stopped first. */
+  isRestart?: boolean;
 }
 
 export function lifecycleSteps(
   kind: OperationKind,
   slices: readonly PlannedSlice[],
-  { storageOnly, needsRoom }: LifecycleParams = {},
+  { storageOnly, needsRoom, isRestart }: LifecycleParams = {},
 ): LifecycleStep[] {
   if (needsRoom)
     return stepsOf(
       [once('make-room', 'move to nodes with room'), once('start-moved', 'start the containers')],
       [],
     );
+  if (isRestart) return stepsOf([PHASES['drvm.stop']![0]!, ...PHASES['drvm.start']!], slices);
   if (storageOnly) return stepsOf([...PHASES['drvm.create']!, ...PHASES['drvm.stop']!], slices);
   return stepsOf(PHASES[kind] ?? [], slices);
 }

@@ -1,4 +1,5 @@
 import type { NodeSnapshot } from '@drvs/policy';
+import { hasCurrentAgent, taintsOf } from '../../cluster/nodes/mixed-releases.js';
 import { isThroughProbation, placeOf, traitsOf } from '../../cluster/nodes/node-rules.js';
 import { ledgerOf, nodeState } from '../../cluster/nodes/node-view.js';
 import type { Inventory, Node } from '../../gen/client.js';
@@ -7,7 +8,15 @@ import { sumAmounts } from '../../platform/resources/amounts.js';
 
 type Found = Pick<
   Node,
-  'id' | 'name' | 'wantedState' | 'probation' | 'traits' | 'foundTraits' | 'taints' | 'labels'
+  | 'id'
+  | 'name'
+  | 'wantedState'
+  | 'probation'
+  | 'traits'
+  | 'foundTraits'
+  | 'taints'
+  | 'labels'
+  | 'agentVersion'
 > & {
   lastSeenAtMs: number | null;
   seal: string;
@@ -55,7 +64,7 @@ export async function clusterSnapshot(
       'id', n.id, 'name', n.name, 'wantedState', n.wanted_state,
       'lastSeenAtMs', extract(epoch FROM n.last_seen_at) * 1000,
       'probation', n.probation, 'traits', n.traits, 'foundTraits', n.found_traits, 'taints', n.taints,
-      'labels', n.labels,
+      'labels', n.labels, 'agentVersion', n.agent_version,
       'seal', node_seal(n.wanted_state, n.probation, n.traits, n.found_traits, n.taints, n.labels),
       'inventories', coalesce(i.rows, '[]'),
       'slices', s.count, 'occupied', s.occupied, 'isExclusive', s.is_exclusive, 'drvmIds', s.drvm_ids,
@@ -78,6 +87,9 @@ export async function clusterSnapshot(
     lastSeenAt: lastSeenAtMs === null ? null : new Date(lastSeenAtMs),
   }));
   const devices = await devicesByNode(tx, deviceTypes);
+  // Only a few nodes may have been read; the others matter when none of those is upgraded.
+  const isAnyCurrent =
+    hasCurrentAgent(rows) || hasCurrentAgent(await tx.node.findMany({ select: { agentVersion: true } }));
   return rows.map((row) => {
     const { free, given, step } = ledgerOf(
       row.inventories.map(([name, total, reserved, used, allocationRatio, each]) => ({
@@ -101,7 +113,7 @@ export async function clusterSnapshot(
       heldOut: row.heldOut,
       isOnProbation: !isThroughProbation(row),
       traits: traitsOf(row),
-      taints: row.taints,
+      taints: taintsOf(row, isAnyCurrent),
       ...placeOf(row),
       drvmIds: row.drvmIds,
       devices: devices.get(row.id) ?? [],

@@ -1,9 +1,25 @@
-import { DrvsError } from '@drvs/contracts';
+import { DrvsError, hasOldProcessFormat } from '@drvs/contracts';
 import type { DrvmRow } from '../state/drvm-view.js';
 
 /** Names of the nodes of a DRVM that take nothing new. */
 export function closedNodes({ slices }: DrvmRow): string[] {
   return slices.filter(({ node }) => node.wantedState !== 'active').map(({ node }) => node.name);
+}
+
+/** An old container would ignore the request, and run the program unprotected. @throws DrvsError StateConflict */
+export function requireCurrentContainers({ name, slices }: DrvmRow): void {
+  if (
+    !slices.some(({ containerVersion }) => containerVersion !== null && hasOldProcessFormat(containerVersion))
+  )
+    return;
+  throw new DrvsError(
+    'StateConflict',
+    `${name} still runs a version of DRVS that cannot replicate processes`,
+    {
+      hint: 'Finish the upgrade: drvs upgrade',
+      field: 'replicate',
+    },
+  );
 }
 
 /** @throws DrvsError StateConflict */

@@ -21,7 +21,7 @@ import { RunRecorder } from '../runs/run-recorder.js';
 import type { DrvmRow } from '../state/drvm-view.js';
 import { checkStart } from './check-start.js';
 import { previewMigration } from './migration-preview.js';
-import { closedNodes, requireOpen } from './open-nodes.js';
+import { closedNodes, requireCurrentContainers, requireOpen } from './open-nodes.js';
 import { PrimaryService } from './primary.service.js';
 
 /** A piece of what a process wrote: bytes of one stream, at their offset in all that it wrote. */
@@ -90,7 +90,10 @@ export class ProcessesService {
     const found = await this.home.use(actor, drvm, 'use');
     checkStart(request, found.dvos);
     const replicate = request.replicate ?? found.replicate;
-    if (replicate) requireReplicas(found);
+    if (replicate) {
+      requireReplicas(found);
+      requireCurrentContainers(found);
+    }
     const closed = closedNodes(found);
     if (request.node !== null) requireOpen(closed, request.node, 'node');
     const params = { ...request, replicate: replicate || undefined, avoid: [...request.avoid, ...closed] };

@@ -11,6 +11,7 @@ import {
   UNVERSIONED,
 } from '@drvs/contracts';
 import { isFenced } from '../../cluster/nodes/fenced.js';
+import { isOldContainer } from '../../cluster/nodes/mixed-releases.js';
 import type { Prisma } from '../../gen/client.js';
 import type { Transaction } from '../../platform/database/database.js';
 import { digestOf } from './drvm-image.js';
@@ -25,7 +26,13 @@ export const WITH_SPEC = {
   slices: {
     include: {
       node: {
-        select: { name: true, wantedState: true, lastSeenAt: true, failure: { select: { phase: true } } },
+        select: {
+          name: true,
+          agentVersion: true,
+          wantedState: true,
+          lastSeenAt: true,
+          failure: { select: { phase: true } },
+        },
       },
     },
     orderBy: { index: 'asc' },
@@ -56,6 +63,8 @@ export function specOf(drvm: SpecifiedDrvm, index: number, limits?: ResourceAmou
   if (!own?.certificate || drvm.authorityCertificate === null) {
     throw new DrvsError('Internal', `slice ${index} of ${drvm.name} has no certificate`);
   }
+  const primary = drvm.slices.find((slice) => slice.index === drvm.homeIndex) ?? own;
+  const runsProgramsOfPrimary = (peer: typeof own) => isOldContainer(peer) === isOldContainer(primary);
   return {
     drvmId: drvm.id,
     drvmName: drvm.name,
@@ -101,7 +110,7 @@ export function specOf(drvm: SpecifiedDrvm, index: number, limits?: ResourceAmou
         nodeName: peer.node.name,
         host: peer.host!,
         port: peer.port!,
-        ...(peer.node.wantedState === 'active' ? {} : { isClosed: true }),
+        ...(peer.node.wantedState === 'active' && runsProgramsOfPrimary(peer) ? {} : { isClosed: true }),
         ...(peer.retiring ? { isRetiring: true } : {}),
         ...(capabilitiesOf(drvm.dvos).spreadFiles ? { diskGiB: peer.heldDiskGiB } : {}),
       })),

@@ -9,7 +9,7 @@ import { Database } from '../../platform/database/database.js';
 import { eachAtMost } from '../../platform/jobs/each-at-most.js';
 import { checkBackups, checkCertificates, checkDatabase, checkRedis } from './cluster-checks.js';
 import type { Verdict } from './findings.js';
-import { agentIsDown, type CheckedNode, checkNode } from './node-checks.js';
+import { agentIsDown, type CheckedNode, checkDownNode, checkNode } from './node-checks.js';
 
 const NODES_AT_ONCE = 32;
 /** Each node tries the ports of the next ones by name, so that each is tried from several others. */
@@ -64,7 +64,7 @@ export class DiagnosisService {
       found.set(node, findingsOf(node.name, verdicts));
     });
     return nodes.flatMap(
-      (node) => found.get(node) ?? findingsOf(node.name, agentIsDown(node.name, 'it is down')),
+      (node) => found.get(node) ?? findingsOf(node.name, checkDownNode(node, this.config.version)),
     );
   }
 }

@@ -6,6 +6,7 @@ import {
   type ResourceAmounts,
 } from '@drvs/contracts';
 import type { AgentCalls } from '../../cluster/agents/agent-link.js';
+import { versionRefusal } from '../../cluster/agents/agent-version.js';
 import { checkNow } from '../../cluster/agents/burn-in.js';
 import { addressOf } from '../../cluster/agents/member-address.js';
 import type { Node } from '../../gen/client.js';
@@ -39,7 +40,7 @@ export async function checkNode(
           ? ok(`version ${version}`)
           : warning(
               `version ${node.agentVersion}, and the API has ${version}`,
-              'Upgrade the older of the two.',
+              'Upgrade the API first, then run `drvs upgrade`.',
             ),
       clock: clockOf(item('clock')),
       cgroups: cgroupsOf(inventory),
@@ -50,6 +51,11 @@ export async function checkNode(
   } catch (error) {
     return agentIsDown(node.name, `it cannot be checked: ${DrvsError.from(error).message}`);
   }
+}
+
+export function checkDownNode({ name, agentVersion, inventory }: CheckedNode, version: string): Verdicts {
+  const refusal = versionRefusal(name, agentVersion, version, inventory);
+  return refusal ? { agent: failed(refusal.message, refusal.hint!) } : agentIsDown(name, 'it is down');
 }
 
 function clockOf({ passed, detail, figures }: NodeCheckItem): Verdict {

@@ -31,6 +31,7 @@ import {
   maintenanceSteps,
 } from './maintenance-steps.js';
 import { type MaintainedNode, type MaintenanceWork, maintenanceOf, WorkAnswers } from './maintenance-work.js';
+import { UpgradeSteps } from './upgrade-steps.js';
 
 /** A plan or a node is looked at this often by itself, should a notice be lost. */
 const LOOK_EVERY_MS = 1_000;
@@ -39,6 +40,10 @@ const ASK_AGAIN_MS = 2_000;
 /** A DRVM that is being changed now keeps a node from being empty: drained again after this. */
 const BUSY_PAUSE_MS = 5_000;
 const RESTORE_ATTEMPTS = 5;
+/** An upgrade goes on without a DRVM that stays busy: its container outlives the agent. */
+const UPGRADE_DRAIN_ATTEMPTS = 12;
+/** An upgrade waits this long for a node that is down when its turn comes. */
+const UPGRADE_AWAY_MS = 300_000;
 /** For each restore on the way back of a maintenance that was cancelled. */
 const WAY_BACK_MS = 1_200_000;
 /** Longer than all tries of the power's own state machine together: it says what failed, not this. */
@@ -63,6 +68,7 @@ export class MaintenanceExecutor implements StepExecutor<MaintenanceStep> {
     private readonly session: LedgerSession,
     private readonly power: PowerService,
     private readonly plans: PlansService,
+    private readonly upgrades: UpgradeSteps,
     handlers: OperationHandlers,
   ) {
     handlers.register(this);
@@ -92,6 +98,7 @@ export class MaintenanceExecutor implements StepExecutor<MaintenanceStep> {
   ): Promise<StepOutcome> {
     if (step.action === 'maintain-close') return this.#close(step, context);
     if (step.action === 'maintain-conclude') return this.#conclude(step, context);
+    if (step.action === 'maintain-restart') return this.#restart(step, context, options);
     const [node] = step.nodes;
     if (!node) throw new DrvsError('Internal', `${step.name} names no node`);
     const failed = await this.#failedOf(node, step, context);
@@ -150,11 +157,8 @@ export class MaintenanceExecutor implements StepExecutor<MaintenanceStep> {
   }
 
   /** Nodes that are closed already are left so, and are not opened on the way back. */
-  async #close(
-    { nodes, position }: MaintenanceStep,
-    { operationId, requestedBy }: OperationContext,
-  ): Promise<StepOutcome> {
-    await this.#requireNoneFailed(operationId, position);
+  async #close({ nodes, position }: MaintenanceStep, context: OperationContext): Promise<StepOutcome> {
+    await this.#requireNoneFailed(context, position);
     const rows = await this.database.unrestricted.node.findMany({
       where: { id: { in: nodes.map(({ id }) => id) } },
       select: { id: true, wantedState: true },
@@ -166,7 +170,7 @@ export class MaintenanceExecutor implements StepExecutor<MaintenanceStep> {
     return {
       output: { closed },
       settle: async (tx) => {
-        for (const id of closed) await cordon(tx, id, requestedBy);
+        for (const id of closed) await cordon(tx, id, context.requestedBy);
       },
     };
   }
@@ -179,9 +183,13 @@ export class MaintenanceExecutor implements StepExecutor<MaintenanceStep> {
   ): Promise<StepOutcome> {
     const cause = causeOf(context, position);
     const until = Date.now() + options.withinMs;
-    const begin = () =>
-      this.plans.drain(actorOf(context), node.id, false, cause, workOf(context).allowUnprotected);
-    for (let id = await this.#childOf(cause, context.operationId); ; id = null) {
+    const { allowUnprotected, upgrade } = workOf(context);
+    const begin = () => this.plans.drain(actorOf(context), node.id, false, cause, allowUnprotected);
+    let id = await this.#childOf(cause, context.operationId);
+    if (upgrade && id === null && !(await this.upgrades.needsDrain(node.id, upgrade.version)))
+      return { skipped: 'it has no container that a drain can replace' };
+    for (let attempt = 1; ; attempt++, id = null) {
+      if (upgrade && id === null) await this.#untilUp(node, Date.now() + UPGRADE_AWAY_MS, options.signal);
       id ??= await this.#begin(begin, until, context, options.signal);
       const child = await this.#ended(id, options.signal);
       if (child.state !== 'succeeded' && !hasOnlyLeftSlices(child))
@@ -189,6 +197,8 @@ export class MaintenanceExecutor implements StepExecutor<MaintenanceStep> {
       const { stays } = outcomeIn(child);
       if (stays.length === 0) return { output: childOutput(child) };
       const isPassing = stays.every(({ rule }) => rule === 'busy');
+      if (upgrade && (!isPassing || attempt === UPGRADE_DRAIN_ATTEMPTS))
+        return { output: childOutput(child) };
       if (!isPassing || Date.now() >= until) {
         const told = stays.map(({ what, reason }) => `${what} (${reason})`).join(', ');
         throw new DrvsError('StateConflict', `${node.name} is not empty: ${told}`, {
@@ -209,11 +219,13 @@ export class MaintenanceExecutor implements StepExecutor<MaintenanceStep> {
     { operationId, log, params }: OperationContext,
     { signal }: NodeJobOptions,
   ): Promise<StepOutcome> {
-    const { work } = workOf({ params });
+    const { work, upgrade } = workOf({ params });
     const withinMs = work.kind === 'wait' ? work.withinSeconds * 1_000 : 0;
     const until = (await this.#begunAt(operationId, position)) + withinMs;
     await this.database.system(async (tx) => {
-      const text = `${node.name} is empty: the work on it may begin. Then: drvs op continue ${operationId} ${node.name}`;
+      const text = upgrade
+        ? `${node.name} is ready: install ${upgrade.version} on it and restart its agent`
+        : `${node.name} is empty: the work on it may begin. Then: drvs op continue ${operationId} ${node.name}`;
       await recordEvent(tx, {
         kind: 'maintenance.waiting',
         nodeId: node.id,
@@ -234,14 +246,26 @@ export class MaintenanceExecutor implements StepExecutor<MaintenanceStep> {
         // It has been heard: when this is tried again, somebody is waited for again.
         await this.#forgetResponse(operationId, node.id);
         throw new DrvsError('StateConflict', `the work on ${node.name} failed: ${answer.failure}`, {
-          hint: `${node.name} stays drained, and no other group is started. When it is healthy: drvs op retry ${operationId}, or drvs node restore ${node.name}`,
+          hint: upgrade
+            ? 'It stays cordoned. To continue: drvs upgrade --apply'
+            : `${node.name} stays drained, and no other group is started. When it is healthy: drvs op retry ${operationId}, or drvs node restore ${node.name}`,
         });
       }
-      if (answer) {
+      if (upgrade) {
+        const isConfirmed = answer !== undefined || !upgrade.confirmEach;
+        if (isConfirmed && (await this.upgrades.hasNewAgent(node.id, upgrade.version))) return {};
+        if (Date.now() >= until) {
+          await this.#forgetResponse(operationId, node.id);
+          throw new DrvsError(
+            'StateConflict',
+            `${node.name} was not upgraded to ${upgrade.version} within ${withinMs / 1_000} s`,
+            { hint: 'It stays cordoned. To continue: drvs upgrade --apply' },
+          );
+        }
+      } else if (answer) {
         log(`${answer.by} confirmed that the work on ${node.name} is done`);
         return { output: { by: answer.by, at: answer.at } };
-      }
-      if (Date.now() >= until) {
+      } else if (Date.now() >= until) {
         throw new DrvsError(
           'StateConflict',
           `nobody confirmed within ${withinMs / 1_000} s that the work on ${node.name} is done`,
@@ -273,6 +297,8 @@ export class MaintenanceExecutor implements StepExecutor<MaintenanceStep> {
     context: OperationContext,
     { withinMs, signal }: NodeJobOptions,
   ): Promise<StepOutcome> {
+    if (workOf(context).upgrade && !(await this.#hasCordoned(node, context)))
+      return { skipped: 'it was cordoned before the upgrade' };
     const child = await this.#restored(
       node,
       causeOf(context, position),
@@ -281,6 +307,33 @@ export class MaintenanceExecutor implements StepExecutor<MaintenanceStep> {
       signal,
     );
     return { output: childOutput(child) };
+  }
+
+  async #hasCordoned({ id }: MaintainedNode, context: OperationContext): Promise<boolean> {
+    const { steps, rows } = await this.#walked(context);
+    return steps.some(
+      (step) =>
+        step.action === 'maintain-close' &&
+        closedBy(rows[step.position], step).some((node) => node.id === id),
+    );
+  }
+
+  async #restart(
+    { position, name, drvmId = '' }: MaintenanceStep,
+    context: OperationContext,
+    { withinMs, signal }: NodeJobOptions,
+  ): Promise<StepOutcome> {
+    const cause = causeOf(context, position);
+    let id = await this.#childOf(cause, context.operationId);
+    if (id === null) {
+      const skipped = await this.upgrades.whyNoRestart(drvmId, workOf(context).upgrade!.version);
+      if (skipped !== null) return { skipped };
+      const begin = () => this.upgrades.restart(actorOf(context), drvmId, cause);
+      id = await this.#begin(begin, Date.now() + withinMs, context, signal);
+    }
+    const child = await this.#ended(id, signal);
+    if (child.state !== 'succeeded') throw notDone(`the step "${name}" failed`, child);
+    return { output: { operation: id } };
   }
 
   /** Repeats the restore a few times while a DRVM that should come back is busy. */
@@ -341,27 +394,32 @@ export class MaintenanceExecutor implements StepExecutor<MaintenanceStep> {
   }
 
   async #conclude({ position }: MaintenanceStep, context: OperationContext): Promise<StepOutcome> {
-    await this.#requireNoneFailed(context.operationId, position);
+    await this.#requireNoneFailed(context, position);
     const outcome = await this.#outcome(context);
+    const { upgrade } = workOf(context);
     const names = outcome.nodes.map(({ node }) => node).join(', ');
     return {
       result: outcome as unknown as Prisma.InputJsonObject,
       event: {
         kind: 'maintenance.done',
-        text: `the maintenance of ${names} is done`,
+        text: upgrade ? `the upgrade to ${upgrade.version} is done` : `the maintenance of ${names} is done`,
         data: { nodes: names },
       },
     };
   }
 
-  async #requireNoneFailed(operationId: string, position: number): Promise<void> {
+  async #requireNoneFailed(context: OperationContext, position: number): Promise<void> {
+    const { operationId } = context;
+    const isUpgrade = workOf(context).upgrade !== undefined;
     const failed = await this.database.unrestricted.operationStep.findMany({
       where: { operationId, position: { lt: position }, state: 'failed' },
       orderBy: { position: 'asc' },
     });
     if (failed.length === 0) return;
     throw new DrvsError('StateConflict', failed.map(({ error, name }) => error ?? name).join('; '), {
-      hint: `No other node is touched. See \`drvs op show ${operationId}\`; when it is fixed: drvs op retry ${operationId}`,
+      hint: isUpgrade
+        ? 'No other node is touched. When the cause is fixed, run the upgrade again to resume it.'
+        : `No other node is touched. See \`drvs op show ${operationId}\`; when it is fixed: drvs op retry ${operationId}`,
       details: { steps: failed.map(({ name }) => name) },
     });
   }
@@ -431,7 +489,7 @@ export class MaintenanceExecutor implements StepExecutor<MaintenanceStep> {
       where: {
         // Ids rise with time: older operations need not be looked at.
         id: { gt: operationId },
-        kind: 'plan.apply',
+        kind: { in: ['plan.apply', 'drvm.start'] },
         params: { path: ['cause'], equals: cause },
         OR: [{ endedAt: null }, { endedAt: { gte: startedAt ?? new Date(0) } }],
       },

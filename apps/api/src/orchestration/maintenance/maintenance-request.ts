@@ -1,12 +1,13 @@
 import { RESTORE_MODES } from '@drvs/contracts';
 import { z } from 'zod';
 import { AllowUnprotected } from '../plans/plan-request.js';
-import { NodeWork } from './maintenance-work.js';
+import { NodeWork, WithinSeconds } from './maintenance-work.js';
 
 const NODES_MAX = 100;
 /** Out of use at the same time: as many steps as an operation does side by side. */
 const AT_ONCE_MAX = 16;
 const FAILURE_MAX = 500;
+const RESTARTS_MAX = 10_000;
 const NodeReference = z.string().min(1).max(100);
 
 export const MaintenanceRequest = z
@@ -25,6 +26,25 @@ export const MaintenanceRequest = z
     message: 'a node is named twice',
   });
 export type MaintenanceRequest = z.infer<typeof MaintenanceRequest>;
+
+export const UpgradePlanRequest = z.strictObject({ allowUnprotected: AllowUnprotected });
+export type UpgradePlanRequest = z.infer<typeof UpgradePlanRequest>;
+
+export const UpgradeRequest = UpgradePlanRequest.extend({
+  restart: z
+    .array(z.uuid())
+    .max(RESTARTS_MAX)
+    .optional()
+    .describe(
+      "The ids of those of the plan's `restarts` that may be restarted. Required if the plan has any",
+    ),
+  confirmEach: z
+    .boolean()
+    .default(false)
+    .describe('Wait at each node for `operations/{id}/continue`, as well as for its new agent'),
+  withinSeconds: WithinSeconds.describe('How long each node waits for its new agent'),
+});
+export type UpgradeRequest = z.infer<typeof UpgradeRequest>;
 
 export const ContinueRequest = z.strictObject({
   /** By name; without it all of whom it is waiting to be told. */

@@ -8,23 +8,31 @@ export const DEADLINE_MS = {
   'maintain-work': 8 * 86_400_000,
   'maintain-restore': 21_600_000,
   'maintain-check': 900_000,
+  'maintain-restart': 3_600_000,
   'maintain-conclude': 30_000,
 };
 export type MaintenanceAction = keyof typeof DEADLINE_MS;
 
 export interface MaintenanceStep extends PlannedStep<MaintenanceAction> {
   nodes: readonly MaintainedNode[];
+  /** Of a restart. */
+  drvmId?: string;
 }
 
 /**
  * Group after group of nodes: a group is closed whole, so that nothing moves from one of its nodes to another; drained
  * and restored one by one, because each of these plans counts on the rest of the cluster; and worked on side by side.
  */
-export function maintenanceSteps({ nodes, atOnce, work }: MaintenanceWork): MaintenanceStep[] {
+export function maintenanceSteps({ nodes, atOnce, work, upgrade }: MaintenanceWork): MaintenanceStep[] {
   const steps: MaintenanceStep[] = [];
   let phase = 0;
-  const add = (action: MaintenanceAction, name: string, about: readonly MaintainedNode[]): void => {
-    steps.push({ position: steps.length, phase, action, name, slice: null, nodes: about });
+  const add = (
+    action: MaintenanceAction,
+    name: string,
+    about: readonly MaintainedNode[],
+    drvmId?: string,
+  ): void => {
+    steps.push({ position: steps.length, phase, action, name, slice: null, nodes: about, drvmId });
   };
   const oneByOne = (action: MaintenanceAction, verb: string, group: readonly MaintainedNode[]): void => {
     for (const node of group) {
@@ -45,12 +53,17 @@ export function maintenanceSteps({ nodes, atOnce, work }: MaintenanceWork): Main
     add('maintain-close', `cordon ${group.map(({ name }) => name).join(', ')}`, group);
     phase++;
     oneByOne('maintain-drain', 'drain', group);
-    if (work.kind === 'wait')
+    if (upgrade) sideBySide('maintain-work', (node) => `wait until ${node} runs ${upgrade.version}`, group);
+    else if (work.kind === 'wait')
       sideBySide('maintain-work', (node) => `wait until the work on ${node} is done`, group);
     if (work.kind === 'power-cycle')
       sideBySide('maintain-work', (node) => `switch ${node} off and on again`, group);
     oneByOne('maintain-restore', 'restore', group);
     sideBySide('maintain-check', (node) => `wait until ${node} is healthy`, group);
+  }
+  for (const { id, name } of upgrade?.restarts ?? []) {
+    add('maintain-restart', `restart ${name}`, [], id);
+    phase++;
   }
   add('maintain-conclude', 'summarize the results', []);
   return steps;

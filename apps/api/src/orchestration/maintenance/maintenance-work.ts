@@ -1,29 +1,42 @@
 import { RESTORE_MODES } from '@drvs/contracts';
 import { z } from 'zod';
 
+export const WithinSeconds = z
+  .int()
+  .min(1)
+  .max(7 * 86_400)
+  .default(86_400);
+
+const Named = z.object({ id: z.string(), name: z.string() });
+
 /** What is done to each node once it is empty. */
 export const NodeWork = z.discriminatedUnion('kind', [
   z.strictObject({ kind: z.literal('none') }),
   z.strictObject({
     kind: z.literal('wait'),
     /** From the time at which the node is empty until somebody has said that the work is done. */
-    withinSeconds: z
-      .int()
-      .min(1)
-      .max(7 * 86_400)
-      .default(86_400),
+    withinSeconds: WithinSeconds,
   }),
   z.strictObject({ kind: z.literal('power-cycle') }),
 ]);
 
 /** The parameters of a `node.maintain`, as they were accepted. */
 export const MaintenanceWork = z.object({
-  nodes: z.array(z.object({ id: z.string(), name: z.string() })).min(1),
+  nodes: z.array(Named),
   /** Nodes that are out of use at the same time, at most. */
   atOnce: z.int().min(1),
   work: NodeWork,
   mode: z.enum(RESTORE_MODES),
   allowUnprotected: z.boolean().optional(),
+  /** The work on a node is to replace its agent with this version. */
+  upgrade: z
+    .object({
+      version: z.string(),
+      confirmEach: z.boolean(),
+      /** DRVMs that are restarted at the end if they still have an older container. */
+      restarts: z.array(Named),
+    })
+    .optional(),
   /** In whose name the nodes are drained and restored. */
   by: z.object({ userId: z.string().nullable(), tokenId: z.string().nullable(), name: z.string() }),
 });

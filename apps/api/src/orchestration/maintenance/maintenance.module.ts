@@ -5,12 +5,15 @@ import { PlansModule } from '../plans/plans.module.js';
 import { MaintenanceController } from './maintenance.controller.js';
 import { MaintenanceExecutor } from './maintenance-executor.js';
 import { NodeMaintenance } from './node-maintenance.service.js';
+import { UpgradeController } from './upgrade.controller.js';
+import { Upgrades } from './upgrade.service.js';
+import { UpgradeSteps } from './upgrade-steps.js';
 
-/** Rolling maintenance of nodes. */
+/** Rolling maintenance of nodes, and the rolling upgrade that is built on it. */
 @Module({
   imports: [OperationsModule, PlansModule, PowerCoreModule],
-  controllers: [MaintenanceController],
-  providers: [MaintenanceExecutor, NodeMaintenance],
-  exports: [NodeMaintenance],
+  controllers: [MaintenanceController, UpgradeController],
+  providers: [MaintenanceExecutor, NodeMaintenance, Upgrades, UpgradeSteps],
+  exports: [NodeMaintenance, Upgrades],
 })
 export class MaintenanceModule {}

@@ -55,22 +55,23 @@ export class NodeMaintenance {
       });
     }
     if (work.kind === 'power-cycle') await this.#requireDrivers(found);
+    const named = found.map(({ id, name }) => ({ id, name }));
+    return this.accept(actor, { nodes: named, atOnce, work, mode, allowUnprotected });
+  }
+
+  /** @throws DrvsError OperationUnderWay when one of the nodes is being maintained already */
+  async accept(actor: Actor, request: Omit<MaintenanceWork, 'by'>): Promise<OperationView> {
     const { userId, tokenId, name } = actor;
-    const maintenance: MaintenanceWork = {
-      nodes: found.map((node) => ({ id: node.id, name: node.name })),
-      atOnce,
-      work,
-      mode,
-      allowUnprotected,
-      by: { userId, tokenId, name },
-    };
+    const maintenance: MaintenanceWork = { ...request, by: { userId, tokenId, name } };
+    const { atOnce, work, mode, upgrade } = request;
     const names = maintenance.nodes.map((node) => node.name);
+    const subject = names.length === 1 ? `node/${names[0]}` : `maintenance/${names.length} nodes`;
     const id = await this.database.system(async (tx) => {
       await tx.$queryRaw`SELECT pg_advisory_xact_lock(hashtext('drvs.maintenance'))::text`;
       await requireNotMaintained(tx, maintenance);
       const operation = await this.operations.start(tx, {
         kind: 'node.maintain',
-        subject: names.length === 1 ? `node/${names[0]}` : `maintenance/${names.length} nodes`,
+        subject: upgrade ? `upgrade/${upgrade.version}` : subject,
         tenantId: null,
         drvmId: null,
         params: { maintenance } as unknown as Prisma.InputJsonObject,
@@ -81,6 +82,7 @@ export class NodeMaintenance {
         atOnce,
         work: work.kind,
         mode,
+        ...(upgrade && { version: upgrade.version, restarts: upgrade.restarts.map((drvm) => drvm.name) }),
       });
       return operation.id;
     });

@@ -1,5 +1,11 @@
 import { createHash } from 'node:crypto';
-import { capabilitiesOf, DEFAULT_DVOS, NO_RESOURCES, type PauseCost } from '@drvs/contracts';
+import {
+  capabilitiesOf,
+  DEFAULT_DVOS,
+  hasOldProcessFormat,
+  NO_RESOURCES,
+  type PauseCost,
+} from '@drvs/contracts';
 import {
   type ClusterSnapshot,
   type DrvmRecord,
@@ -9,6 +15,7 @@ import {
   type SliceRecord,
 } from '@drvs/policy';
 import { isFenced } from '../../cluster/nodes/fenced.js';
+import { hasCurrentAgent, taintsOf } from '../../cluster/nodes/mixed-releases.js';
 import { isThroughProbation, placeOf, traitsOf } from '../../cluster/nodes/node-rules.js';
 import { ledgerOf, nodeState } from '../../cluster/nodes/node-view.js';
 import { plannerPower } from '../../cluster/power/power-model.js';
@@ -28,6 +35,7 @@ export type LiveNode = Pick<
   | 'id'
   | 'name'
   | 'wantedState'
+  | 'agentVersion'
   | 'lastSeenAt'
   | 'generation'
   | 'inventory'
@@ -104,13 +112,24 @@ export function liveSnapshot(state: LiveState): ClusterSnapshot {
     ),
   );
   const taints = new Set(nodes.flatMap((node) => node.taints));
+  const isAnyCurrent = hasCurrentAgent(nodes);
+  const outdated = new Set(
+    (isAnyCurrent ? nodes : []).flatMap(({ slices }) =>
+      slices.flatMap(({ drvmId, containerVersion }) =>
+        containerVersion !== null && hasOldProcessFormat(containerVersion) ? [drvmId] : [],
+      ),
+    ),
+  );
   return {
     id: createHash('sha256')
       .update(JSON.stringify(generationsOf(state)))
       .digest('hex')
       .slice(0, 16),
     atMs,
-    nodes: nodes.map((node) => nodeRecord(node, forbidden, state)),
+    nodes: nodes.map((node) => ({
+      ...nodeRecord(node, forbidden, state),
+      taints: taintsOf(node, isAnyCurrent),
+    })),
     drvms: drvms.map((drvm): DrvmRecord => {
       const { require, forbid, tolerate } = demands.get(drvm.id)!;
       const { traits = [], chosen = [] } = hostOf(drvm) ?? {};
@@ -135,15 +154,16 @@ export function liveSnapshot(state: LiveState): ClusterSnapshot {
       };
     }),
     slices: nodes.flatMap(({ slices }) =>
-      slices.map((slice) =>
-        sliceRecord(
+      slices.map((slice) => ({
+        ...sliceRecord(
           slice,
           byId.get(slice.drvmId),
           inside.get(`${slice.drvmId}/${slice.nodeId}`) ?? [],
           state,
           impaired.has(slice.drvmId),
         ),
-      ),
+        ...(outdated.has(slice.drvmId) && { stays: 'old-release' as const }),
+      })),
     ),
     processes: records,
     movesLastHour: movedAtMs.size,

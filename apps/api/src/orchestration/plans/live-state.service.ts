@@ -103,6 +103,7 @@ function readNodes(tx: Transaction): Promise<LiveNode[]> {
       generation: true,
       inventory: true,
       traits: true,
+      agentVersion: true,
       foundTraits: true,
       labels: true,
       taints: true,

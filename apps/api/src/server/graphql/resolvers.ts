@@ -40,6 +40,7 @@ import { WebhooksResolver } from '../../monitoring/webhooks/webhooks.resolver.js
 import { OperationsResolver } from '../../operations/operations.resolver.js';
 import { FailuresResolver } from '../../orchestration/failure/failures.resolver.js';
 import { MaintenanceResolver } from '../../orchestration/maintenance/maintenance.resolver.js';
+import { UpgradeResolver } from '../../orchestration/maintenance/upgrade.resolver.js';
 import { PlannerSettingsResolver } from '../../orchestration/plans/planner-settings.resolver.js';
 import { PlansResolver } from '../../orchestration/plans/plans.resolver.js';
 import { WhatIfResolver } from '../../orchestration/plans/what-if.resolver.js';
@@ -95,6 +96,7 @@ export const RESOLVERS = [
   OperationsResolver,
   DevicesResolver,
   MaintenanceResolver,
+  UpgradeResolver,
   FilesResolver,
   RunsResolver,
   DrvmNetworkResolver,

@@ -133,6 +133,7 @@ const COUNTERPARTS = {
     use: 'useAccountLink',
   },
   loans: { list: 'loans' },
+  upgrade: { plan: 'upgradePlan', run: 'upgradeNodes' },
   maintenance: { begin: 'maintainNodes', proceed: 'continueOperation' },
   mending: { mend: 'mendDrvmRules' },
   nodes: {

@@ -37,6 +37,7 @@ export const ClusterMap = memo(function ClusterMap({
 }) {
   const t = useTranslations('cluster');
   const columns = drvmsOf(nodes);
+  const versions = new Set(nodes.flatMap((node) => [node.agentVersion, ...node.containerVersions]));
   return (
     <Paper
       className="card"
@@ -75,7 +76,12 @@ export const ClusterMap = memo(function ClusterMap({
             const slices = new Map(node.slices.map((slice) => [slice.drvmId, slice]));
             return (
               <tr key={node.id} className={isUp ? undefined : 'hatched'}>
-                <NodeHead name={node.name} state={node.state} />
+                <NodeHead
+                  name={node.name}
+                  state={node.state}
+                  agent={versions.size > 1 ? node.agentVersion : null}
+                  containers={node.containerVersions.join(', ')}
+                />
                 <WholeNode
                   metric={metric}
                   isUp={isUp}
@@ -108,13 +114,31 @@ const DrvmHead = memo(function DrvmHead({ id, name, tenant }: { id: string; name
   );
 });
 
-const NodeHead = memo(function NodeHead({ name, state }: { name: string; state: string }) {
+const NodeHead = memo(function NodeHead({
+  name,
+  state,
+  agent,
+  containers,
+}: {
+  name: string;
+  state: string;
+  /** Its version; null while the whole cluster has one. */
+  agent: string | null;
+  containers: string;
+}) {
+  const t = useTranslations('cluster');
   return (
     <th scope="row" className={classes.corner}>
       <NodeLink name={name} fw={600} />
       <div>
         <StateBadge state={state} size="xs" />
       </div>
+      {agent !== null && (
+        <Text size="xs" c="dimmed">
+          {agent}
+          {containers && ` (${t('containerVersions', { versions: containers })})`}
+        </Text>
+      )}
     </th>
   );
 });

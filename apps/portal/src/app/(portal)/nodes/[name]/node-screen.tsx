@@ -220,7 +220,10 @@ export function NodeScreen({ name }: { name: string }) {
       <Section title={t('about')}>
         <Table isFacts>
           <tbody>
-            <Row name={t('agent')} value={detail.agentVersion} />
+            <Row name={t('agent')} value={node.agentVersion} />
+            {node.containerVersions.length > 0 && (
+              <Row name={t('containerVersions')} value={node.containerVersions.join(', ')} />
+            )}
             <Row
               name={t('lastSeen')}
               value={

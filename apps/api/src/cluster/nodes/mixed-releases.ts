@@ -1,0 +1,23 @@
+/**
+ * Containers with the old process format cannot run the programs of current ones, nor take their files. While a cluster
+ * has agents of both kinds, DRVMs are kept from spanning them.
+ */
+import { hasOldProcessFormat } from '@drvs/contracts';
+
+export const hasCurrentAgent = (nodes: readonly { agentVersion: string }[]): boolean =>
+  nodes.some(({ agentVersion }) => !hasOldProcessFormat(agentVersion));
+
+/** Once another node is upgraded, one with an old agent gets no new slices. */
+export const taintsOf = (
+  { taints, agentVersion }: { taints: string[]; agentVersion: string },
+  isAnyCurrent: boolean,
+): string[] =>
+  isAnyCurrent && hasOldProcessFormat(agentVersion)
+    ? [...taints, `needs-upgrade=${agentVersion}:NoSchedule`]
+    : taints;
+
+/** Of the container that the slice runs, or would start. */
+export const isOldContainer = (slice: {
+  containerVersion: string | null;
+  node: { agentVersion: string };
+}): boolean => hasOldProcessFormat(slice.containerVersion ?? slice.node.agentVersion);

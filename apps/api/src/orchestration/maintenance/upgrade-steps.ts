@@ -1,0 +1,67 @@
+import { DrvsError, isOlderVersion } from '@drvs/contracts';
+import { Injectable } from '@nestjs/common';
+import { nodeState } from '../../cluster/nodes/node-view.js';
+import { requireNothingUnderWay } from '../../drvms/containers/change-records.js';
+import type { Node } from '../../gen/client.js';
+import { OperationsService } from '../../operations/operations.service.js';
+import type { Actor } from '../../platform/access/actor.js';
+import { Database } from '../../platform/database/database.js';
+import { isOutdated, isReplaceable } from './outdated-containers.js';
+
+/** What the steps of a maintenance ask and do when it is an upgrade. */
+@Injectable()
+export class UpgradeSteps {
+  constructor(
+    private readonly database: Database,
+    private readonly operations: OperationsService,
+  ) {}
+
+  async needsDrain(nodeId: string, version: string): Promise<boolean> {
+    const slices = await this.database.unrestricted.slice.findMany({
+      where: { nodeId },
+      select: { containerVersion: true },
+    });
+    return slices.some((slice) => isReplaceable(slice, version));
+  }
+
+  async hasNewAgent(id: string, version: string): Promise<boolean> {
+    const node = await this.database.unrestricted.node.findUnique({ where: { id } });
+    return node !== null && runs(node, version);
+  }
+
+  /** Null when the DRVM can be restarted, and needs it. */
+  async whyNoRestart(id: string, version: string): Promise<string | null> {
+    const drvm = await this.database.unrestricted.drvm.findUnique({
+      where: { id },
+      select: { wantedState: true, slices: { select: { containerVersion: true, node: true } } },
+    });
+    if (drvm?.wantedState !== 'running') return 'it is no longer running';
+    if (!drvm.slices.some((slice) => isOutdated(slice, version))) return 'its containers are up to date';
+    const behind = drvm.slices.find(({ node }) => !runs(node, version));
+    return behind ? `${behind.node.name} is down or not upgraded` : null;
+  }
+
+  /** The DRVM stays wanted running throughout, so it is started again however this operation ends. */
+  restart(actor: Actor, drvmId: string, cause: string): Promise<{ id: string }> {
+    return this.database.system(async (tx) => {
+      await tx.$queryRaw`SELECT 1 FROM drvm WHERE id = ${drvmId}::uuid FOR UPDATE`;
+      const drvm = await tx.drvm.findUnique({ where: { id: drvmId } });
+      if (drvm?.wantedState !== 'running')
+        throw new DrvsError('StateConflict', 'the DRVM was stopped meanwhile');
+      await requireNothingUnderWay(tx, drvmId, null);
+      return this.operations.start(tx, {
+        kind: 'drvm.start',
+        subject: `drvm/${drvm.name}`,
+        tenantId: drvm.tenantId,
+        drvmId,
+        params: { isRestart: true, cause },
+        actor,
+      });
+    });
+  }
+}
+
+function runs(node: Node, version: string): boolean {
+  const state = nodeState(node, 0, Date.now());
+  return state !== 'down' && state !== 'off' && !isOlderVersion(node.agentVersion, version);
+}
