@@ -96,3 +96,26 @@ tests:
         exp_alerts:
           - exp_labels: { severity: warning }
             exp_annotations: { summary: "The control plane has no recent backup." }
+  # Two expire on day 22, and that of the site is renewed after 30 hours.
+  - interval: 5m
+    input_series:
+      - series: 'drvs_certificate_expiry_timestamp_seconds{kind="site", name="a"}'
+        values: "1900800x360 7776000x60"
+      - series: 'drvs_certificate_expiry_timestamp_seconds{kind="api-authority"}'
+        values: "1900800x420"
+    alert_rule_test:
+      - { eval_time: 23h, alertname: DrvsCertificateExpiring, exp_alerts: [] }
+      - eval_time: 25h
+        alertname: DrvsCertificateExpiring
+        exp_alerts:
+          - exp_labels: { severity: critical, kind: site, name: a }
+            exp_annotations: { summary: "The site certificate of a expires within 21 days. See drvs doctor." }
+          - exp_labels: { severity: critical, kind: api-authority }
+            exp_annotations:
+              { summary: "The api-authority certificate expires within 21 days. See drvs doctor." }
+      - eval_time: 32h
+        alertname: DrvsCertificateExpiring
+        exp_alerts:
+          - exp_labels: { severity: critical, kind: api-authority }
+            exp_annotations:
+              { summary: "The api-authority certificate expires within 21 days. See drvs doctor." }

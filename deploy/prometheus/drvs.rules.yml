@@ -43,3 +43,9 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: The control plane has no recent backup.
+      - alert: DrvsCertificateExpiring
+        expr: drvs_certificate_expiry_timestamp_seconds - time() < 21 * 86400
+        for: 10m
+        labels: { severity: critical }
+        annotations:
+          summary: "The {{ $labels.kind }} certificate{{ with $labels.name }} of {{ . }}{{ end }} expires within 21 days. See drvs doctor."

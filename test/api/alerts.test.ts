@@ -88,6 +88,7 @@ describe('alerts', () => {
   test('every installation watches over nodes, disks, quotas, operations and power', async () => {
     expect((await rules()).map(({ name }) => name).sort()).toEqual([
       'backup-failed',
+      'certificate-expiring',
       'disk-full',
       'drvm-unprotected',
       'node-down',

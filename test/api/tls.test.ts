@@ -1,17 +1,22 @@
 import { createPrivateKey, X509Certificate } from 'node:crypto';
 import { once } from 'node:events';
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { createServer as createHttpServer, get } from 'node:http';
 import { type AddressInfo, connect as connectTcp } from 'node:net';
-import { tmpdir } from 'node:os';
+import { hostname, tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { connect, createServer } from 'node:tls';
 import { DrvsClient } from '@drvs/client';
 import { fingerprintOf, type Trust, trustingFetch } from '@drvs/client/node';
 import { type AuthorityView, parseJoinToken } from '@drvs/contracts';
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
+import { CLUSTER_AUTHORITY_CONTEXT } from '../../apps/api/src/cluster/agents/cluster-members.js';
+import { AlertWatch } from '../../apps/api/src/monitoring/alerts/alert-watch.js';
+import { checkCertificates, checkTls } from '../../apps/api/src/monitoring/diagnosis/cluster-checks.js';
 import { createAuthority, issueServerIdentity } from '../../apps/api/src/platform/certificates/authority.js';
 import { readConfig } from '../../apps/api/src/platform/config/config.js';
+import { SecretBox } from '../../apps/api/src/platform/config/secret-box.js';
+import { Database } from '../../apps/api/src/platform/database/database.js';
 import { plainPolicy, sendToHttps } from '../../apps/api/src/platform/tls/accept-tls.js';
 import { ApiAuthority } from '../../apps/api/src/platform/tls/api-authority.js';
 import { ServerCertificates } from '../../apps/api/src/platform/tls/server-certificates.js';
@@ -22,6 +27,7 @@ import { AgentWorld } from '../../apps/node-agent/src/testing/agent-process.js';
 import { AgentPeer } from '../support/agent-peer.js';
 import { startApi, type TestApi } from '../support/api.js';
 import { until } from '../support/cluster.js';
+import { freePort } from '../support/ports.js';
 import { startPostgres, type TestPostgres } from '../support/postgres.js';
 import { siteAuthority } from '../support/site-authority.js';
 
@@ -86,6 +92,8 @@ beforeAll(async () => {
   const tls = { site: null, names: ['drvs.example.org'], plainFrom: [] };
   own = await startApi(databaseUrl, { ...shared, tls });
   site = await startApi(databaseUrl, { ...shared, tls: { ...tls, site: files }, basePath: '/drvs' });
+  // The tests reload by hand, so that no reload meets their writing.
+  for (const { app } of [own, site]) await app.get(ServerCertificates).stop();
   authority = (await own.admin.get<AuthorityView>('/authority')).expect(200);
 }, 120_000);
 
@@ -227,7 +235,12 @@ describe('an agent', () => {
       child.kill('SIGKILL');
       await once(child, 'close');
     };
-    await start({ DRVS_API_URL: https(own), DRVS_ENROL_TOKEN: await newToken() }, '"connected to the API"');
+    const first = agent.spawn({ DRVS_API_URL: https(own), DRVS_ENROL_TOKEN: await newToken() });
+    const { clusterMember } = own.app.get(Database).unrestricted;
+    const where = { certificateExpiresAt: { not: null } };
+    await until('it is a member', async () => (await clusterMember.count({ where })) === 1, 60_000);
+    first.kill('SIGKILL');
+    await once(first, 'close');
     const other = await recordingServer(await university.server(60));
     await start({ DRVS_API_URL: other.url }, `, not ${authority.fingerprint}`);
     expect(await other.received()).toBe('');
@@ -317,14 +330,77 @@ describe("the site's certificate", () => {
       expect(await health(https(site), { ca: university.root })).toBe(200);
       expect(await health(https(site), { fingerprint: authority.fingerprint })).toBe(200);
     }
+    const diagnosis = () => checkTls(own.app.get(Database).unrestricted);
+    expect(await diagnosis()).toMatchObject({
+      status: 'warning',
+      detail: expect.stringContaining('is not the key'),
+    });
     install(renewed);
     await refresh(site);
+    expect((await diagnosis()).status).toBe('ok');
   });
+});
+
+describe('expiry', () => {
+  test('of every certificate is a series, and that of the site alerts and shows in the diagnosis', async () => {
+    const { unrestricted } = own.app.get(Database);
+    const scrape = async () => {
+      const headers = { authorization: `Bearer ${own.bootstrap.token}` };
+      const text = await (await fetch(`${own.url}/api/v1/metrics`, { headers })).text();
+      return [...text.matchAll(/^drvs_certificate_expiry_timestamp_seconds\{kind="([\w-]+)"/gm)].map(
+        ([, kind]) => kind,
+      );
+    };
+    await until(
+      'all have a series',
+      async () => `${(await scrape()).sort()}` === 'agent-authority,api,api-authority,node,site',
+      60_000,
+    );
+
+    install(await university.server(10.5));
+    await refresh(site);
+    await Promise.all([own, site].map(({ app }) => app.get(AlertWatch).stop()));
+    const firing = async () => {
+      for (const minutes of [0, 11]) await own.app.get(AlertWatch).look(Date.now() + minutes * 60_000);
+      const where = { state: 'firing', rule: { metric: 'certificate.expiry' } };
+      return (await unrestricted.alert.findMany({ where })).map(({ subject, value }) => [subject, value]);
+    };
+    expect(await firing()).toEqual([[`site/${hostname()}`, 10]]);
+    expect(await checkCertificates(unrestricted, Date.now())).toMatchObject({
+      status: 'warning',
+      remedy: expect.stringContaining('DRVS_TLS_CERT'),
+    });
+    install(await university.server(80));
+    await refresh(site);
+    expect(await firing()).toEqual([]);
+  }, 120_000);
+
+  test("of the agents' authority is put off by a renewal, which leaves their roster alone", async () => {
+    const { clusterAuthority } = own.app.get(Database).unrestricted;
+    const { certificate, privateKey } = await createAuthority(
+      'cluster',
+      new Date(Date.now() - 3_500 * DAY_MS),
+    );
+    const key = own.app.get(SecretBox).seal(privateKey, CLUSTER_AUTHORITY_CONTEXT);
+    await clusterAuthority.updateMany({ data: { certificate, key } });
+    await using agent = await AgentWorld.create();
+    const kept = { port: await freePort(), key: '', authority: certificate, certificate: null, seeds: [] };
+    const file = join(agent.data, 'cluster.json');
+    writeFileSync(file, JSON.stringify(kept));
+    mkdirSync(join(agent.data, 'roster'));
+    writeFileSync(join(agent.data, 'roster/mark'), '');
+    agent.spawn({ DRVS_NODE_NAME: 'node2', DRVS_API_URL: https(own), DRVS_ENROL_TOKEN: await newToken() });
+    const given = () => JSON.parse(readFileSync(file, 'utf8'));
+    await until('it has a certificate', () => given().certificate !== null, 60_000);
+    const [former, renewed] = [certificate, given().authority].map((pem) => new X509Certificate(pem));
+    expect(renewed!.validToDate.getTime()).toBeGreaterThan(Date.now() + 3_000 * DAY_MS);
+    expect(new X509Certificate(given().certificate).verify(former!.publicKey)).toBe(true);
+    expect(existsSync(join(agent.data, 'roster/mark'))).toBe(true);
+  }, 120_000);
 });
 
 describe('renewal', () => {
   test("replaces the server's certificate after 30 days, and again when the clock is set back", async () => {
-    await own.app.get(ServerCertificates).stop();
     const seen = [(await served(own)).serialNumber];
     for (const days of [29, 31, 0]) {
       await refresh(own, new Date(Date.now() + days * DAY_MS));

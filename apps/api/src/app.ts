@@ -9,7 +9,7 @@ import { MetricsService } from './monitoring/metrics/metrics.service.js';
 import { acceptDeadlines } from './operations/deadline.js';
 import type { Config } from './platform/config/config.js';
 import { migrate } from './platform/database/migrator.js';
-import { logAccess, newRequestId } from './platform/http/access-log.js';
+import { logAccess, requestIdOf } from './platform/http/access-log.js';
 import { serveBelow } from './platform/http/base-path.js';
 import { closeIdleConnections } from './platform/http/close-idle.js';
 import { serveCommandLine } from './platform/http/command-line-download.js';
@@ -48,7 +48,7 @@ export async function createApp(config: Config): Promise<NestFastifyApplication>
   const secretBox = await openSecret(config, (text) => logger.warn(text, 'Secret'));
   const adapter = new ApiAdapter({
     bodyLimit: MAX_JSON_BODY_BYTES,
-    genReqId: newRequestId,
+    genReqId: requestIdOf,
     trustProxy: config.trustProxy && ((_address: string, hop: number) => hop < config.proxyCount),
     routerOptions: { maxParamLength: 512 },
   });
@@ -58,6 +58,7 @@ export async function createApp(config: Config): Promise<NestFastifyApplication>
   });
   const fastify = adapter.getInstance() as unknown as FastifyInstance;
   closeIdleConnections(fastify);
+  logAccess(fastify, logger.pino);
   if (config.tls !== null) acceptTls(fastify, app.get(ServerCertificates).server, config.tls.plainFrom);
   if (config.basePath !== '') serveBelow(fastify, config.basePath, config.trustProxy);
   acceptDeadlines(fastify);
@@ -68,7 +69,6 @@ export async function createApp(config: Config): Promise<NestFastifyApplication>
   fastify.setErrorHandler((error, _request, reply) => {
     sendProblem(reply, error, (message, cause) => logger.error(message, cause, 'Problem'));
   });
-  logAccess(fastify, logger.pino);
   app.get(MetricsService).observe(fastify);
   app.useGlobalFilters(new ProblemFilter());
   serveOpenApi(app, config.version, config.basePath);

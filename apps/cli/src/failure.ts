@@ -14,6 +14,8 @@ export interface FailureBody {
   hint?: string;
   field?: string;
   details?: Record<string, unknown>;
+  /** Under which the API and the agents have logged the command. */
+  requestId?: string;
 }
 
 /** A failure that is the command line's own (no answer of the API): usage, the local stack, the connection. */

@@ -1,6 +1,7 @@
 #!/usr/bin/env node
 import './polyfills.js';
 import { CommanderError } from 'commander';
+import { commandRequest } from './api/client.js';
 import { bodyOf, EXIT_USAGE, Exit, exitCodeOf, type FailureBody } from './failure.js';
 import { buildProgram, prepareWords } from './program.js';
 import { Shell } from './shell.js';
@@ -46,7 +47,9 @@ function tell(error: unknown): number {
     print({ code: 'WrongUsage', message, hint: rest.join(' ').trim() || '`drvs help` shows the commands.' });
     return EXIT_USAGE;
   }
-  print(bodyOf(error));
+  const body = bodyOf(error);
+  const isLogged = commandRequest.wasAnswered && body.code !== 'WrongUsage';
+  print(isLogged ? { ...body, requestId: commandRequest.id } : body);
   if (shell.env.DRVS_DEBUG && error instanceof Error) shell.note(String(error.stack));
   return exitCodeOf(error);
 }
@@ -59,4 +62,5 @@ function print(body: FailureBody): void {
   }
   shell.note(`error: ${body.message} (${body.code}${body.field ? `, ${body.field}` : ''})`);
   if (body.hint) shell.note(`hint:  ${body.hint}`);
+  if (body.requestId) shell.note(`request: ${body.requestId}`);
 }

@@ -17,6 +17,7 @@ import {
 import { LOADER_VERSION } from '@drvs/dvos';
 import type { z } from 'zod';
 import { type ApiAddress, apiAddress } from './channel/api-address.js';
+import { logCall } from './channel/call-log.js';
 import { Channel } from './channel/channel.js';
 import { ReconnectPolicy } from './channel/reconnect-policy.js';
 import { Membership } from './cluster/membership.js';
@@ -375,7 +376,8 @@ export class Agent {
           const field = issue?.path.join('.');
           throw new DrvsError('InvalidInput', `${method}: ${field}: ${issue?.message}`, { field });
         }
-        return work(parsed.data as z.output<(typeof AgentMethods)[M]['params']>, context);
+        const checked = parsed.data as z.output<(typeof AgentMethods)[M]['params']>;
+        return logCall(this.log, checked, context, () => work(checked, context));
       });
     serve('drvm.prepare', ({ drvmId, index }) => supervisor.prepare(drvmId, index));
     serve('drvm.rekey', async ({ drvmId }) => ({ certificateRequest: await supervisor.get(drvmId).rekey() }));
@@ -411,8 +413,8 @@ export class Agent {
       await shutDownHost(this.config.shutdown, this.log);
       return {};
     });
-    serve('cluster.prepare', ({ authorityCertificate, number }) =>
-      this.membership.prepare(authorityCertificate, number),
+    serve('cluster.prepare', ({ authorityCertificate, number, nowMs }) =>
+      this.membership.prepare(authorityCertificate, number, nowMs),
     );
     serve('cluster.found', ({ epoch }) => {
       this.membership.roster?.found(epoch);

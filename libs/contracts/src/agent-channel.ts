@@ -212,12 +212,16 @@ export const AgentMethods = {
       authorityCertificate: z.string().max(16_384),
       /** Its number in the roster; null: it has none yet. */
       number: z.int().nullish(),
+      /** By the API's clock, which dates the certificates: an agent whose own is behind must renew in time. */
+      nowMs: z.number().optional(),
     }),
     result: z.object({
       address: z.string().max(128),
       certificateRequest: z.string().max(16_384).nullable(),
       /** Its certificate does not bear that number. It may have lost its Raft log, so it must get a new one. */
       needsNumber: z.boolean().optional(),
+      /** Of the certificate that it keeps. */
+      expiresAtMs: z.int().min(0).max(8e15).optional(),
     }),
   },
   /** Makes the agent the first voter of a new Raft group of the agents. An epoch is given once. */

@@ -19,6 +19,7 @@ export * from './node-check.js';
 export * from './port-forward.js';
 export * from './quarantine.js';
 export * from './releases.js';
+export * from './request-id.js';
 export * from './resources.js';
 export * from './rpc.js';
 export * from './storage.js';

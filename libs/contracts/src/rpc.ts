@@ -1,4 +1,5 @@
 import { DrvsError, type ErrorBody } from './errors.js';
+import { parseRequestId } from './request-id.js';
 
 /**
  * Calls in both directions over any pipe that keeps frames whole and in order: the channel between API and agent
@@ -30,6 +31,7 @@ export interface RpcReply<R = unknown> {
 export interface RpcContext {
   readonly method: string;
   readonly body: Uint8Array;
+  readonly requestId?: string;
   /** Aborted when the caller cancels or the pipe closes. */
   readonly signal: AbortSignal;
   /** Sends a chunk to the caller; resolves when the caller's window has room for the next. */
@@ -42,6 +44,8 @@ export type RpcHandler = (params: unknown, context: RpcContext) => unknown | Pro
 export interface RpcCallOptions {
   body?: Uint8Array;
   signal?: AbortSignal;
+  /** For the logs of the other end; one that does not know of it ignores it. */
+  requestId?: string;
   /** Default 30 s; Infinity for calls that wait on purpose. */
   timeoutMs?: number;
   /** Chunks are acknowledged when the returned promise resolves. */
@@ -76,7 +80,7 @@ export function withBody<Result>(result: Result, body: Uint8Array): WithBody<Res
 }
 
 type Header =
-  | { t: 'req'; id: number; m: string; p?: unknown }
+  | { t: 'req'; id: number; m: string; p?: unknown; q?: string }
   | { t: 'res'; id: number; r?: unknown }
   | { t: 'err'; id: number; e: ErrorBody }
   | { t: 'str'; id: number; p?: unknown }
@@ -208,7 +212,7 @@ export class RpcPeer {
           onChunk: options.onChunk,
           chunks: Promise.resolve(),
         });
-        this.#send({ t: 'req', id, m: method, p: params }, options.body);
+        this.#send({ t: 'req', id, m: method, p: params, q: options.requestId }, options.body);
       });
     } finally {
       clearTimeout(timer);
@@ -249,7 +253,7 @@ export class RpcPeer {
     }
     switch (header.t) {
       case 'req':
-        void this.#serve(header.id, String(header.m), header.p, body);
+        void this.#serve(header.id, String(header.m), header.p, body, parseRequestId(header.q));
         if (this.#borrowers.has(header.m)) this.pipe.giveBack?.(frame);
         return;
       case 'res':
@@ -310,7 +314,13 @@ export class RpcPeer {
     });
   }
 
-  async #serve(id: number, method: string, params: unknown, body: Uint8Array): Promise<void> {
+  async #serve(
+    id: number,
+    method: string,
+    params: unknown,
+    body: Uint8Array,
+    requestId?: string,
+  ): Promise<void> {
     const request: RequestUnderWay = { abort: new AbortController(), unacknowledged: 0, wake: null };
     try {
       const handler = this.#handlers.get(method);
@@ -322,6 +332,7 @@ export class RpcPeer {
       const result = await handler(params, {
         method,
         body,
+        requestId,
         signal: request.abort.signal,
         chunk: async (chunkParams, chunkBody = NO_BYTES) => {
           request.abort.signal.throwIfAborted();

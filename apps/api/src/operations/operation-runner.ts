@@ -2,6 +2,7 @@ import { setTimeout as delay } from 'node:timers/promises';
 import { DrvsError, type ErrorBody, type OperationKind, type OperationState } from '@drvs/contracts';
 import { Injectable, Logger } from '@nestjs/common';
 import { type DrvmWantedState, Prisma } from '../gen/client.js';
+import { withRequestId } from '../platform/access/request-id.js';
 import { Database, type Transaction } from '../platform/database/database.js';
 import { type EventAbout, recordEvent } from '../platform/events/record-event.js';
 import { LedgerSession } from '../platform/jobs/ledger-session.js';
@@ -75,7 +76,13 @@ export class OperationRunner {
       row = await this.#load(operationId);
       if (row?.state !== 'running') return;
     }
+    const running = row;
+    await withRequestId(row.requestId ?? undefined, () => this.#walk(running, shutdown));
+  }
+
+  async #walk(row: OperationRow, shutdown: AbortSignal): Promise<void> {
     const run = new OperationRun(row, this.database, this.handlers, this.notices, shutdown);
+    this.#logger.log(`running ${row.kind} of ${row.subject} (${row.id})`);
     try {
       if (row._count.logs === 0) {
         const until = row.deadlineAt ? `, deadline ${row.deadlineAt.toISOString()}` : '';

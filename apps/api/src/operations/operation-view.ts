@@ -10,6 +10,7 @@ export interface OperationRows {
     drvmId: string;
     params: Prisma.InputJsonObject;
     requestedBy: string;
+    requestId: string | null;
     deadlineAt: string | null;
     nodeIds: string[];
   };
@@ -38,6 +39,7 @@ export function operationView(row: OperationWithSteps, awaits: string[]): Operat
     result: row.result,
     error: row.error as unknown as OperationView['error'],
     requestedBy: row.requestedBy,
+    requestId: row.requestId,
     deadlineAt: iso(row.deadlineAt),
     awaits,
     lostProcesses: row.lostProcesses as unknown as OperationView['lostProcesses'],
@@ -48,7 +50,7 @@ export function operationView(row: OperationWithSteps, awaits: string[]): Operat
 
 /** As it is accepted: nothing of it has begun. */
 export function acceptedView({ operation, steps }: OperationRows, createdAt: Date): OperationView {
-  const { id, kind, subject, requestedBy, deadlineAt } = operation;
+  const { id, kind, subject, requestedBy, requestId, deadlineAt } = operation;
   return {
     id,
     kind,
@@ -59,6 +61,7 @@ export function acceptedView({ operation, steps }: OperationRows, createdAt: Dat
     result: null,
     error: null,
     requestedBy,
+    requestId,
     deadlineAt,
     awaits: [],
     lostProcesses: [],

@@ -53,9 +53,13 @@ export const operationRepository = {
   },
 
   /** Resets the steps that did not succeed, too. False unless the operation has failed. */
-  async requeue(tx: Transaction, id: string, deadlineAt: Date | null): Promise<boolean> {
+  async requeue(
+    tx: Transaction,
+    id: string,
+    request: { deadlineAt: Date | null; requestId?: string },
+  ): Promise<boolean> {
     const cleared = { error: Prisma.DbNull, endedAt: null, cancelRequestedAt: null, admittedAt: null };
-    if (!(await operationRepository.transition(tx, id, 'queued', { ...cleared, deadlineAt }))) return false;
+    if (!(await operationRepository.transition(tx, id, 'queued', { ...cleared, ...request }))) return false;
     await tx.operationStep.updateMany({
       where: { operationId: id, state: { in: ['failed', 'running', 'skipped'] } },
       data: { state: 'pending', error: null, endedAt: null },

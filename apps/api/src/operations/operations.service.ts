@@ -10,6 +10,7 @@ import { z } from 'zod';
 import type { DrvmWantedState, Operation, Prisma } from '../gen/client.js';
 import { type Actor, actorLabel } from '../platform/access/actor.js';
 import { requirePermission } from '../platform/access/permissions.js';
+import { currentRequestId } from '../platform/access/request-id.js';
 import { AuditService } from '../platform/audit/audit.service.js';
 import { Database, type Transaction } from '../platform/database/database.js';
 import { newId } from '../platform/database/new-id.js';
@@ -101,6 +102,7 @@ export class OperationsService {
       drvmId,
       params: { wantedBefore: drvm?.wantedState ?? null, ...params },
       requestedBy: actorLabel(actor),
+      requestId: currentRequestId(),
       deadlineAt: requestedDeadline(Date.now()),
       nodeIds: await nodesOf(tx, kind, slices, params, executor.nodeNames?.(params) ?? []),
       steps: {
@@ -125,6 +127,7 @@ export class OperationsService {
         drvmId,
         params: { wantedBefore: 'running', ...params },
         requestedBy: actorLabel(actor),
+        requestId: currentRequestId() ?? null,
         deadlineAt: requestedDeadline(Date.now())?.toISOString() ?? null,
         nodeIds: [...new Set(slices.map(({ nodeId }) => nodeId))],
       },
@@ -252,7 +255,12 @@ export class OperationsService {
     if (before.error?.code === 'ProcessesLost')
       throw conflict(before, 'All its steps are done. Start the processes that were lost again.');
     await this.database.as(actor, async (tx) => {
-      if (!(await operationRepository.requeue(tx, id, requestedDeadline(Date.now())))) {
+      if (
+        !(await operationRepository.requeue(tx, id, {
+          deadlineAt: requestedDeadline(Date.now()),
+          requestId: currentRequestId(),
+        }))
+      ) {
         throw conflict(before, 'Only a failed operation can be retried; send a new request instead.');
       }
       await this.#record(tx, actor, 'operation.retry', id);

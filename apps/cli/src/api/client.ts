@@ -19,7 +19,13 @@ import {
   type RouteRequest,
   type RouteResponse,
 } from '@drvs/client';
-import { DrvsError, isPlainBeyondLoopback, type OperationView, type Page } from '@drvs/contracts';
+import {
+  DrvsError,
+  isPlainBeyondLoopback,
+  type OperationView,
+  type Page,
+  REQUEST_ID_HEADER,
+} from '@drvs/contracts';
 import type { WebSocket } from 'ws';
 import type { Credentials } from '../config-file.js';
 import { Failure, usage } from '../failure.js';
@@ -31,6 +37,9 @@ export { FOLLOW_RETRY_MS, isNodeAway, isPassing, sleep } from '@drvs/client';
 
 /** Answers in JSON are small; more than this is not an answer of the API. */
 const JSON_BYTES_MAX = 64 * 1024 * 1024;
+
+/** One for all requests of this command, so that the logs show it as a whole. */
+export const commandRequest = { id: randomUUID(), wasAnswered: false };
 
 /** The path parameters of one process, and of one console. */
 export type ProcessId = { drvm: string; pid: number };
@@ -160,6 +169,7 @@ export class ApiClient {
     }
     const headers: Record<string, string> = {
       accept: 'application/json',
+      [REQUEST_ID_HEADER]: commandRequest.id,
       ...options.headers,
       ...this.#credentialHeaders(),
     };
@@ -181,6 +191,8 @@ export class ApiClient {
         signal: options.signal,
         silenceMs: options.silenceMs,
       });
+      // An API of the first release logs under an id of its own.
+      commandRequest.wasAnswered ||= response.headers[REQUEST_ID_HEADER] === commandRequest.id;
       if (response.statusCode! >= 400) throw await problemOf(response, this.url);
       return response;
     };
@@ -196,7 +208,10 @@ export class ApiClient {
   socket(path: string, query: Query): Promise<WebSocket> {
     const url = new URL(`${this.url}/api/v1${path}`);
     for (const [name, value] of Object.entries(query)) url.searchParams.set(name, String(value));
-    return this.#connections.socket(url, this.#credentialHeaders());
+    return this.#connections.socket(url, {
+      [REQUEST_ID_HEADER]: commandRequest.id,
+      ...this.#credentialHeaders(),
+    });
   }
 
   #credentialHeaders(): Record<string, string> {

@@ -40,7 +40,9 @@ function readAuthorities(path: string): string {
     const isDer = bytes[0] === 0x30 && bytes[1] === 0x82;
     const blocks = isDer
       ? null
-      : decodeText(bytes).match(/-----BEGIN CERTIFICATE-----[^-]*(-----END CERTIFICATE-----)?/g);
+      : decodeText(bytes)
+          .replaceAll(/\r\n?/g, '\n')
+          .match(/-----BEGIN CERTIFICATE-----[^-]*(-----END CERTIFICATE-----)?/g);
     return (blocks ?? [bytes]).map((block) => new X509Certificate(block).toString()).join('');
   } catch {
     throw usage(

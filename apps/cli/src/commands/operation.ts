@@ -117,6 +117,7 @@ function render(view: OperationView): string {
       ['Subject', view.subject],
       ['State', `${view.state} (${Math.floor(view.progress * 100)}%)`],
       ['By', view.requestedBy],
+      ['Request', view.requestId],
       ['Started', view.createdAt],
       ['Deadline', view.deadlineAt],
       ['Took', took(view.createdAt, view.endedAt)],

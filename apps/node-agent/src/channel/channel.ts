@@ -37,6 +37,12 @@ async function problemOf(response: IncomingMessage): Promise<string> {
   return problem.success ? `${problem.data.detail}. ${problem.data.hint}` : 'the API returned status 409';
 }
 
+function trustHint(error: unknown): string | undefined {
+  if (error instanceof UntrustedApi) return `${error.hint} DRVS_API_FINGERPRINT replaces the fingerprint.`;
+  if (!/SELF_SIGNED|^UNABLE_TO_/.test((error as NodeJS.ErrnoException).code ?? '')) return undefined;
+  return 'Set DRVS_API_FINGERPRINT to what `drvs authority` prints, or name the authority in NODE_EXTRA_CA_CERTS.';
+}
+
 /** The channel to the API: kept open for ever, whatever happens to the API; nothing on the node waits for it. */
 export class Channel {
   readonly #policy = new ReconnectPolicy();
@@ -79,8 +85,7 @@ export class Channel {
       } catch (error) {
         wasRefused = error instanceof Refused;
         reason = (error as Error).message;
-        if (error instanceof UntrustedApi)
-          hint = `${error.hint} DRVS_API_FINGERPRINT replaces the fingerprint.`;
+        hint = trustHint(error);
       }
       if (aborted.aborted) return;
       const renewed = wasRefused ? await this.settings.renewCredential?.() : undefined;

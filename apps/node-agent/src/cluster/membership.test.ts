@@ -43,6 +43,9 @@ test('an agent renews an old certificate without closing a connection, and repor
   expect(renewed.publicKey.equals(old.publicKey)).toBe(false);
   expect((await open()).getPeerCertificate().fingerprint256).toBe(renewed.fingerprint256);
   expect(await prepare()).toMatchObject({ certificateRequest: null, needsNumber: false });
+  // The API's clock decides, however far behind the node's is.
+  const later = { authorityCertificate, number: 1, nowMs: Date.now() + 30 * 86_400_000 };
+  expect((await api.call('cluster.prepare', later)).result.certificateRequest).not.toBeNull();
 
   // Over the older connection: garbage for SWIM, garbage for Raft, and a length that no frame has.
   before.write(Buffer.from('0002abcd' + 'ffff00000002abcd' + 'ffffffffffff', 'hex'));

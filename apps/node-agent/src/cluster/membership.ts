@@ -60,6 +60,10 @@ interface Running {
 const numberIn = ({ certificate }: Kept): number | null =>
   certificate === null ? null : agentNumberOf(new X509Certificate(certificate));
 
+/** An authority that was renewed keeps its key. */
+const hasSameKey = (one: string, other: string): boolean =>
+  new X509Certificate(one).publicKey.equals(new X509Certificate(other).publicKey);
+
 /**
  * This agent among the agents of the cluster: each probes another one every second, over connections of their own, and tells
  * how loaded it is (Swim, LoadBoard). The API gives it a certificate and the first addresses, and is not needed after that.
@@ -107,7 +111,13 @@ export class Membership {
   async prepare(
     authority: string,
     number?: number | null,
-  ): Promise<{ address: string; certificateRequest: string | null; needsNumber?: boolean }> {
+    nowMs = Date.now(),
+  ): Promise<{
+    address: string;
+    certificateRequest: string | null;
+    needsNumber?: boolean;
+    expiresAtMs?: number;
+  }> {
     const { ports, nodeName } = this.options;
     let kept = this.#kept();
     if (kept === null || (this.#running === null && !(await ports.hold(kept.port)))) {
@@ -117,11 +127,11 @@ export class Membership {
     }
     const address = this.#addressOf(kept);
     const needsNumber = number === undefined ? undefined : number === null || number !== numberIn(kept);
-    const isRecent =
-      kept.certificate !== null &&
-      Date.now() - new X509Certificate(kept.certificate).validFromDate.getTime() < RENEW_AFTER_MS;
+    const held = kept.certificate === null ? null : new X509Certificate(kept.certificate);
+    const ageMs = nowMs - (held?.validFromDate.getTime() ?? 0);
+    const isRecent = held !== null && ageMs >= 0 && ageMs < RENEW_AFTER_MS;
     if (kept.authority === authority && isRecent && !needsNumber)
-      return { address, certificateRequest: null, needsNumber };
+      return { address, certificateRequest: null, needsNumber, expiresAtMs: held.validToDate.getTime() };
     const nextKey = kept.nextKey ?? newKey();
     this.#keep({ ...kept, nextKey });
     return {
@@ -143,9 +153,10 @@ export class Membership {
       kept.key = kept.nextKey;
       kept.nextKey = undefined;
     }
-    if (authority !== before.authority || numberIn(kept) !== numberIn(before)) this.#stop();
+    const isOtherCluster = before.authority === null || !hasSameKey(authority, before.authority);
+    if (isOtherCluster || numberIn(kept) !== numberIn(before)) this.#stop();
     // The roster of another cluster says nothing of this one.
-    if (authority !== before.authority) rmSync(this.options.rosterFolder, { recursive: true, force: true });
+    if (isOtherCluster) rmSync(this.options.rosterFolder, { recursive: true, force: true });
     this.#keep(kept);
     if (certificate !== null) this.#running?.links.rotate(kept as MemberIdentity);
     if (this.#running === null) await this.#start(kept);

@@ -20,7 +20,11 @@ export async function answersTo(...questions: DocumentNode[]): Promise<SSRData> 
     const { key, query } = createRequest(question, {});
     const response = await fetch(`${API_URL}${BASE_PATH}/graphql`, {
       method: 'POST',
-      headers: { 'content-type': 'application/json', cookie: asked.get('cookie') ?? '' },
+      headers: {
+        'content-type': 'application/json',
+        cookie: asked.get('cookie') ?? '',
+        'x-request-id': asked.get('x-request-id') ?? '',
+      },
       body: JSON.stringify({ query: stringifyDocument(formatDocument(query)) }),
       cache: 'no-store',
       signal: AbortSignal.timeout(PATIENCE_MS),

@@ -20,9 +20,15 @@ let csrfToken: string | null = null;
 export const setCsrfToken = (token: string | null): void => {
   csrfToken = token;
 };
-/** What a change must bring along: a page of another site does not know it. */
-export const csrfHeaders = (): Record<string, string> =>
-  csrfToken === null ? {} : { 'x-csrf-token': csrfToken };
+
+/** With a new id, under which the API and the agents log the request. Plain HTTP has no `crypto.randomUUID`. */
+export const requestHeaders = (): Record<string, string> => ({
+  // A change must bring it along: a page of another site does not know it.
+  ...(csrfToken !== null && { 'x-csrf-token': csrfToken }),
+  'x-request-id': Array.from(crypto.getRandomValues(new Uint32Array(3)), (part) =>
+    part.toString(16).padStart(8, '0'),
+  ).join(''),
+});
 
 let state: LiveState = 'connecting';
 const listeners = new Set<() => void>();
@@ -146,7 +152,7 @@ export function connect(known: SSRExchange): Client {
     preferGetMethod: false,
     fetch: fetchWithin(ANSWER_WITHIN_MS),
     requestPolicy: 'cache-and-network',
-    fetchOptions: () => ({ credentials: 'same-origin', headers: csrfHeaders() }),
+    fetchOptions: () => ({ credentials: 'same-origin', headers: requestHeaders() }),
     exchanges: [
       mapExchange({
         onResult({ error, operation }) {

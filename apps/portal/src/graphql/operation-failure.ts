@@ -20,7 +20,8 @@ export function failureOf(
         if (!error && !operation?.endedAt) return;
         queueMicrotask(() => unsubscribe());
         if (error || !operation || operation.state === 'succeeded') resolve(error && said(error));
-        else resolve(operation.error ?? { code: operation.state, message: stateInWords(operation.state) });
+        else if (operation.error) resolve({ ...operation.error, requestId: operation.requestId });
+        else resolve({ code: operation.state, message: stateInWords(operation.state) });
       });
     signal.addEventListener('abort', unsubscribe, { once: true });
   });

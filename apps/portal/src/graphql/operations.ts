@@ -10,6 +10,7 @@ graphql(`
     result
     awaits
     requestedBy
+    requestId
     createdAt
     endedAt
     steps {

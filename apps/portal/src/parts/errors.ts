@@ -9,6 +9,7 @@ export interface Said {
   /** The part of the request that was refused. */
   field?: string;
   details?: object;
+  requestId?: string | null;
 }
 
 /** Told by notices, too, which no component renders: hence in the language that the page says it has. */
@@ -30,7 +31,8 @@ export function said(error: CombinedError | Said): Said {
   const first = error.graphQLErrors[0];
   if (first) {
     const { code, hint, field, details } = first.extensions as Partial<Said>;
-    return { code: code ?? 'Internal', message: first.message, hint, field, details };
+    const requestId = (error.response as Partial<Response> | undefined)?.headers?.get('x-request-id');
+    return { code: code ?? 'Internal', message: first.message, hint, field, details, requestId };
   }
   const status = (error.response as Response | undefined)?.status;
   if (status === 401) return { code: 'NotAuthenticated', message: error.message };

@@ -38,6 +38,7 @@ const sentence = (text: string): string => (/[.!?`]$/.test(text) ? text : `${tex
 export function useErrorWords(): (error: CombinedError | Said) => ErrorWords {
   const translate = useErrorText();
   const t = useTranslations('said');
+  const general = useTranslations('errors');
   const { amount } = useAmounts();
   const amountOf = (name: string, value: number): string =>
     name === 'cpuMilli' ? amount('cpu', value / 1000) : amount(name as Metric, value);
@@ -68,8 +69,7 @@ export function useErrorWords(): (error: CombinedError | Said) => ErrorWords {
       : []),
   ];
 
-  return (error) => {
-    const { code, message, hint, details: known } = said(error);
+  const inWords = ({ code, message, hint, details: known }: Said): ErrorWords => {
     const details = (known ?? {}) as Details;
     const texts = (hint ? [message, hint] : [message]).map(translate);
     // The hint of a failed validation is for programmers, and its message repeats the name of the field.
@@ -83,5 +83,11 @@ export function useErrorWords(): (error: CombinedError | Said) => ErrorWords {
     const title = t(`errors.${code}`);
     if (own.length > 0) return { code, title, more: own, atField: inOneLine([title, ...own]) };
     return { code, title, more: texts, atField: inOneLine(texts) };
+  };
+
+  return (error) => {
+    const { requestId: id } = said(error);
+    const words = inWords(said(error));
+    return id ? { ...words, more: [...words.more, general('requestId', { id })] } : words;
   };
 }

@@ -10,6 +10,7 @@ export const Finding = z.object({
     'checkpoints',
     'pool',
     'certificates',
+    'tls',
     'database',
     'redis',
     'backups',

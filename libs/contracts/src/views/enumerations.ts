@@ -75,6 +75,7 @@ export const ALERT_METRICS = [
   'power.failed',
   'webhook.dead',
   'backup.failed',
+  'certificate.expiry',
 ] as const;
 export type AlertMetric = (typeof ALERT_METRICS)[number];
 

@@ -32,6 +32,7 @@ export const OperationView = z.object({
   result: z.unknown(),
   error: ErrorSummary.nullable(),
   requestedBy: z.string(),
+  requestId: z.string().nullable().optional().describe('Under which the API and the agents log it'),
   deadlineAt: Timestamp.nullable().optional().describe('If it has not ended by then, it is rolled back'),
   awaits: z
     .array(z.string())

@@ -5,12 +5,15 @@ import {
   ContainerMethods,
   type ContainerState,
   DrvsError,
+  describeCall,
   HEARTBEAT_MS,
   type RpcCallOptions,
   RpcPeer,
   type RpcReply,
 } from '@drvs/contracts';
+import { Logger } from '@nestjs/common';
 import type { z } from 'zod';
+import { currentRequestId } from '../../platform/access/request-id.js';
 
 export type AgentParams<M extends AgentMethod> = z.input<(typeof AgentMethods)[M]['params']>;
 export type AgentResult<M extends AgentMethod> = z.infer<(typeof AgentMethods)[M]['result']>;
@@ -41,7 +44,8 @@ export class AgentCalls {
     params: AgentParams<M>,
     options: RpcCallOptions = {},
   ): Promise<Reply<AgentResult<M>>> {
-    const { result, body } = await this.send(method, params, options).catch((error: unknown) => {
+    const traced = { ...options, requestId: currentRequestId() };
+    const { result, body } = await this.send(method, params, traced).catch((error: unknown) => {
       throw explainUnknownCall(error, method, this.nodeName);
     });
     return {
@@ -71,6 +75,8 @@ const CHANGES_CONTAINER: ReadonlySet<AgentMethod> = new Set([
   'drvm.suspend',
 ]);
 
+const log = new Logger('AgentCalls');
+
 /** One agent that is connected to this process. */
 export class AgentLink extends AgentCalls {
   readonly #seenRunning = new Map<string, number>();
@@ -84,6 +90,9 @@ export class AgentLink extends AgentCalls {
   ) {
     super(nodeId, nodeName, async (method, params, options) => {
       if (CHANGES_CONTAINER.has(method)) await guard?.((params as { drvmId: string }).drvmId);
+      const { requestId } = options;
+      const { level, ...call } = describeCall(method, params, requestId);
+      log[level === 'info' ? 'log' : level]({ msg: 'calling the agent', requestId, node: nodeName, ...call });
       return peer.call(method, params, options);
     });
   }

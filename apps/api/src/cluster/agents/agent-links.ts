@@ -96,6 +96,7 @@ export class AgentLinks {
     const { nodeId, method, params } = Relayed.parse(asked);
     const link = this.require(nodeId);
     const { result, body } = await link.send(method as AgentMethod, params, {
+      requestId: context.requestId,
       body: context.body,
       signal: context.signal,
       timeoutMs: Number.POSITIVE_INFINITY,

@@ -1,6 +1,13 @@
+import { X509Certificate } from 'node:crypto';
 import { agentName, DrvsError, type KnownNode, NODE_DOWN_AFTER_MS } from '@drvs/contracts';
 import { Injectable } from '@nestjs/common';
-import { type Authority, createAuthority, signAs } from '../../platform/certificates/authority.js';
+import {
+  type Authority,
+  createAuthority,
+  isDueForRenewal,
+  renewAuthority,
+  signAs,
+} from '../../platform/certificates/authority.js';
 import { SecretBox } from '../../platform/config/secret-box.js';
 import { Database, type Transaction } from '../../platform/database/database.js';
 import type { AgentLink } from './agent-link.js';
@@ -40,7 +47,11 @@ export class ClusterMembers {
     const authorityCertificate = authority.certificate;
     const { clusterMember } = this.database.unrestricted;
     const before = (await clusterMember.findUnique({ where: { nodeId } }))?.number ?? null;
-    const { result } = await link.call('cluster.prepare', { authorityCertificate, number: before });
+    const { result } = await link.call('cluster.prepare', {
+      authorityCertificate,
+      number: before,
+      nowMs: Date.now(),
+    });
     const { address, certificateRequest, needsNumber } = result;
     const { number } = await this.database.system(async (tx) => {
       const counted = needsNumber
@@ -66,6 +77,13 @@ export class ClusterMembers {
     });
     const seeds = others.map((other) => other.address);
     await link.call('cluster.join', { authorityCertificate, certificate, seeds });
+    const expiresAt =
+      certificate === null ? result.expiresAtMs : new X509Certificate(certificate).validToDate;
+    if (expiresAt !== undefined)
+      await clusterMember.updateMany({
+        where: { nodeId },
+        data: { certificateExpiresAt: new Date(expiresAt) },
+      });
   }
 
   async note(nodeId: string, known: readonly KnownNode[] | undefined): Promise<void> {
@@ -88,10 +106,12 @@ export class ClusterMembers {
       });
       kept = await clusterAuthority.findUniqueOrThrow({ where: { id: 1 } });
     }
-    return {
-      certificate: kept.certificate,
-      privateKey: this.secrets.open(kept.key, CLUSTER_AUTHORITY_CONTEXT),
-    };
+    const { certificate } = kept;
+    const authority = { certificate, privateKey: this.secrets.open(kept.key, CLUSTER_AUTHORITY_CONTEXT) };
+    if (!isDueForRenewal(authority, new Date())) return authority;
+    const data = { certificate: await renewAuthority(authority, new Date()) };
+    await clusterAuthority.updateMany({ where: { certificate }, data });
+    return this.#authority();
   }
 }
 

@@ -51,7 +51,7 @@ export class AlertWatch extends RecurringService {
     const rules = DEFAULT_RULES.map((rule) => ({
       ...rule,
       name: isSuffixed(rule.name) ? `${rule.name}-default` : rule.name,
-      comparison: 'above',
+      comparison: rule.comparison ?? 'above',
       isDefault: true,
       createdBy: 'system',
     }));

@@ -1,8 +1,11 @@
 import { type AlertMetric, type AlertSeverity, NODE_DOWN_AFTER_MS } from '@drvs/contracts';
+import { EXPIRY_WARNING_DAYS } from '../metrics/certificate-expiries.js';
 
 export interface DefaultRule {
   name: string;
   metric: AlertMetric;
+  /** `above` by default. */
+  comparison?: 'below';
   threshold: number;
   clearThreshold: number;
   forSeconds: number;
@@ -74,6 +77,16 @@ export const DEFAULT_RULES: readonly DefaultRule[] = [
     threshold: 0,
     clearThreshold: 0,
     forSeconds: 0,
+    severity: 'critical',
+  },
+  {
+    name: 'certificate-expiring',
+    metric: 'certificate.expiry',
+    comparison: 'below',
+    threshold: EXPIRY_WARNING_DAYS,
+    clearThreshold: EXPIRY_WARNING_DAYS,
+    // A node that was powered off renews its certificate once it has connected.
+    forSeconds: 600,
     severity: 'critical',
   },
 ];

@@ -2,6 +2,7 @@ import type { AlertMetric } from '@drvs/contracts';
 import { WITH_SLICES } from '../../drvms/state/drvm-view.js';
 import { protectionOf } from '../../drvms/state/protection.js';
 import type { Transaction } from '../../platform/database/database.js';
+import { certificateExpiries } from '../metrics/certificate-expiries.js';
 
 /** One value of a metric. */
 export interface Measurement {
@@ -30,9 +31,10 @@ export const METRIC_MEANING: Readonly<Record<AlertMetric, string>> = {
   'power.failed': 'failed power actions within 15 minutes',
   'backup.failed': '1 while the latest backup or prune has failed, plus the backups found damaged',
   'webhook.dead': 'dead deliveries that have not been redelivered',
+  'certificate.expiry': 'whole days until a certificate or an authority expires',
 };
 
-const SQL: Readonly<Record<Exclude<AlertMetric, 'drvm.unprotected'>, string>> = {
+const SQL: Readonly<Record<Exclude<AlertMetric, 'drvm.unprotected' | 'certificate.expiry'>, string>> = {
   'node.down': `SELECT 'node/' || name AS subject, NULL::text AS tenant_id,
     greatest(0, extract(epoch FROM now() - last_seen_at))::float8 AS value
     FROM node WHERE last_seen_at IS NOT NULL AND wanted_state <> 'off'`,
@@ -77,6 +79,7 @@ const SQL: Readonly<Record<Exclude<AlertMetric, 'drvm.unprotected'>, string>> = 
 
 export async function measure(tx: Transaction, metric: AlertMetric): Promise<Measurement[]> {
   if (metric === 'drvm.unprotected') return measureProtection(tx);
+  if (metric === 'certificate.expiry') return measureExpiry(tx);
   const rows = await tx.$queryRawUnsafe<
     { subject: string; tenant_id: string | null; drvm_id?: string | null; value: number | null }[]
   >(SQL[metric]);
@@ -98,6 +101,15 @@ async function measureProtection(tx: Transaction): Promise<Measurement[]> {
     tenantId: drvm.tenantId,
     drvmId: drvm.id,
     value: protectionOf(drvm, Date.now()).isProtected ? 0 : 1,
+  }));
+}
+
+async function measureExpiry(tx: Transaction): Promise<Measurement[]> {
+  return (await certificateExpiries(tx)).map(({ kind, name, tenantId = null, drvmId, expiresAtMs }) => ({
+    subject: name === '' ? kind : `${kind}/${name}`,
+    tenantId,
+    drvmId,
+    value: Math.floor((expiresAtMs - Date.now()) / 86_400_000),
   }));
 }
 

@@ -1,13 +1,23 @@
 import { Redis } from 'ioredis';
+import { liveListeners } from '../../platform/api-processes/api-processes.js';
 import type { Transaction } from '../../platform/database/database.js';
+import { certificateExpiries, EXPIRY_WARNING_DAYS, type Expiry } from '../metrics/certificate-expiries.js';
 import { lastBackups } from '../metrics/last-backups.js';
-import { certificateExpiries } from './certificate-expiries.js';
 import { failed, ok, someOf, type Verdict, warning } from './findings.js';
 
 const DAY_MS = 86_400_000;
-const EXPIRY_WARNING_DAYS = 30;
 const BACKUP_WARNING_DAYS = 2;
 const REDIS_WITHIN_MS = 5_000;
+
+const BY_ITSELF = 'The API renews it by itself: see its log for why it has not.';
+const RENEWALS: Record<Expiry['kind'], string> = {
+  site: 'Renew the files of DRVS_TLS_CERT and DRVS_TLS_KEY; no restart is needed.',
+  api: BY_ITSELF,
+  'api-authority': 'An API process with TLS renews it by itself: see its log for why it has not.',
+  'agent-authority': BY_ITSELF,
+  node: "An agent gets a new one when it connects: check the node's connection and clock.",
+  drvm: 'Run `drvs drvm rotate-keys NAME`.',
+};
 
 export async function checkCertificates(tx: Transaction, nowMs: number): Promise<Verdict> {
   const all = (await certificateExpiries(tx)).sort((a, b) => a.expiresAtMs - b.expiresAtMs);
@@ -16,13 +26,31 @@ export async function checkCertificates(tx: Transaction, nowMs: number): Promise
   const soon = all.filter(({ expiresAtMs }) => expiresAtMs < nowMs + EXPIRY_WARNING_DAYS * DAY_MS);
   const day = new Date(first.expiresAtMs).toISOString().slice(0, 10);
   if (soon.length === 0) return ok(`the first expires on ${day}`);
-  const names = soon.map(({ drvm, tenant }) =>
-    drvm === null ? "the cluster's authority" : `${tenant}~${drvm}`,
-  );
+  const names = soon.map(({ kind, name }) => `${kind} ${name.replace('/', '~')}`.trim());
   return (first.expiresAtMs < nowMs ? failed : warning)(
-    `those of ${someOf(names)} expire, the first on ${day}`,
-    'Renew those of a DRVM with `drvs drvm rotate-keys NAME`; see docs/operating/security.md.',
+    `expiring, the first on ${day}: ${someOf(names)}`,
+    [...new Set(soon.map(({ kind }) => RENEWALS[kind]))].join(' '),
   );
+}
+
+export async function checkTls(tx: Transaction): Promise<Verdict> {
+  const listeners = await liveListeners(tx);
+  const stale = listeners.find(({ siteProblem }) => siteProblem !== null);
+  if (stale) {
+    return warning(
+      `${stale.host} still serves its former certificate: ${stale.siteProblem}`,
+      'Correct the files; the API reads them again by itself, and would not start with them.',
+    );
+  }
+  const plain = [...new Set(listeners.filter(({ isPlain }) => isPlain).map(({ host }) => host))];
+  if (plain.length > 0) {
+    return warning(
+      `the API on ${someOf(plain)} serves plain HTTP beyond loopback`,
+      'Set DRVS_TLS=on (`drvs up --tls`), and remove DRVS_PLAIN_HTTP_FROM once no client needs it; see docs/operating/tls.md.',
+    );
+  }
+  const hasTls = listeners.some(({ ownExpiresAtMs }) => ownExpiresAtMs !== null);
+  return ok(hasTls ? 'the API serves TLS' : 'the API serves only loopback or a reverse proxy');
 }
 
 export async function checkDatabase(tx: Transaction, poolSize: number): Promise<Verdict> {

@@ -7,7 +7,7 @@ import { requirePermission } from '../../platform/access/permissions.js';
 import { CONFIG, type Config } from '../../platform/config/config.js';
 import { Database } from '../../platform/database/database.js';
 import { eachAtMost } from '../../platform/jobs/each-at-most.js';
-import { checkBackups, checkCertificates, checkDatabase, checkRedis } from './cluster-checks.js';
+import { checkBackups, checkCertificates, checkDatabase, checkRedis, checkTls } from './cluster-checks.js';
 import type { Verdict } from './findings.js';
 import { agentIsDown, type CheckedNode, checkDownNode, checkNode } from './node-checks.js';
 
@@ -38,6 +38,7 @@ export class DiagnosisService {
         database: await checkDatabase(tx, databasePool),
         redis: redisUrl === null ? undefined : await checkRedis(redisUrl),
         certificates: await checkCertificates(tx, Date.now()),
+        tls: await checkTls(tx),
         backups: await checkBackups(tx, Date.now()),
       }),
       ...(await this.#ofNodes()),

@@ -75,6 +75,7 @@ export class MetricsService {
       await metrics.addNodes(tx, Date.now());
       await metrics.addControlPlane(tx);
     });
+    if (seesWholeCluster(actor)) await metrics.addCertificates(this.database.unrestricted);
     return metrics.text();
   }
 

@@ -6,6 +6,7 @@ import { WITH_SLICES } from '../../drvms/state/drvm-view.js';
 import { isReplicated, protectionOf } from '../../drvms/state/protection.js';
 import type { Transaction } from '../../platform/database/database.js';
 import { chargedOf } from '../../platform/resources/amounts.js';
+import { certificateExpiries } from './certificate-expiries.js';
 import { lastBackups } from './last-backups.js';
 
 /** In the base units of Prometheus. */
@@ -88,6 +89,18 @@ export class NamedMetrics {
       {},
       backedUpAt,
     );
+  }
+
+  async addCertificates(unrestricted: Transaction): Promise<void> {
+    for (const { kind, name, expiresAtMs } of await certificateExpiries(unrestricted)) {
+      const help = 'When a certificate or an authority expires';
+      this.#set(
+        'drvs_certificate_expiry_timestamp_seconds',
+        help,
+        { kind, name },
+        Math.floor(expiresAtMs / 1000),
+      );
+    }
   }
 
   #amounts(of: string, what: string, help: string, labels: Labels, amounts: Partial<ResourceAmounts>): void {

@@ -1,7 +1,7 @@
 import { randomUUID } from 'node:crypto';
 import { NODE_DOWN_AFTER_MS } from '@drvs/contracts';
 import { Injectable, Logger, type OnApplicationShutdown, type OnModuleInit } from '@nestjs/common';
-import { Database } from '../database/database.js';
+import { Database, type Transaction } from '../database/database.js';
 import { Recurring } from '../jobs/recurring.js';
 
 const SEEN_EVERY_MS = 2_000;
@@ -14,14 +14,20 @@ const RECONNECT_MS = 15_000;
 const ROWS_KEPT_MS = 86_400_000;
 
 /** How a process serves its port, for whichever process diagnoses or alerts. */
-export interface Listener {
+interface Listener {
   host: string;
-  /** Beyond loopback, without TLS and without a reverse proxy. */
+  /** It takes plain HTTP from other machines, and trusts no reverse proxy. */
   isPlain: boolean;
   ownExpiresAtMs: number | null;
   siteExpiresAtMs: number | null;
   /** Why the files of the site's certificate cannot be loaded. */
   siteProblem: string | null;
+}
+
+export async function liveListeners(tx: Transaction): Promise<Listener[]> {
+  const rows = await tx.$queryRaw<{ listener: Listener }[]>`SELECT listener FROM api_process
+    WHERE listener IS NOT NULL AND ended_at IS NULL AND seen_at >= now() - make_interval(secs => ${GONE_AFTER_MS / 1_000}::float8)`;
+  return rows.map(({ listener }) => listener);
 }
 
 /**

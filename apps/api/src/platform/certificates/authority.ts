@@ -45,6 +45,10 @@ export async function createAuthority(drvmId: string, now = new Date()): Promise
   return { certificate: await selfSigned(`CN=drvs:${drvmId}:authority`, keys, now), privateKey };
 }
 
+/** In its last year: that leaves time to hand out the new certificate. */
+export const isDueForRenewal = ({ certificate }: Authority, now: Date): boolean =>
+  new X509Certificate(certificate).validToDate.getTime() - now.getTime() < VALIDITY_MS / 10;
+
 /** A new certificate for the same name and key: what either has signed is valid under both. */
 export async function renewAuthority(authority: Authority, now: Date): Promise<string> {
   const former = new x509.X509Certificate(authority.certificate);

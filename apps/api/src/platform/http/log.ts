@@ -1,5 +1,6 @@
 import type { LoggerService } from '@nestjs/common';
 import pino, { type Logger } from 'pino';
+import { currentRequestId } from '../access/request-id.js';
 
 /** Nest's log lines as pino's: one JSON object a line on standard output. */
 export class PinoLogger implements LoggerService {
@@ -10,6 +11,7 @@ export class PinoLogger implements LoggerService {
       level,
       base: { part: 'api' },
       timestamp: pino.stdTimeFunctions.isoTime,
+      mixin: () => ({ requestId: currentRequestId() }),
       redact: ['req.headers.authorization', 'req.headers.cookie', 'req.headers["x-csrf-token"]'],
     });
   }

@@ -1,8 +1,16 @@
 import { EventEmitter, once } from 'node:events';
 import { setTimeout as delay } from 'node:timers/promises';
-import { type AgentJob, AgentJobs, agentQueue, DrvsError, type ErrorBody } from '@drvs/contracts';
+import {
+  type AgentJob,
+  AgentJobs,
+  agentQueue,
+  DrvsError,
+  type ErrorBody,
+  parseRequestId,
+} from '@drvs/contracts';
 import type { Job, Worker } from 'bullmq';
 import type { z } from 'zod';
+import { currentRequestId, withRequestId } from '../access/request-id.js';
 import type { JobQueues } from './job-queues.js';
 
 export type AgentJobData<J extends AgentJob> = z.infer<(typeof AgentJobs)[J]>;
@@ -67,7 +75,9 @@ export class NodeJobs {
       const end = new AbortController();
       this.#underWay.set(key, end);
       try {
-        return { result: (await process(job.name as AgentJob, job.data, end.signal)) ?? null };
+        const { requestId, ...data } = job.data;
+        const work = async () => process(job.name as AgentJob, data, end.signal);
+        return { result: (await withRequestId(parseRequestId(requestId), work)) ?? null };
       } catch (error) {
         return { error: DrvsError.from(end.signal.aborted ? end.signal.reason : error).toBody() };
       } finally {
@@ -106,7 +116,12 @@ export class NodeJobs {
       for (;;) {
         const job = await queue.getJob(key);
         // Also when it was lost: the database keeps jobs without waiting for its disk.
-        if (!job) await queue.add(name, AgentJobs[name].parse(data), { jobId: key });
+        if (!job)
+          await queue.add(
+            name,
+            { ...AgentJobs[name].parse(data), requestId: currentRequestId() },
+            { jobId: key },
+          );
         else if (job.finishedOn) return resultOf(job);
         const tookMs = performance.now() - begun;
         if (tookMs >= withinMs) {

@@ -1,14 +1,17 @@
 import { createHash, X509Certificate } from 'node:crypto';
 import type { AuthorityView } from '@drvs/contracts';
 import { Inject, Injectable } from '@nestjs/common';
-import { type Authority, createAuthority, renewAuthority } from '../certificates/authority.js';
+import {
+  type Authority,
+  createAuthority,
+  isDueForRenewal,
+  renewAuthority,
+} from '../certificates/authority.js';
 import { CONFIG, type Config } from '../config/config.js';
 import { SecretBox } from '../config/secret-box.js';
 import { Database, type Transaction } from '../database/database.js';
 
 export const API_AUTHORITY_CONTEXT = 'api/authority';
-/** Browsers get a year to take the renewed certificate; the key, and so the fingerprint, stays. */
-const RENEW_BEFORE_MS = 365 * 86_400_000;
 
 /** The authority that signs the certificates of all API processes, and nothing else. The first process with TLS creates it. */
 @Injectable()
@@ -46,8 +49,7 @@ export class ApiAuthority {
     }
     const { certificate } = kept;
     const authority = { certificate, privateKey: this.secrets.open(kept.key, API_AUTHORITY_CONTEXT) };
-    const leftMs = new X509Certificate(certificate).validToDate.getTime() - now.getTime();
-    if (leftMs > RENEW_BEFORE_MS) return authority;
+    if (!isDueForRenewal(authority, now)) return authority;
     const data = { certificate: await renewAuthority(authority, now) };
     await apiAuthority.updateMany({ where: { certificate }, data });
     return this.current(now);

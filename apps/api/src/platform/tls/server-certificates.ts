@@ -44,7 +44,7 @@ export class ServerCertificates extends RecurringService {
   override async onApplicationBootstrap(): Promise<void> {
     await this.refresh();
     const { tls, host } = this.config;
-    if (this.#isPlain) {
+    if (tls === null && this.#isPlain) {
       this.#log.warn(
         `serving plain HTTP on ${host}: passwords and tokens cross the network unencrypted; set DRVS_TLS=on`,
       );
@@ -58,7 +58,7 @@ export class ServerCertificates extends RecurringService {
   /** A reverse proxy is taken to terminate TLS. */
   get #isPlain(): boolean {
     const { tls, host, trustProxy } = this.config;
-    return tls === null && !trustProxy && !isLoopback(host);
+    return (tls === null || tls.plainFrom.length > 0) && !trustProxy && !isLoopback(host);
   }
 
   async refresh(now = new Date()): Promise<void> {
@@ -93,7 +93,7 @@ export class ServerCertificates extends RecurringService {
   }
 
   async #renewOwn(tls: TlsConfig, now: Date): Promise<void> {
-    const names = ownNames(tls);
+    const names = ownNames(tls, this.config.host);
     // Negative after the clock was set back: clients would refuse the certificate as not valid yet.
     const ageMs = now.getTime() - (this.#own?.issuedAtMs ?? 0);
     if (this.#own?.names === String(names) && ageMs >= 0 && ageMs < RENEW_AFTER_MS) return;
@@ -104,10 +104,18 @@ export class ServerCertificates extends RecurringService {
   }
 }
 
-function ownNames({ names }: TlsConfig): string[] {
+function ownNames({ names }: TlsConfig, listening: string): string[] {
+  const isEverywhere = listening === '0.0.0.0' || listening === '::';
   const addresses = Object.values(networkInterfaces())
     .flatMap((ofInterface) => ofInterface ?? [])
     .filter(({ scopeid }) => !scopeid)
     .map(({ address }) => address);
-  return [...new Set([...names, hostname().toLowerCase(), 'localhost', ...addresses.sort()])];
+  return [
+    ...new Set([
+      ...names,
+      hostname().toLowerCase(),
+      'localhost',
+      ...(isEverywhere ? addresses.sort() : [listening]),
+    ]),
+  ];
 }

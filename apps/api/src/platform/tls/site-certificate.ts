@@ -57,7 +57,7 @@ async function readText(path: string, field: string): Promise<string> {
   try {
     const found = await stat(path);
     if (!found.isFile() || found.size > MAX_FILE_BYTES) throw new Error('it is not a file of at most 1 MiB');
-    return decodeText(await readFile(path));
+    return decodeText(await readFile(path)).replaceAll(/\r\n?/g, '\n');
   } catch (cause) {
     throw new DrvsError('InvalidInput', `${path} cannot be read: ${(cause as Error).message}`, {
       field,

@@ -19,6 +19,7 @@ const OF_DEPARTMENTS = [
   'operation.failed',
   'webhook.dead',
   'backup.failed',
+  'certificate.expiry',
 ];
 const OF_NODES = ['node.down', 'node.cpu', 'node.memory', 'node.disk', 'node.quarantine', 'power.failed'];
 const SEVERITIES = ['info', 'warning', 'critical'] as const;

@@ -1,6 +1,6 @@
 import { CombinedError } from '@urql/core';
 import { BASE_PATH } from '@/graphql/addresses';
-import { csrfHeaders } from '@/graphql/connection';
+import { requestHeaders } from '@/graphql/connection';
 import { within } from './paths';
 import type { UploadPart } from './upload-parts';
 
@@ -42,13 +42,15 @@ export function upload(
       ? addressOf(drvm, '/tree', { path: folder })
       : addressOf(drvm, '/content', { path: within(folder, path) }),
   );
-  const headers = { ...csrfHeaders(), 'content-type': 'application/octet-stream' };
+  const headers = { ...requestHeaders(), 'content-type': 'application/octet-stream' };
   for (const [name, value] of Object.entries(headers)) request.setRequestHeader(name, value);
   request.upload.onprogress = ({ loaded, total }) => onProgress(total > 0 ? loaded / total : 1);
   signal.addEventListener('abort', () => request.abort(), { once: true });
   return new Promise((resolve) => {
     request.onload = () =>
-      resolve(request.status < 300 ? null : failure(request.status, request.responseText));
+      resolve(
+        request.status < 300 ? null : failure(request.status, request.responseText, new Headers(headers)),
+      );
     request.onerror = () => resolve(away());
     request.onabort = () => resolve(null);
     request.send(body);
@@ -60,10 +62,10 @@ export async function ask(method: string, address: string, body?: Blob | object)
   try {
     const answer = await fetch(address, {
       method,
-      headers: { ...csrfHeaders(), ...(body ? { 'content-type': type } : {}) },
+      headers: { ...requestHeaders(), ...(body ? { 'content-type': type } : {}) },
       body: body instanceof Blob ? body : body && JSON.stringify(body),
     });
-    return answer.ok ? null : failure(answer.status, await answer.text());
+    return answer.ok ? null : failure(answer.status, await answer.text(), answer.headers);
   } catch {
     return away();
   }
@@ -72,7 +74,7 @@ export async function ask(method: string, address: string, body?: Blob | object)
 const away = (): CombinedError => new CombinedError({ networkError: new Error('no answer') });
 
 /** What REST says of a failure, as GraphQL would have said it. */
-function failure(status: number, text: string): CombinedError {
+function failure(status: number, text: string, headers: Headers): CombinedError {
   let problem: { code?: string; detail?: string; title?: string; hint?: string } = {};
   try {
     problem = JSON.parse(text);
@@ -82,5 +84,6 @@ function failure(status: number, text: string): CombinedError {
   const { code, detail, title, hint } = problem;
   return new CombinedError({
     graphQLErrors: [{ message: detail ?? title ?? `${status}`, extensions: { code, hint } }],
+    response: { status, headers },
   });
 }
