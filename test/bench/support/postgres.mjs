@@ -11,7 +11,7 @@ import { source } from './source.mjs';
 const run = promisify(execFile);
 const START_WITHIN_MS = 30_000;
 
-/** @returns {Promise<{ url: string, port: number, stop(): Promise<void> }>} the superuser is `drvs` and needs no password */
+/** @returns {Promise<{ url: string, port: number, pid: number, stop(): Promise<void> }>} the superuser is `drvs` and needs no password */
 export async function startPostgres() {
   const { asUser, preparePostgres } = await source('apps/cli/src/stack/postgres.ts');
   const program = await preparePostgres();
@@ -63,7 +63,7 @@ export async function startPostgres() {
       await client.connect();
       await client.query('CREATE DATABASE drvs');
       await client.end();
-      return { url: url.replace(/postgres$/, 'drvs'), port, stop };
+      return { url: url.replace(/postgres$/, 'drvs'), port, pid: child.pid, stop };
     } catch (error) {
       if (child.exitCode !== null || Date.now() > until) {
         await stop();
