@@ -96,16 +96,16 @@ tests:
         exp_alerts:
           - exp_labels: { severity: warning }
             exp_annotations: { summary: "The control plane has no recent backup." }
-  # Two expire on day 22, and that of the site is renewed after 30 hours.
-  - interval: 5m
+  # Two expire in 21 days and 10 minutes, and that of the site is renewed after 30 minutes.
+  - interval: 1m
     input_series:
       - series: 'drvs_certificate_expiry_timestamp_seconds{kind="site", name="a"}'
-        values: "1900800x360 7776000x60"
+        values: "1815000x30 7776000x10"
       - series: 'drvs_certificate_expiry_timestamp_seconds{kind="api-authority"}'
-        values: "1900800x420"
+        values: "1815000x40"
     alert_rule_test:
-      - { eval_time: 23h, alertname: DrvsCertificateExpiring, exp_alerts: [] }
-      - eval_time: 25h
+      - { eval_time: 15m, alertname: DrvsCertificateExpiring, exp_alerts: [] }
+      - eval_time: 25m
         alertname: DrvsCertificateExpiring
         exp_alerts:
           - exp_labels: { severity: critical, kind: site, name: a }
@@ -113,7 +113,7 @@ tests:
           - exp_labels: { severity: critical, kind: api-authority }
             exp_annotations:
               { summary: "The api-authority certificate expires within 21 days. See drvs doctor." }
-      - eval_time: 32h
+      - eval_time: 35m
         alertname: DrvsCertificateExpiring
         exp_alerts:
           - exp_labels: { severity: critical, kind: api-authority }
