@@ -1,8 +1,9 @@
-import { execFileSync, spawn } from 'node:child_process';
+import { execFile, execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { cpSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { promisify } from 'node:util';
 import { gunzipSync } from 'node:zlib';
 import type { DiagnosisView } from '@drvs/contracts';
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
@@ -75,9 +76,13 @@ describe('the series of nodes and DRVMs', () => {
       const input = await (await scrape(token)).text();
       expect(execFileSync('promtool', ['check', 'metrics'], { input, encoding: 'utf8' })).toBe('');
       const options = { cwd: join(DEPLOY, 'prometheus'), encoding: 'utf8' } as const;
-      expect(execFileSync('promtool', ['test', 'rules', 'drvs.rules.test.yml'], options)).toContain(
-        'SUCCESS',
+      // It takes seconds, in which the agents of this process must go on sending heartbeats.
+      const { stdout } = await promisify(execFile)(
+        'promtool',
+        ['test', 'rules', 'drvs.rules.test.yml'],
+        options,
       );
+      expect(stdout).toContain('SUCCESS');
     }, 60_000);
 
     test("give each of the dashboard's queries a result, and the lost node an alert", async () => {
