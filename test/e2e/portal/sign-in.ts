@@ -81,6 +81,10 @@ export function signInTests() {
     await page.getByRole('button', { name: 'lia@uni.edu' }).waitFor();
 
     await visit(page, `${stack.url}/account`);
+    const tarball = `${stack.url}/api/v1/downloads/drvs-cli.tgz`;
+    await page.getByText(`npm install -g ${tarball} drvs login ${stack.url}`, { exact: true }).waitFor();
+    const download = page.getByRole('link', { name: 'Descargar drvs-cli.tgz' });
+    expect(await download.evaluate((link: HTMLAnchorElement) => link.href)).toBe(tarball);
     await page.getByRole('button', { name: 'Configurar' }).click();
     const dialog = page.getByRole('dialog');
     await dialog.locator('input[autocomplete=current-password]').fill(password);

@@ -8,6 +8,7 @@ import { Section } from '@/parts/section';
 import { SessionList } from '@/parts/session-list';
 import { useAsked } from '@/parts/use-asked';
 import { useViewer } from '@/session/session';
+import { CommandLinePanel } from './command-line-panel';
 import { PasswordForm } from './password-form';
 import { ProfileForm } from './profile-form';
 import { TokensPanel } from './tokens-panel';
@@ -43,6 +44,7 @@ export function AccountScreen() {
           </Section>
         </>
       )}
+      <CommandLinePanel />
       <TokensPanel />
     </Stack>
   );

@@ -1,0 +1,49 @@
+'use client';
+import { Anchor, Button, Code, CopyButton, Group, Stack, Text } from '@mantine/core';
+import { useTranslations } from 'next-intl';
+import { useSyncExternalStore } from 'react';
+import { BASE_PATH } from '@/graphql/addresses';
+import { Section } from '@/parts/section';
+
+const PACKAGE = `${BASE_PATH}/api/v1/downloads/drvs-cli.tgz`;
+const never = () => () => {};
+
+/** How to install `drvs` from this server and sign in with it. */
+export function CommandLinePanel() {
+  const t = useTranslations('commandLine');
+  const tCopy = useTranslations('shownOnce');
+  // Only the browser knows the address at which it reaches the portal.
+  const origin = useSyncExternalStore(
+    never,
+    () => location.origin,
+    () => '…',
+  );
+  const lines = `npm install -g ${origin}${PACKAGE}\ndrvs login ${origin}${BASE_PATH}`;
+  return (
+    <Section title={t('title')}>
+      <Stack gap="sm">
+        <Text size="sm" c="dimmed">
+          {t('what')}
+        </Text>
+        <Code block fz="sm" style={{ whiteSpace: 'pre-wrap', overflowWrap: 'anywhere' }}>
+          {lines}
+        </Code>
+        <Group>
+          <CopyButton value={lines}>
+            {({ copied, copy }) => (
+              <Button size="xs" variant="default" onClick={copy}>
+                {copied ? tCopy('copied') : t('copy')}
+              </Button>
+            )}
+          </CopyButton>
+          <Anchor size="sm" href={PACKAGE} download>
+            {t('download')}
+          </Anchor>
+        </Group>
+        <Text size="sm" c="dimmed">
+          {t('otherwise')}
+        </Text>
+      </Stack>
+    </Section>
+  );
+}
