@@ -29,10 +29,11 @@ const BUILD_CACHE = [
 const CLIENT_PROGRAM = `
 import { DrvsClient, NotFound } from '@drvs/client';
 import { MeDocument } from '@drvs/client/graphql';
+import '@drvs/client/node';
 
 const drvs = new DrvsClient({ url: process.argv[2], token: process.argv[3] });
 for await (const node of drvs.each('/api/v1/nodes')) console.log(node.name.toUpperCase());
-console.log((await drvs.graphql(MeDocument)).me.name);
+console.log((await drvs.graphql(MeDocument)).me.role);
 const missing = drvs.rest.GET('/api/v1/nodes/{node}', { params: { path: { node: 'node9' } } });
 console.log(await missing.catch((error) => error instanceof NotFound && error.code));
 
@@ -163,7 +164,7 @@ describe('the tarball, installed in a read-only folder', () => {
 
     expect(await alone.run('--version')).toBe(`${version}\n`);
     await alone.run(`login ${started.url} --user ${started.user} --password-stdin`, started.password);
-    expect(await alone.run('run aula /bin/cat', 'by HTTP\n')).toBe('by HTTP\n');
+    expect(await alone.run('run -i aula /bin/cat', 'by HTTP\n')).toBe('by HTTP\n');
     expect(await alone.run('console aula /bin/echo by WebSocket')).toBe('by WebSocket\n');
     // Loaded on demand, and uses what Node.js 20 lacks.
     const exported = await alone.run('export');
@@ -191,12 +192,12 @@ describe('the tarball, installed in a read-only folder', () => {
     expect(compiled.stdout).toBe('');
     const { token } = JSON.parse(await readFile(join(user.home, '.config/drvs/config.json'), 'utf8'));
     expect(await user.run(['node', 'main.js', started.url, token], { cwd })).toBe(
-      `NODE1\nNODE2\n${started.user}\nNotFound\n`,
+      'NODE1\nNODE2\nsupra-admin\nNotFound\n',
     );
   }, 120_000);
 
   it('is replaced by a newer package while it runs; files and programs outlast the restart', async () => {
-    await drvs.run('run aula /bin/tee /home/kept', 'from before\n');
+    await drvs.run('run -i aula /bin/tee /home/kept', 'from before\n');
     const [demo] = await drvs.json<[ProcessRow]>('ps aula');
     const newer = version.replace(/\d+$/, (patch: string) => Number(patch) + 1);
     await user.run(['chmod', '-R', 'u+w', drvs.prefix]);

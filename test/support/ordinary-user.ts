@@ -24,6 +24,10 @@ interface RunOptions {
 export class OrdinaryUser {
   /** With a space, as every path below it then has. */
   readonly home: string;
+  readonly path = (process.env.PATH ?? '')
+    .split(delimiter)
+    .filter((folder) => !folder.includes('/node_modules/'))
+    .join(delimiter);
   readonly #identity = process.getuid?.() === 0 ? { uid: NOBODY, gid: NOBODY } : {};
 
   private constructor(
@@ -47,10 +51,6 @@ export class OrdinaryUser {
       npm_config_audit: 'false',
       npm_config_fund: 'false',
       npm_config_update_notifier: 'false',
-      PATH: (process.env.PATH ?? '')
-        .split(delimiter)
-        .filter((folder) => !folder.includes('/node_modules/'))
-        .join(delimiter),
     });
     await chmod(user.folder, 0o755);
     await mkdir(user.home);
@@ -66,7 +66,7 @@ export class OrdinaryUser {
     return spawn(command!, args, {
       ...this.#identity,
       cwd: cwd ?? this.home,
-      env: { ...this.env, HOME: this.home, ...env },
+      env: { ...this.env, HOME: this.home, PATH: this.path, ...env },
     });
   }
 

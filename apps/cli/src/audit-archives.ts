@@ -1,4 +1,4 @@
-import { hash } from 'node:crypto';
+import { createHash } from 'node:crypto';
 import { readFile, stat } from 'node:fs/promises';
 import { ArchivedAuditEntry } from '@drvs/contracts';
 import { Failure } from './failure.js';
@@ -102,7 +102,9 @@ function hashOf({
     tenant ?? '',
     details,
   ];
-  return hash('sha256', parts.map((part) => `${Buffer.byteLength(part)}:${part}`).join(''));
+  return createHash('sha256')
+    .update(parts.map((part) => `${Buffer.byteLength(part)}:${part}`).join(''))
+    .digest('hex');
 }
 
 function broken(message: string): Failure {

@@ -3,7 +3,8 @@ import './polyfills.js';
 import { CommanderError } from 'commander';
 import { commandRequest } from './api/client.js';
 import { bodyOf, EXIT_USAGE, Exit, exitCodeOf, type FailureBody } from './failure.js';
-import { buildProgram, prepareWords } from './program.js';
+import { loadProgram } from './load-program.js';
+import { prepareWords } from './prepare-words.js';
 import { Shell } from './shell.js';
 
 const EXIT_BROKEN_PIPE = 141;
@@ -23,7 +24,7 @@ const words = process.argv.slice(2);
 void run();
 
 async function run(): Promise<never> {
-  const program = buildProgram(shell);
+  const program = await loadProgram(shell, words[0]);
   let exitCode = 0;
   try {
     await program.parseAsync(prepareWords(program, words), { from: 'user' });

@@ -1,6 +1,4 @@
-import { readFileSync } from 'node:fs';
-import { parseDurationSeconds } from '@drvs/input';
-import { Command } from 'commander';
+import type { Command } from 'commander';
 import { registerAlert } from './commands/alert.js';
 import { registerAllocation } from './commands/allocation.js';
 import { registerApply } from './commands/apply.js';
@@ -31,7 +29,7 @@ import { registerProcess } from './commands/process.js';
 import { registerProtocols } from './commands/protocols.js';
 import { registerQuarantine } from './commands/quarantine.js';
 import { registerQuota } from './commands/quota.js';
-import { registerRun, separateProgram } from './commands/run.js';
+import { registerRun } from './commands/run.js';
 import { registerRuns } from './commands/runs.js';
 import { registerSchedule } from './commands/schedule.js';
 import { registerSecret } from './commands/secret.js';
@@ -51,35 +49,11 @@ import { registerUsage } from './commands/usage.js';
 import { registerUser } from './commands/user.js';
 import { registerWebhook } from './commands/webhook.js';
 import { addExamples } from './examples.js';
+import { rootProgram } from './root-program.js';
 import type { Shell } from './shell.js';
 
-const { version } = JSON.parse(readFileSync(new URL('../package.json', import.meta.url), 'utf8')) as {
-  version: string;
-};
-
 export function buildProgram(shell: Shell): Command {
-  const program = new Command('drvs')
-    .description('virtual machines larger than any node of the cluster')
-    .version(version)
-    .option(
-      '--json',
-      'print the result as one JSON value on standard output, and errors as JSON on standard error',
-    )
-    .option(
-      '--deadline <duration>',
-      'roll back the operation if it has not finished within this time, such as 10m',
-      parseDurationSeconds,
-    )
-    .configureHelp({ showGlobalOptions: true })
-    // Errors are printed in one place, in main.
-    .configureOutput({ outputError: () => undefined })
-    .exitOverride()
-    .showSuggestionAfterError();
-  program.hook('preAction', () => {
-    const { json, deadline } = program.opts<{ json?: boolean; deadline?: number }>();
-    shell.isJson = json === true;
-    shell.deadlineSeconds = deadline ?? null;
-  });
+  const program = rootProgram(shell);
   registerStack(program, shell);
   registerDoctor(program, shell);
   registerLogin(program, shell);
@@ -131,23 +105,4 @@ export function buildProgram(shell: Shell): Command {
   registerCompletion(program, shell);
   addExamples(program);
   return program;
-}
-
-/** The words as the parser is to see them: what follows the program of `run` or `console` is that program's own. */
-export function prepareWords(program: Command, words: readonly string[]): string[] {
-  const at = words.findIndex((word) => !word.startsWith('-'));
-  const name = words[at];
-  if (name === 'batch' && words[at + 1] === 'submit') {
-    const batch = program.commands.find((command) => command.name() === name);
-    return [...words.slice(0, at + 1), ...prepared(batch, words.slice(at + 1))];
-  }
-  return name === 'run' || name === 'console' ? prepared(program, words) : [...words];
-}
-
-function prepared(program: Command | undefined, words: readonly string[]): string[] {
-  const at = words.findIndex((word) => !word.startsWith('-'));
-  const run = program?.commands.find((command) => command.name() === words[at]);
-  const takesValue = (word: string): boolean =>
-    run?.options.some(({ long, short, required }) => required && (long === word || short === word)) ?? false;
-  return [...words.slice(0, at + 1), ...separateProgram(words.slice(at + 1), takesValue)];
 }

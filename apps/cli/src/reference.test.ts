@@ -3,7 +3,8 @@ import { describe, expect, test } from '@jest/globals';
 import type { Command } from 'commander';
 import { leavesOf, optionsOf } from './command-tree.js';
 import { examplesOf } from './examples.js';
-import { buildProgram, prepareWords } from './program.js';
+import { prepareWords } from './prepare-words.js';
+import { buildProgram } from './program.js';
 import { commandReference } from './reference.js';
 import { Shell } from './shell.js';
 

@@ -194,23 +194,3 @@ export function collectDirectory(
   }
   return [...all, { path, as }];
 }
-
-/**
- * `run` takes its options before the program only: what comes after it is the program's. Puts `--` before the program,
- * so that the parser leaves the rest alone.
- * @param takesValue says whether an option is followed by its value
- */
-export function separateProgram(words: readonly string[], takesValue: (option: string) => boolean): string[] {
-  let operands = 0;
-  for (let at = 0; at < words.length; at++) {
-    const word = words[at]!;
-    if (word === '--') return [...words];
-    if (word.startsWith('-') && word !== '-') {
-      if (!word.includes('=') && takesValue(word)) at++;
-      continue;
-    }
-    operands++;
-    if (operands === 2) return [...words.slice(0, at), '--', ...words.slice(at)];
-  }
-  return [...words];
-}
