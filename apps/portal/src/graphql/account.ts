@@ -16,6 +16,14 @@ export const TokensQuery = graphql(`
   }
 `);
 
+export const FingerprintQuery = graphql(`
+  query Fingerprint {
+    authority {
+      fingerprint
+    }
+  }
+`);
+
 export const CreateTokenMutation = graphql(`
   mutation CreateToken($name: String!, $role: String!, $tenant: String, $expiresInDays: Float) {
     createToken(name: $name, role: $role, tenant: $tenant, expiresInDays: $expiresInDays) {

@@ -2,8 +2,10 @@
 import { Anchor, Button, Code, CopyButton, Group, Stack, Text } from '@mantine/core';
 import { useTranslations } from 'next-intl';
 import { useSyncExternalStore } from 'react';
+import { FingerprintQuery } from '@/graphql/account';
 import { BASE_PATH } from '@/graphql/addresses';
 import { Section } from '@/parts/section';
+import { useAsked } from '@/parts/use-asked';
 
 const PACKAGE = `${BASE_PATH}/api/v1/downloads/drvs-cli.tgz`;
 const never = () => () => {};
@@ -18,6 +20,7 @@ export function CommandLinePanel() {
     () => location.origin,
     () => '…',
   );
+  const fingerprint = useAsked({ query: FingerprintQuery, variables: {} }).data?.authority?.fingerprint;
   const lines = `npm install -g ${origin}${PACKAGE}\ndrvs login ${origin}${BASE_PATH}`;
   return (
     <Section title={t('title')}>
@@ -43,6 +46,11 @@ export function CommandLinePanel() {
         <Text size="sm" c="dimmed">
           {t('otherwise')}
         </Text>
+        {fingerprint && (
+          <Text size="sm" c="dimmed" style={{ overflowWrap: 'anywhere' }}>
+            {t('untrusted')} <Code>--fingerprint {fingerprint}</Code>
+          </Text>
+        )}
       </Stack>
     </Section>
   );
