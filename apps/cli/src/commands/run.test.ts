@@ -3,9 +3,10 @@ import type { ServerResponse } from 'node:http';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
+import { separateProgram } from '../prepare-words.js';
 import { buildCommandLine, runCommand, startCommand } from '../testing/command-line.js';
 import { type Answering, HttpPeer, json, problem } from '../testing/http-peer.js';
-import { collectDirectory, separateProgram } from './run.js';
+import { collectDirectory } from './run.js';
 
 describe('the words of run', () => {
   const takesValue = (word: string): boolean => ['--node', '--env', '-e'].includes(word);
