@@ -382,7 +382,11 @@ describe('expiry', () => {
       new Date(Date.now() - 3_500 * DAY_MS),
     );
     const key = own.app.get(SecretBox).seal(privateKey, CLUSTER_AUTHORITY_CONTEXT);
-    await clusterAuthority.updateMany({ data: { certificate, key } });
+    await clusterAuthority.upsert({
+      where: { id: 1 },
+      create: { certificate, key },
+      update: { certificate, key },
+    });
     await using agent = await AgentWorld.create();
     const kept = { port: await freePort(), key: '', authority: certificate, certificate: null, seeds: [] };
     const file = join(agent.data, 'cluster.json');

@@ -42,7 +42,10 @@ export function acceptTls(fastify: FastifyInstance, tls: TlsServer, plainFrom: r
       const first: Buffer | null = socket.read();
       if (first === null) return void socket.destroy();
       socket.unshift(first);
-      if (first[0] === HANDSHAKE_RECORD) tls.emit('connection', socket);
+      const isTls = first[0] === HANDSHAKE_RECORD;
+      // As in an HTTPS server: a client that gives up during the handshake is closed at once.
+      if (isTls) socket.allowHalfOpen = false;
+      if (isTls) tls.emit('connection', socket);
       else if (mayBePlain(socket)) serve(socket);
       else refuser.emit('connection', socket);
     });
