@@ -12,7 +12,11 @@ const root = join(dirname(fileURLToPath(import.meta.url)), '..');
 /** What there is to start of each app (its file in dist/, and the source), and the libraries in it. */
 export const apps = {
   'apps/api': {
-    programs: { main: 'apps/api/src/main.ts', restore: 'apps/api/src/drvms/backups/restore-main.ts' },
+    programs: {
+      main: 'apps/api/src/main.ts',
+      portal: 'apps/api/src/portal-main.ts',
+      restore: 'apps/api/src/drvms/backups/restore-main.ts',
+    },
     libraries: ['contracts', 'input', 'policy'],
   },
   'apps/node-agent': {
@@ -22,7 +26,7 @@ export const apps = {
       loader: 'libs/dvos/src/loader/main.ts',
       'image-converter': 'apps/node-agent/src/linux/images/converter/main.ts',
     },
-    libraries: ['client', 'contracts', 'drvmm-core', 'dvos'],
+    libraries: ['client', 'contracts', 'drvmm-core', 'dvos', 'input'],
   },
   'apps/cli': {
     programs: { main: 'apps/cli/src/main.ts', supervisor: 'apps/cli/src/stack/supervisor-main.ts' },

@@ -14,6 +14,10 @@ const STOP_WITHIN_MS = 12_000;
 
 async function main(): Promise<void> {
   const config = readConfig(process.env);
+  if (process.argv[2] === 'check') {
+    process.stdout.write('the settings are valid\n');
+    return;
+  }
   if (process.argv[2] === 'rekey') {
     await migrate(config.databaseUrl);
     process.stdout.write(`${JSON.stringify(await rekey(config))}\n`);
@@ -66,7 +70,8 @@ function busyPort({ host, port }: Config, cause: unknown): unknown {
 
 main().catch((thrown: unknown) => {
   const error = DrvsError.from(thrown);
-  console.error(JSON.stringify({ level: 60, part: 'api', ...error.toBody() }));
+  if (process.argv[2] === 'check') console.error(`error: ${error.message}\nhint:  ${error.hint}`);
+  else console.error(JSON.stringify({ level: 60, part: 'api', ...error.toBody() }));
   if (error.code === 'Internal' && error.cause instanceof Error) console.error(error.cause.stack);
   process.exit(1);
 });

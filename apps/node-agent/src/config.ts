@@ -1,14 +1,16 @@
+import { readFileSync } from 'node:fs';
 import { hostname } from 'node:os';
 import { resolve } from 'node:path';
 import { parseArgs } from 'node:util';
 import { DrvsError, GivenDevice, parseFingerprint, parseJoinToken } from '@drvs/contracts';
+import { SettingsFile } from '@drvs/input';
 import { z } from 'zod';
 import type { DeclaredDevice } from './inventory/devices.js';
 import type { PortRange } from './supervisor/ports.js';
 
 /**
- * The agent's settings: environment variables, or flags of the same meaning (`--offer-cpu 2` is DRVS_OFFER_CPU=2;
- * flags win). Parsed once.
+ * The agent's settings. Flags (`--offer-cpu 2` is DRVS_OFFER_CPU=2) win over environment variables, and those over the
+ * file that DRVS_AGENT_CONFIG names. Parsed once.
  */
 const Words = z
   .string()
@@ -20,8 +22,15 @@ const Words = z
 const Declared = GivenDevice.pick({ name: true, path: true });
 
 const Settings = z.object({
-  DRVS_API_URL: z.url({ protocol: /^https?$/ }).transform((url) => url.replace(/\/+$/, '')),
-  DRVS_NODE_NAME: z.string().regex(/^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$/),
+  DRVS_API_URL: z
+    .url({ protocol: /^https?$/, error: 'must be a URL that begins with http:// or https://' })
+    .transform((url) => url.replace(/\/+$/, '')),
+  DRVS_NODE_NAME: z
+    .string()
+    .regex(
+      /^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$/,
+      'must be at most 63 lower-case letters, digits and inner hyphens',
+    ),
   DRVS_DATA: z.string().min(1),
   DRVS_ENROL_TOKEN: z
     .string()
@@ -96,29 +105,40 @@ export interface AgentConfig {
   devices: readonly DeclaredDevice[];
   pool: string | undefined;
   logLevel: string;
-  command: 'run' | 'stop-containers';
+  command: Command;
 }
 
-const NAMES = Object.keys(Settings.shape) as (keyof typeof Settings.shape)[];
+const COMMANDS = ['run', 'stop-containers', 'check', 'join'] as const;
+type Command = (typeof COMMANDS)[number];
+
+/** Values as typed, by the name of their variable. */
+export type GivenSettings = Readonly<Record<string, string>>;
+
+export const NAMES = Object.keys(Settings.shape);
 const flagOf = (name: string): string =>
   name
     .replace(/^DRVS_/, '')
     .toLowerCase()
     .replaceAll('_', '-');
 
-const USAGE = `node apps/node-agent/dist/main.js [run | stop-containers] [--FLAG VALUE …]
+export const USAGE = `drvs-agent COMMAND [--FLAG VALUE …], or node apps/node-agent/dist/main.js …
 
-  run               supervise this node (the default)
+  join URL TOKEN    enrol this machine, save its settings, and start drvs-agent.service
+  check             check the settings
+  run               supervise this node
   stop-containers   stop the containers that an agent left running; the next agent starts them again
   init-pool FOLDER  make a mounted folder a storage pool, once for all nodes
 
 ${NAMES.map((name) => `  --${flagOf(name).padEnd(20)} ${name}`).join('\n')}
 `;
 
-/** @throws DrvsError InvalidInput that names the setting. */
-export function parseConfig(args: readonly string[], environment: NodeJS.ProcessEnv): AgentConfig {
+/** @throws DrvsError InvalidInput */
+export function parseCommand(
+  args: readonly string[],
+  environment: NodeJS.ProcessEnv,
+): { command: Command; given: GivenSettings } {
   let flags: Record<string, string | undefined>;
-  let commands: string[];
+  let words: string[];
   try {
     const parsed = parseArgs({
       args: [...args],
@@ -126,23 +146,50 @@ export function parseConfig(args: readonly string[], environment: NodeJS.Process
       options: Object.fromEntries(NAMES.map((name) => [flagOf(name), { type: 'string' as const }])),
     });
     flags = parsed.values as Record<string, string | undefined>;
-    commands = parsed.positionals;
+    words = parsed.positionals;
   } catch (error) {
     throw new DrvsError('InvalidInput', (error as Error).message, { hint: USAGE });
   }
-  const [command = 'run'] = commands;
-  if (commands.length > 1 || (command !== 'run' && command !== 'stop-containers')) {
-    throw new DrvsError('InvalidInput', `there is no command ${commands.join(' ')}`, { hint: USAGE });
+  const [word = 'run', url, token] = words;
+  const command = COMMANDS.find((name) => name === word);
+  if (command === 'join') {
+    if (words.length !== 3 || !url || !token) {
+      throw new DrvsError('InvalidInput', 'join takes the URL of the cluster and a token', {
+        hint: 'Copy the line from "Add a node" in the portal, or from `drvs node enroll-token`.',
+      });
+    }
+    flags = { ...flags, 'api-url': url, 'enrol-token': token };
+  } else if (command === undefined || words.length > 1) {
+    throw new DrvsError('InvalidInput', `there is no command ${words.join(' ')}`, { hint: USAGE });
   }
-  const given = Object.fromEntries(
-    NAMES.map((name) => [name, flags[flagOf(name)] ?? (environment[name] || undefined)]),
-  );
-  given.DRVS_NODE_NAME ??= hostname().split('.')[0]?.toLowerCase();
-  const result = Settings.safeParse(given);
+  const given = NAMES.map((name) => [name, flags[flagOf(name)] ?? (environment[name] || undefined)]);
+  return { command, given: Object.fromEntries(given.filter(([, value]) => value !== undefined)) };
+}
+
+/** @throws SettingsError */
+export const readSettingsFile = ({ DRVS_AGENT_CONFIG: path }: NodeJS.ProcessEnv): SettingsFile | null =>
+  path ? SettingsFile.read(path, readFileSync, NAMES) : null;
+
+/** @throws DrvsError InvalidInput that names the setting, or SettingsError that names its line */
+export function parseConfig(args: readonly string[], environment: NodeJS.ProcessEnv): AgentConfig {
+  const { command, given } = parseCommand(args, environment);
+  return configOf(command, given, readSettingsFile(environment));
+}
+
+export function configOf(command: Command, given: GivenSettings, file: SettingsFile | null): AgentConfig {
+  const values: GivenSettings = { ...file?.values, ...given };
+  const result = Settings.safeParse({ DRVS_NODE_NAME: hostname().split('.')[0]?.toLowerCase(), ...values });
   if (!result.success) {
-    const issue = result.error.issues[0];
-    const name = String(issue?.path[0]);
-    throw new DrvsError('InvalidInput', `${name} (--${flagOf(name)}) is invalid: ${issue?.message}`, {
+    const issue = result.error.issues[0] as z.core.$ZodIssue;
+    const name = String(issue.path[0]);
+    if (file && name === 'DRVS_API_URL' && !(name in values)) {
+      throw new DrvsError('InvalidInput', `${file.path}: DRVS_API_URL is not set`, {
+        field: name,
+        hint: 'Join a cluster: run the line from "Add a node" in its portal.',
+      });
+    }
+    if (file && !(name in given)) throw file.reject(name, issue);
+    throw new DrvsError('InvalidInput', `${name} (--${flagOf(name)}) is invalid: ${issue.message}`, {
       field: name,
       hint: USAGE,
     });

@@ -1,5 +1,5 @@
 import { createHash } from 'node:crypto';
-import { chmodSync, existsSync, mkdirSync, readFileSync, realpathSync } from 'node:fs';
+import { chmodSync, existsSync, lchownSync, mkdirSync, readFileSync, realpathSync, statSync } from 'node:fs';
 import { createServer, type Server } from 'node:net';
 import { join } from 'node:path';
 import { DrvsError } from '@drvs/contracts';
@@ -86,18 +86,32 @@ export class DataFolder {
   }
 
   credential(): Credential | null {
-    const path = join(this.path, 'credential.json');
-    // An operator removes the file to enrol the node again.
-    return existsSync(path) ? StateFile.json(path, Credential).read() : null;
+    return readCredential(this.path);
   }
 
   setCredential(credential: Credential): void {
-    StateFile.json(join(this.path, 'credential.json'), Credential).write(JSON.stringify(credential));
+    writeCredential(this.path, credential);
   }
 
   async close(): Promise<void> {
     await new Promise((resolve) => this.lock.close(resolve));
   }
+}
+
+/** Needs no lock: `drvs-agent join` reads and replaces it while an agent runs. */
+export function readCredential(folder: string): Credential | null {
+  const path = join(folder, 'credential.json');
+  // An operator removes the file to enrol the node again.
+  return existsSync(path) ? StateFile.json(path, Credential).read() : null;
+}
+
+export function writeCredential(folder: string, credential: Credential): void {
+  const path = join(folder, 'credential.json');
+  StateFile.json(path, Credential).write(JSON.stringify(credential));
+  // For an agent without root, when root has written them.
+  const { uid, gid } = statSync(folder);
+  if (process.getuid?.() !== 0 || uid === 0) return;
+  for (const file of [path, `${path}.copy`].filter((name) => existsSync(name))) lchownSync(file, uid, gid);
 }
 
 const hashOf = (path: string): string => createHash('sha256').update(path).digest('hex');

@@ -1,15 +1,23 @@
 import { DrvsError } from '@drvs/contracts';
 import { initPool } from '@drvs/drvmm-core/storage';
+import { SettingsError } from '@drvs/input';
 import { Agent } from './agent.js';
-import { parseConfig } from './config.js';
+import { parseCommand, parseConfig, USAGE } from './config.js';
 import { DataFolder } from './data-folder.js';
+import { joinCluster } from './enrolment/join.js';
+import { discoverHost, offeredShare } from './inventory/discover.js';
 import { createLog } from './log.js';
+import { AGENT_VERSION } from './version.js';
 
 /** After SIGUSR2 or `stop-containers` guests get this long to end by themselves. */
 const STOP_GRACE_MS = 5_000;
 
+const args = process.argv.slice(2);
+
 async function main(): Promise<void> {
-  const [command, folder, ...rest] = process.argv.slice(2);
+  const [command, folder, ...rest] = args;
+  if (args.includes('--help') || command === 'help') return console.log(USAGE);
+  if (command === '--version') return console.log(AGENT_VERSION);
   if (command === 'init-pool') {
     if (folder === undefined || rest.length > 0)
       throw new DrvsError('InvalidInput', 'init-pool takes one folder', {
@@ -18,7 +26,14 @@ async function main(): Promise<void> {
     console.log(`${folder} is the storage pool ${initPool(folder)}`);
     return;
   }
-  const config = parseConfig(process.argv.slice(2), process.env);
+  const parsed = parseCommand(args, process.env);
+  if (parsed.command === 'join') return console.log(await joinCluster(parsed.given, process.env));
+  const config = parseConfig(args, process.env);
+  if (config.command === 'check') {
+    // The disk is checked at the start, when the data folder exists.
+    offeredShare(discoverHost('/'), { ...config.offer, diskGiB: 0 });
+    return console.log('the settings are valid');
+  }
   const log = createLog(config.logLevel, config.nodeName);
   const data = await DataFolder.open(config.data);
   const agent = await Agent.open(config, data, log);
@@ -48,9 +63,15 @@ async function main(): Promise<void> {
 }
 
 function fail(error: unknown): never {
-  const { code, message, hint, field } = DrvsError.from(error);
+  const { code, message, hint, field } =
+    error instanceof SettingsError
+      ? new DrvsError('InvalidInput', error.message, { hint: error.hint })
+      : DrvsError.from(error);
   if (code === 'Internal') console.error(error);
-  console.error(JSON.stringify({ code, message, hint, field }));
+  // People read these two; the others write to a log.
+  if (args[0] === 'join' || args[0] === 'check')
+    console.error(`error: ${message}${hint ? `\nhint:  ${hint}` : ''}`);
+  else console.error(JSON.stringify({ code, message, hint, field }));
   process.exit(1);
 }
 

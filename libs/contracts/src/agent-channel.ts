@@ -30,6 +30,16 @@ export const Enrolment = z.object({
 export type Enrolment = z.infer<typeof Enrolment>;
 export const EnrolmentAnswer = z.object({ nodeId: z.string(), credential: z.string() });
 export type EnrolmentAnswer = z.infer<typeof EnrolmentAnswer>;
+/** By the SHA-256 of the credential, so that asking another cluster does not give it away. */
+export const EnrolmentQuery = z.object({
+  credentialHash: z
+    .string()
+    .regex(/^[0-9a-f]{64}$/)
+    .meta({ example: '0123456789abcdef'.repeat(4) }),
+});
+export type EnrolmentQuery = z.infer<typeof EnrolmentQuery>;
+export const EnrolmentStatus = z.object({ isEnrolled: z.boolean(), lastSeenAt: z.string().nullable() });
+export type EnrolmentStatus = z.infer<typeof EnrolmentStatus>;
 
 /**
  * Percent of the time in which something waited for a resource: the average of about ten seconds, by the kernel (Linux

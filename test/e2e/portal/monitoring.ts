@@ -65,6 +65,8 @@ export function monitoringTests() {
 
     await visit(page, `${stack.url}/`);
     await page.getByRole('button', { name: 'Add a node' }).click();
+    await dialog.getByText(/^sudo drvs-agent join http:\/\/\S+ drvs-enrol-\S+$/).waitFor();
+    await dialog.getByText('From source', { exact: true }).click();
     await dialog.getByText(/DRVS_ENROL_TOKEN=\S+/).waitFor();
   }, 120_000);
 }

@@ -6,6 +6,7 @@ import { type TrustOptions, trustOf } from '../api/trust.js';
 import { type ConfigFile, readConfig, removeConfig, trustFor, writeConfig } from '../config-file.js';
 import { Failure, usage } from '../failure.js';
 import type { Shell } from '../shell.js';
+import { siteDefaults } from '../site-defaults.js';
 
 type Me = Schema<'Viewer'>;
 
@@ -98,8 +99,11 @@ interface LoginOptions extends SignInOptions {
 
 /** Where a password or a token is about to be sent. */
 export function clusterOf(shell: Shell, address: string | undefined, options: TrustOptions): Cluster {
-  const url = clusterUrl(shell, address);
-  const trust = trustOf(options) ?? trustFor(shell.env, url, savedConfig(shell));
+  const site = siteDefaults(shell.env.DRVS_CLI_CONFIG);
+  const url = clusterUrl(shell, address, site.url);
+  const isSite = site.url !== undefined && new URL(site.url).origin === new URL(url).origin;
+  const trust =
+    trustOf(options) ?? trustFor(shell.env, url, savedConfig(shell)) ?? (isSite ? trustOf(site) : undefined);
   if (trust === undefined && isPlainBeyondLoopback(url))
     shell.note(`warning: ${url} is plain HTTP: your password or token crosses the network unencrypted`);
   return { url, trust };
@@ -114,8 +118,8 @@ function savedConfig(shell: Shell): ConfigFile | null {
   }
 }
 
-function clusterUrl(shell: Shell, address: string | undefined): string {
-  const url = (address ?? shell.env.DRVS_URL ?? readConfig(shell.env)?.url)?.replace(/\/+$/, '');
+function clusterUrl(shell: Shell, address: string | undefined, fallback: string | undefined): string {
+  const url = (address ?? shell.env.DRVS_URL ?? readConfig(shell.env)?.url ?? fallback)?.replace(/\/+$/, '');
   if (!url) throw usage('a URL to sign in to is required', 'drvs login http://127.0.0.1:3000');
   if (!URL.canParse(url) || !/^https?:/.test(url)) {
     throw usage(

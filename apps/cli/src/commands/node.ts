@@ -1,5 +1,5 @@
 import type { NeighboursView, NodeDetailView, OperationView, SightView } from '@drvs/contracts';
-import { DrvsError } from '@drvs/contracts';
+import { DrvsError, isLoopback, parseJoinToken } from '@drvs/contracts';
 import { parseDurationSeconds } from '@drvs/input';
 import type { Command } from 'commander';
 import { usage } from '../failure.js';
@@ -63,7 +63,10 @@ export function registerNode(program: Command, shell: Shell): void {
     .option('--expires <duration>', 'how long the token is valid', parseDurationSeconds)
     .action(async (options: { expires?: number }) => {
       const answer = await shell.api.post('/nodes/enroll-tokens', { body: { expiresIn: options.expires } });
-      if (!shell.isJson) shell.note(`valid for one agent until ${answer.expiresAt}; it is not shown again`);
+      if (!shell.isJson) {
+        shell.note(`valid for one agent until ${answer.expiresAt}; it is not shown again`);
+        shell.note(joinInstructions(shell.api.url, answer.token));
+      }
       shell.answer(answer, ({ token }) => `${token}\n`);
     });
 
@@ -253,4 +256,13 @@ function renderNode(node: NodeDetailView & Omit<NeighboursView, 'node'>): string
       NAME: ({ name }) => name,
     })
   );
+}
+
+function joinInstructions(apiUrl: string, token: string): string {
+  // A token with a fingerprint needs TLS, which the API serves on the same port.
+  const url = parseJoinToken(token)?.fingerprint ? apiUrl.replace(/^http:/, 'https:') : apiUrl;
+  const { hostname } = new URL(url);
+  const address = isLoopback(hostname) ? `, with this server's address in place of ${hostname}` : '';
+  const word = url.includes('[') ? `'${url}'` : url;
+  return `on a machine with the package drvs-agent${address}:\n  sudo drvs-agent join ${word} ${token}`;
 }

@@ -1,5 +1,13 @@
+import { hash } from 'node:crypto';
 import { trustingFetch, UntrustedApi } from '@drvs/client/node';
-import { DrvsError, EnrolmentAnswer, ERROR_CODES, type ErrorCode, type NodeInventory } from '@drvs/contracts';
+import {
+  DrvsError,
+  EnrolmentAnswer,
+  EnrolmentStatus,
+  ERROR_CODES,
+  type ErrorCode,
+  type NodeInventory,
+} from '@drvs/contracts';
 import type { ApiAddress } from '../channel/api-address.js';
 
 const ANSWER_MAX_BYTES = 64 * 1024;
@@ -14,25 +22,13 @@ export class EnrolmentRefused extends DrvsError {}
  * @throws EnrolmentRefused when the API says no, or is not the one of the fingerprint; any other error means that it could not be asked (try again).
  */
 export async function enrol(
-  { url, fingerprint }: ApiAddress,
+  api: ApiAddress,
   token: string,
   name: string,
   inventory: NodeInventory,
-  signal: AbortSignal,
+  signal?: AbortSignal,
 ): Promise<EnrolmentAnswer> {
-  const send = fingerprint === null ? fetch : trustingFetch({ fingerprint });
-  const request = new Request(`${url}/agent/v1/enrol`, {
-    method: 'POST',
-    headers: { 'content-type': 'application/json' },
-    body: JSON.stringify({ token, name, inventory }),
-    signal: AbortSignal.any([signal, AbortSignal.timeout(TIMEOUT_MS)]),
-    redirect: 'error',
-  });
-  const response = await send(request).catch((error: unknown) => {
-    if (!(error instanceof UntrustedApi)) throw error;
-    throw new EnrolmentRefused(error.code, error.message, { hint: error.hint, field: 'DRVS_ENROL_TOKEN' });
-  });
-  const text = (await response.text()).slice(0, ANSWER_MAX_BYTES);
+  const { response, text } = await post(api, 'enrol', { token, name, inventory }, signal);
   if (response.ok) return EnrolmentAnswer.parse(JSON.parse(text));
   const problem = parseProblem(text);
   const message = `the API refused to enrol node ${name} (${response.status}): ${problem.detail ?? text.slice(0, 300)}`;
@@ -44,6 +40,38 @@ export async function enrol(
       problem.hint ??
       'Create a new one-time token with `drvs node enroll-token` and start the agent with it.',
   });
+}
+
+/** @throws as `enrol` does */
+export async function enrolmentStatus(api: ApiAddress, credential: string): Promise<EnrolmentStatus> {
+  const { response, text } = await post(api, 'enrol/status', { credentialHash: hash('sha256', credential) });
+  if (!response.ok) throw new Error(parseProblem(text).detail ?? `status ${response.status}`);
+  try {
+    return EnrolmentStatus.parse(JSON.parse(text));
+  } catch {
+    throw new Error("its response is another program's");
+  }
+}
+
+async function post(
+  { url, fingerprint }: ApiAddress,
+  path: string,
+  body: object,
+  signal = new AbortController().signal,
+): Promise<{ response: Response; text: string }> {
+  const send = fingerprint === null ? fetch : trustingFetch({ fingerprint });
+  const request = new Request(`${url}/agent/v1/${path}`, {
+    method: 'POST',
+    headers: { 'content-type': 'application/json' },
+    body: JSON.stringify(body),
+    signal: AbortSignal.any([signal, AbortSignal.timeout(TIMEOUT_MS)]),
+    redirect: 'error',
+  });
+  const response = await send(request).catch((error: unknown) => {
+    if (!(error instanceof UntrustedApi)) throw error;
+    throw new EnrolmentRefused(error.code, error.message, { hint: error.hint, field: 'DRVS_ENROL_TOKEN' });
+  });
+  return { response, text: (await response.text()).slice(0, ANSWER_MAX_BYTES) };
 }
 
 function parseProblem(text: string): { detail?: string; hint?: string; code?: string } {

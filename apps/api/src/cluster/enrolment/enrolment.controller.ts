@@ -1,4 +1,4 @@
-import { Enrolment, EnrolmentAnswer } from '@drvs/contracts';
+import { Enrolment, EnrolmentAnswer, EnrolmentQuery, EnrolmentStatus } from '@drvs/contracts';
 import { Body, Controller, HttpCode, Post } from '@nestjs/common';
 import { ApiTags } from '@nestjs/swagger';
 import { z } from 'zod';
@@ -25,5 +25,18 @@ export class EnrolmentController {
   })
   enrol(@Body(new ZodPipe(Enrolment)) enrolment: z.infer<typeof Enrolment>): Promise<EnrolmentAnswer> {
     return this.enrolment.enrol(enrolment);
+  }
+
+  @Public()
+  @Post('status')
+  @HttpCode(200)
+  @Endpoint({
+    summary: "Whether a credential is a node's, and when its agent was last heard",
+    body: EnrolmentQuery,
+    response: EnrolmentStatus,
+    isPublic: true,
+  })
+  status(@Body(new ZodPipe(EnrolmentQuery)) query: z.infer<typeof EnrolmentQuery>): Promise<EnrolmentStatus> {
+    return this.enrolment.status(query);
   }
 }

@@ -2,6 +2,8 @@ import {
   DrvsError,
   type Enrolment,
   type EnrolmentAnswer,
+  type EnrolmentQuery,
+  type EnrolmentStatus,
   NODE_DOWN_AFTER_MS,
   type NodeInventory,
   parseJoinToken,
@@ -58,6 +60,14 @@ export class EnrolmentService {
       return node;
     });
     return { nodeId, credential };
+  }
+
+  async status({ credentialHash }: EnrolmentQuery): Promise<EnrolmentStatus> {
+    const node = await this.database.unrestricted.node.findUnique({
+      where: { credentialHash },
+      select: { lastSeenAt: true },
+    });
+    return { isEnrolled: node !== null, lastSeenAt: node?.lastSeenAt?.toISOString() ?? null };
   }
 
   async #useToken(tx: Transaction, token: string): Promise<void> {

@@ -2,10 +2,11 @@ import { readFileSync } from 'node:fs';
 import { homedir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { DrvsError } from '@drvs/contracts';
+import { SettingsError, SettingsFile } from '@drvs/input';
 import { z } from 'zod';
 
 const port = z.coerce.number().int().min(0).max(65_535);
-const address = z.url({ protocol: /^https?$/ });
+const address = z.url({ protocol: /^https?$/, error: 'must be a URL that begins with http:// or https://' });
 const listOf = (item: z.ZodType<string, string>) =>
   z
     .string()
@@ -16,9 +17,12 @@ const listOf = (item: z.ZodType<string, string>) =>
 /** The environment of the API process; parsed once, at start. An empty variable is one that is not set. */
 const Environment = z.object({
   /** PostgreSQL from 15 on. */
-  DATABASE_URL: z.url({ protocol: /^postgres(ql)?$/ }),
+  DATABASE_URL: z.url({
+    protocol: /^postgres(ql)?$/,
+    error: 'must be a URL such as postgresql://USER:PASSWORD@HOST/DATABASE',
+  }),
   /** With it, jobs go over Redis; without it, over the same PostgreSQL. */
-  REDIS_URL: z.url({ protocol: /^rediss?$/ }).optional(),
+  REDIS_URL: z.url({ protocol: /^rediss?$/, error: 'must be a URL such as redis://HOST:6379' }).optional(),
   PORT: port.default(3000),
   HOST: z.string().default('127.0.0.1'),
   /** `on` serves HTTPS with a certificate of the cluster's own authority. */
@@ -35,7 +39,7 @@ const Environment = z.object({
   /** Below which a reverse proxy shows DRVS, such as /drvs. The portal has to be built for the same. */
   DRVS_BASE_PATH: z
     .string()
-    .regex(/^(\/[\w.~-]+)+$/, 'a path such as /drvs, without a trailing slash')
+    .regex(/^(\/[\w.~-]+)+$/, 'must be a path such as /drvs, without a trailing slash')
     .optional(),
   /** The data folder; the default is for a start by hand. */
   DRVS_DATA: z.string().default(join(homedir(), '.local/share/drvs/api')),
@@ -51,7 +55,7 @@ const Environment = z.object({
   /** `true` behind a reverse proxy that sets X-Forwarded-For and X-Forwarded-Proto; behind several, their number. */
   DRVS_TRUST_PROXY: z
     .string()
-    .regex(/^(true|false|[1-9])$/, 'true, false or the number of proxies')
+    .regex(/^(true|false|[1-9])$/, 'must be true, false or the number of proxies')
     .default('false'),
   /** Where the supervisor of a stack on this machine takes orders to stop and start its agents. */
   DRVS_LOCAL_POWER: z.string().max(107).optional(),
@@ -106,18 +110,43 @@ const manifest = JSON.parse(readFileSync(new URL('../../../package.json', import
   version: string;
 };
 
-/** @throws DrvsError InvalidInput naming each variable that is missing or malformed. */
+const Settings = Environment.superRefine(({ DRVS_TLS, DRVS_TLS_CERT, DRVS_TLS_KEY }, context) => {
+  const reject = (name: string, message: string) =>
+    context.addIssue({ code: 'custom', path: [name], message });
+  if (DRVS_TLS_CERT && !DRVS_TLS_KEY) reject('DRVS_TLS_CERT', 'must be set together with DRVS_TLS_KEY');
+  if (DRVS_TLS_KEY && !DRVS_TLS_CERT) reject('DRVS_TLS_KEY', 'must be set together with DRVS_TLS_CERT');
+  if (DRVS_TLS_CERT && DRVS_TLS === 'off') reject('DRVS_TLS', 'must not be off when DRVS_TLS_CERT is set');
+});
+
+export const SETTING_NAMES = Object.keys(Environment.shape);
+
+/** The environment over the file that DRVS_SERVER_CONFIG names. */
+function parseSettings(environment: Record<string, string | undefined>): z.infer<typeof Environment> {
+  const given = Object.fromEntries(Object.entries(environment).filter(([, value]) => value));
+  const path = given.DRVS_SERVER_CONFIG;
+  const file = path === undefined ? null : SettingsFile.read(path, readFileSync, SETTING_NAMES);
+  const parsed = Settings.safeParse({ ...file?.values, ...given });
+  if (parsed.success) return parsed.data;
+  const inFile = parsed.error.issues.find((issue) => !(String(issue.path[0]) in given));
+  if (file && inFile) throw file.reject(String(inFile.path[0]), inFile);
+  const faults = parsed.error.issues.map((issue) => `${issue.path.join('.')}: ${issue.message}`);
+  throw new DrvsError('InvalidInput', `the environment is invalid: ${faults.join('; ')}`, {
+    hint: 'Correct these variables and start again.',
+    details: { faults },
+  });
+}
+
+/** @throws DrvsError InvalidInput naming the line of the file, or each variable, that is missing or malformed. */
 export function readConfig(environment: Record<string, string | undefined>): Config {
-  const given = Object.fromEntries(Object.entries(environment).filter(([, value]) => value !== ''));
-  const parsed = Environment.safeParse(given);
-  if (!parsed.success) {
-    const faults = parsed.error.issues.map((issue) => `${issue.path.join('.')}: ${issue.message}`);
-    throw new DrvsError('InvalidInput', `the environment is invalid: ${faults.join('; ')}`, {
-      hint: 'Correct these variables and start again.',
-      details: { faults },
-    });
+  try {
+    return configOf(parseSettings(environment));
+  } catch (error) {
+    if (!(error instanceof SettingsError)) throw error;
+    throw new DrvsError('InvalidInput', error.message, { hint: error.hint });
   }
-  const env = parsed.data;
+}
+
+function configOf(env: z.infer<typeof Environment>): Config {
   const tls = tlsOf(env);
   return {
     databaseUrl: env.DATABASE_URL,
@@ -148,15 +177,6 @@ export function readConfig(environment: Record<string, string | undefined>): Con
 function tlsOf(env: z.infer<typeof Environment>): TlsConfig | null {
   const { DRVS_TLS: mode, DRVS_TLS_CERT: certificateFile, DRVS_TLS_KEY: keyFile } = env;
   const site = certificateFile && keyFile ? { certificateFile, keyFile } : null;
-  if ((certificateFile ?? keyFile) !== undefined && (site === null || mode === 'off')) {
-    throw new DrvsError(
-      'InvalidInput',
-      'DRVS_TLS_CERT and DRVS_TLS_KEY need each other, and TLS must not be off',
-      {
-        hint: 'Correct these variables and start again.',
-      },
-    );
-  }
   if (site === null && mode !== 'on') return null;
   return { site, names: env.DRVS_TLS_NAMES, plainFrom: env.DRVS_PLAIN_HTTP_FROM };
 }

@@ -259,6 +259,7 @@ test("GraphQL lacks only byte streams, the operator's diagnosis and metrics, the
     'courseFiles.collect',
     'diagnosis.diagnose',
     'enrolment.enrol',
+    'enrolment.status',
     'fileTree.archive',
     'fileTree.read',
     'fileTree.write',
