@@ -1,5 +1,4 @@
-# One image for the three kinds of processes: api, portal, agent. Which of them runs is its command; see
-# docker-compose.yml and docs/operating/install.md.
+# One image for the API, the portal and the agent; its command chooses which runs (docs/operating/compose.md).
 FROM node:24-bookworm-slim AS build
 WORKDIR /drvs
 # The manifests first: packages are installed again only when these change.
@@ -16,21 +15,22 @@ COPY libs/input/package.json libs/input/
 COPY libs/policy/package.json libs/policy/
 RUN npm ci --ignore-scripts
 COPY . .
-# Below which a reverse proxy shows DRVS, such as /drvs: it is written into the portal's pages.
+# The path under which a reverse proxy serves DRVS, such as /drvs. It is written into the portal's pages.
 ARG DRVS_BASE_PATH
-RUN node scripts/build.mjs --all && npm prune --omit=dev --ignore-scripts && rm -rf .cache apps/portal/.next/cache
+RUN node scripts/build.mjs --all \
+  && node --input-type=module -e "import { stage } from './scripts/package/runtime.mjs'; await stage('all', '/runtime')"
 
 FROM node:24-bookworm-slim
-# For backups. pg_dump must not be older than the server in docker-compose.yml, so it comes from PostgreSQL's own packages.
-RUN apt-get update && apt-get install -y --no-install-recommends ca-certificates gnupg postgresql-common restic \
+# ipmitool powers nodes on and off; restic and pg_dump make backups. pg_dump must not be older than the server in
+# docker-compose.yml, so it comes from PostgreSQL's own packages.
+RUN apt-get update && apt-get install -y --no-install-recommends ca-certificates gnupg ipmitool postgresql-common restic \
   && /usr/share/postgresql-common/pgdg/apt.postgresql.org.sh -y \
   && apt-get install -y --no-install-recommends postgresql-client-18 && rm -rf /var/lib/apt/lists/*
 ENV NODE_ENV=production NEXT_TELEMETRY_DISABLED=1
 WORKDIR /drvs
-COPY --from=build /drvs /drvs
-# API and portal run as this user; an agent is started as root, to make control groups and namespaces, and starts
-# its containers as users of their own.
-RUN mkdir -p /data /backups && chown node:node /data /backups
+COPY --from=build /runtime /drvs
+# The API and the portal run as this user. An agent runs as root, to make control groups and namespaces.
+RUN mkdir -p /data /backups && chown node:node /data /backups && ln -s /drvs/apps/cli/dist/main.js /usr/local/bin/drvs
 USER node
 VOLUME /data
 EXPOSE 3000 3001

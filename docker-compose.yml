@@ -1,10 +1,10 @@
-# The control plane of a cluster: PostgreSQL, Redis, API, portal; and an agent as an example of a node.
+# The control plane of a cluster: PostgreSQL, Redis, the API and the portal (docs/operating/compose.md).
 #
 #   echo "POSTGRES_PASSWORD=$(openssl rand -hex 24)" > .env
 #   docker compose up -d --build
 #   docker compose exec api cat /data/bootstrap.json      # the first administrator and an API token, shown nowhere else
 #
-# A node, on its own machine or here (with a token from `drvs node enroll-token`):
+# Other machines become nodes with docker-compose.node.yml. This one does with a token from `drvs node enroll-token`:
 #
 #   DRVS_ENROL_TOKEN=… docker compose --profile node up -d
 name: drvs
@@ -14,7 +14,7 @@ x-drvs: &drvs
     context: .
     args:
       DRVS_BASE_PATH: ${DRVS_BASE_PATH:-}
-  image: drvs
+  image: ${DRVS_IMAGE:-drvs}
   restart: unless-stopped
   init: true
 
@@ -64,12 +64,20 @@ services:
       DRVS_TRUST_PROXY: ${DRVS_TRUST_PROXY:-false}
       # Such as /drvs, when that proxy shows it below a path; the images are built for it.
       DRVS_BASE_PATH: ${DRVS_BASE_PATH:-}
+      DRVS_TLS: ${DRVS_TLS:-}
+      DRVS_TLS_NAMES: ${DRVS_TLS_NAMES:-}
+      # Paths below /certificates.
+      DRVS_TLS_CERT: ${DRVS_TLS_CERT:-}
+      DRVS_TLS_KEY: ${DRVS_TLS_KEY:-}
+      # The portal reaches the API by plain HTTP.
+      DRVS_PLAIN_HTTP_FROM: ${DRVS_SUBNET:-172.30.57.0/24}
     ports:
-      - "${DRVS_PORT:-3000}:3000"
+      - "${DRVS_LISTEN:+${DRVS_LISTEN}:}${DRVS_PORT:-3000}:3000"
     volumes:
       - api:/data
       # Better a folder on another disk, owned by uid 1000: `down --volumes` deletes the volume.
       - ${DRVS_BACKUPS:-backups}:/backups
+      - ${DRVS_CERTIFICATES:-certificates}:/certificates:ro
     depends_on:
       postgres: { condition: service_healthy }
       redis: { condition: service_healthy }
@@ -94,31 +102,23 @@ services:
       API_URL: http://api:3000
 
   node1:
-    <<: *drvs
+    extends:
+      file: docker-compose.node.yml
+      service: agent
     profiles: [node]
-    command: [node, apps/node-agent/dist/main.js, run]
-    # Control groups and namespaces for the containers of DRVMs. Without these an agent works, and says that it limits
-    # and isolates less (`drvs node show`).
-    user: root
-    privileged: true
-    cgroup: host
-    hostname: node1
     environment:
-      DRVS_API_URL: http://api:3000
-      DRVS_NODE_NAME: node1
-      DRVS_ENROL_TOKEN: ${DRVS_ENROL_TOKEN:-}
-      DRVS_DATA: /data
-      # What the other nodes reach this one by; 20000-29999 must be open between nodes.
-      DRVS_HOST: node1
-    volumes:
-      - node1:/data
-    # Containers are processes of the agent's: stopping this service stops them, and its start brings them back.
-    stop_signal: SIGUSR2
-    stop_grace_period: 40s
+      DRVS_NODE_NAME: ${DRVS_NODE_NAME:-node1}
+
+networks:
+  default:
+    ipam:
+      config:
+        - subnet: ${DRVS_SUBNET:-172.30.57.0/24}
 
 volumes:
   postgres:
   redis:
   api:
   backups:
+  certificates:
   node1:
