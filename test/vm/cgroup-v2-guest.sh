@@ -1,21 +1,12 @@
 # Runs inside the guest of cgroup-v2.mjs.
-set -eu
-trap '[ $? = 0 ] || journalctl --no-pager -n 40' EXIT
-echo "Linux $(uname -r), $(systemctl --version | head -1)"
-useradd drvs
-chown -R drvs: /var/lib/drvs
-chmod -R a+rX /opt/drvs
-mkdir -p /etc/drvs
-printf 'DRVS_API_URL=http://127.0.0.1:3000\nDRVS_NODE_NAME=node1\n' > /etc/drvs/agent.env
-
-# Waits until the present agent has logged $1.
-logged() {
-  for _ in $(seq 60); do
-    journalctl -q -o cat "_PID=$(systemctl show -P MainPID drvs-agent)" | grep -q "$1" && return
-    sleep 2
-  done
-  return 1
-}
+dpkg -i ./*.deb
+mv data /var/lib/drvs-agent
+chown -R drvs-agent: /var/lib/drvs-agent
+printf 'DRVS_API_URL=http://127.0.0.1:3000\nDRVS_NODE_NAME=node1\n' >> /etc/drvs/agent.conf
+for unit in drvs-agent drvs-containers; do
+  install -D -m 644 -t "/etc/systemd/system/$unit.service.d" /usr/share/drvs/without-root.conf
+done
+systemctl daemon-reload
 
 # The container is limited, below the unit $1.
 limited() {
@@ -39,16 +30,17 @@ logged 'container started'
 limited drvs-containers.service
 survives restart
 systemctl stop drvs-containers
+if pgrep -af container.js; then exit 1; fi
 
 # A scope of the user's own manager instead of the second unit.
-sed -i '/^Requires=/d; s/^KillMode=.*/&\nDelegate=yes/' /etc/systemd/system/drvs-agent.service
+sed '/^Requires=/d; s/^KillMode=.*/&\nDelegate=yes/' /lib/systemd/system/drvs-agent.service > /etc/systemd/system/drvs-agent.service
 systemctl daemon-reload
-systemctl start systemd-logind "user@$(id -u drvs)"
+systemctl start systemd-logind "user@$(id -u drvs-agent)"
 systemctl start drvs-agent
 logged 'container started'
 limited 'drvs-node1-*.scope'
 survives kill --kill-whom=main --signal=KILL
-systemctl stop drvs-agent "user@$(id -u drvs)"
+systemctl stop drvs-agent "user@$(id -u drvs-agent)"
 
 # Neither: the limits hold, and the agent says what is missing.
 systemctl start drvs-agent

@@ -1,0 +1,28 @@
+#!/bin/sh
+set -e
+export DRVS_SERVER_CONFIG="${DRVS_SERVER_CONFIG:-/etc/drvs/server.conf}"
+
+usage() {
+  cat <<'TEXT'
+drvs-server COMMAND
+
+  check                              check /etc/drvs/server.conf
+  recover NAME [--create]            give an administrator a new password
+  rekey                              replace a lost secret file
+  restore REPOSITORY [--backup ID]   restore the control plane into an empty database
+  run, portal                        what drvs-server.service and drvs-portal.service run
+TEXT
+}
+
+case "${1:---help}" in
+  run | check | recover | rekey) program=main ;;
+  portal | restore) program=$1 && shift ;;
+  -h | --help | help) usage && exit ;;
+  *) echo "there is no command $1" >&2 && usage >&2 && exit 2 ;;
+esac
+set -- /usr/lib/drvs/node/node "/usr/lib/drvs/apps/api/dist/$program.js" "$@"
+[ "$(id -u)" = 0 ] || exec "$@"
+
+# The database knows the service's user, who must also own the files that these commands write.
+[ "$program" != restore ] || /usr/lib/drvs/create-database
+HOME=/var/lib/drvs-server exec setpriv --reuid drvs-server --regid drvs-server --init-groups -- "$@"

@@ -1,0 +1,108 @@
+// A QEMU guest with Debian's kernel, systemd and cgroup v2, under software emulation. It can reach at most one port of this machine.
+// Needs root on Debian, with mmdebstrap, qemu-system-x86 and busybox. The base system is built once, in .cache/vm.
+import { execFileSync, spawn } from 'node:child_process';
+import { once } from 'node:events';
+import {
+  existsSync,
+  mkdirSync,
+  readFileSync,
+  readlinkSync,
+  renameSync,
+  rmSync,
+  writeFileSync,
+} from 'node:fs';
+import { join } from 'node:path';
+import { standaloneNode } from '../../scripts/find-node.mjs';
+import { buildPackages } from '../../scripts/package/deb.mjs';
+
+process.chdir(join(import.meta.dirname, '../..'));
+const [root, image] = ['root', 'disk.img'].map((name) => join('.cache/vm', name));
+const PACKAGES = [
+  ...['linux-image-cloud-amd64', 'systemd-sysv', 'dbus', 'dbus-user-session', 'zstd'],
+  ...[
+    'libstdc++6',
+    'libatomic1',
+    'adduser',
+    'postgresql',
+    'ca-certificates',
+    'curl',
+    'iproute2',
+    'jq',
+    'procps',
+  ],
+];
+const CHECK_UNIT = `[Unit]
+SuccessAction=poweroff-immediate
+FailureAction=poweroff-immediate
+[Service]
+WorkingDirectory=/check
+Environment=HOME=/root
+ExecStart=/bin/sh /check/check.sh
+StandardOutput=file:/dev/ttyS0
+`;
+export const API_IN_GUEST = '10.0.2.100:3000';
+const run = (program, ...args) => execFileSync(program, args, { stdio: 'inherit' });
+
+/** @returns {Promise<string>} an empty folder, which the guest sees as /check */
+export async function prepareGuest() {
+  if (!existsSync(root)) {
+    rmSync(`${root}.new`, { recursive: true, force: true });
+    mkdirSync(`${root}.new`, { recursive: true });
+    const sources = ['/etc/apt/sources.list.d/debian.sources', '/etc/apt/sources.list'].find(existsSync);
+    run('mmdebstrap', '--variant=apt', `--include=${PACKAGES}`, '', `${root}.new`, sources);
+    renameSync(`${root}.new`, root);
+  }
+  if (!existsSync(join(root, 'usr/lib/drvs/node/node'))) {
+    // Unpacking it takes a minute under emulation.
+    const files = await addPackages({ output: join(root, 'tmp'), only: ['drvs-nodejs'] });
+    run('chroot', root, 'dpkg', '-i', files['drvs-nodejs'].slice(root.length));
+    rmSync(files['drvs-nodejs']);
+  }
+  if (process.argv.includes('--image-only')) process.exit();
+  const folder = join(root, 'check');
+  rmSync(folder, { recursive: true, force: true });
+  mkdirSync(folder);
+  return folder;
+}
+
+/** @param {Omit<Parameters<typeof buildPackages>[0], 'node'>} options */
+export async function addPackages(options) {
+  return buildPackages({ node: await standaloneNode(), isFast: true, ...options });
+}
+
+/**
+ * Boots the guest and runs a shell script in it.
+ * @param {string} script it prints `ALL PASSED` last
+ * @param {{ apiPort?: string, signal?: AbortSignal }} [options] the port of 127.0.0.1 that the guest sees at API_IN_GUEST
+ */
+export async function runInGuest(script, { apiPort, signal } = {}) {
+  const texts = ['test/vm/guest-functions.sh', script].map((path) => readFileSync(path, 'utf8'));
+  writeFileSync(join(root, 'check/check.sh'), texts.join('\n'));
+  writeFileSync(join(root, 'etc/systemd/system/check.service'), CHECK_UNIT);
+  writeFileSync(join(root, 'etc/hostname'), 'node1\n');
+  writeFileSync(join(root, 'etc/hosts'), '127.0.0.1 localhost node1\n');
+  rmSync(image, { force: true });
+  run('mke2fs', '-q', '-t', 'ext4', '-d', root, image, '8G');
+  const boot = (name) => join(root, readlinkSync(join(root, name)));
+  const kernel = 'root=/dev/vda rw console=ttyS0 quiet panic=-1 mitigations=off systemd.unit=check.service';
+  const forward = `guestfwd=tcp:${API_IN_GUEST}-cmd:busybox nc 127.0.0.1 ${apiPort}`;
+  const network = apiPort ? `user,model=virtio-net-pci,restrict=on,${forward}` : 'none';
+  const qemu = spawn(
+    'qemu-system-x86_64',
+    [
+      ...['-cpu', 'Nehalem', '-smp', '2', '-m', '3072', '-nic', network, '-no-reboot'],
+      ...['-display', 'none', '-serial', 'stdio', '-kernel', boot('vmlinuz'), '-initrd', boot('initrd.img')],
+      ...['-drive', `file=${image},format=raw,if=virtio,cache=unsafe`],
+      ...['-append', kernel],
+    ],
+    { stdio: ['ignore', 'pipe', 'inherit'], signal },
+  );
+  let output = '';
+  qemu.stdout.on('data', (bytes) => {
+    output += bytes;
+    process.stdout.write(bytes);
+  });
+  await once(qemu, 'close');
+  rmSync(image);
+  if (!output.includes('ALL PASSED')) throw new Error(`${script} failed`);
+}
