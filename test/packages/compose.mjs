@@ -68,7 +68,7 @@ const succeeds = (machine, command) =>
 function connectMachines() {
   const [first, second] = Object.keys(MACHINES).map(namespaceOf);
   for (const namespace of [first, second]) run('ip', ['netns', 'add', namespace]);
-  run('ip', ['-n', first, 'link', 'add', 'eth0', 'type', 'veth', 'peer', 'eth0', 'netns', second]);
+  run('ip', ['-n', first, 'link', 'add', 'eth0', 'type', 'veth', 'peer', 'name', 'eth0', 'netns', second]);
   for (const [machine, address] of Object.entries(MACHINES)) {
     run('ip', ['-n', namespaceOf(machine), 'address', 'add', `${address}/24`, 'dev', 'eth0']);
     for (const link of ['lo', 'eth0']) run('ip', ['-n', namespaceOf(machine), 'link', 'set', link, 'up']);
@@ -122,13 +122,13 @@ async function check() {
   });
   start('second', 'node2', agent);
   await until(
-    'both nodes are up',
-    () => drvs('node list').filter(({ state }) => state === 'up').length === 2,
+    'both nodes have passed their check',
+    () => drvs('node list').filter(({ probation }) => probation === 'passed').length === 2,
   );
 
   drvs('tenant create physics');
   drvs('drvm create lab --tenant physics --nodes 2 --cpu 1 --memory 512Mi');
-  drvs('run --detach --node node1 lab /bin/sleep 1000');
+  drvs('run --detach --node node1 lab --dir / /bin/sleep 1000');
   drvs('migrate lab 1 --to node2');
   assert.deepEqual(
     drvs('ps lab').map(({ node }) => node),

@@ -12,6 +12,7 @@ survived() {
   [ "$(limits)" = '8000 20000 268435456 256' ]
   agent=$(main_pid drvs-agent)
 }
+udevadm settle
 device=$(ls /sys/class/net | grep -v '^lo$')
 ip address add 10.0.2.15/24 dev "$device"
 ip link set "$device" up

@@ -29,15 +29,24 @@ async function drvs(line) {
   return promisify(execFile)(process.execPath, args, { env, signal: ended.signal });
 }
 
+async function rest(method, path, body) {
+  const headers = {
+    authorization: `Bearer ${(await api.bootstrap()).token}`,
+    'content-type': 'application/json',
+  };
+  return (await fetch(`${api.url}/api/v1/${path}`, { method, headers, body: JSON.stringify(body) })).json();
+}
+
 async function startProgram() {
-  const headers = { authorization: `Bearer ${(await api.bootstrap()).token}` };
-  let probation = 'pending';
-  while (probation === 'pending') {
+  // Under emulation, an agent that restarts is silent for long enough to count as failed.
+  await rest('PUT', 'failures/settings', { mode: 'off' });
+  let node = {};
+  while (node.state !== 'up' || node.probation === 'pending') {
     await sleep(1_000, undefined, { signal: ended.signal });
-    ({ probation = 'pending' } = await (await fetch(`${api.url}/api/v1/nodes/node1`, { headers })).json());
+    node = await rest('GET', 'nodes/node1');
   }
   // Emulation can fail the burn-in check's limit on the clock.
-  if (probation === 'failed') await drvs('node accept node1');
+  if (node.probation === 'failed') await drvs('node accept node1');
   await drvs('drvm create lab --tenant physics --cpu 0.4 --memory 256Mi --disk 1Gi');
   writeFileSync(join(data, 'note'), 'kept');
   writeFileSync(join(data, 'loop.wasm'), binaryen.parseText(BUSY_LOOP).emitBinary());
