@@ -28,10 +28,10 @@ describe('a configuration file', () => {
     expect(read(content).values).toEqual({ DRVS_HOST: 'a', DRVS_PORTS: '1-2' });
   });
 
-  it('keeps #, $, = and backslashes inside a value', () => {
-    expect(read('DRVS_HOST=a#b$c=\\d\nDRVS_PORTS="x # y"').values).toEqual({
+  it('keeps #, $, =, backslashes and joiners inside a value', () => {
+    expect(read('DRVS_HOST=a#b$c=\\d\nDRVS_PORTS="x # \u200Dy"').values).toEqual({
       DRVS_HOST: 'a#b$c=\\d',
-      DRVS_PORTS: 'x # y',
+      DRVS_PORTS: 'x # \u200Dy',
     });
   });
 

@@ -8,6 +8,8 @@ import { decodeText } from './text-files.js';
 
 const MAX_FILE_BYTES = 64 * 1024;
 const LINE_BREAK = /\r\n|\r|\n/;
+/** Spaces, and the invisible marks that text pasted from a web page can bring. */
+const MARGINS = /^[\s\p{Cf}]+|(?<![\s\p{Cf}])[\s\p{Cf}]+$/gu;
 const COMMENT = /^([#;]|$)/;
 const ASSIGNMENT = /^(?:export\s+)?([\w.-]+)\s*=(.*)$/s;
 const QUOTED = /^(?:"([^"]*)"|'([^']*)')(?:\s+#.*)?$/s;
@@ -47,8 +49,7 @@ export class SettingsFile {
   ) {
     this.#lines = text.split(LINE_BREAK);
     for (const [index, line] of this.#lines.entries()) {
-      // Text pasted from a web page can bring invisible marks.
-      const content = line.replace(/\p{Cf}/gu, '').trim();
+      const content = line.replace(MARGINS, '');
       if (!COMMENT.test(content)) this.#add(content, index + 1, keys);
     }
   }
@@ -151,7 +152,7 @@ function requirement({ code, message, expected, origin, minimum, maximum, values
 function written(key: string, value: string): string {
   if (/^[\w.:/@%+,=[\]-]*$/.test(value)) return value;
   const quote = value.includes('"') ? "'" : '"';
-  if (!value.includes(quote) && !/[\r\n\p{Cf}]/u.test(value)) return quote + value + quote;
+  if (!value.includes(quote) && !/[\r\n]/.test(value)) return quote + value + quote;
   throw new SettingsError(
     `the value of ${key} cannot be written to a file`,
     'Use one line, with at most one kind of quotes.',
