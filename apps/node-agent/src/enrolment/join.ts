@@ -43,12 +43,14 @@ export async function joinCluster(given: GivenSettings, environment: NodeJS.Proc
   const isMember = (await reaching(api, enrolmentStatus(api, kept?.credential ?? ''))).isEnrolled;
 
   const chosen = { ...file.values, ...given };
+  // Another address would restart the containers of a node that was set up by hand.
+  const isSetUp = isMember && file.values.DRVS_API_URL !== undefined;
   const settings = {
     ...given,
     DRVS_API_URL: first.apiUrl,
     DRVS_DATA: data,
     DRVS_NODE_NAME: chosen.DRVS_NODE_NAME ?? kept?.nodeName ?? first.nodeName,
-    DRVS_HOST: chosen.DRVS_HOST ?? (await addressTowards(first.apiUrl)),
+    DRVS_HOST: chosen.DRVS_HOST ?? (isSetUp ? first.host : await addressTowards(first.apiUrl)),
   };
   const config = configOf('join', settings, file);
   if (kept) requireSameNode(kept, config, isMember ? undefined : file.values.DRVS_API_URL);
