@@ -105,7 +105,12 @@ async function jest(name, args, folder) {
       ...args,
     ],
     // For the workers and the processes that tests start, too.
-    { env: { NODE_OPTIONS: '--disable-warning=ExperimentalWarning' } },
+    {
+      env: {
+        NODE_OPTIONS: '--disable-warning=ExperimentalWarning',
+        NODE_COMPILE_CACHE: join(folder, 'compiled'),
+      },
+    },
   );
   const text = await readFile(output, 'utf8').catch(() => null);
   if (text === null) {

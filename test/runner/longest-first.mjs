@@ -3,7 +3,7 @@ import { statSync } from 'node:fs';
 
 /** From long to short; other files follow. Within each, the size of the source has to stand for the duration. */
 const LONG_FILES = [
-  /\/test\/(e2e\/portal|e2e\/linux-cluster|e2e\/packages|e2e\/cluster-guide|chaos\/operator\/operator|compatibility\/stored-data)\.test\.ts$/,
+  /\/test\/(e2e\/(portal|packages|cluster-guide|linux-cluster)|e2e\/packages|e2e\/cluster-guide|chaos\/operator\/operator|compatibility\/stored-data)\.test\.ts$/,
   /\/test\/(chaos|compatibility|e2e)\//,
   /\/test\/api\//,
 ];
