@@ -1,6 +1,8 @@
 import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
+import { runCommand } from '../../apps/cli/src/testing/command-line.js';
+import { addBallast, BALLAST, BALLAST_SUM } from '../support/ballast.js';
 import { Site, soon } from '../support/site.js';
 
 const TIMEOUT_MS = 300_000;
@@ -132,6 +134,37 @@ test(
     );
     expect(await site.read('growing')).toBe('growing');
     await soon('the DRVM takes operations', () => site.operate('DELETE', 'drvms/growing').then(() => true));
+  },
+  TIMEOUT_MS,
+);
+
+test(
+  'a node with the only copy of extents is not rebuilt elsewhere, and gives them back after a forced removal',
+  async () => {
+    const drvm = await site.create('spread', ['a', 'b']);
+    const run = async (...words) => {
+      const env = { DRVS_URL: site.api.url, DRVS_TOKEN: site.token };
+      const { code, stdout, stderr } = await runCommand(['run', 'spread', ...words], env);
+      if (code !== 0) throw new Error(stderr);
+      return String(stdout);
+    };
+    await addBallast(run, site.folder, drvm.id);
+    const { node } = drvm.nodes.find(({ isHome }) => !isHome)!;
+    await site.stopNode(node);
+    await site.untilDown(node);
+    await soon('the file is named', async () => (await site.drvm('spread')).detail.includes(BALLAST));
+    await site.rest('POST', `nodes/${node}/fence`, { confirmed: true });
+    const evacuation = await site.drvs(`plan evacuate ${node} --apply`);
+    expect(evacuation.stderr).toContain(`has the only copy of data of files in spread, such as ${BALLAST}`);
+    expect((await site.drvm('spread')).nodes.map((slice) => slice.node).sort()).toEqual(['a', 'b']);
+
+    expect(await site.drvs(`node remove ${node} --force --yes`)).toMatchObject({ code: 0 });
+    await site.startNode(node);
+    await site.untilQuarantined(`spread ${node} detached`);
+    expect(await site.rest('POST', 'quarantine/spread/adopt', {})).toMatchObject({ warnings: [] });
+    expect(await site.read('spread')).toBe('spread');
+    expect(await run('/bin/sha256sum', BALLAST)).toContain(BALLAST_SUM);
+    await site.operate('DELETE', 'drvms/spread');
   },
   TIMEOUT_MS,
 );
