@@ -41,6 +41,7 @@ export {
 } from './devices/device-protocol.js';
 export {
   DeviceAnnouncement,
+  type DeviceContacts,
   type DeviceMoveProgress,
   DeviceRegistry,
   type DeviceRegistryHost,

@@ -26,6 +26,9 @@ const GLANCE_BYTES = 4096;
 const NOBODY = -1;
 /** Who copies disks. */
 const COPIER = -2;
+/** A lost primary may have made so many requests more than its replica knows of. Their replies must match no later request. */
+const REQUESTS_AHEAD = 2 ** 16;
+const MAX_REQUEST = 0x7fff_ffff;
 
 /** What a back end's container says of its devices. */
 export const DeviceAnnouncement = z.object({
@@ -77,6 +80,13 @@ export const DevicesHandover = z.object({
   devices: z.array(AttachedDevice),
 });
 export type DevicesHandover = z.infer<typeof DevicesHandover>;
+
+/** What a registry knows of its back ends and a handover leaves out. Devices that are in neither list await an announcement. */
+export interface DeviceContacts {
+  readonly nextRequest: number;
+  readonly heard: readonly number[];
+  readonly lost: readonly number[];
+}
 
 export interface DeviceRegistryHost {
   /** To the back ends of container `index`. */
@@ -176,6 +186,7 @@ export class DeviceRegistry {
   readonly #fronts = new Map<number, Front>();
   readonly #moves: DiskMove[] = [];
   readonly #switches: Switch[] = [];
+  readonly #dueCopies = new Set<DiskMove>();
   #nextNumber: number;
   #nextRequest: number;
 
@@ -220,6 +231,33 @@ export class DeviceRegistry {
         };
       }),
     };
+  }
+
+  contacts(): DeviceContacts {
+    const numbersOf = (contact: Front['contact']) =>
+      [...this.#fronts.values()].filter((front) => front.contact === contact).map(({ number }) => number);
+    return { nextRequest: this.#nextRequest, heard: numbersOf('heard'), lost: numbersOf('lost') };
+  }
+
+  /**
+   * Forgets all requests and moves that are under way, and opens the devices again, as a new primary does. A registry and a copy
+   * made from its `handover` are in the same state afterwards. No call may be waiting.
+   */
+  reconnect({ nextRequest, heard, lost }: DeviceContacts): void {
+    const fronts = [...this.#fronts.values()];
+    for (const front of fronts) front.contact = 'awaited';
+    for (const front of fronts) this.#giveUpMove(front);
+    this.#nextRequest = ((nextRequest + REQUESTS_AHEAD) % MAX_REQUEST) + 1;
+    for (const front of fronts) {
+      if (front.users === 0) this.#release(front);
+      front.link = 'closed';
+      front.opening = 0;
+      front.fetching = 0;
+      front.transfers?.clear();
+      front.writing &&= { ...front.writing, request: 0 };
+      if (lost.includes(front.number)) front.contact = 'lost';
+      else if (heard.includes(front.number)) this.#heard(front);
+    }
   }
 
   // ── which there are
@@ -540,9 +578,17 @@ export class DeviceRegistry {
 
   /** When the call that is being answered has been. */
   #copyLater(move: DiskMove): void {
-    queueMicrotask(() => {
+    this.#dueCopies.add(move);
+    queueMicrotask(() => this.continueCopies());
+  }
+
+  /** A replicated server calls this after each message, so that the copies go on at the same point in all its instances. */
+  continueCopies(): void {
+    if (this.#dueCopies.size === 0) return;
+    for (const move of this.#dueCopies) {
+      this.#dueCopies.delete(move);
       if (this.#moves.includes(move)) this.#copyOn(move);
-    });
+    }
   }
 
   #copyOn(move: DiskMove): void {
@@ -737,7 +783,7 @@ export class DeviceRegistry {
     data: Uint8Array = NOTHING,
   ): number {
     const request = this.#nextRequest;
-    this.#nextRequest = request >= 0x7fff_ffff ? 1 : request + 1;
+    this.#nextRequest = request >= MAX_REQUEST ? 1 : request + 1;
     this.host.send(index, { kind, device: id, request, flags, offset, length }, data);
     return request;
   }

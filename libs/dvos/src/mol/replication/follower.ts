@@ -180,8 +180,11 @@ export class Follower {
    * @returns what home knew.
    */
   succeed(portOf: (endpoint: Endpoint) => ServerPort): { storage: Storage; tables: PrimaryTables } {
-    this.#storage.vfs.putBackWaiting();
-    this.#storage.ds.putBackWaiting();
+    const { vfs, ds } = this.#storage;
+    vfs.putBackWaiting();
+    ds.putBackWaiting();
+    // Replies of devices may be lost with the former primary. Their containers announce them to the new one.
+    vfs.reconnectDevices({ ...vfs.deviceContacts(), heard: [], lost: [] });
     this.#live = portOf;
     return { storage: this.#storage, tables: this.#rows.read() };
   }

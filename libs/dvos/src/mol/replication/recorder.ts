@@ -17,6 +17,7 @@ import type { AskedEntry, LogEntry } from './log.js';
 /** Methods of the servers' controls that change nothing. */
 const READS: ReadonlySet<string> = new Set([
   'handover',
+  'deviceContacts',
   'parties',
   'has',
   'mayFork',

@@ -550,6 +550,8 @@ export class Replicas {
     // Its own slice may have another.
     const { vfs } = this.#host.seat()!.storage;
     vfs.setLimit(vfs.usage().limitBytes);
+    // Its copy knows neither which devices are open at their hosts, nor the requests that are under way.
+    vfs.reconnectDevices(vfs.deviceContacts());
   }
 
   // ── followers

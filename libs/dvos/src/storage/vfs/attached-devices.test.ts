@@ -9,6 +9,7 @@ import {
   SYSTASK,
 } from '@drvs/drvmm-core';
 import { beforeEach, describe, expect, it } from '@jest/globals';
+import type { ServerPort } from '../../abi/server.js';
 import { EBUSY, ENODEV, ENOSPC, EPERM } from '../../abi/statuses.js';
 import {
   FD,
@@ -45,7 +46,7 @@ let backEnd: DeviceBackEnd;
 /** What the host is asked, done when `settle` says so. */
 let work: (() => void)[];
 
-function start(handover?: VfsHandover): void {
+function start(handover?: VfsHandover, port: Partial<ServerPort> = {}): void {
   vfs = new VfsServer({
     port: {
       reply: (to, { type }, data) =>
@@ -58,6 +59,7 @@ function start(handover?: VfsHandover): void {
       },
       putBack: (caller, message, data) => void givenBack.push({ caller, message, data }),
       now: () => Date.UTC(2030, 0, 2),
+      ...port,
     },
     store,
     devices: {
@@ -201,6 +203,52 @@ describe('devices of hosts', () => {
     announce([{ id: 1, name: 'node2/line' }]);
     settle();
     expect(replies).toEqual([{ to: ONE, type: 3, text: 'two' }]);
+  });
+
+  it('lose and repeat no byte when they are reconnected with requests under way', () => {
+    const [reader, writer] = [open(ONE, 'host/node2/line'), open(OTHER, 'host/node2/line')];
+    says.push('one');
+    expect([ask(ONE, VFS_READ, [[FD, reader]]), ask(OTHER, VFS_WRITE, [[FD, writer]], 'two')]).toEqual([
+      null,
+      null,
+    ]);
+    vfs.control.putBackWaiting();
+    vfs.control.reconnectDevices(vfs.control.deviceContacts());
+    for (const { message, data } of givenBack) vfs.onMessage(message, data);
+    settle();
+    expect(replies.sort((a, b) => a.to - b.to)).toEqual([
+      { to: ONE, type: 3, text: 'one' },
+      { to: OTHER, type: 3, text: '' },
+    ]);
+    expect(heard).toEqual(['two']);
+  });
+
+  it('give a replica that was copied while they were in use the same replies as the primary', () => {
+    const fd = open(ONE, 'host/node2/line');
+    expect(ask(ONE, VFS_READ, [[FD, fd]])).toBeNull();
+    settle();
+    vfs.control.putBackWaiting();
+    const primary = vfs;
+    const ofReplica: number[] = [];
+    start(VfsHandover.parse(JSON.parse(JSON.stringify(primary.control.handover()))), {
+      reply: (_to, { type }) => void ofReplica.push(type),
+      post: () => {},
+    });
+    const replica = vfs;
+    vfs = primary;
+    const contacts = primary.control.deviceContacts();
+    for (const { control } of [primary, replica]) control.reconnectDevices(contacts);
+    const serve = primary.onMessage.bind(primary);
+    primary.onMessage = (message, data) => {
+      replica.onMessage(message, data);
+      serve(message, data);
+    };
+    says.push('one');
+    expect(askWaiting(ONE, VFS_READ, [[FD, fd]]).text).toBe('one');
+    const second = open(OTHER, 'host/node2/line');
+    expect(askWaiting(OTHER, VFS_WRITE, [[FD, second]], 'four').type).toBe(4);
+    expect(ofReplica).toEqual([3, second, 4]);
+    expect(replica.control.handover().attached).toEqual(primary.control.handover().attached);
   });
 
   it('that another life of the DRVM had are not there', () => {

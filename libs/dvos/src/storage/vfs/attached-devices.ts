@@ -3,6 +3,7 @@ import {
   DEV_ANNOUNCE,
   DEV_REPLY,
   DeviceAnnouncement,
+  type DeviceContacts,
   type DeviceMoveProgress,
   DeviceRegistry,
   type DevicesHandover,
@@ -156,6 +157,10 @@ export class AttachedDevices {
     return this.#registry.moveDevice(device, to);
   }
 
+  continueCopies(): void {
+    this.#registry.continueCopies();
+  }
+
   /** @returns bytes that can be read at once, or SUSPENDED when there are none yet. */
   readable(device: number): number {
     return this.#registry.readable(device);
@@ -170,6 +175,14 @@ export class AttachedDevices {
 
   handover(): DevicesHandover {
     return this.#registry.handover();
+  }
+
+  contacts(): DeviceContacts {
+    return this.#registry.contacts();
+  }
+
+  reconnect(contacts: DeviceContacts): void {
+    this.#registry.reconnect(contacts);
   }
 
   restore(handover: DevicesHandover): void {

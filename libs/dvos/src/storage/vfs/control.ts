@@ -1,5 +1,11 @@
 import { type Attach, DrvsError, type FileStat, type TreeEntry } from '@drvs/contracts';
-import { type DeviceMoveProgress, type Endpoint, type Message, statusName } from '@drvs/drvmm-core';
+import {
+  type DeviceContacts,
+  type DeviceMoveProgress,
+  type Endpoint,
+  type Message,
+  statusName,
+} from '@drvs/drvmm-core';
 import { type Credentials, ROOT } from '../../abi/credentials.js';
 import { OPEN_MAX, PREOPEN_MAX, RAM_MAX_BYTES } from '../../abi/file-limits.js';
 import { EBUSY, EINVAL, EIO, ENOENT, ENOSPC, ENOTDIR, OK } from '../../abi/statuses.js';
@@ -272,6 +278,15 @@ export class VfsControl {
   }
 
   // --- devices of hosts ---
+
+  deviceContacts(): DeviceContacts {
+    return this.#vfs.attached.contacts();
+  }
+
+  /** After `putBackWaiting`: see `DeviceRegistry.reconnect`. */
+  reconnectDevices(contacts: DeviceContacts): void {
+    this.#vfs.attached.reconnect(contacts);
+  }
 
   /** The container does not answer: its devices give EIO until it does. */
   nodeLost(index: number): void {

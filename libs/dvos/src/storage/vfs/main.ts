@@ -160,6 +160,7 @@ export class VfsServer implements Server {
       attached.take(message, data) || folders.take(message, data) || sockets.take(message, data);
     if (!isOfContainer) this.#serve(message, data);
     waiting.revive();
+    attached.continueCopies();
   }
 
   /** @returns whether the call has been answered. */
