@@ -1,4 +1,4 @@
-import { PM } from '@drvs/drvmm-core';
+import { type Endpoint, PM } from '@drvs/drvmm-core';
 import { type Ending, endingOfSignal } from '../../abi/ending.js';
 import { SIGKILL, SIGTERM } from '../../abi/signals.js';
 import type { ProcessIdentity } from '../../wasm/kernel/process.js';
@@ -21,9 +21,19 @@ export class ExitReports {
   ended({ endpoint, pid }: ProcessIdentity, ending: Ending, cpuMs: number): void {
     const report = { endpoint, pid, ending: { ...ending }, cpuMs };
     // The primary has packed its state already: it gets the report when it continues, here or elsewhere.
-    if (this.parts.seat !== null && this.parts.switchover.isFrozen) this.#held.push(report);
+    if (this.parts.seat !== null && this.parts.switchover.isFrozen && !this.endsStart(endpoint))
+      this.#held.push(report);
     else if (this.parts.seat !== null) this.record(this.parts.seat.primary, report);
     else this.#report(report);
+  }
+
+  /**
+   * Whether a start that is under way waits for this exit: that of a replicated process, which has ended before it had a backup.
+   * A freeze waits for that start, so it must let the report pass.
+   */
+  endsStart(endpoint: number): boolean {
+    const entry = this.parts.seat?.primary.table.byEndpoint(endpoint as Endpoint);
+    return entry?.state === 'starting' && entry.replication !== undefined;
   }
 
   get held(): readonly EndedReport[] {

@@ -25,9 +25,11 @@ import { InetTask } from '../inet/inet-task.js';
 import { Nodes } from '../nodes/nodes.js';
 import { EndReports, remoteSystask, Systask } from '../nodes/systask.js';
 import { withInputLog } from '../process-replication/logged-calls.js';
+import { realSleep } from '../process-replication/protocol.js';
 import { ReplicationTask } from '../process-replication/replication-task.js';
 import { EarlyWrites, isContained } from '../replication/early-writes.js';
 import { Replicas } from '../replication/replicas.js';
+import { beginsWork } from '../servers/pm/pm.js';
 import { ReincarnationServer, SUPERVISION, type Supervision } from '../servers/rs/rs.js';
 import { type SupervisorHost, TaskSupervisor } from '../servers/rs/task-supervisor.js';
 import { LocalForks } from '../slots/local-forks.js';
@@ -192,6 +194,7 @@ export class ContainerParts {
     this.replication = new ReplicationTask({
       index: spec.index,
       kernel: this.kernel,
+      sleep: realSleep,
       primaryIndex: () => this.primaryIndex,
       nameOf: (index) => this.nodes.nameOf(index),
       control: (peer) => transport.control(peer),
@@ -224,6 +227,9 @@ export class ContainerParts {
       ipc: this.ipc,
       ...supervision,
       serve: (server, message, data) => {
+        // A freeze waits for the work that is under way, and programs could begin more for ever.
+        const mustWait = this.switchover.isFrozen && beginsWork(server.endpoint, message.type);
+        if (mustWait && this.ipc.postpone(server.endpoint, message, data)) return;
         if (this.diskGate.admits(server.endpoint, message, data))
           this.replicas.recorder.serve(server, message, data);
       },
@@ -270,7 +276,10 @@ export class ContainerParts {
         follow: (...copy) => this.replicas.follow(...copy),
         unfollow: () => this.replicas.unfollow(),
         scrub: () => this.scrubber.scrub(),
-        thawed: () => this.exits.releaseHeld(),
+        thawed: () => {
+          this.exits.releaseHeld();
+          this.ipc.resumePostponed();
+        },
         onStep: (step) => options.onHomeStep?.(step),
         restart: (reason) => this.restart(reason),
       },

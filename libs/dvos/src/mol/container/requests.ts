@@ -117,10 +117,11 @@ export class Requests {
     this.parts.systask.serve(rpc);
     rpc.handle(PM_ENDED, async (params) => {
       const report = EndedReport.parse(params);
-      await this.#onPrimary((primary) => {
+      const record = (primary: Primary) => {
         if (!primary.protection.isStale(report.endpoint as Endpoint, peer))
           this.parts.exits.record(primary, report);
-      });
+      };
+      await this.#onPrimary(record, this.parts.exits.endsStart(report.endpoint));
       return {};
     });
     rpc.handle(PM_SLOTS, (params) =>
@@ -140,8 +141,8 @@ export class Requests {
   }
 
   /** Answers when what `work` has done survives the loss of this container. @throws DrvsError when the primary is elsewhere */
-  async #onPrimary<T>(work: (primary: Primary) => T): Promise<T> {
-    await this.parts.switchover.passGate();
+  async #onPrimary<T>(work: (primary: Primary) => T, passesFreeze = false): Promise<T> {
+    if (!passesFreeze) await this.parts.switchover.passGate();
     // After a suspension the image has the exits that were not recorded.
     if (this.parts.seat === null || this.parts.suspension.result !== null) throw this.parts.redirect();
     const answer = work(this.parts.seat.primary);

@@ -5,6 +5,7 @@ import { openStorage, type Storage, type StorageHandover } from '../../storage/s
 import type { FormerLife } from '../primary/exit-reasons.js';
 import { Primary } from '../primary/primary.js';
 import type { PrimaryState, PrimaryTables } from '../primary/primary-state.js';
+import { realSleep } from '../process-replication/protocol.js';
 import { ProcessJournal } from '../processes/process-journal.js';
 import { Pm } from '../servers/pm/pm.js';
 import { salvage } from '../servers/rs/salvage.js';
@@ -106,6 +107,7 @@ export class Servers {
       replication: {
         call: replication.call,
         calls: replicas.calls,
+        sleep: realSleep,
         isAvailable: replicas.isOn,
         hasReplica: () => Boolean(replicas.followers?.indexes.length),
       },

@@ -80,13 +80,10 @@ export class BackupStore {
     this.#arriving.set(endpoint, backup);
   }
 
-  chunk(
-    { endpoint, stream, number, memoryBytes, ...progress }: Params<'replication.chunk'>,
-    entries: Uint8Array,
-  ): void {
+  chunk({ endpoint, stream, number, ...progress }: Params<'replication.chunk'>, entries: Uint8Array): void {
     const backup = this.#find(endpoint, stream);
     // A replay grows as the process has.
-    const grownBytes = Math.max(0, memoryBytes + OVERHEAD_BYTES - backup.processBytes);
+    const grownBytes = Math.max(0, progress.memoryBytes + OVERHEAD_BYTES - backup.processBytes);
     this.#reserve(backup, entries.length + grownBytes);
     backup.processBytes += grownBytes;
     backup.chunks.add(number, { ...progress, atMs: performance.now(), entries: new Uint8Array(entries) });
@@ -119,7 +116,7 @@ export class BackupStore {
     for (const staged of backup.staged.splice(0)) backup.memory.write(staged, staged.bytes);
     for (const { entries } of backup.chunks.trim(next)) this.#reserve(backup, -entries.length);
     const atMs = performance.now();
-    backup.checkpoint = { record: new Uint8Array(record), sequence, monotonicMs, cpuMs, atMs };
+    backup.checkpoint = { record: new Uint8Array(record), sequence, monotonicMs, cpuMs, memoryBytes, atMs };
     if (this.#arriving.get(endpoint) !== backup) return;
     this.#arriving.delete(endpoint);
     this.#remove(this.#whole, endpoint);
@@ -132,7 +129,7 @@ export class BackupStore {
     if (backup === undefined) throw new DrvsError('NotFound', 'its backup is gone');
     const { checkpoint, memory, module } = backup;
     const chunks = backup.chunks.replayable();
-    const { sequence, monotonicMs, cpuMs, atMs } = chunks.at(-1) ?? checkpoint!;
+    const { sequence, monotonicMs, cpuMs, memoryBytes, atMs } = chunks.at(-1) ?? checkpoint!;
     this.modules.retain(module);
     this.drop(endpoint);
     try {
@@ -143,6 +140,7 @@ export class BackupStore {
         sequence,
         monotonicMs: monotonicMs + performance.now() - atMs,
         cpuMs,
+        memoryBytes,
       });
     } finally {
       this.modules.release(module);

@@ -2,7 +2,7 @@ import { randomUUID } from 'node:crypto';
 import { DrvsError } from '@drvs/contracts';
 import { packRecord } from '../../wasm/kernel/image.js';
 import { packProcess } from '../../wasm/kernel/journey.js';
-import { BLOCK_BYTES, NO_PART } from '../../wasm/kernel/machine-state.js';
+import { NO_PART } from '../../wasm/kernel/machine-state.js';
 import type { CompiledModule } from '../../wasm/kernel/modules.js';
 import type { GuestProcess } from '../../wasm/kernel/process.js';
 import { KEPT_ANSWERS } from './call-ledger.js';
@@ -20,12 +20,16 @@ const MAX_LOG_BYTES = 16 * 1024 * 1024;
 /** CPU time between checkpoints, which is what a recovery repeats: this much at least, and so many times the cost of one. */
 const MIN_INTERVAL_MS = 250;
 const INTERVAL_PER_COST = 30;
-/** For that cost: about what TLS carries on one core. */
-const BYTES_PER_MS = 400_000;
+/** For that cost: about what one core compares, and what it copies and sends over TLS. */
+const COMPARED_BYTES_PER_MS = 4_000_000;
+const SENT_BYTES_PER_MS = 400_000;
 /** They fill the window of the control lane. */
 const PIECES_UNDER_WAY = 6;
 /** All that is under way, over a link that is held to 1 Mbit/s. */
 const STEP_TIMEOUT_MS = 100_000;
+
+const noRoomForShadow = (): DrvsError =>
+  new DrvsError('InsufficientResources', 'its own node has no memory left for its checkpoints');
 
 export interface StreamHost {
   readonly call: ReplicationPort;
@@ -57,6 +61,8 @@ export class BackupStream {
   /** Bytes of log since the latest checkpoint that was taken, and before it as long as the backup holds them. */
   #logBytes = 0;
   #formerLogBytes = 0;
+  /** The process's CPU time at the latest checkpoint, and when the next one is considered. */
+  #takenAtCpuMs = 0;
   #dueAtCpuMs = 0;
   /** Keeps chunks in order while one waits for the primary's replicas. */
   #queue: Promise<unknown> | null = null;
@@ -128,8 +134,7 @@ export class BackupStream {
   #flush(): void {
     if (!this.window.isRecording || this.#writer.length === 0) return;
     const body = this.#writer.take();
-    const { memoryBytes } = this.process;
-    const params = { ...this.#name, ...this.#progress(), memoryBytes, number: this.window.seal() };
+    const params = { ...this.#name, ...this.#progress(), number: this.window.seal() };
     this.#replies = 0;
     this.#logBytes += body.length;
     if (this.#logBytes + this.#formerLogBytes >= MAX_LOG_BYTES) this.window.gap();
@@ -159,8 +164,9 @@ export class BackupStream {
   }
 
   #progress(): Progress {
-    const { clockOffsetMs, cpuMsUsed, host } = this.process;
+    const { clockOffsetMs, cpuMsUsed, memoryBytes, host } = this.process;
     return {
+      memoryBytes,
       sequence: this.events.sequence(),
       monotonicMs: performance.now() + clockOffsetMs,
       cpuMs: cpuMsUsed + host.processor.msOfTurn(this.process),
@@ -178,8 +184,7 @@ export class BackupStream {
   /** Takes a checkpoint of the process, which is at rest, if one is needed or due and none is under way. */
   checkpoint(isNeeded: boolean): void {
     if (this.#isSending || this.#isClosed) return;
-    const isDue = this.process.cpuMsUsed >= this.#dueAtCpuMs || this.#logBytes >= CHECKPOINT_LOG_BYTES;
-    if (!isNeeded && !isDue) return;
+    if (!isNeeded && this.#logBytes < CHECKPOINT_LOG_BYTES && !this.#isWorthItsCost()) return;
     this.#isSending = true;
     this.#send().then(
       () => {
@@ -190,10 +195,19 @@ export class BackupStream {
     );
   }
 
+  /** By what has changed since the latest checkpoint, whose own cost says nothing about a process that has begun to write. */
+  #isWorthItsCost(): boolean {
+    const { cpuMsUsed, memory } = this.process;
+    if (cpuMsUsed < this.#dueAtCpuMs) return false;
+    const costMs =
+      memory.length / COMPARED_BYTES_PER_MS + this.#shadow.estimateChanges(memory) / SENT_BYTES_PER_MS;
+    this.#dueAtCpuMs = this.#takenAtCpuMs + INTERVAL_PER_COST * costMs;
+    return cpuMsUsed >= this.#dueAtCpuMs;
+  }
+
   /** The capture is synchronous. The process goes on while the blocks are sent, from the shadow. */
   async #send(): Promise<void> {
     const { process, host, to } = this;
-    const began = performance.now();
     this.#flush();
     this.#writer.take();
     this.#replies = 0;
@@ -206,9 +220,8 @@ export class BackupStream {
     const changed = process.isSuspended ? shadow.update(process.memory, (bytes) => this.#reserve(bytes)) : [];
     const position = this.window.capture();
     const params = this.#describe(position, isFull);
-    const blocks = changed.reduce((sum, { blocks }) => sum + blocks.length, 0);
-    const costMs = performance.now() - began + (blocks * BLOCK_BYTES) / BYTES_PER_MS;
-    this.#dueAtCpuMs = process.cpuMsUsed + Math.max(MIN_INTERVAL_MS, INTERVAL_PER_COST * costMs);
+    this.#takenAtCpuMs = process.cpuMsUsed;
+    this.#dueAtCpuMs = process.cpuMsUsed + MIN_INTERVAL_MS;
     this.#formerLogBytes = this.#logBytes;
     this.#logBytes = 0;
     await new Promise<void>((resolve) => this.#inOrder(resolve));
@@ -221,8 +234,7 @@ export class BackupStream {
   }
 
   #describe({ next }: LogPosition, isFull: boolean): Params<'replication.checkpoint'> {
-    const { programHash, memoryBytes } = this.process;
-    return { ...this.#name, ...this.#progress(), programHash, memoryBytes, next, isFull };
+    return { ...this.#name, ...this.#progress(), programHash: this.process.programHash, next, isFull };
   }
 
   async #sendPieces(shadow: MemoryCopy, changed: readonly ChangedPiece[]): Promise<void> {
@@ -240,9 +252,13 @@ export class BackupStream {
   }
 
   #reserve(bytes: number): void {
-    if (!this.process.host.reserve(bytes))
-      throw new DrvsError('InsufficientResources', 'its own node has no memory left for its checkpoints');
+    if (!this.process.host.reserve(bytes)) throw noRoomForShadow();
     this.#shadowBytes += bytes;
+  }
+
+  /** A process that runs without a backup is better off than one that is refused memory. */
+  yieldMemory(lackingBytes: number): void {
+    if (this.#shadowBytes >= lackingBytes) this.fail(noRoomForShadow());
   }
 
   #dropShadow(): void {

@@ -2,6 +2,8 @@ import { BLOCK_BYTES, memoryParts, PART_BYTES } from '../../wasm/kernel/machine-
 
 const ZEROS = Buffer.alloc(PART_BYTES);
 const BLOCKS_PER_PIECE = PART_BYTES / BLOCK_BYTES;
+/** For an estimate of what has changed. */
+const SAMPLED_BLOCKS = 256;
 
 /** The blocks of one piece of a memory that have changed. */
 export interface ChangedPiece {
@@ -41,6 +43,20 @@ export class MemoryCopy {
       changed.push({ piece, blocks });
     }
     return changed;
+  }
+
+  /** Bytes that `update` would find changed, by a sample of blocks. */
+  estimateChanges(memory: Uint8Array): number {
+    const whole = Buffer.from(memory.buffer, memory.byteOffset, memory.length);
+    // Odd, so that it does not keep in step with arrays whose rows are a power of two apart.
+    const strideBytes = (Math.floor(whole.length / BLOCK_BYTES / SAMPLED_BLOCKS) | 1) * BLOCK_BYTES;
+    let bytes = 0;
+    for (let at = 0; at < whole.length; at += strideBytes) {
+      const copy = this.#pieces.get(Math.floor(at / PART_BYTES)) ?? ZEROS;
+      const from = at % PART_BYTES;
+      if (whole.compare(copy, from, from + BLOCK_BYTES, at, at + BLOCK_BYTES) !== 0) bytes += strideBytes;
+    }
+    return Math.min(bytes, whole.length);
   }
 
   /** The changed blocks of a piece, one after the other. */

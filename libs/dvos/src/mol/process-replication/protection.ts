@@ -1,4 +1,3 @@
-import { setTimeout as sleep } from 'node:timers/promises';
 import { DrvsError, type ErrorCode, type ProcessRow } from '@drvs/contracts';
 import type { Endpoint, IpcKernel } from '@drvs/drvmm-core';
 import type { Nodes } from '../nodes/nodes.js';
@@ -8,6 +7,7 @@ import type { CallLedger } from './call-ledger.js';
 import {
   type ReplicationPort,
   type ReplicationRow,
+  type Sleep,
   TRANSFER_TIMEOUT_MS,
   UNKNOWN_PRIMARY,
 } from './protocol.js';
@@ -38,6 +38,7 @@ const isTransient = (error: unknown): boolean =>
 export interface ReplicationLink {
   readonly call: ReplicationPort;
   readonly calls: CallLedger;
+  readonly sleep: Sleep;
   /** Whether the DRVM survives the loss of its primary at all, and whether it would now. */
   readonly isAvailable: boolean;
   hasReplica(): boolean;
@@ -66,6 +67,8 @@ interface Tracked {
   /** Why it has no backup, once its user has been told. */
   trouble: string | null;
   backoffMs: number;
+  /** The nodes have changed since the work under way chose among them. */
+  isReviewDue: boolean;
   /** Why it is being recovered. */
   loss: string | null;
   /** Told when it is lost. */
@@ -152,7 +155,7 @@ export class Protection {
       } catch (error) {
         // NotFound: it has exited already, and the report is on its way.
         if (!signal.aborted && !isTransient(error)) throw error;
-        await sleep(1, undefined, { signal: this.#o.leaving });
+        await this.#o.sleep(1, this.#o.leaving);
       }
     }
     if (tracked.loss !== null && entry.ending === null) throw nodeLost();
@@ -176,6 +179,7 @@ export class Protection {
       holders,
       trouble: null,
       backoffMs: FIRST_BACKOFF_MS,
+      isReviewDue: false,
       loss: null,
       onLoss: new Set(),
     });
@@ -195,7 +199,7 @@ export class Protection {
         const isLoss =
           NO_ANSWER.has(DrvsError.from(error).code) || epoch !== this.#o.ipc.epochOf(entry.endpoint);
         if (this.#tracked.get(entry) !== tracked || !isLoss || attempt > MAX_REPEATS) throw error;
-        await sleep(RETRY_MS, undefined, { signal: this.#o.leaving });
+        await this.#o.sleep(RETRY_MS, this.#o.leaving);
       }
     }
   }
@@ -291,10 +295,14 @@ export class Protection {
 
   /** A node is back, or has been added, closed or opened. */
   nodesChanged(): void {
-    for (const [entry, { work, trouble }] of this.#tracked) {
-      const { backup } = entry.replication!;
-      if (backup === null ? trouble !== null : work === null && !this.#isStaying(backup)) this.refresh(entry);
-    }
+    for (const [entry, tracked] of this.#tracked) this.#review(entry, tracked);
+  }
+
+  #review(entry: ProcessEntry, tracked: Tracked): void {
+    const { backup } = entry.replication!;
+    if (backup === null && tracked.trouble !== null) this.refresh(entry);
+    else if (tracked.work !== null) tracked.isReviewDue = true;
+    else if (backup !== null && !this.#isStaying(backup)) this.refresh(entry);
   }
 
   /** The process is lost with its node. @returns whether it goes on all the same */
@@ -333,8 +341,11 @@ export class Protection {
     if (tracked === undefined || entry.state === 'starting' || this.#o.leaving.aborted) return;
     const work = new AbortController();
     tracked.work = work;
+    tracked.isReviewDue = false;
     void this.#work(entry, tracked, work.signal).then(() => {
-      if (tracked.work === work) tracked.work = null;
+      if (tracked.work !== work) return;
+      tracked.work = null;
+      if (tracked.isReviewDue && !work.signal.aborted) this.#review(entry, tracked);
     });
   }
 
@@ -350,7 +361,7 @@ export class Protection {
         // A node did not answer, or the process has just moved or ended.
         if (!signal.aborted && !(error instanceof DrvsError)) console.error(`process ${entry.pid}:`, error);
       }
-      await sleep(pauseMs, undefined, { ref: false });
+      await this.#o.sleep(pauseMs);
     }
   }
 
@@ -392,6 +403,7 @@ export class Protection {
   /** @returns whether it has a backup now */
   async #reprotect(entry: ProcessEntry, tracked: Tracked, signal: AbortSignal): Promise<boolean> {
     await this.#deliver(entry, signal);
+    if (entry.replication!.backup === entry.index) await this.#dropOwn(entry, tracked, signal);
     const refusal = await this.#place(entry, tracked, signal);
     const { endpoint, pid, index, command } = entry;
     const { backup } = entry.replication!;
@@ -411,6 +423,16 @@ export class Protection {
     }
     tracked.trouble = refusal;
     return refusal === null;
+  }
+
+  /** The process has moved to the node of its backup, which now protects nothing and takes the room of its checkpoints. */
+  async #dropOwn(entry: ProcessEntry, { holders }: Tracked, signal: AbortSignal): Promise<void> {
+    const { index, endpoint } = entry;
+    this.#change(entry, { backup: null });
+    await this.#o.settled();
+    signal.throwIfAborted();
+    holders.delete(index);
+    this.#drop(index, endpoint);
   }
 
   /** Fills a backup and enters it in the row. @returns null, or why there is none. @throws DrvsError when its own node fails */
@@ -491,7 +513,7 @@ export class Protection {
       } catch (error) {
         // It does not know this primary yet; a container of an earlier release has no backups.
         if (!NO_ANSWER.has(DrvsError.from(error).code)) return;
-        await sleep(RETRY_MS, undefined, { ref: false });
+        await this.#o.sleep(RETRY_MS);
       }
     }
   }

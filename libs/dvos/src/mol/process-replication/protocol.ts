@@ -6,6 +6,7 @@
  *     the node of the process ──program, open, chunk, piece, checkpoint──▶ the backup's node
  *     the node of the process ──failed──▶ primary
  */
+import { setTimeout } from 'node:timers/promises';
 import { z } from 'zod';
 import { ProcessTerms } from '../../abi/process-terms.js';
 import { BLOCK_BYTES, PART_BYTES } from '../../wasm/kernel/machine-state.js';
@@ -31,7 +32,12 @@ const Process = z.object({ endpoint: z.int() });
 /** A stream lasts from a full copy until its backup is given up. */
 const Stream = Process.extend({ stream: z.string() });
 /** Of the process when a chunk or a checkpoint was made. */
-const Progress = z.object({ sequence: z.int(), monotonicMs: z.number(), cpuMs: z.number() });
+const Progress = z.object({
+  sequence: z.int(),
+  monotonicMs: z.number(),
+  cpuMs: z.number(),
+  memoryBytes: z.int().min(0),
+});
 export type Progress = z.infer<typeof Progress>;
 const Size = z.object({ programHash: z.string(), memoryBytes: z.int().min(0) });
 const Nothing = z.object({});
@@ -64,7 +70,7 @@ export const ReplicationMethods = {
   'replication.open': { params: Stream.extend({ ...Size.shape, epoch: z.int() }), result: Nothing },
   /** Body: entries of the log. */
   'replication.chunk': {
-    params: Stream.extend({ ...Progress.shape, memoryBytes: z.int().min(0), number: z.int() }),
+    params: Stream.extend({ ...Progress.shape, number: z.int() }),
     result: Nothing,
   },
   /** Body: these blocks of the memory, for the next checkpoint. */
@@ -99,6 +105,10 @@ export type ReplicationPort = <M extends ReplicationMethod>(
   params: Params<M>,
   options?: { body?: Uint8Array; timeoutMs?: number; signal?: AbortSignal },
 ) => Promise<Result<M>>;
+
+/** A pause that keeps no process alive. The simulation has its own. */
+export type Sleep = (ms: number, signal?: AbortSignal) => Promise<void>;
+export const realSleep: Sleep = (ms, signal) => setTimeout(ms, undefined, { signal, ref: false });
 
 /** The code with which a node refuses the order of a primary that it does not know, or not yet. */
 export const UNKNOWN_PRIMARY = 'OperationUnderWay';

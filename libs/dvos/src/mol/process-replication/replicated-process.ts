@@ -31,6 +31,8 @@ export interface Replay {
   readonly signals: SentSignals;
   readonly terms: ProcessTerms;
   readonly cpuMs: number;
+  /** The size of its memory at the end of the log. */
+  readonly memoryBytes: number;
 }
 
 interface Request {
@@ -72,6 +74,8 @@ export class ReplicatedProcess implements InputLog {
   #waiters: Waiter[] = [];
   #replay: (Replay & { readonly done: PromiseWithResolvers<void> }) | null = null;
   #attempts = 0;
+  /** Reserved for the growth that a replay has yet to repeat. */
+  #growthBytes = 0;
 
   constructor(
     readonly process: GuestProcess,
@@ -103,6 +107,7 @@ export class ReplicatedProcess implements InputLog {
   close(): void {
     this.#isClosed = true;
     this.#stream?.close();
+    this.#reserveGrowth(0);
     this.#replay?.done.resolve();
     for (const { reject } of this.#waiters.splice(0)) reject(gone(this.process));
   }
@@ -123,9 +128,15 @@ export class ReplicatedProcess implements InputLog {
       return pages;
     }
     const logged = this.#replay.log.number();
+    this.#reserveGrowth(0);
     const hasFailed = logged !== null && logged >= 0 && grow() < 0;
+    this.#reserveGrowth(this.#replay.memoryBytes);
     if (hasFailed) this.host.kernel.end(this.process.endpoint, NO_MEMORY);
     return hasFailed ? -1 : (this.#replayed(logged) ?? -1);
+  }
+
+  yieldMemory(lackingBytes: number): void {
+    this.#stream?.yieldMemory(lackingBytes);
   }
 
   /** A call whose result, and what it writes to `written`, depends on the node or on chance. */
@@ -352,6 +363,7 @@ export class ReplicatedProcess implements InputLog {
     const { process } = this;
     this.#replay = { ...replay, done: Promise.withResolvers() };
     this.#isHeld = false;
+    this.#reserveGrowth(replay.memoryBytes);
     process.cpuAlertMs = Number.POSITIVE_INFINITY;
     process.host.ipc.resumeSequence(process.endpoint, this.#sequence);
     const request = this.#request;
@@ -363,6 +375,14 @@ export class ReplicatedProcess implements InputLog {
       process.host.wake(process);
       if (request !== null) this.#replayReply();
     }
+  }
+
+  /** The backup had that room. Other processes, and their checkpoints, must not take it during the replay. */
+  #reserveGrowth(upToBytes: number): void {
+    const { host, memoryBytes } = this.process;
+    host.release(this.#growthBytes);
+    const bytes = upToBytes - memoryBytes;
+    this.#growthBytes = bytes > 0 && host.reserve(bytes) ? bytes : 0;
   }
 
   #replayReply(): number {
@@ -391,6 +411,7 @@ export class ReplicatedProcess implements InputLog {
     const { process } = this;
     const { kernel } = this.host;
     this.#replay = null;
+    this.#reserveGrowth(0);
     process.cpuMsUsed = Math.max(process.cpuMsUsed, replay.cpuMs);
     kernel.setTerms(process.endpoint, replay.terms);
     kernel.checkAlarm(process);

@@ -15,6 +15,7 @@ import {
   ReplicationMethods,
   type ReplicationPort,
   type Result,
+  type Sleep,
   UNKNOWN_PRIMARY,
 } from './protocol.js';
 import { type ReplicatedHost, ReplicatedProcess } from './replicated-process.js';
@@ -26,6 +27,7 @@ const REPORT_AGAIN_MS = 500;
 export interface ReplicationTaskHost extends Pick<StreamHost, 'unsettled'> {
   readonly index: number;
   readonly kernel: Kernel;
+  readonly sleep: Sleep;
   primaryIndex(): number;
   nameOf(index: number): string;
   control(peer: number): RpcPeer | undefined;
@@ -150,11 +152,11 @@ export class ReplicationTask {
     const { kernel } = this.#host;
     this.#discard(endpoint, epoch);
     if (kernel.has(endpoint)) return this.#resident(endpoint).caughtUp;
-    return this.#backups.recover(endpoint, ({ record, parts, log, sequence, monotonicMs, cpuMs }) => {
+    return this.#backups.recover(endpoint, ({ record, parts, log, sequence, monotonicMs, ...progress }) => {
       if (calls.forgotten !== null && isAfter(calls.forgotten, sequence))
         throw new DrvsError('StateConflict', 'its backup is out of date');
       const replicated = kernel.restore(record, parts, epoch, monotonicMs).log as ReplicatedProcess;
-      replicated.replay({ log: new LogReader(log), latest: calls.latest, signals, terms, cpuMs });
+      replicated.replay({ log: new LogReader(log), latest: calls.latest, signals, terms, ...progress });
       return replicated.caughtUp;
     });
   }
@@ -169,7 +171,7 @@ export class ReplicationTask {
   }
 
   #reportLater(log: ReplicatedProcess): void {
-    setTimeout(() => this.#report(log), REPORT_AGAIN_MS).unref();
+    void this.#host.sleep(REPORT_AGAIN_MS).then(() => this.#report(log));
   }
 }
 

@@ -23,6 +23,8 @@ export interface InputLog {
   clock(ms: number): number;
   /** `memory.grow`, which `grow` carries out. */
   grow(grow: () => number): number;
+  /** The node lacks so much for the process to grow. If the copy that is kept for its checkpoints has that, it is given up. */
+  yieldMemory(lackingBytes: number): void;
   /** As `Caller.sendrec`. */
   sendrec(to: Endpoint, data: Uint8Array): number;
   /** A suspended `sendrec` has ended; the process has its outcome. */

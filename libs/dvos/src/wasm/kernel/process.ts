@@ -680,6 +680,8 @@ export class GuestProcess implements Caller, Owner, HeapEntry, Account {
   /** Whether `memory.grow` is to wait while room is sought: only the slice is too small for it. */
   mustWaitToGrow(pages: number): boolean {
     const bytes = (pages >>> 0) * PAGE_BYTES;
+    // A replay gets what its log says, and the primary moves no process that is being recovered.
+    if (this.log?.isReplaying) return false;
     if (bytes === 0 || !this.host.memory.lacksOnNodeOnly(this.terms, bytes)) return false;
     const maximumBytes = (this.module.meta.memory.maximumPages ?? PAGES_MOST) * PAGE_BYTES;
     if (this.memoryBytes + bytes > Math.min(maximumBytes, mostOf(this.terms, 'memory'))) return false;
@@ -701,6 +703,8 @@ export class GuestProcess implements Caller, Owner, HeapEntry, Account {
     if (more === 0) return before;
     if (before + more > PAGES_MOST) return -1;
     if ((before + more) * PAGE_BYTES > mostOf(this.terms, 'memory')) return -1;
+    if (this.host.memory.lacksOnNodeOnly(this.terms, more * PAGE_BYTES))
+      this.log?.yieldMemory(more * PAGE_BYTES - this.host.memory.freeBytes);
     if (!this.host.memory.charge(this, this.chargedBytes + more * PAGE_BYTES)) {
       const mib = Math.ceil(((before + more) * PAGE_BYTES) / 1_048_576);
       this.host.limited(this, `asks for ${mib} MiB of memory, and ${this.host.memory.shortage(this.terms)}`);

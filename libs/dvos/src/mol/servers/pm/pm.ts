@@ -106,6 +106,10 @@ const CALLS: ReadonlyMap<number, PmCall> = new Map([
   [PM_PASSWD, passwd],
 ]);
 
+/** Whether the call starts a process or a program, which takes several round trips to a node. */
+export const beginsWork = (server: Endpoint, type: number): boolean =>
+  server === PM && (type === PM_FORK || type === PM_SPAWN || type === PM_EXEC);
+
 /**
  * The process manager: the calls that guests make about processes. It decides by its table alone; what kernels and
  * files have to do for a call, its actions have done.
