@@ -1,10 +1,11 @@
 /**
- * Replicated processes run while nodes are killed, frozen and cut off. REPLICATION_ROUNDS=50 runs that many faults for each
- * workload, and adds SQLite.
+ * Replicated processes run while nodes are killed, frozen and cut off. REPLICATION_ROUNDS=50 runs that many faults, prints each
+ * round, and adds CPython and SQLite (`-t CPython` runs only those). REPLICATION_REST_MS spaces the rounds out.
  */
 import { execFile } from 'node:child_process';
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { promisify } from 'node:util';
 import type { ProcessRow } from '@drvs/contracts';
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
@@ -21,6 +22,7 @@ type Fault = (typeof FAULTS)[number];
 type Victim = 'own node' | 'own node, the primary' | 'backup';
 const VICTIMS: readonly Victim[] = ['own node', 'own node, the primary', 'backup'];
 const ROUNDS = Number(process.env.REPLICATION_ROUNDS ?? 0);
+const REST_MS = Number(process.env.REPLICATION_REST_MS ?? 0);
 const SHORT_FORM: readonly [Fault, Victim][] = [
   ['kill', 'own node'],
   ['cut off', 'own node, the primary'],
@@ -28,14 +30,15 @@ const SHORT_FORM: readonly [Fault, Victim][] = [
   ['cut off', 'own node'],
   ['kill', 'own node, the primary'],
 ];
-const PLAN =
-  ROUNDS === 0
-    ? SHORT_FORM
-    : Array.from({ length: ROUNDS }, (_, round): [Fault, Victim] => [
-        FAULTS[round % 3]!,
-        VICTIMS[(round + Math.floor(round / 3)) % 3]!,
-      ]);
-const LONG_MS = 120_000 + PLAN.length * 60_000;
+/** Each fault meets each victim in turn. */
+const planOf = (victims: readonly Victim[]): [Fault, Victim][] =>
+  Array.from({ length: ROUNDS }, (_, round) => [
+    FAULTS[round % FAULTS.length]!,
+    victims[Math.floor(round / FAULTS.length) % victims.length]!,
+  ]);
+const PLAN = ROUNDS === 0 ? SHORT_FORM : planOf(VICTIMS);
+const LONG_MS = 120_000 + PLAN.length * (60_000 + REST_MS);
+const UPLOAD_BYTES = 1024 * 1024;
 const ROOT = [{ path: '/', as: '/' }];
 
 /** Exits with the negated result of `receive`. */
@@ -87,8 +90,12 @@ describeWith('clang')('replicated processes', () => {
 
   afterAll(() => drvm?.stop());
 
-  const upload = (path: string, body: Uint8Array = new Uint8Array(0)) =>
-    drvm.call('file.write', { path, parents: true, truncate: true, mode: 0o755 }, { at, body });
+  async function upload(path: string, content: Uint8Array = new Uint8Array(0)): Promise<void> {
+    for (let offset = 0; offset === 0 || offset < content.length; offset += UPLOAD_BYTES) {
+      const params = { path, offset, parents: true, truncate: offset === 0, mode: 0o755 };
+      await drvm.call('file.write', params, { at, body: content.subarray(offset, offset + UPLOAD_BYTES) });
+    }
+  }
 
   async function until<T>(what: string, look: () => Promise<T | false | undefined>): Promise<T> {
     for (const deadline = performance.now() + 90_000; performance.now() < deadline; ) {
@@ -99,7 +106,7 @@ describeWith('clang')('replicated processes', () => {
         if (error.code === undefined) throw error;
       });
       if (found) return found;
-      await new Promise((resolve) => setTimeout(resolve, 20));
+      await sleep(20);
     }
     throw new Error(
       `not in time: ${what}\n${drvm.events
@@ -171,36 +178,55 @@ describeWith('clang')('replicated processes', () => {
       await drvm.call('process.migrate', { pid, to: nameOf(index), requestKey: `move ${keys++}` }, { at });
     });
 
-  async function suffer(pid: number, fault: Fault, victim: Victim): Promise<void> {
+  /** One fault, which hits the node of all `targets`. @returns how long its phases took */
+  async function suffer(pid: number, targets: number[], fault: Fault, victim: Victim): Promise<string> {
+    const phases: string[] = [];
+    let since = performance.now();
+    const ended = (phase: string) => {
+      phases.push(`${phase} ${((performance.now() - since) / 1000).toFixed(1)} s`);
+      since = performance.now();
+    };
     const primary = await steadyPrimary();
-    const { node } = await protectedRow(pid);
-    if (victim === 'own node, the primary') await moveTo(pid, primary);
-    else if (indexOf(node) === primary) await moveTo(pid, (primary + 1) % 3);
+    const own = indexOf((await protectedRow(targets[0]!)).node);
+    const place = victim === 'own node, the primary' ? primary : own === primary ? (primary + 1) % 3 : own;
+    for (const target of targets) await moveTo(target, place);
     await progress(pid);
     await steadyPrimary();
-    const row = await protectedRow(pid);
+    const row = await protectedRow(targets[0]!);
     const lost = indexOf(victim === 'backup' ? row.replication!.backupNode! : row.node);
     at = (lost + 1) % 3;
     stayDown.add(lost);
+    ended('prepared in');
     if (fault === 'kill') await drvm.kill(lost);
     else if (fault === 'freeze') drvm.signal(lost, 'SIGSTOP');
     else drvm.cutOff(lost);
-    await until('the process does without the node', async () => {
-      const now = (await drvm.call('process.list', {}, { at })).find((each) => each.pid === pid);
-      return now === undefined || ![now.node, now.replication?.backupNode].includes(nameOf(lost));
-    });
+    await until('the processes do without the node', async () =>
+      (await drvm.call('process.list', {}, { at }))
+        .filter((each) => targets.includes(each.pid))
+        .every(({ node, replication }) => ![node, replication?.backupNode].includes(nameOf(lost))),
+    );
+    ended('moved in');
     await progress(pid);
+    ended('printing after');
     // The copy that was given up comes back to life, and must have no effect.
     if (fault === 'freeze') drvm.signal(lost, 'SIGCONT');
     drvm.cutOff(null);
     stayDown.clear();
     await steadyPrimary();
+    ended('node back in');
+    await protectedRow(pid);
+    ended('protected after');
+    return `${fault} ${nameOf(lost)} (${victim}): ${phases.join(', ')}`;
   }
 
   /** Runs it through all faults of the plan. @returns what it has printed */
-  async function disturbed(pid: number, stop: string): Promise<string> {
+  async function disturbed(pid: number, stop: string, targets = [pid], plan = PLAN): Promise<string> {
     await progress(pid);
-    for (const [fault, victim] of PLAN) await suffer(pid, fault, victim);
+    for (const [round, [fault, victim]] of plan.entries()) {
+      const report = await suffer(pid, targets, fault, victim);
+      if (ROUNDS > 0) process.stderr.write(`round ${round + 1}: ${report}\n`);
+      await sleep(REST_MS);
+    }
     await upload(stop);
     const { text, exit } = await outputOf(pid);
     expect({ exit, end: text.slice(-200) }).toMatchObject({ exit: { exitCode: 0 } });
@@ -231,30 +257,38 @@ describeWith('clang')('replicated processes', () => {
   if (ROUNDS > 0)
     describeWith('debian-sources')('built by others', () => {
       test(
-        'SQLite in a pipeline leaves the output and the database of an undisturbed run',
+        'CPython and SQLite leave the output, the journal and the database of an undisturbed run',
         async () => {
-          const folder = join(import.meta.dirname, '../../.cache/upstream');
-          await promisify(execFile)(join(import.meta.dirname, 'upstream/build.sh'), [folder]);
-          await upload('/bin/sqlite3', await readFile(join(folder, 'sqlite3.wasm')));
-          const script = (database: string, goesOn: string) => `
-          i=0
-          { echo 'CREATE TABLE r(n INTEGER PRIMARY KEY, text); CREATE INDEX t ON r(text);'
-            while ${goesOn}; do
-              i=$((i + 1))
-              echo "INSERT INTO r(text) SELECT printf('%0500d', count(*) * 7919 % 1000) FROM r; SELECT count(*), sum(text) FROM r;"
-              sleep 0.02
-            done
-          } | sqlite3 ${database}`;
-          const pid = await start('/bin/sh', ['-c', script('/home/a.db', '[ ! -e /tmp/enough ]')]);
-          const text = await disturbed(pid, '/tmp/enough');
-          const count = text.trimEnd().split('\n').length;
+          const source = join(import.meta.dirname, 'upstream');
+          const built = join(import.meta.dirname, '../../.cache/upstream');
+          for (const script of ['build.sh', 'fetch-python.sh'])
+            await promisify(execFile)(join(source, script), [built]);
+          await upload('/bin/sqlite3', await readFile(join(built, 'sqlite3.wasm')));
+          await upload('/bin/python', await readFile(join(built, 'python.wasm')));
+          await upload('/usr/local/lib/python311.zip', await readFile(join(built, 'python311.zip')));
+          await upload('/home/transfers.py', await readFile(join(source, 'transfers.py')));
+          await upload('/bin/ticks', walker({ mib: 1, lines: 1e9, rounds: 1, sleepMs: 150 }));
+          const script = (name: string, end: string) =>
+            `PYTHONHOME=/usr/local python /home/transfers.py /home/${name}.log ${end} | sqlite3 /home/${name}.db`;
+          const pid = await start('/bin/sh', ['-c', `ticks | ${script('a', '/tmp/enough')}`]);
+          await progress(pid);
+          const targets = (await drvm.call('process.list', {}, { at }))
+            .filter(({ command }) => /^(\S*\/)?(python|sqlite3) /.test(command))
+            .map((child) => child.pid);
+          expect(targets).toHaveLength(2);
+          const text = await disturbed(pid, '/tmp/enough', targets, planOf(VICTIMS.slice(0, 2)));
+          for (const target of targets) {
+            const recoveries = drvm.events.filter(
+              (event) => event.kind === 'process.recovered' && event.pid === target,
+            );
+            expect(recoveries.length).toBeGreaterThanOrEqual(ROUNDS);
+          }
+          const steps = text.trimEnd().split('\n').length;
           const plain = { node: nameOf(await steadyPrimary()) };
-          expect(text).toBe(
-            await shell(script('/home/b.db', `[ $i -lt ${count} ]`).replace('sleep', ':'), plain),
-          );
-          expect(
-            await shell('cmp /home/a.db /home/b.db && sqlite3 /home/a.db "PRAGMA integrity_check"', plain),
-          ).toBe('ok\n');
+          expect(text).toBe(await shell(script('b', `/tmp/never ${steps}`), plain));
+          const check = 'cmp a.log b.log && cmp a.db b.db && sqlite3 a.db "PRAGMA integrity_check"';
+          expect(await shell(`cd /home && ${check}`, plain)).toBe('ok\n');
+          process.stderr.write(`${steps} transfers: output, journal and database are equal\n`);
         },
         LONG_MS + 300_000,
       );
