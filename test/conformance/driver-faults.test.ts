@@ -50,6 +50,8 @@ const events: ContainerEvent[] = [];
 const gaveUp: string[] = [];
 let container: MolContainer;
 let hostDisk: object;
+/** Open disks that damage has taken from their driver, which therefore cannot close them. */
+const forgottenDisks: BlockDevice[] = [];
 /** Lets the host answer a read of the disk that hangs. */
 let answerLate = () => {};
 
@@ -152,6 +154,7 @@ beforeAll(async () => {
 }, 60_000);
 
 afterAll(async () => {
+  await Promise.all(forgottenDisks.map((disk) => disk.close()));
   await container?.stop(0);
   rmSync(folder, { recursive: true, force: true });
 });
@@ -169,7 +172,11 @@ function damage(prototype: object, overwrite: (known: Known) => void) {
     const { get } = Map.prototype;
     Map.prototype.get = function (this: Map<unknown, unknown>, key: unknown) {
       const known = get.call(this, key) as Known | undefined;
-      if (known !== undefined && 'path' in known) overwrite(known);
+      if (known === undefined || !('path' in known)) return known;
+      const { opened } = known;
+      overwrite(known);
+      if (known.opened !== opened && Object.prototype.isPrototypeOf.call(hostDisk, opened as object))
+        forgottenDisks.push(opened as BlockDevice);
       return known;
     };
     try {

@@ -68,7 +68,12 @@ export class DiskBackEnd {
     const disk = this.#disks.get(id);
     if (disk === undefined) return;
     this.#disks.delete(id);
-    await this.#afterAll(disk, () => this.#close(disk));
+    try {
+      await this.#afterAll(disk, async () => {});
+    } finally {
+      // Also when what is known of the disk is damaged.
+      await this.#close(disk);
+    }
   }
 
   /** A request of home. `data` is copied. */
