@@ -267,7 +267,7 @@ describeWith('clang')('replicated processes', () => {
           await upload('/bin/python', await readFile(join(built, 'python.wasm')));
           await upload('/usr/local/lib/python311.zip', await readFile(join(built, 'python311.zip')));
           await upload('/home/transfers.py', await readFile(join(source, 'transfers.py')));
-          await upload('/bin/ticks', walker({ mib: 1, lines: 1e9, rounds: 1, sleepMs: 150 }));
+          await upload('/bin/ticks', walker({ mib: 1, lines: 1e9, rounds: 1, sleepMs: 300 }));
           const script = (name: string, end: string) =>
             `PYTHONHOME=/usr/local python /home/transfers.py /home/${name}.log ${end} | sqlite3 /home/${name}.db`;
           const pid = await start('/bin/sh', ['-c', `ticks | ${script('a', '/tmp/enough')}`]);

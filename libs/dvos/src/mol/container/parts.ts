@@ -199,6 +199,12 @@ export class ContainerParts {
       nameOf: (index) => this.nodes.nameOf(index),
       control: (peer) => transport.control(peer),
       unsettled: ({ endpoint }) => earlyWrites.unreleased(endpoint),
+      deposit: ({ endpoint }, make) => {
+        // During a freeze the ledger may have been packed for another primary already.
+        if (this.seat === null || this.switchover.isFrozen) return false;
+        this.replicas.recorder.deposit(endpoint, make());
+        return true;
+      },
       backupFailed: (endpoint, peer) => this.seat?.primary.protection.backupFailed(endpoint, peer),
     });
     this.kernel.scheduler.cpuMilli = spec.limits.cpuMilli;

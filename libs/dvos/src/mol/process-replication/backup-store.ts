@@ -2,9 +2,10 @@ import { DrvsError } from '@drvs/contracts';
 import { DEFAULT_TERMS } from '../../abi/process-terms.js';
 import type { MemoryLedger } from '../../wasm/kernel/memory-ledger.js';
 import type { CompiledModule, Modules } from '../../wasm/kernel/modules.js';
+import type { Deposit, Progress } from './call-ledger.js';
 import { ChunkList } from './log-window.js';
 import { type ChangedPiece, MemoryCopy } from './memory-copy.js';
-import type { Params, Progress } from './protocol.js';
+import type { Params } from './protocol.js';
 
 /** What a process needs beside its linear memory, for most programs (wasm/kernel/footprint.ts). */
 const OVERHEAD_BYTES = 128 * 1024;
@@ -124,10 +125,17 @@ export class BackupStore {
   }
 
   /** Gives the backup to `restore`, which may use its memory. Nothing more is taken for it. @throws DrvsError NotFound */
-  recover<T>(endpoint: number, restore: (backup: Recoverable) => T): T {
+  recover<T>(endpoint: number, deposit: Deposit | undefined, restore: (backup: Recoverable) => T): T {
     const backup = this.#whole.get(endpoint);
     if (backup === undefined) throw new DrvsError('NotFound', 'its backup is gone');
     const { checkpoint, memory, module } = backup;
+    if (deposit?.chunk.stream === backup.stream && !backup.chunks.has(deposit.chunk.number)) {
+      const { chunk, entries } = deposit;
+      // Its time by this node's clock follows from the latest news that the backup has had.
+      const latest = backup.chunks.replayable().at(-1) ?? checkpoint!;
+      const atMs = Math.min(performance.now(), latest.atMs + chunk.monotonicMs - latest.monotonicMs);
+      backup.chunks.add(chunk.number, { ...chunk, atMs, entries });
+    }
     const chunks = backup.chunks.replayable();
     const { sequence, monotonicMs, cpuMs, memoryBytes, atMs } = chunks.at(-1) ?? checkpoint!;
     this.modules.retain(module);

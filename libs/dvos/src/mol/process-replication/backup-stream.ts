@@ -5,15 +5,17 @@ import { packProcess } from '../../wasm/kernel/journey.js';
 import { NO_PART } from '../../wasm/kernel/machine-state.js';
 import type { CompiledModule } from '../../wasm/kernel/modules.js';
 import type { GuestProcess } from '../../wasm/kernel/process.js';
-import { KEPT_ANSWERS } from './call-ledger.js';
+import { type Deposit, KEPT_ANSWERS, type Progress } from './call-ledger.js';
 import { type LoggedReply, LogWriter } from './log-format.js';
 import { type LogPosition, LogWindow, type Ticket } from './log-window.js';
 import { type ChangedPiece, MemoryCopy } from './memory-copy.js';
-import { type Params, type Progress, type ReplicationPort, TRANSFER_TIMEOUT_MS } from './protocol.js';
+import { type Params, type ReplicationPort, TRANSFER_TIMEOUT_MS } from './protocol.js';
 
 /** A chunk is sent when it has half the replies that the servers keep, or so many bytes. */
 const CHUNK_REPLIES = KEPT_ANSWERS / 2;
 const CHUNK_BYTES = 64 * 1024;
+/** Each deposit repeats the one before it, so only a short chunk is worth that. */
+const MAX_DEPOSIT_BYTES = 4 * 1024;
 /** A log of this size calls for a checkpoint. At the bound, recording stops and calls wait for one. */
 const CHECKPOINT_LOG_BYTES = 4 * 1024 * 1024;
 const MAX_LOG_BYTES = 16 * 1024 * 1024;
@@ -35,6 +37,8 @@ export interface StreamHost {
   readonly call: ReplicationPort;
   /** Null: all that the process was told has reached the primary's replicas. Else resolves when it has. */
   unsettled(process: GuestProcess): Promise<void> | null;
+  /** If the primary is here, its replicas get this before any later call takes effect. @returns whether it is so */
+  deposit(process: GuestProcess, make: () => Deposit): boolean;
 }
 
 export interface StreamEvents {
@@ -54,6 +58,8 @@ export class BackupStream {
   #replies = 0;
   #shadow = new MemoryCopy();
   #shadowBytes = 0;
+  /** The size of the process for which the backup has been told to reserve room. */
+  #toldBytes = 0;
   /** After `exec` the shadow is of another memory. */
   #isReplaced = false;
   #isSending = false;
@@ -126,6 +132,21 @@ export class BackupStream {
     if (this.#replies >= CHUNK_REPLIES || this.#writer.length >= CHUNK_BYTES) this.#flush();
   }
 
+  /**
+   * Before a call to VFS. On the primary's node the inputs before it go to the replicas in the same batch as the call, which
+   * then need not wait for a round trip to the backup.
+   */
+  deposit(): void {
+    const { window, process } = this;
+    if (!window.lacksOnlyOpenInputs || this.#writer.length > MAX_DEPOSIT_BYTES) return;
+    if (process.memoryBytes > this.#toldBytes) return;
+    const make = (): Deposit => ({
+      chunk: { ...this.#progress(), stream: this.#name.stream, number: window.chunk },
+      entries: this.#writer.peek(),
+    });
+    if (this.host.deposit(process, make)) window.deposited();
+  }
+
   /** Sends what the ticket waits for, if that is a chunk. */
   request({ chunk }: Ticket): void {
     if (chunk === this.window.chunk) this.#flush();
@@ -136,6 +157,7 @@ export class BackupStream {
     const body = this.#writer.take();
     const params = { ...this.#name, ...this.#progress(), number: this.window.seal() };
     this.#replies = 0;
+    this.#toldBytes = params.memoryBytes;
     this.#logBytes += body.length;
     if (this.#logBytes + this.#formerLogBytes >= MAX_LOG_BYTES) this.window.gap();
     this.#inOrder(() => {
@@ -229,6 +251,7 @@ export class BackupStream {
     if (isFull) await this.#provide(module);
     if (this.#isClosed) return;
     await host.call(to, 'replication.checkpoint', params, { body, timeoutMs: STEP_TIMEOUT_MS });
+    this.#toldBytes = isFull ? params.memoryBytes : Math.max(this.#toldBytes, params.memoryBytes);
     this.#formerLogBytes = 0;
     this.window.checkpointed(position);
   }

@@ -15,15 +15,32 @@ export interface KeptAnswer {
   readonly data: Uint8Array;
 }
 
+/** Of the process when a chunk or a checkpoint was made. */
+export const Progress = z.object({
+  sequence: z.int(),
+  monotonicMs: z.number(),
+  cpuMs: z.number(),
+  memoryBytes: z.int().min(0),
+});
+export type Progress = z.infer<typeof Progress>;
+
 /** The calls of a process that the servers have seen, and those whose answers they no longer have. */
 export const CallRange = z.object({ latest: z.int(), forgotten: z.int().nullable() });
 export type CallRange = z.infer<typeof CallRange>;
+
+/** The beginning of a chunk of the log, which the ledger keeps for a process on the primary's node (backup-stream.ts). */
+export const DepositedChunk = z.object({ ...Progress.shape, stream: z.string(), number: z.int() });
+export interface Deposit {
+  readonly chunk: z.infer<typeof DepositedChunk>;
+  readonly entries: Uint8Array;
+}
 
 /** Answers are server, sequence, message and data; bytes in Base64. */
 export const LedgerState = z.array(
   CallRange.extend({
     endpoint: z.int(),
     answers: z.array(z.tuple([z.int(), z.int(), z.string(), z.string()])),
+    deposit: z.object({ chunk: DepositedChunk, entries: z.string() }).optional(),
   }),
 );
 export type LedgerState = z.infer<typeof LedgerState>;
@@ -31,6 +48,7 @@ export type LedgerState = z.infer<typeof LedgerState>;
 interface Account extends CallRange {
   answers: KeptAnswer[];
   bytes: number;
+  deposit?: Deposit;
   /** The call that a server has taken and not answered. `isOrphaned`: the copy of the process that made it is lost. */
   pending: { readonly server: Endpoint; readonly sequence: number; isOrphaned: boolean } | null;
 }
@@ -108,6 +126,16 @@ export class CallLedger {
     return answer;
   }
 
+  /** Takes the place of the process's former deposit, which its backup has by now or of which this is a longer form. */
+  deposit(caller: Endpoint, { chunk, entries }: Deposit): void {
+    const account = this.#accounts.get(caller);
+    if (account !== undefined) account.deposit = { chunk, entries };
+  }
+
+  depositOf(caller: Endpoint): Deposit | undefined {
+    return this.#accounts.get(caller)?.deposit;
+  }
+
   /** The copy of the process is lost while a server holds its call: the server goes on with it, for the next copy. */
   orphan(caller: Endpoint): void {
     const pending = this.#accounts.get(caller)?.pending;
@@ -126,7 +154,7 @@ export class CallLedger {
   }
 
   pack(): LedgerState {
-    return Array.from(this.#accounts, ([endpoint, { latest, forgotten, answers }]) => ({
+    return Array.from(this.#accounts, ([endpoint, { latest, forgotten, answers, deposit }]) => ({
       endpoint,
       latest,
       forgotten,
@@ -136,13 +164,16 @@ export class CallLedger {
         Buffer.from(message).toString('base64'),
         Buffer.from(data).toString('base64'),
       ]),
+      deposit: deposit && { ...deposit, entries: Buffer.from(deposit.entries).toString('base64') },
     }));
   }
 
   restore(state: LedgerState): void {
     this.#accounts.clear();
-    for (const { endpoint, latest, forgotten, answers } of state) {
+    for (const { endpoint, latest, forgotten, answers, deposit } of state) {
       this.#accounts.set(endpoint as Endpoint, { latest, forgotten, answers: [], bytes: 0, pending: null });
+      if (deposit)
+        this.deposit(endpoint as Endpoint, { ...deposit, entries: Buffer.from(deposit.entries, 'base64') });
       for (const [server, sequence, message, data] of answers)
         this.keep(endpoint as Endpoint, {
           server: server as Endpoint,

@@ -42,6 +42,11 @@ export class LogWriter {
     this.#buffer.set(data, at + 4 + MESSAGE_BYTES);
   }
 
+  /** A copy of what `take` would give. */
+  peek(): Uint8Array {
+    return new Uint8Array(this.#buffer.subarray(0, this.length));
+  }
+
   /** All entries since the last time. */
   take(): Uint8Array {
     const entries = this.#buffer.subarray(0, this.length);

@@ -60,6 +60,20 @@ export class LogWindow {
     this.#replyBytes += bytes;
   }
 
+  /** Whether the backup lacks nothing but the chunk that is being filled, and that has inputs which exist nowhere else. */
+  get lacksOnlyOpenInputs(): boolean {
+    return (
+      this.#closedGaps === this.#gaps &&
+      this.#acknowledged === this.#chunk - 1 &&
+      this.#needed === this.#chunk
+    );
+  }
+
+  /** The ledger has the chunk that is being filled, as far as it goes now. */
+  deposited(): void {
+    this.#needed = this.#acknowledged;
+  }
+
   /** Ends the chunk that is being filled. @returns its number */
   seal(): number {
     return this.#chunk++;
@@ -109,6 +123,10 @@ export class LogWindow {
 export class ChunkList<Chunk> {
   readonly #chunks = new Map<number, Chunk>();
   #next = 0;
+
+  has(number: number): boolean {
+    return this.#chunks.has(number);
+  }
 
   add(number: number, chunk: Chunk): void {
     this.#chunks.set(number, chunk);

@@ -375,8 +375,9 @@ export class Protection {
     try {
       const range = calls.rangeOf(endpoint);
       if (range === null) throw new DrvsError('StateConflict', 'the record of its calls is gone');
-      const params = { endpoint, epoch: ipc.epochOf(endpoint)!, calls: range, signals, terms };
-      await call(index, 'replication.recover', params, { signal, timeoutMs: TRANSFER_TIMEOUT_MS });
+      const { chunk: deposit, entries: body } = calls.depositOf(endpoint) ?? {};
+      const params = { endpoint, epoch: ipc.epochOf(endpoint)!, calls: range, signals, terms, deposit };
+      await call(index, 'replication.recover', params, { body, signal, timeoutMs: TRANSFER_TIMEOUT_MS });
     } catch (error) {
       const { code, message } = DrvsError.from(error);
       if (!signal.aborted && !NO_ANSWER.has(code))

@@ -10,7 +10,7 @@ import { setTimeout } from 'node:timers/promises';
 import { z } from 'zod';
 import { ProcessTerms } from '../../abi/process-terms.js';
 import { BLOCK_BYTES, PART_BYTES } from '../../wasm/kernel/machine-state.js';
-import { CallRange } from './call-ledger.js';
+import { CallRange, DepositedChunk, Progress } from './call-ledger.js';
 
 /** Serial number and signal, oldest first. A signal is listed once, with its latest number. */
 export const SentSignals = z.array(z.tuple([z.int(), z.int()]));
@@ -31,14 +31,6 @@ export type ReplicationRow = z.infer<typeof ReplicationRow>;
 const Process = z.object({ endpoint: z.int() });
 /** A stream lasts from a full copy until its backup is given up. */
 const Stream = Process.extend({ stream: z.string() });
-/** Of the process when a chunk or a checkpoint was made. */
-const Progress = z.object({
-  sequence: z.int(),
-  monotonicMs: z.number(),
-  cpuMs: z.number(),
-  memoryBytes: z.int().min(0),
-});
-export type Progress = z.infer<typeof Progress>;
 const Size = z.object({ programHash: z.string(), memoryBytes: z.int().min(0) });
 const Nothing = z.object({});
 
@@ -55,9 +47,15 @@ export const ReplicationMethods = {
   },
   /** The process lives elsewhere under `epoch`: an older copy here ends. */
   'replication.discard': { params: Process.extend({ epoch: z.int() }), result: Nothing },
-  /** Answers when the process runs here, and has made all the calls that the servers have seen of it. */
+  /** Answers when the process runs here, and has made all the calls that the servers have seen of it. Body: the deposit's entries. */
   'replication.recover': {
-    params: Process.extend({ epoch: z.int(), calls: CallRange, signals: SentSignals, terms: ProcessTerms }),
+    params: Process.extend({
+      epoch: z.int(),
+      calls: CallRange,
+      signals: SentSignals,
+      terms: ProcessTerms,
+      deposit: DepositedChunk.optional(),
+    }),
     result: Nothing,
   },
   /** The node takes a backup of the process from now until `drop`: a copy that was cut off cannot leave one behind. */

@@ -1,5 +1,5 @@
 import { DrvsError } from '@drvs/contracts';
-import { EIO, type Endpoint, OK, RS, SUSPENDED } from '@drvs/drvmm-core';
+import { EIO, type Endpoint, OK, RS, SUSPENDED, VFS } from '@drvs/drvmm-core';
 import { endingOfSignal } from '../../abi/ending.js';
 import type { ProcessTerms } from '../../abi/process-terms.js';
 import { SIGKILL } from '../../abi/signals.js';
@@ -174,6 +174,8 @@ export class ReplicatedProcess implements InputLog {
       return OK;
     }
     const message = process.message.bytes.slice();
+    // While it is held, the former deposit may belong to the backup that the primary knows of.
+    if (to === VFS && !this.#isHeld) this.#stream?.deposit();
     this.#ticket = this.#stream?.window.ticket() ?? FIRST_CHECKPOINT;
     const isSent = this.#allows(this.#ticket);
     const { ipc } = process.host;

@@ -24,7 +24,7 @@ const SUPERSEDED = endingOfSignal(SIGKILL, 'it was recovered on another node');
 /** A process whose calls are held is reported so often, until the primary has acted. */
 const REPORT_AGAIN_MS = 500;
 
-export interface ReplicationTaskHost extends Pick<StreamHost, 'unsettled'> {
+export interface ReplicationTaskHost extends Pick<StreamHost, 'unsettled' | 'deposit'> {
   readonly index: number;
   readonly kernel: Kernel;
   readonly sleep: Sleep;
@@ -56,10 +56,16 @@ export class ReplicationTask {
   readonly #forProcesses: ReplicatedHost;
 
   constructor(host: ReplicationTaskHost) {
-    const { kernel, unsettled } = host;
+    const { kernel, unsettled, deposit } = host;
     this.#host = host;
     this.#backups = new BackupStore(kernel.memory, kernel.modules);
-    this.#forProcesses = { kernel, unsettled, call: this.call, backupFailed: (log) => this.#report(log) };
+    this.#forProcesses = {
+      kernel,
+      unsettled,
+      deposit,
+      call: this.call,
+      backupFailed: (log) => this.#report(log),
+    };
   }
 
   /** For a replicated process that starts or arrives here. */
@@ -115,7 +121,7 @@ export class ReplicationTask {
     'replication.sync': ({ endpoint }) => this.#resident(endpoint).sync(),
     'replication.signals': ({ endpoint, signals }) => this.#resident(endpoint).takeSignals(signals),
     'replication.discard': ({ endpoint, epoch }) => this.#discard(endpoint as Endpoint, epoch),
-    'replication.recover': (params) => this.#recover(params),
+    'replication.recover': (params, body) => this.#recover(params, body),
     'replication.expect': ({ endpoint }) => this.#backups.expect(endpoint),
     'replication.drop': ({ endpoint }) => this.#backups.drop(endpoint),
     'replication.list': () => this.#backups.endpoints(),
@@ -147,18 +153,25 @@ export class ReplicationTask {
   }
 
   /** Asked again, it waits for the same recovery. */
-  #recover({ epoch, calls, signals, terms, ...params }: Params<'replication.recover'>): Promise<void> {
+  #recover(
+    { epoch, calls, signals, terms, ...params }: Params<'replication.recover'>,
+    entries: Uint8Array,
+  ): Promise<void> {
     const endpoint = params.endpoint as Endpoint;
     const { kernel } = this.#host;
     this.#discard(endpoint, epoch);
     if (kernel.has(endpoint)) return this.#resident(endpoint).caughtUp;
-    return this.#backups.recover(endpoint, ({ record, parts, log, sequence, monotonicMs, ...progress }) => {
-      if (calls.forgotten !== null && isAfter(calls.forgotten, sequence))
-        throw new DrvsError('StateConflict', 'its backup is out of date');
-      const replicated = kernel.restore(record, parts, epoch, monotonicMs).log as ReplicatedProcess;
-      replicated.replay({ log: new LogReader(log), latest: calls.latest, signals, terms, ...progress });
-      return replicated.caughtUp;
-    });
+    return this.#backups.recover(
+      endpoint,
+      params.deposit && { chunk: params.deposit, entries },
+      ({ record, parts, log, sequence, monotonicMs, ...progress }) => {
+        if (calls.forgotten !== null && isAfter(calls.forgotten, sequence))
+          throw new DrvsError('StateConflict', 'its backup is out of date');
+        const replicated = kernel.restore(record, parts, epoch, monotonicMs).log as ReplicatedProcess;
+        replicated.replay({ log: new LogReader(log), latest: calls.latest, signals, terms, ...progress });
+        return replicated.caughtUp;
+      },
+    );
   }
 
   #report(log: ReplicatedProcess): void {

@@ -15,7 +15,7 @@ const MAX_SEEDS = 200;
 
 describe('a replicated process in virtual time', () => {
   test('has each of its effects exactly once under all faults', async () => {
-    const seen = { 'process.recovered': 0, failovers: 0, partitions: 0, signals: 0 };
+    const seen = { 'process.recovered': 0, failovers: 0, partitions: 0, signals: 0, deposits: 0 };
     for (let seed = 1; seed <= SEEDS; seed++) {
       const { violations, counters } = await simulateReplication(seed);
       expect({ seed, violations }).toEqual({ seed, violations: [] });
@@ -67,31 +67,32 @@ function restoreWithoutAnswers(this: CallLedger, state: LedgerState): void {
 /** The search begins at a seed that has shown the bug, to save time. */
 const BUGS: [name: string, firstSeed: number, bug: Bug][] = [
   ['a call does not wait for the inputs before it', 1, replacing(LogWindow.prototype, 'input')],
-  ['a call does not wait for older replies', 2, replacing(LogWindow.prototype, 'reply')],
-  ['a signal leaves no gap in the log', 5, replacing(ReplicatedProcess.prototype, 'disturbed')],
+  ['a call does not wait for older replies', 12, replacing(LogWindow.prototype, 'reply')],
+  ['a signal leaves no gap in the log', 1, replacing(ReplicatedProcess.prototype, 'disturbed')],
   [
     'the backup hears of a write before the replica',
-    2,
+    5,
     replacing(EarlyWrites.prototype, 'unreleased', () => null),
   ],
-  ['a checkpoint forgets its signals', 2, replacing(ReplicatedProcess.prototype, 'pack', packWithoutSignals)],
+  ['a checkpoint forgets its signals', 1, replacing(ReplicatedProcess.prototype, 'pack', packWithoutSignals)],
   [
     'calls go on before the row names the backup',
-    22,
+    18,
     replacing(ReplicatedProcess.prototype, 'copy', copyAndCommit),
   ],
-  ['a call that a server holds is served again', 2, replacing(CallLedger.prototype, 'orphan')],
+  ['a call that a server holds is served again', 11, replacing(CallLedger.prototype, 'orphan')],
   ['a failover loses the answers', 1, replacing(CallLedger.prototype, 'restore', restoreWithoutAnswers)],
+  ['a recovery lacks the inputs that went with a call', 2, replacing(CallLedger.prototype, 'depositOf')],
   ['a new primary does not finish what was begun', 1, replacing(Protection.prototype, 'resume')],
   ['a backup stays on a node that is drained', 1, replacing(Protection.prototype, 'nodesChanged')],
   [
     'the coordinator does not wait for its replica',
-    1,
+    4,
     { plant: ({ settled }) => ({ settled: async () => void settled() }) },
   ],
   [
     'a recovery ends before the calls that the servers have seen',
-    3,
+    2,
     {
       plant: ({ call }) => ({
         call: (node, method, params, options) => {

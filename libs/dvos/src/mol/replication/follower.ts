@@ -53,6 +53,7 @@ export class Follower {
     for (const entry of entries) {
       if (entry.kind === 'home') this.#rows.take(entry.rows);
       else if (entry.kind === 'kept') this.ledger.keep(entry.caller, entry);
+      else if (entry.kind === 'deposit') this.ledger.deposit(entry.caller, entry);
       else if (entry.kind === 'stamp') this.#stamp(entry);
       else {
         this.#at = entry.at;

@@ -2,7 +2,7 @@ import { deserialize, serialize } from 'node:v8';
 import { StorageVersion } from '@drvs/contracts';
 import { type Endpoint, MESSAGE_BYTES } from '@drvs/drvmm-core';
 import { z } from 'zod';
-import type { KeptAnswer } from '../process-replication/call-ledger.js';
+import { DepositedChunk, type KeptAnswer } from '../process-replication/call-ledger.js';
 
 const Bytes = z.custom<Uint8Array>((value) => value instanceof Uint8Array);
 const Address = z.int().transform((endpoint) => endpoint as Endpoint);
@@ -45,6 +45,13 @@ const Answered = z.object({
   message: Bytes,
   data: Bytes,
 });
+/** A replicated process on the primary's node has had inputs that its backup lacks (process-replication/call-ledger.ts). */
+const Deposited = z.object({
+  kind: z.literal('deposit'),
+  caller: Address,
+  chunk: DepositedChunk,
+  entries: Bytes,
+});
 /** Rows of home's own state that are new (JSON) or gone (null). */
 const Rows = z.object({
   kind: z.literal('home'),
@@ -53,7 +60,7 @@ const Rows = z.object({
 /** The files have reached this version. */
 const Stamped = z.object({ kind: z.literal('stamp'), drvmId: z.string(), version: StorageVersion });
 
-const OtherEntry = z.discriminatedUnion('kind', [Cancelled, Control, Answered, Rows, Stamped]);
+const OtherEntry = z.discriminatedUnion('kind', [Cancelled, Control, Answered, Deposited, Rows, Stamped]);
 
 /**
  * What home tells its followers, in the order in which it happened. VFS and TTY are state machines: a follower has the

@@ -10,7 +10,7 @@ import {
 import type { Server } from '../../abi/server.js';
 import { FD, VFS_PWRITE, VFS_WRITE, WRITE_IS_BUFFERED } from '../../abi/vfs-calls.js';
 import type { Storage } from '../../storage/storage.js';
-import type { CallLedger, KeptAnswer } from '../process-replication/call-ledger.js';
+import type { CallLedger, Deposit, KeptAnswer } from '../process-replication/call-ledger.js';
 import { type Answers, NO_BYTES } from './answers.js';
 import type { AskedEntry, LogEntry } from './log.js';
 
@@ -158,6 +158,12 @@ export class Recorder {
     const kept = this.#host.calls.answered(caller, server, message, data);
     if (kept !== null && this.#isOn) this.#note({ ...kept, kind: 'kept', caller });
     return kept;
+  }
+
+  /** Enters inputs of a replicated process in the ledger, here and with followers. */
+  deposit(caller: Endpoint, deposit: Deposit): void {
+    this.#host.calls.deposit(caller, deposit);
+    if (this.#isOn) this.#note({ ...deposit, kind: 'deposit', caller });
   }
 
   #record(server: Server, message: Message, data: Uint8Array): void {

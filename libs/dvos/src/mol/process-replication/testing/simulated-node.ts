@@ -102,6 +102,11 @@ export class SimulatedNode {
       nameOf: (node) => `node${node}`,
       control: (peer) => this.sessions.get(peer)?.rpc,
       unsettled: ({ endpoint }) => this.earlyWrites.unreleased(endpoint),
+      deposit: ({ endpoint }, make) => {
+        this.primary?.recorder.deposit(endpoint, make());
+        if (this.primary !== null) world.count('deposits');
+        return this.primary !== null;
+      },
       backupFailed: (endpoint, peer) => this.primary?.protection.backupFailed(endpoint, peer),
     });
   }

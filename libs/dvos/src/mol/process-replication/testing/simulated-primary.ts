@@ -29,7 +29,7 @@ export class SimulatedPrimary {
   readonly toReplica: Lane;
   /** Nodes that answer no probes. */
   readonly silent = new Set<number>();
-  readonly #recorder: Recorder;
+  readonly recorder: Recorder;
   readonly #leaving = new AbortController();
   readonly #fromReplica: Lane;
   #waiting: { readonly batch: number; resolve(): void }[] = [];
@@ -70,7 +70,7 @@ export class SimulatedPrimary {
       homeTouched: () => {},
     });
     recorder.isOn = true;
-    this.#recorder = recorder;
+    this.recorder = recorder;
     this.witness = new Witness(replica.effects, world, node.later, (...reply) =>
       recorder.reply(VFS, ...reply),
     );
@@ -106,8 +106,8 @@ export class SimulatedPrimary {
       VFS,
       'server',
       {
-        onMessage: (_self, message, data) => this.#recorder.serve(witness, message, data),
-        onCancelled: (_self, caller) => this.#recorder.cancelled(witness, caller),
+        onMessage: (_self, message, data) => this.recorder.serve(witness, message, data),
+        onCancelled: (_self, caller) => this.recorder.cancelled(witness, caller),
       },
       SERVER_PRIVILEGES,
     );
@@ -144,7 +144,7 @@ export class SimulatedPrimary {
     this.#isFlushDue = true;
     this.node.later(0, () => {
       this.#isFlushDue = false;
-      this.#recorder.takeEntries();
+      this.recorder.takeEntries();
       if (this.#hasNewRows) this.#rows = this.#packRows();
       this.#hasNewRows = false;
       const state = { ...this.#rows, calls: this.calls.pack(), effects: this.witness.effects };
@@ -170,7 +170,7 @@ export class SimulatedPrimary {
 
   #release(upTo: number): void {
     this.#released = upTo;
-    this.#recorder.release(upTo);
+    this.recorder.release(upTo);
     this.node.earlyWrites.release(upTo);
     for (const { batch, resolve } of this.#waiting) if (batch <= upTo) resolve();
     this.#waiting = this.#waiting.filter(({ batch }) => batch > upTo);
