@@ -2,6 +2,7 @@
 import { createHash } from 'node:crypto';
 import { DVOS_MEMORY_MIB, type ProcessRow } from '@drvs/contracts';
 import { afterAll, afterEach, beforeAll, describe, expect, jest, test } from '@jest/globals';
+import { BackupStore } from '../../libs/dvos/src/mol/process-replication/backup-store.js';
 import { Drvm } from './drvm.js';
 import { assemble } from './programs.js';
 
@@ -230,6 +231,33 @@ describe('a replicated pipeline', () => {
     await finish(pid);
   }, 120_000);
 });
+
+test('on the primary, a write after a reading of the clock seldom needs a chunk for the backup', async () => {
+  const WRITES = 170;
+  const program = `(module
+    (import "wasi_snapshot_preview1" "fd_write" (func $write (param i32 i32 i32 i32) (result i32)))
+    (import "wasi_snapshot_preview1" "clock_time_get" (func $clock (param i32 i64 i32) (result i32)))
+    (memory (export "memory") 1) (data (i32.const 0) "\\10\\00\\00\\00\\01")
+    (func (export "_start") (local $i i32)
+      (loop $again
+        (drop (call $clock (i32.const 1) (i64.const 0) (i32.const 32)))
+        (drop (call $write (i32.const 1) (i32.const 0) (i32.const 1) (i32.const 8)))
+        (br_if $again (i32.lt_u (local.tee $i (i32.add (local.get $i) (i32.const 1))) (i32.const ${WRITES}))))))`;
+  await drvm.upload('/bin/stamps', assemble(program));
+  await until(() => drvm.containers[primary()]!.status().followers!.indexes.length === 1);
+  const chunks = jest.spyOn(BackupStore.prototype, 'chunk');
+  try {
+    const { pid } = await call('process.start', {
+      program: '/bin/stamps',
+      node: nameOf(primary()),
+      replicate: true,
+    });
+    expect((await drvm.outputOf(pid)).stdout).toHaveLength(WRITES);
+    expect(chunks.mock.calls.length).toBeLessThan(WRITES / 4);
+  } finally {
+    chunks.mockRestore();
+  }
+}, 120_000);
 
 test('a new replica stays in sync when a device of a host is opened', async () => {
   const followers = () => drvm.containers[primary()]!.status().followers!.indexes;
