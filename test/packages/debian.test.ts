@@ -79,6 +79,13 @@ describe('the configuration files', () => {
     expect(() => parseConfig([], { DRVS_AGENT_CONFIG })).toThrow(DRVS_AGENT_CONFIG + expected);
   });
 
+  test('do not keep containers from being stopped by a wrong line', async () => {
+    const DRVS_AGENT_CONFIG = await fileWith(
+      'DRVS_OFER_CPU=1\nDRVS_API_URL=http://h\nDRVS_DATA=/d\nDRVS_PORTS=x',
+    );
+    expect(parseConfig(['stop-containers'], { DRVS_AGENT_CONFIG })).toMatchObject({ data: '/d' });
+  });
+
   test('are not blamed for a wrong variable', async () => {
     const DRVS_SERVER_CONFIG = await fileWith('DATABASE_URL=postgresql://h/d\nPORT=1\n');
     expect(() => readConfig({ DRVS_SERVER_CONFIG, PORT: 'x' })).toThrow('the environment is invalid: PORT');

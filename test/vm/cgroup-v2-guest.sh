@@ -20,7 +20,7 @@ limited() {
 survives() {
   before=$(sort "$group/cgroup.procs")
   systemctl "$@" drvs-agent
-  logged 'taken up again'
+  logged 'reattached to running container'
   [ "$(sort "$group/cgroup.procs")" = "$before" ]
   echo "the container survived: systemctl $*"
 }

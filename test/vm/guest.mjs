@@ -103,6 +103,6 @@ export async function runInGuest(script, { apiPort, signal } = {}) {
     process.stdout.write(bytes);
   });
   await once(qemu, 'close');
-  rmSync(image);
+  rmSync(image, { force: true });
   if (!output.includes('ALL PASSED')) throw new Error(`${script} failed`);
 }

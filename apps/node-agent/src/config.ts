@@ -3,7 +3,7 @@ import { hostname } from 'node:os';
 import { resolve } from 'node:path';
 import { parseArgs } from 'node:util';
 import { DrvsError, GivenDevice, parseFingerprint, parseJoinToken } from '@drvs/contracts';
-import { SettingsFile } from '@drvs/input';
+import { decodeText, SettingsError, SettingsFile } from '@drvs/input';
 import { z } from 'zod';
 import type { DeclaredDevice } from './inventory/devices.js';
 import type { PortRange } from './supervisor/ports.js';
@@ -173,7 +173,29 @@ export const readSettingsFile = ({ DRVS_AGENT_CONFIG: path }: NodeJS.ProcessEnv)
 /** @throws DrvsError InvalidInput that names the setting, or SettingsError that names its line */
 export function parseConfig(args: readonly string[], environment: NodeJS.ProcessEnv): AgentConfig {
   const { command, given } = parseCommand(args, environment);
-  return configOf(command, given, readSettingsFile(environment));
+  try {
+    return configOf(command, given, readSettingsFile(environment));
+  } catch (error) {
+    const path = environment.DRVS_AGENT_CONFIG;
+    if (command !== 'stop-containers' || !(error instanceof SettingsError) || !path) throw error;
+    // A wrong line must not leave containers running after a shutdown or the package's removal.
+    console.error(`ignored: ${error.message}`);
+    return configOf(command, { ...validSettingsIn(path), ...given }, null);
+  }
+}
+
+function validSettingsIn(path: string): GivenSettings {
+  const schemas: Record<string, z.ZodType> = Settings.shape;
+  const settings = decodeText(readFileSync(path))
+    .split(/[\r\n]/)
+    .flatMap((line) => {
+      try {
+        return Object.entries(new SettingsFile(path, line, NAMES).values);
+      } catch {
+        return [];
+      }
+    });
+  return Object.fromEntries(settings.filter(([name, value]) => schemas[name]?.safeParse(value).success));
 }
 
 export function configOf(command: Command, given: GivenSettings, file: SettingsFile | null): AgentConfig {
