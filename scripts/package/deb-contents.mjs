@@ -4,7 +4,7 @@ import { dirname, join } from 'node:path';
 /**
  * @typedef {object} Contents
  * @property {string} version
- * @property {string[]} description a summary, then lines of at most 80 characters
+ * @property {string[]} description a summary, then lines of at most 79 characters
  * @property {string} depends
  * @property {string} [recommends]
  * @property {string} [suggests]
@@ -42,8 +42,8 @@ export function packagesWith({ node, nodeVersion, version }) {
       version: nodeVersion,
       description: [
         'Node.js for DRVS',
-        'The JavaScript runtime that the DRVS packages share. It is not in PATH, and does',
-        'not conflict with the nodejs package.',
+        'The JavaScript runtime that the DRVS packages share. It is not in PATH, and',
+        'does not conflict with the nodejs package.',
       ],
       depends: 'libc6 (>= 2.28), libgcc-s1, libstdc++6, libatomic1',
       files: { 'usr/share/doc/drvs-nodejs/copyright': join(dirname(node), '../LICENSE') },

@@ -63,9 +63,10 @@ export class SettingsFile {
     try {
       const bytes = readFile(path);
       if (bytes.length > MAX_FILE_BYTES)
-        throw new InputError('FileTooLarge', 'the file is larger than 64 KiB', 'Name a configuration file.');
+        throw new SettingsError(`${path}: the file is larger than 64 KiB`, 'Name a configuration file.');
       text = decodeText(bytes);
     } catch (error) {
+      if (error instanceof SettingsError) throw error;
       if (error instanceof InputError) throw new SettingsError(`${path}: ${error.message}`, error.hint);
       const { code, message } = error as Error & { code?: string };
       const hint = code === 'EACCES' ? 'Run the command with sudo.' : 'Create the file, or name another.';
