@@ -7,9 +7,10 @@ import { hostname, tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { connect, createServer } from 'node:tls';
 import { DrvsClient } from '@drvs/client';
-import { fingerprintOf, type Trust, trustingFetch } from '@drvs/client/node';
+import { fingerprintOf, type Trust, trustingAgent, trustingFetch } from '@drvs/client/node';
 import { type AuthorityView, parseJoinToken } from '@drvs/contracts';
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
+import { WebSocket } from 'ws';
 import { CLUSTER_AUTHORITY_CONTEXT } from '../../apps/api/src/cluster/agents/cluster-members.js';
 import { AlertWatch } from '../../apps/api/src/monitoring/alerts/alert-watch.js';
 import { checkCertificates, checkTls } from '../../apps/api/src/monitoring/diagnosis/cluster-checks.js';
@@ -135,6 +136,21 @@ describe("the cluster's own authority", () => {
     const socket = await client.socket('/port-forward', { drvm: 'none' });
     const [said] = await once(socket, 'message');
     expect(JSON.parse(String(said)).problem.code).toBe('NotFound');
+  });
+
+  test('serves the WebSocket of GraphQL, also below a base path', async () => {
+    for (const url of [https(own), `${https(site)}/drvs`]) {
+      const socket = new WebSocket(`${url}/graphql`, 'graphql-transport-ws', {
+        agent: trustingAgent({ fingerprint: authority.fingerprint }),
+        origin: new URL(url).origin,
+      });
+      await once(socket, 'open');
+      const payload = { authorization: `Bearer ${own.bootstrap.token}` };
+      socket.send(JSON.stringify({ type: 'connection_init', payload }));
+      const [said] = await once(socket, 'message');
+      socket.close();
+      expect(JSON.parse(String(said)).type).toBe('connection_ack');
+    }
   });
 
   test('makes the session cookie Secure', async () => {
