@@ -324,9 +324,7 @@ describe("the site's certificate", () => {
       await expect(readSiteCertificate(install(identity, other))).rejects.toThrow(message);
     for (const keyFile of [folder, join(folder, 'none')])
       await expect(readSiteCertificate({ ...other, keyFile })).rejects.toThrow(`${keyFile} cannot be read`);
-    expect(() => readConfig({ DATABASE_URL: 'postgres://h/d', DRVS_TLS_CERT: 'a' })).toThrow(
-      'need each other',
-    );
+    expect(() => readConfig({ DATABASE_URL: 'postgres://h/d', DRVS_TLS_CERT: 'a' })).toThrow('DRVS_TLS_KEY');
   });
 
   test('is read in any order, with comments, from Windows, and with its key in the same file', async () => {
