@@ -120,7 +120,7 @@ export class HomeChange {
     for (const [source, sequence] of [...(server?.owed ?? [])]) {
       const caller = table.find(source);
       if (caller !== undefined && !caller.isExtracted && awaitsReply(caller, endpoint, sequence)) {
-        this.putBack(endpoint, caller.endpoint, caller.callMessage, caller.callData);
+        this.putBack(endpoint, caller.endpoint, caller.callMessage, new Uint8Array(caller.callData));
         continue;
       }
       server!.owed.delete(source);

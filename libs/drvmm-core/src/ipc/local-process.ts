@@ -82,6 +82,8 @@ export class LocalProcess {
   callTarget = 0 as Endpoint;
   readonly callMessage = new Message();
   callData: Uint8Array = NO_BYTES;
+  /** A pooled buffer that holds `callData` until the call ends. Nothing else may keep a view of it. */
+  callBuffer: Uint8Array | null = null;
   sentTo = LOCATING;
   /** Containers from which the present call was sent or carried along. */
   trail: number[] = [];

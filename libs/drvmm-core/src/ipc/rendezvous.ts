@@ -24,6 +24,7 @@ import {
   sequenceOf,
   sourceOf,
 } from './frame.js';
+import { FRAME_BUFFER_BYTES, giveFrameBufferBack, takeFrameBuffer } from './frame-buffers.js';
 import { CallKind, LOCATING, type LocalProcess, NO_BYTES, Phase, type Waiting } from './local-process.js';
 import { Message } from './message.js';
 import { nextNotification, writeNotification } from './notification.js';
@@ -110,7 +111,7 @@ export class Rendezvous {
         callMessage,
         callData,
       );
-      caller.callData = callData.length === 0 ? NO_BYTES : frame.subarray(MESSAGE_END);
+      keepCallData(caller, frame);
       const place = this.#parts.places.transmit(to, frame, caller.refutedIndex, caller.refutedEpoch);
       const isAwaited = this.#parts.awaitsHome && isServerEndpoint(to);
       if (place === UNREACHABLE && !isAwaited) return EDEADSRCDST;
@@ -118,6 +119,10 @@ export class Rendezvous {
       return SUSPENDED;
     }
     caller.sentTo = this.#parts.index;
+    if (caller.callBuffer !== null) {
+      caller.callData = new Uint8Array(caller.callData);
+      releaseCallBuffer(caller);
+    }
     if (takesNow(target, caller.endpoint)) {
       this.#parts.counters.localMessages++;
       const { endpoint, sequence, callMessage, callData } = caller;
@@ -315,6 +320,7 @@ export class Rendezvous {
     if (process.inbox !== message) process.inbox.copyFrom(message);
     process.inbox.words[0] = source;
     process.callData = NO_BYTES;
+    releaseCallBuffer(process);
     process.needsRouting = false;
     process.isVerifying = false;
     process.mustVerify = false;
@@ -489,4 +495,21 @@ export function awaitsReply(caller: LocalProcess, from: number, sequence: number
 
 export function isSendOf(frame: Uint8Array, source: number, sequence: number): boolean {
   return kindOf(frame) === FrameKind.Send && sourceOf(frame) === source && sequenceOf(frame) === sequence;
+}
+
+/** A call may have to be sent again. Its data stays in the frame, unless the transport will reuse that frame's buffer. */
+function keepCallData(caller: LocalProcess, frame: Uint8Array): void {
+  if (frame.length === MESSAGE_END) caller.callData = NO_BYTES;
+  else if (frame.buffer.byteLength !== FRAME_BUFFER_BYTES) caller.callData = frame.subarray(MESSAGE_END);
+  else {
+    caller.callBuffer ??= takeFrameBuffer();
+    caller.callBuffer.set(frame);
+    caller.callData = caller.callBuffer.subarray(MESSAGE_END, frame.length);
+  }
+}
+
+function releaseCallBuffer(caller: LocalProcess): void {
+  if (caller.callBuffer === null) return;
+  giveFrameBufferBack(caller.callBuffer);
+  caller.callBuffer = null;
 }

@@ -7,6 +7,7 @@ import {
   type Owner,
   PEER_PRIVILEGES,
 } from '../../index.js';
+import { FRAME_BUFFER_BYTES } from '../frame-buffers.js';
 
 export const user = (slot: number, generation = 1): Endpoint => makeEndpoint(slot, generation);
 export const bytes = (text: string) => new TextEncoder().encode(text);
@@ -60,6 +61,7 @@ export class Cluster {
       const arrived = Buffer.from(next.frame);
       // A transport uses the bytes again as soon as it may.
       if (this.kernels[next.to]!.deliver(next.from, arrived)) arrived.fill(0xdd);
+      if (next.frame.buffer.byteLength === FRAME_BUFFER_BYTES) next.frame.fill(0xdd);
     }
   }
 
