@@ -18,12 +18,8 @@ export class StreamedResponse {
     for (const [name, value] of Object.entries(this.reply.getHeaders())) {
       if (value !== undefined) raw.setHeader(name, value);
     }
-    raw.writeHead(200, {
-      'cache-control': 'no-store',
-      // Kept alive after a long stream, it would keep a server that is closing from its end.
-      connection: 'close',
-      ...this.headers,
-    });
+    // Without `Connection: close`: with it, fetch in some versions of Node takes a body that was broken off for a whole one.
+    raw.writeHead(200, { 'cache-control': 'no-store', ...this.headers });
     raw.flushHeaders();
   }
 
