@@ -1,5 +1,5 @@
 // Installs the outside programs that tests need: Debian's packages as root, else conda-forge's into .cache.
-import { spawnSync } from 'node:child_process';
+import { spawn, spawnSync } from 'node:child_process';
 import { environmentOf, isInstalled, REQUIREMENTS } from '../test/support/installed-programs.ts';
 
 /** @type {(command: string) => boolean} */
@@ -17,24 +17,28 @@ const condaArguments = (name) => [
   ...REQUIREMENTS[name].conda,
 ];
 
-/** @type {(command: string, args: string[]) => void} */
+/** @type {(command: string, args: string[]) => Promise<void>} */
 function install(command, args) {
   console.error([command, ...args].join(' '));
   const env = { ...process.env, DEBIAN_FRONTEND: 'noninteractive' };
-  spawnSync(command, args, { stdio: ['ignore', 'ignore', 'inherit'], env });
+  const child = spawn(command, args, { stdio: ['ignore', 'ignore', 'inherit'], env });
+  // A failure shows as a requirement that is still missing.
+  return new Promise((resolve) => child.once('error', resolve).once('close', resolve));
 }
 
-/** @type {(names?: string[]) => string[]} returns the requirements that are still missing */
-export function installRequirements(names = Object.keys(REQUIREMENTS)) {
+/** @type {(names?: string[]) => Promise<string[]>} returns the requirements that are still missing */
+export async function installRequirements(names = Object.keys(REQUIREMENTS)) {
   const missing = missingOf(names);
   const packages = debianPackages(missing);
   if (packages.length > 0 && process.getuid() === 0 && exists('apt-get')) {
-    install('apt-get', ['update', '-qq']);
-    install('apt-get', ['install', '-y', '-qq', '--no-install-recommends', ...packages]);
+    await install('apt-get', ['update', '-qq']);
+    // A CI machine is discarded, so dpkg need not sync each file.
+    const options = process.env.CI ? ['-o', 'Dpkg::Options::=--force-unsafe-io'] : [];
+    await install('apt-get', ['install', '-y', '-qq', '--no-install-recommends', ...options, ...packages]);
   }
   for (const name of missingOf(missing).filter((name) => REQUIREMENTS[name].conda)) {
     const conda = ['micromamba', 'mamba', 'conda'].find(exists);
-    if (conda) install(conda, condaArguments(name));
+    if (conda) await install(conda, condaArguments(name));
   }
   return missingOf(missing);
 }

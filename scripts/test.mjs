@@ -162,7 +162,8 @@ function printSlowest(files) {
 
 const everyFile = paths.length > 0 ? [] : await testFiles();
 const files = isQuickRun ? everyFile.filter(isQuick) : everyFile;
-const missing = installRequirements(
+// Beside the build and the static checks, which need none of them.
+const installation = installRequirements(
   isQuickRun ? [...new Set(files.flatMap((file) => requirementsOf(join(root, file))))] : undefined,
 );
 const folder = await mkdtemp(join(tmpdir(), 'drvs-test-'));
@@ -183,6 +184,7 @@ try {
     }
   } else isBuilt = (await run(process.execPath, ['scripts/build.mjs', '--quiet'])) === 0;
   if (!isBuilt) failed++;
+  await installation;
   if (isBuilt && !interrupted) {
     const simulation = paths.length === 0 ? simulate() : null;
     const groups = await (paths.length > 0
@@ -229,6 +231,7 @@ if (interrupted) {
   console.error('interrupted');
   process.exit(130);
 }
+const missing = await installation;
 if (missing.length > 0) {
   console.log(`Tests that need ${missing.join(', ')} are skipped. To run them:\n  ${installLine(missing)}`);
   if (process.env.CI) {

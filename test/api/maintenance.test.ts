@@ -274,7 +274,10 @@ describe('the maintenance of a list of nodes', () => {
       await second.rest(token, 'POST', `operations/${id}/continue`, {});
       const done = await second.rest<OperationView>(token, 'GET', `operations/${id}/wait?timeoutSeconds=120`);
       expect(done).toMatchObject({ state: 'succeeded', error: null });
-      const plans = await second.database.unrestricted.operation.findMany({ where: { kind: 'plan.apply' } });
+      const plans = await second.database.unrestricted.operation.findMany({
+        where: { kind: 'plan.apply' },
+        orderBy: { createdAt: 'asc' },
+      });
       expect(plans.map(({ params }) => (params as { kind: string }).kind)).toEqual(['drain', 'restore']);
       for (const peer of peers) peer.disconnect();
     } finally {
