@@ -1,4 +1,5 @@
 import { execFileSync } from 'node:child_process';
+import { X509Certificate } from 'node:crypto';
 import { closeSync, constants, openSync, readFileSync, statSync, writeSync } from 'node:fs';
 import { join } from 'node:path';
 import type { ContainerSpec } from '@drvs/contracts';
@@ -86,7 +87,8 @@ test('agents find each other with what the API gives them, and tell their loads 
     await api.call('cluster.join', { authorityCertificate: pem, certificate, seeds });
     // It is kept: nothing has to be signed again.
     const again = (await api.call('cluster.prepare', { authorityCertificate: pem })).result;
-    expect(again).toEqual({ address, certificateRequest: null });
+    const expiresAtMs = Date.parse(new X509Certificate(certificate).validTo);
+    expect(again).toEqual({ address, certificateRequest: null, expiresAtMs });
     return address;
   };
   await join(other, [await join(one, [])]);
