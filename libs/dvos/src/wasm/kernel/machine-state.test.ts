@@ -1,3 +1,4 @@
+import { createHash } from 'node:crypto';
 import { describe, expect, test } from '@jest/globals';
 import fc from 'fast-check';
 import {
@@ -82,6 +83,18 @@ describe('memory in parts', () => {
     expect(() => unpackPart(packed.subarray(0, 20))).toThrow(/cannot be unpacked/);
     expect(() => unpackPart(packPart(new Uint8Array(4 * PART_BYTES)))).toThrow(/cannot be unpacked/);
   });
+
+  test.each([0, 1, 300, 200_000, PART_BYTES])(
+    'a packed part of %i bytes is refused without its last byte',
+    (size) => {
+      const noise = createHash('shake128', { outputLength: size }).digest();
+      for (const part of [noise, new Uint8Array(size)]) {
+        const packed = packPart(part);
+        expect(Buffer.compare(unpackPart(packed), part)).toBe(0);
+        expect(() => unpackPart(packed.subarray(0, -1))).toThrow(/cannot be unpacked/);
+      }
+    },
+  );
 
   test('what is not a part of the memory is refused', () => {
     const memory = new Uint8Array(65_536);
