@@ -19,6 +19,7 @@ import { Database } from '../../apps/api/src/platform/database/database.js';
 import { opens, sealedValues } from '../../apps/api/src/server/secret/sealed-values.js';
 import { ApiClient, startApi, type TestApi } from '../support/api.js';
 import { startPostgres, type TestPostgres } from '../support/postgres.js';
+import { eventually } from '../support/stack.js';
 import { totpCode } from '../support/totp.js';
 
 const PASSWORD = 'the first password';
@@ -279,14 +280,13 @@ describe('a one-time link', () => {
     expect((await link('lola', { mail: true })).expect(409).detail).toBe('no mail server is configured');
     (await requestReset('lola')).expect(409);
 
-    const arrival = Promise.withResolvers<{ to: string; raw: string }>();
+    const mails: { to: string; raw: string }[] = [];
     const smtp = new SMTPServer({
       authOptional: true,
       disabledCommands: ['STARTTLS'],
       disableReverseLookup: true,
-      closeTimeout: 1,
       onData: async (stream, { envelope }, done) => {
-        arrival.resolve({ to: envelope.rcptTo[0]!.address, raw: await text(stream) });
+        mails.push({ to: envelope.rcptTo[0]!.address, raw: await text(stream) });
         done();
       },
     });
@@ -303,9 +303,12 @@ describe('a one-time link', () => {
       expect(await database.$queryRaw`SELECT body FROM mail_outbox`).toEqual(Array(3).fill({ body: '' }));
       expect((await link('kim', { mail: true })).expect(409).detail).toBe('kim has no e-mail address');
 
-      const { to, raw } = await arrival.promise;
-      expect(to).toBe('lola@uni.edu');
-      const body = raw.replaceAll('=\r\n', '');
+      await eventually('the outbox is sent', async () => {
+        const unsent = await database.$queryRaw<unknown[]>`SELECT id FROM mail_outbox WHERE state <> 'sent'`;
+        return unsent.length === 0;
+      });
+      expect(mails.map(({ to }) => to)).toEqual(Array(3).fill('lola@uni.edu'));
+      const body = mails[0]!.raw.replaceAll('=\r\n', '');
       expect(body).toContain('Hola Lola,');
       (await use(/https:\/\/drvs\.example\.org\/cluster\/set-password#(\S+)/.exec(body)![1]!)).expect(200);
       (await login('lola', { password })).expect(200);
