@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import { runCommand, startCommand } from '../../../apps/cli/src/testing/command-line.js';
 import { addBallast, BALLAST, BALLAST_SUM } from '../../support/ballast.js';
 import { type Site, soon } from '../../support/site.js';
+import { NODES } from './steps.js';
 
 const FILE = '/home/acknowledged';
 
@@ -75,7 +76,14 @@ export class Workload {
       const { code, stderr } = await this.#run(...words);
       if (code !== 0) throw new Error(`${words} in ${this.drvm}: ${stderr}`);
     };
-    await addBallast(run, this.site.folder, (await this.site.drvm(this.drvm)).id);
+    const { id, nodes } = await this.site.drvm(this.drvm);
+    // A drain may have merged the slices into one, which has nowhere to put extents.
+    if (nodes.length === 1) {
+      const other = NODES.findLast((name) => name !== nodes[0].node);
+      const { code, stderr } = await this.site.drvs(`drvm resize ${this.drvm} nodes=+${other}`);
+      if (code !== 0) throw new Error(`adding ${other} to ${this.drvm}: ${stderr}`);
+    }
+    await addBallast(run, this.site.folder, id);
   }
 
   /** @returns null when the ballast is whole, else the error that a user gets */
