@@ -189,7 +189,7 @@ test('agents of the first release and later ones are kept from sharing a DRVM', 
   const old = await drvm('old', ['node1', 'node2']);
   await install(nodes[0], '0.2.0');
 
-  await expect(drvm('mixed', ['node1', 'node2'])).rejects.toThrow('1 node is tainted');
+  await expect(drvm('mixed', ['node1', 'node2'])).rejects.toThrow('1 node is waiting for an upgrade');
   await drvm('new', 1);
   expect((await rest('GET', 'drvms/new')).nodes.map(({ node }) => node)).toEqual(['node1']);
   expect((await rest('POST', 'plans', { kind: 'drain', node: 'node2' })).rejected).toMatchObject([

@@ -3,6 +3,7 @@
  * has agents of both kinds, DRVMs are kept from spanning them.
  */
 import { hasOldProcessFormat } from '@drvs/contracts';
+import { NEEDS_UPGRADE } from '@drvs/policy';
 
 export const hasCurrentAgent = (nodes: readonly { agentVersion: string }[]): boolean =>
   nodes.some(({ agentVersion }) => !hasOldProcessFormat(agentVersion));
@@ -11,10 +12,7 @@ export const hasCurrentAgent = (nodes: readonly { agentVersion: string }[]): boo
 export const taintsOf = (
   { taints, agentVersion }: { taints: string[]; agentVersion: string },
   isAnyCurrent: boolean,
-): string[] =>
-  isAnyCurrent && hasOldProcessFormat(agentVersion)
-    ? [...taints, `needs-upgrade=${agentVersion}:NoSchedule`]
-    : taints;
+): string[] => (isAnyCurrent && hasOldProcessFormat(agentVersion) ? [...taints, NEEDS_UPGRADE] : taints);
 
 /** Of the container that the slice runs, or would start. */
 export const isOldContainer = (slice: {
