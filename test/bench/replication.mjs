@@ -27,7 +27,7 @@ const repeating = (count, step) =>
 const WRITE = '(drop (call $write (i32.const 1) (i32.const 0) (i32.const 1) (i32.const 8)))';
 const PROGRAMS = {
   computing: repeating(
-    300_000_000,
+    2_000_000_000,
     `(local.set $x (i32.add (i32.mul (local.get $x) (i32.const 1664525)) (i32.const 1013904223)))
      (i32.store offset=65536 (i32.and (i32.shr_u (local.get $i) (i32.const 4)) (i32.const 0xfffffc)) (local.get $x))`,
   ),

@@ -71,12 +71,13 @@ export class WithBody<Result = unknown> {
   constructor(
     readonly result: Result,
     readonly body: Uint8Array,
+    readonly onSent?: () => void,
   ) {}
 }
 
-/** A handler's result together with bytes. */
-export function withBody<Result>(result: Result, body: Uint8Array): WithBody<Result> {
-  return new WithBody(result, body);
+/** A handler's result together with bytes. @param onSent is called when RpcPeer has sent them, and they may be overwritten */
+export function withBody<Result>(result: Result, body: Uint8Array, onSent?: () => void): WithBody<Result> {
+  return new WithBody(result, body, onSent);
 }
 
 type Header =
@@ -351,8 +352,10 @@ export class RpcPeer {
         },
       });
       if (this.#closed !== null) return;
-      if (result instanceof WithBody) this.#send({ t: 'res', id, r: result.result }, result.body);
-      else this.#send({ t: 'res', id, r: result });
+      if (result instanceof WithBody) {
+        this.#send({ t: 'res', id, r: result.result }, result.body);
+        result.onSent?.();
+      } else this.#send({ t: 'res', id, r: result });
     } catch (error) {
       if (this.#closed === null) this.#send({ t: 'err', id, e: DrvsError.from(error).toBody() });
     } finally {

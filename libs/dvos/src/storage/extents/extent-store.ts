@@ -14,8 +14,8 @@ import { type ExtentCopy, GEOMETRY, type Geometry, type RemoteExtent } from './f
 
 /** In place of a status: the call has changed nothing, and may succeed later. */
 export const LATER = 1;
-/** Parts that are fetched ahead of a sequential reader. */
-const READ_AHEAD_PARTS = 8;
+/** Parts that are fetched ahead of a sequential reader. More would not fit the control lane's window, and be copied to wait. */
+const READ_AHEAD_PARTS = 3;
 
 /** What only the primary has. Each call returns OK, LATER or a negative status. */
 export interface Overflow {

@@ -1,6 +1,7 @@
-import { closeSync, existsSync, openSync, writeSync } from 'node:fs';
+import { closeSync, existsSync, openSync, read, writeSync } from 'node:fs';
 import { open, readdir, rm } from 'node:fs/promises';
 import { join } from 'node:path';
+import { promisify } from 'node:util';
 import { DrvsError, EXTENTS_FOLDER } from '@drvs/contracts';
 import { keepAside } from '../durability/remains.js';
 import { hostFiles } from '../vfs/host-files.js';
@@ -10,6 +11,7 @@ import type { Holder } from './host.js';
 /** Free space of the host that is left for journals and for others. */
 const HOST_MARGIN_BYTES = 64 * 1_048_576;
 
+const readAt = promisify(read);
 const isMissing = (error: unknown): boolean => (error as NodeJS.ErrnoException).code === 'ENOENT';
 
 /** The copies on this node. A file that a crash has cut short is in no map, and goes with the next sweep. */
@@ -61,22 +63,25 @@ export class FolderHolder implements Holder {
     await Promise.all([file.datasync(), folder.sync()]);
   }
 
-  async get(name: string, at: number, count: number): Promise<Uint8Array> {
-    const bytes = Buffer.allocUnsafe(count);
+  async get(name: string, at: number, into: Uint8Array): Promise<Uint8Array> {
     let done = 0;
     try {
-      await using file = await open(join(this.#folder, name), 'r');
-      for (let read = -1; read !== 0 && done < count; done += read)
-        read = (await file.read(bytes, done, count - done, at + done)).bytesRead;
+      const file = openSync(join(this.#folder, name), 'r');
+      try {
+        for (let count = -1; count !== 0 && done < into.length; done += count)
+          count = (await readAt(file, into, done, into.length - done, at + done)).bytesRead;
+      } finally {
+        closeSync(file);
+      }
     } catch (error) {
       // An unreadable sector is damage, as a wrong checksum is.
       if (!isMissing(error) && (error as NodeJS.ErrnoException).code !== 'EIO') throw error;
     }
-    return bytes.subarray(0, done);
+    return into.subarray(0, done);
   }
 
   async verify(name: string, length: number): Promise<boolean> {
-    const stored = await this.get(name, 0, storedLength(GEOMETRY, length));
+    const stored = await this.get(name, 0, Buffer.allocUnsafe(storedLength(GEOMETRY, length)));
     return isIntact(GEOMETRY, parseName(name).key, length, stored);
   }
 

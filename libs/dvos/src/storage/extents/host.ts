@@ -4,8 +4,8 @@ import type { ExtentChange } from './extent-store.js';
 export interface Holder {
   /** Resolves when the file is durable. */
   put(name: string, stored: Uint8Array): Promise<void>;
-  /** Fewer bytes, or none, where the file is short or missing. */
-  get(name: string, at: number, count: number): Promise<Uint8Array>;
+  /** @returns the start of `into` that was filled: less, or nothing, where the file is short or missing */
+  get(name: string, at: number, into: Uint8Array): Promise<Uint8Array>;
   /** Whether the file holds an extent of this length, with the right checksums. */
   verify(name: string, length: number): Promise<boolean>;
   list(): Promise<string[]>;

@@ -9,7 +9,8 @@ const Name = z.string().regex(NAME_PATTERN);
 const Count = z.int().min(0).max(storedLength(GEOMETRY, GEOMETRY.extentBytes));
 const Piece = z.object({ name: Name, at: Count });
 const Finish = z.object({ name: Name, bytes: Count });
-const Get = z.object({ name: Name, at: Count, count: Count });
+const PART_BYTES = storedLength(GEOMETRY, GEOMETRY.partBytes);
+const Get = z.object({ name: Name, at: Count, count: Count.max(PART_BYTES) });
 const Verify = z.object({ name: Name, length: z.int().min(1).max(GEOMETRY.extentBytes) });
 const Names = z.object({ names: z.array(Name) });
 /** Several extents over a link that is held to 1 Mbit/s. That a node is gone, its link says sooner. */
@@ -17,9 +18,12 @@ const TIMEOUT_MS = 300_000;
 /** Those of all evictions together fit the window of the control lane, which then copies nothing twice. */
 const PIECE_BYTES = 256 * 1024;
 const PIECES_AT_ONCE = 2;
+/** Buffers of responses that are kept for the next ones. Left to the garbage collector, dozens would pile up. */
+const SPARE_ROOMS = 4;
 
 /** @param requirePrimary throws unless the caller may change what this node has */
 export function serveHolder(rpc: RpcPeer, holder: FolderHolder, requirePrimary: () => void): void {
+  const rooms: Buffer[] = [];
   rpc.handleAtOnce('extents.write', (params, { body }) => {
     requirePrimary();
     const { name, at } = Piece.parse(params);
@@ -33,7 +37,9 @@ export function serveHolder(rpc: RpcPeer, holder: FolderHolder, requirePrimary: 
   });
   rpc.handle('extents.get', async (params) => {
     const { name, at, count } = Get.parse(params);
-    return withBody({}, await holder.get(name, at, count));
+    const room = rooms.pop() ?? Buffer.allocUnsafeSlow(PART_BYTES);
+    const bytes = await holder.get(name, at, room.subarray(0, count));
+    return withBody({}, bytes, () => rooms.length < SPARE_ROOMS && rooms.push(room));
   });
   rpc.handle('extents.verify', (params) => {
     const { name, length } = Verify.parse(params);
@@ -55,7 +61,17 @@ export function remoteHolder(link: () => RpcPeer): Holder {
     link().call(`extents.${method}`, params, { timeoutMs: TIMEOUT_MS });
   return {
     put: async (name, stored) => put(link(), name, stored),
-    get: async (name, at, count) => (await call('get', { name, at, count })).body,
+    async get(name, at, into) {
+      const rpc = link();
+      const { body } = await rpc.call(
+        'extents.get',
+        { name, at, count: into.length },
+        { timeoutMs: TIMEOUT_MS },
+      );
+      into.set(body);
+      rpc.pipe.giveBack?.(body);
+      return into.subarray(0, body.length);
+    },
     verify: async (name, length) => (await call('verify', { name, length })).result === true,
     async list() {
       const names = Buffer.from((await call('list', {})).body).toString();

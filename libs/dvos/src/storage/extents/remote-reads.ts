@@ -1,6 +1,6 @@
 import { EIO, OK } from '../../abi/statuses.js';
 import { LATER } from './extent-store.js';
-import { decodePart, type Geometry, nameOf, type RemoteExtent, rangeOf } from './format.js';
+import { decodePart, type Geometry, nameOf, type RemoteExtent, rangeOf, storedLength } from './format.js';
 import type { ExtentHost } from './host.js';
 import type { Slices } from './slices.js';
 
@@ -81,15 +81,15 @@ export class RemoteReads {
 
   async #fetchToCache(extent: RemoteExtent, number: number, id: string): Promise<void> {
     this.#fetching.add(id);
-    const bytes = await this.fetch(extent, number);
+    const bytes = await this.fetch(extent, number, this.#takeRoom());
     this.#fetching.delete(id);
-    if (typeof bytes !== 'number') this.#keep(id, bytes);
+    if (typeof bytes !== 'number') this.#parts.set(id, { bytes, usedAt: this.host.nowMs(), isRead: false });
     else if (bytes === EIO) this.#failedAt.set(id, this.host.nowMs());
     this.host.wake();
   }
 
   /** @returns the part; EIO when no node has it; LATER when a node that may have it has just gone or returned, or a copy has moved */
-  async fetch(extent: RemoteExtent, number: number): Promise<Uint8Array | number> {
+  async fetch(extent: RemoteExtent, number: number, room = this.#newRoom()): Promise<Uint8Array | number> {
     const { slices } = this;
     const { key, length, copies } = extent;
     const [at, count] = rangeOf(this.geometry, length, number);
@@ -103,7 +103,7 @@ export class RemoteReads {
       const name = nameOf(key, copy);
       const stored = await this.host
         .holder(copy.node)
-        .get(name, at, count)
+        .get(name, at, room.subarray(0, count))
         .catch(() => null);
       if (stored === null) continue;
       const bytes = stored.length === count ? decodePart(key, number, stored) : null;
@@ -116,18 +116,21 @@ export class RemoteReads {
     return hasChanged || (mayReturn && this.availability(extent) !== 'now') ? LATER : EIO;
   }
 
-  /** In the buffer of a part that it displaces: frames that outlive a scavenge stay in memory for long. */
-  #keep(id: string, fetched: Uint8Array): void {
+  #newRoom(): Uint8Array {
+    return new Uint8Array(storedLength(this.geometry, this.geometry.partBytes));
+  }
+
+  /** The buffer of a part that the next one displaces: buffers that outlive a scavenge stay in memory for long. */
+  #takeRoom(): Uint8Array {
     let room: ArrayBufferLike | undefined;
     for (const [oldest, { isRead, bytes }] of this.#parts) {
-      if (this.#parts.size < KEPT_PARTS) break;
-      if (!isRead && this.#parts.size < MAX_PARTS) continue;
+      const count = this.#parts.size + this.#fetching.size;
+      if (count <= KEPT_PARTS) break;
+      if (!isRead && count <= MAX_PARTS) continue;
       this.#parts.delete(oldest);
       room = bytes.buffer;
     }
-    const bytes = new Uint8Array(room ?? new ArrayBuffer(this.geometry.partBytes), 0, fetched.length);
-    bytes.set(fetched);
-    this.#parts.set(id, { bytes, usedAt: this.host.nowMs(), isRead: false });
+    return room === undefined ? this.#newRoom() : new Uint8Array(room);
   }
 
   tick(): void {

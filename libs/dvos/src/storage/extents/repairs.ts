@@ -25,7 +25,7 @@ export class Repairs {
   ) {}
 
   async run(): Promise<void> {
-    const { map } = this.store;
+    const { map, geometry } = this.store;
     if (this.#isRunning) return;
     const view = this.slices.view();
     if (this.slices.bad.size === 0 && ![...map.heldBytes.keys()].some((node) => this.#isUnfit(node, view))) {
@@ -36,10 +36,12 @@ export class Repairs {
     const rest = map.extents.values();
     let replaced = 0;
     const work = async (): Promise<void> => {
+      let room: Uint8Array | undefined;
       for (let view = this.slices.view(), next = rest.next(); !next.done; next = rest.next()) {
         const plan = this.#plan(next.value, view);
         if (plan === null || this.hooks.isClosed()) continue;
-        if (await this.#replace(next.value, plan.old, plan.node)) replaced++;
+        room ??= new Uint8Array(storedLength(geometry, geometry.extentBytes));
+        if (await this.#replace(next.value, plan.old, plan.node, room)) replaced++;
         this.isProgressing ||= replaced > 0;
         view = this.slices.view();
       }
@@ -84,12 +86,12 @@ export class Repairs {
     return null;
   }
 
-  async #replace(extent: RemoteExtent, old: ExtentCopy, node: number): Promise<boolean> {
+  async #replace(extent: RemoteExtent, old: ExtentCopy, node: number, room: Uint8Array): Promise<boolean> {
     const { host, hooks, slices } = this;
     const { key, copies: before } = extent;
     let isReplaced = false;
     try {
-      const gathered = await this.#gather(extent, old);
+      const gathered = await this.#gather(extent, old, room);
       if (gathered === null) return false;
       const wasBad = slices.isBad(extent, old);
       const unused = await slices.put(extent, gathered.stored, [node], async (added) => {
@@ -118,11 +120,12 @@ export class Repairs {
   async #gather(
     extent: RemoteExtent,
     old: ExtentCopy,
+    room: Uint8Array,
   ): Promise<{ stored: Uint8Array; isIntact: boolean } | null> {
     const { slices } = this;
     const { geometry } = this.store;
     const { key, length } = extent;
-    const stored = new Uint8Array(storedLength(geometry, length));
+    const stored = room.subarray(0, storedLength(geometry, length));
     const missing = new Set(
       Array.from({ length: Math.ceil(length / geometry.partBytes) }, (_, part) => part),
     );
@@ -130,16 +133,18 @@ export class Repairs {
     for (const copy of [...slices.sourcesOf(extent).filter((each) => each !== old), old]) {
       if (missing.size === 0 || !slices.isUp(copy.node)) continue;
       const name = nameOf(key, copy);
-      const bytes = await this.host
-        .holder(copy.node)
-        .get(name, 0, stored.length)
-        .catch(() => null);
-      if (bytes === null) continue;
-      isOldRead ||= copy === old;
+      isOldRead = copy === old;
       for (const part of [...missing]) {
         const [at, count] = rangeOf(geometry, length, part);
-        const found = bytes.subarray(at, at + count);
-        stored.fill(0, at, at + count).set(found, at);
+        const found = await this.host
+          .holder(copy.node)
+          .get(name, at, stored.subarray(at, at + count))
+          .catch(() => null);
+        if (found === null) {
+          isOldRead = false;
+          break;
+        }
+        stored.fill(0, at + found.length, at + count);
         if (found.length === count && decodePart(key, part, found) !== null) missing.delete(part);
         else if (this.store.map.extents.has(key) && slices.sourcesOf(extent).includes(copy))
           slices.bad.add(name);

@@ -206,7 +206,13 @@ export class SimulatedCluster {
       });
     return {
       put: (name, stored) => call((files) => void files.set(name, new Uint8Array(stored))),
-      get: (name, at, count) => call((files) => files.get(name)?.slice(at, at + count) ?? new Uint8Array(0)),
+      async get(name, at, into) {
+        const bytes = await call(
+          (files) => files.get(name)?.slice(at, at + into.length) ?? new Uint8Array(0),
+        );
+        into.set(bytes);
+        return into.subarray(0, bytes.length);
+      },
       verify: (name, length) =>
         call((files) => isIntact(TINY, parseName(name).key, length, files.get(name) ?? new Uint8Array(0))),
       list: () => call((files) => [...files.keys()]),
