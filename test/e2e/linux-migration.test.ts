@@ -205,9 +205,11 @@ describeAsRoot('The migration of linux tasks', () => {
       expect(down.stderr).toContain('lab suspended with 5 processes');
       expect(checkpointFolders()).toEqual([]);
       const up = words(
-        `up --detach --no-demo --no-portal --port ${new URL(stack.url).port} --data ${stack.data}`,
+        `up --detach --no-portal --port ${new URL(stack.url).port} --data ${stack.data}`,
       );
       expect(await stack.drvs(...up)).toMatchObject({ code: 0 });
+      // The first start had `--no-demo`.
+      expect((await stack.rest('GET', 'tenants/demo')).status).toBe(404);
       await soon('it has resumed', async () => (await row(counter)).state === 'running');
       await touch('stream.end');
       for (const pid of [client, server, parent]) expect(await ending(pid)).toMatchObject({ exitCode: 0 });

@@ -3,7 +3,7 @@ import { type Command, InvalidArgumentError, Option } from 'commander';
 import { EXIT_INTERRUPTED, Exit, Failure } from '../failure.js';
 import { renderTable } from '../output/table.js';
 import type { Shell } from '../shell.js';
-import { type DataFolder, dataFolder } from '../stack/data-folder.js';
+import { type DataFolder, dataFolder, readStack } from '../stack/data-folder.js';
 import { assertPurgeable, purge, stopStack } from '../stack/down.js';
 import { type Exposure, LISTEN_ADDRESSES } from '../stack/exposure.js';
 import { DRVS, defaultData, repositoryRoot } from '../stack/repository.js';
@@ -44,8 +44,8 @@ export function registerStack(program: Command, shell: Shell): void {
     .option('--tls-key <file>', 'the key of that certificate')
     .option('--data <dir>', DATA_HELP)
     .option('-d, --detach', 'return once everything is healthy; `drvs down` stops it')
-    .option('--demo', 'create a demo department and DRVM with a running program (the default)', true)
-    .option('--no-demo', 'do not create the demo')
+    .option('--demo', 'create a demo department and DRVM with a running program (the default)')
+    .option('--no-demo', 'do not create the demo, also at later starts')
     .option('--no-portal', 'do not start the web portal')
     .option('--restore <repository>', 'restore the database and the secret from a backup repository')
     .option('--backup <id>', 'with --restore: the control plane backup to use (default: the newest)')
@@ -56,7 +56,7 @@ export function registerStack(program: Command, shell: Shell): void {
           port?: number;
           data?: string;
           detach?: boolean;
-          demo: boolean;
+          demo?: boolean;
           portal: boolean;
           restore?: string;
           backup?: string;
@@ -67,7 +67,9 @@ export function registerStack(program: Command, shell: Shell): void {
         const result = await up(shell, root, { ...options, data: folder.root });
         if (result.publicUrl?.startsWith('http:') && !shell.env.DRVS_TRUST_PROXY)
           shell.note('warning: passwords and tokens cross the network unencrypted; add --tls');
-        shell.answer(result, renderUp);
+        const hasDemo = Boolean((await readStack(folder))?.demo);
+        const where = folder.root === folderOf({}).root ? '' : ` --data ${folder.root}`;
+        shell.answer(result, () => renderUp(result, hasDemo, where));
         if (!options.detach && !result.wasRunning) await stayInForeground(shell, root, folder);
       },
     );
@@ -99,7 +101,7 @@ export function registerStack(program: Command, shell: Shell): void {
       if (options.purge && existsSync(folder.backups))
         shell.note(`the backups in ${folder.backups} are kept`);
       shell.answer({ stopped: ran, purged: options.purge === true, data: folder.root }, () =>
-        [ran ? 'stopped' : 'nothing was running', options.purge ? `, ${folder.root} removed` : '', '\n'].join(
+        [ran ? 'stopped' : `nothing was running in ${folder.root}`, options.purge ? `, ${folder.root} removed` : '', '\n'].join(
           '',
         ),
       );
@@ -130,7 +132,9 @@ export function registerStack(program: Command, shell: Shell): void {
     });
 }
 
-function renderUp(result: UpResult): string {
+/** @param where the option that names the data folder, unless that is the default */
+function renderUp(result: UpResult, hasDemo: boolean, where: string): string {
+  const next = ['drvm list', ...(hasDemo ? ['ps aula'] : []), `status${where}`, `down${where}`];
   const lines = [
     result.wasRunning ? 'DRVS is already running' : 'DRVS is up',
     '',
@@ -146,7 +150,7 @@ function renderUp(result: UpResult): string {
         : []),
     `  data and logs    ${result.data}`,
     '',
-    `  ${DRVS} drvm list    ${DRVS} ps aula    ${DRVS} status    ${DRVS} down`,
+    `  ${next.map((command) => `${DRVS} ${command}`).join('    ')}`,
   ];
   return `${lines.join('\n')}\n`;
 }

@@ -49,6 +49,8 @@ const StackFile = z.object({
   ]),
   /** Set once it was made: a demo that its users removed is not made again. */
   demo: z.object({ drvm: z.string(), tenant: z.string() }).nullable(),
+  /** The last of `--demo` and `--no-demo` that was given. */
+  wantsDemo: z.boolean().optional(),
 });
 export type StackFile = z.infer<typeof StackFile>;
 

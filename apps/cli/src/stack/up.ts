@@ -44,7 +44,8 @@ export interface UpOptions extends Exposure {
   nodes?: number;
   port?: number;
   data: string;
-  demo: boolean;
+  /** Default: as at the last start, and true at the first. */
+  demo?: boolean;
   portal: boolean;
   /** A backup repository to take the control plane from, and which of its backups. */
   restore?: string;
@@ -124,7 +125,7 @@ async function upLocked(
 
   // From here on something is changed.
   await makeFolders(folder);
-  let stack = await settle(planned, port, exposure, run);
+  let stack = await settle({ ...planned, wantsDemo: options.demo ?? planned.wantsDemo }, port, exposure, run);
   await writeStack(folder, stack);
   await makeLocalPool(folder);
   if (isCheckout(root)) await build(shell, root, options);
@@ -189,7 +190,7 @@ async function restoreStack(
   const restored = {
     ...stack,
     nodes,
-    demo: options.demo ? { drvm: DEMO_DRVM, tenant: DEMO_TENANT } : stack.demo,
+    demo: stack.wantsDemo !== false ? { drvm: DEMO_DRVM, tenant: DEMO_TENANT } : stack.demo,
   };
   await writeStack(folder, restored);
   return restored;
@@ -514,7 +515,7 @@ async function finish(
   const progress = shell.progress();
   try {
     await waitForDrvms(shell, api, progress);
-    if (options.demo && stack.demo === null) {
+    if (stack.wantsDemo !== false && stack.demo === null) {
       await makeDemo(api, stack.nodes.length, programs(root).demo, (text, fraction) =>
         progress.show(`demo: ${text}`, fraction),
       );
