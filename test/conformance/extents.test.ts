@@ -212,16 +212,18 @@ describe('three slices without replicas', () => {
     const session = randomUUID();
     const totals = await drvm.call('archive.beginExport', { session }, { at });
     const batches: { pieces: ArchivePiece[]; body: Buffer }[] = [];
-    for (let sequence = 0; ; sequence++) {
+    const read = async (sequence: number) => {
       let body: Buffer = Buffer.alloc(0);
       const { pieces } = await drvm.call(
         'archive.read',
         { session, sequence },
         { at, onBody: (bytes) => (body = bytes) },
       );
-      if (pieces.length === 0) break;
-      batches.push({ pieces, body });
-    }
+      return { pieces, body };
+    };
+    // Eight at once, as the API requests them.
+    do batches.push(...(await Promise.all(Array.from({ length: 8 }, (_, i) => read(batches.length + i)))));
+    while (batches.at(-1)!.pieces.length > 0);
     await drvm.call('archive.endExport', { session }, { at });
     await sh('echo spoiled >> /home/large');
     await drvm.call('archive.beginImport', { session, ...totals }, { at });

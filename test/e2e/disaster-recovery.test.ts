@@ -3,6 +3,7 @@ import { existsSync } from 'node:fs';
 import { readFile, rename } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from '@jest/globals';
+import { addBallast } from '../support/ballast.js';
 import { describeFiles, putFile, succeed } from '../support/drvm-files.js';
 import { describeWith } from '../support/requirements.js';
 import { eventually, type Stack, startStack, untilRunning, words } from '../support/stack.js';
@@ -33,6 +34,10 @@ describeWith('restic')('A cluster of which only the backup repository is left', 
         files[name] = await describeFiles(stack, name);
         expect(files[name]).toHaveLength(3);
       }
+      const run = async (...line: string[]) =>
+        expect(await stack.drvs('run', 'aula', ...line)).toMatchObject({ code: 0 });
+      await addBallast(run, stack.data, (await stack.rest('GET', 'drvms/aula')).body.id);
+      files.aula = await describeFiles(stack, 'aula');
       await succeed(stack, 'drvms/archivo/stop');
       const definitions = async () =>
         (await stack.list('drvms')).map(({ id, name, state, replicas, nodes }) => [

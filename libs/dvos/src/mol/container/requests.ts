@@ -32,6 +32,8 @@ const MEMORY_RETRY_MS = 1_000;
 
 /** Routes requests about the whole DRVM to the primary, and serves those of other containers. */
 export class Requests {
+  #lastRead = Promise.resolve();
+
   constructor(private readonly parts: ContainerParts) {}
 
   /** Retries while the primary moves or fails over. */
@@ -100,17 +102,28 @@ export class Requests {
       return this.parts.suspension.suspend(params as Params<'system.suspend'>) as Promise<Reply<M>>;
     const { primary } = this.parts.seat!;
     const work = async () => {
-      const { overflow, scrubber } = this.parts;
-      const answer = await overflow.serving(method, context, () =>
-        scrubber.retrying(() =>
-          invoke('mol', molMethods(this.parts.seat!, this.parts.switchover), method, params, context),
-        ),
-      );
+      const { overflow, scrubber, switchover } = this.parts;
+      const attempt = () => {
+        if (this.parts.seat === null) throw this.parts.redirect();
+        return invoke('mol', molMethods(this.parts.seat, switchover), method, params, context);
+      };
+      const serve = () => overflow.serving(method, context, () => scrubber.retrying(attempt));
+      const answer = await (method === 'archive.read' ? this.#afterLastRead(serve) : serve());
       await this.parts.versions.fence();
       await this.parts.replicas.settled();
       return answer;
     };
     return WAITING_METHODS.has(method) ? work() : primary.whileUnderWay(work);
+  }
+
+  /** A backup requests several batches at once. None may pass one that waits for an extent or a repair. */
+  #afterLastRead<T>(read: () => Promise<T>): Promise<T> {
+    const reading = this.#lastRead.then(read);
+    this.#lastRead = reading.then(
+      () => undefined,
+      () => undefined,
+    );
+    return reading;
   }
 
   serve(peer: number, rpc: RpcPeer): void {
