@@ -109,6 +109,15 @@ test('the quota does not count them while they are stopped, but refuses one that
   expect((await api.admin.post<Problem>('/drvms', large)).body.code).toBe('QuotaExceeded');
 });
 
+test('no drain or resize gives a stopped one a slice that is larger than its node', async () => {
+  await createMany(1, { cpu: 5, nodes: 2 });
+  const plan = await api.admin.post('/plans', { kind: 'drain', node: 'node2' });
+  expect(plan.body).toMatchObject({ rejected: [{ what: 's0@node2', rule: 'too-large' }] });
+  for (const change of [{ nodes: 1 }, { cpu: 9 }])
+    expect((await api.admin.patch<Problem>('/drvms/s0', change)).body.code).toBe('InsufficientResources');
+  await command('s0', 'start');
+});
+
 test('a stopped one grows although its node is full, and one that is not on demand keeps its resources', async () => {
   await createMany(1, { nodes: ['node1'] });
   const { operation } = (

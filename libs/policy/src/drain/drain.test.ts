@@ -19,6 +19,23 @@ describe('drain', () => {
     expect(steps[1]).toMatchObject({ from: 'a', to: 'c', pids: [1], merges: false });
   });
 
+  it('moves a released slice only to where it could start, also when it merges', () => {
+    const drain = (cpuMilli: number, ...others: string[]) => {
+      const released = ['a', 'b'].map((node) => ({ drvm: 'x', node, guaranteed: 0 }));
+      const snapshot = aCluster(
+        ['a', 'b', ...others].map((name) => aNode(name)),
+        [...released, ...others.map((node) => ({ drvm: 'y', node, guaranteed: 1000, wants: [900] }))],
+      );
+      const slices = snapshot.slices.map((slice) =>
+        slice.drvmId === 'x' ? { ...slice, toStart: { ...slice.guaranteed, cpuMilli } } : slice,
+      );
+      return planDrain(inputFor({ ...snapshot, slices }), 'a');
+    };
+    expect(drain(2000, 'c').steps[1]).toMatchObject({ to: 'b', merges: true });
+    expect(drain(2001, 'c').steps[1]).toMatchObject({ to: 'c', merges: false });
+    expect(drain(2001).rejected).toMatchObject([{ what: 'x@a', rule: 'too-large' }]);
+  });
+
   it('lets borrowers give back before a guarantee comes', () => {
     const snapshot = aCluster(
       [aNode('a'), aNode('b')],

@@ -62,7 +62,9 @@ export function moveAnyway(
     if (parts !== null) return moveInParts(ledger, slice, parts, policy, because, action);
     if (woken === null) {
       const { rule, words, counts } = explainNoTarget(ledger, slice, last);
-      const needed = describeAmounts(read(ledger.sliceFloor, slice));
+      const needed = describeAmounts(
+        ledger.snapshot.slices[slice]?.toStart ?? read(ledger.sliceFloor, slice),
+      );
       rejections.add(sliceName(ledger, slice), rule, `${needed} needed; ${words}`, counts);
       return [];
     }

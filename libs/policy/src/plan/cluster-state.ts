@@ -211,6 +211,7 @@ export class ClusterState {
       idleSinceMs: source.idleSinceMs,
       movedAtMs: this.atMs,
       ...(isAll && source.stateBytes !== undefined ? { stateBytes: source.stateBytes } : {}),
+      ...(source.toStart && { toStart: source.toStart }),
     };
     if (isAll) this.#on(from).delete(drvm);
     else reduce(source, arrived);
@@ -359,5 +360,6 @@ function merged(present: SliceRecord, arrived: SliceRecord): SliceRecord {
     used: addAmounts(present.used, arrived.used),
     wanted: addAmounts(present.wanted, arrived.wanted),
     movedAtMs: arrived.movedAtMs,
+    ...(present.toStart && arrived.toStart && { toStart: addAmounts(present.toStart, arrived.toStart) }),
   };
 }

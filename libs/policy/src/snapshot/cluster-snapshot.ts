@@ -110,6 +110,8 @@ export interface SliceRecord {
   isHome?: boolean;
   /** Bytes that go with it besides its processes, where they are more than SLICE_STATE_BYTES: the files of a home. */
   stateBytes?: number;
+  /** Of a stopped slice that has released its CPU and memory: its guarantee when it runs again. */
+  toStart?: ResourceAmounts;
 }
 
 export interface ProcessRecord {

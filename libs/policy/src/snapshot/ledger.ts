@@ -1,5 +1,11 @@
-import { capabilitiesOf, DrvsError, type DvosCapabilities, type ResourceAmounts } from '@drvs/contracts';
-import { CLASS_COUNT, CPU, capacityOf, floorOf, MEMORY } from './amounts.js';
+import {
+  capabilitiesOf,
+  DrvsError,
+  type DvosCapabilities,
+  NO_RESOURCES,
+  type ResourceAmounts,
+} from '@drvs/contracts';
+import { addAmounts, CLASS_COUNT, CPU, capacityOf, floorOf, MEMORY } from './amounts.js';
 import type { ClusterSnapshot, DrvmRecord, NodeRecord, SliceRecord } from './cluster-snapshot.js';
 import { minNodesFor } from './replication.js';
 import { strainOf } from './strain.js';
@@ -271,12 +277,23 @@ export class Ledger {
     }
   }
 
-  /** Whether the floor of a slice fits into `room`, which is `free` or `floorFree`. */
+  /** Whether the floor of a slice fits into `room`, which is `free` or `floorFree`, and it could start there. */
   fits(slice: number, node: number, room: Float64Array): boolean {
     const from = slice * CLASS_COUNT;
     const at = node * CLASS_COUNT;
     for (let c = 0; c < CLASS_COUNT; c++) if (this.sliceFloor[from + c] > room[at + c]) return false;
-    return true;
+    return this.couldStartOn(slice, node);
+  }
+
+  /** False if a released slice, with those of its DRVM that it would merge with, is larger than the whole node. */
+  couldStartOn(slice: number, node: number): boolean {
+    const { slices } = this.snapshot;
+    if (slices[slice]?.toStart === undefined) return true;
+    const siblings = this.slicesOn[node].filter((other) => this.sliceDrvm[other] === this.sliceDrvm[slice]);
+    const merged = [...new Set([slice, ...siblings])].map((each) => slices[each]?.toStart ?? NO_RESOURCES);
+    const { cpuMilli, memoryMiB } = merged.reduce(addAmounts);
+    const at = node * CLASS_COUNT;
+    return cpuMilli <= this.capacity[at + CPU] && memoryMiB <= this.capacity[at + MEMORY];
   }
 
   /** The part of a node that stays free, summed over the classes, if a slice's floor came to it. */

@@ -87,6 +87,7 @@ function firstRule(
     const needed = ledger.sliceFloor[slice * CLASS_COUNT + c];
     if (needed > ledger.capacity[node * CLASS_COUNT + c]) return 'too-large';
   }
+  if (!ledger.couldStartOn(slice, node)) return 'too-large';
   if (ledger.isOpen[node] === 0 || wish.except?.[node] === 1) return 'not-up';
   if (ledger.isKeptOut(slice, node)) return 'exclusive';
   if (!ledger.keepsQuorum(slice, node)) return 'quorum';

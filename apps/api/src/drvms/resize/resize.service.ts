@@ -10,6 +10,7 @@ import {
   TASK_HEADROOM_MIB,
 } from '@drvs/contracts';
 import {
+  type NodeSnapshot,
   planResize,
   type ResizableSlice,
   type ResizeNode,
@@ -217,7 +218,14 @@ export class ResizeService {
 async function resizeNodes(tx: Transaction, drvm: DrvmRow): Promise<ResizeNode[]> {
   const request = await rulesOf(tx, drvm);
   const nodes = await clusterSnapshot(tx);
-  return (drvm.isReleased ? nodes.map(withoutLoad) : nodes).map((node) => ({
+  // A released DRVM may take a whole node, of which its present slice is a part.
+  const alone = (node: NodeSnapshot): NodeSnapshot => {
+    const { free } = withoutLoad(node);
+    const own = drvm.slices.find(({ nodeId }) => nodeId === node.id) ?? NO_RESOURCES;
+    const [cpuMilli, memoryMiB] = [free.cpuMilli - own.cpuMilli, free.memoryMiB - own.memoryMiB];
+    return { ...node, free: { ...free, cpuMilli, memoryMiB } };
+  };
+  return (drvm.isReleased ? nodes.map(alone) : nodes).map((node) => ({
     id: node.id,
     name: node.name,
     free: node.free,

@@ -20,7 +20,7 @@ import { isThroughProbation, placeOf, traitsOf } from '../../cluster/nodes/node-
 import { ledgerOf, nodeState } from '../../cluster/nodes/node-view.js';
 import { plannerPower } from '../../cluster/power/power-model.js';
 import { hostOf, nodeTermsOf } from '../../drvms/placement/placement-terms.js';
-import { ceilingOf, heldOf } from '../../drvms/state/container-spec.js';
+import { ceilingOf, guaranteedOf, heldOf } from '../../drvms/state/container-spec.js';
 import { isReplicated } from '../../drvms/state/protection.js';
 import type { Drvm, DrvmAffinity, Inventory, Node, NodeFailure, NodePower, Slice } from '../../gen/client.js';
 import { chargedOf, eachClass, sumAmounts } from '../../platform/resources/amounts.js';
@@ -214,6 +214,7 @@ function sliceRecord(
     idleSinceMs: slice.idleSince?.getTime() ?? null,
     movedAtMs: movedAtMs.get(`${drvmId}@${nodeId}`) ?? null,
     ...(stays === null ? {} : { stays }),
+    ...(isReleased && { toStart: guaranteedOf(slice) }),
     // A replica of a stopped DRVM takes over as soon as an evacuation starts its containers.
     ...(isHome && !(drvm.state === 'stopped' && isReplicated(drvm)) ? { isHome } : {}),
     // The primary and each replica take all files along.
