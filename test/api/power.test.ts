@@ -5,7 +5,9 @@ import type {
   NodePowerView,
   NodeView,
   OperationView,
+  PlanView,
   PowerReadingView,
+  Problem,
 } from '@drvs/contracts';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } from '@jest/globals';
 import { HeartbeatEnergy } from '../../apps/api/src/cluster/power/heartbeat-energy.js';
@@ -137,6 +139,26 @@ describe('switching a node', () => {
         'node.powered-on: node1 is on: its agent is connected and has reported its inventory; it accepts no new work',
       ),
     ]);
+  });
+
+  test('on is planned for a DRVM on demand that found no room to start', async () => {
+    await useMachine();
+    await drain();
+    await ended(await turn('off'));
+    await cluster.node('node2');
+    for (const drvm of [{ name: 'fixed' }, { name: 'ana', onDemand: true }]) {
+      const body = { ...drvm, tenant: tenantId, cpu: 2.5, memoryMiB: 512 };
+      const { operation } = await cluster.rest<{ operation: OperationView }>(admin, 'POST', 'drvms', body);
+      expect((await ended(operation)).state).toBe('succeeded');
+    }
+    const planned = async () =>
+      (await cluster.rest<PlanView>(admin, 'POST', 'plans', { kind: 'power' })).steps;
+    expect(await planned()).toEqual([]);
+    expect((await api.admin.post<Problem>('/drvms/ana/start')).body).toMatchObject({
+      code: 'InsufficientResources',
+      hint: expect.stringContaining('Some nodes are off'),
+    });
+    expect(await planned()).toMatchObject([{ action: 'power-on', why: { code: 'request-waits' } }]);
   });
 
   test('on with `open` lets it take new work at once', async () => {

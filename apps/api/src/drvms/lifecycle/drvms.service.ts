@@ -73,7 +73,7 @@ import {
 } from './creation.js';
 import { type BatchMember, type NewDrvms, type PlacedMember, placeAll } from './drvm-batch.js';
 import { conditionOf, type DrvmQuery } from './drvm-query.js';
-import { movesToStart } from './room-to-start.js';
+import { movesToStart, noteRefusedStart } from './room-to-start.js';
 import { refuseUnfinishedRestore, resetParams, type StartDrvm } from './start-request.js';
 import { memoryBytesOf, requireSuspendable, requireSuspended } from './suspension.js';
 
@@ -465,7 +465,7 @@ export class DrvmsService {
     kind: LifecycleCommand,
     request: StartRequest,
   ): Promise<string> {
-    return this.database.system(async (tx) => {
+    const accepting = this.database.system(async (tx) => {
       await tx.$queryRaw`SELECT 1 FROM drvm WHERE id = ${id}::uuid FOR UPDATE`;
       const drvm = await findDrvm(tx, id);
       requireGeneration(`the DRVM ${drvm.name}`, generation, drvm.generation);
@@ -525,6 +525,10 @@ export class DrvmsService {
         ...request,
       });
       return operation.id;
+    });
+    return accepting.catch(async (error: unknown) => {
+      await noteRefusedStart(this.database, id, error);
+      throw error;
     });
   }
 

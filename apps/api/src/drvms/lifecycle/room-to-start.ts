@@ -50,7 +50,8 @@ export async function movesToStart(tx: Transaction, drvmId: string): Promise<Mov
     .sort((a, b) => b.memoryMiB - a.memoryMiB)
     .map((slice) => {
       const target = isPinned(drvm, slice) ? undefined : others.find((node) => canTake(node, slice));
-      if (!target) throw noRoom(drvm, slice);
+      const waitsForNode = !isPinned(drvm, slice) && nodes.some(({ state }) => state === 'off');
+      if (!target) throw noRoom(drvm, slice, waitsForNode);
       others = others.filter((node) => node !== target);
       return { from: slice.nodeId, to: target.id };
     });
@@ -118,7 +119,14 @@ async function requireQuotaFor(tx: Transaction, drvm: SpecifiedDrvm, released: S
   }
 }
 
-function noRoom(drvm: SpecifiedDrvm, slice: Slice): DrvsError {
+/** Tells the power planner of a start that a node which is off could make room for. Other errors are ignored. */
+export async function noteRefusedStart(database: Database, drvmId: string, error: unknown): Promise<void> {
+  if (!(error instanceof DrvsError) || error.details?.waitsForNode !== true) return;
+  await database.unrestricted
+    .$executeRaw`UPDATE drvm SET start_refused_at = now() WHERE id = ${drvmId}::uuid`;
+}
+
+function noRoom(drvm: SpecifiedDrvm, slice: Slice, waitsForNode: boolean): DrvsError {
   const { cpu, memoryMiB } = toAmounts(guaranteedOf(slice));
   return new DrvsError(
     'InsufficientResources',
@@ -126,8 +134,10 @@ function noRoom(drvm: SpecifiedDrvm, slice: Slice): DrvsError {
       ? `${drvm.name} cannot start now: the node that it is bound to lacks ${cpu} vCPU and ${memoryMiB} MiB of free memory`
       : `${drvm.name} cannot start now: no node has ${cpu} vCPU and ${memoryMiB} MiB of free memory`,
     {
-      hint: 'Its files are safe. Try again when another DRVM has stopped.',
-      details: { reason: 'start', drvm: drvm.name, cpu, memoryMiB },
+      hint: waitsForNode
+        ? 'Its files are safe. Some nodes are off, and DRVS starts one if power is managed automatically: try again in a few minutes.'
+        : 'Its files are safe. Try again when another DRVM has stopped.',
+      details: { reason: 'start', drvm: drvm.name, cpu, memoryMiB, ...(waitsForNode && { waitsForNode }) },
     },
   );
 }

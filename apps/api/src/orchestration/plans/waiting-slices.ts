@@ -1,4 +1,4 @@
-import type { ResourceAmounts } from '@drvs/contracts';
+import { NO_RESOURCES, type ResourceAmounts } from '@drvs/contracts';
 import { minNodesFor } from '@drvs/policy';
 import { z } from 'zod';
 import type { Database } from '../../platform/database/database.js';
@@ -7,6 +7,8 @@ import { cpuToMilli } from '../../platform/resources/amounts.js';
 /** Requests that are looked at, those that have waited longest first. */
 const MAX_WAITING = 50;
 const MAX_NODES = 64;
+/** A refused start counts as waiting for so long: its user has time to repeat it. */
+const START_WAITS_MS = 10 * 60_000;
 
 const Asked = z.object({
   cpu: z.number().positive(),
@@ -17,9 +19,9 @@ const Asked = z.object({
   nodes: z.union([z.int().min(1), z.array(z.string()).min(1)]).optional(),
 });
 
-/** What the creations that wait for room would take of nodes: for each request its slices, each on a node of its own. */
+/** What the creations and starts that wait for room would take: for each its slices, each on a node of its own. */
 export async function waitingSlices(
-  tx: Pick<Database['unrestricted'], 'waitingRequest'>,
+  tx: Pick<Database['unrestricted'], 'waitingRequest' | 'drvm'>,
 ): Promise<ResourceAmounts[][]> {
   const rows = await tx.waitingRequest.findMany({
     where: { state: 'waiting' },
@@ -27,7 +29,16 @@ export async function waitingSlices(
     take: MAX_WAITING,
     select: { input: true },
   });
-  return rows.map(({ input }) => slicesOf(input)).filter((slices) => slices.length > 0);
+  const refused = await tx.drvm.findMany({
+    where: { isReleased: true, startRefusedAt: { gt: new Date(Date.now() - START_WAITS_MS) } },
+    orderBy: { startRefusedAt: 'asc' },
+    take: MAX_WAITING,
+    select: { slices: { select: { cpuMilli: true, memoryMiB: true } } },
+  });
+  return [
+    ...rows.map(({ input }) => slicesOf(input)).filter((slices) => slices.length > 0),
+    ...refused.map(({ slices }) => slices.map((slice) => ({ ...NO_RESOURCES, ...slice }))),
+  ];
 }
 
 function slicesOf(input: unknown): ResourceAmounts[] {
