@@ -24,6 +24,16 @@ async function pair(path: string): Promise<{ server: RpcPeer; client: RpcPeer; c
   return { server: peers[0] as RpcPeer, client, close: () => listener.close() };
 }
 
+test('a body may be overwritten once it is sent', async () => {
+  const { server, client, close } = await pair(join(folder, 'control.sock'));
+  const body = Buffer.alloc(3_000_000, 1);
+  server.handle('read', () => withBody({}, body, () => body.fill(2)));
+  const reply = await client.call('read');
+  expect([reply.body.includes(2), body.includes(1)]).toEqual([false, false]);
+  client.close();
+  close();
+});
+
 test('calls with bodies and chunks go over a socket whose path is longer than the kernel allows', async () => {
   const deep = join(folder, 'x'.repeat(80), 'y'.repeat(80));
   mkdirSync(deep, { recursive: true });
