@@ -204,9 +204,7 @@ describeAsRoot('The migration of linux tasks', () => {
       const down = await stack.drvs('down', '--data', stack.data);
       expect(down.stderr).toContain('lab suspended with 5 processes');
       expect(checkpointFolders()).toEqual([]);
-      const up = words(
-        `up --detach --no-portal --port ${new URL(stack.url).port} --data ${stack.data}`,
-      );
+      const up = words(`up --detach --no-portal --port ${new URL(stack.url).port} --data ${stack.data}`);
       expect(await stack.drvs(...up)).toMatchObject({ code: 0 });
       // The first start had `--no-demo`.
       expect((await stack.rest('GET', 'tenants/demo')).status).toBe(404);

@@ -101,9 +101,11 @@ export function registerStack(program: Command, shell: Shell): void {
       if (options.purge && existsSync(folder.backups))
         shell.note(`the backups in ${folder.backups} are kept`);
       shell.answer({ stopped: ran, purged: options.purge === true, data: folder.root }, () =>
-        [ran ? 'stopped' : `nothing was running in ${folder.root}`, options.purge ? `, ${folder.root} removed` : '', '\n'].join(
-          '',
-        ),
+        [
+          ran ? 'stopped' : `nothing was running in ${folder.root}`,
+          options.purge ? `, ${folder.root} removed` : '',
+          '\n',
+        ].join(''),
       );
     });
 
