@@ -83,6 +83,19 @@ test('stopping a suspended DRVM has its containers discard the image', async () 
   expect(await stopsInSpec()).toBe(1);
 });
 
+test('it does not start without the node that has its image', async () => {
+  await command('suspend');
+  const { node: name } = (await show()).nodes.find(({ isHome }) => isHome)!;
+  const setState = (wantedState: 'off' | 'active') =>
+    site.database.unrestricted.node.update({ where: { name }, data: { wantedState } });
+  await setState('off');
+  for (const verb of ['resume', 'start'])
+    expect((await refusal(verb)).detail).toBe(`the programs of lab are saved on ${name}, which is not up`);
+  expect(await show()).toMatchObject({ state: 'stopped', suspended: true });
+  await setState('active');
+  expect(await command('resume')).toMatchObject({ state: 'succeeded' });
+});
+
 test('a DRVM that cannot be saved keeps running', async () => {
   for (const node of nodes) {
     node.before = (method) => {

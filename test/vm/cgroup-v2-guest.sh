@@ -47,4 +47,8 @@ systemctl start drvs-agent
 logged 'container started'
 limited drvs-agent.service
 logged 'no systemd unit of their own'
+
+# A process in the container's group is killed at the memory limit.
+if sh -c "echo \$\$ > '$group/cgroup.procs' && exec dd if=/dev/zero of=/dev/null bs=512M count=1"; then exit 1; fi
+journalctl -k -o cat | grep 'oom_memcg=.*/drvms/lab'
 echo ALL PASSED

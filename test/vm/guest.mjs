@@ -29,6 +29,7 @@ const PACKAGES = [
     'iproute2',
     'jq',
     'procps',
+    'restic',
   ],
 ];
 const CHECK_UNIT = `[Unit]

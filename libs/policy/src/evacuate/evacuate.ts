@@ -19,7 +19,10 @@ export function planEvacuation(input: PlanInput, nodeId: string): Plan {
   const { name, state, isFenced } = snapshot.nodes[node];
   if (state !== 'down') {
     throw new DrvsError('StateConflict', `${name} is ${state}, only a node that is down can be evacuated`, {
-      hint: 'Drain a node that is up; nothing is lost that way.',
+      hint:
+        state === 'off'
+          ? 'Power it on and drain it; nothing is lost that way.'
+          : 'Drain a node that is up; nothing is lost that way.',
     });
   }
   if (!isFenced) {

@@ -75,7 +75,7 @@ import { type BatchMember, type NewDrvms, type PlacedMember, placeAll } from './
 import { conditionOf, type DrvmQuery } from './drvm-query.js';
 import { movesToStart, noteRefusedStart } from './room-to-start.js';
 import { refuseUnfinishedRestore, resetParams, type StartDrvm } from './start-request.js';
-import { memoryBytesOf, requireSuspendable, requireSuspended } from './suspension.js';
+import { memoryBytesOf, requireImageNode, requireSuspendable, requireSuspended } from './suspension.js';
 
 /** Plans made without locks that may be overtaken by others; after these one is made under the lock of the ledger. */
 const OPTIMISTIC_PLANS = 2;
@@ -485,6 +485,7 @@ export class DrvmsService {
         });
       }
       const isResume = kind === 'drvm.start' && drvm.suspendedAt !== null;
+      if (isResume && !request.fresh) requireImageNode(drvm, Date.now());
       const wasReleased = kind === 'drvm.start' && drvm.isReleased;
       const needsRoom = wasReleased && (await movesToStart(tx, id)).length > 0;
       await drvmRepository.revise(tx, id, {

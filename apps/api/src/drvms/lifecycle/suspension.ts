@@ -1,5 +1,6 @@
 /** The rules of suspending a DRVM. Resuming is a start: the containers find the image by themselves. */
-import { DrvsError, type ResumeRefusal, requireFeature } from '@drvs/contracts';
+import { capabilitiesOf, DrvsError, type ResumeRefusal, requireFeature } from '@drvs/contracts';
+import { nodeState } from '../../cluster/nodes/node-view.js';
 import { transferTimeMs } from '../../operations/transfer-time.js';
 import type { DrvmRow } from '../state/drvm-view.js';
 
@@ -30,6 +31,16 @@ export function requireSuspended({ name, state, suspendedAt }: DrvmRow): void {
   throw new DrvsError('StateConflict', `${name} is not suspended`, {
     hint:
       state === 'stopped' ? `Start it with \`drvs drvm start ${name}\`.` : `See \`drvs drvm show ${name}\`.`,
+  });
+}
+
+/** Replicas could start without the primary's node, but only that has the image, which the start would make obsolete. */
+export function requireImageNode({ name, dvos, homeIndex, slices }: DrvmRow, nowMs: number): void {
+  const node = slices.find(({ index }) => index === homeIndex)?.node;
+  if (!node || capabilitiesOf(dvos).pooledFiles) return;
+  if (!['down', 'off'].includes(nodeState(node, 0, nowMs))) return;
+  throw new DrvsError('StateConflict', `the programs of ${name} are saved on ${node.name}, which is not up`, {
+    hint: `Resume it when that node is back. To give its programs up instead: \`drvs drvm stop ${name}\`, and start it.`,
   });
 }
 
