@@ -36,6 +36,13 @@ async function typeNumber(field, number) {
 const SCREENS = {
   cluster: { path: '/' },
   'cluster-graph': { path: '/?view=graph' },
+  'add-node': {
+    path: '/',
+    async act(page, say) {
+      await page.getByRole('button', { name: say('cluster.addNode') }).click();
+      await page.getByRole('dialog').getByText('drvs-agent join').waitFor();
+    },
+  },
   drvms: { path: '/drvms' },
   drvm: { path: '/drvms/galaxias' },
   migrate: {
