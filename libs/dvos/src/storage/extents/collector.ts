@@ -126,12 +126,11 @@ export class Collector {
     const { slices } = this;
     for (const [key, copies] of slices.spares) {
       const extent = this.map.extents.get(key);
-      // Copies that are known to be bad or away are not read again at each tick.
-      const isNeeded =
-        extent !== undefined &&
-        copies.some((spare) => slices.node(spare.node) && !slices.isBad(extent, spare)) &&
-        !(extent.copies.some((copy) => slices.isGood(extent, copy)) && (await this.#verifyCopies(extent)));
-      if (isNeeded) continue;
+      if (extent && copies.some((spare) => slices.node(spare.node) && !slices.isBad(extent, spare))) {
+        // Copies that are known to be bad or away are not read again at each tick.
+        if (!extent.copies.some((copy) => slices.isGood(extent, copy))) continue;
+        if (!(await this.#verifyCopies(extent))) continue;
+      }
       slices.spares.delete(key);
       this.add({ key, copies });
     }
