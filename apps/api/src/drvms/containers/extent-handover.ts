@@ -84,7 +84,7 @@ function requireOtherCopies({ name }: SpecifiedDrvm, { node }: Slice, { soleFile
     'StateConflict',
     `${node.name}, which is not responding, has the only copy of data of files in ${name}, such as ${soleFiles.join(', ')}`,
     {
-      hint: 'Bring the node back. To go on without it, remove the files that `fsck` lists in a console, or restore a backup.',
+      hint: 'Bring the node back. To go on without it, remove the files that `fsck` lists in a console, repeat this, and then restore a backup.',
     },
   );
 }
