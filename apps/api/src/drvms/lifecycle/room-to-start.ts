@@ -122,8 +122,7 @@ async function requireQuotaFor(tx: Transaction, drvm: SpecifiedDrvm, released: S
 /** Tells the power planner of a start that a node which is off could make room for. Other errors are ignored. */
 export async function noteRefusedStart(database: Database, drvmId: string, error: unknown): Promise<void> {
   if (!(error instanceof DrvsError) || error.details?.waitsForNode !== true) return;
-  await database.unrestricted
-    .$executeRaw`UPDATE drvm SET start_refused_at = now() WHERE id = ${drvmId}::uuid`;
+  await drvmRepository.setStartRefused(database.unrestricted, drvmId);
 }
 
 function noRoom(drvm: SpecifiedDrvm, slice: Slice, waitsForNode: boolean): DrvsError {

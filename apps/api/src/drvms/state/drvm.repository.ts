@@ -214,6 +214,11 @@ export const drvmRepository = {
     await tx.drvm.updateMany({ where, data: { isReleased: true } });
   },
 
+  /** Does nothing when the DRVM is gone. */
+  async setStartRefused(tx: Writer, id: string): Promise<void> {
+    await tx.drvm.updateMany({ where: { id }, data: { startRefusedAt: new Date() } });
+  },
+
   /** Whether a restore is unfinished, and the grants that it brings. Does nothing when the DRVM is gone. */
   async setRestore(tx: Writer, id: string, data: RestoreColumns): Promise<void> {
     await tx.drvm.updateMany({ where: { id }, data });
