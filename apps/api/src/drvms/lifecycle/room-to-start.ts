@@ -50,8 +50,7 @@ export async function movesToStart(tx: Transaction, drvmId: string): Promise<Mov
     .sort((a, b) => b.memoryMiB - a.memoryMiB)
     .map((slice) => {
       const target = isPinned(drvm, slice) ? undefined : others.find((node) => canTake(node, slice));
-      const waitsForNode = !isPinned(drvm, slice) && nodes.some(({ state }) => state === 'off');
-      if (!target) throw noRoom(drvm, slice, waitsForNode);
+      if (!target) throw noRoom(drvm, slice, nodes);
       others = others.filter((node) => node !== target);
       return { from: slice.nodeId, to: target.id };
     });
@@ -125,11 +124,13 @@ export async function noteRefusedStart(database: Database, drvmId: string, error
   await drvmRepository.setStartRefused(database.unrestricted, drvmId);
 }
 
-function noRoom(drvm: SpecifiedDrvm, slice: Slice, waitsForNode: boolean): DrvsError {
+function noRoom(drvm: SpecifiedDrvm, slice: Slice, nodes: readonly NodeSnapshot[]): DrvsError {
+  const isBound = isPinned(drvm, slice);
+  const waitsForNode = !isBound && nodes.some(({ state }) => state === 'off');
   const { cpu, memoryMiB } = toAmounts(guaranteedOf(slice));
   return new DrvsError(
     'InsufficientResources',
-    isPinned(drvm, slice)
+    isBound
       ? `${drvm.name} cannot start now: the node that it is bound to lacks ${cpu} vCPU and ${memoryMiB} MiB of free memory`
       : `${drvm.name} cannot start now: no node has ${cpu} vCPU and ${memoryMiB} MiB of free memory`,
     {

@@ -3,6 +3,7 @@ import { capabilitiesOf, DrvsError, type ResumeRefusal, requireFeature } from '@
 import { nodeState } from '../../cluster/nodes/node-view.js';
 import { transferTimeMs } from '../../operations/transfer-time.js';
 import type { DrvmRow } from '../state/drvm-view.js';
+import { primarySliceOf } from '../state/primary-slice.js';
 
 /** For the first GiB of memory; the step's deadline leaves time to report that it was exceeded. */
 const SAVE_WITHIN_MS = 120_000;
@@ -35,9 +36,10 @@ export function requireSuspended({ name, state, suspendedAt }: DrvmRow): void {
 }
 
 /** Replicas could start without the primary's node, but only that has the image, which the start would make obsolete. */
-export function requireImageNode({ name, dvos, homeIndex, slices }: DrvmRow, nowMs: number): void {
-  const node = slices.find(({ index }) => index === homeIndex)?.node;
-  if (!node || capabilitiesOf(dvos).pooledFiles) return;
+export function requireImageNode(drvm: DrvmRow, nowMs: number): void {
+  const { name, dvos } = drvm;
+  if (capabilitiesOf(dvos).pooledFiles) return;
+  const { node } = primarySliceOf(drvm);
   if (!['down', 'off'].includes(nodeState(node, 0, nowMs))) return;
   throw new DrvsError('StateConflict', `the programs of ${name} are saved on ${node.name}, which is not up`, {
     hint: `Resume it when that node is back. To give its programs up instead: \`drvs drvm stop ${name}\`, and start it.`,
