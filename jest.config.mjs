@@ -4,6 +4,7 @@ export default {
   setupFiles: ['<rootDir>/test/runner/setup.mjs'],
   testSequencer: '<rootDir>/test/runner/longest-first.mjs',
   testMatch: ['<rootDir>/{apps,libs}/**/src/**/*.test.ts', '<rootDir>/test/**/*.test.ts'],
+  testPathIgnorePatterns: ['/node_modules/', ...(process.env.TEST_LAB ? [] : ['\\.lab\\.test\\.ts$'])],
   modulePathIgnorePatterns: ['/dist/', '/.next/', '<rootDir>/.cache/'],
   transform: {},
 };

@@ -26,8 +26,12 @@ function install(command, args) {
   return new Promise((resolve) => child.once('error', resolve).once('close', resolve));
 }
 
-/** @type {(names?: string[]) => Promise<string[]>} returns the requirements that are still missing */
-export async function installRequirements(names = Object.keys(REQUIREMENTS)) {
+/** @type {(isLab: boolean) => string[]} */
+export const allRequirements = (isLab) =>
+  Object.keys(REQUIREMENTS).filter((name) => isLab || !REQUIREMENTS[name].labOnly);
+
+/** @type {(names: string[]) => Promise<string[]>} returns the requirements that are still missing */
+export async function installRequirements(names) {
   const missing = missingOf(names);
   const packages = debianPackages(missing);
   if (packages.length > 0 && process.getuid() === 0 && exists('apt-get')) {

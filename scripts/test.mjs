@@ -2,8 +2,10 @@
 // followed by `, N skipped` if any were.
 //
 //   ./drvs test                    every package and the main flows (test/runner/quick.mjs)
-//   ./drvs test --all              everything, as in CI
-//   ./drvs test -- PATH…           only these test files (nothing else is checked)
+//   ./drvs test --all              every file but the lab's, as in CI
+//   ./drvs test --lab              what is too long for CI (test/support/lab.ts)
+//   ./drvs test [--lab] -- PATH…   only these test files (nothing else is checked)
+//   -t PATTERN                     only the tests whose names match; also after the paths
 //   --no-check                     without types, lint and the rest of scripts/check.mjs
 //   --json FILE                    Jest's results, too
 import { spawn } from 'node:child_process';
@@ -12,8 +14,9 @@ import { availableParallelism, constants, setPriority, tmpdir } from 'node:os';
 import { dirname, join, relative } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';
+import { isLabOnly, runsInLab } from '../test/runner/lab.mjs';
 import { isQuick, requirementsOf } from '../test/runner/quick.mjs';
-import { installLine, installRequirements } from './test-setup.mjs';
+import { allRequirements, installLine, installRequirements } from './test-setup.mjs';
 
 const root = join(dirname(fileURLToPath(import.meta.url)), '..');
 /** More workers than this only wait for each other's databases. */
@@ -21,7 +24,7 @@ const WORKERS_MAX = 8;
 /** Behind UTC, as many sites are: code that assumes UTC fails here. TEST_TZ names another zone. */
 process.env.TZ = process.env.TEST_TZ ?? 'America/Argentina/Buenos_Aires';
 /** Of the simulator of the protocols. */
-const SEEDS = { quick: 10, all: 50 };
+const SEEDS = { quick: 10, all: 50, lab: 200 };
 const SLOWEST_SHOWN = 15;
 /**
  * Both at once. Tests often wait (for a database, for processes that start, for a node to be missed), so that there are
@@ -30,15 +33,18 @@ const SLOWEST_SHOWN = 15;
 const RUNS = [
   { name: 'packages', workersPerProcessor: 0.5, pattern: /^(apps|libs|test\/(api|packages|portal|sim))\// },
   // These start whole DRVMs or clusters.
-  { name: 'whole', workersPerProcessor: 1, pattern: /^test\/(chaos|compatibility|conformance|e2e)\// },
+  { name: 'whole', workersPerProcessor: 1, pattern: /^test\/(chaos|compatibility|conformance|e2e|vm)\// },
 ];
 
 let parsed;
 try {
   parsed = parseArgs({
+    args: process.argv.slice(2).filter((word) => word !== '--'),
     allowPositionals: true,
     options: {
       all: { type: 'boolean', default: false },
+      lab: { type: 'boolean', default: false },
+      testNamePattern: { type: 'string', short: 't' },
       'no-check': { type: 'boolean', default: false },
       json: { type: 'string' },
     },
@@ -48,7 +54,10 @@ try {
   process.exit(2);
 }
 const { values: options, positionals: paths } = parsed;
-const isQuickRun = paths.length === 0 && !options.all;
+const mode = options.lab ? 'lab' : options.all || paths.length > 0 ? 'all' : 'quick';
+const isQuickRun = mode === 'quick';
+const nameFilter = options.testNamePattern;
+process.env.TEST_LAB = options.lab ? '1' : '';
 process.env.TEST_QUICK = isQuickRun ? '1' : '';
 
 const running = new Set();
@@ -88,7 +97,8 @@ function sum(results) {
   return {
     passed: results.numPassedTests,
     failed: results.numFailedTests + broken.length,
-    skipped: results.numPendingTests,
+    // Jest reports the tests that a filter leaves out as skipped.
+    skipped: nameFilter ? 0 : results.numPendingTests,
   };
 }
 
@@ -102,6 +112,7 @@ async function jest(name, args, folder) {
       join(root, 'node_modules/jest/bin/jest.js'),
       '--json',
       `--outputFile=${output}`,
+      ...(nameFilter ? [`--testNamePattern=${nameFilter}`] : []),
       ...args,
     ],
     // For the workers and the processes that tests start, too.
@@ -139,13 +150,9 @@ const testFiles = () =>
 /** The protocols in virtual time. It uses the CPU time that the tests leave, and counts as one test. */
 async function simulate() {
   if (interrupted) return;
-  const code = await run(
-    process.execPath,
-    ['scripts/sim.mjs', '--seeds', String(isQuickRun ? SEEDS.quick : SEEDS.all)],
-    {
-      isBackground: true,
-    },
-  );
+  const code = await run(process.execPath, ['scripts/sim.mjs', '--seeds', String(SEEDS[mode])], {
+    isBackground: true,
+  });
   if (code === 0) passed++;
   else {
     failed++;
@@ -161,10 +168,17 @@ function printSlowest(files) {
 }
 
 const everyFile = paths.length > 0 ? [] : await testFiles();
-const files = isQuickRun ? everyFile.filter(isQuick) : everyFile;
+const SELECTIONS = {
+  quick: (file) => isQuick(file) && !isLabOnly(file),
+  all: (file) => !isLabOnly(file),
+  lab: (file) => runsInLab(join(root, file)),
+};
+const files = everyFile.filter(SELECTIONS[mode]);
 // Beside the build and the static checks, which need none of them.
 const installation = installRequirements(
-  isQuickRun ? [...new Set(files.flatMap((file) => requirementsOf(join(root, file))))] : undefined,
+  isQuickRun
+    ? [...new Set(files.flatMap((file) => requirementsOf(join(root, file))))]
+    : allRequirements(options.lab),
 );
 const folder = await mkdtemp(join(tmpdir(), 'drvs-test-'));
 let passed = 0;
@@ -176,7 +190,7 @@ try {
   let isBuilt = true;
   if (paths.length === 0) {
     isBuilt = (await run(process.execPath, ['scripts/build.mjs', '--all'])) === 0;
-    if (isBuilt && !options['no-check'] && !interrupted) {
+    if (isBuilt && !options['no-check'] && !options.lab && !interrupted) {
       if ((await run(process.execPath, ['scripts/check.mjs'])) !== 0) {
         failed++;
         failures.push('the static checks: run `npm run check`');
@@ -186,20 +200,21 @@ try {
   if (!isBuilt) failed++;
   await installation;
   if (isBuilt && !interrupted) {
-    const simulation = paths.length === 0 ? simulate() : null;
+    const simulation = paths.length === 0 && !nameFilter ? simulate() : null;
     const groups = await (paths.length > 0
       ? Promise.all([jest('paths', [`--maxWorkers=${workersFor(1)}`, ...paths], folder)])
       : Promise.all(
-          RUNS.map(({ name, workersPerProcessor, pattern }) =>
-            jest(
-              name,
-              [
-                `--maxWorkers=${workersFor(workersPerProcessor)}`,
-                '--runTestsByPath',
-                ...files.filter((file) => pattern.test(file)),
-              ],
-              folder,
-            ),
+          RUNS.filter(({ pattern }) => files.some((file) => pattern.test(file))).map(
+            ({ name, workersPerProcessor, pattern }) =>
+              jest(
+                name,
+                [
+                  `--maxWorkers=${workersFor(workersPerProcessor)}`,
+                  '--runTestsByPath',
+                  ...files.filter((file) => pattern.test(file)),
+                ],
+                folder,
+              ),
           ),
         ));
     await simulation;
@@ -218,7 +233,9 @@ try {
       failed++;
     }
     for (const { name, assertionResults } of all) {
-      for (const { status, fullName } of assertionResults.filter(({ status }) => status !== 'passed')) {
+      for (const { status, fullName } of assertionResults.filter(({ status }) =>
+        nameFilter ? status === 'failed' : status !== 'passed',
+      )) {
         console.log(`${status === 'failed' ? 'FAILED' : 'skipped'} ${relative(root, name)}: ${fullName}`);
       }
     }
@@ -238,6 +255,10 @@ if (missing.length > 0) {
     console.log('FAILED: in CI no test may be skipped for a missing program');
     failed += missing.length;
   }
+}
+if (nameFilter && passed + failed === 0) {
+  console.log(`FAILED: no test ran whose name matches ${nameFilter}`);
+  failed++;
 }
 if (isQuickRun)
   console.log(

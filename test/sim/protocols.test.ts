@@ -1,5 +1,6 @@
 import { FAULT_KINDS, type ProtocolSimulationReport, simulateProtocols } from '@drvs/drvmm-core';
 import { describe, expect, it, jest } from '@jest/globals';
+import { scaled } from '../support/lab.js';
 import { PROTOCOL_MUTATIONS, type ProtocolMutation } from './protocol-mutations.js';
 
 jest.setTimeout(300_000);
@@ -28,7 +29,7 @@ describe('the protocols in virtual time', () => {
   it('keep their promises under all faults', async () => {
     let judged = 0;
     let undecided = 0;
-    for (let seed = 1; seed <= 8; seed++) {
+    for (let seed = 1; seed <= scaled({ ci: 8, lab: 40 }); seed++) {
       const report = await simulateProtocols({ nodes: 5, seed, events: 15_000, faults: FAULT_KINDS });
       expect({ seed, violations: report.violations }).toEqual({ seed, violations: [] });
       judged += report.counters.historiesJudged ?? 0;

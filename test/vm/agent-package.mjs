@@ -1,4 +1,4 @@
-// Installs, joins, upgrades and purges the package drvs-agent in a guest (guest.mjs). Not part of the suite.
+// Installs, joins, upgrades and purges the package drvs-agent in a guest (guest.mjs). Part of `./drvs test --lab`.
 // The API runs on this machine, because emulation is slow. After a build: node test/vm/agent-package.mjs [--image-only]
 import { execFile } from 'node:child_process';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';

@@ -1,4 +1,4 @@
-// Runs the agent without root under systemd and cgroup v2, in a guest (guest.mjs). Not part of the suite.
+// Runs the agent without root under systemd and cgroup v2, in a guest (guest.mjs). Part of `./drvs test --lab`.
 // After `npm run build -- --all`: node test/vm/cgroup-v2.mjs [--image-only]
 import { cpSync } from 'node:fs';
 import { join } from 'node:path';

@@ -1,4 +1,4 @@
-// Installs, upgrades, purges and restores the packages drvs-server and drvs in a guest (guest.mjs). Not part of the suite.
+// Installs, upgrades, purges and restores the packages drvs-server and drvs in a guest (guest.mjs). Part of `./drvs test --lab`.
 // After `npm run build -- --all`: node test/vm/server-package.mjs [--image-only]
 import { addPackages, prepareGuest, runInGuest } from './guest.mjs';
 
