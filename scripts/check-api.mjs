@@ -1,39 +1,44 @@
-// Does the API still keep what the last release promised? Compares apps/api/openapi.json and apps/api/schema.graphql with
-// the documents of that release in docs/api/baseline. Any break fails.
-//
-//   node scripts/check-api.mjs             compare; exit 1 and a list where something broke
-//   node scripts/check-api.mjs --release   these documents are the release's: keep them as the new baseline
-import { copyFile, readFile } from 'node:fs/promises';
-import { dirname, join } from 'node:path';
-import { fileURLToPath } from 'node:url';
+// Compares apps/api/openapi.json and apps/api/schema.graphql with those of each release, from git. Any break fails.
+import { execFileSync } from 'node:child_process';
+import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
 import { buildSchema, findBreakingChanges } from 'graphql';
 import { breakingChanges } from '../apps/api/src/server/openapi/breaking-changes.ts';
+import { RELEASES } from './releases.mjs';
 
-const root = join(dirname(fileURLToPath(import.meta.url)), '..');
-const documents = ['openapi.json', 'schema.graphql'];
-const published = (name) => join(root, 'apps/api', name);
-const baseline = (name) => join(root, 'docs/api/baseline', name);
-const read = (path) => readFile(path, 'utf8');
+const root = join(import.meta.dirname, '..');
 
-if (process.argv[2] === '--release') {
-  for (const name of documents) await copyFile(published(name), baseline(name));
-  console.error('docs/api/baseline now holds what this version promises');
-  process.exit(0);
+/** @param {(path: string) => string} read */
+const apiOf = (read) => ({
+  rest: JSON.parse(read('apps/api/openapi.json')),
+  graphql: buildSchema(read('apps/api/schema.graphql')),
+});
+
+/** @type {(commit: string, path: string) => string} */
+function readAt(commit, path) {
+  try {
+    const options = { cwd: root, encoding: 'utf8', maxBuffer: Infinity };
+    return execFileSync('git', ['show', `${commit}:${path}`], options);
+  } catch {
+    console.error(`error: cannot read ${path} of the release at ${commit}`);
+    console.error('hint:  This check needs a full clone: git fetch --unshallow');
+    process.exit(1);
+  }
 }
 
-const before = JSON.parse(await read(baseline('openapi.json')));
-const after = JSON.parse(await read(published('openapi.json')));
-const broken = [
-  ...breakingChanges(before, after).map((text) => `REST     ${text}`),
-  ...findBreakingChanges(
-    buildSchema(await read(baseline('schema.graphql'))),
-    buildSchema(await read(published('schema.graphql'))),
-  ).map(({ description }) => `GraphQL  ${description}`),
-];
-const released = before.info.version;
-if (broken.length === 0) process.exit(0);
-console.error(
-  `The API breaks what version ${released} promised (docs/api/baseline):\n\n  ${broken.join('\n  ')}\n\n` +
-    'Programs and scripts of users count on it. Keep what there was and add beside it.',
-);
-process.exit(1);
+const current = apiOf((path) => readFileSync(join(root, path), 'utf8'));
+for (const { version, commit } of RELEASES) {
+  const released = apiOf((path) => readAt(commit, path));
+  const broken = [
+    ...breakingChanges(released.rest, current.rest).map((text) => `REST     ${text}`),
+    ...findBreakingChanges(released.graphql, current.graphql).map(
+      ({ description }) => `GraphQL  ${description}`,
+    ),
+  ];
+  if (broken.length === 0) continue;
+  console.error(
+    `The API breaks programs written for ${version} (${commit}):\n\n  ${broken.join('\n  ')}\n\n` +
+      'Keep what there was, and add beside it.',
+  );
+  process.exitCode = 1;
+}

@@ -141,7 +141,7 @@ describe('a rolling upgrade', () => {
   });
 
   test('replaces the agents of the first release in place, and then restarts the confirmed DRVMs', async () => {
-    await setUp('0.2.0', '0.1.0', 2);
+    await setUp('0.3.0', '0.1.0', 2);
     const lab = await drvm('lab', ['node1', 'node2']);
     await drvm('bank', ['node2']);
     const planned = await plan();
@@ -150,7 +150,7 @@ describe('a rolling upgrade', () => {
 
     const { id } = await upgrade({ restart: [lab], confirmEach: true });
     await awaiting(id, nodes[0]);
-    await install(nodes[0], '0.2.0');
+    await install(nodes[0], '0.3.0');
     // A restart is cut off by the end of the API.
     const stopped = Promise.withResolvers<void>();
     nodes[1].before = (method) => {
@@ -160,16 +160,16 @@ describe('a rolling upgrade', () => {
     };
     await rest('POST', `operations/${id}/continue`, {});
     await awaiting(id, nodes[1]);
-    await install(nodes[1], '0.2.0');
+    await install(nodes[1], '0.3.0');
     expect(stops()).toEqual([]);
     await rest('POST', `operations/${id}/continue`, {});
     await stopped.promise;
     nodes[1].before = () => undefined;
-    await runApi('0.2.0');
+    await runApi('0.3.0');
 
     expect((await ended(id)).state).toBe('succeeded');
     expect(stops().map(({ drvmId }) => drvmId)).toEqual([lab, lab]);
-    expect(await versions()).toEqual(['0.2.0', '0.2.0 0.1.0']);
+    expect(await versions()).toEqual(['0.3.0', '0.3.0 0.1.0']);
     expect((await plan()).restarts.map((each) => each.drvm)).toEqual(['bank']);
   });
 

@@ -14,8 +14,9 @@ import { eventually, ROOT, type Stack, startStackFrom, words } from '../support/
 import { WebhookReceiver } from '../support/webhook-receiver.js';
 import { commandLineOf } from './interfaces.js';
 import { breaksOf, shapeOf } from './json-shape.js';
-import { RELEASE, RELEASE_BUILD_TIMEOUT_MS, releaseCheckout } from './release.js';
+import { RELEASE_BUILD_TIMEOUT_MS, releaseCheckout } from './release.js';
 
+const RELEASE = '0.1.0';
 const RECORDED = join(import.meta.dirname, 'json-output.jsonl');
 const linesOf = (path) => readFileSync(path, 'utf8').match(/^[^#\n].*/gm);
 const SCRIPT = linesOf(join(import.meta.dirname, 'commands.txt')).map(
@@ -89,7 +90,7 @@ test('a field that is removed or changes its type is a break, and one that is ad
 testWith('release')(
   `the script has every command of ${RELEASE} that prints JSON`,
   async () => {
-    const released = leavesOf(await commandLineOf(await releaseCheckout())).map(({ path }) => path);
+    const released = leavesOf(await commandLineOf(await releaseCheckout(RELEASE))).map(({ path }) => path);
     const isUsed = (path) => SCRIPT.some(({ command }) => `${command} `.startsWith(`${path} `));
     // `node accept` needs a host that fails its burn-in, and prints what `node cordon` does. The others print text.
     expect(released.filter((path) => !isUsed(path))).toEqual(['node accept', 'batch get', 'completion']);
@@ -98,7 +99,7 @@ testWith('release')(
 );
 
 test(`the script runs, and gets every --json field that ${RELEASE} printed`, async () => {
-  await start(process.env.RECORD_RELEASE ? await releaseCheckout() : ROOT);
+  await start(process.env.RECORD_RELEASE ? await releaseCheckout(RELEASE) : ROOT);
   const current = await runScript();
   if (process.env.RECORD_RELEASE)
     await writeFile(RECORDED, current.map((entry) => `${JSON.stringify(entry)}\n`).join(''));

@@ -1,14 +1,16 @@
 import { execFile } from 'node:child_process';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
+import { RELEASES } from '../../scripts/releases.mjs';
 import { ROOT } from '../support/stack.js';
 
-export const RELEASE = 'de21ccb';
+export const VERSIONS: string[] = RELEASES.map(({ version }) => version);
 export const RELEASE_BUILD_TIMEOUT_MS = 15 * 60_000;
 
-/** The folder of the released version, built from the repository's history on first use. */
-export async function releaseCheckout(): Promise<string> {
-  const folder = join(ROOT, '.cache/releases', RELEASE);
-  await promisify(execFile)(join(import.meta.dirname, 'build-release.sh'), [RELEASE, folder], { cwd: ROOT });
+/** The folder of a released version, built from the repository's history on first use. */
+export async function releaseCheckout(version: string): Promise<string> {
+  const { commit } = RELEASES.find((release) => release.version === version);
+  const folder = join(ROOT, '.cache/releases', commit);
+  await promisify(execFile)(join(import.meta.dirname, 'build-release.sh'), [commit, folder], { cwd: ROOT });
   return folder;
 }

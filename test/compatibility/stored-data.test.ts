@@ -4,8 +4,9 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, expect, jest, test } from '@jest/globals';
 import { describeWith } from '../support/requirements.js';
 import { eventually, ROOT, type Stack, startStackFrom, untilRunning, words } from '../support/stack.js';
-import { RELEASE, RELEASE_BUILD_TIMEOUT_MS, releaseCheckout } from './release.js';
+import { RELEASE_BUILD_TIMEOUT_MS, releaseCheckout } from './release.js';
 
+const RELEASE = '0.1.0';
 jest.setTimeout(240_000);
 
 const DRVMS = {
@@ -59,7 +60,7 @@ describeWith('release')(`a data folder that ${RELEASE} wrote`, () => {
     );
 
   beforeAll(async () => {
-    release = await releaseCheckout();
+    release = await releaseCheckout(RELEASE);
     // The release works only with a database in UTC.
     stack = await startStackFrom(release, ['--no-demo', '--no-portal'], { TZ: 'UTC' });
     await writeFile(join(stack.data, '../monday'), monday);

@@ -3,7 +3,7 @@ import { readFileSync } from 'node:fs';
 import { readFile, symlink, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, jest, test } from '@jest/globals';
-import { RELEASE, RELEASE_BUILD_TIMEOUT_MS, releaseCheckout } from '../compatibility/release.js';
+import { RELEASE_BUILD_TIMEOUT_MS, releaseCheckout } from '../compatibility/release.js';
 import { describeAsRoot, describeWith } from '../support/requirements.js';
 import { eventually, ROOT } from '../support/stack.js';
 import { isAsWritten, parseTaskPage } from '../support/task-page.js';
@@ -153,13 +153,13 @@ describeAsRoot('A cluster in network namespaces', () => {
     'curl',
     'jq',
     'release',
-  )(`that runs ${RELEASE}`, () => {
+  )('that runs 0.1.0', () => {
     const data = randomBytes(200_000);
     const DRVMS = { plain: '--nodes node1,node2', replicated: '--nodes 3 --replicas 2' };
     let counter: Awaited<ReturnType<typeof startCounter>>;
 
     beforeAll(async () => {
-      await startMachines({ '0.1.0': await releaseCheckout(), '0.2.0': null });
+      await startMachines({ '0.1.0': await releaseCheckout('0.1.0'), '0.3.0': null });
       const [script, databases] = page('cluster.md');
       await follow(script);
       await follow(databases);
@@ -196,18 +196,18 @@ END
           node ${machines.folder}/head/0.1.0/apps/cli/dist/main.js cp data ${name}:/home/data`);
       }
       counter = await startCounter('plain', 'node2');
-      await machines.sh(install('head', '0.2.0', 'api 3000'));
+      await machines.sh(install('head', '0.3.0', 'api 3000'));
       await untilNodesReport();
     }, RELEASE_BUILD_TIMEOUT_MS);
     afterAll(async () => {
-      await stopNodes('0.2.0');
+      await stopNodes('0.3.0');
       await machines.stop();
     });
 
     test('the plan names the DRVMs that need a restart, and nothing happens without a decision', async () => {
       const plan = await json('upgrade');
       expect(plan.nodes.map(({ action }) => action)).toEqual(['in-place', 'in-place', 'in-place']);
-      const reason = 'containers of 0.1.0 cannot hand their programs to 0.2.0';
+      const reason = 'containers of 0.1.0 cannot hand their programs to 0.3.0';
       expect(plan.restarts).toMatchObject(Object.keys(DRVMS).map((drvm) => ({ drvm, reason })));
       expect(await machines.run('drvs upgrade --apply')).toMatchObject({
         code: 1,
@@ -223,14 +223,14 @@ END
     test('an upgrade that is killed and then fails is resumed, and the program runs on', async () => {
       const upgrade = (atNode2: string) =>
         machines.run(`exec drvs upgrade --apply --no-restart --run '[ $DRVS_NODE != node2 ] || ${atNode2}
-          ${install('$DRVS_NODE', '0.2.0', 'agent')}'`);
+          ${install('$DRVS_NODE', '0.3.0', 'agent')}'`);
       expect((await upgrade('{ kill -9 $PPID; exit; }')).code).toBe(null);
       expect((await upgrade('exit 7')).stderr).toContain(
         'the work on node2 failed: the command ended with 7',
       );
-      expect(await versions()).toEqual(['0.2.0 0.1.0', '0.1.0', '0.1.0']);
+      expect(await versions()).toEqual(['0.3.0 0.1.0', '0.1.0', '0.1.0']);
       expect(await upgrade('true')).toMatchObject({ code: 0 });
-      expect(await versions()).toEqual(['0.2.0 0.1.0', '0.2.0 0.1.0', '0.2.0 0.1.0']);
+      expect(await versions()).toEqual(['0.3.0 0.1.0', '0.3.0 0.1.0', '0.3.0 0.1.0']);
       await counter.advances();
       expect((await machines.run(`drvs run plain ${ROOT}/libs/dvos/dist/guest/hello.wasm`)).stderr).toContain(
         'plain still runs DRVS 0.1.0',
@@ -240,7 +240,7 @@ END
     test('the confirmed restart replaces all containers, and the files are whole', async () => {
       const printed = await counter.printed();
       await machines.sh('drvs upgrade --apply --restart');
-      expect(await versions()).toEqual(['0.2.0', '0.2.0', '0.2.0']);
+      expect(await versions()).toEqual(['0.3.0', '0.3.0', '0.3.0']);
       const kept = await machines.sh('drvs run plain /bin/cat /home/node2');
       expectSequence(kept);
       expect(kept.length).toBeGreaterThanOrEqual(printed.length);
@@ -259,7 +259,7 @@ END
       await machines.sh(install('node2', '0.1.0', 'agent'));
       await eventually('the agent is refused', async () =>
         (await machines.sh('drvs events --json')).includes(
-          'cannot read the data that 0.2.0 has written there',
+          'cannot read the data that 0.3.0 has written there',
         ),
       );
       await machines.sh('drvs cp plain:/home/data copy && cmp data copy');

@@ -30,9 +30,9 @@ test.each([
 
 test('a used folder without a version is of the first release', () => {
   writeFileSync(join(folder, 'agent.json'), '{}');
-  expect(() => claimForVersion(folder, '0.3.0')).toThrow('DRVS 0.1.0 has used');
-  claimForVersion(folder, '0.2.0');
-  expect(recorded()).toBe('0.2.0');
+  expect(() => claimForVersion(folder, '0.9.0')).toThrow('DRVS 0.1.0 has used');
+  claimForVersion(folder, '0.3.0');
+  expect(recorded()).toBe('0.3.0');
 });
 
 test('a damaged record is repaired from its copy, and still keeps an older agent out', () => {

@@ -1,6 +1,6 @@
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
-import { areNeighbours, compareReleases, DrvsError, FIRST_RELEASE, isVersion } from '@drvs/contracts';
+import { canUpgrade, compareReleases, DrvsError, FIRST_RELEASE, isVersion } from '@drvs/contracts';
 import { z } from 'zod';
 import { StateFile } from './state-file.js';
 
@@ -8,7 +8,7 @@ const Written = z.object({ version: z.string().refine(isVersion) });
 
 /**
  * Records that an agent of `version` uses the data folder.
- * @throws DrvsError, and changes nothing, unless that is the release that used it last or the next one
+ * @throws DrvsError, and changes nothing, unless that is the release that used it last or one that upgrades from it
  */
 export function claimForVersion(folder: string, version: string): void {
   const path = join(folder, 'version.json');
@@ -23,7 +23,7 @@ export function claimForVersion(folder: string, version: string): void {
       { hint: `Install ${before} again. Nothing was changed, and running containers are not affected.` },
     );
   }
-  if (before !== null && !areNeighbours(version, before)) {
+  if (before !== null && !canUpgrade(before, version)) {
     throw new DrvsError(
       'StateConflict',
       `DRVS ${before} has used the data folder ${folder}, and this agent's ${version} skips a release`,

@@ -1,5 +1,5 @@
 import { expect, test } from '@jest/globals';
-import { areNeighbours, hasOldProcessFormat, isOlderVersion, isVersion } from './releases.js';
+import { areNeighbours, canUpgrade, hasOldProcessFormat, isOlderVersion, isVersion } from './releases.js';
 
 test.each([
   ['0.2.0', '0.2.7', true],
@@ -11,6 +11,18 @@ test.each([
   ['latest', '0.2.0', false],
 ])('%s and %s are neighbours: %s', (a, b, expected) => {
   expect([areNeighbours(a, b), areNeighbours(b, a)]).toEqual([expected, expected]);
+});
+
+test.each([
+  ['0.1.0', '0.2.0', true],
+  ['0.1.0', '0.3.4', true],
+  ['0.2.0', '0.3.0', true],
+  ['0.3.1', '0.3.0', true],
+  ['0.3.0', '0.2.0', false],
+  ['0.4.0', '0.6.0', false],
+  ['latest', '0.3.0', false],
+])('%s can be upgraded to %s: %s', (from, to, expected) => {
+  expect(canUpgrade(from, to)).toBe(expected);
 });
 
 test('versions are ordered by their numbers, not as text', () => {

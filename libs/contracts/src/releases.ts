@@ -9,6 +9,9 @@ export const AGENT_VERSION_HEADER = 'x-drvs-agent-version';
 /** Processes migrate between containers from this release on. A release that raises `LOADER_VERSION` must raise it. */
 const SAME_PROCESS_FORMAT_SINCE = '0.2.0';
 
+/** This release and earlier ones are upgraded to from any release before them. Raise it when test/compatibility shows that. */
+const DIRECT_UPGRADES_UNTIL = '0.3.0';
+
 const VERSION = /^(\d{1,6})\.(\d{1,6})\.(\d{1,6})([-+][\w.+-]{1,40})?$/;
 
 export const isVersion = (text: string): boolean => VERSION.test(text);
@@ -31,6 +34,12 @@ export const isOlderVersion = (a: string, b: string): boolean =>
 /** Of the same release, or of two that follow each other. */
 export const areNeighbours = (a: string, b: string): boolean =>
   numbersOf(a)[0] === numbersOf(b)[0] && Math.abs(compareReleases(a, b)) <= 1;
+
+/** Whether `to` opens the data of `from`, and works with its agents. */
+export const canUpgrade = (from: string, to: string): boolean =>
+  compareReleases(from, to) <= 0 &&
+  (areNeighbours(from, to) ||
+    (compareReleases(from, FIRST_RELEASE) >= 0 && compareReleases(to, DIRECT_UPGRADES_UNTIL) <= 0));
 
 /** A container of this version cannot exchange processes with a current one, so only a restart of its DRVM replaces it. */
 export const hasOldProcessFormat = (version: string): boolean =>

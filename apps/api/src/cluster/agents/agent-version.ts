@@ -1,4 +1,4 @@
-import { areNeighbours, compareReleases, DrvsError, FIRST_RELEASE } from '@drvs/contracts';
+import { areNeighbours, canUpgrade, compareReleases, DrvsError, FIRST_RELEASE } from '@drvs/contracts';
 import { z } from 'zod';
 
 const Reported = z.object({ agentVersion: z.string() });
@@ -22,7 +22,7 @@ export function versionRefusal(
       { hint: `Install ${before} again. The files are intact, even if the old agent calls them damaged.` },
     );
   }
-  if (areNeighbours(agent, api)) return null;
+  if (canUpgrade(agent, api) || areNeighbours(agent, api)) return null;
   return compareReleases(agent, api) < 0
     ? new DrvsError(
         'StateConflict',

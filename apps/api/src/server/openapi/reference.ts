@@ -35,7 +35,7 @@ function indexPage({ info, paths }: ApiDocument): string {
       '[openapi.json](../../apps/api/openapi.json), served at `/api/v1/openapi.json`.\n' +
       '- GraphQL: [graphql.md](graphql.md), generated from [schema.graphql](../../apps/api/schema.graphql).\n' +
       '- [Errors](errors.md), the same for both.\n' +
-      '- The documents of the last release: [baseline](baseline). CI rejects changes that break them.',
+      '- CI rejects changes that break the API of any release.',
     '## REST routes',
     table(['Route', 'Summary'], rows),
   );
