@@ -1,6 +1,6 @@
 // Runs the benchmarks, one after another (they would take each other's time), and prints each figure as a ratio to a peer
 // that ran in turn with ours. `npm run bench` all, `npm run bench -- migration ipc` some, `-- --list` their names.
-// `consensus/lock,put` runs parts of one that has parts; flags such as --json are handed on.
+// `ipc/local,remote` runs parts of one that has parts; flags such as --json are handed on.
 import { spawnSync } from 'node:child_process';
 import { readdirSync } from 'node:fs';
 import { dirname, join } from 'node:path';

@@ -57,7 +57,7 @@ export async function startServer(moduleUrl, config) {
 }
 
 /** One turn: `callers` lanes each begin a `call(lane, done)` when their last is done. Rate in k/s, p50 in µs. */
-export function drive(callers, call) {
+function drive(callers, call) {
   return new Promise((resolve) => {
     const latencies = [];
     const startMs = performance.now();
@@ -111,16 +111,15 @@ const MODES = {
  * @param peers by name: a call for `drive`, `{ measure(callers, turnMs) }` for one that times itself, or null
  * @param wanted by mode, then by peer: the bound of the ratio, or null for a row without a verdict
  * @param pids the other processes that take part
- * @param leastWarmUps rounds that all contenders run unmeasured in each mode
  */
-export async function compare(report, { name, ours, peers, wanted, pids, leastWarmUps = 0 }) {
+export async function compare(report, { name, ours, peers, wanted, pids }) {
   for (const [mode, { title, callers, figure, unit, bound, warmUps }] of Object.entries(MODES)) {
     const present = Object.keys(wanted[mode] ?? {}).filter((peer) => peers[peer]);
     if (present.length === 0) continue;
     const calls = [ours, ...present.map((peer) => peers[peer])];
     const figures = calls.map(() => []);
     if (mode === 'pinned') pin(pids, '0');
-    for (let round = -Math.max(warmUps, leastWarmUps); round < ROUNDS; round++) {
+    for (let round = -warmUps; round < ROUNDS; round++) {
       for (const [at, call] of calls.entries()) {
         const result = await (call.measure?.(callers, TURN_MS) ?? drive(callers, call));
         if (round >= 0) figures[at].push(result[figure]);

@@ -1,7 +1,8 @@
 // Membership among a thousand nodes in virtual time, and what sensing and gossip cost a real agent.
 import { readdirSync, readFileSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { source } from '../support/source.mjs';
+import { runParts } from './support/rounds.mjs';
+import { source } from './support/source.mjs';
 
 const DEATHS = 3;
 const SETTLE_MS = 12_000;
@@ -42,7 +43,7 @@ async function simulate(nodes) {
   return { frames, seconds, falseDeaths: world.counters.falseDeathsSeen ?? 0 };
 }
 
-export async function measureMembership(report) {
+async function measureMembership(report) {
   const [few, many] = [await simulate(100), await simulate(1_000)];
   const name = '1,000 simulated nodes';
   report.add({ name: `${name}: a death known to all`, unit: 's', ours: many.seconds, wanted: { most: 15 } });
@@ -64,7 +65,7 @@ const cpuMsOf = (pid) =>
     .reduce((sum, ms) => sum + ms);
 
 /** All that an agent with one idle DRVM does: it samples, gossips with another agent, and tells the API, every second. */
-export async function measureSensing(report) {
+async function measureSensing(report) {
   const { AgentWorld } = await source('apps/node-agent/src/testing/agent-process.ts');
   await using one = await AgentWorld.connected();
   await using other = await AgentWorld.create();
@@ -92,3 +93,5 @@ export async function measureSensing(report) {
     wanted: { most: 1 },
   });
 }
+
+await runParts({ detection: measureMembership, sensing: measureSensing });
