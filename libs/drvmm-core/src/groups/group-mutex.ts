@@ -18,7 +18,7 @@ import type { GroupView } from './process-group.js';
  * `entered` in the order of the group's effects; `capture` and `restore` when the group asks for them.
  *
  * Tokens grow as long as the group's state lives: an electorate most of which crashed begins anew. What must survive
- * that is for SyncMachine (docs/internals/groups.md compares them).
+ * that is for SyncMachine (docs/internals/coordination.md compares them).
  */
 export type MutexEffect =
   /** To be multicast, Safe. */

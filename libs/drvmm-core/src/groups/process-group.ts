@@ -39,7 +39,7 @@ import { type Delivery, ViewTraffic, type ViewTrafficOptions } from './view-traf
  * clock that goes forward; for each start at a place a larger life; places of others in `contacts`. Effects are
  * carried out in order. On `capture` it takes its state, as all effects before made it, and gives it with `captured`.
  *
- * What it promises is in docs/internals/groups.md; assumed is nothing but that frames get through now and then.
+ * What it promises is in docs/internals/coordination.md; assumed is nothing but that frames get through now and then.
  *
  * Bounded: members, windows, the queue of what waits to be sent, states that are handed over, places to call.
  */
