@@ -89,6 +89,7 @@ describe('alerts', () => {
     expect((await rules()).map(({ name }) => name).sort()).toEqual([
       'backup-failed',
       'certificate-expiring',
+      'database-restored',
       'disk-full',
       'drvm-unprotected',
       'node-down',

@@ -1,19 +1,26 @@
 import { execFile } from 'node:child_process';
+import { randomUUID } from 'node:crypto';
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { afterAll, afterEach, beforeAll, describe, expect, test } from '@jest/globals';
 import pg from 'pg';
+import { LeaseLoop } from '../../apps/api/src/drvms/leases/lease-loop.js';
+import { OperationQueue } from '../../apps/api/src/operations/operation-queue.js';
 import { SYSTEM } from '../../apps/api/src/platform/access/actor.js';
+import { Database } from '../../apps/api/src/platform/database/database.js';
 import { migrate } from '../../apps/api/src/platform/database/migrator.js';
 import { EventsService } from '../../apps/api/src/platform/events/events.service.js';
+import { RetentionService } from '../../apps/api/src/platform/retention/retention.service.js';
 import { preparePostgres } from '../../apps/cli/src/stack/postgres.js';
-import { startApi, type TestApi } from '../support/api.js';
+import { ApiClient, startApi, type TestApi } from '../support/api.js';
 import { TestCluster, until } from '../support/cluster.js';
 import { startPostgres, startServerWithoutRoles, type TestPostgres } from '../support/postgres.js';
 import { sql } from '../support/sql.js';
 import { WebhookReceiver } from '../support/webhook-receiver.js';
+
+const DAY_MS = 86_400_000;
 
 let postgres: TestPostgres;
 let source: string;
@@ -150,6 +157,90 @@ describe('a dump restored on a new server', () => {
     await migrate(owner);
     expect(Number((await sql(owner, event('next')))[0].id) - Number(id)).toBeLessThan(5);
   });
+
+  test('deletes nothing until it is confirmed, and leases that had ended are then kept anew', async () => {
+    const { pool, unrestricted: before } = api.app.get(Database);
+    const { id: tenantId } = await before.tenant.findUniqueOrThrow({ where: { name: 'physics' } });
+    const drvm = async (name) =>
+      (
+        await before.drvm.create({
+          data: { name, tenantId, dvos: 'mol', state: 'stopped', wantedState: 'stopped' },
+        })
+      ).id;
+    const ids = { ended: await drvm('ended'), due: await drvm('due'), doomed: await drvm('doomed') };
+    const [startsAt, endsAt] = [400, 300].map((days) => new Date(Date.now() - days * DAY_MS));
+    const terms = { tenantId, startsAt, endsAt, keepSeconds: 86_400 };
+    // From here on, the source only serves as the dump.
+    await api.app.get(LeaseLoop).stop();
+    await api.app.get(OperationQueue).stop();
+    await api.app.get(RetentionService).stop();
+    await before.lease.create({ data: { drvmId: ids.ended, ...terms, state: 'ended', endedAt: endsAt } });
+    await before.lease.create({ data: { drvmId: ids.due, ...terms } });
+    await before.drvmTombstone.createMany({ data: [{ drvmId: ids.doomed }, { drvmId: randomUUID() }] });
+    const unfinished = { subject: 'test', requestedBy: 'user/test' };
+    await before.operation.createMany({
+      data: [
+        { ...unfinished, kind: 'drvm.delete', state: 'running', drvmId: ids.doomed },
+        { ...unfinished, kind: 'drvm.start', drvmId: ids.due, params: { reset: { from: 'empty' } } },
+        ...['image.delete', 'image.pull', 'backup.prune'].map((kind) => ({ ...unfinished, kind })),
+      ],
+    });
+    await pool.query(`INSERT INTO event (kind, text, at) VALUES ('old.event', 'old', $1)`, [endsAt]);
+
+    const { superuser } = await restore({ as: 'superuser' });
+    const restored = await startApi(superuser, files);
+    cleanUps.push(() => restored.stop());
+    const admin = new ApiClient(restored.url, api.admin.token);
+    const db = restored.app.get(Database).unrestricted;
+    const sweep = async () => {
+      await restored.app.get(LeaseLoop).look();
+      await restored.app.get(RetentionService).sweep();
+      return {
+        operations: await db.operation.count({ where: { state: { not: 'cancelled' } } }),
+        oldEvents: await db.event.count({ where: { kind: 'old.event' } }),
+        leases: (await db.lease.findMany({ orderBy: { state: 'asc' } })).map(({ state }) => state),
+        tombstones: (await db.drvmTombstone.findMany()).map(({ isHeld }) => isHeld),
+      };
+    };
+    expect(await sweep()).toEqual({
+      operations: 0,
+      oldEvents: 1,
+      leases: ['active', 'ended'],
+      tombstones: [true],
+    });
+    expect((await admin.get('/drvms/ended/lease')).expect(200)).toMatchObject({
+      isHeld: true,
+      filesUntil: null,
+    });
+    expect((await admin.get('/recovery')).expect(200).leases.map(({ drvm }) => drvm)).toEqual([
+      'due',
+      'ended',
+    ]);
+    await until('the alert', () => db.alert.count({ where: { rule: { name: 'database-restored' } } }));
+    const { id } = (await admin.post('/backups/prune')).expect(202);
+    expect((await admin.get(`/operations/${id}/wait?timeoutSeconds=60`)).expect(200)).toMatchObject({
+      state: 'succeeded',
+      steps: [{ state: 'skipped' }],
+    });
+    const dean = await restored.clientFor('tenant-admin', 'physics');
+    (await dean.post('/recovery/confirm')).expect(403);
+
+    const confirmedAt = Date.now();
+    (await admin.post('/recovery/confirm')).expect(200);
+    await until('the lease ends', async () => (await sweep()).leases[0] === 'ended');
+    expect(await sweep()).toEqual({
+      operations: 1,
+      oldEvents: 0,
+      leases: ['ended', 'ended'],
+      tombstones: [false],
+    });
+    for (const name of ['due', 'ended']) {
+      const { filesUntil } = (await admin.get(`/drvms/${name}/lease`)).expect(200);
+      expect(Date.parse(filesUntil)).toBeGreaterThanOrEqual(confirmedAt + DAY_MS);
+    }
+    await migrate(superuser);
+    expect((await admin.get('/recovery')).expect(200)).toMatchObject({ restoredAt: null, leases: [] });
+  }, 120_000);
 
   test('is repaired unaided by a role that may create roles, and refused by one that does not own it', async () => {
     const { owner, superuser } = await restore({ dumpOptions: ['--no-acl'], as: 'superuser' });

@@ -282,6 +282,46 @@ describe('the permission matrix', () => {
     120_000,
   );
 
+  test('closes a quarantined DRVM, open or shared, to all but administrators', async () => {
+    const db = site.database.unrestricted;
+    const open = await create('matrix-open');
+    await addBackup(open);
+    const { id: nodeId } = await db.node.create({
+      data: { name: 'away', credentialHash: 'away', agentVersion: '0.2.0', inventory: {} },
+    });
+    const copy = { nodeId, reason: 'newer', role: 'primary', state: 'running' };
+    await db.quarantinedCopy.createMany({ data: [open, samples.id].map((drvmId) => ({ drvmId, ...copy })) });
+    try {
+      const wrong = [];
+      for (const [who, id] of [
+        ['classmate', open],
+        ['auditor', open],
+        ['ana', samples.id],
+      ]) {
+        for (const call of calls) {
+          if (who === 'auditor' && NEEDED[call.name] === 'none') continue;
+          const values = { ...samples, drvm: id, id, ...(/rename/.test(call.name) && { to: '/b' }) };
+          const { code, text } = await call.send(site.api.url, as[who].token, values, ['owner']);
+          if (!['NotFound', 'NotAllowed'].includes(code)) wrong.push([who, call.name, text]);
+        }
+        const { problem } = await openSocket(who, `port-forward?drvm=${id}&port=80`).closed;
+        if (problem.code !== 'NotAllowed') wrong.push([who, 'port-forward', problem.detail]);
+      }
+      expect(wrong).toEqual([]);
+      for (const path of ['drvms', 'home', 'backups', 'events', 'operations'])
+        expect(JSON.stringify((await as.ana.get(`/${path}`)).expect(200))).not.toContain('matrix');
+      expect((await as.ana.get('/drvms/matrix/files?path=/')).expect(403).detail).toContain('is closed');
+      // Who could not see it before learns nothing now.
+      (await as.classmate.get('/drvms/matrix/files?path=/')).expect(404);
+      (await as.teacher.get('/drvms/matrix/processes')).expect(200);
+    } finally {
+      await db.node.delete({ where: { id: nodeId } });
+    }
+    (await as.classmate.get('/drvms/matrix-open/processes')).expect(200);
+    await ended(as.teacher, (await as.teacher.delete('/drvms/matrix-open')).expect(202));
+    await db.backup.deleteMany({ where: { drvmId: open } });
+  }, 120_000);
+
   test('lets only those who may use a DRVM forward a port', async () => {
     const refusals = {};
     for (const who of Object.keys(ACCESS)) {

@@ -1,6 +1,9 @@
-import { existsSync } from 'node:fs';
+import { existsSync, readFileSync } from 'node:fs';
+import { join } from 'node:path';
 import { afterEach, expect, test } from '@jest/globals';
+import { newApiToken } from '../../apps/api/src/platform/access/secrets.js';
 import { Site, soon } from '../support/site.js';
+import { sql } from '../support/sql.js';
 
 const TIMEOUT_MS = 400_000;
 let site: Site;
@@ -117,6 +120,103 @@ test(
     });
     expect(await site.read('found')).toBe('moved');
     expect(await site.read('lab')).toBe('written after the failover');
+  },
+  TIMEOUT_MS,
+);
+
+/** @returns the token of a new member of physics */
+async function addMember(name) {
+  const { id, token, hash } = newApiToken();
+  await sql(
+    site.databaseUrl,
+    `WITH person AS (INSERT INTO app_user (id, name, role, tenant_id, password_hash)
+       SELECT gen_random_uuid(), '${name}', 'member', id, '' FROM tenant RETURNING *)
+     INSERT INTO api_token (id, hash, name, role, tenant_id, created_by_id)
+       SELECT '${id}', '${hash}', name, role, tenant_id, id FROM person`,
+  );
+  return token;
+}
+
+async function untilNodeHasSpecs(node) {
+  await soon(`${node} has its specs`, async () =>
+    (await sql(site.databaseUrl, 'SELECT drvm_id, spec_generation FROM slice')).every(
+      ({ drvm_id, spec_generation }) =>
+        readFileSync(join(site.folderOf(node, { id: drvm_id }), 'spec.json'), 'utf8').includes(
+          spec_generation,
+        ),
+    ),
+  );
+}
+
+test(
+  'access that was withdrawn after the backup stays closed, and a lease that was extended deletes nothing',
+  async () => {
+    site = await Site.start('a');
+    const tokens = {};
+    for (const name of ['ana', 'bruno', 'carla', 'dora']) tokens[name] = await addMember(name);
+    await site.rest('POST', 'groups', { name: 'tutors', tenant: 'physics', members: ['carla'] });
+    const [leased] = await Promise.all([
+      site.create('leased', ['a']),
+      site.create('open', ['a']),
+      site.create('shared', ['a'], { owner: 'ana' }),
+    ]);
+    for (const grantee of ['bruno', 'group:tutors', 'dora'])
+      await site.rest('PUT', `drvms/shared/shares/${grantee}`, { access: 'use' });
+    await site.rest('PUT', 'drvms/leased/lease', { forSeconds: 3_600, keepSeconds: 3_600 });
+    await Promise.all(['leased', 'open'].map((name) => site.operate('POST', `drvms/${name}/stop`)));
+    const readers = async (drvm) => {
+      const reads = Object.entries(tokens).map(([name, token]) =>
+        site.rest('GET', `drvms/${drvm}/runs`, undefined, token).then(
+          () => [name],
+          ({ message }) => expect(message).toMatch(/NotAllowed|NotFound/) ?? [],
+        ),
+      );
+      return (await Promise.all(reads)).flat();
+    };
+    const isHeld = async () => (await site.rest('GET', 'recovery')).restoredAt !== null;
+
+    // Only the node can tell that these files of the database are out of date.
+    const restoreFiles = await site.copyDatabase();
+    await site.rest('POST', 'drvms/leased/lease/extend', { bySeconds: 86_400 });
+    await untilNodeHasSpecs('a');
+    expect(await isHeld()).toBe(false);
+    await restoreFiles();
+    await soon('the hold', isHeld);
+    await untilNodeHasSpecs('a');
+    await site.untilQuarantined();
+    await sql(
+      site.databaseUrl,
+      `UPDATE lease SET state = 'ended', starts_at = '2020-01-01', ends_at = '2020-02-01', ended_at = '2020-02-01'`,
+    );
+
+    const restore = await site.dump();
+    await site.rest('POST', 'drvms/leased/lease/extend', { bySeconds: 86_400 });
+    await site.rest('PUT', 'drvms/open/owner', { owner: 'ana' });
+    await site.rest('DELETE', 'drvms/shared/shares/bruno');
+    await site.rest('PATCH', 'groups/tutors', { remove: ['carla'] });
+    await untilNodeHasSpecs('a');
+    await site.killAgent('a');
+    await restore();
+    expect(await readers('leased')).toEqual([]);
+    await site.startNode('a');
+    await site.untilQuarantined('open a newer', 'shared a newer');
+    await soon('the unchanged DRVM opens', async () => (await readers('leased')).length === 4);
+    expect([await readers('open'), await readers('shared')]).toEqual([[], []]);
+
+    const { stdout } = await site.drvs('quarantine adopt --all');
+    expect(String(stdout).match(/(?<=warning: )[^,]*/g)).toEqual([
+      'it is private',
+      'its share with bruno (use) may have been withdrawn',
+      'its share with group:tutors (use) may have been withdrawn',
+    ]);
+    expect([await readers('open'), await readers('shared')]).toEqual([['ana'], ['ana', 'dora']]);
+
+    expect(String((await site.drvs('recovery status')).stdout)).toContain('the lease of physics~leased');
+    expect(await site.drvs('recovery confirm --yes')).toMatchObject({ code: 0 });
+    expect(await isHeld()).toBe(false);
+    await site.rest('POST', 'drvms/leased/lease/extend', { bySeconds: 86_400 });
+    await site.operate('POST', 'drvms/leased/start');
+    expect(await site.read('leased')).toBe(leased.name);
   },
   TIMEOUT_MS,
 );

@@ -10,6 +10,7 @@ import { postgresEnvironment, preparePostgres } from '../../apps/cli/src/stack/p
 import { runCommand } from '../../apps/cli/src/testing/command-line.js';
 import { ApiProcess } from './api-process.js';
 import { startPostgres, type TestPostgres } from './postgres.js';
+import { sql } from './sql.js';
 import { eventually, ROOT } from './stack.js';
 
 const run = promisify(execFile);
@@ -132,6 +133,23 @@ export class Site {
       await client('psql', ['-v', 'ON_ERROR_STOP=1', '--file', file, this.databaseUrl]);
       await this.api.start();
     };
+  }
+
+  /** As `dump`, but a copy of the database's files, whose restore leaves no trace in the database. */
+  async copyDatabase() {
+    const { href: server } = new URL('/postgres', this.databaseUrl);
+    const name = new URL(this.databaseUrl).pathname.slice(1);
+    const whileStopped = async (...statements: string[]) => {
+      await this.api.kill();
+      for (const statement of statements) await sql(server, statement);
+      await this.api.start();
+    };
+    await whileStopped(
+      `SELECT pg_terminate_backend(pid, 60000) FROM pg_stat_activity WHERE datname = '${name}'`,
+      `CREATE DATABASE ${name}_copy TEMPLATE ${name}`,
+    );
+    return () =>
+      whileStopped(`DROP DATABASE ${name} WITH (FORCE)`, `ALTER DATABASE ${name}_copy RENAME TO ${name}`);
   }
 
   drvs(line: string) {

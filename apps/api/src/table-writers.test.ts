@@ -11,7 +11,9 @@ const EXCEPTIONS = {
   // Deletes expired rows, and lies below their owners.
   'platform/retention/retention.service.ts': /./,
   // One SQL script adjusts a restored database before any API process starts.
-  'drvms/backups/restore-control-plane.ts': /^(setting|backup_state|operation|api_token)$/,
+  'drvms/backups/restore-control-plane.ts': /^(setting|backup_state|api_token)$/,
+  // So does this one, for every kind of dump.
+  'platform/database/restore-detection.ts': /^(drvm|drvm_tombstone|operation|unreviewed_node)$/,
   // Re-keying discards the stored responses, which are encrypted with the old secret.
   'server/secret/installation-secret.ts': /^idempotency_key$/,
   // Extends the nodes' grace period after an outage of the API, and lies below their repository.

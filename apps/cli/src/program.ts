@@ -29,6 +29,7 @@ import { registerProcess } from './commands/process.js';
 import { registerProtocols } from './commands/protocols.js';
 import { registerQuarantine } from './commands/quarantine.js';
 import { registerQuota } from './commands/quota.js';
+import { registerRecovery } from './commands/recovery.js';
 import { registerRun } from './commands/run.js';
 import { registerRuns } from './commands/runs.js';
 import { registerSchedule } from './commands/schedule.js';
@@ -61,6 +62,7 @@ export function buildProgram(shell: Shell): Command {
   registerNode(program, shell);
   registerUpgrade(program, shell);
   registerQuarantine(program, shell);
+  registerRecovery(program, shell);
   registerTenant(program, shell);
   registerQuota(program, shell);
   registerUser(program, shell);

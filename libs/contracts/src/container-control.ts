@@ -9,6 +9,7 @@ import { ResourceAmounts } from './resources.js';
 import { ExtentStatus, StorageSpec, StorageStatus, StorageVersion } from './storage.js';
 import { ResumeRefusal, SuspendMethods } from './suspension.js';
 import { Tuning } from './tuning.js';
+import { SHARE_ACCESS } from './views/enumerations.js';
 
 /**
  * What an agent and a container say to each other over the container's control socket (RpcPeer on a Unix socket,
@@ -96,6 +97,16 @@ export const NetworkGrants = z.object({
 });
 export type NetworkGrants = z.infer<typeof NetworkGrants>;
 
+/** A share, as nodes keep it for a database that is restored from before its withdrawal. */
+export const RecordedShare = z.object({
+  /** The id of a user or group. */
+  grantee: z.string(),
+  access: z.enum(SHARE_ACCESS),
+  /** How often people were removed from the group. */
+  removals: z.int().optional(),
+});
+export type RecordedShare = z.infer<typeof RecordedShare>;
+
 /** All a container needs to start; the agent keeps it on disk and can start the container again without the API. */
 export const ContainerSpec = z.object({
   drvmId: z.string(),
@@ -129,6 +140,8 @@ export const ContainerSpec = z.object({
       ceiling: ResourceAmounts,
       exclusive: z.boolean(),
       deviceKeys: z.array(z.string()),
+      /** Of a private DRVM. */
+      shares: z.array(RecordedShare).optional(),
     })
     .optional(),
   /** Of this node. */

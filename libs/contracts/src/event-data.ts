@@ -7,6 +7,8 @@ export const EVENT_DATA = {
   'alert.resolved': ['rule', 'subject', 'metric', 'value', 'threshold'],
   'backup.created': ['backup', 'subject'],
   'backup.restored': ['backup'],
+  'database.confirmed': ['by'],
+  'database.restored': [],
   'device.attached': ['by', 'device'],
   'device.detached': ['by', 'device'],
   'device.plugged': [],

@@ -43,3 +43,18 @@ export const AdoptedDrvm = z.object({
   warnings: z.array(z.string()).describe('What could not be restored'),
 });
 export type AdoptedDrvm = z.infer<typeof AdoptedDrvm>;
+
+export const RecoveryView = z.object({
+  restoredAt: z
+    .string()
+    .nullable()
+    .describe('When the restore was detected; null if none awaits confirmation'),
+  leases: z
+    .array(z.object({ drvm: z.string(), tenant: z.string(), endsAt: z.string(), keepSeconds: z.int() }))
+    .describe('They stop and delete nothing until the confirmation, or until they get a new end'),
+  deletions: z.array(z.string()).describe('Quarantined DRVMs that the confirmation erases'),
+  silentNodes: z
+    .array(z.string())
+    .describe('Nodes that have not reported since; their DRVMs are closed to members'),
+});
+export type RecoveryView = z.infer<typeof RecoveryView>;

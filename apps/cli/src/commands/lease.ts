@@ -106,7 +106,7 @@ function factsOf(lease: LeaseView): [string, string | null][] {
   const { idleAction, idleAfterSeconds, filesUntil } = lease;
   return [
     ['DRVM', lease.drvm],
-    ['State', lease.state],
+    ['State', lease.isHeld ? `${lease.state}, on hold after a restore of the database` : lease.state],
     ['From', formatInstant(lease.startsAt)],
     ['Until', formatInstant(lease.endsAt)],
     ['Files until', filesUntil && formatInstant(filesUntil)],

@@ -173,7 +173,7 @@ async function restoreStack(
   const settings = { root, folder, stack, postgres, hasPortal: false, env: shell.env };
   const { backup, createdAt, nodes: names } = await restoreControlPlane(settings, repository, options.backup);
   shell.note(
-    `restored the backup ${backup} of ${createdAt}; for the files of DRVMs, run \`drvs backup restore --lost\``,
+    `restored the backup ${backup} of ${createdAt}; for the files of DRVMs, run \`drvs backup restore --lost\`, then \`drvs recovery confirm\``,
   );
   const count = Math.min(
     NODES_MAX,

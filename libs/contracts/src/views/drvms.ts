@@ -107,7 +107,13 @@ export const LeaseView = z.object({
   state: z.enum(['active', 'ended']),
   startsAt: Timestamp,
   endsAt: Timestamp,
-  filesUntil: Timestamp.nullable().describe('When its files are deleted; null while the lease is active'),
+  filesUntil: Timestamp.nullable().describe(
+    'When its files are deleted; null while the lease is active or on hold',
+  ),
+  isHeld: z
+    .boolean()
+    .optional()
+    .describe('It is from a restored database that is not confirmed yet, and stops and deletes nothing'),
   keepSeconds: z.int(),
   idleAction: z.enum(IDLE_ACTIONS).nullable(),
   idleAfterSeconds: z.int().nullable(),

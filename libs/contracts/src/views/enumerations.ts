@@ -76,6 +76,7 @@ export const ALERT_METRICS = [
   'webhook.dead',
   'backup.failed',
   'certificate.expiry',
+  'database.restored',
 ] as const;
 export type AlertMetric = (typeof ALERT_METRICS)[number];
 

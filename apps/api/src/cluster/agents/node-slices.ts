@@ -7,6 +7,8 @@ import { Database } from '../../platform/database/database.js';
 export interface ExpectedSlice {
   index: number;
   specGeneration: bigint;
+  /** A container with an older spec is updated even while it is stopped. */
+  termsGeneration: bigint;
   host: string | null;
   certificate: string | null;
   drvm: {
@@ -23,6 +25,7 @@ interface Row {
   node_id: string;
   slice_index: number;
   spec_generation: string;
+  terms_generation: string;
   host: string | null;
   certificate: string | null;
   id: string;
@@ -38,8 +41,8 @@ export const IS_BUSY = `EXISTS (SELECT FROM operation o WHERE o.drvm_id = d.id A
 
 const SLICES = {
   name: 'expected-slices',
-  text: `SELECT s.node_id::text, s.slice_index, s.spec_generation::text, s.host, s.certificate, d.id::text, d.name, d.state::text,
-      d.wanted_state::text,
+  text: `SELECT s.node_id::text, s.slice_index, s.spec_generation::text, s.terms_generation::text, s.host, s.certificate,
+      d.id::text, d.name, d.state::text, d.wanted_state::text,
       ${IS_BUSY}
         OR EXISTS (SELECT FROM quarantined_copy q WHERE q.drvm_id = d.id AND q.reason = 'newer') AS is_busy
     FROM slice s JOIN drvm d ON d.id = s.drvm_id WHERE s.node_id = ANY($1::uuid[])`,
@@ -64,6 +67,7 @@ export class NodeSlices {
 const expectedOf = (row: Row): ExpectedSlice => ({
   index: row.slice_index,
   specGeneration: BigInt(row.spec_generation),
+  termsGeneration: BigInt(row.terms_generation),
   host: row.host,
   certificate: row.certificate,
   drvm: {

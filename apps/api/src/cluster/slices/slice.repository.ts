@@ -200,6 +200,11 @@ export const sliceRepository = {
     await tx.$executeRaw`UPDATE slice SET spec_generation = nextval('slice_spec_generation') WHERE drvm_id = ${drvmId}::uuid`;
   },
 
+  /** As `renewSpecsOfDrvm`, and stopped containers get the spec too. */
+  async renewTerms(tx: Writer, drvmId: string): Promise<void> {
+    await tx.$executeRaw`SELECT renew_terms(${drvmId}::uuid)`;
+  },
+
   async renewSpecsOfDrvmsOn(tx: Writer, nodeId: string): Promise<void> {
     await tx.$executeRaw`UPDATE slice SET spec_generation = nextval('slice_spec_generation')
     WHERE drvm_id IN (SELECT drvm_id FROM slice WHERE node_id = ${nodeId}::uuid)`;

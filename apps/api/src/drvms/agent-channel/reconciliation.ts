@@ -23,7 +23,8 @@ const UPDATE_TIMEOUT_MS = 10_000;
  * - a folder whose deletion is recorded is erased, and one that the ledger cannot account for is quarantined (CopyReview);
  * - the peers of a container that has another address are told;
  * - a container that should be stopped is stopped;
- * - a container that runs under an older specification than it should gets the newer one as it runs;
+ * - a container that runs under an older specification than it should gets the newer one as it runs, and a stopped
+ *   one when its owner, shares or lease have changed;
  * - a container that should run and is missing or stopped is brought back by a start of its DRVM. One that failed is
  *   its agent's to start again.
  * A DRVM with an operation under way is left alone: the operation knows what it does.
@@ -65,7 +66,7 @@ export class Reconciliation {
     const held = new Map(containers.map((container) => [container.drvmId, container]));
     const quarantined = await this.copies.review(link, containers, slices);
     this.#firstReview(link).resolve();
-    for (const { drvm, index, specGeneration, certificate, host } of slices) {
+    for (const { drvm, index, specGeneration, termsGeneration, certificate, host } of slices) {
       if (drvm.isBusy || drvm.state === 'creating' || quarantined.includes(drvm.id)) continue;
       const container = held.get(drvm.id);
       if (container?.host && host !== null && container.host !== host)
@@ -88,8 +89,11 @@ export class Reconciliation {
       } else if (
         container &&
         certificate !== null &&
-        state !== 'stopped' &&
-        container.generation < Number(specGeneration)
+        (state === 'stopped'
+          ? drvm.wantedState === 'stopped' &&
+            container.generation > 0 &&
+            container.generation < termsGeneration
+          : container.generation < specGeneration)
       ) {
         await this.#once(`${key}/update`, () => this.#update(link, drvm.id, index));
       }

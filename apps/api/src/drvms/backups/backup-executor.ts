@@ -11,6 +11,7 @@ import type {
 import { CONFIG, type Config } from '../../platform/config/config.js';
 import { SecretBox } from '../../platform/config/secret-box.js';
 import { Database } from '../../platform/database/database.js';
+import { unconfirmedRestore } from '../../platform/database/restore-detection.js';
 import type { NodeJobOptions } from '../../platform/jobs/node-jobs.js';
 import { SettingsService } from '../../platform/settings/settings.service.js';
 import { LifecycleExecutor } from '../lifecycle/lifecycle-executor.js';
@@ -145,6 +146,8 @@ export class BackupExecutor implements StepExecutor<BackupPlannedStep> {
   }
 
   async #prune({ work, signal }: BackupStep): Promise<StepOutcome> {
+    if (work.backup === undefined && (await unconfirmedRestore(this.database.unrestricted)))
+      return { result: { removed: [] }, skipped: 'retention is on hold until `drvs recovery confirm`' };
     const policy = await this.settings.get('backup.schedule');
     const inUse = await this.database.unrestricted.$queryRaw<{ id: string }[]>`
       SELECT params ->> 'backup' AS id FROM operation

@@ -7,7 +7,6 @@ import { newApiToken } from '../../platform/access/secrets.js';
 import type { Config } from '../../platform/config/config.js';
 import { SecretBox } from '../../platform/config/secret-box.js';
 import type { RepositorySetting } from '../../platform/settings/backup-settings.js';
-import { STOP_IMPORTED_DRVMS } from '../state/drvm.repository.js';
 import { AUDIT_FOLDER, DUMP_NAME, SECRET_NAME, withScratchFolder } from './control-plane.js';
 import { runPostgresClient } from './postgres-client.js';
 import { Restic } from './restic.js';
@@ -123,10 +122,7 @@ async function installSecret(path: string, secret: Buffer): Promise<void> {
   await writeFile(path, secret, { mode: 0o600, flag: 'wx', flush: true });
 }
 
-/**
- * The restored cluster uses the repository where it is now, and scans it. Backups and restores that were under way are not
- * taken up: a restore would overwrite newer files, and the backup that made this dump would run again.
- */
+/** The restored cluster uses the repository where it is now, and scans it. The API's first start does the rest (`adjustAfterRestore`). */
 function adjustments(
   secrets: SecretBox,
   repository: RepositorySetting,
@@ -140,10 +136,6 @@ function adjustments(
       ON CONFLICT (key) DO UPDATE SET value = excluded.value;
     ${DISCONNECT_NODES};
     UPDATE backup_state SET location = NULL, schedule = NULL, next_run_at = NULL, run_started_at = NULL;
-    ${STOP_IMPORTED_DRVMS};
-    UPDATE operation SET state = 'cancelled', ended_at = now(),
-        error = '{"code": "Cancelled", "message": "The control plane was restored from a backup"}'
-      WHERE state IN ('queued', 'running') AND (kind LIKE 'backup.%' OR kind IN ('drvm.backup', 'drvm.restore', 'drvm.import'));
     INSERT INTO api_token (id, hash, name, role)
       VALUES (${pg.escapeLiteral(token.id)}, ${pg.escapeLiteral(token.hash)}, 'restore', 'supra-admin');
   `;

@@ -35,7 +35,7 @@ export async function extendLeases(tx: Transaction, course: CourseRow, before: D
   await leaseRepository.reviseAll(
     tx,
     { drvmId: { in: drvmIds }, endsAt: { lt: endsAt } },
-    { endsAt, state: 'active', endedAt: null, warnedSeconds: warningsPassed(endsAt) },
+    { endsAt, state: 'active', endedAt: null, isHeld: false, warnedSeconds: warningsPassed(endsAt) },
   );
   // Once a course has an end, a DRVM without a lease is one whose lease was removed on purpose.
   if (before === null) await addLeases(tx, course, drvmIds);
@@ -57,6 +57,7 @@ export async function endLeases(tx: Transaction, course: CourseRow, keptBefore: 
   );
   // The period counts from now also where the lease had ended, or a shorter one could be over already.
   await leaseRepository.reviseAll(tx, { ...own, state: 'ended' }, { endedAt: endsAt });
+  await leaseRepository.reviseAll(tx, { ...own, isHeld: true }, { isHeld: false });
   await addLeases(tx, course, drvmIds);
 }
 

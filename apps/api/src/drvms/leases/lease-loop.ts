@@ -68,7 +68,12 @@ export class LeaseLoop extends RecurringService {
       });
       // The DRVMs are read by a second statement, and one may have been deleted in between.
       for (const lease of leases.filter(({ drvm }) => drvm !== null)) {
-        for (const effect of lookAtLease(factsOf(lease), drvmFactsOf(lease), nowMs, isSure)) {
+        for (const effect of lookAtLease(
+          factsOf(lease),
+          drvmFactsOf(lease),
+          nowMs,
+          isSure && !lease.isHeld,
+        )) {
           held.throwIfAborted();
           await this.#carryOut(lease, effect, nowMs).catch((error: unknown) =>
             this.#failed(lease, effect, error),

@@ -156,7 +156,7 @@ const keptTermsOf = ({ keepSeconds, idleAction, idleAfterSeconds }: Lease): Leas
 });
 
 function leaseViewOf(lease: Lease, drvm: { id: string; name: string; tenant: { name: string } }): LeaseView {
-  const { endedAt, keepSeconds } = lease;
+  const { endedAt, keepSeconds, isHeld } = lease;
   return {
     drvm: drvm.name,
     drvmId: drvm.id,
@@ -164,7 +164,9 @@ function leaseViewOf(lease: Lease, drvm: { id: string; name: string; tenant: { n
     state: lease.state === 'ended' ? 'ended' : 'active',
     startsAt: lease.startsAt.toISOString(),
     endsAt: lease.endsAt.toISOString(),
-    filesUntil: endedAt === null ? null : new Date(endedAt.getTime() + keepSeconds * 1000).toISOString(),
+    filesUntil:
+      endedAt === null || isHeld ? null : new Date(endedAt.getTime() + keepSeconds * 1000).toISOString(),
+    isHeld,
     keepSeconds,
     idleAction: lease.idleAction as LeaseView['idleAction'],
     idleAfterSeconds: lease.idleAfterSeconds,

@@ -42,7 +42,7 @@ export type LeaseEffect =
 /** Before the end, largest first. */
 export const WARNINGS_S = [7 * 86_400, 86_400, 3_600, 300] as const;
 
-/** @param isSure false right after the clock has jumped forward: then nothing is stopped, ended or deleted yet */
+/** @param isSure false right after the clock has jumped forward, and for a lease on hold: then nothing is stopped, ended or deleted yet */
 export function lookAtLease(
   lease: LeaseFacts,
   drvm: DrvmFacts,

@@ -11,6 +11,7 @@ import { leaseRepository } from '../state/lease.repository.js';
 import { portRepository } from '../state/port.repository.js';
 import { replacementAuthority } from '../state/sealed-authority.js';
 import { recordAdoption } from '../state/tombstones.js';
+import { adoptAccess } from './adopted-access.js';
 import type { AdoptionPlan, Candidate } from './adoption-plan.js';
 import { quarantineRepository } from './quarantine.repository.js';
 
@@ -31,9 +32,9 @@ export async function writeAdoption(
   secrets: SecretBox,
   adoption: Adoption,
 ): Promise<string[]> {
-  const { drvmId, tenantId, latest, members, wiped } = adoption;
+  const { drvmId, tenantId, recorded, latest, members, wiped } = adoption;
   const authority = await writeDrvm(tx, secrets, adoption);
-  const warnings: string[] = [];
+  const warnings = latest && recorded ? await adoptAccess(tx, recorded, latest) : [];
   const adopted = members.filter(({ reason }) => latest || reason !== null);
   const nodeIds = adopted.map(({ nodeId }) => nodeId);
   const replaced = { drvmId, ...(!latest && { nodeId: { in: nodeIds } }) };

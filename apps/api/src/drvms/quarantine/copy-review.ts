@@ -53,6 +53,7 @@ export class CopyReview {
       const released = { nodeId: link.nodeId, drvmId: { notIn: quarantined } };
       await quarantineRepository.remove(this.database.unrestricted, released);
     }
+    if (!before) await quarantineRepository.markReviewed(this.database.unrestricted, link.nodeId);
     this.#reviewed.set(link, now);
     return quarantined;
   }

@@ -6,6 +6,7 @@ import { AgentLinks } from '../../cluster/agents/agent-links.js';
 import { sliceRepository } from '../../cluster/slices/slice.repository.js';
 import { Database } from '../../platform/database/database.js';
 import { findSpecifiedDrvm, type SpecifiedDrvm, specOf } from '../state/container-spec.js';
+import { unconfirmedShares } from '../state/recorded-shares.js';
 import { describeCopy, roleOf } from '../state/stored-copy.js';
 import { SpecHistory } from './spec-history.js';
 
@@ -22,7 +23,7 @@ export interface FoundCopy {
 /**
  * Decides what becomes of a DRVM's folder on a node. Apart from `drvs quarantine purge`, nothing else lets the API erase one.
  * A folder is erased only if all of these hold:
- * - a tombstone covers it;
+ * - a tombstone covers it, and is not on hold after a restore;
  * - its spec was issued by this database, so that whoever deleted it knew of it;
  * - the whole DRVM was deleted, or the folder has no files, or a primary at least as new has them;
  * - the whole DRVM was deleted, or the folder has no extents, or the primary needs none of them.
@@ -60,21 +61,30 @@ export class CopyVerdicts {
   async #isNewer(found: FoundCopy, drvm: SpecifiedDrvm | null): Promise<boolean> {
     const { generation } = found;
     if (generation <= (drvm?.adoptedGeneration ?? 0)) return false;
-    if (await this.history.isForeign(generation)) return true;
+    if (await this.history.isForeign(generation)) {
+      if (found.copy?.spec) await this.history.recordRestore(generation);
+      return true;
+    }
     const slice = sliceOf(drvm, found);
     return slice !== undefined && generation > slice.specGeneration;
   }
 
-  /** A running container that was only restarted or lent CPU since the dump needs no operator. */
+  /** A running container that was only restarted or lent CPU since the dump needs no operator, nor one whose lease was extended. */
   async #catchUp(found: FoundCopy, drvm: SpecifiedDrvm): Promise<boolean> {
     const slice = sliceOf(drvm, found);
     const { spec, wanted } = found.copy ?? {};
-    if (!spec?.definition || !slice?.certificate || wanted !== 'running' || drvm.wantedState !== 'running')
-      return false;
+    if (!spec?.definition || !slice?.certificate || wanted !== drvm.wantedState) return false;
     if (!isDeepStrictEqual(configurationOf(spec), configurationOf(specOf(drvm, slice.index)))) return false;
+    if (unconfirmedShares(drvm.shares, spec).length > 0) return false;
     const own = spec.peers.find(({ index }) => index === spec.index);
     if (!own || (spec.homeEpoch ?? 0) > drvm.homeEpoch) return false;
     const { certificate } = spec;
+    if (wanted === 'stopped') {
+      if (certificate !== slice.certificate || (spec.stops ?? 0) !== drvm.stops) return false;
+      if (slice.termsGeneration <= spec.generation)
+        await sliceRepository.renewTerms(this.database.unrestricted, drvm.id);
+      return true;
+    }
     if (
       slice.specGeneration > spec.generation &&
       slice.port === own.port &&
@@ -93,7 +103,11 @@ export class CopyVerdicts {
     primaryStates: readonly string[],
   ): Promise<Verdict> {
     const tombstones = await this.database.unrestricted.drvmTombstone.findMany({
-      where: { drvmId, OR: [{ nodeId: null }, { nodeId, sliceIndex: copy?.index ?? undefined }] },
+      where: {
+        drvmId,
+        isHeld: false,
+        OR: [{ nodeId: null }, { nodeId, sliceIndex: copy?.index ?? undefined }],
+      },
     });
     if (tombstones.length === 0) return drvm ? 'detached' : 'unknown';
     if (tombstones.some((tombstone) => tombstone.nodeId === null)) return 'erase';
@@ -132,6 +146,7 @@ function configurationOf(spec: ContainerSpec): unknown {
     JSON.stringify({
       ...spec,
       peers,
+      definition: { ...spec.definition, shares: undefined },
       generation: 0,
       home: 0,
       homeEpoch: 0,

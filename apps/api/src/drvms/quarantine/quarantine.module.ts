@@ -5,13 +5,15 @@ import { CopyReview } from './copy-review.js';
 import { CopyVerdicts } from './copy-verdicts.js';
 import { QuarantineController } from './quarantine.controller.js';
 import { QuarantineService } from './quarantine.service.js';
+import { RecoveryController } from './recovery.controller.js';
+import { RecoveryService } from './recovery.service.js';
 import { SpecHistory } from './spec-history.js';
 
 /** What nodes hold and the database cannot account for. */
 @Module({
   imports: [DrvmStateModule],
-  controllers: [QuarantineController],
-  providers: [AdoptionService, CopyReview, CopyVerdicts, QuarantineService, SpecHistory],
-  exports: [AdoptionService, CopyReview, CopyVerdicts, QuarantineService],
+  controllers: [QuarantineController, RecoveryController],
+  providers: [AdoptionService, CopyReview, CopyVerdicts, QuarantineService, RecoveryService, SpecHistory],
+  exports: [AdoptionService, CopyReview, CopyVerdicts, QuarantineService, RecoveryService],
 })
 export class QuarantineModule {}

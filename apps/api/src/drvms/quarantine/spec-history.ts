@@ -21,6 +21,12 @@ export class SpecHistory implements OnModuleInit {
     await this.database.unrestricted.$executeRaw`SELECT skip_spec_generations(${BigInt(generation)})`;
   }
 
+  /** For a foreign generation. It reveals a restore that left no trace in the database, such as one of its files. */
+  async recordRestore(generation: number): Promise<void> {
+    if (generation > MAX_GENERATION) return;
+    await this.database.unrestricted.$executeRaw`SELECT record_database_restore(${BigInt(generation)})`;
+  }
+
   async isForeign(generation: number): Promise<boolean> {
     const value = BigInt(generation);
     const [row] = await this.database.unrestricted.$queryRaw<{ ahead: boolean; skipped: boolean }[]>`

@@ -101,7 +101,7 @@ async function homeDrvms(
       onDemand,
       access: access(id),
       expiresAt: lease?.endsAt.toISOString() ?? null,
-      deletesAt: lease && deletionOf(lease),
+      deletesAt: lease && !lease.isHeld ? deletionOf(lease) : null,
     }));
   return { drvms, total: first[0]?.total ?? 0 };
 }

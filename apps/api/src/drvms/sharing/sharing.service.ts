@@ -7,9 +7,9 @@ import {
 } from '@drvs/contracts';
 import { Injectable } from '@nestjs/common';
 import { z } from 'zod';
-import { sliceRepository } from '../../cluster/slices/slice.repository.js';
 import { findGroup } from '../../identity/groups/groups.service.js';
 import { findUsersOf } from '../../identity/users/department-users.js';
+import { requireNotQuarantined } from '../../operations/quarantine-guard.js';
 import { type Actor, actorLabel } from '../../platform/access/actor.js';
 import { requirePermission } from '../../platform/access/permissions.js';
 import { AuditService } from '../../platform/audit/audit.service.js';
@@ -21,6 +21,7 @@ import { requireGeneration } from '../../platform/http/etag.js';
 import { drvmRepository } from '../state/drvm.repository.js';
 import { OwnerReference } from '../state/drvm-owner.js';
 import { type DrvmRow, findDrvm } from '../state/drvm-view.js';
+import { shareRepository } from '../state/share.repository.js';
 
 const GROUP_PREFIX = 'group:';
 /** More people than this are a group. */
@@ -63,7 +64,6 @@ export class SharingService {
     return this.#change(actor, reference, generation, async (tx, { id, name, tenant }) => {
       const user = owner === null ? undefined : (await findUsersOf(tx, tenant, [owner], 'owner')).get(owner);
       await drvmRepository.setOwner(tx, id, user?.id ?? null);
-      await sliceRepository.renewSpecsOfDrvm(tx, id);
       return user === undefined
         ? { kind: 'drvm.opened', text: `${by} opened ${name} to the whole department`, data: { by } }
         : {
@@ -94,13 +94,13 @@ export class SharingService {
         );
       }
       const { name, share } = await findGrantee(tx, drvm, grantee);
-      await tx.drvmShare.deleteMany({ where: share });
+      await shareRepository.remove(tx, share);
       if ((await tx.drvmShare.count({ where: { drvmId: drvm.id } })) >= MAX_SHARES) {
         throw new DrvsError('StateConflict', `${drvm.name} has ${MAX_SHARES} shares, which is the limit`, {
           hint: 'Share it with a group instead.',
         });
       }
-      await tx.drvmShare.create({ data: { ...share, access } });
+      await shareRepository.add(tx, [{ ...share, access }]);
       const text = `${by} shared ${drvm.name} with ${name} (${access})`;
       return { kind: 'drvm.shared', text, data: { by, grantee: name, access } };
     });
@@ -110,7 +110,7 @@ export class SharingService {
     const by = actorLabel(actor);
     return this.#change(actor, reference, generation, async (tx, drvm) => {
       const { name, share } = await findGrantee(tx, drvm, grantee);
-      if ((await tx.drvmShare.deleteMany({ where: share })).count === 0) {
+      if ((await shareRepository.remove(tx, share)) === 0) {
         throw new DrvsError('NotFound', `${drvm.name} is not shared with ${name}`, {
           hint: `See \`drvs drvm shares ${drvm.name}\`: the access may come from a group.`,
         });
@@ -136,6 +136,8 @@ export class SharingService {
       await tx.$queryRaw`SELECT 1 FROM drvm WHERE id = ${id}::uuid FOR UPDATE`;
       const drvm = await findDrvm(tx, id);
       requireGeneration(`the DRVM ${drvm.name}`, generation, drvm.generation);
+      // The adoption would overwrite the change.
+      await requireNotQuarantined(tx, id);
       const words = await change(tx, drvm);
       await drvmRepository.revise(tx, id);
       await recordEvent(tx, { ...aboutDrvm(drvm), ...words });
@@ -155,7 +157,7 @@ export async function addManagers(
 ): Promise<void> {
   if (shares.length === 0) return;
   const data = shares.map((share) => ({ ...share, access: 'manage' }));
-  await tx.drvmShare.createMany({ data, skipDuplicates: true });
+  await shareRepository.add(tx, data);
 }
 
 /** @param grantee a user's name or id, or `group:NAME` */

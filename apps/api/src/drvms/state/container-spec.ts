@@ -16,6 +16,7 @@ import type { Prisma } from '../../gen/client.js';
 import type { Transaction } from '../../platform/database/database.js';
 import { digestOf } from './drvm-image.js';
 import { recordedOwnerId } from './drvm-owner.js';
+import { recordedShareOf, WITH_GROUP } from './recorded-shares.js';
 
 const MAX_NAME = 64;
 /** A replicated DRVM is created with three slices at least, and those are numbered from 0. */
@@ -39,6 +40,7 @@ export const WITH_SPEC = {
   },
   devices: { include: { device: true }, orderBy: { id: 'asc' } },
   ports: { orderBy: { port: 'asc' } },
+  shares: WITH_GROUP,
 } satisfies Prisma.DrvmInclude;
 
 export type SpecifiedDrvm = Prisma.DrvmGetPayload<{ include: typeof WITH_SPEC }>;
@@ -91,6 +93,7 @@ export function specOf(drvm: SpecifiedDrvm, index: number, limits?: ResourceAmou
       ceiling: ceilingOf(own),
       exclusive: own.exclusive,
       deviceKeys: drvm.devices.flatMap(({ nodeId, device }) => (nodeId === own.nodeId ? [device.key] : [])),
+      ...(drvm.isPrivate && { shares: drvm.shares.map(recordedShareOf) }),
     },
     devices: drvm.devices
       .flatMap(({ nodeId, device }) => (nodeId === own.nodeId ? givenOf(device) : []))

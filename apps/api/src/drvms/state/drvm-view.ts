@@ -35,8 +35,7 @@ export async function findDrvm(tx: Transaction, reference: string): Promise<Drvm
     take: 2,
   });
   const [row, other] = rows;
-  if (!row)
-    throw new DrvsError('NotFound', `there is no DRVM ${reference}`, { hint: 'See `drvs drvm list`.' });
+  if (!row) throw await notFound(tx, reference);
   if (other) {
     throw new DrvsError('InvalidInput', `several tenants have a DRVM named ${reference}`, {
       field: 'drvm',
@@ -44,4 +43,15 @@ export async function findDrvm(tx: Transaction, reference: string): Promise<Drvm
     });
   }
   return row;
+}
+
+async function notFound(tx: Transaction, reference: string): Promise<DrvsError> {
+  const [closed] = await tx.$queryRaw<
+    { name: string | null }[]
+  >`SELECT closed_drvm_name(${reference}) AS name`;
+  if (!closed?.name)
+    return new DrvsError('NotFound', `there is no DRVM ${reference}`, { hint: 'See `drvs drvm list`.' });
+  return new DrvsError('NotAllowed', `${closed.name} is closed after a restore of the database`, {
+    hint: 'Its files are kept. A supra-administrator opens it: `drvs quarantine list`, `drvs recovery status`.',
+  });
 }

@@ -143,10 +143,6 @@ const STORAGE_VERSIONS = {
     SELECT reports.id::text FROM reports JOIN drvm d ON d.id = reports.drvm_id WHERE reports.version < d.storage_version`,
 };
 
-/** Part of the script that adjusts a restored database: an import that was under way will not finish. */
-export const STOP_IMPORTED_DRVMS = `UPDATE drvm SET state = 'stopped', wanted_state = 'stopped' WHERE id IN (
-      SELECT drvm_id FROM operation WHERE state IN ('queued', 'running') AND kind = 'drvm.import')`;
-
 /**
  * Every write to the table `drvm`, except the insert, which the SQL function `ledger_create` does together with the slices.
  * The caller owns the transaction. A method fails when the DRVM is gone, unless it says otherwise.
@@ -187,6 +183,11 @@ export const drvmRepository = {
   /** Null opens it to the whole department. */
   async setOwner(tx: Writer, id: string, ownerId: string | null): Promise<void> {
     await tx.drvm.update({ where: { id }, data: { ownerId, isPrivate: ownerId !== null } });
+  },
+
+  /** With null, only its shares and the administrators reach it. */
+  async makePrivate(tx: Writer, id: string, ownerId: string | null): Promise<void> {
+    await tx.drvm.update({ where: { id }, data: { ownerId, isPrivate: true } });
   },
 
   async setState(

@@ -9,7 +9,7 @@ type LeaseColumns = Pick<
 >;
 export type LeaseChange = Prisma.LeaseUpdateManyMutationInput;
 
-const REACTIVATED = { state: 'active', endedAt: null, generation: { increment: 1 } };
+const REACTIVATED = { state: 'active', endedAt: null, isHeld: false, generation: { increment: 1 } };
 
 /** Every write to the table `lease`. The caller owns the transaction. */
 export const leaseRepository = {
@@ -58,6 +58,11 @@ export const leaseRepository = {
   },
 
   remove: (tx: Writer, drvmId: string): Promise<Lease> => tx.lease.delete({ where: { drvmId } }),
+
+  /** Those that have ended get their whole keep period again. */
+  releaseHeld: (tx: Transaction): Promise<unknown> =>
+    tx.$executeRaw`UPDATE lease SET is_held = false, generation = generation + 1, idle_since = NULL,
+      ended_at = CASE WHEN state = 'ended' THEN greatest(ended_at, now()) END WHERE is_held`,
 
   async removeIfExpired(tx: Writer, drvmId: string): Promise<boolean> {
     return (await tx.lease.deleteMany({ where: { drvmId, endsAt: { lte: new Date() } } })).count > 0;

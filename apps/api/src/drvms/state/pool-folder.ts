@@ -44,7 +44,7 @@ export async function deleteLeftPoolFolder(
 }
 
 async function isDeletedForGood(tx: Transaction, drvmId: string): Promise<boolean> {
-  const tombstones = await tx.drvmTombstone.count({ where: { drvmId, nodeId: null } });
+  const tombstones = await tx.drvmTombstone.count({ where: { drvmId, nodeId: null, isHeld: false } });
   return tombstones > 0 && (await tx.quarantinedCopy.count({ where: { drvmId } })) === 0;
 }
 

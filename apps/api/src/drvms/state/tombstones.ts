@@ -3,7 +3,11 @@ import type { Transaction } from '../../platform/database/database.js';
 /** Allows every node to erase this DRVM, now or when it returns. */
 export async function recordDeletion(tx: Transaction, drvmId: string): Promise<void> {
   await tx.$executeRaw`INSERT INTO drvm_tombstone (drvm_id) SELECT ${drvmId}::uuid
-    WHERE NOT EXISTS (SELECT FROM drvm_tombstone WHERE drvm_id = ${drvmId}::uuid AND node_id IS NULL)`;
+    WHERE NOT EXISTS (SELECT FROM drvm_tombstone WHERE drvm_id = ${drvmId}::uuid AND node_id IS NULL AND NOT is_held)`;
+}
+
+export async function releaseHeldDeletions(tx: Transaction): Promise<void> {
+  await tx.drvmTombstone.updateMany({ where: { isHeld: true }, data: { isHeld: false } });
 }
 
 /** Allows one node to erase its slice of this DRVM, provided that the primary has the files. */

@@ -39,6 +39,14 @@ export const DEFAULT_RULES: readonly DefaultRule[] = [
     severity: 'critical',
   },
   {
+    name: 'database-restored',
+    metric: 'database.restored',
+    threshold: 0,
+    clearThreshold: 0,
+    forSeconds: 0,
+    severity: 'critical',
+  },
+  {
     name: 'quota-nearly-used',
     metric: 'tenant.quota',
     threshold: 90,

@@ -32,6 +32,7 @@ export const METRIC_MEANING: Readonly<Record<AlertMetric, string>> = {
   'backup.failed': '1 while the latest backup or prune has failed, plus the backups found damaged',
   'webhook.dead': 'dead deliveries that have not been redelivered',
   'certificate.expiry': 'whole days until a certificate or an authority expires',
+  'database.restored': '1 while a restored database awaits confirmation',
 };
 
 const SQL: Readonly<Record<Exclude<AlertMetric, 'drvm.unprotected' | 'certificate.expiry'>, string>> = {
@@ -73,6 +74,8 @@ const SQL: Readonly<Record<Exclude<AlertMetric, 'drvm.unprotected' | 'certificat
       SELECT coalesce('drvm/' || b.tenant || '/' || b.drvm, 'control-plane'), t.id, b.drvm_id
       FROM backup b LEFT JOIN tenant t ON t.id = b.tenant_id WHERE b.damage IS NOT NULL AND NOT b.is_foreign
     ) faults GROUP BY subject, tenant_id`,
+  'database.restored': `SELECT DISTINCT 'cluster' AS subject, NULL::text AS tenant_id, 1::float8 AS value
+    FROM database_restore WHERE confirmed_at IS NULL`,
   'webhook.dead': `SELECT 'webhook/' || webhook_id AS subject, tenant_id::text AS tenant_id, count(*)::float8 AS value
     FROM webhook_delivery WHERE state = 'dead' GROUP BY webhook_id, tenant_id`,
 };

@@ -1,6 +1,7 @@
 import { Redis } from 'ioredis';
 import { liveListeners } from '../../platform/api-processes/api-processes.js';
 import type { Transaction } from '../../platform/database/database.js';
+import { unconfirmedRestore } from '../../platform/database/restore-detection.js';
 import { certificateExpiries, EXPIRY_WARNING_DAYS, type Expiry } from '../metrics/certificate-expiries.js';
 import { lastBackups } from '../metrics/last-backups.js';
 import { failed, ok, someOf, type Verdict, warning } from './findings.js';
@@ -62,6 +63,12 @@ export async function checkDatabase(tx: Transaction, poolSize: number): Promise<
   if (unsafe.length > 0) {
     const losesData = unsafe.some((name) => name !== 'autovacuum');
     return (losesData ? failed : warning)(`${unsafe.join(' and ')} off`, 'Turn it on in postgresql.conf.');
+  }
+  if (await unconfirmedRestore(tx)) {
+    return warning(
+      'it was restored; leases, deletions and retention are on hold',
+      'Review `drvs recovery status`, then run `drvs recovery confirm`.',
+    );
   }
   if (free < poolSize) return warning(`only ${free} connections are free`, 'Raise max_connections.');
   return ok(`PostgreSQL ${version}, ${free} connections free`);

@@ -6,7 +6,7 @@ import { DrvsError } from '@drvs/contracts';
 import pg from 'pg';
 import { repairAccess, requireOwnership } from './access-repair.js';
 import { requireSessionPooling } from './pooler-check.js';
-import { skipIdsAfterRestore } from './restored-ids.js';
+import { adjustAfterRestore } from './restore-detection.js';
 import { configureSession } from './session-settings.js';
 
 /** Both apps/api/src/platform/database and apps/api/dist/platform/database are five folders below the root. */
@@ -89,7 +89,7 @@ export async function migrate(databaseUrl: string, folder = MIGRATIONS_FOLDER): 
         client,
         wanted.map(({ sql }) => sql),
       );
-    if (folder === MIGRATIONS_FOLDER) await skipIdsAfterRestore(client);
+    if (folder === MIGRATIONS_FOLDER) await adjustAfterRestore(client);
     // A pooler may keep the session, and its locks, after we disconnect.
     await client.query('SELECT pg_advisory_unlock($1)', [MIGRATION_LOCK]);
     return done;

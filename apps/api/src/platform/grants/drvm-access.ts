@@ -1,6 +1,7 @@
 /**
  * What an actor may do with one DRVM. Row-level security decides whether a member sees it at all; this decides how far
  * the access goes. Auditors see the records of a private DRVM, and its contents only through a share.
+ * After a restore of the database, a DRVM whose owner and shares may be out of date is closed to all but administrators.
  */
 import { type DrvmAccess, DrvsError, includesAccess } from '@drvs/contracts';
 import type { Actor } from '../access/actor.js';
@@ -17,8 +18,11 @@ export async function accessTo(
 ): Promise<(id: string) => DrvmAccess> {
   if (administersDrvms(actor)) return () => 'admin';
   const rows = await tx.$queryRaw<{ id: string; access: DrvmAccess | null }[]>`
-    SELECT p.drvm_id::text AS id, g.access FROM private_drvm p LEFT JOIN app_grants() g ON g.id = p.drvm_id
-    WHERE p.drvm_id = ANY(${ids}::uuid[])`;
+    WITH closed AS (SELECT unnest(closed_drvms()) AS id)
+    SELECT p.drvm_id::text AS id, g.access FROM private_drvm p
+      LEFT JOIN app_grants() g ON g.id = p.drvm_id AND g.id NOT IN (SELECT id FROM closed)
+    WHERE p.drvm_id = ANY(${ids}::uuid[])
+    UNION ALL SELECT id::text, NULL FROM closed WHERE id = ANY(${ids}::uuid[])`;
   const highest = new Map<string, DrvmAccess>();
   for (const { id, access } of rows) {
     if (includesAccess(access ?? 'none', highest.get(id) ?? 'none')) highest.set(id, access ?? 'none');
@@ -52,7 +56,8 @@ export async function requireAccess(
   needed: DrvmAccess,
 ): Promise<void> {
   if (administersDrvms(actor)) return;
-  const isOpenToAll = !isPrivate && includesAccess(actor.role === 'member' ? 'use' : 'view', needed);
+  // A member does not find a closed DRVM, but an auditor does.
+  const isOpenToAll = !isPrivate && actor.role === 'member' && includesAccess('use', needed);
   const held = isOpenToAll ? needed : (await accessTo(tx, actor, [id]))(id);
   if (!includesAccess(held, needed)) {
     throw new DrvsError('NotAllowed', `this needs ${needed} access to ${name}; yours is ${held}`, {

@@ -77,6 +77,7 @@ const TAGS: Readonly<Record<string, string>> = {
   power: 'Powering nodes on and off',
   energy: 'Energy use and savings',
   quarantine: 'Copies of DRVMs that the database cannot account for',
+  recovery: 'The hold on leases, deletions and retention after a restore of the database',
   failures: 'Node failure detection and recovery',
   operations: 'Long-running operations',
   events: 'The event log',

@@ -1,5 +1,6 @@
 import { Injectable, Logger } from '@nestjs/common';
 import { Database } from '../database/database.js';
+import { unconfirmedRestore } from '../database/restore-detection.js';
 import { Recurring } from '../jobs/recurring.js';
 import { RecurringService } from '../jobs/recurring-service.js';
 import { SettingsService } from '../settings/settings.service.js';
@@ -25,7 +26,7 @@ const KEPT_DAYS = {
   telemetrySubjects: 410,
 };
 
-/** Deletes expired rows. The audit log is kept. */
+/** Deletes expired rows. The audit log is kept, and so is all history while a restored database is unconfirmed. */
 @Injectable()
 export class RetentionService extends RecurringService {
   readonly #logger = new Logger('Maintenance');
@@ -52,6 +53,7 @@ export class RetentionService extends RecurringService {
     await unrestricted.enrolmentToken.deleteMany({ where: { expiresAt: dead } });
     await unrestricted.accountLink.deleteMany({ where: { expiresAt: dead } });
     await unrestricted.apiToken.deleteMany({ where: { OR: [{ revokedAt: dead }, { expiresAt: dead }] } });
+    if (await unconfirmedRestore(unrestricted)) return;
     await unrestricted.plan.deleteMany({ where: { createdAt: older(KEPT_DAYS.plans) } });
     await unrestricted.event.deleteMany({ where: { at: older(KEPT_DAYS.events) } });
     const runs = before(KEPT_DAYS.runs);

@@ -17,6 +17,7 @@ import { DrvmsResolver } from '../../drvms/lifecycle/drvms.resolver.js';
 import { DvosKindsResolver } from '../../drvms/lifecycle/dvos-kinds.resolver.js';
 import { ProcessesResolver } from '../../drvms/processes/processes.resolver.js';
 import { QuarantineResolver } from '../../drvms/quarantine/quarantine.resolver.js';
+import { RecoveryResolver } from '../../drvms/quarantine/recovery.resolver.js';
 import { ReconfigureResolver } from '../../drvms/resize/reconfigure.resolver.js';
 import { RunsResolver } from '../../drvms/runs/runs.resolver.js';
 import { SharingResolver } from '../../drvms/sharing/sharing.resolver.js';
@@ -65,6 +66,7 @@ export const RESOLVERS = [
   PowerResolver,
   FailuresResolver,
   QuarantineResolver,
+  RecoveryResolver,
   SchedulesResolver,
   AuditResolver,
   BackupsResolver,

@@ -172,6 +172,7 @@ const COUNTERPARTS = {
     wait: 'output',
   },
   quarantine: { list: 'quarantine', adopt: 'adoptQuarantined', purge: 'purgeQuarantined' },
+  recovery: { show: 'recovery', confirm: 'confirmRecovery' },
   quotaRequests: {
     list: 'quotaRequests',
     ask: 'requestQuota',

@@ -21,7 +21,15 @@ const OF_DEPARTMENTS = [
   'backup.failed',
   'certificate.expiry',
 ];
-const OF_NODES = ['node.down', 'node.cpu', 'node.memory', 'node.disk', 'node.quarantine', 'power.failed'];
+const OF_NODES = [
+  'node.down',
+  'node.cpu',
+  'node.memory',
+  'node.disk',
+  'node.quarantine',
+  'power.failed',
+  'database.restored',
+];
 const SEVERITIES = ['info', 'warning', 'critical'] as const;
 const MINUTE_S = 60;
 

@@ -1,0 +1,41 @@
+import type { ContainerSpec } from '@drvs/contracts';
+import type { Transaction } from '../../platform/database/database.js';
+import type { SpecifiedDrvm } from '../state/container-spec.js';
+import { drvmRepository } from '../state/drvm.repository.js';
+import { unconfirmedShares } from '../state/recorded-shares.js';
+import { shareRepository } from '../state/share.repository.js';
+
+/**
+ * Leaves a DRVM open only to those whom both the database and its latest spec admit, and to the owner in that spec.
+ * @returns warnings about the access that changed
+ */
+export async function adoptAccess(
+  tx: Transaction,
+  recorded: SpecifiedDrvm,
+  latest: ContainerSpec,
+): Promise<string[]> {
+  const { id, name, tenantId } = recorded;
+  const warnings: string[] = [];
+  const { ownerId } = (latest.definition?.request ?? {}) as { ownerId?: string };
+  if (ownerId === undefined) {
+    if (recorded.isPrivate)
+      warnings.push(`it stays private, although its nodes have it open: \`drvs drvm owner ${name} --none\``);
+  } else if (!recorded.isPrivate || ownerId !== recorded.ownerId) {
+    const owner = await tx.user.findFirst({ where: { id: ownerId, tenantId } });
+    await drvmRepository.makePrivate(tx, id, owner?.id ?? null);
+    warnings.push(owner ? `it is private, and belongs to ${owner.name}` : 'it is private, without an owner');
+  }
+  const withdrawn = { id: { in: unconfirmedShares(recorded.shares, latest).map((share) => share.id) } };
+  const named = { select: { name: true } };
+  for (const { user, group, access } of await tx.drvmShare.findMany({
+    where: withdrawn,
+    include: { user: named, group: named },
+    orderBy: { id: 'asc' },
+  })) {
+    warnings.push(
+      `its share with ${user?.name ?? `group:${group?.name}`} (${access}) may have been withdrawn, and was removed`,
+    );
+  }
+  await shareRepository.remove(tx, withdrawn);
+  return warnings;
+}
