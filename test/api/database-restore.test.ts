@@ -6,6 +6,7 @@ import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { afterAll, afterEach, beforeAll, describe, expect, test } from '@jest/globals';
 import pg from 'pg';
+import { BackupCatalog } from '../../apps/api/src/drvms/backups/backup-catalog.js';
 import { LeaseLoop } from '../../apps/api/src/drvms/leases/lease-loop.js';
 import { OperationQueue } from '../../apps/api/src/operations/operation-queue.js';
 import { SYSTEM } from '../../apps/api/src/platform/access/actor.js';
@@ -222,6 +223,33 @@ describe('a dump restored on a new server', () => {
       state: 'succeeded',
       steps: [{ state: 'skipped' }],
     });
+    // The repository has later backups than the dump, and only the newest of each DRVM counts.
+    const catalog = restored.app.get(BackupCatalog);
+    const ana = await db.user.create({ data: { name: 'ana', role: 'member', tenantId, passwordHash: '' } });
+    const { clusterId } = await catalog.state();
+    const backup = (name, daysAgo, ownerId) => ({
+      ...{
+        format: 1,
+        id: randomUUID(),
+        clusterId,
+        files: 1,
+        bytes: 1,
+        snapshot: 'abcdef12',
+        isScheduled: true,
+      },
+      createdAt: new Date(Date.now() - daysAgo * DAY_MS).toISOString(),
+      drvm: { id: ids[name], name, tenantId, tenant: 'physics', ownerId },
+    });
+    await catalog.add([
+      backup('ended', 2),
+      backup('ended', 1, ana.id),
+      backup('due', 2, ana.id),
+      backup('due', 1),
+    ]);
+    expect(await db.drvm.findMany({ where: { isPrivate: true } })).toMatchObject([
+      { name: 'ended', ownerId: ana.id },
+    ]);
+
     const dean = await restored.clientFor('tenant-admin', 'physics');
     (await dean.post('/recovery/confirm')).expect(403);
 
