@@ -1,3 +1,4 @@
+import { randomUUID } from 'node:crypto';
 import { rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import type {
@@ -180,6 +181,23 @@ describe('switching a node', () => {
     await expect(turn('off')).rejects.toThrow('node1 is not empty: fisica has slices there');
     expect(await machine.asked()).toEqual([]);
     expect(await power()).toMatchObject({ state: 'on' });
+  });
+
+  test('off is refused while it runs a DRVM that the database does not know', async () => {
+    await useMachine();
+    await drain();
+    const { quarantinedCopy } = cluster.database.unrestricted;
+    const copy = {
+      drvmId: randomUUID(),
+      name: 'young',
+      reason: 'unknown',
+      role: 'primary',
+      state: 'running',
+    };
+    await quarantinedCopy.create({ data: { ...copy, nodeId: (await node()).id } });
+    await expect(turn('off')).rejects.toThrow('node1 runs a quarantined copy of young');
+    await quarantinedCopy.deleteMany();
+    expect((await ended(await turn('off'))).state).toBe('succeeded');
   });
 
   test('off by force needs the name of the node again', async () => {

@@ -47,6 +47,7 @@ export type PoweredNode = Prisma.NodeGetPayload<{ include: typeof withPower }>;
 const withPower = {
   power: true,
   slices: { include: { drvm: { select: { name: true, homeIndex: true, replicas: true } } } },
+  quarantined: { where: { state: { not: 'stopped' }, reason: { in: ['newer', 'unknown'] } } },
 } satisfies Prisma.NodeInclude;
 
 const WAIT_LOOK_MS = 500;
@@ -368,6 +369,17 @@ function limitsOf(node: PoweredNode, driver: PowerDriver): PowerLimits {
 /** @throws DrvsError StateConflict for a node that takes new work, or on which DRVMs have something */
 export function requireMayGoOff(node: PoweredNode, isForced: boolean): void {
   if (isForced || node.wantedState === 'off') return;
+  // A restored database may not know the programs that run there.
+  const [copy] = node.quarantined;
+  if (copy) {
+    throw new DrvsError(
+      'StateConflict',
+      `${node.name} runs a quarantined copy of ${copy.name ?? copy.drvmId}`,
+      {
+        hint: 'See `drvs quarantine list`.',
+      },
+    );
+  }
   const held = node.slices.filter(occupies);
   if (node.wantedState !== 'active' && held.length === 0) return;
   const names = [...new Set(held.map(({ drvm }) => drvm.name))];
