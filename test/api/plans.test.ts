@@ -286,6 +286,20 @@ describe('a node that is drained', () => {
     await ledgerAddsUp();
   });
 
+  test.each([
+    ['move to the same node', ['node2']],
+    ['are merged into their other slices', ['node1', 'node2']],
+  ])('empties a node of several DRVMs that %s', async (_, on) => {
+    await rest('POST', 'nodes/node3/cordon');
+    // The third moves in a later phase, when the others are done.
+    for (const name of ['aula', 'banco', 'curso']) await drvm(name, 0.5 * on.length, 256 * on.length, on);
+    const made = await plan({ kind: 'drain', node: 'node2' });
+    expect(await carriedOut(made)).toMatchObject({ state: 'succeeded', error: null });
+    const whole = { node1: 0.5 * on.length };
+    expect(await given()).toEqual({ aula: whole, banco: whole, curso: whole });
+    await ledgerAddsUp();
+  });
+
   test('sends a DRVM to nodes that have what it requires, as its creation did', async () => {
     for (const name of ['node2', 'node3'])
       await rest('PATCH', `nodes/${name}/traits`, { add: ['site=norte'] });

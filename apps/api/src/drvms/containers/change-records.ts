@@ -40,7 +40,7 @@ export class ChangeRecords {
         if (locked.length === 0)
           throw new DrvsError('NotFound', 'The DRVM no longer exists', { hint: 'It was deleted meanwhile.' });
         const known = await tx.sliceChange.findFirst({
-          where: { operationId, fingerprint, OR: [{ outcome: null }, { outcome: 'done' }] },
+          where: { operationId, drvmId, fingerprint, OR: [{ outcome: null }, { outcome: 'done' }] },
         });
         if (known) return known;
         await requireNotQuarantined(tx, drvmId);
