@@ -27,6 +27,8 @@ export const TaskProfile = z.object({
   bytes: Bytes,
   /** The memory of its large processes, in the order of their pids. */
   largeProcessBytes: z.array(Bytes).max(256),
+  /** On files that other tasks can open. */
+  holdsLocks: z.boolean().optional(),
 });
 export type TaskProfile = z.infer<typeof TaskProfile>;
 
@@ -62,6 +64,8 @@ export const CheckpointServices = {
       keepsRunning: z.boolean(),
       /** It stays frozen even if it holds file locks, which a move must free for the target. */
       keepsLocks: z.boolean().optional(),
+      /** Without this, a move frees no lock: it fails with `details.holdsLocks`. */
+      areOthersFrozen: z.boolean().optional(),
     }),
     result: z.object({ files: z.array(CheckpointFile) }),
   },

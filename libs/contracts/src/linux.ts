@@ -90,6 +90,10 @@ export const LinuxServices = {
     params: z.object({ tasks: z.array(TaskIdentity.extend({ index: z.int().min(0) })).max(MAX_TASKS) }),
     result: Done,
   },
+  /** Freezes all tasks of the slice but one, so that none takes a file lock of that one while it moves. */
+  'slice.freeze': { params: z.object({ except: Pid }), result: Done },
+  /** Also after a `slice.freeze` that has failed. */
+  'slice.thaw': { params: z.object({ except: Pid }), result: Done },
   'task.start': { params: TaskIdentity, result: Done },
   /** Kills what is left of a task, and removes its container, cgroup, link and folders. Returns its last usage. */
   'task.remove': { params: z.object({ pid: Pid }), result: TaskUsage.nullable() },

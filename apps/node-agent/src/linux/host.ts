@@ -9,6 +9,7 @@ import type { Privileges } from '../namespaces/privileges.js';
 import { CriuSupport } from './checkpoint/criu-support.js';
 import type { ImageStore } from './images/image-store.js';
 import { initProgramFolder } from './init-program.js';
+import { hostMounts } from './mounts.js';
 import type { Pool } from './pool/pool.js';
 import { program } from './programs.js';
 import { LinuxSlice } from './slice.js';
@@ -101,6 +102,7 @@ export class LinuxHost {
     this.#slices.delete(drvmId);
     if (this.list().length > 0) return;
     this.hierarchies.prune();
-    if (existsSync(this.folder)) rmdirSync(this.folder);
+    const isMountPoint = hostMounts().some(({ path }) => path === this.folder);
+    if (existsSync(this.folder) && !isMountPoint) rmdirSync(this.folder);
   }
 }

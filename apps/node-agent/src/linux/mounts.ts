@@ -7,6 +7,8 @@ export interface Mount {
   /** major:minor of its file system. */
   device: string;
   path: string;
+  /** Of its file system. */
+  type: string;
 }
 
 /** @param text of /proc/self/mountinfo (proc(5)) */
@@ -17,7 +19,7 @@ export function parseMounts(text: string): Mount[] {
     const path = escaped.replace(/\\([0-7]{3})/g, (_, octal: string) =>
       String.fromCharCode(Number.parseInt(octal, 8)),
     );
-    return [{ id: Number(id), device, path }];
+    return [{ id: Number(id), device, path, type: / - (\S+)/.exec(line)?.[1] ?? '' }];
   });
 }
 

@@ -4,7 +4,7 @@ import { existsSync, readFileSync, rmdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { DrvsError } from '@drvs/contracts';
 import { unmountAll } from './mounts.js';
-import { hostEnvironment, program } from './programs.js';
+import { execute, hostEnvironment, program } from './programs.js';
 
 const DEFAULT_TIMEOUT_MS = 120_000;
 
@@ -49,6 +49,17 @@ export async function runc(
   throw new DrvsError('Internal', `runc ${args[0]} failed: ${reason}`, {
     hint: "Check the node's storage pool and its agent's log.",
   });
+}
+
+let dumpOptions: string[] | undefined;
+
+/** Named semaphores, and other open files whose name was removed, need `--link-remap`, which came with runc 1.3. */
+export async function runcDumpOptions(): Promise<string[]> {
+  if (dumpOptions === undefined) {
+    const help = await execute(await program('runc'), ['checkpoint', '--help']);
+    dumpOptions = help.includes('--link-remap') ? ['--link-remap'] : [];
+  }
+  return dumpOptions;
 }
 
 /** Removes runc's state of a container whose processes are gone. A restore that was killed leaves the container's root mounted there. */

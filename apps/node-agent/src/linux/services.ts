@@ -23,12 +23,19 @@ const HANDLERS: Handlers = {
     nameTasks(slice.folder.hosts, tasks);
     return slice.network.route(tasks);
   },
+  'slice.freeze': (slice, { except }) => slice.freeze(except),
+  'slice.thaw': (slice, { except }) => slice.thaw(except),
   'task.start': (slice, identity) => slice.inTurn(identity.pid, () => slice.startTask(identity)),
   'task.remove': (slice, { pid }) => slice.inTurn(pid, () => slice.removeTask(pid)),
   'task.usage': (slice) => slice.usage(),
   'checkpoint.prepare': ({ checkpoints }, { id, task }) => checkpoints.prepare(id, task),
-  'checkpoint.dump': ({ checkpoints }, { id, task, keepsRunning, keepsLocks }) =>
-    checkpoints.dump(id, task, keepsRunning, keepsLocks),
+  'checkpoint.dump': ({ checkpoints }, { id, task, keepsRunning, keepsLocks, areOthersFrozen }) =>
+    checkpoints.dump(
+      id,
+      task,
+      keepsRunning ? 'checkpoint' : keepsLocks ? 'suspension' : 'move',
+      areOthersFrozen,
+    ),
   'checkpoint.retire': ({ checkpoints }, { id }) => checkpoints.retire(id),
   'checkpoint.progress': ({ checkpoints }, { id }) => checkpoints.progress(id),
   'checkpoint.abortDump': ({ checkpoints }, { id }) => checkpoints.abortDump(id),

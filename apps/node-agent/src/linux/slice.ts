@@ -37,6 +37,7 @@ import { SliceDevices } from './slice-devices.js';
 import { makeFolder, type SliceFolder, sliceFolder, takeOverFolder } from './slice-folder.js';
 import { type MountSources, SliceMounts } from './slice-mounts.js';
 import { Task } from './task.js';
+import { freeze, thaw } from './task-freezer.js';
 import { TaskLimits } from './task-limits.js';
 import { generateRoot } from './task-root.js';
 
@@ -47,6 +48,8 @@ const SHARED = 0;
 const TASKS_GROUP = 'guests';
 /** Per slice, as a start also runs under the slice's CPU quota. */
 const MAX_CONCURRENT_STARTS = 4;
+/** A thaw starts a process for each task. */
+const MAX_CONCURRENT_FREEZES = 16;
 
 interface Opened extends MountSources {
   incarnation: string;
@@ -97,6 +100,12 @@ export class LinuxSlice {
     return this.#opened;
   }
 
+  /** Mounts what is missing. @returns the folder with drvs-init, where a container can bind it */
+  async mountPrograms(): Promise<string> {
+    await this.inTurn(SHARED, () => this.#ensureShared());
+    return this.#mounts.programs;
+  }
+
   /** Aborted when the slice begins to close. */
   get signal(): AbortSignal {
     return this.#closing.signal;
@@ -119,7 +128,7 @@ export class LinuxSlice {
       const file = join(this.folder.tasks, name, 'task.json');
       if (existsSync(file)) this.#add(TaskIdentity.parse(JSON.parse(readFileSync(file, 'utf8'))));
     }
-    await this.#openNetwork().catch(this.#warn('network not adopted'));
+    await this.#openNetwork().catch(this.warn('network not adopted'));
   }
 
   /** Sets the limits of the tasks. @throws DrvsError StateConflict when they use more memory than that */
@@ -134,8 +143,8 @@ export class LinuxSlice {
     this.#attached = attached;
     await this.inTurn(SHARED, async () => {
       if (this.#opened === null) return;
-      await this.#openNetwork().catch(this.#warn('network not updated'));
-      await this.#updateDevices().catch(this.#warn('devices not updated'));
+      await this.#openNetwork().catch(this.warn('network not updated'));
+      await this.#updateDevices().catch(this.warn('devices not updated'));
       if (wasPinned || spec.tuning?.cpus) for (const task of this.#tasks.values()) await this.pin(task);
     });
     void this.host.pool.setLimit(spec);
@@ -250,6 +259,27 @@ export class LinuxSlice {
     this.limits.shareSoon();
     await removeUntrusted(join(this.folder.link, String(pid)));
     return usage;
+  }
+
+  /** Freezes every task but one, until `thaw`. A task that starts later runs. */
+  async freeze(except: number): Promise<void> {
+    await this.#forEachGroup((pid, folders) => (pid === except ? undefined : freeze(pid, folders)));
+  }
+
+  async thaw(except: number): Promise<void> {
+    await this.#forEachGroup((pid, folders) => (pid === except ? undefined : thaw(folders)));
+  }
+
+  /** Rejects only when all of the work has ended. */
+  async #forEachGroup(work: (pid: number, folders: string[]) => Promise<void> | undefined): Promise<void> {
+    const gate = new StartGate(MAX_CONCURRENT_FREEZES);
+    const foldersOf = (pid: number): string[] =>
+      this.host.hierarchies.foldersOf(this.#groupPath(TASKS_GROUP, String(pid)));
+    const all = [...this.#tasks.keys()].map((pid) =>
+      gate.run(async () => work(pid, foldersOf(pid)), this.signal),
+    );
+    await Promise.allSettled(all);
+    await Promise.all(all);
   }
 
   /** Also shares the memory out anew, and ranks the tasks for the OOM killer. */
@@ -369,7 +399,7 @@ export class LinuxSlice {
   }
 
   /** For failures that must not end the tasks. */
-  #warn(message: string): (err: unknown) => void {
+  warn(message: string): (err: unknown) => void {
     return (err) => this.host.log.warn({ drvm: this.drvmId, err }, message);
   }
 

@@ -45,7 +45,7 @@ export class Hierarchies {
   async remove(...path: string[]): Promise<void> {
     const deadline = performance.now() + EMPTY_WITHIN_MS;
     for (let pauseMs = 1; ; pauseMs = Math.min(MAX_PAUSE_MS, pauseMs * 2)) {
-      const busy = this.#folders(path)
+      const busy = this.foldersOf(path)
         .flatMap(descendantsFirst)
         .filter((folder) => !tryRemove(folder));
       if (busy.length === 0) return;
@@ -63,12 +63,13 @@ export class Hierarchies {
   /** Removes what runc has created above the slices, where it is empty. */
   prune(): void {
     const own = new Set(this.tree.places.map(({ base }) => base));
-    for (const scope of this.#folders([]).filter((folder) => !own.has(folder))) {
+    for (const scope of this.foldersOf([]).filter((folder) => !own.has(folder))) {
       for (const folder of [join(scope, 'drvms'), scope]) tryRemove(folder);
     }
   }
 
-  #folders(path: readonly string[]): string[] {
+  /** A group's folder in each hierarchy of the host. */
+  foldersOf(path: readonly string[]): string[] {
     const own = this.tree.group(...path).folders;
     if (this.scope === null) return own;
     return [...new Set([...own, ...this.#mounts.map((mount) => join(mount, this.pathOf(...path)))])];

@@ -11,6 +11,12 @@ import type { Slice } from './slice/slice.js';
 
 const MAX_ATTEMPTS = 100;
 const RETRY_MS = 100;
+const CHANGING_FILES: ReadonlySet<DrvmMethod> = new Set([
+  'file.write',
+  'file.writeTree',
+  'file.rename',
+  'file.remove',
+]);
 
 export class Requests {
   constructor(
@@ -61,7 +67,8 @@ export class Requests {
       throw (role.place.index === this.peers.self && (this.slice.failure ?? role.failure)) || role.redirect();
     if (method !== 'system.suspend' && primary.suspension.isHolding) await primary.suspension.admit(method);
     const methods = { ...linuxMethods(primary), 'home.move': ({ to }: Params<'home.move'>) => role.move(to) };
-    const reply = Promise.resolve(invoke('linux', methods, method, params, context));
+    const work = async (): Promise<Reply<M>> => invoke('linux', methods, method, params, context);
+    const reply = CHANGING_FILES.has(method) ? primary.freeze.outside(work) : work();
     return WAITING_METHODS.has(method) ? reply : primary.track(reply);
   }
 }

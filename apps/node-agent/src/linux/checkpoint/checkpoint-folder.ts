@@ -7,6 +7,7 @@
  *     STEP.{lock,begun,status}     locked while the dump or restore runs; it has begun; its exit status
  *     STEP.{container,pid,killed}  whose step it is; the process group of runc and CRIU; they must die
  *     STEP.{held,wake}             CRIU waits at the end of the step, on this FIFO, with the task frozen
+ *     dump.stopped                 CRIU's plugin creates it when all processes have stopped
  *     STEP.{hold,released}         the decision: `hold` is renamed to complete the step, or removed to undo it
  */
 import { spawn } from 'node:child_process';
@@ -37,6 +38,8 @@ type Step = (typeof STEPS)[number];
 export interface Runtime {
   /** runc and its global options. */
   readonly runc: readonly string[];
+  /** Options of `runc checkpoint` that not every runc has. */
+  readonly dumpOptions?: readonly string[];
   readonly environment: CriuEnvironment;
 }
 
@@ -45,8 +48,6 @@ export interface Bundle {
   readonly pidFile: string;
 }
 
-/** Two magic numbers. */
-const EMPTY_IMAGE_BYTES = 8;
 const POLL_MS = 3;
 /** A dump is held while its files are sent, and a restore waits for any file lock that another task took meanwhile. */
 const STEP_TIMEOUT_SECONDS = 3_600;
@@ -124,12 +125,14 @@ export class CheckpointFolder {
     return this.#has('images/inventory.img');
   }
 
-  /** Whether the saved task holds file locks. */
-  get hasLocks(): boolean {
-    return (
-      this.#has('images/filelocks.img') &&
-      statSync(join(this.images, 'filelocks.img')).size > EMPTY_IMAGE_BYTES
-    );
+  /** When the dump had stopped the task, by the wall clock. Zero if CRIU has not loaded our plugin. */
+  get stoppedAtMs(): number {
+    return statSync(join(this.path, 'dump.stopped'), { throwIfNoEntry: false })?.mtimeMs ?? 0;
+  }
+
+  /** Whether the saved task had unread inotify events. */
+  get hasDroppedEvents(): boolean {
+    return this.#read('work/dump.log').includes('inotify events will be dropped');
   }
 
   isReleased(step: Step): boolean {
@@ -141,7 +144,7 @@ export class CheckpointFolder {
     return this.#runUntilHeld(
       'dump',
       runtime,
-      ['checkpoint', ...(keepsRunning ? ['--leave-running'] : [])],
+      ['checkpoint', ...(runtime.dumpOptions ?? []), ...(keepsRunning ? ['--leave-running'] : [])],
       container,
     );
   }

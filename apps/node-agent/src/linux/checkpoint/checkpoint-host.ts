@@ -1,21 +1,21 @@
 /** What checkpoints need of their slice: its containers, network and limits. */
-import { chmodSync, copyFileSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+import { readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { readlink } from 'node:fs/promises';
 import { basename, join } from 'node:path';
 import { DrvsError, hostUidOf, TASK_UID, type TaskIdentity } from '@drvs/contracts';
 import { unlessAborted } from '../../unless-aborted.js';
 import { ociSpec } from '../oci-spec.js';
 import { program } from '../programs.js';
-import { removeRuncState, runc } from '../runc.js';
+import { removeRuncState, runc, runcDumpOptions } from '../runc.js';
 import type { LinuxSlice } from '../slice.js';
 import { makeFolder } from '../slice-folder.js';
 import { type Runtime, STEPS } from './checkpoint-folder.js';
 import { CheckpointStore } from './checkpoint-store.js';
 import type { CriuEnvironment } from './criu-programs.js';
 import { canReopen } from './home-access.js';
+import { pinnedError } from './obstacles.js';
 
 const MIB = 1_048_576;
-const INIT = 'drvs-init';
 const PROBE_TIMEOUT_MS = 120_000;
 
 export class CheckpointHost {
@@ -87,10 +87,11 @@ export class CheckpointHost {
     // CRIU would save such a process, and then fail to restore it.
     const isInMemory = programs.some((path) => path.startsWith('/memfd:'));
     if (device === undefined && !isInMemory) return;
-    const pinned = isInMemory
-      ? 'one of its programs runs from a memfd'
-      : `it has the device ${device} mounted`;
-    throw new DrvsError('MigrationFailed', pinned, { details: { pinned } });
+    throw pinnedError(
+      isInMemory
+        ? 'one of its programs runs from a memfd; run it from a file'
+        : `it has the device ${device} mounted; detach that from the DRVM and start the task again`,
+    );
   }
 
   /** Without this check, a task with file locks would end at the source and could be restored nowhere. */
@@ -148,6 +149,10 @@ export class CheckpointHost {
     await this.slice.inTurn(pid, () => this.slice.removeTask(pid));
   }
 
+  warn(message: string): (err: unknown) => void {
+    return this.slice.warn(message);
+  }
+
   #whileHere(pid: number, work: () => Promise<void>): Promise<void> {
     return this.slice.inTurn(pid, async () => {
       this.slice.task(pid);
@@ -157,7 +162,11 @@ export class CheckpointHost {
   }
 
   async #runtimeWith(environment: CriuEnvironment): Promise<Runtime> {
-    return { runc: [await program('runc'), '--root', this.slice.folder.runc], environment };
+    return {
+      runc: [await program('runc'), '--root', this.slice.folder.runc],
+      dumpOptions: await runcDumpOptions(),
+      environment,
+    };
   }
 
   /** Saves and restores an idle init, in a container like a task's. */
@@ -179,11 +188,13 @@ export class CheckpointHost {
     await clean();
     const timer = setTimeout(kill, PROBE_TIMEOUT_MS);
     try {
-      this.#writeProbe(bundle, host.hierarchies.pathOf(...group));
+      this.#writeProbe(bundle, host.hierarchies.pathOf(...group), await this.slice.mountPrograms());
       const files = { root: folder.runc, log: join(bundle, 'runc.log') };
       await runc(files, ['run', '--detach', '--no-new-keyring', '--bundle', bundle, 'probe']);
       const [runtime, checkpoint] = [await this.#runtimeWith(environment), this.store.create(id, MIB)];
       await checkpoint.dump(runtime, 'probe', false);
+      if (checkpoint.stoppedAtMs === 0)
+        throw new Error('it is too old for the plugin that keeps waits going');
       await checkpoint.release('dump');
       await checkpoint.restore(runtime, 'probe', { bundle, pidFile: join(bundle, 'init.pid') });
       await checkpoint.release('restore');
@@ -193,13 +204,13 @@ export class CheckpointHost {
     }
   }
 
-  #writeProbe(bundle: string, cgroupsPath: string): void {
+  #writeProbe(bundle: string, cgroupsPath: string, programs: string): void {
     const [root, firstUid] = [join(bundle, 'root'), hostUidOf(this.slice.spec.linux!, 0)];
     makeFolder(bundle, 0o711);
     makeFolder(root, 0o755, firstUid);
-    copyFileSync(join(this.slice.sources.programs, INIT), join(root, INIT));
-    chmodSync(join(root, INIT), 0o755);
-    const container = { root, hostname: 'probe', args: [`/${INIT}`], env: [], cwd: '/', binds: [] };
+    // Not a copy: /run may be mounted `noexec`.
+    const binds = [{ source: programs, destination: '/bin' }];
+    const container = { root, hostname: 'probe', args: ['/bin/drvs-init'], env: [], cwd: '/', binds };
     const config = ociSpec({ ...container, firstUid, cgroupsPath, memoryBytes: 16 * MIB });
     writeFileSync(join(bundle, 'config.json'), JSON.stringify(config));
   }

@@ -1,5 +1,4 @@
 /** Serves a supervisor's CheckpointServices. The requests about one checkpoint run one after another. */
-import { chmodSync, existsSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import {
   type CheckpointFile,
@@ -13,7 +12,9 @@ import type { Task } from '../task.js';
 import { type Bundle, type CheckpointFolder, STEPS, StepFailed } from './checkpoint-folder.js';
 import type { CheckpointHost } from './checkpoint-host.js';
 import { mib } from './checkpoint-store.js';
-import { temporaryNames, withoutSharedSizes } from './shared-files.js';
+import { explainRefusal, pinnedError } from './obstacles.js';
+import { holdsSharedLock, openFilesOf } from './open-files.js';
+import { type Purpose, SavedFiles } from './saved-files.js';
 import { packState, unpackState } from './state-archive.js';
 import { type NodeProfile, nodeProfile, requireCompatible, taskProfile } from './task-profile.js';
 
@@ -34,9 +35,6 @@ const SYNC_HOME = `home=$1; shift
 for pid; do find /proc/$pid/fd -lname '/home/*' -xtype f -exec sync {} + 2>/dev/null; done
 sync -f "$home"`;
 
-/** $2: the tasks' uid, as the paths are a guest's. */
-const REMOVE_AS_USER = `cd "$1/home" && uid=$2 && shift 2 && setpriv --reuid $uid --regid $uid --clear-groups rm -df -- "$@"`;
-
 export class Checkpoints {
   readonly #turns = new Map<string, Promise<unknown>>();
   /** By checkpoint, the task that is being restored from it. */
@@ -56,6 +54,7 @@ export class Checkpoints {
       const pids = this.host.processesOf(pid);
       if (pids.length === 0) throw new DrvsError('StateConflict', 'it has ended');
       const profile = await taskProfile(node, pids, this.host.memoryOf(pid));
+      profile.holdsLocks = holdsSharedLock(await openFilesOf(pids));
       return { folder: this.host.store.create(id, profile.bytes).images, profile };
     });
   }
@@ -63,18 +62,27 @@ export class Checkpoints {
   dump(
     id: string,
     task: TaskIdentity,
-    keepsRunning: boolean,
-    keepsLocks = false,
+    purpose: Purpose,
+    areOthersFrozen = false,
   ): Promise<{ files: CheckpointFile[] }> {
     return this.#inTurn(id, async () => {
       const folder = this.host.store.existing(id);
       const [runtime, key] = [await this.host.runtime(), await this.#readKey()];
-      if (!folder.hasBegun('dump')) await this.host.prepareDump(task);
+      const [files, keepsRunning] = [new SavedFiles(this.host, folder), purpose === 'checkpoint'];
+      if (!folder.hasBegun('dump')) {
+        await files.check(this.host.processesOf(task.pid), purpose);
+        await this.host.prepareDump(task);
+      }
       await this.#withinRoom(id, folder, () =>
         folder.dump(runtime, this.host.containerOf(task.pid), keepsRunning),
       );
-      if (keepsRunning || (folder.hasLocks && !keepsLocks))
-        await folder.release('dump').catch(failed('save'));
+      const { holdsLocks } = await files.record(this.host.processesOf(task.pid), purpose);
+      const freesLocks = holdsLocks && purpose === 'move';
+      if (freesLocks && !areOthersFrozen)
+        throw pinnedError('it holds a file lock that another task could take during the move', {
+          holdsLocks,
+        });
+      if (keepsRunning || freesLocks) await folder.release('dump').catch(failed('save'));
       if (keepsRunning) {
         await this.host.connect(task);
         await this.#syncHome(task.pid);
@@ -105,6 +113,7 @@ export class Checkpoints {
     return this.#inTurn(id, async () => {
       const folder = this.host.store.folder(id);
       await folder.stop('dump');
+      await new SavedFiles(this.host, folder).undo().catch(this.host.warn('socket files not put back'));
       if (!folder.hasBegun('restore') && this.host.processesOf(task.pid).length > 0) {
         await this.host.connect(task);
         return { isRestored: false };
@@ -160,6 +169,7 @@ export class Checkpoints {
     await abort();
     await this.#inTurn(id, async () => {
       await abort();
+      await new SavedFiles(this.host, folder).cleanUp().catch(this.host.warn('socket files not removed'));
       await this.host.store.remove(id);
       this.#restoring.delete(id);
       this.#arriving.delete(id);
@@ -207,25 +217,15 @@ export class Checkpoints {
     isReverting: boolean,
   ): Promise<void> {
     const runtime = await this.host.runtime();
+    const files = new SavedFiles(this.host, folder);
     let bundle: Bundle = { bundle: '', pidFile: '' };
     if (!folder.hasBegun('restore')) {
-      await this.#adaptToHome(folder);
+      await files.beforeRestore();
       bundle = await this.host.prepareRestore(task, isReverting);
     }
     this.#restoring.set(id, task.pid);
     await folder.restore(runtime, this.host.containerOf(task.pid), bundle).catch(failed('restore'));
-  }
-
-  async #adaptToHome({ images }: CheckpointFolder): Promise<void> {
-    const [path, remaps] = [join(images, 'files.img'), join(images, 'remap-fpath.img')];
-    const table = withoutSharedSizes(readFileSync(path));
-    writeFileSync(`${path}.part`, table);
-    chmodSync(`${path}.part`, 0o644);
-    renameSync(`${path}.part`, path);
-    const leftovers = existsSync(remaps) ? temporaryNames(table, readFileSync(remaps)) : [];
-    const { poolFolder, uid } = this.host;
-    if (leftovers.length > 0)
-      await unlessHung(poolFolder, runOnPool(REMOVE_AS_USER, poolFolder, String(uid), ...leftovers));
+    if (!folder.isReleased('restore')) await files.verify(this.host.processesOf(task.pid));
   }
 
   /** Its sockets exist by now, so the link comes up first and none of its packets is lost. */
@@ -300,6 +300,6 @@ const failed =
   (action: 'save' | 'restore') =>
   (error: unknown): never => {
     if (!(error instanceof StepFailed)) throw error;
-    const details = action === 'save' && error.isRefusal ? { pinned: error.message } : undefined;
-    throw new DrvsError('MigrationFailed', `CRIU cannot ${action} it: ${error.message}`, { details });
+    if (action === 'save' && error.isRefusal) throw pinnedError(explainRefusal(error.message));
+    throw new DrvsError('MigrationFailed', `CRIU cannot ${action} it: ${error.message}`);
   };

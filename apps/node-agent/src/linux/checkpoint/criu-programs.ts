@@ -4,6 +4,7 @@ import { existsSync, readdirSync } from 'node:fs';
 import { chmod, mkdir, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { fromDebian, installOnce, programsFolder, searched } from '@drvs/drvmm-core/host';
+import { hostProgramFolder } from '../init-program.js';
 
 /** Debian 12 and 13 have releases of CRIU that fail on recent kernels. */
 const DEBIAN_SUITE = 'forky';
@@ -12,9 +13,10 @@ const SYSTEM_PATH = '/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bi
 export const MAX_DELETED_FILE_BYTES = 256 * 1_048_576;
 
 const SCRIPTS = {
-  // CRIU would compress /tmp during the pause, which takes far longer than sending it.
+  // CRIU would compress /tmp during the pause, which takes far longer than sending it, and would round its times to seconds.
   tar: `for word; do shift; [ "$word" = --gzip ] || set -- "$@" "$word"; done
-PATH=${SYSTEM_PATH} exec tar "$@"`,
+[ "$1" != --create ] || set -- --format=posix "$@"
+PATH=${SYSTEM_PATH} exec tar --xattrs "$@"`,
   // Keeps the task frozen at the end of a step (checkpoint-folder.ts). If this fails, CRIU undoes the step.
   hold: `case $CRTOOLS_SCRIPT_ACTION in post-dump) step=dump ;; post-restore) step=restore ;; *) exit 0 ;; esac
 cd "$DRVS_CHECKPOINT" && mkfifo -m 600 $step.wake && exec 3<> $step.wake && : > $step.held || exit 1
@@ -30,6 +32,8 @@ const settings = (folder: string): string =>
 export interface CriuEnvironment {
   readonly PATH: string;
   readonly CRIU_CONFIG_FILE: string;
+  /** Of its plugins. */
+  readonly CRIU_LIBS_DIR: string;
 }
 
 export const hostCriu = (): string | undefined =>
@@ -53,7 +57,11 @@ export async function fetchCriu(): Promise<string> {
 
 export async function environmentOf(criu: string): Promise<CriuEnvironment> {
   const folder = await installScripts(SCRIPTS, settings);
-  return { PATH: `${folder}:${dirname(criu)}:${SYSTEM_PATH}`, CRIU_CONFIG_FILE: join(folder, 'criu.conf') };
+  return {
+    PATH: `${folder}:${dirname(criu)}:${SYSTEM_PATH}`,
+    CRIU_CONFIG_FILE: join(folder, 'criu.conf'),
+    CRIU_LIBS_DIR: await hostProgramFolder(),
+  };
 }
 
 /** The folder is named after its contents, as agents of several releases may share a host. */

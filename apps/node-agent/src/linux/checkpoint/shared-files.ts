@@ -1,110 +1,96 @@
-/**
- * Reads and edits CRIU's tables of the files in `/home`, which all nodes share. A table is two magic numbers and then protobuf
- * messages, each after its length (u32, little-endian).
- */
-const MAGIC_BYTES = 8;
-/** Field numbers from CRIU's fdinfo.proto, regfile.proto and remap-file-path.proto. */
-const REGULAR_FILE = 3;
-const [ID, NAME, SIZE, BUILD_ID] = [1, 6, 8, 11];
-const [ORIGINAL_ID, REMAP_ID] = [1, 2];
-const [VARINT, FIXED_64, DELIMITED, FIXED_32] = [0, 1, 2, 5];
-const HOME = '/home/';
+/** What CRIU's tables say about the files in `/home`, which all nodes share. Field numbers are from CRIU's images/*.proto. */
+import { posix } from 'node:path';
+import {
+  editEntries,
+  entriesOf,
+  find,
+  integerIn,
+  type Message,
+  messagesIn,
+  recordsOf,
+  tableOf,
+  textIn,
+} from './criu-tables.js';
 
-interface Field {
-  readonly number: number;
-  /** With its tag. */
-  readonly encoded: Buffer;
-  readonly value: Buffer;
-  /** Of a varint. */
-  readonly integer: number;
-}
+export const HOME = '/home/';
+const FILE = { regular: 3, inotify: 13, unixSocket: 16 };
+const REGULAR = { id: 1, name: 6, size: 8, buildId: 11 };
+const REMAP = { originalId: 1, remapId: 2, type: 3 };
+const REMAP_LINKED = 0;
+const INOTIFY = { watch: 5, mask: 3, handle: 7, path: 4 };
+const SOCKET = { name: 11, folder: 14, isDeleted: 15 };
+const PIPE_DATA = { inode: 1, bytes: 2 };
+
+const filesOf = (files: Buffer, kind: number): Message[] =>
+  entriesOf(files).flatMap((entry) => messagesIn(entry, kind));
+const isInHome = (file: Message): boolean => textIn(file, REGULAR.name).startsWith(HOME);
 
 /**
  * CRIU refuses to reopen a file whose size has changed. But other tasks may write during a move, and a task goes on writing
  * after a periodic checkpoint, so the sizes are removed from files.img. Programs and libraries keep theirs.
  * @throws RangeError if the table is malformed
  */
-export function withoutSharedSizes(table: Buffer): Buffer {
-  const entries = entriesOf(table).flatMap((fields) => {
-    const entry = Buffer.concat(
-      fields.map((field) => (field.number === REGULAR_FILE ? regularFile(field) : field.encoded)),
-    );
-    const length = Buffer.alloc(4);
-    length.writeUInt32LE(entry.length);
-    return [length, entry];
-  });
-  return Buffer.concat([table.subarray(0, MAGIC_BYTES), ...entries]);
-}
+export const withoutSharedSizes = (files: Buffer): Buffer =>
+  editEntries(files, FILE.regular, (file) =>
+    isInHome(file) && !find(file, REGULAR.buildId)
+      ? file.filter(({ number }) => number !== REGULAR.size)
+      : file,
+  );
 
 /**
  * CRIU restores a deleted file under a temporary name, and fails if a restore that was killed has left that behind.
- * @returns those names, relative to `/home`
+ * @returns those names
  */
 export function temporaryNames(files: Buffer, remaps: Buffer): string[] {
-  const names = new Map<number | undefined, string>();
-  for (const entry of entriesOf(files)) {
-    const fields = fieldsOf(find(entry, REGULAR_FILE)?.value ?? Buffer.alloc(0));
-    names.set(find(fields, ID)?.integer, nameOf(fields));
-  }
-  return entriesOf(remaps).flatMap((fields) => {
-    const name = names.get(find(fields, ORIGINAL_ID)?.integer) ?? '';
-    const suffix = `.cr.${find(fields, REMAP_ID)?.integer.toString(16)}.ghost`;
-    return name.startsWith(HOME) ? [name.slice(HOME.length) + suffix] : [];
+  const names = new Map(
+    filesOf(files, FILE.regular).map((file) => [integerIn(file, REGULAR.id), textIn(file, REGULAR.name)]),
+  );
+  return entriesOf(remaps).flatMap((remap) => {
+    const name = names.get(integerIn(remap, REMAP.originalId)) ?? '';
+    return name.startsWith(HOME) ? [`${name}.cr.${integerIn(remap, REMAP.remapId).toString(16)}.ghost`] : [];
   });
 }
 
-const find = (fields: Field[], number: number): Field | undefined =>
-  fields.find((field) => field.number === number);
-const nameOf = (fields: Field[]): string => find(fields, NAME)?.value.toString() ?? '';
-
-function entriesOf(table: Buffer): Field[][] {
-  const entries: Field[][] = [];
-  for (let at = MAGIC_BYTES; at < table.length; ) {
-    const entry = slice(table, at + 4, table.readUInt32LE(at));
-    at += 4 + entry.length;
-    entries.push(fieldsOf(entry));
+/** The files that a restore opens by the name that the task knows, and those that it opens by a link that the dump has made. */
+export function reopenedNames(files: Buffer, remaps: Buffer): { direct: string[]; links: string[] } {
+  const all = entriesOf(remaps);
+  const remapped = new Set(all.map((remap) => integerIn(remap, REMAP.originalId)));
+  const linked = all.filter((remap) => integerIn(remap, REMAP.type) === REMAP_LINKED);
+  const linkIds = new Set(linked.map((remap) => integerIn(remap, REMAP.remapId)));
+  const names = { direct: [] as string[], links: [] as string[] };
+  for (const file of filesOf(files, FILE.regular).filter(isInHome)) {
+    const id = integerIn(file, REGULAR.id);
+    if (!remapped.has(id)) names[linkIds.has(id) ? 'links' : 'direct'].push(textIn(file, REGULAR.name));
   }
-  return entries;
+  return names;
 }
 
-function regularFile({ encoded, value }: Field): Buffer {
-  const fields = fieldsOf(value);
-  if (!nameOf(fields).startsWith(HOME) || find(fields, BUILD_ID)) return encoded;
-  const body = Buffer.concat(fields.filter(({ number }) => number !== SIZE).map((field) => field.encoded));
-  return Buffer.concat([varint(REGULAR_FILE * 8 + DELIMITED), varint(body.length), body]);
+/** The inotify watches, wherever they are. */
+export const watchesOf = (files: Buffer): { path: string; mask: number }[] =>
+  filesOf(files, FILE.inotify)
+    .flatMap((inotify) => messagesIn(inotify, INOTIFY.watch))
+    .map((watch) => ({
+      path: posix.resolve('/', textIn(messagesIn(watch, INOTIFY.handle)[0] ?? [], INOTIFY.path)),
+      mask: integerIn(watch, INOTIFY.mask),
+    }));
+
+/** The paths that Unix sockets are bound to. */
+export function socketPaths(files: Buffer): string[] {
+  const paths = filesOf(files, FILE.unixSocket).flatMap((socket) => {
+    const [name] = textIn(socket, SOCKET.name).split('\0');
+    if (!name || integerIn(socket, SOCKET.isDeleted)) return [];
+    return posix.resolve('/', textIn(socket, SOCKET.folder), name);
+  });
+  return [...new Set(paths)].filter((path) => path.startsWith(HOME));
 }
 
-function fieldsOf(message: Buffer): Field[] {
-  let at = 0;
-  const readVarint = (): number => {
-    for (let value = 0, scale = 1; ; scale *= 128) {
-      const byte = message.readUInt8(at++);
-      value += (byte & 127) * scale;
-      if (byte < 128) return value;
-    }
-  };
-  const fields: Field[] = [];
-  while (at < message.length) {
-    const start = at;
-    const tag = readVarint();
-    const type = tag % 8;
-    if (![VARINT, FIXED_64, DELIMITED, FIXED_32].includes(type)) throw new RangeError(`wire type ${type}`);
-    const integer = type === VARINT ? readVarint() : 0;
-    const length = type === DELIMITED ? readVarint() : type === FIXED_64 ? 8 : type === FIXED_32 ? 4 : 0;
-    const value = slice(message, at, length);
-    at += length;
-    fields.push({ number: Math.floor(tag / 8), encoded: message.subarray(start, at), value, integer });
-  }
-  return fields;
-}
-
-function slice(bytes: Buffer, start: number, length: number): Buffer {
-  if (!(start + length <= bytes.length)) throw new RangeError('a message is cut short');
-  return bytes.subarray(start, start + length);
-}
-
-function varint(value: number): Buffer {
-  return value < 128
-    ? Buffer.of(value)
-    : Buffer.concat([Buffer.of((value & 127) | 128), varint(value >>> 7)]);
+/** fifo-data.img without the unread data of these FIFOs. CRIU keeps 32 bits of an inode's number. */
+export function withoutFifoData(table: Buffer, inodes: readonly string[]): Buffer {
+  const ids = new Set(inodes.map((inode) => Number(BigInt.asUintN(32, BigInt(inode)))));
+  const records = recordsOf(table, (entry) => integerIn(entry, PIPE_DATA.bytes));
+  const kept = records.filter(({ entry }) => !ids.has(integerIn(entry, PIPE_DATA.inode)));
+  return tableOf(
+    table,
+    kept.map(({ bytes }) => bytes),
+  );
 }

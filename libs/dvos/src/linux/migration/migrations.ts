@@ -7,8 +7,8 @@ import { type MoveOutcome, type MoveSteps, runMove } from './move-protocol.js';
 import type { Turns } from './turns.js';
 
 const MAX_REMEMBERED = 1_024;
-/** CRIU also refuses states that last only a moment, such as a connection that waits to be accepted. */
-const MAX_DUMPS = 3;
+/** Some obstacles last only a moment: a connection that waits to be accepted, a lock that was not foreseen. */
+const MAX_DUMPS = 4;
 
 interface Move {
   readonly task: Task;
@@ -16,6 +16,8 @@ interface Move {
   readonly target: number;
   bytes: number;
   pauseMs: number;
+  /** It was seen to hold a file lock, so the other tasks are frozen while it moves. */
+  holdsLocks: boolean;
 }
 
 export class Migrations {
@@ -69,34 +71,39 @@ export class Migrations {
 
   async #move(task: Task, target: number): Promise<MigrationResult> {
     const startedMs = performance.now();
-    const move: Move = { task, source: task.index, target, bytes: 0, pauseMs: 0 };
+    const move: Move = { task, source: task.index, target, bytes: 0, pauseMs: 0, holdsLocks: false };
     const [from, to] = [task.record.node, this.primary.peers.nameOf(target)];
     for (let rounds = 1; ; rounds++) {
       this.#requireMovable(task, target);
       using attempt = new Attempt(this.primary, task);
-      const outcome = await runMove(this.#steps(move, attempt));
+      const outcome = await runMove(this.#steps(move, attempt)).finally(() => this.primary.freeze.end(task));
       if (outcome.kind !== 'moved') {
         const failure = this.#settleFailure(task, attempt, outcome);
+        move.holdsLocks ||= DrvsError.from(outcome.error).details?.holdsLocks === true;
         if (outcome.kind === 'stayed' && pinnedBy(outcome.error) && rounds < MAX_DUMPS) continue;
         throw this.#report(task, failure, pinnedBy(outcome.error));
       }
       const { bytes, pauseMs } = move;
       task.record.pinned = undefined;
       if (!attempt.isObsolete) this.primary.tasks.finishMove(task);
-      const text = `moved from ${from} to ${to}: ${bytes} bytes, ${pauseMs.toFixed(1)} ms pause`;
+      const text = `moved from ${from} to ${to}: ${bytes} bytes, ${pauseMs.toFixed(1)} ms pause${move.holdsLocks ? ', with the other tasks frozen for its file locks' : ''}`;
       this.primary.emit('process.migrated', task, text, { from, to, pauseMs, bytes });
       return { pid: task.pid, from, to, bytes, pauseMs, totalMs: performance.now() - startedMs, rounds: 1 };
     }
   }
 
   #steps(move: Move, attempt: Attempt): MoveSteps {
-    const { tasks } = this.primary;
+    const { tasks, freeze } = this.primary;
+    const { turns } = this;
     const { task, source, target } = move;
     let [pausedAtMs, isCommitted] = [0, false];
     return {
       async check() {
         const profile = await attempt.call(source, 'migration.prepare', { task: attempt.identity });
+        move.holdsLocks ||= profile.holdsLocks === true;
+        if (move.holdsLocks) await turns.alone(task);
         await attempt.call(target, 'migration.reserve', { task: attempt.identity, profile });
+        if (move.holdsLocks) await freeze.begin(task);
       },
       async begin() {
         attempt.requireCurrent();
@@ -119,7 +126,7 @@ export class Migrations {
       async release() {
         await attempt.call(target, 'migration.release', {});
         move.pauseMs = performance.now() - pausedAtMs;
-        await attempt.connect();
+        await Promise.all([attempt.connect(), freeze.end(task)]);
       },
       async revert() {
         if ((await attempt.call(source, 'migration.revert', {})).isRestored) task.settleUsage();

@@ -29,6 +29,8 @@ interface Attempt {
 
 export class SliceMigration {
   readonly #attempts = new Map<string, Attempt>();
+  /** The task for whose move the others are frozen. */
+  #frozenFor: number | undefined;
 
   constructor(
     private readonly peers: Peers,
@@ -43,6 +45,26 @@ export class SliceMigration {
     };
     this.#serveMoves();
     this.#serveCheckpoints();
+    this.#serveFreezes();
+  }
+
+  /** In order, also across a restart of the agent. */
+  #serveFreezes(): void {
+    const { peers, agent } = this;
+    let last: Promise<unknown> = Promise.resolve();
+    const inOrder = <T>(request: () => Promise<T>): Promise<T> => {
+      const result = last.then(request, request);
+      last = result;
+      return result;
+    };
+    servePeers(peers, 'slice.freeze', ({ except }) => {
+      this.#frozenFor = except;
+      return inOrder(() => agent('slice.freeze', { except }));
+    });
+    servePeers(peers, 'slice.thaw', ({ except }) => {
+      this.#frozenFor = undefined;
+      return inOrder(() => untilAgentResponds(() => agent('slice.thaw', { except })));
+    });
   }
 
   #serveMoves(): void {
@@ -167,9 +189,8 @@ export class SliceMigration {
 
   async #dump(attempt: Attempt, keepsRunning: boolean, keepsLocks = false): Promise<CheckpointFile[]> {
     const { id, task } = attempt;
-    return (
-      await this.#ask(attempt, () => this.agent('checkpoint.dump', { id, task, keepsRunning, keepsLocks }))
-    ).files;
+    const params = { id, task, keepsRunning, keepsLocks, areOthersFrozen: this.#frozenFor === task.pid };
+    return (await this.#ask(attempt, () => this.agent('checkpoint.dump', params))).files;
   }
 
   #send(attempt: Attempt, context: RpcContext): Promise<CheckpointFile[]> {
@@ -214,15 +235,11 @@ export class SliceMigration {
   }
 
   /** For a request whose failure loses the task: it waits for the agent however long that is away. */
-  async #persist<T>({ id }: Attempt, request: () => Promise<T>): Promise<T> {
-    for (;;) {
+  #persist<T>({ id }: Attempt, request: () => Promise<T>): Promise<T> {
+    return untilAgentResponds(() => {
       this.#known(id);
-      try {
-        return await request();
-      } catch (error) {
-        if (DrvsError.from(error).code !== 'NodeUnreachable') throw error;
-      }
-    }
+      return request();
+    });
   }
 
   /** The first request interrupts a restore; the second removes what a repeated request has created. */
@@ -233,5 +250,15 @@ export class SliceMigration {
     await Promise.allSettled(pending);
     if (pending.length > 0) await this.agent('checkpoint.discard', { id });
     this.#attempts.delete(id);
+  }
+}
+
+async function untilAgentResponds<T>(request: () => Promise<T>): Promise<T> {
+  for (;;) {
+    try {
+      return await request();
+    } catch (error) {
+      if (DrvsError.from(error).code !== 'NodeUnreachable') throw error;
+    }
   }
 }

@@ -152,9 +152,12 @@ export class Launcher {
 
   /** Starts the container of a task in the state `starting`, and gives it the command. */
   async launch(task: Task, command: Command): Promise<void> {
-    const { peers, table, nodes } = this.primary;
+    const { peers, table, nodes, freeze } = this.primary;
     const { session, pid, slot, index, record } = task;
-    const starting = callPeer(peers, index, 'task.start', { pid, slot }, { timeoutMs: START_TIMEOUT_MS });
+    const starting = freeze.outside(async () => {
+      if (task.session === session)
+        await callPeer(peers, index, 'task.start', { pid, slot }, { timeoutMs: START_TIMEOUT_MS });
+    });
     await Promise.all([starting, table.save(task)]);
     if (task.session !== session || task.state !== 'starting') return;
     session.start({ ...command, terminal: record.console?.isTerminal ? record.console : null });

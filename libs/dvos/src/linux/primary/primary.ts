@@ -4,6 +4,7 @@ import { redirectTo } from '../../driver/forwarded-call.js';
 import type { PoolFiles } from '../files/pool-files.js';
 import { serveGuestRequest } from '../guest-commands.js';
 import { Checkpoints } from '../migration/checkpoints.js';
+import { Freeze } from '../migration/freeze.js';
 import { Migrations } from '../migration/migrations.js';
 import { Suspension } from '../migration/suspension.js';
 import { Turns } from '../migration/turns.js';
@@ -53,6 +54,7 @@ export class Primary {
   readonly consoles = new Consoles(this);
   readonly ports = new TaskPorts(() => this.table);
   readonly suspension: Suspension = new Suspension(this);
+  readonly freeze: Freeze = new Freeze(this);
   readonly links: Links;
   readonly streams: Streams;
   readonly recovery: Recovery;

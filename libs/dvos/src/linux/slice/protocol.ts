@@ -45,6 +45,8 @@ const PeerMethods = {
     result: Done,
   },
   'slice.route': LinuxServices['slice.route'],
+  'slice.freeze': LinuxServices['slice.freeze'],
+  'slice.thaw': LinuxServices['slice.thaw'],
   'task.start': { params: TaskIdentity, result: Done },
   'task.remove': LinuxServices['task.remove'],
   /** Opens or closes the socket that the task's init connects to. An existing connection stays. */

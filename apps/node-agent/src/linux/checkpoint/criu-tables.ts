@@ -1,0 +1,115 @@
+/**
+ * Reads and edits the tables of a CRIU image. A table is two magic numbers and then protobuf messages, each after its length
+ * (u32, little-endian). Fields that are not edited keep their bytes. Every function throws a RangeError for malformed input.
+ */
+const MAGIC_BYTES = 8;
+const [VARINT, FIXED_64, DELIMITED, FIXED_32] = [0, 1, 2, 5];
+
+export interface Field {
+  readonly number: number;
+  /** With its tag. */
+  readonly encoded: Buffer;
+  readonly value: Buffer;
+  /** Of a varint. */
+  readonly integer: number;
+}
+
+export type Message = Field[];
+
+export const find = (message: Message, number: number): Field | undefined =>
+  message.find((field) => field.number === number);
+export const integerIn = (message: Message, number: number): number => find(message, number)?.integer ?? 0;
+export const textIn = (message: Message, number: number): string =>
+  find(message, number)?.value.toString() ?? '';
+export const messagesIn = (message: Message, number: number): Message[] =>
+  message.filter((field) => field.number === number).map(({ value }) => fieldsOf(value));
+
+/**
+ * @param trailingBytesOf how much raw data follows an entry, as in the tables of pipes
+ * @returns each entry, and all of its bytes
+ */
+export function recordsOf(
+  table: Buffer,
+  trailingBytesOf: (entry: Message) => number = () => 0,
+): { entry: Message; bytes: Buffer }[] {
+  const records: { entry: Message; bytes: Buffer }[] = [];
+  for (let at = MAGIC_BYTES; at < table.length; ) {
+    const length = table.readUInt32LE(at);
+    const entry = fieldsOf(slice(table, at + 4, length));
+    const bytes = slice(table, at, 4 + length + trailingBytesOf(entry));
+    at += bytes.length;
+    records.push({ entry, bytes });
+  }
+  return records;
+}
+
+export const entriesOf = (table: Buffer): Message[] => recordsOf(table).map(({ entry }) => entry);
+
+/** A table of the same kind as `table`. */
+export const tableOf = (table: Buffer, records: readonly Buffer[]): Buffer =>
+  Buffer.concat([table.subarray(0, MAGIC_BYTES), ...records]);
+
+/** Edits the message in field `number` of each entry that has one. */
+export function editEntries(table: Buffer, number: number, edit: (message: Message) => Message): Buffer {
+  const edited = (field: Field): Buffer => {
+    const body = Buffer.concat(edit(fieldsOf(field.value)).map(({ encoded }) => encoded));
+    return Buffer.concat([varint(number * 8 + DELIMITED), varint(body.length), body]);
+  };
+  const records = entriesOf(table).flatMap((fields) => {
+    const entry = Buffer.concat(
+      fields.map((field) => (field.number === number ? edited(field) : field.encoded)),
+    );
+    const length = Buffer.alloc(4);
+    length.writeUInt32LE(entry.length);
+    return [length, entry];
+  });
+  return tableOf(table, records);
+}
+
+/** Replaces the values of varint fields, by their numbers. */
+export const withIntegers = (message: Message, integers: Record<number, number>): Message =>
+  message.map((field) => {
+    const integer = integers[field.number];
+    if (integer === undefined) return field;
+    return {
+      ...field,
+      integer,
+      encoded: Buffer.concat([varint(field.number * 8 + VARINT), varint(integer)]),
+    };
+  });
+
+function fieldsOf(message: Buffer): Message {
+  let at = 0;
+  const readVarint = (): number => {
+    for (let value = 0, scale = 1; scale < 2 ** 70; scale *= 128) {
+      const byte = message.readUInt8(at++);
+      value += (byte & 127) * scale;
+      if (byte < 128) return value;
+    }
+    throw new RangeError('a number is too long');
+  };
+  const fields: Field[] = [];
+  while (at < message.length) {
+    const start = at;
+    const tag = readVarint();
+    const type = tag % 8;
+    if (![VARINT, FIXED_64, DELIMITED, FIXED_32].includes(type)) throw new RangeError(`wire type ${type}`);
+    const integer = type === VARINT ? readVarint() : 0;
+    const length = type === DELIMITED ? readVarint() : type === FIXED_64 ? 8 : type === FIXED_32 ? 4 : 0;
+    const value = slice(message, at, length);
+    at += length;
+    fields.push({ number: Math.floor(tag / 8), encoded: message.subarray(start, at), value, integer });
+  }
+  return fields;
+}
+
+function slice(bytes: Buffer, start: number, length: number): Buffer {
+  if (!(start + length <= bytes.length)) throw new RangeError('a message is cut short');
+  return bytes.subarray(start, start + length);
+}
+
+function varint(value: number): Buffer {
+  return value < 128
+    ? Buffer.of(value)
+    : Buffer.concat([Buffer.of((value % 128) | 128), varint(Math.floor(value / 128))]);
+}

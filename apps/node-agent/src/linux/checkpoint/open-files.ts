@@ -1,0 +1,94 @@
+/** The files that processes hold, from /proc. Reading it touches no file system of theirs, so a hung pool cannot block it. */
+import { constants } from 'node:fs';
+import { readdir, readFile, readlink, stat } from 'node:fs/promises';
+import { HOME } from './shared-files.js';
+
+const DELETED = ' (deleted)';
+const ACCESS_MODE = 3;
+/** Each task has its own, and they move with it. */
+const PRIVATE = /^\/(tmp(\/|$)|dev\/shm(\/|$)|memfd:)/;
+
+export interface OpenFile {
+  /** As the task sees it. */
+  readonly path: string;
+  /** The link in /proc that leads to it. */
+  readonly link: string;
+  /** Empty for a working directory. */
+  readonly inode: string;
+  /** It no longer has that name. */
+  readonly isDeleted: boolean;
+  /** By a descriptor or a shared mapping. */
+  readonly isWritable: boolean;
+  /** Memory that other processes may share through the file. */
+  readonly isSharedMapping?: boolean;
+  /** Only a descriptor has this. */
+  readonly isLocked?: boolean;
+  /** Where a directory is being read. */
+  readonly directoryOffset?: string;
+}
+
+/** Descriptors with a path, and the mappings and working directories in `/home`. Processes may end meanwhile. */
+export async function openFilesOf(pids: readonly number[]): Promise<OpenFile[]> {
+  const files: OpenFile[] = [];
+  for (const pid of pids) {
+    const folder = `/proc/${pid}`;
+    const descriptors = (await readdir(`${folder}/fd`).catch(() => [])).map((fd) => descriptor(folder, fd));
+    const others = [linked(`${folder}/cwd`, { inode: '', isWritable: false }), ...(await mappings(folder))];
+    for (const file of await Promise.all([...descriptors, ...others])) if (file !== null) files.push(file);
+  }
+  return files;
+}
+
+/** Whether it holds a lock that another task may be waiting for. */
+export const holdsSharedLock = (files: readonly OpenFile[]): boolean =>
+  files.some(({ path, isLocked }) => isLocked && !PRIVATE.test(path));
+
+export const isInHome = ({ path }: { path: string }): boolean => path.startsWith(HOME);
+
+/** The processes of a user of this host, but for `except`. */
+export async function processesOfUser(uid: number, except: readonly number[]): Promise<number[]> {
+  const pids = (await readdir('/proc')).map(Number).filter((pid) => pid > 0 && !except.includes(pid));
+  const owners = await Promise.all(pids.map((pid) => stat(`/proc/${pid}`).catch(() => null)));
+  return pids.filter((_, at) => owners[at]?.uid === uid);
+}
+
+async function linked(
+  link: string,
+  facts: Omit<OpenFile, 'path' | 'link' | 'isDeleted'>,
+): Promise<OpenFile | null> {
+  const target = await readlink(link).catch(() => '');
+  if (!target.startsWith('/')) return null;
+  const isDeleted = target.endsWith(DELETED);
+  return { ...facts, link, isDeleted, path: isDeleted ? target.slice(0, -DELETED.length) : target };
+}
+
+async function descriptor(folder: string, fd: string): Promise<OpenFile | null> {
+  const file = await linked(`${folder}/fd/${fd}`, { inode: '', isWritable: false });
+  if (file === null) return null;
+  const info = await readFile(`${folder}/fdinfo/${fd}`, 'utf8').catch(() => '');
+  const field = (name: string): string | undefined => new RegExp(`^${name}:\\s*(\\S+)`, 'm').exec(info)?.[1];
+  const flags = Number.parseInt(field('flags') ?? '0', 8);
+  return {
+    ...file,
+    inode: field('ino') ?? '',
+    isWritable: (flags & ACCESS_MODE) !== constants.O_RDONLY,
+    isLocked: field('lock') !== undefined,
+    directoryOffset: flags & constants.O_DIRECTORY ? field('pos') : undefined,
+  };
+}
+
+/** One of each file's private mappings, and of its shared ones. */
+async function mappings(folder: string): Promise<Promise<OpenFile | null>[]> {
+  const maps = await readFile(`${folder}/maps`, 'utf8').catch(() => '');
+  const lines = maps.matchAll(/^0*(\w+)-0*(\w+) .(.).(.) \S+ \S+ (\d+) +(\/home\/.*)$/gm);
+  const distinct = new Map(
+    [...lines].map((line) => [`${line[4] === 's' && line[3]} ${line[5]} ${line[6]}`, line]),
+  );
+  return [...distinct.values()].map(([, start, end, write, kind, inode]) =>
+    linked(`${folder}/map_files/${start}-${end}`, {
+      inode: inode!,
+      isSharedMapping: kind === 's',
+      isWritable: kind === 's' && write === 'w',
+    }),
+  );
+}

@@ -1,0 +1,247 @@
+/**
+ * What CRIU does not do for a task's files, so that the task finds them as it left them or does not run. The source records its
+ * findings among the checkpoint's files. A checkpoint of release 0.2.0 has no such record, and is restored unchecked.
+ */
+import { chmodSync, existsSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
+import { basename, join } from 'node:path';
+import { z } from 'zod';
+import { hostMounts, mountOf } from '../mounts.js';
+import type { CheckpointFolder } from './checkpoint-folder.js';
+import { differenceOf, distinctFiles, SavedFile, statusesOf } from './file-identity.js';
+import { replayEvents } from './file-watches.js';
+import { type Home, runInHome } from './home-commands.js';
+import {
+  connectionObstacle,
+  directoryObstacle,
+  hiddenLockObstacle,
+  mayBeShared,
+  pinnedError,
+  sharingObstacles,
+} from './obstacles.js';
+import { holdsSharedLock, isInHome, type OpenFile, openFilesOf, processesOfUser } from './open-files.js';
+import {
+  HOME,
+  reopenedNames,
+  socketPaths,
+  temporaryNames,
+  watchesOf,
+  withoutFifoData,
+  withoutSharedSizes,
+} from './shared-files.js';
+import { withCorrectTimers } from './timerfds.js';
+
+const RECORD = 'saved-files.json';
+/** All who mount one of these share one page cache. */
+const LOCAL_FILE_SYSTEM = /^(ext[234]|xfs|btrfs|zfs|f2fs|bcachefs|tmpfs|overlay)$/;
+/** The kernel stamps files with a clock that lags by up to a tick. */
+const CLOCK_TICK_MS = 10;
+
+/** A restore binds a new socket file in place of the old one, which the source needs if the move is undone. $0: a suffix. */
+const SOCKET_FILES = {
+  keep: 'for path; do [ ! -S "$path" ] || ln -f "$path" "$path$0" || exit; done',
+  putBack:
+    'for path; do [ ! -S "$path$0" ] || [ "$path$0" -ef "$path" ] || mv -f "$path$0" "$path" || exit; done',
+  forget: 'for path; do rm -f "$path$0"; done',
+};
+
+const Purpose = z.enum(['move', 'suspension', 'checkpoint']);
+export type Purpose = z.infer<typeof Purpose>;
+
+const Findings = z.object({
+  purpose: Purpose,
+  holdsLocks: z.boolean(),
+  /** The inode of `/home` itself, as the source sees it. */
+  homeInode: z.string(),
+  /** Those that a restore opens by name. */
+  files: z.array(SavedFile),
+  /** Why it cannot go to a host with a cache of its own. */
+  sharedMemory: z.string().optional(),
+  /** Since when its inotify watches lack events. */
+  unwatchedSinceMs: z.number(),
+});
+type Findings = z.infer<typeof Findings>;
+
+export class SavedFiles {
+  constructor(
+    private readonly home: Home,
+    private readonly folder: CheckpointFolder,
+  ) {}
+
+  /** Spares the task a pause that would be in vain. @throws DrvsError with `details.pinned` */
+  async check(pids: readonly number[], purpose: Purpose): Promise<OpenFile[]> {
+    const files = await openFilesOf(pids);
+    const obstacle =
+      directoryObstacle(files) ?? (purpose === 'checkpoint' ? undefined : await connectionObstacle(pids[0]!));
+    if (obstacle !== undefined) throw pinnedError(obstacle);
+    return files;
+  }
+
+  /** While the saved task is held. A repeated call gives the same result. @throws DrvsError with `details.pinned` */
+  async record(pids: readonly number[], purpose: Purpose): Promise<{ holdsLocks: boolean }> {
+    const known = this.#findings;
+    if (known !== undefined) return known;
+    const files = await this.check(pids, purpose);
+    const findings = await this.#examine(pids, files, purpose);
+    if (purpose === 'move') await this.#onSocketFiles('keep');
+    this.#write(RECORD, JSON.stringify(findings));
+    return findings;
+  }
+
+  async #examine(pids: readonly number[], open: readonly OpenFile[], purpose: Purpose): Promise<Findings> {
+    const { direct, links } = reopenedNames(this.#read('files.img'), this.#read('remap-fpath.img'));
+    // CRIU removes its link as soon as the task runs on.
+    if (purpose === 'checkpoint' && links.length > 0)
+      throw pinnedError('it has a removed hard link of a file in /home open; close that file');
+    const names = new Set(direct);
+    const { homeInode, files } = await this.#identify(
+      open.filter((file) => !file.isDeleted && names.has(file.path)),
+    );
+    for (const { path } of files) names.delete(path);
+    const [changed] = names;
+    if (changed !== undefined)
+      throw pinnedError(`its open file ${changed} was replaced while it was being saved`);
+    const fifos = new Set(files.filter(({ isFifo }) => isFifo).map(({ path }) => path));
+    const { always, mapping } = purpose === 'checkpoint' ? {} : await this.#sharing(pids, open, fifos);
+    const lockable = this.#poolType.startsWith('fuse')
+      ? open.filter((file) => isInHome(file) && !fifos.has(file.path))
+      : [];
+    const obstacle =
+      always ??
+      (this.#isPoolLocal ? undefined : mapping) ??
+      (await hiddenLockObstacle(this.home.poolFolder, lockable));
+    if (obstacle !== undefined) throw pinnedError(obstacle);
+    const hadEvents = this.#watches.length > 0 && this.folder.hasDroppedEvents;
+    const unwatchedSinceMs = hadEvents ? 0 : this.folder.stoppedAtMs - CLOCK_TICK_MS;
+    return {
+      purpose,
+      holdsLocks: holdsSharedLock(open),
+      homeInode,
+      files,
+      sharedMemory: mapping,
+      unwatchedSinceMs,
+    };
+  }
+
+  async #sharing(
+    pids: readonly number[],
+    open: readonly OpenFile[],
+    fifos: ReadonlySet<string>,
+  ): Promise<ReturnType<typeof sharingObstacles>> {
+    const own = open.filter((file) => mayBeShared(file, fifos));
+    if (own.length === 0) return {};
+    return sharingObstacles(own, await openFilesOf(await processesOfUser(this.home.uid, pids)), fifos);
+  }
+
+  /** Edits the checkpoint for this node. */
+  async beforeRestore(): Promise<void> {
+    const { sharedMemory, files = [] } = this.#findings ?? {};
+    if (sharedMemory !== undefined && !this.#isPoolLocal) throw pinnedError(sharedMemory);
+    const table = withCorrectTimers(withoutSharedSizes(this.#read('files.img')));
+    this.#write('files.img', table);
+    await runInHome(this.home, 'rm -df "$@"; exit 0', temporaryNames(table, this.#read('remap-fpath.img')));
+    const alive = await this.#fifosStillOpen(files.filter(({ isFifo }) => isFifo));
+    if (alive.length > 0) this.#write('fifo-data.img', withoutFifoData(this.#read('fifo-data.img'), alive));
+  }
+
+  /** If the source is on this host and holds its copy, the kernel still has their data. @returns their inodes */
+  async #fifosStillOpen(fifos: readonly SavedFile[]): Promise<string[]> {
+    if (fifos.length === 0) return [];
+    const here = ({ path }: SavedFile): string => join(this.#homeFolder, path.slice(HOME.length));
+    const statuses = await statusesOf(
+      this.home.poolFolder,
+      fifos.flatMap((fifo) => [fifo.link, here(fifo)]),
+    );
+    return fifos.flatMap((fifo) => {
+      const [held, named] = [statuses.get(fifo.link), statuses.get(here(fifo))];
+      return held?.isFifo && held.device === named?.device && held.inode === named.inode ? [held.inode] : [];
+    });
+  }
+
+  /** While the restored task is held. @throws DrvsError with `details.pinned` if it must not run */
+  async verify(pids: readonly number[]): Promise<void> {
+    const findings = this.#findings;
+    if (findings === undefined) return;
+    const { purpose, holdsLocks, files, unwatchedSinceMs } = findings;
+    if (files.length > 0) {
+      const restored = await this.#identify((await openFilesOf(pids)).filter(isInHome));
+      const hasSameInodes = restored.homeInode === findings.homeInode;
+      const difference = differenceOf(files, restored.files, {
+        hasSameInodes,
+        hasLostLocks: purpose === 'checkpoint',
+      });
+      if (difference !== undefined) throw pinnedError(difference);
+    }
+    const watched = await replayEvents(this.home, this.#watches, unwatchedSinceMs);
+    // Otherwise no other copy is left, and all other tasks were stopped too, or the task has been lost.
+    if (watched !== undefined && purpose === 'move' && !holdsLocks)
+      throw pinnedError(
+        `it watches ${watched} with inotify, and would miss a change; it can move while that is quiet`,
+      );
+  }
+
+  /** Before the source's held copy runs again. */
+  async undo(): Promise<void> {
+    if (this.#isSourceOfMove) await this.#onSocketFiles('putBack');
+  }
+
+  async cleanUp(): Promise<void> {
+    if (this.#isSourceOfMove) await this.#onSocketFiles('forget');
+  }
+
+  get #isSourceOfMove(): boolean {
+    return this.folder.hasBegun('dump') && this.#findings?.purpose === 'move';
+  }
+
+  async #onSocketFiles(action: keyof typeof SOCKET_FILES): Promise<void> {
+    const suffix = `.drvs-${basename(this.folder.path).slice(0, 8)}`;
+    await runInHome(this.home, SOCKET_FILES[action], socketPaths(this.#read('files.img')), suffix);
+  }
+
+  async #identify(open: readonly OpenFile[]): Promise<{ homeInode: string; files: SavedFile[] }> {
+    if (open.length === 0) return { homeInode: '', files: [] };
+    const distinct = distinctFiles(open);
+    const statuses = await statusesOf(this.home.poolFolder, [
+      this.#homeFolder,
+      ...distinct.map(({ link }) => link),
+    ]);
+    const files = distinct.flatMap(({ path, link, isLocked = false }) => {
+      const status = statuses.get(link);
+      return status ? [{ ...status, path, link, isLocked }] : [];
+    });
+    return { homeInode: statuses.get(this.#homeFolder)?.inode ?? '', files };
+  }
+
+  get #homeFolder(): string {
+    return join(this.home.poolFolder, 'home');
+  }
+
+  get #poolType(): string {
+    return mountOf(hostMounts(), this.#homeFolder)?.type ?? '';
+  }
+
+  get #isPoolLocal(): boolean {
+    return LOCAL_FILE_SYSTEM.test(this.#poolType);
+  }
+
+  get #watches(): ReturnType<typeof watchesOf> {
+    return watchesOf(this.#read('files.img'));
+  }
+
+  get #findings(): Findings | undefined {
+    const text = this.#read(RECORD).toString();
+    return text === '' ? undefined : Findings.parse(JSON.parse(text));
+  }
+
+  /** CRIU writes no file for an empty table. */
+  #read(name: string): Buffer {
+    const path = join(this.folder.images, name);
+    return existsSync(path) ? readFileSync(path) : Buffer.alloc(0);
+  }
+
+  #write(name: string, contents: string | Buffer): void {
+    const path = join(this.folder.images, name);
+    writeFileSync(`${path}.part`, contents);
+    chmodSync(`${path}.part`, 0o644);
+    renameSync(`${path}.part`, path);
+  }
+}

@@ -1,0 +1,176 @@
+#include "waits.h"
+
+#ifndef __x86_64__
+void wait_continue(pid_t thread, bool has_restart_block) { (void)thread, (void)has_restart_block; }
+void wait_admit_signals(pid_t thread) { (void)thread; }
+#else
+#include <errno.h>
+#include <linux/futex.h>
+#include <stdint.h>
+#include <stdio.h>
+#include <sys/ptrace.h>
+#include <sys/socket.h>
+#include <sys/syscall.h>
+#include <sys/uio.h>
+#include <sys/user.h>
+#include <time.h>
+#include <unistd.h>
+
+typedef struct user_regs_struct Registers;
+
+/* What an interrupted call returns inside the kernel (include/linux/errno.h). */
+enum { ERESTARTSYS = 512, ERESTARTNOHAND = 514, ERESTART_RESTARTBLOCK = 516 };
+/* Older headers lack these. */
+enum { SYS_PIDFD_OPEN = 434, SYS_PIDFD_GETFD = 438, SYS_EPOLL_PWAIT2 = 441 };
+enum { SYSCALL_INSTRUCTION = 0x050f, SYSCALL_BYTES = 2, UNKNOWN = -1, NEVER = -1 };
+
+/*
+ * A repeated call waits for its whole timeout again, so one that is longer than the interval between checkpoints would never
+ * end. The call's number therefore carries a tag in its upper half, which Linux ignores since 5.14, and which the call's result
+ * overwrites: its restart code, and when it was first interrupted. That time is the task's own, in ticks, and wraps.
+ */
+enum { TICK_MS = 100, TIME_SHIFT = 32, TIME_MASK = (1 << 28) - 1, CODE_SHIFT = 60 };
+enum { TAG_NOHAND = 1, TAG_SYS = 2 };
+
+static bool are_tags_ignored(void) { return syscall((long)TAG_NOHAND << CODE_SHIFT | SYS_getpid) == getpid(); }
+
+static bool peek(pid_t thread, uint64_t address, void *into, size_t bytes) {
+  struct iovec local = {into, bytes}, remote = {(void *)address, bytes};
+  return process_vm_readv(thread, &local, 1, &remote, 1, 0) == (ssize_t)bytes;
+}
+
+/* The first number in a line of a file in /proc that matches `format`; 0 if there is none. */
+static long long proc_number(pid_t thread, const char *file, const char *format) {
+  char line[256];
+  long long number = 0;
+  snprintf(line, sizeof line, "/proc/%d/%s", thread, file);
+  FILE *stream = fopen(line, "re");
+  if (!stream) return 0;
+  while (fgets(line, sizeof line, stream) && sscanf(line, format, &number) < 1) continue;
+  fclose(stream);
+  return number;
+}
+
+static int64_t clock_offset_ms(pid_t thread) {
+  return proc_number(thread, "timens_offsets", "monotonic %lld") * 1000 +
+         proc_number(thread, "timens_offsets", "monotonic %*d %lld") / 1000000;
+}
+
+static uint64_t ticks_of(pid_t thread) {
+  struct timespec now;
+  clock_gettime(CLOCK_MONOTONIC, &now);
+  return (now.tv_sec * 1000 + now.tv_nsec / 1000000 + clock_offset_ms(thread) - clock_offset_ms(getpid())) / TICK_MS;
+}
+
+/* NEVER unless `address` holds a valid timespec. */
+static int64_t timespec_ms(pid_t thread, uint64_t address) {
+  struct timespec time;
+  if (!peek(thread, address, &time, sizeof time)) return NEVER;
+  if (time.tv_sec < 0 || time.tv_nsec < 0 || time.tv_nsec >= 1000000000) return NEVER;
+  return time.tv_sec > INT32_MAX ? INT64_MAX : time.tv_sec * 1000 + time.tv_nsec / 1000000 + 1;
+}
+
+static int64_t socket_timeout_ms(pid_t thread, int fd, int option) {
+  struct timeval time = {0};
+  int process = syscall(SYS_PIDFD_OPEN, proc_number(thread, "status", "Tgid: %lld"), 0);
+  int copy = syscall(SYS_PIDFD_GETFD, process, fd, 0);
+  getsockopt(copy, SOL_SOCKET, option, &time, &(socklen_t){sizeof time});
+  close(copy);
+  close(process);
+  return time.tv_sec || time.tv_usec ? time.tv_sec * 1000 + time.tv_usec / 1000 + 1 : NEVER;
+}
+
+/*
+ * After an earlier stop, a thread waits in restart_syscall with the arguments of the call that it continues. Only four calls
+ * are continued in that way, and their arguments nearly always tell them apart.
+ */
+static int continued_call(pid_t thread, const Registers *r) {
+  enum { MIN_ADDRESS = 1 << 21 };
+  if ((int64_t)r->rdi < MIN_ADDRESS) return timespec_ms(thread, r->rdx) == NEVER ? SYS_poll : SYS_clock_nanosleep;
+  int operation = r->rsi & FUTEX_CMD_MASK;
+  if ((operation == FUTEX_WAIT || operation == FUTEX_WAIT_BITSET) && timespec_ms(thread, r->r10) != NEVER) {
+    uint32_t word;
+    return peek(thread, r->rdi, &word, sizeof word) && word == (uint32_t)r->rdx ? SYS_futex : UNKNOWN;
+  }
+  if (r->rsi >= MIN_ADDRESS) return SYS_nanosleep;
+  return r->rsi > 0 || timespec_ms(thread, r->rdi) == NEVER ? SYS_poll : UNKNOWN;
+}
+
+typedef struct {
+  bool is_repeatable;
+  /* Counted from the start of the call, or NEVER. */
+  int64_t timeout_ms;
+  long result_at_timeout;
+} Wait;
+
+/* A sleep that reports the time that is left goes on with that. */
+static Wait sleep_wait(pid_t thread, unsigned long long *duration, uint64_t left) {
+  if (left) *duration = left;
+  return (Wait){true, left ? NEVER : timespec_ms(thread, *duration), 0};
+}
+
+/* The calls of signal(7) that a stop interrupts, and those with a restart block. */
+static Wait wait_of(pid_t thread, int call, Registers *r) {
+  switch (call) {
+    case SYS_nanosleep: return sleep_wait(thread, &r->rdi, r->rsi);
+    case SYS_clock_nanosleep: return sleep_wait(thread, &r->rdx, r->r10);
+    case SYS_poll: return (Wait){true, (int)r->rdx, 0};
+    case SYS_epoll_wait:
+    case SYS_epoll_pwait: return (Wait){true, (int)r->r10, 0};
+    case SYS_EPOLL_PWAIT2: return (Wait){true, timespec_ms(thread, r->r10), 0};
+    case SYS_io_getevents: return (Wait){true, timespec_ms(thread, r->r8), 0};
+    case SYS_rt_sigtimedwait: return (Wait){true, timespec_ms(thread, r->rdx), -EAGAIN};
+    case SYS_semtimedop: return (Wait){true, timespec_ms(thread, r->r10), -EAGAIN};
+    case SYS_futex: {
+      bool is_relative = (int)(r->rsi & FUTEX_CMD_MASK) == FUTEX_WAIT;
+      return (Wait){true, is_relative ? timespec_ms(thread, r->r10) : NEVER, -ETIMEDOUT};
+    }
+    case SYS_accept: case SYS_accept4: case SYS_read: case SYS_readv: case SYS_recvfrom: case SYS_recvmsg: case SYS_recvmmsg:
+      return (Wait){true, socket_timeout_ms(thread, r->rdi, SO_RCVTIMEO), -EAGAIN};
+    case SYS_write: case SYS_writev: case SYS_sendto: case SYS_sendmsg: case SYS_sendmmsg: case SYS_sendfile:
+      return (Wait){true, socket_timeout_ms(thread, r->rdi, SO_SNDTIMEO), -EAGAIN};
+    case SYS_connect:
+    case SYS_semop: return (Wait){true, NEVER, 0};
+    default: return (Wait){false, NEVER, 0};
+  }
+}
+
+void wait_continue(pid_t thread, bool has_restart_block) {
+  Registers r;
+  if (ptrace(PTRACE_GETREGS, thread, 0, &r) < 0 || (int)r.orig_rax < 0) return;
+  int call = r.orig_rax;
+  long code = -(long)r.rax;
+  uint64_t now = ticks_of(thread), since = r.orig_rax >> CODE_SHIFT ? r.orig_rax >> TIME_SHIFT : now;
+  if (code == EINTR || (code == ERESTART_RESTARTBLOCK && !has_restart_block)) {
+    if (call == SYS_restart_syscall) call = continued_call(thread, &r);
+    Wait wait = wait_of(thread, call, &r);
+    if (!wait.is_repeatable) return;
+    /* Both times were rounded down. */
+    int64_t waited_ms = ((int64_t)((now - since) & TIME_MASK) - 1) * TICK_MS;
+    code = wait.timeout_ms >= 0 && waited_ms >= wait.timeout_ms ? -wait.result_at_timeout : ERESTARTNOHAND;
+  } else if (code != ERESTARTNOHAND && code != ERESTARTSYS) return;
+  uint64_t tag = code == ERESTARTNOHAND ? TAG_NOHAND : code == ERESTARTSYS ? TAG_SYS : 0;
+  r.rax = -code;
+  r.orig_rax = call;
+  if (tag && are_tags_ignored()) r.orig_rax |= tag << CODE_SHIFT | (since & TIME_MASK) << TIME_SHIFT;
+  ptrace(PTRACE_SETREGS, thread, 0, &r);
+}
+
+void wait_admit_signals(pid_t thread) {
+  Registers r;
+  uint16_t instruction;
+  if (ptrace(PTRACE_GETREGS, thread, 0, &r) < 0) return;
+  uint64_t tag = r.rax >> CODE_SHIFT;
+  if (tag != TAG_NOHAND && tag != TAG_SYS) return;
+  if (!peek(thread, r.rip, &instruction, sizeof instruction) || instruction != SYSCALL_INSTRUCTION) return;
+  /* The task may come from a newer kernel. */
+  if (!are_tags_ignored()) r.rax = (uint32_t)r.rax;
+  long long pending = proc_number(thread, "status", "SigPnd: %llx") | proc_number(thread, "status", "ShdPnd: %llx");
+  if (pending & ~proc_number(thread, "status", "SigBlk: %llx")) {
+    r.orig_rax = r.rax;
+    r.rax = tag == TAG_NOHAND ? -ERESTARTNOHAND : -ERESTARTSYS;
+    r.rip += SYSCALL_BYTES;
+  }
+  ptrace(PTRACE_SETREGS, thread, 0, &r);
+}
+#endif

@@ -1,0 +1,15 @@
+/*
+ * Stopping a thread interrupts the system call that it waits in. Some calls then fail with EINTR although no signal was
+ * caught, and CRIU makes every timed wait do so. These functions make the thread repeat the call instead. The caller is
+ * the thread's tracer, and the thread is stopped. They do nothing except on x86-64.
+ */
+#pragma once
+#define _GNU_SOURCE
+#include <stdbool.h>
+#include <sys/types.h>
+
+/* @param has_restart_block the kernel will continue a timed wait by itself, which it cannot after a checkpoint */
+void wait_continue(pid_t thread, bool has_restart_block);
+
+/* For a thread that CRIU has set up to repeat a call: a signal that has arrived since interrupts it, as it would have. */
+void wait_admit_signals(pid_t thread);
