@@ -5,6 +5,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { hostUidOf, taskAddress } from '@drvs/contracts';
 import { afterAll, beforeAll, expect, jest, test } from '@jest/globals';
+import { connectionObstacle } from '../../apps/node-agent/src/linux/checkpoint/obstacles.js';
 import { DNS_ADDRESS } from '../../apps/node-agent/src/linux/network/addresses.js';
 import { program } from '../../apps/node-agent/src/linux/programs.js';
 import { until } from '../../apps/node-agent/src/testing/api-peer.js';
@@ -320,7 +321,11 @@ describeAsRoot('the private network of a linux DRVM', () => {
   test('an outbound connection survives moves, and is reset when the last grant is withdrawn', async () => {
     await grant('internet');
     const mover = await startTask(slices[0], 12);
+    expect(await reaches(mover, taskAddress(2))).toBe(true);
+    expect(await connectionObstacle(mover.pid)).toBeUndefined();
     expect(await reaches(mover, PUBLIC)).toBe(true);
+    // A drain would end it with the slice where it was opened, so the agent keeps such a task there.
+    expect(await connectionObstacle(mover.pid)).toContain(`${PUBLIC}:${ECHO_PORT}`);
     for (const [from, to] of [
       [0, 2],
       [2, 1],

@@ -245,6 +245,14 @@ describeAsRoot('The isolation of a linux DRVM', () => {
       const reader = await start('exec 3< /dev/host/node1/climate/1990.csv; echo ready; exec sleep 9999');
       const watcher = await start('echo ready; while [ -n "$(ls /dev/host/node1)" ]; do sleep 0.2; done');
       await Promise.all([holder, reader, watcher].map((pid) => prints(pid, 'ready')));
+      const { pid: saved } = await startTask(stack, 'lab', ['sleep', '9999'], { checkpointEverySeconds: 1 });
+      const pinned = await soon(
+        'it is pinned',
+        async () => (await get(`drvms/lab/processes/${saved}`)).pinned,
+      );
+      expect(pinned).toContain('/dev/host/node1/climate');
+      await signal(saved, 'SIGKILL');
+      await ending(saved);
       for (const device of ['folder:climate', 'character:zeros'])
         await stack.json('drvm', 'detach', 'lab', `node1/${device}`);
       const endings = await Promise.all([holder, reader, watcher].map((pid) => ending(pid)));

@@ -3,21 +3,26 @@ import { once } from 'node:events';
 import {
   cpSync,
   existsSync,
+  mkdirSync,
   mkdtempSync,
   readdirSync,
   readFileSync,
+  rmdirSync,
   rmSync,
   statSync,
   writeFileSync,
 } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterAll, beforeAll, expect, it, jest } from '@jest/globals';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { afterAll, beforeAll, describe, expect, it, jest } from '@jest/globals';
 import { readTaskJournal } from '../../libs/dvos/src/linux/state/task-journal.js';
 import { operate, putFile } from '../support/drvm-files.js';
+import { scopeOf } from '../support/linux-host.js';
 import { startLinuxStack, startTask, supervisorPidOf } from '../support/linux-stack.js';
 import { describeAsRoot, describeWith } from '../support/requirements.js';
 import { eventually, ROOT, type Stack, untilNodesReport, words } from '../support/stack.js';
+import { unchangedTests } from './linux-migration/unchanged.js';
 
 const SLOW_MS = 900_000;
 const GUESTS = join(ROOT, 'test/e2e/programs/migration');
@@ -30,6 +35,7 @@ describeAsRoot('The migration of linux tasks', () => {
     'cc',
     'debian-sources',
     'numpy',
+    'postgresql',
     'r',
     'sqlite3',
     'vim',
@@ -127,8 +133,33 @@ describeAsRoot('The migration of linux tasks', () => {
       };
     }
 
+    /**
+     * Starts a move, and returns when the task is saved and not yet restored: the target's agent is stopped while
+     * the source's saves.
+     */
+    async function pauseMove(pid: number, to: string) {
+      const target = (await stack.parts()).find(({ name }) => name === to)!.pid!;
+      const moving = tryMove(pid, to);
+      const has = (file: string) => checkpointFolders().some((path) => existsSync(join(path, file)));
+      while (!has('dump.begun')) await sleep(1);
+      process.kill(target, 'SIGSTOP');
+      while (!has('images/state')) await sleep(1);
+      return () => {
+        process.kill(target, 'SIGCONT');
+        return moving;
+      };
+    }
+
+    const runFolders = () =>
+      NODES.map((node) => join('/run/drvs', scopeOf(node, join(stack.data, 'nodes', node))));
+
     beforeAll(async () => {
       stack = await startLinuxStack(NODES.length);
+      // As on stock Debian and Ubuntu.
+      for (const folder of runFolders()) {
+        mkdirSync(folder, { recursive: true });
+        execFileSync('mount', ['-t', 'tmpfs', '-o', 'noexec,nosuid,nodev,mode=711', 'tmpfs', folder]);
+      }
       await stack.json(
         ...words(`drvm create lab --tenant fisica --dvos linux --nodes ${NODES} --cpu 1.9 --memory 1920Mi`),
       );
@@ -137,7 +168,14 @@ describeAsRoot('The migration of linux tasks', () => {
         await putFile(stack, 'lab', `/home/${name}`, readFileSync(join(GUESTS, name)));
     }, SLOW_MS);
 
-    afterAll(() => stack?.stop(), SLOW_MS);
+    afterAll(async () => {
+      const folders = stack ? runFolders() : [];
+      await stack?.stop();
+      for (const folder of folders) {
+        execFileSync('umount', ['--lazy', folder]);
+        rmdirSync(folder);
+      }
+    }, SLOW_MS);
 
     it('gives the same output as the host for NumPy, R, make with gcc and sqlite3, each moved five times', async () => {
       const commands = [
@@ -192,6 +230,22 @@ describeAsRoot('The migration of linux tasks', () => {
       expect(await stack.printed('lab', client)).toBe('connected\nintact\n');
     });
 
+    describe('behaves as if it had only been slow:', () =>
+      unchangedTests({
+        stack: () => stack,
+        soon,
+        prints,
+        ending,
+        start,
+        move,
+        tryMove,
+        pauseMove,
+        touch,
+        row,
+        events,
+        inPool,
+      }));
+
     it('continues its tasks, a TCP connection, a lock and `on` after `down` and `up`', async () => {
       const counter = await startCounter('node3', 'asleep', ['lock']);
       rmSync(inPool('home/stream.end'), { force: true });
@@ -241,7 +295,7 @@ describeAsRoot('The migration of linux tasks', () => {
       const { error } = await tryMove(pid, 'node2');
       expect(error).toMatchObject({
         code: 'MigrationFailed',
-        message: expect.stringMatching(/in-flight connection/i),
+        message: expect.stringMatching(/waits to be accepted.*in-flight connection/i),
       });
       expect(await row(pid)).toMatchObject({
         node: 'node1',

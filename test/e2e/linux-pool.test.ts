@@ -133,6 +133,29 @@ describeAsRoot('A storage pool', () => {
       ).toBe('');
     });
 
+    test('a task stays while it holds a lock, or shares memory with a neighbour', async () => {
+      const start = async (name: string, code: string) => {
+        const script = `import fcntl, mmap, os, time\nfile = open('shared', 'a+b')\n${code}\nopen('${name}', 'w').close()
+while not os.path.exists('shared.end'): time.sleep(0.1)`;
+        const request = { program: '/usr/bin/python3', args: ['-c', script], node: 'node1' };
+        const { pid } = await site.rest('POST', 'drvms/lab/processes', request);
+        await soon(`${name} is set up`, async () => (await read(`/home/${name}`)) === '');
+        return String(pid);
+      };
+      const refusalOf = async (pid: string) => (await attempt('migrate', 'lab', pid, '--to', 'node2')).stderr;
+      await write('/home/shared', 'data');
+      for (const kind of ['flock', 'lockf']) {
+        const pid = await start(kind, `fcntl.${kind}(file, fcntl.LOCK_EX)`);
+        expect(await refusalOf(pid)).toContain('/home/shared is locked');
+        await drvs('kill', 'lab', pid);
+        await site.rest('GET', `drvms/lab/processes/${pid}/wait`);
+      }
+      const map = 'memory = mmap.mmap(file.fileno(), 0)';
+      const [pid] = await Promise.all([start('first', map), start('second', map)]);
+      expect(await refusalOf(pid)).toContain('shares memory with another task through /home/shared');
+      await write('/home/shared.end', '');
+    });
+
     test('a backup restores in place and as another DRVM, whose deletion removes only its own folder', async () => {
       await sh(
         'node1',
