@@ -30,6 +30,7 @@ import { discoverHost, offeredShare } from './inventory/discover.js';
 import { UsageMeter } from './inventory/usage.js';
 import { type CgroupFindings, detectCgroups } from './limits/detect.js';
 import { enterContainerScope } from './limits/systemd-scope.js';
+import { listedCpu } from './linux/checkpoint/cpu-profile.js';
 import { LinuxHost } from './linux/host.js';
 import { ImageJobs } from './linux/images/image-jobs.js';
 import { ImagePool } from './linux/images/image-pool.js';
@@ -132,6 +133,7 @@ export class Agent {
       images,
       apiHost,
       privateFolders,
+      allowsAmx: config.allowsAmx,
       log,
     });
     const converterMain = programBeside('image-converter.js');
@@ -274,6 +276,7 @@ export class Agent {
         ...facts.traits.filter((trait) => trait !== 'dvos:linux' || this.linux.isUsable),
         ...this.pool.traits,
       ],
+      cpu: listedCpu(),
       offered: this.offered,
       enforcement: {
         cpu: version('cpu') ?? 'fuel-only',

@@ -81,6 +81,8 @@ const Settings = z.object({
   ).optional(),
   /** Where the storage pool is mounted. */
   DRVS_POOL: z.string().startsWith('/', 'must be an absolute path').optional(),
+  /** Lets tasks of linux DRVMs use Intel AMX, which pins them. */
+  DRVS_AMX: z.enum(['on', 'off']).default('off'),
   DRVS_LOG_LEVEL: z.enum(['trace', 'debug', 'info', 'warn', 'error']).default('info'),
 });
 
@@ -104,6 +106,7 @@ export interface AgentConfig {
   powercap: string;
   devices: readonly DeclaredDevice[];
   pool: string | undefined;
+  allowsAmx?: boolean;
   logLevel: string;
   command: Command;
 }
@@ -236,6 +239,7 @@ export function configOf(command: Command, given: GivenSettings, file: SettingsF
     powercap: settings.DRVS_POWERCAP,
     devices: settings.DRVS_DEVICES ?? [],
     pool: settings.DRVS_POOL && resolve(settings.DRVS_POOL),
+    allowsAmx: settings.DRVS_AMX === 'on',
     logLevel: settings.DRVS_LOG_LEVEL,
     command,
   };

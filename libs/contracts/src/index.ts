@@ -13,6 +13,7 @@ export * from './images.js';
 export * from './jobs.js';
 export * from './linux.js';
 export * from './linux-checkpoint.js';
+export * from './linux-cpu.js';
 export * from './local-power.js';
 export * from './migration-preview.js';
 export * from './node-check.js';

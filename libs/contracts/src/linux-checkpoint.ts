@@ -1,6 +1,7 @@
 /** The requests with which a `linux` supervisor has its agent save and restore a task. */
 import { z } from 'zod';
 import { TaskIdentity } from './linux.js';
+import { CpuProfile } from './linux-cpu.js';
 
 /** Files of a task that are compared before a move. */
 export const MAX_COMPARED_FILES = 8_192;
@@ -13,9 +14,7 @@ const Sha256 = z.string().regex(/^[0-9a-f]{64}$/);
 const Bytes = z.int().min(0);
 
 /** What a task needs of the node that restores it. */
-export const TaskProfile = z.object({
-  architecture: z.string().max(20),
-  cpuFeatures: z.array(z.string().max(50)).max(500),
+export const TaskProfile = CpuProfile.extend({
   /** Of the DRVM's checkpoint key, which is kept in the pool. */
   pool: Sha256,
   image: z.string().max(100),

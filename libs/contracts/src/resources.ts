@@ -1,4 +1,5 @@
 import { z } from 'zod';
+import { CpuProfile } from './linux-cpu.js';
 
 /** Amounts by resource class, the unit of inventories, allocations, quotas and limits. */
 export const ResourceAmounts = z.object({
@@ -54,6 +55,8 @@ export const NodeInventory = z.object({
   os: z.string(),
   kernel: z.string(),
   cpuModel: z.string(),
+  /** Decides where native programs can move. Absent from agents before 0.3.0. */
+  cpu: CpuProfile.optional(),
   /** All of the host. */
   host: ResourceAmounts,
   /** What this agent offers (the whole host, or a share of it where several agents live on one host). */

@@ -26,9 +26,26 @@ static void run_from_memory(const char *name, char **arguments) {
   close_fd(&file);
 }
 
+#ifdef __x86_64__
+#include <cpuid.h>
+
+/* For the agent: the state components that the kernel has enabled, and the size of their xsave area. */
+static int print_xsave(void) {
+  unsigned eax, ebx, ecx = 0, edx, components = 0, bytes = 0;
+  if (__get_cpuid(1, &eax, &ebx, &ecx, &edx) && (ecx & bit_OSXSAVE)) {
+    __asm__("xgetbv" : "=a"(components), "=d"(edx) : "c"(0));
+    __cpuid_count(0xd, 0, eax, bytes, ecx, edx);
+  }
+  return printf("{\"components\":%u,\"bytes\":%u}\n", components, bytes) < 0;
+}
+#endif
+
 int main(int count, char **arguments) {
   const char *name = program_invocation_short_name;
   if (count == 0) return 2;
+#ifdef __x86_64__
+  if (count == 2 && strcmp(name, "drvs-init") == 0 && strcmp(arguments[1], "xsave") == 0) return print_xsave();
+#endif
   run_from_memory(name, arguments);
   if (strcmp(name, "drvs-init") == 0) return init_main();
   if (strcmp(name, "on") == 0) return on_main(arguments + 1);

@@ -31,6 +31,7 @@ export interface LinuxHostOptions {
   apiHost: string;
   /** The agent's data folder and its pool. */
   privateFolders: readonly string[];
+  allowsAmx?: boolean;
   log: Log;
 }
 
@@ -58,6 +59,10 @@ export class LinuxHost {
   /** For the inventory: why no `linux` DRVM can run here, apart from the pool. */
   get notes(): string[] {
     return missingSupport(this.hierarchies, this.options).map((reason) => `linux: ${reason}`);
+  }
+
+  get allowsAmx(): boolean {
+    return this.options.allowsAmx === true;
   }
 
   /** A task cannot get more than the agent has. */

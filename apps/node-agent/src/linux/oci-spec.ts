@@ -1,6 +1,7 @@
 /** The config.json of a container (OCI runtime specification 1.2). CRIU can restore all of its mounts and namespaces. */
 import { LINUX_UIDS_PER_DRVM, TASK_UID } from '@drvs/contracts';
-import { SECCOMP_PROFILE } from './seccomp.js';
+import { AMX_MARK } from './checkpoint/cpu-profile.js';
+import { SECCOMP_PROFILE, SECCOMP_PROFILE_WITHOUT_AMX } from './seccomp.js';
 
 export interface Bind {
   source: string;
@@ -32,6 +33,8 @@ export interface OciOptions {
   /** Connects the network namespace, at a start and at a restore. */
   networkHook?: OciHook;
   maxOpenFiles?: number;
+  /** Its programs may enable AMX, so it cannot be saved. */
+  allowsAmx?: boolean;
   /** A step of an image build: it runs as root of the user namespace, on a writable root. */
   build?: boolean;
 }
@@ -74,18 +77,18 @@ export function ociSpec(options: OciOptions) {
       rootfsPropagation: 'private',
       maskedPaths: MASKED.map((name) => `/proc/${name}`),
       readonlyPaths: READ_ONLY.map((name) => `/proc/${name}`),
-      seccomp: SECCOMP_PROFILE,
+      seccomp: options.allowsAmx ? SECCOMP_PROFILE : SECCOMP_PROFILE_WITHOUT_AMX,
     },
   };
 }
 
-function processOf({ args, env, cwd, build, maxOpenFiles }: OciOptions) {
+function processOf({ args, env, cwd, build, maxOpenFiles, allowsAmx }: OciOptions) {
   const id = build ? 0 : TASK_UID;
   const capabilities = build ? BUILD_CAPABILITIES.map((name) => `CAP_${name}`) : [];
   const limit = (type: string, value: number) => ({ type, soft: value, hard: value });
   return {
     args,
-    env,
+    env: allowsAmx ? [...env, AMX_MARK] : env,
     cwd,
     user: { uid: id, gid: id, umask: 0o022 },
     capabilities: { bounding: capabilities, effective: capabilities, permitted: capabilities },

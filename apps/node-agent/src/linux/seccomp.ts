@@ -6,6 +6,7 @@ import { constants } from 'node:os';
 
 const { EAFNOSUPPORT, ENOSYS, EPERM } = constants.errno;
 const CLONE_NEWUSER = 0x1000_0000;
+const ARCH_REQ_XCOMP_PERM = 0x1023;
 /** Unix, IPv4, IPv6 and netlink. Some others, such as vsock, are not confined by a network namespace. */
 const SOCKET_FAMILIES = [1, 2, 10, 16];
 const LAST_SOCKET_FAMILY = Math.max(...SOCKET_FAMILIES);
@@ -49,5 +50,14 @@ export const SECCOMP_PROFILE = {
     ...Array.from({ length: LAST_SOCKET_FAMILY }, (_, family) => family)
       .filter((family) => !SOCKET_FAMILIES.includes(family))
       .map((value) => fail(['socket', 'socketpair'], EAFNOSUPPORT, { op: 'SCMP_CMP_EQ', value })),
+  ],
+};
+
+/** CRIU saves neither AMX's registers nor the permission to use them. Libraries that are refused it use AVX-512. */
+export const SECCOMP_PROFILE_WITHOUT_AMX = {
+  ...SECCOMP_PROFILE,
+  syscalls: [
+    ...SECCOMP_PROFILE.syscalls,
+    fail(['arch_prctl'], EPERM, { op: 'SCMP_CMP_MASKED_EQ', value: 0xffff_ffff, valueTwo: ARCH_REQ_XCOMP_PERM }),
   ],
 };

@@ -246,6 +246,7 @@ export class LinuxSlice {
       ],
       networkHook: this.network.hook(identity.slot, { isConnected }),
       maxOpenFiles: this.host.maxOpenFiles,
+      allowsAmx: this.host.allowsAmx,
     });
     writeFileSync(join(task.bundle, 'config.json'), JSON.stringify(config), { mode: 0o600 });
     return task;

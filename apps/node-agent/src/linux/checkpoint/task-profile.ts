@@ -3,16 +3,15 @@ import { createHash } from 'node:crypto';
 import { createReadStream } from 'node:fs';
 import { readdir, readFile, readlink, realpath, stat, statfs } from 'node:fs/promises';
 import {
+  cpuMismatch,
   DrvsError,
   HOST_IMAGE,
   LARGE_PROCESS_BYTES,
   MAX_COMPARED_FILES,
   type TaskProfile,
 } from '@drvs/contracts';
+import { measuredCpu, requireSavableRegisters } from './cpu-profile.js';
 
-/** The x86 flags that stand for instructions. The others describe the platform, and differ between equal machines. */
-const X86_INSTRUCTIONS =
-  /^(sse|ssse|pni|avx|amx|apx|fma|f16c|bmi|aes|vaes|sha|v?pclmul|gfni|popcnt|abm|movbe|movdir|adx|rdrand|rdseed|rdtscp|rdpid|xsave|cx16|rtm|fsgsbase|pku|clflushopt|clwb|serialize|waitpkg|xop|tbm|lahf)/;
 const MAX_CACHED_HASHES = 2 * MAX_COMPARED_FILES;
 const MAX_NAMED_DIFFERENCES = 5;
 /** CRIU's own records of one process. */
@@ -23,11 +22,8 @@ export type NodeProfile = Omit<TaskProfile, 'files' | 'memoryBytes' | 'bytes' | 
 const hashes = new Map<string, string>();
 
 export async function nodeProfile(key: string, image: string | null): Promise<NodeProfile> {
-  const cpu = await readFile('/proc/cpuinfo', 'utf8');
-  const flags = /^(?:flags|Features)\s*: (.*)/m.exec(cpu)?.[1]?.split(' ') ?? [];
   return {
-    architecture: process.arch,
-    cpuFeatures: process.arch === 'x64' ? flags.filter((flag) => X86_INSTRUCTIONS.test(flag)) : flags,
+    ...(await measuredCpu()),
     pool: createHash('sha256').update(key).digest('hex'),
     image: image ?? HOST_IMAGE,
   };
@@ -39,6 +35,7 @@ export async function taskProfile(
   pids: readonly number[],
   memoryBytes: number,
 ): Promise<TaskProfile> {
+  await requireSavableRegisters(node, pids);
   const paths = new Set<string>();
   const sizes: number[] = [];
   for (const pid of pids.toSorted((a, b) => a - b)) {
@@ -69,11 +66,8 @@ export async function requireCompatible(task: TaskProfile, node: NodeProfile): P
     throw new DrvsError('MigrationFailed', message, { hint });
   };
   const other = 'Choose another node.';
-  if (task.architecture !== node.architecture) {
-    refuse(`the target's architecture is ${node.architecture}, not ${task.architecture}`, other);
-  }
-  const lacking = task.cpuFeatures.filter((feature) => !node.cpuFeatures.includes(feature));
-  if (lacking.length > 0) refuse(`the target's CPU lacks ${some(lacking)}`, other);
+  const mismatch = cpuMismatch(task, node);
+  if (mismatch !== null) refuse(mismatch, 'Choose a node with the same kind of CPU.');
   if (task.pool !== node.pool) {
     refuse('the target has another storage pool', 'Mount the same file system on both nodes.');
   }
