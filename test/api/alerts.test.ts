@@ -90,6 +90,7 @@ describe('alerts', () => {
       'backup-failed',
       'certificate-expiring',
       'database-restored',
+      'checkpoint-failed',
       'disk-full',
       'drvm-unprotected',
       'node-down',

@@ -90,6 +90,8 @@ export const ContainerState = z.object({
   quorum: Quorum.optional(),
   /** Why the primary's latest attempt to make a replica failed. */
   replicaError: z.string().optional(),
+  /** As in `container.status`. */
+  failingCheckpoints: z.int32().min(0).optional(),
 });
 export type ContainerState = z.infer<typeof ContainerState>;
 

@@ -175,6 +175,14 @@ export const ProcessRow = z.object({
   exitCode: z.int().nullable(),
   signal: z.string().nullable(),
   pinned: z.string().optional().describe('Why it cannot be migrated; absent if it can'),
+  checkpoints: z
+    .object({
+      everySeconds: z.int(),
+      lastAt: z.string().nullable().describe('When the checkpoint that it would resume from was taken'),
+      failure: z.string().nullable().describe('Why the latest attempt failed; null if it did not'),
+    })
+    .optional()
+    .describe('Absent unless it takes periodic checkpoints'),
   replication: z
     .object({
       state: z
@@ -356,6 +364,8 @@ export const ContainerMethods = {
       isReady: z.boolean().optional(),
       storage: StorageStatus.optional(),
       resumeRefusal: ResumeRefusal.optional(),
+      /** From the primary: the tasks whose periodic checkpoints have never succeeded, or keep failing. */
+      failingCheckpoints: z.int().optional(),
       /** Told by the primary of a DRVM whose files may use the disk of all slices. */
       extents: ExtentStatus.optional(),
       incarnation: z.string(),

@@ -1,11 +1,23 @@
 import { z } from 'zod';
 
+/** A task that a suspension at shutdown could not save. */
+export const UnsavedTask = z.object({
+  pid: z.int(),
+  node: z.string(),
+  command: z.string(),
+  reason: z.string(),
+  /** At the resume: from its periodic checkpoint, or from the beginning. */
+  restarts: z.boolean(),
+});
+export type UnsavedTask = z.infer<typeof UnsavedTask>;
+
 /** Suspending a whole DRVM. It resumes by itself when its containers next start, unless they start `storageOnly`. */
 export const SuspendResult = z.object({
   processes: z.int().min(0),
   /** Of the image. 0: none was written, because `unlessIdle` applied. */
   bytes: z.number().min(0),
   totalMs: z.number(),
+  unsaved: z.array(UnsavedTask).optional(),
 });
 export type SuspendResult = z.infer<typeof SuspendResult>;
 
@@ -19,6 +31,11 @@ export const SuspendMethods = {
       timeoutMs: z.number().positive(),
       /** Writes no image if no program runs. */
       unlessIdle: z.boolean().default(false),
+      /**
+       * Without it, a task that cannot be saved fails the suspension. With `report`, the others are saved, and the call returns
+       * early if there are such tasks; a second call with `end` ends them and completes the suspension.
+       */
+      unsaved: z.enum(['report', 'end']).optional(),
     }),
     result: SuspendResult,
   },
@@ -31,8 +48,10 @@ export type ResumeRefusal = z.infer<typeof ResumeRefusal>;
 
 /**
  * `drvs down` writes the request into each agent's data folder before it signals the agent. The agent then suspends its
- * DRVMs before it stops their containers, and leaves the report.
+ * DRVMs before it stops their containers, and leaves the report. Before it ends a program, it writes a notice in the same
+ * format, which `drvs down` prints and then removes.
  */
+export const SUSPEND_NOTICE_PREFIX = 'suspend-notice.';
 export const SUSPEND_REQUEST_FILE = 'suspend-request';
 export const SUSPEND_REPORT_FILE = 'suspend-report.json';
 /** A DRVM that is not saved by then is stopped instead. */

@@ -81,8 +81,11 @@ export const operationRepository = {
       UPDATE operation SET lost_processes = lost_processes || ${JSON.stringify([lost])}::jsonb
       WHERE state = 'running' AND jsonb_array_length(lost_processes) < ${MAX_LOST_PROCESSES}
         AND EXISTS (SELECT FROM drvm WHERE id = ${drvmId}::uuid AND wanted_state = 'running')
-        AND ((drvm_id = ${drvmId}::uuid AND kind IN ('drvm.resize', 'drvm.reconfigure', 'process.migrate'))
-          OR (kind = 'plan.apply' AND params @> ${JSON.stringify({ work: [{ drvmId }] })}::jsonb
+        AND ((drvm_id = ${drvmId}::uuid AND (kind IN ('drvm.resize', 'drvm.reconfigure')
+            OR (kind = 'process.migrate' AND params @> ${JSON.stringify({ pid: lost.pid })}::jsonb)))
+          OR (kind = 'plan.apply'
+            AND EXISTS (SELECT FROM jsonb_array_elements(params -> 'work') step WHERE step ->> 'drvmId' = ${drvmId}::text
+              AND (step ->> 'action' <> 'migrate-process' OR step ->> 'pid' = ${String(lost.pid)}))
             AND NOT params @> ${JSON.stringify({ kind: 'evacuate', node: lost.node })}::jsonb))`;
   },
 

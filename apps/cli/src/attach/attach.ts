@@ -5,7 +5,7 @@ import { EXIT_INTERRUPTED, Failure } from '../failure.js';
 import type { Shell } from '../shell.js';
 import { AcknowledgingSink } from './acknowledging-sink.js';
 import { AttachedProcess } from './attached-process.js';
-import { assertComplete, sinkOf } from './output-sink.js';
+import { assertComplete, noteEnding, sinkOf } from './output-sink.js';
 
 /** Connects this command's streams and signals to a process until that has ended. @returns its exit code */
 export async function attach(
@@ -53,7 +53,7 @@ export async function attach(
       hint: `See \`drvs ps ${drvm}\`.`,
     });
   }
-  if (end.exit.reason) shell.note(`drvs: process ${pid} was terminated: ${end.exit.reason}`);
+  noteEnding(shell, pid, end.exit);
   assertComplete(end, end.exit.exitCode);
   return end.exit.exitCode;
 }

@@ -1,5 +1,6 @@
 /** A program's output on this command's own streams. */
 import { fstatSync, writeFileSync } from 'node:fs';
+import type { ExitStatus } from '@drvs/contracts';
 import type { OutputEnd, OutputSink } from '../api/output-stream.js';
 import { Exit, Failure } from '../failure.js';
 import type { Shell } from '../shell.js';
@@ -32,6 +33,13 @@ function writerOf(stream: NodeJS.WriteStream & { fd?: number }): (bytes: Buffer)
     new Promise(
       (resolve, reject) => void stream.write(bytes, (error) => (error ? reject(error) : resolve())),
     );
+}
+
+/** Says why the DVOS has ended a program, or a process of it. */
+export function noteEnding(shell: Shell, pid: number, { reason, signal, exitCode }: ExitStatus): void {
+  if (!reason) return;
+  const how = signal === null && exitCode < 128 ? `exited with ${exitCode}` : 'was terminated';
+  shell.note(`drvs: process ${pid} ${how}: ${reason}`);
 }
 
 /** @throws Failure OutputLost, with `exitCode` unless that is 0 */

@@ -1,9 +1,9 @@
 import { MigrationMode, type MigrationPreview, type MigrationResult, type ProcessRow } from '@drvs/contracts';
 import { type Command, InvalidArgumentError, Option } from 'commander';
 import { followOutput } from '../api/output-stream.js';
-import { assertComplete, sinkOf } from '../attach/output-sink.js';
+import { assertComplete, noteEnding, sinkOf } from '../attach/output-sink.js';
 import { Exit } from '../failure.js';
-import { formatBytes, formatMs } from '../quantities.js';
+import { formatBytes, formatInstant, formatMs } from '../quantities.js';
 import type { Shell } from '../shell.js';
 import { noWait } from './no-wait.js';
 
@@ -24,7 +24,11 @@ export function registerProcess(program: Command, shell: Shell): void {
       const rows = await shell.api.list('/drvms/{drvm}/processes', { drvm, query: { ended } });
       const hasReplicated = rows.some(({ replication }) => replication !== undefined);
       const plain = hasReplicated ? REPLICATED_COLUMNS : PROCESS_COLUMNS;
-      const columns = rows.some(({ pinned }) => pinned !== undefined) ? PINNED_COLUMNS : plain;
+      const columns = {
+        ...plain,
+        ...(rows.some(({ checkpoints }) => checkpoints) && { CHECKPOINT }),
+        ...(rows.some(({ pinned }) => pinned !== undefined) && { PINNED }),
+      };
       shell.table(rows, ended ? ENDED_COLUMNS : columns, 'no processes');
     });
 
@@ -100,7 +104,7 @@ export function registerProcess(program: Command, shell: Shell): void {
       if (shell.isJson) {
         const { text } = sink as ReturnType<typeof collecting>;
         shell.answer({ pid, stdout: text('stdout'), stderr: text('stderr'), ...end }, () => '');
-      }
+      } else if (end.exit) noteEnding(shell, pid, end.exit);
       assertComplete(end);
       throw new Exit(0);
     });
@@ -116,7 +120,15 @@ const PROCESS_COLUMNS: Readonly<Record<string, (row: ProcessRow) => string>> = {
   COMMAND: ({ command }) => command,
 };
 
-const PINNED_COLUMNS: typeof PROCESS_COLUMNS = { ...PROCESS_COLUMNS, PINNED: ({ pinned }) => pinned ?? '-' };
+const PINNED = ({ pinned }: ProcessRow): string => pinned ?? '-';
+
+function CHECKPOINT({ checkpoints, pinned }: ProcessRow): string {
+  if (!checkpoints) return '-';
+  const { lastAt, failure } = checkpoints;
+  const last = lastAt === null ? 'none' : formatInstant(lastAt);
+  if (failure === null) return last;
+  return pinned !== undefined && failure.includes(pinned) ? `${last}, failing` : `${last}, failing: ${failure}`;
+}
 
 const { COMMAND, ...BEFORE_COMMAND } = PROCESS_COLUMNS;
 const REPLICATED_COLUMNS: typeof PROCESS_COLUMNS = {

@@ -1,7 +1,7 @@
 import { buffer } from 'node:stream/consumers';
 import type { RunView } from '@drvs/contracts';
 import { type Command, InvalidArgumentError } from 'commander';
-import { sinkOf } from '../attach/output-sink.js';
+import { noteEnding, sinkOf } from '../attach/output-sink.js';
 import { Failure } from '../failure.js';
 import { formatInstant, formatMs } from '../quantities.js';
 import type { Shell } from '../shell.js';
@@ -36,6 +36,8 @@ export function registerRuns(program: Command, shell: Shell): void {
       if (shell.isJson) shell.answer({ ...view, output: bytes.toString() }, () => '');
       else await sinkOf(shell).write('stdout', bytes);
       if (view.state !== 'exited' && !shell.isJson) shell.note(`drvs: run ${run} ${UNFINISHED[view.state]}`);
+      if (view.state === 'exited' && !shell.isJson)
+        noteEnding(shell, view.pid, { ...view, exitCode: view.exitCode ?? 0 });
       if (view.keptBytes < view.outputBytes) {
         throw new Failure(
           'OutputLost',
@@ -62,6 +64,9 @@ const COLUMNS: Readonly<Record<string, (run: RunView) => string>> = {
   USER: ({ startedBy }) => startedBy,
   STARTED: ({ startedAt }) => formatInstant(startedAt),
   DURATION: ({ durationMs }) => (durationMs === null ? '-' : formatMs(durationMs)),
-  RESULT: ({ state, signal, exitCode }) => (state === 'exited' ? (signal ?? `exit ${exitCode}`) : state),
+  RESULT: ({ state, signal, exitCode, reason }) => {
+    if (state !== 'exited') return state;
+    return `${signal ?? `exit ${exitCode}`}${reason?.startsWith('out of memory') ? ' (out of memory)' : ''}`;
+  },
   COMMAND: ({ command }) => command,
 };

@@ -1,7 +1,9 @@
 /** Has the agents suspend their DRVMs when they are next told to stop, and says what became of each. */
-import { existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { SUSPEND_REPORT_FILE, SUSPEND_REQUEST_FILE, SuspendReport } from '@drvs/contracts';
+import { SUSPEND_NOTICE_PREFIX, SUSPEND_REPORT_FILE, SUSPEND_REQUEST_FILE, SuspendReport } from '@drvs/contracts';
+
+const NOTICE_POLL_MS = 100;
 
 /** @param agentFolders the data folders of all agents. @returns what to call when they have stopped */
 export function requestSuspension(agentFolders: readonly string[], say: (text: string) => void): () => void {
@@ -16,21 +18,51 @@ export function requestSuspension(agentFolders: readonly string[], say: (text: s
     clear(SUSPEND_REQUEST_FILE);
     say(`warning: the DRVMs are stopped and their programs end: ${(error as Error).message}`);
   }
+  const told = new Set<string>();
+  const tell = (lines: readonly string[]): void => {
+    for (const line of new Set(lines).difference(told)) {
+      told.add(line);
+      say(line);
+    }
+  };
+  const watch = setInterval(() => {
+    for (const path of folders.flatMap(noticesIn)) {
+      tell(describeUnsaved(readReport(path)));
+      rmSync(path, { force: true });
+    }
+  }, NOTICE_POLL_MS).unref();
   return () => {
-    for (const line of describeSuspensions(folders.flatMap(readReport))) say(line);
+    clearInterval(watch);
+    const reports = folders.flatMap((folder) => readReport(join(folder, SUSPEND_REPORT_FILE)));
+    tell([...describeUnsaved(reports), ...describeSuspensions(reports)]);
     clear(SUSPEND_REQUEST_FILE);
     clear(SUSPEND_REPORT_FILE);
   };
 }
 
+function noticesIn(folder: string): string[] {
+  const names = existsSync(folder) ? readdirSync(folder) : [];
+  return names
+    .filter((name) => name.startsWith(SUSPEND_NOTICE_PREFIX) && !name.endsWith('.part'))
+    .map((name) => join(folder, name));
+}
+
 /** An agent that was killed leaves none. */
-function readReport(folder: string): SuspendReport {
+function readReport(path: string): SuspendReport {
   try {
-    return SuspendReport.parse(JSON.parse(readFileSync(join(folder, SUSPEND_REPORT_FILE), 'utf8')));
+    return SuspendReport.parse(JSON.parse(readFileSync(path, 'utf8')));
   } catch {
     return [];
   }
 }
+
+const describeUnsaved = (reports: SuspendReport): string[] =>
+  reports.flatMap(({ drvm, result }) =>
+    (result?.unsaved ?? []).map(({ pid, command, node, reason, restarts }) => {
+      const fate = restarts ? 'ends, and starts again at the next `up`' : 'ends';
+      return `warning: process ${pid} of ${drvm} (${command}) on ${node} cannot be saved and ${fate}: ${reason}`;
+    }),
+  );
 
 /** Each node of a DRVM reports on it. One that had no programs is not mentioned. */
 function describeSuspensions(reports: SuspendReport): string[] {

@@ -294,6 +294,7 @@ export class ContainerSupervisor {
       inStep: running?.status?.followers?.indexes ?? null,
       quorum: running?.status?.followers?.quorum,
       replicaError: running?.status?.followers?.detail,
+      failingCheckpoints: running?.status?.failingCheckpoints,
     };
   }
 

@@ -1,15 +1,21 @@
 /** `drvs down` asks by a file that the DRVMs be suspended before their containers stop, and reads the outcome from another. */
-import { existsSync, rmSync, writeFileSync } from 'node:fs';
+import { existsSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
 import {
   capabilitiesOf,
   DrvsError,
   SUSPEND_AT_SHUTDOWN_MS,
+  SUSPEND_NOTICE_PREFIX,
   SUSPEND_REPORT_FILE,
   SUSPEND_REQUEST_FILE,
   type SuspendReport,
 } from '@drvs/contracts';
 import type { ContainerSupervisor } from './container-supervisor.js';
+
+/** `drvs down` may have been interrupted. */
+const NOTICE_WAIT_MS = 5_000;
+const POLL_MS = 20;
 
 /** A request that no agent has served must not apply to a later stop of this node alone. */
 export function forgetSuspendRequest(dataFolder: string): void {
@@ -22,7 +28,7 @@ export async function suspendIfRequested(
   containers: readonly ContainerSupervisor[],
 ): Promise<void> {
   if (!existsSync(join(dataFolder, SUSPEND_REQUEST_FILE))) return;
-  const report = (await Promise.all(containers.map(suspend))).flat();
+  const report = (await Promise.all(containers.map((container) => suspend(dataFolder, container)))).flat();
   try {
     // A second run, for containers that the first left behind, has less to say.
     writeFileSync(join(dataFolder, SUSPEND_REPORT_FILE), JSON.stringify(report), { flag: 'wx' });
@@ -31,15 +37,34 @@ export async function suspendIfRequested(
   }
 }
 
-async function suspend(container: ContainerSupervisor): Promise<SuspendReport> {
+async function suspend(dataFolder: string, container: ContainerSupervisor): Promise<SuspendReport> {
   const { spec } = container;
   if (spec === null || spec.storageOnly) return [];
   if (!capabilitiesOf(spec.dvos).suspension && container.report().processes === 0) return [];
   const drvm = spec.drvmName;
+  const notice = join(dataFolder, SUSPEND_NOTICE_PREFIX + spec.drvmId);
+  const params = { timeoutMs: SUSPEND_AT_SHUTDOWN_MS, unlessIdle: true };
   try {
-    const result = await container.suspend({ timeoutMs: SUSPEND_AT_SHUTDOWN_MS, unlessIdle: true });
+    let result = await container.suspend({ ...params, unsaved: 'report' });
+    if (result?.unsaved) {
+      await announce(notice, [{ drvm, result }]);
+      result = await container.suspend({ ...params, unsaved: 'end' });
+    }
     return result === null ? [] : [{ drvm, result }];
   } catch (error) {
     return [{ drvm, error: DrvsError.from(error).message }];
   }
+}
+
+/** Resolves when `drvs down` has printed it. */
+async function announce(path: string, notice: SuspendReport): Promise<void> {
+  try {
+    writeFileSync(`${path}.part`, JSON.stringify(notice));
+    renameSync(`${path}.part`, path);
+  } catch (error) {
+    console.error(`the tasks that cannot be saved are not reported: ${(error as Error).message}`);
+  }
+  const until = performance.now() + NOTICE_WAIT_MS;
+  while (existsSync(path) && performance.now() < until) await sleep(POLL_MS);
+  rmSync(path, { force: true });
 }

@@ -111,6 +111,10 @@ graphql(`
     memoryBytes
     command
     pinned
+    checkpoints {
+      lastAt
+      failure
+    }
   }
 `);
 

@@ -77,6 +77,7 @@ export const ALERT_METRICS = [
   'backup.failed',
   'certificate.expiry',
   'database.restored',
+  'checkpoint.failed',
 ] as const;
 export type AlertMetric = (typeof ALERT_METRICS)[number];
 

@@ -130,6 +130,7 @@ export class NodeReports {
         detail: container.detail.slice(0, MAX_DETAIL_LENGTH).replace(/[\p{Cc}\p{Cs}]/gu, ' '),
         is_storage_lost: container.storage?.isLost,
         version: containerVersionOf(container),
+        failing_checkpoints: container.failingCheckpoints,
       })),
     );
     // The database's clock is read first, so a delay anywhere makes a report look older, never newer than a later change.

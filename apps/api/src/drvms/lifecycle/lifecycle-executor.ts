@@ -33,6 +33,7 @@ import { SecretBox } from '../../platform/config/secret-box.js';
 import { Database } from '../../platform/database/database.js';
 import { JobsService } from '../../platform/jobs/jobs.service.js';
 import type { AgentJobData, NodeJobOptions } from '../../platform/jobs/node-jobs.js';
+import { TRANSIENT_ERRORS } from '../../platform/jobs/transient-errors.js';
 import { ContainerWork } from '../containers/container-work.js';
 import { ReplicaHandover } from '../containers/replica-handover.js';
 import { SliceChanges } from '../containers/slice-changes.js';
@@ -429,7 +430,7 @@ export class LifecycleExecutor implements StepExecutor<LifecycleStep> {
     const { name, homeIndex } = await this.#drvm(context.drvmId);
     const primary = primarySliceOf({ name, homeIndex, slices: await this.#slicesNow(context) });
     const params = { ...ids(context), timeoutMs: saveWithinMs(memoryBytes) };
-    const work = (own: NodeJobOptions) => this.#run(primary, 'drvm.suspend', params, own);
+    const work = (own: NodeJobOptions) => this.#run(primary, 'drvm.suspend', params, own, null);
     const answer = await whileUp(this.database, primary.nodeId, options, work, AWAY_GRACE_MS);
     return AgentMethods['drvm.suspend'].result.parse(answer);
   }
@@ -501,7 +502,7 @@ export class LifecycleExecutor implements StepExecutor<LifecycleStep> {
   ): Promise<StepOutcome> {
     const { name, homeIndex } = await this.#drvm(context.drvmId);
     const home = primarySliceOf({ name, homeIndex, slices: context.slices });
-    const { pid, to, mode } = context.params as { pid: number; to: string; mode?: MigrationMode };
+    const { pid, from, to, mode } = context.params as { pid: number; from?: string; to: string; mode?: MigrationMode };
     const deadlineMs = performance.now() + options.withinMs;
     const isOverdue = () => performance.now() >= deadlineMs && this.links.get(home.nodeId) !== undefined;
     const answer = await this.#run(
@@ -509,6 +510,7 @@ export class LifecycleExecutor implements StepExecutor<LifecycleStep> {
       'process.migrate',
       { ...ids(context), pid, to, mode, bytes },
       options,
+      from ?? null,
     ).catch((error: unknown) => {
       throw DrvsError.from(error).code === 'NodeUnreachable' && isOverdue()
         ? stillMigrating(name, pid)
@@ -525,18 +527,22 @@ export class LifecycleExecutor implements StepExecutor<LifecycleStep> {
     };
   }
 
+  /** @param about the node that an error is about, unless it is one of reaching `slice` */
   async #run<J extends AgentJob>(
     slice: PlannedSlice,
     job: J,
     data: AgentJobData<J>,
     options: NodeJobOptions,
+    about: string | null = slice.nodeName,
   ): Promise<unknown> {
     try {
       return await this.jobs.nodes.run(slice.nodeId, job, data, options);
     } catch (error) {
       if (!(error instanceof DrvsError) || options.signal.aborted) throw error;
       const { code, message, hint, field, details } = error;
-      throw new DrvsError(code, `${slice.nodeName}: ${message}`, { hint, field, details, cause: error });
+      const node = TRANSIENT_ERRORS.has(code) ? slice.nodeName : about;
+      if (node === null) throw error;
+      throw new DrvsError(code, `${node}: ${message}`, { hint, field, details, cause: error });
     }
   }
 

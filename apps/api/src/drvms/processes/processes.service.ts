@@ -161,14 +161,14 @@ export class ProcessesService {
     sliceOn(found, to);
     requireOpen(closedNodes(found), to, 'to');
     requireMode(found.dvos, mode);
-    const { memoryBytes } = await this.#alive(found, pid);
+    const { memoryBytes, node: from } = await this.#alive(found, pid);
     const operation = await this.database.as(actor, async (tx) => {
       const started = await this.operations.start(tx, {
         kind: 'process.migrate',
         subject: `drvm/${found.name}/pid/${pid}`,
         tenantId: found.tenantId,
         drvmId: found.id,
-        params: { pid, to, mode, memoryBytes },
+        params: { pid, from, to, mode, memoryBytes },
         actor,
       });
       await this.audit.append(tx, actor, 'process.migrate', `drvm/${found.name}/pid/${pid}`, found.tenantId, {

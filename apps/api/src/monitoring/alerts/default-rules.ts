@@ -80,6 +80,14 @@ export const DEFAULT_RULES: readonly DefaultRule[] = [
     severity: 'critical',
   },
   {
+    name: 'checkpoint-failed',
+    metric: 'checkpoint.failed',
+    threshold: 0,
+    clearThreshold: 0,
+    forSeconds: 0,
+    severity: 'warning',
+  },
+  {
     name: 'power-failed',
     metric: 'power.failed',
     threshold: 0,

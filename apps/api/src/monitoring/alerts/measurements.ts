@@ -30,6 +30,7 @@ export const METRIC_MEANING: Readonly<Record<AlertMetric, string>> = {
   'operation.failed': 'operations that failed within 15 minutes',
   'power.failed': 'failed power actions within 15 minutes',
   'backup.failed': '1 while the latest backup or prune has failed, plus the backups found damaged',
+  'checkpoint.failed': 'tasks of a DRVM whose periodic checkpoints have never succeeded, or keep failing',
   'webhook.dead': 'dead deliveries that have not been redelivered',
   'certificate.expiry': 'whole days until a certificate or an authority expires',
   'database.restored': '1 while a restored database awaits confirmation',
@@ -76,6 +77,7 @@ const SQL: Readonly<Record<Exclude<AlertMetric, 'drvm.unprotected' | 'certificat
     ) faults GROUP BY subject, tenant_id`,
   'database.restored': `SELECT DISTINCT 'cluster' AS subject, NULL::text AS tenant_id, 1::float8 AS value
     FROM database_restore WHERE confirmed_at IS NULL`,
+  'checkpoint.failed': ofDrvm('sum(s.failing_checkpoints)', `d.state <> 'stopped'`),
   'webhook.dead': `SELECT 'webhook/' || webhook_id AS subject, tenant_id::text AS tenant_id, count(*)::float8 AS value
     FROM webhook_delivery WHERE state = 'dead' GROUP BY webhook_id, tenant_id`,
 };
@@ -122,9 +124,9 @@ function ofNode(name: 'cpuMilli' | 'memoryMiB' | 'diskGiB'): string {
     FROM node n WHERE n.last_seen_at > now() - interval '1 minute'`;
 }
 
-function ofDrvm(value: string): string {
+function ofDrvm(value: string, where = `d.state = 'running'`): string {
   return `SELECT 'drvm/' || t.name || '/' || d.name AS subject, d.tenant_id::text AS tenant_id, d.id::text AS drvm_id,
       (${value})::float8 AS value
     FROM drvm d JOIN tenant t ON t.id = d.tenant_id JOIN slice s ON s.drvm_id = d.id
-    WHERE d.state = 'running' GROUP BY d.id, t.name`;
+    WHERE ${where} GROUP BY d.id, t.name`;
 }

@@ -47,6 +47,13 @@ export class Checkpoints {
     this.#hasGarbage = true;
   }
 
+  /** How many tasks have failed to take their first checkpoint, or a later one more than once. */
+  get failing(): number {
+    return this.primary.table.alive().filter(({ record: { checkpoints } }) => {
+      return (checkpoints?.failures?.count ?? 0) > (checkpoints?.last ? 1 : 0);
+    }).length;
+  }
+
   #scheduleOf(task: Task): Schedule {
     const { checkpoints, startedAt } = task.record;
     const dueAt = (checkpoints?.last?.at ?? startedAt) + (checkpoints?.everySeconds ?? 0) * 1_000;
@@ -95,7 +102,10 @@ export class Checkpoints {
       schedule.dueAt = Date.now() + Math.min(everyMs, RETRY_MS);
       if (attempt.isObsolete) return;
       record.pinned = pinnedBy(error) ?? record.pinned;
-      this.#reportOnce(task, `${task.command} has no new checkpoint: ${DrvsError.from(error).message}`);
+      const reason = DrvsError.from(error).message;
+      record.checkpoints!.failures = { count: (record.checkpoints!.failures?.count ?? 0) + 1, reason };
+      this.primary.table.saveLater(task);
+      this.#reportOnce(task, `${task.command} has no new checkpoint: ${reason}`);
     } finally {
       await attempt.discard(index, false);
       this.#inUse.delete(attempt.id);
@@ -132,6 +142,7 @@ export class Checkpoints {
     const former = record.checkpoints!.last?.id ?? '';
     this.#inUse.add(former);
     record.checkpoints!.last = { id: attempt.id, at };
+    record.checkpoints!.failures = undefined;
     record.pinned = undefined;
     await this.primary.table.save(task);
     this.#inUse.delete(former);

@@ -7,9 +7,11 @@
  * Each step is complete for all tasks before the next begins. A task's network is cut before it is saved and returns only
  * at its release, so TCP sends again what was in flight. A record names a checkpoint only while no copy of the task can run.
  * Between the two, a task is `lost`, and recovery.ts leaves it alone.
+ *
+ * At a shutdown, the tasks that cannot be saved are reported and then ended, while the frozen ones still hold their file locks.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
-import { DrvsError, type ResumeRefusal, type SuspendParams, type SuspendResult } from '@drvs/contracts';
+import { DrvsError, type ResumeRefusal, type SuspendParams, type SuspendResult, type UnsavedTask } from '@drvs/contracts';
 import type { DrvmMethod } from '../../driver/methods.js';
 import {
   AWAIT_NODES_MS,
@@ -25,18 +27,39 @@ import {
 import type { Primary } from '../primary/primary.js';
 import type { Task } from '../primary/task.js';
 import { DRVM_STOPPED } from '../primary/tasks.js';
-import { logFailure } from '../waiting.js';
-import { Attempt } from './attempt.js';
+import { logFailure, within } from '../waiting.js';
+import { Attempt, pinnedBy } from './attempt.js';
 
 /** More would only slow each other down. */
 const TASKS_AT_ONCE = 4;
 const POLL_MS = 50;
+/** CRIU also refuses states that last only a moment. */
+const MAX_DUMPS = 3;
+const MAX_NAMED_FAILURES = 10;
+/** At a shutdown, tasks are frozen within this part of the time limit. The rest is for storing them. */
+const FREEZE_SHARE = 0.75;
+/** After that limit, for ending the tasks that were not saved. */
+const SHUTDOWN_OVERTIME_MS = 20_000;
+/** A task that is about to be ended gets this long to run again, so that it can handle SIGTERM. */
+const THAW_WAIT_MS = 3_000;
 
 interface Work {
   readonly task: Task;
   attempt: Attempt;
   /** Its init may have closed its link. */
   isTouched?: boolean;
+  /** Of its checkpoint, once it is frozen. */
+  bytes?: number;
+  /** Why it cannot be saved. */
+  failure?: DrvsError;
+}
+
+/** A suspension that may end the tasks that it cannot save. */
+interface Shutdown {
+  readonly report: PromiseWithResolvers<SuspendResult>;
+  readonly consent: PromiseWithResolvers<void>;
+  readonly freezeLimit: AbortSignal;
+  readonly storeLimit: AbortSignal;
 }
 
 export class Suspension {
@@ -46,6 +69,7 @@ export class Suspension {
   result: SuspendResult | null = null;
   readonly #closed = new AbortController();
   #suspending: Promise<SuspendResult> | null = null;
+  #shutdown: Shutdown | null = null;
   #resuming: Promise<void> | null = null;
 
   constructor(private readonly primary: Primary) {}
@@ -80,15 +104,20 @@ export class Suspension {
     while (this.#suspending ?? this.#resuming) await Promise.allSettled([this.#suspending, this.#resuming]);
     if (this.result !== null) throw suspendedError(this.#name);
     if (this.#waiting.length === 0) return;
+    // The others can resume once the task that is refused has been given up.
+    if (method === 'process.kill' && this.refusal !== null) return;
     if (discardsImage(method, this.#name, this.primary.o.isStorageOnly, this.refusal))
       await this.#discard(RESTORED);
   }
 
   // ── suspending
 
-  suspend({ timeoutMs, unlessIdle }: SuspendParams): Promise<SuspendResult> {
+  suspend({ timeoutMs, unlessIdle, unsaved }: SuspendParams): Promise<SuspendResult> {
+    if (unsaved !== undefined) this.#shutdown ??= shutdownWithin(timeoutMs);
+    if (unsaved === 'end') this.#shutdown!.consent.resolve();
+    const limitMs = timeoutMs + (unsaved === undefined ? 0 : SHUTDOWN_OVERTIME_MS);
     const closed = AbortSignal.any([this.#closed.signal, this.primary.signal]);
-    this.#suspending ??= suspendWithin(this.#name, timeoutMs, closed, async (signal) => {
+    this.#suspending ??= suspendWithin(this.#name, limitMs, closed, async (signal) => {
       const beganMs = performance.now();
       if (this.#waiting.length === 0 && this.#resuming) await unlessAborted(this.#resuming, signal);
       if (this.result !== null) return this.result;
@@ -98,9 +127,9 @@ export class Suspension {
       if (unlessIdle && this.primary.table.alive().length === 0)
         return { processes: 0, bytes: 0, totalMs: 0 };
       // A resume that has not forgotten its checkpoints yet gives up.
-      const bytes = waiting === 0 ? await this.#save(tasks, signal) : 0;
+      const { bytes, ...rest } = waiting === 0 ? await this.#save(tasks, signal) : { bytes: 0 };
       const processes = this.#waiting.length;
-      this.result = { processes, bytes, totalMs: performance.now() - beganMs };
+      this.result = { processes, bytes, totalMs: performance.now() - beganMs, ...rest };
       this.#say('system.suspended', `${this.#name} is suspended with ${processes} processes`, {
         processes,
         bytes,
@@ -108,57 +137,106 @@ export class Suspension {
       return this.result;
     }).finally(() => {
       this.#suspending = null;
+      this.#shutdown = null;
     });
-    return this.#suspending;
+    if (unsaved !== 'report') return this.#suspending;
+    return Promise.race([this.#suspending, this.#shutdown!.report.promise]);
   }
 
-  /** @returns the bytes saved */
-  async #save(tasks: readonly Task[], signal: AbortSignal): Promise<number> {
+  async #save(tasks: readonly Task[], signal: AbortSignal): Promise<Pick<SuspendResult, 'bytes' | 'unsaved'>> {
     const { primary } = this;
     using attempts = new DisposableStack();
-    const all = tasks.map((task): Work => ({ task, attempt: attempts.use(new Attempt(primary, task)) }));
-    let bytes = 0;
-    // A task that ends or is lost meanwhile is left out.
-    const step = (work: (each: Work) => Promise<unknown>) =>
-      forEach(all, async (each) => {
-        const { task, attempt } = each;
-        try {
-          signal.throwIfAborted();
-          if (!attempt.isObsolete) await unlessAborted(work(each), signal);
-        } catch (error) {
-          if (!attempt.isObsolete) throw about(task, error);
-        }
-      });
+    // The smallest first, in case time runs out.
+    const all = tasks
+      .toSorted((a, b) => a.memoryBytes - b.memoryBytes)
+      .map((task): Work => ({ task, attempt: attempts.use(new Attempt(primary, task)) }));
+    const unsaved: UnsavedTask[] = [];
     for (const task of tasks) task.state = 'migrating';
     try {
-      await step(({ task, attempt }) =>
-        attempt.call(task.index, 'migration.prepare', { task: attempt.identity }),
-      );
-      await step(async (each) => {
-        const { task, attempt } = each;
-        each.isTouched = true;
-        await attempt.disconnect();
-        signal.throwIfAborted();
-        const saved = await attempt.watch([task.index], attempt.call(task.index, 'checkpoint.freeze', {}));
-        bytes += saved.bytes;
-      });
-      await step(({ task, attempt }) => attempt.call(task.index, 'checkpoint.store', {}));
-      await step(({ task, attempt }) => attempt.call(task.index, 'migration.retire', {}));
-      await this.#record(all.filter(({ attempt }) => !attempt.isObsolete));
+      await this.#freeze(all, attempts, signal);
+      const store = ({ task, attempt }: Work) => attempt.call(task.index, 'checkpoint.store', {});
+      await step(all, store, signal, this.#shutdown?.storeLimit);
+      unsaved.push(...(await this.#endUnsaved(all, signal)));
+      await step(all, ({ task, attempt }) => attempt.call(task.index, 'migration.retire', {}), signal);
+      unsaved.push(...(await this.#endUnsaved(all, signal)));
+      await this.#record(all.filter(isBeingSaved));
     } catch (error) {
       await forEach(all, (each) => this.#revert(each));
       primary.checkpoints.collectGarbage();
       throw error;
     }
+    const bytes = all.filter(isBeingSaved).reduce((sum, each) => sum + each.bytes!, 0);
     for (const { task } of all) primary.tasks.lose(task, 'suspended');
     await forEach(all, ({ task, attempt }) => attempt.discard(task.index, true));
-    return bytes;
+    return { bytes, ...(unsaved.length > 0 && { unsaved }) };
+  }
+
+  async #freeze(all: readonly Work[], attempts: DisposableStack, signal: AbortSignal): Promise<void> {
+    const prepare = ({ task, attempt }: Work) =>
+      attempt.call(task.index, 'migration.prepare', { task: attempt.identity });
+    const dump = async (each: Work, limit: AbortSignal): Promise<void> => {
+      const { task, attempt } = each;
+      each.isTouched = true;
+      await attempt.disconnect();
+      limit.throwIfAborted();
+      const saved = await attempt.watch([task.index], attempt.call(task.index, 'checkpoint.freeze', {}));
+      each.bytes = saved.bytes;
+    };
+    for (let rest = all, dumps = 1; rest.length > 0; dumps++) {
+      await step(rest, prepare, signal, this.#shutdown?.freezeLimit);
+      this.#requireSavable(all);
+      await step(rest, dump, signal, this.#shutdown?.freezeLimit);
+      if (dumps === MAX_DUMPS) break;
+      rest = failed(rest).filter(({ isTouched, failure }) => isTouched && pinnedBy(failure));
+      await forEach(rest, async (each) => {
+        await this.#revert(each);
+        if (each.attempt.isObsolete) return;
+        each.task.state = 'migrating';
+        const attempt = attempts.use(new Attempt(this.primary, each.task));
+        Object.assign(each, { attempt, isTouched: false, failure: undefined });
+      });
+    }
+    this.#requireSavable(all);
+  }
+
+  /** @throws DrvsError naming the tasks that cannot be saved, except at a shutdown */
+  #requireSavable(all: readonly Work[]): void {
+    const errors = failed(all).map(({ task, failure }) => about(task, failure));
+    if (errors.length === 0 || this.#shutdown !== null) return;
+    const named = errors.slice(0, MAX_NAMED_FAILURES).map(({ message }) => message);
+    if (errors.length > named.length) named.push(`and ${errors.length - named.length} more`);
+    const cause = errors[0]!;
+    throw new DrvsError(cause.code, named.join('; '), {
+      hint: cause.hint ? cause.hint : 'All its programs keep running. Wait until those named have exited, or end them with `drvs kill`.',
+      cause,
+    });
+  }
+
+  async #endUnsaved(all: readonly Work[], signal: AbortSignal): Promise<UnsavedTask[]> {
+    const { tasks, recovery } = this.primary;
+    this.#requireSavable(all);
+    const rest = failed(all);
+    if (rest.length === 0) return [];
+    const unsaved = rest.map(({ task, failure }) => {
+      const { pid, command, record } = task;
+      return { pid, node: record.node, command, reason: failure!.message, restarts: recovery.isRecoverable(task) };
+    });
+    const { report, consent } = this.#shutdown!;
+    report.resolve({ processes: all.filter(isBeingSaved).length, bytes: 0, totalMs: 0, unsaved });
+    await unlessAborted(consent.promise, signal);
+    const ending = rest.map(async (each) => {
+      await within(THAW_WAIT_MS, this.#revert(each));
+      await tasks.giveUp(each.task, `suspension failed: ${each.failure!.message}`);
+    });
+    await unlessAborted(Promise.all(ending), signal);
+    return unsaved;
   }
 
   async #record(all: readonly Work[]): Promise<void> {
     const { table, o } = this.primary;
     for (const { task, attempt } of all) {
       task.settleUsage();
+      task.record.pinned = undefined;
       task.record.suspended = {
         id: attempt.id,
         stops: o.spec().stops ?? 0,
@@ -169,8 +247,9 @@ export class Suspension {
     await table.flush();
   }
 
-  async #revert({ task, attempt, isTouched }: Work): Promise<void> {
+  async #revert({ task, attempt, isTouched, failure }: Work): Promise<void> {
     const { tasks, table } = this.primary;
+    if (failure && !attempt.isObsolete) task.record.pinned = pinnedBy(failure) ?? task.record.pinned;
     try {
       if (task.record.suspended) {
         task.record.suspended = undefined;
@@ -238,8 +317,10 @@ export class Suspension {
     } catch (error) {
       for (const { task } of all) primary.tasks.lose(task, 'suspended');
       await forEach(all, ({ task, attempt }) => attempt.discard(task.index, true));
-      if (DrvsError.from(error).code !== 'StorageDamaged') throw error;
-      return this.#discard((error as Error).message);
+      const { code, message, details } = DrvsError.from(error);
+      if (code !== 'StorageDamaged') throw error;
+      await this.#discard(message, this.#waiting.filter(({ pid }) => pid === details?.pid));
+      return this.#waiting.length > 0 ? this.#restoreAll(signal) : undefined;
     }
     for (const { task } of all) task.record.suspended = undefined;
     const forgotten = Promise.all(all.map(({ task }) => primary.table.save(task))).then(() =>
@@ -296,16 +377,17 @@ export class Suspension {
   }
 
   /** The tasks are lost, as with their nodes. A restore of the files also ends those that would start again. */
-  async #discard(reason: string): Promise<void> {
+  async #discard(reason: string, discarded = this.#waiting): Promise<void> {
     const { tasks, table, checkpoints, o } = this.primary;
-    for (const task of this.#waiting) {
+    for (const task of discarded) {
       task.record.suspended = undefined;
       task.state = 'starting';
       if (o.isStorageOnly) tasks.abort(task, notResumed(reason));
       else tasks.lose(task, notResumed(reason));
     }
     checkpoints.collectGarbage();
-    this.#say('system.resume-failed', `${this.#name} starts without its programs: ${reason}`);
+    const lacking = this.#waiting.length > 0 ? 'one of its programs' : 'its programs';
+    this.#say('system.resume-failed', `${this.#name} starts without ${lacking}: ${reason}`);
     await table.flush().catch(o.isStorageOnly ? undefined : logFailure('storing the task table'));
   }
 
@@ -317,10 +399,50 @@ export class Suspension {
 
 const notResumed = (reason: string): string => `node lost: the DRVM could not be resumed: ${reason}`;
 
-function about({ pid, command }: Task, cause: unknown): DrvsError {
+function about({ pid, command, record }: Task, cause: unknown): DrvsError {
   const { code, message, hint } = DrvsError.from(cause);
   const known = code === 'MigrationFailed' ? 'StateConflict' : code;
-  return new DrvsError(known, `process ${pid} (${command.slice(0, 60)}): ${message}`, { hint, cause });
+  return new DrvsError(known, `process ${pid} (${command.slice(0, 60)}) on ${record.node}: ${message}`, { hint, details: { pid }, cause });
+}
+
+function shutdownWithin(timeoutMs: number): Shutdown {
+  const after = (ms: number): AbortSignal => {
+    const limit = new AbortController();
+    const late = new DrvsError('Timeout', `it was not saved within ${Math.ceil(ms / 1000)} s`);
+    setTimeout(() => limit.abort(late), ms).unref();
+    return limit.signal;
+  };
+  return {
+    report: Promise.withResolvers(),
+    consent: Promise.withResolvers(),
+    freezeLimit: after(timeoutMs * FREEZE_SHARE),
+    storeLimit: after(timeoutMs),
+  };
+}
+
+/** A task that ends or is lost meanwhile is neither. */
+const isBeingSaved = ({ attempt, failure }: Work): boolean => !attempt.isObsolete && !failure;
+const failed = (all: readonly Work[]): Work[] =>
+  all.filter(({ attempt, failure }) => !attempt.isObsolete && failure);
+
+/** Notes each task's failure in its Work. `signal` fails the whole step, and `timeLimit` the tasks that are not done. */
+function step(
+  all: readonly Work[],
+  work: (each: Work, limit: AbortSignal) => Promise<unknown>,
+  signal: AbortSignal,
+  timeLimit = signal,
+): Promise<void> {
+  const limit = AbortSignal.any([signal, timeLimit]);
+  return forEach(all, async (each) => {
+    try {
+      if (!isBeingSaved(each)) return;
+      limit.throwIfAborted();
+      await unlessAborted(work(each, limit), limit);
+    } catch (error) {
+      signal.throwIfAborted();
+      each.failure = DrvsError.from(error);
+    }
+  });
 }
 
 /** A few at a time. After a failure no more begin, and it rejects when those under way have ended. */

@@ -29,7 +29,11 @@ const processMethods = (primary: Primary): ProcessMethods => ({
   'process.list': () => measure(primary).then(() => primary.rows()),
   'process.listEnded': ({ limit }) => primary.rows(primary.table.ended().slice(-limit).reverse()),
   'process.kill': ({ pid, signal }) => primary.tasks.kill(pid, signal),
-  'process.wait': ({ pid }, { signal }) => primary.tasks.wait(pid, signal),
+  async 'process.wait'({ pid }, { signal }) {
+    const task = primary.table.known(pid);
+    await primary.tasks.wait(pid, signal);
+    return primary.tasks.diagnosed(task, { isUrgent: true });
+  },
   'process.output': (params, context) => primary.streams.output(params, context),
   'process.acknowledge': (params) => done(primary.streams.acknowledge(params)),
   'process.detach': ({ pid }) => done(primary.streams.detach(pid)),

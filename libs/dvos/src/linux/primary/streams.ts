@@ -43,14 +43,16 @@ export class Streams {
     context: RpcContext,
   ): Promise<Reply<'process.output'>> {
     const { log, record, changes } = task;
-    const { signal } = this.primary;
+    const { signal, tasks } = this.primary;
     // Without `follow`, a fast writer must not keep the response open.
     const last = request.follow ? Number.POSITIVE_INFINITY : log.end;
     let next = request.offset;
     let lost = 0;
     for (;;) {
-      if (record.ending ? next >= log.end : next >= last)
-        return { nextOffset: next, lost, exit: record.ending ?? null };
+      if (record.ending ? next >= log.end : next >= last) {
+        const exit = record.ending && (await tasks.diagnosed(task, { isUrgent: request.attached === true }));
+        return { nextOffset: next, lost, exit: exit ?? null };
+      }
       await changes.until(() => next < log.end || record.ending !== undefined, context.signal, signal);
       signal.throwIfAborted();
       const { end } = log;

@@ -53,6 +53,10 @@ export class Task {
   readonly suspects = new Map<number, number[]>();
   /** It was told to end, so it does not start again. */
   isTerminating = false;
+  /** Why the DRVM is ending it, if a failure is the cause. */
+  givenUpBecause: string | undefined;
+  /** After its end: resolves when its container is removed, and its last usage is known. */
+  removed: Promise<void> = Promise.resolve();
   /** Why its program could not be executed, or 0; null until the init has tried. */
   execErrno: number | null = null;
   #isStopped: boolean;
@@ -142,7 +146,7 @@ export class Task {
 
   /** @param nameOf names a node by its index */
   row(nameOf: (index: number) => string): ProcessRow {
-    const { pid, ppid, node, command, startedAt, ending, cpuMs, pinned } = this.record;
+    const { pid, ppid, node, command, startedAt, ending, cpuMs, pinned, checkpoints } = this.record;
     const states = {
       starting: 'starting',
       migrating: 'migrating',
@@ -164,6 +168,14 @@ export class Task {
       exitCode: ending?.exitCode ?? null,
       signal: ending?.signal ?? null,
       ...(pinned !== undefined && { pinned }),
+      ...(checkpoints &&
+        !ending && {
+          checkpoints: {
+            everySeconds: checkpoints.everySeconds,
+            lastAt: checkpoints.last ? new Date(checkpoints.last.at).toISOString() : null,
+            failure: checkpoints.failures?.reason ?? null,
+          },
+        }),
     };
   }
 

@@ -19,6 +19,11 @@ const KILL_TIMEOUT_MS = 3_000;
 /** How long an exit waits for the agent to say whether memory ran out. */
 const DIAGNOSIS_TIMEOUT_MS = 30_000;
 const OUT_OF_MEMORY = 'out of memory: the tasks on its node reached the slice’s limit';
+const PROCESS_OUT_OF_MEMORY = 'out of memory: one of its processes was killed at the slice’s limit';
+/** How long a client that reads the exit status waits for the same. */
+const LATE_DIAGNOSIS_TIMEOUT_MS = 10_000;
+/** After SIGTERM, for a task that is given up. */
+const GIVE_UP_GRACE_MS = 5_000;
 /** Begins the reason of every task that a failure of the DRVM has ended. */
 const NODE_LOST = 'node lost';
 export const DRVM_STOPPED = 'the DRVM was stopped';
@@ -66,6 +71,38 @@ export class Tasks {
     const { record, changes } = this.primary.table.known(pid);
     await changes.until(() => record.ending !== undefined, signal, this.primary.signal);
     return record.ending!;
+  }
+
+  /**
+   * The status of a task that has ended. A process of it may have been killed just before, which only its removal reveals.
+   * @param isUrgent a success is not held up for that
+   */
+  async diagnosed(task: Task, { isUrgent }: { isUrgent: boolean }): Promise<ExitStatus> {
+    const { exitCode, reason } = task.record.ending!;
+    if (reason === null && !(isUrgent && exitCode === 0)) await within(LATE_DIAGNOSIS_TIMEOUT_MS, task.removed);
+    return task.record.ending!;
+  }
+
+  /** Once per task. */
+  noteMemoryKill(task: Task): void {
+    const { record, command } = task;
+    if (record.hasMemoryKills) return;
+    record.hasMemoryKills = true;
+    if (record.ending?.reason === null) record.ending = { ...record.ending, reason: PROCESS_OUT_OF_MEMORY };
+    this.primary.table.saveLater(task);
+    const text = `${command}: a process was killed because ${record.node} ran out of memory`;
+    this.primary.emit('process.limited', task, text);
+  }
+
+  /** Ends a task as if it were lost, but with time to clean up. Resolves when nothing of it runs. */
+  async giveUp(task: Task, reason: string): Promise<void> {
+    if (!this.primary.recovery.isRecoverable(task)) {
+      task.givenUpBecause = reason;
+      this.terminate(task);
+      await within(GIVE_UP_GRACE_MS, this.wait(task.pid, this.primary.signal));
+    }
+    this.lose(task, reason);
+    await this.removeFrom(task.index, task.pid);
   }
 
   /** The command has exited, or its init has vanished. Only the agent knows whether a SIGKILL was for lack of memory. */
@@ -128,11 +165,13 @@ export class Tasks {
   }
 
   /** @param lost why, if a failure of the DRVM has ended it */
-  end(task: Task, ending: Ending, lost?: string): void {
+  end(task: Task, status: Ending, lost = task.givenUpBecause): void {
     const { table, signal, files } = this.primary;
     if (task.state === 'ended' || signal.aborted) return;
     const { record, command } = task;
     const { temporaryFiles = [] } = record;
+    const reason = status.reason ?? lost ?? (record.hasMemoryKills ? PROCESS_OUT_OF_MEMORY : null);
+    const ending = { ...status, reason };
     const places = placesOf(task);
     const countedMs = task.usage?.cpuMs ?? 0;
     task.state = 'ended';
@@ -151,12 +190,12 @@ export class Tasks {
     });
     table.retire(task);
     task.changes.notify();
-    void this.#cleanUp(task, places, countedMs);
+    task.removed = this.#cleanUp(task, places, countedMs);
     const inUse = new Set(this.primary.filesInUse());
     const unused = temporaryFiles.filter((path) => !inUse.has(path));
     if (unused.length > 0) void files.removeTemporary(unused);
-    // As for a shell's children, the exit of an `on` command is told to its caller only.
-    if (record.ppid !== 0 && lost === undefined) return;
+    // As for a shell's children, the exit of an `on` command is told to its caller only, unless the DRVM has ended it.
+    if (record.ppid !== 0 && reason === null && !task.isTerminating) return;
     const text = `${command} ended: ${ending.signal ?? `exit code ${ending.exitCode}`}${ending.reason ? `, ${ending.reason}` : ''}`;
     const data = { command, ending: ending.signal ?? String(ending.exitCode), ...(lost && { lost }) };
     this.primary.emit('process.exited', task, text, data);
@@ -181,7 +220,9 @@ export class Tasks {
     );
     table.releaseSlot(task);
     nodes.routeLater();
-    if (!last || last.cpuMs <= countedMs || signal.aborted) return;
+    if (!last || signal.aborted) return;
+    if (last.memoryKills > 0) this.noteMemoryKill(task);
+    if (last.cpuMs <= countedMs) return;
     task.record.cpuMs += last.cpuMs - countedMs;
     table.saveLater(task);
   }

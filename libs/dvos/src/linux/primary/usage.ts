@@ -49,15 +49,9 @@ function applyUsage(primary: Primary, index: number, usages: readonly TaskUsage[
   }
 }
 
-/** Once per limit and container. */
 function reportLimits(primary: Primary, task: Task, { memoryKills, refusedForks }: TaskUsage): void {
-  const { command, usage, record } = task;
-  if (memoryKills > 0 && !usage?.memoryKills)
-    primary.emit(
-      'process.limited',
-      task,
-      `${command}: a process was killed because ${record.node} ran out of memory`,
-    );
+  const { command, usage } = task;
+  if (memoryKills > 0) primary.tasks.noteMemoryKill(task);
   if (refusedForks > 0 && !usage?.refusedForks)
     primary.emit('process.limited', task, `${command} has reached its limit of processes and threads`);
 }

@@ -34,12 +34,19 @@ export const TaskRecord = z.object({
   lost: z.string().optional(),
   console: z.object({ number: z.int(), rows: z.int(), columns: z.int(), isTerminal: z.boolean() }).optional(),
   checkpoints: z
-    .object({ everySeconds: z.int(), last: z.object({ id: z.uuid(), at: z.number() }).optional() })
+    .object({
+      everySeconds: z.int(),
+      last: z.object({ id: z.uuid(), at: z.number() }).optional(),
+      /** The attempts since `last`, and why the latest failed. */
+      failures: z.object({ count: z.int(), reason: z.string() }).optional(),
+    })
     .optional(),
   /** Its checkpoint while the DRVM is suspended; `stops` as in the spec then, and its LiveState. */
   suspended: z.object({ id: z.uuid(), stops: z.int(), live: z.unknown() }).optional(),
   /** Why it cannot migrate. */
   pinned: z.string().optional(),
+  /** The memory limit has killed one of its processes. */
+  hasMemoryKills: z.boolean().optional(),
   /** Used by its containers that are gone. */
   cpuMs: z.number(),
   /** The bytes of output that it had written when the record was stored. */

@@ -15,6 +15,7 @@ const OF_DEPARTMENTS = [
   'drvm.memory',
   'drvm.degraded',
   'drvm.unprotected',
+  'checkpoint.failed',
   'tenant.quota',
   'operation.failed',
   'webhook.dead',

@@ -1,7 +1,7 @@
 'use client';
 import { ActionIcon, Button, Group, Text, UnstyledButton } from '@mantine/core';
 import { IconArrowsExchange, IconX } from '@tabler/icons-react';
-import { useTranslations } from 'next-intl';
+import { useFormatter, useTranslations } from 'next-intl';
 import { memo } from 'react';
 import { useMutation } from 'urql';
 import type { ProcessFieldsFragment as Process } from '@/gen/graphql';
@@ -104,6 +104,8 @@ const isSame = (before: RowProps, after: RowProps): boolean =>
   before.isMarked === after.isMarked &&
   before.mayChange === after.mayChange &&
   before.mayMigrate === after.mayMigrate &&
+  before.process.checkpoints?.lastAt === after.process.checkpoints?.lastAt &&
+  before.process.checkpoints?.failure === after.process.checkpoints?.failure &&
   FIELDS.every((field) => before.process[field] === after.process[field]);
 
 /** Drawn again only when something of its process has changed: of many, most sleep. */
@@ -174,6 +176,7 @@ const Row = memo(function Row({
             {t('pinned', { reason: process.pinned })}
           </Text>
         )}
+        {process.checkpoints && <CheckpointNote {...process.checkpoints} />}
       </td>
       <td className="figure">{duration(process.cpuMs)}</td>
       <td className="figure">{bytes(process.memoryBytes)}</td>
@@ -207,3 +210,16 @@ const Row = memo(function Row({
     </tr>
   );
 }, isSame);
+
+function CheckpointNote({ lastAt, failure }: NonNullable<Process['checkpoints']>) {
+  const t = useTranslations('processes');
+  const format = useFormatter();
+  const last = lastAt
+    ? t('lastCheckpoint', { at: format.dateTime(new Date(lastAt), { dateStyle: 'short', timeStyle: 'short' }) })
+    : t('noCheckpoint');
+  return (
+    <Text size="xs" c={failure ? 'red' : 'dimmed'} maw={220} lineClamp={3} title={failure ?? undefined}>
+      {last} {failure && t('checkpointFailed', { reason: failure })}
+    </Text>
+  );
+}
