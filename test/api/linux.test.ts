@@ -16,6 +16,7 @@ let member: string;
 /** The tasks of the one DRVM that a test has. */
 let tasks = [];
 let homeBytes = 0;
+let duringMove: (() => Promise<void>) | undefined;
 
 beforeAll(async () => {
   started = await startCluster();
@@ -29,30 +30,38 @@ afterAll(() => started?.stop());
 afterEach(async () => {
   cluster.stop();
   tasks = [];
+  duringMove = undefined;
   await cluster.empty('plan', 'operation', 'drvm', 'template', 'enrolmentToken', 'node', 'event');
 });
 
 const rest = (method, path, body, token = started.admin) => cluster.rest(token, method, path, body);
 
-function containerCall(agent, drvmId, method, params) {
+async function containerCall(agent, drvmId, method, params) {
   if (method === 'process.list') return tasks;
   if (method === 'pool.usage') return { usedBytes: homeBytes };
   if (method === 'home.move') {
     const homeEpoch = agent.specs.get(drvmId).homeEpoch + 1;
     return { home: params.to, homeEpoch, bytes: 0, files: 0, pauseMs: 0, totalMs: 0, rounds: 1 };
   }
+  if (method === 'process.migrate') await duringMove?.();
   if (method !== 'process.migrate') throw new DrvsError('NotFound', `no ${method} here`);
   const task = tasks.find(({ pid }) => pid === params.pid);
   const from = task.node;
+  if (task.refusal) {
+    task.pinned = task.refusal;
+    throw new DrvsError('MigrationFailed', `process ${task.pid} was not migrated: ${task.refusal}`);
+  }
+  task.moves = (task.moves ?? 0) + 1;
   task.node = params.to;
   return { pid: task.pid, from, to: task.node, bytes: task.memoryBytes, pauseMs: 1, totalMs: 1, rounds: 1 };
 }
 
-async function node(name, traits = ['dvos:linux', 'pool:a'], notes = []) {
+async function node(name, traits = ['dvos:linux', 'pool:a'], notes = [], more = {}) {
   const agent = await cluster.node(name);
   const plain = agent.inventory();
   agent.inventory = () => ({
     ...plain,
+    ...more,
     traits: [...traits, 'reported'],
     enforcement: { ...plain.enforcement, notes },
   });
@@ -264,6 +273,120 @@ test(
     expect(drain.error.message).toContain('pid 2 (python3 train.py: it uses io_uring)');
     const shrink = await ended(await rest('PATCH', 'drvms/lab', { nodes: { remove: ['n1'] } }));
     expect(shrink.error.message).toContain('process 2 cannot leave n1: it uses io_uring');
+  },
+  TEST_MS,
+);
+
+describe('a task that turns out to be pinned during a drain', () => {
+  const drain = async (name) => ended(await rest('POST', `nodes/${name}/drain`));
+  const memoryOf = async () =>
+    (await rest('GET', 'drvms/lab')).nodes.reduce((sum, { memoryMiB }) => sum + memoryMiB, 0);
+
+  test.each([
+    ['a new slice', ['n1', 'n2'], ['n1'], 2048],
+    ['the slice that it merges into', ['n1', 'n2'], ['n1', 'n2'], 2048],
+  ])(
+    'stays alone: the others move once, with the primary, to %s',
+    async (_, names, own, memoryMiB) => {
+      await nodes(...names);
+      await create({ nodes: own, memoryMiB });
+      tasks = [
+        task(1, 'n1'),
+        task(2, 'n1', { refusal: 'it uses io_uring' }),
+        task(3, 'n1'),
+        task(4, 'n1', { refusal: 'a GPU' }),
+      ];
+      const { error, result } = await drain('n1');
+      expect(error).toMatchObject({
+        code: 'NodeNotEmpty',
+        message: expect.stringMatching(/pid 2 \(python3 train.py: it uses io_uring\), pid 4/),
+      });
+      expect(result.slices).toMatchObject([{ drvm: 'lab', processes: 2 }]);
+      expect(tasks.map(({ node, moves = 0 }) => `${node} ${moves}`)).toEqual([
+        'n2 1',
+        'n1 0',
+        'n2 1',
+        'n1 0',
+      ]);
+      expect([await placesOf(), await memoryOf(), await cluster.ledgerAddsUp()]).toEqual([
+        ['n1', 'n2*'],
+        memoryMiB,
+        true,
+      ]);
+
+      // A known pin, a newly found one, and a task that can move.
+      tasks.push(task(5, 'n1'), task(6, 'n1', { refusal: 'a memfd' }));
+      expect((await drain('n1')).error.message).toMatch(/pid 2 .*pid 4 .*pid 6 /);
+      expect([tasks[4].node, await memoryOf()]).toEqual(['n2', memoryMiB]);
+
+      tasks = tasks.filter(({ node }) => node === 'n2');
+      await succeeds(rest('POST', 'nodes/n1/drain'));
+      expect([await placesOf(), await memoryOf()]).toEqual([['n2*'], memoryMiB]);
+    },
+    TEST_MS,
+  );
+
+  test(
+    'leaves the others in another slice when its own is too small to divide',
+    async () => {
+      await nodes('n1', 'n2', 'n3');
+      await create({ nodes: ['n1', 'n2'], memoryMiB: 600 });
+      tasks = [
+        task(1, 'n1'),
+        task(2, 'n1', { refusal: 'it uses io_uring' }),
+        task(3, 'n2', { state: 'running' }),
+      ];
+      expect((await drain('n1')).error.message).toContain('pid 2 (python3 train.py: it uses io_uring)');
+      expect([tasks[0].node, await placesOf(), await memoryOf()]).toEqual(['n2', ['n1', 'n2*'], 600]);
+    },
+    TEST_MS,
+  );
+});
+
+test(
+  'previews, drains and resizes keep a task from a CPU with a larger xsave area',
+  async () => {
+    const withCpu = (name, ...cpuFeatures) =>
+      node(name, undefined, [], { cpu: { architecture: 'x64', cpuFeatures } });
+    await Promise.all([withCpu('old1', 'avx'), withCpu('new', 'avx', 'avx512f'), withCpu('old2', 'avx')]);
+    await create({ nodes: ['old1', 'new', 'old2'] });
+    tasks = [task(1, 'old1'), task(2, 'old2')];
+    const checks = async (to) =>
+      (await rest('GET', `drvms/lab/processes/migration-preview?pids=1&to=${to}`)).checks;
+    expect(await checks('new')).toMatchObject([{ code: 'cpu-mismatch', pid: 1, isStop: true }]);
+    expect(await checks('old2')).toEqual([]);
+    await succeeds(rest('PATCH', 'drvms/lab', { nodes: { remove: ['old1'] } }));
+    expect(tasks[0].node).toBe('old2');
+    const { steps, rejected } = await rest('POST', 'plans', { kind: 'drain', node: 'old2' });
+    expect([steps.at(-1).to, rejected]).toEqual(['old1', []]);
+  },
+  TEST_MS,
+);
+
+test(
+  'a migration answers for its own task only, and its errors name that task’s node',
+  async () => {
+    const [first] = await nodes('n1', 'n2');
+    const drvmId = await create({ nodes: ['n1', 'n2'] });
+    tasks = [task(1, 'n2'), task(2, 'n2', { refusal: 'it uses io_uring' })];
+    const migrate = async (pid, to, lostPid) => {
+      const lost = {
+        kind: 'process.exited',
+        drvmId,
+        pid: lostPid,
+        node: 'n2',
+        text: 'lost',
+        at: new Date().toISOString(),
+      };
+      const data = { command: 'x', ending: 'SIGKILL', lost: 'node lost' };
+      const { nodeId } = first.specs.get(drvmId).peers[0];
+      duringMove = () =>
+        started.api.app.get(NodeReports, { strict: false }).containerEvent(nodeId, { ...lost, data });
+      return (await ended(await rest('POST', `drvms/lab/processes/${pid}/migrate`, { to }))).error;
+    };
+    expect(await migrate(1, 'n1', 7)).toBeNull();
+    expect(await migrate(1, 'n2', 1)).toMatchObject({ code: 'ProcessesLost' });
+    expect((await migrate(2, 'n1', 7)).message).toBe('n2: process 2 was not migrated: it uses io_uring');
   },
   TEST_MS,
 );

@@ -4,6 +4,7 @@ import { drainTests } from './linux-cluster/drains.js';
 import { imageTests } from './linux-cluster/images.js';
 import { setUpLab, setUpStack } from './linux-cluster/lab.js';
 import { oneMachineTests } from './linux-cluster/one-machine.js';
+import { pinnedTests } from './linux-cluster/pinned.js';
 import { portTests } from './linux-cluster/ports.js';
 import { runTests } from './linux-cluster/run.js';
 
@@ -11,6 +12,7 @@ import { runTests } from './linux-cluster/run.js';
 describeAsRoot('A cluster of four nodes', () => {
   setUpStack();
   imageTests();
+  pinnedTests();
   describe('with a linux DRVM on three', () => {
     setUpLab();
     runTests();

@@ -6,6 +6,7 @@ export const MIGRATION_CHECKS = [
   'already-there',
   'not-running',
   'closed',
+  'cpu-mismatch',
   'no-memory',
   'busy',
   'pinned',

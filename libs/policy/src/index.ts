@@ -1,5 +1,6 @@
 export { planBalance, planMending } from './balance/balance.js';
 export { type ConsolidateInput, planConsolidation } from './consolidate/consolidate.js';
+export { partForTasks } from './drain/divide-slice.js';
 export { planDrain } from './drain/drain.js';
 export { planProcessDrain } from './drain/drain-processes.js';
 export { planEvacuation } from './evacuate/evacuate.js';
@@ -20,7 +21,7 @@ export type { PlanInput } from './plan/complete-plan.js';
 export { type MigrationCost, migrationCost, modelFor } from './plan/migration-cost.js';
 export { type PhaseLimits, phasesOfSteps } from './plan/phases.js';
 export type { Plan, PlanKind, PlanStep, Rejection } from './plan/plan.js';
-export { adviceFor, type RejectionRule as PlanRule, type StepReason } from './plan/reasons.js';
+export { adviceFor, type RejectionRule as PlanRule, type StepReason, wordsFor } from './plan/reasons.js';
 export { scoreOf } from './plan/score.js';
 export { DEFAULT_POLICY, type PlannerPolicy, plannerPolicy } from './planner-policy.js';
 export { planWake, type WakeInput } from './power/wake.js';

@@ -127,7 +127,9 @@ function CHECKPOINT({ checkpoints, pinned }: ProcessRow): string {
   const { lastAt, failure } = checkpoints;
   const last = lastAt === null ? 'none' : formatInstant(lastAt);
   if (failure === null) return last;
-  return pinned !== undefined && failure.includes(pinned) ? `${last}, failing` : `${last}, failing: ${failure}`;
+  return pinned !== undefined && failure.includes(pinned)
+    ? `${last}, failing`
+    : `${last}, failing: ${failure}`;
 }
 
 const { COMMAND, ...BEFORE_COMMAND } = PROCESS_COLUMNS;

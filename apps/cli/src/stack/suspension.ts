@@ -1,7 +1,12 @@
 /** Has the agents suspend their DRVMs when they are next told to stop, and says what became of each. */
 import { existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { SUSPEND_NOTICE_PREFIX, SUSPEND_REPORT_FILE, SUSPEND_REQUEST_FILE, SuspendReport } from '@drvs/contracts';
+import {
+  SUSPEND_NOTICE_PREFIX,
+  SUSPEND_REPORT_FILE,
+  SUSPEND_REQUEST_FILE,
+  SuspendReport,
+} from '@drvs/contracts';
 
 const NOTICE_POLL_MS = 100;
 

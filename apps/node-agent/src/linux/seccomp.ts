@@ -58,6 +58,10 @@ export const SECCOMP_PROFILE_WITHOUT_AMX = {
   ...SECCOMP_PROFILE,
   syscalls: [
     ...SECCOMP_PROFILE.syscalls,
-    fail(['arch_prctl'], EPERM, { op: 'SCMP_CMP_MASKED_EQ', value: 0xffff_ffff, valueTwo: ARCH_REQ_XCOMP_PERM }),
+    fail(['arch_prctl'], EPERM, {
+      op: 'SCMP_CMP_MASKED_EQ',
+      value: 0xffff_ffff,
+      valueTwo: ARCH_REQ_XCOMP_PERM,
+    }),
   ],
 };

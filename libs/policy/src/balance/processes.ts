@@ -122,7 +122,7 @@ function mayMove({ ledger, input }: Balancing, process: number, source: number, 
   if (ledger.load[atNode] + more > hotUtilisation * ledger.capacity[atNode]) return false;
   const memoryMiB = Math.ceil(input.snapshot.processes[process].imageBytes / MIB);
   if (ledger.sliceUsedMiB[target] + memoryMiB > ledger.sliceHeld[target * CLASS_COUNT + MEMORY]) return false;
-  return ledger.mayReplicaMove(process, ledger.sliceNode[source], to);
+  return ledger.suitsCpu(source, to) && ledger.mayReplicaMove(process, ledger.sliceNode[source], to);
 }
 
 function reliefOf({ ledger, input }: Balancing, process: number, source: number, target: number): number {

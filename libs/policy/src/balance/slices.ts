@@ -89,7 +89,7 @@ function best(
   let chosen: { slice: number; target: number; relief: number } | null = null;
   for (const slice of slices) {
     const load = loadOf(slice);
-    const eligible = ledger.eligibleFor(ledger.sliceDrvm[slice]);
+    const eligible = ledger.targetsFor(slice);
     const freed = ledger.nodeStrain(node) - strainOf(ledger.load[at] - load, ledger.capacity[at]);
     let tried = 0;
     for (const target of cool.order) {

@@ -2,6 +2,7 @@ import { completePlan, type PlanInput } from '../plan/complete-plan.js';
 import { migrationCost, modelFor } from '../plan/migration-cost.js';
 import type { Plan, PlanStep } from '../plan/plan.js';
 import { Rejections } from '../plan/rejections.js';
+import type { PlannerPolicy } from '../planner-policy.js';
 import { CLASS_COUNT, CPU, MEMORY } from '../snapshot/amounts.js';
 import { Ledger } from '../snapshot/ledger.js';
 import { drainableNode } from './drainable-node.js';
@@ -21,29 +22,41 @@ export function planProcessDrain(input: PlanInput, nodeId: string): Plan {
   const steps: PlanStep[] = [...cordon];
   const rejections = new Rejections();
   for (const source of [...ledger.slicesOn[node]]) {
-    const inside = [...ledger.processesIn[source]].sort(
-      (a, b) => snapshot.processes[b].imageBytes - snapshot.processes[a].imageBytes || a - b,
-    );
-    for (const process of inside) {
-      const { drvmId, pid, imageBytes, cpuMilli, isPinned, pinnedBecause } = snapshot.processes[process];
-      const what = `${ledger.drvms[ledger.sliceDrvm[source]].name}/${pid}`;
-      if (isPinned) {
-        rejections.add(what, ledger.whyPinned(source), pinnedBecause);
-        continue;
-      }
-      const target = targetFor(ledger, process, source, rejections, what);
-      if (target < 0) continue;
-      const cost = migrationCost(
-        [imageBytes],
-        0,
-        cpuMilli,
-        modelFor(ledger.drvms[ledger.sliceDrvm[source]], policy.migration),
-      );
-      const to = ledger.nodes[ledger.sliceNode[target]];
-      ledger.moveProcess(process, source, target);
-      steps.push({
+    steps.push(...moveToOtherSlices(ledger, source, ledger.processesIn[source], policy, because, rejections));
+  }
+  return completePlan('drain', input, steps, rejections);
+}
+
+/** Moves processes of a slice to the other slices of their DRVM, the largest first. `rejections` names those that stay. */
+export function moveToOtherSlices(
+  ledger: Ledger,
+  source: number,
+  processes: readonly number[],
+  policy: PlannerPolicy,
+  because: Pick<PlanStep, 'reason' | 'why'>,
+  rejections: Rejections,
+): PlanStep[] {
+  const { snapshot } = ledger;
+  const drvm = ledger.drvms[ledger.sliceDrvm[source]];
+  const largestFirst = [...processes].sort(
+    (a, b) => snapshot.processes[b].imageBytes - snapshot.processes[a].imageBytes || a - b,
+  );
+  return largestFirst.flatMap((process): PlanStep[] => {
+    const { pid, nodeId, imageBytes, cpuMilli, isPinned, pinnedBecause } = snapshot.processes[process];
+    const what = `${drvm.name}/${pid}`;
+    if (isPinned) {
+      rejections.add(what, ledger.whyPinned(source), pinnedBecause);
+      return [];
+    }
+    const target = targetFor(ledger, process, source, rejections, what);
+    if (target < 0) return [];
+    const cost = migrationCost([imageBytes], 0, cpuMilli, modelFor(drvm, policy.migration));
+    const to = ledger.nodes[ledger.sliceNode[target]];
+    ledger.moveProcess(process, source, target);
+    return [
+      {
         action: 'migrate-process',
-        drvm: drvmId,
+        drvm: drvm.id,
         pid,
         from: nodeId,
         to: to.id,
@@ -52,10 +65,9 @@ export function planProcessDrain(input: PlanInput, nodeId: string): Plan {
         seconds: cost.seconds,
         reason: `${because.reason}; ${to.name} is the least busy node of its DRVM with room for it`,
         why: because.why,
-      });
-    }
-  }
-  return completePlan('drain', input, steps, rejections);
+      },
+    ];
+  });
 }
 
 /** The slice of the same DRVM that will be used least with the process in it; -1 when there is none, and why. */
@@ -76,7 +88,12 @@ function targetFor(
     rejections.add(what, 'no-other-slice');
     return -1;
   }
-  const apart = others.filter((slice) =>
+  const suited = others.filter((slice) => ledger.suitsCpu(source, ledger.sliceNode[slice]));
+  if (suited.length === 0) {
+    rejections.add(what, 'cpu-mismatch');
+    return -1;
+  }
+  const apart = suited.filter((slice) =>
     ledger.mayReplicaMove(process, ledger.sliceNode[source], ledger.sliceNode[slice]),
   );
   const roomy = apart.filter(

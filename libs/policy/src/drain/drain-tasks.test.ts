@@ -1,6 +1,8 @@
 import { NO_PRE_COPY } from '@drvs/contracts';
 import { describe, expect, it } from '@jest/globals';
 import { planBalance } from '../balance/balance.js';
+import { planConsolidation } from '../consolidate/consolidate.js';
+import { planRestore } from '../restore/restore.js';
 import { aCluster, aNode, inputFor } from '../testing/cluster-builder.js';
 import { planDrain } from './drain.js';
 import { planProcessDrain } from './drain-processes.js';
@@ -45,5 +47,89 @@ describe('a DRVM with a migration cost of its own', () => {
         reason: 'a task cannot be migrated: pid 1 (train: it uses a GPU)',
       },
     ]);
+  });
+});
+
+const moves = ({ steps }) => steps.filter((step) => 'to' in step);
+
+describe('a drain with a pinned task', () => {
+  const clusterWith = (memoryMiB, nodes) => {
+    const slices = nodes.map((node) => ({
+      drvm: 'lab',
+      node,
+      memoryMiB,
+      wants: node === 'a' ? [600, 200, 200] : [],
+    }));
+    const snapshot = aCluster([aNode('a'), aNode('b')], slices, { lab: linux });
+    Object.assign(snapshot.processes[0], { isPinned: true, pinnedBecause: 'train: it uses a GPU' });
+    return snapshot;
+  };
+
+  it('moves the other tasks with their share of the slice', () => {
+    const plan = planDrain(inputFor(clusterWith(1024, ['a'])), 'a');
+    expect(moves(plan)).toMatchObject([
+      { action: 'move-slice', to: 'b', pids: [2, 3], guaranteed: { cpuMilli: 410, memoryMiB: 618 } },
+    ]);
+    expect(plan.rejected).toMatchObject([{ what: 'lab@a', reason: expect.stringContaining('pid 1 (train') }]);
+  });
+
+  it('moves them into another slice when its own is too small to divide, and names those without room', () => {
+    const snapshot = clusterWith(300, ['a', 'b']);
+    snapshot.processes[2].imageBytes = 99 * MIB;
+    const plan = planDrain(inputFor(snapshot), 'a');
+    expect(moves(plan)).toMatchObject([{ action: 'migrate-process', pid: 3, to: 'b' }]);
+    expect(plan.rejected).toMatchObject([{ what: 'lab@a' }, { what: 'lab/2', rule: 'no-room' }]);
+  });
+});
+
+describe('tasks on nodes with different CPUs', () => {
+  const avx2 = { cpu: { architecture: 'x64', cpuFeatures: ['avx', 'avx2'] } };
+  const avx512 = { cpu: { architecture: 'x64', cpuFeatures: ['avx', 'avx2', 'avx512f'] } };
+  const lab = { drvm: 'lab', node: 'a', wants: [100] };
+  const input = (nodes, slices, drvm = linux) => inputFor(aCluster(nodes, slices, { lab: drvm }));
+  const targets = (plan) => moves(plan).map(({ to }) => to);
+
+  it('are drained to a busier node of their own kind, and stay if there is none', () => {
+    const nodes = [aNode('a', avx2), aNode('b', avx512), aNode('c', avx2)];
+    const slices = [lab, { drvm: 'other', node: 'c', wants: [900] }];
+    expect(targets(planDrain(input(nodes, slices), 'a'))).toEqual(['c']);
+    expect(targets(planDrain(input(nodes, slices, {}), 'a'))).toEqual(['b']);
+    expect(planDrain(input(nodes.slice(0, 2), [lab]), 'a').rejected[0]).toMatchObject({
+      rule: 'cpu-mismatch',
+    });
+  });
+
+  it('bind their slice also while they are suspended, and an empty one goes anywhere', () => {
+    const empty = input([aNode('a', avx2), aNode('b', avx512)], [{ ...lab, wants: [] }]);
+    expect(targets(planDrain(empty, 'a'))).toEqual(['b']);
+    empty.snapshot.slices[0].isSuspended = true;
+    expect(targets(planDrain(empty, 'a'))).toEqual([]);
+  });
+
+  it.each([
+    [
+      'balanced',
+      planBalance,
+      [
+        { ...lab, guaranteed: 2000, ceiling: 4000, wants: [900, 900, 900] },
+        { drvm: 'lab', node: 'b', guaranteed: 2000 },
+      ],
+    ],
+    [
+      'consolidated',
+      (each) => planConsolidation({ ...each, forecastCpuMilli: null }),
+      [lab, { drvm: 'lab', node: 'b', wants: [100] }],
+    ],
+  ])('are %s only between equal ones', (_, plan, slices) => {
+    const count = (other) => moves(plan(input([aNode('a', avx2), aNode('b', other)], slices))).length;
+    expect([count(avx2), count(avx512)]).toEqual([1, 0]);
+  });
+
+  it('do not return to a node that lacks instructions of their present one', () => {
+    const newer = { cpu: { ...avx2.cpu, cpuFeatures: [...avx2.cpu.cpuFeatures, 'adx'] } };
+    const there = input([aNode('a', newer), aNode('b', { ...avx2, isCordoned: true })], [lab]);
+    const { guaranteed, ceiling } = there.snapshot.slices[0];
+    const departure = { drvm: 'lab', from: 'b', to: 'a', guaranteed, ceiling, pids: [1], merges: false };
+    expect(planRestore(there, 'b', [departure], 'return').rejected).toMatchObject([{ rule: 'cpu-mismatch' }]);
   });
 });

@@ -4,12 +4,14 @@ import { rankBySeed } from '../plan/seed.js';
 import { type ProcessRecord } from '../snapshot/cluster-snapshot.js';
 import { Ledger } from '../snapshot/ledger.js';
 import { bySizeDescending, sliceName } from '../snapshot/order.js';
+import { moveUnpinnedTasks } from './drain-tasks.js';
 import { drainableNode } from './drainable-node.js';
 import { moveAllAnyway, moveAnyway, PARTS_PER_PLAN_MAX } from './move-anyway.js';
 
 /**
  * Empties a node for maintenance: it gets nothing new, and everything on it goes elsewhere, the largest first
- * (see `moveAnyway` for where to). What cannot move is named with the reason and stays where it is, running.
+ * (see `moveAnyway` for where to). What cannot move is named with the reason and stays where it is, running;
+ * of a slice with native tasks, only those that must.
  * With `allowUnprotected`, a replicated DRVM that would otherwise stay gives up the node, as long as it keeps two.
  * @throws DrvsError NotFound, or StateConflict when the node is not up
  */
@@ -51,7 +53,10 @@ function drain(input: PlanInput, nodeId: string): Plan {
       return [];
     },
   );
-  return completePlan('drain', input, [...cordon, ...moves], rejections);
+  const tasks = [...ledger.slicesOn[node]].flatMap((slice) =>
+    moveUnpinnedTasks(ledger, slice, policy, rank, because, rejections),
+  );
+  return completePlan('drain', input, [...cordon, ...moves, ...tasks], rejections);
 }
 
 const MAX_TASKS_NAMED = 10;

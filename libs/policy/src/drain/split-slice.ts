@@ -28,7 +28,7 @@ export function partsFor(ledger: Ledger, slice: number): SlicePart[] | null {
     RESOURCE_CLASSES.map((_, c) => Math.max(0, ledger.floorFree[node * CLASS_COUNT + c]));
   const share = (node: number): number =>
     Math.min(...roomOf(node).map((room, c) => (floor[c] > 0 ? Math.min(1, room / floor[c]) : 1)));
-  const eligible = ledger.eligibleFor(ledger.sliceDrvm[slice]);
+  const eligible = ledger.targetsFor(slice);
   const targets: { node: number; share: number }[] = [];
   for (let node = 0; node < ledger.nodeCount; node++) {
     if (node === ledger.sliceNode[slice] || ledger.isOpen[node] === 0 || eligible[node] === 0) continue;

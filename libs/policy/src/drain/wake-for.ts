@@ -7,7 +7,7 @@ export function wakeFor(
   slice: number,
   rank: Uint32Array,
 ): { node: number; step: PlanStep } | null {
-  const eligible = ledger.eligibleFor(ledger.sliceDrvm[slice]);
+  const eligible = ledger.targetsFor(slice);
   let best = -1;
   for (let node = 0; node < ledger.nodeCount; node++) {
     const { state, power } = ledger.nodes[node];

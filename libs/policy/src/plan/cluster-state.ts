@@ -7,6 +7,7 @@ import type {
   ProcessRecord,
   SliceRecord,
 } from '../snapshot/cluster-snapshot.js';
+import { cpuObstacle, hasNativeTasks } from '../snapshot/cpu.js';
 import { minNodesFor } from '../snapshot/replication.js';
 import type { PlanStep } from './plan.js';
 
@@ -136,6 +137,13 @@ export class ClusterState {
     return others.length >= minNodesFor(replicas);
   }
 
+  /** Why the DRVM's programs cannot move between these nodes; null if they can. */
+  cpuObstacle(drvmId: string, from: string, to: string): string | null {
+    return hasNativeTasks(this.drvms.get(drvmId))
+      ? cpuObstacle(this.nodes.get(from), this.nodes.get(to))
+      : null;
+  }
+
   freeOn(nodeId: string): ResourceAmounts {
     let free = capacityOf(this.#node(nodeId));
     for (const { held } of this.#on(nodeId).values()) free = subtractAmounts(free, held);
@@ -150,6 +158,8 @@ export class ClusterState {
       throw conflict(`process ${pid} of ${drvm} is not on ${from}`);
     if (!target) throw conflict(`${drvm} has no slice on ${to}`);
     if (process.isPinned) throw conflict(`process ${pid} of ${drvm} is bound to ${from}`);
+    const obstacle = this.cpuObstacle(drvm, from, to);
+    if (obstacle !== null) throw conflict(obstacle);
     const memoryMiB = Math.ceil(process.imageBytes / MIB);
     if (target.used.memoryMiB + memoryMiB > target.held.memoryMiB) {
       throw conflict(`process ${pid} of ${drvm} does not fit into the memory of its slice on ${to}`);
@@ -191,6 +201,9 @@ export class ClusterState {
       if (process.isPinned && !isLost) throw conflict(`process ${pid} of ${drvm} is bound to ${from}`);
       return process;
     });
+    const obstacle =
+      !isLost && (processes.length > 0 || source.isSuspended) && this.cpuObstacle(drvm, from, to);
+    if (obstacle) throw conflict(obstacle);
     this.#keepReplicasApart(drvm, processes, to);
     const isAll =
       amountsFit(source.guaranteed, step.guaranteed) && step.pids.length === this.#countOn(drvm, from);

@@ -27,6 +27,7 @@ export type RejectionRule =
   | 'replicas-together'
   | 'pinned-process'
   | 'pinned-task'
+  | 'cpu-mismatch'
   | 'no-other-slice'
   | 'cooling-down'
   | 'not-long-enough'
@@ -62,6 +63,7 @@ const RULE_WORDS: Record<RejectionRule, string> = {
   'replicas-together': 'two replicas would share a node',
   'pinned-process': 'a process is bound to a device of its node',
   'pinned-task': 'a task cannot be migrated',
+  'cpu-mismatch': 'its tasks cannot continue on a different kind of CPU',
   'no-other-slice': 'its DRVM has no other node that accepts processes',
   'cooling-down': 'it was moved recently',
   'not-long-enough': 'the condition has not lasted long enough',
@@ -102,6 +104,7 @@ const ADVICE: Partial<Record<RejectionRule, string>> = {
   'pinned-process': 'stop the program that holds the device, or detach the device',
   'pinned-task':
     'wait until it has exited, stop it (`drvs kill`), or remove the cause and move it (`drvs migrate`)',
+  'cpu-mismatch': 'make room on a node with the same kind of CPU, or wait until the tasks have exited',
   'no-other-slice': 'give the DRVM a slice on another node (`drvs drvm resize`)',
   'cooling-down': 'wait, or lower coolDownSeconds (`drvs policy set`)',
   'not-long-enough': 'wait, or lower hotHoldSeconds or coldHoldSeconds (`drvs policy set`)',

@@ -7,6 +7,7 @@ const LISTED_PER_RULE = 20;
 const NEVER: ReadonlySet<RejectionRule> = new Set([
   'too-large',
   'not-eligible',
+  'cpu-mismatch',
   'no-power-control',
   'pinned-process',
   'no-other-slice',

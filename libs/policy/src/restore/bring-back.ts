@@ -49,6 +49,8 @@ export function bringBack(
     ? { guaranteed: slice.guaranteed, ceiling: slice.ceiling, held: slice.held, processes: here }
     : partOf(slice, departure, here, state.findSlice(drvm, home) === undefined, memoryOverheadMiB);
   if (part === null) return { rule: 'moved-on', words: 'the remaining slice would be too small' };
+  const obstacle = (part.processes.length > 0 || slice.isSuspended) && state.cpuObstacle(drvm, away, home);
+  if (obstacle) return { rule: 'cpu-mismatch', words: obstacle };
   const free = state.freeOn(home);
   const least = mapAmounts((name) =>
     name === 'memoryMiB' && isWhole

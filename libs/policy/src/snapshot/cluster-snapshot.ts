@@ -1,4 +1,4 @@
-import { type PauseCost, type ResourceAmounts } from '@drvs/contracts';
+import { type CpuProfile, type PauseCost, type ResourceAmounts } from '@drvs/contracts';
 
 /**
  * The cluster as the planners see it: plain values, no references between them, so that a snapshot can be stored,
@@ -33,6 +33,8 @@ export interface NodeRecord {
   ratio: ResourceAmounts;
   /** For instance `arch=x64`, `ssd`. */
   traits: string[];
+  /** Decides where the native tasks of its slices can move. */
+  cpu?: CpuProfile;
   /** Only a DRVM that tolerates each of them gets a slice here. */
   taints: string[];
   /** Failure domain: what shares a power line, a rack or a switch. */
@@ -112,6 +114,8 @@ export interface SliceRecord {
   stateBytes?: number;
   /** Of a stopped slice that has released its CPU and memory: its guarantee when it runs again. */
   toStart?: ResourceAmounts;
+  /** Its DRVM is suspended: its programs are not listed, and will resume where the slice is. */
+  isSuspended?: boolean;
 }
 
 export interface ProcessRecord {

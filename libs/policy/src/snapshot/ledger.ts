@@ -7,6 +7,7 @@ import {
 } from '@drvs/contracts';
 import { addAmounts, CLASS_COUNT, CPU, capacityOf, floorOf, MEMORY } from './amounts.js';
 import type { ClusterSnapshot, DrvmRecord, NodeRecord, SliceRecord } from './cluster-snapshot.js';
+import { CpuTargets, hasNativeTasks } from './cpu.js';
 import { minNodesFor } from './replication.js';
 import { strainOf } from './strain.js';
 
@@ -68,6 +69,7 @@ export class Ledger {
   readonly #replicatedSlices = new Map<number, number[]>();
   readonly #eligible = new Map<string, Uint8Array>();
   readonly #eligibleOf: (Uint8Array | undefined)[];
+  #cpuTargets: CpuTargets | undefined;
 
   /** A plan that moves nothing needs no processes: `moves` false leaves them out, which is most of the work.
    * `parts` is how many parts slices may be cut into with `splitOff`. */
@@ -234,6 +236,28 @@ export class Ledger {
     }
     this.#eligibleOf[drvm] = mask;
     return mask;
+  }
+
+  /** The nodes that a slice may move to: those that suit its DRVM, and whose CPU can run its tasks. */
+  targetsFor(slice: number): Uint8Array {
+    const eligible = this.eligibleFor(this.sliceDrvm[slice]);
+    const cpus = this.#cpusFor(slice);
+    return cpus ? eligible.map((isEligible, node) => isEligible & cpus[node]) : eligible;
+  }
+
+  /** Whether the tasks of a slice can continue on the CPU of that node. */
+  suitsCpu(slice: number, node: number): boolean {
+    return this.#cpusFor(slice)?.[node] !== 0;
+  }
+
+  /** Null if any will do. What ran on a lost node does not move. */
+  #cpusFor(slice: number): Uint8Array | null {
+    const source = this.sliceNode[slice];
+    const hasTasks = this.processesIn[slice].length > 0 || this.snapshot.slices[slice]?.isSuspended;
+    if (!hasTasks || this.nodes[source].state !== 'up' || !hasNativeTasks(this.drvms[this.sliceDrvm[slice]]))
+      return null;
+    this.#cpuTargets ??= new CpuTargets(this.nodes);
+    return this.#cpuTargets.from(source);
   }
 
   /**

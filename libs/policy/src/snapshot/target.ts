@@ -21,8 +21,7 @@ export interface TargetWish {
 /** The best node for a slice to move to, or -1. Looks at every node once. */
 export function findTarget(ledger: Ledger, slice: number, wish: TargetWish): number {
   const room = wish.room === 'free' ? ledger.free : ledger.floorFree;
-  const drvm = ledger.sliceDrvm[slice];
-  const eligible = ledger.eligibleFor(drvm);
+  const eligible = ledger.targetsFor(slice);
   const source = ledger.sliceNode[slice];
   const load = ledger.sliceLoad[slice * CLASS_COUNT + CPU];
   let best = -1;
@@ -64,7 +63,7 @@ export function explainNoTarget(ledger: Ledger, slice: number, wish: TargetWish)
     counts.set(rule, (counts.get(rule) ?? 0) + 1);
   }
   const sorted = [...counts].sort((a, b) => b[1] - a[1]);
-  const passing = sorted.find(([rule]) => rule !== 'too-large' && rule !== 'not-eligible');
+  const passing = sorted.find(([rule]) => !['too-large', 'not-eligible', 'cpu-mismatch'].includes(rule));
   return {
     rule: (passing ?? sorted[0])?.[0] ?? 'no-room',
     words:
@@ -83,6 +82,7 @@ function firstRule(
   eligible: Uint8Array,
 ): RejectionRule {
   if (eligible[node] === 0) return 'not-eligible';
+  if (!ledger.suitsCpu(slice, node)) return 'cpu-mismatch';
   for (let c = 0; c < RESOURCE_CLASSES.length; c++) {
     const needed = ledger.sliceFloor[slice * CLASS_COUNT + c];
     if (needed > ledger.capacity[node * CLASS_COUNT + c]) return 'too-large';

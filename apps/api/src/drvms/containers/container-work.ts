@@ -15,6 +15,7 @@ import {
 import { Injectable } from '@nestjs/common';
 import type { ContainerParams, ContainerResult } from '../../cluster/agents/agent-link.js';
 import { AgentLinks } from '../../cluster/agents/agent-links.js';
+import { cpuMismatches } from '../../cluster/nodes/node-cpu.js';
 import { isDown, unlessDown } from '../../cluster/nodes/while-up.js';
 import { sliceRepository } from '../../cluster/slices/slice.repository.js';
 import { signMember } from '../../platform/certificates/authority.js';
@@ -234,6 +235,17 @@ export class ContainerWork {
     const drvm = await this.drvm(drvmId);
     const rows = await this.call(primarySliceOf(drvm).nodeId, drvmId, 'process.list', {}, soon(options));
     return rows.filter(({ state }) => state !== 'zombie');
+  }
+
+  /** Those of the slices on whose CPUs the DRVM's programs from that node can continue. */
+  async suitedTo(
+    { dvos }: SpecifiedDrvm,
+    fromId: string,
+    slices: SpecifiedDrvm['slices'],
+  ): Promise<SpecifiedDrvm['slices']> {
+    const ids = slices.map(({ nodeId }) => nodeId);
+    const unsuited = await cpuMismatches(this.database.unrestricted, dvos, fromId, ids);
+    return slices.filter(({ nodeId }) => !unsuited.has(nodeId));
   }
 
   /** Makes the container `to` the home of the DRVM; the same key twice moves it once. */

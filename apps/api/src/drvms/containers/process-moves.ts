@@ -1,3 +1,8 @@
+import { capabilitiesOf, type ProcessRow } from '@drvs/contracts';
+import type { SpecifiedDrvm } from '../state/container-spec.js';
+
+const MIB = 1_048_576;
+
 /** A process that must leave its slice, and where there is room for it. */
 export interface LeavingProcess {
   pid: number;
@@ -40,4 +45,23 @@ export function spreadProcesses(
     targets.set(pid, best.node);
   }
   return targets;
+}
+
+/** @param processes all of the DRVM */
+export function roomsOf(
+  { dvos }: SpecifiedDrvm,
+  slices: SpecifiedDrvm['slices'],
+  processes: readonly ProcessRow[],
+): SliceRoom[] {
+  return slices.map((slice) => {
+    const there = processes.filter(({ node }) => node === slice.node.name);
+    return {
+      node: slice.node.name,
+      cpuMilli: slice.heldCpuMilli,
+      processes: there.length,
+      freeBytes:
+        (slice.heldMemoryMiB - capabilitiesOf(dvos).memoryOverheadMiB) * MIB -
+        there.reduce((sum, { memoryBytes }) => sum + memoryBytes, 0),
+    };
+  });
 }

@@ -32,7 +32,7 @@ import { isReplicated } from '../state/protection.js';
 import { ChangeRecords, type SliceChangeKind } from './change-records.js';
 import { ContainerWork, type SliceChangeOptions } from './container-work.js';
 import { ExtentHandover } from './extent-handover.js';
-import { spreadProcesses } from './process-moves.js';
+import { roomsOf, spreadProcesses } from './process-moves.js';
 import { ReplicaHandover } from './replica-handover.js';
 import { StoppedContainers } from './stopped-containers.js';
 
@@ -62,6 +62,8 @@ export interface SliceExchange {
   to: string;
   /** Of a released DRVM: the new slice is charged at once, so that nobody takes its room during the move. */
   claims?: boolean;
+  /** Called once the new slice runs. If it returns a `part`, the move ends there, and the slice is divided. */
+  moveTasks?: (options: SliceChangeOptions) => Promise<SliceMove>;
 }
 
 export interface SliceRemoval {
@@ -79,14 +81,13 @@ export const MIGRATIONS_AT_ONCE = 4;
 const DRAIN_ROUNDS = 20;
 const DRAIN_PAUSE_MS = 200;
 /** A migration is also rolled back when a slow node runs out of time, or its target restarts. */
-const MIGRATION_ATTEMPTS = 3;
+export const MIGRATION_ATTEMPTS = 3;
 /** Of the time for a change, this is kept for giving it back. */
 const GIVE_BACK_MS = 30_000;
 const RETRY_FIRST_MS = 300;
 const RETRY_LONGEST_MS = 4_000;
 /** Indexes of slices; see ContainerPeer. */
 const MAX_INDEX = 1_023;
-const MIB = 1_048_576;
 
 const Terms: z.ZodType<SliceTerms> = z.object({
   guaranteed: z.custom<ResourceAmounts>(),
@@ -100,6 +101,11 @@ const SliceMove = z.object({
   pauseMs: z.number(),
   /** The DRVM's servers and files moved too. */
   home: z.boolean(),
+  /** Names the tasks that could not leave. Their slice stays, less the part that went with the others. */
+  stayed: z.string().optional(),
+  part: z
+    .object({ guaranteed: z.custom<ResourceAmounts>(), ceiling: z.custom<ResourceAmounts>() })
+    .optional(),
 });
 export type SliceMove = z.infer<typeof SliceMove>;
 /** What a change must know when it is taken up again. */
@@ -275,8 +281,33 @@ export class SliceChanges {
     if (record.outcome === 'done') return SliceMove.parse(record.result);
     return this.#throughDeparture(record, options, async (own) => {
       if (await this.#hasContainers(record, own)) await this.#join(record, own);
+      if (change.moveTasks && record.stage === 'draining') {
+        const moved = await change.moveTasks(own);
+        if (moved.part) return this.#divide(record, moved, own);
+        await this.records.note(record, record.stage, { ...Details.parse(record.details), moved });
+      }
       return this.#leave(record, own);
     });
+  }
+
+  /** Ends a move with both slices, which share what the source had. */
+  async #divide(record: SliceChange, moved: SliceMove, options: SliceChangeOptions): Promise<SliceMove> {
+    const { drvmId } = record;
+    const { sliceId, sourceId, sourceNodeId } = Details.parse(record.details);
+    const whole = termsOf(sliceOn(await this.work.drvm(drvmId), sourceNodeId!));
+    const part = moved.part!;
+    const rest = {
+      guaranteed: eachClass((name) => whole.guaranteed[name] - part.guaranteed[name]),
+      ceiling: eachClass((name) => whole.ceiling[name] - part.ceiling[name]),
+    };
+    await this.work.update(drvmId, sliceId, options, part.guaranteed);
+    await this.work.update(drvmId, sourceId!, options, rest.guaranteed);
+    await this.records.end(record, 'done', moved, async (tx) => {
+      await writeTerms(tx, sliceId, { ...part, held: part.guaranteed });
+      await writeTerms(tx, sourceId!, { ...rest, held: rest.guaranteed });
+      await sliceRepository.renewSpecsOfDrvm(tx, drvmId);
+    });
+    return moved;
   }
 
   /** Gives a DRVM on another node what it had on one that is lost. What ran there is gone: the DVOS has said so. */
@@ -499,17 +530,9 @@ export class SliceChanges {
         ({ id, leaving: goes, certificate }) =>
           id !== sliceId && !goes && certificate !== null && (heirId === undefined || id === heirId),
       );
-      const rooms = targets.map((slice) => {
-        const there = processes.filter(({ node }) => node === slice.node.name);
-        return {
-          node: slice.node.name,
-          cpuMilli: slice.heldCpuMilli,
-          processes: there.length,
-          freeBytes:
-            (slice.heldMemoryMiB - capabilitiesOf(drvm.dvos).memoryOverheadMiB) * MIB -
-            there.reduce((sum, { memoryBytes }) => sum + memoryBytes, 0),
-        };
-      });
+      const suited = await this.work.suitedTo(drvm, source.nodeId, targets);
+      // Without any, the refusal of a target says why.
+      const rooms = roomsOf(drvm, suited.length > 0 ? suited : targets, processes);
       const own = { ...options, key: `${options.key}.${round}` };
       await this.#migrate(drvm, spreadProcesses(settled, rooms), moved, own).catch((error: unknown) => {
         if (DrvsError.from(error).code !== 'MigrationFailed' || round >= MIGRATION_ATTEMPTS) throw error;

@@ -502,7 +502,12 @@ export class LifecycleExecutor implements StepExecutor<LifecycleStep> {
   ): Promise<StepOutcome> {
     const { name, homeIndex } = await this.#drvm(context.drvmId);
     const home = primarySliceOf({ name, homeIndex, slices: context.slices });
-    const { pid, from, to, mode } = context.params as { pid: number; from?: string; to: string; mode?: MigrationMode };
+    const { pid, from, to, mode } = context.params as {
+      pid: number;
+      from?: string;
+      to: string;
+      mode?: MigrationMode;
+    };
     const deadlineMs = performance.now() + options.withinMs;
     const isOverdue = () => performance.now() >= deadlineMs && this.links.get(home.nodeId) !== undefined;
     const answer = await this.#run(

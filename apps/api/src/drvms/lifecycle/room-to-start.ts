@@ -3,6 +3,7 @@
 import { DrvsError, NO_RESOURCES } from '@drvs/contracts';
 import { isEligible, type NodeSnapshot } from '@drvs/policy';
 import { z } from 'zod';
+import { cpuMismatches } from '../../cluster/nodes/node-cpu.js';
 import { requireQuota } from '../../identity/tenants/quota.js';
 import { quotaOf, usedBy } from '../../identity/tenants/tenants.service.js';
 import type { Database, Transaction } from '../../platform/database/database.js';
@@ -45,15 +46,20 @@ export async function movesToStart(tx: Transaction, drvmId: string): Promise<Mov
   let others = nodes
     .filter((node) => !isOwn(node) && isEligible(node, rules))
     .sort((a, b) => b.free.memoryMiB - a.free.memoryMiB);
-  return released
+  const homeless = released
     .filter((slice) => !nodes.some((node) => node.id === slice.nodeId && canRun(node, slice)))
-    .sort((a, b) => b.memoryMiB - a.memoryMiB)
-    .map((slice) => {
-      const target = isPinned(drvm, slice) ? undefined : others.find((node) => canTake(node, slice));
-      if (!target) throw noRoom(drvm, slice, nodes);
-      others = others.filter((node) => node !== target);
-      return { from: slice.nodeId, to: target.id };
-    });
+    .sort((a, b) => b.memoryMiB - a.memoryMiB);
+  const moves: Move[] = [];
+  for (const slice of homeless) {
+    const ids = others.map(({ id }) => id);
+    const unsuited = drvm.suspendedAt && (await cpuMismatches(tx, drvm.dvos, slice.nodeId, ids));
+    const suits = (node: NodeSnapshot): boolean => canTake(node, slice) && !unsuited?.has(node.id);
+    const target = isPinned(drvm, slice) ? undefined : others.find(suits);
+    if (!target) throw noRoom(drvm, slice, nodes);
+    others = others.filter((node) => node !== target);
+    moves.push({ from: slice.nodeId, to: target.id });
+  }
+  return moves;
 }
 
 /** Moves the stopped DRVM's slices until it fits, and claims its resources. It may be called again after a crash. */

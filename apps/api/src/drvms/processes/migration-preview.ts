@@ -20,6 +20,8 @@ export interface MigrationTarget {
   usedCpuMilli: number;
   memoryMiB: number;
   usedMemoryMiB: number;
+  /** By the name of a node, why the programs there cannot continue on this one's CPU. */
+  cpuMismatches?: ReadonlyMap<string, string>;
 }
 
 /**
@@ -45,6 +47,10 @@ export function previewMigration(
     if (!process) object('gone', pid, `process ${pid} has ended`);
     else if (process.node === node) object('already-there', pid, `process ${pid} is on ${node} already`);
     else moved.push(process);
+  }
+  for (const { pid, node: from } of moved) {
+    const mismatch = target.cpuMismatches?.get(from);
+    if (mismatch !== undefined) object('cpu-mismatch', pid, `process ${pid} cannot run there: ${mismatch}`);
   }
   // Its DVOS tries again when asked: the cause may have passed.
   for (const { pid, pinned } of moved)

@@ -11,6 +11,7 @@ import {
 } from '@drvs/contracts';
 import { Injectable } from '@nestjs/common';
 import { z } from 'zod';
+import { cpuMismatches } from '../../cluster/nodes/node-cpu.js';
 import { OperationsService } from '../../operations/operations.service.js';
 import type { Actor } from '../../platform/access/actor.js';
 import { requirePermission } from '../../platform/access/permissions.js';
@@ -135,14 +136,22 @@ export class ProcessesService {
     requirePermission(actor, 'process:read');
     const found = await this.home.find(actor, drvm, 'view');
     const slice = sliceOn(found, to);
+    const processes = await this.#list(found);
+    const mismatches = new Map<string, string>();
+    for (const { node } of found.slices) {
+      if (!processes.some((process) => process.node === node.name && pids.includes(process.pid))) continue;
+      const byTarget = await cpuMismatches(this.database.unrestricted, found.dvos, node.id, [slice.nodeId]);
+      for (const mismatch of byTarget.values()) mismatches.set(node.name, mismatch);
+    }
     return previewMigration(
-      await this.#list(found),
+      processes,
       pids,
       {
         ...slice,
         node: to,
         isRunning: slice.containerState === 'running',
         isClosed: closedNodes(found).includes(to),
+        cpuMismatches: mismatches,
       },
       capabilitiesOf(found.dvos).migration?.cost,
     );

@@ -16,6 +16,7 @@ import {
 } from '@drvs/policy';
 import { isFenced } from '../../cluster/nodes/fenced.js';
 import { hasCurrentAgent, taintsOf } from '../../cluster/nodes/mixed-releases.js';
+import { cpuOf } from '../../cluster/nodes/node-cpu.js';
 import { isThroughProbation, placeOf, traitsOf } from '../../cluster/nodes/node-rules.js';
 import { ledgerOf, nodeState } from '../../cluster/nodes/node-view.js';
 import { plannerPower } from '../../cluster/power/power-model.js';
@@ -56,6 +57,7 @@ export type LiveDrvm = Pick<
   Drvm,
   'id' | 'name' | 'tenantId' | 'state' | 'generation' | 'homeIndex' | 'request' | 'replicas' | 'dvos'
 > & {
+  suspendedAt?: Date | null;
   affinities: Pick<DrvmAffinity, 'otherId' | 'kind'>[];
   devices: { nodeId: string }[];
   tenant: { weight: number };
@@ -215,6 +217,7 @@ function sliceRecord(
     movedAtMs: movedAtMs.get(`${drvmId}@${nodeId}`) ?? null,
     ...(stays === null ? {} : { stays }),
     ...(isReleased && { toStart: guaranteedOf(slice) }),
+    ...(drvm?.suspendedAt && { isSuspended: true }),
     // A replica of a stopped DRVM takes over as soon as an evacuation starts its containers.
     ...(isHome && !(drvm.state === 'stopped' && isReplicated(drvm)) ? { isHome } : {}),
     // The primary and each replica take all files along.
@@ -283,6 +286,7 @@ function nodeRecord(
       ...[...forbidden].filter((trait) => !traits.includes(trait)).map(lacking),
       ...node.slices.map(({ drvmId }) => holding(drvmId)),
     ],
+    cpu: cpuOf(node.inventory),
     taints: node.taints,
     domain: placeOf(node).rack ?? node.id,
     power: plannerPower(node.power, node.inventory, isSwitched),

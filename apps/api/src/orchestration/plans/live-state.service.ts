@@ -130,6 +130,7 @@ function readDrvms(tx: Transaction): Promise<LiveDrvm[]> {
       homeIndex: true,
       replicas: true,
       dvos: true,
+      suspendedAt: true,
       request: true,
       affinities: { select: { otherId: true, kind: true } },
       devices: { select: { nodeId: true } },

@@ -32,6 +32,7 @@ import { outcomeOf, summaryOf } from './plan-outcome.js';
 import { PlanSlices } from './plan-slices.js';
 import { type ApplyStep, DEADLINE_MS, planSteps } from './plan-steps.js';
 import { PlanWork, workOf } from './plan-work.js';
+import { TaskMoves } from './task-moves.js';
 
 type Move = Extract<ClusterPlanStep, { action: 'migrate-process' }>;
 type Switch = Extract<ClusterPlanStep, { action: 'power-on' | 'power-off' }>;
@@ -54,6 +55,7 @@ export class PlanExecutor implements StepExecutor<ApplyStep> {
     private readonly jobs: JobsService,
     private readonly links: AgentLinks,
     private readonly slices: PlanSlices,
+    private readonly tasks: TaskMoves,
     private readonly power: PowerService,
     handlers: OperationHandlers,
   ) {
@@ -85,7 +87,7 @@ export class PlanExecutor implements StepExecutor<ApplyStep> {
     const { work } = step;
     switch (work?.action) {
       case undefined:
-        return this.#conclude(context);
+        return this.#conclude(context, options);
       case 'cordon':
         return this.#cordon(work.nodeId, context);
       case 'uncordon':
@@ -112,7 +114,8 @@ export class PlanExecutor implements StepExecutor<ApplyStep> {
   async close({ operationId, params, requestedBy }: OperationContext): Promise<OperationClosing> {
     const work = PlanWork.parse(params);
     const outcome = outcomeOf(work, await this.#steps(operationId, work));
-    if (work.kind === 'drain' && outcome.notDone.length === 0) outcome.stays = await this.#left(work);
+    if (work.kind === 'drain' && outcome.notDone.length === 0)
+      outcome.stays = await this.#left(work, outcome);
     return {
       result: outcome as unknown as Prisma.InputJsonObject,
       settle: async (tx) => {
@@ -252,8 +255,31 @@ export class PlanExecutor implements StepExecutor<ApplyStep> {
     return null;
   }
 
-  async #conclude({ operationId, params, requestedBy }: OperationContext): Promise<StepOutcome> {
+  /** Of the DRVMs that a drain leaves on the node. */
+  async #movePrimariesOff(
+    nodeId: string,
+    { operationId, log }: OperationContext,
+    options: NodeJobOptions,
+  ): Promise<void> {
+    const slices = await this.database.unrestricted.slice.findMany({
+      where: { nodeId },
+      select: { drvmId: true, drvm: { select: { name: true } } },
+    });
+    const own = { ...options, operationId, withinMs: options.withinMs / 2 };
+    const moves = slices.map(({ drvmId, drvm }) =>
+      this.tasks.movePrimaryOff(drvmId, nodeId, own).catch((error: unknown) => {
+        options.signal.throwIfAborted();
+        log(`the primary of ${drvm.name} stays: ${DrvsError.from(error).message}`);
+      }),
+    );
+    await Promise.all(moves);
+  }
+
+  async #conclude(context: OperationContext, options: NodeJobOptions): Promise<StepOutcome> {
+    const { operationId, params, requestedBy } = context;
     const work = PlanWork.parse(params);
+    if (work.kind === 'drain' && work.nodeId !== null)
+      await this.#movePrimariesOff(work.nodeId, context, options);
     const rows = await this.#steps(operationId, work);
     const failed = rows.filter(({ state }) => state === 'failed');
     if (failed.length > 0) {
@@ -265,8 +291,18 @@ export class PlanExecutor implements StepExecutor<ApplyStep> {
       );
     }
     const outcome = outcomeOf(work, rows);
+    const stuck = outcome.stays.slice(work.rejected.length);
+    if (work.kind !== 'drain' && stuck.length > 0) {
+      throw new DrvsError(
+        'MigrationFailed',
+        stuck.map(({ what, reason }) => `${what}: ${reason}`).join('; '),
+        {
+          hint: `See each with \`drvs op show ${operationId}\`; then plan again.`,
+        },
+      );
+    }
     if (work.kind === 'drain') {
-      outcome.stays = await this.#left(work);
+      outcome.stays = await this.#left(work, outcome);
       if (outcome.stays.length > 0) {
         const told = outcome.stays.map(({ what, reason }) => `${what} (${reason})`).join(', ');
         throw new DrvsError('NodeNotEmpty', `${work.node} is not empty: ${told}`, {
@@ -296,7 +332,7 @@ export class PlanExecutor implements StepExecutor<ApplyStep> {
   }
 
   /** What is still on a drained node: with the plan's reason, or because it came, or was changed, meanwhile. */
-  async #left({ node, nodeId, rejected }: PlanWork): Promise<PlanOutcome['stays']> {
+  async #left({ node, nodeId }: PlanWork, { stays }: PlanOutcome): Promise<PlanOutcome['stays']> {
     if (nodeId === null) return [];
     const slices = await this.database.unrestricted.slice.findMany({
       where: { nodeId },
@@ -304,14 +340,15 @@ export class PlanExecutor implements StepExecutor<ApplyStep> {
       orderBy: { drvm: { name: 'asc' } },
     });
     // Of many rejections by one rule, a plan names the first and counts the rest.
-    const unnamed = rejected.find(({ what }) => /^\d+ more$/.test(what)) ?? {
+    const unnamed = stays.find(({ what }) => /^\d+ more$/.test(what)) ?? {
       reason: 'it was changed while the node was being drained; drain the node again',
       rule: 'busy',
       when: 'not-now' as const,
     };
-    return slices.map(({ drvm }) => {
+    return slices.flatMap(({ drvm }) => {
       const what = `${drvm.name}@${node}`;
-      return rejected.find((rejection) => rejection.what === what) ?? { ...unnamed, what };
+      const reasons = stays.filter((each) => each.what === what || each.what.startsWith(`${drvm.name}/`));
+      return reasons.length > 0 ? reasons : { ...unnamed, what };
     });
   }
 

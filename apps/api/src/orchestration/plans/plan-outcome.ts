@@ -1,4 +1,5 @@
 import { type Amounts, type ClusterPlanStep, MigrationResult, type PlanOutcome } from '@drvs/contracts';
+import { adviceFor, wordsFor } from '@drvs/policy';
 import { z } from 'zod';
 import type { OperationStep } from '../../gen/client.js';
 import { MovedSlice } from './plan-slices.js';
@@ -38,7 +39,7 @@ export function outcomeOf(
     nodes: [],
     skipped: [],
     notDone: [],
-    stays: rejected,
+    stays: [...rejected],
   };
   for (const { position, name, state, error, output } of rows) {
     const step = work[position];
@@ -61,8 +62,13 @@ function note(outcome: PlanOutcome, step: ClusterPlanStep, output: unknown): voi
   }
   const slice = MovedSlice.safeParse(output);
   if (slice.success) {
-    const { drvm, from, to, processes, bytes, pauseMs, home } = slice.data;
+    const { drvm, from, to, processes, bytes, pauseMs, home, stayed } = slice.data;
     outcome.slices.push({ drvm, from, to, processes, bytes, pauseMs, home });
+    if (stayed !== undefined) {
+      const [rule, what] = ['pinned-task' as const, `${drvm}@${from}`];
+      const reason = `${wordsFor(rule)}: ${stayed}`;
+      outcome.stays.push({ what, rule, reason, when: 'not-now', advice: adviceFor(rule)! });
+    }
   }
   const resized = Resized.safeParse(output);
   if (resized.success) outcome.resized.push(resized.data.resized);

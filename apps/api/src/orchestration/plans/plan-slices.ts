@@ -8,7 +8,13 @@ import {
 } from '@drvs/contracts';
 import { Injectable } from '@nestjs/common';
 import { z } from 'zod';
-import { MIGRATIONS_AT_ONCE, NOTHING_MOVED, SliceChanges } from '../../drvms/containers/slice-changes.js';
+import type { SliceChangeOptions } from '../../drvms/containers/container-work.js';
+import {
+  MIGRATIONS_AT_ONCE,
+  type SliceMove as Moved,
+  NOTHING_MOVED,
+  SliceChanges,
+} from '../../drvms/containers/slice-changes.js';
 import { ceilingOf, guaranteedOf, heldOf } from '../../drvms/state/container-spec.js';
 import { primarySliceOf } from '../../drvms/state/primary-slice.js';
 import { Prisma } from '../../gen/client.js';
@@ -24,6 +30,7 @@ import { eachClass, fromAmounts, toAmounts } from '../../platform/resources/amou
 import { SettingsService } from '../../platform/settings/settings.service.js';
 import { noteMove } from './departures.js';
 import { PlanWork } from './plan-work.js';
+import { hasNativeTasks, TaskMoves, tasksStay } from './task-moves.js';
 
 type SliceMove = Extract<ClusterPlanStep, { action: 'move-slice' | 'rebuild-slice' }>;
 type SliceResize = Extract<ClusterPlanStep, { action: 'resize-slice' }>;
@@ -55,6 +62,7 @@ export const MovedSlice = z.object({
   bytes: z.number(),
   pauseMs: z.number(),
   home: z.boolean(),
+  stayed: z.string().optional(),
 });
 type MovedSlice = z.infer<typeof MovedSlice>;
 
@@ -62,7 +70,7 @@ type MovedSlice = z.infer<typeof MovedSlice>;
  * Carries out the steps of plans that change slices. A whole slice goes by SliceChanges alone. One that comes to where
  * its DRVM is already, or that goes in part, is made of such changes: first the target grows, then the processes go,
  * then the source shrinks or goes; so at no moment has the DRVM less than it is guaranteed, and what fails in between is
- * given back.
+ * given back. Where a native task turns out to be unmovable, the others keep their new node and a part of the slice.
  */
 @Injectable()
 export class PlanSlices {
@@ -71,6 +79,7 @@ export class PlanSlices {
     private readonly jobs: JobsService,
     private readonly changes: SliceChanges,
     private readonly settings: SettingsService,
+    private readonly tasks: TaskMoves,
   ) {}
 
   /** What is held of CPU is not a plan's to change while lending is on, which gives it again after the change. */
@@ -117,27 +126,31 @@ export class PlanSlices {
     if (!isBegun && step.isPart && source?.isReleased)
       return { skipped: `${drvm} has released its resources, and moves only as a whole` };
     const { operationId } = context;
-    const moved =
+    const hasTasks = step.action === 'move-slice' && hasNativeTasks(row) && row.wantedState === 'running';
+    const moveTasks =
+      source && hasTasks
+        ? (own: SliceChangeOptions) => this.#moveTasks(step, sizeOf(source), own)
+        : undefined;
+    const { part, ...moved } =
       step.merges || step.isPart
-        ? await this.#exchange(step, position, { ...options, operationId }, aims)
+        ? await this.#exchange(step, position, { ...options, operationId }, aims, moveTasks)
         : await this.#patiently(options, async (own) => {
-            const change = { drvmId, from: fromId, to: toId };
+            const change = { drvmId, from: fromId, to: toId, moveTasks };
             if (step.action === 'move-slice') return this.changes.move(change, { ...own, operationId });
             await this.changes.rebuild(change, { ...own, operationId });
             return NOTHING_MOVED;
           });
     const output: MovedSlice = { drvm, drvmId, from, to, toId, pids: step.pids, ...moved };
     // It may run again by the time that it is brought back.
-    const size = source?.isReleased && {
-      guaranteed: toAmounts(guaranteedOf(source)),
-      ceiling: toAmounts(ceilingOf(source)),
-    };
+    const actual = part ?? (source?.isReleased ? sizeOf(source) : undefined);
+    const size = actual && { guaranteed: toAmounts(actual.guaranteed), ceiling: toAmounts(actual.ceiling) };
+    const isPart = step.isPart || part !== undefined;
     const drained = kind === 'drain' ? nodeId : null;
     return {
       output,
       settle: async (tx) => {
-        await noteMove(tx, { ...step, ...size }, { drained, operationId, position });
-        const text = `${isWhole(step) ? '' : 'a part of '}the slice of ${drvm} moved from ${from} to ${to}: ${step.reason}`;
+        await noteMove(tx, { ...step, ...size, isPart }, { drained, operationId, position });
+        const text = `${isPart ? 'a part of ' : ''}the slice of ${drvm} moved from ${from} to ${to}: ${step.reason}`;
         await recordEvent(tx, {
           kind: step.action === 'move-slice' ? 'slice.moved' : 'slice.rebuilt',
           tenantId: row.tenantId,
@@ -153,13 +166,26 @@ export class PlanSlices {
     };
   }
 
+  /** @throws DrvsError MigrationFailed if a task stays and the slice cannot be divided */
+  async #moveTasks(step: SliceMove, whole: Size, options: SliceChangeOptions): Promise<Moved> {
+    const moved = await this.tasks.move(step, options);
+    if (moved.stayed === undefined) return moved;
+    const part = await this.tasks.partFor(step, whole, options);
+    if (part === null) throw tasksStay(step.from, moved.stayed);
+    // The target has room for what was planned, and no more.
+    const least = (term: keyof Size) =>
+      eachClass((name) => Math.min(part[term][name], fromAmounts(step[term])[name]));
+    return { ...moved, part: { guaranteed: least('guaranteed'), ceiling: least('ceiling') } };
+  }
+
   /** Gives room at the target, brings the processes, and takes the room at the source back. */
   async #exchange(
     step: SliceMove,
     position: number,
     options: NodeJobOptions & { operationId: string },
     known: Aims | null,
-  ): Promise<Pick<MovedSlice, 'processes' | 'bytes' | 'pauseMs' | 'home'>> {
+    moveTasks?: (options: SliceChangeOptions) => Promise<Moved>,
+  ): Promise<Moved> {
     const { drvmId, fromId, toId } = step;
     const row = await this.#drvm(drvmId);
     if (!row) throw new DrvsError('NotFound', `${step.drvm} was deleted meanwhile`);
@@ -181,11 +207,30 @@ export class PlanSlices {
     );
     try {
       return await this.#patiently(options, async (own) => {
+        const { signal, cancel } = own;
+        const tasks = await moveTasks?.({
+          ...own,
+          operationId,
+          signal: cancel ? AbortSignal.any([signal, cancel]) : signal,
+        });
+        if (tasks?.part) {
+          const back = sum(part, tasks.part, -1);
+          const [gives, keeps] = [
+            sum(aims.target ?? part, back, -1),
+            aims.source ? sum(aims.source, back, 1) : back,
+          ];
+          await this.changes.resize({ drvmId, nodeId: toId, ...gives }, { ...own, operationId });
+          await this.changes.resize({ drvmId, nodeId: fromId, ...keeps }, { ...own, operationId });
+          return tasks;
+        }
         if (!step.isPart) {
           const removal = { drvmId, nodeId: fromId, heirNodeId: toId };
-          return this.changes.remove(removal, { ...own, operationId });
+          return together(
+            tasks ?? NOTHING_MOVED,
+            await this.changes.remove(removal, { ...own, operationId }),
+          );
         }
-        const moved = await this.#processes(step, { ...own, operationId });
+        const moved = tasks ?? (await this.#processes(step, { ...own, operationId }));
         if (aims.source)
           await this.changes.resize({ drvmId, nodeId: fromId, ...aims.source }, { ...own, operationId });
         return moved;
@@ -240,10 +285,7 @@ export class PlanSlices {
     await operationRepository.updateStep(this.database.unrestricted, operationId, position, { output });
   }
 
-  async #processes(
-    step: SliceMove,
-    options: NodeJobOptions & { operationId: string },
-  ): Promise<Pick<MovedSlice, 'processes' | 'bytes' | 'pauseMs' | 'home'>> {
+  async #processes(step: SliceMove, options: NodeJobOptions & { operationId: string }): Promise<Moved> {
     const row = await this.#drvm(step.drvmId);
     const moved = { ...NOTHING_MOVED };
     if (!row) return moved;
@@ -329,7 +371,12 @@ export class PlanSlices {
   }
 }
 
-const isWhole = ({ isPart }: SliceMove): boolean => !isPart;
+const together = (a: Moved, b: Moved): Moved => ({
+  processes: a.processes + b.processes,
+  bytes: a.bytes + b.bytes,
+  pauseMs: Math.max(a.pauseMs, b.pauseMs),
+  home: a.home || b.home,
+});
 
 const sizeOf = (slice: Parameters<typeof guaranteedOf>[0]): Size => ({
   guaranteed: guaranteedOf(slice),

@@ -9,7 +9,7 @@ export const DEADLINE_MS = {
   'move-slice': 1_200_000,
   switch: 3_600_000,
   'remove-node': 30_000,
-  conclude: 30_000,
+  conclude: 90_000,
 };
 type PlanAction = keyof typeof DEADLINE_MS;
 

@@ -15,6 +15,7 @@ import { PlannerSettingsController } from './planner-settings.controller.js';
 import { PlannerSettings } from './planner-settings.service.js';
 import { PlansController } from './plans.controller.js';
 import { PlansService } from './plans.service.js';
+import { TaskMoves } from './task-moves.js';
 import { WhatIfController } from './what-if.controller.js';
 import { WhatIfService } from './what-if.service.js';
 
@@ -36,6 +37,7 @@ import { WhatIfService } from './what-if.service.js';
     PlansService,
     PlanExecutor,
     PlanSlices,
+    TaskMoves,
     WhatIfService,
   ],
   exports: [LiveStates, PlansService, PlannerSettings, WhatIfService],

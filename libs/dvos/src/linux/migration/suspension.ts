@@ -11,7 +11,13 @@
  * At a shutdown, the tasks that cannot be saved are reported and then ended, while the frozen ones still hold their file locks.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
-import { DrvsError, type ResumeRefusal, type SuspendParams, type SuspendResult, type UnsavedTask } from '@drvs/contracts';
+import {
+  DrvsError,
+  type ResumeRefusal,
+  type SuspendParams,
+  type SuspendResult,
+  type UnsavedTask,
+} from '@drvs/contracts';
 import type { DrvmMethod } from '../../driver/methods.js';
 import {
   AWAIT_NODES_MS,
@@ -143,7 +149,10 @@ export class Suspension {
     return Promise.race([this.#suspending, this.#shutdown!.report.promise]);
   }
 
-  async #save(tasks: readonly Task[], signal: AbortSignal): Promise<Pick<SuspendResult, 'bytes' | 'unsaved'>> {
+  async #save(
+    tasks: readonly Task[],
+    signal: AbortSignal,
+  ): Promise<Pick<SuspendResult, 'bytes' | 'unsaved'>> {
     const { primary } = this;
     using attempts = new DisposableStack();
     // The smallest first, in case time runs out.
@@ -207,7 +216,9 @@ export class Suspension {
     if (errors.length > named.length) named.push(`and ${errors.length - named.length} more`);
     const cause = errors[0]!;
     throw new DrvsError(cause.code, named.join('; '), {
-      hint: cause.hint ? cause.hint : 'All its programs keep running. Wait until those named have exited, or end them with `drvs kill`.',
+      hint: cause.hint
+        ? cause.hint
+        : 'All its programs keep running. Wait until those named have exited, or end them with `drvs kill`.',
       cause,
     });
   }
@@ -219,7 +230,13 @@ export class Suspension {
     if (rest.length === 0) return [];
     const unsaved = rest.map(({ task, failure }) => {
       const { pid, command, record } = task;
-      return { pid, node: record.node, command, reason: failure!.message, restarts: recovery.isRecoverable(task) };
+      return {
+        pid,
+        node: record.node,
+        command,
+        reason: failure!.message,
+        restarts: recovery.isRecoverable(task),
+      };
     });
     const { report, consent } = this.#shutdown!;
     report.resolve({ processes: all.filter(isBeingSaved).length, bytes: 0, totalMs: 0, unsaved });
@@ -319,7 +336,10 @@ export class Suspension {
       await forEach(all, ({ task, attempt }) => attempt.discard(task.index, true));
       const { code, message, details } = DrvsError.from(error);
       if (code !== 'StorageDamaged') throw error;
-      await this.#discard(message, this.#waiting.filter(({ pid }) => pid === details?.pid));
+      await this.#discard(
+        message,
+        this.#waiting.filter(({ pid }) => pid === details?.pid),
+      );
       return this.#waiting.length > 0 ? this.#restoreAll(signal) : undefined;
     }
     for (const { task } of all) task.record.suspended = undefined;
@@ -402,7 +422,11 @@ const notResumed = (reason: string): string => `node lost: the DRVM could not be
 function about({ pid, command, record }: Task, cause: unknown): DrvsError {
   const { code, message, hint } = DrvsError.from(cause);
   const known = code === 'MigrationFailed' ? 'StateConflict' : code;
-  return new DrvsError(known, `process ${pid} (${command.slice(0, 60)}) on ${record.node}: ${message}`, { hint, details: { pid }, cause });
+  return new DrvsError(known, `process ${pid} (${command.slice(0, 60)}) on ${record.node}: ${message}`, {
+    hint,
+    details: { pid },
+    cause,
+  });
 }
 
 function shutdownWithin(timeoutMs: number): Shutdown {

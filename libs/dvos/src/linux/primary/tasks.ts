@@ -79,7 +79,8 @@ export class Tasks {
    */
   async diagnosed(task: Task, { isUrgent }: { isUrgent: boolean }): Promise<ExitStatus> {
     const { exitCode, reason } = task.record.ending!;
-    if (reason === null && !(isUrgent && exitCode === 0)) await within(LATE_DIAGNOSIS_TIMEOUT_MS, task.removed);
+    if (reason === null && !(isUrgent && exitCode === 0))
+      await within(LATE_DIAGNOSIS_TIMEOUT_MS, task.removed);
     return task.record.ending!;
   }
 

@@ -215,7 +215,9 @@ function CheckpointNote({ lastAt, failure }: NonNullable<Process['checkpoints']>
   const t = useTranslations('processes');
   const format = useFormatter();
   const last = lastAt
-    ? t('lastCheckpoint', { at: format.dateTime(new Date(lastAt), { dateStyle: 'short', timeStyle: 'short' }) })
+    ? t('lastCheckpoint', {
+        at: format.dateTime(new Date(lastAt), { dateStyle: 'short', timeStyle: 'short' }),
+      })
     : t('noCheckpoint');
   return (
     <Text size="xs" c={failure ? 'red' : 'dimmed'} maw={220} lineClamp={3} title={failure ?? undefined}>
