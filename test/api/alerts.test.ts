@@ -89,8 +89,8 @@ describe('alerts', () => {
     expect((await rules()).map(({ name }) => name).sort()).toEqual([
       'backup-failed',
       'certificate-expiring',
-      'database-restored',
       'checkpoint-failed',
+      'database-restored',
       'disk-full',
       'drvm-unprotected',
       'node-down',

@@ -316,7 +316,8 @@ describe('a task that turns out to be pinned during a drain', () => {
 
       // A known pin, a newly found one, and a task that can move.
       tasks.push(task(5, 'n1'), task(6, 'n1', { refusal: 'a memfd' }));
-      expect((await drain('n1')).error.message).toMatch(/pid 2 .*pid 4 .*pid 6 /);
+      const { stays, notDone } = (await drain('n1')).result;
+      expect(JSON.stringify([stays, notDone])).toMatch(/pid 2 .*pid 4 .*(pid|process) 6 /);
       expect([tasks[4].node, await memoryOf()]).toEqual(['n2', memoryMiB]);
 
       tasks = tasks.filter(({ node }) => node === 'n2');

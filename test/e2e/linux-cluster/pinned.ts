@@ -1,5 +1,6 @@
 // A DRVM of its own on node4, with tasks that cannot be saved beside one that can.
 import { readFileSync, rmSync } from 'node:fs';
+import { constants } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import { readTaskJournal } from '../../../libs/dvos/src/linux/state/task-journal.js';
@@ -17,6 +18,10 @@ export function pinnedTests() {
     const rowOf = async (pid) => (await rows()).find((row) => row.pid === pid);
     const eventsOf = async (pid) =>
       (await stack.list('events?drvm=mixed&limit=500')).filter(({ data }) => data?.pid === pid);
+    const isAlertFiring = async () =>
+      (await stack.list('alerts?state=firing')).some(
+        ({ rule, subject }) => rule === 'checkpoint-failed' && subject === 'drvm/fisica/mixed',
+      );
     const numbersIn = (name) =>
       readFileSync(join(pool, `home/${name}.log`), 'utf8')
         .split('\n')
@@ -89,13 +94,9 @@ export function pinnedTests() {
       });
       expect(checkpoints).toMatchObject({ everySeconds: 5, lastAt: null });
       expect((await drvs('ps mixed')).stdout).toMatch(/again backlog +none, failing/);
-      const query = '{ processes(drvm: "mixed") { pid checkpoints { lastAt failure } } }';
+      const query = '{ drvm(name: "mixed") { processes { checkpoints { lastAt failure } } } }';
       expect(JSON.stringify(await stack.graphql(query))).toMatch(/"lastAt":null,"failure":"/);
-      await until('the alert fires', async () =>
-        (await stack.list('alerts?state=firing')).some(
-          ({ rule, subject }) => rule === 'checkpoint-failed' && subject === 'drvm/fisica/mixed',
-        ),
-      );
+      await until('the alert fires', isAlertFiring);
     });
 
     test('`drvm suspend` names every pinned task with its node, and ends none', async () => {
@@ -130,5 +131,22 @@ export function pinnedTests() {
       await has(restarting, 'process.restarted', 'suspension failed');
       expect((await rows()).map(({ pid }) => pid).sort()).toEqual([free, restarting].sort());
     });
+
+    test('the alert resolves with the first checkpoint that succeeds', async () => {
+      await putFile(stack, 'mixed', '/home/again.accept', '');
+      await until('one succeeds', async () => (await rowOf(restarting)).checkpoints.lastAt);
+      await until('the alert resolves', async () => !(await isAlertFiring()));
+    });
+
+    (process.arch === 'x64' ? test : test.skip)(
+      'a task cannot enable AMX, which CRIU cannot save',
+      async () => {
+        const request =
+          'import ctypes; ctypes.CDLL(None, use_errno=True).syscall(158, 0x1023, 18); print(ctypes.get_errno())';
+        expect((await stack.drvs('run', 'mixed', 'python3', '-c', request)).stdout).toBe(
+          `${constants.errno.EPERM}\n`,
+        );
+      },
+    );
   });
 }

@@ -25,9 +25,9 @@ export function requestSuspension(agentFolders: readonly string[], say: (text: s
   }
   const told = new Set<string>();
   const tell = (lines: readonly string[]): void => {
-    for (const line of new Set(lines).difference(told)) {
+    for (const line of lines) {
+      if (!told.has(line)) say(line);
       told.add(line);
-      say(line);
     }
   };
   const watch = setInterval(() => {

@@ -26,13 +26,14 @@ export function moveUnpinnedTasks(
   const { processes } = ledger.snapshot;
   const movable = ledger.processesIn[slice].filter((process) => !processes[process].isPinned);
   if (movable.length === 0) return [];
+  // Its own rejection says why the slice stays.
+  if (!isPinned) return moveToOtherSlices(ledger, slice, movable, policy, because, new Rejections());
   const tasks = {
     leaving: movable.map((process) => processes[process]),
     staying: ledger.processesIn[slice].map((process) => processes[process]).filter((task) => task.isPinned),
   };
   const terms = { overheadMiB: ledger.capabilitiesOf(slice).memoryOverheadMiB, isNewSlice: true };
-  const share =
-    isPinned && ledger.partsLeft > 0 && partForTasks(read(ledger.sliceFloor, slice), tasks, terms);
+  const share = ledger.partsLeft > 0 && partForTasks(read(ledger.sliceFloor, slice), tasks, terms);
   if (!share) return moveToOtherSlices(ledger, slice, movable, policy, because, rejections);
   const part = ledger.splitOff(
     slice,

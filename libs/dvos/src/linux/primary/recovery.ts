@@ -77,6 +77,7 @@ export class Recovery {
       target: undefined,
       lost: undefined,
       pinned: undefined,
+      hasMemoryKills: undefined,
     });
     task.renewSession();
     const { session } = task;
