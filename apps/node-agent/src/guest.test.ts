@@ -3,6 +3,7 @@ import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { DrvsError } from '@drvs/contracts';
 import { afterAll, afterEach, expect, test } from '@jest/globals';
+import { detectCgroups } from './limits/detect.js';
 import { AgentWorld, SMALL } from './testing/agent-process.js';
 import { until } from './testing/api-peer.js';
 import { SharedWorld } from './testing/shared-world.js';
@@ -10,6 +11,10 @@ import { SharedWorld } from './testing/shared-world.js';
 /** Programs in a real container, reached as the API reaches them: through the agent. */
 
 const PROGRAMS = new URL('../../../libs/dvos/dist/guest/', import.meta.url);
+
+const { tree } = await detectCgroups(`test-${process.pid}`);
+const hasCpuCgroup = tree.versionOf('cpu') !== null;
+if (!tree.isEmpty) await tree.group().remove();
 
 const shared = new SharedWorld();
 let world: AgentWorld;
@@ -86,37 +91,41 @@ test('files come back byte for byte, also after kill -9 of agent and container',
   expect(Buffer.from(body).equals(bytes)).toBe(true);
 });
 
-test('a program that takes all the CPU it can get stays within the DRVM’s share, and the heartbeat shows it', async () => {
-  world = await shared.get();
-  const { isolation } = await world.start('fisica', { limits: { ...SMALL, cpuMilli: 250 } });
-  if (!isolation.includes('cpu: cgroup')) return console.log(`skipped: ${isolation}`);
-  await put('/bin/burn.wasm', readFileSync(new URL('burn.wasm', PROGRAMS)));
-  const { result } = await world.api.container(
-    'fisica',
-    'process.start',
-    { program: '/bin/burn.wasm', args: ['100000'] },
-    { timeoutMs: 60_000 },
-  );
-  const from = {
-    at: performance.now(),
-    heartbeats: world.api.heartbeats.length,
-    cpuMs: (await world.state('fisica')).cpuMs,
-  };
-  // On a busy machine it does not get all that it may have, and this takes longer.
-  const spentMs = async () => (await world.state('fisica')).cpuMs - from.cpuMs;
-  await until('it has computed', async () => (await spentMs()) > 600);
-  expect((await spentMs()) / (performance.now() - from.at)).toBeLessThan(0.3);
-  await until('a heartbeat shows that', () =>
-    world.api.heartbeats
-      .slice(from.heartbeats)
-      .some(
-        ({ used, containers }) => used.cpuMilli > 30 && used.cpuMilli < 300 && containers[0]?.processes === 1,
-      ),
-  );
-  await world.api.container('fisica', 'process.kill', { pid: result.pid, signal: 'SIGKILL' });
-  const { result: exit } = await world.api.container('fisica', 'process.wait', { pid: result.pid });
-  expect(exit.exitCode).toBe(137);
-});
+(hasCpuCgroup ? test : test.skip)(
+  'a program that takes all the CPU it can get stays within the DRVM’s share, and the heartbeat shows it',
+  async () => {
+    world = await shared.get();
+    const { isolation } = await world.start('fisica', { limits: { ...SMALL, cpuMilli: 250 } });
+    expect(isolation).toContain('cpu: cgroup');
+    await put('/bin/burn.wasm', readFileSync(new URL('burn.wasm', PROGRAMS)));
+    const { result } = await world.api.container(
+      'fisica',
+      'process.start',
+      { program: '/bin/burn.wasm', args: ['100000'] },
+      { timeoutMs: 60_000 },
+    );
+    const from = {
+      at: performance.now(),
+      heartbeats: world.api.heartbeats.length,
+      cpuMs: (await world.state('fisica')).cpuMs,
+    };
+    // On a busy machine it does not get all that it may have, and this takes longer.
+    const spentMs = async () => (await world.state('fisica')).cpuMs - from.cpuMs;
+    await until('it has computed', async () => (await spentMs()) > 600);
+    expect((await spentMs()) / (performance.now() - from.at)).toBeLessThan(0.3);
+    await until('a heartbeat shows that', () =>
+      world.api.heartbeats
+        .slice(from.heartbeats)
+        .some(
+          ({ used, containers }) =>
+            used.cpuMilli > 30 && used.cpuMilli < 300 && containers[0]?.processes === 1,
+        ),
+    );
+    await world.api.container('fisica', 'process.kill', { pid: result.pid, signal: 'SIGKILL' });
+    const { result: exit } = await world.api.container('fisica', 'process.wait', { pid: result.pid });
+    expect(exit.exitCode).toBe(137);
+  },
+);
 
 test('with two vCPUs programs compute on threads of their own, inside the walls of the container', async () => {
   world = await AgentWorld.connected({ DRVS_OFFER_CPU: '2' });

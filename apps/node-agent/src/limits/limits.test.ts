@@ -1,6 +1,7 @@
 import { spawn } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
-import { existsSync } from 'node:fs';
+import { existsSync, readFileSync } from 'node:fs';
+import { join } from 'node:path';
 import { afterAll, expect, test } from '@jest/globals';
 import { joinAndBecome } from '../supervisor/launch.js';
 import { detectCgroups } from './detect.js';
@@ -53,11 +54,28 @@ testOf('memory')('a memory limit ends the process that goes over it, and the gro
   expect(kills).toBeGreaterThan(0);
 });
 
-testOf('cpu')('limits can be raised and lowered again', () => {
+testOf('cpu')('limits can be raised and lowered again', async () => {
   const group = findings.tree.group('changing');
   group.create();
-  for (const cpuMilli of [50, 2_000, 100]) group.set({ cpuMilli, memoryMiB: cpuMilli, pids: 10 });
-  return group.remove();
+  /** The first number in the control file of cgroup v1 or v2. */
+  const kernelValue = (...names: string[]) => {
+    const path = group.folders.flatMap((folder) => names.map((name) => join(folder, name))).find(existsSync);
+    return Number.parseInt(readFileSync(path!, 'utf8'), 10);
+  };
+  try {
+    for (const [limit, quotaUs] of [
+      [50, 1_000],
+      [500, 10_000],
+      [100, 2_000],
+    ] as const) {
+      group.set({ cpuMilli: limit, memoryMiB: limit, pids: 10 });
+      expect(kernelValue('cpu.cfs_quota_us', 'cpu.max')).toBe(quotaUs);
+      if (findings.tree.versionOf('memory') !== null)
+        expect(kernelValue('memory.limit_in_bytes', 'memory.max')).toBe(limit * 2 ** 20);
+    }
+  } finally {
+    await group.remove();
+  }
 });
 
 testOf('cpu')('removing a group ends what runs in it', async () => {
