@@ -16,6 +16,7 @@ import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';
 import { isLabOnly, runsInLab } from '../test/runner/lab.mjs';
 import { isQuick, requirementsOf } from '../test/runner/quick.mjs';
+import { RELEASES } from './releases.mjs';
 import { allRequirements, installLine, installRequirements } from './test-setup.mjs';
 
 const root = join(dirname(fileURLToPath(import.meta.url)), '..');
@@ -24,14 +25,19 @@ const WORKERS_MAX = 8;
 /** Behind UTC, as many sites are: code that assumes UTC fails here. TEST_TZ names another zone. */
 process.env.TZ = process.env.TEST_TZ ?? 'America/Argentina/Buenos_Aires';
 /** Of the simulator of the protocols. */
-const SEEDS = { quick: 10, all: 50, lab: 200 };
+const SEEDS = { quick: 10, all: 10, lab: 200 };
 const SLOWEST_SHOWN = 15;
 /**
  * Both at once. Tests often wait (for a database, for processes that start, for a node to be missed), so that there are
  * more workers than processors; with twice as many, all of them take longer, and some too long.
+ * Each run has one spare worker for times when processors are idle (test/runner/admission.mjs).
  */
 const RUNS = [
-  { name: 'packages', workersPerProcessor: 0.5, pattern: /^(apps|libs|test\/(api|packages|portal|sim))\// },
+  {
+    name: 'packages',
+    workersPerProcessor: 0.5,
+    pattern: /^(apps|libs|test\/(api|packages|portal|runner|sim))\//,
+  },
   // These start whole DRVMs or clusters.
   { name: 'whole', workersPerProcessor: 1, pattern: /^test\/(chaos|compatibility|conformance|e2e|vm)\// },
 ];
@@ -119,6 +125,7 @@ async function jest(name, args, folder) {
     {
       env: {
         NODE_OPTIONS: '--disable-warning=ExperimentalWarning',
+        TEST_SPARE_WORKERS: '1',
         NODE_COMPILE_CACHE: join(folder, 'compiled'),
       },
     },
@@ -160,11 +167,32 @@ async function simulate() {
   }
 }
 
+/** @returns {[file: string, seconds: number][]} */
+const durationsOf = (files) =>
+  files.map(({ name, startTime, endTime }) => [
+    relative(root, name),
+    Math.round((endTime - startTime) / 1_000),
+  ]);
+
 function printSlowest(files) {
-  const seconds = ({ startTime, endTime }) => Math.round((endTime - startTime) / 1_000);
   console.log(`${(process.uptime() / 60).toFixed(0)} minutes. The slowest files:`);
-  for (const file of files.toSorted((a, b) => seconds(b) - seconds(a)).slice(0, SLOWEST_SHOWN))
-    console.log(`${String(seconds(file)).padStart(5)} s  ${relative(root, file.name)}`);
+  for (const [file, seconds] of durationsOf(files)
+    .sort((a, b) => b[1] - a[1])
+    .slice(0, SLOWEST_SHOWN))
+    console.log(`${String(seconds).padStart(5)} s  ${file}`);
+}
+
+/** In the form of test/runner/durations.json. */
+const recordDurations = (files) =>
+  writeFile(
+    join(root, '.cache/durations.json'),
+    `${JSON.stringify(Object.fromEntries(durationsOf(files).sort()), null, 2)}\n`,
+  );
+
+/** Ahead of the tests, whose workers would wait for each other's builds. They report a build that fails. */
+async function buildReleases() {
+  for (const { commit } of RELEASES)
+    if (!interrupted) await run('test/compatibility/build-release.sh', [commit]);
 }
 
 const everyFile = paths.length > 0 ? [] : await testFiles();
@@ -198,6 +226,7 @@ try {
     }
   } else isBuilt = (await run(process.execPath, ['scripts/build.mjs', '--quiet'])) === 0;
   if (!isBuilt) failed++;
+  else if (paths.length === 0 && !isQuickRun) await buildReleases();
   await installation;
   if (isBuilt && !interrupted) {
     const simulation = paths.length === 0 && !nameFilter ? simulate() : null;
@@ -226,6 +255,7 @@ try {
       all.push(...(counts.results?.testResults ?? []));
     }
     if (paths.length === 0) printSlowest(all);
+    if (paths.length === 0 && mode === 'all' && !nameFilter && !interrupted) await recordDurations(all);
     for (const failure of failures) console.log(`FAILED ${failure}`);
     const ran = new Set(all.map(({ name }) => relative(root, name)));
     for (const file of files.filter((file) => !interrupted && !ran.has(file))) {

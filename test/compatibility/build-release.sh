@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
-# build-release.sh COMMIT FOLDER: builds that commit without the portal. Run it at the root of the repository.
+# build-release.sh COMMIT: builds that commit once, without the portal, in .cache/releases/COMMIT. Run it at the root of the repository.
 set -euo pipefail
-commit=$1 folder=$2
+commit=$1 folder=$PWD/.cache/releases/$1
 mkdir -p "$(dirname "$folder")"
 exec 9>"$folder.lock"
 flock 9

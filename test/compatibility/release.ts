@@ -11,6 +11,6 @@ export const RELEASE_BUILD_TIMEOUT_MS = 15 * 60_000;
 export async function releaseCheckout(version: string): Promise<string> {
   const { commit } = RELEASES.find((release) => release.version === version);
   const folder = join(ROOT, '.cache/releases', commit);
-  await promisify(execFile)(join(import.meta.dirname, 'build-release.sh'), [commit, folder], { cwd: ROOT });
+  await promisify(execFile)(join(import.meta.dirname, 'build-release.sh'), [commit], { cwd: ROOT });
   return folder;
 }

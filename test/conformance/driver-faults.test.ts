@@ -9,13 +9,14 @@ import { instrument } from '@drvs/dvos/loader';
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
 import { openHostDisk } from '../../libs/dvos/src/mol/devices/host-disk.js';
 import { nobody, specAlone } from '../../libs/dvos/src/testing/alone.js';
+import { scaled } from '../support/lab.js';
 import { assemble, unlessGone } from './programs.js';
 
 /**
  * Rounds of one fault of each kind in each driver. `FAULTS=200 ./drvs test -- test/conformance/driver-faults` tells what the table of
  * docs/internals/faults.md says.
  */
-const FAULTS = Number(process.env.FAULTS ?? 3);
+const FAULTS = Number(process.env.FAULTS ?? scaled({ ci: 2, lab: 50 }));
 const DISK_BYTES = 65_536;
 const EIO = 29;
 const ENODEV = 43;

@@ -2,6 +2,7 @@
  * Replicated processes run while nodes are killed, frozen and cut off. REPLICATION_ROUNDS=50 runs that many faults, prints each
  * round, and adds CPython and SQLite (`-t CPython` runs only those). REPLICATION_REST_MS spaces the rounds out.
  */
+
 import { execFile } from 'node:child_process';
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -11,6 +12,7 @@ import type { ProcessRow } from '@drvs/contracts';
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import { type ProcessDrvm, startDrvm } from '../bench/support/drvm.mjs';
 import { cCompiler, moduleOfC } from '../support/c-program.js';
+import { scaled } from '../support/lab.js';
 import { describeWith } from '../support/requirements.js';
 import { Drvm } from './drvm.js';
 import { assemble, walker } from './programs.js';
@@ -21,7 +23,7 @@ type Fault = (typeof FAULTS)[number];
 /** The node that the process runs on, as the primary or not; or that of its backup. */
 type Victim = 'own node' | 'own node, the primary' | 'backup';
 const VICTIMS: readonly Victim[] = ['own node', 'own node, the primary', 'backup'];
-const ROUNDS = Number(process.env.REPLICATION_ROUNDS ?? 0);
+const ROUNDS = Number(process.env.REPLICATION_ROUNDS ?? scaled({ ci: 0, lab: 18 }));
 const REST_MS = Number(process.env.REPLICATION_REST_MS ?? 0);
 const SHORT_FORM: readonly [Fault, Victim][] = [
   ['kill', 'own node'],

@@ -23,13 +23,14 @@ import type { DsServer } from '../../libs/dvos/src/storage/ds/ds.js';
 import type { TtyServer } from '../../libs/dvos/src/storage/tty/main.js';
 import type { VfsServer } from '../../libs/dvos/src/storage/vfs/main.js';
 import { nobody, specAlone } from '../../libs/dvos/src/testing/alone.js';
+import { scaled } from '../support/lab.js';
 import { assemble } from './programs.js';
 
 /**
  * Rounds of one fault of each kind in each server. `FAULTS=200 ./drvs test -- test/conformance/server-faults` tells what the table of
  * docs/internals/faults.md says.
  */
-const FAULTS = Number(process.env.FAULTS ?? 3);
+const FAULTS = Number(process.env.FAULTS ?? scaled({ ci: 2, lab: 50 }));
 const SERVERS = [PM, VFS, TTY, DS];
 const KINDS = ['crash', 'crash behind the answer', 'hang', 'nonsense', 'corrupt state'] as const;
 type Kind = (typeof KINDS)[number];

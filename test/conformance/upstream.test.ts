@@ -5,12 +5,15 @@ import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { MigrationMode } from '@drvs/contracts';
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
+import { scaled } from '../support/lab.js';
 import { describeWith } from '../support/requirements.js';
 import { Drvm } from './drvm.js';
 
 const run = promisify(execFile);
 const FOLDER = join(import.meta.dirname, '../../.cache/upstream');
 const NODES = ['node1', 'node2'];
+const UNMOVED = ['in peace', false] as const;
+const MOVED = ['while its processes are moved about', true] as const;
 
 /**
  * Programs of others, compiled from their unchanged sources, pass the tests that their authors have written for them: once in
@@ -71,10 +74,7 @@ describeWith('clang', 'debian-sources')('programs from elsewhere', () => {
 
   const passes = (name: string, check: () => Promise<void>): void => test(name, check, 120_000);
 
-  for (const [how, isMoved] of [
-    ['in peace', false],
-    ['while its processes are moved about', true],
-  ] as const) {
+  for (const [how, isMoved] of scaled({ ci: [MOVED], lab: [UNMOVED, MOVED] })) {
     passes(`bzip2 makes and unpacks its samples as its makefile asks, ${how}`, async () => {
       const from = sources('bzip2');
       const samples = [1, 2, 3].flatMap((n) => [`sample${n}.ref`, `sample${n}.bz2`]);

@@ -4,6 +4,8 @@ import { readFile, symlink, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, jest, test } from '@jest/globals';
 import { RELEASE_BUILD_TIMEOUT_MS, releaseCheckout } from '../compatibility/release.js';
+import { COUNTER, expectSequence } from '../support/counter.js';
+import { labDescribe } from '../support/lab.js';
 import { describeAsRoot, describeWith } from '../support/requirements.js';
 import { eventually, ROOT } from '../support/stack.js';
 import { isAsWritten, parseTaskPage } from '../support/task-page.js';
@@ -13,9 +15,6 @@ import { Machines } from './cluster-guide/machines.js';
 jest.setTimeout(300_000);
 
 const NODES = ['node1', 'node2', 'node3'];
-/** Until it is told to stop, prints a sequence of which each number needs the one before, and appends it to a file. */
-const COUNTER =
-  'x=1; until [ -e /home/stop ]; do x=$((x * 75 % 65537)); echo $x; echo $x >> /home/$0; sleep 0.1; done';
 
 let machines: Machines;
 const json = async (command: string) => JSON.parse(await machines.sh(`drvs ${command} --json`));
@@ -58,19 +57,6 @@ async function startCounter(drvm: string, node: string) {
   };
   await advances();
   return { drvm, node, pid, printed, advances };
-}
-
-function expectSequence(text: string): void {
-  let x = 1;
-  const expected = text
-    .split('\n')
-    .slice(1)
-    .map(() => {
-      x = (x * 75) % 65_537;
-      return `${x}\n`;
-    });
-  expect(expected.length).toBeGreaterThan(0);
-  expect(text).toBe(expected.join(''));
 }
 
 /** Also removes the agents' control groups, which no namespace takes along. */
@@ -147,25 +133,26 @@ describeAsRoot('A cluster in network namespaces', () => {
     });
   });
 
-  describeWith(
-    'machines',
-    'redis',
-    'curl',
-    'jq',
-    'release',
-  )('that runs 0.1.0', () => {
-    const data = randomBytes(200_000);
-    const DRVMS = { plain: '--nodes node1,node2', replicated: '--nodes 3 --replicas 2' };
-    let counter: Awaited<ReturnType<typeof startCounter>>;
+  labDescribe('with real old code', () => {
+    describeWith(
+      'machines',
+      'redis',
+      'curl',
+      'jq',
+      'release',
+    )('that runs 0.1.0', () => {
+      const data = randomBytes(200_000);
+      const DRVMS = { plain: '--nodes node1,node2', replicated: '--nodes 3 --replicas 2' };
+      let counter: Awaited<ReturnType<typeof startCounter>>;
 
-    beforeAll(async () => {
-      await startMachines({ '0.1.0': await releaseCheckout('0.1.0'), '0.3.0': null });
-      const [script, databases] = page('cluster.md');
-      await follow(script);
-      await follow(databases);
-      await writeFile(join(machines.folder, 'desk/data'), data);
-      // That release reads neither settings files nor TLS settings.
-      await machines.sh(`
+      beforeAll(async () => {
+        await startMachines({ '0.1.0': await releaseCheckout('0.1.0'), '0.3.0': null });
+        const [script, databases] = page('cluster.md');
+        await follow(script);
+        await follow(databases);
+        await writeFile(join(machines.folder, 'desk/data'), data);
+        // That release reads neither settings files nor TLS settings.
+        await machines.sh(`
         for host in head ${NODES.join(' ')}; do
           ssh $host "sed -i '/^case/i set -a; . ./\\$1.conf; set +a' /srv/drvs/service"
         done
@@ -187,82 +174,84 @@ END
           ${install('node$n', '0.1.0', 'agent')}
         done
         drvs tenant create physics`);
-      await eventually(
-        'the nodes have joined',
-        async () => (await json('node list')).filter(({ probation }) => probation === 'passed').length === 3,
-      );
-      for (const [name, nodes] of Object.entries(DRVMS)) {
-        await machines.sh(`drvs drvm create ${name} --tenant physics --cpu 0.6 --memory 750Mi --disk 3Gi ${nodes}
+        await eventually(
+          'the nodes have joined',
+          async () =>
+            (await json('node list')).filter(({ probation }) => probation === 'passed').length === 3,
+        );
+        for (const [name, nodes] of Object.entries(DRVMS)) {
+          await machines.sh(`drvs drvm create ${name} --tenant physics --cpu 0.6 --memory 750Mi --disk 3Gi ${nodes}
           node ${machines.folder}/head/0.1.0/apps/cli/dist/main.js cp data ${name}:/home/data`);
-      }
-      counter = await startCounter('plain', 'node2');
-      await machines.sh(install('head', '0.3.0', 'api 3000'));
-      await untilNodesReport();
-    }, RELEASE_BUILD_TIMEOUT_MS);
-    afterAll(async () => {
-      await stopNodes('0.3.0');
-      await machines.stop();
-    });
-
-    test('the plan names the DRVMs that need a restart, and nothing happens without a decision', async () => {
-      const plan = await json('upgrade');
-      expect(plan.nodes.map(({ action }) => action)).toEqual(['in-place', 'in-place', 'in-place']);
-      const reason = 'containers of 0.1.0 cannot hand their programs to 0.3.0';
-      expect(plan.restarts).toMatchObject(Object.keys(DRVMS).map((drvm) => ({ drvm, reason })));
-      expect(await machines.run('drvs upgrade --apply')).toMatchObject({
-        code: 1,
-        stderr: expect.stringContaining(
-          'only a restart, which ends their programs, can upgrade plain, replicated',
-        ),
+        }
+        counter = await startCounter('plain', 'node2');
+        await machines.sh(install('head', '0.3.0', 'api 3000'));
+        await untilNodesReport();
+      }, RELEASE_BUILD_TIMEOUT_MS);
+      afterAll(async () => {
+        await stopNodes('0.3.0');
+        await machines.stop();
       });
-      expect((await machines.run('drvs drvm suspend plain')).stderr).toMatch(
-        /agent of node\d is too old for this/,
-      );
-    });
 
-    test('an upgrade that is killed and then fails is resumed, and the program runs on', async () => {
-      const upgrade = (atNode2: string) =>
-        machines.run(`exec drvs upgrade --apply --no-restart --run '[ $DRVS_NODE != node2 ] || ${atNode2}
+      test('the plan names the DRVMs that need a restart, and nothing happens without a decision', async () => {
+        const plan = await json('upgrade');
+        expect(plan.nodes.map(({ action }) => action)).toEqual(['in-place', 'in-place', 'in-place']);
+        const reason = 'containers of 0.1.0 cannot hand their programs to 0.3.0';
+        expect(plan.restarts).toMatchObject(Object.keys(DRVMS).map((drvm) => ({ drvm, reason })));
+        expect(await machines.run('drvs upgrade --apply')).toMatchObject({
+          code: 1,
+          stderr: expect.stringContaining(
+            'only a restart, which ends their programs, can upgrade plain, replicated',
+          ),
+        });
+        expect((await machines.run('drvs drvm suspend plain')).stderr).toMatch(
+          /agent of node\d is too old for this/,
+        );
+      });
+
+      test('an upgrade that is killed and then fails is resumed, and the program runs on', async () => {
+        const upgrade = (atNode2: string) =>
+          machines.run(`exec drvs upgrade --apply --no-restart --run '[ $DRVS_NODE != node2 ] || ${atNode2}
           ${install('$DRVS_NODE', '0.3.0', 'agent')}'`);
-      expect((await upgrade('{ kill -9 $PPID; exit; }')).code).toBe(null);
-      expect((await upgrade('exit 7')).stderr).toContain(
-        'the work on node2 failed: the command ended with 7',
-      );
-      expect(await versions()).toEqual(['0.3.0 0.1.0', '0.1.0', '0.1.0']);
-      expect(await upgrade('true')).toMatchObject({ code: 0 });
-      expect(await versions()).toEqual(['0.3.0 0.1.0', '0.3.0 0.1.0', '0.3.0 0.1.0']);
-      await counter.advances();
-      expect((await machines.run(`drvs run plain ${ROOT}/libs/dvos/dist/guest/hello.wasm`)).stderr).toContain(
-        'plain still runs DRVS 0.1.0',
-      );
-    });
-
-    test('the confirmed restart replaces all containers, and the files are whole', async () => {
-      const printed = await counter.printed();
-      await machines.sh('drvs upgrade --apply --restart');
-      expect(await versions()).toEqual(['0.3.0', '0.3.0', '0.3.0']);
-      const kept = await machines.sh('drvs run plain /bin/cat /home/node2');
-      expectSequence(kept);
-      expect(kept.length).toBeGreaterThanOrEqual(printed.length);
-      for (const name of Object.keys(DRVMS))
-        await machines.sh(`drvs cp ${name}:/home/data copy && cmp data copy`);
-    });
-
-    test('its API refuses the newer database, and its agent is refused on the newer data folder', async () => {
-      const older = await machines.run(
-        `ssh head 'cd /srv/drvs && set -a && . ./api.conf && PORT=3001 node 0.1.0/apps/api/dist/main.js' 2>&1`,
-      );
-      expect(older).toMatchObject({
-        code: 1,
-        stdout: expect.stringContaining('which this version does not know'),
+        expect((await upgrade('{ kill -9 $PPID; exit; }')).code).toBe(null);
+        expect((await upgrade('exit 7')).stderr).toContain(
+          'the work on node2 failed: the command ended with 7',
+        );
+        expect(await versions()).toEqual(['0.3.0 0.1.0', '0.1.0', '0.1.0']);
+        expect(await upgrade('true')).toMatchObject({ code: 0 });
+        expect(await versions()).toEqual(['0.3.0 0.1.0', '0.3.0 0.1.0', '0.3.0 0.1.0']);
+        await counter.advances();
+        expect(
+          (await machines.run(`drvs run plain ${ROOT}/libs/dvos/dist/guest/hello.wasm`)).stderr,
+        ).toContain('plain still runs DRVS 0.1.0');
       });
-      await machines.sh(install('node2', '0.1.0', 'agent'));
-      await eventually('the agent is refused', async () =>
-        (await machines.sh('drvs events --json')).includes(
-          'cannot read the data that 0.3.0 has written there',
-        ),
-      );
-      await machines.sh('drvs cp plain:/home/data copy && cmp data copy');
+
+      test('the confirmed restart replaces all containers, and the files are whole', async () => {
+        const printed = await counter.printed();
+        await machines.sh('drvs upgrade --apply --restart');
+        expect(await versions()).toEqual(['0.3.0', '0.3.0', '0.3.0']);
+        const kept = await machines.sh('drvs run plain /bin/cat /home/node2');
+        expectSequence(kept);
+        expect(kept.length).toBeGreaterThanOrEqual(printed.length);
+        for (const name of Object.keys(DRVMS))
+          await machines.sh(`drvs cp ${name}:/home/data copy && cmp data copy`);
+      });
+
+      test('its API refuses the newer database, and its agent is refused on the newer data folder', async () => {
+        const older = await machines.run(
+          `ssh head 'cd /srv/drvs && set -a && . ./api.conf && PORT=3001 node 0.1.0/apps/api/dist/main.js' 2>&1`,
+        );
+        expect(older).toMatchObject({
+          code: 1,
+          stdout: expect.stringContaining('which this version does not know'),
+        });
+        await machines.sh(install('node2', '0.1.0', 'agent'));
+        await eventually('the agent is refused', async () =>
+          (await machines.sh('drvs events --json')).includes(
+            'cannot read the data that 0.3.0 has written there',
+          ),
+        );
+        await machines.sh('drvs cp plain:/home/data copy && cmp data copy');
+      });
     });
   });
 });

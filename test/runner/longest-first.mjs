@@ -1,24 +1,29 @@
 // The order of the test files. A long file that started last would leave the other workers idle.
-import { statSync } from 'node:fs';
+import { readFileSync, statSync } from 'node:fs';
+import { join, relative } from 'node:path';
 
-/** From long to short; other files follow. Within each, the size of the source has to stand for the duration. */
-const LONG_FILES = [
-  /\/test\/(e2e\/(portal|packages|cluster-guide|linux-cluster)|e2e\/packages|e2e\/cluster-guide|chaos\/operator\/operator|compatibility\/stored-data)\.test\.ts$/,
-  /\/test\/(chaos|compatibility|e2e)\//,
-  /\/test\/api\//,
+const root = join(import.meta.dirname, '../..');
+/** Seconds by file. `./drvs test --all` leaves a new record in .cache/durations.json. */
+const RECORDED = JSON.parse(readFileSync(join(import.meta.dirname, 'durations.json'), 'utf8'));
+/** Seconds of a file that is not in the record. */
+const ESTIMATES = [
+  [/^test\/(chaos\/operator|compatibility\/(stored|rolling)|e2e\/(cluster-guide|linux-))/, 300],
+  [/^test\/(chaos|compatibility|e2e|vm)\//, 150],
+  [/^test\/(api|conformance)\//, 30],
+  [/^/, 1],
 ];
 
 /** @type {(path: string) => number} */
-function rankOf(path) {
-  const rank = LONG_FILES.findIndex((pattern) => pattern.test(path));
-  return rank < 0 ? LONG_FILES.length : rank;
+function secondsOf(path) {
+  const file = relative(root, path);
+  return RECORDED[file] ?? ESTIMATES.find(([pattern]) => pattern.test(file))[1];
 }
 
 export default class LongestFirst {
   /** @param {{ path: string }[]} tests */
   sort(tests) {
     return tests.toSorted(
-      (a, b) => rankOf(a.path) - rankOf(b.path) || statSync(b.path).size - statSync(a.path).size,
+      (a, b) => secondsOf(b.path) - secondsOf(a.path) || statSync(b.path).size - statSync(a.path).size,
     );
   }
 

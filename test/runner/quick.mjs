@@ -4,7 +4,7 @@ import { matchesGlob } from 'node:path';
 
 const INCLUDED = [
   '{apps,libs}/**',
-  'test/portal/**',
+  'test/{portal,runner}/**',
   'test/packages/manifests.test.ts',
   'test/api/{accounts,allocation,apply,client,courses,graphql,manual-links,one-origin,processes-files}.test.ts',
   'test/conformance/{batch,commands,home-failover,kinds,linux-on,processes,shell,terminals}.test.ts',

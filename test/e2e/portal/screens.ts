@@ -2,6 +2,7 @@ import { gzipSync } from 'node:zlib';
 import { expect, it } from '@jest/globals';
 import { lighthouse } from '../../bench/support/lighthouse.mjs';
 import { axeViolations, keepScreenshot } from '../../support/browser.js';
+import { labTest, scaled } from '../../support/lab.js';
 import { browser, hasArrived, open, pages, stack, supra } from './site.js';
 
 /**
@@ -109,6 +110,7 @@ export function screenTests() {
     '/account',
     '/nodes/node1',
   ];
+  const darkScreens = scaled({ ci: screens.filter((_, at) => at % 3 === 0), lab: screens });
   it('has no fault of accessibility on any screen, in both languages and themes, and asks nothing of any other host', async () => {
     const hosts = new Set<string>();
     const faults: object[] = [];
@@ -129,6 +131,7 @@ export function screenTests() {
         await page.getByRole('heading', { level: 1 }).waitFor();
         await hasArrived(page);
         for (const violation of await axeViolations(page)) faults.push({ path, ...violation });
+        if (!darkScreens.includes(path)) continue;
         await page.emulateMedia({ colorScheme: 'dark' });
         for (const violation of await axeViolations(page, ['color-contrast']))
           faults.push({ path, theme: 'dark', ...violation });
@@ -142,14 +145,21 @@ export function screenTests() {
     expect([...hosts]).toEqual([new URL(stack.url).host]);
   }, 240_000);
 
-  it('is found good by Lighthouse', async () => {
-    const [session] = await pages.get(supra.name)!.context().cookies();
-    for (const path of ['/', '/drvms/new']) {
-      const cookie = `${session?.name}=${session?.value}`;
-      const { scores } = await lighthouse(`${stack.url}${path}`, cookie, ['accessibility', 'best-practices']);
-      expect(scores).toEqual({ accessibility: 100, 'best-practices': 100 });
-    }
-  }, 240_000);
+  labTest(
+    'is found good by Lighthouse',
+    async () => {
+      const [session] = await pages.get(supra.name)!.context().cookies();
+      for (const path of ['/', '/drvms/new']) {
+        const cookie = `${session?.name}=${session?.value}`;
+        const { scores } = await lighthouse(`${stack.url}${path}`, cookie, [
+          'accessibility',
+          'best-practices',
+        ]);
+        expect(scores).toEqual({ accessibility: 100, 'best-practices': 100 });
+      }
+    },
+    240_000,
+  );
 
   it('answers with a slash at the end of an address, too, which reverse proxies add below a path', async () => {
     const { status } = await fetch(`${stack.url}/drvms/`, { redirect: 'manual' });
