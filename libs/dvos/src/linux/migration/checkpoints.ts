@@ -182,10 +182,12 @@ export class Checkpoints {
     let wasTried = false;
     try {
       await primary.table.save(task);
-      await attempt.call(index, 'checkpoint.reserve', { task: attempt.identity, stored: last.id });
-      wasTried = true;
-      await attempt.call(index, 'checkpoint.load', { stored: last.id });
-      await attempt.call(index, 'migration.release', {});
+      await primary.freeze.outside(async () => {
+        await attempt.call(index, 'checkpoint.reserve', { task: attempt.identity, stored: last.id });
+        wasTried = true;
+        await attempt.call(index, 'checkpoint.load', { stored: last.id });
+        await attempt.call(index, 'migration.release', {});
+      });
       await attempt.connect();
       attempt.requireCurrent();
     } catch (error) {
