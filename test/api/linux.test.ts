@@ -267,7 +267,7 @@ test(
     await expect(migrate('pre-copy')).rejects.toMatchObject({ code: 'InvalidInput', field: 'mode' });
     await succeeds(migrate('stop-and-copy'));
 
-    tasks[1].pinned = 'it uses io_uring';
+    Object.assign(tasks[1], { pinned: 'it uses io_uring', refusal: 'it uses io_uring' });
     expect((await preview(2)).checks).toMatchObject([{ code: 'pinned', pid: 2, isStop: false }]);
     const drain = await rest('POST', 'nodes/n1/drain').then(ended, (error) => ({ error }));
     expect(drain.error.message).toContain('pid 2 (python3 train.py: it uses io_uring)');
@@ -320,8 +320,10 @@ describe('a task that turns out to be pinned during a drain', () => {
       expect(JSON.stringify([stays, notDone])).toMatch(/pid 2 .*pid 4 .*(pid|process) 6 /);
       expect([tasks[4].node, await memoryOf()]).toEqual(['n2', memoryMiB]);
 
-      tasks = tasks.filter(({ node }) => node === 'n2');
+      // Their obstacles are gone, but they are still marked as pinned.
+      for (const each of tasks) each.refusal = undefined;
       await succeeds(rest('POST', 'nodes/n1/drain'));
+      expect(tasks.every(({ node }) => node === 'n2')).toBe(true);
       expect([await placesOf(), await memoryOf()]).toEqual([['n2*'], memoryMiB]);
     },
     TEST_MS,

@@ -29,6 +29,13 @@ export interface Observation extends LiveState {
   silent: ReadonlyMap<string, string>;
 }
 
+export function withoutPins(seen: Observation): Observation {
+  const processes = [...seen.processes].map(
+    ([drvmId, all]) => [drvmId, all.map((process) => ({ ...process, pinned: undefined }))] as const,
+  );
+  return { ...seen, processes: new Map(processes) };
+}
+
 /** Looks at the ledger and at the processes of the running DRVMs, as far as the actor may see them. */
 @Injectable()
 export class LiveStates {

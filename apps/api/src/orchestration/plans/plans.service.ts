@@ -31,7 +31,7 @@ import { SettingsService } from '../../platform/settings/settings.service.js';
 import { clusterPlan, type PlannedCluster, type PlanWish } from './cluster-plan.js';
 import { forgetDepartures } from './departures.js';
 import { generationsOf } from './live-snapshot.js';
-import { LiveStates, type Observation } from './live-state.service.js';
+import { LiveStates, type Observation, withoutPins } from './live-state.service.js';
 import { claimsOf, clashOf } from './plan-claims.js';
 import type { PlanRequest } from './plan-request.js';
 import { PlanWork } from './plan-work.js';
@@ -87,12 +87,14 @@ export class PlansService {
 
   /**
    * Nothing is changed but that the plan is kept. A department plans moves of processes within its own DRVMs.
+   * @param retriesPinned plans as if no task were pinned, since its obstacle may be gone
    * @throws DrvsError StateConflict for a kind that is switched off, or a node in no state for it
    */
   async make(
     actor: Actor,
     request: PlanRequest,
     origin: ClusterPlanView['origin'] = 'request',
+    retriesPinned = false,
   ): Promise<ClusterPlanView> {
     requirePermission(actor, 'plan:write');
     if (request.kind !== 'balance') requirePermission(actor, 'node:write');
@@ -110,7 +112,8 @@ export class PlansService {
           })
         : null;
     const wish = await this.#wish(request, node);
-    const seen = await this.states.observe(actor);
+    const observed = await this.states.observe(actor);
+    const seen = retriesPinned ? withoutPins(observed) : observed;
     const planned = clusterPlan(seen, policyOf(kept), wish, seesWholeCluster(actor));
     const { kind, ...asked } = request;
     const question = { kind, node, tenantId: actor.tenantId, request: asked, origin };
@@ -341,7 +344,9 @@ export class PlansService {
 
   /** A plan made and carried out at once; made anew where the cluster changed in that moment. */
   #planned(actor: Actor, request: PlanRequest, cause?: string): Promise<OperationView> {
-    return this.#fresh(async () => this.apply(actor, (await this.make(actor, request)).id, cause));
+    const make = (): Promise<ClusterPlanView> =>
+      this.make(actor, request, 'request', request.kind === 'drain');
+    return this.#fresh(async () => this.apply(actor, (await make()).id, cause));
   }
 
   async #fresh(planAndApply: () => Promise<OperationView>): Promise<OperationView> {
