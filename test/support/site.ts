@@ -1,6 +1,6 @@
 import { type ChildProcess, execFile, spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { chmod, mkdtemp, rm } from 'node:fs/promises';
+import { chmod, mkdir, mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
@@ -24,6 +24,7 @@ export const soon = <T>(what: string, condition: () => Promise<T | null | undefi
 /** An installation as on several hosts: PostgreSQL, the API and each agent are processes that nothing restarts. */
 export class Site {
   readonly #agents = new Map<string, ChildProcess>();
+  #pool = {};
 
   private constructor(
     readonly folder: string,
@@ -46,6 +47,14 @@ export class Site {
     await site.rest('PUT', 'failures/settings', { mode: 'off' });
     await Promise.all(nodes.map((node) => site.startNode(node)));
     return site;
+  }
+
+  /** Gives the nodes that start from now on a storage pool, and room for a `linux` DRVM. */
+  async addPool() {
+    const pool = join(this.folder, 'pool');
+    await mkdir(pool, { mode: 0o711 });
+    await run(process.execPath, [AGENT, 'init-pool', pool]);
+    this.#pool = { DRVS_POOL: pool, DRVS_OFFER_CPU: '2', DRVS_OFFER_MEMORY_MIB: '3072' };
   }
 
   async stop() {
@@ -88,6 +97,7 @@ export class Site {
       DRVS_OFFER_CPU: '1',
       DRVS_OFFER_MEMORY_MIB: '2048',
       DRVS_OFFER_DISK_GIB: '10',
+      ...this.#pool,
     };
   }
 
@@ -112,14 +122,14 @@ export class Site {
     );
   }
 
-  /** @returns what restores the dump, with the API stopped meanwhile */
+  /** @returns what restores the dump, and runs a given statement on it, with the API stopped meanwhile */
   async dump() {
     const file = join(this.folder, 'dump.sql');
     const programs = await preparePostgres();
     const client = (name: string, args: string[]) =>
       run(join(programs.bin, name), args, { env: postgresEnvironment(programs) });
     await client('pg_dump', ['--file', file, this.databaseUrl]);
-    return async () => {
+    return async (statement?: string) => {
       await this.api.kill();
       const { href: server } = new URL('/postgres', this.databaseUrl);
       const name = new URL(this.databaseUrl).pathname.slice(1);
@@ -131,6 +141,7 @@ export class Site {
         server,
       ]);
       await client('psql', ['-v', 'ON_ERROR_STOP=1', '--file', file, this.databaseUrl]);
+      if (statement) await sql(this.databaseUrl, statement);
       await this.api.start();
     };
   }
@@ -154,6 +165,13 @@ export class Site {
 
   drvs(line: string) {
     return runCommand(line.split(' '), { DRVS_URL: this.api.url, DRVS_TOKEN: this.token });
+  }
+
+  /** @returns the command's output */
+  async succeed(line: string) {
+    const { code, stdout, stderr } = await this.drvs(line);
+    if (code !== 0) throw new Error(`drvs ${line}: ${stderr}`);
+    return String(stdout);
   }
 
   /** Text is sent and received as a file's contents, anything else as JSON. @throws Error with the problem */

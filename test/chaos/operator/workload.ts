@@ -8,6 +8,22 @@ import { NODES } from './steps.js';
 
 const FILE = '/home/acknowledged';
 
+/** How the stored lines differ from those that were written. */
+export function violations(acknowledged: string[], stored: string[]) {
+  const lines = Map.groupBy(stored, String);
+  return [
+    ...acknowledged.filter((line) => !lines.has(line)).map((line) => `missing: ${line}`),
+    ...lines
+      .keys()
+      .filter((line) => lines.get(line).length > 1)
+      .map((line) => `repeated: ${line}`),
+    ...lines
+      .keys()
+      .filter((line) => !/^[a-z]+-\d+ \d+$/.test(line))
+      .map((line) => `never written: ${line}`),
+  ];
+}
+
 /** ack.c appending to one file of a DRVM, and the lines that it has reported as synced. */
 export class Workload {
   /** Since the DRVM last started with no files. */
@@ -16,6 +32,7 @@ export class Workload {
   verified: string[] = [];
   total = 0;
   #writer = null;
+  #tag = '';
 
   constructor(
     readonly site: Site,
@@ -25,6 +42,7 @@ export class Workload {
 
   async start(round, node) {
     const tag = `${this.drvm}-${round}`;
+    this.#tag = tag;
     const env = { DRVS_URL: this.site.api.url, DRVS_TOKEN: this.site.token };
     const command = startCommand(['run', this.drvm, '--node', node, this.program, FILE, tag, '50'], env);
     this.#writer = { tag, command };
@@ -50,6 +68,14 @@ export class Workload {
       for (const { pid } of running) await this.site.drvs(`kill ${this.drvm} ${pid} KILL`);
       return running.length === 0;
     });
+  }
+
+  untilEndIsReported() {
+    return soon(`the writer ${this.#tag} has an event for its end`, async () =>
+      (await this.site.rest('GET', 'events?order=newest&limit=500')).items.some(
+        ({ kind, text }) => kind === 'process.exited' && text.includes(` ${this.#tag} `),
+      ),
+    );
   }
 
   /** @returns the file's text, or the error that a user gets */
@@ -96,18 +122,7 @@ export class Workload {
 
   /** How this text differs from what was written. */
   violationsIn(text) {
-    const lines = Map.groupBy(text.split('\n').slice(0, -1), String);
-    return [
-      ...this.acknowledged.filter((line) => !lines.has(line)).map((line) => `missing: ${line}`),
-      ...lines
-        .keys()
-        .filter((line) => lines.get(line).length > 1)
-        .map((line) => `repeated: ${line}`),
-      ...lines
-        .keys()
-        .filter((line) => !/^[a-z]+-\d+ \d+$/.test(line))
-        .map((line) => `never written: ${line}`),
-    ];
+    return violations(this.acknowledged, text.split('\n').slice(0, -1));
   }
 
   /** The data files on a node's disk, whether DRVS uses them or has set them aside. */
