@@ -15,7 +15,27 @@ test('amounts are read as on the command line, from a file as an editor on Windo
   expect(read(`\uFEFF${SOUND.replaceAll('\n', '\r\n')}`, 'utf16le').departments).toEqual(wanted);
 });
 
+test('line ends of any kind, quoted numbers, and no-break spaces within text are read', () => {
+  for (const end of ['\r', '\r\r\n']) expect(read(SOUND.replaceAll('\n', end))).toEqual(read(SOUND));
+  const drvm = '      aula: { nodes: "2", onDemand: \'true\', memory: 4\u00a0GiB } # nota:\u00a0sí';
+  expect(read(withDrvm(drvm).replace('1', '"1"'))).toEqual({
+    version: 1,
+    departments: { fisica: { drvms: { aula: { nodes: 2, onDemand: true, memory: 4096 } } } },
+  });
+  for (const description of ['Aula\u00a03', '"Aula:\u00a03"'])
+    expect(
+      read(`version: 1\ntemplates:\n  a:\n    description: ${description}`).templates!.a!.description,
+    ).toBe(description.replaceAll('"', ''));
+});
+
 test.each([
+  ['version:\u00a01', 'line 1: column 9 has a no-break space (U+00A0)'],
+  [withDrvm('\u00a0\u00a0    aula: {}'), 'line 5: column 1 has a no-break space'],
+  ['version: 1\rtemplates:\r  a:\r    \u00a0cpu: 1', 'line 4: column 5 has a no-break space'],
+  [withDrvm('      aula: { owner: ana\u00a0}'), 'line 5: column 25 has a no-break space'],
+  [withDrvm('      aula\u200b: {}'), 'line 5: column 11 has an unusual or invisible space (U+200B)'],
+  ['```yaml\nversion: 1\n```', 'line 1: a Markdown code fence'],
+  ['version: "2"', 'line 1: version: this release reads'],
   [
     withDrvm('      aula:\n        cpu: 1\n        memroy: 1Gi'),
     'line 7: departments.fisica.drvms.aula.memroy: unknown key',

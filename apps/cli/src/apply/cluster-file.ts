@@ -12,6 +12,7 @@ import {
 import { type Document, isMap, isNode, isScalar, isSeq, LineCounter, parseDocument } from 'yaml';
 import { z } from 'zod';
 import { Failure } from '../failure.js';
+import { findOddSpace, nameOfSpace } from './odd-spaces.js';
 
 export type Path = readonly (string | number)[];
 
@@ -27,6 +28,16 @@ const amount = (parse: (text: string) => number) =>
   });
 const orNone = <T extends z.ZodType>(schema: T) =>
   z.preprocess((value) => (value === 'none' ? null : value), schema.nullable()).optional();
+
+/** Editors and templates quote what YAML would read as a number or a truth value. */
+const quoted = <T extends z.ZodType>(schema: T) =>
+  z.preprocess(
+    (value) =>
+      typeof value === 'string' && /^(true|false|(0|[1-9]\d*)(\.0)?)$/.test(value)
+        ? JSON.parse(value)
+        : value,
+    schema,
+  );
 
 const Cpu = amount((text) => parseCpu(text, { allowsZero: true }));
 const Memory = amount((text) => parseMemoryMiB(text, { allowsZero: true }));
@@ -57,12 +68,12 @@ const Template = z.looseObject({ description: z.string().optional(), ...SIZE });
 const Drvm = z.strictObject({
   template: z.string().optional(),
   ...SIZE,
-  nodes: z.int().min(1).optional(),
+  nodes: quoted(z.int().min(1)).optional(),
   owner: z.string().nullable().optional(),
   dvos: z.string().optional(),
   image: z.string().optional(),
-  replicas: z.int().min(1).optional(),
-  onDemand: z.boolean().optional(),
+  replicas: quoted(z.int().min(1)).optional(),
+  onDemand: quoted(z.boolean()).optional(),
 });
 
 const Department = z.strictObject({
@@ -72,7 +83,7 @@ const Department = z.strictObject({
       memory: orNone(Memory),
       disk: orNone(Disk),
       network: orNone(Network),
-      devices: z.record(z.string(), orNone(z.int().min(0))).optional(),
+      devices: z.record(z.string(), orNone(quoted(z.int().min(0)))).optional(),
     })
     .optional(),
   weight: amount(parseNumber).optional(),
@@ -88,7 +99,7 @@ const Policy = z.strictObject({
 });
 
 const Cluster = z.strictObject({
-  version: z.literal(1, 'this release reads `version: 1`'),
+  version: quoted(z.literal(1, 'this release reads `version: 1`')),
   policy: Policy.optional(),
   templates: byName(Template),
   departments: byName(Department),
@@ -110,8 +121,21 @@ export class ClusterFile {
     readonly name: string,
     bytes: Uint8Array,
   ) {
-    this.#document = parseDocument(decodeText(bytes), { lineCounter: this.#lines, prettyErrors: false });
+    const text = decodeText(bytes).replaceAll(/\r*\n|\r/g, '\n');
+    this.#document = parseDocument(text, { lineCounter: this.#lines, prettyErrors: false });
+    const space = findOddSpace(text, this.#document);
+    if (space !== undefined) {
+      const message = `column ${this.#lines.linePos(space).col} has ${nameOfSpace(text[space]!)}`;
+      throw this.#invalid(
+        space,
+        message,
+        'Replace it with a plain space. Text from web pages and word processors often has more of them.',
+      );
+    }
     const [fault] = [...this.#document.errors, ...this.#document.warnings];
+    const fence = text.search(/^```/m);
+    if (fault && fence >= 0)
+      throw this.#invalid(fence, 'a Markdown code fence is not YAML', 'Remove the lines with ```.');
     if (fault) throw this.#invalid(fault.pos[0], fault.message, 'Correct the YAML. Indent with spaces.');
     const parsed = Cluster.safeParse(this.#value());
     if (!parsed.success) throw this.#rejected(parsed.error.issues[0]!);
