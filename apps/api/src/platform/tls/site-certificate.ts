@@ -27,7 +27,7 @@ export async function readSiteCertificate(
   if (own.validToDate < now) {
     throw new DrvsError('InvalidInput', `the certificate in ${certificateFile} expired at ${to}`, {
       field: 'DRVS_TLS_CERT',
-      hint: "Renew it. Until then, DRVS_TLS=on without the two files serves the cluster's own certificate.",
+      hint: "Renew it. Until then, serve the cluster's own certificate: `drvs up --tls`; for an API that runs as a service, DRVS_TLS=on without the two files.",
     });
   }
   if (own.validFromDate > now) {
