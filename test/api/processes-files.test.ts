@@ -6,6 +6,7 @@ import {
   type DrvmView,
   DrvsError,
   type EventView,
+  encodeFrame,
   type FileStat,
   type OperationView,
   type Page,
@@ -327,6 +328,43 @@ describe('files', () => {
     expect(sha(new Uint8Array(await down.arrayBuffer()))).toBe(sha(bytes));
     expect((await put('/tmp/empty', new Uint8Array(0))).status).toBe(200);
     expect(files.content.get('/tmp/empty')).toEqual(Buffer.alloc(0));
+  });
+
+  test('what replaces a file keeps its owner, and its mode unless one is given', async () => {
+    const seen: unknown[] = [];
+    const file = {
+      path: '/run.sh',
+      kind: 'file',
+      size: 3,
+      mode: 0o750,
+      modifiedAt: new Date().toISOString(),
+    };
+    home.containerCall = (...call) => {
+      const [, method, params] = call;
+      if (method === 'file.stat') return file;
+      if (method === 'file.list') return [file];
+      if (method === 'file.write') seen.push(params.mode);
+      if (method === 'file.rename') seen.push(params.keep);
+      if (method !== 'file.writeTree') return files.call(...call);
+      seen.push(...(params.entries as { mode: number }[]).map(({ mode }) => mode));
+      return {};
+    };
+    const send = (path: string, body: string | Buffer<ArrayBuffer>) =>
+      fetch(url(`drvms/fisica/files/${path}`), { method: 'PUT', headers: { ...bearer(), ...octets }, body });
+    await put('/run.sh', 'old');
+    await send('content?path=/run.sh', 'new');
+    const { version } = await rest<{ version: string }>('GET', 'drvms/fisica/files/text?path=/run.sh');
+    await rest('PUT', 'drvms/fisica/files/text', { path: '/run.sh', text: 'edited', version });
+    const entries = ['run.sh', 'other'].map((path) => ({
+      path,
+      kind: 'file',
+      mode: 0o644,
+      modifiedMs: 0,
+      size: 0,
+      inline: true,
+    }));
+    await send('tree?path=/&keepModes=true', Buffer.from(encodeFrame({ entries }, new Uint8Array(0))));
+    expect(seen).toEqual([0o755, 'owner', 0o750, 'owner-and-mode', 0o750, 'owner-and-mode', 0o750, 0o644]);
   });
 
   test('an upload that breaks off leaves nothing, and the old file as it was', async () => {

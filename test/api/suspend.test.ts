@@ -1,4 +1,6 @@
+import { setTimeout as delay } from 'node:timers/promises';
 import {
+  type ClusterPlanView,
   type DrvmView,
   DrvsError,
   type NodeView,
@@ -6,10 +8,16 @@ import {
   type Page,
   type Problem,
 } from '@drvs/contracts';
-import { afterAll, afterEach, beforeAll, beforeEach, expect, test } from '@jest/globals';
+import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } from '@jest/globals';
 import { LeaseLoop } from '../../apps/api/src/drvms/leases/lease-loop.js';
 import type { AgentPeer } from '../support/agent-peer.js';
 import { type StartedCluster, startCluster, until } from '../support/cluster.js';
+import { Machine } from '../support/machine.js';
+
+const RUNNING = {
+  ...{ pid: 7, ppid: 0, node: 'node1', state: 'running', command: 'work', endpoint: 7 },
+  ...{ cpuMs: 0, memoryBytes: 0, startedAt: '2026-01-01T00:00:00Z', exitCode: null, signal: null },
+};
 
 let site: StartedCluster;
 let nodes: AgentPeer[];
@@ -27,7 +35,7 @@ beforeEach(async () => {
 afterEach(async () => {
   const isSound = await site.cluster.ledgerAddsUp();
   site.cluster.stop();
-  await site.cluster.empty('operation', 'drvm', 'enrolmentToken', 'node');
+  await site.cluster.empty('plan', 'operation', 'drvm', 'enrolmentToken', 'node', 'event');
   expect(isSound).toBe(true);
 });
 
@@ -126,6 +134,136 @@ test('it stays suspended while the cluster, or its own memory, has no room for i
   for (const node of nodes) node.resumeRefusal = undefined;
   expect(await command('resume')).toMatchObject({ state: 'succeeded' });
   expect(await stopsInSpec()).toBeUndefined();
+});
+
+test('a resume fails when the programs turn out to be lost, and the DRVM runs', async () => {
+  await command('suspend');
+  for (const node of nodes) node.resumeLoss = 'the image is damaged';
+  expect((await command('resume')).error).toMatchObject({
+    code: 'ProcessesLost',
+    message: 'lab runs, but its programs could not be resumed: the image is damaged',
+  });
+  expect(await show()).toMatchObject({ state: 'running', suspended: false });
+});
+
+test('it is no longer shown as suspended once a drain or a backup has found its image damaged', async () => {
+  await command('suspend');
+  const event = { kind: 'system.resume-failed', pid: null, node: 'node1', text: 'the image is damaged' };
+  const { id: drvmId } = await show();
+  nodes[0]!.emit('container.event', { ...event, drvmId, at: new Date().toISOString(), isImageLost: true });
+  await until('it is stopped', async () => !(await show()).suspended);
+  expect((await refusal('resume')).detail).toBe('lab is not suspended');
+});
+
+test('a resume that fails does not stop programs that it cannot save again', async () => {
+  await command('suspend');
+  for (const node of nodes) {
+    node.containerCall = () => [RUNNING];
+    node.before = (method) => {
+      const isOther = node.specs.values().next().value!.index !== 0;
+      if (method === 'drvm.suspend' || (method === 'drvm.start' && isOther))
+        throw new DrvsError('InsufficientResources', 'the disk is full');
+    };
+    node.calls.length = 0;
+  }
+  expect((await command('resume')).error).toMatchObject({ code: 'InsufficientResources' });
+  expect(nodes.flatMap(({ calls }) => calls.filter(({ method }) => method === 'drvm.stop'))).toEqual([]);
+  expect(await site.database.unrestricted.drvm.findFirst()).toMatchObject({
+    wantedState: 'running',
+    suspendedAt: null,
+  });
+});
+
+test('a resize during which the primary restarts does not succeed', async () => {
+  for (const node of nodes) {
+    node.containerCall = () => [RUNNING];
+    node.before = (method) => {
+      if (method === 'drvm.update') for (const each of nodes) each.incarnation = 'next';
+    };
+  }
+  const resize = async (cpu: number) =>
+    ended((await site.api.admin.send<OperationView>('PATCH', '/drvms/lab', { cpu })).expect(202).id);
+  expect(await resize(3)).toMatchObject({
+    state: 'failed',
+    error: {
+      code: 'ProcessesLost',
+      message: expect.stringMatching(/^the primary of lab on node\d was lost/),
+    },
+  });
+  expect(await allocated()).toEqual([1.5, 1.5]);
+  expect(await resize(2)).toMatchObject({ state: 'succeeded' });
+});
+
+describe('with replicas', () => {
+  let primary: AgentPeer;
+  let id: string;
+  let machine: Machine | undefined;
+
+  beforeEach(async () => {
+    nodes.push(await site.cluster.node('node3'));
+    await create('safe', { cpu: 1.5, nodes: 3, replicas: 2 });
+    await command('suspend', 'safe');
+    const view = (await site.api.admin.get<DrvmView>('/drvms/safe')).expect(200);
+    id = view.id;
+    primary = nodes.find(({ name }) => name === view.nodes.find(({ isHome }) => isHome)!.node)!;
+  });
+  afterEach(() => machine?.remove());
+
+  test('no replica starts before the primary', async () => {
+    const early: string[] = [];
+    for (const node of nodes) {
+      node.before = async (method) => {
+        if (method !== 'drvm.start') return;
+        if (node === primary) await delay(300);
+        else if (primary.containers.get(id)!.state !== 'running') early.push(node.name);
+      };
+    }
+    expect(await command('resume', 'safe')).toMatchObject({ state: 'succeeded' });
+    expect(early).toEqual([]);
+  });
+
+  test('it starts without a node that has only just failed', async () => {
+    nodes.find((node) => node !== primary)!.disconnect();
+    expect(await command('resume', 'safe')).toMatchObject({ state: 'succeeded' });
+  });
+
+  test('the evacuation of a node that was switched off by force keeps the image there, until it is discarded', async () => {
+    const { admin } = site.api;
+    await ended((await admin.delete<OperationView>('/drvms/lab')).expect(202).id);
+    await create('plain', { cpu: 1, nodes: [nodes.find((node) => node !== primary)!.name, primary.name] });
+    const other = (await admin.get<DrvmView>('/drvms/plain')).expect(200);
+    await site.database.unrestricted.drvm.update({
+      where: { id: other.id },
+      data: { homeIndex: other.nodes.find(({ node }) => node !== primary.name)!.index },
+    });
+    await command('stop', 'plain');
+    machine = await Machine.behind(primary);
+    primary.shutdown = () => machine!.press('off');
+    const power = `/nodes/${primary.name}/power`;
+    (await admin.send('PATCH', power, { driver: 'command', settings: machine.settings() })).expect(200);
+    const off = (await admin.post<OperationView>(power, { power: 'off', force: primary.name })).expect(202);
+    expect(await ended(off.id)).toMatchObject({ state: 'succeeded' });
+
+    const plan = (
+      await admin.post<ClusterPlanView>('/plans', { kind: 'evacuate', node: primary.name })
+    ).expect(201);
+    expect(plan.rejected).toMatchObject([{ what: `safe@${primary.name}`, rule: 'suspended-primary' }]);
+    await ended((await admin.post<OperationView>(`/plans/${plan.id}/apply`)).expect(202).id);
+    const left = await site.database.unrestricted.slice.findMany({ where: { nodeId: primary.nodeId } });
+    expect(left.map(({ drvmId }) => drvmId)).toEqual([id]);
+    const event = await site.database.unrestricted.event.findFirst({ where: { kind: 'drvm.home-lost' } });
+    const hint = 'drvs drvm start safe --discard-programs';
+    expect(event).toMatchObject({ drvm: 'safe', text: expect.stringContaining(hint) });
+    expect((await refusal('resume', 409, 'safe')).hint).toContain(hint);
+
+    const start = (await admin.post<OperationView>('/drvms/safe/start', { discardPrograms: true })).expect(
+      202,
+    );
+    await until('the replicas are told', () =>
+      nodes.every((node) => node === primary || node.specs.get(id)!.discardedAtStop === 1),
+    );
+    expect(await ended(start.id)).toMatchObject({ state: 'succeeded' });
+  });
 });
 
 test('a batch DRVM is refused', async () => {

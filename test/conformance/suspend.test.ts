@@ -251,6 +251,19 @@ describe('a suspended DRVM', () => {
     });
   }, 60_000);
 
+  test('restarts discarded programs at its next start, if a drain or a backup comes first', async () => {
+    const pid = await startScript(`echo began >> /service; ${WAIT}`, { restart: true });
+    await drvm.until(async () => (await sizeOf('/service')) > 0);
+    await suspend();
+    for (const storageOnly of [true, true, false]) {
+      drvm.spec = { stops: 2, discardedAtStop: 2, storageOnly };
+      await restart();
+    }
+    expect((await finish(pid)).exit).toMatchObject({ exitCode: 0 });
+    expect(String(await drvm.read('/service'))).toBe('began\nbegan\n');
+    drvm.spec = { stops: 2 };
+  }, 60_000);
+
   test('ends its programs when a backup is restored into it', async () => {
     const pid = await startWaiting();
     await suspend();
@@ -324,7 +337,71 @@ describe('a suspended DRVM with replicas', () => {
     expect(String(await drvm.read('/sum', primary()))).toBe(`${TWICE}  -\n`);
     await Promise.all(drvm.containers.map((container) => container.stop(60_000)));
     await restart();
+    await call('file.remove', { path: '/go' });
     expect(String(await drvm.read('/last', primary()))).toBe('saved\n');
+  }, 120_000);
+
+  /** Suspends it with a program that waits and one that restarts, and starts all containers but the primary. */
+  async function startWithoutPrimary() {
+    await drvm.until(isProtected);
+    const absent = primary();
+    const waiting = await startWaiting();
+    const service = await startScript(`echo began >> /service.$$; ${WAIT}`, { restart: true });
+    await drvm.until(async () => (await sizeOf(`/service.${service}`)) > 0);
+    await suspend();
+    await drvm.powerOff();
+    drvm.events.length = 0;
+    const others = [0, 1, 2].filter((index) => index !== absent);
+    for (const index of others) drvm.containers[index] = await drvm.startContainer(index);
+    const awaited = `it is waiting for node${absent + 1}, which has its suspended programs`;
+    await drvm.until(() =>
+      others.every((index) => drvm.containers[index]!.status().detail.includes(awaited)),
+    );
+    return { absent, others, waiting, service, awaited };
+  }
+
+  test('waits for a primary that starts late', async () => {
+    const { absent, others, waiting, service, awaited } = await startWithoutPrimary();
+    await drvm.until(() => lastEvent('system.resume-failed') !== undefined);
+    expect(lastEvent('system.resume-failed')).toContain(`${awaited}. Bring that node back, or give`);
+    expect(await drvm.call('system.suspend', { timeoutMs: 60_000 }, { at: others[0] })).toMatchObject({
+      processes: 0,
+    });
+    drvm.containers[absent] = await drvm.startContainer(absent);
+    await drvm.until(() => lastEvent('system.resumed') !== undefined && isProtected());
+    await call('process.kill', { pid: service, signal: 'KILL' });
+    expect((await finish(waiting)).stdout).toBe('done\n');
+    expect(String(await drvm.read(`/service.${service}`, primary()))).toBe('began\n');
+  }, 120_000);
+
+  test('does not fail over from a primary that has the image', async () => {
+    await drvm.until(isProtected);
+    const pid = await startWaiting();
+    await suspend();
+    drvm.spec = { ...drvm.spec, storageOnly: true };
+    await restart();
+    await drvm.until(isProtected);
+    const lost = primary();
+    const replica = drvm.containers[drvm.containers[lost]!.status().followers!.indexes[0]!]!;
+    await drvm.containers[lost]!.stop(500);
+    await drvm.until(() => replica.status().detail.includes('which has its suspended programs'));
+    drvm.spec = { ...drvm.spec, storageOnly: false };
+    await restart();
+    expect((await finish(pid)).stdout).toBe('done\n');
+  }, 120_000);
+
+  test('starts from a replica once its programs are discarded: each has an event, and some restart', async () => {
+    const { others, waiting, service } = await startWithoutPrimary();
+    drvm.spec = { ...drvm.spec, stops: 1, discardedAtStop: 1 };
+    for (const index of others) await drvm.limit(index, {});
+    const eventOf = (pid: number) => drvm.events.find((event) => event.pid === pid && event.data?.lost);
+    await drvm.until(() => eventOf(service) !== undefined);
+    const lost = expect.stringContaining('its saved programs were discarded');
+    expect(eventOf(waiting)).toMatchObject({ kind: 'process.exited', data: { lost } });
+    expect(eventOf(service)).toMatchObject({ kind: 'process.restarted', data: { lost } });
+    await drvm.until(
+      async () => String(await drvm.read(`/service.${service}`, others[0])) === 'began\nbegan\n',
+    );
   }, 120_000);
 });
 

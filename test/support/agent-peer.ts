@@ -50,6 +50,8 @@ export class AgentPeer {
     undefined;
   /** What its containers report. */
   resumeRefusal: ResumeRefusal | undefined;
+  resumeLoss: string | undefined;
+  incarnation = 'i';
   containerCall: ContainerCall = (_, method) => {
     throw new DrvsError('NotFound', `no ${method} here`);
   };
@@ -306,7 +308,8 @@ export class AgentPeer {
       state: state === 'running' ? running : 'starting',
       detail: missing.map(({ nodeName }) => `no link to ${nodeName}`).join('; '),
       resumeRefusal: this.resumeRefusal,
-      incarnation: 'i',
+      resumeLoss: this.resumeLoss,
+      incarnation: this.incarnation,
       osPid: 1,
       processes: 0,
       guestMemoryBytes: this.guestMemoryBytes,

@@ -126,6 +126,8 @@ export const ContainerSpec = z.object({
   storageOnly: z.boolean().optional(),
   /** How often the DRVM was stopped without being suspended. An image from before the latest stop is discarded. */
   stops: z.int().min(0).optional(),
+  /** Equal to `stops` if that last one gave up an image without stopping: its programs are lost, and restart if they ask for it. */
+  discardedAtStop: z.int().min(0).optional(),
   limits: ResourceAmounts,
   tuning: Tuning.optional(),
   /** Of a `linux` DRVM. */
@@ -366,6 +368,8 @@ export const ContainerMethods = {
       resumeRefusal: ResumeRefusal.optional(),
       /** From the primary: the tasks whose periodic checkpoints have never succeeded, or keep failing. */
       failingCheckpoints: z.int().optional(),
+      /** Why this primary has started without the programs of its image. */
+      resumeLoss: z.string().optional(),
       /** Told by the primary of a DRVM whose files may use the disk of all slices. */
       extents: ExtentStatus.optional(),
       incarnation: z.string(),
@@ -534,7 +538,15 @@ export const ContainerMethods = {
     result: z.object({}),
   },
   ...ArchiveMethods,
-  'file.rename': { params: z.object({ from: z.string(), to: z.string() }), result: z.object({}) },
+  'file.rename': {
+    params: z.object({
+      from: z.string(),
+      to: z.string(),
+      /** `from` is a new version of the file `to`, and takes this over from it. */
+      keep: z.enum(['owner', 'owner-and-mode']).optional(),
+    }),
+    result: z.object({}),
+  },
   'file.remove': {
     params: z.object({ path: z.string(), recursive: z.boolean().default(false) }),
     result: z.object({}),
@@ -587,6 +599,8 @@ export const ContainerEvent = z.object({
   text: z.string(),
   /** Of `home.moved`, when the former home was lost and will answer nothing more: the epoch of the new one. */
   takeoverEpoch: z.int().optional(),
+  /** Of `system.resume-failed`: the image is gone for good. */
+  isImageLost: z.boolean().optional(),
   /** Of `storage.closed`, which is for the API alone: no heartbeat tells the last version of a DRVM that stops. */
   storageVersion: StorageVersion.optional(),
   /** What of `EVENT_DATA` its kind has besides the pid. */

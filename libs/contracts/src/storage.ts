@@ -1,5 +1,6 @@
 import { z } from 'zod';
 import { capabilitiesOf } from './dvos.js';
+import { DrvsError } from './errors.js';
 
 /**
  * How far a copy of a DRVM's files has come: [lineage, epoch, generation], compared in that order.
@@ -98,3 +99,13 @@ export const storageLostHint = (drvm: string, dvos?: string): string =>
   capabilitiesOf(dvos).pooledFiles
     ? `Mount the right storage pool, bring the folder back, or restore a backup (\`drvs backup list\`). To go on without the files: \`drvs drvm start ${drvm} --fresh\`.`
     : `Bring the disk back, or restore a backup (\`drvs backup list\`). To go on without the lost data: \`drvs drvm start ${drvm} --accept-stale\` uses the newest outdated copy, \`drvs drvm start ${drvm} --fresh\` starts empty. Both keep what remains on the nodes.`;
+
+/** Whether a system call has failed for lack of disk space. */
+export const isDiskFull = (error: unknown): boolean =>
+  ['ENOSPC', 'EDQUOT'].includes((error as { code?: string } | null)?.code ?? '');
+
+export const nodeDiskFull = (cause?: unknown): DrvsError =>
+  new DrvsError('InsufficientResources', 'the disk of the node is full', {
+    hint: 'Free disk space on that node, or use another.',
+    cause,
+  });

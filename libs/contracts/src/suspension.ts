@@ -46,6 +46,10 @@ export type SuspendParams = z.infer<(typeof SuspendMethods)['system.suspend']['p
 export const ResumeRefusal = z.object({ code: z.string(), message: z.string(), hint: z.string().optional() });
 export type ResumeRefusal = z.infer<typeof ResumeRefusal>;
 
+/** For a suspended DRVM whose image is on a node that is absent. */
+export const discardHint = (drvm: string): string =>
+  `Bring that node back, or give the programs up with \`drvs drvm start ${drvm} --discard-programs\`.`;
+
 /**
  * `drvs down` writes the request into each agent's data folder before it signals the agent. The agent then suspends its
  * DRVMs before it stops their containers, and leaves the report. Before it ends a program, it writes a notice in the same

@@ -449,9 +449,9 @@ class OperationRun {
   }
 
   /** All steps are done, and stay done. That is a success only if no process was lost meanwhile. */
-  async #finish(tx: Transaction, { result, event }: StepOutcome): Promise<void> {
+  async #finish(tx: Transaction, { result, event, loss: known }: StepOutcome): Promise<void> {
     const { id, kind, subject } = this.row;
-    const loss = await lossOf(tx, id);
+    const loss = (await lossOf(tx, id)) ?? known;
     const state = loss ? 'failed' : 'succeeded';
     if (loss) this.note(null, 'error', `${loss.message} (${loss.code})`);
     await this.noteIn(tx, null, loss ? 'error' : 'info', `ended: ${state}`);

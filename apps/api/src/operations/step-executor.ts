@@ -1,4 +1,4 @@
-import type { OperationKind } from '@drvs/contracts';
+import type { DrvsError, OperationKind } from '@drvs/contracts';
 import type { Prisma } from '../gen/client.js';
 import type { Transaction } from '../platform/database/database.js';
 import type { NewEvent } from '../platform/events/record-event.js';
@@ -29,6 +29,8 @@ export interface StepOutcome {
   /** Of the last step: the operation's result, and what is told of it. */
   result?: Prisma.InputJsonValue;
   event?: NewEvent;
+  /** Of the last step: all is done and stays done, but programs were lost, so the operation fails with this. */
+  loss?: DrvsError;
 }
 
 /** What becomes of an operation that ended before its end and is not undone. */

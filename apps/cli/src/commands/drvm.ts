@@ -72,20 +72,30 @@ export function registerDrvm(program: Command, shell: Shell): void {
       .description(description)
       .argument('<drvm...>')
       .addOption(noWait())
-      .action(async (names: Names, options: { wait: boolean; fresh?: boolean; acceptStale?: boolean }) => {
-        const { api } = shell;
-        const { fresh, acceptStale } = options;
-        const body = fresh || acceptStale ? { fresh, acceptStale } : undefined;
-        const begin = (drvm: string) => api.post(`/drvms/{drvm}/${action}`, { drvm, body });
-        if (names.length > 1) return operateEach(shell, names, begin, done, options.wait);
-        const [name] = names;
-        if ((await shell.ended(await begin(name), options.wait)) === null) return;
-        shell.answer(await api.get('/drvms/{drvm}', { drvm: name }), () => `${name} ${done}\n`);
-      });
+      .action(
+        async (
+          names: Names,
+          options: { wait: boolean; fresh?: boolean; acceptStale?: boolean; discardPrograms?: boolean },
+        ) => {
+          const { api } = shell;
+          const { fresh, acceptStale, discardPrograms } = options;
+          const body =
+            fresh || acceptStale || discardPrograms ? { fresh, acceptStale, discardPrograms } : undefined;
+          const begin = (drvm: string) => api.post(`/drvms/{drvm}/${action}`, { drvm, body });
+          if (names.length > 1) return operateEach(shell, names, begin, done, options.wait);
+          const [name] = names;
+          if ((await shell.ended(await begin(name), options.wait)) === null) return;
+          shell.answer(await api.get('/drvms/{drvm}', { drvm: name }), () => `${name} ${done}\n`);
+        },
+      );
     if (action !== 'start') continue;
     command
       .option('--fresh', 'if its storage is lost, start empty; any remaining data is set aside')
-      .option('--accept-stale', 'if its storage is lost, start from the newest stale copy');
+      .option('--accept-stale', 'if its storage is lost, start from the newest stale copy')
+      .option(
+        '--discard-programs',
+        'if it is suspended, give up its programs; those run with --restart start over',
+      );
   }
 
   drvm

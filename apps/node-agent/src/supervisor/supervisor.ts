@@ -11,6 +11,7 @@ import { userFor } from '../namespaces/privileges.js';
 import { certificateRequest, newKey } from './certificate-request.js';
 import { ContainerSupervisor, type SupervisorSettings } from './container-supervisor.js';
 import { checkDrvmId, DOOMED, DrvmStore, diskBytes } from './drvm-store.js';
+import { blameFullDisk, FREE_FOR_NEW_BYTES, FREE_TO_START_BYTES, requireFreeBytes } from './free-disk.js';
 import { findContainers, signal } from './host-processes.js';
 import { newestKey } from './key-ring.js';
 import { describeStored } from './stored-copy.js';
@@ -129,6 +130,10 @@ export class Supervisor {
     if (!this.#containers.has(drvmId) && this.#containers.size >= DRVMS_MAX) {
       throw new DrvsError('InsufficientResources', `this node already has ${DRVMS_MAX} DRVMs`);
     }
+    requireFreeBytes(
+      this.root,
+      this.#containers.get(drvmId)?.spec ? FREE_TO_START_BYTES : FREE_FOR_NEW_BYTES,
+    );
     const store = new DrvmStore(join(this.root, drvmId), drvmId);
     store.create();
     const before = store.place();
@@ -163,12 +168,16 @@ export class Supervisor {
   }
 
   async start(spec: ContainerSpec): Promise<ContainerState> {
-    return this.get(spec.drvmId).start(spec);
+    return this.get(spec.drvmId).start(spec).catch(this.#blameDisk);
   }
 
   async update(spec: ContainerSpec): Promise<ContainerState> {
-    return this.get(spec.drvmId).update(spec);
+    return this.get(spec.drvmId).update(spec).catch(this.#blameDisk);
   }
+
+  readonly #blameDisk = (error: unknown): never => {
+    throw blameFullDisk(this.root, error);
+  };
 
   async stop(drvmId: string, graceMs: number): Promise<void> {
     checkDrvmId(drvmId);

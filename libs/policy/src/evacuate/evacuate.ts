@@ -10,20 +10,21 @@ import { bySizeDescending, sliceName } from '../snapshot/order.js';
 /**
  * Makes the slices of a lost node anew elsewhere. Nothing starts twice: without proof that the node has stopped
  * (`isFenced`) the plan is empty and says so. A home is not made anew: its files are where they were. The DRVMs of the greatest weight come first, then the largest slices.
- * @throws DrvsError NotFound, or StateConflict when the node is not down
+ * @throws DrvsError NotFound, or StateConflict when the node is neither down nor off
  */
 export function planEvacuation(input: PlanInput, nodeId: string): Plan {
   const { snapshot, policy, seed } = input;
   const node = snapshot.nodes.findIndex(({ id }) => id === nodeId);
   if (node < 0) throw new DrvsError('NotFound', `there is no node ${nodeId}`, { field: 'node' });
   const { name, state, isFenced } = snapshot.nodes[node];
-  if (state !== 'down') {
-    throw new DrvsError('StateConflict', `${name} is ${state}, only a node that is down can be evacuated`, {
-      hint:
-        state === 'off'
-          ? 'Power it on and drain it; nothing is lost that way.'
-          : 'Drain a node that is up; nothing is lost that way.',
-    });
+  if (state !== 'down' && state !== 'off') {
+    throw new DrvsError(
+      'StateConflict',
+      `${name} is ${state}, only a node that is down or off can be evacuated`,
+      {
+        hint: 'Drain a node that is up; nothing is lost that way.',
+      },
+    );
   }
   if (!isFenced) {
     const rejections = new Rejections();
@@ -35,8 +36,9 @@ export function planEvacuation(input: PlanInput, nodeId: string): Plan {
   const weightOf = (slice: number): number => ledger.drvms[ledger.sliceDrvm[slice]].weight;
   const slices = bySizeDescending(ledger, ledger.slicesOn[node]).sort((a, b) => weightOf(b) - weightOf(a));
   const { steps, rejections } = moveAllAnyway(slices, (slice, refused) => {
-    if (snapshot.slices[slice]?.isHome) {
-      refused.add(sliceName(ledger, slice), 'home-lost');
+    const { isHome, hasImage } = snapshot.slices[slice] ?? {};
+    if (isHome || hasImage) {
+      refused.add(sliceName(ledger, slice), hasImage ? 'suspended-primary' : 'home-lost');
       return [];
     }
     const because = {

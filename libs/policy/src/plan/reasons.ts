@@ -52,6 +52,7 @@ export type RejectionRule =
   | 'quorum'
   | 'replica-down'
   | 'old-release'
+  | 'suspended-primary'
   | 'home-lost';
 
 const RULE_WORDS: Record<RejectionRule, string> = {
@@ -88,6 +89,7 @@ const RULE_WORDS: Record<RejectionRule, string> = {
   quorum: 'its replicated DRVM would have too few nodes to fail over',
   'replica-down': 'another node of its replicated DRVM is down',
   'old-release': 'its DRVM runs containers of a release whose programs cannot move to newer ones',
+  'suspended-primary': 'the programs of its suspended DRVM are saved there',
   'home-lost': 'the primary of its DRVM was there, with the servers and files',
 };
 
@@ -118,6 +120,8 @@ const ADVICE: Partial<Record<RejectionRule, string>> = {
   headroom: 'lower power.headroomKept (`drvs policy set`)',
   'not-up': 'uncordon or start a node',
   'stopped-home': 'start the DRVM (`drvs drvm start`), or delete it',
+  'suspended-primary':
+    'bring the node back, or give the programs up (`drvs drvm start DRVM --discard-programs`)',
   'home-lost': 'bring the node back, or restore a snapshot of the DRVM (`drvs drvm restore`)',
   'batch-primary': 'stop the DRVM (`drvs drvm stop`); its jobs stay queued',
   'no-migration': 'wait until its programs on that node have exited, or stop them (`drvs kill`)',

@@ -110,6 +110,8 @@ export interface SliceRecord {
     | 'old-release';
   /** The servers and files of its DRVM are in it: they are lost with its node. */
   isHome?: boolean;
+  /** It has the only image of its suspended DRVM's programs. */
+  hasImage?: boolean;
   /** Bytes that go with it besides its processes, where they are more than SLICE_STATE_BYTES: the files of a home. */
   stateBytes?: number;
   /** Of a stopped slice that has released its CPU and memory: its guarantee when it runs again. */

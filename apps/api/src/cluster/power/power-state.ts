@@ -76,6 +76,12 @@ const CUTS_MAX = 2;
 const SWITCH_ONS_MAX = 3;
 export const QUARANTINE_AFTER = 2;
 
+const READ_OFF = 'its driver reports that it is off';
+
+/** Whether a node is off by its driver's word, and not only silent after a shutdown. */
+export const isReadOff = (power: { state: string; reason: string } | null): boolean =>
+  power?.state === 'off' && power.reason === READ_OFF;
+
 /** Which request is taken in which state; any other is refused. A cancelled switch is asked for the other way. */
 const MAY_GO_OFF: ReadonlySet<PowerState> = new Set(['on', 'failed', 'powering-on', 'joining']);
 const MAY_GO_ON: ReadonlySet<PowerState> = new Set(['off', 'failed', 'powering-off']);
@@ -143,8 +149,7 @@ export function look(before: PowerRecord, sight: PowerSight, nowMs: number, limi
 }
 
 function lookOff(record: PowerRecord, sight: PowerSight, nowMs: number, limits: PowerLimits): PowerStep {
-  if (sight.reading === 'off')
-    return come(enter(record, 'off', 'its driver reports that it is off', nowMs), null, 0);
+  if (sight.reading === 'off') return come(enter(record, 'off', READ_OFF, nowMs), null, 0);
   const wasAsked = record.attempts > 0;
   if (wasAsked && sight.reading === 'unknown' && sight.silentMs >= SILENT_FOR_MS) {
     const reason = `it was asked to shut down and has been silent for ${Math.round(sight.silentMs / 1000)} s; its power state cannot be read`;

@@ -235,6 +235,7 @@ export class NodeReports {
         { nodeId, drvmId: event.drvmId, version: event.storageVersion },
       ]);
     await recordLostProcess(this.database.unrestricted, slice.drvm.name, event);
+    if (event.isImageLost) await drvmRepository.forgetSuspension(this.database.unrestricted, event.drvmId);
     if (event.takeoverEpoch !== undefined) {
       const { drvmId: id, takeoverEpoch: homeEpoch } = event;
       await drvmRepository.advancePrimary(this.database.unrestricted, id, {

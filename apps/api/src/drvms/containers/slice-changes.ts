@@ -26,6 +26,7 @@ import {
   termsOf,
 } from '../state/container-spec.js';
 import { drvmRepository } from '../state/drvm.repository.js';
+import { requireImageNode } from '../state/image-node.js';
 import { isHeard, notFenced, replaceFencedPrimary, successorOf } from '../state/pool-failover.js';
 import { primarySliceOf } from '../state/primary-slice.js';
 import { isReplicated } from '../state/protection.js';
@@ -812,6 +813,7 @@ function needsOf(
   }
   const hadReplicas = isReplicated(drvm) ? drvm.slices.filter(({ isInStep }) => isInStep).length : undefined;
   if (drvm.wantedState === 'running' || !(movesFiles || isReplicated(drvm))) return { hadReplicas };
+  requireImageNode(drvm);
   // A slice that came while the DRVM was stopped has no container yet, and may be the one to take the files.
   const needed = drvm.slices.filter(
     ({ certificate }) => certificate !== null || (movesFiles && kind === 'remove'),

@@ -14,8 +14,11 @@ export class StoppedContainers {
 
   /** Starts the containers of these slices, except those that run already and those on nodes that are down. */
   async start(drvmId: string, sliceIds: readonly string[], options: SliceChangeOptions): Promise<void> {
-    const { name, slices } = await this.work.drvm(drvmId);
-    const wanted = slices.filter(({ id, leaving }) => sliceIds.includes(id) && !leaving);
+    const { name, slices, homeIndex } = await this.work.drvm(drvmId);
+    // The primary first: replicas of release 0.2.0 do not wait for one that has an image.
+    const wanted = slices
+      .filter(({ id, leaving }) => sliceIds.includes(id) && !leaving)
+      .sort((a, b) => Number(b.index === homeIndex) - Number(a.index === homeIndex));
     for (const { id, nodeId } of wanted) {
       await this.work.unlessDown(nodeId, options, async (own) => {
         if (!(await this.#isUp(drvmId, nodeId, own))) await this.work.start(drvmId, id, own);

@@ -42,7 +42,7 @@ export async function putFile(call: Call, file: HandedOutFile, replace: boolean)
       now !== null && (isChanged || now.modifiedAt !== found?.modifiedAt || now.size !== found.size);
     if (isChanged && !replace) return await discard().then(() => true);
     if (isChanged) await call('file.rename', { from: path, to: await freeName(call, path) });
-    await call('file.rename', { from: draft, to: path });
+    await call('file.rename', { from: draft, to: path, keep: 'owner' });
     return isChanged;
   } catch (error) {
     await discard().catch(() => undefined);

@@ -25,6 +25,9 @@ const ZIP = 'application/zip';
 const Root = z.object({
   path: z.string().max(4_096).startsWith('/', 'a path inside the DRVM begins with /'),
 });
+const WriteQuery = Root.extend({
+  keepModes: z.stringbool().default(false).describe('Files and directories that exist keep their modes'),
+});
 const PageQuery = Root.extend({ after: RelativePath.optional() });
 
 @ApiTags('files')
@@ -78,17 +81,17 @@ export class FileTreeController {
   @Endpoint({
     summary: 'Write a batch of files, directories and links',
     description: `${FORMAT} The body has at most 3 MiB. A file that is not inline must exist, and gets the mode and time.`,
-    query: Root,
+    query: WriteQuery,
     status: 204,
     problems: [...ON_FIRST_USE, 'AlreadyExists', 'InsufficientResources', 'PayloadTooLarge'],
   })
   async write(
     @CurrentActor() actor: Actor,
     @Param('drvm') drvm: string,
-    @Query(new ZodPipe(Root)) { path }: z.infer<typeof Root>,
+    @Query(new ZodPipe(WriteQuery)) { path, keepModes }: z.infer<typeof WriteQuery>,
     @Req() request: FastifyRequest,
   ): Promise<void> {
     const { entries, body } = await readBatch(request, MAX_BODY_BYTES);
-    await this.trees.write(actor, drvm, path, entries, body);
+    await this.trees.write(actor, drvm, path, entries, body, keepModes);
   }
 }

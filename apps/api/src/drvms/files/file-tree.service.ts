@@ -1,5 +1,5 @@
 import { posix } from 'node:path';
-import { DrvsError, splitContents, type TreeEntry, type TreePage } from '@drvs/contracts';
+import { DrvsError, type FileStat, splitContents, type TreeEntry, type TreePage } from '@drvs/contracts';
 import { Injectable } from '@nestjs/common';
 import type { Reply } from '../../cluster/agents/agent-link.js';
 import type { Actor } from '../../platform/access/actor.js';
@@ -81,6 +81,7 @@ export class FileTreeService {
     path: string,
     entries: TreeEntry[],
     body: Uint8Array,
+    keepModes = false,
   ): Promise<void> {
     requirePermission(actor, 'file:write');
     const found = await this.home.use(actor, drvm, 'use');
@@ -93,8 +94,27 @@ export class FileTreeService {
             first: entries[0]?.path ?? null,
             last: entries.at(-1)?.path ?? null,
           };
-    await this.audit.around(actor, 'file.write', `drvm/${found.name}`, found.tenantId, details, () =>
-      this.home.call(found, 'file.writeTree', { path, entries }, { body }),
-    );
+    await this.audit.around(actor, 'file.write', `drvm/${found.name}`, found.tenantId, details, async () => {
+      const written = keepModes ? await this.#withPresentModes(found, path, entries) : entries;
+      await this.home.call(found, 'file.writeTree', { path, entries: written }, { body });
+    });
+  }
+
+  async #withPresentModes(found: DrvmRow, root: string, entries: TreeEntry[]): Promise<TreeEntry[]> {
+    const pathOf = (entry: TreeEntry): string => posix.join(root, entry.path);
+    const present = new Map<string, FileStat>();
+    for (const path of new Set(entries.map((entry) => posix.dirname(pathOf(entry))))) {
+      try {
+        for (const file of (await this.home.call(found, 'file.list', { path })).result)
+          present.set(file.path, file);
+      } catch (error) {
+        // The batch creates it, or reports what is in its way.
+        if (!['NotFound', 'InvalidInput'].includes(DrvsError.from(error).code)) throw error;
+      }
+    }
+    return entries.map((entry) => {
+      const file = present.get(pathOf(entry));
+      return file?.kind === entry.kind ? { ...entry, mode: file.mode & 0o7777 } : entry;
+    });
   }
 }

@@ -43,8 +43,9 @@ const WriteQuery = z.object({
   mode: z
     .string()
     .regex(/^(0o?)?[0-7]{1,4}$/, 'octal, for instance 644')
-    .default('644')
-    .transform((octal) => Number.parseInt(octal.replace(/^0o/, ''), 8)),
+    .transform((octal) => Number.parseInt(octal.replace(/^0o/, ''), 8))
+    .optional()
+    .describe('Default: that of the file that it replaces, or 644'),
 });
 const RemoveQuery = z.object({ path: Path, recursive: z.stringbool().default(false) });
 const FileList = z.object({ items: z.array(FileStat), nextCursor: z.null() });

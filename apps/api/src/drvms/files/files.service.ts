@@ -12,13 +12,16 @@ import type { DrvmRow } from '../state/drvm-view.js';
 const PIECE_BYTES = 1_048_576;
 const GIB = 1_073_741_824;
 
+const NEW_FILE_MODE = 0o644;
+
 type Chunks = AsyncIterable<Uint8Array> | Iterable<Uint8Array>;
 
 export interface UploadRequest {
   path: string;
   /** Make the directories above it. */
   parents: boolean;
-  mode: number;
+  /** Default: that of the file that it replaces, or 644. */
+  mode?: number;
   /** What the client says that will come; null when it does not. */
   announcedBytes: number | null;
   /** Runs when the new content is complete. If it throws, the file stays as it is. */
@@ -98,6 +101,8 @@ export class FilesService {
     requireFits(announcedBytes ?? 0, limit, found.name);
     const draft = posix.join(posix.dirname(path), `.${posix.basename(path).slice(0, 100)}.${randomUUID()}`);
     await this.#audited(actor, found, 'file.write', { path }, async () => {
+      const draftMode = mode ?? (await this.#permissionsOf(found, path));
+      const keep = mode === undefined ? 'owner-and-mode' : 'owner';
       try {
         let size = 0;
         for await (const piece of inPieces(source)) {
@@ -106,19 +111,30 @@ export class FilesService {
           await this.home.call(
             found,
             'file.write',
-            { path: draft, offset: size, parents: parents && size === 0, mode },
+            { path: draft, offset: size, parents: parents && size === 0, mode: draftMode },
             { body: piece, signal },
           );
           size += piece.length;
         }
         await beforeReplace?.();
-        await this.home.call(found, 'file.rename', { from: draft, to: path }, { signal });
+        await this.home.call(found, 'file.rename', { from: draft, to: path, keep }, { signal });
       } catch (error) {
         await this.home.call(found, 'file.remove', { path: draft }).catch(() => undefined);
         throw error;
       }
     });
     return (await this.home.call(found, 'file.stat', { path })).result;
+  }
+
+  /** What is wrong with the path is left for the write to report. */
+  async #permissionsOf(found: DrvmRow, path: string): Promise<number> {
+    try {
+      const { kind, mode } = (await this.home.call(found, 'file.stat', { path })).result;
+      return kind === 'file' ? mode & 0o777 : NEW_FILE_MODE;
+    } catch (error) {
+      if (['NotFound', 'InvalidInput'].includes(DrvsError.from(error).code)) return NEW_FILE_MODE;
+      throw error;
+    }
   }
 
   async makeDirectory(actor: Actor, drvm: string, path: string, parents: boolean): Promise<FileStat> {

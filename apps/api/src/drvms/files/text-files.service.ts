@@ -49,8 +49,7 @@ export class TextFilesService {
         hint: 'Nothing was saved. Open the file again, and repeat your changes.',
       });
     };
-    const { mode } = await this.files.stat(actor, drvm, path);
-    const upload = { path, mode: mode & 0o777, parents: false, announcedBytes: bytes.length, beforeReplace };
+    const upload = { path, parents: false, announcedBytes: bytes.length, beforeReplace };
     await this.files.write(actor, drvm, upload, [bytes], new AbortController().signal);
     return saved;
   }

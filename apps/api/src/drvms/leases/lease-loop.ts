@@ -204,7 +204,8 @@ function factsOf(lease: Lease) {
 function drvmFactsOf({ drvm }: LeaseRow): DrvmFacts {
   return {
     isRunning: drvm.wantedState === 'running' && (drvm.state === 'running' || drvm.state === 'degraded'),
-    isIdle: isIdle(drvm.slices),
+    // A degraded one may be waiting to resume programs, which an idle stop would end.
+    isIdle: drvm.state === 'running' && isIdle(drvm.slices),
     isBusy: drvm.operations.length > 0,
   };
 }

@@ -92,9 +92,19 @@ export class DrvmsResolver {
       description: 'Start from an outdated copy if its storage is lost',
     })
     acceptStale?: boolean,
+    @Args('discardPrograms', {
+      type: () => Boolean,
+      nullable: true,
+      description: 'Give up the saved programs of a suspended DRVM',
+    })
+    discardPrograms?: boolean,
   ): Promise<Operation> {
     return operationObject(
-      await this.drvms.start(actor, id, null, { fresh: fresh === true, acceptStale: acceptStale === true }),
+      await this.drvms.start(actor, id, null, {
+        fresh: fresh === true,
+        acceptStale: acceptStale === true,
+        discardPrograms: discardPrograms === true,
+      }),
     );
   }
 

@@ -57,11 +57,14 @@ import { chargeOf, placeNew, requireQuotaToStart, withoutLoad } from '../placeme
 import { type Affinities, devicesAsked, NO_AFFINITIES } from '../placement/placement-terms.js';
 import { resolveAffinities, writeDevices } from '../placement/placement-writes.js';
 import type { BackupWork } from '../state/backup-work.js';
+import { specifiedDrvm } from '../state/container-spec.js';
 import { drvmRepository, drvmViewOf } from '../state/drvm.repository.js';
 import { withPinnedImage } from '../state/drvm-image.js';
 import { DrvmReads } from '../state/drvm-reads.js';
 import { type DrvmRow, findDrvm, WITH_SLICES } from '../state/drvm-view.js';
+import { requireImageNode } from '../state/image-node.js';
 import { leaseRepository } from '../state/lease.repository.js';
+import { isReplicated } from '../state/protection.js';
 import {
   Creation,
   type CreationTenant,
@@ -74,8 +77,8 @@ import {
 import { type BatchMember, type NewDrvms, type PlacedMember, placeAll } from './drvm-batch.js';
 import { conditionOf, type DrvmQuery } from './drvm-query.js';
 import { movesToStart, noteRefusedStart } from './room-to-start.js';
-import { refuseUnfinishedRestore, resetParams, type StartDrvm } from './start-request.js';
-import { memoryBytesOf, requireImageNode, requireSuspendable, requireSuspended } from './suspension.js';
+import { refuseUnfinishedRestore, requireDiscardable, resetParams, type StartDrvm } from './start-request.js';
+import { memoryBytesOf, requireSuspendable, requireSuspended } from './suspension.js';
 
 /** Plans made without locks that may be overtaken by others; after these one is made under the lock of the ledger. */
 const OPTIMISTIC_PLANS = 2;
@@ -484,15 +487,19 @@ export class DrvmsService {
           hint: `Start it with \`drvs drvm start ${drvm.name}\`.`,
         });
       }
-      const isResume = kind === 'drvm.start' && drvm.suspendedAt !== null;
-      if (isResume && !request.fresh) requireImageNode(drvm, Date.now());
+      const { discardPrograms = false } = request;
+      if (discardPrograms) requireDiscardable(drvm);
+      const isResume = kind === 'drvm.start' && drvm.suspendedAt !== null && !discardPrograms;
+      // Without replicas, giving the programs up would not let it start.
+      if (discardPrograms ? !isReplicated(drvm) : isResume && !request.fresh) requireImageNode(drvm);
       const wasReleased = kind === 'drvm.start' && drvm.isReleased;
       const needsRoom = wasReleased && (await movesToStart(tx, id)).length > 0;
       await drvmRepository.revise(tx, id, {
         ...(kind !== 'drvm.suspend' && {
           wantedState: kind === 'drvm.start' && !needsRoom ? 'running' : 'stopped',
         }),
-        ...(kind === 'drvm.stop' && { suspendedAt: null, stops: { increment: 1 } }),
+        ...((kind === 'drvm.stop' || discardPrograms) && { suspendedAt: null, stops: { increment: 1 } }),
+        ...(discardPrograms && { discardedAtStop: (await specifiedDrvm(tx, id)).stops + 1 }),
         ...(request.fresh && { awaitsRestore: false }),
       });
       const operation = await this.operations.start(tx, {
@@ -518,7 +525,7 @@ export class DrvmsService {
       await recordEvent(tx, {
         kind,
         ...aboutDrvm(drvm),
-        text: `${actorLabel(actor)} ${verb} ${drvm.name}`,
+        text: `${actorLabel(actor)} ${verb} ${drvm.name}${discardPrograms ? ' without its saved programs' : ''}`,
         data: { by: actorLabel(actor) },
       });
       await this.audit.append(tx, actor, kind, `drvm/${drvm.name}`, drvm.tenantId, {

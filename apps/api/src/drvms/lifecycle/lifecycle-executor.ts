@@ -12,6 +12,7 @@ import {
   type MigrationMode,
   MigrationResult,
   type OperationKind,
+  type ProcessRow,
   StorageReset,
   storageLostHint,
 } from '@drvs/contracts';
@@ -38,10 +39,12 @@ import { ContainerWork } from '../containers/container-work.js';
 import { ReplicaHandover } from '../containers/replica-handover.js';
 import { SliceChanges } from '../containers/slice-changes.js';
 import { RunRecorder } from '../runs/run-recorder.js';
-import { specifiedDrvm, specOf } from '../state/container-spec.js';
+import { type SpecifiedDrvm, specifiedDrvm, specOf } from '../state/container-spec.js';
 import { drvmRepository } from '../state/drvm.repository.js';
+import { isImageOnPrimary, requireImageNode } from '../state/image-node.js';
 import { deletePoolFolder } from '../state/pool-folder.js';
 import { primarySliceOf } from '../state/primary-slice.js';
+import { isReplicated } from '../state/protection.js';
 import { openAuthority, sealedAuthority } from '../state/sealed-authority.js';
 import { recordDeletion, recordFailedCreation } from '../state/tombstones.js';
 import {
@@ -51,9 +54,9 @@ import {
   type LifecycleStep,
   lifecycleSteps,
 } from './lifecycle-steps.js';
-import { isLeftOut, mayStartWithout, STARTED_LATER, servesWithoutThem } from './partial-start.js';
+import { isLeftOut, STARTED_LATER, servesWithoutThem, unlessLeftOut } from './partial-start.js';
 import { makeRoom } from './room-to-start.js';
-import { isLasting, resumeError, saveWithinMs } from './suspension.js';
+import { isLasting, programsLost, resumeError, saveWithinMs } from './suspension.js';
 
 /** Guests get this long to end on SIGTERM. */
 const STOP_GRACE_MS = 5_000;
@@ -186,7 +189,8 @@ export class LifecycleExecutor implements StepExecutor<LifecycleStep> {
         context.log(`a move is rolled back later: ${error.message}`);
       });
     }
-    if (params.isResume) await this.#suspendAgain(context, signal);
+    if (params.isResume && !(await this.#suspendAgain(context, signal)))
+      return (tx) => drvmRepository.revise(tx, context.drvmId, { wantedState: 'running', suspendedAt: null });
     await Promise.all(
       (params.needsRoom ? await this.#slicesNow(context) : context.slices).map(async (slice) => {
         const key = `${context.operationId}.undo.${slice.index}.${Date.now()}`;
@@ -220,15 +224,34 @@ export class LifecycleExecutor implements StepExecutor<LifecycleStep> {
     };
   }
 
-  /** The programs may be running again by the time that a resume is rolled back. */
-  async #suspendAgain(context: OperationContext, signal: AbortSignal): Promise<void> {
+  /** The programs may be running again by the time that a resume is rolled back. @returns false when a stop would end them */
+  async #suspendAgain(context: OperationContext, signal: AbortSignal): Promise<boolean> {
     const memoryBytes = context.params.memoryBytes as number;
     const withinMs = DEADLINE_MS.suspend + transferTimeMs(memoryBytes);
     const options = { key: `${context.operationId}.undo.suspend.${Date.now()}`, signal, withinMs };
-    await this.#saveAtPrimary(context, memoryBytes, options).catch((error: Error) => {
+    try {
+      await this.#saveAtPrimary(context, memoryBytes, options);
+      return true;
+    } catch (error) {
       signal.throwIfAborted();
-      context.log(`programs that had resumed already were not saved again (${error.message})`);
-    });
+      const haveResumed = await this.#processes(context, signal).then(
+        (rows) => rows.length > 0,
+        () => false,
+      );
+      const outcome = haveResumed
+        ? 'its programs have resumed, and keep running'
+        : 'its containers are stopped';
+      context.log(`it was not suspended again (${(error as Error).message}): ${outcome}`);
+      return !haveResumed;
+    }
+  }
+
+  /** @throws DrvsError unless the primary runs programs: one that has an image refuses */
+  async #processes({ drvmId }: OperationContext, signal: AbortSignal): Promise<ProcessRow[]> {
+    const { nodeId: id, node } = primarySliceOf(await this.#drvm(drvmId));
+    const options = { timeoutMs: UNDO_MS, signal };
+    return (await this.links.callContainer({ id, name: node.name }, drvmId, 'process.list', {}, options))
+      .result;
   }
 
   async #makeAuthority({ drvmId }: OperationContext): Promise<StepOutcome> {
@@ -248,8 +271,13 @@ export class LifecycleExecutor implements StepExecutor<LifecycleStep> {
     slice: PlannedSlice,
     options: NodeJobOptions,
   ): Promise<StepOutcome> {
-    if (await mayStartWithout(this.database, context, slice)) return { skipped: STARTED_LATER };
-    const answer = await this.#run(slice, 'drvm.prepare', { ...ids(context), index: slice.index }, options);
+    const answer = await unlessLeftOut(this.database, context, slice, options, (own) =>
+      this.#run(slice, 'drvm.prepare', { ...ids(context), index: slice.index }, own),
+    );
+    if (answer === null) {
+      requireImageNode(await this.#drvm(context.drvmId));
+      return { skipped: STARTED_LATER };
+    }
     const prepared = AgentMethods['drvm.prepare'].result.parse(answer);
     const { host, port } = prepared;
     return {
@@ -299,11 +327,17 @@ export class LifecycleExecutor implements StepExecutor<LifecycleStep> {
     options: NodeJobOptions,
   ): Promise<StepOutcome> {
     if (isLeftOut(context, slice.index)) return { skipped: STARTED_LATER };
-    const spec = await this.#specification(context.drvmId, slice.index);
-    if (context.params.storageOnly) spec.storageOnly = true;
-    if (spec.storage && context.params.reset) spec.storage.reset = StorageReset.parse(context.params.reset);
+    const drvm = await this.#drvm(context.drvmId);
+    const start = (each: PlannedSlice, own: NodeJobOptions) => {
+      const spec = startSpecOf(drvm, each.index, context.params);
+      return this.#run(each, 'drvm.start', { operationId: context.operationId, spec }, own);
+    };
     if (context.params.reset) await this.runs.abandonAll(context.drvmId);
-    const answer = await this.#run(slice, 'drvm.start', { operationId: context.operationId, spec }, options);
+    const primary = context.slices.find(({ index }) => index === drvm.homeIndex);
+    // Replicas of release 0.2.0 do not wait for a primary that has an image.
+    if (primary && primary.index !== slice.index && isReplicated(drvm) && isImageOnPrimary(drvm))
+      await start(primary, { ...options, key: `${options.key}.primary` });
+    const answer = await start(slice, options);
     const state = AgentMethods['drvm.start'].result.parse(answer);
     return {
       settle: async (tx) => {
@@ -312,20 +346,17 @@ export class LifecycleExecutor implements StepExecutor<LifecycleStep> {
     };
   }
 
-  async #specification(drvmId: string, index: number): Promise<ContainerSpec> {
-    return specOf(await this.#drvm(drvmId), index);
-  }
-
   async #awaitRunning(context: OperationContext, options: NodeJobOptions): Promise<StepOutcome> {
     const until = Date.now() + options.withinMs;
+    const losses: string[] = [];
     for (;;) {
       const waiting = (
         await Promise.all(
-          context.slices.map((slice) => this.#askUntilRunning(context, slice, options.signal)),
+          context.slices.map((slice) => this.#askUntilRunning(context, slice, losses, options.signal)),
         )
       ).filter((reason) => reason !== null);
       if (waiting.length === 0) {
-        if (!context.params.storageOnly) return this.#isRunning(context);
+        if (!context.params.storageOnly) return this.#isRunning(context, losses[0]);
         // It is stopped again soon, and would then stay without a replica in sync.
         await new ReplicaHandover(this.containers).settle(context.drvmId, {
           ...options,
@@ -342,10 +373,11 @@ export class LifecycleExecutor implements StepExecutor<LifecycleStep> {
     }
   }
 
-  /** Null when the container on this node runs; else why it is waited for. */
+  /** Null when the container on this node runs; else why it is waited for. @param losses gets why an image was not resumed */
   async #askUntilRunning(
     context: OperationContext,
     slice: PlannedSlice,
+    losses: string[],
     signal: AbortSignal,
   ): Promise<string | null> {
     const { drvmId } = context;
@@ -364,6 +396,7 @@ export class LifecycleExecutor implements StepExecutor<LifecycleStep> {
           hint: storageLostHint(name, dvos),
         });
       }
+      if (result.resumeLoss !== undefined) losses.push(result.resumeLoss);
       if (result.resumeRefusal && isLasting(result.resumeRefusal)) throw resumeError(result.resumeRefusal);
       if (result.state !== 'running' && !result.isReady && !servesWithoutThem(context, result))
         return `${slice.nodeName}: ${result.detail || result.state}`;
@@ -377,10 +410,11 @@ export class LifecycleExecutor implements StepExecutor<LifecycleStep> {
     }
   }
 
-  async #isRunning(context: OperationContext): Promise<StepOutcome> {
+  async #isRunning(context: OperationContext, resumeLoss: string | undefined): Promise<StepOutcome> {
     const { name } = await this.#drvm(context.drvmId);
     const started = context.slices.filter(({ index }) => !isLeftOut(context, index));
     const nodes = started.map(({ nodeName }) => nodeName);
+    const { isResume, reset } = context.params;
     const state = started.length < context.slices.length ? 'degraded' : 'running';
     return {
       settle: async (tx) => {
@@ -397,6 +431,7 @@ export class LifecycleExecutor implements StepExecutor<LifecycleStep> {
         });
       },
       result: { drvm: name, drvmId: context.drvmId, nodes },
+      loss: isResume && !reset && resumeLoss !== undefined ? programsLost(name, resumeLoss) : undefined,
       event: {
         kind: context.kind === 'drvm.create' ? 'drvm.created' : 'drvm.started',
         text: `${name} runs on ${nodes.join(', ')}`,
@@ -565,6 +600,13 @@ export class LifecycleExecutor implements StepExecutor<LifecycleStep> {
   #drvm(drvmId: string) {
     return specifiedDrvm(this.database.unrestricted, drvmId);
   }
+}
+
+function startSpecOf(drvm: SpecifiedDrvm, index: number, params: OperationContext['params']): ContainerSpec {
+  const spec = specOf(drvm, index);
+  if (params.storageOnly) spec.storageOnly = true;
+  if (spec.storage && params.reset) spec.storage.reset = StorageReset.parse(params.reset);
+  return spec;
 }
 
 const ids = ({ operationId, drvmId }: OperationContext) => ({ operationId, drvmId });

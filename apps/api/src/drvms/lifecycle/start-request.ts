@@ -9,6 +9,10 @@ export const StartDrvm = z
     acceptStale: z.boolean().optional().meta({
       description: 'If no node has a current copy of its files, start from the newest outdated one.',
     }),
+    discardPrograms: z.boolean().optional().meta({
+      description:
+        'Of a suspended DRVM: give up its saved programs, and start without the node that has them. Those that were started with `restart` start over.',
+    }),
   })
   .meta({ example: { fresh: false } });
 export type StartDrvm = z.infer<typeof StartDrvm>;
@@ -38,6 +42,19 @@ export function resetParams(
   const [lineage] = StorageVersion.parse(drvm.storageVersion ?? UNVERSIONED);
   // By the clock, so that it also exceeds lineages that a database restored from an older dump has forgotten.
   return { reset: { lineage: Math.max(lineage + 1, Date.now()), from: fresh ? 'empty' : 'stale' } };
+}
+
+/** @throws DrvsError InvalidInput for a kind whose image needs no particular node */
+export function requireDiscardable({ name, dvos }: { name: string; dvos: string }): void {
+  if (!capabilitiesOf(dvos).pooledFiles) return;
+  throw new DrvsError(
+    'InvalidInput',
+    `the programs of a ${dvos} DRVM are saved in the storage pool, and resume on any node`,
+    {
+      field: 'discardPrograms',
+      hint: `To end them: \`drvs drvm stop ${name}\`.`,
+    },
+  );
 }
 
 /** The empty storage that was made for a restore must not pass for the DRVM's files. */

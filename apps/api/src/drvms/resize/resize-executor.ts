@@ -1,5 +1,6 @@
 import type { OperationKind } from '@drvs/contracts';
 import { Injectable, Logger } from '@nestjs/common';
+import { AgentLinks } from '../../cluster/agents/agent-links.js';
 import { sliceRepository } from '../../cluster/slices/slice.repository.js';
 import { OperationHandlers } from '../../operations/operation-handlers.js';
 import type { PlannedSlice } from '../../operations/operation-plan.js';
@@ -12,6 +13,7 @@ import { ContainerWork, type SliceChangeOptions } from '../containers/container-
 import { SliceChanges, takeIndex, writeTerms } from '../containers/slice-changes.js';
 import { findSpecifiedDrvm, guaranteedOf, specifiedDrvm } from '../state/container-spec.js';
 import { drvmRepository } from '../state/drvm.repository.js';
+import { PrimaryLife, primaryLossSince } from './primary-loss.js';
 import { DEADLINE_MS, type ResizeStep, resizeSteps } from './resize-steps.js';
 import { changesOf, type ResizeChange } from './resize-work.js';
 
@@ -28,6 +30,7 @@ export class ResizeExecutor implements StepExecutor<ResizeStep> {
     private readonly database: Database,
     private readonly slices: SliceChanges,
     private readonly work: ContainerWork,
+    private readonly links: AgentLinks,
     handlers: OperationHandlers,
   ) {
     handlers.register(this);
@@ -49,7 +52,7 @@ export class ResizeExecutor implements StepExecutor<ResizeStep> {
     context: OperationContext,
     options: NodeJobOptions,
   ): Promise<StepOutcome> {
-    if (change === undefined) return this.#settle(context);
+    if (change === undefined) return this.#settle(context, options.signal);
     const { drvmId, operationId } = context;
     const own: SliceChangeOptions = { ...options, operationId };
     const { nodeId } = change;
@@ -71,7 +74,10 @@ export class ResizeExecutor implements StepExecutor<ResizeStep> {
   }
 
   /** What was shrunk, and what has gone, becomes free: only now, so that until here everything can be given back. */
-  async #settle({ drvmId, params }: OperationContext): Promise<StepOutcome> {
+  async #settle({ drvmId, params }: OperationContext, signal: AbortSignal): Promise<StepOutcome> {
+    const { database, links } = this;
+    const before = PrimaryLife.safeParse(params.primary).data;
+    const loss = before && (await primaryLossSince(before, { database, links }, drvmId, signal));
     const changes = changesOf(params);
     const drvm = await specifiedDrvm(this.database.unrestricted, drvmId);
     const gone = new Set(changes.flatMap((change) => (change.kind === 'remove' ? [change.sliceId] : [])));
@@ -87,6 +93,7 @@ export class ResizeExecutor implements StepExecutor<ResizeStep> {
         }
         await drvmRepository.revise(tx, drvmId);
       },
+      loss,
       result: { drvm: drvm.name, drvmId, ...total, nodes },
       event: {
         kind: 'drvm.resized',

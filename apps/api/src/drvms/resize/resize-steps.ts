@@ -3,7 +3,7 @@ import type { ResizeChange } from './resize-work.js';
 
 export const DEADLINE_MS = {
   resize: 300_000,
-  'settle-resized': 30_000,
+  'settle-resized': 60_000,
 };
 type ResizeAction = keyof typeof DEADLINE_MS;
 

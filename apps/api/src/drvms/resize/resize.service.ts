@@ -35,10 +35,18 @@ import { endLoansOn, insertSlice, largest, writeTerms } from '../containers/slic
 import { clusterSnapshot } from '../placement/cluster-snapshot.js';
 import { chargeOf, withoutLoad } from '../placement/on-demand.js';
 import { rulesOf } from '../placement/placement-writes.js';
-import { ceilingOf, findSpecifiedDrvm, guaranteedOf, termsOf, WITH_SPEC } from '../state/container-spec.js';
+import {
+  ceilingOf,
+  findSpecifiedDrvm,
+  guaranteedOf,
+  specifiedDrvm,
+  termsOf,
+  WITH_SPEC,
+} from '../state/container-spec.js';
 import { drvmRepository } from '../state/drvm.repository.js';
 import { type DrvmRow, findDrvm } from '../state/drvm-view.js';
 import { primarySliceOf } from '../state/primary-slice.js';
+import { primaryLifeOf } from './primary-loss.js';
 import { type ResizeDrvm, totalsOf } from './resize-request.js';
 import type { ResizeChange } from './resize-work.js';
 
@@ -88,6 +96,9 @@ export class ResizeService {
     const { id } = await this.#resolve(actor, reference);
     const use = await this.#use(id);
     await this.#requireRoomForHome(id, input);
+    const hasPrograms = [...(use?.values() ?? [])].some(({ processes }) => processes > 0);
+    const primary =
+      hasPrograms && (await primaryLifeOf(this.links, await specifiedDrvm(this.database.unrestricted, id)));
     const operationId = await this.database.system(async (tx) => {
       const { drvm, plan } = await this.#prepare(tx, actor, id, input, generation, use);
       const changes = await takeGrowth(tx, id, plan);
@@ -99,7 +110,7 @@ export class ResizeService {
         subject: `drvm/${drvm.name}`,
         tenantId: drvm.tenantId,
         drvmId: id,
-        params: { changes: JSON.parse(JSON.stringify(changes)) },
+        params: { changes: JSON.parse(JSON.stringify(changes)), ...(primary && { primary }) },
         actor,
       });
       const words = plan.slices.map(({ node, reason }) => `${node}: ${reason}`).join('; ');

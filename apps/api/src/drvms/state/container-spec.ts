@@ -80,6 +80,7 @@ export function specOf(drvm: SpecifiedDrvm, index: number, limits?: ResourceAmou
       ? {}
       : { storage: { version: StorageVersion.parse(drvm.storageVersion ?? UNVERSIONED) } }),
     ...(drvm.stops > 0 && { stops: drvm.stops }),
+    ...(drvm.discardedAtStop === drvm.stops && { discardedAtStop: drvm.stops }),
     limits: limits ?? heldOf(own),
     tuning: tuningOf(drvm),
     ...(drvm.linuxNumber !== null && {

@@ -162,6 +162,7 @@ export const drvmRepository = {
       | 'replicaReport'
       | 'suspendedAt'
       | 'stops'
+      | 'discardedAtStop'
     > = {},
   ): Promise<void> {
     await tx.drvm.update({ where: { id }, data: { ...data, ...NEXT_GENERATION }, select: { id: true } });
@@ -207,6 +208,11 @@ export const drvmRepository = {
   /** Does nothing when the DRVM is gone. */
   async setWantedState(tx: Writer, id: string, wantedState: DrvmWantedState): Promise<void> {
     await tx.drvm.updateMany({ where: { id }, data: { wantedState } });
+  },
+
+  /** A drain or a backup has found its image useless: it is merely stopped. Does nothing to one that is resuming. */
+  async forgetSuspension(tx: Writer, id: string): Promise<void> {
+    await tx.drvm.updateMany({ where: { id, wantedState: 'stopped' }, data: { suspendedAt: null } });
   },
 
   /** A stopped DRVM gives its CPU and memory back if it is on demand, or `always`: at a suspension, or after a failed start. */

@@ -259,7 +259,7 @@ function lookFencing(
   };
 }
 
-function fencedBy(record: FailureRecord, node: string, says: string, nowMs: number): FailureStep {
+export function fencedBy(record: FailureRecord, node: string, says: string, nowMs: number): FailureStep {
   return {
     record: enter(record, 'fenced', says, nowMs, null),
     actions: ['close'],

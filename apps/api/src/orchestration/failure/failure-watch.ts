@@ -1,20 +1,16 @@
-import { capabilitiesOf, NODE_DOWN_AFTER_MS } from '@drvs/contracts';
+import { NODE_DOWN_AFTER_MS } from '@drvs/contracts';
 import { Injectable, Logger } from '@nestjs/common';
-import { cordon } from '../../cluster/nodes/cordon.js';
-import { isFenced } from '../../cluster/nodes/fenced.js';
-import { uncordon } from '../../cluster/nodes/uncordon.js';
 import { PowerService } from '../../cluster/power/power.service.js';
-import { applyFence } from '../../drvms/state/pool-failover.js';
+import { isReadOff } from '../../cluster/power/power-state.js';
 import type { NodeFailure, NodePower, Prisma } from '../../gen/client.js';
 import { SYSTEM } from '../../platform/access/actor.js';
-import { Database, type Transaction } from '../../platform/database/database.js';
-import { aboutDrvm } from '../../platform/events/about-drvm.js';
-import { recordEvent } from '../../platform/events/record-event.js';
+import { Database } from '../../platform/database/database.js';
 import { LedgerSession } from '../../platform/jobs/ledger-session.js';
 import { Recurring } from '../../platform/jobs/recurring.js';
 import { RecurringService } from '../../platform/jobs/recurring-service.js';
 import { PlansService } from '../plans/plans.service.js';
-import { columnsOf, recordOf } from './failure-rows.js';
+import { fenceIfReadOff, lockRecord, type NamedNode, writeStep } from './failure-records.js';
+import { recordOf } from './failure-rows.js';
 import { FailureSettings } from './failure-settings.js';
 import {
   type FailureAction,
@@ -88,6 +84,7 @@ export class FailureWatch extends RecurringService {
     private readonly plans: PlansService,
   ) {
     super();
+    plans.beforeEvacuation = fenceIfReadOff;
   }
 
   override async stop(): Promise<void> {
@@ -172,7 +169,7 @@ export class FailureWatch extends RecurringService {
       const current = await lockRecord(tx, node.id);
       // If it has changed since it was read, the next pass decides again.
       if (failure ? current.generation !== failure.generation : current.phase !== 'well') return false;
-      await write(tx, node, step);
+      await writeStep(tx, node, step);
       return true;
     });
     if (isWritten) for (const action of step.actions) this.#begin(action, node.id);
@@ -185,7 +182,7 @@ export class FailureWatch extends RecurringService {
   async apply(node: NamedNode, decide: (record: FailureRecord) => FailureStep | null): Promise<void> {
     const step = await this.database.system(async (tx) => {
       const step = decide(recordOf(await lockRecord(tx, node.id)));
-      if (step) await write(tx, node, step);
+      if (step) await writeStep(tx, node, step);
       return step;
     });
     for (const action of step?.actions ?? []) this.#begin(action, node.id);
@@ -258,72 +255,11 @@ export class FailureWatch extends RecurringService {
   }
 }
 
-function isHeard({ lastSeenAt }: Pick<WatchedNode, 'lastSeenAt'>, nowMs: number): boolean {
-  return lastSeenAt !== null && nowMs - lastSeenAt.getTime() <= NODE_DOWN_AFTER_MS;
+/** The last heartbeats of a node that was switched off are no sign of its return. */
+function isHeard({ lastSeenAt, power }: WatchedNode, nowMs: number): boolean {
+  return !isReadOff(power) && lastSeenAt !== null && nowMs - lastSeenAt.getTime() <= NODE_DOWN_AFTER_MS;
 }
 
 function isExpectedAway({ wantedState, power }: { wantedState: string; power: NodePower | null }): boolean {
   return wantedState === 'off' || (power !== null && OFF_ON_PURPOSE.has(power.state));
-}
-
-/** Those whose servers and files were on it are told of it by name. */
-async function tellDrvms(
-  tx: Transaction,
-  node: Pick<WatchedNode, 'id' | 'name'>,
-  kind: 'node.lost' | 'node.fenced',
-): Promise<void> {
-  const slices = await tx.slice.findMany({
-    where: { nodeId: node.id },
-    select: {
-      index: true,
-      drvm: {
-        select: {
-          id: true,
-          name: true,
-          dvos: true,
-          homeIndex: true,
-          tenantId: true,
-          tenant: { select: { name: true } },
-        },
-      },
-    },
-  });
-  for (const { index, drvm } of slices) {
-    const isHome = index === drvm.homeIndex && !capabilitiesOf(drvm.dvos).pooledFiles;
-    if (kind === 'node.fenced' && !isHome) continue;
-    const text =
-      kind === 'node.lost'
-        ? `${drvm.name} has lost its slice on ${node.name}${isHome ? ', where its servers and files are' : ''}`
-        : `the primary of ${drvm.name} was on ${node.name}: its files are there. Wait until the node is back, or restore a backup on other nodes: drvs backup restore ${drvm.name} --as NAME`;
-    await recordEvent(tx, {
-      kind: isHome ? 'drvm.home-lost' : 'drvm.slice-lost',
-      nodeId: node.id,
-      node: node.name,
-      ...aboutDrvm(drvm),
-      text,
-    });
-  }
-}
-
-type NamedNode = Pick<WatchedNode, 'id' | 'name'>;
-
-async function lockRecord(tx: Transaction, nodeId: string): Promise<NodeFailure> {
-  await tx.$executeRaw`INSERT INTO node_failure (node_id) VALUES (${nodeId}::uuid) ON CONFLICT DO NOTHING`;
-  await tx.$queryRaw`SELECT 1 FROM node_failure WHERE node_id = ${nodeId}::uuid FOR NO KEY UPDATE`;
-  return tx.nodeFailure.findUniqueOrThrow({ where: { nodeId } });
-}
-
-async function write(tx: Transaction, node: NamedNode, step: FailureStep): Promise<void> {
-  const before = await tx.nodeFailure.findUnique({ where: { nodeId: node.id }, select: { phase: true } });
-  await tx.nodeFailure.update({
-    where: { nodeId: node.id },
-    data: { ...columnsOf(step.record), generation: { increment: 1 } },
-  });
-  if (isFenced({ failure: before }) !== isFenced({ failure: step.record })) await applyFence(tx, node.id);
-  if (step.actions.includes('close')) await cordon(tx, node.id, 'the failure detector');
-  if (step.actions.includes('open')) await uncordon(tx, node.id, 'the failure detector');
-  if (!step.told) return;
-  await recordEvent(tx, { ...step.told, nodeId: node.id, node: node.name });
-  if (step.told.kind === 'node.lost' || step.told.kind === 'node.fenced')
-    await tellDrvms(tx, node, step.told.kind);
 }

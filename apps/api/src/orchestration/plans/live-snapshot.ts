@@ -20,8 +20,10 @@ import { cpuOf } from '../../cluster/nodes/node-cpu.js';
 import { isThroughProbation, placeOf, traitsOf } from '../../cluster/nodes/node-rules.js';
 import { ledgerOf, nodeState } from '../../cluster/nodes/node-view.js';
 import { plannerPower } from '../../cluster/power/power-model.js';
+import { isReadOff } from '../../cluster/power/power-state.js';
 import { hostOf, nodeTermsOf } from '../../drvms/placement/placement-terms.js';
 import { ceilingOf, guaranteedOf, heldOf } from '../../drvms/state/container-spec.js';
+import { isImageOnPrimary } from '../../drvms/state/image-node.js';
 import { isReplicated } from '../../drvms/state/protection.js';
 import type { Drvm, DrvmAffinity, Inventory, Node, NodeFailure, NodePower, Slice } from '../../gen/client.js';
 import { chargedOf, eachClass, sumAmounts } from '../../platform/resources/amounts.js';
@@ -55,9 +57,17 @@ export type LiveNode = Pick<
 };
 export type LiveDrvm = Pick<
   Drvm,
-  'id' | 'name' | 'tenantId' | 'state' | 'generation' | 'homeIndex' | 'request' | 'replicas' | 'dvos'
+  | 'id'
+  | 'name'
+  | 'tenantId'
+  | 'state'
+  | 'generation'
+  | 'homeIndex'
+  | 'request'
+  | 'replicas'
+  | 'dvos'
+  | 'suspendedAt'
 > & {
-  suspendedAt?: Date | null;
   affinities: Pick<DrvmAffinity, 'otherId' | 'kind'>[];
   devices: { nodeId: string }[];
   tenant: { weight: number };
@@ -220,6 +230,7 @@ function sliceRecord(
     ...(drvm?.suspendedAt && { isSuspended: true }),
     // A replica of a stopped DRVM takes over as soon as an evacuation starts its containers.
     ...(isHome && !(drvm.state === 'stopped' && isReplicated(drvm)) ? { isHome } : {}),
+    ...(isHome && isReplicated(drvm) && isImageOnPrimary(drvm) && { hasImage: true }),
     // The primary and each replica take all files along.
     ...(isHome || slice.isInStep ? { stateBytes: Math.max(MIB, diskGiB * GIB) } : {}),
   };
@@ -277,7 +288,7 @@ function nodeRecord(
     name: node.name,
     state: powerStateOf(node, atMs),
     isCordoned: node.wantedState !== 'active' || !isThroughProbation(node) || phase !== 'well',
-    isFenced: isFenced(node),
+    isFenced: isFenced(node) || isReadOff(node.power),
     total: isSeenWhole ? total : sumAmounts(node.slices.map(chargedOf)),
     reserved: isSeenWhole ? heldBack : NO_RESOURCES,
     ratio,

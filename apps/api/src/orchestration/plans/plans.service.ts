@@ -75,6 +75,9 @@ interface Question {
  */
 @Injectable()
 export class PlansService {
+  /** Set by the failure detector. It runs in the transaction that accepts the plan. */
+  beforeEvacuation?: (tx: Transaction, node: { id: string; name: string }) => Promise<void>;
+
   constructor(
     private readonly database: Database,
     private readonly states: LiveStates,
@@ -234,6 +237,8 @@ export class PlansService {
       requireMay(view);
       await requireUnclaimed(tx, view);
       const { node, steps: work, rejected, origin } = view;
+      if (view.kind === 'evacuate' && row.nodeId !== null)
+        await this.beforeEvacuation?.(tx, { id: row.nodeId, name: node! });
       const params: PlanWork = {
         plan: id,
         kind: view.kind,
@@ -291,7 +296,7 @@ export class PlansService {
           hint:
             node.state === 'down'
               ? 'When it is lost: drvs plan evacuate NODE, once it is fenced.'
-              : 'It is empty already. See `drvs node list`.',
+              : 'Power it on first. If it is to stay off: drvs plan evacuate NODE.',
         },
       );
     }

@@ -171,6 +171,7 @@ export class MolContainer implements DvosContainer {
           : [],
       }),
       resumeRefusal: this.#parts.suspension.refusal ?? undefined,
+      resumeLoss: this.#parts.suspension.loss,
       storage: {
         version: this.#parts.versions.committed,
         isLost: this.#parts.coldStart.isLost,

@@ -28,16 +28,12 @@ export class PrimaryRole {
   /** The primary was lost, and this container is an in-sync replica. */
   takeOver(epoch: number, storage: Storage, tables: PrimaryTables): void {
     const journal = new ProcessJournal(this.parts.record.folderOf(epoch));
-    const { table, places } = tables;
-    journal.catchUp(table.entries, { lastPid: table.lastPid, lastGeneration: table.generation });
-    const sessions = new Set(tables.terminals.terminals.map(({ session }) => session));
-    for (const [pid, params] of tables.births) if (!sessions.has(pid)) journal.restartable(pid, params);
     const seat = this.parts.servers.bindAll(journal, storage, tables);
     this.parts.ipc.pauseServers();
     this.parts.switchover.succeed(
       epoch,
       seat,
-      places,
+      tables.places,
       new Map(this.parts.peers.incarnations).set(this.parts.spec.index, this.parts.options.incarnation),
     );
     void seat.primary.recover(tables);

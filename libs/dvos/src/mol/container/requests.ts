@@ -45,6 +45,9 @@ export class Requests {
       const isSuspended = () =>
         method === 'system.suspend' && this.parts.seat === null && !!suspension.result;
       if (isSuspended()) return suspension.result as Reply<M>;
+      // It is suspended already.
+      if (method === 'system.suspend' && this.parts.coldStart.awaitsImage)
+        return { processes: 0, bytes: 0, totalMs: 0 } as Reply<M>;
       await this.#passGates(method);
       this.parts.coldStart.requireStorage();
       const { epoch } = this.parts.switchover.place;

@@ -31,8 +31,8 @@ export const FORMER_LIFE = endingOfSignal(SIGKILL, 'the DRVM’s home container 
 export interface FormerLife {
   /** Default: FORMER_LIFE. */
   readonly ending?: Ending;
-  /** Whether those that were started with `restart` begin again. Default: they do. */
-  readonly restarts?: boolean;
+  /** Whether those that were started with `restart` begin again; `later`: under the next primary. Default: they do. */
+  readonly restarts?: boolean | 'later';
 }
 
 export const alreadyEnded = ({ pid, ending }: ProcessEntry): DrvsError =>

@@ -241,8 +241,8 @@ export class Primary implements PmActions {
       return;
     }
     const { ending = FORMER_LIFE, restarts = true } = options.formerLife ?? {};
-    const survivors = restarts ? this.origins.reenterFromJournal() : [];
-    this.exits.restoreFromJournal(ending);
+    const survivors = restarts === true ? this.origins.reenterFromJournal() : [];
+    this.exits.restoreFromJournal(ending, restarts === 'later');
     for (const entry of survivors) void this.#outlive(entry, ending.reason!);
   }
 

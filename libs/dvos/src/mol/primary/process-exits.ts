@@ -43,12 +43,13 @@ export class ProcessExits {
   constructor(private readonly o: ExitsOptions) {}
 
   /** After a restart of the container: what the journal knows as alive has ended with it. */
-  restoreFromJournal(ending: Ending): void {
+  restoreFromJournal(ending: Ending, sparesRestartable: boolean): void {
     const { journal } = this.o;
     const now = Date.now();
     for (const former of journal.former) {
       // It begins again.
       if (this.o.table.byPid(former.pid) !== undefined) continue;
+      if (sparesRestartable && journal.isRestartable(former.pid)) continue;
       if (former.ending === null) {
         journal.ended(former.pid, ending, now);
         this.o.say(

@@ -107,6 +107,14 @@ export class ProcessJournal {
   restartable(pid: number, params: StartProcess): void {
     if (this.#restarts.has(pid) || this.living(pid) === undefined) return;
     this.#note({ t: 'restart', pid, params, times: [] });
+    this.sync();
+  }
+
+  isRestartable(pid: number): boolean {
+    return this.#restarts.has(pid);
+  }
+
+  sync(): void {
     if (this.#file >= 0) fsyncSync(this.#file);
   }
 
@@ -120,7 +128,7 @@ export class ProcessJournal {
     });
   }
 
-  /** What a home that was lost knew of processes, and this journal does not. */
+  /** What the primary knows of processes, and this journal does not. */
   catchUp(entries: readonly FormerProcess[], mark: LedgerStart): void {
     for (const entry of entries) {
       if (!this.#former.has(entry.pid)) this.started(entry, mark);

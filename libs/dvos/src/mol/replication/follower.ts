@@ -2,13 +2,14 @@ import { type Endpoint, Message, NONE, PM, SUSPENDED, VFS } from '@drvs/drvmm-co
 import { PM_GETPGID, PM_GETPID } from '../../abi/pm-calls.js';
 import type { ServerPort } from '../../abi/server.js';
 import type { Storage } from '../../storage/storage.js';
-import type { Stamp } from '../../storage/vfs/metadata-record.js';
 import { READS } from '../../storage/vfs/reads.js';
 import type { PrimaryTables } from '../primary/primary-state.js';
 import type { CallLedger } from '../process-replication/call-ledger.js';
+import { suspendedAtStop, writeMark } from '../suspend/suspension-mark.js';
 import { Answers, NO_BYTES } from './answers.js';
-import type { AskedEntry, ControlEntry, LogEntry } from './log.js';
-import { PrimaryRows } from './primary-rows.js';
+import type { AskedEntry, ControlEntry, LogEntry, StampEntry } from './log.js';
+import { type Change, PrimaryRows } from './primary-rows.js';
+import { ReplicaJournal } from './replica-journal.js';
 
 /** Calls of PM that its rows answer. */
 const READS_OF_PM: ReadonlySet<number> = new Set([PM_GETPID, PM_GETPGID]);
@@ -28,6 +29,8 @@ export class Follower {
   readonly #rows = new PrimaryRows();
   readonly #request = new Message();
   readonly #storage: Storage;
+  readonly #journal: ReplicaJournal;
+  #suspendedAtStop: number | null;
   /** Of the latest call of each process. */
   readonly #calls = new Map<Endpoint, { server: Endpoint; sequence: number }>();
   #live: ((endpoint: Endpoint) => ServerPort) | null = null;
@@ -39,19 +42,28 @@ export class Follower {
   #syncing: Promise<boolean> | null = null;
 
   constructor(
+    readonly folder: string,
     open: (port: (endpoint: Endpoint) => ServerPort) => Storage,
     tables: PrimaryTables,
     private readonly ledger: CallLedger,
   ) {
-    this.#storage = open((endpoint) => this.#portOf(endpoint));
-    this.#storage.deferSyncs();
+    this.#suspendedAtStop = suspendedAtStop(folder) ?? null;
+    writeMark(folder, this.#suspendedAtStop);
     this.#rows.update(tables);
+    this.#journal = new ReplicaJournal(folder, this.#rows, tables);
+    try {
+      this.#storage = open((endpoint) => this.#portOf(endpoint));
+    } catch (error) {
+      this.#journal.close();
+      throw error;
+    }
+    this.#storage.deferSyncs();
   }
 
   /** @throws Error when the servers here answer otherwise than those at home: they are not in the same state. */
   take(entries: readonly LogEntry[]): void {
     for (const entry of entries) {
-      if (entry.kind === 'home') this.#rows.take(entry.rows);
+      if (entry.kind === 'home') this.#takeRows(entry.rows);
       else if (entry.kind === 'kept') this.ledger.keep(entry.caller, entry);
       else if (entry.kind === 'deposit') this.ledger.deposit(entry.caller, entry);
       else if (entry.kind === 'stamp') this.#stamp(entry);
@@ -81,8 +93,18 @@ export class Follower {
     return syncing;
   }
 
-  #stamp(stamp: Stamp): void {
-    this.#storage.files.setStamp(stamp);
+  #takeRows(changes: readonly Change[]): void {
+    this.#rows.take(changes);
+    this.#journal.changed(changes);
+  }
+
+  #stamp({ drvmId, version, suspendedAtStop: stops = null }: StampEntry): void {
+    if (stops !== this.#suspendedAtStop) {
+      this.#journal.sync();
+      writeMark(this.folder, stops);
+      this.#suspendedAtStop = stops;
+    }
+    this.#storage.files.setStamp({ drvmId, version });
     void this.#storage.files.syncJournal();
   }
 
@@ -187,11 +209,13 @@ export class Follower {
     // Replies of devices may be lost with the former primary. Their containers announce them to the new one.
     vfs.reconnectDevices({ ...vfs.deviceContacts(), heard: [], lost: [] });
     this.#live = portOf;
+    this.#journal.close();
     return { storage: this.#storage, tables: this.#rows.read() };
   }
 
   /** The copy stays on disk, where a cold start may need it. */
   close(): void {
+    this.#journal.close();
     try {
       this.#storage.close();
     } catch (error) {

@@ -58,7 +58,13 @@ const Rows = z.object({
   rows: z.array(z.tuple([z.string(), z.string().nullable()])),
 });
 /** The files have reached this version. */
-const Stamped = z.object({ kind: z.literal('stamp'), drvmId: z.string(), version: StorageVersion });
+const Stamped = z.object({
+  kind: z.literal('stamp'),
+  drvmId: z.string(),
+  version: StorageVersion,
+  /** For the replica's mark (suspend/suspension-mark.ts). */
+  suspendedAtStop: z.int().min(0).nullable().optional(),
+});
 
 const OtherEntry = z.discriminatedUnion('kind', [Cancelled, Control, Answered, Deposited, Rows, Stamped]);
 
@@ -68,6 +74,7 @@ const OtherEntry = z.discriminatedUnion('kind', [Cancelled, Control, Answered, D
  * changes come from everywhere, is sent as it is.
  */
 export type LogEntry = AskedEntry | KeptEntry | z.output<typeof OtherEntry>;
+export type StampEntry = z.output<typeof Stamped>;
 export type ControlEntry = z.output<typeof Control>;
 
 /**

@@ -9,11 +9,15 @@ const LISTS = ['start', 'result', 'terminal'] as const;
 type ListName = (typeof LISTS)[number];
 type Id = number | string;
 /** A row that is new (JSON) or gone (null), by its key. */
-type Change = [string, string | null];
+export type Change = [string, string | null];
 
 type Followed = Pick<Primary, 'table' | 'tables' | 'otherTables' | 'placeOf'>;
 
 const REST = 'rest';
+const ENTRY = 'entry ';
+/** Of the process that a row is about. */
+export const pidOfRow = (key: string): number | undefined =>
+  key.startsWith(ENTRY) ? Number(key.slice(ENTRY.length)) : undefined;
 const first = ([id]: readonly [Id, ...unknown[]]): Id => id;
 
 /** Items are copies, and what they refer to (results) is replaced, never changed. */
@@ -152,6 +156,18 @@ export class PrimaryRows {
   /** As PM has it. */
   process(pid: number): ProcessEntry | null {
     return JSON.parse(this.#rows.get(`entry ${pid}`) ?? 'null') as ProcessEntry | null;
+  }
+
+  /** The tables without their lists. */
+  rest(): Pick<PrimaryTables, 'table' | 'births'> {
+    const { table, births = [] } = JSON.parse(this.#rows.get(REST)!) as PrimaryTables;
+    return { table, births };
+  }
+
+  hasTerminal(session: number): boolean {
+    for (const [key, row] of this.#rows)
+      if (key.startsWith('terminal ') && JSON.parse(row).session === session) return true;
+    return false;
   }
 
   /** @throws ZodError when rows are missing or not well formed. */

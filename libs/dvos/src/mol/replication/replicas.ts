@@ -81,6 +81,10 @@ export interface ReplicasHost extends GroupHost {
   portOf(endpoint: Endpoint): ServerPort;
   /** This container is home, with what its follower had. */
   succeed(epoch: number, storage: Storage, tables: PrimaryTables): void;
+  /** Of the image that the primary here has or is writing; null: there is none. */
+  suspendedAtStop(): number | null;
+  /** Whether the files in this folder belong to an image that has not been given up. */
+  isSuspended(folder: string): boolean | undefined;
   /** The node answers no probes. */
   fellSilent(peer: number): void;
   /** No home has come: processes here end. */
@@ -390,7 +394,8 @@ export class Replicas {
       const rows = this.#rows.follow(seat.primary, ({ programHash }) => this.#sendProgram(programHash));
       if (rows.length > 0) entries.push({ kind: 'home', rows });
     }
-    if (this.#stamp !== null) entries.push({ ...this.#stamp, kind: 'stamp' });
+    if (this.#stamp !== null)
+      entries.push({ ...this.#stamp, kind: 'stamp', suspendedAtStop: this.#host.suspendedAtStop() });
     this.#stamp = null;
     const body = encodeEntries(entries);
     const number = this.#succession.next();
@@ -564,6 +569,7 @@ export class Replicas {
     const { vfs, ds, calls, ...tables } = state;
     this.calls.restore(calls ?? []);
     const seat = new Follower(
+      folder,
       (portOf) => this.#host.openStorage(folder, portOf, { vfs, ds }),
       tables,
       this.calls,
@@ -625,7 +631,9 @@ export class Replicas {
     while (!this.#isClosed && this.#following?.home === home) {
       const heard = await this.#askWitnesses(home);
       if (!heard.includes(true)) {
-        if (this.#following?.home === home && !this.#isStopping) this.#carryOut(this.#succession.homeLost());
+        if (this.#following?.home !== home || this.#isStopping) return;
+        if (this.#host.isSuspended(this.#following.seat.folder)) this.#leaveToColdStart();
+        else this.#carryOut(this.#succession.homeLost());
         return;
       }
       await pause(HEARD_AGAIN_MS);
@@ -781,13 +789,16 @@ export class Replicas {
     if (command.kind === 'follow') await this.#endLeases(command.followers);
     if (command.kind === 'follow' && charter !== null && isSameMember(charter.home, this.#self))
       await this.#fenceOthers(command.followers);
-    if (command.kind === 'takeOver' && charter === null) {
-      // The group has never heard of this replica: a cold start compares the copies.
-      this.unfollow();
-      this.#succession = new Succession(this.#self);
-    }
+    // The group has never heard of this replica.
+    if (command.kind === 'takeOver' && charter === null) this.#leaveToColdStart();
     if (command.kind === 'takeOver') await pause(Math.max(0, this.#tookAt + LEASE_MS - performance.now()));
     if (succession === this.#succession) this.#carryOut(succession.answered(charter));
+  }
+
+  /** Instead of a failover. A cold start compares the copies, and waits for a primary that has an image. */
+  #leaveToColdStart(): void {
+    this.unfollow();
+    this.#succession = new Succession(this.#self);
   }
 
   #succeed(epoch: number): void {

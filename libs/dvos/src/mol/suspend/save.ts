@@ -6,7 +6,7 @@
  *     freeze       all processes stop
  *     capture      repeated, with a barrier, until no frame was in flight
  *     read         memories and programs go to the primary's disk
- *     checkpoint   the files are durable under the version that the image names
+ *     checkpoint   the files are durable under the version that the image names; the replicas are marked
  *     finish       no node lets a process run again
  *     commit       the manifest appears
  *
@@ -41,6 +41,8 @@ export interface SaveJob {
   readonly standstill: Standstill;
   readonly signal: AbortSignal;
   readonly beganMs: number;
+  /** The next version of the files is to mark the replicas as suspended. */
+  markReplicas(): void;
 }
 
 /** Everything up to `finish`. @throws DrvsError, and then the caller lets all continue */
@@ -58,6 +60,7 @@ export async function stageImage(job: SaveJob): Promise<SuspendResult> {
   const saved = await allFinished(nodes.map((node) => saveNode(node, folder, signal)));
   requireAll(state, saved);
   const programs = await savePrograms(job, state);
+  job.markReplicas();
   const version = await unlessAborted(commitFiles(parts), signal);
   const { drvmId, stops = 0 } = parts.spec;
   const { processes, bytes } = await folder.stage(

@@ -8,6 +8,7 @@
  * - An image exists only while no program runs and no request can change the files: the primary revokes it before either.
  * - An image names the versions of the files that it fits. Resuming commits a later version first, so no other copy of it,
  *   and no disk that was rolled back, counts as current again.
+ * - The replicas of those versions are marked, and wait for the primary until a user gives the image up (suspension-mark.ts).
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import {
@@ -43,6 +44,7 @@ import { NodeImages } from './node-images.js';
 import { type ImageNode, NodeMethods } from './node-methods.js';
 import { dormantState } from './restored-primary.js';
 import { commitFiles, stageImage } from './save.js';
+import { removeMark, suspendedAtStop } from './suspension-mark.js';
 
 const POLL_MS = 20;
 /** For one call to a node; the longest carries a few MiB over a link that may be held to 1 Mbit/s. */
@@ -53,12 +55,18 @@ const STOPPED_WITHIN_MS = 120_000;
 
 const STOPPED: FormerLife = { ending: endingOfSignal(SIGKILL, 'the DRVM was stopped'), restarts: false };
 const FILES_CHANGED = 'the files have changed since it was suspended';
+const DISCARDED = 'its saved programs were discarded on request';
+const IMAGE_GONE = 'the image was lost with the former primary';
 
 export class Suspension {
   /** Set once this container's processes are in an image. */
   result: SuspendResult | null = null;
   /** Why the image that waits here is not being resumed. */
   refusal: ResumeRefusal | null = null;
+  /** Why the image that was here could not be resumed. */
+  loss: string | undefined;
+  /** The `stops` of the image that this primary has, or is about to commit. */
+  atStop: number | null = null;
   readonly #node: NodeImages;
   readonly #closed = new AbortController();
   /** Decided once: a spec that comes later must not run programs in a DRVM that is stopped. */
@@ -79,6 +87,16 @@ export class Suspension {
 
   get isDormant(): boolean {
     return this.#image !== null;
+  }
+
+  /** Whether the files in this folder belong to an image that has not been given up; undefined: unknown. */
+  covers(folder: string): boolean | undefined {
+    const stops = suspendedAtStop(folder);
+    return stops === undefined ? undefined : stops !== null && !this.#isGivenUp(stops);
+  }
+
+  #isGivenUp(stops: number): boolean {
+    return stops < (this.parts.spec.stops ?? 0);
   }
 
   /** Why the container is not ready. */
@@ -159,10 +177,14 @@ export class Suspension {
     let result: SuspendResult;
     try {
       await this.#removal;
-      result = await stageImage({ parts, nodes, folder, standstill, signal, beganMs });
+      const markReplicas = (): void => {
+        this.atStop = parts.spec.stops ?? 0;
+      };
+      result = await stageImage({ parts, nodes, folder, standstill, signal, beganMs, markReplicas });
     } catch (error) {
       this.#abortAll();
       standstill.release();
+      this.#unmarkReplicas();
       await folder.remove();
       throw error;
     }
@@ -176,6 +198,13 @@ export class Suspension {
     const text = `${parts.spec.drvmName} is suspended with ${result.processes} processes`;
     this.#say('system.suspended', text, { processes: result.processes, bytes: result.bytes });
     return result;
+  }
+
+  #unmarkReplicas(): void {
+    const stamp = this.parts.seat?.storage.files.stamp;
+    if (this.atStop === null) return;
+    this.atStop = null;
+    if (stamp) void this.parts.replicas.replicate(stamp);
   }
 
   /** A node that does not confirm ends its processes when it finds the primary gone. */
@@ -206,38 +235,50 @@ export class Suspension {
   open(primaryFolder: string): PrimarySeat {
     const { servers } = this.parts;
     const folder = new ImageFolder(primaryFolder);
-    const found = this.#examine(folder, this.parts.record.inspect(primaryFolder)?.version);
+    const found = this.#examine(primaryFolder, this.parts.record.inspect(primaryFolder)?.version);
     if (found !== null && 'primary' in found) {
       const seat = servers.open(primaryFolder, dormantState(found.primary));
-      this.#image = folder;
+      this.#keep(folder);
       return seat;
     }
     this.#remove(folder);
-    return servers.open(primaryFolder, undefined, found ?? (this.#isStorageOnly ? { restarts: false } : {}));
+    // An earlier drain or backup may have left programs of a discarded image to be restarted.
+    const restarts = this.#isStorageOnly ? this.parts.spec.discardedAtStop !== undefined && 'later' : true;
+    return servers.open(primaryFolder, undefined, found ?? { restarts });
   }
 
   /** This container has become the primary by a switchover or a failover. An image has come with the files, if they were dormant. */
   taken(seat: PrimarySeat): void {
     if (this.#image !== null) return;
-    const folder = new ImageFolder(this.parts.record.primaryFolder);
-    const found = this.#examine(folder, seat.storage.files.stamp?.version);
-    if (found !== null && 'primary' in found) this.#image = folder;
+    const { primaryFolder } = this.parts.record;
+    const folder = new ImageFolder(primaryFolder);
+    const found = this.#examine(primaryFolder, seat.storage.files.stamp?.version);
+    if (found !== null && 'primary' in found) this.#keep(folder);
     else this.#remove(folder);
     setImmediate(() => this.resume());
   }
 
+  #keep(folder: ImageFolder): void {
+    this.#image = folder;
+    this.atStop = folder.manifest().stops;
+  }
+
   left(): void {
     this.#image = null;
+    this.atStop = null;
     this.refusal = null;
   }
 
   /** @returns the image; how its processes have ended, if it is useless; null: there is none */
-  #examine(folder: ImageFolder, version: StorageVersion | undefined): ImageState | FormerLife | null {
+  #examine(primaryFolder: string, version: StorageVersion | undefined): ImageState | FormerLife | null {
     const { spec, versions } = this.parts;
+    const folder = new ImageFolder(primaryFolder);
     try {
       const head = folder.head();
-      if (head === null) return null;
-      if (head.stops < (spec.stops ?? 0)) return STOPPED;
+      const stops = suspendedAtStop(primaryFolder) ?? null;
+      if (stops !== null && this.#isGivenUp(stops))
+        return spec.discardedAtStop === spec.stops ? this.#lose(DISCARDED) : STOPPED;
+      if (head === null) return stops === null ? null : this.#lose(IMAGE_GONE);
       if (head.format > IMAGE_FORMAT) {
         throw new DrvsError(
           'StateConflict',
@@ -257,15 +298,19 @@ export class Suspension {
   }
 
   #lose(reason: string): FormerLife {
-    this.#say('system.resume-failed', `${this.parts.spec.drvmName} starts without its programs: ${reason}`);
+    this.loss = reason;
+    const { spec, options } = this.parts;
+    const text = `${spec.drvmName} starts without its programs: ${reason}`;
+    options.emit({ ...this.parts.event('system.resume-failed', null, spec.index, text), isImageLost: true });
     return {
       ending: endingOfSignal(SIGKILL, `${NODE_LOST}: the DRVM could not be resumed: ${reason}`),
-      restarts: !this.#isStorageOnly,
+      restarts: this.#isStorageOnly ? reason !== RESTORED && 'later' : true,
     };
   }
 
   #remove(folder: ImageFolder): void {
     folder.revoke();
+    removeMark(this.parts.record.primaryFolder);
     const removal = folder
       .remove()
       .catch((error: unknown) => console.error(`${folder.path} cannot be removed:`, error));
@@ -329,6 +374,7 @@ export class Suspension {
       await sleep(POLL_MS, null, { signal });
     const beganMs = performance.now();
     await standstill.freeze(signal);
+    if (this.#isGivenUp(this.atStop!)) return this.#discard(DISCARDED);
     let image: ImageState;
     let load: ImageLoad;
     try {

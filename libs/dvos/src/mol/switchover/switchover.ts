@@ -1,10 +1,12 @@
 import { randomUUID } from 'node:crypto';
-import { DrvsError, type HomeMoveResult, type HomePlace, type RpcPeer } from '@drvs/contracts';
+import { DrvsError, type HomeMoveResult, type HomePlace, nodeDiskFull, type RpcPeer } from '@drvs/contracts';
 import type { IpcKernel } from '@drvs/drvmm-core';
 import type { PrimaryRecord } from '../../storage/durability/primary-record.js';
 import type { Storage } from '../../storage/storage.js';
 import { ArrivingFolder } from '../../storage/transfer/arrival.js';
 import { type CopyTarget, FolderCopy } from '../../storage/transfer/folder-copy.js';
+import { hostFiles } from '../../storage/vfs/host-files.js';
+import { HOST_MARGIN_BYTES } from '../../storage/vfs/host-store.js';
 import type { Programs } from '../../wasm/programs.js';
 import type { Nodes } from '../nodes/nodes.js';
 import type { Primary } from '../primary/primary.js';
@@ -690,6 +692,7 @@ export class Switchover {
         },
       );
     }
+    if (hostFiles.free(this.record.folderOf(0)) < HOST_MARGIN_BYTES) throw nodeDiskFull();
     const apart = linked.filter((index) => host.control(index) === undefined);
     if (apart.length > 0) {
       throw new DrvsError(

@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import { DrvsError, type HomePlace, type RpcPeer, storageLostHint } from '@drvs/contracts';
+import { DrvsError, discardHint, type HomePlace, type RpcPeer, storageLostHint } from '@drvs/contracts';
 import { type Charter, type CharterCommand, isSameMember } from '@drvs/drvmm-core';
 import { type Copy, compareCopies } from './copies.js';
 import { describe, elect, isCurrent, Report, type Survey, type Verdict } from './election.js';
@@ -12,10 +12,14 @@ const IDLE_POLL_MS = 500;
 const RESUME_AFTER_MS = 4_000;
 /** A replica waits so long for them: nodes do not all boot at once. */
 const RECOVER_AFTER_MS = 10_000;
+/** The same for a replica of release 0.2.0, which does not know whether the primary has an image. */
+const RECOVER_UNMARKED_AFTER_MS = 60_000;
 
 export interface ColdStartHost extends StorageHost {
   /** Of the session with a peer, or of this process; null: there is none. */
   incarnationOf(index: number): string | null;
+  /** Whether the files in this folder belong to an image; undefined: unknown. */
+  isSuspended?(folder: string): boolean | undefined;
   /** A copy is arriving here. */
   isReceiving(): boolean;
   /** To the consensus group of a DRVM with replicas. Waits for a majority. */
@@ -42,6 +46,7 @@ export class ColdStart {
   #isClaimant = false;
   #isPromoting = false;
   #isClosed = false;
+  #hasReportedWait = false;
 
   constructor(
     private readonly host: ColdStartHost,
@@ -50,6 +55,7 @@ export class ColdStart {
 
   /** Why the DRVM has no primary. */
   get trouble(): string | null {
+    if (this.awaitsImage) return `${this.#verdict!.reason}. ${discardHint(this.host.spec().drvmName)}`;
     if (this.#verdict?.kind === 'lost') return `${this.#verdict.reason}. See \`drvs drvm start --help\``;
     return (
       this.#verdict?.reason ??
@@ -59,6 +65,11 @@ export class ColdStart {
 
   get isLost(): boolean {
     return this.#verdict?.kind === 'lost';
+  }
+
+  /** The DRVM is suspended, and the node with its image is absent. */
+  get awaitsImage(): boolean {
+    return this.#verdict?.heir !== undefined;
   }
 
   /** @throws DrvsError StorageLost */
@@ -129,12 +140,29 @@ export class ColdStart {
     if (verdict.kind === 'lost' && !this.isLost && survey.reports.every((report) => report.index >= index))
       say(host, { kind: 'storage.lost', text: `${host.spec().drvmName}: ${verdict.reason}` });
     this.#verdict = verdict.kind === 'promote' ? null : verdict;
+    const waitedMs = performance.now() - this.#since;
+    if (verdict.kind === 'wait' && verdict.heir === index && waitedMs >= RECOVER_AFTER_MS) this.#reportWait();
     if (verdict.kind !== 'promote' || verdict.index !== index) return;
-    const patienceMs = survey.primary === index ? RESUME_AFTER_MS : RECOVER_AFTER_MS;
-    if (survey.absent.length > 0 && performance.now() - this.#since < patienceMs) return;
+    if (survey.absent.length > 0 && waitedMs < this.#patienceMs(survey)) return;
     this.#isPromoting = true;
     await this.#promote(verdict, survey, charter);
     this.#isPromoting = false;
+  }
+
+  #patienceMs({ primary, absent, reports }: Survey): number {
+    const { index } = this.host.spec();
+    if (primary === index) return RESUME_AFTER_MS;
+    const isUnmarked = reports.find((report) => report.index === index)?.copy?.isSuspended === undefined;
+    return isUnmarked && absent.includes(primary) && this.host.isSuspended
+      ? RECOVER_UNMARKED_AFTER_MS
+      : RECOVER_AFTER_MS;
+  }
+
+  #reportWait(): void {
+    if (this.#hasReportedWait) return;
+    this.#hasReportedWait = true;
+    const text = `${this.host.spec().drvmName} cannot resume: ${this.trouble}`;
+    say(this.host, { kind: 'system.resume-failed', text });
   }
 
   async #hasPrimary(): Promise<boolean> {
@@ -163,6 +191,7 @@ export class ColdStart {
     this.#isClaimant = false;
     this.#verdict = null;
     this.#since = null;
+    this.#hasReportedWait = false;
   }
 
   /** @returns null when a container is the primary, or may be about to become it */
@@ -243,13 +272,14 @@ export class ColdStart {
     const { host } = this;
     const isBusy = this.#isPromoting || this.#isClosed || host.replica() !== null || host.isReceiving();
     const role = host.primary() !== null ? 'primary' : isBusy ? 'busy' : 'idle';
+    const best = role === 'idle' ? this.#best() : undefined;
     return {
       index: host.spec().index,
       role,
       place: host.record.place,
       links: peersOf(host.spec()).filter((peer) => host.control(peer) !== undefined),
       committed: this.versions.committed,
-      copy: role === 'idle' ? (this.#best()?.copy ?? null) : null,
+      copy: best ? { ...best.copy, isSuspended: host.isSuspended?.(best.folder) } : null,
     };
   }
 

@@ -14,6 +14,8 @@ export const Copy = z.object({
   changedAt: z.number(),
   /** Why it cannot be opened. */
   damage: z.string().nullable(),
+  /** The DRVM's programs are in an image on the primary. Missing: unknown. */
+  isSuspended: z.boolean().optional(),
 });
 export type Copy = z.infer<typeof Copy>;
 

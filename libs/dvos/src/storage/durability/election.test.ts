@@ -13,6 +13,7 @@ const node = (index: number, generation: number | null, committed = 0, changedAt
       ? null
       : { drvmId: generation ? 'lab' : null, version: [0, 0, generation], changedAt, damage: null },
 });
+const suspended = (report: Report): Report => ({ ...report, copy: { ...report.copy!, isSuspended: true } });
 const fresh = { lineage: 1, from: 'empty' } as const;
 
 test.each<[string, Report[], Partial<Survey>, string]>([
@@ -33,6 +34,20 @@ test.each<[string, Report[], Partial<Survey>, string]>([
     { absent: [0], inSync: [1] },
     'wait',
   ],
+  [
+    'a replica replaces an absent primary',
+    [node(1, 5), node(2, null)],
+    { absent: [0], inSync: [1] },
+    '1 current',
+  ],
+  [
+    'but not one that has an image',
+    [suspended(node(1, 5)), node(2, null)],
+    { absent: [0], inSync: [1] },
+    'wait',
+  ],
+  ['a primary with an image wins', [suspended(node(0, 5)), suspended(node(1, 5, 5, 9))], {}, '0 current'],
+  ['an image that is gone is not waited for', [node(0, null), suspended(node(1, 5))], {}, '1 current'],
   ['a fresh start spares a current copy', [node(0, null), node(1, 5)], { reset: fresh }, '1 current'],
   [
     'a fresh start waits for all nodes',

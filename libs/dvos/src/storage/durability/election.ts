@@ -30,7 +30,8 @@ export interface Survey {
 
 export type Verdict =
   | { kind: 'promote'; index: number; from: 'current' | StorageReset['from'] }
-  | { kind: 'wait' | 'lost'; reason: string };
+  /** `heir`: it would be promoted, if the absent primary had no image. */
+  | { kind: 'wait' | 'lost'; reason: string; heir?: number };
 
 export const isCurrent = (copy: Copy | null, committed: StorageVersion | null): boolean =>
   copy?.damage === null && (committed === null || compareVersions(copy.version, committed) >= 0);
@@ -58,6 +59,15 @@ export function elect(survey: Survey): Verdict {
   );
   if (absent.includes(primary) && reports.some(({ links }) => links.includes(primary)))
     return { kind: 'wait', reason: `it is waiting for the primary on ${nameOf(primary)}` };
+  const own = readable.find(({ index }) => index === primary)?.copy ?? null;
+  if (own?.isSuspended && isCurrent(own, committed))
+    return { kind: 'promote', index: primary, from: 'current' };
+  if (best?.copy?.isSuspended && absent.includes(primary))
+    return {
+      kind: 'wait',
+      reason: `it is waiting for ${nameOf(primary)}, which has its suspended programs`,
+      heir: best.index,
+    };
   if (best !== undefined) return { kind: 'promote', index: best.index, from: 'current' };
   const found =
     reports

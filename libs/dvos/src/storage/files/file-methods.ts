@@ -23,8 +23,9 @@ export const fileMethods = (vfs: VfsControl): FileMethods => ({
     vfs.makeDirectory(path, parents);
     return {};
   },
-  'file.rename'({ from, to }) {
-    vfs.rename(from, to);
+  'file.rename'({ from, to, keep }) {
+    if (keep === undefined) vfs.rename(from, to);
+    else vfs.replace(from, to, keep === 'owner-and-mode');
     return {};
   },
   'file.remove'({ path, recursive }) {

@@ -5,6 +5,8 @@ import { TreeBatch, UPLOAD_MODE } from '@drvs/contracts';
 import { afterEach, beforeEach, expect, test } from '@jest/globals';
 import fc from 'fast-check';
 import { openStorage, type Storage } from '../storage.js';
+import { VfsServer } from '../vfs/main.js';
+import { fileMethods } from './file-methods.js';
 import { readTree, writeTree } from './file-tree.js';
 import { TemporaryFiles } from './temporary-files.js';
 
@@ -26,6 +28,27 @@ beforeEach(() => {
 afterEach(() => {
   storage.close();
   rmSync(dataFolder, { recursive: true });
+});
+
+test('a file that is replaced keeps its owner, and its mode unless another is given', () => {
+  const { vfs, servers } = storage;
+  const methods = fileMethods(vfs);
+  const inodeOf = (name: string) =>
+    (servers.find((server) => server instanceof VfsServer) as VfsServer).state.tree.root.entries!.get(name)!
+      .inode;
+  const attributes = () => [inodeOf('file').uid, inodeOf('file').gid, inodeOf('file').mode & 0o7777];
+  const save = (keep?: 'owner' | 'owner-and-mode') => {
+    vfs.writeFile('/draft', Buffer.from('new'), { mode: 0o600 });
+    methods['file.rename']({ from: '/draft', to: '/file', keep }, null as never);
+    return attributes();
+  };
+  vfs.writeFile('/file', Buffer.from('old'), { mode: 0o2775 });
+  Object.assign(inodeOf('file'), { uid: 1000, gid: 50 });
+  expect(save('owner-and-mode')).toEqual([1000, 50, 0o2775]);
+  expect(save('owner')).toEqual([1000, 50, 0o600]);
+  writeTree(vfs, '/', [file], Buffer.from('new'));
+  expect(attributes()).toEqual([1000, 50, 0o640]);
+  expect(save()).toEqual([0, 0, 0o600]);
 });
 
 test('a file survives a replacement that does not fit, and a restart', () => {

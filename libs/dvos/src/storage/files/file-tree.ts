@@ -91,7 +91,7 @@ function writeEntry(vfs: VfsControl, path: string, entry: TreeEntry, content: Ui
   try {
     if (target === undefined) vfs.writeFile(draft, content!, { mode });
     else vfs.link(target, draft);
-    if (draft !== path) vfs.rename(draft, path);
+    if (draft !== path) vfs.replace(draft, path);
   } catch (error) {
     if (vfs.entry(draft) !== null) vfs.remove(draft);
     const { code, message, hint } = DrvsError.from(error);

@@ -2,9 +2,13 @@ import { hash } from 'node:crypto';
 import { closeSync, existsSync, ftruncateSync, mkdirSync, openSync, rmSync, writeSync } from 'node:fs';
 import { open } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
+import { isDiskFull, nodeDiskFull } from '@drvs/contracts';
+import { hostFiles } from '../vfs/host-files.js';
+import { HOST_MARGIN_BYTES } from '../vfs/host-store.js';
 import { BLOCK_BYTES, DIGEST_BYTES } from './folder-copy.js';
 
 /** Host files kept open while they are written. */
+const MEASURE_EVERY_BYTES = 8 * 2 ** 20;
 const OPEN_FILES_MOST = 64;
 /** Threads of the host that syncing may keep busy: libuv has four. */
 const SYNCS_AT_ONCE = 3;
@@ -18,6 +22,8 @@ export class ArrivingFolder {
   #unsynced = new Set<string>();
   /** Folders with new names. */
   #newIn = new Set<string>(['']);
+  /** What may be written before the free space is measured again. */
+  #roomBytes = 0;
 
   /**
    * @param path an empty folder
@@ -54,9 +60,22 @@ export class ArrivingFolder {
   }
 
   part(path: string, offset: number, bytes: Uint8Array): void {
-    const file = this.#file(path);
-    for (let done = 0; done < bytes.length; )
-      done += writeSync(file, bytes, done, bytes.length - done, offset + done);
+    this.#claim(bytes.length);
+    try {
+      const file = this.#file(path);
+      for (let done = 0; done < bytes.length; )
+        done += writeSync(file, bytes, done, bytes.length - done, offset + done);
+    } catch (error) {
+      throw isDiskFull(error) ? nodeDiskFull(error) : error;
+    }
+  }
+
+  /** A copy leaves the host as much free space as a primary does, which could write nothing below that. */
+  #claim(bytes: number): void {
+    if (bytes > this.#roomBytes)
+      this.#roomBytes = Math.min(MEASURE_EVERY_BYTES + bytes, hostFiles.free(this.path) - HOST_MARGIN_BYTES);
+    if (bytes > this.#roomBytes) throw nodeDiskFull();
+    this.#roomBytes -= bytes;
   }
 
   cut(path: string, size: number): void {

@@ -1,10 +1,11 @@
 import { cpSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
+import { afterEach, beforeEach, describe, expect, it, jest } from '@jest/globals';
 import fc from 'fast-check';
 import { DirectSystem } from '../../wasm/wasi/testing/direct-guest.js';
 import { HostOutputStore } from '../tty/host-output-store.js';
+import { hostFiles } from '../vfs/host-files.js';
 import { HostFileStore } from '../vfs/host-store.js';
 import { VfsServer } from '../vfs/main.js';
 import { ArrivingFolder } from './arrival.js';
@@ -163,4 +164,20 @@ describe('the copy of a home in use', () => {
     store.close();
     output.close();
   });
+});
+
+it('a copy stops before it fills the disk that it arrives on', async () => {
+  const { vfs, store, arriving, round } = home('large');
+  vfs.writeFile('/large', Buffer.alloc(2 ** 20, 1));
+  const free = jest.spyOn(hostFiles, 'free').mockReturnValue(15 * 2 ** 20);
+  try {
+    await expect(round()).rejects.toMatchObject({
+      code: 'InsufficientResources',
+      message: 'the disk of the node is full',
+    });
+  } finally {
+    free.mockRestore();
+    arriving.close();
+    store.close();
+  }
 });

@@ -450,7 +450,9 @@ export class VfsControl {
   /** procfs and ramfs. */
   mountAll(): void {
     const { tree, proc, lookup } = this.#vfs;
-    lookup.mounts.set(tree.root.entries!.get('proc')!.inode, proc.root);
+    // On a full disk it could not be made.
+    const mountPoint = tree.root.entries!.get('proc')?.inode;
+    if (mountPoint !== undefined) lookup.mounts.set(mountPoint, proc.root);
     proc.root.parent = tree.root;
     // What a DRVM has there on its disk is not hidden.
     const run = tree.root.entries!.get('run')?.inode;
@@ -646,6 +648,21 @@ export class VfsControl {
     if (!inode) throw notFound(from);
     this.#findToChange(to, KEEP_LAST);
     this.#check(move(this.#vfs, inode, parent, name), `${from} → ${to}`, 'renamed');
+  }
+
+  /** As `rename`, of a file's new version: it gets the owner of the file that it replaces, and the mode if asked. */
+  replace(from: string, to: string, keepsMode = false): void {
+    const [old, next] = [to, from].map((path) => {
+      this.#findToChange(path, KEEP_LAST);
+      return this.#vfs.lookup.inode;
+    });
+    if (old?.kind === FILE_REGULAR && next?.kind === FILE_REGULAR) {
+      next.uid = old.uid;
+      next.gid = old.gid;
+      if (keepsMode) next.mode = old.mode;
+      this.#vfs.tree.markDirty(next);
+    }
+    this.rename(from, to);
   }
 
   /** Also a directory with all that is in it, when `recursive`. Programs that have the files open keep them. */

@@ -40,7 +40,7 @@ const REMOVE_WITHIN_MS = 5_000;
 /** Pages that are taken from a removed snapshot at once. */
 const MERGE_PAGES = 64;
 /** Free space of the host that is left for the journal and for others. */
-const HOST_MARGIN_BYTES = 32 * 1024 * 1024;
+export const HOST_MARGIN_BYTES = 32 * 1024 * 1024;
 const DISK_FULL = 'the disk of the node is full';
 /** Threads of the host that a round of syncs may keep busy: libuv has four. */
 const SYNCS_AT_ONCE = 3;

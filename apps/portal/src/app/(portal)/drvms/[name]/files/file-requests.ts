@@ -39,7 +39,7 @@ export function upload(
   request.open(
     'PUT',
     path === null
-      ? addressOf(drvm, '/tree', { path: folder })
+      ? addressOf(drvm, '/tree', { path: folder, keepModes: 'true' })
       : addressOf(drvm, '/content', { path: within(folder, path) }),
   );
   const headers = { ...requestHeaders(), 'content-type': 'application/octet-stream' };
