@@ -39,7 +39,7 @@ export async function convert(
 }
 
 async function applyLayers({ layers }: LayeredImage, spool: Spool, limits: Limits, findProgram: FindProgram) {
-  const root = new Tree(new Budget(limits));
+  const root = new Tree(new Budget(limits), true);
   for (const { file, digest } of layers) {
     const hash = createHash('sha256');
     const hashed = async function* () {
@@ -48,7 +48,6 @@ async function applyLayers({ layers }: LayeredImage, spool: Spool, limits: Limit
         yield chunk;
       }
     };
-    root.startLayer();
     await readTar(hashed(), root, spool);
     if (`sha256:${hash.digest('hex')}` !== digest) throw damaged('a layer does not match its digest');
   }

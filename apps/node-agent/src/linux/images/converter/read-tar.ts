@@ -2,6 +2,7 @@ import { Readable, type Writable } from 'node:stream';
 import { DrvsError } from '@drvs/contracts';
 import { extract, type Header } from 'tar-stream';
 import { damaged, refusal, shown } from './budget.js';
+import { Layer } from './layer.js';
 import type { Spool } from './spool.js';
 import { type Node, newFolder, type Tree } from './tree.js';
 
@@ -29,6 +30,7 @@ export async function readTar(input: AsyncIterable<Buffer>, tree: Tree, spool: S
     })(),
     { objectMode: false },
   );
+  const layer = tree.isLayered ? new Layer(tree) : null;
   const tar = extract();
   let failure: Error | undefined;
   source.on('error', (error) => {
@@ -40,7 +42,7 @@ export async function readTar(input: AsyncIterable<Buffer>, tree: Tree, spool: S
     for await (const entry of tar) {
       const { header, offset } = entry;
       entriesEnd = offset + BLOCK_BYTES + (header.type === 'directory' ? 0 : header.size);
-      await addEntry(header, entry as AsyncIterable<Uint8Array>, tree, spool);
+      await addEntry(header, entry as AsyncIterable<Uint8Array>, tree, layer, spool);
       entry.resume();
     }
   } catch (thrown) {
@@ -50,6 +52,7 @@ export async function readTar(input: AsyncIterable<Buffer>, tree: Tree, spool: S
   } finally {
     source.destroy();
   }
+  layer?.apply();
   return zerosFrom <= entriesEnd && received - entriesEnd >= BLOCK_BYTES;
 }
 
@@ -65,22 +68,36 @@ export const notAnArchive = (): DrvsError =>
     'Import an OCI layout, a `docker save` archive or a root tarball: plain, gzip, xz or zstd.',
   );
 
-async function addEntry(header: Header, data: AsyncIterable<Uint8Array>, tree: Tree, spool: Spool) {
+async function addEntry(
+  header: Header,
+  data: AsyncIterable<Uint8Array>,
+  tree: Tree,
+  layer: Layer | null,
+  spool: Spool,
+) {
   tree.budget.addFile();
   tree.budget.expect(header.size);
   const parts = tree.parse(header.name);
   // Tasks get a /dev of their own, and a named pipe is of no use on a read-only root.
   const isDropped = (parts[0] === 'dev' && parts.length > 1) || header.type === 'fifo';
-  if (isDropped || tree.applyWhiteout(parts)) return;
-  tree.put(parts, await nodeOf(header, data, tree, spool));
+  if (isDropped || layer?.addWhiteout(parts)) return;
+  const node = header.type === 'link' ? hardLinkOf(header, tree) : await nodeOf(header, data, spool);
+  if (layer) layer.add(parts, node);
+  else tree.put(parts, typeof node === 'function' ? node() : node);
 }
 
-async function nodeOf(
-  header: Header,
-  data: AsyncIterable<Uint8Array>,
-  tree: Tree,
-  spool: Spool,
-): Promise<Node> {
+/** Its file is the one at that path when the link is added, or else the one that its layer hides there. */
+function hardLinkOf({ name, linkname }: Header, tree: Tree): () => Node {
+  const path = tree.parse(linkname ?? '').join('/');
+  const lower = tree.find(path, false);
+  return () => {
+    const target = tree.find(path, false) ?? lower;
+    if (target !== undefined && target.type !== 'directory') return target;
+    throw refusal(`the hard link ${shown(name)} to ${shown(linkname ?? '')} names no file in the image`);
+  };
+}
+
+async function nodeOf(header: Header, data: AsyncIterable<Uint8Array>, spool: Spool): Promise<Node> {
   const name = shown(header.name);
   const mtime = Math.min(Math.max(header.mtime.getTime() || 0, 0), MAX_MTIME_MS);
   const isSparse = Object.keys(header.pax ?? {}).some((key) => key.startsWith('GNU.sparse.'));
@@ -97,11 +114,6 @@ async function nodeOf(
         isExecutable: (header.mode & 0o111) !== 0,
         ...(await spool.append(data)),
       };
-    case 'link': {
-      const target = tree.find(tree.parse(header.linkname ?? '').join('/'), false);
-      if (target !== undefined && target.type !== 'directory') return target;
-      throw refusal(`the hard link ${name} to ${shown(header.linkname ?? '')} names no file in the image`);
-    }
     case 'block-device':
     case 'character-device':
       throw refusal(

@@ -5,7 +5,7 @@ import type { Extent } from './spool.js';
 export interface Folder {
   type: 'directory';
   mtime: number;
-  children: Map<string, Child>;
+  children: Map<string, Node>;
 }
 /** Hard links share one object. */
 export interface File extends Extent {
@@ -20,20 +20,11 @@ export interface Symlink {
 }
 export type Node = Folder | File | Symlink;
 
-interface Child {
-  node: Node;
-  /** The last layer that wrote it, or wrote below it. */
-  layer: number;
-}
-
 /** Linux's limits, with room for the folder that the image is unpacked into. */
 const MAX_PATH_BYTES = 3_500;
 const MAX_NAME_BYTES = 255;
 const MAX_DEPTH = 128;
 const MAX_LINK_HOPS = 40;
-/** OCI image specification, "Whiteouts". */
-const WHITEOUT = '.wh.';
-const OPAQUE_WHITEOUT = '.wh..wh..opq';
 
 export const newFolder = (mtime = 0): Folder => ({ type: 'directory', mtime, children: new Map() });
 
@@ -42,33 +33,21 @@ const leadsOutside = (what: string) => refusal(`${what} leads outside the image`
 
 export class Tree {
   readonly root = newFolder();
-  #layer = 0;
 
-  constructor(readonly budget: Budget) {}
-
-  /** What follows is a layer, which may delete, and may write through links, as container engines allow. */
-  startLayer(): void {
-    this.#layer++;
-  }
+  /** @param isLayered its entries come from layers, which may write through links, as container engines allow */
+  constructor(
+    readonly budget: Budget,
+    readonly isLayered = false,
+  ) {}
 
   /** The checked parts of an entry's name. */
   parse(name: string): string[] {
     const parts = partsOf(name);
     // Some builders give the entries of layers absolute names.
-    const isAbsolute = name.startsWith('/') && parts.length > 0 && this.#layer === 0;
+    const isAbsolute = name.startsWith('/') && parts.length > 0 && !this.isLayered;
     if (isAbsolute || parts.includes('..')) throw leadsOutside(`the path ${shown(name)}`);
     requireStorable(parts);
     return parts;
-  }
-
-  /** @returns false when the entry is no whiteout */
-  applyWhiteout(parts: readonly string[]): boolean {
-    const name = parts.at(-1) ?? '';
-    if (this.#layer === 0 || !name.startsWith(WHITEOUT)) return false;
-    const { folder } = this.#parentOf(parts);
-    const names = name === OPAQUE_WHITEOUT ? [...folder.children.keys()] : [name.slice(WHITEOUT.length)];
-    for (const hidden of names) this.#removeLower(folder, hidden);
-    return true;
   }
 
   put(parts: readonly string[], node: Node): void {
@@ -80,12 +59,14 @@ export class Tree {
     const { folder, path } = this.#parentOf(parts);
     requireStorable([...path, name]);
     if (node.type === 'symlink') requireInside(parts, path.length, node.target);
-    const before = folder.children.get(name)?.node;
+    const before = folder.children.get(name);
     const isMerged = node.type === 'directory' && before?.type === 'directory';
-    folder.children.set(name, {
-      node: isMerged ? { ...node, children: before.children } : node,
-      layer: this.#layer,
-    });
+    folder.children.set(name, isMerged ? { ...node, children: before.children } : node);
+  }
+
+  /** Creates the folders of a path that are missing. */
+  makeFolders(parts: readonly string[]): void {
+    this.#walk(parts, true);
   }
 
   /** Links are followed; the last one only if `follows`. */
@@ -93,13 +74,13 @@ export class Tree {
     const parts = partsOf(path);
     if (follows) return this.#walk(parts, false)?.node;
     const parent = this.#walk(parts.slice(0, -1), false)?.node;
-    return parent?.type === 'directory' ? parent.children.get(parts.at(-1) ?? '')?.node : undefined;
+    return parent?.type === 'directory' ? parent.children.get(parts.at(-1) ?? '') : undefined;
   }
 
   /** Parents first, in the order of their names. */
   *entries(folder = this.root, prefix = ''): Generator<[string, Node]> {
     for (const name of [...folder.children.keys()].sort()) {
-      const { node } = folder.children.get(name)!;
+      const node = folder.children.get(name)!;
       yield [prefix + name, node];
       if (node.type === 'directory') yield* this.entries(node, `${prefix}${name}/`);
     }
@@ -123,14 +104,14 @@ export class Tree {
         if (path.pop() !== undefined) nodes.pop();
         continue;
       }
-      const node = creates ? this.#touch(folder, name) : folder.children.get(name)?.node;
+      const node = creates ? this.#touch(folder, name) : folder.children.get(name);
       if (node === undefined) return undefined;
       if (node.type !== 'symlink') {
         path.push(name);
         nodes.push(node);
         continue;
       }
-      if (++hops > MAX_LINK_HOPS || (creates && this.#layer === 0)) return undefined;
+      if (++hops > MAX_LINK_HOPS || (creates && !this.isLayered)) return undefined;
       if (node.target.startsWith('/')) [path.length, nodes.length] = [0, 1];
       pending.push(...partsOf(node.target).reverse());
     }
@@ -138,24 +119,13 @@ export class Tree {
   }
 
   #touch(folder: Folder, name: string): Node {
-    let child = folder.children.get(name);
-    if (child === undefined) {
+    let node = folder.children.get(name);
+    if (node === undefined) {
       this.budget.addFile();
-      child = { node: newFolder(), layer: this.#layer };
-      folder.children.set(name, child);
+      node = newFolder();
+      folder.children.set(name, node);
     }
-    if (child.node.type === 'directory') child.layer = this.#layer;
-    return child.node;
-  }
-
-  /** A whiteout hides only what lower layers wrote. */
-  #removeLower(folder: Folder, name: string): void {
-    const child = folder.children.get(name);
-    if (child === undefined) return;
-    if (child.layer < this.#layer) folder.children.delete(name);
-    else if (child.node.type === 'directory') {
-      for (const inner of [...child.node.children.keys()]) this.#removeLower(child.node, inner);
-    }
+    return node;
   }
 }
 
