@@ -6,7 +6,7 @@ import { copyArchive } from '../copy/copy-archive.js';
 import { copyIn } from '../copy/copy-in.js';
 import { copyOut } from '../copy/copy-out.js';
 import { nameOf, Transfer } from '../copy/transfer.js';
-import { EXIT_INTERRUPTED, Exit, Failure, usage } from '../failure.js';
+import { bodyOf, EXIT_INTERRUPTED, Exit, Failure, usage } from '../failure.js';
 import { formatBytes } from '../quantities.js';
 import type { Shell } from '../shell.js';
 
@@ -104,9 +104,10 @@ async function copySeveral(transfer: Transfer, typed: readonly string[], target:
     try {
       await copy(transfer, source, target);
     } catch (error) {
-      if (!(error instanceof Failure) || !['NotFound', 'NotAFile', 'WrongUsage'].includes(error.code))
-        throw error;
-      transfer.failed(source, [error.message, error.hint].filter(Boolean).join('. '));
+      const { code, message, hint } = bodyOf(error);
+      const isOwn = error instanceof Failure && ['NotFound', 'NotAFile', 'WrongUsage'].includes(code);
+      if (!isOwn && code !== 'StorageDamaged') throw error;
+      transfer.failed(source, [message, hint].filter(Boolean).join('. '));
     }
   }
 }

@@ -3,12 +3,15 @@ import { createWriteStream, renameSync, rmSync, statSync } from 'node:fs';
 import { posix } from 'node:path';
 import { pipeline } from 'node:stream/promises';
 import { sinkOf } from '../attach/output-sink.js';
+import { explainingBreak } from './download.js';
 import { nameOf, type Transfer } from './transfer.js';
 
 /** Saves a directory of the DRVM as a ZIP archive, which appears only when it is whole. */
 export async function copyArchive(transfer: Transfer, path: string, target: string): Promise<void> {
   const { api, drvm, signal } = transfer;
-  const response = await api.open('get', '/drvms/{drvm}/files/archive', { drvm, query: { path }, signal });
+  const open = (check?: boolean, silenceMs?: number) =>
+    api.open('get', '/drvms/{drvm}/files/archive', { drvm, query: { path, check }, signal, silenceMs });
+  const response = explainingBreak(await open(), path, (_, silenceMs) => open(true, silenceMs));
   if (target === '-') {
     const sink = sinkOf(transfer.shell);
     for await (const chunk of response) await sink.write('stdout', chunk);

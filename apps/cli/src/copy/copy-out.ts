@@ -26,6 +26,7 @@ import {
 import { isNodeAway } from '../api/client.js';
 import { sinkOf } from '../attach/output-sink.js';
 import { Failure, usage } from '../failure.js';
+import { explainingBreak } from './download.js';
 import { copiedMode, nameOf, type Transfer } from './transfer.js';
 
 type Attributes = Omit<TreeEntry, 'path' | 'inline'>;
@@ -85,7 +86,8 @@ async function copyTree(transfer: Transfer, source: string, target: string): Pro
       }
     } catch (error) {
       if (endsCopy(error)) throw error;
-      transfer.failed(inside, (error as Error).message);
+      const { message, hint } = error as Failure;
+      transfer.failed(inside, hint ? `${message}. ${hint}` : message);
     }
   }
   // Last and deepest first: filling a directory changes its time, and its mode may forbid that.
@@ -122,8 +124,9 @@ async function* entriesBelow(
 
 async function* download(transfer: Transfer, path: string, size: number): AsyncGenerator<Buffer> {
   const { api, drvm, signal } = transfer;
-  const response = await api.open('get', '/drvms/{drvm}/files/content', { drvm, query: { path }, signal });
-  yield* transfer.withProgress(response, path, size);
+  const open = (checkFrom?: number, silenceMs?: number) =>
+    api.open('get', '/drvms/{drvm}/files/content', { drvm, query: { path, checkFrom }, signal, silenceMs });
+  yield* transfer.withProgress(explainingBreak(await open(), path, open), path, size);
 }
 
 /** Writes a file or link beside its place and renames it, so that it appears whole and follows no link. */

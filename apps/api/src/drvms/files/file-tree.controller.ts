@@ -14,7 +14,7 @@ import { Endpoint } from '../../platform/openapi/endpoint.js';
 import { ON_FIRST_USE } from '../../platform/openapi/problems.js';
 import { BATCH_FORMAT, readBatch } from './batch-body.js';
 import { FileTreeService } from './file-tree.service.js';
-import { zipStream } from './zip.js';
+import { readThrough, zipStream } from './zip.js';
 
 /** A batch that was almost full, one more file, and the list of entries. */
 const MAX_BODY_BYTES = 3 * TREE_BATCH_BYTES;
@@ -27,6 +27,12 @@ const Root = z.object({
 });
 const WriteQuery = Root.extend({
   keepModes: z.stringbool().default(false).describe('Files and directories that exist keep their modes'),
+});
+const ArchiveQuery = Root.extend({
+  check: z
+    .stringbool()
+    .default(false)
+    .describe('Send nothing, but read all files: a problem then says why a download broke off'),
 });
 const PageQuery = Root.extend({ after: RelativePath.optional() });
 
@@ -60,19 +66,22 @@ export class FileTreeController {
   @Endpoint({
     summary: 'Download a directory as a ZIP archive',
     description: 'Links are stored as links. If a file cannot be read, the response breaks off.',
-    query: Root,
+    query: ArchiveQuery,
     media: { type: ZIP },
     problems: ON_FIRST_USE,
   })
   async archive(
     @CurrentActor() actor: Actor,
     @Param('drvm') drvm: string,
-    @Query(new ZodPipe(Root)) { path }: z.infer<typeof Root>,
+    @Query(new ZodPipe(ArchiveQuery)) { path, check }: z.infer<typeof ArchiveQuery>,
     @Res() reply: FastifyReply,
   ): Promise<void> {
     const name = posix.basename(posix.normalize(path)) || 'files';
     const entries = await this.trees.entries(actor, drvm, path, name, hangUpSignal(reply));
-    await reply.headers(attachmentHeaders(`${name}.zip`, ZIP)).send(zipStream(entries));
+    if (check) await readThrough(entries);
+    await reply
+      .headers(attachmentHeaders(`${name}.zip`, ZIP))
+      .send(check ? Buffer.alloc(0) : zipStream(entries));
   }
 
   @Put('tree')

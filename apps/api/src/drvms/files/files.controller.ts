@@ -37,6 +37,16 @@ const LookQuery = z.object({
   stat: z.stringbool().default(false),
 });
 const ReadQuery = z.object({ path: Path });
+const DownloadQuery = ReadQuery.extend({
+  checkFrom: z.coerce
+    .number()
+    .int()
+    .min(0)
+    .optional()
+    .describe(
+      'Send nothing, but read the file from this byte on: a problem then says why a download broke off',
+    ),
+});
 const WriteQuery = z.object({
   path: Path.refine((path) => !path.endsWith('/'), 'expected a file, not a directory'),
   parents: z.stringbool().default(false),
@@ -88,17 +98,18 @@ export class FilesController implements OnModuleInit {
   @Get('content')
   @Endpoint({
     summary: 'Download a file',
-    query: ReadQuery,
+    query: DownloadQuery,
     media: { type: STREAM },
     problems: PROBLEMS,
   })
   async read(
     @CurrentActor() actor: Actor,
     @Param('drvm') drvm: string,
-    @Query(new ZodPipe(ReadQuery)) { path }: z.infer<typeof ReadQuery>,
+    @Query(new ZodPipe(DownloadQuery)) { path, checkFrom }: z.infer<typeof DownloadQuery>,
     @Res() reply: FastifyReply,
   ): Promise<void> {
-    const pieces = await this.files.read(actor, drvm, path, hangUpSignal(reply));
+    const pieces = await this.files.read(actor, drvm, path, hangUpSignal(reply), checkFrom);
+    if (checkFrom !== undefined) for await (const _ of pieces);
     await reply
       .headers(attachmentHeaders(posix.basename(path), STREAM))
       .header('x-content-type-options', 'nosniff')

@@ -53,10 +53,11 @@ export class FilesService {
     drvm: string,
     path: string,
     signal: AbortSignal,
+    from = 0,
   ): Promise<AsyncGenerator<Uint8Array>> {
     const found = await this.#readable(actor, drvm);
     await this.audit.record(actor, 'file.read', `drvm/${found.name}`, found.tenantId, { path });
-    return this.pieces(found, path, signal);
+    return this.pieces(found, path, signal, from);
   }
 
   /** The first piece of a file, and the size of the whole. */
@@ -68,13 +69,18 @@ export class FilesService {
   }
 
   /** As `read`, for a caller that has checked and audited the access. */
-  async pieces(found: DrvmRow, path: string, signal: AbortSignal): Promise<AsyncGenerator<Uint8Array>> {
+  async pieces(
+    found: DrvmRow,
+    path: string,
+    signal: AbortSignal,
+    from = 0,
+  ): Promise<AsyncGenerator<Uint8Array>> {
     const fetch = (offset: number) =>
       this.home.call(found, 'file.read', { path, offset, length: PIECE_BYTES }, { signal });
-    const first = await fetch(0);
+    const first = await fetch(from);
     async function* pieces(): AsyncGenerator<Uint8Array> {
       let piece = first;
-      for (let offset = 0; ; piece = await fetch(offset)) {
+      for (let offset = from; ; piece = await fetch(offset)) {
         if (piece.body.length > 0) yield piece.body;
         offset += piece.body.length;
         if (piece.result.eof || piece.body.length === 0) return;

@@ -46,5 +46,11 @@ export function zipStream(entries: AsyncIterable<ZipEntry>): Readable {
   return output;
 }
 
+/** Reads what an archive would hold, and fails as that would. */
+export async function readThrough(entries: AsyncIterable<ZipEntry>): Promise<void> {
+  for await (const { content } of entries)
+    if (content !== undefined && !(content instanceof Uint8Array)) for await (const _ of content);
+}
+
 /** Windows reads `\` as a separator and `:` as a drive, so these could lead out of the folder. They are percent-encoded. */
 const safeName = (name: string): string => name.replace(/[\\:\p{Cc}]/gu, encodeURIComponent);
