@@ -1,6 +1,6 @@
 import { randomBytes } from 'node:crypto';
-import { chmod, readdir, readFile, rename, rm, stat, writeFile } from 'node:fs/promises';
-import { join } from 'node:path';
+import { chmod, mkdtemp, readdir, readFile, rename, rm, stat, writeFile } from 'node:fs/promises';
+import { dirname, join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from '@jest/globals';
 import pg from 'pg';
 import { databaseUrl } from '../../apps/cli/src/stack/postgres.js';
@@ -126,6 +126,46 @@ describeWith('restic')('Backups', () => {
       await eventually('the alert', isAlerted, 120_000);
       await flipBit();
       expect(await stack.json(...words('backup verify aula'))).toMatchObject({ state: 'verified' });
+    },
+    SLOW_MS,
+  );
+
+  it(
+    'leave a DRVM with a damaged file running under --lost, which names the file, as cp does',
+    async () => {
+      const { id } = (await stack.rest('GET', 'drvms/aula')).body;
+      const content = randomBytes(5_000_011);
+      await putFile(stack, 'aula', '/home/big/results', content);
+      await putFile(stack, 'aula', '/home/big/whole', 'whole');
+      await succeed(stack, 'drvms/aula/stop');
+      const data = join(stack.data, 'nodes/node1/drvms', id, 'data');
+      for (const name of await readdir(data, { recursive: true })) {
+        const path = join(data, name);
+        const bytes = (await stat(path)).isFile() ? await readFile(path) : Buffer.alloc(0);
+        const at = bytes.indexOf(content.subarray(4_000_000, 4_000_032));
+        if (at >= 0) await writeFile(path, bytes.fill(0, at, at + 32));
+      }
+      await succeed(stack, 'drvms/aula/start');
+      const { pid } = (
+        await stack.rest('POST', 'drvms/aula/processes', { program: '/bin/sleep', args: ['1000'] })
+      ).body;
+
+      const local = await mkdtemp(join(dirname(stack.data), 'copy-'));
+      const failure = {
+        code: 1,
+        stderr: expect.stringMatching(/\/home\/big\/results .*damaged[\s\S]*from a backup/),
+      };
+      for (const line of ['cp aula:/home/big/results', 'cp --zip aula:/home/big', 'cp -r aula:/home/big'])
+        expect(await stack.drvs(...words(line), local)).toMatchObject(failure);
+      expect((await readdir(local, { recursive: true })).sort()).toEqual(['big', 'big/whole']);
+
+      await eventually('it is degraded', async () => (await stateOf('drvms/aula')) === 'degraded');
+      expect(await stack.drvs(...words('backup restore --lost'))).toMatchObject({
+        code: 0,
+        stdout: expect.stringMatching(/^aula was left as it is.*damaged.*\/home\/big\/results/),
+      });
+      expect(await stack.list('drvms/aula/processes')).toMatchObject([{ pid, exitCode: null }]);
+      await stack.rest('DELETE', 'drvms/aula/files?path=/home/big&recursive=true');
     },
     SLOW_MS,
   );

@@ -58,6 +58,11 @@ export class AgentPeer {
   createImage = (_params, _context: RpcContext): unknown => {
     throw new DrvsError('NotFound', 'no image.create here');
   };
+  /** The archives in its pool, by digest. */
+  readonly images = new Map<string, Buffer>();
+  readonly #uploads = new Map<string, Buffer[]>();
+  /** Replaces fields of the status of a DRVM's container. */
+  statusOf: (drvmId: string) => object = () => ({});
   /** Switches the host off, where it is let. */
   shutdown: () => void | Promise<void> = () => {
     throw new DrvsError('StateConflict', 'this agent is not allowed to power off its host');
@@ -269,9 +274,31 @@ export class AgentPeer {
           this.#requests.delete(drvmId);
         }
         return {};
-      case 'image.upload':
-      case 'image.delete':
+      case 'image.upload': {
+        const { id, offset } = AgentMethods[method].params.parse(raw);
+        this.#uploads.set(id, [...(offset === 0 ? [] : this.#uploads.get(id)!), Buffer.from(context.body)]);
         return {};
+      }
+      case 'image.delete':
+        this.#uploads.delete((raw as { id: string }).id);
+        return {};
+      case 'image.check':
+        return {
+          missing: AgentMethods[method].params
+            .parse(raw)
+            .digests.filter((digest) => !this.images.has(digest)),
+        };
+      case 'image.read': {
+        const archive = this.images.get(AgentMethods[method].params.parse(raw).digest);
+        if (!archive) throw new DrvsError('NotFound', 'the storage pool has no such image');
+        await context.chunk({}, archive);
+        return {};
+      }
+      case 'image.restore': {
+        const { upload, digest } = AgentMethods[method].params.parse(raw);
+        this.images.set(digest, Buffer.concat(this.#uploads.get(upload)!));
+        return {};
+      }
       case 'image.create':
         return this.createImage(AgentMethods[method].params.parse(raw), context);
       case 'pool.deleteFolder':
@@ -291,7 +318,8 @@ export class AgentPeer {
         const call = AgentMethods[method].params.parse(raw);
         if (!this.containers.has(call.drvmId))
           throw new DrvsError('ContainerUnreachable', 'no such container');
-        if (call.method === 'container.status') return this.#status(call.drvmId);
+        if (call.method === 'container.status')
+          return { ...this.#status(call.drvmId), ...this.statusOf(call.drvmId) };
         return this.containerCall(call.drvmId, call.method, call.params as Record<string, unknown>, context);
       }
     }

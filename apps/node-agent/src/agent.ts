@@ -384,8 +384,9 @@ export class Agent {
       });
     serve('drvm.prepare', ({ drvmId, index }) => supervisor.prepare(drvmId, index));
     serve('drvm.rekey', async ({ drvmId }) => ({ certificateRequest: await supervisor.get(drvmId).rekey() }));
-    serve('drvm.start', async (spec) => {
+    serve('drvm.start', async (spec, { signal }) => {
       if (spec.linux) await this.pool.check();
+      if (spec.linux?.image) await this.imageJobs.store.require(spec.linux.image, signal);
       return supervisor.start(spec);
     });
     serve('drvm.update', (spec) => supervisor.update(spec));
@@ -403,7 +404,14 @@ export class Agent {
       this.imageJobs.upload(id, offset, body).then(() => ({})),
     );
     serve('image.create', (creation, context) => this.imageJobs.create(creation, context));
-    serve('image.delete', ({ id }, { signal }) => this.imageJobs.delete(id, signal).then(() => ({})));
+    serve('image.delete', ({ id, heirs }, { signal }) =>
+      this.imageJobs.delete(id, signal, heirs).then(() => ({})),
+    );
+    serve('image.check', async ({ digests, verify }, { signal }) => ({
+      missing: await this.imageJobs.missing(digests, verify, signal),
+    }));
+    serve('image.read', ({ digest }, context) => this.imageJobs.read(digest, context).then(() => ({})));
+    serve('image.restore', (request, { signal }) => this.imageJobs.restore(request, signal).then(() => ({})));
     serve('node.check', () => checkNode(this.data.path));
     serve('drvm.describe', ({ drvmId }) => ({ copy: supervisor.describe(drvmId) }));
     serve('drvm.list', () => supervisor.list());

@@ -1,4 +1,5 @@
 import { z } from 'zod';
+import { ERROR_CODES, type ErrorCode } from './errors.js';
 
 /** A batch of an archive holds at most this many bytes of data and names, and this many pieces. */
 export const ARCHIVE_BATCH_BYTES = 512 * 1024;
@@ -39,6 +40,11 @@ export type ArchiveTotals = z.infer<typeof ArchiveTotals>;
 
 const Session = z.object({ session: z.uuid() });
 const Pieces = z.array(ArchivePiece).max(ARCHIVE_BATCH_PIECES);
+const Refusal = z.object({
+  code: z.enum(Object.keys(ERROR_CODES) as ErrorCode[]),
+  message: z.string(),
+  hint: z.string().optional(),
+});
 
 /** The container methods that export and import a DRVM's files. */
 export const ArchiveMethods = {
@@ -53,6 +59,11 @@ export const ArchiveMethods = {
     result: z.object({ pieces: Pieces, warnings: z.array(z.string()).optional() }),
   },
   'archive.endExport': { params: Session, result: z.object({}) },
+  /** Says why an import would fail, and changes nothing. `dataBytes` is without holes; `localBytes` of it go to the primary's `node`. */
+  'archive.checkImport': {
+    params: ArchiveTotals.extend({ dataBytes: Count, localBytes: Count, node: z.string() }),
+    result: z.object({ refusal: Refusal.optional() }),
+  },
   'archive.beginImport': { params: Session.extend(ArchiveTotals.shape), result: z.object({}) },
   'archive.write': { params: Session.extend({ pieces: Pieces }), result: z.object({}) },
   /** Replaces all files with those that were written, atomically and durably. */
@@ -81,6 +92,9 @@ export const BackupRepositoryView = z.object({
   location: z.string(),
   passwordFile: z.string().nullable().meta({ description: 'Null when the password was set by hand' }),
   backups: Count,
+  unreadableSnapshots: z
+    .array(z.string())
+    .meta({ description: 'The ids of the restic snapshots that the last scan could not read' }),
   nextRunAt: z.iso.datetime().nullable(),
 });
 export type BackupRepositoryView = z.infer<typeof BackupRepositoryView>;

@@ -57,6 +57,15 @@ export const ImageMethods = {
     }),
     result: ImageFacts,
   },
-  /** Removes the image from this node's pool, and its upload. */
-  'image.delete': { params: z.object({ id }), result: Done },
+  /** Removes the image from this node's pool, and its upload. `heirs` are the other images of its digest, which keep the bytes. */
+  'image.delete': { params: z.object({ id, heirs: z.array(id).optional() }), result: Done },
+  /** Which of these the pool lacks. With `verify`, each is read, and a damaged one counts as missing. */
+  'image.check': {
+    params: z.object({ digests: z.array(ImageDigest), verify: z.boolean().default(false) }),
+    result: z.object({ missing: z.array(ImageDigest) }),
+  },
+  /** The bodies of its chunks are the stored archive. It fails at the end if that is damaged. */
+  'image.read': { params: z.object({ digest: ImageDigest }), result: Done },
+  /** Stores an upload that `image.read` gave, if it has this digest, as the image `id`. */
+  'image.restore': { params: z.object({ upload: id, id, digest: ImageDigest }), result: Done },
 } as const;

@@ -189,17 +189,43 @@ export const imageTests = () =>
       );
     });
 
-    it('are named by a backup, which needs them to be restored', async () => {
+    it('come back with a backup, into an empty pool and after their deletion', async () => {
       const { id } = await succeed(stack, 'backups', { drvm: 'lab' });
       const { digest } = await imageOf('tools');
-      await operate(stack, 'DELETE', 'drvms/lab');
+      const images = async () =>
+        (await stack.rest('POST', 'diagnosis', {})).body.findings.find(({ check }) => check === 'images');
+      const hello = { code: 0, stdout: 'base yes /home 1000\n' };
+      const { result } = await succeed(stack, 'drvms/lab/stop');
+      for (const path of [
+        'pool/images',
+        `pool/drvms/${result.drvmId}`,
+        ...NODES.map((node) => `nodes/${node}/images`),
+      ])
+        rmSync(join(stack.data, path), { recursive: true, force: true });
+      expect(await images()).toMatchObject({
+        status: 'failed',
+        detail: expect.stringContaining('fisica~tools of lab'),
+      });
+      expect((await operate(stack, 'POST', 'drvms/lab/start', {})).error.hint).toContain('--lost');
+      expect(await stack.json(...words('backup restore lab --lost'))).toMatchObject({
+        isRestored: true,
+        image: 'tools',
+      });
+      await succeed(stack, 'drvms/lab/start');
+      expect(await stack.drvs(...words('run lab hello'))).toMatchObject(hello);
+      expect(await stack.rest('GET', 'drvms/lab/files?stat=true&path=/home/moved')).toMatchObject({
+        status: 200,
+      });
+
+      const removeAll = async () => {
+        await operate(stack, 'DELETE', 'drvms/lab');
+        for (const { name } of await stack.list('images')) await operate(stack, 'DELETE', `images/${name}`);
+        expect(storedFiles()).toEqual([]);
+      };
+      await removeAll();
       await succeed(stack, `backups/${id}/restore`, { nodes: 1, cpu: 0.5 });
       expect((await stack.rest('GET', 'drvms/lab')).body.image).toBe(`tools@${digest}`);
-      await operate(stack, 'DELETE', 'drvms/lab');
-      for (const name of ['tools', 'base', 'pulled']) await operate(stack, 'DELETE', `images/${name}`);
-      expect(storedFiles()).toEqual([]);
-      expect((await stack.rest('POST', `backups/${id}/restore`, {})).body.detail).toBe(
-        `the department ${tenant} has no image tools@${digest}`,
-      );
+      expect(await images()).toMatchObject({ status: 'ok' });
+      await removeAll();
     });
   });

@@ -22,6 +22,7 @@ export function registerBackupSettings(backup: Command, shell: Shell): void {
           : `in ${view.passwordFile}`,
       ],
       ['Backups', String(view.backups)],
+      ['Unreadable', view.unreadableSnapshots?.join(', ') || 'none'],
       ['Next run', view.nextRunAt ?? 'not scheduled'],
     ]);
 

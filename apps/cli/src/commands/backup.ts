@@ -1,3 +1,4 @@
+import type { RouteRequest } from '@drvs/client';
 import type { BackupView, OperationView } from '@drvs/contracts';
 import { parseCpu, parseDiskGiB, parseMemoryMiB, parseWholeNumber } from '@drvs/input';
 import type { Command } from 'commander';
@@ -164,13 +165,32 @@ function registerRestore(backup: Command, shell: Shell): void {
       const { id, drvm, createdAt } = await findBackup(shell, which);
       if (name === undefined && drvm !== null)
         await shell.confirm(
-          `Restore ${rest.into ?? drvm} to ${createdAt}? Its programs are terminated and later changes are lost.`,
+          lost
+            ? `Restore ${rest.into ?? drvm} to ${createdAt} if its storage is lost?`
+            : `Restore ${rest.into ?? drvm} to ${createdAt}? Its programs are terminated and later changes are lost.`,
           yes,
         );
-      const body = { ...rest, name, memoryMiB, diskGiB, ifLost: lost };
-      const ended = await shell.ended(await shell.api.post('/backups/{id}/restore', { id, body }), wait);
-      if (ended) shell.answer({ ...(ended.result as Restored), createdAt }, describeRestored);
+      const body = { ...rest, name, memoryMiB, diskGiB, ifLost: lost, ifNewest: id !== which.toLowerCase() };
+      const ended = await shell.ended(await startRestore(shell, id, body), wait);
+      if (!ended) return;
+      warnOf(shell, ended);
+      shell.answer({ ...(ended.result as Restored), createdAt }, describeRestored);
     });
+}
+
+/** An API of 0.2.0 does not know `ifNewest`. */
+async function startRestore(
+  { api }: Shell,
+  id: string,
+  { ifNewest, ...body }: NonNullable<RouteRequest<'post', '/backups/{id}/restore'>['body']>,
+): Promise<OperationView> {
+  try {
+    return await api.post('/backups/{id}/restore', { id, body: { ...body, ifNewest } });
+  } catch (error) {
+    const { code, message } = bodyOf(error);
+    if (code !== 'InvalidInput' || !message.includes('ifNewest')) throw error;
+    return api.post('/backups/{id}/restore', { id, body });
+  }
 }
 
 interface Restored {
@@ -178,12 +198,18 @@ interface Restored {
   backup: string;
   createdAt: string;
   isRestored: boolean;
+  trouble?: string;
+  /** That was put back into the storage pool. */
+  image?: string;
 }
 
-const describeRestored = ({ drvm, backup, createdAt, isRestored }: Restored): string =>
-  isRestored
-    ? `${drvm} is restored from ${backup} of ${createdAt}\n`
-    : `${drvm} has its files and is unchanged\n`;
+function describeRestored({ drvm, backup, createdAt, isRestored, trouble, image }: Restored): string {
+  if (isRestored) return `${drvm} is restored from ${backup} of ${createdAt}\n`;
+  if (image) return `${drvm} has its files, and its image is restored\n`;
+  if (!trouble) return `${drvm} has its files and is unchanged\n`;
+  return `${drvm} was left as it is, but is degraded: ${trouble}
+  To get single files back, run \`drvs backup restore ${backup} --as NAME\`, and copy them with \`drvs cp\`.\n`;
+}
 
 async function restoreLost(shell: Shell): Promise<void> {
   const { api } = shell;
@@ -195,10 +221,15 @@ async function restoreLost(shell: Shell): Promise<void> {
     suspects,
     ({ name }) => name,
     async (drvm) => {
-      const newest = backups.find(({ drvmId, state }) => drvmId === drvm.id && state !== 'damaged');
-      if (newest === undefined) throw new Failure('NotFound', `it is ${drvm.state} and has no intact backup`);
+      // Also when it is damaged: going back further is the user's decision.
+      const newest = backups.find(({ drvmId }) => drvmId === drvm.id);
+      if (newest === undefined)
+        throw new Failure(
+          'NotFound',
+          `it has no backup, and is ${drvm.state}${drvm.detail && `: ${drvm.detail}`}`,
+        );
       const { result } = await followWhenFree(shell, () =>
-        api.post('/backups/{id}/restore', { id: newest.id, body: { ifLost: true } }),
+        startRestore(shell, newest.id, { ifLost: true, ifNewest: true }),
       );
       return { ...(result as Restored), createdAt: newest.createdAt };
     },
@@ -297,8 +328,12 @@ function showBackups(shell: Shell, backups: readonly BackupView[]): void {
 }
 
 /** The backup that an operation has made, after its warnings. */
-function created(shell: Shell, { id, result }: { id: string; result?: unknown }): Promise<BackupView> {
+function created(shell: Shell, operation: { id: string; result?: unknown }): Promise<BackupView> {
+  warnOf(shell, operation);
+  return findBackup(shell, operation.id);
+}
+
+function warnOf(shell: Shell, { result }: { result?: unknown }): void {
   for (const warning of (result as { warnings?: string[] } | null)?.warnings ?? [])
     shell.note(`warning: ${warning}`);
-  return findBackup(shell, id);
 }

@@ -7,7 +7,9 @@ import type { Shell } from '../shell.js';
 export function registerDoctor(program: Command, shell: Shell): void {
   program
     .command('doctor')
-    .description('check clocks, cgroups, ports, disks, certificates, the database, Redis, pools and backups')
+    .description(
+      'check clocks, cgroups, ports, disks, certificates, the database, Redis, pools, images and backups',
+    )
     .option('--all', 'list the checks that passed, too')
     .option('--bundle <file>', 'also write state and local logs, without secrets, as gzipped JSON')
     .option(

@@ -114,7 +114,7 @@ export function registerImage(program: Command, shell: Shell): void {
     .addOption(noWait())
     .action(async (name: string, { yes, wait }: { yes?: boolean; wait: boolean }) => {
       await shell.confirm(
-        `Delete the image ${name}? Backups of DRVMs that used it need it to be restored.`,
+        `Delete the image ${name}? Backups that DRVS 0.2.0 made of DRVMs with it need it to be restored.`,
         yes,
       );
       const ended = await shell.ended(await shell.api.delete('/images/{image}', { image: name }), wait);

@@ -17,6 +17,8 @@ const SOURCES = [
   { folder: 'restic', program: 'bin/restic', install: fromCondaForge },
   { folder: 'restic-debian', program: 'usr/bin/restic', install: fromDebian },
 ];
+/** How restic reaches an S3 server. */
+const FOR_RESTIC = /^((https?|no)_proxy|SSL_CERT_(FILE|DIR))$/i;
 
 function findRestic(env: Environment): string | undefined {
   const fetched = SOURCES.filter(({ folder }) => isComplete(join(programsFolder(), folder)))
@@ -44,6 +46,7 @@ export async function ensureRestic(env: Environment, say: (text: string) => void
 export async function backupPrograms(env: Environment, own: PostgresPrograms | null): Promise<Environment> {
   const postgres = own ?? (await installedPostgres(programsFolder()))[0];
   return {
+    ...Object.fromEntries(Object.entries(env).filter(([name]) => FOR_RESTIC.test(name))),
     ...postgres?.env,
     DRVS_POSTGRES_BIN: env.DRVS_POSTGRES_BIN || postgres?.bin,
     DRVS_RESTIC: findRestic(env),

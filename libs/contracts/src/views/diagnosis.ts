@@ -14,6 +14,7 @@ export const Finding = z.object({
     'database',
     'redis',
     'backups',
+    'images',
   ]),
   subject: z.string().describe("A node's name, or `cluster`"),
   status: z.enum(['ok', 'warning', 'failed']),

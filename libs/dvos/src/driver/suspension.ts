@@ -17,6 +17,7 @@ const READING: ReadonlySet<DrvmMethod> = new Set([
   'archive.beginExport',
   'archive.read',
   'archive.endExport',
+  'archive.checkImport',
   'pool.usage',
   'home.move',
 ]);

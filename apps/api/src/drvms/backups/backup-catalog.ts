@@ -1,23 +1,30 @@
 import { setTimeout as delay } from 'node:timers/promises';
 import { type BackupView, DrvsError } from '@drvs/contracts';
 import { Inject, Injectable } from '@nestjs/common';
-import type { Backup, BackupState } from '../../gen/client.js';
+import type { Backup, BackupState, Prisma } from '../../gen/client.js';
 import { CONFIG, type Config } from '../../platform/config/config.js';
 import { Database } from '../../platform/database/database.js';
 import { LedgerSession } from '../../platform/jobs/ledger-session.js';
 import type { RepositorySetting } from '../../platform/settings/backup-settings.js';
 import { SettingsService } from '../../platform/settings/settings.service.js';
-import { Restic, type ResticSnapshot } from './restic.js';
+import { type Listing, Restic, type ResticSnapshot, unreadableSnapshots } from './restic.js';
+import { dataBytesIn } from './restore-checks.js';
 import {
   backupIdOf,
+  isDataOf,
   isManifest,
   Manifest,
   manifestsIn,
+  mayHideNewer,
   type OnProgress,
   readBackup,
+  type StoredImage,
 } from './stored-backup.js';
+import { readImage, unusedImages } from './stored-image.js';
 
 const LOCK_POLL_MS = 200;
+/** So that a run over many DRVMs with one image reads it once. */
+const IMAGE_VERIFIED_MS = 3_600_000;
 
 export function backupViewOf({
   id,
@@ -51,6 +58,9 @@ export function backupViewOf({
 /** The configured repository, and the table that lists its backups. The repository is the truth; a scan rebuilds the table. */
 @Injectable()
 export class BackupCatalog {
+  /** By restic snapshot, when this process last read an image in full. */
+  readonly #imagesVerifiedAt = new Map<string, number>();
+
   constructor(
     private readonly database: Database,
     private readonly settings: SettingsService,
@@ -94,21 +104,52 @@ export class BackupCatalog {
     while (!(await this.session.alone('backup-init', init))) await delay(LOCK_POLL_MS, undefined, { signal });
   }
 
-  async scan(restic: Restic): Promise<ResticSnapshot[]> {
+  /** A backup stays listed while any of its snapshots exists, also one that cannot be read. Those raise the alert. */
+  async scan(restic: Restic): Promise<Listing> {
     const { backup } = this.database.unrestricted;
     // Read first: a backup that is added during the scan is not missing.
-    const known = await backup.findMany({ select: { id: true } });
+    const known = await this.manifests();
     const exists = await restic.exists();
     if (!exists) await this.#refuseIfVanished(restic);
-    const snapshots = exists ? await restic.snapshots() : [];
+    const { snapshots, unreadable } = exists ? await restic.list() : { snapshots: [], unreadable: [] };
     const manifests = manifestsIn(snapshots);
-    const found = new Set(manifests.map(({ id }) => id));
-    await backup.deleteMany({
-      where: { id: { in: known.map(({ id }) => id).filter((id) => !found.has(id)) } },
-    });
+    const found = new Set(snapshots.map(backupIdOf));
+    const isUnreadable = (manifest: Manifest): boolean => unreadable.some((id) => isDataOf(manifest, id));
+    const gone = known.filter((manifest) => !found.has(manifest.id) && !isUnreadable(manifest));
+    await backup.deleteMany({ where: { id: { in: gone.map(({ id }) => id) } } });
     await this.add(manifests);
-    await this.setState({ location: restic.location });
+    await backup.updateMany({
+      where: { id: { in: [...known, ...manifests].filter(isUnreadable).map(({ id }) => id) } },
+      data: { damage: 'restic cannot read its snapshot' },
+    });
+    await this.setState({ location: restic.location, unreadableSnapshots: unreadable });
+    return { snapshots, unreadable };
+  }
+
+  /** @throws DrvsError BackupFailed, after the scan, when a snapshot cannot be read */
+  async scanAll(restic: Restic): Promise<ResticSnapshot[]> {
+    const { snapshots, unreadable } = await this.scan(restic);
+    if (unreadable.length > 0) throw unreadableSnapshots(restic.location, unreadable);
     return snapshots;
+  }
+
+  /** @throws DrvsError BackupFailed when the repository may hold a newer backup of the same DRVM that cannot be listed */
+  async refuseIfNewerIsHidden(chosen: Manifest, signal: AbortSignal): Promise<void> {
+    if ((await this.state()).unreadableSnapshots.length === 0) return;
+    const listing = await this.scan(await this.repository(signal));
+    if (!mayHideNewer(listing, await this.manifests(), chosen)) return;
+    throw new DrvsError(
+      'BackupFailed',
+      `a newer backup than ${chosen.id} of ${chosen.createdAt} may be in the snapshots that restic cannot read`,
+      {
+        hint: `A supra-administrator sees how to repair them with \`drvs backup repository scan\`. To accept this backup, name it: \`drvs backup restore ${chosen.id}\`.`,
+      },
+    );
+  }
+
+  async manifests(where: Prisma.BackupWhereInput = {}): Promise<Manifest[]> {
+    const rows = await this.database.unrestricted.backup.findMany({ where, orderBy: { id: 'desc' } });
+    return rows.map(({ manifest }) => Manifest.parse(manifest));
   }
 
   async add(manifests: readonly Manifest[]): Promise<void> {
@@ -129,11 +170,28 @@ export class BackupCatalog {
     });
   }
 
-  /** Reads all of a backup and records the result. @throws DrvsError BackupDamaged, BackupFailed */
-  async verify(restic: Restic, id: string, onProgress: OnProgress): Promise<void> {
+  /**
+   * Reads all of a backup and records the result. @returns its bytes without holes
+   * @param isImageKnown an image that was verified within the last hour is not read again
+   * @throws DrvsError BackupDamaged, BackupFailed
+   */
+  async verify(restic: Restic, id: string, onProgress: OnProgress, isImageKnown = false): Promise<number> {
     const manifest = await this.manifest(id);
+    let dataBytes = 0;
+    const readAll = async (): Promise<void> => {
+      dataBytes = 0;
+      await readBackup(
+        restic,
+        manifest,
+        (batch) => {
+          dataBytes += dataBytesIn(batch);
+        },
+        onProgress,
+      );
+      if (manifest.drvm?.image) await this.verifyImage(restic, manifest.drvm.image, isImageKnown);
+    };
     const read = (): Promise<string | null> =>
-      readBackup(restic, manifest, () => {}, onProgress).then(
+      readAll().then(
         () => null,
         async (error: Error) => {
           // A repository that is away says nothing about the backup.
@@ -147,19 +205,44 @@ export class BackupCatalog {
       where: { id },
       data: { verifiedAt: new Date(), damage },
     });
-    if (damage === null) return;
+    if (damage === null) return dataBytes;
     throw new DrvsError('BackupDamaged', `the backup ${id} is damaged: ${damage}`, {
       hint: 'Use another backup (`drvs backup list`), and repair the repository as docs/operating/backups.md describes.',
     });
   }
 
-  /** Removes the backups that `choose` picks from a fresh scan, and the archives that interrupted backups have left. */
+  /** @param isKnown a verification within the last hour counts */
+  async verifyImage(restic: Restic, image: StoredImage, isKnown: boolean): Promise<void> {
+    const key = `${restic.location} ${image.snapshot}`;
+    if (isKnown && Date.now() - (this.#imagesVerifiedAt.get(key) ?? 0) < IMAGE_VERIFIED_MS) return;
+    this.#imagesVerifiedAt.delete(key);
+    await readImage(restic, image, async (data) => {
+      for await (const _ of data);
+    });
+    this.#imagesVerifiedAt.set(key, Date.now());
+  }
+
+  /** The copies of an image that backups name, the newest first. */
+  async copiesOf(digest: string, where: Prisma.BackupWhereInput = {}): Promise<StoredImage[]> {
+    const manifest = { path: ['drvm', 'image', 'digest'], equals: digest };
+    const copies = (await this.manifests({ ...where, manifest })).map(({ drvm }) => drvm!.image!);
+    return [...Map.groupBy(copies, ({ snapshot }) => snapshot).values()].map(([newest]) => newest!);
+  }
+
+  /** Removes the backups that `choose` picks from a fresh scan, the images that only they need, and what interrupted backups have left. */
   async remove(restic: Restic, choose: (backups: BackupView[]) => string[]): Promise<string[]> {
-    const { backup } = this.database.unrestricted;
-    const snapshots = await this.scan(restic);
+    const { backup, image } = this.database.unrestricted;
+    const digests = async () =>
+      (await image.findMany({ select: { digest: true } })).map(({ digest }) => digest);
+    const before = await digests();
+    const snapshots = await this.scanAll(restic);
     const ids = choose((await backup.findMany()).map(backupViewOf));
     const chosen = snapshots.filter((snapshot) => ids.includes(backupIdOf(snapshot) ?? ''));
-    const doomed = new Set([...chosen, ...(await this.#abandoned(snapshots))]);
+    const images = unusedImages(snapshots, ids, (await this.state()).clusterId, [
+      ...before,
+      ...(await digests()),
+    ]);
+    const doomed = new Set([...chosen, ...images, ...(await this.#abandoned(snapshots))]);
     await restic.forget([...doomed].map(({ id }) => id));
     await backup.deleteMany({ where: { id: { in: ids } } });
     if (snapshots.length > 0) await restic.prune();

@@ -23,8 +23,9 @@ import { BackupStep } from './backup-step.js';
 import { BACKUP_OPERATIONS, type BackupPlannedStep, backupSteps, DEADLINE_MS } from './backup-steps.js';
 import { exportControlPlane } from './control-plane.js';
 import { exportFiles } from './drvm-archive.js';
-import { definitionOf } from './drvm-definition.js';
+import { definitionOf, relatedSettingsOf } from './drvm-definition.js';
 import { finishRestore, loadBackup } from './drvm-restore.js';
+import { ImageBackups } from './image-backups.js';
 import { expiredBackups } from './retention.js';
 import { type ArchiveSource, type Manifest, writeBackup } from './stored-backup.js';
 
@@ -38,6 +39,7 @@ export class BackupExecutor implements StepExecutor<BackupPlannedStep> {
     private readonly links: AgentLinks,
     private readonly lifecycle: LifecycleExecutor,
     private readonly catalog: BackupCatalog,
+    private readonly images: ImageBackups,
     private readonly settings: SettingsService,
     private readonly secrets: SecretBox,
     @Inject(CONFIG) private readonly config: Config,
@@ -63,7 +65,7 @@ export class BackupExecutor implements StepExecutor<BackupPlannedStep> {
     const steps = {
       'backup-store': () => this.#store(step),
       'backup-verify': () => this.#verify(step),
-      'backup-load': () => loadBackup(step, this.catalog),
+      'backup-load': () => loadBackup(step, this.catalog, this.images),
       'backup-finish': () => finishRestore(step),
       'backup-prune': () => this.#prune(step),
     };
@@ -72,7 +74,7 @@ export class BackupExecutor implements StepExecutor<BackupPlannedStep> {
 
   /** Puts the DRVM back into the state that it was in. Null when there is nothing to undo, or its files are replaced already. */
   async undo(context: OperationContext, signal: AbortSignal): Promise<Rollback | null> {
-    if (context.kind === 'drvm.import') return this.lifecycle.undo(context, signal);
+    if (context.kind === 'drvm.import') return this.#undoImport(context, signal);
     if (context.kind.startsWith('backup.') || context.outputOf('backup-load', null)) return null;
     const step = new BackupStep(context, signal, this.lifecycle, this.database, this.links);
     const { wantedState, awaitsRestore } = await step.drvm();
@@ -88,6 +90,18 @@ export class BackupExecutor implements StepExecutor<BackupPlannedStep> {
     }
     return async (tx) => {
       await drvmRepository.setWantedState(tx, context.drvmId, shouldRun ? 'running' : 'stopped');
+    };
+  }
+
+  async #undoImport(context: OperationContext, signal: AbortSignal): Promise<Rollback | null> {
+    const step = new BackupStep(context, signal, this.lifecycle, this.database, this.links);
+    const { newImage } = step.work;
+    const lacksImage = newImage !== undefined && !(await this.images.isStored(step).catch(() => false));
+    const rollback = await this.lifecycle.undo(context, signal);
+    if (!lacksImage) return rollback;
+    return async (tx) => {
+      await rollback?.(tx);
+      await this.images.forget(tx, newImage);
     };
   }
 
@@ -108,18 +122,25 @@ export class BackupExecutor implements StepExecutor<BackupPlannedStep> {
     }
     const isStopped = step.context.kind === 'drvm.backup';
     const warnings: string[] = [];
+    const warn = (text: string): void => {
+      warnings.push(text);
+      step.context.log(text);
+    };
     if (!isStored) {
       const drvm = await step.drvm();
       refuseUnfinishedRestore(drvm);
+      const image = await this.images.store(step, restic, warn);
       if (isStopped) await step.start({ storageOnly: true });
       else if (drvm.wantedState === 'stopped')
         throw new DrvsError('StateConflict', `${drvm.name} was stopped during its backup`, {
           hint: `Run \`drvs backup create ${drvm.name}\` again.`,
         });
-      await exportFiles(await step.primary(), write(definitionOf(drvm)), (text) => {
-        warnings.push(text);
-        step.context.log(text);
-      });
+      const definition = {
+        ...definitionOf(drvm),
+        ...(await relatedSettingsOf(this.database.unrestricted, drvm)),
+        image,
+      };
+      await exportFiles(await step.primary(), write(definition), warn);
     }
     if (isStopped) await step.stop();
     return warnings.length > 0 ? { output: { warnings } } : {};
@@ -128,15 +149,18 @@ export class BackupExecutor implements StepExecutor<BackupPlannedStep> {
   async #verify(step: BackupStep): Promise<StepOutcome> {
     const { backupId: backup, work, context } = step;
     const isNew = work.backup === undefined;
+    if (work.ifLost) return { skipped: 'it is verified only if the storage is lost' };
     const isWanted = !isNew || work.verify;
+    let dataBytes: number | undefined;
     if (isWanted) {
       const onProgress = step.progress(isNew ? 0.5 : 0, context.kind === 'drvm.restore' ? 1 / 3 : 1);
-      await this.catalog.verify(await this.catalog.open(step.signal), backup, onProgress);
+      dataBytes = await this.catalog.verify(await this.catalog.open(step.signal), backup, onProgress, isNew);
     }
     const { files, bytes, drvm } = await this.catalog.manifest(backup);
     const subject = drvm?.name ?? CONTROL_PLANE;
     const stored = context.outputOf('backup-store', null) as { warnings?: string[] } | null | undefined;
     return {
+      output: { dataBytes },
       result: { backup, files, bytes, ...(stored?.warnings && { warnings: stored.warnings }) },
       skipped: isWanted ? undefined : 'not requested',
       event: isNew

@@ -25,9 +25,15 @@ export class BackupRepositoryService {
   async show(actor: Actor): Promise<BackupRepositoryView> {
     requirePermission(actor, 'setting:read');
     const { location, passwordFile } = await this.catalog.repository(requestTimeout());
-    const { nextRunAt } = await this.catalog.state();
+    const { nextRunAt, unreadableSnapshots } = await this.catalog.state();
     const backups = await this.database.unrestricted.backup.count();
-    return { location, passwordFile, backups, nextRunAt: nextRunAt?.toISOString() ?? null };
+    return {
+      location,
+      passwordFile,
+      backups,
+      unreadableSnapshots,
+      nextRunAt: nextRunAt?.toISOString() ?? null,
+    };
   }
 
   /** Opens or makes the repository first: one that does not work is not saved. */
@@ -45,12 +51,13 @@ export class BackupRepositoryService {
     const signal = requestTimeout();
     await this.catalog.create(await this.catalog.repository(signal, setting), signal);
     await this.settings.set(actor, 'backup.repository', setting);
-    return this.scan(actor);
+    await this.catalog.scan(await this.catalog.repository(requestTimeout()));
+    return this.show(actor);
   }
 
   async scan(actor: Actor): Promise<BackupRepositoryView> {
     requirePermission(actor, 'setting:write');
-    await this.catalog.scan(await this.catalog.repository(requestTimeout()));
+    await this.catalog.scanAll(await this.catalog.repository(requestTimeout()));
     return this.show(actor);
   }
 }

@@ -33,10 +33,14 @@ export const RestoreRequest = z
       .boolean()
       .optional()
       .meta({ description: 'Leave the DRVM as it is unless its storage is lost' }),
+    ifNewest: z
+      .boolean()
+      .optional()
+      .meta({ description: 'Refuse if a newer backup of the DRVM may be in snapshots that cannot be read' }),
     ...Overrides.shape,
   })
   .refine(
-    ({ into, ifLost, ...overrides }) =>
+    ({ into, ifLost, ifNewest: _, ...overrides }) =>
       (into === undefined && !ifLost) || Object.keys(overrides).length === 0,
     'a name, tenant or size is for a new DRVM, and does not go with into or ifLost',
   )

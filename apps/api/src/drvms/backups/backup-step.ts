@@ -1,5 +1,6 @@
 import { setTimeout as delay } from 'node:timers/promises';
 import { DrvsError } from '@drvs/contracts';
+import type { AgentCalls } from '../../cluster/agents/agent-link.js';
 import type { AgentLinks } from '../../cluster/agents/agent-links.js';
 import { operationRepository } from '../../operations/operation.repository.js';
 import type { OperationContext } from '../../operations/step-executor.js';
@@ -47,10 +48,19 @@ export class BackupStep {
     await drvmRepository.setRestore(this.database.unrestricted, this.context.drvmId, data);
   }
 
+  agentOf({ id, name }: { id: string; name: string }): Promise<AgentCalls> {
+    return this.links.reach(id, name);
+  }
+
+  /** @throws DrvsError NodeUnreachable */
+  async reachAll(): Promise<void> {
+    for (const { nodeId, nodeName } of this.context.slices) await this.links.reach(nodeId, nodeName);
+  }
+
   async primary(): Promise<Primary> {
     const drvm = await this.drvm();
     const { node } = primarySliceOf(drvm);
-    return { agent: await this.links.reach(node.id, node.name), drvmId: drvm.id, signal: this.signal };
+    return { agent: await this.agentOf(node), drvmId: drvm.id, signal: this.signal };
   }
 
   /** Maps this step's progress to a range of the operation's. */
@@ -83,7 +93,7 @@ export class BackupStep {
 
   /** Starts the containers. With `storageOnly` the DRVM keeps its state, so that users cannot run programs in it. */
   async start(params: { storageOnly?: boolean; reset?: object } = {}): Promise<void> {
-    for (const { nodeId, nodeName } of this.context.slices) await this.links.reach(nodeId, nodeName);
+    await this.reachAll();
     await this.#walk('drvm.create', params);
   }
 

@@ -9,6 +9,8 @@ import { BackupRepositoryService } from './backup-repository.service.js';
 import { BackupScheduler } from './backup-scheduler.js';
 import { BackupsController } from './backups.controller.js';
 import { BackupsService } from './backups.service.js';
+import { ImageBackups } from './image-backups.js';
+import { RestoreAsNew } from './restore-as-new.js';
 import { SnapshotsController } from './snapshots.controller.js';
 import { SnapshotsService } from './snapshots.service.js';
 
@@ -21,6 +23,8 @@ import { SnapshotsService } from './snapshots.service.js';
     BackupsService,
     BackupRepositoryService,
     BackupScheduler,
+    ImageBackups,
+    RestoreAsNew,
     SnapshotsService,
   ],
   exports: [BackupsService, BackupRepositoryService, SnapshotsService],

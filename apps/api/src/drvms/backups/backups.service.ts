@@ -1,17 +1,10 @@
-import {
-  type BackupView,
-  DrvsError,
-  NODE_DOWN_AFTER_MS,
-  type OperationView,
-  type Page,
-} from '@drvs/contracts';
+import { type BackupView, DrvsError, type OperationView, type Page } from '@drvs/contracts';
 import { Injectable } from '@nestjs/common';
 import { z } from 'zod';
 import type { Backup, Prisma } from '../../gen/client.js';
-import { type Named } from '../../identity/users/department-users.js';
 import { type OperationRequest, OperationsService } from '../../operations/operations.service.js';
 import type { Actor } from '../../platform/access/actor.js';
-import { mayDo, requirePermission } from '../../platform/access/permissions.js';
+import { requirePermission } from '../../platform/access/permissions.js';
 import { AuditService } from '../../platform/audit/audit.service.js';
 import { Database, type Transaction } from '../../platform/database/database.js';
 import { keyset } from '../../platform/http/paging.js';
@@ -19,12 +12,12 @@ import { isId } from '../../platform/http/reference.js';
 import { requireNothingUnderWay } from '../containers/change-records.js';
 import { DrvmsService } from '../lifecycle/drvms.service.js';
 import { BACKUP_KINDS, type BackupWork, CONTROL_PLANE } from '../state/backup-work.js';
-import { recordedOwnerId } from '../state/drvm-owner.js';
 import { type DrvmRow, findDrvm } from '../state/drvm-view.js';
 import { BackupCatalog, backupViewOf } from './backup-catalog.js';
 import { requestTimeout } from './backup-repository.service.js';
 import type { BackupQuery, NewBackup, RestoreRequest } from './backup-requests.js';
-import { requestFrom } from './drvm-definition.js';
+import { RestoreAsNew } from './restore-as-new.js';
+import { requireAllNodes, requireFit } from './restore-checks.js';
 import { Manifest } from './stored-backup.js';
 
 type Work = Omit<OperationRequest, 'actor' | 'params'> & { params: BackupWork };
@@ -36,6 +29,7 @@ export class BackupsService {
     private readonly database: Database,
     private readonly catalog: BackupCatalog,
     private readonly drvms: DrvmsService,
+    private readonly asNew: RestoreAsNew,
     private readonly operations: OperationsService,
     private readonly audit: AuditService,
   ) {}
@@ -101,42 +95,32 @@ export class BackupsService {
   async restore(
     actor: Actor,
     id: string,
-    { into, ifLost, ...overrides }: RestoreRequest,
+    { into, ifLost, ifNewest, ...overrides }: RestoreRequest,
   ): Promise<OperationView> {
     requirePermission(actor, 'drvm:write');
-    const { manifest, isForeign } = await this.#find(actor, id);
-    const { drvm: original } = Manifest.parse(manifest);
+    const { isForeign, ...row } = await this.#find(actor, id);
+    const manifest = Manifest.parse(row.manifest);
+    const { drvm: original } = manifest;
     if (original === null) {
       throw new DrvsError('StateConflict', 'the control plane cannot be restored while it runs', {
         hint: `Restore it into a new data folder: \`./drvs up --data DIR --restore REPOSITORY --backup ${id}\`.`,
       });
     }
+    if (ifNewest && !ifLost) await this.catalog.refuseIfNewerIsHidden(manifest, requestTimeout());
     const exists = (await this.database.unrestricted.drvm.count({ where: { id: original.id } })) > 0;
-    if (into === undefined && !ifLost && (!exists || Object.keys(overrides).length > 0)) {
-      const work: BackupWork = { backup: id, withGrants: !isForeign && mayDo(actor, 'node:write') };
-      const { operation } = await this.drvms.create(actor, requestFrom(original, overrides, isForeign), {
-        work,
-        owner: await this.#ownerOf(original, exists),
-      });
-      return operation;
-    }
+    if (into === undefined && !ifLost && (!exists || Object.keys(overrides).length > 0))
+      return this.asNew.start(actor, manifest, overrides, isForeign);
     const target = await this.drvms.resolve(actor, into ?? original.id);
-    requireAllNodes(target);
+    // Whether its storage is lost is only known to the operation, which checks all this itself.
+    if (!ifLost) {
+      requireAllNodes(target);
+      requireFit(manifest, target);
+    }
     return this.#start(actor, 'backup.restore', async (tx) => ({
       kind: 'drvm.restore',
       ...about(await lockDrvm(tx, target.id)),
-      params: { backup: id, ifLost: ifLost === true },
+      params: { backup: id, ifLost: ifLost === true, ifNewest },
     }));
-  }
-
-  /** A copy is as private as its original last was. Where the database does not know that one, the backup does. */
-  async #ownerOf(original: NonNullable<Manifest['drvm']>, exists: boolean): Promise<Named | undefined> {
-    const { privateDrvm, user } = this.database.unrestricted;
-    const known = await privateDrvm.findUnique({ where: { drvmId: original.id } });
-    const id = known ? recordedOwnerId({ ...known, isPrivate: true }) : exists ? undefined : original.ownerId;
-    return id === undefined
-      ? undefined
-      : { id, name: (await user.findUnique({ where: { id } }))?.name ?? '' };
   }
 
   async #startOn(actor: Actor, id: string, kind: Work['kind'], action: string): Promise<OperationView> {
@@ -215,17 +199,4 @@ async function refuseSecondBackup(tx: Transaction, drvmId: string | null): Promi
     hint: `Wait for it: \`drvs op wait ${other.id}\`.`,
     details: { operation: other.id },
   });
-}
-
-/** A restore restarts the DRVM, which could not start again. */
-function requireAllNodes({ name, slices }: DrvmRow): void {
-  const down = slices.find(({ node }) => Date.now() - (node.lastSeenAt?.getTime() ?? 0) > NODE_DOWN_AFTER_MS);
-  if (down === undefined) return;
-  throw new DrvsError(
-    'StateConflict',
-    `${name} cannot be restored in place while its node ${down.node.name} is down`,
-    {
-      hint: `Bring the node back, or restore on other nodes: \`drvs backup restore ${name} --as NAME\`.`,
-    },
-  );
 }

@@ -15,6 +15,8 @@ export interface Program {
   /** What to do when it is not installed. */
   installHint: string;
   errorOf(stderr: string): DrvsError;
+  /** Called when it has succeeded, but written to its standard error. */
+  onWarning?(): void;
 }
 
 /**
@@ -22,7 +24,7 @@ export interface Program {
  * it does not take half an input for the whole. When the program fails, its error wins over the broken pipe that `use` sees.
  */
 export async function runProgram<T>(
-  { command, args, env, signal, installHint, errorOf }: Program,
+  { command, args, env, signal, installHint, errorOf, onWarning }: Program,
   use: (stdout: Readable, stdin: Writable) => Promise<T>,
 ): Promise<T> {
   signal.throwIfAborted();
@@ -61,5 +63,6 @@ export async function runProgram<T>(
   signal.throwIfAborted();
   if (failure !== null && !isInterrupted) throw failure;
   if (used.status === 'rejected') throw used.reason;
+  if (stderr !== '') onWarning?.();
   return used.value;
 }

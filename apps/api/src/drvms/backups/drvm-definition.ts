@@ -1,5 +1,6 @@
 import { capabilitiesOf } from '@drvs/contracts';
 import { z } from 'zod';
+import type { Transaction } from '../../platform/database/database.js';
 import { sumAmounts, toAmounts } from '../../platform/resources/amounts.js';
 import { NewDrvm } from '../placement/drvm-request.js';
 import { ceilingOf } from '../state/container-spec.js';
@@ -27,6 +28,8 @@ export const Overrides = z
 export type Overrides = z.infer<typeof Overrides>;
 
 const PLACEMENT_FIELDS = ['policy', 'exclusive', 'require', 'forbid', 'tolerate', 'spreadOver'];
+/** A manifest is an argument of restic, whose length is limited. */
+const MAX_TEXT_LENGTH = 8_000;
 
 /** The DRVM as it is now, resizes included. */
 export function definitionOf(drvm: DrvmRow): Definition {
@@ -47,12 +50,63 @@ export function definitionOf(drvm: DrvmRow): Definition {
       ...(drvm.image !== null && { image: drvm.image }),
       replicas: drvm.replicas,
       ...(drvm.replicate && { replicate: true }),
+      ...(drvm.onDemand && { onDemand: true }),
       nodes: slices.length,
     },
     placement: Object.fromEntries(
       asked.filter(([field, value]) => PLACEMENT_FIELDS.includes(field) && value !== null),
     ),
     grants: { outbound, cpuWeight, diskMiBps },
+  };
+}
+
+/** The settings that tie a DRVM to other things of its cluster. */
+export async function relatedSettingsOf(
+  tx: Transaction,
+  { id, pinnedCpus }: DrvmRow,
+): Promise<Pick<Definition, 'bindings' | 'manual'>> {
+  const { devices, affinities, affinityOfOthers, ports, lease, shares } = await tx.drvm.findUniqueOrThrow({
+    where: { id },
+    include: {
+      devices: { include: { device: true } },
+      affinities: true,
+      affinityOfOthers: { where: { kind: 'apart' } },
+      ports: { orderBy: { port: 'asc' } },
+      lease: true,
+      shares: { include: { user: true, group: true }, orderBy: { id: 'asc' } },
+    },
+  });
+  const others = (wanted: string) =>
+    affinities.filter(({ kind }) => kind === wanted).map(({ otherId }) => otherId);
+  const bindings = {
+    devices: [
+      ...Map.groupBy(
+        devices.map(({ device }) => device),
+        ({ type, traits }) => `${type} ${traits}`,
+      ).values(),
+    ].map((alike) => ({ type: alike[0]!.type, traits: alike[0]!.traits, count: alike.length })),
+    affinity: others('together'),
+    antiAffinity: [...new Set([...others('apart'), ...affinityOfOthers.map(({ drvmId }) => drvmId)])],
+  };
+  const manual = {
+    lease: lease
+      ? [
+          `ends ${lease.endsAt.toISOString()}`,
+          `files kept for ${lease.keepSeconds} s`,
+          ...(lease.idleAction ? [`${lease.idleAction} after ${lease.idleAfterSeconds} s idle`] : []),
+        ]
+      : [],
+    shares: shares.map(({ user, group, access }) => `${user?.name ?? `group ${group?.name}`} (${access})`),
+    'published ports': ports.map(({ port, target }) => `${port} to ${target}`),
+    'pinned CPUs': pinnedCpus.map(String),
+  };
+  const given = <T>(lists: Record<string, T[]>) =>
+    Object.entries(lists).filter(([, { length }]) => length > 0);
+  return {
+    bindings: Object.fromEntries(given<z.JSONType>(bindings)),
+    manual: Object.fromEntries(
+      given(manual).map(([name, values]) => [name, values.join(', ').slice(0, MAX_TEXT_LENGTH)]),
+    ),
   };
 }
 

@@ -16,11 +16,29 @@ const EXPECTED_NAMES = new Set([PASSWORD_FILE, 'lost+found', 'data', 'index', 'k
 const PROBE_MS = 30_000;
 /** Snapshots named in one command line. */
 const FORGET_AT_ONCE = 500;
-const INHERITED = ['PATH', 'TMPDIR', 'HTTPS_PROXY', 'HTTP_PROXY', 'NO_PROXY', 'SSL_CERT_FILE', 'DRVS_STACK'];
+const PROXIES = ['HTTPS_PROXY', 'HTTP_PROXY', 'NO_PROXY'].flatMap((name) => [name, name.toLowerCase()]);
+const INHERITED = ['PATH', 'TMPDIR', 'SSL_CERT_FILE', 'SSL_CERT_DIR', 'DRVS_STACK', ...PROXIES];
+const HOST = 'drvs';
 
-const Snapshot = z.object({ id: z.string(), tags: z.array(z.string()).default([]) });
+const Snapshot = z.object({
+  id: z.string(),
+  time: z.coerce.date(),
+  hostname: z.string().optional(),
+  tags: z.array(z.string()).default([]),
+});
 export type ResticSnapshot = z.infer<typeof Snapshot>;
 const Summary = z.object({ snapshot_id: z.string(), total_bytes_processed: z.number() });
+/** How restic 0.18 reports an error under `--json`. */
+const JsonError = z.union([
+  z.object({ message: z.string() }),
+  z.object({ error: z.object({ message: z.string() }) }).transform(({ error }) => error),
+]);
+
+export interface Listing {
+  snapshots: ResticSnapshot[];
+  /** The ids of the snapshots that exist, but are damaged or may not be read. */
+  unreadable: string[];
+}
 
 /** One restic repository, by restic 0.14 or newer. Errors are BackupFailed, or Timeout while another restic holds its lock. */
 export class Restic {
@@ -80,7 +98,7 @@ export class Restic {
       '--json',
       '--quiet',
       '--force',
-      '--host=drvs',
+      `--host=${HOST}`,
       '--stdin',
       `--stdin-filename=${name}`,
     ];
@@ -99,19 +117,51 @@ export class Restic {
     return this.#run(['dump', '--no-lock', snapshot, `/${name}`], use);
   }
 
-  async snapshots(): Promise<ResticSnapshot[]> {
-    const output = await this.#run(['snapshots', '--json', '--no-lock', '--host=drvs'], text);
-    return z.array(Snapshot).parse(JSON.parse(output) ?? []);
+  /** restic leaves out a snapshot that it cannot read, and exits 0 with a warning whose words depend on its version. */
+  async list(): Promise<Listing> {
+    const first = await this.#load();
+    if (!first.hasWarned) return { snapshots: own(first.all), unreadable: [] };
+    // Loaded again afterwards, so that a snapshot that was added or removed meanwhile does not count as unreadable.
+    const ids = (await this.#run(['list', 'snapshots', '--no-lock'], text)).match(/^[0-9a-f]{64}$/gm) ?? [];
+    const { all, hasWarned } = await this.#load();
+    const loaded = new Set(all.map(({ id }) => id));
+    return { snapshots: own(all), unreadable: hasWarned ? ids.filter((id) => !loaded.has(id)).sort() : [] };
   }
 
+  /** @throws DrvsError BackupFailed when one cannot be read */
+  async snapshots(): Promise<ResticSnapshot[]> {
+    const { snapshots, unreadable } = await this.list();
+    if (unreadable.length > 0) throw unreadableSnapshots(this.location, unreadable);
+    return snapshots;
+  }
+
+  /** Before 0.19, restic exits 0 when a removal has failed, so the result is checked. */
   async forget(snapshots: readonly string[]): Promise<void> {
+    if (snapshots.length === 0) return;
     for (let at = 0; at < snapshots.length; at += FORGET_AT_ONCE)
       await this.#run(['forget', '--quiet', ...snapshots.slice(at, at + FORGET_AT_ONCE)], text);
+    const kept = (await this.snapshots()).find(({ id }) => snapshots.includes(id));
+    if (kept === undefined) return;
+    throw new DrvsError(
+      'BackupFailed',
+      `the snapshot ${kept.id} could not be removed from ${this.location}`,
+      {
+        hint: 'Check that the API may delete files in the repository, and try again.',
+      },
+    );
   }
 
   /** Frees the data that no snapshot needs. */
   async prune(): Promise<void> {
     await this.#run(['prune', '--quiet'], text);
+  }
+
+  async #load(): Promise<{ all: ResticSnapshot[]; hasWarned: boolean }> {
+    let hasWarned = false;
+    const output = await this.#run(['snapshots', '--json', '--no-lock'], text, this.signal, () => {
+      hasWarned = true;
+    });
+    return { all: z.array(Snapshot).parse(JSON.parse(output) ?? []), hasWarned };
   }
 
   async #makeFolder(): Promise<void> {
@@ -132,6 +182,7 @@ export class Restic {
     args: readonly string[],
     use: (stdout: Readable, stdin: Writable) => Promise<T>,
     signal = this.signal,
+    onWarning?: () => void,
   ): Promise<T> {
     const { location, password, accessKeyId, secretAccessKey, region } = this.setting;
     if (this.passwordFile !== null && !existsSync(this.passwordFile))
@@ -153,6 +204,7 @@ export class Restic {
       signal,
       installHint: 'Install restic on the API host (apt install restic), or set DRVS_RESTIC to its path.',
       errorOf: (stderr: string) => this.#errorOf(stderr),
+      onWarning,
     };
     try {
       return await runProgram(program, use);
@@ -168,11 +220,30 @@ export class Restic {
       return new DrvsError('Timeout', 'the backup repository is locked by another job', {
         details: { isLocked: true },
       });
-    const lines = stderr.split('\n');
+    const lines = stderr.split('\n').flatMap((line) => plainText(line).split('\n'));
     const cause = (lines.find((line) => line.startsWith('Fatal: ')) ?? lines[0]!).replace(/^(Fatal: )+/, '');
     return new DrvsError('BackupFailed', `backup repository ${this.location}: ${cause}`, {
       hint: 'Check its location, password, credentials and free space: `drvs backup repository show`.',
     });
+  }
+}
+
+export const unreadableSnapshots = (location: string, ids: readonly string[]): DrvsError =>
+  new DrvsError(
+    'BackupFailed',
+    `restic cannot read ${ids.length} of the snapshots in the backup repository ${location}: ${ids.slice(0, 5).join(', ')}`,
+    {
+      hint: 'Fix the permissions of these files in its folder snapshots/, or put back good copies. If there are none, move them out of the repository. Then run `drvs backup repository scan`.',
+    },
+  );
+
+const own = (all: ResticSnapshot[]): ResticSnapshot[] => all.filter(({ hostname }) => hostname === HOST);
+
+function plainText(line: string): string {
+  try {
+    return JsonError.parse(JSON.parse(line)).message;
+  } catch {
+    return line;
   }
 }
 

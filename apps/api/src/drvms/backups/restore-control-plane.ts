@@ -9,8 +9,8 @@ import { SecretBox } from '../../platform/config/secret-box.js';
 import type { RepositorySetting } from '../../platform/settings/backup-settings.js';
 import { AUDIT_FOLDER, DUMP_NAME, SECRET_NAME, withScratchFolder } from './control-plane.js';
 import { runPostgresClient } from './postgres-client.js';
-import { Restic } from './restic.js';
-import { type Manifest, manifestsIn, readBackup } from './stored-backup.js';
+import { Restic, unreadableSnapshots } from './restic.js';
+import { type Manifest, manifestsIn, mayHideNewer, readBackup } from './stored-backup.js';
 
 /** A dump has no roles, and its policies name this one. */
 const MAKE_ROLE = `DO $$ BEGIN
@@ -47,7 +47,7 @@ export async function restoreControlPlane(
   const restic = new Restic(config.restic, repository, signal);
   if (!(await restic.exists()))
     throw new DrvsError('NotFound', `there is no backup repository at ${restic.location}`);
-  const manifest = choose(manifestsIn(await restic.snapshots()), backupId);
+  const manifest = await findBackup(restic, backupId);
   const { token, ...tokenRow } = newApiToken();
   await withScratchFolder(config, async (folder) => {
     await mkdir(join(folder, AUDIT_FOLDER), { mode: 0o700 });
@@ -71,6 +71,25 @@ export async function restoreControlPlane(
   });
   const nodes = await namesFrom(config, 'SELECT name FROM node ORDER BY name');
   return { backup: manifest.id, createdAt: manifest.createdAt, nodes, token };
+}
+
+/** An older backup is never taken in place of one that cannot be read, unless it is named. */
+async function findBackup(restic: Restic, id: string | undefined): Promise<Manifest> {
+  const listing = await restic.list();
+  const all = manifestsIn(listing.snapshots);
+  if (listing.unreadable.length === 0) return choose(all, id);
+  const hasCandidate = all.some((each) => each.drvm === null && each.id === (id ?? each.id));
+  const chosen = hasCandidate ? choose(all, id) : undefined;
+  if (chosen && (id !== undefined || !mayHideNewer(listing, all, chosen))) return chosen;
+  const { code, message } = unreadableSnapshots(restic.location, listing.unreadable);
+  const older = chosen ? ` To accept the backup of ${chosen.createdAt}, add --backup ${chosen.id}.` : '';
+  throw new DrvsError(
+    code,
+    `${message}; they may hold the ${id ? 'chosen' : 'newest'} backup of the control plane`,
+    {
+      hint: `Fix the permissions of these files in its folder snapshots/, or put back good copies.${older}`,
+    },
+  );
 }
 
 /** The newest backup of a shared repository may be that of the empty cluster that was set up after the loss. */

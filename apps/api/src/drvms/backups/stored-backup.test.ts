@@ -1,6 +1,14 @@
 import { execFileSync } from 'node:child_process';
 import { randomBytes, randomUUID } from 'node:crypto';
-import { mkdtempSync, readdirSync, readFileSync, readlinkSync, rmSync, statSync } from 'node:fs';
+import {
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  readlinkSync,
+  rmSync,
+  statSync,
+  writeFileSync,
+} from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { Readable } from 'node:stream';
@@ -10,7 +18,8 @@ import fc from 'fast-check';
 import { describeWith } from '../../../../../test/support/requirements.js';
 import { RepositorySetting } from '../../platform/settings/backup-settings.js';
 import { Restic } from './restic.js';
-import { manifestsIn, writeBackup } from './stored-backup.js';
+import { manifestsIn, mayHideNewer, writeBackup } from './stored-backup.js';
+import { unusedImages } from './stored-image.js';
 import { fromTar, toTar } from './tar.js';
 
 const folder = mkdtempSync(join(tmpdir(), 'drvs-archive-'));
@@ -131,4 +140,120 @@ describeWith('restic')('A backup that is interrupted', () => {
     expect(snapshots).toHaveLength(1);
     expect(manifestsIn(snapshots)).toEqual([]);
   }, 120_000);
+});
+
+describe('restic', () => {
+  const id = 'a'.repeat(64);
+  const standIn = (script: string) => {
+    const command = join(folder, `restic-${randomUUID()}`);
+    writeFileSync(command, `#!/bin/sh\n${script}`, { mode: 0o755 });
+    return new Restic(command, { location: folder, password: 'x' }, new AbortController().signal);
+  };
+
+  it('has not removed a snapshot that is still listed, whatever its exit code', async () => {
+    const listing = JSON.stringify([{ id, time: new Date(), hostname: 'drvs' }]);
+    await expect(standIn(`[ "$2" != snapshots ] || echo '${listing}'`).forget([id])).rejects.toThrow(
+      'could not be removed',
+    );
+  });
+
+  it.each([
+    'Fatal: no such repository\nIs there one?',
+    '{"message_type":"exit_error","code":10,"message":"Fatal: no such repository\\nIs there one?"}',
+    '{"message_type":"error","error":{"message":"no such repository"},"during":"archival"}',
+  ])('gives its cause in words for %j', async (stderr) => {
+    await expect(standIn(`printf '%s' '${stderr}' >&2; exit 1`).snapshots()).rejects.toMatchObject({
+      message: `backup repository ${folder}: no such repository`,
+    });
+  });
+
+  it('gets proxies that are set in lower case', async () => {
+    const { no_proxy: before } = process.env;
+    process.env.no_proxy = 'nas.test';
+    const probe = standIn('echo "$no_proxy" >&2; exit 1').probe();
+    if (before === undefined) delete process.env.no_proxy;
+    else process.env.no_proxy = before;
+    await expect(probe).rejects.toThrow(': nas.test');
+  });
+});
+
+describe('Among the snapshots of a repository', () => {
+  const clusterId = randomUUID();
+  const digest = `sha256:${'d'.repeat(64)}`;
+  const image = {
+    digest,
+    snapshot: '11111111',
+    name: 'a',
+    sizeBytes: 1,
+    files: 1,
+    architecture: '',
+    environment: [],
+    source: '',
+    origin: '',
+    commands: [],
+  };
+  const manifestOf = (snapshot: string) => ({
+    ...{
+      format: 1,
+      id: randomUUID(),
+      clusterId,
+      createdAt: '2026-01-02T00:00:00.000Z',
+      isScheduled: true,
+      snapshot,
+      files: 0,
+      bytes: 0,
+    },
+    drvm: {
+      ...{
+        id: randomUUID(),
+        name: 'lab',
+        tenantId: randomUUID(),
+        tenant: 'physics',
+        request: {},
+        placement: {},
+        image,
+      },
+      grants: { outbound: [], cpuWeight: null, diskMiBps: null },
+    },
+  });
+  const snapshotOf = (manifest: object) => ({
+    id: 'f',
+    tags: [`manifest:${Buffer.from(JSON.stringify(manifest)).toString('base64url')}`],
+  });
+  const [first, second] = [manifestOf('aaaaaaaa'), manifestOf('bbbbbbbb')];
+
+  it('an image is removed with the last backup that names it, unless it is in use', () => {
+    const imageOf = (id: string, cluster: string) => ({
+      id,
+      tags: [`image:${digest}`, `cluster:${cluster}`],
+    });
+    const all = [
+      imageOf('11111111', clusterId),
+      imageOf('2', clusterId),
+      imageOf('3', 'other'),
+      ...[first, second].map(snapshotOf),
+    ];
+    const unused = (removed, inUse = [], more = []) =>
+      unusedImages([...all, ...more], removed, clusterId, inUse).map(({ id }) => id);
+    expect(unused([first.id])).toEqual(['2']);
+    expect(unused([first.id, second.id])).toEqual(['11111111', '2']);
+    expect(unused([first.id, second.id], [digest])).toEqual([]);
+    expect(unused([first.id, second.id], [], [snapshotOf({ format: 2 })])).toEqual([]);
+  });
+
+  it('unreadable ones cast doubt only on the backups that they may supersede', () => {
+    const archive = (subject: string, time: string) => ({
+      id: 'c',
+      time: new Date(time),
+      tags: [`backup:${randomUUID()}`, subject],
+    });
+    const hides = (unreadable, ...snapshots) =>
+      mayHideNewer({ snapshots, unreadable }, [first, second], first);
+    expect(hides(['e'], archive('drvm:physics/lab', '2026-01-03'))).toBe(true);
+    expect(
+      hides(['e'], archive('drvm:physics/lab', '2026-01-01'), archive('control-plane', '2026-01-03')),
+    ).toBe(false);
+    expect(hides(['e', 'f'])).toBe(true);
+    expect(hides(['bbbbbbbb0', '111111110'], archive('drvm:physics/lab', '2026-01-03'))).toBe(false);
+  });
 });

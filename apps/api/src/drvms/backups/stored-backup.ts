@@ -1,16 +1,28 @@
 /**
  * A backup in a repository is two restic snapshots, tagged `backup:ID`: the tar archive, then the manifest. restic stores
  * whatever it has read when its input closes, also when the API was killed; so only the manifest says that a backup is complete.
- * The manifest is a tag as well, so that one `restic snapshots` lists all backups.
+ * The manifest is a tag as well, so that one `restic snapshots` lists all backups. It may name a third snapshot, of the DRVM's
+ * image, which backups share (stored-image.ts).
  */
-import { type ArchiveBatch, type ArchiveTotals, DrvsError } from '@drvs/contracts';
+import { type ArchiveBatch, type ArchiveTotals, DrvsError, ImageFacts } from '@drvs/contracts';
 import { z } from 'zod';
-import type { Restic, ResticSnapshot } from './restic.js';
+import type { Listing, Restic, ResticSnapshot } from './restic.js';
 import { fromTar, toTar } from './tar.js';
 
 const ARCHIVE = 'files.tar';
 const ID_TAG = 'backup:';
 const MANIFEST_TAG = 'manifest:';
+
+const SnapshotId = z.string().regex(/^[0-9a-f]{8,64}$/);
+
+export const StoredImage = ImageFacts.extend({
+  snapshot: SnapshotId,
+  name: z.string(),
+  source: z.string(),
+  origin: z.string(),
+  commands: z.array(z.string()),
+});
+export type StoredImage = z.infer<typeof StoredImage>;
 
 export const Manifest = z.object({
   format: z.literal(1),
@@ -19,7 +31,7 @@ export const Manifest = z.object({
   createdAt: z.iso.datetime(),
   isScheduled: z.boolean(),
   /** The restic snapshot of the archive. */
-  snapshot: z.string().regex(/^[0-9a-f]{8,64}$/),
+  snapshot: SnapshotId,
   files: z.int().min(0),
   bytes: z.int().min(0),
   /** Null for the control plane. */
@@ -40,6 +52,12 @@ export const Manifest = z.object({
         cpuWeight: z.int().nullable(),
         diskMiBps: z.int().nullable(),
       }),
+      /** Fields of the request that depend on what else the cluster has: devices, and affinities by id. */
+      bindings: z.record(z.string(), z.array(z.json())).optional(),
+      /** Settings that a restore names and does not apply, in words. */
+      manual: z.record(z.string(), z.string()).optional(),
+      /** Absent with the built-in image, and in backups of 0.2.0. */
+      image: StoredImage.optional(),
     })
     .nullable(),
 });
@@ -60,10 +78,7 @@ export async function writeBackup(
   onProgress: OnProgress,
 ): Promise<Manifest> {
   const createdAt = new Date().toISOString();
-  const tags = [
-    ID_TAG + about.id,
-    about.drvm ? `drvm:${about.drvm.tenant}/${about.drvm.name}` : 'control-plane',
-  ];
+  const tags = [ID_TAG + about.id, subjectTag(about)];
   const count = { files: 0, bytes: 0 };
   const snapshot = await restic.store(ARCHIVE, tags, toTar(counted(batches, totals, onProgress, count)));
   const manifest: Manifest = { format: 1, ...about, ...count, createdAt, snapshot };
@@ -91,12 +106,39 @@ export function manifestsIn(snapshots: readonly ResticSnapshot[]): Manifest[] {
     .sort((a, b) => b.createdAt.localeCompare(a.createdAt));
 }
 
+/**
+ * Whether the unreadable snapshots may be of a backup of the same subject that is newer than `chosen`, and not among `known`.
+ * A single one can only hide a backup whose archive is still listed.
+ */
+export function mayHideNewer(
+  { snapshots, unreadable }: Listing,
+  known: readonly Manifest[],
+  chosen: Manifest,
+): boolean {
+  const unexplained = unreadable.filter((id) => !known.some((manifest) => isDataOf(manifest, id)));
+  if (unexplained.length !== 1) return unexplained.length > 1;
+  const ids = new Set<string | undefined>(known.map(({ id }) => id));
+  return snapshots.some(
+    (snapshot) =>
+      snapshot.tags.includes(subjectTag(chosen)) &&
+      !ids.has(backupIdOf(snapshot)) &&
+      snapshot.time > new Date(chosen.createdAt),
+  );
+}
+
+/** Whether a restore of the backup reads this snapshot. */
+export const isDataOf = ({ snapshot, drvm }: Manifest, id: string): boolean =>
+  id.startsWith(snapshot) || (drvm?.image !== undefined && id.startsWith(drvm.image.snapshot));
+
+const subjectTag = ({ drvm }: Pick<Manifest, 'drvm'>): string =>
+  drvm ? `drvm:${drvm.tenant}/${drvm.name}` : 'control-plane';
+
 export const backupIdOf = (snapshot: ResticSnapshot): string | undefined =>
   z.uuid().safeParse(tagOf(snapshot, ID_TAG)).data;
 
 export const isManifest = (snapshot: ResticSnapshot): boolean => tagOf(snapshot, MANIFEST_TAG) !== undefined;
 
-const tagOf = ({ tags }: ResticSnapshot, prefix: string): string | undefined =>
+export const tagOf = ({ tags }: ResticSnapshot, prefix: string): string | undefined =>
   tags.find((tag) => tag.startsWith(prefix))?.slice(prefix.length);
 
 function parseManifest(tag = ''): Manifest | undefined {

@@ -28,6 +28,7 @@ export const ImageWork = z.object({
 });
 export type ImageWork = z.infer<typeof ImageWork>;
 
+const Deletion = ImageWork.pick({ id: true, name: true }).extend({ digest: z.string().optional() });
 const LogChunk = z.object({ line: z.string() });
 /** How long a node that is away is waited for. */
 const RETRY_MS = 60_000;
@@ -64,8 +65,11 @@ export class ImageExecutor implements StepExecutor {
     const signal = AbortSignal.any([options.signal, options.cancel ?? options.signal]);
     if (context.kind !== 'image.delete')
       return this.#create(ImageWork.parse(context.params), context, signal);
-    const { id, name } = ImageWork.pick({ id: true, name: true }).parse(context.params);
-    for (const node of await imageNodes(this.database.unrestricted)) await this.deleteOn(node, id);
+    const { id, name, digest } = Deletion.parse(context.params);
+    const same =
+      digest === undefined ? [] : await this.database.unrestricted.image.findMany({ where: { digest } });
+    const heirs = same.length > 0 ? same.map((image) => image.id) : undefined;
+    for (const node of await imageNodes(this.database.unrestricted)) await this.deleteOn(node, id, heirs);
     return { result: { image: name } };
   }
 
@@ -77,8 +81,8 @@ export class ImageExecutor implements StepExecutor {
     return { result: {}, settle: async () => {} };
   }
 
-  async deleteOn(node: ImageNode, id: string): Promise<void> {
-    await (await this.links.reach(node.id, node.name)).call('image.delete', { id });
+  async deleteOn(node: ImageNode, id: string, heirs?: string[]): Promise<void> {
+    await (await this.links.reach(node.id, node.name)).call('image.delete', { id, heirs });
   }
 
   async #create(work: ImageWork, context: OperationContext, signal: AbortSignal): Promise<StepOutcome> {

@@ -49,5 +49,5 @@ export async function imageViews(tx: Transaction, rows: readonly ImageRow[]): Pr
 export const nameTaken = (tenant: string, name: string): DrvsError =>
   new DrvsError('AlreadyExists', `the department ${tenant} has an image named ${name}`, {
     field: 'name',
-    hint: 'Choose another name, or delete that image first.',
+    hint: 'Choose another name. The same archive under another name also repairs an image whose files are missing.',
   });

@@ -154,14 +154,14 @@ export class ImagesService {
           'StateConflict',
           `the image ${name} is used by ${drvms.slice(0, 10).join(', ')}`,
           {
-            hint: 'Delete those DRVMs first.',
+            hint: 'It stays while they exist. If its files are missing, it need not be deleted: see `drvs doctor`.',
             details: { drvms },
           },
         );
       }
       await imageRepository.remove(tx, id);
       const [kind, subject, by] = ['image.delete', `image/${name}`, actorLabel(actor)] as const;
-      const params = { id, name };
+      const params = { id, name, digest };
       const operation = await this.operations.start(tx, {
         kind,
         subject,

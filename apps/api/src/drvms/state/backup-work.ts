@@ -13,7 +13,12 @@ export const BackupWork = z.object({
   isScheduled: z.boolean().optional(),
   verify: z.boolean().optional(),
   ifLost: z.boolean().optional(),
+  ifNewest: z.boolean().optional(),
   withGrants: z.boolean().optional(),
+  /** The id of the image that was recorded for a new DRVM. */
+  newImage: z.uuid().optional(),
+  /** The settings of the backup that a new DRVM did not get. */
+  warnings: z.array(z.string()).optional(),
   wantedBefore: z.enum(['running', 'stopped']).nullish(),
 });
 export type BackupWork = z.infer<typeof BackupWork>;

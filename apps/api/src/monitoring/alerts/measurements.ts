@@ -29,8 +29,9 @@ export const METRIC_MEANING: Readonly<Record<AlertMetric, string>> = {
   'drvm.unprotected': '1 while a DRVM with replicas would not survive the loss of one node, else 0',
   'operation.failed': 'operations that failed within 15 minutes',
   'power.failed': 'failed power actions within 15 minutes',
-  'backup.failed': '1 while the latest backup or prune has failed, plus the backups found damaged',
   'checkpoint.failed': 'tasks of a DRVM whose periodic checkpoints have never succeeded, or keep failing',
+  'backup.failed':
+    '1 while the latest backup or prune has failed, plus the backups found damaged and the unreadable snapshots',
   'webhook.dead': 'dead deliveries that have not been redelivered',
   'certificate.expiry': 'whole days until a certificate or an authority expires',
   'database.restored': '1 while a restored database awaits confirmation',
@@ -74,6 +75,8 @@ const SQL: Readonly<Record<Exclude<AlertMetric, 'drvm.unprotected' | 'certificat
       UNION ALL
       SELECT coalesce('drvm/' || b.tenant || '/' || b.drvm, 'control-plane'), t.id, b.drvm_id
       FROM backup b LEFT JOIN tenant t ON t.id = b.tenant_id WHERE b.damage IS NOT NULL AND NOT b.is_foreign
+      UNION ALL
+      SELECT 'backups', NULL, NULL FROM backup_state, unnest(unreadable_snapshots)
     ) faults GROUP BY subject, tenant_id`,
   'database.restored': `SELECT DISTINCT 'cluster' AS subject, NULL::text AS tenant_id, 1::float8 AS value
     FROM database_restore WHERE confirmed_at IS NULL`,

@@ -101,6 +101,13 @@ export async function checkRedis(url: string): Promise<Verdict> {
 }
 
 export async function checkBackups(tx: Transaction, nowMs: number): Promise<Verdict> {
+  const { unreadableSnapshots } = await tx.backupState.findFirstOrThrow();
+  if (unreadableSnapshots.length > 0) {
+    return failed(
+      `restic cannot read the snapshots ${someOf(unreadableSnapshots.map((id) => id.slice(0, 8)))}`,
+      'Run `drvs backup repository scan`, which says how to repair them.',
+    );
+  }
   const last = await lastBackups(tx);
   const sinceMs = nowMs - BACKUP_WARNING_DAYS * DAY_MS;
   const drvms = await tx.drvm.findMany({

@@ -9,6 +9,7 @@ import { Database } from '../../platform/database/database.js';
 import { eachAtMost } from '../../platform/jobs/each-at-most.js';
 import { checkBackups, checkCertificates, checkDatabase, checkRedis, checkTls } from './cluster-checks.js';
 import type { Verdict } from './findings.js';
+import { checkImages } from './image-check.js';
 import { agentIsDown, type CheckedNode, checkDownNode, checkNode } from './node-checks.js';
 
 const NODES_AT_ONCE = 32;
@@ -40,6 +41,7 @@ export class DiagnosisService {
         certificates: await checkCertificates(tx, Date.now()),
         tls: await checkTls(tx),
         backups: await checkBackups(tx, Date.now()),
+        images: await checkImages(tx, this.links),
       }),
       ...(await this.#ofNodes()),
     ];

@@ -1,10 +1,11 @@
 /**
- * Serves ImageMethods. Every source ends in the converter, whose output goes to the pool:
+ * Serves ImageMethods. Every source of a new image ends in the converter, whose output goes to the pool:
  *
  *     upload ─────────────────┐
  *     registry ──pull──▶ layout ──▶ converter ──▶ pool
  *     base ──build──▶ root ───┘
  */
+import { createHash } from 'node:crypto';
 import { createReadStream, existsSync } from 'node:fs';
 import { mkdir, open, readdir, rm, stat } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -27,6 +28,7 @@ import { pull } from './pull.js';
 import { runConverter } from './run-converter.js';
 
 type Creation = z.output<(typeof ImageMethods)['image.create']['params']>;
+type Restoration = z.output<(typeof ImageMethods)['image.restore']['params']>;
 
 /** An upload whose operation never came, or was cancelled while it was queued. */
 const UPLOAD_KEPT_MS = 6 * 3_600_000;
@@ -40,7 +42,7 @@ export class ImageJobs {
   constructor(
     private readonly folder: string,
     private readonly converterMain: string,
-    private readonly store: ImageStore,
+    readonly store: ImageStore,
     private readonly host: LinuxHost,
     private readonly nodeCpuMilli: number,
   ) {}
@@ -76,10 +78,38 @@ export class ImageJobs {
     });
   }
 
-  delete(id: string, signal: AbortSignal): Promise<void> {
+  delete(id: string, signal: AbortSignal, heirs: string[] = []): Promise<void> {
     return this.#inTurn(id, async () => {
       await rm(this.#uploadOf(id), { force: true });
-      await this.store.pool.remove(id, signal);
+      await this.store.pool.remove(id, signal, heirs);
+    });
+  }
+
+  async missing(digests: string[], verify: boolean, signal: AbortSignal): Promise<string[]> {
+    const { pool } = this.store;
+    const stored = await pool.digests(signal);
+    const missing: string[] = [];
+    for (const digest of digests)
+      if (!stored.has(digest) || (verify && !(await pool.isIntact(digest, signal)))) missing.push(digest);
+    return missing;
+  }
+
+  read(digest: string, context: RpcContext): Promise<void> {
+    return this.store.pool.readChecked(digest, (bytes) => context.chunk({}, bytes), context.signal);
+  }
+
+  restore({ upload, id, digest }: Restoration, signal: AbortSignal): Promise<void> {
+    return this.#inTurn(id, async () => {
+      const archive = this.#uploadOf(upload);
+      try {
+        const hash = createHash('sha256');
+        for await (const chunk of createReadStream(archive, { signal })) hash.update(chunk);
+        if (`sha256:${hash.digest('hex')}` !== digest)
+          throw new DrvsError('BackupDamaged', `the image in the backup does not match its digest ${digest}`);
+        await this.store.pool.store(id, digest, archive, signal);
+      } finally {
+        await rm(archive, { force: true });
+      }
     });
   }
 

@@ -2,7 +2,8 @@
  * Stored images: `<pool>/images/<digest>.<image id>.tar`. Images with one digest are hard links to one file, so the file
  * system counts its users. Only child processes touch the pool, as it may hang.
  */
-import { randomUUID } from 'node:crypto';
+import { createHash, randomUUID } from 'node:crypto';
+import { text } from 'node:stream/consumers';
 import { DrvsError } from '@drvs/contracts';
 import { type Child, startChild } from './child.js';
 
@@ -20,7 +21,24 @@ sync .`;
 /** The newest copy: an image whose file was damaged is repaired by importing it again. */
 const READ = `file=$(ls -t "$1"/images/"$2".*.tar 2>/dev/null | head -n 1)
 [ -n "$file" ] && exec cat "$file"; echo '${MISSING}' >&2; exit 1`;
-const REMOVE = `cd "$1" && rm -f images/*."$2".tar images/."$2".*.part`;
+const LIST = `cd "$1" && if [ -e images ]; then ls images; fi`;
+/** $2: the id; the rest: its heirs. One whose own file was lost has been served by this one. */
+const REMOVE = `set -e; cd "$1"; id=$2; shift 2
+for file in images/*."$id".tar; do
+  [ -e "$file" ] || continue
+  for heir; do name="\${file%%.*}.$heir.tar"; [ -e "$name" ] || ln "$file" "$name" || cp "$file" "$name"; done
+done
+rm -f images/*."$id".tar images/."$id".*.part`;
+const REMEDY =
+  'Restore it with `drvs backup restore DRVM --lost`, or import the same archive again under another name.';
+
+const missingImage = (pool: string, digest: string): DrvsError =>
+  new DrvsError('NotFound', `the storage pool ${pool} has no image ${digest}`, {
+    hint: `Check that the right pool is mounted. ${REMEDY}`,
+  });
+
+export const damagedImage = (digest: string): DrvsError =>
+  new DrvsError('StorageDamaged', `the image ${digest} is damaged in the storage pool`, { hint: REMEDY });
 
 export const hexOf = (digest: string): string => digest.slice('sha256:'.length);
 
@@ -37,8 +55,41 @@ export class ImagePool {
     return this.#run(READ, [hexOf(digest)], signal);
   }
 
-  async remove(id: string, signal: AbortSignal): Promise<void> {
-    await this.#run(REMOVE, [id], signal).done;
+  /** What `take` got is the archive only if this resolves. @throws DrvsError NotFound, StorageDamaged */
+  async readChecked(digest: string, take: (bytes: Buffer) => unknown, signal: AbortSignal): Promise<void> {
+    const { process, done } = this.read(digest, signal);
+    const hash = createHash('sha256');
+    for await (const chunk of process.stdout!) {
+      hash.update(chunk);
+      await take(chunk);
+    }
+    await done;
+    if (`sha256:${hash.digest('hex')}` !== digest) throw damagedImage(digest);
+  }
+
+  async isIntact(digest: string, signal: AbortSignal): Promise<boolean> {
+    try {
+      await this.readChecked(digest, () => {}, signal);
+      return true;
+    } catch (error) {
+      if (['NotFound', 'StorageDamaged'].includes(DrvsError.from(error).code)) return false;
+      throw error;
+    }
+  }
+
+  /** @throws DrvsError NotFound */
+  async require(digest: string, signal: AbortSignal): Promise<void> {
+    if (!(await this.digests(signal)).has(digest)) throw missingImage(this.folder(), digest);
+  }
+
+  async digests(signal: AbortSignal): Promise<Set<string>> {
+    const { process, done } = this.#run(LIST, [], signal);
+    const [names] = await Promise.all([text(process.stdout!), done]);
+    return new Set(Array.from(names.matchAll(/^([0-9a-f]{64})\..*\.tar$/gm), ([, hex]) => `sha256:${hex}`));
+  }
+
+  async remove(id: string, signal: AbortSignal, heirs: string[] = []): Promise<void> {
+    await this.#run(REMOVE, [id, ...heirs], signal).done;
   }
 
   #run(script: string, args: string[], signal: AbortSignal): Child {
@@ -46,11 +97,7 @@ export class ImagePool {
     const child = startChild('/bin/sh', ['-c', script, 'sh', pool, ...args], { signal });
     const done = child.done.catch((error: Error) => {
       signal.throwIfAborted();
-      if (error.message === MISSING) {
-        throw new DrvsError('NotFound', `the storage pool ${pool} has no image sha256:${args[0]}`, {
-          hint: 'Import the same archive again, or use nodes with the pool that holds it.',
-        });
-      }
+      if (error.message === MISSING) throw missingImage(pool, `sha256:${args[0]}`);
       const isFull = /No space left|quota exceeded/i.test(error.message);
       throw new DrvsError(
         isFull ? 'InsufficientResources' : 'StateConflict',

@@ -14,7 +14,7 @@ import { DrvsError, ImageDigest, ImageFacts } from '@drvs/contracts';
 import { z } from 'zod';
 import { removeFolder, startChild } from './child.js';
 import { UNPACKER_UID } from './host-users.js';
-import { hexOf, type ImagePool } from './image-pool.js';
+import { damagedImage, hexOf, type ImagePool } from './image-pool.js';
 import { ARCHITECTURE, otherPlatform } from './manifests.js';
 
 const UNPACK_WITHIN_MS = 30 * 60_000;
@@ -32,6 +32,11 @@ export class ImageStore {
   /** Unpacks the image at its first use. Mount the folder read-only. */
   async rootOf(digest: string): Promise<string> {
     return join(await this.#folderOf(digest), 'root');
+  }
+
+  /** Quick, so that a start is refused at once. @throws DrvsError NotFound */
+  async require(digest: string, signal: AbortSignal): Promise<void> {
+    if (!existsSync(join(this.folder, hexOf(digest)))) await this.pool.require(digest, signal);
   }
 
   /** `NAME=value`. */
@@ -72,11 +77,7 @@ export class ImageStore {
     const failure = await tar.done.catch((error: Error) => error);
     stdout!.unpipe().resume();
     await source.done;
-    if (`sha256:${hash.digest('hex')}` !== digest) {
-      throw new DrvsError('StorageDamaged', `the image ${digest} is damaged in the storage pool`, {
-        hint: 'Import the same archive again, under any name.',
-      });
-    }
+    if (`sha256:${hash.digest('hex')}` !== digest) throw damagedImage(digest);
     if (failure) {
       throw new DrvsError('StateConflict', `the image cannot be unpacked: ${failure.message}`, {
         hint: "Check the free space of the node's disk.",

@@ -293,7 +293,57 @@ test('an archive with changed bytes never fails in another way than by a refusal
   );
 });
 
+describe("A layer's whiteouts", () => {
+  const FOLDER = { type: 'directory' };
+  const lower = { 't/f': '', 't/g': '', 't/u/h': '', 'usr/lib/a': '', lib: symlink('usr/lib'), file: '' };
+  const permutations = (items) =>
+    items.length < 2
+      ? [items]
+      : items.flatMap((item, at) => permutations(items.toSpliced(at, 1)).map((rest) => [item, ...rest]));
+  const T = 't t/f t/g t/u t/u/h';
+
+  test.each([
+    [{ '.wh.t': '', 't/.wh.f': '' }, T, ''],
+    [{ '.wh.t': '', 't/u/.wh.h': '', 't/.wh..wh..opq': '' }, T, ''],
+    [{ '.wh.t': '', 't/.wh.f': '', 't/new': '' }, 't/f t/g t/u t/u/h', 't/new'],
+    [{ '.wh.t': '', t: FOLDER, 't/.wh.f': '' }, 't/f t/g t/u t/u/h', ''],
+    [{ 't/.wh..wh..opq': '', 't/u/.wh.h': '', 't/f': 'new' }, 't/g t/u t/u/h', ''],
+    [{ t: 'now a file', 't/.wh.f': '' }, 't/f t/g t/u t/u/h', ''],
+    [{ t: symlink('usr/lib'), 't/.wh.a': '' }, 't/f t/g t/u t/u/h', ''],
+    [{ '.wh.lib': '', 'lib/.wh.a': '' }, 'lib', ''],
+    [{ '.wh.lib': '', 'lib/b': '' }, '', 'lib/b'],
+    [{ lib: FOLDER, 'lib/.wh..wh..opq': '' }, '', ''],
+    [{ '.wh.file': '', 'file/.wh.x': '', 'file/y': '' }, '', 'file/y'],
+    [{ '.wh.file': '', moved: { type: 'link', linkname: 'file' } }, 'file', 'moved'],
+    [{ 'new/.wh..wh..opq': '', '.wh.none': '' }, '', 'new'],
+  ])('%j have the same effect in any order', async (entries, removed, added) => {
+    const base = await rootWith(lower);
+    const pathsAfter = async (...layers) => {
+      const { digest } = await converted(tarOf(ociLayout([base, ...layers])));
+      const names = execFileSync('tar', ['-tf', archivePath], { encoding: 'utf8' });
+      return { digest, paths: Array.from(names.matchAll(/^root\/(.+?)\/?$/gm), ([, path]) => path).sort() };
+    };
+    const kept = (await pathsAfter()).paths.filter((path) => !removed.split(' ').includes(path));
+    const results = [];
+    for (const order of permutations(Object.entries(entries)))
+      results.push(await pathsAfter(await tarOf(order)));
+    const expected = { digest: results[0].digest, paths: [...kept, ...(added ? [added] : [])].sort() };
+    expect(results).toEqual(results.map(() => expected));
+  });
+});
+
 describe('The store', () => {
+  test('keeps the file of a deleted image for another of that digest, whose own was lost', async () => {
+    const { store, digest, files } = await stored(rootWith({}));
+    await store.pool.remove('first', signal, ['heir']);
+    expect(files()).toEqual([expect.stringMatching(/\.heir\.tar$/)]);
+    expect(await store.pool.digests(signal)).toEqual(new Set([digest]));
+    expect(await store.pool.isIntact(digest, signal)).toBe(true);
+    fs.appendFileSync(files()[0], 'x');
+    expect(await store.pool.isIntact(digest, signal)).toBe(false);
+    expect(await new ImagePool(newFolder).digests(signal)).toEqual(new Set());
+  });
+
   test('keeps equal images once, until the last of them is deleted', async () => {
     const { store, digest, files } = await stored(rootWith({}));
     await store.pool.store('second', digest, archivePath, signal);

@@ -1,11 +1,12 @@
 /** Serves backups and restores of /home, one of each at a time. */
 import { join } from 'node:path';
 import { DrvsError, withBody } from '@drvs/contracts';
+import { checkImport, requireFreeBytes } from '../../driver/import-check.js';
 import type { ArchiveMethods, Reply } from '../../driver/methods.js';
 import { Directory, unless } from './directory.js';
 import { fileError } from './file-errors.js';
 import { HomeExport } from './home-export.js';
-import { HomeImport } from './home-import.js';
+import { HomeImport, requireWithinDisk } from './home-import.js';
 import { COMMITTED, commitStaged, FILLING, rollForward } from './home-replacement.js';
 import type { HomeUsage } from './home-usage.js';
 import { HOME, type HomeFolder } from './lookup.js';
@@ -17,6 +18,7 @@ const IDLE_MS = 20 * 60_000;
 const IMPORTS = 'import';
 /** On MooseFS, restored files need the flags that those created in /home inherit. */
 const INHERIT_FLAGS = `cd "$1" && [ ! -e "$(stat -c %m .)/.masterinfo" ] || mfscopyeattr home "state/${IMPORTS}/$2"`;
+const FREE_BLOCKS = `stat -f -c '%a %S' "$1/state"`;
 
 export class HomeArchives {
   #export: { session: string; tree: HomeExport; sequence: number; idle: NodeJS.Timeout } | null = null;
@@ -42,6 +44,14 @@ export class HomeArchives {
       if (this.#export?.session === session) this.#endExport();
       return {};
     },
+    'archive.checkImport': ({ bytes, dataBytes }) =>
+      checkImport(async () => {
+        // A quota counts the length of a file, with its holes.
+        requireWithinDisk(this.usage, this.usage.hasQuota ? bytes : dataBytes);
+        const { code, line } = await this.access.command(FREE_BLOCKS, this.home.folder);
+        const [blocks = 0, blockBytes = 0] = line.split(' ').map(Number);
+        if (code === 0) requireFreeBytes(this.access.pool, blocks * blockBytes, dataBytes);
+      }),
     'archive.beginImport': async ({ session }) => {
       this.#endImport();
       await this.recover();

@@ -122,15 +122,19 @@ export class HomeImport {
 
   #count(bytes: number): void {
     this.#bytes += bytes;
-    if (this.#bytes <= this.usage.limitBytes) return;
-    throw new DrvsError(
-      'InsufficientResources',
-      `the backup has more than the ${this.usage.limitBytes} bytes of the DRVM's disk`,
-      {
-        hint: 'Give the DRVM more disk (`drvs drvm resize`), or restore it as a new one (--as NAME --disk SIZE).',
-      },
-    );
+    requireWithinDisk(this.usage, this.#bytes);
   }
+}
+
+export function requireWithinDisk({ limitBytes }: HomeUsage, bytes: number): void {
+  if (bytes <= limitBytes) return;
+  throw new DrvsError(
+    'InsufficientResources',
+    `the backup has more than the ${limitBytes} bytes of the DRVM's disk`,
+    {
+      hint: 'Give the DRVM more disk (`drvs drvm resize`), or restore it as a new one (--as NAME --disk SIZE).',
+    },
+  );
 }
 
 function* dataRanges(bytes: Uint8Array): Generator<[from: number, to: number]> {

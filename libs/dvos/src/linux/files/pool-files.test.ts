@@ -363,3 +363,23 @@ describe('a backup', () => {
     expect(lab.sh('ls; cat a')).toBe(expected);
   });
 });
+
+test("a restore is checked beforehand against the DRVM's disk, without holes, and the pool's free space", async () => {
+  const check = async (drvm, bytes, dataBytes) =>
+    (
+      await drvm.call('archive.checkImport', {
+        files: 1,
+        bytes,
+        dataBytes,
+        localBytes: dataBytes,
+        node: 'node1',
+      })
+    ).refusal;
+  expect(await check(lab, 2 ** 40, 1)).toBeUndefined();
+  expect(await check(lab, 2 ** 31, 2 ** 31)).toMatchObject(
+    failure('InsufficientResources', "of the DRVM's disk"),
+  );
+  expect(await check(new Drvm(2, 2 ** 21), 2 ** 50, 2 ** 50)).toMatchObject(
+    failure('InsufficientResources', 'is too full'),
+  );
+});

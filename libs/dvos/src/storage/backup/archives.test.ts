@@ -8,6 +8,7 @@ import { HostFileStore } from '../vfs/host-store.js';
 import { resize } from '../vfs/link.js';
 import { VfsServer } from '../vfs/main.js';
 import { AskedVfs } from '../vfs/testing/asked-vfs.js';
+import { Archives } from './archives.js';
 import { TreeExport } from './tree-export.js';
 
 const opened = [];
@@ -146,6 +147,20 @@ describe('An import', () => {
     expect(() => imported(open(undefined, 1_000_000), exported(sample()))).toThrow(
       'the backup has 1800000 bytes',
     );
+  });
+
+  it("is checked beforehand against the disk, the node's free space and the folder of snapshots", async () => {
+    const { control, state, folder } = open();
+    const check = async (more) => {
+      const params = { files: 1, bytes: 1, dataBytes: 1, localBytes: 1, node: 'node1', ...more };
+      return (await new Archives(state, folder).methods(control)['archive.checkImport'](params)).refusal
+        ?.message;
+    };
+    expect(await check({})).toBeUndefined();
+    expect(await check({ bytes: 2 ** 31 })).toMatch('the backup has');
+    expect(await check({ localBytes: 2 ** 50 })).toMatch('the disk of node1 is too full');
+    control.writeFile('/.snapshots', Buffer.alloc(0));
+    expect(await check({})).toMatch('is not a directory');
   });
 
   it.each(['../x', '/x', 'dev', 'home', 'home/..', 'home/a/dangling/x', 'x'.repeat(256)])(

@@ -1,8 +1,11 @@
 import { DrvsError, withBody } from '@drvs/contracts';
+import { checkImport, requireFreeBytes } from '../../driver/import-check.js';
 import type { ArchiveMethods, Reply } from '../../driver/methods.js';
 import type { VfsControl } from '../vfs/control.js';
+import { hostFiles } from '../vfs/host-files.js';
 import type { VfsState } from '../vfs/state.js';
 import { TreeExport } from './tree-export.js';
+import { requireImportable } from './tree-import.js';
 
 /** An export whose reader is silent for this long is ended: its API process has died. */
 const IDLE_MS = 20 * 60_000;
@@ -29,6 +32,11 @@ export class Archives {
         if (this.#export?.session === session) this.close();
         return {};
       },
+      'archive.checkImport': ({ node, localBytes, ...totals }) =>
+        checkImport(() => {
+          requireImportable(this.vfs, totals);
+          requireFreeBytes(node, hostFiles.free(this.folder), localBytes);
+        }),
       'archive.beginImport': async (params) => {
         control.importArchive({ step: 'begin', ...params });
         return {};

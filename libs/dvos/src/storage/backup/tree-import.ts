@@ -28,8 +28,8 @@ export function importStep(vfs: VfsState, step: ImportStep): void {
   else commit(vfs, step.session);
 }
 
-function begin(vfs: VfsState, session: string, { files, bytes }: ArchiveTotals): void {
-  sweepSnapshots(vfs);
+/** @throws DrvsError when the tree has no place for an archive */
+export function requireImportable(vfs: VfsState, { files, bytes }: ArchiveTotals): void {
   const { root, count } = vfs.tree;
   if (bytes > vfs.limitBytes) {
     throw new DrvsError(
@@ -47,11 +47,18 @@ function begin(vfs: VfsState, session: string, { files, bytes }: ArchiveTotals):
       { hint: 'Remove files or snapshots first, or restore it as a new DRVM (--as NAME).' },
     );
   }
-  const snapshots = root.entries!.get(SNAPSHOTS)?.inode ?? make(vfs, root, SNAPSHOTS, FILE_DIRECTORY);
-  if (!snapshots.entries)
+  const snapshots = root.entries!.get(SNAPSHOTS)?.inode;
+  if (snapshots && !snapshots.entries)
     throw new DrvsError('StateConflict', `/${SNAPSHOTS} is not a directory`, {
       hint: 'Rename or remove it.',
     });
+}
+
+function begin(vfs: VfsState, session: string, totals: ArchiveTotals): void {
+  sweepSnapshots(vfs);
+  requireImportable(vfs, totals);
+  const { root } = vfs.tree;
+  const snapshots = root.entries!.get(SNAPSHOTS)?.inode ?? make(vfs, root, SNAPSHOTS, FILE_DIRECTORY);
   make(vfs, snapshots, UNFINISHED + session, FILE_DIRECTORY);
 }
 
