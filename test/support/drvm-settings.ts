@@ -33,9 +33,9 @@ export const NOT_SETTINGS = {
     storageVersion adoptedGeneration replicaReport isReleased suspendedAt startRefusedAt stops awaitsRestore nextSliceIndex createdAt`),
   Slice:
     list(`id drvmId tenantId nodeId index heldCpuMilli heldMemoryMiB heldDiskGiB heldNetworkMbps heldSince isReleased
-    chargedCpuMilli chargedMemoryMiB chargedHeldCpuMilli chargedHeldMemoryMiB specGeneration appliedGeneration leaving isHome isInStep
+    chargedCpuMilli chargedMemoryMiB chargedHeldCpuMilli chargedHeldMemoryMiB specGeneration termsGeneration appliedGeneration leaving isHome isInStep
     retiring host port certificate containerState containerDetail containerVersion isStorageLost reportedAt isolation usedCpuMilli
-    usedMemoryMiB processes idleSince`),
+    usedMemoryMiB processes failingCheckpoints idleSince`),
   NewDrvm: list('candidate whenFull dryRun'),
   // A seat and its deliveries belong to a course, and stay with the original.
   tables:
