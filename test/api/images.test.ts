@@ -119,7 +119,9 @@ test('a department sees, uses and deletes only its own images', async () => {
   await succeeds(pull(chemistry, 'base'));
   expect(await refusal(admin.get('/images/base'))).toMatch(/^InvalidInput: several departments/);
   await succeeds(admin.delete('/images/physics~base'));
-  expect(requestsOf('image.delete')).toEqual([{ method: 'image.delete', id }]);
+  expect(requestsOf('image.delete')).toEqual([
+    { method: 'image.delete', id, heirs: [(await db.image.findFirstOrThrow()).id] },
+  ]);
   expect([await namesFor(physics), await namesFor(chemistry)]).toEqual([[], ['base']]);
   const recorded = { where: { tenantId: started.tenantId }, orderBy: { id: 'asc' } };
   expect((await db.event.findMany(recorded)).map(({ kind }) => kind)).toEqual([

@@ -3,6 +3,8 @@ import { randomBytes } from 'node:crypto';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { afterAll, beforeAll, expect, it, jest } from '@jest/globals';
+import { Restic } from '../../apps/api/src/drvms/backups/restic.js';
+import { backupIdOf, isManifest } from '../../apps/api/src/drvms/backups/stored-backup.js';
 import { putFile, succeed } from '../support/drvm-files.js';
 import { symlink, tarOf } from '../support/image-archives.js';
 import { startLinuxStack } from '../support/linux-stack.js';
@@ -50,18 +52,41 @@ describeAsRoot('Backups on real nodes', () =>
       });
       await putFile(stack, 'lab', '/home/thesis', 'home\n');
       await stack.json(...words('backup create --all --verify'));
+      const newest = await stack.json(...words('backup create --all'));
+      const location = `${stack.data}-backups`;
+      const snapshots = await new Restic('restic', { location }, new AbortController().signal).snapshots();
+      /** Damages the archive or the manifest of a newest backup; a second call repairs it. */
+      const flipBit = (kind: string, isOfManifest: boolean) => {
+        const { id } = newest.find((backup) => backup.kind === kind);
+        const found = snapshots.find((each) => backupIdOf(each) === id && isManifest(each) === isOfManifest);
+        const path = join(location, 'snapshots', found.id);
+        const bytes = readFileSync(path);
+        bytes[0] ^= 1;
+        writeFileSync(path, bytes);
+      };
 
       await stack.drvs(...words('down --purge --yes --data'), stack.data);
       const up = words(`up --detach --no-portal --port ${new URL(stack.url).port} --data`);
-      expect(await stack.drvs(...up, stack.data, '--restore', `${stack.data}-backups`)).toMatchObject({
-        code: 0,
+      const restore = () => stack.drvs(...up, stack.data, '--restore', location);
+      flipBit('control-plane', true);
+      expect(await restore()).toMatchObject({
+        code: 1,
+        stderr: expect.stringMatching(/cannot read 1 of[\s\S]*add --backup/),
       });
+      flipBit('control-plane', true);
+      flipBit('drvm', false);
+      expect(await restore()).toMatchObject({ code: 0 });
       expect(await imageCheck()).toMatchObject({
         status: 'failed',
         remedy: expect.stringContaining('--lost'),
       });
+      expect(await stack.drvs(...words('backup restore --lost'))).toMatchObject({
+        code: 1,
+        stderr: expect.stringContaining('is damaged'),
+      });
+      flipBit('drvm', false);
       expect(await stack.json(...words('backup restore --lost'))).toMatchObject([
-        { isRestored: true, image: 'base' },
+        { isRestored: true, backup: newest[0].id },
       ]);
       await untilRunning(stack, 'lab');
       expect(await stack.drvs(...words('run lab cat /motd /home/thesis'))).toMatchObject({

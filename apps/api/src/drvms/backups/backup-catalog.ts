@@ -172,11 +172,17 @@ export class BackupCatalog {
 
   /**
    * Reads all of a backup and records the result. @returns its bytes without holes
-   * @param isImageKnown an image that was verified within the last hour is not read again
+   * @param image `recent`: one that was verified within the last hour is not read again. `skip`: a restore may not need it
    * @throws DrvsError BackupDamaged, BackupFailed
    */
-  async verify(restic: Restic, id: string, onProgress: OnProgress, isImageKnown = false): Promise<number> {
+  async verify(
+    restic: Restic,
+    id: string,
+    onProgress: OnProgress,
+    image: 'read' | 'recent' | 'skip' = 'read',
+  ): Promise<number> {
     const manifest = await this.manifest(id);
+    const copy = manifest.drvm?.image;
     let dataBytes = 0;
     const readAll = async (): Promise<void> => {
       dataBytes = 0;
@@ -188,7 +194,7 @@ export class BackupCatalog {
         },
         onProgress,
       );
-      if (manifest.drvm?.image) await this.verifyImage(restic, manifest.drvm.image, isImageKnown);
+      if (copy && image !== 'skip') await this.verifyImage(restic, copy, image === 'recent');
     };
     const read = (): Promise<string | null> =>
       readAll().then(
@@ -201,6 +207,7 @@ export class BackupCatalog {
       );
     // Readers take no lock, so a prune may have repacked the data under the first attempt.
     const damage = (await read()) && (await read());
+    if (damage === null && copy && image === 'skip') return dataBytes;
     await this.database.unrestricted.backup.updateMany({
       where: { id },
       data: { verifiedAt: new Date(), damage },

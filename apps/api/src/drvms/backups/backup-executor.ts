@@ -154,7 +154,8 @@ export class BackupExecutor implements StepExecutor<BackupPlannedStep> {
     let dataBytes: number | undefined;
     if (isWanted) {
       const onProgress = step.progress(isNew ? 0.5 : 0, context.kind === 'drvm.restore' ? 1 / 3 : 1);
-      dataBytes = await this.catalog.verify(await this.catalog.open(step.signal), backup, onProgress, isNew);
+      const image = context.kind === 'drvm.restore' ? 'skip' : isNew ? 'recent' : 'read';
+      dataBytes = await this.catalog.verify(await this.catalog.open(step.signal), backup, onProgress, image);
     }
     const { files, bytes, drvm } = await this.catalog.manifest(backup);
     const subject = drvm?.name ?? CONTROL_PLANE;

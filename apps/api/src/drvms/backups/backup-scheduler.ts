@@ -76,12 +76,13 @@ export class BackupScheduler extends RecurringService {
     return false;
   }
 
-  /** All but those that have stayed stopped since a verified backup. */
+  /** All but those that have stayed stopped since a verified backup that has their image. */
   async #changedDrvms(): Promise<string[]> {
     const rows = await this.database.unrestricted.$queryRaw<{ id: string }[]>`
       SELECT d.id::text FROM drvm d
       WHERE d.wanted_state = 'running' OR NOT EXISTS (
-        SELECT FROM backup b WHERE b.verified_at IS NOT NULL AND b.damage IS NULL AND b.id = (
+        SELECT FROM backup b WHERE b.verified_at IS NOT NULL AND b.damage IS NULL
+          AND (d.image IS NULL OR b.manifest #> '{drvm,image}' IS NOT NULL) AND b.id = (
           SELECT o.id FROM operation o WHERE o.drvm_id = d.id AND o.kind LIKE 'drvm.%' ORDER BY o.ended_at DESC LIMIT 1))
       ORDER BY d.id`;
     return rows.map(({ id }) => id);

@@ -39,7 +39,7 @@ export async function loadBackup(
         skipped: 'it has its files',
       };
     if (step.work.ifNewest) await catalog.refuseIfNewerIsHidden(manifest, step.signal);
-    dataBytes = await catalog.verify(restic, manifest.id, step.progress(0, 1 / 3), true);
+    dataBytes = await catalog.verify(restic, manifest.id, step.progress(0, 1 / 3), 'skip');
   }
   if (isNew) {
     await step.updateDrvm({ awaitsRestore: true, ...(step.work.withGrants && manifest.drvm?.grants) });
