@@ -294,7 +294,8 @@ describeWith('restic')('A backup', () => {
       await db.backup.delete({ where: { id: newest } });
       expect((await restore(backup, { ifNewest: true })).body.detail).toMatch(/^a newer backup than/);
       writeFileSync(path, intact);
-      expect((await admin.post('/backups/repository/scan', {})).expect(200).unreadableSnapshots).toEqual([]);
+      expect((await restore(backup, { ifNewest: true })).body.detail).toContain(`a newer backup, ${newest}`);
+      expect((await admin.get('/backups/repository')).expect(200).unreadableSnapshots).toEqual([]);
       expect(await db.backup.count({ where: { id: newest } })).toBe(1);
       expect(await measure(db, 'backup.failed')).toEqual([]);
     });

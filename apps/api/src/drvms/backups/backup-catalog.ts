@@ -133,11 +133,24 @@ export class BackupCatalog {
     return snapshots;
   }
 
-  /** @throws DrvsError BackupFailed when the repository may hold a newer backup of the same DRVM that cannot be listed */
-  async refuseIfNewerIsHidden(chosen: Manifest, signal: AbortSignal): Promise<void> {
-    if ((await this.state()).unreadableSnapshots.length === 0) return;
+  /** Scans, as the table may come from an older database. @throws DrvsError StateConflict, BackupFailed */
+  async requireNewest(chosen: Manifest, signal: AbortSignal): Promise<void> {
     const listing = await this.scan(await this.repository(signal));
-    if (!mayHideNewer(listing, await this.manifests(), chosen)) return;
+    const known = await this.manifests();
+    const newer = known.find(
+      ({ id, clusterId, drvm }) =>
+        id > chosen.id && clusterId === chosen.clusterId && drvm?.id === chosen.drvm?.id,
+    );
+    if (newer) {
+      throw new DrvsError(
+        'StateConflict',
+        `the repository has a newer backup, ${newer.id} of ${newer.createdAt}`,
+        {
+          hint: 'The list of backups was out of date, and has been reloaded. Try again.',
+        },
+      );
+    }
+    if (!mayHideNewer(listing, known, chosen)) return;
     throw new DrvsError(
       'BackupFailed',
       `a newer backup than ${chosen.id} of ${chosen.createdAt} may be in the snapshots that restic cannot read`,

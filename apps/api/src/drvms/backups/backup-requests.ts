@@ -36,7 +36,10 @@ export const RestoreRequest = z
     ifNewest: z
       .boolean()
       .optional()
-      .meta({ description: 'Refuse if a newer backup of the DRVM may be in snapshots that cannot be read' }),
+      .meta({
+        description:
+          'Refuse if the repository has a newer backup of the DRVM, or may have one in unreadable snapshots',
+      }),
     ...Overrides.shape,
   })
   .refine(

@@ -106,7 +106,7 @@ export class BackupsService {
         hint: `Restore it into a new data folder: \`./drvs up --data DIR --restore REPOSITORY --backup ${id}\`.`,
       });
     }
-    if (ifNewest && !ifLost) await this.catalog.refuseIfNewerIsHidden(manifest, requestTimeout());
+    if (ifNewest && !ifLost) await this.catalog.requireNewest(manifest, requestTimeout());
     const exists = (await this.database.unrestricted.drvm.count({ where: { id: original.id } })) > 0;
     if (into === undefined && !ifLost && (!exists || Object.keys(overrides).length > 0))
       return this.asNew.start(actor, manifest, overrides, isForeign);

@@ -38,7 +38,7 @@ export async function loadBackup(
         output: { isRestored: false, trouble: trouble || undefined, image },
         skipped: 'it has its files',
       };
-    if (step.work.ifNewest) await catalog.refuseIfNewerIsHidden(manifest, step.signal);
+    if (step.work.ifNewest) await catalog.requireNewest(manifest, step.signal);
     dataBytes = await catalog.verify(restic, manifest.id, step.progress(0, 1 / 3), 'skip');
   }
   if (isNew) {
