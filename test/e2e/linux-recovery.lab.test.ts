@@ -106,7 +106,7 @@ describeAsRoot('Backups on real nodes', () =>
       await succeed(stack, 'drvms/aula/stop');
       const data = join(stack.data, 'nodes/node1/drvms', result.drvmId, 'data');
       const small =
-        'cp -a "$0" "$0.old"; mount -t tmpfs -o size=40m tmpfs "$0"; cp -a "$0.old/." "$0"; rm -r "$0.old"';
+        'cp -a "$0" "$0.old"; mount -t tmpfs -o size=72m tmpfs "$0"; cp -a "$0.old/." "$0"; rm -r "$0.old"';
       execFileSync('sh', ['-ec', small, data]);
       try {
         await succeed(stack, 'drvms/aula/start');

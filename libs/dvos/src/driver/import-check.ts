@@ -4,6 +4,8 @@ import type { Reply } from './methods.js';
 const MIB = 2 ** 20;
 /** For metadata, and for what programs write until they are stopped. */
 const SPARE_BYTES = 4 * MIB;
+/** On average, a file leaves half of its last block empty. */
+const SLACK_BYTES = 2_048;
 
 /** A refusal is the result, so that the API can tell it from a container that does not serve. */
 export async function checkImport(check: () => unknown): Promise<Reply<'archive.checkImport'>> {
@@ -17,8 +19,8 @@ export async function checkImport(check: () => unknown): Promise<Reply<'archive.
 }
 
 /** @param place a node's name, or the folder of a pool */
-export function requireFreeBytes(place: string, freeBytes: number, bytes: number): void {
-  const needed = bytes + SPARE_BYTES;
+export function requireFreeBytes(place: string, freeBytes: number, bytes: number, files: number): void {
+  const needed = bytes + files * SLACK_BYTES + SPARE_BYTES;
   if (needed <= freeBytes) return;
   throw new DrvsError(
     'InsufficientResources',

@@ -44,13 +44,13 @@ export class HomeArchives {
       if (this.#export?.session === session) this.#endExport();
       return {};
     },
-    'archive.checkImport': ({ bytes, dataBytes }) =>
+    'archive.checkImport': ({ files, bytes, dataBytes }) =>
       checkImport(async () => {
         // A quota counts the length of a file, with its holes.
         requireWithinDisk(this.usage, this.usage.hasQuota ? bytes : dataBytes);
         const { code, line } = await this.access.command(FREE_BLOCKS, this.home.folder);
         const [blocks = 0, blockBytes = 0] = line.split(' ').map(Number);
-        if (code === 0) requireFreeBytes(this.access.pool, blocks * blockBytes, dataBytes);
+        if (code === 0) requireFreeBytes(this.access.pool, blocks * blockBytes, dataBytes, files);
       }),
     'archive.beginImport': async ({ session }) => {
       this.#endImport();

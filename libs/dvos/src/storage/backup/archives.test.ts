@@ -4,6 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, describe, expect, it } from '@jest/globals';
 import fc from 'fast-check';
+import { hostFiles } from '../vfs/host-files.js';
 import { HostFileStore } from '../vfs/host-store.js';
 import { resize } from '../vfs/link.js';
 import { VfsServer } from '../vfs/main.js';
@@ -158,7 +159,12 @@ describe('An import', () => {
     };
     expect(await check({})).toBeUndefined();
     expect(await check({ bytes: 2 ** 31 })).toMatch('the backup has');
-    expect(await check({ localBytes: 2 ** 50 })).toMatch('the disk of node1 is too full');
+    const { free } = hostFiles;
+    // The store writes nothing into the last 32 MiB.
+    hostFiles.free = () => 40 * 2 ** 20;
+    const refusals = [await check({}), await check({ localBytes: 10 * 2 ** 20 })];
+    hostFiles.free = free;
+    expect(refusals).toEqual([undefined, expect.stringContaining('the disk of node1 is too full')]);
     control.writeFile('/.snapshots', Buffer.alloc(0));
     expect(await check({})).toMatch('is not a directory');
   });

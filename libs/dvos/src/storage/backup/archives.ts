@@ -3,6 +3,7 @@ import { checkImport, requireFreeBytes } from '../../driver/import-check.js';
 import type { ArchiveMethods, Reply } from '../../driver/methods.js';
 import type { VfsControl } from '../vfs/control.js';
 import { hostFiles } from '../vfs/host-files.js';
+import { HOST_MARGIN_BYTES } from '../vfs/host-store.js';
 import type { VfsState } from '../vfs/state.js';
 import { TreeExport } from './tree-export.js';
 import { requireImportable } from './tree-import.js';
@@ -35,7 +36,7 @@ export class Archives {
       'archive.checkImport': ({ node, localBytes, ...totals }) =>
         checkImport(() => {
           requireImportable(this.vfs, totals);
-          requireFreeBytes(node, hostFiles.free(this.folder), localBytes);
+          requireFreeBytes(node, hostFiles.free(this.folder), localBytes + HOST_MARGIN_BYTES, totals.files);
         }),
       'archive.beginImport': async (params) => {
         control.importArchive({ step: 'begin', ...params });
