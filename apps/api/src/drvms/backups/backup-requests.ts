@@ -33,13 +33,10 @@ export const RestoreRequest = z
       .boolean()
       .optional()
       .meta({ description: 'Leave the DRVM as it is unless its storage is lost' }),
-    ifNewest: z
-      .boolean()
-      .optional()
-      .meta({
-        description:
-          'Refuse if the repository has a newer backup of the DRVM, or may have one in unreadable snapshots',
-      }),
+    ifNewest: z.boolean().optional().meta({
+      description:
+        'Refuse if the repository has a newer backup of the DRVM, or may have one in unreadable snapshots',
+    }),
     ...Overrides.shape,
   })
   .refine(
