@@ -38,7 +38,7 @@ def unread_event():
     listener.listen()
     moved()
     assert b"new" in os.read(fd, 4096)
-    # The target had restored this socket before the move was undone.
+    # Each attempt's target has restored this socket before the move was undone.
     socket.socket(socket.AF_UNIX).connect("listener")
     assert sorted(os.listdir()) == ["listener", "ready", "watched"]
 

@@ -112,8 +112,8 @@ export class Checkpoints {
   revert(id: string, task: TaskIdentity): Promise<{ isRestored: boolean }> {
     return this.#inTurn(id, async () => {
       const folder = this.host.store.folder(id);
+      await new SavedFiles(this.host, folder).settle().catch(this.host.warn('socket files not settled'));
       await folder.stop('dump');
-      await new SavedFiles(this.host, folder).undo().catch(this.host.warn('socket files not put back'));
       if (!folder.hasBegun('restore') && this.host.processesOf(task.pid).length > 0) {
         await this.host.connect(task);
         return { isRestored: false };
@@ -169,7 +169,7 @@ export class Checkpoints {
     await abort();
     await this.#inTurn(id, async () => {
       await abort();
-      await new SavedFiles(this.host, folder).cleanUp().catch(this.host.warn('socket files not removed'));
+      await new SavedFiles(this.host, folder).settle().catch(this.host.warn('socket files not settled'));
       await this.host.store.remove(id);
       this.#restoring.delete(id);
       this.#arriving.delete(id);

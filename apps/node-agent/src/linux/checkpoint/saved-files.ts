@@ -36,12 +36,14 @@ const LOCAL_FILE_SYSTEM = /^(ext[234]|xfs|btrfs|zfs|f2fs|bcachefs|tmpfs|overlay)
 /** The kernel stamps files with a clock that lags by up to a tick. */
 const CLOCK_TICK_MS = 10;
 
-/** A restore binds a new socket file in place of the old one, which the source needs if the move is undone. $0: a suffix. */
+/**
+ * A restore binds a new socket file in place of the old one, which the source needs if the move is undone. So the old one is
+ * renamed: with a second link instead, the next dump would take it for deleted. $0: a suffix.
+ */
 const SOCKET_FILES = {
-  keep: 'for path; do [ ! -S "$path" ] || ln -f "$path" "$path$0" || exit; done',
-  putBack:
-    'for path; do [ ! -S "$path$0" ] || [ "$path$0" -ef "$path" ] || mv -f "$path$0" "$path" || exit; done',
-  forget: 'for path; do rm -f "$path$0"; done',
+  setAside: 'for path; do [ ! -S "$path" ] || mv -f "$path" "$path$0" || exit; done',
+  putBack: 'for path; do [ ! -S "$path$0" ] || mv -f "$path$0" "$path" || exit; done',
+  remove: 'for path; do rm -f "$path$0"; done',
 };
 
 const Purpose = z.enum(['move', 'suspension', 'checkpoint']);
@@ -82,8 +84,8 @@ export class SavedFiles {
     if (known !== undefined) return known;
     const files = await this.check(pids, purpose);
     const findings = await this.#examine(pids, files, purpose);
-    if (purpose === 'move') await this.#onSocketFiles('keep');
     this.#write(RECORD, JSON.stringify(findings));
+    if (purpose === 'move') await this.#onSocketFiles('setAside');
     return findings;
   }
 
@@ -179,17 +181,10 @@ export class SavedFiles {
       );
   }
 
-  /** Before the source's held copy runs again. */
-  async undo(): Promise<void> {
-    if (this.#isSourceOfMove) await this.#onSocketFiles('putBack');
-  }
-
-  async cleanUp(): Promise<void> {
-    if (this.#isSourceOfMove) await this.#onSocketFiles('forget');
-  }
-
-  get #isSourceOfMove(): boolean {
-    return this.folder.hasBegun('dump') && this.#findings?.purpose === 'move';
+  /** At the source of a move, when its copy has ended or is about to run on. */
+  async settle(): Promise<void> {
+    if (!this.folder.hasBegun('dump') || this.#findings?.purpose !== 'move') return;
+    await this.#onSocketFiles(this.folder.isReleased('dump') ? 'remove' : 'putBack');
   }
 
   async #onSocketFiles(action: keyof typeof SOCKET_FILES): Promise<void> {
