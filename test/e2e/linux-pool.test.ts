@@ -135,7 +135,7 @@ describeAsRoot('A storage pool', () => {
 
     test('a task stays while it holds a lock, or shares memory with a neighbour', async () => {
       const start = async (name: string, code: string) => {
-        const script = `import fcntl, mmap, os, time\nfile = open('shared', 'a+b')\n${code}\nopen('${name}', 'w').close()
+        const script = `import fcntl, mmap, os, time\nfile = open('shared', 'r+b')\n${code}\nopen('${name}', 'w').close()
 while not os.path.exists('shared.end'): time.sleep(0.1)`;
         const request = { program: '/usr/bin/python3', args: ['-c', script], node: 'node1' };
         const { pid } = await site.rest('POST', 'drvms/lab/processes', request);
