@@ -394,6 +394,24 @@ test(
   TEST_MS,
 );
 
+test(
+  'a resume first ends the tasks that it is told to do without',
+  async () => {
+    const [agent] = await nodes('n1');
+    await create();
+    const killed = [];
+    agent.containerCall = (_drvmId, method, params) => {
+      if (method !== 'process.kill' || params.pid === 9) throw new DrvsError('NotFound', 'it has ended');
+      killed.push(params.pid);
+      return params;
+    };
+    await succeeds(rest('POST', 'drvms/lab/suspend'));
+    await succeeds(rest('POST', 'drvms/lab/resume', { without: [3, 9, 5] }));
+    expect(killed).toEqual([3, 5]);
+  },
+  TEST_MS,
+);
+
 describe('when the node of the primary is lost', () => {
   test(
     'another slice takes over after the fence and not before, and the slice is rebuilt',

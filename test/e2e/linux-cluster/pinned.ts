@@ -1,14 +1,17 @@
 // A DRVM of its own on node4, with tasks that cannot be saved beside one that can.
-import { readFileSync, rmSync } from 'node:fs';
+import { readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { constants } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import { readTaskJournal } from '../../../libs/dvos/src/linux/state/task-journal.js';
 import { putFile } from '../../support/drvm-files.js';
+import { labTest } from '../../support/lab.js';
 import { startTask } from '../../support/linux-stack.js';
 import { describeWith } from '../../support/requirements.js';
 import { ROOT, words } from '../../support/stack.js';
 import { SLOW_MS, stack, until } from './lab.js';
+
+const [x64Test, x64LabTest] = process.arch === 'x64' ? [test, labTest] : [test.skip, test.skip];
 
 export function pinnedTests() {
   describeWith('numpy')('with pinned tasks', () => {
@@ -39,6 +42,11 @@ export function pinnedTests() {
       const before = numbersIn(name).length;
       await until(`${name} counts on`, async () => numbersIn(name).length > before);
       expect(numbersIn(name).filter((number, at) => number !== at + 1)).toEqual([]);
+    }
+
+    async function checkpointOf(pid) {
+      const { records } = await readTaskJournal({ path: join(pool, 'state'), guard: (work) => work() });
+      return join(pool, 'state/checkpoints', records.find((record) => record.pid === pid).suspended.id);
     }
 
     let free: number;
@@ -116,9 +124,7 @@ export function pinnedTests() {
       expect(said).toMatch(new RegExp(`process ${restarting} of mixed .* starts again at the next`));
       expect(said).toContain('mixed suspended with 2 processes');
 
-      const { records } = await readTaskJournal({ path: join(pool, 'state'), guard: (work) => work() });
-      const { id } = records.find(({ pid }) => pid === damaged).suspended;
-      rmSync(join(pool, 'state/checkpoints', id, 'index.json'));
+      rmSync(join(await checkpointOf(damaged), 'index.json'));
       const up = `up --detach --no-portal --port ${new URL(stack.url).port} --data ${stack.data}`;
       expect(await drvs(up)).toMatchObject({ code: 0 });
       await expectUnharmed('free');
@@ -132,21 +138,34 @@ export function pinnedTests() {
       expect((await rows()).map(({ pid }) => pid).sort()).toEqual([free, restarting].sort());
     });
 
-    test('the alert resolves with the first checkpoint that succeeds', async () => {
+    labTest('the alert resolves with the first checkpoint that succeeds', async () => {
       await putFile(stack, 'mixed', '/home/again.accept', '');
       await until('one succeeds', async () => (await rowOf(restarting)).checkpoints.lastAt);
       await until('the alert resolves', async () => !(await isAlertFiring()));
     });
 
-    (process.arch === 'x64' ? test : test.skip)(
-      'a task cannot enable AMX, which CRIU cannot save',
+    x64LabTest(
+      'a task from a CPU with a smaller xsave area is not resumed, and the others resume without it',
       async () => {
-        const request =
-          'import ctypes; ctypes.CDLL(None, use_errno=True).syscall(158, 0x1023, 18); print(ctypes.get_errno())';
-        expect((await stack.drvs('run', 'mixed', 'python3', '-c', request)).stdout).toBe(
-          `${constants.errno.EPERM}\n`,
-        );
+        await stack.json(...words('drvm suspend mixed'));
+        const path = join(await checkpointOf(restarting), 'index.json');
+        const index = JSON.parse(readFileSync(path, 'utf8'));
+        const xsave = { components: 3, bytes: 576 };
+        writeFileSync(path, JSON.stringify({ ...index, profile: { ...index.profile, xsave } }));
+        const refused = await drvs('drvm resume mixed');
+        expect(refused.stderr).toMatch(new RegExp(`larger xsave area.*--without ${restarting}`, 's'));
+        await stack.json(...words(`drvm resume mixed --without ${restarting}`));
+        await expectUnharmed('free');
+        expect((await rows()).map(({ pid }) => pid)).toEqual([free]);
       },
     );
+
+    x64Test('a task cannot enable AMX, which CRIU cannot save', async () => {
+      const request =
+        'import ctypes; ctypes.CDLL(None, use_errno=True).syscall(158, 0x1023, 18); print(ctypes.get_errno())';
+      expect((await stack.drvs('run', 'mixed', 'python3', '-c', request)).stdout).toBe(
+        `${constants.errno.EPERM}\n`,
+      );
+    });
   });
 }

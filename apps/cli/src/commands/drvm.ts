@@ -1,5 +1,6 @@
 import { DRVM_STATES, type DrvmState } from '@drvs/contracts';
 import { type Command, Option } from 'commander';
+import { Failure } from '../failure.js';
 import { renderDrvm } from '../output/drvm-text.js';
 import { formatCpu, formatMiB } from '../quantities.js';
 import type { Shell } from '../shell.js';
@@ -8,6 +9,7 @@ import { registerLimits } from './limits.js';
 import { registerNetwork } from './network.js';
 import { noWait } from './no-wait.js';
 import { operateEach } from './operate-each.js';
+import { parsePid } from './process.js';
 import { registerResize } from './resize.js';
 import { registerRules } from './rules.js';
 import { registerSharing } from './sharing.js';
@@ -65,7 +67,6 @@ export function registerDrvm(program: Command, shell: Shell): void {
     ['start', 'is running', 'start stopped DRVMs; those that are suspended resume'],
     ['stop', 'is stopped', 'stop DRVMs and terminate their processes; their files are kept'],
     ['suspend', 'is suspended', 'save the programs of DRVMs, stop them, and release their CPU and memory'],
-    ['resume', 'is running', 'start suspended DRVMs; their programs continue'],
   ] as const) {
     const command = drvm
       .command(action)
@@ -97,6 +98,28 @@ export function registerDrvm(program: Command, shell: Shell): void {
         'if it is suspended, give up its programs; those run with --restart start over',
       );
   }
+
+  drvm
+    .command('resume')
+    .description('start suspended DRVMs; their programs continue')
+    .argument('<drvm...>')
+    .option(
+      '--without <pids>',
+      'end these tasks of a linux DRVM instead, such as one that cannot be restored',
+      (text) => text.split(',').map(parsePid),
+    )
+    .addOption(noWait())
+    .action(async (names: Names, { without, wait }: { without?: number[]; wait: boolean }) => {
+      const { api } = shell;
+      if (without && names.length > 1)
+        throw new Failure('InvalidInput', '--without takes the pids of one DRVM');
+      const begin = (drvm: string) =>
+        api.post('/drvms/{drvm}/resume', { drvm, body: without && { without } });
+      if (names.length > 1) return operateEach(shell, names, begin, 'is running', wait);
+      const [name] = names;
+      if ((await shell.ended(await begin(name), wait)) === null) return;
+      shell.answer(await api.get('/drvms/{drvm}', { drvm: name }), () => `${name} is running\n`);
+    });
 
   drvm
     .command('delete')

@@ -7,7 +7,7 @@ import { formatBytes, formatInstant, formatMs } from '../quantities.js';
 import type { Shell } from '../shell.js';
 import { noWait } from './no-wait.js';
 
-function parsePid(text: string): number {
+export function parsePid(text: string): number {
   const pid = Number(text);
   if (!/^\d+$/.test(text) || pid < 1 || !Number.isSafeInteger(pid))
     throw new InvalidArgumentError('It is not a pid.');

@@ -119,6 +119,7 @@ export class LinuxContainer implements DvosContainer {
       }),
       storage: { version: null, isLost: slice.failure?.code === 'StorageLost' },
       resumeRefusal: this.#role.primary?.suspension.refusal ?? undefined,
+      resumeLoss: this.#role.primary?.suspension.loss,
       failingCheckpoints: this.#role.primary?.checkpoints.failing,
       processes: slice.tasks.pids().length,
       guestMemoryBytes: slice.memoryBytes,

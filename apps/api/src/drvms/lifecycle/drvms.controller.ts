@@ -15,6 +15,7 @@ import { NewDrvms } from './drvm-batch.js';
 import { DrvmQuery } from './drvm-query.js';
 import { type CreatedDrvm, DrvmsService } from './drvms.service.js';
 import { QueueService } from './queue.service.js';
+import { ResumeDrvm } from './resume-without.js';
 import { StartDrvm } from './start-request.js';
 
 @ApiTags('drvms')
@@ -130,6 +131,7 @@ export class DrvmsController {
     summary: 'Start a suspended DRVM; its programs continue',
     problems: FROM_LEDGER,
     description: 'The operation is a `drvm.start`. If it fails, the DRVM stays suspended.',
+    body: ResumeDrvm,
     ...STARTS_OPERATION,
     ifMatch: true,
   })
@@ -137,8 +139,9 @@ export class DrvmsController {
     @CurrentActor() actor: Actor,
     @Param('drvm') reference: string,
     @IfMatch() generation: number | null,
+    @Body(new ZodPipe(ResumeDrvm)) request: ResumeDrvm,
   ): Promise<OperationView> {
-    return this.drvms.resume(actor, reference, generation);
+    return this.drvms.resume(actor, reference, generation, request);
   }
 
   @Delete(':drvm')

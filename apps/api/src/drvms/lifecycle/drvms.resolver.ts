@@ -20,12 +20,14 @@ import { IdArg } from '../../platform/graphql/id-argument.js';
 import { StateArgs } from '../../platform/graphql/state-args.js';
 import { withoutNulls } from '../../platform/graphql/without-nulls.js';
 import { MAX_PAGE } from '../../platform/http/paging.js';
+import { ZodPipe } from '../../platform/http/zod.pipe.js';
 import { newDrvm } from '../placement/create-drvm-input.js';
 import { CreateDrvmInput, Plan } from '../placement/placement.types.js';
 import { Drvm, DrvmConnection, DrvmOperation } from '../state/drvms.types.js';
 import { DrvmObjects, drvmObject } from './drvm-objects.js';
 import { DrvmQuery } from './drvm-query.js';
 import { DrvmsService } from './drvms.service.js';
+import { ResumeDrvm } from './resume-without.js';
 
 @ArgsType()
 class DrvmArgs extends StateArgs {
@@ -119,8 +121,18 @@ export class DrvmsResolver {
   }
 
   @Mutation(() => Operation, { description: 'Starts a suspended DRVM; its programs continue' })
-  async resumeDrvm(@Changer() actor: Actor, @IdArg('id') id: string): Promise<Operation> {
-    return operationObject(await this.drvms.resume(actor, id, null));
+  async resumeDrvm(
+    @Changer() actor: Actor,
+    @IdArg('id') id: string,
+    @Args('without', {
+      type: () => [Int],
+      nullable: true,
+      description: 'Of a linux DRVM: the pids of tasks to end instead',
+    })
+    without?: number[] | null,
+  ): Promise<Operation> {
+    const request = new ZodPipe(ResumeDrvm).transform({ without: without ?? undefined });
+    return operationObject(await this.drvms.resume(actor, id, null, request));
   }
 
   @Mutation(() => Operation)

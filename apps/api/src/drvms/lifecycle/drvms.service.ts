@@ -76,6 +76,7 @@ import {
 } from './creation.js';
 import { type BatchMember, type NewDrvms, type PlacedMember, placeAll } from './drvm-batch.js';
 import { conditionOf, type DrvmQuery } from './drvm-query.js';
+import { type ResumeDrvm, withoutParams } from './resume-without.js';
 import { movesToStart, noteRefusedStart } from './room-to-start.js';
 import { refuseUnfinishedRestore, requireDiscardable, resetParams, type StartDrvm } from './start-request.js';
 import { memoryBytesOf, requireSuspendable, requireSuspended } from './suspension.js';
@@ -426,8 +427,13 @@ export class DrvmsService {
     return this.#command(actor, reference, generation, 'drvm.suspend');
   }
 
-  async resume(actor: Actor, reference: string, generation: number | null): Promise<OperationView> {
-    return this.#command(actor, reference, generation, 'drvm.start', { resume: true });
+  async resume(
+    actor: Actor,
+    reference: string,
+    generation: number | null,
+    request: ResumeDrvm = {},
+  ): Promise<OperationView> {
+    return this.#command(actor, reference, generation, 'drvm.start', { ...request, resume: true });
   }
 
   /** The operation stops its containers, removes its files, gives its resources back, and at last removes its row. */
@@ -513,6 +519,7 @@ export class DrvmsService {
           ...(isResume && { isResume }),
           ...((isResume || kind === 'drvm.suspend') && { memoryBytes: memoryBytesOf(drvm) }),
           ...resetParams(request, drvm),
+          ...withoutParams(request, drvm),
         },
         actor,
       });
@@ -591,7 +598,7 @@ export class DrvmsService {
 
 type LifecycleCommand = 'drvm.start' | 'drvm.stop' | 'drvm.suspend' | 'drvm.delete';
 /** `resume`: it is refused unless the DRVM is suspended. */
-type StartRequest = StartDrvm & { resume?: boolean };
+type StartRequest = StartDrvm & ResumeDrvm & { resume?: boolean };
 
 const isBound = ({ together, apart }: Affinities): boolean => together.length > 0 || apart.length > 0;
 

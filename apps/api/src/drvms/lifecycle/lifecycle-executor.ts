@@ -55,6 +55,7 @@ import {
   lifecycleSteps,
 } from './lifecycle-steps.js';
 import { isLeftOut, STARTED_LATER, servesWithoutThem, unlessLeftOut } from './partial-start.js';
+import { endUnwantedTasks } from './resume-without.js';
 import { makeRoom } from './room-to-start.js';
 import { isLasting, programsLost, resumeError, saveWithinMs } from './suspension.js';
 
@@ -111,7 +112,9 @@ export class LifecycleExecutor implements StepExecutor<LifecycleStep> {
       case 'start':
         return this.#start(context, slice!, options);
       case 'await-running':
-        return this.#awaitRunning(context, options);
+        return endUnwantedTasks(this.containers, context, options).then(() =>
+          this.#awaitRunning(context, options),
+        );
       case 'stop':
         return this.#stop(context, slice!, options);
       case 'suspend':

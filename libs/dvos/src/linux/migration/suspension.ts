@@ -71,6 +71,8 @@ interface Shutdown {
 export class Suspension {
   /** Why the checkpoints that wait are not being resumed. */
   refusal: ResumeRefusal | null = null;
+  /** Why this primary has started without a task whose checkpoint was damaged. */
+  loss: string | undefined;
   /** Set once the tasks are saved. */
   result: SuspendResult | null = null;
   readonly #closed = new AbortController();
@@ -111,7 +113,10 @@ export class Suspension {
     if (this.result !== null) throw suspendedError(this.#name);
     if (this.#waiting.length === 0) return;
     // The others can resume once the task that is refused has been given up.
-    if (method === 'process.kill' && this.refusal !== null) return;
+    if (method === 'process.kill' && !this.primary.o.isStorageOnly) {
+      this.refusal = null;
+      return;
+    }
     if (discardsImage(method, this.#name, this.primary.o.isStorageOnly, this.refusal))
       await this.#discard(RESTORED);
   }
@@ -302,7 +307,10 @@ export class Suspension {
     while (!isOver()) {
       this.#resuming = attempt().catch((error: unknown) => {
         if (isOver()) return;
-        const refusal = refusalOf(this.#name, DrvsError.from(error));
+        const cause = DrvsError.from(error);
+        const refusal = refusalOf(this.#name, cause);
+        if (cause.details?.pid !== undefined && this.#waiting.length > 1)
+          refusal.hint += ` To resume the others: \`drvs drvm resume ${this.#name} --without ${cause.details.pid}\`, or \`drvs kill\` if the DRVM is degraded.`;
         if (refusal.code !== this.refusal?.code) this.#say('system.resume-failed', refusal.message);
         this.refusal = refusal;
       });
@@ -336,6 +344,7 @@ export class Suspension {
       await forEach(all, ({ task, attempt }) => attempt.discard(task.index, true));
       const { code, message, details } = DrvsError.from(error);
       if (code !== 'StorageDamaged') throw error;
+      this.loss = message;
       await this.#discard(
         message,
         this.#waiting.filter(({ pid }) => pid === details?.pid),
