@@ -1,4 +1,4 @@
-// With RECORD_RELEASE=1 the script runs on the release, and json-output.jsonl is written from its results.
+// With RECORD_RELEASE=1 the script runs on the latest release, and json-output.jsonl is written from its results.
 import { readFileSync } from 'node:fs';
 import { copyFile, mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { connect } from 'node:net';
@@ -9,19 +9,36 @@ import { afterAll, expect, test } from '@jest/globals';
 import { leavesOf } from '../../apps/cli/src/command-tree.js';
 import { dataFolder } from '../../apps/cli/src/stack/data-folder.js';
 import { localPowerSocket } from '../../apps/cli/src/stack/local-power.js';
+import { tarOf } from '../support/image-archives.js';
 import { testWith } from '../support/requirements.js';
 import { eventually, ROOT, type Stack, startStackFrom, words } from '../support/stack.js';
 import { WebhookReceiver } from '../support/webhook-receiver.js';
 import { commandLineOf } from './interfaces.js';
 import { breaksOf, shapeOf } from './json-shape.js';
-import { RELEASE_BUILD_TIMEOUT_MS, releaseCheckout } from './release.js';
+import { RELEASE_BUILD_TIMEOUT_MS, releaseCheckout, VERSIONS } from './release.js';
 
-const RELEASE = '0.1.0';
+/** It passed this test against the release before it, so its fields include theirs. */
+const RELEASE = VERSIONS.at(-1);
+
 const RECORDED = join(import.meta.dirname, 'json-output.jsonl');
 const linesOf = (path) => readFileSync(path, 'utf8').match(/^[^#\n].*/gm);
 const SCRIPT = linesOf(join(import.meta.dirname, 'commands.txt')).map(
   (line) => /^(?:(?<name>\w+) = )?(?<until>until )?(?<command>.*)/.exec(line).groups,
 );
+
+const NOT_IN_SCRIPT = [
+  // They print text, or are interactive.
+  ...['batch get', 'completion', 'edit', 'output', 'port-forward'],
+  // They print responses of the REST API, whose fields scripts/check-api.mjs guards.
+  ...['node accept', 'quarantine adopt', 'quarantine purge', 'image pull', 'image build'],
+  ...['authority', 'user invite', 'group add', 'group remove', 'drvm share', 'drvm unshare', 'course extend'],
+  ...['totp enable', 'totp disable', 'totp recovery-codes'],
+  // They run on the API's host, without the API.
+  ...['user recover', 'secret rekey'],
+];
+
+/** Only a node that runs as root takes images. */
+const canRun = (command) => process.getuid() === 0 || !command.startsWith('image ');
 
 const receiver = new WebhookReceiver();
 let disks: string;
@@ -37,10 +54,16 @@ async function start(checkout) {
   disks = await mkdtemp(join(tmpdir(), 'drvs-disks-'));
   for (const name of ['one', 'two']) await writeFile(join(disks, name), Buffer.alloc(1 << 20));
   stack = await startStackFrom(checkout, ['--no-demo', '--no-portal'], {
-    TZ: 'UTC',
     DRVS_DEVICES: `one=${disks}/one two=${disks}/two`,
   });
-  await writeFile(join(stack.data, '../drvms.csv'), 'name\nlab-1\n');
+  const files = {
+    'drvms.csv': 'name\nlab-1\n',
+    'users.csv': 'username\nana\n',
+    'roster.csv': 'username\nmaria\n',
+    'cluster.yaml': 'version: 1\ndepartments:\n  chemistry: { weight: 2 }\n',
+    'root.tar': await tarOf({ 'bin/sh': '' }),
+  };
+  for (const [name, content] of Object.entries(files)) await writeFile(join(stack.data, '..', name), content);
   await copyFile(join(checkout, 'libs/dvos/dist/guest/hello.wasm'), join(stack.data, '../hello.wasm'));
 }
 
@@ -54,7 +77,7 @@ async function switchNode(node, power) {
 async function runScript() {
   const variables = { stack, receiver };
   const shapes = [];
-  for (const { name, until, command } of SCRIPT) {
+  for (const { name, until, command } of SCRIPT.filter(({ command }) => canRun(command))) {
     const [verb, node] = words(command);
     if (verb === 'plug' || verb === 'unplug') {
       await switchNode(node, verb === 'plug' ? 'on' : 'off');
@@ -65,7 +88,9 @@ async function runScript() {
     );
     const run = async () => {
       const { code, stdout, stderr } = await stack.drvs('--json', ...words(line));
-      if (code !== 0) throw new Error(`drvs ${line} exited with ${code}: ${stderr}`);
+      // It exits with 1 for what it finds wrong with this host.
+      if (code !== 0 && !(verb === 'doctor' && stdout))
+        throw new Error(`drvs ${line} exited with ${code}: ${stderr}`);
       return JSON.parse(line.startsWith('op logs') ? stdout.split('\n')[0] : stdout);
     };
     const result = await (until
@@ -88,24 +113,29 @@ test('a field that is removed or changes its type is a break, and one that is ad
 });
 
 testWith('release')(
-  `the script has every command of ${RELEASE} that prints JSON`,
+  `the script has every command of ${RELEASE} but the listed ones`,
   async () => {
     const released = leavesOf(await commandLineOf(await releaseCheckout(RELEASE))).map(({ path }) => path);
     const isUsed = (path) => SCRIPT.some(({ command }) => `${command} `.startsWith(`${path} `));
-    // `node accept` needs a host that fails its burn-in, and prints what `node cordon` does. The others print text.
-    expect(released.filter((path) => !isUsed(path))).toEqual(['node accept', 'batch get', 'completion']);
+    expect(released.filter((path) => !isUsed(path)).sort()).toEqual(NOT_IN_SCRIPT.toSorted());
   },
   RELEASE_BUILD_TIMEOUT_MS,
 );
 
-test(`the script runs, and gets every --json field that ${RELEASE} printed`, async () => {
-  await start(process.env.RECORD_RELEASE ? await releaseCheckout(RELEASE) : ROOT);
-  const current = await runScript();
-  if (process.env.RECORD_RELEASE)
-    await writeFile(RECORDED, current.map((entry) => `${JSON.stringify(entry)}\n`).join(''));
-  const released = linesOf(RECORDED).map((line) => JSON.parse(line));
-  expect(current.map(([command]) => command)).toEqual(released.map(([command]) => command));
-  expect(
-    released.flatMap(([command, shape], index) => breaksOf(shape, current[index][1], `${command}: `)),
-  ).toEqual([]);
-}, 900_000);
+testWith('restic')(
+  `the script runs, and gets every --json field that ${RELEASE} printed`,
+  async () => {
+    await start(process.env.RECORD_RELEASE ? await releaseCheckout(RELEASE) : ROOT);
+    const current = await runScript();
+    if (process.env.RECORD_RELEASE)
+      await writeFile(RECORDED, current.map((entry) => `${JSON.stringify(entry)}\n`).join(''));
+    const released = linesOf(RECORDED)
+      .map((line) => JSON.parse(line))
+      .filter(([command]) => canRun(command));
+    expect(current.map(([command]) => command)).toEqual(released.map(([command]) => command));
+    expect(
+      released.flatMap(([command, shape], index) => breaksOf(shape, current[index][1], `${command}: `)),
+    ).toEqual([]);
+  },
+  900_000,
+);
