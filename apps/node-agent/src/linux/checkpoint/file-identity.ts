@@ -9,7 +9,7 @@ export const FileStatus = z.object({
   inode: z.string(),
   /** Inode numbers are used again. Zero where the file system does not record it. */
   bornAt: z.string(),
-  /** Its size and the time of its last write. */
+  /** Of a regular file: its size and the time of its last write. */
   version: z.string(),
   isFifo: z.boolean(),
 });
@@ -28,7 +28,7 @@ export async function statusesOf(pool: string, paths: readonly string[]): Promis
   return new Map(
     [...records].map(([, device, inode, bornAt, version, mode, path]) => [
       path!,
-      { device: device!, inode: inode!, bornAt: bornAt!, version: version!, isFifo: mode![0] === 'p' },
+      { device: device!, inode: inode!, bornAt: bornAt!, version: mode![0] === '-' ? version! : '', isFifo: mode![0] === 'p' },
     ]),
   );
 }
