@@ -2,7 +2,7 @@
 import { execFileSync } from 'node:child_process';
 import { readdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { beforeAll, expect, it } from '@jest/globals';
+import { afterEach, beforeAll, expect, it } from '@jest/globals';
 import { readTaskJournal } from '../../../libs/dvos/src/linux/state/task-journal.js';
 import { putFile } from '../../support/drvm-files.js';
 import { ROOT } from '../../support/stack.js';
@@ -73,6 +73,14 @@ export function unchangedTests(lab) {
   beforeAll(async () => {
     for (const name of readdirSync(GUESTS))
       await putFile(lab.stack(), 'lab', `/home/${name}`, readFileSync(join(GUESTS, name)));
+  });
+
+  // A case that fails must not leave its tasks to the later tests.
+  afterEach(async () => {
+    for (const { pid } of await lab.stack().list('drvms/lab/processes')) {
+      await lab.stack().rest('POST', `drvms/lab/processes/${pid}/kill`, { signal: 'SIGKILL' });
+      await ending(pid);
+    }
   });
 
   it('has a row in the manual for each case, and no other', () => {

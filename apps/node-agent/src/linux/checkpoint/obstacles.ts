@@ -17,7 +17,7 @@ const TCP_ESTABLISHED = '01';
 const CRIU_REFUSALS: readonly [RegExp, string][] = [
   [/in-flight connection/i, 'a connection waits to be accepted; it can move once its program accepts that'],
   [
-    /external socket|half of stream unix|external peer/i,
+    /external socket|half of stream unix|external peer|dangling connection/i,
     'it is connected to another task by a Unix socket; close that connection, or use TCP',
   ],
   [/ghost file/i, `it has a deleted file of more than ${mib(MAX_DELETED_FILE_BYTES)} open; close that file`],
