@@ -151,7 +151,7 @@ while not os.path.exists('shared.end'): time.sleep(0.1)`;
         await site.rest('GET', `drvms/lab/processes/${pid}/wait`);
       }
       const map = 'memory = mmap.mmap(file.fileno(), 0)';
-      const [pid] = await Promise.all([start('first', map), start('second', map)]);
+      const [pid] = await Promise.all([start('mapper1', map), start('mapper2', map)]);
       expect(await refusalOf(pid)).toContain('shares memory with another task through /home/shared');
       await write('/home/shared.end', '');
     });
