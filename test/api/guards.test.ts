@@ -253,6 +253,7 @@ describe('revoking a token', () => {
       if (method === 'console.list') return [CONSOLE];
       if (method === 'file.read' && params.offset === 0)
         return withBody({ size: 2, eof: false }, new Uint8Array(1));
+      if (method === 'file.stat') throw new DrvsError('NotFound', method);
       if (method === 'file.remove') return {};
       if (method === 'file.write') return { size: 1 };
       openCalls++;

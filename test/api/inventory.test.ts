@@ -203,10 +203,10 @@ describe('devices', () => {
     (await create(small('c', gpu(1)))).expect(202);
     await addDevice('node3', 'pci:1');
     expect((await create(small('d', gpu(1)))).expect(422).code).toBe('QuotaExceeded');
-    // What the cluster has in all is read anew every few seconds.
+    // What the cluster has in all is read anew every few seconds, so it may lack the third device.
     const view = await until('the share of the devices', async () => {
       const tenant = (await api.admin.get<TenantView>('/tenants/fisica')).expect(200);
-      return tenant.dominantShare.class === 'gpu' && tenant;
+      return tenant.dominantShare.class === 'gpu' && tenant.dominantShare.share < 1 && tenant;
     });
     expect(view.devices).toEqual({ quota: { gpu: 2 }, used: { gpu: 2 } });
     expect(view.dominantShare.share).toBe(0.6667);
