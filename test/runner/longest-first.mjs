@@ -7,7 +7,7 @@ const root = join(import.meta.dirname, '../..');
 const RECORDED = JSON.parse(readFileSync(join(import.meta.dirname, 'durations.json'), 'utf8'));
 /** Seconds of a file that is not in the record. */
 const ESTIMATES = [
-  [/^test\/(chaos\/operator|compatibility\/(stored|rolling)|e2e\/(cluster-guide|linux-))/, 300],
+  [/^test\/(chaos\/operator|compatibility\/stored|e2e\/(cluster-guide|linux-))/, 300],
   [/^test\/(chaos|compatibility|e2e|vm)\//, 150],
   [/^test\/(api|conformance)\//, 30],
   [/^/, 1],
