@@ -19,6 +19,7 @@ import type { z } from 'zod';
 import { type ApiAddress, apiAddress } from './channel/api-address.js';
 import { logCall } from './channel/call-log.js';
 import { Channel } from './channel/channel.js';
+import { EventBacklog } from './channel/event-backlog.js';
 import { ReconnectPolicy } from './channel/reconnect-policy.js';
 import { Membership } from './cluster/membership.js';
 import type { AgentConfig } from './config.js';
@@ -74,6 +75,7 @@ export class Agent {
   readonly #abort = new AbortController();
   readonly #usage = new UsageMeter();
   readonly #energy: EnergyMeter;
+  readonly #backlog: EventBacklog;
   #channel: Channel | null = null;
   #inventory: NodeInventory;
   #beats = 0;
@@ -94,6 +96,9 @@ export class Agent {
     private readonly offered: NodeInventory['offered'],
   ) {
     this.#energy = new EnergyMeter(config.watts, config.powercap, log);
+    this.#backlog = new EventBacklog(join(data.path, 'events.jsonl'), (err) =>
+      log.warn({ err }, 'events not stored'),
+    );
     this.#inventory = this.#discover();
   }
 
@@ -211,6 +216,7 @@ export class Agent {
       api,
       credential: credential.credential,
       log: this.log,
+      backlog: this.#backlog,
       renewCredential: () => this.#enrolAgain(api),
       onConnected: (peer) => {
         this.#serve(peer);
@@ -260,7 +266,8 @@ export class Agent {
   }
 
   forward(name: string, params: unknown): void {
-    this.#channel?.emitKept(name, params);
+    if (this.#channel?.isConnected) this.#channel.emit(name, params);
+    else this.#backlog.add({ name, params });
   }
 
   #discover(): NodeInventory {

@@ -25,6 +25,7 @@ export type Credential = z.infer<typeof Credential>;
  *     credential.json   node id, credential, and the fingerprint of the API's authority
  *     agent.json        the process that holds the folder
  *     version.json      the latest version that has used the folder
+ *     events.jsonl      events that wait for the API
  *     drvms/            one folder per DRVM
  *     modules/          instrumented programs
  *     cluster.json      what makes this agent a member among those of the cluster

@@ -9,13 +9,12 @@ import type { Log } from '../log.js';
 import { WebSocketPipe } from '../pipes/web-socket-pipe.js';
 import { AGENT_VERSION } from '../version.js';
 import type { ApiAddress } from './api-address.js';
+import type { EventBacklog } from './event-backlog.js';
 import { ReconnectPolicy } from './reconnect-policy.js';
 
 const Problem = z.object({ detail: z.string(), hint: z.string() });
 
 const CONNECT_TIMEOUT_MS = 15_000;
-/** Events kept for the API while it is away; the oldest go first. */
-const EVENTS_KEPT_MAX = 2_000;
 /** Connected this long counts as a working channel. */
 const STEADY_AFTER_MS = 5_000;
 
@@ -23,6 +22,8 @@ export interface ChannelSettings {
   api: ApiAddress;
   credential: string;
   log: Log;
+  /** Sent first on each connection. */
+  backlog: EventBacklog;
   /** Asked when the API refuses the credential. */
   renewCredential?(): Promise<string | undefined>;
   /** Sets the handlers of a new connection and says what the API must know first. */
@@ -47,7 +48,6 @@ function trustHint(error: unknown): string | undefined {
 export class Channel {
   readonly #policy = new ReconnectPolicy();
   #peer: RpcPeer | null = null;
-  #kept: { name: string; params: unknown }[] = [];
 
   constructor(private readonly settings: ChannelSettings) {}
 
@@ -58,16 +58,6 @@ export class Channel {
   /** Sends an event now, or forgets it: it will be said again anyway (inventory, heartbeat). */
   emit(name: string, params: unknown): void {
     this.#peer?.emit(name, params);
-  }
-
-  /** Sends an event now, or when the API is back. */
-  emitKept(name: string, params: unknown): void {
-    if (this.#peer) {
-      this.#peer.emit(name, params);
-      return;
-    }
-    this.#kept.push({ name, params });
-    if (this.#kept.length > EVENTS_KEPT_MAX) this.#kept.shift();
   }
 
   /** Runs until aborted. */
@@ -114,9 +104,7 @@ export class Channel {
     aborted.addEventListener('abort', onAbort, { once: true });
     if (aborted.aborted) onAbort();
     this.#peer = peer;
-    const kept = this.#kept;
-    this.#kept = [];
-    for (const { name, params } of kept) peer.emit(name, params);
+    this.settings.backlog.flush(({ name, params }) => peer.emit(name, params));
     this.settings.log.info({ apiUrl: this.settings.api.url }, 'connected to the API');
     try {
       return await ended;
