@@ -28,7 +28,13 @@ export async function statusesOf(pool: string, paths: readonly string[]): Promis
   return new Map(
     [...records].map(([, device, inode, bornAt, version, mode, path]) => [
       path!,
-      { device: device!, inode: inode!, bornAt: bornAt!, version: mode![0] === '-' ? version! : '', isFifo: mode![0] === 'p' },
+      {
+        device: device!,
+        inode: inode!,
+        bornAt: bornAt!,
+        version: mode![0] === '-' ? version! : '',
+        isFifo: mode![0] === 'p',
+      },
     ]),
   );
 }
