@@ -72,6 +72,14 @@ export async function lockRecord(tx: Transaction, nodeId: string): Promise<NodeF
   return tx.nodeFailure.findUniqueOrThrow({ where: { nodeId } });
 }
 
+export async function recordEvacuation(
+  tx: Pick<Transaction, 'nodeFailure'>,
+  nodeId: string,
+  operationId: string,
+): Promise<void> {
+  await tx.nodeFailure.updateMany({ where: { nodeId }, data: { operationId } });
+}
+
 export async function writeStep(tx: Transaction, node: NamedNode, step: FailureStep): Promise<void> {
   const before = await tx.nodeFailure.findUnique({ where: { nodeId: node.id }, select: { phase: true } });
   await tx.nodeFailure.update({

@@ -9,7 +9,13 @@ import { LedgerSession } from '../../platform/jobs/ledger-session.js';
 import { Recurring } from '../../platform/jobs/recurring.js';
 import { RecurringService } from '../../platform/jobs/recurring-service.js';
 import { PlansService } from '../plans/plans.service.js';
-import { fenceIfReadOff, lockRecord, type NamedNode, writeStep } from './failure-records.js';
+import {
+  fenceIfReadOff,
+  lockRecord,
+  type NamedNode,
+  recordEvacuation,
+  writeStep,
+} from './failure-records.js';
 import { recordOf } from './failure-rows.js';
 import { FailureSettings } from './failure-settings.js';
 import {
@@ -231,7 +237,7 @@ export class FailureWatch extends RecurringService {
       return;
     }
     const { id } = await this.plans.apply(SYSTEM, plan.id);
-    await this.database.unrestricted.nodeFailure.updateMany({ where: { nodeId }, data: { operationId: id } });
+    await recordEvacuation(this.database.unrestricted, nodeId, id);
   }
 
   async #evacuation(failure: NodeFailure | null): Promise<FailureSight['evacuation']> {
