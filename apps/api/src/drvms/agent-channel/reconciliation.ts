@@ -139,7 +139,7 @@ export class Reconciliation {
           subject: `drvm/${name}`,
           tenantId: drvm.tenantId,
           drvmId,
-          params: {},
+          params: { isAutomatic: true },
           actor: SYSTEM,
         });
       });

@@ -21,6 +21,8 @@ export async function unlessLeftOut<O extends { signal: AbortSignal }, T>(
   work: (options: O) => Promise<T>,
 ): Promise<T | null> {
   if (await mayStartWithout(database, context, slice)) return null;
+  // Nobody waits for such a start, and the node may return with the primary: left out, it could not join until the start ends.
+  if (context.params.isAutomatic) return work(options);
   const end = new AbortController();
   let isLeft = false;
   const watch = async (): Promise<void> => {
