@@ -14,9 +14,19 @@ export async function isDown({ unrestricted }: Database, nodeId: string): Promis
  * Waits for work on a node only as long as the node is not known to be down; then its signal ends it.
  * @param graceMs until it is looked for the first time: a node that is away may come back
  */
-export async function whileUp<O extends { signal: AbortSignal }, T>(
+export function whileUp<O extends { signal: AbortSignal }, T>(
   database: Database,
   nodeId: string,
+  options: O,
+  work: (options: O) => Promise<T>,
+  graceMs?: number,
+): Promise<T> {
+  return untilGivenUp(() => isDown(database, nodeId), options, work, graceMs);
+}
+
+/** As `whileUp`, where `isGivenUp` decides when the node is no longer waited for. */
+export async function untilGivenUp<O extends { signal: AbortSignal }, T>(
+  isGivenUp: () => Promise<boolean>,
   options: O,
   work: (options: O) => Promise<T>,
   graceMs = LOOK_EVERY_MS,
@@ -25,7 +35,7 @@ export async function whileUp<O extends { signal: AbortSignal }, T>(
   const watch = async (): Promise<void> => {
     for (let wait = graceMs; !end.signal.aborted; wait = LOOK_EVERY_MS) {
       await delay(wait, undefined, { signal: end.signal });
-      if (await isDown(database, nodeId)) end.abort(new DrvsError('NodeUnreachable', 'the node is down'));
+      if (await isGivenUp()) end.abort(new DrvsError('NodeUnreachable', 'the node is down'));
     }
   };
   const watched = watch().catch(() => undefined);

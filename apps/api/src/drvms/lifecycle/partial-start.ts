@@ -1,16 +1,12 @@
 /** A DRVM with replicas starts without a minority of its nodes; those join it later without restarting it. */
 
-import { setTimeout as delay } from 'node:timers/promises';
-import { DrvsError } from '@drvs/contracts';
 import type { ContainerResult } from '../../cluster/agents/agent-link.js';
-import { isDown } from '../../cluster/nodes/while-up.js';
+import { isDown, untilGivenUp } from '../../cluster/nodes/while-up.js';
 import type { PlannedSlice } from '../../operations/operation-plan.js';
 import type { OperationContext } from '../../operations/step-executor.js';
 import type { Database } from '../../platform/database/database.js';
 
 export const STARTED_LATER = 'the node is down; its container is started when it comes back';
-
-const LOOK_EVERY_MS = 1_000;
 
 /** Does a slice's first step. A node that has only just failed is waited for until it counts as down. @returns null: it is left out */
 export async function unlessLeftOut<O extends { signal: AbortSignal }, T>(
@@ -23,24 +19,16 @@ export async function unlessLeftOut<O extends { signal: AbortSignal }, T>(
   if (await mayStartWithout(database, context, slice)) return null;
   // Nobody waits for such a start, and the node may return with the primary: left out, it could not join until the start ends.
   if (context.params.isAutomatic) return work(options);
-  const end = new AbortController();
   let isLeft = false;
-  const watch = async (): Promise<void> => {
-    while (!isLeft) {
-      await delay(LOOK_EVERY_MS, undefined, { signal: end.signal });
-      isLeft = await mayStartWithout(database, context, slice);
-    }
-    end.abort(new DrvsError('NodeUnreachable', 'the node is down'));
+  const leaveOut = async (): Promise<boolean> => {
+    isLeft = await mayStartWithout(database, context, slice);
+    return isLeft;
   };
-  const watched = watch().catch(() => undefined);
   try {
-    return await work({ ...options, signal: AbortSignal.any([options.signal, end.signal]) });
+    return await untilGivenUp(leaveOut, options, work);
   } catch (error) {
     if (isLeft && !options.signal.aborted) return null;
     throw error;
-  } finally {
-    end.abort();
-    await watched;
   }
 }
 
