@@ -155,7 +155,7 @@ export default {
         path: '^libs/([^/]+)/(src|dist)/',
         pathNot: [
           '^libs/$2/',
-          '/(src|dist)/((loader|graphql|host|membership|node|storage|tables)/)?index\\.(ts|js)$',
+          '/(src|dist)/((async|loader|graphql|host|membership|node|storage|tables)/)?index\\.(ts|js)$',
         ],
       },
     },

@@ -1,3 +1,4 @@
+import { randomBytes } from 'node:crypto';
 import {
   closeSync,
   fchmodSync,
@@ -6,8 +7,10 @@ import {
   openSync,
   readFileSync,
   renameSync,
-  writeSync,
+  rmSync,
+  writeFileSync,
 } from 'node:fs';
+import { open, rename, rm } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { DrvsError, type ErrorCode } from '@drvs/contracts';
 import type { z } from 'zod';
@@ -17,33 +20,75 @@ const DAMAGED = {
   hint: 'Restore it from a backup. Where there is none, remove what it belongs to and make that again.',
 } as const;
 
+export interface WriteOptions {
+  /** 0o600 by default, whatever the umask. */
+  readonly mode?: number;
+  readonly owner?: { readonly uid: number; readonly gid: number };
+}
+
 /**
  * Replaces a file as a whole: after a crash it holds the old contents or the new, never a part. The new ones are on
- * the disk when this returns (the file is flushed before the rename, the folder after it).
+ * the disk when this returns (the file is flushed before the rename, the folder after it). The draft is `PATH.new`, so
+ * a path needs a single writer.
  */
 export function writeDurably(
   path: string,
   contents: string | Uint8Array,
-  { mode = 0o600, owner }: { mode?: number; owner?: { uid: number; gid: number } } = {},
+  { mode = 0o600, owner }: WriteOptions = {},
 ): void {
-  const temporary = `${path}.new`;
-  const fd = openSync(temporary, 'w', mode);
+  const draft = `${path}.new`;
+  const fd = openSync(draft, 'w', mode);
   try {
-    const bytes = typeof contents === 'string' ? Buffer.from(contents) : contents;
-    for (let at = 0; at < bytes.length; ) at += writeSync(fd, bytes, at);
+    writeFileSync(fd, contents);
     fchmodSync(fd, mode);
     if (owner) fchownSync(fd, owner.uid, owner.gid);
+    fsyncSync(fd);
+    renameSync(draft, path);
+  } catch (error) {
+    rmSync(draft, { force: true });
+    throw error;
+  } finally {
+    closeSync(fd);
+  }
+  syncPath(dirname(path));
+}
+
+/** `writeDurably` without blocking the event loop. Its draft has a name of its own, so writers may overlap. */
+export async function writeDurablyAsync(
+  path: string,
+  contents: string | Uint8Array,
+  { mode = 0o600, owner }: WriteOptions = {},
+): Promise<void> {
+  const draft = `${path}.${randomBytes(4).toString('hex')}.new`;
+  try {
+    {
+      await using file = await open(draft, 'wx', mode);
+      await file.writeFile(contents);
+      await file.chmod(mode);
+      if (owner) await file.chown(owner.uid, owner.gid);
+      await file.sync();
+    }
+    await rename(draft, path);
+  } catch (error) {
+    await rm(draft, { force: true });
+    throw error;
+  }
+  await syncPathAsync(dirname(path));
+}
+
+/** Flushes a file, or the entries of a folder. */
+export function syncPath(path: string): void {
+  const fd = openSync(path, 'r');
+  try {
     fsyncSync(fd);
   } finally {
     closeSync(fd);
   }
-  renameSync(temporary, path);
-  const folder = openSync(dirname(path), 'r');
-  try {
-    fsyncSync(folder);
-  } finally {
-    closeSync(folder);
-  }
+}
+
+export async function syncPathAsync(path: string): Promise<void> {
+  await using file = await open(path, 'r');
+  await file.sync();
 }
 
 /**

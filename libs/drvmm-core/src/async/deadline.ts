@@ -1,0 +1,69 @@
+import { setTimeout as sleep } from 'node:timers/promises';
+
+/** A time limit on the monotonic clock, so that a change of the host's date does not move it. */
+export class Deadline {
+  readonly #atMs: number;
+
+  constructor(timeoutMs: number) {
+    this.#atMs = performance.now() + timeoutMs;
+  }
+
+  get remainingMs(): number {
+    return Math.max(0, this.#atMs - performance.now());
+  }
+
+  get hasPassed(): boolean {
+    return performance.now() >= this.#atMs;
+  }
+}
+
+export interface PollOptions {
+  readonly timeoutMs: number;
+  readonly intervalMs: number;
+  readonly signal?: AbortSignal;
+}
+
+/**
+ * Calls `check` until it returns something other than `false`, `null` or `undefined`. The last call starts after the
+ * deadline, so a process that was itself stalled does not report a timeout for a condition that is met.
+ * @returns that value; undefined after the timeout
+ * @throws what `check` throws, or the signal's reason
+ */
+export async function poll<T>(
+  check: () => T | false | null | undefined | Promise<T | false | null | undefined>,
+  { timeoutMs, intervalMs, signal }: PollOptions,
+): Promise<T | undefined> {
+  const deadline = new Deadline(timeoutMs);
+  for (;;) {
+    signal?.throwIfAborted();
+    const isLast = deadline.hasPassed;
+    const value = await check();
+    if (value !== false && value !== null && value !== undefined) return value;
+    if (isLast) return undefined;
+    await sleep(Math.min(intervalMs, deadline.remainingMs), undefined, { signal }).catch(() => undefined);
+  }
+}
+
+/** @returns undefined if `work` takes longer; it then continues, and its failure is dropped */
+export async function within<T>(timeoutMs: number, work: Promise<T>): Promise<T | undefined> {
+  const timeout = Promise.withResolvers<undefined>();
+  const timer = setTimeout(() => timeout.resolve(undefined), timeoutMs);
+  try {
+    return await Promise.race([work, timeout.promise]);
+  } finally {
+    clearTimeout(timer);
+  }
+}
+
+/** @throws the signal's reason once it aborts; `work` then continues, and its failure is dropped */
+export async function unlessAborted<T>(work: Promise<T>, signal: AbortSignal): Promise<T> {
+  const aborted = Promise.withResolvers<never>();
+  const abort = (): void => aborted.reject(signal.reason);
+  if (signal.aborted) abort();
+  signal.addEventListener('abort', abort);
+  try {
+    return await Promise.race([aborted.promise, work]);
+  } finally {
+    signal.removeEventListener('abort', abort);
+  }
+}
