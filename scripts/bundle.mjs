@@ -17,7 +17,7 @@ export const apps = {
       portal: 'apps/api/src/portal-main.ts',
       restore: 'apps/api/src/drvms/backups/restore-main.ts',
     },
-    libraries: ['contracts', 'input', 'policy'],
+    libraries: ['contracts', 'drvmm-core', 'input', 'policy'],
   },
   'apps/node-agent': {
     programs: {
