@@ -45,9 +45,9 @@ const apiLayers = {
     'webhooks',
   ],
   orchestration: ['failure', 'maintenance', 'schedules', 'plans', 'power'],
+  courses: [],
+  backups: ['api', 'steps', 'control-plane', 'repository'],
   drvms: [
-    'courses',
-    'backups',
     'ports',
     'consoles',
     'images',

@@ -15,7 +15,7 @@ export const apps = {
     programs: {
       main: 'apps/api/src/main.ts',
       portal: 'apps/api/src/portal-main.ts',
-      restore: 'apps/api/src/drvms/backups/restore-main.ts',
+      restore: 'apps/api/src/backups/control-plane/restore-main.ts',
     },
     libraries: ['contracts', 'drvmm-core', 'input', 'policy'],
   },

@@ -3,7 +3,7 @@ import { appendFileSync, chmodSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path';
 import { DrvsError, withBody } from '@drvs/contracts';
 import { afterAll, beforeAll, describe, expect, jest, test } from '@jest/globals';
-import { BackupCatalog } from '../../apps/api/src/drvms/backups/backup-catalog.js';
+import { BackupCatalog } from '../../apps/api/src/backups/repository/backup-catalog.js';
 import { measure } from '../../apps/api/src/monitoring/alerts/measurements.js';
 import type { AgentPeer } from '../support/agent-peer.js';
 import { type StartedCluster, startCluster, until } from '../support/cluster.js';

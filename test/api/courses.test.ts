@@ -5,7 +5,7 @@ import { buffer } from 'node:stream/consumers';
 import { DrvsError, encodeFrame } from '@drvs/contracts';
 import { afterAll, afterEach, beforeAll, describe, expect, test } from '@jest/globals';
 import { unzipSync } from 'fflate';
-import { HandOutLoop } from '../../apps/api/src/drvms/courses/hand-out-loop.js';
+import { HandOutLoop } from '../../apps/api/src/courses/hand-out-loop.js';
 import { LeaseLoop } from '../../apps/api/src/drvms/leases/lease-loop.js';
 import { newApiToken } from '../../apps/api/src/platform/access/secrets.js';
 import { MailDispatcher } from '../../apps/api/src/platform/mail/mail-dispatcher.js';

@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { afterAll, afterEach, beforeAll, describe, expect, test } from '@jest/globals';
 import pg from 'pg';
-import { BackupCatalog } from '../../apps/api/src/drvms/backups/backup-catalog.js';
+import { BackupCatalog } from '../../apps/api/src/backups/repository/backup-catalog.js';
 import { LeaseLoop } from '../../apps/api/src/drvms/leases/lease-loop.js';
 import { OperationQueue } from '../../apps/api/src/operations/operation-queue.js';
 import { SYSTEM } from '../../apps/api/src/platform/access/actor.js';

@@ -13,7 +13,7 @@ const INCLUDED = [
 
 /** Unit tests that take more than about ten seconds, or need a large outside program. */
 const EXCLUDED = [
-  'apps/api/src/drvms/backups/**',
+  'apps/api/src/backups/**',
   'apps/api/src/platform/jobs/ledger-session.test.ts',
   'apps/cli/src/commands/completion-shells.test.ts',
   'apps/node-agent/src/{agent,guest,update}.test.ts',

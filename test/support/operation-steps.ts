@@ -1,6 +1,6 @@
 import type { OperationKind } from '@drvs/contracts';
-import { BACKUP_OPERATIONS, backupSteps } from '../../apps/api/src/drvms/backups/backup-steps.js';
-import { OpenExecutor } from '../../apps/api/src/drvms/courses/open-executor.js';
+import { BACKUP_OPERATIONS, backupSteps } from '../../apps/api/src/backups/steps/backup-steps.js';
+import { OpenExecutor } from '../../apps/api/src/courses/open-executor.js';
 import { IMAGE_OPERATIONS, imageSteps } from '../../apps/api/src/drvms/images/image-steps.js';
 import { LIFECYCLE_OPERATIONS, lifecycleSteps } from '../../apps/api/src/drvms/lifecycle/lifecycle-steps.js';
 import { resizeSteps } from '../../apps/api/src/drvms/resize/resize-steps.js';

@@ -1,10 +1,10 @@
 import { type DynamicModule, Module } from '@nestjs/common';
+import { BackupsModule } from './backups/api/backups.module.js';
 import { NodesModule } from './cluster/nodes/nodes.module.js';
+import { CoursesModule } from './courses/courses.module.js';
 import { AgentsModule } from './drvms/agent-channel/agents.module.js';
 import { AllocationsModule } from './drvms/allocations/allocations.module.js';
-import { BackupsModule } from './drvms/backups/backups.module.js';
 import { ConsolesModule } from './drvms/consoles/consoles.module.js';
-import { CoursesModule } from './drvms/courses/courses.module.js';
 import { DevicesModule } from './drvms/devices/devices.module.js';
 import { FilesModule } from './drvms/files/files.module.js';
 import { ImagesModule } from './drvms/images/images.module.js';

@@ -11,7 +11,7 @@ const EXCEPTIONS = {
   // Deletes expired rows, and lies below their owners.
   'platform/retention/retention.service.ts': /./,
   // One SQL script adjusts a restored database before any API process starts.
-  'drvms/backups/restore-control-plane.ts': /^(setting|backup_state|api_token)$/,
+  'backups/control-plane/restore-control-plane.ts': /^(setting|backup_state|api_token)$/,
   // So does this one, for every kind of dump.
   'platform/database/restore-detection.ts': /^(drvm|drvm_tombstone|operation|unreviewed_node)$/,
   // Re-keying discards the stored responses, which are encrypted with the old secret.

@@ -1,12 +1,12 @@
+import { BackupsResolver } from '../../backups/api/backups.resolver.js';
 import { EnrolmentTokensResolver } from '../../cluster/nodes/enrolment-tokens.resolver.js';
 import { InventoryResolver } from '../../cluster/nodes/inventory.resolver.js';
 import { NodesResolver } from '../../cluster/nodes/nodes.resolver.js';
-import { BackupsResolver } from '../../drvms/backups/backups.resolver.js';
+import { CoursesResolver } from '../../courses/courses.resolver.js';
 import { DrvmContainersResolver } from '../../drvms/configuration/drvm-containers.resolver.js';
 import { DrvmNetworkResolver } from '../../drvms/configuration/drvm-network.resolver.js';
 import { DrvmRulesResolver } from '../../drvms/configuration/drvm-rules.resolver.js';
 import { ConsolesResolver } from '../../drvms/consoles/consoles.resolver.js';
-import { CoursesResolver } from '../../drvms/courses/courses.resolver.js';
 import { DevicesResolver } from '../../drvms/devices/devices.resolver.js';
 import { FilesResolver } from '../../drvms/files/files.resolver.js';
 import { ImagesResolver } from '../../drvms/images/images.resolver.js';

@@ -1,0 +1,63 @@
+import { type BackupRepositoryView, DrvsError } from '@drvs/contracts';
+import { Injectable } from '@nestjs/common';
+import { BACKUP_KINDS } from '../../drvms/state/backup-work.js';
+import type { Actor } from '../../platform/access/actor.js';
+import { requirePermission } from '../../platform/access/permissions.js';
+import { AuditService } from '../../platform/audit/audit.service.js';
+import { Database } from '../../platform/database/database.js';
+import type { RepositorySetting } from '../../platform/settings/backup-settings.js';
+import { SettingsService } from '../../platform/settings/settings.service.js';
+import { BackupCatalog } from '../repository/backup-catalog.js';
+
+/** Ends what a request asks of restic. */
+export const requestTimeout = (): AbortSignal => AbortSignal.timeout(300_000);
+
+/** Where the backups of the cluster go. */
+@Injectable()
+export class BackupRepositoryService {
+  constructor(
+    private readonly database: Database,
+    private readonly catalog: BackupCatalog,
+    private readonly settings: SettingsService,
+    private readonly audit: AuditService,
+  ) {}
+
+  async show(actor: Actor): Promise<BackupRepositoryView> {
+    requirePermission(actor, 'setting:read');
+    const { location, passwordFile } = await this.catalog.repository(requestTimeout());
+    const { nextRunAt, unreadableSnapshots } = await this.catalog.state();
+    const backups = await this.database.unrestricted.backup.count();
+    return {
+      location,
+      passwordFile,
+      backups,
+      unreadableSnapshots,
+      nextRunAt: nextRunAt?.toISOString() ?? null,
+    };
+  }
+
+  /** Opens or makes the repository first: one that does not work is not saved. */
+  async set(actor: Actor, setting: RepositorySetting): Promise<BackupRepositoryView> {
+    requirePermission(actor, 'setting:write');
+    const busy = await this.database.unrestricted.operation.findFirst({
+      where: { kind: { in: BACKUP_KINDS }, state: 'running' },
+    });
+    if (busy) {
+      throw new DrvsError('OperationUnderWay', 'a backup is being written to the current repository', {
+        hint: `Wait for it (\`drvs op wait ${busy.id}\`), or cancel it (\`drvs op cancel ${busy.id}\`).`,
+      });
+    }
+    await this.audit.record(actor, 'setting.set.requested', 'setting/backup.repository', null, {});
+    const signal = requestTimeout();
+    await this.catalog.create(await this.catalog.repository(signal, setting), signal);
+    await this.settings.set(actor, 'backup.repository', setting);
+    await this.catalog.scan(await this.catalog.repository(requestTimeout()));
+    return this.show(actor);
+  }
+
+  async scan(actor: Actor): Promise<BackupRepositoryView> {
+    requirePermission(actor, 'setting:write');
+    await this.catalog.scanAll(await this.catalog.repository(requestTimeout()));
+    return this.show(actor);
+  }
+}

@@ -1,0 +1,106 @@
+import { DrvsError } from '@drvs/contracts';
+import { Injectable, Logger } from '@nestjs/common';
+import { BACKUP_KINDS, CONTROL_PLANE } from '../../drvms/state/backup-work.js';
+import { systemActor } from '../../platform/access/actor.js';
+import { Database } from '../../platform/database/database.js';
+import { dueTimes } from '../../platform/jobs/due-times.js';
+import { LedgerSession } from '../../platform/jobs/ledger-session.js';
+import { Recurring } from '../../platform/jobs/recurring.js';
+import { RecurringService } from '../../platform/jobs/recurring-service.js';
+import { SettingsService } from '../../platform/settings/settings.service.js';
+import { BackupCatalog } from '../repository/backup-catalog.js';
+import { BackupsService } from './backups.service.js';
+
+const CHECK_EVERY_MS = 3_000;
+/** Each backup is a restic process on the API host. */
+const BACKUPS_AT_ONCE = 2;
+const SCHEDULER = systemActor('backup schedule');
+
+/**
+ * A run backs up and verifies the control plane and every DRVM, then prunes. What is left to do follows from the operations
+ * since the run began, so another API process can go on with it. A time that was missed is made up for once.
+ */
+@Injectable()
+export class BackupScheduler extends RecurringService {
+  readonly #logger = new Logger('Backups');
+  protected readonly rounds = new Recurring(
+    CHECK_EVERY_MS,
+    async () => void (await this.session.alone('backup-schedule', (lock) => this.#check(lock))),
+    this.#logger,
+  );
+
+  constructor(
+    private readonly database: Database,
+    private readonly settings: SettingsService,
+    private readonly session: LedgerSession,
+    private readonly catalog: BackupCatalog,
+    private readonly backups: BackupsService,
+  ) {
+    super();
+  }
+
+  async #check(lock: AbortSignal): Promise<void> {
+    const setting = await this.settings.get('backup.schedule');
+    const state = await this.catalog.state();
+    const schedule = setting && `${setting.cron} ${setting.timeZone}`;
+    const now = new Date();
+    const nextMs = setting && dueTimes(setting.cron, setting.timeZone).after(now.getTime());
+    const nextRunAt = nextMs === null ? null : new Date(nextMs);
+    const isDue = state.nextRunAt !== null && state.nextRunAt <= now;
+    lock.throwIfAborted();
+    if (schedule !== state.schedule) await this.catalog.setState({ schedule, nextRunAt, runStartedAt: null });
+    else if (state.runStartedAt !== null) {
+      if (await this.#advance(state.runStartedAt, isDue, lock))
+        await this.catalog.setState({ runStartedAt: null });
+    } else if (isDue) await this.catalog.setState({ nextRunAt, runStartedAt: now });
+  }
+
+  /** @param isNextDue DRVMs that are still busy are not waited for. @returns whether the run is over */
+  async #advance(since: Date, isNextDue: boolean, lock: AbortSignal): Promise<boolean> {
+    const started = await this.database.unrestricted.operation.findMany({
+      where: {
+        kind: { in: [...BACKUP_KINDS, 'backup.prune'] },
+        createdAt: { gte: since },
+        params: { path: ['isScheduled'], equals: true },
+      },
+      select: { kind: true, subject: true, drvmId: true, endedAt: true },
+    });
+    let active = started.filter(({ endedAt }) => endedAt === null).length;
+    if (started.some(({ kind }) => kind === 'backup.prune')) return active === 0;
+    const done = new Set(started.map(({ drvmId, subject }) => drvmId ?? subject));
+    const left = [CONTROL_PLANE, ...(await this.#changedDrvms())].filter((subject) => !done.has(subject));
+    for (const subject of left)
+      if (active < BACKUPS_AT_ONCE && !lock.aborted && (await this.#begin(subject))) active++;
+    lock.throwIfAborted();
+    if (active === 0 && (left.length === 0 || isNextDue)) await this.backups.prune(SCHEDULER, true);
+    return false;
+  }
+
+  /** All but those that have stayed stopped since a verified backup that has their image. */
+  async #changedDrvms(): Promise<string[]> {
+    const rows = await this.database.unrestricted.$queryRaw<{ id: string }[]>`
+      SELECT d.id::text FROM drvm d
+      WHERE d.wanted_state = 'running' OR NOT EXISTS (
+        SELECT FROM backup b WHERE b.verified_at IS NOT NULL AND b.damage IS NULL
+          AND (d.image IS NULL OR b.manifest #> '{drvm,image}' IS NOT NULL) AND b.id = (
+          SELECT o.id FROM operation o WHERE o.drvm_id = d.id AND o.kind LIKE 'drvm.%' ORDER BY o.ended_at DESC LIMIT 1))
+      ORDER BY d.id`;
+    return rows.map(({ id }) => id);
+  }
+
+  /** False when the DRVM is busy or gone. */
+  async #begin(subject: string): Promise<boolean> {
+    const controlPlane = subject === CONTROL_PLANE;
+    try {
+      await this.backups.create(
+        SCHEDULER,
+        { drvm: controlPlane ? undefined : subject, controlPlane, verify: true },
+        true,
+      );
+      return true;
+    } catch (error) {
+      if (['OperationUnderWay', 'NotFound'].includes(DrvsError.from(error).code)) return false;
+      throw error;
+    }
+  }
+}

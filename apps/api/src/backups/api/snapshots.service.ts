@@ -1,0 +1,56 @@
+import { DrvsError, type SnapshotView } from '@drvs/contracts';
+import { Injectable } from '@nestjs/common';
+import { z } from 'zod';
+import { FilesService } from '../../drvms/files/files.service.js';
+import type { Actor } from '../../platform/access/actor.js';
+
+/** Each snapshot is a directory in it (docs/using/files.md). */
+const FOLDER = '/.snapshots';
+
+export const NewSnapshot = z.strictObject({
+  name: z
+    .string()
+    .max(255)
+    .regex(/^(?!\.\.?$)[^/]+$/, 'a file name, without a slash')
+    .optional()
+    .meta({ description: 'The time in UTC when left out', examples: ['monday'] }),
+});
+export type NewSnapshot = z.infer<typeof NewSnapshot>;
+
+/** Snapshots of a running DRVM, on its own disk. Permissions and auditing are those of its files. */
+@Injectable()
+export class SnapshotsService {
+  constructor(private readonly files: FilesService) {}
+
+  async list(actor: Actor, drvm: string): Promise<SnapshotView[]> {
+    const top = await this.files.list(actor, drvm, '/');
+    if (!top.some(({ path, kind }) => path === FOLDER && kind === 'directory')) return [];
+    const found = await this.files.list(actor, drvm, FOLDER);
+    return found
+      .filter(({ kind }) => kind === 'directory')
+      .map(({ path }) => ({ name: path.slice(FOLDER.length + 1) }));
+  }
+
+  async create(actor: Actor, drvm: string, request: NewSnapshot): Promise<SnapshotView> {
+    const name = request.name ?? new Date().toISOString().slice(0, 19).replaceAll(':', '-');
+    await this.files.makeDirectory(actor, drvm, FOLDER, true);
+    await this.files.makeDirectory(actor, drvm, `${FOLDER}/${name}`, false);
+    return { name };
+  }
+
+  async restore(actor: Actor, drvm: string, name: string): Promise<SnapshotView> {
+    await this.files.rename(actor, drvm, await this.#pathOf(actor, drvm, name), '/');
+    return { name };
+  }
+
+  async remove(actor: Actor, drvm: string, name: string): Promise<void> {
+    await this.files.remove(actor, drvm, await this.#pathOf(actor, drvm, name), true);
+  }
+
+  async #pathOf(actor: Actor, drvm: string, name: string): Promise<string> {
+    if ((await this.list(actor, drvm)).some((each) => each.name === name)) return `${FOLDER}/${name}`;
+    throw new DrvsError('NotFound', `${drvm} has no snapshot ${name.slice(0, 255)}`, {
+      hint: `See \`drvs drvm snapshots ${drvm}\`.`,
+    });
+  }
+}

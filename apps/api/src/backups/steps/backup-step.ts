@@ -1,0 +1,108 @@
+import { setTimeout as delay } from 'node:timers/promises';
+import { DrvsError } from '@drvs/contracts';
+import type { AgentCalls } from '../../cluster/agents/agent-link.js';
+import type { AgentLinks } from '../../cluster/agents/agent-links.js';
+import type { LifecycleExecutor } from '../../drvms/lifecycle/lifecycle-executor.js';
+import { BackupWork } from '../../drvms/state/backup-work.js';
+import { drvmRepository, type RestoreColumns } from '../../drvms/state/drvm.repository.js';
+import { type DrvmRow, WITH_SLICES } from '../../drvms/state/drvm-view.js';
+import { primarySliceOf } from '../../drvms/state/primary-slice.js';
+import { operationRepository } from '../../operations/operation.repository.js';
+import type { OperationContext } from '../../operations/step-executor.js';
+import type { Database } from '../../platform/database/database.js';
+import { TRANSIENT_ERRORS } from '../../platform/jobs/transient-errors.js';
+import type { OnProgress } from '../repository/stored-backup.js';
+import type { Primary } from './drvm-archive.js';
+
+const PROGRESS_EVERY_MS = 500;
+/** Long enough for a failover, or for agents to reconnect to a restarted API. */
+const RETRY_DELAYS_MS = [1_000, 3_000, 8_000, 18_000];
+
+/** What one step of a backup or a restore can do with its operation and its DRVM. */
+export class BackupStep {
+  readonly work: BackupWork;
+
+  constructor(
+    readonly context: OperationContext,
+    readonly signal: AbortSignal,
+    private readonly lifecycle: LifecycleExecutor,
+    private readonly database: Database,
+    private readonly links: AgentLinks,
+  ) {
+    this.work = BackupWork.parse(context.params);
+  }
+
+  get backupId(): string {
+    return this.work.backup ?? this.context.operationId;
+  }
+
+  async drvm(): Promise<DrvmRow> {
+    const { drvmId: id } = this.context;
+    const drvm =
+      id && (await this.database.unrestricted.drvm.findUnique({ where: { id }, include: WITH_SLICES }));
+    if (drvm) return drvm;
+    throw new DrvsError('NotFound', 'the DRVM has been deleted');
+  }
+
+  async updateDrvm(data: RestoreColumns): Promise<void> {
+    await drvmRepository.setRestore(this.database.unrestricted, this.context.drvmId, data);
+  }
+
+  agentOf({ id, name }: { id: string; name: string }): Promise<AgentCalls> {
+    return this.links.reach(id, name);
+  }
+
+  /** @throws DrvsError NodeUnreachable */
+  async reachAll(): Promise<void> {
+    for (const { nodeId, nodeName } of this.context.slices) await this.links.reach(nodeId, nodeName);
+  }
+
+  async primary(): Promise<Primary> {
+    const drvm = await this.drvm();
+    const { node } = primarySliceOf(drvm);
+    return { agent: await this.agentOf(node), drvmId: drvm.id, signal: this.signal };
+  }
+
+  /** Maps this step's progress to a range of the operation's. */
+  progress(from: number, to: number): OnProgress {
+    let writtenAt = Number.NEGATIVE_INFINITY;
+    return async (fraction) => {
+      if (performance.now() - writtenAt < PROGRESS_EVERY_MS) return;
+      writtenAt = performance.now();
+      const progress = from + (to - from) * Math.min(fraction, 0.99);
+      await operationRepository.raiseProgress(this.database.unrestricted, this.context.operationId, progress);
+    };
+  }
+
+  /** Gives up on a node after half a minute. Only a locked repository is left to the runner, which waits much longer. */
+  async retrying<T>(attempt: () => Promise<T>): Promise<T> {
+    for (const delays = [...RETRY_DELAYS_MS]; ; ) {
+      try {
+        return await attempt();
+      } catch (thrown) {
+        const { code, message, hint, details } = DrvsError.from(thrown);
+        // The read that met the damage has started its repair from a replica.
+        const isRepairable = code === 'StorageDamaged' && (await this.drvm()).replicas > 1;
+        if (!(TRANSIENT_ERRORS.has(code) || isRepairable) || details?.isLocked) throw thrown;
+        if (delays.length === 0) throw new DrvsError('BackupFailed', message, { hint, cause: thrown });
+        this.context.log(`${message}; trying again`);
+        await delay(delays.shift(), undefined, { signal: this.signal });
+      }
+    }
+  }
+
+  /** Starts the containers. With `storageOnly` the DRVM keeps its state, so that users cannot run programs in it. */
+  async start(params: { storageOnly?: boolean; reset?: object } = {}): Promise<void> {
+    await this.reachAll();
+    await this.#walk('drvm.create', params);
+  }
+
+  stop(): Promise<void> {
+    return this.#walk('drvm.stop', {});
+  }
+
+  async #walk(kind: 'drvm.create' | 'drvm.stop', params: Record<string, unknown>): Promise<void> {
+    const { settle } = await this.lifecycle.walk(kind, { ...this.context, params }, this.signal);
+    if (settle) await this.database.system(settle);
+  }
+}

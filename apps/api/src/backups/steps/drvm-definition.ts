@@ -1,0 +1,127 @@
+import { capabilitiesOf } from '@drvs/contracts';
+import { z } from 'zod';
+import { NewDrvm } from '../../drvms/placement/drvm-request.js';
+import { ceilingOf } from '../../drvms/state/container-spec.js';
+import { recordedOwnerId } from '../../drvms/state/drvm-owner.js';
+import type { DrvmRow } from '../../drvms/state/drvm-view.js';
+import type { Transaction } from '../../platform/database/database.js';
+import { sumAmounts, toAmounts } from '../../platform/resources/amounts.js';
+import type { Manifest } from '../repository/stored-backup.js';
+
+type Definition = NonNullable<Manifest['drvm']>;
+
+const { name, tenant, image, cpu, memoryMiB, diskGiB, nodes, replicas } = NewDrvm.shape;
+
+/** What a DRVM that is made from a backup may have differently. */
+export const Overrides = z
+  .object({
+    name,
+    tenant,
+    image,
+    cpu,
+    memoryMiB,
+    diskGiB: diskGiB.unwrap(),
+    nodes,
+    replicas: replicas.unwrap(),
+  })
+  .partial();
+export type Overrides = z.infer<typeof Overrides>;
+
+const PLACEMENT_FIELDS = ['policy', 'exclusive', 'require', 'forbid', 'tolerate', 'spreadOver'];
+/** A manifest is an argument of restic, whose length is limited. */
+const MAX_TEXT_LENGTH = 8_000;
+
+/** The DRVM as it is now, resizes included. */
+export function definitionOf(drvm: DrvmRow): Definition {
+  const { id, tenantId, dvos, outbound, cpuWeight, diskMiBps } = drvm;
+  const slices = drvm.slices.filter(({ leaving }) => !leaving);
+  const ceilings = slices.map(ceilingOf);
+  const asked = Object.entries(drvm.request as Definition['placement']);
+  return {
+    id,
+    name: drvm.name,
+    tenantId,
+    tenant: drvm.tenant.name,
+    ownerId: recordedOwnerId(drvm),
+    request: {
+      ...toAmounts(sumAmounts(slices)),
+      ceiling: { ...toAmounts(sumAmounts(ceilings)) },
+      dvos,
+      ...(drvm.image !== null && { image: drvm.image }),
+      replicas: drvm.replicas,
+      ...(drvm.replicate && { replicate: true }),
+      ...(drvm.onDemand && { onDemand: true }),
+      nodes: slices.length,
+    },
+    placement: Object.fromEntries(
+      asked.filter(([field, value]) => PLACEMENT_FIELDS.includes(field) && value !== null),
+    ),
+    grants: { outbound, cpuWeight, diskMiBps },
+  };
+}
+
+/** The settings that tie a DRVM to other things of its cluster. */
+export async function relatedSettingsOf(
+  tx: Transaction,
+  { id, pinnedCpus }: DrvmRow,
+): Promise<Pick<Definition, 'bindings' | 'manual'>> {
+  const { devices, affinities, affinityOfOthers, ports, lease, shares } = await tx.drvm.findUniqueOrThrow({
+    where: { id },
+    include: {
+      devices: { include: { device: true } },
+      affinities: true,
+      affinityOfOthers: { where: { kind: 'apart' } },
+      ports: { orderBy: { port: 'asc' } },
+      lease: true,
+      shares: { include: { user: true, group: true }, orderBy: { id: 'asc' } },
+    },
+  });
+  const others = (wanted: string) =>
+    affinities.filter(({ kind }) => kind === wanted).map(({ otherId }) => otherId);
+  const bindings = {
+    devices: [
+      ...Map.groupBy(
+        devices.map(({ device }) => device),
+        ({ type, traits }) => `${type} ${traits}`,
+      ).values(),
+    ].map((alike) => ({ type: alike[0]!.type, traits: alike[0]!.traits, count: alike.length })),
+    affinity: others('together'),
+    antiAffinity: [...new Set([...others('apart'), ...affinityOfOthers.map(({ drvmId }) => drvmId)])],
+  };
+  const manual = {
+    lease: lease
+      ? [
+          `ends ${lease.endsAt.toISOString()}`,
+          `files kept for ${lease.keepSeconds} s`,
+          ...(lease.idleAction ? [`${lease.idleAction} after ${lease.idleAfterSeconds} s idle`] : []),
+        ]
+      : [],
+    shares: shares.map(({ user, group, access }) => `${user?.name ?? `group ${group?.name}`} (${access})`),
+    'published ports': ports.map(({ port, target }) => `${port} to ${target}`),
+    'pinned CPUs': pinnedCpus.map(String),
+  };
+  const given = <T>(lists: Record<string, T[]>) =>
+    Object.entries(lists).filter(([, { length }]) => length > 0);
+  return {
+    bindings: Object.fromEntries(given<z.JSONType>(bindings)),
+    manual: Object.fromEntries(
+      given(manual).map(([name, values]) => [name, values.join(', ').slice(0, MAX_TEXT_LENGTH)]),
+    ),
+  };
+}
+
+/** Placement rules are dropped on another cluster and when nodes are chosen; the ceiling, when the size changes. */
+export function requestFrom(definition: Definition, overrides: Overrides, isForeign: boolean): NewDrvm {
+  const isResized = (overrides.cpu ?? overrides.memoryMiB ?? overrides.diskGiB) !== undefined;
+  return NewDrvm.parse({
+    name: definition.name,
+    tenant: definition.tenant,
+    ...definition.request,
+    // Earlier versions recorded replicas for a DVOS that keeps none.
+    ...(capabilitiesOf(NewDrvm.shape.dvos.parse(definition.request.dvos)).replicas ? {} : { replicas: 1 }),
+    ...(isForeign || overrides.nodes !== undefined ? {} : definition.placement),
+    ...(isResized ? { ceiling: undefined } : {}),
+    ...(overrides.replicas === 1 ? { replicate: undefined } : {}),
+    ...overrides,
+  });
+}

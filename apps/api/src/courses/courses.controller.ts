@@ -1,0 +1,154 @@
+import {
+  CourseImportView,
+  CourseInvitationsView,
+  CourseMemberView,
+  CourseView,
+  type Page,
+} from '@drvs/contracts';
+import { Body, Controller, Delete, Get, HttpCode, Param, Post, Query, Req } from '@nestjs/common';
+import { ApiTags } from '@nestjs/swagger';
+import type { FastifyRequest } from 'fastify';
+import type { Actor } from '../platform/access/actor.js';
+import { CurrentActor } from '../platform/access/current-actor.js';
+import { portalUrlOf } from '../platform/http/base-path.js';
+import { IfMatch } from '../platform/http/etag.js';
+import { ZodPipe } from '../platform/http/zod.pipe.js';
+import { Endpoint, listResponse, pageResponse } from '../platform/openapi/endpoint.js';
+import {
+  CourseEnd,
+  CourseExtension,
+  CourseInvitation,
+  CourseQuery,
+  CourseSync,
+  NewCourse,
+} from './course-requests.js';
+import { CoursesService } from './courses.service.js';
+import { EnrolmentService } from './enrolment.service.js';
+
+const CONFLICTS = ['StateConflict', 'OperationUnderWay'] as const;
+const IMPORT = {
+  description:
+    'A row that is refused does not stop the others. Nothing is deleted, and a repeat finishes an import that was cut off.',
+  response: CourseImportView,
+  problems: [...CONFLICTS, 'AlreadyExists', 'NotFound'],
+  idempotent: true,
+} as const;
+const CHANGE = { response: CourseView, problems: CONFLICTS, ifMatch: true, idempotent: true };
+
+@ApiTags('courses')
+@Controller('api/v1/courses')
+export class CoursesController {
+  constructor(
+    private readonly courses: CoursesService,
+    private readonly enrolment: EnrolmentService,
+  ) {}
+
+  @Get()
+  @Endpoint({ summary: 'List courses', query: CourseQuery, response: pageResponse(CourseView) })
+  list(
+    @CurrentActor() actor: Actor,
+    @Query(new ZodPipe(CourseQuery)) query: CourseQuery,
+  ): Promise<Page<CourseView>> {
+    return this.courses.list(actor, query);
+  }
+
+  @Post()
+  @HttpCode(200)
+  @Endpoint({ summary: 'Create a course from a roster, or preview it', body: NewCourse, ...IMPORT })
+  create(
+    @CurrentActor() actor: Actor,
+    @Body(new ZodPipe(NewCourse)) input: NewCourse,
+    @Req() request: FastifyRequest,
+  ): Promise<CourseImportView> {
+    return this.enrolment.create(actor, input, portalUrlOf(request));
+  }
+
+  @Get(':course')
+  @Endpoint({ summary: 'Show a course, by id, name or tenant~name', response: CourseView })
+  show(@CurrentActor() actor: Actor, @Param('course') course: string): Promise<CourseView> {
+    return this.courses.show(actor, course);
+  }
+
+  @Delete(':course')
+  @HttpCode(204)
+  @Endpoint({
+    summary: 'Delete a course that has no DRVMs left',
+    ...CHANGE,
+    status: 204,
+    response: undefined,
+  })
+  remove(
+    @CurrentActor() actor: Actor,
+    @Param('course') course: string,
+    @IfMatch() generation: number | null,
+  ): Promise<void> {
+    return this.courses.remove(actor, course, generation);
+  }
+
+  @Get(':course/members')
+  @Endpoint({ summary: 'List the people of a course', response: listResponse(CourseMemberView) })
+  async members(
+    @CurrentActor() actor: Actor,
+    @Param('course') course: string,
+  ): Promise<{ items: CourseMemberView[] }> {
+    return { items: await this.courses.members(actor, course) };
+  }
+
+  @Post(':course/sync')
+  @HttpCode(200)
+  @Endpoint({ summary: 'Add the new people of a roster to a course', body: CourseSync, ...IMPORT })
+  sync(
+    @CurrentActor() actor: Actor,
+    @Param('course') course: string,
+    @Body(new ZodPipe(CourseSync)) input: CourseSync,
+    @Req() request: FastifyRequest,
+  ): Promise<CourseImportView> {
+    return this.enrolment.sync(actor, course, input, portalUrlOf(request));
+  }
+
+  @Post(':course/invitations')
+  @HttpCode(200)
+  @Endpoint({
+    summary: 'Issue new invitations to people who have not accepted one',
+    body: CourseInvitation,
+    response: CourseInvitationsView,
+    problems: CONFLICTS,
+    idempotent: true,
+  })
+  invite(
+    @CurrentActor() actor: Actor,
+    @Param('course') course: string,
+    @Body(new ZodPipe(CourseInvitation)) input: CourseInvitation,
+    @Req() request: FastifyRequest,
+  ): Promise<CourseInvitationsView> {
+    return this.courses.invite(actor, course, input, portalUrlOf(request));
+  }
+
+  @Post(':course/extend')
+  @HttpCode(200)
+  @Endpoint({ summary: 'Extend a course and the leases of its DRVMs', body: CourseExtension, ...CHANGE })
+  extend(
+    @CurrentActor() actor: Actor,
+    @Param('course') course: string,
+    @Body(new ZodPipe(CourseExtension)) input: CourseExtension,
+    @IfMatch() generation: number | null,
+  ): Promise<CourseView> {
+    return this.courses.extend(actor, course, input, generation);
+  }
+
+  @Post(':course/end')
+  @HttpCode(200)
+  @Endpoint({
+    summary: 'End a course: its DRVMs are stopped, and deleted after the keep period',
+    body: CourseEnd,
+    ...CHANGE,
+  })
+  end(
+    @CurrentActor() actor: Actor,
+    @Param('course') course: string,
+    @Body(new ZodPipe(CourseEnd)) input: CourseEnd,
+    @IfMatch() generation: number | null,
+  ): Promise<CourseView> {
+    return this.courses.end(actor, course, input, generation);
+  }
+}

@@ -1,0 +1,31 @@
+import { Module } from '@nestjs/common';
+import { DrvmsModule } from '../drvms/lifecycle/drvms.module.js';
+import { ProcessesModule } from '../drvms/processes/processes.module.js';
+import { TemplatesModule } from '../drvms/templates/templates.module.js';
+import { LinksModule } from '../identity/links/links.module.js';
+import { OperationsModule } from '../operations/operations.module.js';
+import { CollectionService } from './collection.service.js';
+import { CourseFilesController } from './course-files.controller.js';
+import { CoursesController } from './courses.controller.js';
+import { CoursesService } from './courses.service.js';
+import { DrvmVisits } from './drvm-visits.js';
+import { EnrolmentService } from './enrolment.service.js';
+import { HandOutLoop } from './hand-out-loop.js';
+import { HandOutsService } from './hand-outs.service.js';
+import { OpenExecutor } from './open-executor.js';
+
+@Module({
+  imports: [DrvmsModule, LinksModule, OperationsModule, ProcessesModule, TemplatesModule],
+  controllers: [CoursesController, CourseFilesController],
+  providers: [
+    CoursesService,
+    EnrolmentService,
+    HandOutsService,
+    HandOutLoop,
+    CollectionService,
+    DrvmVisits,
+    OpenExecutor,
+  ],
+  exports: [CoursesService, EnrolmentService, HandOutsService],
+})
+export class CoursesModule {}

@@ -1,0 +1,184 @@
+import {
+  CourseImportView,
+  CourseInvitationsView,
+  CourseMemberView,
+  CourseView,
+  HandOutView,
+} from '@drvs/contracts';
+import { Args, Context, Mutation, Query, Resolver } from '@nestjs/graphql';
+import type { GraphqlContext } from '../identity/auth/graphql-session.js';
+import type { Actor } from '../platform/access/actor.js';
+import {
+  type Connection,
+  ConnectionArgs,
+  connection,
+  connectionOf,
+  pageQuery,
+} from '../platform/graphql/connections.js';
+import { Changer, Reader } from '../platform/graphql/current-actor.js';
+import { inputType, objectType } from '../platform/graphql/derived-types.js';
+import { IdArg } from '../platform/graphql/id-argument.js';
+import { withoutNulls } from '../platform/graphql/without-nulls.js';
+import { portalUrlOf } from '../platform/http/base-path.js';
+import {
+  CourseEnd,
+  CourseExtension,
+  CourseInvitation,
+  CourseSync,
+  NewCourse,
+  NewHandOut,
+} from './course-requests.js';
+import { CoursesService } from './courses.service.js';
+import { EnrolmentService } from './enrolment.service.js';
+import { HandOutsService } from './hand-outs.service.js';
+
+const Course = objectType('Course', CourseView);
+const CourseConnection = connectionOf(Course);
+const CourseMember = objectType('CourseMember', CourseMemberView);
+const CourseInvitations = objectType('CourseInvitations', CourseInvitationsView, {
+  items: 'CourseInvitation',
+});
+const CourseImport = objectType('CourseImport', CourseImportView, {
+  rows: 'CourseRow',
+  error: 'ErrorSummary',
+});
+const CourseHandOut = objectType('CourseHandOut', HandOutView, {
+  deliveries: 'CourseDelivery',
+  error: 'ErrorSummary',
+});
+const NewCourseInput = inputType('NewCourseInput', NewCourse);
+const CourseSyncInput = inputType('CourseSyncInput', CourseSync);
+const CourseInvitationInput = inputType('CourseInvitationInput', CourseInvitation);
+const CourseExtensionInput = inputType('CourseExtensionInput', CourseExtension);
+const CourseEndInput = inputType('CourseEndInput', CourseEnd);
+const CourseHandOutInput = inputType('CourseHandOutInput', NewHandOut, { files: 'CourseHandOutFileInput' });
+
+@Resolver()
+export class CoursesResolver {
+  constructor(
+    private readonly courses: CoursesService,
+    private readonly enrolment: EnrolmentService,
+    private readonly handOuts: HandOutsService,
+  ) {}
+
+  @Query(() => CourseConnection, { name: 'courses' })
+  async courseList(@Reader() actor: Actor, @Args() args: ConnectionArgs): Promise<Connection<CourseView>> {
+    return connection(await this.courses.list(actor, pageQuery(args)), 'id');
+  }
+
+  @Query(() => Course)
+  course(@Reader() actor: Actor, @IdArg('course') course: string): Promise<CourseView> {
+    return this.courses.show(actor, course);
+  }
+
+  @Query(() => [CourseMember])
+  courseMembers(@Reader() actor: Actor, @IdArg('course') course: string): Promise<CourseMemberView[]> {
+    return this.courses.members(actor, course);
+  }
+
+  @Mutation(() => CourseImport, {
+    description: 'For a course that exists with the same terms, this is syncCourse',
+  })
+  createCourse(
+    @Changer() actor: Actor,
+    @Args('input', { type: () => NewCourseInput }) input: object,
+    @Context() { session }: GraphqlContext,
+  ): Promise<CourseImportView> {
+    return this.enrolment.create(actor, NewCourse.parse(withoutNulls(input)), portalUrlOf(session.request));
+  }
+
+  @Mutation(() => CourseImport, { description: 'Adds the new people of a roster, and deletes nothing' })
+  syncCourse(
+    @Changer() actor: Actor,
+    @IdArg('course') course: string,
+    @Args('input', { type: () => CourseSyncInput }) input: object,
+    @Context() { session }: GraphqlContext,
+  ): Promise<CourseImportView> {
+    return this.enrolment.sync(
+      actor,
+      course,
+      CourseSync.parse(withoutNulls(input)),
+      portalUrlOf(session.request),
+    );
+  }
+
+  @Mutation(() => CourseInvitations, { description: 'New links for people who have not accepted one' })
+  inviteCourse(
+    @Changer() actor: Actor,
+    @IdArg('course') course: string,
+    @Args('input', { type: () => CourseInvitationInput }) input: object,
+    @Context() { session }: GraphqlContext,
+  ): Promise<CourseInvitationsView> {
+    return this.courses.invite(
+      actor,
+      course,
+      CourseInvitation.parse(withoutNulls(input)),
+      portalUrlOf(session.request),
+    );
+  }
+
+  @Mutation(() => Course)
+  extendCourse(
+    @Changer() actor: Actor,
+    @IdArg('course') course: string,
+    @Args('input', { type: () => CourseExtensionInput }) input: object,
+  ): Promise<CourseView> {
+    return this.courses.extend(actor, course, CourseExtension.parse(withoutNulls(input)), null);
+  }
+
+  @Mutation(() => Course, { description: 'Its DRVMs are stopped, and deleted after the keep period' })
+  endCourse(
+    @Changer() actor: Actor,
+    @IdArg('course') course: string,
+    @Args('input', { type: () => CourseEndInput }) input: object,
+  ): Promise<CourseView> {
+    return this.courses.end(actor, course, CourseEnd.parse(withoutNulls(input)), null);
+  }
+
+  @Mutation(() => Boolean, { description: 'Only when it has no DRVMs left' })
+  async deleteCourse(@Changer() actor: Actor, @IdArg('course') course: string): Promise<boolean> {
+    await this.courses.remove(actor, course, null);
+    return true;
+  }
+
+  @Query(() => [CourseHandOut], { description: 'Newest first' })
+  courseHandOuts(@Reader() actor: Actor, @IdArg('course') course: string): Promise<HandOutView[]> {
+    return this.handOuts.list(actor, course);
+  }
+
+  @Query(() => CourseHandOut)
+  courseHandOut(
+    @Reader() actor: Actor,
+    @IdArg('course') course: string,
+    @IdArg('handOut') handOut: string,
+  ): Promise<HandOutView> {
+    return this.handOuts.show(actor, course, handOut);
+  }
+
+  @Mutation(() => CourseHandOut, { description: 'For small files, in base64; REST takes up to 32 MiB' })
+  handOutToCourse(
+    @Changer() actor: Actor,
+    @IdArg('course') course: string,
+    @Args('input', { type: () => CourseHandOutInput }) input: { files: object[] },
+  ): Promise<HandOutView> {
+    return this.handOuts.create(actor, course, async () => {
+      const { files, ...rest } = NewHandOut.parse({
+        ...withoutNulls(input),
+        files: input.files.map(withoutNulls),
+      });
+      return {
+        ...rest,
+        files: files.map((file) => ({ ...file, content: Buffer.from(file.content, 'base64') })),
+      };
+    });
+  }
+
+  @Mutation(() => CourseHandOut)
+  retryCourseHandOut(
+    @Changer() actor: Actor,
+    @IdArg('course') course: string,
+    @IdArg('handOut') handOut: string,
+  ): Promise<HandOutView> {
+    return this.handOuts.retry(actor, course, handOut);
+  }
+}

@@ -1,0 +1,170 @@
+import { randomUUID } from 'node:crypto';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { type ContainerMethod, DrvsError, type ErrorBody, type FileStat } from '@drvs/contracts';
+import { Injectable } from '@nestjs/common';
+import type { ContainerParams, ContainerResult, Reply } from '../cluster/agents/agent-link.js';
+import { nodeState } from '../cluster/nodes/node-view.js';
+import { requireNothingUnderWay } from '../drvms/containers/change-records.js';
+import { refuseUnfinishedRestore } from '../drvms/lifecycle/start-request.js';
+import { refuseSuspended } from '../drvms/lifecycle/suspension.js';
+import { PrimaryService } from '../drvms/processes/primary.service.js';
+import { type DrvmRow, findDrvm } from '../drvms/state/drvm-view.js';
+import type { Prisma } from '../gen/client.js';
+import { OperationsService } from '../operations/operations.service.js';
+import { SYSTEM } from '../platform/access/actor.js';
+import { Database } from '../platform/database/database.js';
+import { LedgerSession } from '../platform/jobs/ledger-session.js';
+
+/** DRVMs that one hand-out or collection has open at once. */
+export const VISITS_AT_ONCE = 3;
+export const PIECE_BYTES = 1_048_576;
+/** For another operation of the DRVM to end, such as its creation, and for its files to open. */
+const MAX_WAIT_MS = 5 * 60_000;
+/** Several rounds of the lease loop. */
+const EXPIRY_WAIT_MS = 30_000;
+const PAUSE_MS = 100;
+
+type Access = 'read' | 'write';
+
+/** Calls the primary container of the visited DRVM. */
+export type Call = <M extends ContainerMethod>(
+  method: M,
+  params: ContainerParams<M>,
+  body?: Uint8Array,
+) => Promise<Reply<ContainerResult<M>>>;
+
+export async function statOf(call: Call, path: string): Promise<FileStat | null> {
+  try {
+    return (await call('file.stat', { path })).result;
+  } catch (error) {
+    if (DrvsError.from(error).code === 'NotFound') return null;
+    throw error;
+  }
+}
+
+/** The first `size` bytes of a file, or fewer if it has shrunk. */
+export async function* piecesOf(call: Call, path: string, size: number): AsyncGenerator<Uint8Array> {
+  for (let offset = 0; offset < size; ) {
+    const { body } = await call('file.read', { path, offset, length: Math.min(PIECE_BYTES, size - offset) });
+    if (body.length === 0) return;
+    yield body.subarray(0, size - offset);
+    offset += body.length;
+  }
+}
+
+/** Reaches the files of a DRVM, whether it runs or not. */
+@Injectable()
+export class DrvmVisits {
+  constructor(
+    private readonly database: Database,
+    private readonly session: LedgerSession,
+    private readonly operations: OperationsService,
+    private readonly primary: PrimaryService,
+  ) {}
+
+  /** A stopped DRVM is opened for the length of the work; see `OpenExecutor`. @throws DrvsError if it cannot be reached */
+  async visit(
+    drvmId: string,
+    signal: AbortSignal,
+    work: (call: Call, drvm: DrvmRow) => Promise<void>,
+    access: Access = 'read',
+  ): Promise<void> {
+    const lock = `visit/${randomUUID()}`;
+    let operationId: string | undefined;
+    const visit = async (held: AbortSignal): Promise<void> => {
+      const deadline = performance.now() + MAX_WAIT_MS;
+      await this.#awaitExpiry(drvmId, held);
+      const { drvm, opening } = await this.#begin(drvmId, access, lock, deadline, held);
+      operationId = opening;
+      if (opening !== undefined) await this.#awaitOpen(drvm, opening, held);
+      // The containers of an open DRVM respond, although it counts as stopped.
+      const up: DrvmRow = opening === undefined ? drvm : { ...drvm, state: 'running' };
+      await work(
+        (method, params, body) => this.primary.call(up, method, params, { body, signal: held }),
+        drvm,
+      );
+    };
+    signal.throwIfAborted();
+    if (!(await this.session.alone(lock, visit, signal)))
+      throw new DrvsError('Timeout', 'the database did not grant a lock', { hint: 'Try again in a moment.' });
+    if (operationId !== undefined) await this.operations.wait(SYSTEM, operationId, MAX_WAIT_MS, signal);
+  }
+
+  /** A DRVM that runs after the end of its lease is about to be stopped, which would cut the visit off. */
+  async #awaitExpiry(drvmId: string, signal: AbortSignal): Promise<void> {
+    const until = performance.now() + EXPIRY_WAIT_MS;
+    const drvm = {
+      wantedState: 'running',
+      state: { in: ['running', 'degraded'] },
+    } satisfies Prisma.DrvmWhereInput;
+    const where = { drvmId, endsAt: { lte: new Date() }, drvm };
+    while (performance.now() < until && (await this.database.unrestricted.lease.count({ where })) > 0)
+      await sleep(PAUSE_MS, undefined, { signal });
+  }
+
+  /** @returns the DRVM, and the operation that opens it unless it runs */
+  async #begin(
+    drvmId: string,
+    access: Access,
+    lock: string,
+    deadline: number,
+    signal: AbortSignal,
+  ): Promise<{ drvm: DrvmRow; opening?: string }> {
+    try {
+      return await this.database.system(async (tx) => {
+        await tx.$queryRaw`SELECT 1 FROM drvm WHERE id = ${drvmId}::uuid FOR UPDATE`;
+        await requireNothingUnderWay(tx, drvmId, null);
+        const drvm = await findDrvm(tx, drvmId);
+        if (drvm.wantedState === 'running') return { drvm };
+        refuseUnfinishedRestore(drvm);
+        // Suspended programs can only continue with the files that they had.
+        if (access === 'write') refuseSuspended(drvm);
+        requireNodesUp(drvm);
+        const { id } = await this.operations.start(tx, {
+          kind: 'drvm.open',
+          subject: `drvm/${drvm.name}`,
+          tenantId: drvm.tenantId,
+          drvmId,
+          params: { lock },
+          actor: SYSTEM,
+        });
+        return { drvm, opening: id };
+      });
+    } catch (error) {
+      const { code, details } = DrvsError.from(error);
+      const leftMs = deadline - performance.now();
+      if (code !== 'OperationUnderWay' || typeof details?.operation !== 'string' || leftMs <= 0) throw error;
+      await this.operations.wait(SYSTEM, details.operation, leftMs, signal);
+      // A slice may still be moving back after its operation has ended.
+      await sleep(PAUSE_MS, undefined, { signal });
+      return this.#begin(drvmId, access, lock, deadline, signal);
+    }
+  }
+
+  async #awaitOpen({ name }: DrvmRow, id: string, signal: AbortSignal): Promise<void> {
+    const hint = `See \`drvs op show ${id}\`.`;
+    const late = AbortSignal.timeout(MAX_WAIT_MS);
+    try {
+      for await (const { error, steps } of this.operations.follow(
+        SYSTEM,
+        id,
+        AbortSignal.any([signal, late]),
+      )) {
+        if (error) throw DrvsError.fromBody(error as ErrorBody);
+        if (steps[0]?.state === 'succeeded') return;
+      }
+    } catch (error) {
+      if (!late.aborted) throw error;
+    }
+    throw new DrvsError('Timeout', `the files of ${name} were not opened`, { hint });
+  }
+}
+
+/** Otherwise each DRVM of a node that is down would be waited for in turn. */
+function requireNodesUp({ name, slices }: DrvmRow): void {
+  const down = slices.find(({ node }) => ['down', 'off'].includes(nodeState(node, 1, Date.now())));
+  if (down === undefined) return;
+  throw new DrvsError('NodeUnreachable', `${name} is stopped, and its node ${down.node.name} is down`, {
+    hint: 'Try again when the node is up.',
+  });
+}

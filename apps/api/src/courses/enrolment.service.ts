@@ -1,0 +1,308 @@
+/**
+ * Imports a roster into a course, in three steps that each commit:
+ *
+ *     1. people, group and seats   2. DRVMs in batches, each then attached to its seats   3. invitations
+ *
+ * The plan is made from what exists, so an import that was cut off anywhere is finished by repeating it.
+ */
+import { type CourseImportView, type CourseRowView, DrvsError } from '@drvs/contracts';
+import { Injectable } from '@nestjs/common';
+import { BATCH_MAX } from '../drvms/lifecycle/drvm-batch.js';
+import { DrvmsService } from '../drvms/lifecycle/drvms.service.js';
+import { tenantAsked } from '../drvms/placement/drvm-request.js';
+import { addManagers } from '../drvms/sharing/sharing.service.js';
+import { TemplatesService } from '../drvms/templates/templates.service.js';
+import type { Prisma } from '../gen/client.js';
+import { userRepository } from '../identity/auth/user.repository.js';
+import { createGroup, joinGroup } from '../identity/groups/groups.service.js';
+import { LinksService } from '../identity/links/links.service.js';
+import { findTenant } from '../identity/tenants/tenants.service.js';
+import { readRoster } from '../identity/users/roster-file.js';
+import { matchRoster } from '../identity/users/roster-match.js';
+import type { Actor } from '../platform/access/actor.js';
+import { requirePermission } from '../platform/access/permissions.js';
+import { AuditService } from '../platform/audit/audit.service.js';
+import { Database, type Transaction } from '../platform/database/database.js';
+import { sqlState, UNIQUE_VIOLATION } from '../platform/database/sql-state.js';
+import { errorSummary } from '../platform/http/error-summary.js';
+import {
+  type CourseRow,
+  courseRepository,
+  courseViewOf,
+  membersOf,
+  requireNotOver,
+  WITH_NAMES,
+} from './course.repository.js';
+import { addLeases } from './course-leases.js';
+import { type CourseSync, MAX_COURSE_PEOPLE, type NewCourse } from './course-requests.js';
+import { type CourseTerms, drvmRequestOf, requireSameTerms, termsOf } from './course-terms.js';
+import { CoursesService } from './courses.service.js';
+import { handOutRepository } from './hand-out.repository.js';
+import { roomFor } from './room.js';
+import {
+  type CourseState,
+  type PlannedRow,
+  type PlannedSeat,
+  planRoster,
+  type RosterPlan,
+} from './roster-plan.js';
+
+const NO_END =
+  'the course has no end, so its DRVMs have no lease and are not stopped when idle; give it one with `drvs course extend`';
+
+@Injectable()
+export class EnrolmentService {
+  constructor(
+    private readonly database: Database,
+    private readonly courses: CoursesService,
+    private readonly templates: TemplatesService,
+    private readonly drvms: DrvmsService,
+    private readonly links: LinksService,
+    private readonly audit: AuditService,
+  ) {}
+
+  /** For a course that exists with the same terms, this is `sync`. */
+  async create(actor: Actor, input: NewCourse, origin: string): Promise<CourseImportView> {
+    requirePermission(actor, 'course:write');
+    const template = await this.templates.show(actor, input.template);
+    const asked = tenantAsked(actor, { tenant: input.tenant ?? template.tenant ?? undefined });
+    const { id: tenantId } = await this.database.as(actor, (tx) => findTenant(tx, asked));
+    return this.#import(actor, { tenantId, name: input.name }, input, origin, (course) =>
+      course ? requireSameTerms(course, input, template) : termsOf(tenantId, input, template),
+    );
+  }
+
+  async sync(actor: Actor, reference: string, input: CourseSync, origin: string): Promise<CourseImportView> {
+    const found = await this.courses.find(actor, reference, 'write');
+    return this.#import(actor, found, input, origin, (course) => {
+      if (course) return course;
+      throw new DrvsError('NotFound', `the course ${found.name} was deleted meanwhile`);
+    });
+  }
+
+  async #import(
+    actor: Actor,
+    { tenantId, name }: Pick<CourseRow, 'tenantId' | 'name'>,
+    { file, invite, language, dryRun }: CourseSync,
+    origin: string,
+    termsFor: (course: CourseRow | null) => CourseTerms,
+  ): Promise<CourseImportView> {
+    const { unrestricted } = this.database;
+    const mail = invite === 'mail';
+    const portalUrl = await this.links.portalUrl(origin, mail);
+    const work = async (): Promise<CourseImportView> => {
+      let course = await unrestricted.course.findUnique({
+        where: { tenantId_name: { tenantId, name } },
+        include: WITH_NAMES,
+      });
+      const terms = termsFor(course);
+      const plan = await this.#plan(actor, course, terms, file);
+      let invitations: CourseImportView['invitations'] = { items: [], csv: null };
+      if (!dryRun && plan.seats.length > 0) {
+        course = await this.#enrol(actor, course, terms, plan);
+        await this.#createDrvms(actor, course, plan);
+        const listed = new Set(plan.rows.map(({ place }) => place?.userId));
+        if (invite !== 'none') {
+          invitations = await this.courses.inviteMembers(
+            actor,
+            course,
+            { mail, language },
+            portalUrl,
+            (members) =>
+              members.filter(({ userId, invitation }) => listed.has(userId) && invitation !== 'pending'),
+          );
+        }
+      }
+      const { cpu, memoryMiB, diskGiB } = drvmRequestOf(terms);
+      return {
+        course: course && (await courseViewOf(unrestricted, course)),
+        rows: plan.rows.map((row) => rowViewOf(row, dryRun)),
+        absent: plan.absent,
+        notices: plan.notices,
+        each: { cpu, memoryMiB, diskGiB },
+        endsAt: terms.endsAt?.toISOString() ?? null,
+        invitations,
+      };
+    };
+    return dryRun ? work() : this.courses.exclusively({ tenantId, name }, work);
+  }
+
+  async #plan(actor: Actor, course: CourseRow | null, terms: CourseTerms, file: string): Promise<RosterPlan> {
+    const { unrestricted: tx } = this.database;
+    requireNotOver(terms);
+    if (!course?.groupId) await requireFreeGroupName(tx, terms);
+    const roster = await readRoster(file, { hasTeams: terms.perTeam, maxRows: MAX_COURSE_PEOPLE });
+    if (terms.perTeam && roster.entries.every(({ team }) => team === null)) {
+      throw new DrvsError(
+        'InvalidInput',
+        'the course has a DRVM for each team, but the roster names no team',
+        {
+          field: 'file',
+          hint: 'Add a column `team` or `group`.',
+        },
+      );
+    }
+    const [entries, state, reserve] = await Promise.all([
+      matchRoster(tx, terms.tenantId, roster.entries),
+      stateOf(tx, course, terms),
+      roomFor(tx, actor, terms.tenantId, drvmRequestOf(terms)),
+    ]);
+    const plan = planRoster(state, entries, reserve);
+    return { ...plan, notices: [...roster.notices, ...plan.notices, ...(terms.endsAt ? [] : [NO_END])] };
+  }
+
+  async #enrol(
+    actor: Actor,
+    before: CourseRow | null,
+    terms: CourseTerms,
+    plan: RosterPlan,
+  ): Promise<CourseRow> {
+    const { tenantId, name } = terms;
+    const placed = plan.rows.flatMap(({ entry, place }) => (place ? [{ entry, ...place }] : []));
+    const joining = placed.filter(({ isJoining }) => isJoining);
+    const users = placed
+      .filter(({ entry }) => entry.userId === null)
+      .map(({ entry, userId }) => ({
+        id: userId,
+        name: entry.name,
+        displayName: entry.displayName,
+        email: entry.email,
+        role: entry.role ?? 'member',
+      }));
+    const write = async (tx: Transaction): Promise<CourseRow> => {
+      const groupId = before?.groupId ?? (await createGroup(tx, tenantId, name));
+      const request = terms.request as Prisma.InputJsonObject;
+      const course = before
+        ? await courseRepository.revise(tx, before.id, { groupId })
+        : await courseRepository.create(tx, { ...terms, request, groupId });
+      await userRepository.createInvited(tx, tenantId, users);
+      await joinGroup(
+        tx,
+        groupId,
+        placed.map(({ userId }) => userId),
+      );
+      await courseRepository.putSeats(
+        tx,
+        course.id,
+        plan.seats.filter(({ step }) => step === 'create'),
+      );
+      await courseRepository.putMembers(
+        tx,
+        course.id,
+        joining.map(({ userId, seat }) => ({ userId, seatId: seat.id })),
+      );
+      await addManagers(
+        tx,
+        joining.flatMap(({ userId, seat: { step, drvmId } }) =>
+          step === 'none' ? [{ drvmId: drvmId!, userId }] : [],
+        ),
+      );
+      await attach(
+        tx,
+        course,
+        plan.seats.filter(({ step }) => step === 'adopt'),
+      );
+      await this.audit.append(
+        tx,
+        actor,
+        before ? 'course.sync' : 'course.create',
+        `course/${name}`,
+        tenantId,
+        {
+          joined: joining.map(({ entry }) => entry.name),
+          created: users.map((user) => (user.role === 'member' ? user.name : `${user.name} (${user.role})`)),
+        },
+      );
+      return course;
+    };
+    return this.database.system(write).catch((error: unknown) => {
+      if (sqlState(error) !== UNIQUE_VIOLATION) throw error;
+      throw new DrvsError(
+        'AlreadyExists',
+        'a name in the roster was taken during the import; nothing was added',
+        {
+          hint: 'Repeat the import, which then names the line.',
+          cause: error,
+        },
+      );
+    });
+  }
+
+  /** If a batch is refused, its rows and the later ones get the reason. Their people stay in the course. */
+  async #createDrvms(actor: Actor, course: CourseRow, plan: RosterPlan): Promise<void> {
+    const request = drvmRequestOf(course);
+    const wanted = plan.seats.filter(({ step }) => step === 'create');
+    for (let first = 0; first < wanted.length; first += BATCH_MAX) {
+      const seats = wanted.slice(first, first + BATCH_MAX);
+      const drvms = seats.map(({ drvmName, userIds }) => ({ ...request, name: drvmName, owner: userIds[0] }));
+      try {
+        const made = await this.drvms.createMany(actor, { tenant: course.tenantId, drvms });
+        for (const [index, seat] of seats.entries()) seat.drvmId = made[index]!.drvm.id;
+      } catch (error) {
+        if (!(error instanceof DrvsError)) throw error;
+        for (const { entry, place } of plan.rows)
+          if (place?.seat.drvmId === null) entry.fault = { error, column: null };
+        return;
+      }
+      await this.database.system((tx) => attach(tx, course, seats));
+    }
+  }
+}
+
+/** Makes these DRVMs the course's: with its lease, the team's shares and its earlier hand-outs. */
+async function attach(tx: Transaction, course: CourseRow, seats: readonly PlannedSeat[]): Promise<void> {
+  if (seats.length === 0) return;
+  const drvmIds = seats.map(({ drvmId }) => drvmId!);
+  await courseRepository.putSeats(tx, course.id, seats);
+  await addLeases(tx, course, drvmIds);
+  await handOutRepository.addDeliveries(tx, course.id, drvmIds);
+  if (!course.perTeam) return;
+  const teammates = await tx.$queryRaw<{ drvmId: string; userId: string }[]>`
+    SELECT d.id::text AS "drvmId", m.user_id::text AS "userId"
+    FROM drvm d JOIN course_seat s ON s.drvm_id = d.id JOIN course_member m ON m.seat_id = s.id
+    WHERE d.id = ANY(${drvmIds}::uuid[]) AND s.team IS NOT NULL`;
+  await addManagers(tx, teammates);
+}
+
+async function stateOf(
+  tx: Transaction,
+  course: CourseRow | null,
+  { tenantId, name }: CourseTerms,
+): Promise<CourseState> {
+  const drvms = await tx.$queryRaw<CourseState['drvms']>`
+    SELECT d.id::text, d.name, d.owner_id::text AS "ownerId", s.id IS NOT NULL AS "hasSeat"
+    FROM drvm d LEFT JOIN course_seat s ON s.drvm_id = d.id
+    WHERE d.tenant_id = ${tenantId}::uuid AND starts_with(d.name, ${`${name}-`})`;
+  if (course === null) return { name, drvms, seats: [], members: [] };
+  const seats = await tx.courseSeat.findMany({ where: { courseId: course.id } });
+  return { name, drvms, seats, members: await membersOf(tx, course.id) };
+}
+
+/** Joining a group that exists would give the course's people its shares. */
+async function requireFreeGroupName(tx: Transaction, { tenantId, name }: CourseTerms): Promise<void> {
+  if ((await tx.userGroup.count({ where: { tenantId, name } })) === 0) return;
+  throw new DrvsError('AlreadyExists', `there is a group named ${name}, and a course needs one of its own`, {
+    field: 'name',
+    hint: `Choose another name, or delete the group: \`drvs group delete ${name}\`.`,
+  });
+}
+
+function rowViewOf({ entry, place }: PlannedRow, isDryRun: boolean): CourseRowView {
+  const { line, name, displayName, email, role, team, userId, fault } = entry;
+  const isAdded = place !== null && (place.isJoining || place.seat.step !== 'none');
+  const added = isDryRun ? 'new' : 'added';
+  return {
+    line,
+    name,
+    displayName,
+    email,
+    role,
+    team: place?.seat.team ?? team,
+    drvm: fault ? null : place!.seat.drvmName,
+    outcome: fault ? 'refused' : isAdded ? added : 'exists',
+    isNewUser: place !== null && userId === null,
+    isNewDrvm: !fault && place!.seat.step === 'create',
+    column: fault?.column ?? null,
+    error: fault && errorSummary(fault.error),
+  };
+}

@@ -1,0 +1,116 @@
+import { DrvsError, type ErrorCode } from '@drvs/contracts';
+import { Injectable, Logger } from '@nestjs/common';
+import type { HandOut } from '../gen/client.js';
+import { Database } from '../platform/database/database.js';
+import { errorSummary } from '../platform/http/error-summary.js';
+import { eachAtMost } from '../platform/jobs/each-at-most.js';
+import { LedgerSession } from '../platform/jobs/ledger-session.js';
+import { Recurring } from '../platform/jobs/recurring.js';
+import { RecurringService } from '../platform/jobs/recurring-service.js';
+import { type Call, DrvmVisits, VISITS_AT_ONCE } from './drvm-visits.js';
+import { handOutRepository } from './hand-out.repository.js';
+import { type HandedOutFile, putFile } from './put-file.js';
+
+const CHECK_EVERY_MS = 5_000;
+const RETRY_AFTER_MS = 60_000;
+const DELIVERIES_PER_ROUND = 200;
+const TRANSIENT: ReadonlySet<ErrorCode> = new Set(['NodeUnreachable', 'ContainerUnreachable', 'Timeout']);
+
+type Files = (handOut: HandOut) => Promise<HandedOutFile[]>;
+
+/** Delivers hand-outs, in one API process at a time. A delivery can be repeated, so one that was cut off stays pending. */
+@Injectable()
+export class HandOutLoop extends RecurringService {
+  readonly #logger = new Logger('Courses');
+  protected readonly rounds = new Recurring(CHECK_EVERY_MS, (signal) => this.#round(signal), this.#logger);
+
+  constructor(
+    private readonly database: Database,
+    private readonly session: LedgerSession,
+    private readonly visits: DrvmVisits,
+  ) {
+    super();
+  }
+
+  async #round(stop: AbortSignal): Promise<void> {
+    const deliver = async (signal: AbortSignal): Promise<void> => {
+      const files = once((handOut: HandOut) => this.#filesOf(handOut));
+      await eachAtMost(VISITS_AT_ONCE, await this.#dueDrvms(), (drvmId) =>
+        this.#deliver(drvmId, files, signal),
+      );
+    };
+    while ((await this.#dueDrvms()).length > 0 && (await this.session.alone('hand-outs', deliver, stop)));
+  }
+
+  /** Nothing is delivered after a course's end; an extension resumes it. */
+  async #dueDrvms(): Promise<string[]> {
+    const rows = await this.database.unrestricted.$queryRaw<{ id: string }[]>`
+      SELECT d.drvm_id::text AS id FROM hand_out_delivery d JOIN hand_out h ON h.id = d.hand_out_id
+        JOIN course c ON c.id = h.course_id
+      WHERE d.state = 'pending' AND coalesce(d.retry_at <= ${new Date()}, true) AND coalesce(c.ends_at > now(), true)
+      ORDER BY d.retry_at NULLS FIRST, h.created_at LIMIT ${DELIVERIES_PER_ROUND}`;
+    return [...new Set(rows.map(({ id }) => id))];
+  }
+
+  /** All of a DRVM's pending hand-outs in one visit. If it cannot be reached or started, they wait. */
+  async #deliver(drvmId: string, filesOf: Files, signal: AbortSignal): Promise<void> {
+    const { unrestricted } = this.database;
+    const pending = { drvmId, state: 'pending' };
+    const deliver = async (call: Call): Promise<void> => {
+      const handOuts = await unrestricted.handOut.findMany({
+        where: { deliveries: { some: pending } },
+        orderBy: { number: 'asc' },
+      });
+      for (const handOut of handOuts) {
+        const outcome = await putAll(call, await filesOf(handOut), handOut.replace, signal);
+        await handOutRepository.reviseDeliveries(unrestricted, { drvmId, handOutId: handOut.id }, outcome);
+      }
+    };
+    try {
+      await this.visits.visit(drvmId, signal, deliver, 'write');
+    } catch (thrown) {
+      signal.throwIfAborted();
+      await handOutRepository.reviseDeliveries(unrestricted, pending, {
+        error: errorSummary(DrvsError.from(thrown)),
+        retryAt: new Date(Date.now() + RETRY_AFTER_MS),
+      });
+    }
+  }
+
+  /** Without those of which a later hand-out has another version. */
+  async #filesOf({ id, courseId, number }: HandOut): Promise<HandedOutFile[]> {
+    const { handOutFile } = this.database.unrestricted;
+    const all = await handOutFile.findMany({
+      where: { handOut: { courseId } },
+      omit: { content: true },
+      include: { handOut: { select: { number: true } } },
+    });
+    return [...Map.groupBy(all, ({ path }) => path).values()].flatMap((versions) => {
+      const file = versions.find(({ handOutId }) => handOutId === id);
+      if (!file || versions.some(({ handOut }) => handOut.number > number)) return [];
+      const content = async (): Promise<Uint8Array> =>
+        (await handOutFile.findUniqueOrThrow({ where: { id: file.id }, select: { content: true } })).content;
+      return [{ ...file, versions, content }];
+    });
+  }
+}
+
+async function putAll(call: Call, files: readonly HandedOutFile[], replace: boolean, signal: AbortSignal) {
+  const changed: string[] = [];
+  try {
+    for (const file of files) if (await putFile(call, file, replace)) changed.push(file.path);
+    return { state: 'delivered', changed: changed.sort() };
+  } catch (thrown) {
+    const error = DrvsError.from(thrown);
+    if (signal.aborted || TRANSIENT.has(error.code)) throw error;
+    return { state: 'failed', changed: changed.sort(), error: errorSummary(error) };
+  }
+}
+
+function once(load: Files): Files {
+  const loaded = new Map<string, Promise<HandedOutFile[]>>();
+  return (handOut) => {
+    if (!loaded.has(handOut.id)) loaded.set(handOut.id, load(handOut));
+    return loaded.get(handOut.id)!;
+  };
+}

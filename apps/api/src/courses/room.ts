@@ -1,0 +1,58 @@
+import { DrvsError, RESOURCE_CLASSES } from '@drvs/contracts';
+import { clusterSnapshot } from '../drvms/placement/cluster-snapshot.js';
+import { type NewDrvm, placementRequestOf, withoutNodes } from '../drvms/placement/drvm-request.js';
+import { chargeOf, placeNew, requireQuotaToStart } from '../drvms/placement/on-demand.js';
+import { withPinnedImage } from '../drvms/state/drvm-image.js';
+import { requireAllowedDvos } from '../identity/tenants/allowed-dvos.js';
+import { requireQuota } from '../identity/tenants/quota.js';
+import { quotaOf, usedBy } from '../identity/tenants/tenants.service.js';
+import type { Actor } from '../platform/access/actor.js';
+import { seesWholeCluster } from '../platform/access/permissions.js';
+import type { Transaction } from '../platform/database/database.js';
+import { sumAmounts } from '../platform/resources/amounts.js';
+
+/**
+ * Counts DRVMs of one size against the department's quota and the nodes, without taking anything.
+ * @returns a function that counts one more, or throws what its creation would
+ */
+export async function roomFor(
+  tx: Transaction,
+  actor: Actor,
+  tenantId: string,
+  request: NewDrvm,
+): Promise<() => void> {
+  const tenant = await tx.tenant.findUniqueOrThrow({ where: { id: tenantId } });
+  await requireAllowedDvos(tx, actor, tenant, request.dvos);
+  await withPinnedImage(tx, tenant, request);
+  const placement = placementRequestOf(request);
+  const charge = chargeOf(request, placement.total);
+  const quota = quotaOf(tenant);
+  const snapshot = await clusterSnapshot(tx, undefined, Date.now(), [], []);
+  const nodes = snapshot.map((node) => ({ ...node, free: { ...node.free } }));
+  const byId = new Map(nodes.map((node) => [node.id, node]));
+  let used = await usedBy(tx, tenantId);
+  let refusal: DrvsError | undefined;
+  const take = (): void => {
+    requireQuotaToStart(tenant.name, quota, placement.total);
+    requireQuota(tenant.name, quota, used, charge);
+    for (const { nodeId, amounts, exclusive } of placeNew(request, placement, nodes).slices) {
+      const node = byId.get(nodeId)!;
+      const taken = chargeOf(request, amounts);
+      for (const name of RESOURCE_CLASSES) node.free[name] -= taken[name];
+      node.slices++;
+      node.isExclusive ||= exclusive;
+    }
+    used = sumAmounts([used, charge]);
+  };
+  return () => {
+    // All have one size, so the first refusal holds for the rest.
+    if (refusal) throw refusal;
+    try {
+      take();
+    } catch (error) {
+      if (!(error instanceof DrvsError)) throw error;
+      refusal = seesWholeCluster(actor) ? error : withoutNodes(error);
+      throw refusal;
+    }
+  };
+}

@@ -1,0 +1,120 @@
+/** What a roster adds to a course, without I/O. A preview shows this plan, and an import carries it out. */
+import { DrvsError } from '@drvs/contracts';
+import { suggestName } from '@drvs/input';
+import { MAX_SHARES } from '../drvms/sharing/sharing.service.js';
+import type { RosterMatch } from '../identity/users/roster-match.js';
+import { newId } from '../platform/database/new-id.js';
+import type { Member, Seat } from './course.repository.js';
+import { MAX_COURSE_PEOPLE } from './course-requests.js';
+
+const MAX_DRVM_NAME_LENGTH = 63;
+
+export interface CourseState {
+  name: string;
+  seats: readonly Seat[];
+  members: readonly Pick<Member, 'userId' | 'user' | 'seatId'>[];
+  /** The department's DRVMs whose names begin with the course's. */
+  drvms: readonly { id: string; name: string; ownerId: string | null; hasSeat: boolean }[];
+}
+
+export interface PlannedSeat extends Seat {
+  /** `adopt`: its DRVM exists, made by an import that was cut off or restored from a backup. */
+  step: 'none' | 'create' | 'adopt';
+  /** Its people in this roster. The first owns a new DRVM. */
+  userIds: string[];
+}
+
+export interface PlannedRow {
+  entry: RosterMatch;
+  /** Null if the row is refused. */
+  place: { userId: string; seat: PlannedSeat; isJoining: boolean } | null;
+}
+
+export interface RosterPlan {
+  rows: PlannedRow[];
+  seats: PlannedSeat[];
+  absent: string[];
+  notices: string[];
+}
+
+const teamKey = (team: string): string => team.toLowerCase();
+
+/** @param reserve takes room for one more DRVM, or throws the DrvsError that refuses the row */
+export function planRoster(
+  course: CourseState,
+  entries: readonly RosterMatch[],
+  reserve: () => void,
+): RosterPlan {
+  const seats = new Map<string, Seat>(course.seats.map((seat) => [seat.id, seat]));
+  const teams = new Map(
+    course.seats.flatMap((seat) => (seat.team === null ? [] : [[teamKey(seat.team), seat]])),
+  );
+  const seatOfUser = new Map(course.members.map(({ userId, seatId }) => [userId, seats.get(seatId)!]));
+  const drvms = new Map(course.drvms.map((drvm) => [drvm.name, drvm]));
+  const taken = new Set([...drvms.keys(), ...course.seats.map(({ drvmName }) => drvmName)]);
+  const planned = new Map<string, PlannedSeat>();
+  const notices: string[] = [];
+  let people = course.members.length;
+
+  function planSeat(seat: Seat | undefined, { name, team }: RosterMatch): PlannedSeat {
+    if (seat?.drvmId) return { ...seat, step: 'none', userIds: [] };
+    const found = seat && drvms.get(seat.drvmName);
+    if (seat && found && !found.hasSeat && seatOfUser.get(found.ownerId ?? '') === seat)
+      return { ...seat, drvmId: found.id, step: 'adopt', userIds: [] };
+    const drvmName =
+      seat && !found ? seat.drvmName : freeName(course.name, team ?? name.split('@')[0]!, taken);
+    reserve();
+    taken.add(drvmName);
+    return { id: newId(), team, ...seat, drvmName, drvmId: null, step: 'create', userIds: [] };
+  }
+
+  function place(entry: RosterMatch): PlannedRow['place'] {
+    const userId = entry.userId ?? newId();
+    const before = seatOfUser.get(userId);
+    if (!before && people >= MAX_COURSE_PEOPLE) throw courseIsFull();
+    const known = entry.team === null ? before : teams.get(teamKey(entry.team));
+    const seat = (known && planned.get(known.id)) ?? planSeat(known, entry);
+    if (seat.userIds.length >= MAX_SHARES) throw teamIsFull();
+    planned.set(seat.id, seat);
+    if (seat.team !== null) teams.set(teamKey(seat.team), known ?? seat);
+    seat.userIds.push(userId);
+    if (!before) people++;
+    else if (before.id !== seat.id)
+      notices.push(
+        `line ${entry.line}: ${entry.name} joins ${seat.team}, and keeps access to ${before.drvmName}`,
+      );
+    return { userId, seat, isJoining: before?.id !== seat.id };
+  }
+
+  const rows = entries.map((entry): PlannedRow => {
+    try {
+      return { entry, place: entry.fault ? null : place(entry) };
+    } catch (error) {
+      if (!(error instanceof DrvsError)) throw error;
+      return { entry: { ...entry, fault: { error, column: null } }, place: null };
+    }
+  });
+  const listed = new Set(entries.map(({ name }) => name));
+  const absent = course.members.map(({ user }) => user).filter((user) => !listed.has(user));
+  return { rows, seats: [...planned.values()], absent, notices };
+}
+
+/** `COURSE-WHO`, with a number if that is taken. */
+function freeName(course: string, who: string, taken: ReadonlySet<string>): string {
+  const base = `${course}-${suggestName(who) || 'team'}`;
+  for (let number = 1; ; number++) {
+    const suffix = number === 1 ? '' : `-${number}`;
+    const name = base.slice(0, MAX_DRVM_NAME_LENGTH - suffix.length).replace(/-+$/, '') + suffix;
+    if (!taken.has(name)) return name;
+  }
+}
+
+const courseIsFull = (): DrvsError =>
+  new DrvsError('InvalidInput', `a course has at most ${MAX_COURSE_PEOPLE} people`, {
+    hint: 'Put this person in another course.',
+  });
+
+const teamIsFull = (): DrvsError =>
+  new DrvsError('InvalidInput', `a team has at most ${MAX_SHARES} people`, {
+    hint: 'Put this person in another team.',
+  });
