@@ -30,7 +30,7 @@ const SLOWEST_SHOWN = 15;
 /**
  * Both at once. Tests often wait (for a database, for processes that start, for a node to be missed), so that there are
  * more workers than processors; with twice as many, all of them take longer, and some too long.
- * Each run has one spare worker for times when processors are idle (test/runner/admission.mjs).
+ * Each run has two spare workers for times when processors are idle (test/runner/admission.mjs).
  */
 const RUNS = [
   {
@@ -125,7 +125,7 @@ async function jest(name, args, folder) {
     {
       env: {
         NODE_OPTIONS: '--disable-warning=ExperimentalWarning',
-        TEST_SPARE_WORKERS: '1',
+        TEST_SPARE_WORKERS: '2',
         NODE_COMPILE_CACHE: join(folder, 'compiled'),
       },
     },
@@ -216,6 +216,8 @@ let skipped = 0;
 const failures = [];
 try {
   let isBuilt = true;
+  // Beside the build, which leaves a processor idle.
+  const releases = paths.length === 0 && !isQuickRun ? buildReleases() : null;
   if (paths.length === 0) {
     isBuilt = (await run(process.execPath, ['scripts/build.mjs', '--all'])) === 0;
     if (isBuilt && !options['no-check'] && !options.lab && !interrupted) {
@@ -226,7 +228,7 @@ try {
     }
   } else isBuilt = (await run(process.execPath, ['scripts/build.mjs', '--quiet'])) === 0;
   if (!isBuilt) failed++;
-  else if (paths.length === 0 && !isQuickRun) await buildReleases();
+  await releases;
   await installation;
   if (isBuilt && !interrupted) {
     const simulation = paths.length === 0 && !nameFilter ? simulate() : null;

@@ -20,15 +20,19 @@ async function hasIdleProcessors() {
   return idle >= MIN_IDLE_SHARE * (idle + after.busy - before.busy);
 }
 
-/** Admits files in order: up to `limit` at once, and more while processors are idle. */
+/** Admits files in order: up to `limit` at once, and up to `maxLimit` while processors are idle. */
 export class Admission {
   #running = new Set();
   #queue = Promise.resolve();
   #onLeave = () => {};
 
-  /** @param {number} limit */
-  constructor(limit, isIdle = hasIdleProcessors) {
+  /**
+   * @param {number} limit
+   * @param {number} maxLimit
+   */
+  constructor(limit, maxLimit, isIdle = hasIdleProcessors) {
     this.limit = limit;
+    this.maxLimit = maxLimit;
     this.isIdle = isIdle;
   }
 
@@ -39,7 +43,7 @@ export class Admission {
         const left = new Promise((resolve) => {
           this.#onLeave = () => resolve(false);
         });
-        if (await Promise.race([left, this.isIdle()])) break;
+        if (await (this.#running.size < this.maxLimit ? Promise.race([left, this.isIdle()]) : left)) break;
       }
       this.#running.add(file);
     });

@@ -1,25 +1,38 @@
-// Runs test files in child processes, also with one worker: a crash then fails its file, not the whole run.
+// Runs each batch of test files in a child process of its own: a crash then fails its file, not the whole run.
 import { createRunner } from 'jest-light-runner';
 import { Admission } from './admission.mjs';
+import { batchesOf } from './batches.mjs';
+import { secondsOf } from './longest-first.mjs';
 
-export default class extends createRunner({ runtime: 'child_process' }) {
-  #admission;
+const LightRunner = createRunner({ runtime: 'child_process' });
 
-  constructor(globalConfig, ...rest) {
-    // The base class chooses Jest's own process if it is constructed with one worker, and reads the number again later.
-    const config = { ...globalConfig, maxWorkers: 2 };
-    super(config, ...rest);
-    // Spare workers get a file only while processors are idle.
-    config.maxWorkers = globalConfig.maxWorkers + Number(process.env.TEST_SPARE_WORKERS ?? 0);
-    this.#admission = new Admission(globalConfig.maxWorkers);
+export default class ChildProcesses {
+  #config;
+
+  constructor(globalConfig) {
+    this.#config = globalConfig;
   }
 
-  runTests(tests, watcher, onStart, onResult, onFailure) {
-    const leaving = (report) => (test, outcome) => {
-      this.#admission.leave(test);
-      return report(test, outcome);
-    };
-    const entering = (test) => this.#admission.enter(test).then(() => onStart(test));
-    return super.runTests(tests, watcher, entering, leaving(onResult), leaving(onFailure));
+  async runTests(tests, ...listeners) {
+    const { maxWorkers } = this.#config;
+    const admission = new Admission(maxWorkers, maxWorkers + Number(process.env.TEST_SPARE_WORKERS ?? 0));
+    await Promise.all(
+      batchesOf(tests, ({ path }) => secondsOf(path)).map(async (batch) => {
+        await admission.enter(batch);
+        try {
+          await this.#singleWorker().runTests(batch, ...listeners);
+        } finally {
+          admission.leave(batch);
+        }
+      }),
+    );
+  }
+
+  #singleWorker() {
+    // LightRunner chooses Jest's own process if it is constructed with one worker, and reads the number again later.
+    const config = { ...this.#config, maxWorkers: 2 };
+    const runner = new LightRunner(config);
+    config.maxWorkers = 1;
+    return runner;
   }
 }

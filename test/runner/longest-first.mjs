@@ -14,7 +14,7 @@ const ESTIMATES = [
 ];
 
 /** @type {(path: string) => number} */
-function secondsOf(path) {
+export function secondsOf(path) {
   const file = relative(root, path);
   return RECORDED[file] ?? ESTIMATES.find(([pattern]) => pattern.test(file))[1];
 }
