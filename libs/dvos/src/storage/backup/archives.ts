@@ -1,7 +1,7 @@
 import { DrvsError, withBody } from '@drvs/contracts';
 import { checkImport, requireFreeBytes } from '../../driver/import-check.js';
 import type { ArchiveMethods, Reply } from '../../driver/methods.js';
-import type { VfsControl } from '../vfs/control.js';
+import type { FileControl } from '../vfs/file-control.js';
 import { hostFiles } from '../vfs/host-files.js';
 import { HOST_MARGIN_BYTES } from '../vfs/host-store.js';
 import type { VfsState } from '../vfs/state.js';
@@ -20,7 +20,7 @@ export class Archives {
     private readonly folder: string,
   ) {}
 
-  methods(control: VfsControl): ArchiveMethods {
+  methods(control: FileControl): ArchiveMethods {
     return {
       'archive.beginExport': async ({ session }) => {
         this.close();

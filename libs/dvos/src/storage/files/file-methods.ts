@@ -1,9 +1,9 @@
 import { withBody } from '@drvs/contracts';
 import type { FileMethods } from '../../driver/methods.js';
-import type { VfsControl } from '../vfs/control.js';
+import type { FileControl } from '../vfs/file-control.js';
 import { readTree, writeTree } from './file-tree.js';
 
-export const fileMethods = (vfs: VfsControl): FileMethods => ({
+export const fileMethods = (vfs: FileControl): FileMethods => ({
   'file.write': ({ path, ...options }, { body }) => vfs.writeFile(path, body, options),
   'file.read'({ path, offset, length }) {
     const { bytes, size, eof } = vfs.readFile(path, offset, length);

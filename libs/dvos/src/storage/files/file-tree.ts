@@ -9,12 +9,12 @@ import {
   type TreeEntry,
   type TreePage,
 } from '@drvs/contracts';
-import type { VfsControl } from '../vfs/control.js';
+import type { FileControl } from '../vfs/file-control.js';
 
 const below = (root: string, path: string): string => (root.endsWith('/') ? root + path : `${root}/${path}`);
 
 export function readTree(
-  vfs: VfsControl,
+  vfs: FileControl,
   root: string,
   after: string | null,
 ): { page: TreePage; contents: Uint8Array } {
@@ -29,7 +29,7 @@ export function readTree(
 }
 
 function* walk(
-  vfs: VfsControl,
+  vfs: FileControl,
   root: string,
   prefix: string,
   [resumeAt = '', ...resumeBelow]: readonly string[],
@@ -43,7 +43,7 @@ function* walk(
   }
 }
 
-function contentOf(vfs: VfsControl, path: string): Uint8Array | undefined {
+function contentOf(vfs: FileControl, path: string): Uint8Array | undefined {
   try {
     return vfs.readWhole(path, TREE_BATCH_BYTES);
   } catch (error) {
@@ -54,7 +54,7 @@ function contentOf(vfs: VfsControl, path: string): Uint8Array | undefined {
 }
 
 export function writeTree(
-  vfs: VfsControl,
+  vfs: FileControl,
   root: string,
   entries: readonly TreeEntry[],
   body: Uint8Array,
@@ -75,7 +75,7 @@ export function writeTree(
   }
 }
 
-function writeEntry(vfs: VfsControl, path: string, entry: TreeEntry, content: Uint8Array | null): void {
+function writeEntry(vfs: FileControl, path: string, entry: TreeEntry, content: Uint8Array | null): void {
   const { kind, target, mode } = entry;
   if (kind === 'special' || (kind === 'symlink') !== (target !== undefined))
     throw new DrvsError('InvalidInput', `${path} must be a file, a directory, or a link with a target`);

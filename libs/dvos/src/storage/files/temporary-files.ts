@@ -1,6 +1,6 @@
 /** Programs and input files that a client uploaded for one run. */
 import { DrvsError, UPLOAD_FOLDER, UPLOAD_MODE } from '@drvs/contracts';
-import type { VfsControl } from '../vfs/control.js';
+import type { FileControl } from '../vfs/file-control.js';
 
 /** Longer than a client needs from an upload to the start of its program. */
 const ABANDONED_AFTER_MS = 60 * 60_000;
@@ -16,7 +16,7 @@ export class TemporaryFiles {
 
   /** @param users processes or jobs that may still have to open their files */
   constructor(
-    private readonly vfs: VfsControl,
+    private readonly vfs: FileControl,
     private readonly users: () => Iterable<FileUser>,
   ) {}
 

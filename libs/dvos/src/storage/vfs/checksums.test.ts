@@ -137,12 +137,12 @@ it('a full disk is reported as such until there is room', () => {
   let free = 2 ** 30;
   const { store, control, troubles } = open(undefined, { ...UNSYNCED, free: () => free });
   free = 0;
-  store.tend();
+  store.tick();
   expect(() => control.writeFile('/file', Buffer.alloc(1))).toThrow(
     ": the disk of the DRVM's primary node is full",
   );
   free = 2 ** 30;
-  store.tend();
+  store.tick();
   expect(troubles).toEqual(['the disk of the node is full', null]);
   store.abandon();
 });

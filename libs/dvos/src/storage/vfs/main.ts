@@ -99,11 +99,11 @@ export class VfsServer implements Server {
       port,
       waiting,
       plugged: (device, name, diskBytes) => {
-        const path = this.control.plug(device, name, diskBytes);
+        const path = this.control.system.plug(device, name, diskBytes);
         if (path !== null) onDevice?.(true, path);
       },
       unplugged: (device, name) => {
-        const path = this.control.unplug(device, name);
+        const path = this.control.system.unplug(device, name);
         if (path !== null) onDevice?.(false, path);
       },
     });
@@ -111,11 +111,11 @@ export class VfsServer implements Server {
       port,
       waiting,
       plugged: (name, root) => {
-        const path = this.control.mountFolder(name, root);
+        const path = this.control.system.mountFolder(name, root);
         if (path !== null) onDevice?.(true, path);
       },
       unplugged: (name) => {
-        const path = this.control.unmountFolder(name);
+        const path = this.control.system.unmountFolder(name);
         if (path !== null) onDevice?.(false, path);
       },
     });
@@ -137,9 +137,9 @@ export class VfsServer implements Server {
     });
     if (handover !== undefined) unpackVfs(this.state, handover);
     tree.onFreed = (content) => (this.state.exporting ?? store).discard(content);
-    this.control.makeSystemFiles();
-    this.control.mountAll();
-    if (handover === undefined) this.control.clearAttached();
+    this.control.system.createDefaults();
+    this.control.system.mountAll();
+    if (handover === undefined) this.control.system.clearStale();
   }
 
   onMessage(message: Message, data: Uint8Array): void {

@@ -82,7 +82,7 @@ export class PageCache {
     if (this.#spare.length < 64) this.#spare.push(page.bytes);
   }
 
-  soil(page: Page, from: number, to: number): void {
+  markDirty(page: Page, from: number, to: number): void {
     if (page.isDirty) {
       if (from < page.dirtyFrom) page.dirtyFrom = from;
       if (to > page.dirtyTo) page.dirtyTo = to;

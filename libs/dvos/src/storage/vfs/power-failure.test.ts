@@ -114,7 +114,7 @@ async function live(host: FailingHost, steps: readonly Step[]): Promise<Expected
         for (const file of FILES)
           expected.of(nameOf(file)).push(expected.of(snapshotOf(step.at) + nameOf(file)).at(-1)!);
         vfs.rename(snapshotOf(step.at), '/');
-      } else if (step.do === 'flush') store.tend();
+      } else if (step.do === 'flush') store.tick();
       else if (step.do === 'rest') await store.sealResting(0);
       else if (step.do === 'fsync' || step.do === 'fdatasync') {
         const isDataOnly = step.do === 'fdatasync';

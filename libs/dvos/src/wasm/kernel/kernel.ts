@@ -308,7 +308,7 @@ export class Kernel implements ProcessHost {
     this.memory.enter(process, process.chargedBytes);
   }
 
-  punish(process: GuestProcess, signal: number): void {
+  applyDefaultAction(process: GuestProcess, signal: number): void {
     this.signal(process.endpoint, signal);
   }
 
@@ -644,7 +644,7 @@ export class Kernel implements ProcessHost {
     this.#endHeadStart(arrival.process);
     if (arrival.isInstalled) this.ipc.rollback(arrival.process.endpoint);
     this.#giveBack(arrival.process);
-    arrival.process.demolish();
+    arrival.process.dropMachine();
   }
 
   // ---- recovery of replicated processes
@@ -732,7 +732,7 @@ export class Kernel implements ProcessHost {
     this.streams.forget(process.endpoint);
     this.#processes.delete(process.endpoint);
     this.#giveBack(process);
-    process.leaveMachine();
+    process.recycleMachine();
   }
 }
 

@@ -4,9 +4,11 @@ import { SUSPENDED } from '@drvs/drvmm-core';
 import { type ImportModule, KNOWN_IMPORTS, type KnownImport } from '../../loader/imports.js';
 import { PAGE_BYTES } from '../../loader/shared-memory.js';
 import type { SystemCall } from './caller.js';
+import { growMemory, mustWaitToGrow } from './memory-growth.js';
 import type { GuestProcess } from './process.js';
 import { type GatedCall, gateStack } from './stack-gate.js';
 import { StackSlot } from './stack-slot.js';
+import { runTurn } from './turn.js';
 
 /**
  * The kernel's thread as a processor of guest code: one stack slot, one process at a time, and the imports through which guests
@@ -103,7 +105,7 @@ export class Processor {
     this.#callsToClock = isBrief ? 0 : CALLS_PER_CLOCK;
     this.calls = 0;
     if (!process.hasFuel) process.refuel(this.sliceMs);
-    process.enter();
+    runTurn(process);
     this.current = null;
     this.endedAt = performance.now();
     const ms = this.endedAt - began;
@@ -161,7 +163,7 @@ export class Processor {
   #grow(pages: number): number {
     const process = this.current!;
     if (process.isRewinding) process.arrive();
-    if (!process.mustWaitToGrow(pages)) return process.grow(pages);
+    if (!mustWaitToGrow(process, pages)) return growMemory(process, pages);
     process.host.memoryWaits.wait(process, (pages >>> 0) * PAGE_BYTES);
     return this.#suspend(process);
   }

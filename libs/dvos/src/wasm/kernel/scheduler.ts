@@ -235,7 +235,7 @@ export class Scheduler {
     for (const process of this.#live) {
       if (this.vcpus.has(process)) continue;
       if (wanted-- === 0) return;
-      process.putAway();
+      process.evict();
       this.#live.delete(process);
     }
   }

@@ -23,10 +23,10 @@ export interface SimulatedNode {
 
 /** Its timer does nothing: the simulation decides when it is tended. */
 class SteppedStore extends HostFileStore {
-  override tend(): void {}
+  override tick(): void {}
 
   step(): void {
-    super.tend();
+    super.tick();
   }
 }
 

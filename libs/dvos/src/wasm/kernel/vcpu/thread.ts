@@ -2,9 +2,11 @@ import { MessageChannel, type MessagePort, receiveMessageOnPort, Worker } from '
 import { endingOfSignal } from '../../../abi/ending.js';
 import { SIGKILL } from '../../../abi/signals.js';
 import { KNOWN_IMPORTS } from '../../../loader/imports.js';
+import { growMemory, mustWaitToGrow } from '../memory-growth.js';
 import { MUST_WAIT } from '../memory-waits.js';
 import { sharedModuleOf } from '../modules.js';
 import type { GuestProcess } from '../process.js';
+import { resumeInterrupted } from '../turn.js';
 import {
   Field,
   GROW,
@@ -22,7 +24,7 @@ export const THREAD_BYTES = 16 * 1024 * 1024;
 const MAIN = new URL('../../../../dist/wasm/kernel/vcpu/main.js', import.meta.url);
 
 const grow = (process: GuestProcess, pages: number): number =>
-  process.mustWaitToGrow(pages) ? MUST_WAIT : process.grow(pages);
+  mustWaitToGrow(process, pages) ? MUST_WAIT : growMemory(process, pages);
 
 /** Told from the event loop, never from within a turn on the kernel's thread. */
 export interface ThreadEvents {
@@ -197,7 +199,7 @@ export class VcpuThread {
     const process = this.#detach((back) => {
       if (trap !== null) back.trap(trap.error, trap.isUnwinding);
       else this.#mailbox.takeContext(back.exports, back.module.meta.globals, back);
-      if (state === State.returned) back.goOn();
+      if (state === State.returned) resumeInterrupted(back);
       back.charge(cpuMs);
     });
     if (process !== null) this.events.returned(process, state === State.preempted, fields[Field.ranMs]!);
