@@ -12,7 +12,7 @@ const mayImport = {
 const libraries = ['contracts', 'input', 'policy', 'drvmm-core', 'dvos', 'client'];
 
 /** The folders of libs/dvos/src, from the top. Each other folder of source is a kind of DVOS, and no kind imports another. */
-const belowKinds = ['storage', 'wasm', 'sockets', 'loader', 'abi', 'driver'];
+const belowKinds = ['storage', 'wasm', 'sockets', 'loader', 'abi', 'driver', 'host'];
 const kinds = readdirSync(new URL('libs/dvos/src', import.meta.url), { withFileTypes: true })
   .filter((entry) => entry.isDirectory() && ![...belowKinds, 'guest', 'testing'].includes(entry.name))
   .map(({ name }) => name);
@@ -23,7 +23,8 @@ const dvosMayImport = {
   sockets: ['abi'],
   loader: [],
   abi: [],
-  driver: [],
+  driver: ['host'],
+  host: [],
 };
 
 /**
@@ -158,6 +159,20 @@ export default {
           '/(src|dist)/((async|loader|graphql|host|membership|node|storage|tables)/)?index\\.(ts|js)$',
         ],
       },
+    },
+    {
+      name: 'no-circles-in-the-agent',
+      comment: 'Here type-only imports count too.',
+      severity: 'error',
+      from: { path: ['^apps/node-agent/src/', '^libs/dvos/src/host/', '^libs/dvos/src/[^/]+/host/'] },
+      to: { circular: true },
+    },
+    {
+      name: 'containers-hold-no-host-half',
+      comment: "Only a kind's driver.ts imports its host folder.",
+      severity: 'error',
+      from: { path: '^libs/dvos/src/', pathNot: '^libs/dvos/src/[^/]+/(host/|driver\\.ts$)|\\.test\\.ts$' },
+      to: { path: '^libs/dvos/src/[^/]+/host/' },
     },
     {
       name: 'no-circles',

@@ -24,7 +24,7 @@ export const apps = {
       main: 'apps/node-agent/src/main.ts',
       container: 'apps/node-agent/src/container/main.ts',
       loader: 'libs/dvos/src/loader/main.ts',
-      'image-converter': 'apps/node-agent/src/linux/images/converter/main.ts',
+      'image-converter': 'libs/dvos/src/host/images/converter/main.ts',
     },
     libraries: ['client', 'contracts', 'drvmm-core', 'dvos', 'input'],
   },

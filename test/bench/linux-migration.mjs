@@ -19,10 +19,10 @@ import { median, Report } from './support/report.mjs';
 import { source } from './support/source.mjs';
 import { startStack, timeUntil } from './support/stack.mjs';
 
-const { fetchCriu } = await source('apps/node-agent/src/linux/checkpoint/criu-programs.ts');
+const { fetchCriu } = await source('libs/dvos/src/linux/host/checkpoint/criu-programs.ts');
 const { makeAuthority } = await source('test/sim/ipc-certificates.ts');
-const { ociSpec } = await source('apps/node-agent/src/linux/oci-spec.ts');
-const { program } = await source('apps/node-agent/src/linux/programs.ts');
+const { ociSpec } = await source('libs/dvos/src/linux/host/oci-spec.ts');
+const { program } = await source('libs/dvos/src/host/programs.ts');
 
 const isQuick = process.argv.includes('--quick');
 const SIZES_MIB = isQuick ? [32, 64] : [64, 1024];

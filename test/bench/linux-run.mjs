@@ -9,8 +9,8 @@ import { Report } from './support/report.mjs';
 import { source } from './support/source.mjs';
 import { startStack, timeUntil } from './support/stack.mjs';
 
-const { detectCgroups } = await source('apps/node-agent/src/limits/detect.ts');
-const { program } = await source('apps/node-agent/src/linux/programs.ts');
+const { detectCgroups } = await source('libs/dvos/src/host/cgroups/detect.ts');
+const { program } = await source('libs/dvos/src/host/programs.ts');
 const { scopeOf } = await source('test/support/linux-host.ts');
 
 const isQuick = process.argv.includes('--quick');

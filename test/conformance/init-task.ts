@@ -5,8 +5,8 @@ import { mkdtemp, rm } from 'node:fs/promises';
 import { createServer, type Server, type Socket } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { initProgramFolder } from '../../apps/node-agent/src/linux/init-program.js';
 import type { Ending } from '../../libs/dvos/src/abi/ending.js';
+import { initProgramFolder } from '../../libs/dvos/src/linux/host/init-program.js';
 import type { Command } from '../../libs/dvos/src/linux/init/command.js';
 import {
   type InitHandlers,

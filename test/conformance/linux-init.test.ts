@@ -5,7 +5,7 @@ import { type AddressInfo, createServer, type Socket } from 'node:net';
 import { join } from 'node:path';
 import { buffer } from 'node:stream/consumers';
 import { afterEach, beforeAll, describe, expect, jest, test } from '@jest/globals';
-import { initProgramFolder } from '../../apps/node-agent/src/linux/init-program.js';
+import { initProgramFolder } from '../../libs/dvos/src/linux/host/init-program.js';
 import { OUTPUT_WINDOW_BYTES } from '../../libs/dvos/src/linux/init/session.js';
 import { describeWith } from '../support/requirements.js';
 import { endInitTasks, InitTask } from './init-task.js';

@@ -5,16 +5,16 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { hostUidOf, taskAddress } from '@drvs/contracts';
 import { afterAll, beforeAll, expect, jest, test } from '@jest/globals';
-import { connectionObstacle } from '../../apps/node-agent/src/linux/checkpoint/obstacles.js';
-import { DNS_ADDRESS } from '../../apps/node-agent/src/linux/network/addresses.js';
-import { program } from '../../apps/node-agent/src/linux/programs.js';
 import { until } from '../../apps/node-agent/src/testing/api-peer.js';
+import { DNS_ADDRESS } from '../../libs/dvos/src/host/network/addresses.js';
+import { program } from '../../libs/dvos/src/host/programs.js';
+import { connectionObstacle } from '../../libs/dvos/src/linux/host/checkpoint/obstacles.js';
 import { Host } from '../support/network-namespaces.js';
 import { describeAsRoot } from '../support/requirements.js';
 
 jest.setTimeout(120_000);
 
-const SOURCE = new URL('../../apps/node-agent/src/linux/network/slice-network.ts', import.meta.url).href;
+const SOURCE = new URL('../../libs/dvos/src/host/network/slice-network.ts', import.meta.url).href;
 const [LEFT, RIGHT, PUBLIC, API, PRIVATE] = ['11.0.0.1', '11.0.0.2', '11.0.0.3', '11.0.0.4', '10.9.0.1'];
 /** Slices 0 and 1 share a host, and slice 2 has its own. */
 const PEERS = [LEFT, LEFT, RIGHT].map((host, index) => ({ index, host, port: 20_000 + index }));
@@ -48,7 +48,7 @@ const startAgent = (host) =>
 const specOf = (index, more = {}) => ({
   index,
   peers: PEERS,
-  linux: { number: 7 },
+  number: 7,
   limits: { networkMbps: 0 },
   ...more,
 });

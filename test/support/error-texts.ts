@@ -9,7 +9,7 @@ const SOURCES = ['apps/api/src/**/*.ts', 'libs/{contracts,dvos,input,policy}/src
 const NOT_SOURCE = /\.test\.ts$|\/gen\/|\/testing\//;
 /** Start-up, commands on the API's host, and the protocols themselves: only operators and programmers read these. */
 const NOT_IN_THE_PORTAL =
-  /src\/main\.ts|-main\.ts|restore-control-plane|\/server\/|\/enrolment\/|platform\/(config|database|certificates|api-processes|graphql|openapi|tls)\/|idempotency|contracts\/src\/(rpc|frames)|policy\/src\/(simulation\/trace|snapshot)\//;
+  /src\/main\.ts|-main\.ts|restore-control-plane|\/server\/|\/enrolment\/|platform\/(config|database|certificates|api-processes|graphql|openapi|tls)\/|idempotency|contracts\/src\/(rpc|frames)|dvos\/src\/(linux\/)?host\/(?!pool\/pool-command)|policy\/src\/(simulation\/trace|snapshot)\//;
 /** One entry of a catalog serves all of these. */
 const POINTER = /^See `[^`]+`\.$/;
 

@@ -3,7 +3,7 @@ import { createHash } from 'node:crypto';
 import { buffer } from 'node:stream/consumers';
 import { gzipSync } from 'node:zlib';
 import { pack } from 'tar-stream';
-import { ARCHITECTURE } from '../../apps/node-agent/src/linux/images/manifests.js';
+import { ARCHITECTURE } from '../../libs/dvos/src/host/images/manifests.js';
 
 export const digestOf = (bytes) => `sha256:${createHash('sha256').update(bytes).digest('hex')}`;
 

@@ -8,7 +8,7 @@ import { mkdir, writeFile } from 'node:fs/promises';
 import { connect, type Server } from 'node:net';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
-import { program } from '../../apps/node-agent/src/linux/programs.js';
+import { program } from '../../libs/dvos/src/host/programs.js';
 import { until } from './cluster.js';
 
 const SERVER = '10.0.0.1';

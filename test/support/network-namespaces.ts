@@ -2,7 +2,7 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { join } from 'node:path';
-import { execute, program } from '../../apps/node-agent/src/linux/programs.js';
+import { execute, program } from '../../libs/dvos/src/host/programs.js';
 
 const LOAD_SOURCES = ['--import', join(import.meta.dirname, '../runner/setup.mjs')];
 

@@ -3,7 +3,7 @@ import { connect } from 'node:net';
 import { join } from 'node:path';
 import { DrvsError } from '@drvs/contracts';
 import { afterAll, afterEach, expect, test } from '@jest/globals';
-import { findContainers } from './supervisor/host-processes.js';
+import { findContainers } from './supervisor/find-containers.js';
 import { AgentWorld, groupsOf, SMALL } from './testing/agent-process.js';
 import { until } from './testing/api-peer.js';
 import { SharedWorld } from './testing/shared-world.js';

@@ -14,7 +14,21 @@ import {
   type RpcContext,
   type RpcPeer,
 } from '@drvs/contracts';
+import { Semaphore } from '@drvs/drvmm-core/async';
 import { LOADER_VERSION } from '@drvs/dvos';
+import {
+  type CgroupFindings,
+  detectCgroups,
+  detectPrivileges,
+  enterContainerScope,
+  Hierarchies,
+  ImageJobs,
+  ImagePool,
+  ImageStore,
+  listedCpu,
+  Pool,
+  type Privileges,
+} from '@drvs/dvos/host';
 import type { z } from 'zod';
 import { type ApiAddress, apiAddress } from './channel/api-address.js';
 import { logCall } from './channel/call-log.js';
@@ -29,25 +43,16 @@ import { EnrolmentRefused, enrol } from './enrolment/enrol.js';
 import { checkNode } from './inventory/check.js';
 import { discoverHost, offeredShare } from './inventory/discover.js';
 import { UsageMeter } from './inventory/usage.js';
-import { type CgroupFindings, detectCgroups } from './limits/detect.js';
-import { enterContainerScope } from './limits/systemd-scope.js';
-import { listedCpu } from './linux/checkpoint/cpu-profile.js';
-import { LinuxHost } from './linux/host.js';
-import { ImageJobs } from './linux/images/image-jobs.js';
-import { ImagePool } from './linux/images/image-pool.js';
-import { ImageStore } from './linux/images/image-store.js';
-import { Pool } from './linux/pool/pool.js';
 import { InstrumentService } from './loader/instrument-service.js';
 import { ModuleCache } from './loader/module-cache.js';
 import type { Log } from './log.js';
-import { detectPrivileges, type Privileges } from './namespaces/privileges.js';
 import { requireCommand, shutDownHost } from './power/shutdown.js';
 import { witness } from './power/witness.js';
 import { DeviceAccess } from './supervisor/device-access.js';
+import { Drivers } from './supervisor/drivers.js';
 import { diskBytes } from './supervisor/drvm-store.js';
 import { PortHolder } from './supervisor/ports.js';
 import { forgetSuspendRequest, suspendIfRequested } from './supervisor/shutdown-suspension.js';
-import { StartGate } from './supervisor/start-gate.js';
 import { Supervisor } from './supervisor/supervisor.js';
 import { AGENT_VERSION } from './version.js';
 
@@ -90,7 +95,7 @@ export class Agent {
     private readonly supervisor: Supervisor,
     private readonly membership: Membership,
     private readonly pool: Pool,
-    private readonly linux: LinuxHost,
+    private readonly drivers: Drivers,
     private readonly imageJobs: ImageJobs,
     /** Fixed at start: what is free on the disk changes all the time. */
     private readonly offered: NodeInventory['offered'],
@@ -130,15 +135,18 @@ export class Agent {
     const apiHost = new URL(config.apiUrl).hostname;
     const scope = data.scope(config.nodeName);
     const privateFolders = [data.path, config.pool ?? ''];
-    const linux = new LinuxHost({
+    const holder: { agent: Agent | null } = { agent: null };
+    const hierarchies = new Hierarchies(cgroups.tree);
+    const drivers = new Drivers({
       scope,
-      tree: cgroups.tree,
+      hierarchies,
       privileges,
       pool,
       images,
       apiHost,
       privateFolders,
-      allowsAmx: config.allowsAmx,
+      allowsAmx: config.allowsAmx === true,
+      onFingerprintChange: () => holder.agent?.refreshInventory(),
       log,
     });
     const converterMain = programBeside('image-converter.js');
@@ -146,10 +154,9 @@ export class Agent {
       join(data.path, 'image-work'),
       converterMain,
       images,
-      linux,
+      drivers.buildImage,
       offered.cpuMilli,
     );
-    const holder: { agent: Agent | null } = { agent: null };
     const ports = new PortHolder(config.host, config.ports);
     const { nodeName, host } = config;
     const membership = new Membership({
@@ -165,10 +172,11 @@ export class Agent {
       tree: cgroups.tree,
       privileges,
       ports,
-      gate: new StartGate(Math.max(STARTS_AT_ONCE_MIN, STARTS_PER_CPU * availableParallelism())),
+      starts: new Semaphore(Math.max(STARTS_AT_ONCE_MIN, STARTS_PER_CPU * availableParallelism())),
       containerMain,
       apiHost,
-      linux,
+      hierarchies,
+      drivers,
       devices: new DeviceAccess(data.devices, (key) => holder.agent?.findDevice(key) ?? null, log),
       log,
       hooks: {
@@ -185,7 +193,7 @@ export class Agent {
       supervisor,
       membership,
       pool,
-      linux,
+      drivers,
       imageJobs,
       offered,
     );
@@ -207,8 +215,7 @@ export class Agent {
     await this.supervisor.open();
     // Containers first: they must be up again also where the API is not to be reached.
     await this.membership.resume();
-    await this.pool.watch(() => this.#refreshInventory());
-    this.linux.criu.onChange = () => this.#refreshInventory();
+    await this.pool.watch(() => this.refreshInventory());
     const api = apiAddress(this.config, this.data.credential()?.fingerprint);
     const credential = await this.#credential(api);
     if (!credential) return;
@@ -277,12 +284,10 @@ export class Agent {
       const found = tree.versionOf(controller);
       return found === null ? null : (`cgroup-v${found}` as const);
     };
+    const drivers = this.drivers.fingerprint(facts.traits);
     return {
       ...facts,
-      traits: [
-        ...facts.traits.filter((trait) => trait !== 'dvos:linux' || this.linux.isUsable),
-        ...this.pool.traits,
-      ],
+      traits: [...drivers.traits, ...this.pool.traits],
       cpu: listedCpu(),
       offered: this.offered,
       enforcement: {
@@ -290,14 +295,7 @@ export class Agent {
         memory: version('memory') ?? 'kernel-only',
         namespaces: this.privileges.namespaces,
         user: this.privileges.hasOwnUsers ? 'own-uid' : 'shared-uid',
-        notes: [
-          ...this.cgroups.notes,
-          ...this.privileges.notes,
-          ...this.linux.notes,
-          ...this.linux.criu.notes,
-          ...this.pool.notes,
-          ...notes,
-        ],
+        notes: [...this.cgroups.notes, ...this.privileges.notes, ...drivers.notes, ...notes],
       },
       agentVersion: AGENT_VERSION,
     };
@@ -391,11 +389,7 @@ export class Agent {
       });
     serve('drvm.prepare', ({ drvmId, index }) => supervisor.prepare(drvmId, index));
     serve('drvm.rekey', async ({ drvmId }) => ({ certificateRequest: await supervisor.get(drvmId).rekey() }));
-    serve('drvm.start', async (spec, { signal }) => {
-      if (spec.linux) await this.pool.check();
-      if (spec.linux?.image) await this.imageJobs.store.require(spec.linux.image, signal);
-      return supervisor.start(spec);
-    });
+    serve('drvm.start', (spec, { signal }) => supervisor.start(spec, signal));
     serve('drvm.update', (spec) => supervisor.update(spec));
     serve('drvm.stop', async ({ drvmId, graceMs }) => {
       await supervisor.stop(drvmId, graceMs);
@@ -470,11 +464,11 @@ export class Agent {
 
   async #lookAround(): Promise<void> {
     await this.supervisor.measureDisk();
-    this.#refreshInventory();
+    this.refreshInventory();
     await this.imageJobs.sweep(() => this.supervisor.images());
   }
 
-  #refreshInventory(): void {
+  refreshInventory(): void {
     const inventory = this.#discover();
     if (isDeepStrictEqual(inventory, this.#inventory)) return;
     this.#inventory = inventory;

@@ -81,7 +81,7 @@ const Settings = z.object({
   ).optional(),
   /** Where the storage pool is mounted. */
   DRVS_POOL: z.string().startsWith('/', 'must be an absolute path').optional(),
-  /** Lets tasks of linux DRVMs use Intel AMX, which pins them. */
+  /** Lets native programs use Intel AMX, which pins them. */
   DRVS_AMX: z.enum(['on', 'off']).default('off'),
   DRVS_LOG_LEVEL: z.enum(['trace', 'debug', 'info', 'warn', 'error']).default('info'),
 });

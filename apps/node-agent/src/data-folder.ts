@@ -3,10 +3,9 @@ import { chmodSync, existsSync, lchownSync, mkdirSync, readFileSync, realpathSyn
 import { createServer, type Server } from 'node:net';
 import { join } from 'node:path';
 import { DrvsError } from '@drvs/contracts';
-import { writeDurably } from '@drvs/drvmm-core/storage';
+import { StateFile, writeDurably } from '@drvs/drvmm-core/storage';
 import { z } from 'zod';
 import { claimForVersion } from './folder-version.js';
-import { StateFile } from './state-file.js';
 import { AGENT_VERSION } from './version.js';
 
 /** What enrolment gave; kept with mode 0600. */

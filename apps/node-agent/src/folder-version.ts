@@ -1,8 +1,8 @@
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { canUpgrade, compareReleases, DrvsError, FIRST_RELEASE, isVersion } from '@drvs/contracts';
+import { StateFile } from '@drvs/drvmm-core/storage';
 import { z } from 'zod';
-import { StateFile } from './state-file.js';
 
 const Written = z.object({ version: z.string().refine(isVersion) });
 

@@ -75,6 +75,24 @@ export type Quorum = z.infer<typeof Quorum>;
 export const PORTS_PER_CONTAINER = 64;
 /** In place of an address range: every host that is reached by public addresses. */
 export const INTERNET = 'internet';
+/** Reserved or private (IANA's special-purpose registry, RFC 6890): what `internet` does not mean. */
+export const NOT_INTERNET = [
+  '0.0.0.0/8',
+  '10.0.0.0/8',
+  '100.64.0.0/10',
+  '127.0.0.0/8',
+  '169.254.0.0/16',
+  '172.16.0.0/12',
+  '192.0.0.0/24',
+  '192.0.2.0/24',
+  '192.88.99.0/24',
+  '192.168.0.0/16',
+  '198.18.0.0/15',
+  '198.51.100.0/24',
+  '203.0.113.0/24',
+  '224.0.0.0/4',
+  '240.0.0.0/4',
+];
 
 /** `internet`, or addresses as 10.1.0.0/16. */
 export const OutboundRange = z

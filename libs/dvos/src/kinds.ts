@@ -1,4 +1,4 @@
-/** The registration of the kinds of DVOS. There are two tables, so that the agent's bundle holds no container. */
+/** The registration of the kinds of DVOS. There are two tables, so that the agent's bundle holds no container, and a container's no driver. */
 import type { DvosKind } from '@drvs/contracts';
 import { BatchContainer } from './batch/container.js';
 import type { ContainerOptions, DvosContainer } from './driver/container.js';

@@ -2,7 +2,7 @@
 import { readFileSync, rmSync } from 'node:fs';
 import { glob, open } from 'node:fs/promises';
 import { join } from 'node:path';
-import { isAlive, signal } from '../../../apps/node-agent/src/supervisor/host-processes.js';
+import { isAlive, signal } from '../../../libs/dvos/src/host/processes.js';
 import { soon } from '../../support/site.js';
 import { sql } from '../../support/sql.js';
 

@@ -17,9 +17,9 @@ import {
   Swim,
   type SwimEvent,
 } from '@drvs/drvmm-core/membership';
+import { StateFile } from '@drvs/drvmm-core/storage';
 import { z } from 'zod';
 import type { Log } from '../log.js';
-import { StateFile } from '../state-file.js';
 import { certificateRequest, newKey } from '../supervisor/certificate-request.js';
 import type { PortHolder } from '../supervisor/ports.js';
 import { type MemberIdentity, MemberLinks } from './member-links.js';

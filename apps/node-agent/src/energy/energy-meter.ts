@@ -1,7 +1,7 @@
 import { execFile } from 'node:child_process';
 import { join } from 'node:path';
 import type { Heartbeat } from '@drvs/contracts';
-import { readText } from '../inventory/sysfs.js';
+import { readText } from '@drvs/dvos/host';
 import type { Log } from '../log.js';
 import { EnergyCounter, raplZones } from './rapl.js';
 

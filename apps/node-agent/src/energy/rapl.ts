@@ -1,5 +1,5 @@
 import { join } from 'node:path';
-import { listNames, readText } from '../inventory/sysfs.js';
+import { listNames, readText } from '@drvs/dvos/host';
 
 /** A counter of microjoules that begins again at nought after `rangeMicrojoules`. */
 export interface EnergyZone {

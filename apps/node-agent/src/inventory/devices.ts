@@ -1,7 +1,7 @@
 import { existsSync, realpathSync, statSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import type { Device } from '@drvs/contracts';
-import { listNames, readText } from './sysfs.js';
+import { listNames, readText } from '@drvs/dvos/host';
 
 /** A host with more devices than this reports the first ones of each kind. */
 const DEVICES_MAX_PER_KIND = 256;

@@ -2,11 +2,11 @@ import { statfsSync } from 'node:fs';
 import { arch, availableParallelism, cpus, hostname, platform, release, totalmem } from 'node:os';
 import { DrvsError, MIN_SLICE_MEMORY_MIB, type NodeInventory, type ResourceAmounts } from '@drvs/contracts';
 import { fingerprintHost } from '@drvs/dvos';
+import { cpuFlags, listNames, readText } from '@drvs/dvos/host';
 import type { AgentConfig } from '../config.js';
 import { type DeclaredDevice, discoverDevices } from './devices.js';
 import { discoverInterfaces } from './interfaces.js';
 import { networkCapacity } from './network-capacity.js';
-import { listNames, readText } from './sysfs.js';
 
 const MIB = 1_048_576;
 const GIB = 1_024 * MIB;
@@ -77,8 +77,7 @@ const TRAIT_FLAGS = [
 ];
 
 function hostTraits(): string[] {
-  const text = readText('/proc/cpuinfo') ?? '';
-  const flags = new Set(/^(?:flags|Features)\s*:\s*(.*)$/m.exec(text)?.[1]?.split(' ') ?? []);
+  const flags = new Set(cpuFlags());
   const traits = TRAIT_FLAGS.filter((flag) => flags.has(flag)).map((flag) => `cpu:${flag}`);
   const numaNodes = listNames('/sys/devices/system/node').filter((name) => /^node\d+$/.test(name)).length;
   if (numaNodes > 1) traits.push(`numa:${numaNodes}`);

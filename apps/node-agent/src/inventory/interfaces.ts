@@ -1,7 +1,7 @@
 import { readdirSync } from 'node:fs';
 import { networkInterfaces } from 'node:os';
 import type { NetworkInterface } from '@drvs/contracts';
-import { readText } from './sysfs.js';
+import { readText } from '@drvs/dvos/host';
 
 /** Real and virtual interfaces of the host, from /sys/class/net (sysfs-class-net) and their addresses. */
 export function discoverInterfaces(): NetworkInterface[] {

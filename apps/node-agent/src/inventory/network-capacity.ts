@@ -1,6 +1,6 @@
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
-import { listNames, readText } from './sysfs.js';
+import { listNames, readText } from '@drvs/dvos/host';
 
 const NET = '/sys/class/net';
 /** Bonding modes in which one link's worth of traffic passes (Linux: networking/bonding). */

@@ -1,9 +1,9 @@
 import { readFileSync } from 'node:fs';
 import { loadavg } from 'node:os';
 import type { ContainerState, Heartbeat } from '@drvs/contracts';
+import { hostPressure } from '@drvs/dvos/host';
 import { networkBytes } from './interfaces.js';
 import { physicalInterfaces } from './network-capacity.js';
-import { hostPressure } from './pressure.js';
 
 const GIB = 1_073_741_824;
 

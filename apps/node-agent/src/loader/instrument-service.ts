@@ -2,10 +2,9 @@ import { spawn } from 'node:child_process';
 import { createHash } from 'node:crypto';
 import { availableParallelism } from 'node:os';
 import { AgentServices, DrvsError, type ErrorBody, type RpcContext, withBody } from '@drvs/contracts';
-import type { CgroupTree } from '../limits/cgroup-tree.js';
+import type { CgroupTree } from '@drvs/dvos/host';
+import { commandInGroup, giveUpPrivileges, type Privileges } from '@drvs/dvos/host';
 import type { Log } from '../log.js';
-import { giveUpPrivileges, type Privileges } from '../namespaces/privileges.js';
-import { joinAndBecome } from '../supervisor/launch.js';
 import type { ModuleCache } from './module-cache.js';
 
 /**
@@ -129,7 +128,7 @@ export class InstrumentService {
     group?.set({ memoryMiB: LOADER_MEMORY_MIB, pids: LOADER_PIDS_MAX, cpuWeight: LOADER_CPU_WEIGHT });
     const killsBefore = group?.usage().memoryKills ?? 0;
     const uid = privileges.hasOwnUsers && privileges.users ? privileges.users.first : null;
-    const [file, ...args] = joinAndBecome(group, [
+    const [file, ...args] = commandInGroup(group, [
       ...(privileges.canGiveUpPrivileges ? giveUpPrivileges(uid) : []),
       process.execPath,
       `--max-old-space-size=${LOADER_MEMORY_MIB / 2}`,

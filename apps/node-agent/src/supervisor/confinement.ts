@@ -1,16 +1,16 @@
-import { type ContainerSpec, DrvsError, hostUidOf, TASK_UID } from '@drvs/contracts';
-import { usableCpus } from '../limits/affinity.js';
-import type { Cgroup } from '../limits/cgroup-tree.js';
-import type { LinuxSlice } from '../linux/slice.js';
-import type { SupervisorSettings } from './container-supervisor.js';
+import { type ContainerSpec, DrvsError } from '@drvs/contracts';
+import type { HostSlice } from '@drvs/dvos';
+import type { Cgroup } from '@drvs/dvos/host';
+import { usableCpus } from '@drvs/dvos/host';
 import type { Place } from './drvm-store.js';
 import { describeIsolation, launchOf } from './launch.js';
+import type { SupervisorSettings } from './settings.js';
 
 /** The control group and the host user that confine the container of one DRVM. */
 export class Confinement {
   constructor(
     private readonly drvmId: string,
-    private readonly settings: Pick<SupervisorSettings, 'tree' | 'privileges' | 'linux'>,
+    private readonly settings: Pick<SupervisorSettings, 'tree' | 'privileges' | 'drivers'>,
     private readonly spec: () => ContainerSpec | null,
   ) {}
 
@@ -18,20 +18,19 @@ export class Confinement {
     return this.settings.tree.isEmpty ? null : this.settings.tree.group('drvms', this.drvmId);
   }
 
-  /** The tasks of a `linux` DRVM; null for other kinds. */
-  slice(): LinuxSlice | null {
-    return this.spec()?.linux ? this.settings.linux.slice(this.drvmId) : null;
+  /** Null for a kind whose driver has no host half. */
+  slice(): HostSlice | null {
+    return this.settings.drivers.sliceOf(this.spec());
   }
 
   /** The group of the container's own process. */
   processGroup(): Cgroup | null {
-    return this.spec()?.linux ? this.settings.tree.group('drvms', this.drvmId, 'supervisor') : this.group();
+    return this.slice()?.processGroup ?? this.group();
   }
 
   /** Kills what is left of the container, and removes its groups. */
   async remove(): Promise<void> {
-    const { linux } = this.settings;
-    if (this.spec()?.linux || linux.list().includes(this.drvmId)) await linux.remove(this.drvmId);
+    await this.settings.drivers.remove(this.drvmId, this.spec());
     await this.group()?.remove();
   }
 
@@ -59,25 +58,25 @@ export class Confinement {
   }
 
   uid(place: Place): number | null {
-    return this.settings.privileges.hasOwnUsers ? (this.#taskUid() ?? place.uid) : null;
+    return this.settings.privileges.hasOwnUsers ? (this.#sliceUid() ?? place.uid) : null;
   }
 
   /** The host user that opens the DRVM's devices. */
   deviceUid(place: Place): number | null {
-    return this.#taskUid() ?? this.uid(place);
+    return this.#sliceUid() ?? this.uid(place);
   }
 
-  #taskUid(): number | undefined {
-    const linux = this.spec()?.linux;
-    return linux && hostUidOf(linux, TASK_UID);
+  #sliceUid(): number | undefined {
+    return this.slice()?.uidOf(this.spec() as ContainerSpec);
   }
 
   describe(spec: ContainerSpec, place: Place): string {
     const { tree, privileges } = this.settings;
-    return describeIsolation(
+    const parts = describeIsolation(
       { privileges, uid: this.uid(place), spec },
       { cpu: tree.versionOf('cpu'), memory: tree.versionOf('memory'), pids: tree.versionOf('pids') },
       usableCpus(spec.tuning?.cpus),
     );
+    return parts.concat(this.slice()?.isolation ?? []).join(', ');
   }
 }

@@ -8,16 +8,16 @@ import {
   type SuspendParams,
   SuspendResult,
 } from '@drvs/contracts';
-import { linuxServices } from '../linux/services.js';
+import { bootId, isAlive, type ProcessIdentity, signal } from '@drvs/dvos/host';
 import { AGENT_VERSION, installedVersion } from '../version.js';
 import type { Confinement } from './confinement.js';
 import { ContainerLink, type ContainerStatus } from './container-link.js';
 import { logTail, rotateLog } from './container-log.js';
-import type { SupervisorSettings } from './container-supervisor.js';
 import { API_HOST_VARIABLE } from './drvm-folder.js';
 import type { DrvmStore, Place, Runtime } from './drvm-store.js';
-import { bootId, findContainers, isAlive, type ProcessIdentity, signal } from './host-processes.js';
+import { findContainers } from './find-containers.js';
 import { containerCommand } from './launch.js';
+import type { SupervisorSettings } from './settings.js';
 
 /** A container with the smallest share of CPU needs many seconds to load its code. */
 const START_TIMEOUT_MS = 100_000;
@@ -229,7 +229,7 @@ export class ContainerProcess {
   }
 
   async suspend(running: Running, params: SuspendParams): Promise<SuspendResult> {
-    running.link ??= (await this.#serveTasks(running)) ?? (await this.openLink(running));
+    running.link ??= (await this.#serveSlice(running)) ?? (await this.openLink(running));
     // One that hangs is not waited for as long as a large image may take.
     await running.link.status();
     const timeoutMs = params.timeoutMs + FLUSH_MS;
@@ -247,7 +247,7 @@ export class ContainerProcess {
     const { process: identity } = running;
     if (isAlive(identity) && graceMs > 0) {
       const limitMs = graceMs + FLUSH_MS;
-      running.link ??= await this.#serveTasks(running);
+      running.link ??= await this.#serveSlice(running);
       const { link } = running;
       const asked = link !== null && !link.peer.isClosed;
       if (asked) {
@@ -267,8 +267,8 @@ export class ContainerProcess {
     await this.kill(running);
   }
 
-  /** A `linux` supervisor that was not adopted still needs an agent to remove its tasks, and would wait for one. */
-  async #serveTasks(running: Running): Promise<ContainerLink | null> {
+  /** A container that was not adopted still needs its driver's services to remove its guests, and would wait for one. */
+  async #serveSlice(running: Running): Promise<ContainerLink | null> {
     const slice = this.confinement.slice();
     if (slice === null) return null;
     try {
@@ -351,8 +351,7 @@ export class ContainerProcess {
   }
 
   openLink({ uid, version }: Running): Promise<ContainerLink> {
-    const slice = this.confinement.slice();
-    const services = slice ? linuxServices(slice) : {};
+    const services = this.confinement.slice()?.services;
     const hooks = hasOldProcessFormat(version)
       ? { ...this.settings.hooks, instrument: () => this.#refuseNewProgram(version) }
       : this.settings.hooks;

@@ -12,26 +12,20 @@ import {
   type SuspendResult,
   withBody,
 } from '@drvs/contracts';
+import { unlessAborted } from '@drvs/drvmm-core/async';
+import { bootId, isAlive, readStat } from '@drvs/dvos/host';
 import { LoadMeter } from '../inventory/load-meter.js';
-import type { CgroupTree } from '../limits/cgroup-tree.js';
-import type { LinuxHost } from '../linux/host.js';
-import type { Log } from '../log.js';
-import type { Privileges } from '../namespaces/privileges.js';
-import { unlessAborted } from '../unless-aborted.js';
 import { certificateRequest, newKey } from './certificate-request.js';
 import { checkSpec } from './check-spec.js';
 import { Confinement } from './confinement.js';
-import type { ContainerStatus, LinkHooks } from './container-link.js';
+import type { ContainerStatus } from './container-link.js';
 import { trimLog } from './container-log.js';
 import { ContainerProcess, FLUSH_MS, POLL_MS, type Running } from './container-process.js';
-import type { DeviceAccess } from './device-access.js';
 import type { DrvmStore, Place } from './drvm-store.js';
-import { bootId, isAlive, readStat } from './host-processes.js';
 import { keyOf, newestKey } from './key-ring.js';
-import type { PortHolder } from './ports.js';
 import { RestartPolicy } from './restart-policy.js';
+import type { SupervisorSettings } from './settings.js';
 import { SpecUpdates } from './spec-updates.js';
-import type { StartGate } from './start-gate.js';
 
 /**
  * The container of one DRVM on this node.
@@ -54,21 +48,6 @@ const STATUS_EVERY_MS = 2_000;
 const HUNG_AFTER_MS = 45_000;
 /** The limit instead for one that is running, or waiting for a CPU or the disk: its host may only be overloaded. */
 const BUSY_HUNG_AFTER_MS = 300_000;
-
-export interface SupervisorSettings {
-  tree: CgroupTree;
-  privileges: Privileges;
-  ports: PortHolder;
-  gate: StartGate;
-  /** The container's program (dist/container.js). */
-  containerMain: string;
-  /** The API's: programs do not reach it as a host of the Internet. */
-  apiHost: string;
-  devices: DeviceAccess;
-  linux: LinuxHost;
-  log: Log;
-  hooks: LinkHooks;
-}
 
 export class ContainerSupervisor {
   readonly #policy = new RestartPolicy();
@@ -265,7 +244,7 @@ export class ContainerSupervisor {
   report(): ContainerState {
     const running = this.#running;
     const stat = running ? readStat(running.process.pid) : null;
-    const taskBytes = running ? this.#confinement.slice()?.limits.usedBytes : undefined;
+    const taskBytes = running ? this.#confinement.slice()?.guestMemoryBytes : undefined;
     return {
       drvmId: this.drvmId,
       generation: this.#spec?.generation ?? 0,
@@ -283,7 +262,7 @@ export class ContainerSupervisor {
       ...(running && { load: this.#load }),
       pressure: running ? (this.#confinement.group()?.pressure() ?? null) : null,
       isolation: running
-        ? [running.isolation, ...this.settings.linux.pool.describeLimit(this.drvmId)].join(', ')
+        ? [running.isolation, ...(this.#confinement.slice()?.describeLimits() ?? [])].join(', ')
         : '',
       home: running?.status?.home ?? null,
       // The other containers only repeat what home has told them.
@@ -436,13 +415,14 @@ export class ContainerSupervisor {
   }
 
   async #launch(aborted: AbortSignal): Promise<Running> {
-    if (this.#spec?.linux) {
+    const slice = this.#confinement.slice();
+    if (slice) {
       this.#become('starting', 'fetching its programs and its image');
       await this.#closeSlice();
-      // Outside the gate and the start timeout, as a download can take minutes.
-      await unlessAborted(this.settings.linux.prepare(this.#spec), aborted);
+      // Outside the semaphore and the start timeout, as a download can take minutes.
+      await unlessAborted(slice.prepare(this.#spec as ContainerSpec), aborted);
     }
-    return this.settings.gate.run(() => {
+    return this.settings.starts.run(() => {
       this.#become('starting', 'the container is starting');
       return this.#process.launch(aborted);
     }, aborted);
@@ -534,7 +514,7 @@ export class ContainerSupervisor {
   #withTasks(status: ContainerStatus): ContainerStatus {
     const slice = this.#confinement.slice();
     if (slice === null) return status;
-    const { sentBytes, receivedBytes, trouble } = slice.network.status();
+    const { sentBytes, receivedBytes, trouble } = slice.networkStatus();
     const { network } = status;
     return {
       ...status,

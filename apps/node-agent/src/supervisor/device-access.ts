@@ -1,8 +1,8 @@
 import { accessSync, chmodSync, chownSync, constants, realpathSync, statSync } from 'node:fs';
 import type { GivenDevice } from '@drvs/contracts';
+import { StateFile } from '@drvs/drvmm-core/storage';
 import { z } from 'zod';
 import type { Log } from '../log.js';
-import { StateFile } from '../state-file.js';
 
 /** A device's file as it was before a container's user got it. */
 const HeldFile = z.object({

@@ -2,11 +2,11 @@ import { createPrivateKey } from 'node:crypto';
 import { chmodSync, chownSync, existsSync, mkdirSync, readdirSync, rmSync, statSync } from 'node:fs';
 import { lstat, readdir, rename, rm } from 'node:fs/promises';
 import { join } from 'node:path';
-import { ContainerSpec, DrvsError, FIRST_RELEASE, pemBlocks } from '@drvs/contracts';
+import { ContainerSpec, FIRST_RELEASE, pemBlocks } from '@drvs/contracts';
+import { StateFile } from '@drvs/drvmm-core/storage';
+import type { ProcessIdentity } from '@drvs/dvos/host';
 import { z } from 'zod';
-import { StateFile } from '../state-file.js';
 import { type DrvmFolder, drvmFolder } from './drvm-folder.js';
-import type { ProcessIdentity } from './host-processes.js';
 
 /** What drvm.prepare decides, and what stays for the DRVM's life on this node. */
 export const Place = z.object({
@@ -40,19 +40,6 @@ export type Runtime = z.infer<typeof Runtime> & {
   process: ProcessIdentity;
   wrapper: ProcessIdentity | null;
 };
-
-/** DRVMs' ids become names of folders and control groups. */
-const ID = /^[A-Za-z0-9][A-Za-z0-9_-]{0,63}$/;
-
-export function checkDrvmId(drvmId: string): string {
-  if (!ID.test(drvmId)) {
-    throw new DrvsError('InvalidInput', `${JSON.stringify(drvmId)} is not the id of a DRVM`, {
-      field: 'drvmId',
-      hint: 'An id is 1 to 64 letters, digits, hyphens and underscores.',
-    });
-  }
-  return drvmId;
-}
 
 /** The files of one DRVM on this node (see drvm-folder.ts). */
 export class DrvmStore {

@@ -1,7 +1,6 @@
 import type { ContainerSpec } from '@drvs/contracts';
 import { DVOS_DRIVERS, type Launch } from '@drvs/dvos';
-import type { Cgroup } from '../limits/cgroup-tree.js';
-import { giveUpPrivileges, type Privileges } from '../namespaces/privileges.js';
+import { type Cgroup, commandInGroup, giveUpPrivileges, type Privileges } from '@drvs/dvos/host';
 import { FOLDER_ARGUMENT, LISTEN_ARGUMENT } from './drvm-folder.js';
 
 /**
@@ -10,19 +9,6 @@ import { FOLDER_ARGUMENT, LISTEN_ARGUMENT } from './drvm-folder.js';
  *
  *     sh -c '…join…; exec "$@"' sh N procs-file… unshare … -- setpriv … -- node … container.js …
  */
-
-/** Guests' files are in one process; each host file of the DVOS may be open. */
-const OPEN_FILES_MAX = 65_536;
-
-const JOIN_AND_BECOME =
-  'n=$1; shift; while [ "$n" -gt 0 ]; do echo $$ > "$1" || exit 71; shift; n=$((n-1)); done; ' +
-  `ulimit -c 0; ulimit -n ${OPEN_FILES_MAX} 2>/dev/null || ulimit -n "$(ulimit -H -n)"; umask 077; exec "$@"`;
-
-/** Runs `command` inside the group; without a usable group just with the resource limits of the shell. */
-export function joinAndBecome(group: Cgroup | null, command: readonly string[]): string[] {
-  const files = group?.procsFiles ?? [];
-  return ['/bin/sh', '-c', JOIN_AND_BECOME, 'sh', String(files.length), ...files, ...command];
-}
 
 export const launchOf = ({ dvos, limits }: ContainerSpec): Launch => DVOS_DRIVERS[dvos].launch(limits);
 
@@ -40,7 +26,7 @@ export interface LaunchPlan {
 
 export function containerCommand(plan: LaunchPlan): string[] {
   const { privileges, uid } = plan;
-  return joinAndBecome(plan.group, [
+  return commandInGroup(plan.group, [
     ...(privileges.unshare.length > 0 ? [...privileges.unshare, '--'] : []),
     ...(privileges.canGiveUpPrivileges ? giveUpPrivileges(uid) : []),
     process.execPath,
@@ -58,7 +44,7 @@ export function describeIsolation(
   plan: Pick<LaunchPlan, 'privileges' | 'uid' | 'spec'>,
   versions: { cpu: 1 | 2 | null; memory: 1 | 2 | null; pids: 1 | 2 | null },
   cpus: readonly number[],
-): string {
+): string[] {
   const { privileges, uid, spec } = plan;
   const { limits } = spec;
   const parts = [
@@ -76,6 +62,5 @@ export function describeIsolation(
   );
   parts.push(uid === null ? "agent's user" : `own user ${uid}`);
   if (privileges.canGiveUpPrivileges) parts.push('no new privileges');
-  if (spec.linux) parts.push('tasks in runc containers with user namespaces and seccomp');
-  return parts.join(', ');
+  return parts;
 }

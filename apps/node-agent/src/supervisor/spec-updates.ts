@@ -1,6 +1,6 @@
 import { isDeepStrictEqual } from 'node:util';
 import { type ContainerSpec, DrvsError } from '@drvs/contracts';
-import { pin, usableCpus } from '../limits/affinity.js';
+import { pin, usableCpus } from '@drvs/dvos/host';
 import type { Confinement } from './confinement.js';
 import type { ContainerLink } from './container-link.js';
 import type { ContainerProcess, Running } from './container-process.js';
@@ -81,7 +81,7 @@ export class SpecUpdates {
   /** Control groups of version 2 would kill the container for what version 1 refuses; so this is asked first. */
   async #checkResident(link: ContainerLink, { limits }: ContainerSpec): Promise<void> {
     const residentBytes =
-      (await link.status()).residentBytes + (this.confinement.slice()?.limits.usedBytes ?? 0);
+      (await link.status()).residentBytes + (this.confinement.slice()?.guestMemoryBytes ?? 0);
     if (residentBytes <= limits.memoryMiB * MIB) return;
     throw new DrvsError(
       'StateConflict',

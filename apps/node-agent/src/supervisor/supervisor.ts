@@ -7,13 +7,14 @@ import {
   DrvsError,
   type StoredCopy,
 } from '@drvs/contracts';
-import { userFor } from '../namespaces/privileges.js';
+import { checkDrvmId, signal, userFor } from '@drvs/dvos/host';
 import { certificateRequest, newKey } from './certificate-request.js';
-import { ContainerSupervisor, type SupervisorSettings } from './container-supervisor.js';
-import { checkDrvmId, DOOMED, DrvmStore, diskBytes } from './drvm-store.js';
+import { ContainerSupervisor } from './container-supervisor.js';
+import { DOOMED, DrvmStore, diskBytes } from './drvm-store.js';
+import { findContainers } from './find-containers.js';
 import { blameFullDisk, FREE_FOR_NEW_BYTES, FREE_TO_START_BYTES, requireFreeBytes } from './free-disk.js';
-import { findContainers, signal } from './host-processes.js';
 import { newestKey } from './key-ring.js';
+import type { SupervisorSettings } from './settings.js';
 import { describeStored } from './stored-copy.js';
 
 /** DRVMs on one node at most: each is a process, a port and a folder. */
@@ -94,15 +95,15 @@ export class Supervisor {
 
   /** Groups of DRVMs that are not here, and of runs of the loader that outlived their agent. */
   async #removeOrphanGroups(): Promise<void> {
-    const { tree, linux, log } = this.settings;
+    const { tree, hierarchies, drivers, log } = this.settings;
     if (tree.isEmpty) return;
-    for (const name of linux.list()) if (!existsSync(join(this.root, name))) await linux.remove(name);
+    for (const name of drivers.list()) if (!existsSync(join(this.root, name))) await drivers.remove(name);
     for (const slot of tree.children('loader')) await tree.group('loader', slot).remove();
     for (const name of tree.children('drvms')) {
       // A DRVM whose files cannot be read is not here in memory, but it is on disk, and may run.
       if (existsSync(join(this.root, name))) continue;
       log.warn({ drvm: name }, 'removing the control group of a DRVM that is not here');
-      await linux.hierarchies.remove('drvms', name);
+      await hierarchies.remove('drvms', name);
     }
   }
 
@@ -113,7 +114,7 @@ export class Supervisor {
 
   /** The digests of the images of all containers here, running or not. */
   images(): string[] {
-    return [...this.#containers.values()].flatMap(({ spec }) => spec?.linux?.image ?? []);
+    return [...this.#containers.values()].flatMap(({ spec }) => this.settings.drivers.imageOf(spec) ?? []);
   }
 
   async prepare(
@@ -167,7 +168,8 @@ export class Supervisor {
     };
   }
 
-  async start(spec: ContainerSpec): Promise<ContainerState> {
+  async start(spec: ContainerSpec, cancelled: AbortSignal): Promise<ContainerState> {
+    await this.settings.drivers.admit(spec, cancelled);
     return this.get(spec.drvmId).start(spec).catch(this.#blameDisk);
   }
 
@@ -195,10 +197,10 @@ export class Supervisor {
 
   /** A DRVM whose files could not be read can still be removed, with what runs of it. */
   async #removeUnread(drvmId: string): Promise<void> {
-    const { tree, linux } = this.settings;
+    const { tree, hierarchies, drivers } = this.settings;
     const root = join(this.root, drvmId);
-    if (linux.list().includes(drvmId)) await linux.remove(drvmId);
-    if (!tree.isEmpty) await linux.hierarchies.remove('drvms', drvmId);
+    await drivers.remove(drvmId);
+    if (!tree.isEmpty) await hierarchies.remove('drvms', drvmId);
     for (const found of findContainers(root)) signal(found, 'SIGKILL');
     this.settings.devices.withdraw(drvmId, []);
     await new DrvmStore(root, drvmId).remove();

@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import type { ContainerSpec, ContainerState, ResourceAmounts } from '@drvs/contracts';
-import { findContainers } from '../supervisor/host-processes.js';
+import { findContainers } from '../supervisor/find-containers.js';
 import { ApiPeer, until } from './api-peer.js';
 import { TestAuthority } from './authority.js';
 
@@ -119,7 +119,7 @@ export class AgentWorld implements AsyncDisposable {
     return join(this.data, 'drvms', drvmId);
   }
 
-  /** The tasks and mounts of `linux` DRVMs take an agent to remove. */
+  /** What a driver's host half has set up takes an agent to remove. */
   async #stopContainers(): Promise<void> {
     this.spawn(this.#environment, ['stop-containers']);
     await this.exitCode();

@@ -34,4 +34,9 @@ export class KeyedQueue<Key = string> {
   has(key: Key): boolean {
     return this.#queues.has(key);
   }
+
+  /** Resolves when all that is queued now has ended. */
+  async settled(): Promise<void> {
+    await Promise.all([...this.#queues.values()].map((queue) => queue.settled()));
+  }
 }

@@ -8,3 +8,4 @@ export {
   writeDurablyAsync,
 } from './durable-file.js';
 export { initPool, POOL_MARKER, poolIdIn } from './pool-marker.js';
+export { StateFile } from './state-file.js';

@@ -1,4 +1,6 @@
 import type { ResourceAmounts } from '@drvs/contracts';
+import type { NodeResources } from '../host/node-resources.js';
+import type { DvosHost } from './host.js';
 
 /** How the agent starts the process of a container. */
 export interface Launch {
@@ -8,11 +10,13 @@ export interface Launch {
 }
 
 /**
- * The half of a driver that the agent uses before a container exists. The other half is DvosContainer, and the kind's
- * capabilities are in libs/contracts, where the control plane can read them.
+ * All that the agent knows of a kind. The half that runs in the container is DvosContainer, and the kind's capabilities
+ * are in libs/contracts, where the control plane can read them.
  */
 export interface DvosDriver {
   /** Probes this host. @returns the traits to add to the node; null when the kind cannot run here */
   fingerprint(): readonly string[] | null;
   launch(limits: ResourceAmounts): Launch;
+  /** Called once, when the agent starts. A kind whose container needs no privileges has none. */
+  createHost?(node: NodeResources): DvosHost;
 }

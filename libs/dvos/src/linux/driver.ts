@@ -1,4 +1,5 @@
 import type { DvosDriver } from '../driver/driver.js';
+import { LinuxHost } from './host/host.js';
 
 /** The supervisor's heap holds only the task table and buffers in transit. */
 const HEAP_MIB = 96;
@@ -17,4 +18,5 @@ export const linuxDriver: DvosDriver = {
     ],
     maxPids: MAX_PIDS,
   }),
+  createHost: (node) => new LinuxHost(node),
 };

@@ -1,9 +1,9 @@
 /** The size of /home against its limit: read from the pool's directory quota if it has one, otherwise measured. */
 import { DrvsError } from '@drvs/contracts';
+import { POOL_TIMEOUT_MS, unlessHung } from '../../host/pool/pool-command.js';
 import { within } from '../waiting.js';
 import { MORE_DISK_HINT } from './file-errors.js';
 import type { PoolAccess } from './pool-access.js';
-import { POOL_TIMEOUT_MS, unlessHung } from './pool-command.js';
 
 const MIB = 1_048_576;
 const GIB = 1_024 * MIB;

@@ -4,7 +4,7 @@
  */
 import { dirname } from 'node:path';
 import { DrvsError } from '@drvs/contracts';
-import { poolHangs, unlessHung } from './pool-command.js';
+import { poolHangs, unlessHung } from '../../host/pool/pool-command.js';
 import { PoolShell, type ScriptResult } from './pool-shell.js';
 
 const PROBE_EVERY_MS = 3_000;

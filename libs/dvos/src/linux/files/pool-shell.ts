@@ -6,7 +6,7 @@ import { type ChildProcessByStdio, spawn } from 'node:child_process';
 import type { Socket } from 'node:net';
 import { createInterface } from 'node:readline';
 import type { Readable, Writable } from 'node:stream';
-import { SHELL_OPTIONS } from './pool-command.js';
+import { SHELL_OPTIONS } from '../../host/pool/pool-command.js';
 
 export interface ScriptResult {
   /** Null when the shell has died. */

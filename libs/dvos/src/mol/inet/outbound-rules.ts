@@ -1,24 +1,5 @@
 import { BlockList } from 'node:net';
-import { INTERNET } from '@drvs/contracts';
-
-/** Reserved or private (IANA's special-purpose registry, RFC 6890): what `internet` does not mean. */
-export const NOT_INTERNET = [
-  '0.0.0.0/8',
-  '10.0.0.0/8',
-  '100.64.0.0/10',
-  '127.0.0.0/8',
-  '169.254.0.0/16',
-  '172.16.0.0/12',
-  '192.0.0.0/24',
-  '192.0.2.0/24',
-  '192.88.99.0/24',
-  '192.168.0.0/16',
-  '198.18.0.0/15',
-  '198.51.100.0/24',
-  '203.0.113.0/24',
-  '224.0.0.0/4',
-  '240.0.0.0/4',
-];
+import { INTERNET, NOT_INTERNET } from '@drvs/contracts';
 
 function listOf(ranges: readonly string[]): BlockList {
   const list = new BlockList();

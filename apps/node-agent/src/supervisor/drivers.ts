@@ -1,0 +1,53 @@
+import type { ContainerSpec } from '@drvs/contracts';
+import { DVOS_DRIVERS, type DvosHost, type HostSlice } from '@drvs/dvos';
+import type { ImageBuilder, NodeResources } from '@drvs/dvos/host';
+
+/** The host halves of the registered drivers. A kind that has none needs only its container's process. */
+export class Drivers {
+  /** By kind. */
+  readonly #hosts = new Map<string, DvosHost>();
+
+  constructor(node: NodeResources) {
+    for (const [kind, driver] of Object.entries(DVOS_DRIVERS)) {
+      if (driver.createHost) this.#hosts.set(kind, driver.createHost(node));
+    }
+  }
+
+  /** @returns the node's traits without the kinds that their host halves cannot run now, and the reasons */
+  fingerprint(traits: readonly string[]): { traits: string[]; notes: string[] } {
+    const found = new Map([...this.#hosts].map(([kind, host]) => [`dvos:${kind}`, host.fingerprint()]));
+    return {
+      traits: traits.filter((trait) => found.get(trait)?.isUsable ?? true),
+      notes: [...found.values()].flatMap(({ notes }) => notes),
+    };
+  }
+
+  async admit(spec: ContainerSpec, signal: AbortSignal): Promise<void> {
+    await this.#hosts.get(spec.dvos)?.admit(spec, signal);
+  }
+
+  sliceOf(spec: ContainerSpec | null): HostSlice | null {
+    return (spec && this.#hosts.get(spec.dvos)?.sliceOf(spec)) ?? null;
+  }
+
+  imageOf(spec: ContainerSpec | null): string | null {
+    return (spec && this.#hosts.get(spec.dvos)?.imageOf?.(spec)) ?? null;
+  }
+
+  /** The DRVMs that have left something with a driver. */
+  list(): string[] {
+    return [...this.#hosts.values()].flatMap((host) => host.list());
+  }
+
+  /** @param spec null if it cannot be read; every driver is asked in any case */
+  async remove(drvmId: string, spec: ContainerSpec | null = null): Promise<void> {
+    for (const [kind, host] of this.#hosts) {
+      if (kind === spec?.dvos || host.list().includes(drvmId)) await host.remove(drvmId);
+    }
+  }
+
+  readonly buildImage: ImageBuilder = async (recipe, job) => {
+    for (const host of this.#hosts.values()) if (host.buildImage) return host.buildImage(recipe, job);
+    throw new Error('no driver builds images');
+  };
+}

@@ -1,0 +1,76 @@
+/** The nftables rules of a slice's own namespace: what it forwards between tasks, the tunnel and the uplink. */
+import { INTERNET, NOT_INTERNET, TASK_NETWORK } from '@drvs/contracts';
+import { BRIDGE, DNS_ADDRESS, MOVED_MARK, TUNNEL, UPLINK, UPLINK_ADDRESS } from './addresses.js';
+
+/** Outbound connections of a slice at a time. */
+const MAX_CONNECTIONS = 1_024;
+/** No grant includes these: they would mean the node itself, or the uplink's own addresses. */
+const NEVER = ['0.0.0.0/8', '127.0.0.0/8', '198.18.0.0/15'];
+
+/** nft reads a number with a leading zero as octal, and rejects host bits in a range. */
+function normalRange(range: string): string {
+  const [address, prefix] = range.split('/') as [string, string];
+  const size = 2 ** (32 - Number(prefix));
+  const value = address.split('.').reduce((sum, part) => sum * 256 + Number(part), 0);
+  const first = value - (value % size);
+  return `${[24, 16, 8, 0].map((shift) => (first >>> shift) & 255).join('.')}/${Number(prefix)}`;
+}
+
+function grantRules(outbound: readonly string[], ofCluster: readonly string[]): string[] {
+  if (outbound.length === 0) return [];
+  const ranges = outbound.filter((range) => range !== INTERNET).map(normalRange);
+  return [
+    `ct count over ${MAX_CONNECTIONS} return`,
+    `ip daddr ${DNS_ADDRESS} meta l4proto { tcp, udp } th dport 53 accept`,
+    'meta l4proto != tcp return',
+    ...NEVER.map((range) => `ip daddr ${range} return`),
+    ...ranges.map((range) => `ip daddr ${range} accept`),
+    ...(outbound.includes(INTERNET)
+      ? [...[...NOT_INTERNET, ...ofCluster].map((range) => `ip daddr ${range} return`), 'accept']
+      : []),
+  ];
+}
+
+/**
+ * A TCP segment for an external host that this slice does not track belongs to a task that moved here. It is flooded,
+ * and the slice that tracks its connection passes it on.
+ *
+ * @param ofCluster the IPv4 addresses that `internet` excludes besides the reserved ranges
+ */
+export const firewallRules = (outbound: readonly string[], ofCluster: readonly string[]): string => `
+flush ruleset
+table ip slice {
+  chain raw {
+    type filter hook prerouting priority raw
+    iifname ${BRIDGE} drop
+    iifname ${TUNNEL} meta pkttype set host meta mark set 0
+    ip saddr ${TASK_NETWORK} ip daddr ${TASK_NETWORK} notrack
+  }
+  chain moved {
+    type filter hook prerouting priority mangle
+    iifname "task*" ip daddr != ${TASK_NETWORK} meta l4proto tcp ct state invalid meta mark set ${MOVED_MARK}
+  }
+  chain input {
+    type filter hook input priority filter; policy drop
+  }
+  chain forward {
+    type filter hook forward priority filter; policy drop
+    iifname ${TUNNEL} oifname ${TUNNEL} drop
+    iifname ${UPLINK} ct state != { established, related } drop
+    oifname != { lo, ${UPLINK} } accept
+    oifname ${UPLINK} ct state { established, related } accept
+    ip daddr ${TASK_NETWORK} meta l4proto tcp reject with tcp reset
+    ct state established meta l4proto tcp reject with tcp reset
+    iifname ${TUNNEL} drop
+    oifname ${UPLINK} ct state new jump grants
+    reject with icmp type admin-prohibited
+  }
+  chain grants {
+    ${grantRules(outbound, ofCluster).join('\n')}
+  }
+  chain translate {
+    type nat hook postrouting priority srcnat
+    oifname ${UPLINK} snat to ${UPLINK_ADDRESS}
+  }
+}
+`;

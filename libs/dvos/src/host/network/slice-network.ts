@@ -1,0 +1,272 @@
+/**
+ * A slice's part of its DRVM's private network: a router in a network namespace of its own.
+ *
+ *     task ──veth──┐                ┌── tunnel (VXLAN) ── the other slices
+ *                  ├── namespace ───┤
+ *     task ──veth──┘   (firewall)   └── uplink (slirp4netns) ── external hosts, if granted
+ *
+ * A task's address depends on its slot alone, so it moves with the task. All state is in the kernel and belongs to
+ * helper processes, which outlive the agent and take it with them when they end.
+ */
+import { lookup } from 'node:dns/promises';
+import { mkdir, rm } from 'node:fs/promises';
+import { networkInterfaces } from 'node:os';
+import { join } from 'node:path';
+import { type ContainerSpec, DrvsError, hostUidOf } from '@drvs/contracts';
+import { SerialQueue } from '@drvs/drvmm-core/async';
+import type { Cgroup } from '../cgroups/cgroup-tree.js';
+import { program } from '../programs.js';
+import { DNS_ADDRESS, MOVED_MARK, ROUTER_ADDRESS, TUNNEL, UPLINK } from './addresses.js';
+import { Daemon } from './daemon.js';
+import { firewallRules } from './firewall.js';
+import { Namespace } from './namespace.js';
+import { setRateLimit } from './rate-limit.js';
+import { type OciHook, taskHook } from './task-hook.js';
+import { TaskRoutes } from './task-routes.js';
+import { endpointOf, Tunnel } from './tunnel.js';
+import { startUplink, stopUplink } from './uplink.js';
+
+/** The tasks' /etc/resolv.conf. Without an outbound grant, queries fail at once. */
+export const RESOLV_CONF = `nameserver ${DNS_ADDRESS}\n`;
+
+/** In the DRVM's range of uids; no task can become it. */
+const UPLINK_UID = 65_533;
+/** How often helpers that died are restarted, and the cluster's addresses are resolved again. */
+const CHECK_EVERY_MS = 10_000;
+
+const ROUTER_SYSCTLS = {
+  'ipv4/ip_forward': 1,
+  'ipv4/conf/all/rp_filter': 0,
+  'ipv4/conf/default/rp_filter': 1,
+  'ipv4/conf/all/send_redirects': 0,
+  'ipv4/conf/default/send_redirects': 0,
+  'ipv4/icmp_ratemask': 0,
+  'bridge/bridge-nf-call-iptables': 0,
+  'netfilter/nf_conntrack_tcp_loose': 0,
+  'netfilter/nf_conntrack_tcp_be_liberal': 1,
+};
+
+export interface NetworkSpec extends Pick<ContainerSpec, 'index' | 'peers' | 'network'> {
+  /** Unique in the cluster. It determines the host uids and the VXLAN identifier. */
+  number: number;
+  limits: { networkMbps: number };
+}
+
+export interface SliceNetworkOptions {
+  /** Its own, on a local disk. It is created and removed here. */
+  folder: string;
+  /** For the helper processes. */
+  group?: Cgroup | null;
+  /** Names or addresses of the cluster's services, which the grant `internet` excludes. */
+  forbiddenHosts?: readonly string[];
+}
+
+export interface NetworkStatus {
+  /** Through the tunnel and the uplink, with headers. */
+  sentBytes: number;
+  receivedBytes: number;
+  trouble: string | null;
+}
+
+export class SliceNetwork {
+  readonly #holder: Daemon;
+  readonly #slirp: Daemon;
+  readonly #tunnel: Tunnel;
+  #open: { namespace: Namespace; routes: TaskRoutes; ip: string; spec: NetworkSpec } | null = null;
+  #tasks: readonly { slot: number; index: number }[] = [];
+  /** The configuration that each part has now. */
+  readonly #applied = new Map<string, string>();
+  #trouble: string | null = null;
+  readonly #queue = new SerialQueue();
+  #timer: NodeJS.Timeout | undefined;
+
+  constructor(private readonly options: SliceNetworkOptions) {
+    const daemon = (name: string) => new Daemon(options.folder, name, options.group ?? null);
+    this.#holder = daemon('namespace');
+    this.#slirp = daemon('slirp');
+    this.#tunnel = new Tunnel([daemon('filter-a'), daemon('filter-b')], join(options.folder, 'filter.fifo'));
+  }
+
+  /** Creates the network, or adopts the one that a former agent left. */
+  open(spec: NetworkSpec): Promise<void> {
+    return this.#queue.run(() => this.#apply(spec));
+  }
+
+  /** Applies new peers, grants and limits. Does nothing before `open`. */
+  update(spec: NetworkSpec): Promise<void> {
+    return this.#queue.run(async () => {
+      if (this.#open !== null) await this.#apply(spec);
+    });
+  }
+
+  /** @param tasks all tasks of the DRVM, with the container index where each runs */
+  route(tasks: readonly { slot: number; index: number }[]): Promise<void> {
+    this.#tasks = tasks;
+    return this.#queue.run(() => this.#route());
+  }
+
+  /** A task that is being restored must stay disconnected until its sockets exist, or it would answer with resets. */
+  hook(slot: number, { isConnected }: { isConnected: boolean }): OciHook {
+    const { namespace, routes, ip } = this.#opened();
+    routes.expect(slot, isConnected);
+    return taskHook(namespace, ip, slot, isConnected);
+  }
+
+  connect(slot: number): Promise<void> {
+    return this.#opened().routes.connect(slot);
+  }
+
+  /** Silently drops the task's packets in both directions. */
+  disconnect(slot: number): Promise<void> {
+    return this.#opened().routes.disconnect(slot);
+  }
+
+  removeTask(slot: number): Promise<void> {
+    return this.#queue.run(async () => this.#open?.routes.remove(slot));
+  }
+
+  status(): NetworkStatus {
+    const devices = Namespace.heldBy(this.#holder)?.devices();
+    const sum = (counter: 'sentBytes' | 'receivedBytes') =>
+      (devices?.get(TUNNEL)?.[counter] ?? 0) + (devices?.get(UPLINK)?.[counter] ?? 0);
+    return { sentBytes: sum('sentBytes'), receivedBytes: sum('receivedBytes'), trouble: this.#trouble };
+  }
+
+  /** Also removes what a former agent left. */
+  close(): Promise<void> {
+    return this.#queue.run(async () => {
+      clearInterval(this.#timer);
+      this.#timer = undefined;
+      this.#open = null;
+      await this.#removeAll();
+      await rm(this.options.folder, { recursive: true, force: true });
+    });
+  }
+
+  async #removeAll(): Promise<void> {
+    await this.#slirp.stop();
+    await this.#tunnel.close(Namespace.heldBy(this.#holder));
+    await this.#holder.stop();
+  }
+
+  #opened() {
+    if (this.#open === null) throw new DrvsError('StateConflict', "the slice's network is not set up");
+    return this.#open;
+  }
+
+  async #apply(spec: NetworkSpec): Promise<void> {
+    try {
+      await this.#openNamespace(spec);
+      this.#timer ??= setInterval(() => this.#check(), CHECK_EVERY_MS).unref();
+      await this.#applyPeers(spec);
+      await this.#applyGrants(spec);
+      const { namespace } = this.#opened();
+      const exits = [TUNNEL, UPLINK].filter((device) => namespace.devices().has(device));
+      await this.#ifChanged('rate', [spec.limits.networkMbps, exits], () =>
+        setRateLimit(namespace, spec.limits.networkMbps),
+      );
+      this.#trouble = null;
+    } catch (error) {
+      this.#trouble = `the private network cannot be set up: ${(error as Error).message}`;
+      throw new DrvsError('StateConflict', this.#trouble, {
+        hint: "The node needs iproute2, nftables and a kernel with VXLAN, and the slice's port must be free for UDP too.",
+      });
+    }
+  }
+
+  #check(): void {
+    this.#queue
+      .run(async () => {
+        if (this.#open === null) return;
+        await this.#apply(this.#open.spec);
+        await this.#open.routes.expire();
+      })
+      .catch((error: Error) => {
+        this.#trouble = error.message;
+      });
+  }
+
+  async #ifChanged(part: string, configuration: unknown, apply: () => Promise<unknown>): Promise<void> {
+    const key = JSON.stringify(configuration);
+    if (this.#applied.get(part) === key) return;
+    this.#applied.delete(part);
+    await apply();
+    this.#applied.set(part, key);
+  }
+
+  async #openNamespace(spec: NetworkSpec): Promise<void> {
+    const held = Namespace.heldBy(this.#holder);
+    if (held !== null && this.#open !== null) {
+      this.#open.spec = spec;
+      return;
+    }
+    const ip = await program('ip');
+    const namespace = held ?? (await this.#createNamespace(spec));
+    const routes = new TaskRoutes(namespace);
+    await routes.load();
+    this.#applied.clear();
+    this.#open = { namespace, routes, ip, spec };
+  }
+
+  async #createNamespace(spec: NetworkSpec): Promise<Namespace> {
+    await this.#removeAll();
+    await mkdir(this.options.folder, { recursive: true, mode: 0o700 });
+    return Namespace.create(this.#holder, hostUidOf(spec, UPLINK_UID), async (namespace) => {
+      // First, because it loads the module whose settings follow.
+      await namespace.run('nft', ['--file', '-'], firewallRules([], []));
+      await namespace.setSysctls(ROUTER_SYSCTLS);
+      await namespace.batch('ip', [
+        'link set lo up',
+        `address add ${ROUTER_ADDRESS}/32 dev lo`,
+        // The firewall rejects what is routed to lo.
+        'route add default dev lo metric 100',
+        `rule add fwmark ${MOVED_MARK} table ${MOVED_MARK}`,
+      ]);
+    });
+  }
+
+  async #applyPeers({ index, peers, number }: NetworkSpec): Promise<void> {
+    const { namespace, routes } = this.#opened();
+    if (peers.length <= 1 && !namespace.devices().has(TUNNEL)) return;
+    if (!this.#tunnel.isGuarded) this.#applied.delete('peers');
+    const endpoints = await Promise.all(peers.map(endpointOf));
+    await this.#ifChanged('peers', endpoints, async () => {
+      const self = endpoints.find((endpoint) => endpoint.index === index);
+      const others = endpoints.filter((endpoint) => endpoint !== self);
+      if (self === undefined) await this.#tunnel.close(namespace);
+      else await this.#tunnel.configure(namespace, number + 1, self, others);
+      await routes.load();
+      if (this.#tasks.length > 0) await this.#route();
+    });
+  }
+
+  async #applyGrants({ network }: NetworkSpec): Promise<void> {
+    const { namespace } = this.#opened();
+    const outbound = network?.outbound ?? [];
+    const rules = firewallRules(outbound, outbound.length > 0 ? await this.#clusterAddresses() : []);
+    await this.#ifChanged('firewall', rules, () => namespace.run('nft', ['--file', '-'], rules));
+    if (outbound.length > 0 && this.#slirp.running === null) this.#applied.delete('uplink');
+    await this.#ifChanged('uplink', outbound.length > 0, () =>
+      (outbound.length > 0 ? startUplink : stopUplink)(namespace, this.#slirp),
+    );
+  }
+
+  /** This host's, the peers' and the API's. */
+  async #clusterAddresses(): Promise<string[]> {
+    const names = [
+      ...(this.options.forbiddenHosts ?? []),
+      ...this.#opened().spec.peers.map(({ host }) => host),
+    ];
+    const found = await Promise.all(names.map((name) => lookup(name, { all: true }).catch(() => [])));
+    const own = Object.values(networkInterfaces()).flatMap((addresses) => addresses ?? []);
+    const all = [...own, ...found.flat()].map(({ address }) => address);
+    return [...new Set(all.filter((address) => !address.includes(':')))].sort();
+  }
+
+  async #route(): Promise<void> {
+    if (this.#open === null || !this.#open.namespace.devices().has(TUNNEL)) return;
+    const { routes, spec } = this.#open;
+    const remote = this.#tasks.filter(({ index }) => index !== spec.index);
+    await routes.setRemote(new Map(remote.map(({ slot, index }) => [slot, index])));
+  }
+}

@@ -1,0 +1,24 @@
+import type { Hierarchies } from './cgroups/hierarchies.js';
+import type { ImageStore } from './images/image-store.js';
+import type { HostLog } from './log.js';
+import type { Pool } from './pool/pool.js';
+import type { Privileges } from './privileges.js';
+
+/** What the agent gives to the host half of every driver. */
+export interface NodeResources {
+  /** The name of this agent among those of the host. */
+  readonly scope: string;
+  readonly hierarchies: Hierarchies;
+  readonly privileges: Privileges;
+  readonly pool: Pool;
+  readonly images: ImageStore;
+  /** Guests must not reach it as a host of the Internet. */
+  readonly apiHost: string;
+  /** The agent's data folder and its pool, which guests must not read. */
+  readonly privateFolders: readonly string[];
+  /** Native programs may use Intel AMX. */
+  readonly allowsAmx: boolean;
+  readonly log: HostLog;
+  /** Makes the agent take the fingerprints again now. */
+  onFingerprintChange(): void;
+}

@@ -1,0 +1,51 @@
+import { DrvsError } from '@drvs/contracts';
+import { POOL_MARKER, poolIdIn } from '@drvs/drvmm-core/storage';
+import { runOnPool, unlessHung } from './pool-command.js';
+
+const NO_MARKER = 3;
+/** statfs is never served from a client's cache, so it notices a server that is gone. */
+const PROBE = `stat -f "$1" >/dev/null || exit
+[ -f "$1/${POOL_MARKER}" ] || exit ${NO_MARKER}
+head -c 4096 "$1/${POOL_MARKER}"`;
+
+/** Whether a folder is a mounted pool that responds. At most one probe runs, however long the pool hangs. */
+export class PoolHealth {
+  /** The pool's id, or why it cannot be used. */
+  state: string | DrvsError;
+  onChange: () => void = () => {};
+  #probe: Promise<void> | null = null;
+
+  constructor(private readonly path: string) {
+    this.state = new DrvsError('Timeout', `the storage pool ${path} has not responded yet`);
+  }
+
+  /** Updates `state`. */
+  async check(): Promise<void> {
+    this.#probe ??= this.#read()
+      .catch(DrvsError.from)
+      .then((state) => {
+        this.#probe = null;
+        this.#set(state);
+      });
+    await unlessHung(this.path, this.#probe).catch((error: DrvsError) => this.#set(error));
+  }
+
+  async #read(): Promise<string> {
+    const { code, output, error } = await runOnPool(PROBE, this.path);
+    if (code === 0) return poolIdIn(output, this.path);
+    if (code === NO_MARKER) {
+      throw new DrvsError('StateConflict', `${this.path} is not a storage pool: it has no ${POOL_MARKER}`, {
+        hint: 'Mount the pool there. For a new pool, run the agent once with `init-pool`.',
+      });
+    }
+    throw new DrvsError('StateConflict', `the storage pool ${this.path} cannot be read: ${error}`, {
+      hint: 'Mount the pool there.',
+    });
+  }
+
+  #set(state: string | DrvsError): void {
+    const isChanged = String(state) !== String(this.state);
+    this.state = state;
+    if (isChanged) this.onChange();
+  }
+}

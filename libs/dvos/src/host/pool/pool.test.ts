@@ -1,0 +1,90 @@
+import * as fs from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { initPool, POOL_MARKER } from '@drvs/drvmm-core/storage';
+import { afterEach, beforeEach, expect, test } from '@jest/globals';
+import { describeAsRoot } from '../../../../../test/support/requirements.js';
+import { Pool } from './pool.js';
+
+const created = { drvmId: 'id1', drvmName: 'lab', uid: 200_001, homeGiB: 1 };
+const started = { ...created, storage: { version: [0, 0, 0] } };
+const reset = (lineage: number, from = 'empty') => ({
+  ...created,
+  storage: { version: [0, 0, 0], reset: { lineage, from } },
+});
+const LOST = { code: 'StorageLost', message: expect.stringContaining('has no folder drvms/id1/home') };
+
+let root: string;
+let path: string;
+beforeEach(() => {
+  root = fs.mkdtempSync(join(tmpdir(), 'drvs-pool-'));
+  path = join(root, 'a "pool" $x');
+  fs.mkdirSync(path);
+});
+afterEach(() => fs.rmSync(root, { recursive: true, force: true, maxRetries: 3 }));
+
+function node(name: string) {
+  fs.mkdirSync(join(root, name, 'id1'), { recursive: true });
+  return new Pool(path, join(root, name), { warn() {} });
+}
+
+test('a folder without a valid marker is refused, and nothing is stored in it', async () => {
+  const pool = node('node1');
+  await expect(pool.folderOf(created)).rejects.toMatchObject({ hint: expect.stringContaining('init-pool') });
+  await expect(pool.deleteFolder('id1')).rejects.toThrow('is not a storage pool');
+  expect([pool.traits, fs.readdirSync(path)]).toEqual([[], []]);
+  for (const [text, message] of [
+    ['', 'is damaged'],
+    ['{"version":1,"id":"x"}', 'is damaged'],
+    ['{"version":2}', 'has version 2'],
+  ]) {
+    fs.writeFileSync(join(path, POOL_MARKER), text);
+    await expect(pool.folderOf(created)).rejects.toThrow(message);
+    expect(() => initPool(path)).toThrow(message);
+    expect(pool.notes.join()).toContain(message);
+  }
+  expect(() => initPool(join(root, 'missing'))).toThrow('cannot be a storage pool');
+});
+
+describeAsRoot('the folder of a DRVM', () => {
+  test('is created once by nodes that race, and follows a change of its uids', async () => {
+    const id = initPool(path);
+    expect(initPool(path)).toBe(id);
+    const pools = ['node1', 'node2', 'node3'].map(node);
+    const [folder] = await Promise.all(pools.map((pool) => pool.folderOf(created)));
+    expect([pools[0].traits, fs.readdirSync(join(path, 'drvms'))]).toEqual([[`pool:${id}`], ['id1']]);
+    const owners = (...names) => names.map((name) => fs.lstatSync(join(folder, name)).uid);
+    const { uid } = created;
+    expect(owners('.', 'home', 'state')).toEqual([0, uid, uid]);
+    fs.symlinkSync(root, join(folder, 'home/link'));
+    await pools[0].folderOf({ ...started, uid: uid + 1 });
+    expect([...owners('home/link'), fs.statSync(root).uid]).toEqual([uid + 1, 0]);
+  });
+
+  test('that is missing is replaced only once for each --fresh', async () => {
+    initPool(path);
+    const pool = node('node1');
+    const folder = await pool.folderOf(created);
+    fs.writeFileSync(join(folder, 'home/thesis'), 'x');
+    await pool.folderOf(reset(1));
+    expect(fs.readdirSync(join(folder, 'home'))).toEqual(['thesis']);
+    fs.rmSync(folder, { recursive: true });
+    for (const spec of [created, started, reset(1), reset(2, 'stale')])
+      await expect(pool.folderOf(spec)).rejects.toMatchObject(LOST);
+    await expect(node('node2').folderOf(started)).rejects.toMatchObject(LOST);
+    await pool.folderOf(reset(3));
+    fs.rmdirSync(join(folder, 'home'));
+    await expect(pool.folderOf(reset(3))).rejects.toMatchObject(LOST);
+    await pool.folderOf(reset(4));
+    expect(fs.readdirSync(join(folder, 'home'))).toEqual([]);
+  });
+
+  test('is deleted by any node, and only by its id', async () => {
+    initPool(path);
+    await node('node1').folderOf(created);
+    const pool = node('node2');
+    await expect(pool.deleteFolder('..')).rejects.toMatchObject({ code: 'InvalidInput' });
+    expect([await pool.deleteFolder('id1'), await pool.deleteFolder('id1')]).toEqual([true, false]);
+    expect(fs.readdirSync(join(path, 'drvms'))).toEqual([]);
+  });
+});

@@ -1,0 +1,236 @@
+/**
+ * The node's storage pool. The agent reaches it only through child processes, so a hung mount never blocks it.
+ *
+ *     drvs-pool.json       the marker
+ *     drvms/<id>/          root's, so that no supervisor can replace the folder that the agent mounts
+ *         home/  state/    the DRVM's own
+ *     trash/               folders of deleted DRVMs, until they are removed
+ */
+import { randomUUID } from 'node:crypto';
+import { join } from 'node:path';
+import { type ContainerSpec, DrvsError } from '@drvs/contracts';
+import { POOL_MARKER, StateFile } from '@drvs/drvmm-core/storage';
+import { z } from 'zod';
+import { checkDrvmId } from '../drvm-id.js';
+import type { HostLog } from '../log.js';
+import { type CommandResult, runOnPool, unlessHung } from './pool-command.js';
+import { PoolHealth } from './pool-health.js';
+
+const GIB = 2 ** 30;
+const CHECK_EVERY_MS = { inUse: 5_000, idle: 30_000 };
+/** A hung pool must not keep the node out of the cluster. */
+const FIRST_CHECK_MS = 2_000;
+/** For several operations on a pool that has just responded. */
+const SCRIPT_TIMEOUT_MS = 25_000;
+
+/** Scripts work relative to the pool, so one that is unmounted meanwhile is not replaced by its mount point. */
+const ENTER = `cd "$1" && [ -f ${POOL_MARKER} ] || { echo 'it is not mounted' >&2; exit 1; }\n`;
+const MISSING = 4;
+const IS_MOOSEFS = '[ -e "$(stat -c %m .)/.masterinfo" ]';
+/**
+ * $2: the DRVM; $3: its uid; $4: a unique name, if the folder may be created. Of two nodes' renames one fails.
+ * CRIU reopens files as the task's root, whose capabilities a file server ignores. `noowner`, which new files inherit,
+ * makes whoever reaches a file its owner; only the DRVM's group can pass the folder above.
+ */
+const OPEN = `${ENTER}
+if [ ! -d "drvms/$2/home" ] && [ -n "$4" ]; then
+  new="drvms/.new-$4"
+  mkdir -m 711 "$new" && mkdir -m 700 "$new/home" "$new/state" && chown "$3:$3" "$new/home" "$new/state" ||
+    { rm -rf "$new"; exit 1; }
+  [ -d "drvms/$2" ] && mv -T "$new/home" "drvms/$2/home" 2>/dev/null
+  [ -d "$new/home" ] && mv -T "$new" "drvms/$2" 2>/dev/null || rm -rf "$new"
+  sync drvms
+fi
+ls -d drvms/ >/dev/null || exit 1
+[ -d "drvms/$2/home" ] || exit ${MISSING}
+cd "drvms/$2" && mkdir -p -m 700 state && chgrp "$3" . && chmod 710 . || exit 1
+[ "$(stat -c %u state)" = "$3" ] || chown -hR "$3:$3" home state || exit 1
+if ${IS_MOOSEFS}; then mfsseteattr -f noowner home >/dev/null; fi`;
+const SET_QUOTA = `${ENTER}${IS_MOOSEFS} || exit ${MISSING}; mfssetquota -L "$3" "drvms/$2/home"`;
+const DISCARD = `${ENTER}mv -T "drvms/$2" "trash/$2.$3" && exit
+ls -d drvms/ >/dev/null && [ ! -e "drvms/$2" ] && exit ${MISSING}`;
+const EMPTY_TRASH = `${ENTER}rm -rf --one-file-system trash/*`;
+
+/** Kept with the slice: this node has seen the DRVM's folder in that pool, and has used `--fresh` up to `lineage`. */
+const Seen = z.object({ poolId: z.string(), lineage: z.int() });
+type Seen = z.infer<typeof Seen>;
+
+/** A DRVM's folder in the pool, as its driver asks for it. */
+export interface PoolClaim extends Pick<ContainerSpec, 'drvmId' | 'drvmName' | 'storage'> {
+  /** The host user that owns its files. */
+  uid: number;
+  homeGiB: number;
+}
+
+export class Pool {
+  readonly #health: PoolHealth;
+  /** By DRVM, the limit that was last applied. */
+  readonly #limits = new Map<string, { homeGiB: number; hasQuota: boolean }>();
+  /** By DRVM. A change of owner can take longer than a caller waits. */
+  readonly #opening = new Map<string, Promise<CommandResult>>();
+  #trash: 'unknown' | 'emptying' | 'empty' = 'unknown';
+  #timer: NodeJS.Timeout | undefined;
+
+  /**
+   * @param path undefined on a node without a pool
+   * @param slicesFolder the agent's folder of DRVMs, on the node's own disk
+   */
+  constructor(
+    private readonly path: string | undefined,
+    private readonly slicesFolder: string,
+    private readonly log: HostLog,
+  ) {
+    this.#health = new PoolHealth(path ?? '');
+    if (path !== undefined) return;
+    this.#health.state = new DrvsError('StateConflict', 'this node has no storage pool', {
+      hint: 'Start its agent with DRVS_POOL.',
+    });
+  }
+
+  /** Begins the periodic checks. @param onChange called when `traits` or `notes` have changed */
+  async watch(onChange: () => void): Promise<void> {
+    if (this.path === undefined) return;
+    this.#health.onChange = onChange;
+    await unlessHung(this.path, this.#poll(), FIRST_CHECK_MS).catch(({ message }) => this.log.warn(message));
+  }
+
+  get traits(): string[] {
+    const { state } = this.#health;
+    return typeof state === 'string' ? [`pool:${state}`] : [];
+  }
+
+  /** Why it cannot be used. */
+  get notes(): string[] {
+    const { state } = this.#health;
+    if (typeof state === 'string') return [];
+    return [`${state.message}. ${state.hint ?? ''}`.trim()];
+  }
+
+  /** By the latest check. @returns the pool's id */
+  requireUsable(): string {
+    const { state } = this.#health;
+    if (typeof state === 'string') return state;
+    throw state;
+  }
+
+  /** As `requireUsable`, after a new check. */
+  async check(): Promise<string> {
+    if (this.path !== undefined) {
+      await this.#health.check();
+      this.#pollAfter(CHECK_EVERY_MS.inUse, true);
+    }
+    return this.requireUsable();
+  }
+
+  /** Checks again before it refuses: an agent that has just started has not checked yet. */
+  async ensureUsable(): Promise<void> {
+    if (typeof this.#health.state !== 'string') await this.check();
+  }
+
+  /** Creates the folder only for a new DRVM, or once for `drvm start --fresh`. @throws DrvsError StorageLost */
+  async folderOf(claim: PoolClaim): Promise<string> {
+    const { drvmId, storage } = claim;
+    const poolId = await this.check();
+    const record = StateFile.json(join(this.slicesFolder, checkDrvmId(drvmId), 'pool.json'), Seen);
+    const seen = record.read();
+    const lineage = Math.max(seen?.lineage ?? 0, storage?.reset?.lineage ?? 0);
+    const isFresh = storage?.reset?.from === 'empty' && lineage > (seen?.lineage ?? 0);
+    const { code, error } = await this.#open(claim, isFresh || (storage === undefined && seen === null));
+    if (code === MISSING) throw this.#lost(claim, poolId, seen);
+    if (code !== 0) throw this.#failed(`the folder of ${claim.drvmName} cannot be prepared`, error);
+    if (seen?.poolId !== poolId || seen.lineage !== lineage)
+      record.write(JSON.stringify({ poolId, lineage }));
+    this.#limits.delete(drvmId);
+    await this.setLimit(claim);
+    return join(this.path!, 'drvms', drvmId);
+  }
+
+  /** Sets the directory quota, where the pool has one. Otherwise the supervisor measures. */
+  async setLimit({ drvmId, homeGiB }: PoolClaim): Promise<void> {
+    if (this.#limits.get(drvmId)?.homeGiB === homeGiB) return;
+    try {
+      this.requireUsable();
+      const { code, error } = await this.#run(SET_QUOTA, checkDrvmId(drvmId), String(homeGiB * GIB));
+      if (code !== 0 && code !== MISSING)
+        this.log.warn({ drvm: drvmId, reason: error }, 'the quota cannot be set');
+      this.#limits.set(drvmId, { homeGiB, hasQuota: code === 0 });
+    } catch (error) {
+      this.log.warn({ drvm: drvmId }, (error as Error).message);
+    }
+  }
+
+  /** For the isolation of its slice. */
+  describeLimit(drvmId: string): string[] {
+    const limit = this.#limits.get(drvmId);
+    return limit
+      ? [`/home: ${limit.hasQuota ? 'directory quota' : 'measured only'} (${limit.homeGiB} GiB)`]
+      : [];
+  }
+
+  /** Deletes a DRVM's files for all nodes. The space is freed in the background. @returns whether it had any */
+  async deleteFolder(drvmId: string): Promise<boolean> {
+    await this.check();
+    const { code, error } = await this.#run(DISCARD, checkDrvmId(drvmId), randomUUID());
+    if (code !== 0 && code !== MISSING) throw this.#failed('the folder of the DRVM cannot be deleted', error);
+    this.#limits.delete(drvmId);
+    this.#trash = 'unknown';
+    void this.#emptyTrash();
+    return code === 0;
+  }
+
+  async #poll(): Promise<void> {
+    await this.#health.check();
+    const isUsable = typeof this.#health.state === 'string';
+    const delayMs = isUsable && this.#limits.size === 0 ? CHECK_EVERY_MS.idle : CHECK_EVERY_MS.inUse;
+    this.#pollAfter(delayMs, isUsable);
+  }
+
+  #pollAfter(delayMs: number, emptiesTrash = false): void {
+    clearTimeout(this.#timer);
+    this.#timer = setTimeout(() => {
+      if (emptiesTrash) void this.#emptyTrash();
+      void this.#poll();
+    }, delayMs).unref();
+  }
+
+  #open({ drvmId, uid }: PoolClaim, mayCreate: boolean): Promise<CommandResult> {
+    const opening =
+      this.#opening.get(drvmId) ??
+      runOnPool(OPEN, this.path!, drvmId, String(uid), mayCreate ? randomUUID() : '').finally(() =>
+        this.#opening.delete(drvmId),
+      );
+    this.#opening.set(drvmId, opening);
+    return unlessHung(this.path!, opening, SCRIPT_TIMEOUT_MS);
+  }
+
+  async #emptyTrash(): Promise<void> {
+    if (this.#trash !== 'unknown') return;
+    this.#trash = 'emptying';
+    const { code, error } = await runOnPool(EMPTY_TRASH, this.path!);
+    if (code !== 0) this.log.warn({ reason: error }, 'the trash of the storage pool is not empty yet');
+    if (this.#trash === 'emptying') this.#trash = code === 0 ? 'empty' : 'unknown';
+  }
+
+  #run(script: string, ...args: string[]): Promise<CommandResult> {
+    return unlessHung(this.path!, runOnPool(script, this.path!, ...args), SCRIPT_TIMEOUT_MS);
+  }
+
+  #lost({ drvmId, drvmName }: PoolClaim, poolId: string, seen: Seen | null): DrvsError {
+    const other =
+      seen && seen.poolId !== poolId ? `: it is pool ${poolId}, not ${seen.poolId} as before` : '';
+    return new DrvsError(
+      'StorageLost',
+      `the storage pool ${this.path} has no folder drvms/${drvmId}/home with the files of ${drvmName}${other}`,
+      { hint: 'Mount the right pool, or bring the folder back.' },
+    );
+  }
+
+  #failed(what: string, reason: string): DrvsError {
+    const isFull = /No space left|quota exceeded/i.test(reason);
+    return new DrvsError(
+      isFull ? 'InsufficientResources' : 'StateConflict',
+      `${what} in the storage pool ${this.path}: ${reason}`,
+      { hint: isFull ? 'Free space in the pool.' : 'Mount it writable, and without squashing root.' },
+    );
+  }
+}

@@ -1,0 +1,174 @@
+/** The host programs that drivers run: the host's own, or fetched when first needed. */
+import { spawn } from 'node:child_process';
+import { existsSync, readdirSync } from 'node:fs';
+import { rename, writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { DrvsError } from '@drvs/contracts';
+import {
+  commandOf,
+  fromCondaForge,
+  fromDebian,
+  isComplete,
+  programsFolder,
+  reasonOf,
+  searched,
+} from '@drvs/drvmm-core/host';
+
+interface Source {
+  /** The package of conda-forge. */
+  conda?: string;
+  /** The package of the host's Debian or Ubuntu release. */
+  debian?: string;
+  /** Rejects a build that is too old. */
+  isUsable?(path: string): Promise<boolean>;
+}
+
+const SOURCES = {
+  // Time namespaces came with runc 1.2.
+  runc: {
+    conda: 'runc',
+    debian: 'runc',
+    isUsable: async (path) => (await execute(path, ['features'])).includes('"time"'),
+  },
+  // drvs-init is linked statically.
+  cc: {
+    conda: 'gcc',
+    isUsable: async (path) => (await execute(path, ['-print-file-name=libc.a'])).startsWith('/'),
+  },
+  ip: { debian: 'iproute2' },
+  skopeo: { conda: 'skopeo', debian: 'skopeo' },
+  xz: { conda: 'xz', debian: 'xz-utils' },
+  zstd: { conda: 'zstd', debian: 'zstd' },
+  bridge: { debian: 'iproute2' },
+  tc: { debian: 'iproute2' },
+  nft: { debian: 'nftables' },
+  // conda-forge's is built with an outdated libslirp.
+  slirp4netns: { debian: 'slirp4netns' },
+} satisfies Record<string, Source>;
+export type ProgramName = keyof typeof SOURCES;
+
+const SYSTEM_FOLDERS = ['/usr/local/sbin', '/usr/local/bin', '/usr/sbin', '/usr/bin', '/sbin', '/bin'];
+const DEFAULT_TIMEOUT_MS = 120_000;
+const MAX_ERROR_CHARACTERS = 4_000;
+
+const found = new Map<ProgramName, Promise<string>>();
+
+/** @returns its absolute path. @throws DrvsError when the host has none and none can be fetched; the next call tries again. */
+export function program(name: ProgramName): Promise<string> {
+  let path = found.get(name);
+  if (path === undefined) {
+    path = findOrFetch(name);
+    found.set(name, path);
+    path.catch(() => found.delete(name));
+  }
+  return path;
+}
+
+/** Whether `program` has a chance. Runs and fetches nothing. */
+export function isObtainable(name: ProgramName): boolean {
+  const { conda, debian }: Source = SOURCES[name];
+  return (
+    candidates(name).length > 0 ||
+    (conda !== undefined && commandOf('micromamba', 'mamba', 'conda') !== undefined) ||
+    (debian !== undefined && commandOf('apt-get') !== undefined)
+  );
+}
+
+const condaFolder = (conda: string): string => join(programsFolder(), conda);
+const debianFolder = (debian: string): string => join(programsFolder(), `${debian}-debian`);
+
+function candidates(name: ProgramName): string[] {
+  const { conda, debian }: Source = SOURCES[name];
+  const folders = [...searched(), ...SYSTEM_FOLDERS].filter((folder) => folder.startsWith('/'));
+  if (conda && isComplete(condaFolder(conda))) folders.push(join(condaFolder(conda), 'bin'));
+  if (debian && isComplete(debianFolder(debian))) folders.push(debianFolder(debian));
+  return [...new Set(folders)].map((folder) => join(folder, name)).filter((path) => existsSync(path));
+}
+
+async function find(name: ProgramName): Promise<string | undefined> {
+  const { isUsable }: Source = SOURCES[name];
+  for (const path of candidates(name)) {
+    if (isUsable === undefined || (await isUsable(path).catch(() => false))) return path;
+  }
+  return undefined;
+}
+
+async function findOrFetch(name: ProgramName): Promise<string> {
+  const { conda, debian }: Source = SOURCES[name];
+  const fetches = [
+    async () => {},
+    async () => conda && fromCondaForge(condaFolder(conda), conda, name, () => {}),
+    async () => debian && fetchFromDebian(name, debian),
+  ];
+  const reasons: string[] = [];
+  for (const fetch of fetches) {
+    await fetch().catch((error: unknown) => reasons.push(reasonOf(error)));
+    const path = await find(name);
+    if (path !== undefined) return path;
+  }
+  throw new DrvsError(
+    'StateConflict',
+    `this node has no usable ${name}, and could not fetch it (${reasons.join('; ') || 'no package manager has a recent one'})`,
+    { hint: `Install a recent ${name} on the node, then try again.` },
+  );
+}
+
+/** Unpacked packages are not where the dynamic linker looks, so a script beside them starts the program. */
+async function fetchFromDebian(name: string, debian: string): Promise<void> {
+  const root = await fromDebian(debianFolder(debian), debian, name, () => {});
+  if (root === null) return;
+  const path = SYSTEM_FOLDERS.map((folder) => join(root, folder, name)).find((file) => existsSync(file));
+  if (path === undefined) return;
+  const libraries = [join(root, 'usr/lib'), join(root, 'lib')]
+    .filter((folder) => existsSync(folder))
+    .flatMap((folder) => [folder, ...readdirSync(folder).map((entry) => join(folder, entry))])
+    .filter((folder) => /\/lib(\/[^/]+-linux-[^/]+)?$/.test(folder));
+  const draft = join(root, `${name}.${process.pid}`);
+  const script = `#!/bin/sh\nLD_LIBRARY_PATH='${libraries.join(':')}' exec '${path}' "$@"\n`;
+  await writeFile(draft, script, { mode: 0o755 });
+  await rename(draft, join(root, name));
+}
+
+/** Without the agent's settings. */
+export const hostEnvironment = (): NodeJS.ProcessEnv => ({
+  PATH: [...searched(), ...SYSTEM_FOLDERS].join(':'),
+  LC_ALL: 'C',
+});
+
+export interface ExecuteOptions {
+  input?: string;
+  timeoutMs?: number;
+  signal?: AbortSignal;
+}
+
+/** Runs a program to its end. @returns its standard output. @throws Error with its standard error */
+export function execute(
+  file: string,
+  args: readonly string[],
+  options: ExecuteOptions = {},
+): Promise<string> {
+  return new Promise((resolve, reject) => {
+    const child = spawn(file, args, {
+      cwd: '/',
+      env: hostEnvironment(),
+      timeout: options.timeoutMs ?? DEFAULT_TIMEOUT_MS,
+      killSignal: 'SIGKILL',
+      signal: options.signal,
+    });
+    let output = '';
+    let errors = '';
+    child.stdout.setEncoding('utf8').on('data', (text: string) => {
+      output += text;
+    });
+    child.stderr.setEncoding('utf8').on('data', (text: string) => {
+      errors = (errors + text).slice(-MAX_ERROR_CHARACTERS);
+    });
+    // A program that exits without reading its input reports that by its exit code.
+    child.stdin.on('error', () => {}).end(options.input);
+    child.once('error', reject);
+    child.once('close', (code, signalName) => {
+      if (code === 0) resolve(output);
+      else reject(new Error(`${file} failed (${signalName ?? `exit ${code}`}): ${errors.trim()}`));
+    });
+  });
+}

@@ -1,0 +1,282 @@
+/**
+ * One checkpoint on one node, and the runs of runc on it. All its state is in its folder, and runc is detached, so an agent
+ * that restarts finds each step as it was.
+ *
+ *     images/                      CRIU's files; the supervisor reads or writes `state` and the pages
+ *     work/                        the logs of runc and CRIU
+ *     STEP.{lock,begun,status}     locked while the dump or restore runs; it has begun; its exit status
+ *     STEP.{container,pid,killed}  whose step it is; the process group of runc and CRIU; they must die
+ *     STEP.{held,wake}             CRIU waits at the end of the step, on this FIFO, with the task frozen
+ *     dump.stopped                 CRIU's plugin creates it when all processes have stopped
+ *     STEP.{hold,released}         the decision: `hold` is renamed to complete the step, or removed to undo it
+ */
+import { spawn } from 'node:child_process';
+import {
+  chmodSync,
+  existsSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  readlinkSync,
+  realpathSync,
+  renameSync,
+  rmSync,
+  type Stats,
+  statSync,
+  writeFileSync,
+} from 'node:fs';
+import { rm } from 'node:fs/promises';
+import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { within } from '@drvs/drvmm-core/async';
+import { execute } from '../../../host/programs.js';
+import type { CriuEnvironment } from './criu-programs.js';
+
+export const STEPS = ['dump', 'restore'] as const;
+type Step = (typeof STEPS)[number];
+
+export interface Runtime {
+  /** runc and its global options. */
+  readonly runc: readonly string[];
+  /** Options of `runc checkpoint` that not every runc has. */
+  readonly dumpOptions?: readonly string[];
+  readonly environment: CriuEnvironment;
+}
+
+export interface Bundle {
+  readonly bundle: string;
+  readonly pidFile: string;
+}
+
+const POLL_MS = 3;
+/** A dump is held while its files are sent, and a restore waits for any file lock that another task took meanwhile. */
+const STEP_TIMEOUT_SECONDS = 3_600;
+const MAX_REASON_CHARACTERS = 400;
+/** An aborted step is killed once it has had `graceMs` to end, and has written nothing for `silenceMs`. */
+const PATIENCE = { graceMs: 10_000, silenceMs: 60_000 };
+/**
+ * Runs step $1 once, however often it is asked. A step that began and left no status was killed.
+ * Either `kill` finds the pid, or this script finds its mark.
+ */
+const ONCE = `step=$1; shift; umask 022
+[ -e $step.status ] && exit
+if [ -e $step.begun ] || [ -e $step.killed ]; then status=137; else
+  : > $step.begun; timeout -s KILL ${STEP_TIMEOUT_SECONDS} "$@" &
+  echo $! > $step.pid && [ ! -e $step.killed ] || kill -KILL $! -$!
+  wait $!; status=$?
+fi
+echo $status > $step.part && mv $step.part $step.status`;
+const HARMLESS_ERROR = /RLIMIT_NOFILE/;
+
+export class StepFailed extends Error {
+  /** @param isRefusal CRIU gave the reason; otherwise runc failed or was killed */
+  constructor(
+    message: string,
+    readonly isRefusal: boolean,
+  ) {
+    super(message.slice(0, MAX_REASON_CHARACTERS));
+  }
+}
+
+export class CheckpointFolder {
+  readonly images: string;
+
+  constructor(readonly path: string) {
+    this.images = join(path, 'images');
+  }
+
+  /** The folder above it decides who may enter. */
+  create(): void {
+    for (const folder of [this.path, this.images, join(this.path, 'work')]) {
+      mkdirSync(folder, { recursive: true });
+      chmodSync(folder, 0o755);
+    }
+  }
+
+  get exists(): boolean {
+    return existsSync(this.images);
+  }
+
+  get bytes(): number {
+    return statsIn(this.path, this.images).reduce((sum, { size }) => sum + size, 0);
+  }
+
+  /** When a file of the checkpoint or a log was last written, by the wall clock. */
+  get writtenAtMs(): number {
+    const files = statsIn(this.images, join(this.path, 'work'));
+    return files.reduce((latest, { mtimeMs }) => Math.max(latest, mtimeMs), 0);
+  }
+
+  /** The container of a step that is running or held. */
+  containerIn(step: Step): string | undefined {
+    return (!this.#has(`${step}.status`) && this.#read(`${step}.container`)) || undefined;
+  }
+
+  isHeld(step: Step): boolean {
+    return this.#has(`${step}.held`) && this.#has(`${step}.hold`);
+  }
+
+  hasBegun(step: Step): boolean {
+    return this.#has(`${step}.lock`);
+  }
+
+  /** CRIU writes the inventory last. */
+  get isComplete(): boolean {
+    return this.#has('images/inventory.img');
+  }
+
+  /** When the dump had stopped the task, by the wall clock. Zero if CRIU has not loaded our plugin. */
+  get stoppedAtMs(): number {
+    return statSync(join(this.path, 'dump.stopped'), { throwIfNoEntry: false })?.mtimeMs ?? 0;
+  }
+
+  /** Whether the saved task had unread inotify events. */
+  get hasDroppedEvents(): boolean {
+    return this.#read('work/dump.log').includes('inotify events will be dropped');
+  }
+
+  isReleased(step: Step): boolean {
+    return this.#has(`${step}.released`);
+  }
+
+  /** Resolves when the task is saved and held. Its release ends it, unless `keepsRunning`. @throws StepFailed */
+  dump(runtime: Runtime, container: string, keepsRunning: boolean): Promise<void> {
+    return this.#runUntilHeld(
+      'dump',
+      runtime,
+      ['checkpoint', ...(runtime.dumpOptions ?? []), ...(keepsRunning ? ['--leave-running'] : [])],
+      container,
+    );
+  }
+
+  /** Resolves when the task is restored and held. Its release lets it run. @throws StepFailed */
+  restore(runtime: Runtime, container: string, { bundle, pidFile }: Bundle): Promise<void> {
+    return this.#runUntilHeld(
+      'restore',
+      runtime,
+      ['restore', '--detach', '--bundle', bundle, '--pid-file', pidFile],
+      container,
+    );
+  }
+
+  /** Completes a step that is held. @throws StepFailed */
+  async release(step: Step): Promise<void> {
+    const hold = join(this.path, `${step}.hold`);
+    if (existsSync(hold)) renameSync(hold, join(this.path, `${step}.released`));
+    this.#wake(step);
+    await this.idle(step);
+    this.#requireSuccess(step);
+  }
+
+  /** Unless it was released, the step fails: a saved task runs on, and a restored one is killed. */
+  abort(step: Step): void {
+    rmSync(join(this.path, `${step}.hold`), { force: true });
+    this.#wake(step);
+  }
+
+  /** Aborts a step, and waits for its end. Killing is the last resort: CRIU then leaves the task's TCP sockets in repair mode. */
+  async stop(step: Step, { graceMs, silenceMs } = PATIENCE): Promise<void> {
+    this.abort(step);
+    const ending = this.idle(step).then(() => true);
+    while (!(await within(graceMs, ending))) if (Date.now() - this.writtenAtMs >= silenceMs) this.kill(step);
+  }
+
+  /** The step fails at once, even if CRIU is blocked in the kernel, and cannot begin later. */
+  kill(step: Step): void {
+    if (!existsSync(this.path)) return;
+    writeFileSync(join(this.path, `${step}.killed`), '');
+    const pid = Number(this.#read(`${step}.pid`));
+    try {
+      // The pid may have been reused.
+      if (readlinkSync(`/proc/${pid}/cwd`) !== realpathSync(this.path)) return;
+      for (const target of [pid, -pid]) process.kill(target, 'SIGKILL');
+    } catch (error) {
+      if (!['ENOENT', 'ESRCH'].includes((error as NodeJS.ErrnoException).code ?? '')) throw error;
+    }
+  }
+
+  #wake(step: Step): void {
+    if (this.#has(`${step}.wake`)) writeFileSync(join(this.path, `${step}.wake`), '.', { flag: 'r+' });
+  }
+
+  async #runUntilHeld(step: Step, runtime: Runtime, action: string[], container: string): Promise<void> {
+    if (!this.hasBegun(step)) {
+      writeFileSync(join(this.path, `${step}.hold`), '');
+      writeFileSync(join(this.path, `${step}.container`), container);
+    }
+    let hasEnded = false;
+    const running = this.#run(step, runtime, action, container);
+    const settle = (): void => {
+      hasEnded = true;
+    };
+    running.then(settle, settle);
+    while (!hasEnded && (!this.#has(`${step}.held`) || this.#has(`${step}.status`))) await sleep(POLL_MS);
+    if (hasEnded) await running;
+  }
+
+  /** CRIU then fails at its next file, and lets the task run on. A complete dump is left alone. */
+  removePartialDump(): void {
+    if (!this.isComplete) rmSync(this.images, { recursive: true, force: true, maxRetries: 5 });
+  }
+
+  /** Resolves when the step is not running. */
+  async idle(step: Step): Promise<void> {
+    if (!this.#has(`${step}.lock`) || this.#has(`${step}.status`)) return;
+    const timeoutMs = 2_000 * STEP_TIMEOUT_SECONDS;
+    await execute('flock', [join(this.path, `${step}.lock`), 'true'], { timeoutMs });
+  }
+
+  remove(): Promise<void> {
+    return rm(this.path, { recursive: true, force: true, maxRetries: 5 });
+  }
+
+  async #run(step: Step, { runc, environment }: Runtime, action: string[], container: string): Promise<void> {
+    const work = join(this.path, 'work');
+    const command = [
+      ...[...runc, '--log', join(work, `${step}.runc`), '--log-format', 'json', ...action],
+      ...['--tcp-established', '--file-locks', '--manage-cgroups-mode', 'ignore'],
+      ...['--image-path', this.images, '--work-path', work, container],
+    ];
+    await new Promise<void>((resolve, reject) => {
+      spawn('flock', ['--close', `${step}.lock`, 'sh', '-c', ONCE, 'sh', step, ...command], {
+        cwd: this.path,
+        env: { ...environment, DRVS_CHECKPOINT: this.path, LC_ALL: 'C' },
+        detached: true,
+        stdio: 'ignore',
+      })
+        .once('error', reject)
+        .once('exit', () => resolve());
+    });
+    this.#requireSuccess(step);
+  }
+
+  #requireSuccess(step: Step): void {
+    const status = this.#read(`${step}.status`).trim();
+    if (status === '0') return;
+    const refusal = criuReason(this.#read(`work/${step}.log`));
+    const failure = /"level":"error","msg":"(.*?)","time"/.exec(this.#read(`work/${step}.runc`))?.[1];
+    throw new StepFailed(refusal ?? failure ?? `the ${step} was interrupted`, refusal !== undefined);
+  }
+
+  #has(name: string): boolean {
+    return existsSync(join(this.path, name));
+  }
+
+  #read(name: string): string {
+    return this.#has(name) ? readFileSync(join(this.path, name), 'utf8') : '';
+  }
+}
+
+const statsIn = (...folders: string[]): Stats[] =>
+  folders.flatMap((folder) =>
+    (existsSync(folder) ? readdirSync(folder) : []).flatMap(
+      (name) => statSync(join(folder, name), { throwIfNoEntry: false }) ?? [],
+    ),
+  );
+
+/** The first error is the cause; the others follow from it. File names in it are the guest's, so controls are dropped. */
+function criuReason(log: string): string | undefined {
+  return [...log.matchAll(/ Error \([^)]*\): (.*)/g)]
+    .map((match) => match[1]!.replace(/\p{Cc}/gu, ' ').trim())
+    .find((text) => !HARMLESS_ERROR.test(text));
+}

@@ -1,0 +1,221 @@
+/** What checkpoints need of their slice: its containers, network and limits. */
+import { readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { readlink } from 'node:fs/promises';
+import { basename, join } from 'node:path';
+import { DrvsError, type TaskIdentity } from '@drvs/contracts';
+import { unlessAborted } from '@drvs/drvmm-core/async';
+import { program } from '../../../host/programs.js';
+import { ociSpec } from '../oci-spec.js';
+import { removeRuncState, runc, runcDumpOptions } from '../runc.js';
+import { makeFolder, replaceJson } from '../slice-folder.js';
+import type { SliceResources } from '../slice-resources.js';
+import type { SliceTasks } from '../slice-tasks.js';
+import { hostUid } from '../spec.js';
+import { type Runtime, STEPS } from './checkpoint-folder.js';
+import { CheckpointStore } from './checkpoint-store.js';
+import type { CriuEnvironment } from './criu-programs.js';
+import { canReopen } from './home-access.js';
+import { pinnedError } from './obstacles.js';
+
+const MIB = 1_048_576;
+const PROBE_TIMEOUT_MS = 120_000;
+
+export class CheckpointHost {
+  readonly store: CheckpointStore;
+
+  constructor(
+    private readonly slice: SliceResources,
+    private readonly tasks: SliceTasks,
+  ) {
+    this.store = new CheckpointStore(`/dev/shm/drvs-${basename(slice.node.folder)}-${slice.drvmId}`, () => ({
+      supervisorUid: this.uid,
+      memoryBytes: tasks.limits.memoryMiB * MIB,
+    }));
+  }
+
+  /** Of the tasks and the supervisor, on the host. */
+  get uid(): number {
+    return hostUid(this.slice.spec);
+  }
+
+  get poolFolder(): string {
+    return this.slice.sources.poolFolder;
+  }
+
+  get image(): string | null {
+    return this.slice.spec.linux!.image;
+  }
+
+  /** What a task that arrives may use. */
+  get freeMemoryBytes(): number {
+    return this.tasks.limits.memoryMiB * MIB - this.tasks.limits.usedBytes;
+  }
+
+  /** A slice that closes waits for its own probe, but not for a download. @throws DrvsError if this node cannot save tasks */
+  async runtime(): Promise<Runtime> {
+    const { node, signal } = this.slice;
+    let probing: Promise<void> | undefined;
+    const probe = (environment: CriuEnvironment): Promise<void> => {
+      probing = this.#probe(environment);
+      return probing;
+    };
+    try {
+      return await this.#runtimeWith(await unlessAborted(node.criu.require(probe, signal), signal));
+    } finally {
+      await Promise.allSettled([probing]);
+    }
+  }
+
+  containerOf(pid: number): string {
+    return this.tasks.get(pid).id;
+  }
+
+  /** Pids of the host; none when the task has ended. */
+  processesOf(pid: number): number[] {
+    return this.tasks.get(pid).group.pids();
+  }
+
+  memoryOf(pid: number): number {
+    return this.tasks.get(pid).group.memoryBytes();
+  }
+
+  /** Of a container that may be gone. */
+  memoryIn(container: string): number {
+    return this.tasks.all.find(({ id }) => id === container)?.group.memoryBytes() ?? 0;
+  }
+
+  async requireMovable(pid: number): Promise<void> {
+    const [device] = this.tasks.get(pid).devices;
+    const programs = await Promise.all(
+      this.processesOf(pid).map((each) => readlink(`/proc/${each}/exe`).catch(() => '')),
+    );
+    // CRIU would save such a process, and then fail to restore it.
+    const isInMemory = programs.some((path) => path.startsWith('/memfd:'));
+    if (device === undefined && !isInMemory) return;
+    throw pinnedError(
+      isInMemory
+        ? 'one of its programs runs from a memfd; run it from a file'
+        : `it has the device ${device} mounted; detach that from the DRVM and start the task again`,
+    );
+  }
+
+  /** Without this check, a task with file locks would end at the source and could be restored nowhere. */
+  async requireReopenableHome(): Promise<void> {
+    if (await canReopen(this.poolFolder, hostUid(this.slice.spec, 0))) return;
+    const pinned = 'the server of the storage pool would not let CRIU reopen its files in /home';
+    throw new DrvsError('MigrationFailed', pinned, {
+      hint: 'Tasks cannot migrate or be checkpointed on a pool whose server checks permissions, such as NFS. See docs/operating/linux-nodes.md.',
+      details: { pinned },
+    });
+  }
+
+  /**
+   * Writes the bundle of a disconnected task, in place of any former one.
+   * @param isReverting the task must not come back if it was removed meanwhile
+   */
+  prepareRestore(task: TaskIdentity, isReverting: boolean): Promise<{ bundle: string; pidFile: string }> {
+    return this.tasks.enqueue(task.pid, () => {
+      if (isReverting) this.tasks.get(task.pid);
+      return this.tasks.prepare(task);
+    });
+  }
+
+  /** Cuts the task's link. */
+  prepareDump({ pid, slot }: TaskIdentity): Promise<void> {
+    return this.#whileHere(pid, () => {
+      this.#hideFreezer(pid);
+      return this.slice.network.disconnect(slot);
+    });
+  }
+
+  /**
+   * In the freezer of cgroup v1, CRIU blocks for ever on a process that a signal has stopped. runc has no option against that
+   * freezer, but CRIU stops the processes by itself when runc's state does not name one.
+   */
+  #hideFreezer(pid: number): void {
+    const path = join(this.slice.folder.runc, this.containerOf(pid), 'state.json');
+    const state = JSON.parse(readFileSync(path, 'utf8'));
+    delete state.cgroup_paths?.freezer;
+    replaceJson(path, state);
+  }
+
+  /** @throws DrvsError NotFound if the task was removed */
+  connect({ pid, slot }: TaskIdentity): Promise<void> {
+    return this.#whileHere(pid, () => this.slice.network.connect(slot));
+  }
+
+  /** A restored process has the agent's CPUs, not the slice's. */
+  async pin(pid: number): Promise<void> {
+    if (this.slice.isPinned) await this.tasks.pin(this.tasks.get(pid));
+  }
+
+  async remove(pid: number): Promise<void> {
+    await this.tasks.remove(pid);
+  }
+
+  warn(message: string): (err: unknown) => void {
+    return this.slice.warn(message);
+  }
+
+  #whileHere(pid: number, work: () => Promise<void>): Promise<void> {
+    return this.tasks.enqueue(pid, async () => {
+      this.tasks.get(pid);
+      await this.slice.ensureNetwork();
+      await work();
+    });
+  }
+
+  async #runtimeWith(environment: CriuEnvironment): Promise<Runtime> {
+    return {
+      runc: [await program('runc'), '--root', this.slice.folder.runc],
+      dumpOptions: await runcDumpOptions(),
+      environment,
+    };
+  }
+
+  /** Saves and restores an idle init, in a container like a task's. */
+  async #probe(environment: CriuEnvironment): Promise<void> {
+    const { folder, node, drvmId } = this.slice;
+    const [id, group] = ['probe', ['drvms', drvmId, 'probe']];
+    const bundle = join(folder.path, 'probe');
+    const kill = (): void => {
+      if (this.store.ids.includes(id)) for (const step of STEPS) this.store.folder(id).kill(step);
+    };
+    // Also what an agent that crashed during its probe has left.
+    const clean = async (): Promise<void> => {
+      kill();
+      await this.store.remove(id);
+      await node.hierarchies.remove(...group);
+      await removeRuncState(folder.runc, 'probe');
+      rmSync(bundle, { recursive: true, force: true });
+    };
+    await clean();
+    const timer = setTimeout(kill, PROBE_TIMEOUT_MS);
+    try {
+      this.#writeProbe(bundle, node.hierarchies.pathOf(...group), await this.slice.mountPrograms());
+      const files = { root: folder.runc, log: join(bundle, 'runc.log') };
+      await runc(files, ['run', '--detach', '--no-new-keyring', '--bundle', bundle, 'probe']);
+      const [runtime, checkpoint] = [await this.#runtimeWith(environment), this.store.create(id, MIB)];
+      await checkpoint.dump(runtime, 'probe', false);
+      if (checkpoint.stoppedAtMs === 0)
+        throw new Error('it is too old for the plugin that keeps waits going');
+      await checkpoint.release('dump');
+      await checkpoint.restore(runtime, 'probe', { bundle, pidFile: join(bundle, 'init.pid') });
+      await checkpoint.release('restore');
+    } finally {
+      clearTimeout(timer);
+      await clean();
+    }
+  }
+
+  #writeProbe(bundle: string, cgroupsPath: string, programs: string): void {
+    const [root, firstUid] = [join(bundle, 'root'), hostUid(this.slice.spec, 0)];
+    makeFolder(bundle, 0o711);
+    makeFolder(root, 0o755, firstUid);
+    // Not a copy: /run may be mounted `noexec`.
+    const binds = [{ source: programs, destination: '/bin' }];
+    const container = { root, hostname: 'probe', args: ['/bin/drvs-init'], env: [], cwd: '/', binds };
+    const config = ociSpec({ ...container, firstUid, cgroupsPath, memoryBytes: 16 * MIB });
+    writeFileSync(join(bundle, 'config.json'), JSON.stringify(config));
+  }
+}

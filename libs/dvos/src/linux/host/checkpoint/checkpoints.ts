@@ -1,0 +1,305 @@
+/** Serves a supervisor's CheckpointServices. The requests about one checkpoint run one after another. */
+import { join } from 'node:path';
+import {
+  type CheckpointFile,
+  type CheckpointProgress,
+  DrvsError,
+  type TaskIdentity,
+  type TaskProfile,
+} from '@drvs/contracts';
+import { runOnPool, unlessHung } from '../../../host/pool/pool-command.js';
+import type { Task } from '../task.js';
+import { type Bundle, type CheckpointFolder, STEPS, StepFailed } from './checkpoint-folder.js';
+import type { CheckpointHost } from './checkpoint-host.js';
+import { mib } from './checkpoint-store.js';
+import { explainRefusal, pinnedError } from './obstacles.js';
+import { holdsSharedLock, openFilesOf } from './open-files.js';
+import { type Purpose, SavedFiles } from './saved-files.js';
+import { packState, unpackState } from './state-archive.js';
+import { type NodeProfile, nodeProfile, requireCompatible, taskProfile } from './task-profile.js';
+
+/** CRIU restores a task inside its cgroup. */
+const RESTORE_OVERHEAD_BYTES = 16 * 1_048_576;
+const ROOM_CHECK_MS = 250;
+const SYNC_TIMEOUT_MS = 120_000;
+/** Prints the DRVM's key. Of two nodes that create it at once, one's link fails. */
+const READ_KEY = `cd "$1" || exit 1
+[ -e checkpoint.key ] || {
+  draft=$(mktemp checkpoint.XXXXXX) && od -An -N32 -tx1 /dev/urandom | tr -d ' \\n' > "$draft" && sync "$draft" &&
+    ln "$draft" checkpoint.key 2>/dev/null
+  rm -f "$draft"
+}
+cat checkpoint.key`;
+/** $1: /home; then pids. Syncing a file system does not reach a FUSE server, but syncing a file does. */
+const SYNC_HOME = `home=$1; shift
+for pid; do find /proc/$pid/fd -lname '/home/*' -xtype f -exec sync {} + 2>/dev/null; done
+sync -f "$home"`;
+
+export class Checkpoints {
+  readonly #turns = new Map<string, Promise<unknown>>();
+  /** By checkpoint, the task that is being restored from it. */
+  readonly #restoring = new Map<string, number>();
+  /** By checkpoint, the memory that its task will need here. */
+  readonly #arriving = new Map<string, number>();
+  #key: string | undefined;
+
+  constructor(private readonly host: CheckpointHost) {}
+
+  prepare(id: string, { pid }: TaskIdentity): Promise<{ folder: string; profile: TaskProfile }> {
+    return this.#inTurn(id, async () => {
+      await this.host.requireMovable(pid);
+      await this.host.requireReopenableHome();
+      await this.host.runtime();
+      const node = await this.#nodeProfile();
+      const pids = this.host.processesOf(pid);
+      if (pids.length === 0) throw new DrvsError('StateConflict', 'it has ended');
+      const profile = await taskProfile(node, pids, this.host.memoryOf(pid));
+      profile.holdsLocks = holdsSharedLock(await openFilesOf(pids));
+      return { folder: this.host.store.create(id, profile.bytes).images, profile };
+    });
+  }
+
+  dump(
+    id: string,
+    task: TaskIdentity,
+    purpose: Purpose,
+    areOthersFrozen = false,
+  ): Promise<{ files: CheckpointFile[] }> {
+    return this.#inTurn(id, async () => {
+      const folder = this.host.store.existing(id);
+      const [runtime, key] = [await this.host.runtime(), await this.#readKey()];
+      const [files, keepsRunning] = [new SavedFiles(this.host, folder), purpose === 'checkpoint'];
+      if (!folder.hasBegun('dump')) {
+        await files.check(this.host.processesOf(task.pid), purpose);
+        await this.host.prepareDump(task);
+      }
+      await this.#withinRoom(id, folder, () =>
+        folder.dump(runtime, this.host.containerOf(task.pid), keepsRunning),
+      );
+      const { holdsLocks } = await files.record(this.host.processesOf(task.pid), purpose);
+      const freesLocks = holdsLocks && purpose === 'move';
+      if (freesLocks && !areOthersFrozen)
+        throw pinnedError('it holds a file lock that another task could take during the move', {
+          holdsLocks,
+        });
+      if (keepsRunning || freesLocks) await folder.release('dump').catch(failed('save'));
+      if (keepsRunning) {
+        await this.host.connect(task);
+        await this.#syncHome(task.pid);
+      }
+      return { files: await packState(folder.images, key, task) };
+    });
+  }
+
+  retire(id: string): Promise<void> {
+    return this.#inTurn(id, () => this.host.store.existing(id).release('dump').catch(failed('save')));
+  }
+
+  /** Out of turn, as the request that has the turn may hang. */
+  async abortDump(id: string): Promise<void> {
+    await this.host.store.folder(id).stop('dump');
+  }
+
+  /** Out of turn. Restoring a task and ending it write no file, but change its memory. */
+  progress(id: string): CheckpointProgress {
+    const folder = this.host.store.existing(id);
+    const step = STEPS.find((each) => folder.containerIn(each) && !folder.isHeld(each)) ?? null;
+    const isMemoryWork = step === 'restore' || (step === 'dump' && folder.isReleased(step));
+    const memoryBytes = isMemoryWork ? this.host.memoryIn(folder.containerIn(step) ?? '') : 0;
+    return { step, mark: `${folder.writtenAtMs} ${folder.bytes} ${memoryBytes}` };
+  }
+
+  revert(id: string, task: TaskIdentity): Promise<{ isRestored: boolean }> {
+    return this.#inTurn(id, async () => {
+      const folder = this.host.store.folder(id);
+      await new SavedFiles(this.host, folder).settle().catch(this.host.warn('socket files not settled'));
+      await folder.stop('dump');
+      if (!folder.hasBegun('restore') && this.host.processesOf(task.pid).length > 0) {
+        await this.host.connect(task);
+        return { isRestored: false };
+      }
+      if (!folder.isComplete) throw new DrvsError('MigrationFailed', 'it ended while it was being saved');
+      await this.#restore(id, folder, task, true);
+      await this.#release(id, folder, task);
+      return { isRestored: true };
+    });
+  }
+
+  reserve(id: string, profile: TaskProfile): Promise<{ folder: string }> {
+    return this.#inTurn(id, async () => {
+      await this.host.requireReopenableHome();
+      await this.host.runtime();
+      await requireCompatible(profile, await this.#nodeProfile());
+      this.#requireMemory(id, profile.memoryBytes);
+      const folder = this.host.store.create(id, profile.bytes);
+      this.#arriving.set(id, profile.memoryBytes);
+      await this.host.store.allocateSpares(id, profile.largeProcessBytes);
+      return { folder: folder.images };
+    });
+  }
+
+  allocate(id: string, file: CheckpointFile): Promise<{ bytes: number }> {
+    return this.#inTurn(id, async () => ({ bytes: await this.host.store.allocate(id, file) }));
+  }
+
+  restore(id: string, task: TaskIdentity, stateBytes: number): Promise<void> {
+    return this.#inTurn(id, async () => {
+      const folder = this.host.store.existing(id);
+      if (!folder.hasBegun('restore'))
+        await unpackState(folder.images, await this.#readKey(), task, stateBytes);
+      await this.#restore(id, folder, task, false);
+      this.#arriving.delete(id);
+    });
+  }
+
+  release(id: string, task: TaskIdentity): Promise<void> {
+    return this.#inTurn(id, () => this.#release(id, this.host.store.existing(id), task));
+  }
+
+  /** A restore that waits for a file lock would not notice the abort, so it is killed out of turn. */
+  async discard(id: string): Promise<void> {
+    const folder = this.host.store.folder(id);
+    const abort = async (): Promise<void> => {
+      const pid = this.#restoring.get(id);
+      folder.abort('dump');
+      folder.abort('restore');
+      if (pid !== undefined && !folder.isReleased('restore')) await this.host.remove(pid);
+      for (const step of STEPS) await folder.stop(step);
+    };
+    await abort();
+    await this.#inTurn(id, async () => {
+      await abort();
+      await new SavedFiles(this.host, folder).settle().catch(this.host.warn('socket files not settled'));
+      await this.host.store.remove(id);
+      this.#restoring.delete(id);
+      this.#arriving.delete(id);
+    });
+  }
+
+  /** For a task that is being removed, as CRIU may never notice. The task dies first, or it would run on. */
+  killSteps(task: Task): void {
+    for (const folder of this.host.store.ids.map((id) => this.host.store.folder(id))) {
+      for (const step of STEPS.filter((each) => folder.containerIn(each) === task.id)) {
+        task.group.kill();
+        folder.kill(step);
+      }
+    }
+  }
+
+  /** When the slice closes, and has sent its tasks SIGKILL. */
+  async removeAll(): Promise<void> {
+    for (const id of this.host.store.ids) for (const step of STEPS) this.host.store.folder(id).kill(step);
+    await this.host.store.removeAll();
+    await Promise.allSettled(this.#turns.values());
+    await this.host.store.removeAll();
+    this.#restoring.clear();
+    this.#arriving.clear();
+  }
+
+  #requireMemory(id: string, bytes: number): void {
+    this.#arriving.delete(id);
+    const free = [...this.#arriving.values()].reduce(
+      (left, other) => left - other,
+      this.host.freeMemoryBytes,
+    );
+    if (bytes + RESTORE_OVERHEAD_BYTES <= free) return;
+    throw new DrvsError(
+      'InsufficientResources',
+      `it needs ${mib(bytes + RESTORE_OVERHEAD_BYTES)} of memory, and the target slice has ${mib(Math.max(0, free))} free`,
+      { hint: 'Choose another node, or enlarge the slice with `drvs drvm resize`.' },
+    );
+  }
+
+  async #restore(
+    id: string,
+    folder: CheckpointFolder,
+    task: TaskIdentity,
+    isReverting: boolean,
+  ): Promise<void> {
+    const runtime = await this.host.runtime();
+    const files = new SavedFiles(this.host, folder);
+    let bundle: Bundle = { bundle: '', pidFile: '' };
+    if (!folder.hasBegun('restore')) {
+      await files.beforeRestore();
+      bundle = await this.host.prepareRestore(task, isReverting);
+    }
+    this.#restoring.set(id, task.pid);
+    await folder.restore(runtime, this.host.containerOf(task.pid), bundle).catch(failed('restore'));
+    if (!folder.isReleased('restore')) await files.verify(this.host.processesOf(task.pid));
+  }
+
+  /** Its sockets exist by now, so the link comes up first and none of its packets is lost. */
+  async #release(id: string, folder: CheckpointFolder, task: TaskIdentity): Promise<void> {
+    await this.host.pin(task.pid);
+    await this.host.connect(task);
+    await folder.release('restore').catch(failed('restore'));
+    this.#restoring.delete(id);
+  }
+
+  async #withinRoom(id: string, folder: CheckpointFolder, dump: () => Promise<void>): Promise<void> {
+    let refusal: unknown;
+    const timer = setInterval(() => {
+      try {
+        this.host.store.requireRoom(id, 0);
+      } catch (error) {
+        refusal ??= error;
+        folder.removePartialDump();
+      }
+    }, ROOM_CHECK_MS);
+    try {
+      await dump();
+    } catch (error) {
+      failed('save')(refusal ?? error);
+    } finally {
+      clearInterval(timer);
+    }
+  }
+
+  /** What the task wrote before its checkpoint must survive this node. */
+  async #syncHome(pid: number): Promise<void> {
+    const { poolFolder } = this.host;
+    const syncing = runOnPool(SYNC_HOME, join(poolFolder, 'home'), ...this.host.processesOf(pid).map(String));
+    const { code, error } = await unlessHung(poolFolder, syncing, SYNC_TIMEOUT_MS);
+    if (code !== 0) throw new DrvsError('StateConflict', `/home cannot be synced: ${error}`);
+  }
+
+  async #nodeProfile(): Promise<NodeProfile> {
+    this.#key = undefined;
+    return nodeProfile(await this.#readKey(), this.host.image);
+  }
+
+  async #readKey(): Promise<string> {
+    if (this.#key !== undefined) return this.#key;
+    const { poolFolder } = this.host;
+    const { output, error } = await unlessHung(poolFolder, runOnPool(READ_KEY, poolFolder));
+    if (!/^[0-9a-f]{64}$/.test(output)) {
+      throw new DrvsError(
+        'StateConflict',
+        `${poolFolder}/checkpoint.key is not usable: ${error || 'it is damaged'}`,
+        {
+          hint: 'Check the storage pool. If the file is removed, a new key is made and older checkpoints become invalid.',
+        },
+      );
+    }
+    this.#key = output;
+    return output;
+  }
+
+  #inTurn<T>(id: string, work: () => Promise<T>): Promise<T> {
+    const result = (this.#turns.get(id) ?? Promise.resolve()).then(work, work);
+    const forget = (): void => {
+      if (this.#turns.get(id) === result) this.#turns.delete(id);
+    };
+    this.#turns.set(id, result);
+    result.then(forget, forget);
+    return result;
+  }
+}
+
+const failed =
+  (action: 'save' | 'restore') =>
+  (error: unknown): never => {
+    if (!(error instanceof StepFailed)) throw error;
+    if (action === 'save' && error.isRefusal) throw pinnedError(explainRefusal(error.message));
+    throw new DrvsError('MigrationFailed', `CRIU cannot ${action} it: ${error.message}`);
+  };

@@ -1,0 +1,72 @@
+/** Whether this node can save and restore tasks. Only a real checkpoint tells: some releases of CRIU pass their own check and then fail. */
+import { DrvsError } from '@drvs/contracts';
+import { reasonOf } from '@drvs/drvmm-core/host';
+import { type CriuEnvironment, environmentOf, fetchCriu, hostCriu } from './criu-programs.js';
+
+/** A failure is remembered for this long, so that a drain does not fetch and probe once per task. */
+const RETRY_AFTER_MS = 60_000;
+const REMEDY = 'Install CRIU 4.2 or later on the node; its kernel needs CONFIG_CHECKPOINT_RESTORE.';
+
+type Probe = (environment: CriuEnvironment) => Promise<void>;
+
+export class CriuSupport {
+  #found: Promise<CriuEnvironment> | undefined;
+  #failure: { reason: string; atMs: number } | undefined;
+
+  /** @param onChange called when `notes` has changed */
+  constructor(private readonly onChange: () => void) {}
+
+  /** For `drvs node show`. */
+  get notes(): string[] {
+    return this.#failure
+      ? [`Tasks of linux DRVMs cannot migrate here: ${this.#failure.reason}. ${REMEDY}`]
+      : [];
+  }
+
+  /**
+   * @param probe saves and restores a container
+   * @param signal aborted when the probe's slice closes, which says nothing about the node
+   * @throws DrvsError MigrationFailed
+   */
+  require(probe: Probe, signal: AbortSignal): Promise<CriuEnvironment> {
+    if (this.#failure && performance.now() - this.#failure.atMs > RETRY_AFTER_MS) {
+      this.#failure.atMs = Number.POSITIVE_INFINITY;
+      this.#found = undefined;
+    }
+    this.#found ??= this.#find(probe, signal);
+    return this.#found;
+  }
+
+  async #find(probe: Probe, signal: AbortSignal): Promise<CriuEnvironment> {
+    const reasons: string[] = [];
+    const candidates = { "the host's CRIU": async () => hostCriu(), "Debian's CRIU": fetchCriu };
+    for (const [name, find] of Object.entries(candidates)) {
+      try {
+        const criu = await find();
+        if (criu === undefined) continue;
+        const environment = await environmentOf(criu);
+        signal.throwIfAborted();
+        await probe(environment);
+        this.#record(undefined);
+        return environment;
+      } catch (error) {
+        if (signal.aborted) {
+          this.#found = undefined;
+          throw signal.reason;
+        }
+        reasons.push(`${name}: ${reasonOf(error)}`);
+      }
+    }
+    const reason = reasons.join('; ');
+    this.#record(reason);
+    throw new DrvsError('MigrationFailed', `the node cannot save or restore tasks (${reason})`, {
+      hint: REMEDY,
+    });
+  }
+
+  #record(reason: string | undefined): void {
+    const hasChanged = reason !== this.#failure?.reason;
+    this.#failure = reason === undefined ? undefined : { reason, atMs: performance.now() };
+    if (hasChanged) this.onChange();
+  }
+}

@@ -1,0 +1,80 @@
+/** Tells whether a restored task has the files that it had when it was saved. CRIU reopens them by name, and checks little else. */
+
+import { z } from 'zod';
+import { unlessHung } from '../../../host/pool/pool-command.js';
+import { execute } from '../../../host/programs.js';
+import type { OpenFile } from './open-files.js';
+
+export const FileStatus = z.object({
+  device: z.string(),
+  inode: z.string(),
+  /** Inode numbers are used again. Zero where the file system does not record it. */
+  bornAt: z.string(),
+  /** Of a regular file: its size and the time of its last write. */
+  version: z.string(),
+  isFifo: z.boolean(),
+});
+export type FileStatus = z.infer<typeof FileStatus>;
+
+export const SavedFile = FileStatus.extend({ path: z.string(), link: z.string(), isLocked: z.boolean() });
+export type SavedFile = z.infer<typeof SavedFile>;
+
+/** Reads paths from its input. One that is missing has no record. */
+const STAT = String.raw`xargs -0 stat -L --printf '%d\0%i\0%.9W\0%s@%.9Y\0%A\0%n\0' -- 2>/dev/null; exit 0`;
+
+/** By path, following links. Only a child process blocks if the pool hangs. */
+export async function statusesOf(pool: string, paths: readonly string[]): Promise<Map<string, FileStatus>> {
+  const output = await unlessHung(pool, execute('sh', ['-c', STAT], { input: paths.join('\0') }));
+  const records = output.matchAll(/(.*?)\0(.*?)\0(.*?)\0(.*?)\0(.*?)\0(.*?)\0/gs);
+  return new Map(
+    [...records].map(([, device, inode, bornAt, version, mode, path]) => [
+      path!,
+      {
+        device: device!,
+        inode: inode!,
+        bornAt: bornAt!,
+        version: mode![0] === '-' ? version! : '',
+        isFifo: mode![0] === 'p',
+      },
+    ]),
+  );
+}
+
+/** One for each file, however many processes have it open. */
+export function distinctFiles(files: readonly OpenFile[]): OpenFile[] {
+  const groups = Map.groupBy(
+    files,
+    ({ path, inode, isDeleted, link }) => `${inode || link} ${isDeleted} ${path}`,
+  );
+  return [...groups.values()].map((group) => ({
+    ...group[0]!,
+    isLocked: group.some((file) => file.isLocked),
+  }));
+}
+
+export interface Comparison {
+  /** False if the nodes number the pool's inodes differently, or the pool was copied: then contents stand for identity. */
+  readonly hasSameInodes: boolean;
+  /** The task has run on since, or others have: it has lost the locks that it believes to hold. */
+  readonly hasLostLocks: boolean;
+}
+
+/** @returns why the task must not run with the files that it has now, if that is so */
+export function differenceOf(
+  saved: readonly SavedFile[],
+  restored: readonly (FileStatus & { path: string })[],
+  { hasSameInodes, hasLostLocks }: Comparison,
+): string | undefined {
+  const byPath = Map.groupBy(restored, ({ path }) => path);
+  const isSame = (a: FileStatus, b: FileStatus): boolean =>
+    hasSameInodes
+      ? a.inode === b.inode && (a.bornAt === b.bornAt || !Number(a.bornAt) || !Number(b.bornAt))
+      : a.version === b.version;
+  for (const file of saved) {
+    const now = byPath.get(file.path)?.find((each) => isSame(file, each));
+    if (now === undefined) return `its open file ${file.path} was replaced after it was saved`;
+    if (hasLostLocks && file.isLocked && now.version !== file.version)
+      return `${file.path} was locked when it was saved, and has been written since`;
+  }
+  return undefined;
+}

@@ -1,0 +1,131 @@
+/** Why a task must stay where it is. Each reason says what the task does, and what would let it move. */
+import { readFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { DrvsError } from '@drvs/contracts';
+import { unlessHung } from '../../../host/pool/pool-command.js';
+import { execute } from '../../../host/programs.js';
+import { hostProgramFolder } from '../init-program.js';
+import { mib } from './checkpoint-store.js';
+import { MAX_DELETED_FILE_BYTES } from './criu-programs.js';
+import { distinctFiles } from './file-identity.js';
+import { isInHome, type OpenFile } from './open-files.js';
+
+/** Before the first entry, and after the last one on tmpfs, ext4 and overlayfs. */
+const DIRECTORY_ENDS = ['0', '2147483647', '9223372036854775807'];
+const TCP_ESTABLISHED = '01';
+
+const CRIU_REFUSALS: readonly [RegExp, string][] = [
+  [/in-flight connection/i, 'a connection waits to be accepted; it can move once its program accepts that'],
+  [
+    /external socket|half of stream unix|external peer|dangling connection/i,
+    'it is connected to another task by a Unix socket; close that connection, or use TCP',
+  ],
+  [/ghost file/i, `it has a deleted file of more than ${mib(MAX_DELETED_FILE_BYTES)} open; close that file`],
+  [
+    /link.remap/i,
+    'it has a named semaphore or a removed hard link open; install runc 1.3 or later on its node',
+  ],
+  [/(interrupt|seize) task|traced/i, 'a debugger or strace is attached to one of its processes; detach it'],
+  [/timeout/i, 'one of its processes is blocked in the kernel; check the storage pool'],
+  [
+    /that handle|inotify/i,
+    'it watches a file with inotify, which this pool cannot restore; make it poll instead',
+  ],
+];
+
+/** The task runs on, and is shown as pinned. File names are the guest's, so controls are dropped. */
+export function pinnedError(reason: string, details: object = {}): DrvsError {
+  const pinned = reason.replace(/\p{Cc}/gu, ' ');
+  return new DrvsError('MigrationFailed', pinned, { details: { ...details, pinned } });
+}
+
+/** Puts the cause and its remedy before CRIU's own words, where they are known. */
+export function explainRefusal(refusal: string): string {
+  const explanation = CRIU_REFUSALS.find(([pattern]) => pattern.test(refusal))?.[1];
+  return explanation ? `${explanation} (CRIU: ${refusal})` : `CRIU cannot save it: ${refusal}`;
+}
+
+/** A position in a directory means nothing in a copy of it, so entries would be skipped or repeated. */
+export function directoryObstacle(files: readonly OpenFile[]): string | undefined {
+  const path = files.find(
+    (file) =>
+      !DIRECTORY_ENDS.includes(file.directoryOffset ?? '0') && !/^\/(home|proc)(\/|$)/.test(file.path),
+  )?.path;
+  return path && `it is in the middle of listing ${path}; it can move once it has finished`;
+}
+
+/**
+ * For a pool on FUSE, whose locks CRIU neither sees nor restores. The holder of a lock is unknown, so any lock counts.
+ * @param files none is a FIFO
+ */
+export async function hiddenLockObstacle(
+  pool: string,
+  files: readonly OpenFile[],
+): Promise<string | undefined> {
+  const unknown = distinctFiles(files.filter(({ isLocked }) => isLocked !== undefined)).filter(
+    ({ isLocked }) => !isLocked,
+  );
+  if (unknown.length === 0) return undefined;
+  const probe = ['-0', join(await hostProgramFolder(), 'drvs-locked')];
+  const input = unknown.map(({ link }) => link).join('\0');
+  const [locked] = (await unlessHung(pool, execute('xargs', probe, { input }))).split('\n');
+  const path = unknown.find(({ link }) => link === locked)?.path;
+  return (
+    path &&
+    `its open file ${path} is locked, and locks on a FUSE pool cannot move; it can move once that is unlocked`
+  );
+}
+
+/** Such a connection leaves through the node, and has the node's address. */
+export async function connectionObstacle(pid: number): Promise<string | undefined> {
+  const tables = await Promise.all(
+    ['tcp', 'tcp6'].map((name) => readFile(`/proc/${pid}/net/${name}`, 'utf8').catch(() => '')),
+  );
+  const [peer] = externalPeers(tables.join('\n'));
+  return peer && `it is connected to ${peer}, outside the DRVM; it can move once that connection is closed`;
+}
+
+/** @param table as /proc/net/tcp or tcp6 on a little-endian host. Tasks have no IPv6 route. */
+export function externalPeers(table: string): string[] {
+  const sockets = table.matchAll(/^ *\d+: \S+ (?:0{16}FFFF0000)?(\w{8}):(\w{4}) (\w\w) /gm);
+  return [...sockets].flatMap(([, address, port, state]) => {
+    const [a, b, c, d] = Buffer.from(address!, 'hex').reverse();
+    // The first 256 addresses of the private network are the slices' own, and lead outside.
+    const isInside = a === 127 || (a === 198 && b === 18 && c !== 0);
+    return state === TCP_ESTABLISHED && !isInside
+      ? [`${a}.${b}.${c}.${d}:${Number.parseInt(port!, 16)}`]
+      : [];
+  });
+}
+
+/** The files through which a task may be tied to other tasks of its host. */
+export const mayBeShared = (file: OpenFile, fifos: ReadonlySet<string>): boolean =>
+  isInHome(file) && (file.isDeleted || file.isSharedMapping === true || fifos.has(file.path));
+
+/**
+ * One kernel holds the data of a FIFO, of a deleted file and of a shared mapping, so tasks that communicate through them
+ * cannot part.
+ * @returns `mapping` only matters between hosts that each have their own cache of the pool
+ */
+export function sharingObstacles(
+  own: readonly OpenFile[],
+  others: readonly OpenFile[],
+  fifos: ReadonlySet<string>,
+): { always?: string; mapping?: string } {
+  const keyOf = ({ inode, path }: OpenFile): string => `${inode} ${path}`;
+  const theirs = Map.groupBy(others, keyOf);
+  const obstacles: { always?: string; mapping?: string } = {};
+  const remedy = 'run both programs in one task, or wait until one has closed it';
+  for (const file of own) {
+    for (const other of theirs.get(keyOf(file)) ?? []) {
+      const isWritten = file.isWritable || other.isWritable;
+      if (fifos.has(file.path))
+        obstacles.always = `it shares the FIFO ${file.path} with another task; ${remedy}`;
+      else if (file.isDeleted && isWritten)
+        obstacles.always = `it shares the deleted file ${file.path} with another task; ${remedy}`;
+      else if (file.isSharedMapping && other.isSharedMapping && isWritten)
+        obstacles.mapping = `it shares memory with another task through ${file.path}; ${remedy}`;
+    }
+  }
+  return obstacles;
+}

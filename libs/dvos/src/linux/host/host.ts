@@ -1,0 +1,70 @@
+/** The host half of the `linux` driver. */
+import { existsSync, readdirSync, rmdirSync } from 'node:fs';
+import type { ContainerSpec } from '@drvs/contracts';
+import type { DvosHost } from '../../driver/host.js';
+import type { ImageJob, ImageRecipe } from '../../host/images/image-job.js';
+import type { NodeResources } from '../../host/node-resources.js';
+import { build } from './image-build.js';
+import { hostMounts } from './mounts.js';
+import { type LinuxNode, linuxNode } from './node.js';
+import { LinuxSlice } from './slice.js';
+import { missingSupport } from './support.js';
+
+export class LinuxHost implements DvosHost {
+  readonly #node: LinuxNode;
+  readonly #slices = new Map<string, LinuxSlice>();
+
+  constructor(node: NodeResources) {
+    this.#node = linuxNode(node);
+  }
+
+  fingerprint(): { isUsable: boolean; notes: string[] } {
+    const { hierarchies, pool, criu } = this.#node;
+    const obstacles = [...missingSupport(hierarchies, this.#node), ...pool.notes];
+    // The API finds obstacles by this prefix.
+    const notes = obstacles.map((obstacle) => `linux: ${obstacle}`);
+    return { isUsable: obstacles.length === 0, notes: [...notes, ...criu.notes] };
+  }
+
+  async admit({ linux }: ContainerSpec, signal: AbortSignal): Promise<void> {
+    if (linux) await this.#node.pool.check();
+    if (linux?.image) await this.#node.images.require(linux.image, signal);
+  }
+
+  sliceOf({ drvmId, linux }: ContainerSpec): LinuxSlice | null {
+    return linux ? this.#slice(drvmId) : null;
+  }
+
+  list(): string[] {
+    const { folder } = this.#node;
+    return process.getuid?.() === 0 && existsSync(folder) ? readdirSync(folder) : [];
+  }
+
+  async remove(drvmId: string): Promise<void> {
+    const { hierarchies, folder } = this.#node;
+    await this.#slice(drvmId).close();
+    await hierarchies.remove('drvms', drvmId);
+    this.#slices.delete(drvmId);
+    if (this.list().length > 0) return;
+    hierarchies.prune();
+    const isMountPoint = hostMounts().some(({ path }) => path === folder);
+    if (existsSync(folder) && !isMountPoint) rmdirSync(folder);
+  }
+
+  imageOf({ linux }: ContainerSpec): string | null {
+    return linux?.image ?? null;
+  }
+
+  buildImage(recipe: ImageRecipe, job: ImageJob): Promise<{ root: string; environment: string[] }> {
+    return build(recipe, job, this.#node.images, {
+      create: () => this.#slice(job.id).resources,
+      remove: () => this.remove(job.id),
+    });
+  }
+
+  #slice(drvmId: string): LinuxSlice {
+    const slice = this.#slices.get(drvmId) ?? new LinuxSlice(drvmId, this.#node);
+    this.#slices.set(drvmId, slice);
+    return slice;
+  }
+}

@@ -1,0 +1,67 @@
+/** Compiles the programs of libs/dvos/native when a node first needs them. The same sources and compiler give the same bytes. */
+import { createHash } from 'node:crypto';
+import { chmod, mkdir, readdir, readFile, symlink } from 'node:fs/promises';
+import { basename, join } from 'node:path';
+import { fileURLToPath } from 'node:url';
+import { DrvsError } from '@drvs/contracts';
+import { installOnce, programsFolder, reasonOf } from '@drvs/drvmm-core/host';
+import { execute, program } from '../../host/programs.js';
+
+const SOURCES = fileURLToPath(new URL('../../../native', import.meta.url));
+const FLAGS = ['-std=gnu11', '-Os', '-Wall', '-Wextra', '-s', '-Wl,--gc-sections,--build-id'];
+const GUEST_COMMANDS = ['on', 'on-ssh', 'nodes', 'tasks'];
+const COMPILE_TIMEOUT_MS = 300_000;
+
+/** @returns the folder that tasks see as `/.drvs/bin`. A folder never changes, because running tasks use it. */
+export function initProgramFolder(): Promise<string> {
+  return build('drvs-init', SOURCES, async (folder, files) => {
+    await compile(join(folder, 'drvs-init'), ['-static', ...files]);
+    for (const name of GUEST_COMMANDS) await symlink('drvs-init', join(folder, name));
+  });
+}
+
+/** @returns the folder with `drvs-thaw`, `drvs-locked` and the plugin of CRIU */
+export function hostProgramFolder(): Promise<string> {
+  const source = (name: string): string => join(SOURCES, 'host', name);
+  return build('drvs-host', source(''), async (folder) => {
+    await compile(join(folder, 'drvs-locked'), ['-static', source('locked.c')]);
+    await compile(join(folder, 'drvs-thaw'), ['-static', source('thaw.c'), source('waits.c')]);
+    await compile(join(folder, 'drvs-waits.so'), [
+      '-shared',
+      '-fPIC',
+      source('criu-plugin.c'),
+      source('waits.c'),
+    ]);
+  });
+}
+
+/** The folder is named after the sources, and is made once. */
+async function build(
+  name: string,
+  sources: string,
+  make: (folder: string, files: string[]) => Promise<void>,
+): Promise<string> {
+  const names = (await readdir(sources)).filter((each) => /\.[ch]$/.test(each)).sort();
+  const hash = createHash('sha256').update(JSON.stringify([FLAGS, GUEST_COMMANDS, names, process.arch]));
+  for (const each of names) hash.update(await readFile(join(sources, each)));
+  const folder = join(programsFolder(), `${name}-${hash.digest('hex').slice(0, 16)}`);
+  const files = names.filter((each) => each.endsWith('.c')).map((each) => join(sources, each));
+  await installOnce(folder, async () => {
+    await mkdir(folder);
+    await make(folder, files);
+  });
+  return folder;
+}
+
+async function compile(target: string, args: string[]): Promise<void> {
+  const compiler = await program('cc');
+  try {
+    await execute(compiler, [...FLAGS, '-o', target, ...args], { timeoutMs: COMPILE_TIMEOUT_MS });
+  } catch (error) {
+    throw new DrvsError('StateConflict', `this node cannot compile ${basename(target)}: ${reasonOf(error)}`, {
+      hint: 'Install a C compiler with the static C library (on Debian: gcc and libc6-dev), then try again.',
+      cause: error,
+    });
+  }
+  await chmod(target, 0o755);
+}

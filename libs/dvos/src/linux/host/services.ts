@@ -1,0 +1,73 @@
+/** The requests that a supervisor may send to its agent. It is not trusted: each names only tasks of its own slice. */
+import {
+  CheckpointServices,
+  DrvsError,
+  LinuxServices,
+  type RpcContext,
+  type RpcHandler,
+} from '@drvs/contracts';
+import type { z } from 'zod';
+import type { Checkpoints } from './checkpoint/checkpoints.js';
+import type { SliceResources } from './slice-resources.js';
+import type { SliceTasks } from './slice-tasks.js';
+import { nameTasks } from './task-names.js';
+
+interface SliceParts {
+  resources: SliceResources;
+  tasks: SliceTasks;
+  checkpoints: Checkpoints;
+}
+
+const SERVICES = { ...LinuxServices, ...CheckpointServices };
+type LinuxService = keyof typeof SERVICES;
+type Params<S extends LinuxService> = z.output<(typeof SERVICES)[S]['params']>;
+type Handlers = {
+  [S in LinuxService]: (slice: SliceParts, params: Params<S>, context: RpcContext) => unknown;
+};
+
+const HANDLERS: Handlers = {
+  'slice.open': async ({ resources, tasks }, { incarnation }) => {
+    if (resources.incarnation !== undefined && resources.incarnation !== incarnation)
+      await Promise.all(tasks.all.map(({ identity }) => tasks.remove(identity.pid)));
+    return resources.open(incarnation);
+  },
+  'slice.route': ({ resources }, { tasks }) => {
+    nameTasks(resources.folder.hosts, tasks);
+    return resources.network.route(tasks);
+  },
+  'slice.freeze': ({ tasks }, { except }) => tasks.freeze(except),
+  'slice.thaw': ({ tasks }, { except }) => tasks.thaw(except),
+  'task.start': ({ tasks }, identity) => tasks.start(identity),
+  'task.remove': ({ tasks }, { pid }) => tasks.remove(pid),
+  'task.usage': ({ tasks }) => tasks.usage(),
+  'checkpoint.prepare': ({ checkpoints }, { id, task }) => checkpoints.prepare(id, task),
+  'checkpoint.dump': ({ checkpoints }, { id, task, keepsRunning, keepsLocks, areOthersFrozen }) =>
+    checkpoints.dump(
+      id,
+      task,
+      keepsRunning ? 'checkpoint' : keepsLocks ? 'suspension' : 'move',
+      areOthersFrozen,
+    ),
+  'checkpoint.retire': ({ checkpoints }, { id }) => checkpoints.retire(id),
+  'checkpoint.progress': ({ checkpoints }, { id }) => checkpoints.progress(id),
+  'checkpoint.abortDump': ({ checkpoints }, { id }) => checkpoints.abortDump(id),
+  'checkpoint.revert': ({ checkpoints }, { id, task }) => checkpoints.revert(id, task),
+  'checkpoint.reserve': ({ checkpoints }, { id, profile }) => checkpoints.reserve(id, profile),
+  'checkpoint.allocate': ({ checkpoints }, { id, ...file }) => checkpoints.allocate(id, file),
+  'checkpoint.restore': ({ checkpoints }, { id, task, stateBytes }) =>
+    checkpoints.restore(id, task, stateBytes),
+  'checkpoint.release': ({ checkpoints }, { id, task }) => checkpoints.release(id, task),
+  'checkpoint.discard': ({ checkpoints }, { id }) => checkpoints.discard(id),
+};
+
+export function linuxServices(slice: SliceParts): Record<string, RpcHandler> {
+  const serve =
+    <S extends LinuxService>(name: S): RpcHandler =>
+    async (params, context) => {
+      const parsed = SERVICES[name].params.safeParse(params);
+      if (!parsed.success) throw new DrvsError('InvalidInput', `${name}: ${parsed.error.issues[0]?.message}`);
+      const result = await HANDLERS[name](slice, parsed.data as Params<S>, context);
+      return result === undefined ? {} : result;
+    };
+  return Object.fromEntries((Object.keys(HANDLERS) as LinuxService[]).map((name) => [name, serve(name)]));
+}

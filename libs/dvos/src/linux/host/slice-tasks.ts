@@ -1,0 +1,224 @@
+/** The runc containers of a slice's tasks. Requests for one task run one after another. */
+import { existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { DrvsError, MAX_TASKS, TaskIdentity, type TaskUsage } from '@drvs/contracts';
+import { KeyedQueue, Semaphore } from '@drvs/drvmm-core/async';
+import { pin, usableCpus } from '../../host/cgroups/affinity.js';
+import type { Cgroup } from '../../host/cgroups/cgroup-tree.js';
+import { maxOpenFiles } from './node.js';
+import { ociSpec } from './oci-spec.js';
+import { OomScores } from './oom-scores.js';
+import { removeRuncState } from './runc.js';
+import { makeFolder, removeUntrusted, replaceJson, takeOverFolder } from './slice-folder.js';
+import type { SliceResources } from './slice-resources.js';
+import { hostUid } from './spec.js';
+import { Task } from './task.js';
+import { freeze, thaw } from './task-freezer.js';
+import { TaskLimits } from './task-limits.js';
+import { nameTasks } from './task-names.js';
+
+const MIB = 1_048_576;
+/** Not `tasks`, which is a file in each group of cgroup v1. */
+const TASKS_GROUP = 'guests';
+/** Per slice, as a start also runs under the slice's CPU quota. */
+const MAX_CONCURRENT_STARTS = 4;
+/** A thaw starts a process for each task. */
+const MAX_CONCURRENT_FREEZES = 16;
+
+export class SliceTasks {
+  readonly limits: TaskLimits;
+  readonly #oomScores = new OomScores();
+  readonly #tasks = new Map<number, Task>();
+  /** By pid. */
+  readonly #queue = new KeyedQueue<number>();
+  readonly #starts = new Semaphore(MAX_CONCURRENT_STARTS);
+
+  constructor(
+    private readonly slice: SliceResources,
+    private readonly beforeDestroy: (task: Task) => void,
+  ) {
+    this.limits = new TaskLimits(slice.group(TASKS_GROUP), () => this.groups());
+  }
+
+  get all(): Task[] {
+    return [...this.#tasks.values()];
+  }
+
+  /** @throws DrvsError NotFound */
+  get(pid: number): Task {
+    const task = this.#tasks.get(pid);
+    if (task === undefined) throw new DrvsError('NotFound', `task ${pid} is not on this node`);
+    return task;
+  }
+
+  /** Oldest first. */
+  groups(): Cgroup[] {
+    return [...this.#tasks].sort(([a], [b]) => a - b).map(([, { group }]) => group);
+  }
+
+  /** Reads the tasks that a former agent has left. */
+  adopt(): void {
+    const folder = this.slice.folder.tasks;
+    for (const name of readdirSync(folder)) {
+      const file = join(folder, name, 'task.json');
+      if (existsSync(file)) this.#add(TaskIdentity.parse(JSON.parse(readFileSync(file, 'utf8'))));
+    }
+  }
+
+  /** Runs `work` after the earlier requests for this task. */
+  enqueue<T>(pid: number, work: () => Promise<T>): Promise<T> {
+    return this.#queue.run(pid, this.slice.unlessClosed(work));
+  }
+
+  /** A task starts as its init alone. */
+  start(identity: TaskIdentity): Promise<void> {
+    return this.enqueue(identity.pid, async () => {
+      if (this.#tasks.get(identity.pid)?.wasStarted) return;
+      try {
+        const task = await this.prepare(identity, { isConnected: true });
+        const options = ['--detach', '--no-new-keyring', '--bundle', task.bundle, '--pid-file', task.pidFile];
+        const { signal } = this.slice;
+        await this.#starts.run(() => task.runc(['run', ...options, task.id], { signal }), signal);
+        if (this.slice.isPinned) await this.pin(task);
+      } catch (error) {
+        await this.#remove(identity.pid);
+        throw error;
+      }
+    });
+  }
+
+  /**
+   * Only inside `enqueue`. Creates the task's bundle, control group and link folder, for `runc run` or `runc restore`,
+   * after destroying a container of that pid. If this fails, remove the task.
+   */
+  async prepare(identity: TaskIdentity, { isConnected } = { isConnected: false }): Promise<Task> {
+    const { slice } = this;
+    const earlier = this.#tasks.get(identity.pid);
+    if (earlier) await this.#destroy(earlier);
+    const { root, binds } = await slice.ensure();
+    this.#requireRoom(identity);
+    const task = this.#add(identity);
+    makeFolder(task.bundle, 0o711);
+    replaceJson(join(task.bundle, 'task.json'), identity);
+    this.limits.admit(task.group);
+    takeOverFolder(task.linkFolder, hostUid(slice.spec));
+    nameTasks(slice.folder.hosts, [identity]);
+    const config = ociSpec({
+      root,
+      hostname: task.id,
+      args: ['/.drvs/bin/drvs-init'],
+      env: ['PATH=/.drvs/bin:/usr/local/bin:/usr/bin:/bin'],
+      cwd: '/home',
+      firstUid: hostUid(slice.spec, 0),
+      cgroupsPath: slice.node.hierarchies.pathOf(...this.#groupPath(identity.pid)),
+      memoryBytes: this.limits.memoryMiB * MIB,
+      binds: [
+        ...binds,
+        ...slice.devices.binds,
+        { source: slice.folder.hosts, destination: '/etc/hosts' },
+        { source: task.linkFolder, destination: '/.drvs/link' },
+      ],
+      networkHook: slice.network.hook(identity.slot, { isConnected }),
+      maxOpenFiles: maxOpenFiles(),
+      allowsAmx: slice.node.allowsAmx,
+    });
+    writeFileSync(join(task.bundle, 'config.json'), JSON.stringify(config), { mode: 0o600 });
+    return task;
+  }
+
+  /** Kills a task and removes all of it. @returns its last usage */
+  remove(pid: number): Promise<TaskUsage | null> {
+    return this.enqueue(pid, () => this.#remove(pid));
+  }
+
+  /** Kills the tasks so that their requests end soon, and waits for those. */
+  async interrupt(): Promise<void> {
+    await Promise.all([this.#removeGroups(), this.#queue.settled()]);
+  }
+
+  /** After `interrupt`, for what the last requests have started. */
+  async removeAll(): Promise<void> {
+    await this.#removeGroups();
+    this.#tasks.clear();
+  }
+
+  /** Freezes every task but one, until `thaw`. A task that starts later runs. */
+  freeze(except: number): Promise<void> {
+    return this.#forEachOther(except, freeze);
+  }
+
+  thaw(except: number): Promise<void> {
+    return this.#forEachOther(except, (_pid, folders) => thaw(folders));
+  }
+
+  /** Also shares the memory out anew, and ranks the tasks for the OOM killer. */
+  usage(): TaskUsage[] {
+    this.limits.share();
+    const usages = new Map(this.all.map((task) => [task, task.usage()]));
+    this.#oomScores.update(usages, this.limits.memoryMiB * MIB);
+    return [...usages.values()];
+  }
+
+  async pin(task: Task): Promise<void> {
+    const cpus = usableCpus(this.slice.spec.tuning?.cpus);
+    // It fails for a process that has exited meanwhile.
+    for (const pid of task.group.pids()) await pin(pid, cpus).catch(() => {});
+  }
+
+  /** Rejects only when all of the work has ended. */
+  async #forEachOther(
+    except: number,
+    work: (pid: number, folders: string[]) => Promise<void>,
+  ): Promise<void> {
+    const { node, signal } = this.slice;
+    const semaphore = new Semaphore(MAX_CONCURRENT_FREEZES);
+    const all = [...this.#tasks.keys()]
+      .filter((pid) => pid !== except)
+      .map((pid) => semaphore.run(() => work(pid, node.hierarchies.foldersOf(this.#groupPath(pid))), signal));
+    await Promise.allSettled(all);
+    await Promise.all(all);
+  }
+
+  #requireRoom({ slot }: TaskIdentity): void {
+    if (this.#tasks.size >= MAX_TASKS) {
+      throw new DrvsError('InsufficientResources', `this slice already has ${MAX_TASKS} tasks`);
+    }
+    const other = this.all.find(({ identity }) => identity.slot === slot);
+    if (other) throw new DrvsError('StateConflict', `slot ${slot} belongs to task ${other.identity.pid}`);
+  }
+
+  #add(identity: TaskIdentity): Task {
+    const task = new Task(identity, this.slice.group(TASKS_GROUP, String(identity.pid)), this.slice.folder);
+    this.#tasks.set(identity.pid, task);
+    return task;
+  }
+
+  async #remove(pid: number): Promise<TaskUsage | null> {
+    const task = this.#tasks.get(pid);
+    const usage = task?.usage() ?? null;
+    if (task) await this.#destroy(task);
+    this.limits.shareSoon();
+    await removeUntrusted(join(this.slice.folder.link, String(pid)));
+    return usage;
+  }
+
+  /** Does what `runc delete` would, also for a container that runc had only begun. */
+  async #destroy(task: Task): Promise<void> {
+    const { node, network, folder } = this.slice;
+    const { pid, slot } = task.identity;
+    this.beforeDestroy(task);
+    await node.hierarchies.remove(...this.#groupPath(pid));
+    await network.removeTask(slot);
+    await removeRuncState(folder.runc, task.id);
+    rmSync(task.bundle, { recursive: true, force: true });
+    this.#tasks.delete(pid);
+  }
+
+  #removeGroups(): Promise<void> {
+    return this.slice.node.hierarchies.remove(...this.slice.groupPath(TASKS_GROUP));
+  }
+
+  #groupPath(pid: number): string[] {
+    return this.slice.groupPath(TASKS_GROUP, String(pid));
+  }
+}

@@ -1,0 +1,88 @@
+/**
+ * One `linux` DRVM on this node, as the agent sees it.
+ *
+ *     closed ──open (a supervisor's first request)──▶ open ──close (its supervisor has ended)──▶ closed
+ *
+ * The state is in the kernel and in the slice's folder, so a restarted agent adopts it.
+ */
+import type { ContainerSpec, GivenDevice, RpcHandler } from '@drvs/contracts';
+import type { HostSlice } from '../../driver/host.js';
+import type { Cgroup } from '../../host/cgroups/cgroup-tree.js';
+import type { NetworkStatus } from '../../host/network/slice-network.js';
+import { CheckpointHost } from './checkpoint/checkpoint-host.js';
+import { Checkpoints } from './checkpoint/checkpoints.js';
+import { fetchSources, type LinuxNode } from './node.js';
+import { linuxServices } from './services.js';
+import { SliceResources } from './slice-resources.js';
+import { SliceTasks } from './slice-tasks.js';
+import { hostUid, poolClaimOf, taskMemoryMiB } from './spec.js';
+
+export class LinuxSlice implements HostSlice {
+  readonly isolation = 'tasks in runc containers with user namespaces and seccomp';
+  readonly resources: SliceResources;
+  readonly processGroup: Cgroup;
+  readonly services: Record<string, RpcHandler>;
+  readonly #tasks: SliceTasks;
+  readonly #checkpoints: Checkpoints;
+
+  constructor(
+    drvmId: string,
+    private readonly node: LinuxNode,
+  ) {
+    const resources = new SliceResources(drvmId, node, () => this.#tasks.groups());
+    this.resources = resources;
+    this.processGroup = resources.group('supervisor');
+    this.#tasks = new SliceTasks(resources, (task) => this.#checkpoints.killSteps(task));
+    this.#checkpoints = new Checkpoints(new CheckpointHost(resources, this.#tasks));
+    this.services = linuxServices({ resources, tasks: this.#tasks, checkpoints: this.#checkpoints });
+  }
+
+  async prepare(spec: ContainerSpec): Promise<void> {
+    await fetchSources(this.node, spec);
+  }
+
+  async reset(spec: ContainerSpec): Promise<void> {
+    await this.close();
+    this.resources.reset(spec);
+  }
+
+  async adopt(spec: ContainerSpec): Promise<void> {
+    this.#tasks.limits.assume(taskMemoryMiB(spec));
+    await this.resources.adopt(spec, () => this.#tasks.adopt());
+  }
+
+  uidOf(spec: ContainerSpec): number {
+    return hostUid(spec);
+  }
+
+  limit(spec: ContainerSpec): void {
+    this.#tasks.limits.set(taskMemoryMiB(spec));
+  }
+
+  async update(spec: ContainerSpec, devices: readonly GivenDevice[]): Promise<void> {
+    const mustPin = this.resources.isPinned || Boolean(spec.tuning?.cpus);
+    await this.resources.update(spec, devices, async () => {
+      if (mustPin) for (const task of this.#tasks.all) await this.#tasks.pin(task);
+    });
+    void this.node.pool.setLimit(poolClaimOf(spec));
+  }
+
+  describeLimits(): string[] {
+    return this.node.pool.describeLimit(this.resources.drvmId);
+  }
+
+  get guestMemoryBytes(): number {
+    return this.#tasks.limits.usedBytes;
+  }
+
+  networkStatus(): NetworkStatus {
+    return this.resources.network.status();
+  }
+
+  close(): Promise<void> {
+    return this.resources.close({
+      interrupt: () => Promise.all([this.#tasks.interrupt(), this.#checkpoints.removeAll()]),
+      removeAll: () => this.#tasks.removeAll(),
+    });
+  }
+}

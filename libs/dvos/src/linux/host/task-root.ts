@@ -1,0 +1,143 @@
+/** The generated part of a task's root: mount points and /etc. With the host's /usr it is the whole `host` image. */
+import {
+  chmodSync,
+  existsSync,
+  lstatSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  readlinkSync,
+  realpathSync,
+  rmSync,
+  statSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs';
+import { dirname, join } from 'node:path';
+import { setImmediate as yieldToEvents } from 'node:timers/promises';
+import { TASK_UID } from '@drvs/contracts';
+import { RESOLV_CONF } from '../../host/network/slice-network.js';
+import { hostMounts } from './mounts.js';
+
+/** All that tasks see of /sys. MPI and numerical libraries read it. */
+export const CPU_TOPOLOGY = '/sys/devices/system/cpu';
+const FOLDERS = ['.drvs/bin', '.drvs/link', 'dev', 'etc/drvs', 'home', 'proc', 'tmp', 'var', CPU_TOPOLOGY];
+/** Links into /usr on most hosts. */
+export const PROGRAM_FOLDERS = ['/usr', '/bin', '/sbin', '/lib', '/lib32', '/lib64', '/libx32'];
+
+/** What programs in /usr need of /etc. Not listed: whatever may hold a credential, such as pip.conf, npmrc and gitconfig. */
+const HOST_ETC = [
+  'alternatives ld\\.so\\.(cache|conf|conf\\.d) (os|debian|redhat)[-_](release|version)',
+  'localtime timezone locale\\.alias mime\\.types magic protocols services papersize',
+  'inputrc terminfo vim vimrc nanorc emacs groff manpath\\.config fonts texmf',
+  'R openmpi.* python[\\d.]* perl java-\\d+-openjdk octave.*',
+].flatMap((group) => group.split(' ').map((name) => new RegExp(`^${name}$`)));
+const HOST_CERTIFICATES = [
+  'ssl/certs',
+  'ssl/cert.pem',
+  'ssl/openssl.cnf',
+  'pki/tls/certs',
+  'pki/ca-trust/extracted',
+  'crypto-policies',
+];
+/** Readable by all in some packages, and meant for secrets. */
+const NEVER_COPIED = /password|\.key$|^Renviron\.site$/;
+const MAX_FILE_BYTES = 8 * 1_048_576;
+
+const ACCOUNTS = {
+  passwd: [
+    'root:x:0:0:root:/root:/bin/sh',
+    `user:x:${TASK_UID}:${TASK_UID}::/home:/bin/bash`,
+    'nobody:x:65534:65534::/nonexistent:/bin/false',
+  ],
+  group: ['root:x:0:', 'tty:x:5:', `user:x:${TASK_UID}:`, 'nogroup:x:65534:'],
+};
+
+const HOST_SETTINGS = {
+  'nsswitch.conf': 'passwd: files\ngroup: files\nhosts: files dns\n',
+  profile: "PS1='\\u@\\h:\\w\\$ '\n",
+  'bash.bashrc': "PS1='\\u@\\h:\\w\\$ '\n",
+};
+
+/** The host's folders that make up the `host` image, parents first. */
+export function hostImageFolders(): string[] {
+  const folders = PROGRAM_FOLDERS.filter((path) => lstatSync(path, { throwIfNoEntry: false })?.isDirectory());
+  // Such as a /usr/local from a file server. Container engines also mount single files there.
+  const mounted = hostMounts()
+    .map(({ path }) => path)
+    .filter((path) => path.startsWith('/usr/') && statSync(path, { throwIfNoEntry: false })?.isDirectory());
+  return [...new Set([...folders, ...mounted])].sort();
+}
+
+/** @param image the root that this one will lie on; null for the `host` image */
+export async function generateRoot(root: string, image: string | null): Promise<void> {
+  rmSync(root, { recursive: true, force: true });
+  for (const path of FOLDERS) makePublicFolder(join(root, path));
+  const etc = (name: string, content: string) => writeReadable(join(root, 'etc', name), content);
+  etc('hosts', '');
+  etc('resolv.conf', RESOLV_CONF);
+  etc('passwd', accounts('passwd', image));
+  etc('group', accounts('group', image));
+  symlinkSync('../tmp', join(root, 'var/tmp'));
+  if (image === null) return addHostFiles(root);
+  // An image's /etc/profile usually resets PATH.
+  makePublicFolder(join(root, 'etc/profile.d'));
+  etc('profile.d/drvs.sh', 'PATH=/.drvs/bin:$PATH\n');
+}
+
+async function addHostFiles(root: string): Promise<void> {
+  for (const [name, content] of Object.entries(HOST_SETTINGS))
+    writeReadable(join(root, 'etc', name), content);
+  symlinkSync('../proc/self/mounts', join(root, 'etc/mtab'));
+  for (const path of PROGRAM_FOLDERS.filter((folder) => existsSync(folder))) {
+    if (lstatSync(path).isSymbolicLink()) symlinkSync(realpathSync(path), join(root, path));
+    else makePublicFolder(join(root, path));
+  }
+  const names = readdirSync('/etc').filter((name) => HOST_ETC.some((pattern) => pattern.test(name)));
+  for (const name of [...names, ...HOST_CERTIFICATES]) {
+    copyPublic(join('/etc', name), join(root, 'etc', name));
+    await yieldToEvents();
+  }
+}
+
+/** Copies what every user of the host may read. Links are copied, not followed. */
+export function copyPublic(source: string, target: string): void {
+  const stat = lstatSync(source, { throwIfNoEntry: false });
+  if (stat === undefined || (stat.mode & 0o004) === 0) return;
+  makePublicFolder(dirname(target));
+  if (stat.isSymbolicLink()) symlinkSync(readlinkSync(source), target);
+  else if (stat.isFile() && stat.size <= MAX_FILE_BYTES) writeReadable(target, readFileSync(source));
+  else if (stat.isDirectory() && (stat.mode & 0o001) !== 0) {
+    makePublicFolder(target);
+    for (const name of readdirSync(source)) {
+      if (!NEVER_COPIED.test(name)) copyPublic(join(source, name), join(target, name));
+    }
+  }
+}
+
+function makePublicFolder(path: string): void {
+  if (existsSync(path)) return;
+  makePublicFolder(dirname(path));
+  mkdirSync(path);
+  chmodSync(path, 0o755);
+}
+
+export function writeReadable(path: string, content: string | Uint8Array): void {
+  writeFileSync(path, content);
+  chmodSync(path, 0o644);
+}
+
+/** Ours, and those of the image with other names and numbers. A link in the image could lead to the host's, so none is followed. */
+function accounts(file: keyof typeof ACCOUNTS, image: string | null): string {
+  const ours = ACCOUNTS[file];
+  const lines = [...ours];
+  if (image !== null && lstatSync(join(image, 'etc'), { throwIfNoEntry: false })?.isDirectory()) {
+    const path = join(image, 'etc', file);
+    const stat = lstatSync(path, { throwIfNoEntry: false });
+    const theirs =
+      stat?.isFile() && stat.size <= MAX_FILE_BYTES ? readFileSync(path, 'utf8').split('\n') : [];
+    const shares = (a: string, b: string) => [0, 2].some((at) => a.split(':')[at] === b.split(':')[at]);
+    for (const line of theirs) if (line !== '' && !ours.some((own) => shares(own, line))) lines.push(line);
+  }
+  return `${lines.join('\n')}\n`;
+}

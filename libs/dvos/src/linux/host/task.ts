@@ -1,0 +1,57 @@
+import { existsSync, readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import type { TaskIdentity, TaskUsage } from '@drvs/contracts';
+import type { Cgroup } from '../../host/cgroups/cgroup-tree.js';
+import { type RuncOptions, runc } from './runc.js';
+import type { SliceFolder } from './slice-folder.js';
+
+/** One task's container on this node. It has no state of its own, so the next agent finds it as it is. */
+export class Task {
+  /** runc's name for it. */
+  readonly id: string;
+  readonly bundle: string;
+  /** runc writes it once the task is started or restored. */
+  readonly pidFile: string;
+  readonly linkFolder: string;
+
+  constructor(
+    readonly identity: TaskIdentity,
+    readonly group: Cgroup,
+    private readonly folder: SliceFolder,
+  ) {
+    this.id = `task-${identity.pid}`;
+    this.bundle = join(folder.tasks, String(identity.pid));
+    this.pidFile = join(this.bundle, 'init.pid');
+    this.linkFolder = join(folder.link, String(identity.pid));
+  }
+
+  get wasStarted(): boolean {
+    return existsSync(this.pidFile);
+  }
+
+  /** Where it has attached folders, image files or FIFOs mounted. Other nodes lack them, so it cannot migrate. */
+  get devices(): string[] {
+    const { mounts } = JSON.parse(readFileSync(join(this.bundle, 'config.json'), 'utf8'));
+    return (mounts as { destination: string }[])
+      .map(({ destination }) => destination)
+      .filter((destination) => destination.startsWith('/dev/host/'));
+  }
+
+  usage(): TaskUsage {
+    const { cpuMs, memoryKills } = this.group.usage();
+    const processes = this.group.pids().length;
+    return {
+      pid: this.identity.pid,
+      isRunning: processes > 0,
+      cpuMs: cpuMs ?? 0,
+      memoryBytes: this.group.memoryBytes(),
+      processes,
+      memoryKills,
+      refusedForks: this.group.refusedForks(),
+    };
+  }
+
+  runc(args: readonly string[], options?: RuncOptions): Promise<void> {
+    return runc({ root: this.folder.runc, log: join(this.bundle, 'runc.log') }, args, options);
+  }
+}
