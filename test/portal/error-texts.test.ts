@@ -19,7 +19,9 @@ describe('Errors in Spanish', () => {
   const inSource = errorTexts();
 
   it('have a title for each code', () => {
-    expect(Object.keys(read('messages/es.json').said.errors).sort()).toEqual(Object.keys(ERROR_CODES).sort());
+    expect(Object.keys(read('messages/es.json').apiTexts.errors).sort()).toEqual(
+      Object.keys(ERROR_CODES).sort(),
+    );
   });
 
   it('have a translation of each message and hint in the source, and of no other', () => {

@@ -9,8 +9,8 @@ import { planOperation } from '../support/operation-steps.js';
 
 const root = join(import.meta.dirname, '../..');
 const read = (path: string): string => readFileSync(join(root, path), 'utf8');
-const { said } = JSON.parse(read('apps/portal/src/messages/es.json')) as {
-  said: {
+const { apiTexts } = JSON.parse(read('apps/portal/src/messages/es.json')) as {
+  apiTexts: {
     events: Record<string, Record<string, string>>;
     reasons: Record<string, string>;
     phrases: { en: string }[];
@@ -29,16 +29,16 @@ describe('Events in other languages than English', () => {
     expect(writers.sort()).toEqual(['platform/events/record-event.ts']);
   });
 
-  it.each(Object.keys(EVENT_DATA) as EventKind[])('%s has its words, of what it tells', (kind) => {
+  it.each(Object.keys(EVENT_DATA) as EventKind[])('%s has a translation that uses only its data', (kind) => {
     const [group = '', name = ''] = kind.split(/\.(.*)/);
-    const message = said.events[group]?.[name];
+    const message = apiTexts.events[group]?.[name];
     expect(message).toBeDefined();
     const known = ['tenant', 'drvm', 'node', ...EVENT_DATA[kind]];
     expect(placeholders(message ?? '').filter((each) => !known.includes(each))).toEqual([]);
   });
 
   it('has no words for kinds that there are not', () => {
-    const worded = Object.entries(said.events).flatMap(([group, names]) =>
+    const worded = Object.entries(apiTexts.events).flatMap(([group, names]) =>
       Object.keys(names).map((name) => `${group}.${name}`),
     );
     expect(worded.sort()).toEqual(Object.keys(EVENT_DATA).sort());
@@ -61,12 +61,12 @@ describe('Reasons of planners in other languages than English', () => {
   ])('%s: every %s has its words', (path, name) => {
     const words = wordsOf(path, name);
     expect(words.length).toBeGreaterThan(3);
-    expect(words.filter((word) => !(word in said.reasons))).toEqual([]);
+    expect(words.filter((word) => !(word in apiTexts.reasons))).toEqual([]);
   });
 });
 
 describe('Phrases without a code', () => {
-  const known = said.phrases.map(
+  const known = apiTexts.phrases.map(
     ({ en }) => new RegExp(`^${en.replace(/[().]/g, '\\$&').replace(/\{\d}/g, '.+')}$`),
   );
   const unknown = (phrases: string[]): string[] =>
@@ -108,10 +108,10 @@ describe('The languages of the portal', () => {
       typeof inside === 'string' ? [`${path}${name}`] : keysOf(inside as object, `${path}${name}.`),
     );
 
-  it('have the same messages, but for what the API says in English', () => {
+  it('have the same messages, except the translations of API texts', () => {
     const [en, es] = ['en', 'es'].map((language) =>
       keysOf(JSON.parse(read(`apps/portal/src/messages/${language}.json`)) as object)
-        .filter((key) => !key.startsWith('said.'))
+        .filter((key) => !key.startsWith('apiTexts.'))
         .sort(),
     );
     expect(es).toEqual(en);

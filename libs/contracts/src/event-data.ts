@@ -1,5 +1,5 @@
 /**
- * Every kind of event, and what one tells besides the department, the DRVM and the node that it is about. Its text says
+ * Every kind of event, and its data besides the department, the DRVM and the node that it is about. Its text says
  * the same in English; whoever words it in another language, or acts upon it, reads the kind and these.
  */
 export const EVENT_DATA = {
@@ -135,11 +135,11 @@ export const EVENT_DATA = {
 
 export type EventKind = keyof typeof EVENT_DATA;
 
-type Told<Kind extends EventKind> = Record<(typeof EVENT_DATA)[Kind][number], string | number>;
+type EventData<Kind extends EventKind> = Record<(typeof EVENT_DATA)[Kind][number], string | number>;
 
-/** An event in English, with what its kind has to tell. */
+/** An event in English, with the data of its kind. */
 export type EventWords = {
   [Kind in EventKind]: { kind: Kind; text: string } & ((typeof EVENT_DATA)[Kind] extends readonly []
-    ? { data?: Told<Kind> }
-    : { data: Told<Kind> });
+    ? { data?: EventData<Kind> }
+    : { data: EventData<Kind> });
 }[EventKind];

@@ -13,7 +13,7 @@ export type LocalPowerRequest = z.infer<typeof LocalPowerRequest>;
 
 export const LocalPowerAnswer = z.union([
   z.object({ nodes: z.array(z.object({ name: z.string(), power: z.enum(['on', 'off']) })) }),
-  /** `off` is said only when no process of the agent and none of its containers is left. */
+  /** `off` is reported only when no process of the agent and none of its containers is left. */
   z.object({ power: z.enum(['on', 'off']), detail: z.string() }),
   z.object({ error: z.string() }),
 ]);

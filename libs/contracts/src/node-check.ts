@@ -13,7 +13,7 @@ export const NodeCheckItem = z.object({
 });
 export type NodeCheckItem = z.infer<typeof NodeCheckItem>;
 
-/** What an agent answers to `node.check`. */
+/** An agent's response to `node.check`. */
 export const NodeCheck = z.object({
   /** The node's own time when it was asked. */
   at: z.string(),

@@ -6,7 +6,7 @@ import { parseRequestId } from './request-id.js';
  * (WebSocket), the control socket of a container (Unix socket), and the control lane between containers (TLS link).
  *
  * A frame is `u32 length of header | header (JSON) | body (bytes)`. Bodies carry what JSON should not: programs,
- * files, output, process images. A request may be answered by chunks before its result; chunks are flow-controlled
+ * files, output, process images. A response may have chunks before its result; chunks are flow-controlled
  * (at most WINDOW_BYTES unacknowledged), so that a slow reader slows the writer and nobody's memory fills.
  */
 export interface FramePipe {
@@ -14,7 +14,7 @@ export interface FramePipe {
   send(frame: Uint8Array): void;
   /** As `send`, of a frame in two pieces that stay the caller's: spares the joining of them where they are copied anyway. */
   sendPieces?(head: Uint8Array, body: Uint8Array): void;
-  /** Nobody looks at the bytes of a frame that has arrived any more. */
+  /** Nobody reads the bytes of a frame that has arrived any more. */
   giveBack?(frame: Uint8Array): void;
   /** Called by the pipe's owner for each whole frame that arrives. Set by RpcPeer. */
   onFrame: ((frame: Uint8Array) => void) | null;
@@ -122,7 +122,7 @@ interface RequestUnderWay {
 }
 
 /**
- * One end of a pipe. Handlers may be added at any time; a method without one is answered with `NotFound`.
+ * One end of a pipe. Handlers may be added at any time; a method without one fails with `NotFound`.
  * When the pipe closes, calls under way fail with `NodeUnreachable` and handlers' signals abort.
  */
 export class RpcPeer {

@@ -1,7 +1,7 @@
 'use client';
 import { useTranslations } from 'next-intl';
 
-/** A page that broke: says so plainly and offers the way back, with nothing that could break too. */
+/** The error boundary: shows the error and a way back, with no component that could fail too. */
 export default function PageBroke({ error, reset }: { error: Error; reset: () => void }) {
   const t = useTranslations('errors');
   return (

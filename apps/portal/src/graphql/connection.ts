@@ -44,18 +44,18 @@ export const liveState = {
   },
 };
 
-const RETRY_MS_MAX = 5_000;
+const MAX_RETRY_MS = 5_000;
 /** The API closes the WebSocket with this when the rights with which it was opened are gone. */
 const SESSION_ENDED_CODE = 4401;
 const NOT_SIGNED_IN = 'NotAuthenticated';
 /** A proxy that keeps cookies from WebSockets would otherwise have the page ask without end. */
-const AGAIN_MS = 1_000;
-const AGAIN_MS_MAX = 15_000;
+const RESUBSCRIBE_MS = 1_000;
+const MAX_RESUBSCRIBE_MS = 15_000;
 
-/** A connection that was cut without a word is known by the answer that does not come. */
+/** A connection that was dropped silently is detected by a missing response. */
 const PING_EVERY_MS = 5_000;
 const PONG_WITHIN_MS = 5_000;
-/** What has no answer by then has none: the page says so, and what was typed can be sent again. */
+/** A request times out after this: the page shows the error, and what was typed can be sent again. */
 const ANSWER_WITHIN_MS = 60_000;
 
 export const fetchWithin =
@@ -68,18 +68,18 @@ export const fetchWithin =
 type Request = Parameters<Socket['subscribe']>[0];
 type Sink = Parameters<Socket['subscribe']>[1];
 
-/** Whether an error of a subscription may pass: a node that does not answer, the API as it stops. */
+/** Whether an error of a subscription is transient: a node that does not respond, the API as it stops. */
 const mayPass = (error: unknown): boolean =>
   Array.isArray(error) && error.every(({ extensions }) => (extensions?.status ?? 0) >= 500);
 
-/** A subscription that waits while nobody is signed in, or while there is no answer, and then goes on. */
+/** A subscription that waits while nobody is signed in, or while there is no response, and then goes on. */
 function follow(socket: Socket, request: Request, sink: Sink): () => void {
   let stop: () => void = () => undefined;
   let isWaiting = false;
   let failures = 0;
   const wait = () => {
     isWaiting = true;
-    sessionEnd.tell(true);
+    sessionEnd.set(true);
     const forget = sessionEnd.subscribe(() => {
       if (sessionEnd.get()) return;
       forget();
@@ -88,7 +88,7 @@ function follow(socket: Socket, request: Request, sink: Sink): () => void {
     stop = forget;
   };
   const beginAgain = () => {
-    const timer = setTimeout(begin, Math.min(AGAIN_MS_MAX, AGAIN_MS * 2 ** failures++));
+    const timer = setTimeout(begin, Math.min(MAX_RESUBSCRIBE_MS, RESUBSCRIBE_MS * 2 ** failures++));
     stop = () => clearTimeout(timer);
   };
   const begin = () => {
@@ -115,7 +115,7 @@ function follow(socket: Socket, request: Request, sink: Sink): () => void {
   return () => stop();
 }
 
-/** @param known answers that came with the page: what they answer is not asked again at first */
+/** @param known results that came with the page; their queries are not repeated at first */
 export function connect(known: SSRExchange): Client {
   let silence: ReturnType<typeof setTimeout> | undefined;
   const socket = createClient({
@@ -126,7 +126,7 @@ export function connect(known: SSRExchange): Client {
     retryAttempts: Number.POSITIVE_INFINITY,
     retryWait: (attempt) =>
       new Promise((resolve) =>
-        setTimeout(resolve, Math.min(RETRY_MS_MAX, 300 * 2 ** attempt) * (0.7 + Math.random() * 0.6)),
+        setTimeout(resolve, Math.min(MAX_RETRY_MS, 300 * 2 ** attempt) * (0.7 + Math.random() * 0.6)),
       ),
     shouldRetry: () => true,
     on: {
@@ -160,7 +160,7 @@ export function connect(known: SSRExchange): Client {
             ({ extensions }) => extensions.code === NOT_SIGNED_IN && extensions.field !== 'password',
           );
           // A wrong password is no session that has ended.
-          if (isSignedOut && operation.kind !== 'subscription' && csrfToken !== null) sessionEnd.tell(true);
+          if (isSignedOut && operation.kind !== 'subscription' && csrfToken !== null) sessionEnd.set(true);
         },
       }),
       cacheExchange,

@@ -1,5 +1,5 @@
 import type { Client } from '@urql/core';
-import { type Said, said } from '@/parts/errors';
+import { type ApiError, toApiError } from '@/parts/errors';
 import { OperationSubscription } from './operations';
 
 /**
@@ -11,7 +11,7 @@ export function failureOf(
   id: string,
   stateInWords: (state: string) => string,
   signal: AbortSignal,
-): Promise<Said | undefined> {
+): Promise<ApiError | undefined> {
   return new Promise((resolve) => {
     const { unsubscribe } = client
       .subscription(OperationSubscription, { id })
@@ -19,7 +19,7 @@ export function failureOf(
         const operation = data?.operation;
         if (!error && !operation?.endedAt) return;
         queueMicrotask(() => unsubscribe());
-        if (error || !operation || operation.state === 'succeeded') resolve(error && said(error));
+        if (error || !operation || operation.state === 'succeeded') resolve(error && toApiError(error));
         else if (operation.error) resolve({ ...operation.error, requestId: operation.requestId });
         else resolve({ code: operation.state, message: stateInWords(operation.state) });
       });

@@ -4,7 +4,7 @@ import { createContext, type ReactNode, useContext, useState } from 'react';
 import { Provider } from 'urql';
 import { connect } from './connection';
 
-const KnownAnswers = createContext<(answers: SSRData) => void>(() => undefined);
+const PrefetchedData = createContext<(responses: SSRData) => void>(() => undefined);
 
 export function GraphqlProvider({ children }: { children: ReactNode }) {
   const [{ client, known }] = useState(() => {
@@ -12,15 +12,15 @@ export function GraphqlProvider({ children }: { children: ReactNode }) {
     return { client: connect(known), known };
   });
   return (
-    <KnownAnswers.Provider value={known.restoreData}>
+    <PrefetchedData.Provider value={known.restoreData}>
       <Provider value={client}>{children}</Provider>
-    </KnownAnswers.Provider>
+    </PrefetchedData.Provider>
   );
 }
 
-/** Its children find the answers that the page came with (`answersTo`), on the server and in the browser alike. */
-export function Known({ answers, children }: { answers: SSRData; children: ReactNode }) {
-  const remember = useContext(KnownAnswers);
-  useState(() => remember(answers));
+/** Its children find the results that the page came with (`prefetch`), on the server and in the browser alike. */
+export function Prefetched({ responses, children }: { responses: SSRData; children: ReactNode }) {
+  const remember = useContext(PrefetchedData);
+  useState(() => remember(responses));
   return children;
 }

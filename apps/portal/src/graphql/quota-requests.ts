@@ -34,7 +34,7 @@ export const QuotaRequestsQuery = graphql(`
   }
 `);
 
-/** Those that wait for an answer. */
+/** Those that await a decision. */
 export const OpenQuotaRequestsQuery = graphql(`
   query OpenQuotaRequests($first: Int) {
     quotaRequests(first: $first, state: "open") {

@@ -1,10 +1,10 @@
-/** Whether the API has said that the session of this page holds no more: who is signed in is asked to do so again. */
+/** Whether the API has reported that the session has ended; the user is then asked to sign in again. */
 let isEnded = false;
 const listeners = new Set<() => void>();
 
 export const sessionEnd = {
   get: (): boolean => isEnded,
-  tell: (ended: boolean): void => {
+  set: (ended: boolean): void => {
     if (ended === isEnded) return;
     isEnded = ended;
     for (const listener of listeners) listener();

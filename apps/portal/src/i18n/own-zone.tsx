@@ -4,7 +4,7 @@ import { useTimeZone } from 'next-intl';
 import { useEffect } from 'react';
 import { remember, ZONE_COOKIE } from '@/parts/cookies';
 
-/** Times are told as the clock beside the reader has them; the server learns the zone when the first page is there. */
+/** Times are shown in the browser's time zone; the server learns the zone when the first page is there. */
 export function OwnZone() {
   const router = useRouter();
   const shown = useTimeZone();

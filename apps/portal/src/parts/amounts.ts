@@ -4,7 +4,7 @@ export type Metric = 'cpu' | 'memoryMiB' | 'diskGiB';
 
 export const METRICS = ['cpu', 'memoryMiB', 'diskGiB'] as const satisfies readonly Metric[];
 
-/** Memory from here on is told in GiB. */
+/** Memory from here on is shown in GiB. */
 const GIB_FROM_MIB = 10_240;
 
 /** The part of `whole`, 0..1; a whole of nothing has no parts. */

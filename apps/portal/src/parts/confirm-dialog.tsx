@@ -5,7 +5,7 @@ import type { CombinedError } from 'urql';
 import { Dialog } from './dialog';
 import { Refusal } from './refusal';
 
-/** Asks before what cannot be taken back. Why it was refused is told here, too. */
+/** Confirms an irreversible action, and shows the error if it is rejected. */
 export function ConfirmDialog({
   title,
   what,
@@ -28,10 +28,10 @@ export function ConfirmDialog({
   const [error, setError] = useState<CombinedError>();
   const confirm = async () => {
     setUnderWay(true);
-    const answer = await act();
+    const response = await act();
     setUnderWay(false);
-    setError(answer.error);
-    if (!answer.error) onDone();
+    setError(response.error);
+    if (!response.error) onDone();
   };
   return (
     <Dialog title={title} onClose={onClose}>

@@ -1,7 +1,7 @@
 import { Button, Paper, Stack, Text, Title } from '@mantine/core';
 import Link from '@/parts/link';
 
-/** Nothing to show: says so, and what to do about it. */
+/** An empty state, with a hint on what to do. */
 export function Empty({
   title,
   hint,

@@ -1,8 +1,8 @@
 import type { CombinedError } from 'urql';
 import type { Locale } from '@/i18n/locales';
 
-/** What the API says of a failure: a stable code, what happened, what to do. */
-export interface Said {
+/** An error from the API: a stable code, what happened, what to do. */
+export interface ApiError {
   code: string;
   message: string;
   hint?: string | null;
@@ -12,8 +12,8 @@ export interface Said {
   requestId?: string | null;
 }
 
-/** Told by notices, too, which no component renders: hence in the language that the page says it has. */
-const AWAY: Record<Locale, Omit<Said, 'code'>> = {
+/** Also shown in notifications, outside any component; hence the language is read from the document. */
+const AWAY: Record<Locale, Omit<ApiError, 'code'>> = {
   en: {
     message: 'The API is not responding',
     hint: 'DRVMs keep running without it. Check it with ./drvs status, or try again in a moment.',
@@ -24,13 +24,13 @@ const AWAY: Record<Locale, Omit<Said, 'code'>> = {
   },
 };
 
-export const errorCode = (error: CombinedError): string => said(error).code;
+export const errorCode = (error: CombinedError): string => toApiError(error).code;
 
-export function said(error: CombinedError | Said): Said {
+export function toApiError(error: CombinedError | ApiError): ApiError {
   if (!('graphQLErrors' in error)) return error;
   const first = error.graphQLErrors[0];
   if (first) {
-    const { code, hint, field, details } = first.extensions as Partial<Said>;
+    const { code, hint, field, details } = first.extensions as Partial<ApiError>;
     const requestId = (error.response as Partial<Response> | undefined)?.headers?.get('x-request-id');
     return { code: code ?? 'Internal', message: first.message, hint, field, details, requestId };
   }

@@ -11,7 +11,7 @@ export interface Mark {
 }
 
 const HEIGHT = 190;
-const WIDTH_MIN = 200;
+const MIN_WIDTH_PX = 200;
 /** Between two times on the axis, so that `12:30 PM` does not touch the next one. */
 const TIME_WIDTH = 76;
 /** Colours that stay apart for every kind of colour vision, each with a dash of its own. */
@@ -28,7 +28,7 @@ export function lineOf(position: number): { stroke: string; strokeDasharray?: st
   return dash.length === 0 ? { stroke } : { stroke, strokeDasharray: dash.join(' ') };
 }
 
-/** Lines over time on a canvas; to who cannot see it, its label says where they are now. */
+/** Lines over time on a canvas; for screen readers, its label gives the current values. */
 export function HistoryChart({
   label,
   times,
@@ -81,7 +81,7 @@ export function HistoryChart({
     };
     const made = new UPlot(
       {
-        width: Math.max(WIDTH_MIN, element.clientWidth),
+        width: Math.max(MIN_WIDTH_PX, element.clientWidth),
         height: HEIGHT,
         legend: { show: false },
         cursor: { drag: { x: false, y: false } },
@@ -115,7 +115,7 @@ export function HistoryChart({
     );
     chart.current = made;
     const observer = new ResizeObserver(() =>
-      made.setSize({ width: Math.max(WIDTH_MIN, element.clientWidth), height: HEIGHT }),
+      made.setSize({ width: Math.max(MIN_WIDTH_PX, element.clientWidth), height: HEIGHT }),
     );
     observer.observe(element);
     return () => {

@@ -10,12 +10,12 @@ import { errorCode } from './errors';
 import { HistoryChart, lineOf, type Mark } from './history-chart';
 import { Section } from './section';
 import { Table } from './table';
-import { useAsked } from './use-asked';
+import { usePolledQuery } from './use-polled-query';
 
 type Series = History['telemetryHistory']['series'];
 const METRICS = ['cpu', 'memoryMiB'] as const;
 /** What little is used does not fill the chart. */
-const SCALE_LEAST = { cpu: 0.1, memoryMiB: 64 };
+const MIN_SCALE = { cpu: 0.1, memoryMiB: 64 };
 /** The API gives 240 steps: an hour. */
 const STEP_SECONDS = 15;
 const REFRESH_MS = 15_000;
@@ -35,7 +35,7 @@ export function HistoryPanel({
   const t = useTranslations('history');
   const tOperation = useTranslations('operation');
   const format = useFormatter();
-  const { data, error, refresh } = useAsked(
+  const { data, error, refresh } = usePolledQuery(
     { query: HistoryQuery, variables: { ...subject, metric: METRICS.join(','), step: STEP_SECONDS } },
     REFRESH_MS,
   );
@@ -129,7 +129,7 @@ function OneMetric({
         rows={rows}
         marks={marks}
         span={span}
-        least={SCALE_LEAST[metric]}
+        least={MIN_SCALE[metric]}
         words={(value) => format.number(value, { maximumFractionDigits: 2 })}
         time={(seconds) => format.dateTime(new Date(seconds * 1_000), { timeStyle: 'short' })}
       />

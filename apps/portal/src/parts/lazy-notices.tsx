@@ -5,7 +5,7 @@ const Notices = dynamic(() => import('@mantine/notifications').then((loaded) => 
   ssr: false,
 });
 
-/** Where what was done, or was not, is told; it comes after the page that tells of nothing yet. */
+/** The notification area; it is loaded after the page. */
 export function LazyNotices() {
   return <Notices position="top-right" />;
 }

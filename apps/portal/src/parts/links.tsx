@@ -1,7 +1,7 @@
 import { Anchor, type AnchorProps } from '@mantine/core';
 import Link from '@/parts/link';
 
-/** Names may be used again after a DRVM is gone; its id says which one is meant. */
+/** Names may be used again after a DRVM is gone; its id is unique. */
 export const drvmHref = (name: string, id?: string): string =>
   `/drvms/${encodeURIComponent(name)}${id === undefined ? '' : `?id=${id}`}`;
 export const nodeHref = (name: string): string => `/nodes/${encodeURIComponent(name)}`;

@@ -3,10 +3,10 @@ import type { CombinedError } from 'urql';
 import type { Locale } from '@/i18n/locales';
 import { useErrorWords } from './use-error-words';
 
-/** No component renders a notice: hence in the language that the page says it has. */
+/** No component renders a notice: hence the language is read from the document. */
 const CLOSE: Record<Locale, string> = { en: 'Close', es: 'Cerrar' };
 
-/** A failed action, said beside what the user was doing; nothing typed is lost. */
+/** A failed action, shown beside what the user was doing; nothing typed is lost. */
 export function notifyFailure(title: string, error: CombinedError): void {
   show({ color: 'red', title, message: <Failure error={error} />, autoClose: 15_000 });
 }
@@ -20,7 +20,7 @@ export function notifyDone(title: string, message = ''): void {
   show({ color: 'teal', title, message, autoClose: 5_000 });
 }
 
-/** The library comes with the first that is told. */
+/** The library is loaded with the first notification. */
 function show(notice: NotificationData): void {
   const closeButtonProps = { 'aria-label': CLOSE[document.documentElement.lang as Locale] };
   void import('@mantine/notifications').then(({ notifications }) =>

@@ -12,7 +12,7 @@ import { notifyFailure } from './notify';
 
 /**
  * What may be done about an operation as it is: one that goes on is cancelled, one that failed taken up again, and one
- * that waits for people is told that the work on a node is done.
+ * that waits for people is notified that the work on a node is done.
  */
 export function OperationActions({
   operation: { id, kind, state, awaits },
@@ -25,7 +25,7 @@ export function OperationActions({
   const viewer = useViewer();
   const [cancelling, cancel] = useMutation(CancelOperationMutation);
   const [retrying, retry] = useMutation(RetryOperationMutation);
-  const [telling, tell] = useMutation(ContinueOperationMutation);
+  const [continuing, proceed] = useMutation(ContinueOperationMutation);
   if (!mayChangeOperations(viewer.role, kind)) return null;
   const settle = async (asked: Promise<{ error?: CombinedError }>, failure: string) => {
     const { error } = await asked;
@@ -40,8 +40,8 @@ export function OperationActions({
             key={node}
             size="compact-xs"
             variant="light"
-            onClick={() => settle(tell({ id, nodes: [node] }), t('continueFailed'))}
-            loading={telling.fetching}
+            onClick={() => settle(proceed({ id, nodes: [node] }), t('continueFailed'))}
+            loading={continuing.fetching}
           >
             {t('continue', { node })}
           </Button>

@@ -6,7 +6,7 @@ import { useSubscription } from 'urql';
 import { OperationSubscription } from '@/graphql/operations';
 import { useAmounts } from './amounts';
 import { ErrorText } from './error-text';
-import { said } from './errors';
+import { toApiError } from './errors';
 import { OperationActions } from './operation-actions';
 import { Refusal } from './refusal';
 import { StateBadge } from './state-badge';
@@ -20,7 +20,7 @@ const STEP_ICONS: Record<string, typeof IconCircleCheck> = {
   failed: IconCircleX,
 };
 
-/** What a migration answers, as the operation's result holds it. */
+/** What a migration returns, as the operation's result holds it. */
 interface Moved {
   from: string;
   to: string;
@@ -44,7 +44,7 @@ export function OperationProgress({ id, onClose }: { id: string; onClose?: () =>
   if (!operation) {
     return (
       <Paper className="card" p="md" radius="md" role="status">
-        <Text size="sm">{error ? <ErrorText error={said(error)} /> : t('waiting')}</Text>
+        <Text size="sm">{error ? <ErrorText error={toApiError(error)} /> : t('waiting')}</Text>
       </Paper>
     );
   }

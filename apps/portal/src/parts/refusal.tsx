@@ -2,10 +2,10 @@ import { Alert, Input } from '@mantine/core';
 import { useId, useLayoutEffect, useRef, useState } from 'react';
 import { createPortal } from 'react-dom';
 import type { CombinedError } from 'urql';
-import { type Said, said } from './errors';
+import { type ApiError, toApiError } from './errors';
 import { useErrorWords } from './use-error-words';
 
-type Failure = CombinedError | Said;
+type Failure = CombinedError | ApiError;
 
 /**
  * Why a request was refused; what was typed stays. If the error names a field, and the enclosing form has a visible
@@ -23,7 +23,7 @@ function Shown({ error, isPreview }: { error: Failure; isPreview: boolean }) {
   const [edited, setEdited] = useState<Failure>();
   const isEdited = edited === error;
   useLayoutEffect(() => {
-    const input = isPreview ? undefined : inputOf(anchor.current?.closest('form'), said(error).field);
+    const input = isPreview ? undefined : inputOf(anchor.current?.closest('form'), toApiError(error).field);
     const found = input?.closest('.mantine-InputWrapper-root') ?? null;
     setWrapper(found);
     if (!input || !found || isEdited) return;

@@ -16,8 +16,8 @@ export function ScrollBox({
   useEffect(() => {
     const element = box.current;
     if (!element) return;
-    const look = () => setWide(element.scrollWidth > element.clientWidth);
-    const observer = new ResizeObserver(look);
+    const check = () => setWide(element.scrollWidth > element.clientWidth);
+    const observer = new ResizeObserver(check);
     observer.observe(element);
     for (const child of element.children) observer.observe(child);
     return () => observer.disconnect();

@@ -7,8 +7,8 @@ import { Awaited } from './awaited';
 import { Refusal } from './refusal';
 import { Table } from './table';
 import { Tag } from './tag';
-import { useAsked } from './use-asked';
 import { useMoment } from './use-moment';
+import { usePolledQuery } from './use-polled-query';
 
 /** In this order, since each browser also names those after it. */
 const BROWSERS = { Edge: /Edg/, Firefox: /Firefox|FxiOS/, Chrome: /Chrome|CriOS/, Safari: /Safari/ };
@@ -31,7 +31,7 @@ function deviceOf(userAgent: string): string {
 export function SessionList({ user }: { user: string }) {
   const t = useTranslations('sessions');
   const moment = useMoment();
-  const { data, error, refresh } = useAsked({
+  const { data, error, refresh } = usePolledQuery({
     query: SessionsQuery,
     variables: { user },
     requestPolicy: 'network-only',

@@ -4,7 +4,7 @@ const WIDTH = 100;
 const HEIGHT = 24;
 
 /**
- * A curve without axes, for the look of the last while; its words stand beside it.
+ * A curve without axes, for the recent trend; its words stand beside it.
  * @param points `[time, value]` in order, drawn between the times `from` and `to` and the values 0 and `most`
  */
 export function Sparkline({

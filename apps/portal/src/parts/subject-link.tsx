@@ -13,7 +13,7 @@ export function SubjectLink({ subject }: { subject: string }) {
   const [kind, ...names] = subject.split('/');
   const [first, second, third] = names;
   if (first && kind === 'node') return words(<NodeLink name={first} />);
-  // Of an id the beginning is enough to tell it from others.
+  // Of an id the beginning is enough to identify it.
   if (!first || kind !== 'drvm') return words(<span title={subject}>{subject.replace(ID_REST, '…')}</span>);
   if (third === undefined) return words(<DrvmLink name={second ?? first} />);
   return words(

@@ -5,7 +5,7 @@ import { useTranslations } from 'next-intl';
 import type { CombinedError } from 'urql';
 import { useErrorWords } from './use-error-words';
 
-/** An error where its answer would have been: what happened, what to do, and a way to try again. */
+/** An error in place of the data: what happened, what to do, and a way to try again. */
 export function Trouble({ error, onRetry }: { error: CombinedError; onRetry?: () => void }) {
   const t = useTranslations('errors');
   const { code, title, more } = useErrorWords()(error);

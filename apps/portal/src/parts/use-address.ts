@@ -7,7 +7,7 @@ export function useAddress() {
   const search = useSearchParams();
   return {
     written: (name: string): string | null => search.get(name),
-    /** The first of the options is chosen where the address says nothing, or nothing that there is. */
+    /** The first of the options is chosen if the address has no value, or an unknown one. */
     chosen: <T extends string>(name: string, options: readonly [T, ...T[]]): T =>
       options.find((each) => each === search.get(name)) ?? options[0],
     choose: (changes: Record<string, string | null>): void => {

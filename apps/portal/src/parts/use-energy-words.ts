@@ -2,7 +2,7 @@ import { useFormatter } from 'next-intl';
 
 const WH_PER_KWH = 1_000;
 
-/** Power and energy as a person reads them; less than what two digits show is told in Wh. */
+/** Power and energy as a person reads them; less than what two digits show is shown in Wh. */
 export function useEnergyWords() {
   const format = useFormatter();
   const number = (value: number, digits: number) =>

@@ -2,9 +2,9 @@ import { useTranslations } from 'next-intl';
 import type { CombinedError } from 'urql';
 import { useErrorText } from '@/i18n/use-error-text';
 import { type Metric, useAmounts } from './amounts';
-import { type Said, said } from './errors';
+import { type ApiError, toApiError } from './errors';
 
-/** By class of resources, as a refusal tells it: thousandths of a vCPU, MiB, GiB. */
+/** By class of resources, as a refusal reports it: thousandths of a vCPU, MiB, GiB. */
 interface Short {
   class: string;
   requested: number;
@@ -35,9 +35,9 @@ interface ErrorWords {
 const sentence = (text: string): string => (/[.!?`]$/.test(text) ? text : `${text}.`);
 
 /** An error in the reader's language. In English its message is the title; elsewhere, the meaning of its code. */
-export function useErrorWords(): (error: CombinedError | Said) => ErrorWords {
+export function useErrorWords(): (error: CombinedError | ApiError) => ErrorWords {
   const translate = useErrorText();
-  const t = useTranslations('said');
+  const t = useTranslations('apiTexts');
   const general = useTranslations('errors');
   const { amount } = useAmounts();
   const amountOf = (name: string, value: number): string =>
@@ -69,7 +69,7 @@ export function useErrorWords(): (error: CombinedError | Said) => ErrorWords {
       : []),
   ];
 
-  const inWords = ({ code, message, hint, details: known }: Said): ErrorWords => {
+  const inWords = ({ code, message, hint, details: known }: ApiError): ErrorWords => {
     const details = (known ?? {}) as Details;
     const texts = (hint ? [message, hint] : [message]).map(translate);
     // The hint of a failed validation is for programmers, and its message repeats the name of the field.
@@ -86,8 +86,8 @@ export function useErrorWords(): (error: CombinedError | Said) => ErrorWords {
   };
 
   return (error) => {
-    const { requestId: id } = said(error);
-    const words = inWords(said(error));
+    const { requestId: id } = toApiError(error);
+    const words = inWords(toApiError(error));
     return id ? { ...words, more: [...words.more, general('requestId', { id })] } : words;
   };
 }

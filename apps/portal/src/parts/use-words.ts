@@ -2,7 +2,7 @@ import { useTranslations } from 'next-intl';
 import { useAmounts } from './amounts';
 import { useMoment } from './use-moment';
 
-interface Told {
+interface ClusterEvent {
   kind: string;
   text: string;
   /** JSON: the names and figures of the text. */
@@ -14,7 +14,7 @@ interface Told {
 
 /** What stands in a phrase where names do. */
 const NAMES = { 0: '\u{1}', 1: '\u{1}', 2: '\u{1}', 3: '\u{1}' };
-/** By English phrase: what it looks like with names in it. */
+/** By English phrase: its pattern, with names in it. */
 const patterns = new Map<string, RegExp>();
 
 function patternOf(phrase: string): RegExp {
@@ -26,11 +26,11 @@ function patternOf(phrase: string): RegExp {
 }
 
 /**
- * What the API says in English, in the reader's language: by its code, with the data that it gives beside. The messages
- * `said` hold the words; English has none there, and what has none is told as the API says it.
+ * The API's English texts in the reader's language: by its code, with the data that it gives beside. The messages
+ * `apiTexts` hold the translations; English has none, and a text without one is shown as it came.
  */
 export function useWords() {
-  const t = useTranslations('said');
+  const t = useTranslations('apiTexts');
   const tKinds = useTranslations('operation.kinds');
   const { bytes, duration } = useAmounts();
   const moment = useMoment();
@@ -48,7 +48,7 @@ export function useWords() {
     operation: (kind: string) => (tKinds.has(kind) ? tKinds(kind) : kind),
   };
 
-  const event = ({ kind, text, data, tenant, drvm, node }: Told): string => {
+  const event = ({ kind, text, data, tenant, drvm, node }: ClusterEvent): string => {
     const key = `events.${kind}`;
     if (!t.has(key)) return text;
     const values: Record<string, string | number | null | undefined> = { tenant, drvm, node };
@@ -57,7 +57,7 @@ export function useWords() {
     // A message is in pieces since it was built: words, and lists that begin with the name of a value.
     const pieces = [t.raw(key)].flat().filter(Array.isArray) as string[][];
     const wanted = pieces.map(([name]) => values[name ?? '']);
-    // One that was told before its kind had these data.
+    // One that was recorded before its kind had these data.
     if (wanted.some((value) => value === null || value === undefined)) return text;
     return t(key, values as Record<string, string | number>);
   };
@@ -72,7 +72,7 @@ export function useWords() {
       }
       return null;
     };
-    // A DRVM tells of each of its containers.
+    // A DRVM's detail lists its containers.
     const parts = () => english.split('; ').map((part) => known(part) ?? part);
     return known(english) ?? parts().join('; ');
   };

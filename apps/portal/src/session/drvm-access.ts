@@ -1,5 +1,5 @@
 import { SharingQuery } from '@/graphql/sharing';
-import { useAsked } from '@/parts/use-asked';
+import { usePolledQuery } from '@/parts/use-polled-query';
 import { mayManageDrvms, mayRunPrograms, useViewer } from './session';
 
 const REFRESH_MS = 10_000;
@@ -13,7 +13,7 @@ export const allows = (access: string, needed: Level): boolean =>
 export function useDrvmAccess(drvm: string): string {
   const { role } = useViewer();
   const isAdmin = mayManageDrvms(role);
-  const { data } = useAsked({ query: SharingQuery, variables: { drvm }, pause: isAdmin }, REFRESH_MS);
+  const { data } = usePolledQuery({ query: SharingQuery, variables: { drvm }, pause: isAdmin }, REFRESH_MS);
   if (isAdmin) return 'admin';
   return data?.sharing.access ?? (mayRunPrograms(role) ? 'use' : 'view');
 }

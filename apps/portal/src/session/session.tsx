@@ -9,7 +9,7 @@ import { MeQuery } from '@/graphql/session';
 import { sessionEnd } from '@/graphql/session-end';
 import { errorCode } from '@/parts/errors';
 import { Trouble } from '@/parts/trouble';
-import { useAsked } from '@/parts/use-asked';
+import { usePolledQuery } from '@/parts/use-polled-query';
 
 const SignInAgain = dynamic(() => import('./sign-in-again').then((loaded) => loaded.SignInAgain), {
   ssr: false,
@@ -30,11 +30,11 @@ export type Rights = Pick<Me['me'], 'role' | 'tenant'>;
 
 /** Supra-administrators and tenant administrators may create and delete DRVMs. */
 export const mayManageDrvms = (role: string): boolean => role === 'supra-admin' || role === 'tenant-admin';
-/** How nodes are switched and what the planners go by is for those who answer for the whole cluster. */
+/** Power settings and the planners' policy are for cluster-wide accounts. */
 export const seesPower = ({ tenant }: Rights): boolean => !tenant;
 /** What was used is accounted to departments; members see only what they have now. */
 export const seesUsage = (role: string): boolean => role !== 'member';
-/** Who did what is for those who answer for a department, or look after it. */
+/** The audit log is for administrators and auditors. */
 export const seesAudit = (role: string): boolean => role !== 'member';
 /** Members see to their own programs: the API knows who asked for the rest. */
 export const mayChangeOperations = (role: string, kind: string): boolean =>
@@ -53,7 +53,7 @@ const rightsOf = ({ id, role, tenant }: Me['me']): string => [id, role, tenant].
 export function SessionGate({ children }: { children: ReactNode }) {
   const router = useRouter();
   const path = usePathname();
-  const { data, error, fetching, refresh: again } = useAsked({ query: MeQuery }, RIGHTS_EVERY_MS);
+  const { data, error, fetching, refresh: again } = usePolledQuery({ query: MeQuery }, RIGHTS_EVERY_MS);
   const [viewer, setViewer] = useState<Me['me'] | null>(data?.me ?? null);
   const isEnded = useSyncExternalStore(sessionEnd.subscribe, sessionEnd.get, () => false);
   const isSignedOut = error !== undefined && errorCode(error) === 'NotAuthenticated';
@@ -69,7 +69,7 @@ export function SessionGate({ children }: { children: ReactNode }) {
       const isSame = before !== null && before.viewUntil === data.me.viewUntil;
       return isOther || isSame ? before : data.me;
     });
-    sessionEnd.tell(false);
+    sessionEnd.set(false);
   }, [data]);
   useEffect(() => {
     if (isEnded) again();

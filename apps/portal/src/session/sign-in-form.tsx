@@ -33,12 +33,12 @@ export function SignInForm({
   const [code, setCode] = useState('');
   const [{ error, fetching }, login] = useMutation(LoginMutation);
   const submit = async () => {
-    const answer = await login({ name, password, code: step === 'code' ? code : null });
-    const failure = answer.error && errorCode(answer.error);
+    const response = await login({ name, password, code: step === 'code' ? code : null });
+    const failure = response.error && errorCode(response.error);
     if (failure === 'CodeRequired') setAsked({ name, step: 'code' });
     if (failure === 'TotpSetupRequired') setAsked({ name, step: 'setup' });
-    if (!answer.data) return;
-    setCsrfToken(answer.data.login.csrfToken ?? null);
+    if (!response.data) return;
+    setCsrfToken(response.data.login.csrfToken ?? null);
     onDone();
   };
   if (step === 'setup')
@@ -64,7 +64,7 @@ export function SignInForm({
 function SignInRefusal({ error }: { error: CombinedError | undefined }) {
   const t = useTranslations('login');
   const code = error && errorCode(error);
-  // These are answered by the next step.
+  // The next step handles these.
   if (code === 'CodeRequired' || code === 'TotpSetupRequired') return null;
   if (code !== 'NotAuthenticated') return <Refusal error={error} />;
   return (

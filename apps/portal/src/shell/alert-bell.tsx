@@ -4,15 +4,18 @@ import { IconBell } from '@tabler/icons-react';
 import { useTranslations } from 'next-intl';
 import { FiringAlertsQuery } from '@/graphql/alerts';
 import Link from '@/parts/link';
-import { useAsked } from '@/parts/use-asked';
+import { usePolledQuery } from '@/parts/use-polled-query';
 
-const COUNTED_MAX = 99;
+const MAX_COUNTED = 99;
 const REFRESH_MS = 15_000;
 
 /** How many alerts fire that nobody has silenced. */
 export function AlertBell() {
   const t = useTranslations('alerts');
-  const { data } = useAsked({ query: FiringAlertsQuery, variables: { first: COUNTED_MAX } }, REFRESH_MS);
+  const { data } = usePolledQuery(
+    { query: FiringAlertsQuery, variables: { first: MAX_COUNTED } },
+    REFRESH_MS,
+  );
   const now = Date.now();
   const count = (data?.alerts.nodes ?? []).filter(
     ({ silencedUntil }) => !silencedUntil || new Date(silencedUntil).getTime() <= now,

@@ -4,7 +4,7 @@ import { IconListCheck } from '@tabler/icons-react';
 import dynamic from 'next/dynamic';
 import { useTranslations } from 'next-intl';
 import { GoingOperationsQuery } from '@/graphql/operations';
-import { useAsked } from '@/parts/use-asked';
+import { usePolledQuery } from '@/parts/use-polled-query';
 import { usePopover } from '@/parts/use-popover';
 import classes from './operations-drawer.module.css';
 
@@ -18,7 +18,10 @@ const REFRESH_MS = 5_000;
 export function OperationsDrawer() {
   const t = useTranslations('operations');
   const { isOpen, hide, targetProps, panelProps } = usePopover('dialog');
-  const { data } = useAsked({ query: GoingOperationsQuery, variables: { first: LOOKED_AT } }, REFRESH_MS);
+  const { data } = usePolledQuery(
+    { query: GoingOperationsQuery, variables: { first: LOOKED_AT } },
+    REFRESH_MS,
+  );
   const count = (data?.operations.nodes ?? []).filter(
     ({ state }) => state === 'running' || state === 'queued',
   ).length;

@@ -8,7 +8,7 @@ import Link from '@/parts/link';
 import { OperationActions } from '@/parts/operation-actions';
 import { StateBadge } from '@/parts/state-badge';
 import { SubjectLink } from '@/parts/subject-link';
-import { useAsked } from '@/parts/use-asked';
+import { usePolledQuery } from '@/parts/use-polled-query';
 import classes from './operations-drawer.module.css';
 
 const SHOWN = 8;
@@ -20,7 +20,7 @@ export function OperationsPanel({ onLeave }: { onLeave: () => void }) {
   const tOperation = useTranslations('operation');
   const format = useFormatter();
   const now = useNow({ updateInterval: 10_000 });
-  const { data, error, refresh } = useAsked(
+  const { data, error, refresh } = usePolledQuery(
     { query: OperationsQuery, variables: { first: SHOWN } },
     REFRESH_MS,
   );

@@ -2,15 +2,18 @@
 import { Badge, VisuallyHidden } from '@mantine/core';
 import { useTranslations } from 'next-intl';
 import { OpenQuotaRequestsQuery } from '@/graphql/quota-requests';
-import { useAsked } from '@/parts/use-asked';
+import { usePolledQuery } from '@/parts/use-polled-query';
 
-const COUNTED_MAX = 99;
+const MAX_COUNTED = 99;
 const REFRESH_MS = 30_000;
 
-/** How many departments wait for an answer about their quota. */
+/** How many departments await a decision on their quota. */
 export function WaitingRequests() {
   const t = useTranslations('quotaRequests');
-  const { data } = useAsked({ query: OpenQuotaRequestsQuery, variables: { first: COUNTED_MAX } }, REFRESH_MS);
+  const { data } = usePolledQuery(
+    { query: OpenQuotaRequestsQuery, variables: { first: MAX_COUNTED } },
+    REFRESH_MS,
+  );
   const count = data?.quotaRequests.nodes.length ?? 0;
   if (count === 0) return null;
   return (

@@ -5,7 +5,7 @@ import { formatErrors } from './errors.js';
 const FAULT = 'Int cannot represent non-integer value: 1.5';
 
 describe('errors of GraphQL', () => {
-  it('tell what is wrong in a document, not only that it is', () => {
+  it('name the faults of an invalid document', () => {
     const wrapped = Object.assign(new Error('Graphql validation error'), {
       errors: [new GraphQLError(FAULT)],
     });
@@ -15,7 +15,7 @@ describe('errors of GraphQL', () => {
     expect(response.errors?.[0]?.extensions).toMatchObject({ code: 'InvalidInput', status: 400 });
   });
 
-  it('tell ten faults of a document at most', () => {
+  it('name at most ten faults of a document', () => {
     const errors = Array.from({ length: 50 }, () => new GraphQLError(FAULT));
     const wrapped = Object.assign(new Error('Graphql validation error'), { errors });
     const error = new GraphQLError('Graphql validation error', { originalError: wrapped });

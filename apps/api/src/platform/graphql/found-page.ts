@@ -4,7 +4,7 @@ import { z } from 'zod';
 export const orElse = <Schema extends z.ZodType, const Value>(schema: Schema, value: Value) =>
   schema.nullish().transform((given) => given ?? value);
 
-/** Words to look for, and which of those found are shown: so many are passed over, and at most `firstMax` follow. */
+/** Search words and a page of the matches: an offset, and at most `firstMax` items. */
 export const foundPage = (most: { wordsLength: number; first: number; firstMax: number }) =>
   z.object({
     words: orElse(z.string().max(most.wordsLength), ''),

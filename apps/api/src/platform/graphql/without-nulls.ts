@@ -1,4 +1,4 @@
-/** GraphQL does not tell a value left out from null, REST's schemas do. */
+/** GraphQL does not distinguish an omitted value from null, REST's schemas do. */
 export function withoutNulls(input: object): Record<string, unknown> {
   return Object.fromEntries(
     Object.entries(input).filter(([, value]) => value !== null && value !== undefined),

@@ -10,7 +10,7 @@ const READS = new Set(['GET', 'HEAD', 'OPTIONS']);
 
 /**
  * One line for each request: at `info` for changes and refusals, at `warn` for what failed here, at `debug` for reads. Its id is
- * answered as X-Request-Id, so that a user's report leads to the line. Never the query or the body: they may hold secrets.
+ * returned as X-Request-Id, so that a user's report leads to the line. Never the query or the body: they may hold secrets.
  */
 export function logAccess(fastify: FastifyInstance, log: Logger): void {
   fastify.addHook('onRequest', (request, reply, done) => {

@@ -11,7 +11,7 @@ export const cookiePath = (request: IncomingMessage): string => below.get(reques
 /**
  * DRVS stands below `basePath` of its host, such as /drvs: that is taken off before any route is looked for, of WebSockets
  * too. Some reverse proxies take it off themselves: what comes without it from a proxy that is trusted was asked for below
- * it all the same. The API answers without it as well, for agents and the command line on the same machine; pages are sent
+ * it all the same. The API responds without it as well, for agents and the command line on the same machine; pages are sent
  * to where they are.
  */
 export function serveBelow(fastify: FastifyInstance, basePath: string, trustsProxy: boolean): void {

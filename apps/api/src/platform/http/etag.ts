@@ -25,7 +25,7 @@ export function requireGeneration(object: string, expected: number | null, actua
   });
 }
 
-/** Answers that carry a generation get it as their ETag. */
+/** Responses that carry a generation get it as their ETag. */
 export function sendETags(fastify: FastifyInstance): void {
   fastify.addHook('preSerialization', (_request, reply, payload, done) => {
     const generation = (payload as { generation?: unknown } | null | undefined)?.generation;

@@ -9,7 +9,7 @@ import { Database } from '../database/database.js';
 
 const CHANGES = new Set(['POST', 'PUT', 'PATCH', 'DELETE']);
 const MAX_KEY_LENGTH = 200;
-/** A change that has not answered within this is taken for dead, and the key may be used again. */
+/** A change that has not responded within this is taken for dead, and the key may be used again. */
 const UNDER_WAY_FOR_MS = 120_000;
 const KEPT_HEADERS = ['etag', 'location', 'content-type'] as const;
 
@@ -19,7 +19,7 @@ interface StoredResponse {
 }
 
 /**
- * The same change sent twice with one Idempotency-Key is made once; the second time gets the first answer, with
+ * The same change sent twice with one Idempotency-Key is made once; the second time gets the first response, with
  * `Idempotency-Replayed: true`. Only what succeeded is kept: after an error the key may be used again.
  */
 @Injectable()

@@ -5,7 +5,7 @@ import { requireValidInput } from './valid-input.js';
 export const MAX_PAGE = 500;
 export const DEFAULT_PAGE = 100;
 
-/** Query of every list. A cursor is what the page before answered; it stays good when rows come and go. */
+/** Query of every list. A cursor is what the previous page returned; it stays good when rows come and go. */
 export const PageQuery = z.object({
   limit: z.coerce.number().int().min(1).max(MAX_PAGE).default(DEFAULT_PAGE),
   cursor: z.string().max(400).optional(),

@@ -14,7 +14,7 @@ export async function proxyPortal(app: NestFastifyApplication, portalUrl: string
   await fastify.register(httpProxy, {
     upstream: portalUrl,
     websocket: true,
-    // The portal knows below which path it stands, and says so where it redirects.
+    // The portal knows its base path, and includes it in redirects.
     internalRewriteLocationHeader: false,
     preHandler: async (request) => {
       if (isOwnPath(request.url))

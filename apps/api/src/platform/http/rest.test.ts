@@ -48,7 +48,7 @@ afterAll(async () => {
 });
 
 describe('a change with an Idempotency-Key', () => {
-  it('is made once, however often it is sent, and the answer is the first one', async () => {
+  it('is made once, however often it is sent, and returns the first response', async () => {
     const headers = { 'idempotency-key': 'k1' };
     const first = await api.admin.post<TenantView>('/tenants', { name: 'once' }, headers);
     const again = await api.admin.post<TenantView>('/tenants', { name: 'once' }, headers);
@@ -62,15 +62,15 @@ describe('a change with an Idempotency-Key', () => {
   });
 
   it('is made once when the same request arrives several times at the same moment', async () => {
-    const answers = await Promise.all(
+    const responses = await Promise.all(
       Array.from({ length: 8 }, () =>
         api.admin.post<Problem>('/users', { name: 'twin', role: 'supra-admin' }, { 'idempotency-key': 'k2' }),
       ),
     );
-    const statuses = new Set(answers.map(({ status }) => status));
+    const statuses = new Set(responses.map(({ status }) => status));
     expect([...statuses].every((status) => status === 201 || status === 409)).toBe(true);
     expect(
-      new Set(answers.filter(({ status }) => status === 409).map(({ body }) => body.code)),
+      new Set(responses.filter(({ status }) => status === 409).map(({ body }) => body.code)),
     ).not.toContain('AlreadyExists');
     expect(
       (await api.admin.get<Page<UserView>>('/users')).expect(200).items.filter(({ name }) => name === 'twin'),
@@ -134,10 +134,10 @@ describe('lists', () => {
 
 describe('errors', () => {
   it('are problems with a code, the field, and what to do', async () => {
-    const answer = await api.admin.post<Problem>('/drvms', { name: 'Bad Name', cpu: 1, memoryMiB: 300 });
-    expect(answer.headers.get('content-type')).toContain('application/problem+json');
-    expect(answer.headers.get('x-request-id')).toMatch(/^[0-9a-f-]{36}$/);
-    expect(answer.expect(400)).toMatchObject({
+    const response = await api.admin.post<Problem>('/drvms', { name: 'Bad Name', cpu: 1, memoryMiB: 300 });
+    expect(response.headers.get('content-type')).toContain('application/problem+json');
+    expect(response.headers.get('x-request-id')).toMatch(/^[0-9a-f-]{36}$/);
+    expect(response.expect(400)).toMatchObject({
       type: 'urn:drvs:problem:InvalidInput',
       code: 'InvalidInput',
       field: 'name',
@@ -230,8 +230,8 @@ describe('the audit', () => {
 
 describe('OpenAPI', () => {
   it('describes every resource of REST, from the schemas that parse', async () => {
-    const answer = await fetch(`${api.url}/api/v1/openapi.json`);
-    const document = (await answer.json()) as {
+    const response = await fetch(`${api.url}/api/v1/openapi.json`);
+    const document = (await response.json()) as {
       openapi: string;
       paths: Record<
         string,
@@ -280,11 +280,11 @@ describe('a repeated read', () => {
 
   it('shows the last change to all who ask at once', async () => {
     await api.app.get(Database).unrestricted.drvm.update({ where: { id }, data: { detail: 'changed' } });
-    const answers = await Promise.all(Array.from({ length: 20 }, () => read(api.admin)));
-    for (const answer of answers) expect(answer.expect(200).detail).toBe('changed');
+    const responses = await Promise.all(Array.from({ length: 20 }, () => read(api.admin)));
+    for (const response of responses) expect(response.expect(200).detail).toBe('changed');
   });
 
-  it('is never answered with what has changed since', async () => {
+  it('never returns stale data', async () => {
     const { unrestricted } = api.app.get(Database);
     for (let change = 1; change <= 40; change++) {
       await unrestricted.drvm.update({ where: { id }, data: { detail: `changed ${change}` } });
@@ -293,7 +293,7 @@ describe('a repeated read', () => {
     }
   });
 
-  it('is answered to nobody else, nor to a token that was revoked meanwhile', async () => {
+  it('is returned to nobody else, nor to a token that was revoked meanwhile', async () => {
     const token = { name: 'reader', role: 'auditor' };
     const made = (await api.admin.post<NewTokenView>('/tokens', token)).expect(201);
     const auditor = new ApiClient(api.url, made.token);
@@ -307,7 +307,7 @@ describe('a repeated read', () => {
 });
 
 describe('one origin', () => {
-  it('hands on what is not the API to the portal, and answers unknown paths of the API itself', async () => {
+  it('hands on what is not the API to the portal, and handles unknown paths of the API itself', async () => {
     const page = await fetch(`${api.url}/es/drvms/x?tab=1`);
     expect(await page.text()).toBe(`portal GET /es/drvms/x?tab=1 for ${new URL(api.url).host}`);
     expect(page.headers.get('content-security-policy')).toContain("script-src 'self'");
@@ -335,13 +335,13 @@ describe('one origin', () => {
 
   it('hands on WebSockets too', async () => {
     const socket = new WebSocket(`${api.url.replace('http', 'ws')}/_next/webpack-hmr`);
-    const said = await new Promise((resolve, reject) => {
+    const echo = await new Promise((resolve, reject) => {
       socket.on('open', () => socket.send('hello'));
       socket.on('message', (data) => resolve(String(data)));
       socket.on('error', reject);
     });
     socket.close();
-    expect(said).toBe('echo hello');
+    expect(echo).toBe('echo hello');
   });
 
   it('shows its metrics without names', async () => {

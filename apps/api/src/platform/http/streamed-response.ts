@@ -1,7 +1,7 @@
 import { once } from 'node:events';
 import type { FastifyReply } from 'fastify';
 
-/** An answer whose parts are written as they come, no faster than they are read. Until it has begun, an error can still be told. */
+/** A response that is streamed with backpressure. Until it has begun, an error can still be sent. */
 export class StreamedResponse {
   hasBegun = false;
 
@@ -34,7 +34,7 @@ export class StreamedResponse {
     this.reply.raw.end();
   }
 
-  /** The reader sees that the answer is not whole: the chunked body has no end. */
+  /** The reader sees that the response is incomplete: the chunked body has no end. */
   breakOff(): void {
     this.reply.raw.destroy();
   }

@@ -26,7 +26,7 @@ const usedOf = (slice: Slice, metric: Metric): number =>
 /**
  * The signature of DRVS: nodes down, DRVMs across; a DRVM is a column that crosses many nodes, a node a row that
  * serves many DRVMs. A real table, so that it reads aloud row by row. Fifty nodes and a hundred DRVMs are five thousand
- * cells: each is drawn again only when what it says has changed.
+ * cells: each is drawn again only when its content has changed.
  */
 export const ClusterMap = memo(function ClusterMap({
   nodes,

@@ -49,7 +49,7 @@ export function ClusterScreen({ areStepsAside }: { areStepsAside: boolean }) {
   const [{ words, after }] = useDebouncedValue(search, SEARCH_AFTER_MS);
   const live = useClusterMap({ ...(words && { words }), ...(after > 0 && { after }) });
   const { error, updatedAt } = live;
-  // Drawn in pieces, between which the page answers: a large cluster changes all over every second.
+  // Drawn in pieces, between which the page responds: a large cluster changes all over every second.
   const map = useDeferredValue(live.map);
   const { chosen, choose } = useAddress();
   const metric = chosen('metric', METRICS);

@@ -1,7 +1,7 @@
 'use client';
 import { Anchor, Group, Paper, SimpleGrid, Stack, Text } from '@mantine/core';
 import { useFormatter, useTranslations } from 'next-intl';
-import type { DrvmsQuery as Known } from '@/gen/graphql';
+import type { DrvmsQuery as QueryData } from '@/gen/graphql';
 import { FiringAlertsQuery } from '@/graphql/alerts';
 import { QuotasQuery } from '@/graphql/departments';
 import { DrvmsQuery } from '@/graphql/drvm';
@@ -14,22 +14,22 @@ import { DrvmLink } from '@/parts/links';
 import { Meter } from '@/parts/meter';
 import { Sparkline } from '@/parts/sparkline';
 import { StateBadge } from '@/parts/state-badge';
-import { useAsked } from '@/parts/use-asked';
+import { usePolledQuery } from '@/parts/use-polled-query';
 import { seesUsage, useViewer } from '@/session/session';
 
 const SHOWN = 6;
 const REFRESH_MS = 5_000;
 const HISTORY_MS = 60_000;
 const STEP_SECONDS = 60;
-const COUNTED_MAX = 99;
+const MAX_COUNTED = 99;
 
-/** What a department looks for first: how much of its quota is left, how its DRVMs are, what is wrong, what it used. */
+/** A department's overview: how much of its quota is left, how its DRVMs are, what is wrong, what it used. */
 export function DepartmentHome({ used }: { used: Record<Metric, number> }) {
   const t = useTranslations('departmentHome');
   const tCluster = useTranslations('cluster');
   const viewer = useViewer();
-  const quotas = useAsked({ query: QuotasQuery }, REFRESH_MS).data;
-  const known = useAsked({ query: DrvmsQuery }, REFRESH_MS).data;
+  const quotas = usePolledQuery({ query: QuotasQuery }, REFRESH_MS).data;
+  const known = usePolledQuery({ query: DrvmsQuery }, REFRESH_MS).data;
   const department = quotas?.tenants.nodes.find(({ name }) => name === viewer.tenant);
   const drvms = [...(known?.drvms.nodes ?? [])].sort((a, b) => byName(a.name, b.name));
   return (
@@ -72,10 +72,10 @@ export function DepartmentHome({ used }: { used: Record<Metric, number> }) {
   );
 }
 
-function DrvmCard({ drvm }: { drvm: Known['drvms']['nodes'][number] }) {
+function DrvmCard({ drvm }: { drvm: QueryData['drvms']['nodes'][number] }) {
   const t = useTranslations('departmentHome');
   const { amounts } = useAmounts();
-  const { data } = useAsked(
+  const { data } = usePolledQuery(
     { query: HistoryQuery, variables: { drvm: drvm.id, metric: 'cpu', step: STEP_SECONDS } },
     HISTORY_MS,
   );
@@ -112,7 +112,10 @@ function DrvmCard({ drvm }: { drvm: Known['drvms']['nodes'][number] }) {
 
 function Alerts() {
   const t = useTranslations('alerts');
-  const { data } = useAsked({ query: FiringAlertsQuery, variables: { first: COUNTED_MAX } }, REFRESH_MS);
+  const { data } = usePolledQuery(
+    { query: FiringAlertsQuery, variables: { first: MAX_COUNTED } },
+    REFRESH_MS,
+  );
   return (
     <Anchor component={Link} href="/alerts" size="sm">
       {t('bell', { count: data?.alerts.nodes.length ?? 0 })}
@@ -123,7 +126,7 @@ function Alerts() {
 function Usage() {
   const t = useTranslations('departmentHome');
   const format = useFormatter();
-  const { data } = useAsked({ query: UsageQuery, variables: { by: 'tenant' } }, HISTORY_MS);
+  const { data } = usePolledQuery({ query: UsageQuery, variables: { by: 'tenant' } }, HISTORY_MS);
   const total = data?.usage.total;
   if (!total) return null;
   const number = (value: number) => format.number(value, { maximumFractionDigits: 1 });

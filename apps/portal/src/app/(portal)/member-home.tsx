@@ -12,7 +12,7 @@ import {
 import { useFormatter, useTranslations } from 'next-intl';
 import { useState } from 'react';
 import { useMutation } from 'urql';
-import type { HomeQuery as Known } from '@/gen/graphql';
+import type { HomeQuery as QueryData } from '@/gen/graphql';
 import { StartDrvmMutation } from '@/graphql/drvm';
 import { HomeQuery } from '@/graphql/home';
 import { METRICS, useAmounts } from '@/parts/amounts';
@@ -25,19 +25,19 @@ import { Refusal } from '@/parts/refusal';
 import { ScreenHead } from '@/parts/screen-head';
 import { StateBadge } from '@/parts/state-badge';
 import { Trouble } from '@/parts/trouble';
-import { useAsked } from '@/parts/use-asked';
 import { useDvosKind } from '@/parts/use-dvos-kinds';
+import { usePolledQuery } from '@/parts/use-polled-query';
 import { allows } from '@/session/drvm-access';
 import { CreateOwnDialog } from './create-own-dialog';
 
 const REFRESH_MS = 3_000;
-type Drvm = Known['home']['drvms'][number];
+type Drvm = QueryData['home']['drvms'][number];
 
 /** A member's DRVMs: their own, those shared with them, and those of the whole department. */
 export function MemberHome() {
   const t = useTranslations('home');
   const { amounts } = useAmounts();
-  const { data, error, refresh } = useAsked({ query: HomeQuery }, REFRESH_MS);
+  const { data, error, refresh } = usePolledQuery({ query: HomeQuery }, REFRESH_MS);
   const [isCreating, setCreating] = useState(false);
   useDocumentTitle(`${t('title')} · DRVS`);
 

@@ -1,9 +1,9 @@
 import type { Metadata } from 'next';
 import { cookies } from 'next/headers';
 import { getTranslations } from 'next-intl/server';
-import { answersTo } from '@/graphql/answers';
 import { ClusterMapQuery } from '@/graphql/cluster';
-import { Known } from '@/graphql/provider';
+import { prefetch } from '@/graphql/prefetch';
+import { Prefetched } from '@/graphql/provider';
 import { FIRST_STEPS_COOKIE } from '@/parts/cookies';
 import { StartScreen } from './start-screen';
 
@@ -14,8 +14,8 @@ export async function generateMetadata(): Promise<Metadata> {
 export default async function ClusterPage() {
   const areStepsAside = (await cookies()).has(FIRST_STEPS_COOKIE);
   return (
-    <Known answers={await answersTo(ClusterMapQuery)}>
+    <Prefetched responses={await prefetch(ClusterMapQuery)}>
       <StartScreen areStepsAside={areStepsAside} />
-    </Known>
+    </Prefetched>
   );
 }

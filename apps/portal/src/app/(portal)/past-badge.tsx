@@ -8,7 +8,7 @@ export function useMomentWords() {
   return (at: Date) => format.dateTime(at, { weekday: 'short', hour: 'numeric', minute: '2-digit' });
 }
 
-/** Stands where it says that all is live, when it is not: what is shown is of another time. */
+/** Replaces the live badge while a past time is shown. */
 export function PastBadge({ at }: { at: Date }) {
   const t = useTranslations('past');
   const moment = useMomentWords();

@@ -34,8 +34,8 @@ function momentOf(text: string | null): Date | null {
 }
 
 /**
- * Goes through the last day. What is on the map changes when the answer is there, together with the time that stands
- * beside it: until then it is what it says that it is.
+ * Goes through the last day. What is on the map changes when the response arrives, together with the time that stands
+ * beside it: until then both show the previous time.
  */
 export function TimeSlider({
   words,

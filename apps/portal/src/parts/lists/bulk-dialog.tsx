@@ -5,7 +5,7 @@ import { type ReactNode, useEffect, useRef, useState } from 'react';
 import { type CombinedError, useClient } from 'urql';
 import { failureOf } from '@/graphql/operation-failure';
 import { Dialog } from '../dialog';
-import type { Said } from '../errors';
+import type { ApiError } from '../errors';
 import { DialogButtons, Form } from '../form';
 import { Table } from '../table';
 import { useErrorWords } from '../use-error-words';
@@ -43,7 +43,7 @@ export function BulkDialog<Item extends { id: string; name: string }>({
   // The list behind the dialog goes on changing; the action is for what the user was shown.
   const [items, setItems] = useState(selected);
   const [typed, setTyped] = useState('');
-  const [progress, setProgress] = useState<BulkProgress<Item, CombinedError | Said> | null>(null);
+  const [progress, setProgress] = useState<BulkProgress<Item, CombinedError | ApiError> | null>(null);
   const stop = useRef<AbortController>(null);
   useEffect(() => () => stop.current?.abort(), []);
 
@@ -51,7 +51,7 @@ export function BulkDialog<Item extends { id: string; name: string }>({
     stop.current = new AbortController();
     const { signal } = stop.current;
     setItems(some);
-    void runBulk<Item, CombinedError | Said>(some, {
+    void runBulk<Item, CombinedError | ApiError>(some, {
       begin,
       failureOf: (id) => failureOf(client, id, (state) => tStates(state), signal),
       onProgress: setProgress,

@@ -1,6 +1,6 @@
 import { useEffect, useMemo, useState } from 'react';
 import { type CombinedError, type TypedDocumentNode, useClient } from 'urql';
-import { useAsked } from '../use-asked';
+import { usePolledQuery } from '../use-polled-query';
 
 interface Connection<Item> {
   nodes: Item[];
@@ -21,7 +21,7 @@ export function useAllPages<Data, Item extends { id: string }>(
   const [rest, setRest] = useState<{ pages: Item[][]; error?: CombinedError }>({ pages: [] });
   const [isReading, setReading] = useState(false);
   const pauseMs = everyMs === undefined || isReading ? undefined : everyMs * (1 + rest.pages.length);
-  const { data, error, refresh } = useAsked({ query, variables: {} }, pauseMs);
+  const { data, error, refresh } = usePolledQuery({ query, variables: {} }, pauseMs);
   const hasMore = data !== undefined && listOf(data).pageInfo.hasNextPage;
 
   useEffect(() => {

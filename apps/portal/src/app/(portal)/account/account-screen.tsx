@@ -6,7 +6,7 @@ import { Awaited } from '@/parts/awaited';
 import { ScreenHead } from '@/parts/screen-head';
 import { Section } from '@/parts/section';
 import { SessionList } from '@/parts/session-list';
-import { useAsked } from '@/parts/use-asked';
+import { usePolledQuery } from '@/parts/use-polled-query';
 import { useViewer } from '@/session/session';
 import { CommandLinePanel } from './command-line-panel';
 import { PasswordForm } from './password-form';
@@ -22,7 +22,7 @@ export function AccountScreen() {
   const tSessions = useTranslations('sessions');
   // A view as somebody else cannot read the viewer's own account.
   const isOneself = !viewer.viewUntil;
-  const { data, error, refresh } = useAsked({
+  const { data, error, refresh } = usePolledQuery({
     query: ProfileQuery,
     variables: { name: viewer.name },
     pause: !isOneself,

@@ -5,7 +5,7 @@ import { useSyncExternalStore } from 'react';
 import { FingerprintQuery } from '@/graphql/account';
 import { BASE_PATH } from '@/graphql/addresses';
 import { Section } from '@/parts/section';
-import { useAsked } from '@/parts/use-asked';
+import { usePolledQuery } from '@/parts/use-polled-query';
 
 const PACKAGE = `${BASE_PATH}/api/v1/downloads/drvs-cli.tgz`;
 const never = () => () => {};
@@ -20,7 +20,7 @@ export function CommandLinePanel() {
     () => location.origin,
     () => '…',
   );
-  const fingerprint = useAsked({ query: FingerprintQuery, variables: {} }).data?.authority?.fingerprint;
+  const fingerprint = usePolledQuery({ query: FingerprintQuery, variables: {} }).data?.authority?.fingerprint;
   const lines = `npm install -g ${origin}${PACKAGE}\ndrvs login ${origin}${BASE_PATH}`;
   return (
     <Section title={t('title')}>

@@ -19,8 +19,8 @@ export function PasswordForm() {
   const [next, setNext] = useState('');
   const [{ error, fetching }, change] = useMutation(ChangeUserMutation);
   const submit = async () => {
-    const answer = await change({ name, input: { password: next, currentPassword: present } });
-    if (!answer.error) leaveFor('/login');
+    const response = await change({ name, input: { password: next, currentPassword: present } });
+    if (!response.error) leaveFor('/login');
   };
   const seen = { visibilityToggleButtonProps: { 'aria-label': tLogin('showPassword') } };
   return (

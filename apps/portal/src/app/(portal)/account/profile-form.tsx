@@ -20,11 +20,11 @@ export function ProfileForm({ saved, onDone }: { saved: Profile; onDone: () => v
   const [{ error, fetching }, change] = useMutation(ChangeUserMutation);
   const changesEmail = (profile.email?.toLowerCase() ?? null) !== (saved.email ?? null);
   const submit = async () => {
-    const answer = await change({
+    const response = await change({
       name,
       input: { ...profile, currentPassword: changesEmail ? password : null },
     });
-    if (answer.error) return;
+    if (response.error) return;
     setPassword('');
     setSaved(true);
     onDone();

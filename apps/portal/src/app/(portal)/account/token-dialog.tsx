@@ -26,8 +26,8 @@ export function TokenDialog({ onClose, onDone }: { onClose: () => void; onDone: 
   const [{ data, error, fetching }, create] = useMutation(CreateTokenMutation);
   const submit = async () => {
     const expiresInDays = life === '' ? null : Number(life);
-    const answer = await create({ name: name.trim(), expiresInDays, ...rights });
-    if (!answer.error) onDone();
+    const response = await create({ name: name.trim(), expiresInDays, ...rights });
+    if (!response.error) onDone();
   };
   return (
     <Dialog onClose={onClose} title={t('newToken')}>

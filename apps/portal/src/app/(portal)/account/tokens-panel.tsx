@@ -5,14 +5,14 @@ import dynamic from 'next/dynamic';
 import { useTranslations } from 'next-intl';
 import { useState } from 'react';
 import { useMutation } from 'urql';
-import type { TokensQuery as Known } from '@/gen/graphql';
+import type { TokensQuery as QueryData } from '@/gen/graphql';
 import { RevokeTokenMutation, TokensQuery } from '@/graphql/account';
 import { Awaited } from '@/parts/awaited';
 import { ConfirmDialog } from '@/parts/lazy-confirm';
 import { Section } from '@/parts/section';
 import { Table } from '@/parts/table';
-import { useAsked } from '@/parts/use-asked';
 import { useMoment } from '@/parts/use-moment';
+import { usePolledQuery } from '@/parts/use-polled-query';
 import { useViewer } from '@/session/session';
 
 const TokenDialog = dynamic(() => import('./token-dialog').then((loaded) => loaded.TokenDialog), {
@@ -26,9 +26,9 @@ export function TokensPanel() {
   const tShell = useTranslations('shell');
   const moment = useMoment();
   const viewer = useViewer();
-  const { data, error, refresh } = useAsked({ query: TokensQuery, variables: { first: SHOWN } });
+  const { data, error, refresh } = usePolledQuery({ query: TokensQuery, variables: { first: SHOWN } });
   const [isMaking, setMaking] = useState(false);
-  const [revoked, setRevoked] = useState<Known['tokens']['nodes'][number] | null>(null);
+  const [revoked, setRevoked] = useState<QueryData['tokens']['nodes'][number] | null>(null);
   const [, revoke] = useMutation(RevokeTokenMutation);
   const mayMake = viewer.role !== 'auditor';
   const tokens = data?.tokens.nodes;

@@ -23,7 +23,7 @@ function valueInWords(value: unknown): string {
     .join(', ');
 }
 
-/** What was said of an action, as `name: value`; what says nothing is left out. */
+/** The details of an action, as `name: value`; empty ones are omitted. */
 const inWords = (details: string): string =>
   Object.entries(JSON.parse(details) as Record<string, unknown>)
     .map(([name, value]) => [name, valueInWords(value ?? '')])

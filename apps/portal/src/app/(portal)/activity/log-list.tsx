@@ -12,18 +12,18 @@ import { saveCsv } from '@/parts/save-csv';
 import { toCsv } from '@/parts/to-csv';
 import { Trouble } from '@/parts/trouble';
 import { useAddress } from '@/parts/use-address';
-import { useAsked } from '@/parts/use-asked';
+import { usePolledQuery } from '@/parts/use-polled-query';
 
 const PAGE = 100;
 /** So many are kept on the page; older ones are asked for again. */
-const KEPT_MAX = 2_000;
+const MAX_KEPT_ROWS = 2_000;
 
 interface Page<Row> {
   log: { nodes: Row[]; pageInfo: { hasNextPage: boolean; endCursor?: string | null } };
 }
 
 /**
- * A log, the newest first, page by page; with what comes while one looks, where it comes by itself. The filter stands in the
+ * A log, the newest first, page by page; with live entries, if it has a subscription. The filter stands in the
  * address, so that a view can be sent.
  */
 export function LogList<Row extends { id: string }>({
@@ -38,7 +38,7 @@ export function LogList<Row extends { id: string }>({
   query: TypedDocumentNode<Page<Row>, { first?: number | null; after?: string | null }>;
   latest?: Row | undefined;
   heads: readonly string[];
-  /** What the filter looks at, and what is exported, by the name of its column there. */
+  /** What the filter searches, and what is exported, by the name of its column there. */
   columns: (row: Row) => Record<string, string | null | undefined>;
   file: string;
   hints: { filter: string; none: string };
@@ -48,7 +48,7 @@ export function LogList<Row extends { id: string }>({
   const client = useClient();
   const { written, choose } = useAddress();
   const filter = written('q') ?? '';
-  const { data, error, refresh } = useAsked({
+  const { data, error, refresh } = usePolledQuery({
     query,
     variables: { first: PAGE },
     requestPolicy: 'network-only',
@@ -60,7 +60,7 @@ export function LogList<Row extends { id: string }>({
   const add = (more: readonly Row[]) =>
     setRows((known) => {
       const all = [...known, ...more.map((each) => [each.id, each] as const)];
-      return new Map(all.sort(([a], [b]) => Number(b) - Number(a)).slice(0, KEPT_MAX));
+      return new Map(all.sort(([a], [b]) => Number(b) - Number(a)).slice(0, MAX_KEPT_ROWS));
     });
   const take = ({ log: { nodes, pageInfo } }: Page<Row>) => {
     add(nodes);
@@ -86,10 +86,10 @@ export function LogList<Row extends { id: string }>({
 
   const older = async () => {
     setFetching(true);
-    const answer = await client.query(query, { first: PAGE, after: cursor }).toPromise();
+    const response = await client.query(query, { first: PAGE, after: cursor }).toPromise();
     setFetching(false);
-    if (answer.data) take(answer.data);
-    else if (answer.error) notifyFailure(t('olderFailed'), answer.error);
+    if (response.data) take(response.data);
+    else if (response.error) notifyFailure(t('olderFailed'), response.error);
   };
 
   if (!data) return <Awaited error={error} onRetry={refresh} height={240} />;

@@ -16,8 +16,8 @@ import { SubjectLink } from '@/parts/subject-link';
 import { Tag } from '@/parts/tag';
 import { Trouble } from '@/parts/trouble';
 import { useAddress } from '@/parts/use-address';
-import { useAsked } from '@/parts/use-asked';
 import { useMoment } from '@/parts/use-moment';
+import { usePolledQuery } from '@/parts/use-polled-query';
 import { mayManageDrvms, useViewer } from '@/session/session';
 import { useMetricWords } from './use-metric-words';
 
@@ -37,7 +37,7 @@ export function AlertsScreen() {
   const t = useTranslations('alerts');
   const { chosen, choose } = useAddress();
   const state = chosen('state', STATES);
-  const { data, error, refresh } = useAsked(
+  const { data, error, refresh } = usePolledQuery(
     { query: AlertsQuery, variables: { first: SHOWN, state } },
     REFRESH_MS,
   );
@@ -98,9 +98,9 @@ function AlertTable({ alerts, onChanged }: { alerts: Alert[]; onChanged: () => v
   const [, silence] = useMutation(SilenceAlertMutation);
   const maySilence = mayManageDrvms(viewer.role);
   const set = async ({ id, rule, subject }: Alert, seconds: number) => {
-    const answer = await silence({ id, seconds });
+    const response = await silence({ id, seconds });
     const what = `${rule} · ${subject}`;
-    if (answer.error) notifyFailure(t('silenceFailed'), answer.error);
+    if (response.error) notifyFailure(t('silenceFailed'), response.error);
     else notifyDone(t(seconds === 0 ? 'heardAgain' : 'silenced', { what }));
     onChanged();
   };

@@ -4,7 +4,7 @@ import { IconRestore, IconShieldCheck, IconTrash } from '@tabler/icons-react';
 import { useTranslations } from 'next-intl';
 import { useState } from 'react';
 import { type OperationResult, useMutation } from 'urql';
-import type { BackupsQuery as Known } from '@/gen/graphql';
+import type { BackupsQuery as QueryData } from '@/gen/graphql';
 import {
   BackupsQuery,
   CreateBackupMutation,
@@ -22,8 +22,8 @@ import { notifyFailure } from '@/parts/notify';
 import { OperationProgress } from '@/parts/operation-progress';
 import { RowMenu } from '@/parts/row-menu';
 import { Tag } from '@/parts/tag';
-import { useAsked } from '@/parts/use-asked';
 import { useMoment } from '@/parts/use-moment';
+import { usePolledQuery } from '@/parts/use-polled-query';
 import { mayManageDrvms, useViewer } from '@/session/session';
 import { FieldsDialog } from './fields-dialog';
 
@@ -31,7 +31,7 @@ const PAGE_SIZE = 50;
 const REFRESH_MS = 3_000;
 const COLORS: Record<string, string> = { verified: 'teal', damaged: 'red' };
 
-type Backup = Known['backups']['nodes'][number];
+type Backup = QueryData['backups']['nodes'][number];
 type Action = 'verify' | 'restore' | 'restoreAsNew' | 'delete';
 type Started = Pick<OperationResult<{ operation: { id: string } }>, 'data' | 'error'>;
 
@@ -42,7 +42,7 @@ export function BackupsPanel({ drvm }: { drvm?: string }) {
   const { role } = useViewer();
   const [cursors, setCursors] = useState<(string | null)[]>([]);
   const variables = { drvm, first: PAGE_SIZE, after: cursors.at(-1) };
-  const { data, error, refresh } = useAsked({ query: BackupsQuery, variables }, REFRESH_MS);
+  const { data, error, refresh } = usePolledQuery({ query: BackupsQuery, variables }, REFRESH_MS);
   const [operation, setOperation] = useState<string>();
   const [asked, setAsked] = useState<Backup & { action: Action }>();
   const [, create] = useMutation(CreateBackupMutation);

@@ -7,8 +7,8 @@ import { BackupRepositoryQuery, SetBackupRepositoryMutation } from '@/graphql/ba
 import { SetSettingMutation, SettingsQuery } from '@/graphql/settings';
 import { Awaited } from '@/parts/awaited';
 import { Section } from '@/parts/section';
-import { useAsked } from '@/parts/use-asked';
 import { useMoment } from '@/parts/use-moment';
+import { usePolledQuery } from '@/parts/use-polled-query';
 import { useViewer } from '@/session/session';
 import { FieldsDialog } from './fields-dialog';
 
@@ -22,8 +22,8 @@ export function RepositoryPanel() {
   const t = useTranslations('backups');
   const moment = useMoment();
   const { role } = useViewer();
-  const repository = useAsked({ query: BackupRepositoryQuery }, REFRESH_MS);
-  const settings = useAsked({ query: SettingsQuery });
+  const repository = usePolledQuery({ query: BackupRepositoryQuery }, REFRESH_MS);
+  const settings = usePolledQuery({ query: SettingsQuery });
   const [edited, setEdited] = useState<'repository' | 'schedule'>();
   const [, setRepository] = useMutation(SetBackupRepositoryMutation);
   const [, setSetting] = useMutation(SetSettingMutation);

@@ -2,7 +2,7 @@
 import { Anchor, Button, Stack } from '@mantine/core';
 import { IconPlus } from '@tabler/icons-react';
 import { useFormatter, useTranslations } from 'next-intl';
-import type { CoursesQuery as Known } from '@/gen/graphql';
+import type { CoursesQuery as QueryData } from '@/gen/graphql';
 import { CoursesQuery } from '@/graphql/courses';
 import { Awaited } from '@/parts/awaited';
 import { byName } from '@/parts/by-name';
@@ -17,7 +17,7 @@ import { mayManageDrvms, useViewer } from '@/session/session';
 import { courseHref } from './course-href';
 
 const REFRESH_MS = 10_000;
-const coursesOf = ({ courses }: Known) => courses;
+const coursesOf = ({ courses }: QueryData) => courses;
 
 export function CoursesScreen() {
   const t = useTranslations('courses');

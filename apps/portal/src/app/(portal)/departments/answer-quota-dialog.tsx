@@ -17,7 +17,7 @@ import { ScrollBox } from '@/parts/scroll-box';
 import { Table } from '@/parts/table';
 import { AmountFields, type TypedAmounts } from './amount-fields';
 
-/** Whoever answers sees beside what is asked what the department has, and what the cluster could still give. */
+/** Shows the request beside the department's quota and the cluster's free resources. */
 export function AnswerQuotaDialog({
   request,
   department,
@@ -40,9 +40,9 @@ export function AnswerQuotaDialog({
   const up = room?.nodes.nodes.filter(({ state }) => state === 'up');
   const free = (metric: Metric) =>
     up?.reduce((sum, node) => sum + node.capacity[metric] - node.allocated[metric], 0);
-  const finish = ({ error }: { error?: unknown }, said: string) => {
+  const finish = ({ error }: { error?: unknown }, notice: string) => {
     if (error) return;
-    notifyDone(said);
+    notifyDone(notice);
     onDone();
     onClose();
   };

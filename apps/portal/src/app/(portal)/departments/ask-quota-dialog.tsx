@@ -11,7 +11,7 @@ import { notifyDone } from '@/parts/notify';
 import { Refusal } from '@/parts/refusal';
 import { AmountFields, NOTHING_TYPED } from './amount-fields';
 
-/** A department asks for more than its quota allows, and says what for. */
+/** A department asks for more than its quota allows, and gives a reason. */
 export function AskQuotaDialog({
   departments,
   onClose,
@@ -34,8 +34,8 @@ export function AskQuotaDialog({
       memoryMiB: Number(typed.memoryMiB),
       diskGiB: Number(typed.diskGiB),
     };
-    const answer = await ask({ more, reason, tenant });
-    if (answer.error) return;
+    const response = await ask({ more, reason, tenant });
+    if (response.error) return;
     notifyDone(t('asked'), t('askedHint'));
     onDone();
     onClose();

@@ -19,7 +19,7 @@ import { Meter } from '@/parts/meter';
 import { RowMenu } from '@/parts/row-menu';
 import { ScreenHead } from '@/parts/screen-head';
 import { Trouble } from '@/parts/trouble';
-import { useAsked } from '@/parts/use-asked';
+import { usePolledQuery } from '@/parts/use-polled-query';
 import { mayManageDrvms, useViewer } from '@/session/session';
 import { PeoplePanel } from './people-panel';
 import { QuotaRequests } from './quota-requests';
@@ -48,7 +48,7 @@ export function DepartmentsScreen() {
   const tCluster = useTranslations('cluster');
   const { amount } = useAmounts();
   const viewer = useViewer();
-  const quotas = useAsked({ query: QuotasQuery });
+  const quotas = usePolledQuery({ query: QuotasQuery });
   const users = useAllPages(PeopleQuery, usersOf);
   const { data } = quotas;
   const error = quotas.error ?? users.error;

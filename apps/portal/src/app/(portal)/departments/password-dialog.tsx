@@ -19,8 +19,8 @@ export function PasswordDialog({ name, onClose }: { name: string; onClose: () =>
   const make = async () => {
     const random = crypto.getRandomValues(new Uint8Array(PASSWORD_BYTES));
     const password = Array.from(random, (byte) => byte.toString(36).padStart(2, '0')).join('');
-    const answer = await change({ name, input: { password } });
-    if (!answer.error) setMade(password);
+    const response = await change({ name, input: { password } });
+    if (!response.error) setMade(password);
   };
   return (
     <Dialog onClose={onClose} title={t('newPasswordOf', { name })}>

@@ -7,7 +7,7 @@ import { ChangeUserMutation, RemoveUserMutation } from '@/graphql/departments';
 import { ChangeGroupMutation, GroupsQuery } from '@/graphql/groups';
 import { endOfDay } from '@/parts/days';
 import { BulkDialog } from '@/parts/lists/bulk-dialog';
-import { useAsked } from '@/parts/use-asked';
+import { usePolledQuery } from '@/parts/use-polled-query';
 import type { Person } from './person-menu';
 
 export type PeopleAction = 'group' | 'expire' | 'enable' | 'disable' | 'remove';
@@ -26,7 +26,7 @@ export function PeopleBulkDialog({
   const client = useClient();
   const [group, setGroup] = useState('');
   const [lastDay, setLastDay] = useState('');
-  const groups = useAsked({ query: GroupsQuery, pause: action !== 'group' })
+  const groups = usePolledQuery({ query: GroupsQuery, pause: action !== 'group' })
     .data?.groups.nodes.filter(({ tenant }) => people.some((person) => person.tenant === tenant))
     .map(({ id, name, tenant }) => ({ value: id, label: `${name} (${tenant})` }));
   const begin = async ({ name }: Person) => {

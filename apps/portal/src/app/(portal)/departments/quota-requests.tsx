@@ -11,8 +11,8 @@ import { METRICS, useAmounts } from '@/parts/amounts';
 import { ListTable } from '@/parts/list-table';
 import { notifyFailure } from '@/parts/notify';
 import { StateBadge } from '@/parts/state-badge';
-import { useAsked } from '@/parts/use-asked';
 import { useMoment } from '@/parts/use-moment';
+import { usePolledQuery } from '@/parts/use-polled-query';
 import { mayManageDrvms, useViewer } from '@/session/session';
 
 const AskQuotaDialog = dynamic(() => import('./ask-quota-dialog').then((loaded) => loaded.AskQuotaDialog), {
@@ -25,7 +25,7 @@ const AnswerQuotaDialog = dynamic(
 const SHOWN = 50;
 const REFRESH_MS = 10_000;
 
-/** Who asked for more than the quota allows, and what was answered. */
+/** Who asked for more than the quota allows, and what was decided. */
 export function QuotaRequests({
   departments,
   onDecided,
@@ -38,7 +38,10 @@ export function QuotaRequests({
   const { amount } = useAmounts();
   const viewer = useViewer();
   const [isAsking, setAsking] = useState(false);
-  const { data, refresh } = useAsked({ query: QuotaRequestsQuery, variables: { first: SHOWN } }, REFRESH_MS);
+  const { data, refresh } = usePolledQuery(
+    { query: QuotaRequestsQuery, variables: { first: SHOWN } },
+    REFRESH_MS,
+  );
   const [answered, setAnswered] = useState<QuotaRequestFieldsFragment | null>(null);
   const [, withdraw] = useMutation(WithdrawQuotaRequestMutation);
   const requests = data?.quotaRequests.nodes ?? [];

@@ -24,8 +24,8 @@ export function RoleDialog({
   const [rights, setRights] = useState<Rights>({ tenant: person.tenant, role: person.role });
   const [{ error, fetching }, change] = useMutation(ChangeUserMutation);
   const submit = async () => {
-    const answer = await change({ name: person.name, input: rights });
-    if (!answer.error) onDone();
+    const response = await change({ name: person.name, input: rights });
+    if (!response.error) onDone();
   };
   return (
     <Dialog onClose={onClose} title={t('changeRoleOf', { name: person.name })}>

@@ -33,10 +33,10 @@ export function UserDialog({
   });
   const [{ data, error, fetching }, create] = useMutation(CreateUserMutation);
   const submit = async () => {
-    const answer = await create({
+    const response = await create({
       input: { name: name.trim(), ...rights, ...profile, withoutPassword: invites },
     });
-    if (!answer.error) onDone();
+    if (!response.error) onDone();
   };
   return (
     <Dialog onClose={onClose} title={t('createUser')}>

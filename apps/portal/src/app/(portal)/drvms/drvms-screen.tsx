@@ -4,7 +4,7 @@ import { IconFileImport, IconPlus } from '@tabler/icons-react';
 import dynamic from 'next/dynamic';
 import { useTranslations } from 'next-intl';
 import { useMemo, useState } from 'react';
-import type { DrvmsQuery as Known } from '@/gen/graphql';
+import type { DrvmsQuery as QueryData } from '@/gen/graphql';
 import { DrvmsQuery } from '@/graphql/drvm';
 import { useAmounts } from '@/parts/amounts';
 import { Awaited } from '@/parts/awaited';
@@ -29,8 +29,8 @@ const ImportDrvmsDialog = dynamic(
 );
 
 const REFRESH_MS = 3_000;
-type Drvm = Known['drvms']['nodes'][number];
-const drvmsOf = ({ drvms }: Known) => drvms;
+type Drvm = QueryData['drvms']['nodes'][number];
+const drvmsOf = ({ drvms }: QueryData) => drvms;
 
 export function DrvmsScreen() {
   const t = useTranslations('drvms');

@@ -1,8 +1,8 @@
 import type { Metadata } from 'next';
 import { getTranslations } from 'next-intl/server';
-import { answersTo } from '@/graphql/answers';
 import { DrvmsQuery } from '@/graphql/drvm';
-import { Known } from '@/graphql/provider';
+import { prefetch } from '@/graphql/prefetch';
+import { Prefetched } from '@/graphql/provider';
 import { DrvmsScreen } from './drvms-screen';
 
 export async function generateMetadata(): Promise<Metadata> {
@@ -11,8 +11,8 @@ export async function generateMetadata(): Promise<Metadata> {
 
 export default async function DrvmsPage() {
   return (
-    <Known answers={await answersTo(DrvmsQuery)}>
+    <Prefetched responses={await prefetch(DrvmsQuery)}>
       <DrvmsScreen />
-    </Known>
+    </Prefetched>
   );
 }

@@ -15,8 +15,8 @@ import { Section } from '@/parts/section';
 import { StateBadge } from '@/parts/state-badge';
 import { Table } from '@/parts/table';
 import { Trouble } from '@/parts/trouble';
-import { useAsked } from '@/parts/use-asked';
 import { useEnergyWords } from '@/parts/use-energy-words';
+import { usePolledQuery } from '@/parts/use-polled-query';
 import { useWords } from '@/parts/use-words';
 import { seesPower, useViewer } from '@/session/session';
 import { KioskButton } from '@/shell/kiosk-button';
@@ -35,7 +35,7 @@ export function EnergyScreen() {
   const { watts, kWh } = useEnergyWords();
   const viewer = useViewer();
   const format = useFormatter();
-  const { data, error, refresh } = useAsked({ query: EnergyQuery }, REFRESH_MS);
+  const { data, error, refresh } = usePolledQuery({ query: EnergyQuery }, REFRESH_MS);
 
   if (!data) return <Awaited error={error} onRetry={refresh} height={320} />;
   const { now, today, month, gramsCO2PerKWh } = data.energy;
@@ -102,19 +102,19 @@ function Figure({ name, value, detail }: { name: string; value: string; detail: 
   );
 }
 
-/** Looked for when the screen is opened and when one asks again: it watches the cluster for a second. */
+/** Fetched when the screen opens and on refresh: it watches the cluster for a second. */
 function Recommendations() {
   const t = useTranslations('energy');
   const { watts } = useEnergyWords();
   const { reason: inWords } = useWords();
-  const { data, error, fetching, refresh } = useAsked({ query: RecommendationsQuery });
+  const { data, error, fetching, refresh } = usePolledQuery({ query: RecommendationsQuery });
   const found = data?.energyRecommendations;
   return (
     <Section
       title={t('recommendations')}
       aside={
         <Button size="xs" variant="default" onClick={refresh} loading={fetching}>
-          {t('lookAgain')}
+          {t('refresh')}
         </Button>
       }
     >

@@ -10,11 +10,11 @@ import { notifyDone } from '@/parts/notify';
 import { type Quantity, QuantityInput } from '@/parts/quantity-input';
 import { Section } from '@/parts/section';
 import { Trouble } from '@/parts/trouble';
-import { useAsked } from '@/parts/use-asked';
+import { usePolledQuery } from '@/parts/use-polled-query';
 import { useViewer } from '@/session/session';
 
 const MODES = ['off', 'manual', 'automatic'] as const;
-/** The values that decide when nodes sleep and wake; `share` ones are told in per cent. */
+/** The values that decide when nodes sleep and wake; `share` ones are shown in per cent. */
 const VALUES = [
   { name: 'power.nodesMin', key: 'nodesMin', isShare: false, max: 10_000 },
   { name: 'power.headroomKept', key: 'headroomKept', isShare: true, max: 100 },
@@ -36,13 +36,13 @@ const NOTHING: Draft = { modes: {}, policy: {} };
 const shown = (value: number, isShare: boolean) => (isShare ? Math.round(value * 10_000) / 100 : value);
 const kept = (value: number, isShare: boolean) => (isShare ? Math.round(value * 100) / 10_000 : value);
 
-/** What the planners go by. What was typed stays until it is taken; what contradicts itself the API says. */
+/** The planners' policy. Edits stay until they are saved; the API reports contradictions. */
 export function PlannerPanel() {
   const t = useTranslations('planner');
   const tPlans = useTranslations('plans');
   const format = useFormatter();
   const viewer = useViewer();
-  const { data, error, refresh } = useAsked({ query: PlannerQuery });
+  const { data, error, refresh } = usePolledQuery({ query: PlannerQuery });
   const [{ fetching }, change] = useMutation(ChangePlannerMutation);
   const [draft, setDraft] = useState<Draft>(NOTHING);
   const [refusal, setRefusal] = useState<CombinedError | null>(null);
@@ -68,8 +68,8 @@ export function PlannerPanel() {
       return { name, value: typed === '' ? null : kept(Number(typed), isShare) };
     });
     const modes = Object.entries(draft.modes).map(([kind, mode]) => ({ kind, mode }));
-    const answer = await change({ input: { generation: settings.generation, modes, policy } });
-    if (answer.error) return setRefusal(answer.error);
+    const response = await change({ input: { generation: settings.generation, modes, policy } });
+    if (response.error) return setRefusal(response.error);
     setDraft(NOTHING);
     notifyDone(t('saved'));
     refresh();

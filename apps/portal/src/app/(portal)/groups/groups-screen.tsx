@@ -16,7 +16,7 @@ import { MenuItem } from '@/parts/menu';
 import { RowMenu } from '@/parts/row-menu';
 import { ScreenHead } from '@/parts/screen-head';
 import { useAddress } from '@/parts/use-address';
-import { useAsked } from '@/parts/use-asked';
+import { usePolledQuery } from '@/parts/use-polled-query';
 import { mayManageDrvms, useViewer } from '@/session/session';
 import type { Group } from './group-dialog';
 import { SelfServicePanel } from './self-service-panel';
@@ -33,8 +33,8 @@ export function GroupsScreen() {
   const tDepartments = useTranslations('departments');
   const viewer = useViewer();
   const { written, choose } = useAddress();
-  const departments = useAsked({ query: QuotasQuery }).data?.tenants.nodes.map(({ name }) => name);
-  const { data, error, refresh } = useAsked({ query: GroupsQuery });
+  const departments = usePolledQuery({ query: QuotasQuery }).data?.tenants.nodes.map(({ name }) => name);
+  const { data, error, refresh } = usePolledQuery({ query: GroupsQuery });
   const [asked, setAsked] = useState<Asked | null>(null);
   const [, remove] = useMutation(DeleteGroupMutation);
 

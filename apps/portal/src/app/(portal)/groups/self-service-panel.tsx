@@ -7,7 +7,7 @@ import { SelfServiceQuery } from '@/graphql/groups';
 import { METRICS, useAmounts } from '@/parts/amounts';
 import { Awaited } from '@/parts/awaited';
 import { Section } from '@/parts/section';
-import { useAsked } from '@/parts/use-asked';
+import { usePolledQuery } from '@/parts/use-polled-query';
 
 const PersonalQuotaDialog = dynamic(
   () => import('./personal-quota-dialog').then((loaded) => loaded.PersonalQuotaDialog),
@@ -18,7 +18,7 @@ const PersonalQuotaDialog = dynamic(
 export function SelfServicePanel({ tenant, mayManage }: { tenant: string; mayManage: boolean }) {
   const t = useTranslations('groups.selfService');
   const { amount } = useAmounts();
-  const { data, error, refresh } = useAsked({ query: SelfServiceQuery, variables: { tenant } });
+  const { data, error, refresh } = usePolledQuery({ query: SelfServiceQuery, variables: { tenant } });
   const [isChanging, setChanging] = useState(false);
   if (!data) return <Awaited error={error} onRetry={refresh} height={80} />;
   const quota = data.selfService.personalQuota;

@@ -4,7 +4,7 @@ import { IconTrash } from '@tabler/icons-react';
 import { useTranslations } from 'next-intl';
 import { useState } from 'react';
 import { useMutation } from 'urql';
-import type { ImagesQuery as Known } from '@/gen/graphql';
+import type { ImagesQuery as QueryData } from '@/gen/graphql';
 import { DeleteImageMutation, ImagesQuery } from '@/graphql/images';
 import { useAmounts } from '@/parts/amounts';
 import { Awaited } from '@/parts/awaited';
@@ -13,18 +13,18 @@ import { ListTable } from '@/parts/list-table';
 import { MenuItem } from '@/parts/menu';
 import { RowMenu } from '@/parts/row-menu';
 import { ScreenHead } from '@/parts/screen-head';
-import { useAsked } from '@/parts/use-asked';
 import { useMoment } from '@/parts/use-moment';
+import { usePolledQuery } from '@/parts/use-polled-query';
 import { mayManageDrvms, useViewer } from '@/session/session';
 
 const REFRESH_MS = 5_000;
 
-type Image = Known['images']['nodes'][number];
+type Image = QueryData['images']['nodes'][number];
 
 export function ImagesScreen() {
   const t = useTranslations('images');
   const mayChange = mayManageDrvms(useViewer().role);
-  const { data, error, refresh } = useAsked({ query: ImagesQuery, variables: {} }, REFRESH_MS);
+  const { data, error, refresh } = usePolledQuery({ query: ImagesQuery, variables: {} }, REFRESH_MS);
   const [asked, setAsked] = useState<Image>();
   const [, remove] = useMutation(DeleteImageMutation);
   const images = data?.images.nodes;

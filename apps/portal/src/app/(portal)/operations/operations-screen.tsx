@@ -11,8 +11,8 @@ import { ScreenHead } from '@/parts/screen-head';
 import { StateBadge } from '@/parts/state-badge';
 import { SubjectLink } from '@/parts/subject-link';
 import { Trouble } from '@/parts/trouble';
-import { useAsked } from '@/parts/use-asked';
 import { useMoment } from '@/parts/use-moment';
+import { usePolledQuery } from '@/parts/use-polled-query';
 
 const REFRESH_MS = 2_000;
 const SHOWN = 100;
@@ -22,7 +22,7 @@ export function OperationsScreen() {
   const t = useTranslations('operations');
   const tOperation = useTranslations('operation');
   const moment = useMoment();
-  const { data, error, refresh } = useAsked(
+  const { data, error, refresh } = usePolledQuery(
     { query: OperationsQuery, variables: { first: SHOWN } },
     REFRESH_MS,
   );

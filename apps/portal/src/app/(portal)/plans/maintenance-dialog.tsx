@@ -9,7 +9,7 @@ import { DialogButtons } from '@/parts/form';
 import { Trouble } from '@/parts/trouble';
 
 const WORKS = ['wait', 'power-cycle', 'none'] as const;
-const AT_ONCE_MAX = 16;
+const MAX_CONCURRENT_NODES = 16;
 
 /** Nodes one after another, or some at a time: emptied, worked on, and given back. */
 export function MaintenanceDialog({ nodes, onClose }: { nodes: readonly string[]; onClose: () => void }) {
@@ -57,7 +57,7 @@ export function MaintenanceDialog({ nodes, onClose }: { nodes: readonly string[]
         <NativeSelect
           label={t('atOnce')}
           w={160}
-          data={Array.from({ length: Math.min(AT_ONCE_MAX, Math.max(1, chosen.length)) }, (_, n) =>
+          data={Array.from({ length: Math.min(MAX_CONCURRENT_NODES, Math.max(1, chosen.length)) }, (_, n) =>
             String(n + 1),
           )}
           value={String(Math.min(atOnce, Math.max(1, chosen.length)))}

@@ -26,9 +26,9 @@ import { OperationProgress } from '@/parts/operation-progress';
 import { ScreenHead } from '@/parts/screen-head';
 import { Trouble } from '@/parts/trouble';
 import { useAddress } from '@/parts/use-address';
-import { useAsked } from '@/parts/use-asked';
 import { useNodeNames } from '@/parts/use-cluster-map';
 import { useMoment } from '@/parts/use-moment';
+import { usePolledQuery } from '@/parts/use-polled-query';
 import { mayManageDrvms, seesPower, useViewer } from '@/session/session';
 import { PlanView } from './plan-view';
 import { useGainWords } from './use-gain-words';
@@ -54,7 +54,7 @@ export function PlansScreen() {
   const viewer = useViewer();
   const { written, chosen, choose } = useAddress();
   const nodes = useNodeNames();
-  const { data, error, refresh } = useAsked({ query: PlansQuery, variables: { first: SHOWN } });
+  const { data, error, refresh } = usePolledQuery({ query: PlansQuery, variables: { first: SHOWN } });
   const [making, make] = useMutation(MakePlanMutation);
   const [applying, apply] = useMutation(ApplyPlanMutation);
   const [undoing, undo] = useMutation(UndoPlanMutation);
@@ -75,28 +75,28 @@ export function PlansScreen() {
   const makeIt = async () => {
     setOperation(null);
     setTrouble(null);
-    const answer = await make({ kind, node: kind === 'drain' ? node : null });
-    if (answer.error) setTrouble(answer.error);
-    else setPlan(answer.data?.makePlan ?? null);
+    const response = await make({ kind, node: kind === 'drain' ? node : null });
+    if (response.error) setTrouble(response.error);
+    else setPlan(response.data?.makePlan ?? null);
     refresh();
   };
   const applyIt = async () => {
     if (!plan) return;
     setTrouble(null);
-    const answer = await apply({ id: plan.id });
+    const response = await apply({ id: plan.id });
     // The usual reason is that the cluster has changed since: beside it is the button that plans anew.
-    if (answer.error) setTrouble(answer.error);
-    else setOperation(answer.data?.applyPlan.id ?? null);
+    if (response.error) setTrouble(response.error);
+    else setOperation(response.data?.applyPlan.id ?? null);
     refresh();
   };
   /** The way back is a plan too: it is seen before it is carried out. */
   const undoIt = async () => {
     if (!plan) return;
     setTrouble(null);
-    const answer = await undo({ id: plan.id });
-    if (answer.error) return notifyFailure(t('undoFailed'), answer.error);
+    const response = await undo({ id: plan.id });
+    if (response.error) return notifyFailure(t('undoFailed'), response.error);
     setOperation(null);
-    setPlan(answer.data?.undoPlan ?? null);
+    setPlan(response.data?.undoPlan ?? null);
     refresh();
   };
   const mayPlan = mayManageDrvms(viewer.role);

@@ -39,8 +39,8 @@ export function ScheduleDialog({
   const [{ error, fetching }, create] = useMutation(CreateScheduleMutation);
   const submit = async () => {
     const plan = { kind, node: OF_A_NODE.includes(kind) ? node : null };
-    const answer = await create({ input: { name: name.trim(), cron, timeZone, missed, plan } });
-    if (!answer.error) onDone();
+    const response = await create({ input: { name: name.trim(), cron, timeZone, missed, plan } });
+    if (!response.error) onDone();
   };
   return (
     <Dialog onClose={onClose} title={t('create')} size="lg">

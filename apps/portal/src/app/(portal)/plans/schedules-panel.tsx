@@ -4,7 +4,7 @@ import { IconPlayerPause, IconPlayerPlay, IconPlayerSkipForward, IconTrash } fro
 import { useTranslations } from 'next-intl';
 import { useState } from 'react';
 import { type CombinedError, useMutation } from 'urql';
-import type { SchedulesQuery as Known } from '@/gen/graphql';
+import type { SchedulesQuery as QueryData } from '@/gen/graphql';
 import {
   ChangeScheduleMutation,
   DeleteScheduleMutation,
@@ -18,14 +18,14 @@ import { ListTable } from '@/parts/list-table';
 import { MenuItem } from '@/parts/menu';
 import { notifyDone, notifyFailure } from '@/parts/notify';
 import { RowMenu } from '@/parts/row-menu';
-import { useAsked } from '@/parts/use-asked';
 import { useMoment } from '@/parts/use-moment';
+import { usePolledQuery } from '@/parts/use-polled-query';
 import { useViewer } from '@/session/session';
 import { ScheduleDialog } from './schedule-dialog';
 
 const SHOWN = 200;
 const REFRESH_MS = 15_000;
-type Schedule = Known['schedules']['nodes'][number];
+type Schedule = QueryData['schedules']['nodes'][number];
 
 /** Plans that are made and carried out by themselves, at given times. */
 export function SchedulesPanel({ nodes }: { nodes: readonly string[] }) {
@@ -33,7 +33,7 @@ export function SchedulesPanel({ nodes }: { nodes: readonly string[] }) {
   const tPlans = useTranslations('plans');
   const moment = useMoment();
   const viewer = useViewer();
-  const { data, error, refresh } = useAsked(
+  const { data, error, refresh } = usePolledQuery(
     { query: SchedulesQuery, variables: { first: SHOWN } },
     REFRESH_MS,
   );
@@ -49,10 +49,10 @@ export function SchedulesPanel({ nodes }: { nodes: readonly string[] }) {
     setRemoved(null);
     refresh();
   };
-  const tell = async (asked: Promise<{ error?: CombinedError }>, said: string) => {
-    const answer = await asked;
-    if (answer.error) notifyFailure(t('failed'), answer.error);
-    else notifyDone(said);
+  const report = async (asked: Promise<{ error?: CombinedError }>, notice: string) => {
+    const response = await asked;
+    if (response.error) notifyFailure(t('failed'), response.error);
+    else notifyDone(notice);
     refresh();
   };
   return (
@@ -108,14 +108,14 @@ export function SchedulesPanel({ nodes }: { nodes: readonly string[] }) {
                     <RowMenu label={t('actionsOf', { name })}>
                       <MenuItem
                         icon={IconPlayerSkipForward}
-                        onClick={() => tell(run({ name }), t('ran', { name }))}
+                        onClick={() => report(run({ name }), t('ran', { name }))}
                       >
                         {t('run')}
                       </MenuItem>
                       <MenuItem
                         icon={enabled ? IconPlayerPause : IconPlayerPlay}
                         onClick={() =>
-                          tell(
+                          report(
                             change({ name, input: { enabled: !enabled } }),
                             t(enabled ? 'isStopped' : 'isStarted', { name }),
                           )

@@ -39,7 +39,7 @@ export type Setting =
   | { kind: 'provider'; value: Provider | null; hasSecret: boolean }
   | { kind: 'json'; value: unknown };
 
-/** @param json the value as the API gives it. What a newer API has is told and typed as JSON. */
+/** @param json the value as the API gives it. What a newer API has is shown and edited as JSON. */
 export function settingOf(key: string, json: string): Setting {
   const value: unknown = JSON.parse(json);
   if (key === 'mail.smtp') {

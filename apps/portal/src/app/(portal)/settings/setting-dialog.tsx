@@ -31,12 +31,12 @@ export function SettingDialog({
   const [keeping, set] = useMutation(SetSettingMutation);
   const [unsetting, unset] = useMutation(UnsetSettingMutation);
   const submit = async () => {
-    const answer = await set({ key: name, value: JSON.stringify(typed.value) });
-    if (!answer.error) onDone();
+    const response = await set({ key: name, value: JSON.stringify(typed.value) });
+    if (!response.error) onDone();
   };
   const reset = async () => {
-    const answer = await unset({ key: name });
-    if (!answer.error) onDone();
+    const response = await unset({ key: name });
+    if (!response.error) onDone();
   };
   return (
     <Dialog onClose={onClose} title={about}>

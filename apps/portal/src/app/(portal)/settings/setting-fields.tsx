@@ -275,7 +275,7 @@ function JsonField({ value, onChange }: { value: unknown; onChange: (value: unkn
         try {
           onChange(JSON.parse(typed));
         } catch {
-          // The field says so.
+          // The field shows the error.
         }
       }}
     />

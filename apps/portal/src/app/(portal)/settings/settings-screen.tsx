@@ -3,30 +3,30 @@ import { Anchor, Button, Group, List, Stack, Text } from '@mantine/core';
 import dynamic from 'next/dynamic';
 import { useFormatter, useTranslations } from 'next-intl';
 import { useState } from 'react';
-import type { SettingsQuery as Known } from '@/gen/graphql';
+import type { SettingsQuery as QueryData } from '@/gen/graphql';
 import { BASE_PATH } from '@/graphql/addresses';
 import { SettingsQuery } from '@/graphql/settings';
 import { Awaited } from '@/parts/awaited';
 import { ScreenHead } from '@/parts/screen-head';
 import { Section } from '@/parts/section';
 import { Table } from '@/parts/table';
-import { useAsked } from '@/parts/use-asked';
+import { usePolledQuery } from '@/parts/use-polled-query';
 import { useViewer } from '@/session/session';
 import { type Setting, settingOf } from './kinds';
 
 const SettingDialog = dynamic(() => import('./setting-dialog').then((loaded) => loaded.SettingDialog), {
   ssr: false,
 });
-/** What the API tells of itself, for who looks after it. */
+/** The API's status, for administrators. */
 const ENDPOINTS = ['/readyz', '/metrics', '/api/v1/openapi.json'] as const;
 
-type Row = Known['settings'][number];
+type Row = QueryData['settings'][number];
 
 /** Limits and servers of the whole installation. */
 export function SettingsScreen() {
   const t = useTranslations('settings');
   const viewer = useViewer();
-  const { data, error, refresh } = useAsked({ query: SettingsQuery });
+  const { data, error, refresh } = usePolledQuery({ query: SettingsQuery });
   const [changed, setChanged] = useState<Row | null>(null);
   const words = useValueWords();
   const mayChange = viewer.role === 'supra-admin';

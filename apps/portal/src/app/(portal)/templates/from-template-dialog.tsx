@@ -9,7 +9,7 @@ import { UseTemplateMutation } from '@/graphql/templates';
 import { Dialog } from '@/parts/dialog';
 import { Form, FormEnd } from '@/parts/form';
 import { drvmHref } from '@/parts/links';
-import { useAsked } from '@/parts/use-asked';
+import { usePolledQuery } from '@/parts/use-polled-query';
 import { useViewer } from '@/session/session';
 import type { Template } from './template-dialog';
 
@@ -19,7 +19,7 @@ export function FromTemplateDialog({ template, onClose }: { template: Template; 
   const tNew = useTranslations('newDrvm');
   const router = useRouter();
   const fixedTenant = useViewer().tenant ?? template.tenant;
-  const departments = useAsked({ query: QuotasQuery, pause: !!fixedTenant }).data?.tenants.nodes.map(
+  const departments = usePolledQuery({ query: QuotasQuery, pause: !!fixedTenant }).data?.tenants.nodes.map(
     ({ name }) => name,
   );
   const [name, setName] = useState('');

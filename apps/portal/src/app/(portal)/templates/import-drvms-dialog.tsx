@@ -13,7 +13,7 @@ import { TableDrop, type TableFile } from '@/parts/import/table-drop';
 import { PATIENT, usePreview } from '@/parts/import/use-preview';
 import Link from '@/parts/link';
 import { Refusal } from '@/parts/refusal';
-import { useAsked } from '@/parts/use-asked';
+import { usePolledQuery } from '@/parts/use-polled-query';
 import { useViewer } from '@/session/session';
 
 /** One DRVM for each row of a file; a template gives what the row leaves out. */
@@ -24,7 +24,7 @@ export function ImportDrvmsDialog({ templateId, onClose }: { templateId?: string
   const format = useFormatter();
   const { amount } = useAmounts();
   const viewer = useViewer();
-  const known = useAsked({ query: TemplatesQuery });
+  const known = usePolledQuery({ query: TemplatesQuery });
   const templates = known.data?.templates;
   const [chosen, setChosen] = useState(templateId);
   const [file, setFile] = useState<TableFile | null>(null);

@@ -9,9 +9,9 @@ import { ChangeTemplateMutation, CreateTemplateMutation } from '@/graphql/templa
 import { Dialog } from '@/parts/dialog';
 import { Form, FormEnd } from '@/parts/form';
 import { type Quantity, QuantityInput } from '@/parts/quantity-input';
-import { useAsked } from '@/parts/use-asked';
 import { useDvosKinds } from '@/parts/use-dvos-kinds';
 import { useMoment } from '@/parts/use-moment';
+import { usePolledQuery } from '@/parts/use-polled-query';
 import { useViewer } from '@/session/session';
 import { DEFAULT_DVOS } from '../drvms/new/request-words';
 import { changeOf, type Draft, draftOf, otherSettings, type TemplateBody } from './template-draft';
@@ -41,7 +41,8 @@ export function TemplateDialog({
   const viewer = useViewer();
   const kinds = useDvosKinds();
   const asksDepartment = template === null && !viewer.tenant;
-  const departments = useAsked({ query: QuotasQuery, pause: !asksDepartment }).data?.tenants.nodes ?? [];
+  const departments =
+    usePolledQuery({ query: QuotasQuery, pause: !asksDepartment }).data?.tenants.nodes ?? [];
   const body: TemplateBody = template ? JSON.parse(template.body) : {};
   const [name, setName] = useState('');
   const [tenant, setTenant] = useState(department);

@@ -15,7 +15,7 @@ import { MenuItem } from '@/parts/menu';
 import { RowMenu } from '@/parts/row-menu';
 import { ScreenHead } from '@/parts/screen-head';
 import { Tag } from '@/parts/tag';
-import { useAsked } from '@/parts/use-asked';
+import { usePolledQuery } from '@/parts/use-polled-query';
 import { mayManageDrvms, useViewer } from '@/session/session';
 import type { Template } from './template-dialog';
 import type { TemplateBody } from './template-draft';
@@ -42,7 +42,7 @@ export function TemplatesScreen() {
   const format = useFormatter();
   const { amount, duration } = useAmounts();
   const viewer = useViewer();
-  const { data, error, refresh } = useAsked({ query: TemplatesQuery });
+  const { data, error, refresh } = usePolledQuery({ query: TemplatesQuery });
   const [asked, setAsked] = useState<Asked | null>(null);
   const [, remove] = useMutation(DeleteTemplateMutation);
 

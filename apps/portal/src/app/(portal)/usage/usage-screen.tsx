@@ -12,8 +12,8 @@ import { ListTable } from '@/parts/list-table';
 import { ScreenHead } from '@/parts/screen-head';
 import { Trouble } from '@/parts/trouble';
 import { useAddress } from '@/parts/use-address';
-import { useAsked } from '@/parts/use-asked';
 import { useEnergyWords } from '@/parts/use-energy-words';
+import { usePolledQuery } from '@/parts/use-polled-query';
 import { seesUsage, useViewer } from '@/session/session';
 
 const BY = ['tenant', 'drvm', 'day'] as const;
@@ -44,7 +44,7 @@ export function UsageScreen() {
   const span = chosen('span', SPANS);
   const { from, to } = rangeOf(span);
   const maySee = seesUsage(viewer.role);
-  const { data, error, refresh } = useAsked({
+  const { data, error, refresh } = usePolledQuery({
     query: UsageQuery,
     variables: { by, from, to },
     pause: !maySee,

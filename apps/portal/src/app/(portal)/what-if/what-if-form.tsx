@@ -15,7 +15,7 @@ import { useTranslations } from 'next-intl';
 import { type FormEvent, useState } from 'react';
 import type { CombinedError } from 'urql';
 import { useClient, useQuery } from 'urql';
-import type { WhatIfQuery as WhatIfAnswer, WhatIfInput } from '@/gen/graphql';
+import type { WhatIfQuery as WhatIfData, WhatIfInput } from '@/gen/graphql';
 import { PresentQuery, WhatIfQuery } from '@/graphql/what-if';
 import { byName } from '@/parts/by-name';
 import { type Quantity, QuantityInput } from '@/parts/quantity-input';
@@ -41,7 +41,7 @@ export function WhatIfForm() {
   const [planner, setPlanner] = useState<string>(PLANNERS[0]);
   const [isAsking, setAsking] = useState(false);
   const [error, setError] = useState<CombinedError | undefined>();
-  const [answer, setAnswer] = useState<{ asked: WhatIfInput; found: WhatIfAnswer['whatIf'] } | null>(null);
+  const [response, setResponse] = useState<{ asked: WhatIfInput; found: WhatIfData['whatIf'] } | null>(null);
 
   const nodes = (data?.nodes.nodes ?? []).map(({ name }) => name).sort(byName);
   const tenants = (data?.tenants.nodes ?? []).map(({ name }) => name).sort(byName);
@@ -69,7 +69,7 @@ export function WhatIfForm() {
     const result = await client.query(WhatIfQuery, { input: asked }, { requestPolicy: 'network-only' });
     setAsking(false);
     setError(result.error);
-    if (result.data) setAnswer({ asked, found: result.data.whatIf });
+    if (result.data) setResponse({ asked, found: result.data.whatIf });
   };
   if (!data) return <Skeleton h={320} />;
   return (
@@ -181,7 +181,7 @@ export function WhatIfForm() {
           <Refusal error={error} />
         </Stack>
       </Paper>
-      {answer && <Supposed asked={answer.asked} found={answer.found} />}
+      {response && <Supposed asked={response.asked} found={response.found} />}
     </>
   );
 }

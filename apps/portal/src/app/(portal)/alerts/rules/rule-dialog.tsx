@@ -80,7 +80,7 @@ export function RuleDialog({
       : await create({ input: { name: name.trim(), metric, comparison, ...input } });
     if (!error) onDone();
   };
-  // A webhook tells of its own department; of those of the whole cluster only the cluster's rules.
+  // A webhook serves its own department; a cluster-wide one serves only the cluster's rules.
   const own = webhooks.filter((each) => each.tenant === (rule ? rule.tenant : viewer.tenant));
   return (
     <Dialog onClose={onClose} title={rule ? t('changeOf', { name: rule.name }) : t('create')} size="lg">

@@ -15,7 +15,7 @@ import { ListTable } from '@/parts/list-table';
 import { MenuItem } from '@/parts/menu';
 import { notifyFailure } from '@/parts/notify';
 import { RowMenu } from '@/parts/row-menu';
-import { useAsked } from '@/parts/use-asked';
+import { usePolledQuery } from '@/parts/use-polled-query';
 import { useMetricWords } from '../use-metric-words';
 
 const RuleDialog = dynamic(() => import('./rule-dialog').then((loaded) => loaded.RuleDialog), { ssr: false });
@@ -24,14 +24,14 @@ const SHOWN = 500;
 export type Rule = KnownRules['alertRules']['nodes'][number];
 export type Webhook = KnownWebhooks['webhooks']['nodes'][number];
 
-/** What is watched, from which value on, and who is told. */
+/** Alert rules: metric, threshold and recipients. */
 export function RulesPanel({ webhooks, mayChange }: { webhooks: readonly Webhook[]; mayChange: boolean }) {
   const t = useTranslations('alertRules');
   const tAlerts = useTranslations('alerts');
   const format = useFormatter();
   const { duration } = useAmounts();
   const metricWords = useMetricWords();
-  const { data, error, refresh } = useAsked({ query: AlertRulesQuery, variables: { first: SHOWN } });
+  const { data, error, refresh } = usePolledQuery({ query: AlertRulesQuery, variables: { first: SHOWN } });
   const [changed, setChanged] = useState<{ rule: Rule | null } | null>(null);
   const [removed, setRemoved] = useState<Rule | null>(null);
   const [, change] = useMutation(ChangeAlertRuleMutation);
@@ -42,11 +42,11 @@ export function RulesPanel({ webhooks, mayChange }: { webhooks: readonly Webhook
     refresh();
   };
   const turn = async ({ id, name, enabled }: Rule) => {
-    const answer = await change({ rule: id, input: { enabled: !enabled } });
-    if (answer.error) notifyFailure(t('notChanged', { name }), answer.error);
+    const response = await change({ rule: id, input: { enabled: !enabled } });
+    if (response.error) notifyFailure(t('notChanged', { name }), response.error);
     refresh();
   };
-  const whoIsTold = ({ mailTo, webhooks: ids }: Rule) =>
+  const recipientsOf = ({ mailTo, webhooks: ids }: Rule) =>
     [...mailTo, ...webhooks.filter(({ id }) => ids.includes(id)).map(({ url }) => new URL(url).host)].join(
       ', ',
     );
@@ -68,7 +68,7 @@ export function RulesPanel({ webhooks, mayChange }: { webhooks: readonly Webhook
         <ListTable
           label={t('rules')}
           minWidth={760}
-          heads={[t('name'), t('fires'), t('severity'), t('tells'), mayChange ? t('actions') : null]}
+          heads={[t('name'), t('fires'), t('severity'), t('notifies'), mayChange ? t('actions') : null]}
         >
           {rules.map((rule) => (
             <tr key={rule.id}>
@@ -96,7 +96,7 @@ export function RulesPanel({ webhooks, mayChange }: { webhooks: readonly Webhook
                   ? tAlerts(`severities.${rule.severity}`)
                   : rule.severity}
               </td>
-              <td>{whoIsTold(rule) || t('nobody')}</td>
+              <td>{recipientsOf(rule) || t('nobody')}</td>
               {mayChange && (
                 <td>
                   <RowMenu label={t('actionsOf', { name: rule.name })}>

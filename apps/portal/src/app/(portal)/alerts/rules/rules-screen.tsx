@@ -5,7 +5,7 @@ import { WebhooksQuery } from '@/graphql/webhooks';
 import { Awaited } from '@/parts/awaited';
 import Link from '@/parts/link';
 import { ScreenHead } from '@/parts/screen-head';
-import { useAsked } from '@/parts/use-asked';
+import { usePolledQuery } from '@/parts/use-polled-query';
 import { mayManageDrvms, seesUsage, useViewer } from '@/session/session';
 import { RulesPanel } from './rules-panel';
 import { WebhooksPanel } from './webhooks-panel';
@@ -13,14 +13,14 @@ import { WebhooksPanel } from './webhooks-panel';
 const SHOWN = 200;
 const REFRESH_MS = 10_000;
 
-/** What is watched, and which programs are told of it and of all other events. */
+/** Alert rules and webhooks. */
 export function RulesScreen() {
   const t = useTranslations('alertRules');
   const tAlerts = useTranslations('alerts');
   const viewer = useViewer();
   const mayChange = mayManageDrvms(viewer.role);
   const seesWebhooks = seesUsage(viewer.role);
-  const { data, error, refresh } = useAsked(
+  const { data, error, refresh } = usePolledQuery(
     { query: WebhooksQuery, variables: { first: SHOWN }, pause: !seesWebhooks },
     REFRESH_MS,
   );

@@ -16,10 +16,10 @@ export function WebhookDialog({ onClose, onDone }: { onClose: () => void; onDone
   const [{ data, error, fetching }, create] = useMutation(CreateWebhookMutation);
   const submit = async () => {
     const kinds = events.split(/[\s,]+/).filter(Boolean);
-    const answer = await create({
+    const response = await create({
       input: { url: url.trim(), events: kinds, description: description.trim() },
     });
-    if (!answer.error) onDone();
+    if (!response.error) onDone();
   };
   return (
     <Dialog onClose={onClose} title={t('create')} size="lg">

@@ -24,7 +24,7 @@ const WebhookDialog = dynamic(() => import('./webhook-dialog').then((loaded) => 
   ssr: false,
 });
 
-/** Programs that are told of events, each at its address. */
+/** The webhooks that receive events. */
 export function WebhooksPanel({
   webhooks,
   mayChange,
@@ -46,10 +46,10 @@ export function WebhooksPanel({
 
   const tryIt = async ({ id }: Webhook) => {
     const { data, error } = await test({ id });
-    const answer = data?.testWebhook;
+    const response = data?.testWebhook;
     if (error) notifyFailure(t('failed'), error);
-    else if (answer?.delivered) notifyDone(t('answered', { time: duration(answer.milliseconds) }));
-    else notifyDone(t('notAnswered'), answer?.error ?? String(answer?.status ?? ''));
+    else if (response?.delivered) notifyDone(t('delivered', { time: duration(response.milliseconds) }));
+    else notifyDone(t('notDelivered'), response?.error ?? String(response?.status ?? ''));
   };
   const done = async (asked: Promise<{ error?: CombinedError }>) => {
     const { error } = await asked;

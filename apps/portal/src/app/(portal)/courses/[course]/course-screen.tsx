@@ -19,7 +19,7 @@ import { RowMenu } from '@/parts/row-menu';
 import { ScreenHead } from '@/parts/screen-head';
 import { Tag } from '@/parts/tag';
 import { Trouble } from '@/parts/trouble';
-import { useAsked } from '@/parts/use-asked';
+import { usePolledQuery } from '@/parts/use-polled-query';
 import { mayManageDrvms, useViewer } from '@/session/session';
 import type { CourseAction } from './course-dialog';
 import { MembersPanel } from './members-panel';
@@ -40,10 +40,13 @@ export function CourseScreen({ reference }: { reference: string }) {
   const format = useFormatter();
   const mayManage = mayManageDrvms(useViewer().role);
   const variables = { course: reference };
-  const { data, error, refresh } = useAsked({ query: CourseQuery, variables }, REFRESH_MS);
+  const { data, error, refresh } = usePolledQuery({ query: CourseQuery, variables }, REFRESH_MS);
   // Each hand-out lists every DRVM, so they are polled only while one is being delivered.
   const [isDelivering, setDelivering] = useState(false);
-  const sent = useAsked({ query: HandOutsQuery, variables }, isDelivering ? DELIVERY_REFRESH_MS : undefined);
+  const sent = usePolledQuery(
+    { query: HandOutsQuery, variables },
+    isDelivering ? DELIVERY_REFRESH_MS : undefined,
+  );
   const handOuts = sent.data?.courseHandOuts ?? [];
   if (isDelivering !== handOuts.some(({ pending }) => pending > 0)) setDelivering(!isDelivering);
   const [asked, setAsked] = useState<{ action: CourseAction; users?: string[] } | null>(null);

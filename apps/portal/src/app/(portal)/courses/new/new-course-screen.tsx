@@ -27,7 +27,7 @@ import { PATIENT, usePreview } from '@/parts/import/use-preview';
 import Link from '@/parts/link';
 import { Refusal } from '@/parts/refusal';
 import { ScreenHead } from '@/parts/screen-head';
-import { useAsked } from '@/parts/use-asked';
+import { usePolledQuery } from '@/parts/use-polled-query';
 import { useViewer } from '@/session/session';
 import type { TemplateBody } from '../../templates/template-draft';
 import { courseHref } from '../course-href';
@@ -56,10 +56,10 @@ export function NewCourseScreen() {
   const tTemplates = useTranslations('templates');
   const language = useLocale();
   const viewer = useViewer();
-  const departments = useAsked({ query: QuotasQuery, pause: !!viewer.tenant }).data?.tenants.nodes.map(
+  const departments = usePolledQuery({ query: QuotasQuery, pause: !!viewer.tenant }).data?.tenants.nodes.map(
     ({ name }) => name,
   );
-  const known = useAsked({ query: TemplatesQuery });
+  const known = usePolledQuery({ query: TemplatesQuery });
   const [typedName, setName] = useState<string>();
   const [chosenTenant, setTenant] = useState<string>();
   const [chosenTemplate, setTemplate] = useState<string>();

@@ -1,2 +1,2 @@
-/** The type under which a row of the process table says its pid to where it is dropped. */
+/** The type under which a dragged row of the process table carries its pid. */
 export const DRAGGED_PROCESS = 'application/x-drvs-pid';

@@ -47,8 +47,8 @@ import { notifyFailure } from '@/parts/notify';
 import { OperationProgress } from '@/parts/operation-progress';
 import { StateBadge } from '@/parts/state-badge';
 import { useAddress } from '@/parts/use-address';
-import { useAsked } from '@/parts/use-asked';
 import { useDvosKind } from '@/parts/use-dvos-kinds';
+import { usePolledQuery } from '@/parts/use-polled-query';
 import { useWords } from '@/parts/use-words';
 import { allows, useDrvmAccess } from '@/session/drvm-access';
 import { EndedPrograms } from './ended-programs';
@@ -60,7 +60,7 @@ import { SliceCard } from './slice-card';
 
 const REFRESH_MS = 2_000;
 const SEARCH_AFTER_MS = 300;
-/** Loaded when they are wanted: the chart library and the dialog are no part of the first look. */
+/** Loaded when they are wanted: the chart library and the dialog are not part of the first load. */
 const HistoryPanel = dynamic(() => import('@/parts/history-panel').then((loaded) => loaded.HistoryPanel), {
   ssr: false,
   loading: () => <Skeleton h={300} />,
@@ -113,8 +113,8 @@ function Screen({ drvm }: { drvm: NonNullable<DrvmDetailQuery['drvm']> }) {
   };
   const isUp = drvm.state === 'running' || drvm.state === 'degraded';
   const ended =
-    useAsked({ query: EndedProcessesQuery, variables: { drvm: drvm.id }, pause: !isUp }, REFRESH_MS).data
-      ?.endedProcesses ?? [];
+    usePolledQuery({ query: EndedProcessesQuery, variables: { drvm: drvm.id }, pause: !isUp }, REFRESH_MS)
+      .data?.endedProcesses ?? [];
   const [marked, setMarked] = useState<readonly Process[]>([]);
   const [migrating, setMigrating] = useState<{ processes: readonly Process[]; to: string | null } | null>(
     null,
@@ -140,7 +140,7 @@ function Screen({ drvm }: { drvm: NonNullable<DrvmDetailQuery['drvm']> }) {
   const [, suspend] = useMutation(SuspendDrvmMutation);
   const [, remove] = useMutation(DeleteDrvmMutation);
 
-  // What was there stays until what is looked for now has come.
+  // The previous page stays until the result of the new search arrives.
   // biome-ignore lint/correctness/useExhaustiveDependencies: what has come is of what was asked for last
   useEffect(() => {
     if (!data) return;
@@ -167,9 +167,9 @@ function Screen({ drvm }: { drvm: NonNullable<DrvmDetailQuery['drvm']> }) {
     asked: Promise<{ error?: CombinedError; data?: Record<string, { id: string }> }>,
     failed: string,
   ) => {
-    const { error, data: answer } = await asked;
+    const { error, data: response } = await asked;
     if (error) notifyFailure(failed, error);
-    else setOperation(Object.values(answer ?? {})[0]?.id ?? null);
+    else setOperation(Object.values(response ?? {})[0]?.id ?? null);
   };
   const { id } = drvm;
   const startDrvm = () => begun(start({ id }), t('startFailed'));

@@ -8,13 +8,13 @@ import { Awaited } from '@/parts/awaited';
 import { Empty } from '@/parts/empty';
 import Link from '@/parts/link';
 import { drvmHref } from '@/parts/links';
-import { useAsked } from '@/parts/use-asked';
+import { usePolledQuery } from '@/parts/use-polled-query';
 
 type Drvm = NonNullable<DrvmDetailQuery['drvm']>;
 
 /**
  * A screen of the DRVM that its address names, or in its place why there is none.
- * @param id tells it from those of other departments with the same name
+ * @param id distinguishes it from those of other departments with the same name
  */
 export function FoundDrvm({
   name,
@@ -28,7 +28,10 @@ export function FoundDrvm({
   children: (drvm: Drvm) => ReactNode;
 }) {
   const t = useTranslations('drvm');
-  const { data, error, refresh } = useAsked({ query: DrvmQuery, variables: id ? { id } : { name } }, everyMs);
+  const { data, error, refresh } = usePolledQuery(
+    { query: DrvmQuery, variables: id ? { id } : { name } },
+    everyMs,
+  );
   if (!data) return <Awaited error={error} onRetry={refresh} height={420} />;
   if (!data.drvm)
     return <Empty title={t('none', { name })} hint={t('noneHint')} href="/drvms" action={t('toDrvms')} />;

@@ -8,7 +8,7 @@ import { MigrateProcessMutation, MigrationPreviewQuery } from '@/graphql/drvm';
 import { useAmounts } from '@/parts/amounts';
 import { Dialog } from '@/parts/dialog';
 import { Refusal } from '@/parts/refusal';
-import { useAsked } from '@/parts/use-asked';
+import { usePolledQuery } from '@/parts/use-polled-query';
 
 type Slice = NonNullable<DrvmDetailQuery['drvm']>['slices'][number];
 const REFRESH_MS = 3_000;
@@ -42,7 +42,7 @@ export function MigrateDialog({
   const [refusal, setRefusal] = useState<CombinedError>();
   const [{ fetching }, migrate] = useMutation(MigrateProcessMutation);
   const pids = processes.map(({ pid }) => pid);
-  const { data, error } = useAsked(
+  const { data, error } = usePolledQuery(
     {
       query: MigrationPreviewQuery,
       variables: { drvm, pids, to: to ?? '' },
@@ -62,12 +62,12 @@ export function MigrateDialog({
     setRefusal(undefined);
     const begun: string[] = [];
     for (const process of processes) {
-      const answer = await migrate({ drvm, pid: process.pid, to: target(process) });
-      if (answer.error) {
-        setRefusal(answer.error);
+      const response = await migrate({ drvm, pid: process.pid, to: target(process) });
+      if (response.error) {
+        setRefusal(response.error);
         break;
       }
-      begun.push(answer.data!.migrateProcess.id);
+      begun.push(response.data!.migrateProcess.id);
     }
     if (begun.length > 0) setOperations(begun);
   };

@@ -31,7 +31,7 @@ export function ResizeDialog({ drvm, onClose }: { drvm: Drvm; onClose: () => voi
   const { reason: inWords } = useWords();
   const { amount } = useAmounts();
   const nodes = useNodeNames();
-  // As it was when the dialog opened: the fields say what shall be another.
+  // As it was when the dialog opened: the fields hold the changes.
   const [before] = useState(() => ({
     cpu: summed(drvm, (slice) => slice.cpu),
     memoryMiB: summed(drvm, (slice) => slice.memoryMiB),
@@ -79,9 +79,9 @@ export function ResizeDialog({ drvm, onClose }: { drvm: Drvm; onClose: () => voi
 
   const submit = async () => {
     setRefusal(null);
-    const answer = await resize({ id, generation: previewed, input });
-    if (answer.error) setRefusal(answer.error);
-    else setOperation(answer.data?.resizeDrvm.id ?? null);
+    const response = await resize({ id, generation: previewed, input });
+    if (response.error) setRefusal(response.error);
+    else setOperation(response.data?.resizeDrvm.id ?? null);
   };
   const steps = planned.data?.planResize.steps ?? [];
   const rejected = planned.data?.planResize.rejected ?? [];

@@ -57,7 +57,7 @@ export function RunDialog({
   const asked = useRef({ text: '', requestKey: '' });
 
   const submit = async () => {
-    // Asked again because no answer came, it is the same request: the program starts once.
+    // A retry after a lost response is the same request: the program starts once.
     const text = JSON.stringify([program, words, node, replicate]);
     if (asked.current.text !== text) asked.current = { text, requestKey: crypto.randomUUID() };
     const { requestKey } = asked.current;

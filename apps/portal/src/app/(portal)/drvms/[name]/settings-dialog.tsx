@@ -17,8 +17,8 @@ import { Dialog } from '@/parts/dialog';
 import { notifyDone } from '@/parts/notify';
 import { type Quantity, QuantityInput } from '@/parts/quantity-input';
 import { Refusal } from '@/parts/refusal';
-import { useAsked } from '@/parts/use-asked';
 import { useMoment } from '@/parts/use-moment';
+import { usePolledQuery } from '@/parts/use-polled-query';
 
 const DAY_S = 86_400;
 const RULES = ['affinity', 'antiAffinity', 'require', 'forbid'] as const;
@@ -35,7 +35,7 @@ const listOf = (typed: string): string[] => typed.split(/[\s,]+/).filter(Boolean
 /** Where a DRVM may be, and until when it is: nothing moves and nothing stops for what is changed here. */
 export function SettingsDialog({ drvm, name, onClose }: { drvm: string; name: string; onClose: () => void }) {
   const t = useTranslations('drvmSettings');
-  const { data, error, refresh } = useAsked({ query: DrvmSettingsQuery, variables: { drvm } });
+  const { data, error, refresh } = usePolledQuery({ query: DrvmSettingsQuery, variables: { drvm } });
   const [operation, setOperation] = useState<string | null>(null);
   return (
     <Dialog title={t('title', { name })} onClose={onClose} size="lg" operation={operation}>
@@ -143,8 +143,8 @@ function LeaseForm({
   const [, remove] = useMutation(RemoveLeaseMutation);
   const seconds = Math.round(Number(days) * DAY_S);
   const done = async (asked: Promise<{ error?: CombinedError }>) => {
-    const answer = await asked;
-    setError(answer.error);
+    const response = await asked;
+    setError(response.error);
     onChanged();
   };
   const generation = lease?.generation;

@@ -9,7 +9,7 @@ import { Awaited } from '@/parts/awaited';
 import { Dialog } from '@/parts/dialog';
 import { Form } from '@/parts/form';
 import { Refusal } from '@/parts/refusal';
-import { useAsked } from '@/parts/use-asked';
+import { usePolledQuery } from '@/parts/use-polled-query';
 
 const ACCESS = ['view', 'use', 'manage'] as const;
 
@@ -22,12 +22,12 @@ export function SharingDialog({
   onClose: () => void;
 }) {
   const t = useTranslations('sharing');
-  const { data, error, refresh } = useAsked({
+  const { data, error, refresh } = usePolledQuery({
     query: SharingQuery,
     variables: { drvm },
     requestPolicy: 'network-only',
   });
-  const groups = useAsked({ query: GroupsQuery }).data?.groups.nodes.filter(
+  const groups = usePolledQuery({ query: GroupsQuery }).data?.groups.nodes.filter(
     (group) => group.tenant === tenant,
   );
   const groupList = useId();
@@ -38,10 +38,10 @@ export function SharingDialog({
   const [, unshare] = useMutation(UnshareMutation);
   const [, setOwner] = useMutation(SetOwnerMutation);
   const apply = async (change: Promise<{ error?: CombinedError }>): Promise<boolean> => {
-    const answer = await change;
-    setRefusal(answer.error);
+    const response = await change;
+    setRefusal(response.error);
     refresh();
-    return answer.error === undefined;
+    return response.error === undefined;
   };
   const add = async () => {
     if (await apply(share({ drvm, grantee: grantee.trim(), access }))) setGrantee('');

@@ -47,13 +47,13 @@ export function SliceCard({
         <Group gap={6}>
           <Text fw={600}>{slice.node}</Text>
           {slice.isHome && (
-            <Text size="xs" c="dimmed" title={t(isPooled ? 'homeHintPooled' : 'homeHint')}>
-              {t('home')}
+            <Text size="xs" c="dimmed" title={t(isPooled ? 'primaryHintPooled' : 'primaryHint')}>
+              {t('primary')}
             </Text>
           )}
           {slice.isInStep && (
-            <Text size="xs" c="dimmed" title={t('inStepHint')}>
-              {t('inStep')}
+            <Text size="xs" c="dimmed" title={t('inSyncHint')}>
+              {t('inSync')}
             </Text>
           )}
         </Group>

@@ -97,8 +97,8 @@ export function NewDrvmScreen() {
   const isComplete = isWhole(input) && isAllowed;
 
   const submit = async () => {
-    const { data: answer } = await create({ input });
-    if (answer) router.push(drvmHref(answer.createDrvm.drvm.name, answer.createDrvm.drvm.id));
+    const { data: response } = await create({ input });
+    if (response) router.push(drvmHref(response.createDrvm.drvm.name, response.createDrvm.drvm.id));
   };
 
   return (

@@ -39,7 +39,7 @@ describe('the request of the form', () => {
     expect(asGraphql(wished)).toContain('nodeCount: 2');
   });
 
-  test('tells of the copies of its home where there is more than one', () => {
+  test('includes the replicas if there is more than one', () => {
     expect(asCommand({ ...wished, replicas: 3 })).toContain('--nodes 2 --replicas 3 --policy');
   });
 
@@ -54,7 +54,7 @@ describe('the request of the form', () => {
     expect(asCommand({ ...wished, dvos: 'linux', image: 'tools' })).toContain('--dvos linux --image tools');
   });
 
-  test('says nothing of what is left to the planner', () => {
+  test('omits what is left to the planner', () => {
     const free = { ...wished, tenant: null, nodeCount: null, diskGiB: 0 };
     expect(asCommand(free)).toBe('drvs drvm create aula --cpu 0.6 --memory 768Mi --policy spread');
     expect(asRest(free, 'http://x')).not.toContain('nodes');

@@ -9,7 +9,7 @@ export interface WishedDrvm {
   diskGiB: number;
   /** Null: as the planner sees fit. */
   nodeCount: number | null;
-  /** On so many nodes its home is kept. */
+  /** The number of nodes that hold a replica. */
   replicas: number;
   policy: string;
   dvos?: string;
@@ -55,6 +55,6 @@ export function asGraphql({ nodeCount, ...wished }: WishedDrvm): string {
   return `mutation {\n  createDrvm(input: { ${fields.join(', ')} }) {\n    drvm { id }\n    operation { id }\n  }\n}`;
 }
 
-/** Whether all is said that a plan needs. */
+/** Whether the request has all that a plan needs. */
 export const isWhole = ({ tenant, cpu, memoryMiB, diskGiB, nodeCount }: WishedDrvm): boolean =>
   tenant !== null && cpu > 0 && memoryMiB > 0 && diskGiB >= 0 && !Number.isNaN(nodeCount);

@@ -16,7 +16,7 @@ import { Trouble } from '@/parts/trouble';
 export type Action = 'drain' | 'restore' | 'off' | 'on' | 'remove';
 const RESTORE_MODES = ['return', 'stay', 'rebalance'] as const;
 
-/** Asks once more, says what it means, and shows how it goes. */
+/** Asks for confirmation, explains the effect, and shows the progress. */
 export function ActionDialog({
   action,
   name,
@@ -44,26 +44,26 @@ export function ActionDialog({
   const submit = async () => {
     setError(null);
     if (action === 'drain') {
-      const answer = await drain({ name });
-      if (answer.error) setError(answer.error);
-      else setOperation(answer.data?.drainNode.id ?? null);
+      const response = await drain({ name });
+      if (response.error) setError(response.error);
+      else setOperation(response.data?.drainNode.id ?? null);
     } else if (action === 'restore') {
-      const answer = await restore({ name, mode });
-      if (answer.error) setError(answer.error);
-      else setOperation(answer.data?.restoreNodeTo.id ?? null);
+      const response = await restore({ name, mode });
+      if (response.error) setError(response.error);
+      else setOperation(response.data?.restoreNodeTo.id ?? null);
     } else if (action === 'remove') {
-      const answer = await retire({ name });
-      if (answer.error) setError(answer.error);
-      else setOperation(answer.data?.retireNode.id ?? null);
+      const response = await retire({ name });
+      if (response.error) setError(response.error);
+      else setOperation(response.data?.retireNode.id ?? null);
     } else {
-      const answer = await switchPower({
+      const response = await switchPower({
         node: name,
         power: action,
         force: isForced ? typed : null,
         open: action === 'on' ? true : null,
       });
-      if (answer.error) setError(answer.error);
-      else setOperation(answer.data?.switchNodePower.id ?? null);
+      if (response.error) setError(response.error);
+      else setOperation(response.data?.switchNodePower.id ?? null);
     }
   };
 

@@ -6,12 +6,12 @@ import { ConfirmOffMutation, NodeFailureQuery, ReleaseNodeMutation } from '@/gra
 import { ConfirmDialog } from '@/parts/lazy-confirm';
 import { notifyFailure } from '@/parts/notify';
 import { Section } from '@/parts/section';
-import { useAsked } from '@/parts/use-asked';
 import { useMoment } from '@/parts/use-moment';
+import { usePolledQuery } from '@/parts/use-polled-query';
 import { useWords } from '@/parts/use-words';
 
 const REFRESH_MS = 3_000;
-/** Nothing proves yet that it is off: somebody who has seen it may say so. */
+/** Nothing proves yet that it is off: an administrator may confirm it. */
 const UNPROVEN = ['suspect', 'confirmed', 'fencing'];
 
 /** Of a node that fell silent: what is known, what is done about it, and what only a person can add. */
@@ -19,7 +19,7 @@ export function FailurePanel({ node, mayAct }: { node: string; mayAct: boolean }
   const t = useTranslations('failure');
   const { phrase } = useWords();
   const moment = useMoment();
-  const { data, refresh } = useAsked({ query: NodeFailureQuery, variables: { node } }, REFRESH_MS);
+  const { data, refresh } = usePolledQuery({ query: NodeFailureQuery, variables: { node } }, REFRESH_MS);
   const [isConfirming, setConfirming] = useState(false);
   const [, confirmOff] = useMutation(ConfirmOffMutation);
   const [{ fetching }, release] = useMutation(ReleaseNodeMutation);

@@ -23,10 +23,10 @@ export function NodeMenu({
   const [, check] = useMutation(CheckNodeMutation);
   const [, accept] = useMutation(AcceptNodeMutation);
   const [, release] = useMutation(ReleaseNodeMutation);
-  const tell = async (asked: ReturnType<typeof check | typeof accept | typeof release>, said: string) => {
+  const report = async (asked: ReturnType<typeof check | typeof accept | typeof release>, notice: string) => {
     const { error } = await asked;
     if (error) notifyFailure(t('failed'), error);
-    else notifyDone(said);
+    else notifyDone(notice);
   };
   return (
     <Menu
@@ -37,13 +37,13 @@ export function NodeMenu({
         </Button>
       )}
     >
-      <MenuItem icon={IconChecklist} onClick={() => tell(check({ node: name }), t('checking', { name }))}>
+      <MenuItem icon={IconChecklist} onClick={() => report(check({ node: name }), t('checking', { name }))}>
         {t('check')}
       </MenuItem>
       {probation === 'failed' && (
         <MenuItem
           icon={IconCircleCheck}
-          onClick={() => tell(accept({ node: name }), t('accepted', { name }))}
+          onClick={() => report(accept({ node: name }), t('accepted', { name }))}
         >
           {t('accept')}
         </MenuItem>
@@ -51,7 +51,7 @@ export function NodeMenu({
       {power === 'quarantined' && (
         <MenuItem
           icon={IconCircleCheck}
-          onClick={() => tell(release({ node: name }), t('released', { name }))}
+          onClick={() => report(release({ node: name }), t('released', { name }))}
         >
           {t('release')}
         </MenuItem>

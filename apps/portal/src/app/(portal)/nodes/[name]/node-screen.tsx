@@ -18,9 +18,9 @@ import { Section } from '@/parts/section';
 import { StateBadge } from '@/parts/state-badge';
 import { Table } from '@/parts/table';
 import { Tag } from '@/parts/tag';
-import { useAsked } from '@/parts/use-asked';
 import { useClusterMap } from '@/parts/use-cluster-map';
 import { useMoment } from '@/parts/use-moment';
+import { usePolledQuery } from '@/parts/use-polled-query';
 import { useWords } from '@/parts/use-words';
 import { seesPower, useViewer } from '@/session/session';
 import { FailurePanel } from './failure-panel';
@@ -40,16 +40,19 @@ export function NodeScreen({ name }: { name: string }) {
   const { amount, bytes } = useAmounts();
   const moment = useMoment();
   const { phrase } = useWords();
-  const { data, error, refresh } = useAsked({ query: NodeQuery, variables: { name } });
+  const { data, error, refresh } = usePolledQuery({ query: NodeQuery, variables: { name } });
   const { map, updatedAt } = useClusterMap({ words: name });
   const viewer = useViewer();
   const maySeePower = seesPower(viewer);
-  const powered = useAsked(
+  const powered = usePolledQuery(
     { query: NodePowerQuery, variables: { node: name }, pause: !maySeePower },
     REFRESH_MS,
   );
-  const asked = useAsked({ query: OperationsQuery, variables: { first: OPERATIONS_LOOKED_AT } }, REFRESH_MS);
-  const ruled = useAsked({ query: NodeRulesQuery, variables: { node: name } }, REFRESH_MS);
+  const asked = usePolledQuery(
+    { query: OperationsQuery, variables: { first: OPERATIONS_LOOKED_AT } },
+    REFRESH_MS,
+  );
+  const ruled = usePolledQuery({ query: NodeRulesQuery, variables: { node: name } }, REFRESH_MS);
 
   if (!data) return <Awaited error={error} onRetry={refresh} height={320} />;
   if (!data.node)

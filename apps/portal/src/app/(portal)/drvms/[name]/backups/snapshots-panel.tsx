@@ -17,13 +17,17 @@ import { ListTable } from '@/parts/list-table';
 import { MenuItem } from '@/parts/menu';
 import { notifyDone, notifyFailure } from '@/parts/notify';
 import { RowMenu } from '@/parts/row-menu';
-import { useAsked } from '@/parts/use-asked';
+import { usePolledQuery } from '@/parts/use-polled-query';
 import { allows, useDrvmAccess } from '@/session/drvm-access';
 
 export function SnapshotsPanel({ drvm, isUp }: { drvm: string; isUp: boolean }) {
   const t = useTranslations('backups');
   const mayChange = allows(useDrvmAccess(drvm), 'use');
-  const { data, error, refresh } = useAsked({ query: SnapshotsQuery, variables: { drvm }, pause: !isUp });
+  const { data, error, refresh } = usePolledQuery({
+    query: SnapshotsQuery,
+    variables: { drvm },
+    pause: !isUp,
+  });
   const [asked, setAsked] = useState<{ name: string; action: 'restore' | 'delete' }>();
   const [, create] = useMutation(CreateSnapshotMutation);
   const [, restore] = useMutation(RestoreSnapshotMutation);

@@ -10,8 +10,8 @@ import { CloseConsoleMutation, ConsolesQuery, OpenConsoleMutation } from '@/grap
 import { Awaited } from '@/parts/awaited';
 import Link from '@/parts/link';
 import { notifyFailure } from '@/parts/notify';
-import { useAsked } from '@/parts/use-asked';
 import { useKept } from '@/parts/use-kept';
+import { usePolledQuery } from '@/parts/use-polled-query';
 import { allows, useDrvmAccess } from '@/session/drvm-access';
 import { useKiosk, useKioskHref } from '@/shell/kiosk';
 import { FoundDrvm, WayBelowDrvm } from '../found-drvm';
@@ -51,7 +51,7 @@ function Consoles({
   const t = useTranslations('console');
   const mayUse = allows(useDrvmAccess(drvm), 'use');
   const isDark = useComputedColorScheme('light') === 'dark';
-  const { data, error, refresh } = useAsked({ query: ConsolesQuery, variables: { drvm } }, REFRESH_MS);
+  const { data, error, refresh } = usePolledQuery({ query: ConsolesQuery, variables: { drvm } }, REFRESH_MS);
   const isAlone = useKiosk();
   const alone = useKioskHref(true);
   const asked = useSearchParams().get(CONSOLE);
@@ -75,9 +75,9 @@ function Consoles({
     setChosen(number);
   };
   const openOne = async () => {
-    const { data: answer, error: refusal } = await open({ drvm });
+    const { data: response, error: refusal } = await open({ drvm });
     if (refusal) notifyFailure(t('openFailed'), refusal);
-    else choose(answer?.openConsole.console ?? null);
+    else choose(response?.openConsole.console ?? null);
     refresh();
   };
   const closeOne = async () => {

@@ -1,7 +1,7 @@
 import { socketUrl } from '@/graphql/addresses';
 
 const RETRY_MS = 1_000;
-const RETRY_MS_MOST = 10_000;
+const MAX_RETRY_MS = 10_000;
 /** The server's word that the session of its user has ended. */
 const SESSION_ENDED = 4401;
 
@@ -93,9 +93,9 @@ export class ConsoleSocket {
       this.screen.show(new Uint8Array(data));
       return;
     }
-    const said = JSON.parse(data) as { offset?: number; ended?: ConsoleEnd | null };
-    if (said.offset !== undefined) this.#offset = said.offset;
-    if (said.ended !== undefined) this.#end({ kind: 'ended', how: said.ended });
+    const message = JSON.parse(data) as { offset?: number; ended?: ConsoleEnd | null };
+    if (message.offset !== undefined) this.#offset = message.offset;
+    if (message.ended !== undefined) this.#end({ kind: 'ended', how: message.ended });
   }
 
   #end(state: ConsoleState): void {
@@ -108,7 +108,7 @@ export class ConsoleSocket {
     this.screen.onState({ kind: 'lost' });
     this.#timer = setTimeout(
       () => void this.#connect(),
-      Math.min(RETRY_MS_MOST, RETRY_MS * 2 ** this.#failures++),
+      Math.min(MAX_RETRY_MS, RETRY_MS * 2 ** this.#failures++),
     );
   }
 }

@@ -38,8 +38,8 @@ export function TerminalView({
   const client = useClient();
   const place = useRef<HTMLDivElement>(null);
   const terminal = useRef<Terminal | null>(null);
-  const tell = useRef(onState);
-  tell.current = onState;
+  const latestOnState = useRef(onState);
+  latestOnState.current = onState;
   const [pasted, setPasted] = useState<string | null>(null);
 
   useEffect(() => {
@@ -59,7 +59,7 @@ export function TerminalView({
     const socket = new ConsoleSocket({
       size: () => ({ rows: view.rows, columns: view.cols }),
       show: (bytes) => view.write(bytes),
-      onState: (state) => tell.current(state),
+      onState: (state) => latestOnState.current(state),
       async ticket() {
         const { data, error } = await client.mutation(ConsoleTicketMutation, { drvm, console });
         if (error && errorCode(error) === 'NotFound') throw error;
@@ -96,7 +96,7 @@ export function TerminalView({
     if (terminal.current) terminal.current.options.screenReaderMode = isRead;
   }, [isRead]);
 
-  const answer = (isWanted: boolean) => {
+  const decide = (isWanted: boolean) => {
     if (isWanted && pasted !== null) terminal.current?.paste(pasted);
     setPasted(null);
     terminal.current?.focus();
@@ -105,14 +105,14 @@ export function TerminalView({
     <>
       <section ref={place} className={styles.terminal} aria-label={label} data-testid="terminal" />
       {pasted !== null && (
-        <Dialog title={t('pasteTitle', { lines: linesRun(pasted) })} onClose={() => answer(false)}>
+        <Dialog title={t('pasteTitle', { lines: linesRun(pasted) })} onClose={() => decide(false)}>
           <Text size="sm">{t('pasteHint')}</Text>
           <pre className={styles.pasted}>{pasted.slice(0, PREVIEW_CHARACTERS)}</pre>
           <Group justify="flex-end" mt="md">
-            <Button variant="default" onClick={() => answer(false)}>
+            <Button variant="default" onClick={() => decide(false)}>
               {t('pasteNo')}
             </Button>
-            <Button onClick={() => answer(true)} data-autofocus>
+            <Button onClick={() => decide(true)} data-autofocus>
               {t('pasteYes')}
             </Button>
           </Group>

@@ -4,11 +4,11 @@ import { IconDownload } from '@tabler/icons-react';
 import { useTranslations } from 'next-intl';
 import { useEffect, useMemo, useState } from 'react';
 import { type CombinedError, useClient, useMutation } from 'urql';
-import type { TextFileQuery as Answer } from '@/gen/graphql';
+import type { TextFileQuery as QueryData } from '@/gen/graphql';
 import { SaveTextFileMutation, TextFileQuery } from '@/graphql/files';
 import { Awaited } from '@/parts/awaited';
 import { Dialog } from '@/parts/dialog';
-import { said } from '@/parts/errors';
+import { toApiError } from '@/parts/errors';
 import { Refusal } from '@/parts/refusal';
 import { editedText } from './edited-text';
 import { contentOf } from './file-requests';
@@ -67,7 +67,7 @@ function TextDialog(props: Props) {
   const { drvm, path, onClose } = props;
   const client = useClient();
   const [attempt, setAttempt] = useState(0);
-  const [result, setResult] = useState<{ attempt: number; data?: Answer; error?: CombinedError }>();
+  const [result, setResult] = useState<{ attempt: number; data?: QueryData; error?: CombinedError }>();
   // Read once: a query that refreshed itself would replace the version on which the edits are based.
   useEffect(() => {
     void client
@@ -91,7 +91,7 @@ function Editor({
   file,
   onReload,
   onClose,
-}: Props & { file: Answer['textFile']; onReload: () => void }) {
+}: Props & { file: QueryData['textFile']; onReload: () => void }) {
   const t = useTranslations('files');
   const { shown, restore } = useMemo(() => editedText(file.text), [file.text]);
   const [saved, setSaved] = useState({ text: shown, version: file.version });
@@ -101,7 +101,7 @@ function Editor({
   const name = nameOf(path);
   const isChanged = text !== saved.text;
   const isEditable = mayChange && !!saved.version && restore !== null;
-  const isStale = error !== undefined && said(error).code === 'StaleGeneration';
+  const isStale = error !== undefined && toApiError(error).code === 'StaleGeneration';
   useLeaveWarning(isChanged);
 
   const save = async () => {

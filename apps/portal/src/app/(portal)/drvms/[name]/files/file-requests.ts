@@ -34,7 +34,7 @@ export function upload(
   { path, body }: UploadPart,
   { signal, onProgress }: { signal: AbortSignal; onProgress: (part: number) => void },
 ): Outcome {
-  // `fetch` does not tell how far it is.
+  // `fetch` does not report upload progress.
   const request = new XMLHttpRequest();
   request.open(
     'PUT',
@@ -60,20 +60,20 @@ export function upload(
 export async function ask(method: string, address: string, body?: Blob | object): Outcome {
   const type = body instanceof Blob ? 'application/octet-stream' : 'application/json';
   try {
-    const answer = await fetch(address, {
+    const response = await fetch(address, {
       method,
       headers: { ...requestHeaders(), ...(body ? { 'content-type': type } : {}) },
       body: body instanceof Blob ? body : body && JSON.stringify(body),
     });
-    return answer.ok ? null : failure(answer.status, await answer.text(), answer.headers);
+    return response.ok ? null : failure(response.status, await response.text(), response.headers);
   } catch {
     return away();
   }
 }
 
-const away = (): CombinedError => new CombinedError({ networkError: new Error('no answer') });
+const away = (): CombinedError => new CombinedError({ networkError: new Error('no response') });
 
-/** What REST says of a failure, as GraphQL would have said it. */
+/** Converts a REST problem to a GraphQL error. */
 function failure(status: number, text: string, headers: Headers): CombinedError {
   let problem: { code?: string; detail?: string; title?: string; hint?: string } = {};
   try {

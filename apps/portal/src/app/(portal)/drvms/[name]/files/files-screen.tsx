@@ -24,7 +24,7 @@ import {
 import dynamic from 'next/dynamic';
 import { useTranslations } from 'next-intl';
 import { type DragEvent, useRef, useState } from 'react';
-import type { FilesQuery as Answer } from '@/gen/graphql';
+import type { FilesQuery as QueryData } from '@/gen/graphql';
 import { FilesQuery } from '@/graphql/files';
 import { useAmounts } from '@/parts/amounts';
 import { Awaited } from '@/parts/awaited';
@@ -36,9 +36,9 @@ import { MenuItem } from '@/parts/menu';
 import { RowMenu } from '@/parts/row-menu';
 import { ScreenHead } from '@/parts/screen-head';
 import { useAddress } from '@/parts/use-address';
-import { useAsked } from '@/parts/use-asked';
 import { useDvosKinds } from '@/parts/use-dvos-kinds';
 import { useMoment } from '@/parts/use-moment';
+import { usePolledQuery } from '@/parts/use-polled-query';
 import { allows, useDrvmAccess } from '@/session/drvm-access';
 import { FoundDrvm, WayBelowDrvm } from '../found-drvm';
 import { type Chosen, droppedFiles, pickedFiles, pickFolder, topNameOf } from './chosen-files';
@@ -51,7 +51,7 @@ const REFRESH_MS = 5_000;
 const NameDialog = dynamic(() => import('./name-dialog').then((loaded) => loaded.NameDialog), { ssr: false });
 const FileDialog = dynamic(() => import('./file-dialog').then((loaded) => loaded.FileDialog), { ssr: false });
 
-type File = Answer['files'][number];
+type File = QueryData['files'][number];
 type Asked =
   | { about: 'folder' }
   | { about: 'open' | 'rename' | 'remove'; file: File }
@@ -93,7 +93,7 @@ function Files({
   const t = useTranslations('files');
   const { written, choose } = useAddress();
   const folder = written('path') ?? root;
-  const { data, error, refresh } = useAsked(
+  const { data, error, refresh } = usePolledQuery(
     { query: FilesQuery, variables: { drvm, path: folder } },
     // Listing starts a DRVM on demand, so a page that is left open would undo each stop.
     isOnDemand ? undefined : REFRESH_MS,

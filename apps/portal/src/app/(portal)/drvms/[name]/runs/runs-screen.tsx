@@ -9,8 +9,8 @@ import { Empty } from '@/parts/empty';
 import { ListTable } from '@/parts/list-table';
 import { ScreenHead } from '@/parts/screen-head';
 import { useAddress } from '@/parts/use-address';
-import { useAsked } from '@/parts/use-asked';
 import { useMoment } from '@/parts/use-moment';
+import { usePolledQuery } from '@/parts/use-polled-query';
 import { FoundDrvm, WayBelowDrvm } from '../found-drvm';
 import { RunOutput, RunResult } from './run-output';
 
@@ -33,7 +33,10 @@ function Runs({ drvm, name }: { drvm: string; name: string }) {
   const moment = useMoment();
   const { written, choose } = useAddress();
   const [first, setFirst] = useState(PAGE);
-  const { data, error, refresh } = useAsked({ query: RunsQuery, variables: { drvm, first } }, REFRESH_MS);
+  const { data, error, refresh } = usePolledQuery(
+    { query: RunsQuery, variables: { drvm, first } },
+    REFRESH_MS,
+  );
   // The list stays while a longer one loads.
   const [page, setPage] = useState(data?.runs);
   if (data && data.runs !== page) setPage(data.runs);
