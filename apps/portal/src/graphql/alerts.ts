@@ -48,3 +48,26 @@ export const SilenceAlertMutation = graphql(`
     }
   }
 `);
+
+export const RecoveryQuery = graphql(`
+  query Recovery {
+    recovery {
+      restoredAt
+      leases {
+        tenant
+        drvm
+        endsAt
+      }
+      deletions
+      silentNodes
+    }
+  }
+`);
+
+export const ConfirmRecoveryMutation = graphql(`
+  mutation ConfirmRecovery {
+    confirmRecovery {
+      restoredAt
+    }
+  }
+`);

@@ -190,8 +190,16 @@ export const CreateDrvmMutation = graphql(`
 `);
 
 export const StartDrvmMutation = graphql(`
-  mutation StartDrvm($id: ID!) {
-    startDrvm(id: $id) {
+  mutation StartDrvm($id: ID!, $discardPrograms: Boolean) {
+    startDrvm(id: $id, discardPrograms: $discardPrograms) {
+      id
+    }
+  }
+`);
+
+export const ResumeDrvmMutation = graphql(`
+  mutation ResumeDrvm($id: ID!, $without: [Int!]) {
+    resumeDrvm(id: $id, without: $without) {
       id
     }
   }

@@ -19,6 +19,7 @@ import { useAddress } from '@/parts/use-address';
 import { useMoment } from '@/parts/use-moment';
 import { usePolledQuery } from '@/parts/use-polled-query';
 import { mayManageDrvms, useViewer } from '@/session/session';
+import { RecoveryHold } from './recovery-hold';
 import { useMetricWords } from './use-metric-words';
 
 const STATES = ['firing', 'pending', 'resolved'] as const;
@@ -35,6 +36,7 @@ type Alert = Alerts['alerts']['nodes'][number];
 /** What is wrong now, what may become so, and what was; whoever knows of it already may have it kept quiet. */
 export function AlertsScreen() {
   const t = useTranslations('alerts');
+  const { role } = useViewer();
   const { chosen, choose } = useAddress();
   const state = chosen('state', STATES);
   const { data, error, refresh } = usePolledQuery(
@@ -54,6 +56,7 @@ export function AlertsScreen() {
           {t('toRules')}
         </Button>
       </ScreenHead>
+      {role === 'supra-admin' && <RecoveryHold />}
       <Tabs value={state} onChange={(value) => choose({ state: value === STATES[0] ? null : value })}>
         <Tabs.List aria-label={t('state')}>
           {STATES.map((each) => (

@@ -78,7 +78,10 @@ const RunDialog = dynamic(() => import('./run-dialog').then((loaded) => loaded.R
 const ResizeDialog = dynamic(() => import('./resize-dialog').then((loaded) => loaded.ResizeDialog), {
   ssr: false,
 });
-
+const PartialResumeDialog = dynamic(
+  () => import('./partial-resume-dialog').then((loaded) => loaded.PartialResumeDialog),
+  { ssr: false },
+);
 const SettingsDialog = dynamic(() => import('./settings-dialog').then((loaded) => loaded.SettingsDialog), {
   ssr: false,
 });
@@ -133,6 +136,7 @@ function Screen({ drvm }: { drvm: NonNullable<DrvmDetailQuery['drvm']> }) {
   const [startedPid, setStartedPid] = useState<number | null>(null);
   const [isSharing, setSharing] = useState(false);
   const [isResizing, setResizing] = useState(false);
+  const [isResumingPart, setResumingPart] = useState(false);
   const [isSettling, setSettling] = useState(false);
   const [operation, setOperation] = useState<string | null>(null);
   const [, start] = useMutation(StartDrvmMutation);
@@ -217,6 +221,11 @@ function Screen({ drvm }: { drvm: NonNullable<DrvmDetailQuery['drvm']> }) {
               <MenuItem icon={IconPlayerPlay} onClick={startDrvm}>
                 {t(drvm.suspended ? 'resume' : 'start')}
               </MenuItem>
+              {kind && drvm.suspended && (
+                <MenuItem icon={IconPlayerPlay} onClick={() => setResumingPart(true)}>
+                  {t(kind.pooledFiles ? 'withoutTasks.title' : 'withoutPrograms.title')}…
+                </MenuItem>
+              )}
               {kind?.suspension && drvm.state !== 'stopped' && (
                 <MenuItem icon={IconPlayerPause} onClick={suspendDrvm}>
                   {t('suspend')}
@@ -392,6 +401,14 @@ function Screen({ drvm }: { drvm: NonNullable<DrvmDetailQuery['drvm']> }) {
             setStartedPid(started);
           }}
           onClose={() => setRunning(false)}
+        />
+      )}
+      {isResumingPart && (
+        <PartialResumeDialog
+          id={id}
+          isPerTask={kind?.pooledFiles === true}
+          onStarted={setOperation}
+          onClose={() => setResumingPart(false)}
         />
       )}
       {isSharing && <SharingDialog drvm={drvm} onClose={() => setSharing(false)} />}
