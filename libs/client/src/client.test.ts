@@ -13,22 +13,22 @@ import {
   Refused,
 } from './index.js';
 
-type Answering = (request: IncomingMessage, response: ServerResponse, asked: number) => void;
+type Handler = (request: IncomingMessage, response: ServerResponse, asked: number) => void;
 
 const open: { close(): void }[] = [];
 afterEach(() => {
   for (const each of open.splice(0)) each.close();
 });
 
-/** A client of an HTTP server that answers so; the requests that it got. */
+/** A client of an HTTP server with this handler, and the requests that the server received. */
 async function clientOf(
-  answer: Answering,
+  handle: Handler,
   limits: Partial<typeof RETRY_LIMITS> = {},
 ): Promise<{ drvs: DrvsClient; asked: IncomingMessage[] }> {
   const asked: IncomingMessage[] = [];
   const server = createServer((request, response) => {
     asked.push(request);
-    request.resume().on('end', () => answer(request, response, asked.length));
+    request.resume().on('end', () => handle(request, response, asked.length));
   });
   await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
   open.push({
@@ -189,7 +189,7 @@ test('events go on after the last one seen when the connection breaks', async ()
 });
 
 describe('GraphQL', () => {
-  test('answers the data, and throws the same classes as REST', async () => {
+  test('returns the data, and throws the same classes as REST', async () => {
     const { drvs } = await clientOf((_, response, times) => {
       if (times === 1) json(response, { data: { me: { name: 'ana' } } });
       else

@@ -8,7 +8,7 @@
  *     for await (const event of drvs.events()) console.log(event.text);
  *
  * What the API refuses is thrown as one of the classes of problem.ts. A change gets an Idempotency-Key unless it brings
- * its own, so that it is made once, also when its answer is lost and it is sent again.
+ * its own, so that it is made once, also when its response is lost and it is sent again.
  */
 import type { EventView, OperationView } from '@drvs/contracts';
 import type { DocumentTypeDecoration } from '@graphql-typed-document-node/core';
@@ -35,7 +35,7 @@ export interface DrvsClientOptions {
   token?: string | (() => string | Promise<string>);
   /** In place of the global one: proxies, agents, tests. */
   fetch?: (request: Request) => Promise<Response>;
-  /** Told (true) when a request waits for an API that does not answer, and (null) when that is over. */
+  /** Called with true when a request waits for an unresponsive API, and with null when the wait ends. */
   onSilence?: (isSilent: true | null) => void;
   retryLimits?: RetryLimits;
 }
@@ -65,7 +65,7 @@ export class OperationFailed extends Error {
 
 export class DrvsClient {
   readonly url: string;
-  /** Every route of REST, typed. Answers have `data`; problems are thrown. */
+  /** Every route of REST, typed. Responses have `data`; problems are thrown. */
   readonly rest: Client<Paths>;
   readonly #retries: Retries;
   readonly #fetch: (request: Request) => Promise<Response>;
@@ -82,7 +82,7 @@ export class DrvsClient {
 
   /**
    * Sends a request with the token and, for a change, an Idempotency-Key; again where that is of use.
-   * @throws ApiProblem for a refusal, ApiUnreachable when nobody answers, NotAnApi when something else does
+   * @throws ApiProblem for a refusal, ApiUnreachable when nothing responds, NotAnApi when something else does
    */
   async send(request: Request, options: RetryOptions = {}): Promise<Response> {
     const isChange = CHANGES.has(request.method);
@@ -143,7 +143,7 @@ export class DrvsClient {
 
   /**
    * Waits until an operation has ended, over restarts of the API, too.
-   * @param onProgress told each time it has gone on
+   * @param onProgress called on each change of the operation
    * @throws OperationFailed when it did not succeed; the signal's reason when it is aborted (the operation goes on)
    */
   async waitForOperation(
@@ -168,7 +168,7 @@ export class DrvsClient {
    */
   async *events({ since, signal }: { since?: string; signal?: AbortSignal } = {}): AsyncGenerator<EventView> {
     let last = since;
-    for (let heardAt = performance.now(); ; ) {
+    for (let lastEventAt = performance.now(); ; ) {
       try {
         const headers: Record<string, string> = { accept: 'text/event-stream' };
         if (last !== undefined) headers['last-event-id'] = last;
@@ -177,7 +177,7 @@ export class DrvsClient {
         for await (const { id, data } of serverSentEvents(
           linesIn(response.body as AsyncIterable<Uint8Array>),
         )) {
-          heardAt = performance.now();
+          lastEventAt = performance.now();
           const event = JSON.parse(data) as EventView;
           last = id ?? event.id;
           yield event;
@@ -185,7 +185,7 @@ export class DrvsClient {
       } catch (error) {
         if (signal?.aborted) return;
         if (!isPassing(error)) throw error;
-        if (performance.now() - heardAt > FOLLOW_RETRY_MS) {
+        if (performance.now() - lastEventAt > FOLLOW_RETRY_MS) {
           throw new ApiUnreachable('the API does not answer; events cannot be followed', { cause: error });
         }
       }
@@ -196,7 +196,7 @@ export class DrvsClient {
 
   /**
    * A query or mutation of GraphQL; the typed documents are in `@drvs/client/graphql`.
-   * @throws ApiProblem for the first error of the answer
+   * @throws ApiProblem for the first error of the response
    */
   graphql<Result, Variables>(
     document: DocumentTypeDecoration<Result, Variables>,
@@ -210,11 +210,11 @@ export class DrvsClient {
       body: JSON.stringify({ query: String(document), variables }),
     });
     const response = await this.send(request, { retryMs: isMutation(String(document)) ? 0 : undefined });
-    const answer = (await response.json()) as { data: Result | null; errors?: unknown[] };
-    if (answer.errors?.length) throw graphqlProblem(answer.errors[0]);
-    return answer.data as Result;
+    const body = (await response.json()) as { data: Result | null; errors?: unknown[] };
+    if (body.errors?.length) throw graphqlProblem(body.errors[0]);
+    return body.data as Result;
   }
 }
 
-/** GraphQL keeps no Idempotency-Keys: a mutation whose answer is lost is not sent again. */
+/** GraphQL keeps no Idempotency-Keys: a mutation whose response is lost is not sent again. */
 const isMutation = (document: string): boolean => /^\s*mutation\b/m.test(document);

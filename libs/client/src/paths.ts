@@ -1,19 +1,19 @@
 import type { paths } from './gen/openapi.js';
 
-/** The routes of REST, as `apps/api/openapi.json` tells of them. */
+/** The routes of REST, as `apps/api/openapi.json` describes them. */
 export type Paths = paths;
 
 export type Method = 'get' | 'post' | 'put' | 'patch' | 'delete';
 
-/** The route's answer in JSON, whichever success it is. */
+/** The JSON body of the route's successful response. */
 export type AnswerOf<Path extends keyof Paths, Of extends Method> = Paths[Path][Of] extends {
   responses: infer Responses;
 }
   ? {
       [Status in keyof Responses & (200 | 201 | 202)]: Responses[Status] extends {
-        content: { 'application/json': infer Answer };
+        content: { 'application/json': infer Json };
       }
-        ? Answer
+        ? Json
         : never;
     }[keyof Responses & (200 | 201 | 202)]
   : never;
@@ -25,23 +25,20 @@ export type BodyOf<Path extends keyof Paths, Of extends Method> = Paths[Path][Of
   ? Body
   : never;
 
-/** Routes that answer pages: `{items, nextCursor}`. */
+/** Routes that return pages: `{items, nextCursor}`. */
 export type ListPath = {
   [Path in keyof Paths]: AnswerOf<Path, 'get'> extends { items: unknown[] } ? Path : never;
 }[keyof Paths];
 
-/** One item of a list. */
 export type ItemOf<Path extends ListPath> =
   AnswerOf<Path, 'get'> extends { items: (infer Item)[] } ? Item : never;
 
-/** The query of a route. */
 export type QueryOf<Path extends keyof Paths> = Paths[Path]['get'] extends {
   parameters: { query?: infer Query };
 }
   ? NonNullable<Query>
   : Record<string, never>;
 
-/** The parameters in a route's path. */
 export type PathParametersOf<Path extends keyof Paths> = Paths[Path]['get'] extends {
   parameters: { path: infer Parameters };
 }

@@ -1,7 +1,7 @@
 import { DrvsError, ERROR_CODES, type ErrorCode, type Problem } from '@drvs/contracts';
 
 /**
- * An error that the API answered (problem+json). `code` is stable; `hint` says what to do. The classes below are by what
+ * An error that the API returned (problem+json). `code` is stable; `hint` says what to do. The classes below are by what
  * a program does about it; every code, also one of a newer API, becomes one of them by its status.
  */
 export class ApiProblem extends DrvsError {
@@ -38,7 +38,7 @@ export class TooManyRequests extends ApiProblem {
     return typeof seconds === 'number' ? seconds : null;
   }
 }
-/** 502, 503, 504: a node or a DRVM does not answer. */
+/** 502, 503, 504: a node or a DRVM does not respond. */
 export class Unavailable extends ApiProblem {}
 
 const BY_STATUS: Readonly<Record<number, new (problem: Problem) => ApiProblem>> = {
@@ -56,12 +56,12 @@ const BY_STATUS: Readonly<Record<number, new (problem: Problem) => ApiProblem>> 
   504: Unavailable,
 };
 
-/** The API could not be reached, or what answers is no DRVS; nothing is known of what was asked. */
+/** The API could not be reached, or the server is not DRVS; the outcome of the request is unknown. */
 export class ApiUnreachable extends Error {
   override readonly name = 'ApiUnreachable';
 }
 
-/** Something answered that is not the API. */
+/** The server that responded is not the API. */
 export class NotAnApi extends Error {
   override readonly name = 'NotAnApi';
 
@@ -74,7 +74,7 @@ export class NotAnApi extends Error {
   }
 }
 
-/** The problem that an answer's text holds; null when it holds none. */
+/** Parses a response body; null if it is not a problem. */
 export function problemIn(status: number, text: string): ApiProblem | null {
   let problem: Partial<Problem>;
   try {

@@ -5,15 +5,15 @@
 import { DrvsError } from '@drvs/contracts';
 
 export interface RetryLimits {
-  /** How long a first request is tried again while nobody answers: an API that restarts needs about ten seconds. */
+  /** How long a first request is retried without a response: an API that restarts needs about ten seconds. */
   firstMs: number;
-  /** Once the API has answered it is known to be there, and to come back. */
+  /** Applies once the API has responded: it is known to exist, and expected to come back. */
   laterMs: number;
   /** Agents need some seconds to find an API again that was restarted; a node that is down is said to be so after that. */
   nodeMs: number;
   /** A change whose first sending died with the API is held to be under way there for two minutes. */
   underWayMs: number;
-  /** After this long, who waits is told so. */
+  /** After this long, `onSilence` is called. */
   tellAfterMs: number;
   firstPauseMs: number;
   longestPauseMs: number;
@@ -34,16 +34,16 @@ export const FOLLOW_RETRY_MS = 10 * 60_000;
 
 export interface RetryOptions {
   signal?: AbortSignal;
-  /** How long nobody may answer; 0 for no second try at all. */
+  /** How long to retry without a response; 0 disables retries. */
   retryMs?: number;
 }
 
-/** The requests of one client: what is known of the API (has it ever answered?) is known to all of them. */
+/** Retries the requests of one client, which share the knowledge of whether the API has ever responded. */
 export class Retries {
-  #hasAnswered = false;
+  #hasResponded = false;
 
   /**
-   * @param onSilence told after a second that a request waits for an API that does not answer, and (null) when it does
+   * @param onSilence called after a second that a request waits for an API that does not respond, and with null when it does
    *   again or is given up
    */
   constructor(
@@ -58,25 +58,25 @@ export class Retries {
   async run<T>(attempt: () => Promise<T>, { signal, retryMs }: RetryOptions = {}): Promise<T> {
     const { tellAfterMs, firstPauseMs, longestPauseMs } = this.limits;
     const began = performance.now();
-    let isTold = false;
-    const tell = (): void => {
-      if (isTold) this.onSilence(null);
+    let isReported = false;
+    const endSilence = (): void => {
+      if (isReported) this.onSilence(null);
     };
     for (let pauseMs = firstPauseMs; ; pauseMs = Math.min(pauseMs * 2, longestPauseMs)) {
       try {
-        const answer = await attempt();
-        this.#hasAnswered = true;
-        tell();
-        return answer;
+        const result = await attempt();
+        this.#hasResponded = true;
+        endSilence();
+        return result;
       } catch (error) {
         signal?.throwIfAborted();
         const patienceMs = retryMs === 0 ? 0 : this.#patienceMs(error, retryMs);
         if (performance.now() + pauseMs > began + patienceMs) {
-          tell();
+          endSilence();
           throw error;
         }
         if (performance.now() - began > tellAfterMs) {
-          isTold = true;
+          isReported = true;
           this.onSilence(true);
         }
         await sleep(pauseMs, signal);
@@ -84,10 +84,10 @@ export class Retries {
     }
   }
 
-  /** How long this failure may be tried again; 0 for an answer that would be the same. */
+  /** How long this failure may be retried; 0 if the response would be the same. */
   #patienceMs(error: unknown, wanted: number | undefined): number {
     const { firstMs, laterMs, nodeMs, underWayMs } = this.limits;
-    if (isPassing(error)) return wanted ?? (this.#hasAnswered ? laterMs : firstMs);
+    if (isPassing(error)) return wanted ?? (this.#hasResponded ? laterMs : firstMs);
     if (isNodeAway(error)) return nodeMs;
     const isUnderWay = error instanceof DrvsError && typeof error.details?.retryAfterSeconds === 'number';
     return isUnderWay && error.code === 'OperationUnderWay' ? underWayMs : 0;

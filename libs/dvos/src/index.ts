@@ -18,4 +18,8 @@ export { createContainer, DVOS_DRIVERS, fingerprintHost } from './kinds.js';
 export { within } from './linux/waiting.js';
 export { LOADER_VERSION, type ModuleMeta, readMeta } from './loader/meta.js';
 export { MolContainer } from './mol/container/container.js';
-export { PROGRAM_BYTES_MOST } from './storage/vfs/program-file.js';
+export {
+  MAX_PROGRAM_BYTES,
+  /** @deprecated Use MAX_PROGRAM_BYTES. */
+  MAX_PROGRAM_BYTES as PROGRAM_BYTES_MOST,
+} from './storage/vfs/program-file.js';

@@ -25,7 +25,7 @@ import { randomCluster } from './testing/random-cluster.js';
 
 /** Sequences of requests; set DRVS_PROPERTY_RUNS for a longer hunt. */
 const RUNS = Number(process.env.DRVS_PROPERTY_RUNS ?? 120);
-const STEPS_MAX = 12;
+const MAX_STEPS = 12;
 /** Refusals: what the cluster cannot do, said with a code of its own. */
 const REFUSALS: ReadonlySet<string> = new Set(['InsufficientResources', 'InvalidInput', 'StateConflict']);
 const policy = plannerPolicy({
@@ -223,7 +223,7 @@ describe('every sequence of requests', () => {
       hasOff: fc.boolean(),
     });
     fc.assert(
-      fc.property(anyCluster, fc.array(anyStep, { minLength: 1, maxLength: STEPS_MAX }), (shape, steps) => {
+      fc.property(anyCluster, fc.array(anyStep, { minLength: 1, maxLength: MAX_STEPS }), (shape, steps) => {
         const cluster = randomCluster(shape);
         // Taints are written otherwise by placement; they have tests of their own.
         for (const node of cluster.nodes) node.taints = [];

@@ -97,7 +97,7 @@ const SHARES = new Set([
   'headroomKept',
   'headroomLeast',
 ]);
-const AMOUNT_MAX = 1e9;
+const MAX_AMOUNT = 1e9;
 
 /** Counted: nodes, switches, moves, thousandths of a vCPU, MiB. */
 const WHOLE = new Set([
@@ -194,11 +194,11 @@ function merge(defaults: Tree, changes: Tree, path: string): Tree {
       merged[name] = merge(usual, value as Tree, field);
       continue;
     }
-    const most = SHARES.has(name) ? 1 : AMOUNT_MAX;
-    if (typeof value !== 'number' || !(value >= 0 && value <= most)) {
+    const max = SHARES.has(name) ? 1 : MAX_AMOUNT;
+    if (typeof value !== 'number' || !(value >= 0 && value <= max)) {
       throw new DrvsError(
         'InvalidInput',
-        `${field} must be a number from 0 to ${most}, not ${JSON.stringify(value)}`,
+        `${field} must be a number from 0 to ${max}, not ${JSON.stringify(value)}`,
         { field, hint: `The default is ${usual}.` },
       );
     }

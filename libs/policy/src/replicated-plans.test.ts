@@ -37,7 +37,7 @@ describe('plans over replicated DRVMs', () => {
     consolidate: (input) => planConsolidation(input),
     reallocate: (input) => planReallocation(input),
     power: (input) => planWake(input),
-    mend(input, node) {
+    reconcile(input, node) {
       input.snapshot.nodes.find(({ id }) => id === node)!.taints = ['broken'];
       return planMending(input, 'd0');
     },

@@ -24,7 +24,7 @@ export const fingerprintOf = ({ publicKey }: X509Certificate): string =>
 
 /**
  * The authority signs nothing but the API's certificates, so its signature identifies the API under any name or address.
- * The start of the validity is not checked: a machine whose clock is behind must still connect, to be told so.
+ * The start of the validity is not checked: a machine whose clock is behind must still connect, to learn of that.
  *
  * @throws UntrustedApi
  */

@@ -1,6 +1,6 @@
 import { z } from 'zod';
 
-/** Of a user or a group: what the result of a call can tell. */
+/** The largest user or group ID that fits in the result of a call. */
 const Id = z
   .int()
   .min(0)

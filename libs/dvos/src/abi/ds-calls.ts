@@ -1,5 +1,5 @@
 /**
- * Calls of DS: MINIX 3's numbers and meanings. Names are text of at most NAME_BYTES_MOST bytes; a value rides with a message,
+ * Calls of DS: MINIX 3's numbers and meanings. Names are text of at most MAX_NAME_BYTES bytes; a value rides with a message,
  * so it has at most 64 KiB, its name included.
  */
 
@@ -27,7 +27,7 @@ export const DS_NOHANG = 4;
  * name followed by a value, if the call has one. Those that wait give EAGAIN instead when [3] has DS_NOHANG.
  */
 
-/** [3] DS_SHARED or DS_EXCLUSIVE; value: what DS_LEADER tells of the holder. Reply: (DS_TOKEN). */
+/** [3] DS_SHARED or DS_EXCLUSIVE; value: what DS_LEADER returns about the holder. Reply: (DS_TOKEN). */
 export const DS_LOCK = 0x810;
 /** [4] permits, [5] how many the semaphore has. Reply: (DS_TOKEN). */
 export const DS_SEM_ACQUIRE = 0x811;

@@ -10,7 +10,7 @@ export interface Ending {
   readonly reason: string | null;
 }
 
-/** An Ending that another container tells. */
+/** An Ending that another container reports. */
 export const EndingShape = z.object({
   exitCode: z.int(),
   signal: z.string().nullable(),
@@ -34,7 +34,7 @@ const FAULTS = new Set<string | null>(['SIGSEGV', 'SIGILL', 'SIGFPE', 'SIGABRT',
 /** Whether the kernel has ended it for what it did itself. */
 export const isFault = ({ signal, reason }: Ending): boolean => reason !== null && FAULTS.has(signal);
 
-/** The same as a parent hears it by `wait`: the exit code in bits 8 to 15, or the number of the signal. */
+/** The status that a parent gets from `wait`: the exit code in bits 8 to 15, or the number of the signal. */
 export function waitStatusOf({ exitCode, signal }: Ending): number {
   return signal === null ? exitCode << 8 : exitCode - exitCodeOfSignal(0);
 }

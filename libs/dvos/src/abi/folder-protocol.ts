@@ -1,5 +1,5 @@
 /**
- * What VFS, at home, asks of the containers about the folders of their hosts. Both sides speak by posts; each request names all that
+ * What VFS, on the primary, asks of the containers about the folders of their hosts. Both sides speak by posts; each request names all that
  * it is about, so that it can be made again.
  */
 import type { Message } from '@drvs/drvmm-core';

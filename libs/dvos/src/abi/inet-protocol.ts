@@ -1,5 +1,5 @@
 /**
- * What the containers of a DRVM, and VFS at home, say to each other about connections: posts between system tasks, and between
+ * What the containers of a DRVM, and VFS on the primary, say to each other about connections: posts between system tasks, and between
  * them and VFS. `(n)` is a double, `[n]` a word of the message.
  */
 
@@ -34,7 +34,7 @@ export const INET_RESET = 0x613;
 export const INET_PLACED = 0x620;
 /** To VFS: (CONNECTION), [ADDRESS], [PORT] of a host that has connected to the DRVM's port [TO_PORT]. */
 export const INET_CALLED = 0x621;
-/** To VFS, whenever home has changed: data, the keys (keyOf) of all ends here that processes have, a double each. */
+/** To VFS, whenever the primary has changed: data, the keys (keyOf) of all ends here that processes have, a double each. */
 export const INET_ENDS = 0x622;
 
 /** The kinds that system tasks may send to each other. */

@@ -77,7 +77,7 @@ export const PM_PASSWD = 138;
 export const SOFT = 2;
 export const HARD = 3;
 
-/** What `wait` is to do: not wait; tell of children that were stopped; tell of those that go on. */
+/** Options of `wait`: do not block; report stopped children; report continued children. */
 export const WAIT_NOHANG = 1;
 export const WAIT_UNTRACED = 2;
 export const WAIT_CONTINUED = 4;

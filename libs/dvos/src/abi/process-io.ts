@@ -14,7 +14,7 @@ export type ProcessIo = z.infer<typeof ProcessIo>;
 
 export const noIo = (): ProcessIo => ({ diskRead: 0, diskWritten: 0, networkReceived: 0, networkSent: 0 });
 
-/** Counts the bytes of a read that VFS has answered with success. */
+/** Counts the bytes of a successful read. */
 export function countRead(io: ProcessIo, reply: Message): void {
   const medium = reply.words[MEDIUM];
   if (medium === MEDIUM_DISK) io.diskRead += reply.type;

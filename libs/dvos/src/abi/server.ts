@@ -1,7 +1,7 @@
 import type { Endpoint, Message } from '@drvs/drvmm-core';
 
 /**
- * A DVOS server: a state machine that is given one message at a time and answers through its port, now or later.
+ * A DVOS server: a state machine that is given one message at a time and replies through its port, now or later.
  * It has no clock, randomness or I/O of its own; what it needs of them comes with its construction, so that it can be
  * tested without a container, checkpointed and replicated.
  */
@@ -13,7 +13,7 @@ export interface Server {
    * kernel's word for who sent it. `message` and `data` are valid only during the call.
    */
   onMessage(message: Message, data: Uint8Array): void;
-  /** `caller`, who has not been answered yet, waits no longer. */
+  /** `caller` has stopped waiting for its reply. */
   onCancelled?(caller: Endpoint): void;
   /** Endpoint `endpoint` will never speak again: forget what it waits for. */
   onGone?(endpoint: Endpoint): void;
@@ -22,8 +22,8 @@ export interface Server {
 /** A server's way out, given at its construction. */
 export interface ServerPort {
   /**
-   * Answers a sendrec; never blocks. `message.type` is the status or result. `data` (at most MAX_RIDING_BYTES) is
-   * copied before this returns. An answer to somebody who no longer waits is dropped.
+   * Replies to a sendrec; never blocks. `message.type` is the status or result. `data` (at most MAX_RIDING_BYTES) is
+   * copied before this returns. A reply to a caller that no longer waits is dropped.
    */
   reply(to: Endpoint, message: Message, data?: Uint8Array): void;
   notify(to: Endpoint): void;
@@ -32,8 +32,8 @@ export interface ServerPort {
   /** Gives back a call that was taken and of which nothing was done; only while servers are paused. */
   putBack(caller: Endpoint, message: Message, data: Uint8Array): void;
   /**
-   * The message being served is about what this container alone has (a terminal): followers of the server, which are asked
-   * all that it is asked, are only told its answer. It must leave no trace in the server's state.
+   * The message being served is about what this container alone has (a terminal): replicas of the server, which receive
+   * all of its requests, are only given the reply. It must leave no trace in the server's state.
    */
   isOwn(): void;
   /** Milliseconds since 1970 at the arrival of the message being served. */

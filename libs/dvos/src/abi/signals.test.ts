@@ -29,7 +29,7 @@ describe('endings', () => {
     expect(endingOfSignal(9)).toEqual({ exitCode: 137, signal: 'SIGKILL', reason: null });
   });
 
-  test('a stack overflow is told as one, in the guest and while it is set aside', () => {
+  test('a stack overflow is reported as such, in the guest and while it is unwound', () => {
     expect(endingOfTrap(new RangeError('Maximum call stack size exceeded'), false).reason).toMatch(
       /too deeply/,
     );

@@ -66,7 +66,7 @@ export const SIGTTOU = 22;
 export const SIGXCPU = 24;
 export const SIGWINCH = 28;
 /** No number is higher. */
-export const SIGNALS_MOST = 31;
+export const MAX_SIGNALS = 31;
 
 const byNumber = new Map(SIGNALS.map((signal) => [signal.number, signal]));
 const byName = new Map(SIGNALS.map((signal) => [signal.name, signal]));

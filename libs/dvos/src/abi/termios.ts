@@ -11,7 +11,7 @@ export const IXANY = 0x800;
 export const OPOST = 0x1;
 export const ONLCR = 0x2;
 export const OCRNL = 0x10;
-/** c_cflag: eight bits, a receiver, no modem; kept for those who look, without effect. */
+/** c_cflag: eight bits, a receiver, no modem; stored and reported, but without effect. */
 const CS8_CREAD_CLOCAL = 0x300 | 0x800 | 0x8000;
 /** c_lflag */
 export const ECHOKE = 0x1;

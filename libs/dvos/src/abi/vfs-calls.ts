@@ -9,7 +9,7 @@
 
 /**
  * [FD], (LENGTH) at most MAX_RIDING_BYTES. Reply: type bytes read, data; [READ_IS_ALL]. 0 bytes: end of file. Of a pipe
- * or device with nothing yet it is answered when there is something, unless FD_NONBLOCK is set.
+ * or device with nothing yet it blocks until there is data, unless FD_NONBLOCK is set.
  */
 export const VFS_READ = 3;
 /** [FD], data. Reply: type bytes written, which may be fewer. */
@@ -55,7 +55,7 @@ export const VFS_PIPE = 42;
 export const VFS_SYMLINK = 45;
 /** [FD] directory, (LENGTH), data path. Reply: type bytes, data the target cut at LENGTH. */
 export const VFS_READLINK = 49;
-/** [FD], [IOCTL_REQUEST] a TTY_* with its values, which the reply has where it answers some. */
+/** [FD], [IOCTL_REQUEST] a TTY_* with its values, which a query returns in the reply. */
 export const VFS_IOCTL = 54;
 /** [FD], [CLOEXEC] 1: closes at exec, 0: does not, -1: only asks. Reply: type the former one (fcntl's F_SETFD). */
 export const VFS_CLOEXEC = 55;
@@ -63,7 +63,7 @@ export const VFS_CLOEXEC = 55;
 export const VFS_UMASK = 60;
 /**
  * [SELECT_WAITS] 1: until one has something; data: pairs of words (descriptor, POLL_READ or POLL_WRITE). Reply: data, a
- * POLL_ANSWER_BYTES record each.
+ * POLL_RESULT_BYTES record each.
  */
 export const VFS_SELECT = 85;
 /** [FD]. Data and metadata durable. */
@@ -75,7 +75,7 @@ export const VFS_FTRUNCATE = 94;
 export const VFS_GETDENTS = 128;
 /** [FD], (POSITION), (LENGTH). Reply as READ. */
 export const VFS_PREAD = 129;
-/** As PREAD, to fill a client cache: home answers it, as no other instance grants leases. */
+/** As PREAD, to fill a client cache: the primary serves it, as no other instance grants leases. */
 export const VFS_FETCH = 154;
 /** [FD], (POSITION), data. Reply as WRITE. */
 export const VFS_PWRITE = 130;
@@ -102,7 +102,7 @@ export const VFS_PRESTAT = 138;
 export const VFS_FUTIME = 139;
 /** [FD], [SECOND_FD]: which becomes FD's file too; what it was is closed. Reply: type SECOND_FD. */
 export const VFS_DUP2 = 140;
-/** [FD], [LOCK_OPERATION] flock's, with Linux's numbers. Answered when the lock is there. */
+/** [FD], [LOCK_OPERATION] flock's, with Linux's numbers. Blocks until the lock is granted. */
 export const VFS_FLOCK = 141;
 
 /** [SOCKET_KIND] FILE_STREAM_SOCKET or FILE_DATAGRAM_SOCKET, [SOCKET_FLAGS]. Reply: type descriptor. */
@@ -125,7 +125,7 @@ export const VFS_RECVFROM = 149;
 export const VFS_STREAM = 150;
 /** Data: a name. Reply: [ADDRESS]. */
 export const VFS_RESOLVE = 151;
-/** [FD], [LOCK_OPERATION] flock's and those of range-lock.ts, [POSITION], [LENGTH] 0: to the end. Answered when the lock is there. */
+/** [FD], [LOCK_OPERATION] flock's and those of range-lock.ts, [POSITION], [LENGTH] 0: to the end. Blocks until it is granted. */
 export const VFS_LOCK_RANGE = 152;
 /** [FD] directory, [LOOKUP], data path; without a path, [FD] itself. Reply: type the mode, [USER], [GROUP]. */
 export const VFS_OWNER = 153;
@@ -194,8 +194,8 @@ export const STREAM_CONNECTION = 4;
 export const STREAM_SIDE = 10;
 export const STREAM_PLACE = 11;
 export const STREAM_RIGHTS = 12;
-/** Word of a reply about a socket: 1 when it is a connection whose bytes VFS keeps (vfs/kept-connection.ts). */
-export const IS_KEPT = 13;
+/** Word of a reply about a socket: 1 when it is a connection whose bytes VFS keeps (vfs/buffered-connection.ts). */
+export const IS_BUFFERED = 13;
 
 /** Reply of READ: 1 when one read gives no more than this, however much was asked for. */
 export const READ_IS_ALL = 2;
@@ -252,7 +252,7 @@ export const FD_APPEND = 1;
 export const FD_DSYNC = 2;
 /** Has an effect on pipes, terminals and attached devices: nothing else makes one wait. */
 export const FD_NONBLOCK = 4;
-/* 8 reads in step with writes: kept and told, without effect. */
+/* 8 reads in step with writes: stored and reported, without effect. */
 export const FD_SYNC = 16;
 export const FD_ALL_FLAGS = 31;
 
@@ -286,14 +286,14 @@ export const POLL_IS_STREAM = 3;
 /** What SELECT asks of a descriptor. */
 export const POLL_READ = 1;
 export const POLL_WRITE = 2;
-/** A record of SELECT's answer: i32 status, i32 POLL_READY.., f64 bytes that can be read or written. */
-export const POLL_ANSWER_BYTES = 16;
+/** A record of SELECT's reply: i32 status, i32 POLL_READY.., f64 bytes that can be read or written. */
+export const POLL_RESULT_BYTES = 16;
 export const SELECT_WAITS = 3;
 
 /** Bytes of a WASI dirent before its name: u64 next cookie, u64 inode, u32 name's length, u8 kind, 3 bytes 0. */
 export const DIRENT_BYTES = 24;
 
-/** Reply: type 1. Of what is no terminal, each of these answers ENOTTY. */
+/** Reply: type 1. Each of these gives ENOTTY for anything but a terminal. */
 export const TTY_IS = 0;
 /** Reply: data the settings, as `termios.ts` packs them. */
 export const TTY_GET_ATTRIBUTES = 1;

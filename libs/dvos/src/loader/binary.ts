@@ -1,6 +1,6 @@
 /** WebAssembly's number and string encodings (core specification §5): a bounded reader and a growing writer. */
 
-/** The bytes do not follow the format. Turned into a DrvsError at the loader's door. */
+/** The bytes do not follow the format. Turned into a DrvsError at the loader's entry point. */
 export class MalformedModule extends Error {}
 
 export class BinaryReader {

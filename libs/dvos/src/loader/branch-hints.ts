@@ -22,7 +22,6 @@ export function writeBranchHints(out: BinaryWriter, hints: BranchHints): void {
   out.u8(0).sized(section);
 }
 
-/** Reads what `writeBranchHints` wrote. */
 export function readBranchHints(bytes: Uint8Array): BranchHints {
   const hints: BranchHints = new Map();
   const reader = new BinaryReader(bytes, 8);

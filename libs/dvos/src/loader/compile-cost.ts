@@ -40,7 +40,7 @@ export function estimateCompileCost(bytes: Uint8Array, thresholdBytes = FREE_COM
   const module = parseModule(bytes);
   const shapes = module.bodies.map((_, index) => new Survey(module, index).run());
   const inlinedSlots = shapes.reduce(
-    (most, shape) => (shape.bytes > MAX_INLINED_BYTES ? most : Math.max(most, shape.edgeSlots)),
+    (max, shape) => (shape.bytes > MAX_INLINED_BYTES ? max : Math.max(max, shape.edgeSlots)),
     0,
   );
   const expensive: FunctionCost[] = [];

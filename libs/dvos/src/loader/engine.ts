@@ -4,7 +4,7 @@ import { Section } from './sections.js';
 
 /**
  * Makes V8 heed the branch hints that the loader writes, which halves what safe points cost in branchy programs.
- * Call it once, before the first module is compiled; V8 of Node 24 knows the hints but does not take them by itself.
+ * Call it once, before the first module is compiled; V8 of Node 24 knows the hints but ignores them by default.
  * They change which code is laid out where and never what it computes.
  */
 export function heedBranchHints(): void {

@@ -15,7 +15,7 @@ export type ValueType = 'i32' | 'i64' | 'f32' | 'f64';
 
 /**
  * `blocking`: the call may suspend the process, so the code that calls it can be unwound there.
- * `immediate`: the kernel answers at once, always; a process is never unwound inside it.
+ * `immediate`: the kernel always returns at once; a process is never unwound inside it.
  */
 export type ImportKind = 'blocking' | 'immediate';
 
@@ -225,7 +225,7 @@ const DVOS: Readonly<Record<string, readonly [Letters, Letters, ImportKind]>> = 
   owner: ['iiiii', 'i', 'blocking'],
   /** (mode) -> the former one */
   umask: ['i', 'i', 'blocking'],
-  /** Answered when all that was written is on the disk. */
+  /** Returns when all that was written is on the disk. */
   sync: ['', 'i', 'blocking'],
   /** (fd, 1: shared, 2: exclusive, 8: none, and 4: does not wait) */
   flock: ['ii', 'i', 'blocking'],

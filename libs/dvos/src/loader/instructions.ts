@@ -200,7 +200,6 @@ export function requireNumber(valueType: number): void {
 /** In the flags of a load or a store. */
 export const HAS_MEMORY_INDEX = 0x40;
 
-/** Whether it is a load or a store. */
 export const hasMemoryArgument = ({ code, sub }: Instruction): boolean =>
   code === op.simd ? sub <= 11 || (sub >= 84 && sub <= 93) : code >= 0x28 && code <= 0x3e;
 

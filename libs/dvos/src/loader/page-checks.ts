@@ -21,7 +21,7 @@ import { GUEST, skipLocals } from './unwinding.js';
  *
  *     address value   i32.const OFFSET  call $check   i64.store offset=OFFSET
  *
- * A check looks into the page table. Where a page may be missing it writes the range there and calls the safe point,
+ * A check reads the page table. Where a page may be missing it writes the range there and calls the safe point,
  * which returns when the pages have come. No function gets another local, so unwound stacks keep their form.
  */
 
@@ -125,7 +125,7 @@ function bulkCheck(addresses: number[], range: number): Added {
   return { parameters: [I32, I32, I32], results: [I32, I32, I32], body: get(body, 0, 1, 2).u8(op.end) };
 }
 
-/** (address, length): looks at the pages of both ends, and leaves a range that may have more to the safe point. */
+/** (address, length): checks the pages of both ends, and leaves a range that may have more to the safe point. */
 function rangeCheck(safePoint: number): Added {
   const body = withoutLocals();
   const inTable = (offset: number) => body.u32(HAS_MEMORY_INDEX).u32(PAGE_TABLE_INDEX).u32(offset);

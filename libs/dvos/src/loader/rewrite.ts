@@ -7,7 +7,6 @@ import { external, type FunctionType, type ParsedModule, type Range, writeType }
 import { type SafePointContext, writeBody } from './safe-points.js';
 import { thunkOf } from './tail-calls.js';
 
-/** What was exported for the kernel. */
 export interface Rewritten {
   bytes: Uint8Array;
   globals: { export: string; type: 'i32' | 'i64' | 'f32' | 'f64' }[];
@@ -132,7 +131,7 @@ export function rewriteModule(module: ParsedModule, isImmediate: (index: number)
   };
 }
 
-/** Whether some of its data is put into memory only when the program asks for it. What cannot be told is taken for that. */
+/** Whether some of its data is put into memory only when the program asks for it. True if in doubt. */
 function hasPassiveData(module: ParsedModule): boolean {
   if (module.data === undefined) return false;
   const reader = new BinaryReader(module.bytes, module.data.start, module.data.end);

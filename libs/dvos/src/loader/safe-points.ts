@@ -91,7 +91,6 @@ export interface WrittenBody {
   unlikely: number[];
 }
 
-/** Writes the defined function `index` with safe points. */
 export function writeBody(context: SafePointContext, index: number): WrittenBody {
   return new BodyWriter(context, index).write();
 }
@@ -400,9 +399,9 @@ class BodyWriter {
     state.isDirty = false;
   }
 
-  private takeCharge(least = CHARGE_EVERY): void {
+  private takeCharge(min = CHARGE_EVERY): void {
     const { state, out } = this;
-    if (state === undefined || state.charge < least) return;
+    if (state === undefined || state.charge < min) return;
     out.u8(op.globalGet).u32(this.context.fuelGlobal);
     out
       .u8(op.i32Const)
@@ -494,7 +493,7 @@ function indirectDistance(context: SafePointContext, type: number): number {
   return Math.max(known, DISTANCE_UNKNOWN);
 }
 
-/** Looks through a function once: for each loop, in order, which form it gets and what a round weighs. */
+/** Scans a function once: for each loop, in order, which form it gets and what a round weighs. */
 function surveyLoops(context: SafePointContext, index: number, start: number, end: number): LoopPlan[] {
   const { module } = context;
   const plans: LoopPlan[] = [];

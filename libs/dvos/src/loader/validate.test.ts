@@ -244,10 +244,10 @@ describe('damaged modules', () => {
       const { parsed, imports } = validate(bytes);
       rewriteModule(parsed, (index) => imports[index]?.kind === 'immediate');
     } catch (error) {
-      const told = refusal(error);
-      expect(told).toBeInstanceOf(DrvsError);
-      expect(['NotWebAssembly', 'UnsupportedModule']).toContain(told.code);
-      expect(told.hint).toBeTruthy();
+      const mapped = refusal(error);
+      expect(mapped).toBeInstanceOf(DrvsError);
+      expect(['NotWebAssembly', 'UnsupportedModule']).toContain(mapped.code);
+      expect(mapped.hint).toBeTruthy();
     }
   };
 
@@ -301,7 +301,7 @@ describe('the table of imports', () => {
     expect(count('dvos')).toBeGreaterThanOrEqual(33);
   });
 
-  it('tells calls that may suspend from those that never do', () => {
+  it('distinguishes calls that may suspend from those that never do', () => {
     expect(knownImport('wasi_snapshot_preview1', 'fd_read')).toMatchObject({
       kind: 'blocking',
       parameters: ['i32', 'i32', 'i32', 'i32'],

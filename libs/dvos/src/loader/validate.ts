@@ -60,7 +60,7 @@ export function validate(bytes: Uint8Array): ValidatedModule {
 export const unsupported = (message: string, hint: string, details?: Record<string, unknown>): DrvsError =>
   new DrvsError('UnsupportedModule', message, { hint, details });
 
-/** What the reader and the decoder throw, as the user is told. */
+/** Turns errors of the reader and the decoder into errors for the user. */
 export function refusal(error: unknown): DrvsError {
   if (error instanceof DrvsError) return error;
   if (error instanceof UnsupportedInstruction)

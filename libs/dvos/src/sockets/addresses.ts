@@ -2,7 +2,7 @@
 
 /** Of shared address space (RFC 6598), which no host outside is asked for: the DRVM's node of index n has 100.64.0.1 + n. */
 const FIRST_NODE = 0x64400001;
-const NODES_MOST = 1024;
+const MAX_NODES = 1024;
 export const ANY_ADDRESS = 0;
 export const LOOPBACK = 0x7f000001;
 
@@ -11,7 +11,7 @@ export const addressOfNode = (index: number): number => FIRST_NODE + index;
 /** The index of the node whose address it is; null: another network's. */
 export function nodeOfAddress(address: number): number | null {
   const index = (address >>> 0) - FIRST_NODE;
-  return index >= 0 && index < NODES_MOST ? index : null;
+  return index >= 0 && index < MAX_NODES ? index : null;
 }
 
 /** Every node of the DRVM, and only they, can be reached by 127.0.0.0/8 and 0.0.0.0. */

@@ -3,7 +3,7 @@ import { copyTarget } from '../abi/copy-target.js';
 const FIRST_BYTES = 512;
 
 /**
- * Bytes in order: put in at the end, looked at anywhere, taken out at the front. Its memory is made with the first byte, grows by doubling
+ * Bytes in order: appended at the end, read anywhere, removed at the front. Its memory is made with the first byte, grows by doubling
  * as it is used, and is given back when it is empty and large.
  */
 export class ByteRing {
@@ -26,10 +26,10 @@ export class ByteRing {
   }
 
   /** A view of at most `most` bytes from `offset` on, which may be fewer than there are: they lie in two pieces. */
-  piece(offset: number, most: number): Uint8Array {
+  piece(offset: number, max: number): Uint8Array {
     const size = this.#bytes.length;
     const at = (this.#start + offset) & (size - 1);
-    return this.#bytes.subarray(at, at + Math.min(most, this.#length - offset, size - at));
+    return this.#bytes.subarray(at, at + Math.min(max, this.#length - offset, size - at));
   }
 
   drop(count: number): void {

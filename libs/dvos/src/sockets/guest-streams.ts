@@ -39,7 +39,7 @@ export class GuestStreams {
     return this.#byProcess.get(process)?.get(fd);
   }
 
-  /** VFS has answered that this descriptor is a connection. */
+  /** VFS has replied that this descriptor is a connection. */
   learn(process: Endpoint, fd: number, { words, doubles }: Message): OpenStream {
     return this.put(process, fd, {
       name: {

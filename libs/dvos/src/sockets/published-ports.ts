@@ -17,7 +17,7 @@ export class PublishedPorts {
 
   /** Ports that could not be had. */
   get troubles(): string[] {
-    return [...this.#published.values()].flatMap(({ trouble }) => (trouble === null ? [] : [trouble]));
+    return [...this.#published.values()].flatMap(({ problem }) => (problem === null ? [] : [problem]));
   }
 
   set(publish: NetworkGrants['publish']): void {
@@ -36,7 +36,7 @@ export class PublishedPorts {
 
 /** A port of the node that leads to one of the DRVM. */
 class Published {
-  trouble: string | null = null;
+  problem: string | null = null;
   readonly #server: Server;
   #timer: NodeJS.Timeout | null = null;
 
@@ -49,11 +49,11 @@ class Published {
     this.#server = createServer({ allowHalfOpen: true, pauseOnConnect: true }, take);
     const listen = () => void this.#server.listen({ host, port, exclusive: true });
     this.#server.on('listening', () => {
-      this.trouble = null;
+      this.problem = null;
     });
     this.#server.on('error', (error: NodeJS.ErrnoException) => {
       const why = error.code === 'EADDRINUSE' ? 'another process is using it' : error.message;
-      this.trouble = `port ${port} cannot be published on ${host}: ${why}`;
+      this.problem = `port ${port} cannot be published on ${host}: ${why}`;
       if (!this.#server.listening) this.#timer = setTimeout(listen, LISTEN_AGAIN_MS).unref();
     });
     listen();

@@ -29,7 +29,7 @@ export interface Segment {
   /** The container where the sender is, and how often it had moved when it came there. */
   from: number;
   moves: number;
-  /** Of RESET: a negative status. */
+  /** For RESET: a negative status. */
   status: number;
 }
 

@@ -17,7 +17,7 @@ import { DEAF, FIN, HELLO, PRESSED, type Segment } from './segment.js';
 
 /** What an end holds in each direction at first; it doubles while that is what holds the stream up. */
 const FIRST_ROOM_BYTES = 8 * 1024;
-export const MOST_ROOM_BYTES = 2 ** 21;
+export const MAX_ROOM_BYTES = 2 ** 21;
 /** For all ends of a container together, beyond FIRST_ROOM_BYTES for each. */
 export const SHARED_ROOM_BYTES = 32 * 2 ** 20;
 /** An end grows by no more than this part of what is left: the first busy ones leave room for those that come later. */
@@ -89,10 +89,10 @@ export class StreamEnd {
   #received = 0;
   #isDeaf = false;
   #isPeerFinished = false;
-  #toldReceived = 0;
-  #toldLimit = 0;
+  #acknowledged = 0;
+  #sentLimit = 0;
   #mustGreet = false;
-  #mustAnswer = false;
+  #mustReply = false;
 
   constructor(
     readonly connection: number,
@@ -111,7 +111,6 @@ export class StreamEnd {
 
   // ── for who has it
 
-  /** Bytes that can be read. */
   get readable(): number {
     return this.#in.length;
   }
@@ -132,8 +131,8 @@ export class StreamEnd {
   }
 
   /** @returns up to `most` bytes from `offset` on, or 0 at the end, EAGAIN, or why there will be none */
-  peek(most: number, offset = 0): Uint8Array | number {
-    if (offset < this.#in.length) return this.#in.piece(offset, most);
+  peek(max: number, offset = 0): Uint8Array | number {
+    if (offset < this.#in.length) return this.#in.piece(offset, max);
     // The reader of a pipe that has had everything need not care what became of the writer's node.
     if (this.failure !== OK && !(this.isPipe && this.#isPeerFinished)) return this.failure;
     return this.isAtEnd ? 0 : EAGAIN;
@@ -142,7 +141,7 @@ export class StreamEnd {
   /** These bytes have been read. */
   consume(count: number): void {
     // The other side had to wait for this reader: the more room, the fewer waits.
-    if (this.#received >= this.#toldLimit) this.#inRoom = this.#grown(this.#inRoom);
+    if (this.#received >= this.#sentLimit) this.#inRoom = this.#grown(this.#inRoom);
     this.#in.drop(count);
   }
 
@@ -168,7 +167,7 @@ export class StreamEnd {
     if (reading && !this.#isDeaf) {
       this.#isDeaf = true;
       this.#in.drop(this.#in.length);
-      this.#mustAnswer = true;
+      this.#mustReply = true;
     }
     if (writing) this.#isFinished = true;
     return OK;
@@ -188,7 +187,7 @@ export class StreamEnd {
   get isOver(): boolean {
     if (!this.isClosed) return false;
     if (this.failure !== OK) return true;
-    const hasSaidAll = !this.#mustAnswer && !this.#mustGreet;
+    const hasSaidAll = !this.#mustReply && !this.#mustGreet;
     return hasSaidAll && (this.#acked > this.#written || (this.#isPeerFinished && !this.#peerReads));
   }
 
@@ -218,7 +217,7 @@ export class StreamEnd {
   }
 
   #grown(room: number): number {
-    if (room >= MOST_ROOM_BYTES || room > this.shared.left * GROWTH_SHARE) return room;
+    if (room >= MAX_ROOM_BYTES || room > this.shared.left * GROWTH_SHARE) return room;
     this.shared.left -= room;
     return room * 2;
   }
@@ -243,10 +242,10 @@ export class StreamEnd {
     const consumed = this.#received - this.#in.length;
     const limit = consumed + this.#inRoom;
     const isAckDue =
-      limit - this.#toldLimit >= this.#inRoom / 4 || this.#received - this.#toldReceived >= this.#inRoom / 4;
+      limit - this.#sentLimit >= this.#inRoom / 4 || this.#received - this.#acknowledged >= this.#inRoom / 4;
     const ready = Math.min(this.#written, this.#limit) - this.#sent;
     const isEndDue = this.#isFinished && this.#sent + Math.max(0, ready) === this.#written;
-    if (ready <= 0 && !isEndDue && !isAckDue && !this.#mustAnswer && !this.#mustGreet) return null;
+    if (ready <= 0 && !isEndDue && !isAckDue && !this.#mustReply && !this.#mustGreet) return null;
     segment.connection = this.connection;
     segment.side = 1 - this.side;
     segment.offset = this.#sent;
@@ -265,10 +264,10 @@ export class StreamEnd {
       segment.flags |= FIN;
       this.#sent++;
     }
-    this.#toldReceived = this.#received;
-    this.#toldLimit = limit;
+    this.#acknowledged = this.#received;
+    this.#sentLimit = limit;
     this.#mustGreet = false;
-    this.#mustAnswer = false;
+    this.#mustReply = false;
     return data;
   }
 
@@ -282,7 +281,7 @@ export class StreamEnd {
       this.peer = segment.from;
       this.isEstablished = true;
       this.#sent = received;
-      this.#mustAnswer = true;
+      this.#mustReply = true;
     }
     if (received > this.#acked) {
       this.#out.drop(Math.min(received, this.#written) - Math.min(this.#acked, this.#written));
@@ -301,20 +300,18 @@ export class StreamEnd {
       if (!this.#isDeaf) this.#in.push(known === 0 ? data : data.subarray(known));
       this.#received = offset + data.length;
     }
-    // What was written before its sender heard that nobody reads is not there any more.
+    // What was written before the sender learned that nobody reads has been discarded.
     if (this.#isDeaf) this.#received = Math.max(this.#received, offset + data.length);
     if (flags & FIN) {
       if (offset + data.length === this.#received && !this.#isPeerFinished) {
         this.#received++;
         this.#isPeerFinished = true;
       }
-      this.#mustAnswer = true;
+      this.#mustReply = true;
     }
-    if (flags & PRESSED) this.#mustAnswer = true;
+    if (flags & PRESSED) this.#mustReply = true;
     return this.readable > readable || this.isAtEnd !== isAtEnd || (wasFull && this.writable > 0);
   }
-
-  // ── on the way to another container
 
   pack(): Buffer {
     const record: z.infer<typeof PackedEnd> = {

@@ -1,6 +1,6 @@
 import { EAGAIN, ECONNRESET, type Endpoint, EPIPE, Message, OK } from '@drvs/drvmm-core';
 import { beforeEach, describe, expect, it } from '@jest/globals';
-import { MOST_ROOM_BYTES, NOWHERE, type StreamEnd } from './stream-end.js';
+import { MAX_ROOM_BYTES, NOWHERE, type StreamEnd } from './stream-end.js';
 import { type EndName, Streams } from './streams.js';
 
 const CONTAINERS = 4;
@@ -13,7 +13,7 @@ let links: Map<string, { to: number; message: Message; data: Uint8Array }[]>;
 let later: (() => void)[];
 let woken: number[];
 let down: Set<number>;
-/** Where home believes an end to be. */
+/** Where the primary believes an end to be. */
 let places: number[];
 
 beforeEach(() => {
@@ -72,10 +72,10 @@ function randomFrom(seed: number): (count: number) => number {
 }
 
 function connect(client = 0, server = 1): [StreamEnd, StreamEnd] {
-  const asking = streams[client]!.open(CONNECTION, 0, NOWHERE)!;
-  const answering = streams[server]!.open(CONNECTION, 1, client)!;
+  const connecting = streams[client]!.open(CONNECTION, 0, NOWHERE)!;
+  const accepting = streams[server]!.open(CONNECTION, 1, client)!;
   settle();
-  return [asking, answering];
+  return [connecting, accepting];
 }
 
 const read = (end: StreamEnd): string => {
@@ -87,49 +87,49 @@ const read = (end: StreamEnd): string => {
 };
 
 describe('connections', () => {
-  it('carries bytes both ways, and tells each side that the other has finished', () => {
-    const [asking, answering] = connect();
-    expect(asking.write(Buffer.from('question'))).toBe(8);
-    streams[0]!.say(asking);
+  it('carries bytes both ways, and notifies each side that the other has finished', () => {
+    const [connecting, accepting] = connect();
+    expect(connecting.write(Buffer.from('question'))).toBe(8);
+    streams[0]!.say(connecting);
     settle();
-    expect(read(answering)).toBe('question');
-    expect(answering.peek(1)).toBe(EAGAIN);
-    asking.shutDown(false, true);
-    streams[0]!.say(asking);
-    answering.write(Buffer.from('answer'));
-    streams[1]!.say(answering);
+    expect(read(accepting)).toBe('question');
+    expect(accepting.peek(1)).toBe(EAGAIN);
+    connecting.shutDown(false, true);
+    streams[0]!.say(connecting);
+    accepting.write(Buffer.from('answer'));
+    streams[1]!.say(accepting);
     settle();
-    expect(answering.peek(1)).toBe(0);
-    expect(read(asking)).toBe('answer');
-    expect(asking.write(Buffer.from('more'))).toBe(EPIPE);
+    expect(accepting.peek(1)).toBe(0);
+    expect(read(connecting)).toBe('answer');
+    expect(connecting.write(Buffer.from('more'))).toBe(EPIPE);
   });
 
   it('keeps what is written before anybody has accepted', () => {
-    const asking = streams[0]!.open(CONNECTION, 0, NOWHERE)!;
-    asking.write(Buffer.from('early'));
-    streams[0]!.say(asking);
+    const connecting = streams[0]!.open(CONNECTION, 0, NOWHERE)!;
+    connecting.write(Buffer.from('early'));
+    streams[0]!.say(connecting);
     streams[0]!.close(CONNECTION, 0);
     settle();
-    const answering = streams[2]!.open(CONNECTION, 1, 0)!;
+    const accepting = streams[2]!.open(CONNECTION, 1, 0)!;
     settle();
-    expect(read(answering)).toBe('early');
-    expect(answering.peek(1)).toBe(0);
-    expect(answering.write(Buffer.from('late'))).toBe(EPIPE);
+    expect(read(accepting)).toBe('early');
+    expect(accepting.peek(1)).toBe(0);
+    expect(accepting.write(Buffer.from('late'))).toBe(EPIPE);
     streams[2]!.close(CONNECTION, 1);
     settle();
     expect(streams.map(({ size }) => size)).toEqual([0, 0, 0, 0]);
   });
 
-  it('hears who has accepted also before home has told of the connection', () => {
-    const answering = streams[1]!.open(CONNECTION, 1, 0)!;
-    answering.write(Buffer.from('welcome'));
-    streams[1]!.say(answering);
+  it('takes the greeting of the accepting side before the primary has announced the connection', () => {
+    const accepting = streams[1]!.open(CONNECTION, 1, 0)!;
+    accepting.write(Buffer.from('welcome'));
+    streams[1]!.say(accepting);
     streams[1]!.close(CONNECTION, 1);
     settle();
-    const asking = streams[0]!.open(CONNECTION, 0, NOWHERE)!;
+    const connecting = streams[0]!.open(CONNECTION, 0, NOWHERE)!;
     settle();
-    expect(read(asking)).toBe('welcome');
-    expect(asking.peek(1)).toBe(0);
+    expect(read(connecting)).toBe('welcome');
+    expect(connecting.peek(1)).toBe(0);
     streams[0]!.close(CONNECTION, 0);
     settle();
     expect(streams.map(({ size }) => size)).toEqual([0, 0, 0, 0]);
@@ -137,64 +137,64 @@ describe('connections', () => {
 
   it('begins when there is a link between the two', () => {
     down.add(0).add(1);
-    const asking = streams[0]!.open(CONNECTION, 0, NOWHERE)!;
-    const answering = streams[1]!.open(CONNECTION, 1, 0)!;
-    asking.write(Buffer.from('question'));
-    streams[0]!.say(asking);
+    const connecting = streams[0]!.open(CONNECTION, 0, NOWHERE)!;
+    const accepting = streams[1]!.open(CONNECTION, 1, 0)!;
+    connecting.write(Buffer.from('question'));
+    streams[0]!.say(connecting);
     settle();
-    expect(read(answering)).toBe(String(EAGAIN));
+    expect(read(accepting)).toBe(String(EAGAIN));
     down.clear();
     streams[0]!.reached(1);
     streams[1]!.reached(0);
     settle();
-    expect(read(answering)).toBe('question');
+    expect(read(accepting)).toBe('question');
   });
 
   it('holds a writer up whose reader does not read, and wakes it', () => {
-    const [asking, answering] = connect();
+    const [connecting, accepting] = connect();
     const block = new Uint8Array(65_536);
     let written = 0;
     for (let count = 0; count !== EAGAIN; ) {
-      count = asking.write(block);
+      count = connecting.write(block);
       if (count > 0) written += count;
-      streams[0]!.say(asking);
+      streams[0]!.say(connecting);
       settle();
     }
-    expect(written).toBeLessThan(2 * MOST_ROOM_BYTES);
-    streams[0]!.await(asking, PROCESS);
+    expect(written).toBeLessThan(2 * MAX_ROOM_BYTES);
+    streams[0]!.await(connecting, PROCESS);
     woken = [];
     let got = 0;
-    for (let bytes = answering.peek(65_536); typeof bytes !== 'number'; bytes = answering.peek(65_536)) {
+    for (let bytes = accepting.peek(65_536); typeof bytes !== 'number'; bytes = accepting.peek(65_536)) {
       got += bytes.length;
-      answering.consume(bytes.length);
-      streams[1]!.say(answering);
+      accepting.consume(bytes.length);
+      streams[1]!.say(accepting);
       settle();
     }
     expect(got).toBe(written);
     expect(woken).toEqual([0]);
-    expect(asking.writable).toBeGreaterThan(0);
+    expect(connecting.writable).toBeGreaterThan(0);
   });
 
   it('ends them with the container of the other end', () => {
-    const [asking, answering] = connect();
-    answering.write(Buffer.from('last words'));
-    streams[1]!.say(answering);
+    const [connecting, accepting] = connect();
+    accepting.write(Buffer.from('last words'));
+    streams[1]!.say(accepting);
     settle();
-    streams[0]!.await(asking, PROCESS);
+    streams[0]!.await(connecting, PROCESS);
     down.add(1);
     streams[0]!.lost(1);
     expect(woken).toContain(0);
-    expect(read(asking)).toBe('last words');
-    expect(asking.peek(1)).toBe(ECONNRESET);
-    expect(asking.write(Buffer.from('x'))).toBe(ECONNRESET);
+    expect(read(connecting)).toBe('last words');
+    expect(connecting.peek(1)).toBe(ECONNRESET);
+    expect(connecting.write(Buffer.from('x'))).toBe(ECONNRESET);
     streams[0]!.close(CONNECTION, 0);
     settle();
     expect(streams[0]!.size).toBe(0);
   });
 
   it('fetches an end that is elsewhere, and wakes who waits where it was', () => {
-    const [, answering] = connect();
-    streams[1]!.await(answering, PROCESS);
+    const [, accepting] = connect();
+    streams[1]!.await(accepting, PROCESS);
     const name: EndName = { connection: CONNECTION, side: 1, place: 1 };
     expect(streams[3]!.use(name, PROCESS)).toBeNull();
     settle();
@@ -205,9 +205,9 @@ describe('connections', () => {
     expect(here.peek(1)).toBe(EAGAIN);
     streams[3]!.say(here);
     woken = [];
-    const asking = [...streams[0]!.all()][0]!;
-    asking.write(Buffer.from('x'));
-    streams[0]!.say(asking);
+    const connecting = [...streams[0]!.all()][0]!;
+    connecting.write(Buffer.from('x'));
+    streams[0]!.say(connecting);
     settle();
     // The one that waits in container 1 is to ask for it again.
     expect(woken).toContain(1);

@@ -17,11 +17,11 @@ import { NOWHERE, SHARED_ROOM_BYTES, type SharedRoom, StreamEnd } from './stream
 /** An end that has come for a process stays until the process has had it, but no longer than this. */
 const PROMISED_MS = 50;
 
-/** Ends that are greeted before home's word of them has come: at most so many, and of each so many segments. */
-const EARLY_MOST = 1_024;
-const EARLY_SEGMENTS_MOST = 8;
+/** Limits on ends that are greeted before the primary has announced them, and on the segments of each. */
+const MAX_EARLY_ENDS = 1_024;
+const MAX_EARLY_SEGMENTS = 8;
 
-/** An end, as who has a descriptor of it knows it. */
+/** Identifies an end, as the holder of a descriptor knows it. */
 export interface EndName {
   readonly connection: number;
   readonly side: number;
@@ -37,9 +37,8 @@ export interface StreamsHost {
   isUp(place: number): boolean;
   /** There is no link yet, or it has more than enough to do: `reached` and `drained` say when that is over. */
   isBehind(place: number): boolean;
-  /** An end has come here. */
   arrived(end: StreamEnd): void;
-  /** Who waits for an end is to look again. */
+  /** Wakes a process that waits for an end. */
   wake(endpoint: Endpoint): void;
   /** Does it at the end of this turn of the event loop, or after `ms`. */
   soon(work: () => void, ms?: number): void;
@@ -48,12 +47,12 @@ export interface StreamsHost {
 /** Does work with the streams from outside of INET's messages: what it throws is INET's failure, not the container's. */
 export type Guard = (work: () => void) => void;
 
-/** What is not a process and has an end: told of every change. */
+/** An owner of an end that is not a process; notified of every change. */
 export interface EndUser {
   changed(end: StreamEnd): void;
 }
 
-/** Where an end went from here, and its other end: which must hear of it should it be lost on the way. */
+/** Where an end went from here, and its other end: which must be notified if it is lost on the way. */
 interface Departure {
   to: number;
   peer: number;
@@ -80,7 +79,7 @@ export class Streams {
   /** It came for a process that has not used it yet, so it stays; then it goes to the container that asks for it. */
   readonly #promised = new Map<number, number>();
   readonly #arriving = new Map<number, Buffer[]>();
-  /** For ends that home is yet to tell of: who has accepted may be quicker. */
+  /** For ends that the primary has not announced yet: the accepting side may be faster. */
   readonly #early = new Map<number, Segment[]>();
   readonly #users = new Map<number, EndUser>();
   readonly #unsaid = new Set<StreamEnd>();
@@ -103,8 +102,6 @@ export class Streams {
     return this.#ends.values();
   }
 
-  // ── from home
-
   /** Makes an end. @param peer where the other one is, or NOWHERE */
   open(
     connection: number,
@@ -115,7 +112,7 @@ export class Streams {
   ): StreamEnd | undefined {
     const key = keyOf(connection, side);
     const known = this.#ends.get(key);
-    // Said again by another home.
+    // Repeated by a new primary.
     if (known !== undefined || this.#departed.has(key)) return known;
     const end = new StreamEnd(connection, side, this.#room);
     end.isNonblocking = isNonblocking;
@@ -141,13 +138,13 @@ export class Streams {
       this.#departed.delete(key);
       return;
     }
-    // It may be gone before the supervisor's next look, and leave the other end waiting for ever.
+    // It may be gone before the supervisor's next check, and leave the other end waiting for ever.
     if (!end.isSound) throw new Error(`the end of connection ${connection} is damaged`);
     end.close();
     this.say(end);
   }
 
-  /** The connection is over, and the other end hears of it. */
+  /** The connection is over, and the other end is notified. */
   reset(end: StreamEnd, status: number): void {
     if (end.failure !== OK) return;
     if (end.peer !== NOWHERE) this.#sendReset(end.connection, end.side, end.peer, status);
@@ -164,9 +161,7 @@ export class Streams {
     else if (departure !== undefined) this.#sendReset(connection, 1 - side, departure.to, status);
   }
 
-  // ── from who uses them
-
-  /** undefined: it is elsewhere, or over. */
+  /** undefined: it is on another node, or closed. */
   find({ connection, side }: EndName): StreamEnd | undefined {
     return this.#ends.get(keyOf(connection, side));
   }
@@ -194,9 +189,9 @@ export class Streams {
 
   /** What was done with the end is to have its effect: room was made, something was written, or it was shut down. */
   say(end: StreamEnd): void {
-    if (end.peer === this.#host.index) this.#tell(end);
+    if (end.peer === this.#host.index) this.#transmit(end);
     else if (!this.#unsaid.has(end)) {
-      if (this.#unsaid.size === 0) this.#host.soon(() => this.#tellAll());
+      if (this.#unsaid.size === 0) this.#host.soon(() => this.#transmitAll());
       this.#unsaid.add(end);
     }
     this.#used(end);
@@ -227,15 +222,13 @@ export class Streams {
     if (to !== NOWHERE) this.#host.soon(() => this.give(end, to));
   }
 
-  // ── segments
-
-  #tellAll(): void {
+  #transmitAll(): void {
     const ends = [...this.#unsaid];
     this.#unsaid.clear();
-    for (const end of ends) this.#tell(end);
+    for (const end of ends) this.#transmit(end);
   }
 
-  #tell(end: StreamEnd): void {
+  #transmit(end: StreamEnd): void {
     if (this.#ends.get(keyOf(end.connection, end.side)) !== end) return;
     const { index } = this.#host;
     while (end.peer === index || !this.#host.isBehind(end.peer)) {
@@ -285,23 +278,22 @@ export class Streams {
     }
     if (segment.flags & RESET) end.fail(segment.status);
     else if (end.take(segment, data)) this.#changed(key, end);
-    if (end.peer === this.#host.index) this.#tell(end);
+    if (end.peer === this.#host.index) this.#transmit(end);
     else this.say(end);
   }
 
   /**
-   * Who has just accepted greets an end that is new, too, and has room for no bytes until that answers. Anything else is for one that is
-   * over: the other end knows, or is about to hear, that nobody reads.
+   * Who has just accepted greets an end that is new, too, and has room for no bytes until that replies. Anything else is for one that is
+   * over: the other end knows, or is about to learn, that nobody reads.
    */
   #keepEarly(key: number, segment: Segment): void {
     const early = this.#early.get(key);
     if (early !== undefined) {
-      if (early.length < EARLY_SEGMENTS_MOST) early.push({ ...segment });
-    } else if (segment.flags & HELLO && segment.moves === 0 && this.#early.size < EARLY_MOST)
+      if (early.length < MAX_EARLY_SEGMENTS) early.push({ ...segment });
+    } else if (segment.flags & HELLO && segment.moves === 0 && this.#early.size < MAX_EARLY_ENDS)
       this.#early.set(key, [{ ...segment }]);
   }
 
-  /** Wakes who waits for it. */
   #changed(key: number, end: StreamEnd): void {
     this.#users.get(key)?.changed(end);
     this.#wake(key);
@@ -344,8 +336,6 @@ export class Streams {
     message.words[PLACE] = place;
   }
 
-  // ── ends that move
-
   /** From the streams of another container. */
   receive(message: Message, data: Uint8Array): void {
     if (message.type === INET_SEGMENT) {
@@ -385,7 +375,6 @@ export class Streams {
     }
   }
 
-  /** The end goes to container `to`. */
   give(end: StreamEnd, to: number): void {
     const { connection, side, peer } = end;
     const key = keyOf(connection, side);
@@ -432,7 +421,7 @@ export class Streams {
     if (this.#waiting.has(key)) this.#promised.set(key, NOWHERE);
     this.#host.arrived(end);
     // (Not `say`: nobody has used it yet.)
-    this.#tell(end);
+    this.#transmit(end);
     this.#wake(key);
   }
 
@@ -445,7 +434,7 @@ export class Streams {
     if (end.peer !== NOWHERE) end.peer = peer ?? this.#host.index;
     if (isReset) end.fail(ECONNRESET);
     this.#ends.set(keyOf(end.connection, end.side), end);
-    this.#tell(end);
+    this.#transmit(end);
   }
 
   /** All ends of processes go there: this container stops. */
@@ -453,11 +442,9 @@ export class Streams {
     for (const end of [...this.#ends.values()]) this.give(end, to);
   }
 
-  // ── containers and homes
-
   /** The link takes more again. */
   drained(place: number): void {
-    for (const end of [...this.#ends.values()]) if (end.peer === place) this.#tell(end);
+    for (const end of [...this.#ends.values()]) if (end.peer === place) this.#transmit(end);
   }
 
   /** There is a link now. */
@@ -486,7 +473,7 @@ export class Streams {
     }
   }
 
-  /** The container has lost its ends, but is there: those that it has made since must hear that theirs here are given up, too. */
+  /** The container has lost its ends, but is there: those that it has made since must learn that theirs here are given up, too. */
   restarted(place: number): void {
     for (const end of [...this.#ends.values()]) if (end.peer === place) this.reset(end, ECONNRESET);
     this.lost(place);

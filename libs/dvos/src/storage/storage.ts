@@ -15,17 +15,16 @@ import { type FileChanges, HostFileStore } from './vfs/host-store.js';
 import { type VfsOptions, VfsServer } from './vfs/main.js';
 
 export interface StorageOptions
-  extends Pick<VfsOptions, 'lessor' | 'placeOf' | 'awaitsRepair' | 'awaitsExtents' | 'onMoved'> {
+  extends Pick<
+    VfsOptions,
+    'lessor' | 'placeOf' | 'awaitsRepair' | 'awaitsExtents' | 'onMoved' | 'onDevice' | 'onLimited'
+  > {
   readonly dataFolder: string;
   /** What the DRVM's files may occupy. */
   readonly diskBytes: number;
   port(endpoint: Endpoint): ServerPort;
-  /** What another home had open. */
+  /** What the former primary had open. */
   handover?: StorageHandover;
-  /** A device of a host has come or gone. */
-  onDevice?(isThere: boolean, path: string): void;
-  /** A process has run into a limit of VFS. */
-  onLimited?(endpoint: Endpoint, text: string): void;
   /** Why nothing can be stored at present; null: it can again. */
   onTrouble(trouble: string | null): void;
   /** Counted up with each read and write of files that goes to the host's disk. */
@@ -39,7 +38,7 @@ export const StorageHandover = z.object({
 });
 export type StorageHandover = z.infer<typeof StorageHandover>;
 
-/** The servers of the home container that keep things: files, terminal output, and what programs share. */
+/** The primary's servers with stored state: files, terminal output, and data that programs share. */
 export interface Storage {
   readonly vfs: VfsControl;
   readonly tty: TtyControl;
@@ -54,9 +53,8 @@ export interface Storage {
   readonly servers: readonly Server[];
   /** Writes all to the host's files, so that a copy of them is whole. @throws DrvsError when the host does not take it. */
   flush(): void;
-  /** Tells what changes in files of data from now on; null: no longer. */
+  /** Reports changes of the data files to `changes`; null stops that. */
   noteChanges(changes: FileChanges | null): void;
-  /** As those of HostFileStore. */
   deferSyncs(): void;
   catchUp(): Promise<void>;
   /** Makes everything durable and lets go of the data folder. */
@@ -71,32 +69,20 @@ export function openStorage({
   diskBytes,
   port,
   handover,
-  lessor,
-  awaitsRepair,
-  awaitsExtents,
-  onMoved,
-  placeOf,
-  onDevice,
-  onLimited,
   onTrouble,
   counters,
+  ...hooks
 }: StorageOptions): Storage {
   const outputStore = new HostOutputStore({ dataFolder, onTrouble });
   const tty = new TtyServer({ port: port(TTY), store: outputStore });
   const fileStore = new HostFileStore({ dataFolder, onTrouble, counters });
   const vfs = new VfsServer({
+    ...hooks,
     port: port(VFS),
     store: fileStore,
     devices: { terminal: tty, random: (target) => void randomFillSync(target) },
     limitBytes: diskBytes,
     handover: handover?.vfs,
-    lessor,
-    awaitsRepair,
-    awaitsExtents,
-    onMoved,
-    placeOf,
-    onDevice,
-    onLimited,
   });
   const ds = new DsServer(port(DS), (endpoint) => vfs.control.credentialsOf(endpoint), handover?.ds);
   const archives = new Archives(vfs.state, dataFolder);

@@ -1,7 +1,7 @@
 import type { ContainerSpec, ResourceAmounts } from '@drvs/contracts';
 import { SendGate, type Transport } from '@drvs/drvmm-core';
 
-/** For a container that has nobody to speak to. */
+/** A transport for a container without peers. */
 export const nobody = (): Transport => ({
   events: { ipc: () => true, peerUp() {}, peerLost() {}, control() {} },
   port: 0,
@@ -20,7 +20,6 @@ export const nobody = (): Transport => ({
   async close() {},
 });
 
-/** The specification of a DRVM of one node. */
 export const specAlone = (name: string, limits: Partial<ResourceAmounts> = {}): ContainerSpec => ({
   drvmId: name,
   drvmName: name,

@@ -26,15 +26,15 @@ describe('programs', () => {
     await first.open();
     const program = new Uint8Array([1, 2, 3]);
     const hash = hashOf(program);
-    const answers = await Promise.all([1, 2, 3].map(() => first.instrumented(hash, program)));
-    for (const answer of answers) expect([...answer]).toEqual([2, 3, 4]);
+    const results = await Promise.all([1, 2, 3].map(() => first.instrumented(hash, program)));
+    for (const reply of results) expect([...reply]).toEqual([2, 3, 4]);
     const second = new Programs(folder, instrument);
     await second.open();
     expect([...(await second.instrumented(hash, null))]).toEqual([2, 3, 4]);
     expect(made).toBe(1);
   });
 
-  test('are instrumented by a container too that has become home while it ran', async () => {
+  test('are instrumented by a container too that has become the primary while it ran', async () => {
     const programs = new Programs(folder, async (_hash, module) => module);
     const program = new Uint8Array([7]);
     expect([...(await programs.instrumented(hashOf(program), program))]).toEqual([7]);

@@ -8,7 +8,7 @@ import { giveMemoryBack } from './kernel/give-memory-back.js';
 import type { LoadingMemory } from './kernel/modules.js';
 
 /** Instrumented programs kept on disk; the longest unused go first. */
-const DISK_BYTES_MOST = 512 * 1024 * 1024;
+const MAX_DISK_BYTES = 512 * 1024 * 1024;
 /** Programs that are being instrumented fit in the DVOS's own part of a slice up to this, in all. */
 const UNCHARGED_BYTES = 8 * 1024 * 1024;
 /** The program, the request that carries it, and the response. */
@@ -107,7 +107,7 @@ export class Programs {
   }
 
   async #write(hash: string, bytes: Uint8Array): Promise<void> {
-    // A container that became home by a move has never opened the folder.
+    // A container that became the primary by a switchover has never opened the folder.
     await mkdir(this.#folder, { recursive: true });
     // A replica may be sent a program twice at once: by the batches, and by a copy or a switchover.
     const half = join(this.#folder, `${hash}.${randomUUID()}.half`);
@@ -127,7 +127,7 @@ export class Programs {
     }
     let total = files.reduce((sum, { size }) => sum + size, 0);
     for (const { path, size } of files.sort((a, b) => a.mtimeMs - b.mtimeMs)) {
-      if (total <= DISK_BYTES_MOST) return;
+      if (total <= MAX_DISK_BYTES) return;
       await rm(path, { force: true });
       total -= size;
     }

@@ -8,7 +8,7 @@ import type { Balancing } from './balance.js';
 import { isWorth } from './worth.js';
 
 const MIB = 1 << 20;
-/** Processes of a slice that are looked at in a round, those that want the most first. */
+/** Processes of a slice that are considered in a round, those that want the most first. */
 const PROCESSES_TRIED = 16;
 
 /** Moves processes between the slices of each DRVM, the best move first, until none is worth its cost. */

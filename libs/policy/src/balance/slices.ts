@@ -8,7 +8,7 @@ import { strainOf } from '../snapshot/strain.js';
 import type { Balancing } from './balance.js';
 import { isWorth } from './worth.js';
 
-/** Slices of a hot node that are looked at in a round, those that want the most first. */
+/** Slices of a hot node that are considered in a round, those that want the most first. */
 const SLICES_TRIED = 16;
 /** Targets that have room, the coolest first, that are compared for a slice. */
 const TARGETS_TRIED = 12;

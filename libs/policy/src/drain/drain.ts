@@ -6,7 +6,7 @@ import { Ledger } from '../snapshot/ledger.js';
 import { bySizeDescending, sliceName } from '../snapshot/order.js';
 import { moveUnpinnedTasks } from './drain-tasks.js';
 import { drainableNode } from './drainable-node.js';
-import { moveAllAnyway, moveAnyway, PARTS_PER_PLAN_MAX } from './move-anyway.js';
+import { MAX_PARTS_PER_PLAN, moveAllAnyway, moveAnyway } from './move-anyway.js';
 
 /**
  * Empties a node for maintenance: it gets nothing new, and everything on it goes elsewhere, the largest first
@@ -35,7 +35,7 @@ function drain(input: PlanInput, nodeId: string): Plan {
   const { snapshot, policy, seed } = input;
   const { node, cordon, because } = drainableNode(snapshot, nodeId);
   const { name } = snapshot.nodes[node];
-  const ledger = new Ledger(snapshot, { parts: PARTS_PER_PLAN_MAX });
+  const ledger = new Ledger(snapshot, { parts: MAX_PARTS_PER_PLAN });
   ledger.isOpen[node] = 0;
   const rank = rankBySeed(snapshot.nodes.length, seed);
   const { steps: moves, rejections } = moveAllAnyway(

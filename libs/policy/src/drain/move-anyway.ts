@@ -77,7 +77,7 @@ export function moveAnyway(
 }
 
 /** Parts that a plan may cut slices into: room for them is kept in the ledger. */
-export const PARTS_PER_PLAN_MAX = 256;
+export const MAX_PARTS_PER_PLAN = 256;
 
 function moveInParts(
   ledger: Ledger,

@@ -6,7 +6,7 @@ import type { Ledger } from '../snapshot/ledger.js';
 
 const MIB = 1 << 20;
 /** A slice is cut into so many parts at most: each one that is new takes memory for itself. */
-const PARTS_MAX = 4;
+const MAX_PARTS = 4;
 
 export interface SlicePart {
   target: number;
@@ -21,9 +21,9 @@ export interface SlicePart {
  */
 export function partsFor(ledger: Ledger, slice: number): SlicePart[] | null {
   // A replica needs the whole disk of its slice.
-  if (ledger.partsLeft < PARTS_MAX || ledger.isReplicated(slice)) return null;
+  if (ledger.partsLeft < MAX_PARTS || ledger.isReplicated(slice)) return null;
   const floor = ledger.sliceFloor.subarray(slice * CLASS_COUNT, (slice + 1) * CLASS_COUNT);
-  const least = RESOURCE_CLASSES.map((name) => MIN_SLICE[name]);
+  const min = RESOURCE_CLASSES.map((name) => MIN_SLICE[name]);
   const roomOf = (node: number): number[] =>
     RESOURCE_CLASSES.map((_, c) => Math.max(0, ledger.floorFree[node * CLASS_COUNT + c]));
   const share = (node: number): number =>
@@ -32,17 +32,17 @@ export function partsFor(ledger: Ledger, slice: number): SlicePart[] | null {
   const targets: { node: number; share: number }[] = [];
   for (let node = 0; node < ledger.nodeCount; node++) {
     if (node === ledger.sliceNode[slice] || ledger.isOpen[node] === 0 || eligible[node] === 0) continue;
-    if (roomOf(node).some((room, c) => room < least[c])) continue;
+    if (roomOf(node).some((room, c) => room < min[c])) continue;
     if (ledger.isKeptOut(slice, node) || !ledger.keepsReplicasApart(slice, node)) continue;
     targets.push({ node, share: share(node) });
   }
   targets.sort((a, b) => b.share - a.share || a.node - b.node);
-  for (let count = 2; count <= Math.min(PARTS_MAX, targets.length); count++) {
+  for (let count = 2; count <= Math.min(MAX_PARTS, targets.length); count++) {
     const parts = cut(
       ledger,
       slice,
       targets.slice(0, count).map(({ node }) => node),
-      least,
+      min,
       roomOf,
     );
     if (parts !== null) return parts;
@@ -54,15 +54,15 @@ function cut(
   ledger: Ledger,
   slice: number,
   targets: readonly number[],
-  least: readonly number[],
+  min: readonly number[],
   roomOf: (node: number) => number[],
 ): SlicePart[] | null {
   const parts: SlicePart[] = targets.map((target) => ({ target, amounts: [], processes: [] }));
   for (let c = 0; c < CLASS_COUNT; c++) {
     const total = ledger.sliceFloor[slice * CLASS_COUNT + c];
     const room = targets.map((node) => roomOf(node)[c]);
-    if (total < least[c] * targets.length || total > room.reduce((a, b) => a + b, 0)) return null;
-    for (const [place, amount] of splitEvenly(total, room, least[c], 1).entries())
+    if (total < min[c] * targets.length || total > room.reduce((a, b) => a + b, 0)) return null;
+    for (const [place, amount] of splitEvenly(total, room, min[c], 1).entries())
       parts[place].amounts[c] = amount;
   }
   const { processes } = ledger.snapshot;

@@ -1,5 +1,5 @@
 import { DrvsError } from '@drvs/contracts';
-import { moveAllAnyway, moveAnyway, PARTS_PER_PLAN_MAX } from '../drain/move-anyway.js';
+import { MAX_PARTS_PER_PLAN, moveAllAnyway, moveAnyway } from '../drain/move-anyway.js';
 import { completePlan, type PlanInput } from '../plan/complete-plan.js';
 import type { Plan } from '../plan/plan.js';
 import { Rejections } from '../plan/rejections.js';
@@ -9,7 +9,7 @@ import { bySizeDescending, sliceName } from '../snapshot/order.js';
 
 /**
  * Makes the slices of a lost node anew elsewhere. Nothing starts twice: without proof that the node has stopped
- * (`isFenced`) the plan is empty and says so. A home is not made anew: its files are where they were. The DRVMs of the greatest weight come first, then the largest slices.
+ * (`isFenced`) the plan is empty and says so. A primary is not rebuilt: its files are where they were. The DRVMs of the greatest weight come first, then the largest slices.
  * @throws DrvsError NotFound, or StateConflict when the node is neither down nor off
  */
 export function planEvacuation(input: PlanInput, nodeId: string): Plan {
@@ -31,7 +31,7 @@ export function planEvacuation(input: PlanInput, nodeId: string): Plan {
     rejections.add(name, 'not-fenced', 'cut its power, or confirm that it is off');
     return completePlan('evacuate', input, [], rejections);
   }
-  const ledger = new Ledger(snapshot, { parts: PARTS_PER_PLAN_MAX });
+  const ledger = new Ledger(snapshot, { parts: MAX_PARTS_PER_PLAN });
   const rank = rankBySeed(snapshot.nodes.length, seed);
   const weightOf = (slice: number): number => ledger.drvms[ledger.sliceDrvm[slice]].weight;
   const slices = bySizeDescending(ledger, ledger.slicesOn[node]).sort((a, b) => weightOf(b) - weightOf(a));

@@ -19,8 +19,8 @@ import { ceilingOf, isPackedClass, splitStepped } from './split.js';
  * sets the cheaper one wins; the cost of a set is a sum over its nodes (fit, fragmentation, energy) and over its pairs
  * (network, failure domains), so that the cost after swapping one node for another is known in a few steps.
  *
- * Search: small clusters are looked at whole; else each round starts greedily from the cost by node, disturbed a little
- * by the seed and by what earlier rounds used, and is mended by swaps, first until it is good and then while it gets
+ * Search: small clusters are searched exhaustively; else each round starts greedily from the cost by node, disturbed a little
+ * by the seed and by what earlier rounds used, and is repaired by swaps, first until it is good and then while it gets
  * cheaper. All over typed arrays, without allocation inside; bounded by the constants below.
  */
 export interface CandidateSet {
@@ -51,12 +51,12 @@ export interface SearchOptions {
 }
 
 const EXHAUSTIVE_SETS = 5_000;
-/** Swaps looked at in a round while the set is not good yet: with 1,000 nodes and 8 slices, each node in each place thrice. */
-const MENDING_SWAPS = 24_000;
-/** Swaps looked at in a round to make it cheaper. */
+/** Swaps tried in a round while the set is not good yet: with 1,000 nodes and 8 slices, each node in each place thrice. */
+const REPAIR_SWAPS = 24_000;
+/** Swaps tried in a round to make it cheaper. */
 const CHEAPENING_SWAPS = 6_000;
 /** A round makes cheaper with the cheapest nodes only: at least so many, and so many for each slice. */
-const POOL_LEAST = 64;
+const MIN_POOL_NODES = 64;
 const POOL_PER_SLICE = 6;
 /** Rounds beyond the candidates wanted, since some find a set again. */
 const EXTRA_ROUNDS = 2;
@@ -68,7 +68,7 @@ const SPREAD_SLICE = { cpuMilli: 250, memoryMiB: 256 };
 /** What a node costs more in a round for each earlier candidate that has it, so that candidates differ. */
 const USED_BEFORE_COST = 0.15;
 const NOISE_COST = 0.05;
-/** What a node costs more that cannot hold an even share: sets of such nodes alone would have to be mended first. */
+/** What a node costs more that cannot hold an even share: sets of such nodes alone would have to be repaired first. */
 const SHORT_COST = 1;
 
 const WEIGHTS = {
@@ -81,7 +81,7 @@ const DISTANCE_RACK = 1;
 const DISTANCE_SITE = 2;
 const DISTANCE_FAR = 3;
 
-/** @param eligible nodes that may get a slice, each by itself. @returns at most `wanted`, none when none was found */
+/** @param eligible nodes that may get a slice, each on its own. @returns at most `wanted`, none when none was found */
 export function searchSets(
   request: PlacementRequest,
   eligible: readonly NodeSnapshot[],
@@ -122,40 +122,40 @@ export function searchSets(
 /** How many nodes to try, the liked first. */
 function sizes({ nodes, total, policy }: PlacementRequest, eligible: readonly NodeSnapshot[]): number[] {
   if (typeof nodes === 'number') return eligible.length < nodes ? [] : [nodes];
-  const most = Math.min(
+  const max = Math.min(
     eligible.length,
     MAX_SLICES,
     Math.floor(total.cpuMilli / MIN_SLICE.cpuMilli),
     Math.floor(total.memoryMiB / MIN_SLICE.memoryMiB),
   );
-  if (most < 1) return [];
+  if (max < 1) return [];
   const liked =
     policy === 'pack'
       ? 1
       : Math.floor(
           Math.min(total.cpuMilli / SPREAD_SLICE.cpuMilli, total.memoryMiB / SPREAD_SLICE.memoryMiB),
         );
-  const first = Math.min(most, Math.max(1, liked, fewest(eligible, total)));
-  const least = fewest(eligible, total);
+  const first = Math.min(max, Math.max(1, liked, fewest(eligible, total)));
+  const min = fewest(eligible, total);
   const liking = Array.from({ length: SIZES_TRIED }, (_, more) => first + more);
   const smaller = Array.from({ length: OTHER_SIZES_TRIED }, (_, less) => first - 1 - less);
   const larger = Array.from({ length: OTHER_SIZES_TRIED }, (_, more) => first + SIZES_TRIED + more);
-  const all = [...liking, ...smaller, ...larger, most];
-  return [...new Set(all.filter((count) => count >= least && count <= most))];
+  const all = [...liking, ...smaller, ...larger, max];
+  return [...new Set(all.filter((count) => count >= min && count <= max))];
 }
 
 /** No set smaller than this can do: in each class even the nodes with the most free would not add up. */
 function fewest(eligible: readonly NodeSnapshot[], total: ResourceAmounts): number {
-  let least = 1;
+  let min = 1;
   for (const name of RESOURCE_CLASSES) {
     if (total[name] === 0) continue;
     const free = Float64Array.from(eligible, (node) => Math.max(0, node.free[name])).sort();
     let sum = 0;
     let count = 0;
     while (count < free.length && sum < total[name]) sum += free[free.length - 1 - count++] as number;
-    least = Math.max(least, count);
+    min = Math.max(min, count);
   }
-  return least;
+  return min;
 }
 
 /** The eligible nodes as columns, and one set that is being changed. */
@@ -228,14 +228,14 @@ class NodeTable {
     this.#members = new Int32Array(count);
     this.#place = new Int32Array(size).fill(-1);
     this.#order = Int32Array.from({ length: size }, (_, at) => at);
-    const watts = nodes.reduce((most, node) => Math.max(most, node.idleWatts ?? 1), 1);
+    const watts = nodes.reduce((max, node) => Math.max(max, node.idleWatts ?? 1), 1);
     for (let at = 0; at < size; at++) this.#rate(at, nodes[at] as NodeSnapshot, watts);
     const costs = this.#cost;
     this.#order.sort((a, b) => (costs[a] as number) - (costs[b] as number) || a - b);
-    this.#pool = new Int32Array(Math.min(size, Math.max(POOL_LEAST, POOL_PER_SLICE * count)));
+    this.#pool = new Int32Array(Math.min(size, Math.max(MIN_POOL_NODES, POOL_PER_SLICE * count)));
   }
 
-  #rate(at: number, node: NodeSnapshot, mostWatts: number): void {
+  #rate(at: number, node: NodeSnapshot, maxWatts: number): void {
     const { devices = [], total, policy } = this.request;
     const base = at * this.#classes;
     for (const [name, by] of RESOURCE_CLASSES.entries()) {
@@ -256,7 +256,7 @@ class NodeTable {
     const room = Math.min(cpuLeft, memoryLeft);
     this.#fitOf[at] = policy === 'pack' ? 1 - room : room;
     this.#fragmentationOf[at] = 1 - Math.abs(cpuLeft - memoryLeft);
-    this.#energyOf[at] = node.slices > 0 ? 1 : 1 - (node.idleWatts ?? mostWatts) / mostWatts;
+    this.#energyOf[at] = node.slices > 0 ? 1 : 1 - (node.idleWatts ?? maxWatts) / maxWatts;
     const { fit, fragmentation, energy } = this.#weights;
     this.#cost[at] =
       (fit * (1 - (this.#fitOf[at] as number)) +
@@ -268,12 +268,12 @@ class NodeTable {
 
   /** The part of an even share, 0 to 1, that a node lacks in its scarcest class. */
   #missingOfShare(base: number): number {
-    let most = 0;
+    let max = 0;
     for (let name = 0; name < RESOURCE_CLASSES.length; name++) {
       const share = (this.#asked[name] as number) / this.count;
-      if (share > 0) most = Math.max(most, (share - (this.#free[base + name] as number)) / share);
+      if (share > 0) max = Math.max(max, (share - (this.#free[base + name] as number)) / share);
     }
-    return most;
+    return max;
   }
 
   /** How many sets of this size there are; EXHAUSTIVE_SETS + 1 for more than that. */
@@ -317,10 +317,10 @@ class NodeTable {
     this.#pool.set(this.#order.subarray(0, this.#pool.length));
     this.#pool.sort((a, b) => (costs[a] as number) - (costs[b] as number) || a - b);
     this.#start(this.#beginning());
-    let swaps = MENDING_SWAPS;
+    let swaps = REPAIR_SWAPS;
     for (let missing = this.#shortage(); missing > 0; ) {
       if (swaps <= 0) return null;
-      const less = this.#mend(missing);
+      const less = this.#repair(missing);
       swaps -= this.count * this.#size;
       if (less >= missing) return null;
       missing = less;
@@ -439,11 +439,11 @@ class NodeTable {
   }
 
   /** The swap that lessens the shortage most, and of those the cheapest. @returns what is then missing */
-  #mend(missing: number): number {
+  #repair(missing: number): number {
     let bestOut = -1;
     let bestIn = -1;
-    let least = missing;
-    let leastCost = Number.POSITIVE_INFINITY;
+    let min = missing;
+    let minCost = Number.POSITIVE_INFINITY;
     const costs = this.#roundCost;
     for (let place = 0; place < this.count; place++) {
       const out = this.#members[place] as number;
@@ -451,11 +451,11 @@ class NodeTable {
         const into = this.#order[turn] as number;
         if (this.#place[into] !== -1) continue;
         const after = this.#shortageAfter(out, into);
-        if (after > least || after === missing) continue;
+        if (after > min || after === missing) continue;
         const cost = (costs[into] as number) - (costs[out] as number);
-        if (after === least && cost >= leastCost) continue;
-        least = after;
-        leastCost = cost;
+        if (after === min && cost >= minCost) continue;
+        min = after;
+        minCost = cost;
         bestOut = out;
         bestIn = into;
         // Dearer ones follow: for this place there is none better.
@@ -463,7 +463,7 @@ class NodeTable {
       }
     }
     if (bestOut >= 0) this.#swap(bestOut, bestIn);
-    return least;
+    return min;
   }
 
   /** Swaps with the pool while the set stays good and gets cheaper: each place in turn, until none gains. */
@@ -475,14 +475,14 @@ class NodeTable {
     for (let place = 0; idle < this.count && left > 0; place = (place + 1) % this.count) {
       const out = this.#members[place] as number;
       let best = -1;
-      let most = -1e-12;
+      let max = -1e-12;
       for (let at = 0; at < pool.length; at++) {
         const into = pool[at] as number;
         if (this.#place[into] !== -1) continue;
         left--;
         const gain = (costs[into] as number) - (costs[out] as number) + this.#pairsAfter(out, into);
-        if (gain >= most || this.#shortageAfter(out, into) > 0) continue;
-        most = gain;
+        if (gain >= max || this.#shortageAfter(out, into) > 0) continue;
+        max = gain;
         best = into;
       }
       if (best < 0) idle++;
@@ -513,9 +513,9 @@ class NodeTable {
       withIn * DISTANCE_RACK + (nearIn - withIn) * DISTANCE_SITE + (others - nearIn) * DISTANCE_FAR;
     // Each pair counts from both its ends.
     const network = (2 * (after - before)) / (this.count * others) / (DISTANCE_FAR - DISTANCE_RACK);
-    const mostRacks = Math.min(this.count, this.#racks);
+    const maxRacks = Math.min(this.count, this.#racks);
     const racks = (withIn === 0 ? 1 : 0) - (withOut === 1 ? 1 : 0);
-    const domains = mostRacks < 2 ? 0 : racks / (mostRacks - 1);
+    const domains = maxRacks < 2 ? 0 : racks / (maxRacks - 1);
     return (network * this.#weights.network - domains * this.#weights.domains) / this.#weightSum;
   }
 
@@ -534,11 +534,11 @@ class NodeTable {
 
   /** In how many racks it is, of as many as it could be in: 0 to 1. */
   #domains(): number {
-    const most = Math.min(this.count, this.#racks);
-    if (most < 2) return 1;
+    const max = Math.min(this.count, this.#racks);
+    if (max < 2) return 1;
     let racks = 0;
     for (const at of this.#members) racks += 1 / (this.#inRack[this.#rack[at] as number] as number);
-    return (racks - 1) / (most - 1);
+    return (racks - 1) / (max - 1);
   }
 
   #costOf(members: Int32Array, cost: Float64Array): number {

@@ -207,7 +207,7 @@ function domainOf({ rack, id }: NodeSnapshot): string {
   return rack ?? id;
 }
 
-/** Every rule, looked at from outside. */
+/** Every rule, checked independently. */
 function requireValid(
   ask: PlacementRequest,
   snapshot: readonly NodeSnapshot[],
@@ -284,10 +284,10 @@ describe('every list of candidates', () => {
     fc.assert(
       fc.property(someRequest, someNodes(6), (ask, snapshot) => {
         const eligible = snapshot.filter((each) => reject(each, ask) === null);
-        const most = Math.min(Math.floor(ask.total.cpuMilli / 50), Math.floor(ask.total.memoryMiB / 192));
+        const max = Math.min(Math.floor(ask.total.cpuMilli / 50), Math.floor(ask.total.memoryMiB / 192));
         const sizes = typeof ask.nodes === 'number' ? [ask.nodes] : [1, 2, 3, 4, 5, 6];
         const exists = sizes.some(
-          (size) => size <= most && subsets(eligible, size).some((set) => holds(ask, set)),
+          (size) => size <= max && subsets(eligible, size).some((set) => holds(ask, set)),
         );
         let found = true;
         try {

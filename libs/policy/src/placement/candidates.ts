@@ -11,7 +11,6 @@ export interface CandidateList {
   rejected: RejectedNode[];
 }
 
-/** Candidates asked for at most. */
 export const MAX_CANDIDATES = 20;
 
 /**
@@ -46,7 +45,7 @@ function candidatesIn(
     wanted: Math.min(options.wanted, MAX_CANDIDATES),
   });
   if (candidates.length > 0) return { candidates, rejected };
-  // The choice by taste looks at other sets than the search; where it finds none either, it says why.
+  // The choice by taste considers other sets than the search; where it finds none either, it says why.
   const { slices } = placeDrvm(request, snapshot);
   const chosen = slices.map(({ node }) => eligible.find(({ name }) => name === node) as NodeSnapshot);
   const named = { ...request, nodes: chosen.map(({ name }) => name) };

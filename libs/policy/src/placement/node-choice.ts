@@ -1,9 +1,9 @@
 import { RESOURCE_CLASSES, type ResourceAmounts } from '@drvs/contracts';
 import type { NodeSnapshot, PlacementPolicy } from './placement-request.js';
 
-/** Sets looked at one by one at most, where the cluster is small; beyond, local search alone decides. */
+/** Sets tried one by one at most, where the cluster is small; beyond, local search alone decides. */
 const EXHAUSTIVE_SETS = 20_000;
-/** Swaps looked at in local search at most: about 20 ms. */
+/** Swaps tried in local search at most: about 20 ms. */
 const SWAPS_TRIED = 400_000;
 
 /** Whether the free amounts of these nodes add up to `total` in every class. */
@@ -48,11 +48,11 @@ export function chooseNodes(
 
 /** How much of the request a node could take, by its scarcest class. */
 function fit(node: NodeSnapshot, total: ResourceAmounts): number {
-  let least = Number.POSITIVE_INFINITY;
+  let min = Number.POSITIVE_INFINITY;
   for (const name of RESOURCE_CLASSES) {
-    if (total[name] > 0) least = Math.min(least, node.free[name] / total[name]);
+    if (total[name] > 0) min = Math.min(min, node.free[name] / total[name]);
   }
-  return least;
+  return min;
 }
 
 interface Rated {
@@ -136,7 +136,7 @@ function improve(ordered: readonly NodeSnapshot[], count: number, total: Resourc
   return inside;
 }
 
-/** Every set of `count` nodes in the order of taste; null when none covers, or there are too many to look at. */
+/** Every set of `count` nodes in the order of taste; null when none covers, or there are too many to try. */
 function exhaustive(
   ordered: readonly NodeSnapshot[],
   count: number,

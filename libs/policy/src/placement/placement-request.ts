@@ -20,7 +20,7 @@ export interface PlacementRequest {
   host?: HostNeeds;
   /** Taints that it puts up with: `key`, `key=value`, or `*` for all. */
   tolerate?: readonly string[];
-  /** No two of its slices in one rack, or in one site; by itself no two are on one node. */
+  /** No two of its slices in one rack, or in one site; by default no two are on one node. */
   spreadOver?: FailureDomain;
   /** Ids of DRVMs: only on nodes that hold all of the first, on none that holds one of the second. */
   togetherWith?: readonly string[];
@@ -53,7 +53,7 @@ export interface DeviceSnapshot {
   key: string;
   type: string;
   traits: readonly string[];
-  /** Nobody has it, and it is in service. */
+  /** Unassigned, and in service. */
   isFree: boolean;
 }
 
@@ -66,9 +66,8 @@ export interface NodeSnapshot {
   free: ResourceAmounts;
   /** Amounts of a class are given in multiples of this. */
   step: ResourceAmounts;
-  /** Slices of any DRVM on it. */
   slices: number;
-  /** Why it is kept from what is new although it is heard: it came and went too often, or came back after it was fenced. */
+  /** Why it is gets no new slices although it responds: it came and went too often, or came back after it was fenced. */
   heldOut?: string | null;
   /** Held by one DRVM alone. */
   isExclusive: boolean;
@@ -82,7 +81,6 @@ export interface NodeSnapshot {
   /** A node that says none is a rack, or a site, of its own. */
   rack?: string | null;
   site?: string | null;
-  /** The DRVMs that have a slice on it. */
   drvmIds?: readonly string[];
   devices?: readonly DeviceSnapshot[];
   /** Draw when idle; without it a node that wakes from holding nothing is reckoned like any other. */
@@ -92,7 +90,7 @@ export interface NodeSnapshot {
 export interface PlannedSlice {
   nodeId: string;
   node: string;
-  /** 0 is the home node. */
+  /** 0 is the primary. */
   index: number;
   amounts: ResourceAmounts;
   /** Up to this the slice may borrow, where the request says so. */

@@ -29,7 +29,7 @@ describe('placement', () => {
     expect(slices.reduce((sum, slice) => sum + slice.amounts.cpuMilli, 0)).toBe(2500);
   });
 
-  it('tells a node that somebody closed from one that is held out, and from one that is away', () => {
+  it('distinguishes a node that somebody closed from one that is held out, and from one that is away', () => {
     const states: Partial<NodeSnapshot>[] = [
       { state: 'drained' },
       { state: 'drained', heldOut: 'it came back 3 times within an hour' },
@@ -47,7 +47,7 @@ describe('placement', () => {
     expect(details.verdict).not.toBe('never');
   });
 
-  it('spreads evenly over the nodes asked for, and the first named is the home', () => {
+  it('spreads evenly over the nodes asked for, and the first named is the primary', () => {
     const { slices } = placeDrvm(
       request(amounts(900, 600, 3), { nodes: ['node3', 'node1', 'node2'], policy: 'spread' }),
       three,

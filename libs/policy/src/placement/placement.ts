@@ -21,7 +21,7 @@ import { ceilingOf, isPackedClass, splitEvenly, splitPacked } from './split.js';
  * A DRVM's amounts may be split over nodes as one likes, class by class, as long as each slice can live (a smallest
  * amount of CPU and memory). So for a *given* set of nodes the classes do not bind each other, and the set is good if
  * and only if in each class the free amounts add up to what is asked. What is left is the choice of the set: greedy by
- * the policy's taste, mended by local search, exhaustive where the cluster is small enough (`node-choice.ts`).
+ * the policy's taste, repaired by local search, exhaustive where the cluster is small enough (`node-choice.ts`).
  *
  * Invariants of a plan: the slices add up to the request exactly; no slice exceeds what its node has free; each slice
  * is at least MIN_SLICE; no node twice; all or nothing.
@@ -31,7 +31,7 @@ export const SPREAD_SLICE_CPU_MILLI = 250;
 export const SPREAD_SLICE_MEMORY_MIB = 256;
 
 /**
- * @returns the slices, home node first, and why the other nodes were left out.
+ * @returns the slices, primary first, and why the other nodes were left out.
  * @throws DrvsError InvalidInput when no cluster could hold it as asked, NotFound for an unknown node's name,
  * InsufficientResources when this cluster cannot now; its details are a `PlacementRefusal`.
  */
@@ -94,17 +94,16 @@ export function requireSound({ total, nodes, ceiling }: PlacementRequest): void 
     ['cpuMilli', 'cpu', 'thousandths of a vCPU'],
     ['memoryMiB', 'memoryMiB', 'MiB'],
   ] as const) {
-    const least = MIN_SLICE[name] * count;
-    if (total[name] >= least) continue;
-    const most = Math.floor(total[name] / MIN_SLICE[name]);
+    const min = MIN_SLICE[name] * count;
+    if (total[name] >= min) continue;
+    const max = Math.floor(total[name] / MIN_SLICE[name]);
     throw new DrvsError(
       'InvalidInput',
-      `${count === 1 ? 'a DRVM needs' : `${count} nodes need`} at least ${least} ${unit}; ${total[name]} were requested`,
+      `${count === 1 ? 'a DRVM needs' : `${count} nodes need`} at least ${min} ${unit}; ${total[name]} were requested`,
       {
         field,
-        hint:
-          most >= 1 ? `Request more, or use at most ${most} node${most === 1 ? '' : 's'}.` : 'Request more.',
-        details: { class: name, requested: total[name], minimum: least },
+        hint: max >= 1 ? `Request more, or use at most ${max} node${max === 1 ? '' : 's'}.` : 'Request more.',
+        details: { class: name, requested: total[name], minimum: min },
       },
     );
   }
@@ -153,18 +152,18 @@ function choose(request: PlacementRequest, eligible: readonly NodeSnapshot[]): N
   if (typeof nodes === 'number') {
     return eligible.length < nodes ? null : chooseNodes(eligible, nodes, total, policy);
   }
-  const most = Math.min(
+  const max = Math.min(
     eligible.length,
     MAX_SLICES,
     Math.floor(total.cpuMilli / MIN_SLICE.cpuMilli),
     Math.floor(total.memoryMiB / MIN_SLICE.memoryMiB),
   );
-  if (most < 1) return null;
+  if (max < 1) return null;
   const wanted =
     policy === 'pack'
       ? 1
       : Math.min(
-          most,
+          max,
           Math.max(
             1,
             Math.min(
@@ -175,11 +174,11 @@ function choose(request: PlacementRequest, eligible: readonly NodeSnapshot[]): N
         );
   const first = Math.max(wanted, fewestNodes(eligible, total));
   let best: NodeSnapshot[] | null = null;
-  for (let count = Math.min(first, most); count <= most; count++) {
+  for (let count = Math.min(first, max); count <= max; count++) {
     best = chooseNodes(eligible, count, total, policy);
     if (coversAll(best, total)) return best;
-    // Where even the best sets of one size fail, larger ones seldom fail by little: look a bit further, then at all.
-    if (count - first > COUNTS_TRIED && count < most) count = most - 1;
+    // Where even the best sets of one size fail, larger ones seldom fail by little: try a few more sizes, then all nodes.
+    if (count - first > COUNTS_TRIED && count < max) count = max - 1;
   }
   return best;
 }
@@ -215,7 +214,7 @@ function slicesOn(chosen: NodeSnapshot[], request: PlacementRequest): PlannedSli
     for (const [place, part] of parts.entries()) (shares[place] as ResourceAmounts)[name] = part;
   }
   const slices = chosen.map((node, place) => ({ node, amounts: shares[place] as ResourceAmounts }));
-  // Where the user named nodes, the first named is the home; else the one with the most memory, which the servers use.
+  // Where the user named nodes, the first named is the primary; else the one with the most memory, which the servers use.
   if (request.nodes === null || typeof request.nodes === 'number') {
     slices.sort(
       (a, b) =>

@@ -216,10 +216,10 @@ function isNever(request: PlacementRequest, candidates: readonly NodeSnapshot[])
   const ever = candidates.filter((node) => reject(node, request, true) === null);
   const wanted = wantedNodes(request);
   if (ever.length < (wanted ?? 1)) return true;
-  const most = wanted ?? Math.min(ever.length, MAX_SLICES);
+  const max = wanted ?? Math.min(ever.length, MAX_SLICES);
   for (const name of RESOURCE_CLASSES) {
     const room = ever.map(({ capacity }) => capacity?.[name] ?? 0).sort((a, b) => b - a);
-    if (room.slice(0, most).reduce((sum, amount) => sum + Math.max(0, amount), 0) < request.total[name])
+    if (room.slice(0, max).reduce((sum, amount) => sum + Math.max(0, amount), 0) < request.total[name])
       return true;
     if (request.total[name] % ever.map(({ step }) => step[name]).reduce(commonDivisor, 0) !== 0) return true;
   }
@@ -237,14 +237,14 @@ function nearestFit(
   eligible: readonly NodeSnapshot[],
   tried: readonly NodeSnapshot[],
 ): NearestRequest | null {
-  const most = Math.min(
+  const max = Math.min(
     eligible.length,
     domainsOf(request, eligible)?.size ?? eligible.length,
     Math.floor(request.total.cpuMilli / MIN_SLICE.cpuMilli),
     Math.floor(request.total.memoryMiB / MIN_SLICE.memoryMiB),
   );
-  if (most < 1) return null;
-  const wanted = Math.min(wantedNodes(request) ?? tried.length, most);
+  if (max < 1) return null;
+  const wanted = Math.min(wantedNodes(request) ?? tried.length, max);
   const set = tried.length === wanted ? tried : chooseNodes(eligible, wanted, request.total, request.policy);
   const free = sumFree(set);
   const fits = { cpuMilli: 0, memoryMiB: 0, diskGiB: 0, networkMbps: 0, nodes: set.length };

@@ -7,9 +7,9 @@ import type { PlacementRequest } from './placement-request.js';
  */
 
 /** As equal as the bounds allow (water-filling); the earlier places get what does not divide. */
-export function splitEvenly(total: number, free: readonly number[], least: number, step: number): number[] {
-  const parts = free.map(() => least);
-  let left = total - least * free.length;
+export function splitEvenly(total: number, free: readonly number[], min: number, step: number): number[] {
+  const parts = free.map(() => min);
+  let left = total - min * free.length;
   // Places that are not full share what is left; each round fills one at least, or ends.
   while (left > 0) {
     const open = openPlaces(parts, free);
@@ -33,12 +33,12 @@ export function splitEvenly(total: number, free: readonly number[], least: numbe
 }
 
 /** The first place full, then the second, and so on. */
-export function splitPacked(total: number, free: readonly number[], least: number, _step: number): number[] {
-  const parts = free.map(() => least);
-  let left = total - least * free.length;
-  for (const [place, most] of free.entries()) {
-    const more = Math.min(left, most - least);
-    parts[place] = least + more;
+export function splitPacked(total: number, free: readonly number[], min: number, _step: number): number[] {
+  const parts = free.map(() => min);
+  let left = total - min * free.length;
+  for (const [place, max] of free.entries()) {
+    const more = Math.min(left, max - min);
+    parts[place] = min + more;
     left -= more;
   }
   return parts;
@@ -75,11 +75,11 @@ export function ceilingOf(
 export function splitStepped(
   total: number,
   free: readonly number[],
-  least: number,
+  min: number,
   step: readonly number[],
   isPacked: boolean,
 ): number[] | null {
-  const parts = free.map((_, place) => Math.ceil(least / (step[place] as number)) * (step[place] as number));
+  const parts = free.map((_, place) => Math.ceil(min / (step[place] as number)) * (step[place] as number));
   const room = (place: number) => {
     const by = step[place] as number;
     return Math.floor((free[place] as number) / by) * by - (parts[place] as number);

@@ -111,7 +111,7 @@ describe('the phases of a plan', () => {
 
   it('switch a node off only when all have left it, and on before anything comes', () => {
     const amounts = { cpuMilli: 1, memoryMiB: 1, diskGiB: 0, networkMbps: 0 };
-    const told = { reason: 'r', why: { code: 'empty-node' as const, data: {} } };
+    const reasons = { reason: 'r', why: { code: 'empty-node' as const, data: {} } };
     const priced = { bytes: 1, pauseMs: 1, seconds: 1 };
     const move = (drvm: string, from: string, to: string): PlanStep => ({
       action: 'move-slice',
@@ -124,15 +124,15 @@ describe('the phases of a plan', () => {
       pids: [],
       merges: false,
       ...priced,
-      ...told,
+      ...reasons,
     });
     const steps: PlanStep[] = [
-      { action: 'power-on', node: 'c', watts: 1, seconds: 1, ...told },
-      { action: 'cordon', node: 'a', ...told },
+      { action: 'power-on', node: 'c', watts: 1, seconds: 1, ...reasons },
+      { action: 'cordon', node: 'a', ...reasons },
       move('x', 'a', 'c'),
       move('y', 'a', 'b'),
       move('z', 'd', 'e'),
-      { action: 'power-off', node: 'a', watts: 1, seconds: 0, ...told },
+      { action: 'power-off', node: 'a', watts: 1, seconds: 0, ...reasons },
     ];
     const snapshot = { nodes: [], drvms: [] };
     expect(phasesOfSteps(snapshot, steps, LIMITS)).toEqual([0, 0, 1, 1, 0, 2]);

@@ -37,9 +37,9 @@ export function phasesOfSteps(
   const last = new LastPhases();
   const counts = new Map<string, number>();
   return steps.map((step) => {
-    const { before, leaves, nodes, most } = footprintOf(step, place, limits);
+    const { before, leaves, nodes, max } = footprintOf(step, place, limits);
     let phase = last.after(before);
-    const full = (): boolean => nodes.some((node) => (counts.get(`${phase}/${node}`) ?? 0) >= most);
+    const full = (): boolean => nodes.some((node) => (counts.get(`${phase}/${node}`) ?? 0) >= max);
     while (full()) phase++;
     for (const node of nodes) counts.set(`${phase}/${node}`, (counts.get(`${phase}/${node}`) ?? 0) + 1);
     last.note(leaves, phase);
@@ -52,9 +52,9 @@ interface Footprint {
   before: string[];
   /** Marks that it leaves itself. */
   leaves: string[];
-  /** Nodes on which it counts against the limit `most`, by kind of step. */
+  /** Nodes on which it counts against the limit `max`, by kind of step. */
   nodes: string[];
-  most: number;
+  max: number;
 }
 
 const UNLIMITED = Number.POSITIVE_INFINITY;
@@ -73,7 +73,7 @@ function footprintOf(
         before: [`touch ${step.node}`, `switch ${step.node}`],
         leaves: [`switch ${step.node}`],
         nodes: [],
-        most: UNLIMITED,
+        max: UNLIMITED,
       };
     case 'migrate-process': {
       const { drvm, pid, from, to } = step;
@@ -95,7 +95,7 @@ function footprintOf(
           `comes ${place(drvm, to)}`,
         ],
         nodes: [`process ${from}`, `process ${to}`],
-        most: Math.max(1, processesPerNode),
+        max: Math.max(1, processesPerNode),
       };
     }
     case 'move-slice':
@@ -119,7 +119,7 @@ function sliceFootprint(
   drvm: string,
   gives: readonly string[],
   takes: readonly string[],
-  most: number,
+  max: number,
 ): Footprint {
   const touched = [...new Set([...gives, ...takes])];
   return {
@@ -136,8 +136,8 @@ function sliceFootprint(
       ...gives.map((node) => `give ${node}`),
       ...takes.map((node) => `take ${node}`),
     ],
-    nodes: most === UNLIMITED ? [] : touched.map((node) => `slice ${node}`),
-    most,
+    nodes: max === UNLIMITED ? [] : touched.map((node) => `slice ${node}`),
+    max,
   };
 }
 

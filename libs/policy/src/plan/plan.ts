@@ -39,37 +39,25 @@ interface Priced {
   seconds: number;
 }
 
+interface SliceTransfer extends Priced {
+  drvm: string;
+  from: string;
+  to: string;
+  guaranteed: ResourceAmounts;
+  ceiling: ResourceAmounts;
+  held: ResourceAmounts;
+  pids: number[];
+  /** The DRVM has a slice at the target, which grows by this one. */
+  merges: boolean;
+}
+
 export type PlanStep = Explained &
   (
     | ({ action: 'migrate-process'; drvm: string; pid: number; from: string; to: string } & Priced)
-    | ({
-        /**
-         * Amounts and processes of a DRVM's slice go to another node, where they are taken before they are given up
-         * here. A slice from which nothing is left is gone.
-         */
-        action: 'move-slice';
-        drvm: string;
-        from: string;
-        to: string;
-        guaranteed: ResourceAmounts;
-        ceiling: ResourceAmounts;
-        held: ResourceAmounts;
-        pids: number[];
-        /** The DRVM has a slice there, which grows by this one. */
-        merges: boolean;
-      } & Priced)
-    | ({
-        /** The slice of a lost node is created again on another node, without its processes. */
-        action: 'rebuild-slice';
-        drvm: string;
-        from: string;
-        to: string;
-        guaranteed: ResourceAmounts;
-        ceiling: ResourceAmounts;
-        held: ResourceAmounts;
-        pids: number[];
-        merges: boolean;
-      } & Priced)
+    /** The amounts are allocated at the target before they are released at the source. An emptied slice is removed. */
+    | ({ action: 'move-slice' } & SliceTransfer)
+    /** The slice of a lost node is created again on another node, without its processes. */
+    | ({ action: 'rebuild-slice' } & SliceTransfer)
     | { action: 'resize-slice'; drvm: string; node: string; before: ResourceAmounts; after: ResourceAmounts }
     | { action: 'cordon'; node: string }
     | { action: 'uncordon'; node: string }

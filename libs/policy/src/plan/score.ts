@@ -36,7 +36,6 @@ export function scoreOf(snapshot: ClusterSnapshot): ClusterScore {
   return score;
 }
 
-/** Draw of a node at this CPU utilisation. */
 export function wattsOf({ state, power }: NodeRecord, utilisation: number): number {
   if (state === 'off') return power.offWatts;
   if (state === 'down') return 0;

@@ -6,7 +6,6 @@ import { type Ledger, read } from '../snapshot/ledger.js';
 import { type MigrationCost, migrationCost, modelFor } from './migration-cost.js';
 import type { PlanStep } from './plan.js';
 
-/** What moving a slice, with all its processes, costs. */
 export function sliceMoveCost(ledger: Ledger, slice: number, model: MigrationModel): MigrationCost {
   const images = ledger.processesIn[slice].map((process) => ledger.snapshot.processes[process].imageBytes);
   const stateBytes = ledger.snapshot.slices[slice]?.stateBytes ?? SLICE_STATE_BYTES;

@@ -13,13 +13,13 @@ export function seasonalForecast(
   if (days.length === 0 || days[0].length === 0) return null;
   const slots = days[0].length;
   const usual = days.reduce((sum, day) => sum + day[now % slots], 0) / days.length;
-  const scale = usual > 0 ? Math.min(SCALE_MOST, Math.max(SCALE_LEAST, present / usual)) : 1;
-  let most = 0;
+  const scale = usual > 0 ? Math.min(MAX_SCALE, Math.max(MIN_SCALE, present / usual)) : 1;
+  let max = 0;
   for (let slot = from; slot <= to; slot++) {
-    for (const day of days) most = Math.max(most, day[slot % slots]);
+    for (const day of days) max = Math.max(max, day[slot % slots]);
   }
-  return Math.round(most * scale);
+  return Math.round(max * scale);
 }
 
-const SCALE_LEAST = 0.7;
-const SCALE_MOST = 1.5;
+const MIN_SCALE = 0.7;
+const MAX_SCALE = 1.5;

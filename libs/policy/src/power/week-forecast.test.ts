@@ -10,10 +10,10 @@ const lessons = (hourMs: number): number => {
   const day = Math.floor((hour - MONDAY / HOUR) / 24) % 7;
   return day < 5 && hour % 24 >= 8 && hour % 24 < 18 ? 8_000 : 1_000;
 };
-const past = (weeks: number, untilMs: number, law = lessons): DemandHour[] =>
+const past = (weeks: number, untilMs: number, demand = lessons): DemandHour[] =>
   Array.from({ length: weeks * 168 }, (_, back) => untilMs - (back + 1) * HOUR).map((hourMs) => ({
     hourMs,
-    peakMilli: law(hourMs),
+    peakMilli: demand(hourMs),
   }));
 const start = MONDAY + 5 * 7 * 24 * HOUR;
 
@@ -75,12 +75,12 @@ describe('the forecast', () => {
     fc.assert(
       fc.property(fc.array(row, { maxLength: 300 }), fc.integer({ min: 0, max: 1e6 }), (rows, present) => {
         const now = 5e11;
-        const most = Math.max(present, ...rows.map(({ peakMilli }) => peakMilli));
+        const max = Math.max(present, ...rows.map(({ peakMilli }) => peakMilli));
         const expected = expectedDemand(rows, now, present, 24);
         expect(expectedDemand([...rows].reverse(), now, present, 24)).toEqual(expected);
         for (const { cpuMilli } of expected) {
           expect(cpuMilli).toBeGreaterThanOrEqual(0);
-          expect(cpuMilli).toBeLessThanOrEqual(most * 1.5 + 1);
+          expect(cpuMilli).toBeLessThanOrEqual(max * 1.5 + 1);
         }
       }),
     );

@@ -16,11 +16,11 @@ const DAY_HOURS = 24;
 const WEEK_HOURS = 7 * DAY_HOURS;
 const WEEKS_USED = 4;
 /** One odd day is not a new season: what a single week says is held to so much of what such hours usually had. */
-const LEAST_OF_USUAL = 0.5;
-const MOST_OF_USUAL = 2;
+const MIN_RATIO_TO_USUAL = 0.5;
+const MAX_RATIO_TO_USUAL = 2;
 /** Nor is one odd hour: the present scales what is expected by no more than this. */
-const SCALE_LEAST = 0.7;
-const SCALE_MOST = 1.5;
+const MIN_SCALE = 0.7;
+const MAX_SCALE = 1.5;
 /** How much of that scale is left after each further hour: what is odd now passes. */
 const SCALE_KEPT = 0.8;
 
@@ -47,7 +47,7 @@ export function expectedDemand(
       byHour.set(hour, Math.max(byHour.get(hour) ?? 0, peakMilli));
   }
   const usualNow = usual(byHour, nowHour)?.cpuMilli ?? 0;
-  const scale = usualNow > 0 ? Math.min(SCALE_MOST, Math.max(SCALE_LEAST, presentMilli / usualNow)) : 1;
+  const scale = usualNow > 0 ? Math.min(MAX_SCALE, Math.max(MIN_SCALE, presentMilli / usualNow)) : 1;
   return Array.from({ length: hours }, (_, ahead): ExpectedHour => {
     const found = usual(byHour, nowHour + ahead);
     const hourMs = (nowHour + ahead) * HOUR_MS;
@@ -74,7 +74,7 @@ function usual(
   const week = median(ofWeeks);
   // Weeks that agree with each other are a season, also where it is far from the other days.
   const isSeason = ofWeeks.length > 1;
-  const held = isSeason ? week : Math.min(MOST_OF_USUAL * day, Math.max(LEAST_OF_USUAL * day, week));
+  const held = isSeason ? week : Math.min(MAX_RATIO_TO_USUAL * day, Math.max(MIN_RATIO_TO_USUAL * day, week));
   return { cpuMilli: held, basis: 'same-hour-of-week' };
 }
 

@@ -60,9 +60,9 @@ export class BorrowedShares {
       const borrowed = this.#borrowed[drvm * CLASS_COUNT + c] + (c === changed ? amount : 0);
       share = Math.max(share, borrowed / this.#total[c]);
     }
-    return share / Math.max(this.#ledger.drvms[drvm].weight, WEIGHT_LEAST);
+    return share / Math.max(this.#ledger.drvms[drvm].weight, MIN_WEIGHT);
   }
 }
 
 /** A weight of nothing would make every share infinite: such a DRVM simply comes last. */
-const WEIGHT_LEAST = 1e-6;
+const MIN_WEIGHT = 1e-6;

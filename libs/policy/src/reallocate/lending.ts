@@ -73,12 +73,12 @@ export function planLending(
   const restless = new Set(open.filter(isRestless).map(({ nodeId }) => nodeId));
   const concerned = open.filter(({ nodeId }) => restless.has(nodeId));
   if (concerned.length === 0) return [];
-  const least = new Map(concerned.map((slice) => [slice.id, leastOf(slice, atMs)]));
-  const held = recalled(concerned, least, capacity);
+  const min = new Map(concerned.map((slice) => [slice.id, minOf(slice, atMs)]));
+  const held = recalled(concerned, min, capacity);
   const wanting = new Map<string, Set<string>>();
   for (const { tenantId, drvmId } of concerned.filter(wantsMore))
     wanting.set(tenantId, (wanting.get(tenantId) ?? new Set()).add(drvmId));
-  const snapshot = snapshotOf(concerned, held, least, capacity, wanting, atMs);
+  const snapshot = snapshotOf(concerned, held, min, capacity, wanting, atMs);
   const state = new ClusterState(snapshot);
   for (const step of planReallocation({ snapshot, policy: POLICY, seed: 1 }).steps) state.apply(step);
   const shared = new Map(
@@ -100,7 +100,7 @@ const wantsMore = (slice: CpuSlice): boolean =>
 const isRestless = (slice: CpuSlice): boolean => slice.held !== slice.guaranteed || wantsMore(slice);
 
 /** What it must hold whoever else wants something. */
-function leastOf(slice: CpuSlice, atMs: number): number {
+function minOf(slice: CpuSlice, atMs: number): number {
   const { guaranteed, used, idleSinceMs, isFixed, isStopped } = slice;
   if (isFixed) return guaranteed;
   if (isStopped) return Math.min(guaranteed, MIN_SLICE_CPU_MILLI);
@@ -115,13 +115,13 @@ const needOf = (used: number): number => Math.ceil((used * (1 + MARGIN)) / STEP_
 /** What each holds after those that must have more have got it, from those that hold more than they must, in proportion. */
 function recalled(
   slices: readonly CpuSlice[],
-  least: ReadonlyMap<string, number>,
+  min: ReadonlyMap<string, number>,
   capacity: ReadonlyMap<string, number>,
 ): Map<string, number> {
   const held = new Map(
     slices.map((slice) => [
       slice.id,
-      slice.isFixed ? slice.guaranteed : Math.max(slice.held, least.get(slice.id) ?? 0),
+      slice.isFixed ? slice.guaranteed : Math.max(slice.held, min.get(slice.id) ?? 0),
     ]),
   );
   for (const [nodeId, here] of Map.groupBy(slices, (slice) => slice.nodeId)) {
@@ -129,9 +129,9 @@ function recalled(
     let over = sum - (capacity.get(nodeId) ?? 0);
     if (over <= 0) continue;
     // What is borrowed goes back before anything that is guaranteed is lent.
-    for (const bound of [(slice: CpuSlice) => slice.guaranteed, (slice: CpuSlice) => least.get(slice.id)!]) {
+    for (const bound of [(slice: CpuSlice) => slice.guaranteed, (slice: CpuSlice) => min.get(slice.id)!]) {
       const spare = here.map((slice) =>
-        Math.max(0, held.get(slice.id)! - Math.max(bound(slice), least.get(slice.id)!)),
+        Math.max(0, held.get(slice.id)! - Math.max(bound(slice), min.get(slice.id)!)),
       );
       const all = spare.reduce((total, amount) => total + amount, 0);
       if (all === 0 || over <= 0) continue;
@@ -149,7 +149,7 @@ function recalled(
 function snapshotOf(
   slices: readonly CpuSlice[],
   held: ReadonlyMap<string, number>,
-  least: ReadonlyMap<string, number>,
+  min: ReadonlyMap<string, number>,
   capacity: ReadonlyMap<string, number>,
   wanting: ReadonlyMap<string, ReadonlySet<string>>,
   atMs: number,
@@ -167,7 +167,7 @@ function snapshotOf(
     })),
     slices: slices.map((slice) => {
       const { id, drvmId, nodeId, used, idleSinceMs } = slice;
-      const floor = Math.min(least.get(id)!, held.get(id)!);
+      const floor = Math.min(min.get(id)!, held.get(id)!);
       const ceiling = Math.max(slice.isFixed ? floor : slice.ceiling, held.get(id)!);
       const wants = slice.isStopped || slice.isFixed ? 0 : wantsMore(slice) ? ceiling : needOf(used);
       return {

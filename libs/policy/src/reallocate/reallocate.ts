@@ -20,7 +20,7 @@ import { BorrowedShares } from './borrowed-shares.js';
 /** Disk is not lent (it cannot be taken back), nor is network (it is shared by weight as it comes). */
 const LENT = [CPU, MEMORY] as const;
 /** Rounds over the cluster at most: shares that change on one node matter on others. */
-const ROUNDS_MAX = 16;
+const MAX_ROUNDS = 16;
 
 /**
  * Lends on each node what is free, and what others hold above their need, to those that want more than they hold, up to
@@ -39,7 +39,7 @@ export function planReallocation(input: PlanInput, lendsCpu = true): Plan {
   const needs = needsOf(ledger, policy);
   const ceded = new Uint8Array(snapshot.slices.length);
   const nodes = ledger.nodes.flatMap(({ state }, node) => (state === 'up' ? [node] : []));
-  for (let round = 0, isChanging = true; isChanging && round < ROUNDS_MAX; round++) {
+  for (let round = 0, isChanging = true; isChanging && round < MAX_ROUNDS; round++) {
     isChanging = false;
     for (const node of nodes) {
       if (ledger.slicesOn[node].length === 0) continue;

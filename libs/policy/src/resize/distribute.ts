@@ -1,7 +1,7 @@
 /** What one part may get of an amount that is distributed: whole numbers, `least` <= `most`. */
 export interface Share {
-  least: number;
-  most: number;
+  min: number;
+  max: number;
   /** Its part in proportion to the others', as far as the bounds allow. */
   weight: number;
 }
@@ -14,11 +14,11 @@ const HALVINGS = 100;
  * allow the total. What rounding leaves goes to those that it took the most from, the first of equals first.
  */
 export function distribute(total: number, shares: readonly Share[]): number[] | null {
-  const least = sum(shares.map((share) => share.least));
-  const most = sum(shares.map((share) => share.most));
-  if (total < least || total > most) return null;
+  const min = sum(shares.map((share) => share.min));
+  const max = sum(shares.map((share) => share.max));
+  if (total < min || total > max) return null;
   const at = (factor: number): number[] =>
-    shares.map(({ least: low, most: high, weight }) => Math.max(low, Math.min(high, factor * weight)));
+    shares.map(({ min: low, max: high, weight }) => Math.max(low, Math.min(high, factor * weight)));
   let low = 0;
   let high = 1;
   for (let doublings = 0; doublings < HALVINGS && sum(at(high)) < total; doublings++) high *= 2;
@@ -28,7 +28,7 @@ export function distribute(total: number, shares: readonly Share[]): number[] | 
     else high = middle;
   }
   const exact = at(high);
-  const parts = exact.map((part, index) => Math.max(shares[index]!.least, Math.floor(part + 1e-6)));
+  const parts = exact.map((part, index) => Math.max(shares[index]!.min, Math.floor(part + 1e-6)));
   settle(parts, exact, total, shares);
   return parts;
 }
@@ -40,13 +40,13 @@ function settle(parts: number[], exact: readonly number[], total: number, shares
     .sort((a, b) => exact[b]! - parts[b]! - (exact[a]! - parts[a]!) || a - b);
   for (const index of byLoss) {
     if (missing <= 0) break;
-    if (parts[index]! >= shares[index]!.most) continue;
+    if (parts[index]! >= shares[index]!.max) continue;
     parts[index]!++;
     missing--;
   }
   // Parts of no weight, when those with one are full; and, downwards, what rounding gave too much of.
   for (const index of byLoss) {
-    const room = missing > 0 ? shares[index]!.most - parts[index]! : shares[index]!.least - parts[index]!;
+    const room = missing > 0 ? shares[index]!.max - parts[index]! : shares[index]!.min - parts[index]!;
     const change = missing > 0 ? Math.min(room, missing) : Math.max(room, missing);
     parts[index]! += change;
     missing -= change;

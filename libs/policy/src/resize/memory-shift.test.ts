@@ -49,8 +49,8 @@ describe('shifting memory between slices', () => {
         expect(changes.get('n0') ?? 0).toBeLessThanOrEqual(free);
         for (const { nodeId, guaranteed, used } of all) {
           const after = guaranteed + (changes.get(nodeId) ?? 0);
-          const least = nodeId === 'n0' ? needed : Math.min(guaranteed, Math.max(192, used));
-          expect(after).toBeGreaterThanOrEqual(least);
+          const min = nodeId === 'n0' ? needed : Math.min(guaranteed, Math.max(192, used));
+          expect(after).toBeGreaterThanOrEqual(min);
         }
       }),
       { seed: 22 },

@@ -1,7 +1,6 @@
 import { MIN_SLICE_MEMORY_MIB } from '@drvs/contracts';
 import { distribute } from './distribute.js';
 
-/** Memory of one slice, in MiB. */
 export interface SliceMemory {
   nodeId: string;
   guaranteed: number;
@@ -46,7 +45,7 @@ export function planMemoryShift(
   if (amount < lacking) return null;
   const given = distribute(
     amount,
-    donors.map((slice) => ({ least: 0, most: spareOf(slice), weight: spareOf(slice) })),
+    donors.map((slice) => ({ min: 0, max: spareOf(slice), weight: spareOf(slice) })),
   )!;
   const changes = donors.map((slice, index) => [slice.nodeId, -given[index]!] as const);
   return new Map([...changes.filter(([, change]) => change < 0), [nodeId, amount]]);

@@ -135,7 +135,7 @@ describe('a resize', () => {
     ]);
   });
 
-  it('chooses the nodes with the most free CPU by itself, and says why not the others', () => {
+  it('chooses the nodes with the most free CPU automatically, and says why not the others', () => {
     const { slices, rejected } = planResize(
       wish({ nodes: 2 }),
       [slice('a', 600, 600)],
@@ -153,7 +153,7 @@ describe('a resize', () => {
     ]);
   });
 
-  it('lets the emptiest go first and the home last', () => {
+  it('lets the emptiest go first and the primary last', () => {
     const slices = [
       slice('a', 100, 300),
       slice('b', 900, 300, { processes: 2 }),
@@ -211,18 +211,18 @@ describe('a resize', () => {
 describe('a distribution', () => {
   it('has the exact sum, stays within the bounds, and is refused only when these do not allow it', () => {
     const share = fc
-      .record({ least: fc.nat(1000), room: fc.nat(1000), weight: fc.nat(50) })
-      .map(({ least, room, weight }) => ({ least, most: least + room, weight }));
+      .record({ min: fc.nat(1000), room: fc.nat(1000), weight: fc.nat(50) })
+      .map(({ min, room, weight }) => ({ min, max: min + room, weight }));
     fc.assert(
       fc.property(fc.array(share, { minLength: 1, maxLength: 12 }), fc.nat(15_000), (shares, total) => {
         const parts = distribute(total, shares);
-        const least = shares.reduce((sum, part) => sum + part.least, 0);
-        const most = shares.reduce((sum, part) => sum + part.most, 0);
-        if (total < least || total > most) return parts === null;
+        const min = shares.reduce((sum, part) => sum + part.min, 0);
+        const max = shares.reduce((sum, part) => sum + part.max, 0);
+        if (total < min || total > max) return parts === null;
         return (
           parts !== null &&
           parts.reduce((sum, part) => sum + part, 0) === total &&
-          parts.every((part, index) => part >= shares[index]!.least && part <= shares[index]!.most)
+          parts.every((part, index) => part >= shares[index]!.min && part <= shares[index]!.max)
         );
       }),
       { numRuns: 500 },

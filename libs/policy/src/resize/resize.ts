@@ -47,9 +47,9 @@ export interface ResizeRequest {
 export interface ResizedSlice {
   nodeId: string;
   node: string;
-  /** Null for a slice that comes. */
+  /** Null for a slice that is added. */
   before: { guaranteed: ResourceAmounts; ceiling: ResourceAmounts } | null;
-  /** Null for a slice that goes. */
+  /** Null for a slice that is removed. */
   after: { guaranteed: ResourceAmounts; ceiling: ResourceAmounts } | null;
   reason: string;
   why: { code: 'comes' | 'in-proportion' | 'goes' };
@@ -62,7 +62,7 @@ export interface ResizePlan {
   rejected: { node: string; rule: RejectionRule; reason: string }[];
 }
 
-const LEAST: ResourceAmounts = {
+const MIN_AMOUNTS: ResourceAmounts = {
   cpuMilli: MIN_SLICE_CPU_MILLI,
   memoryMiB: MIN_SLICE_MEMORY_MIB,
   diskGiB: 0,
@@ -87,7 +87,7 @@ export function planResize(
   const stays = slices.filter(({ nodeId }) => !goes.includes(nodeId));
   const parts = [...stays.map(({ nodeId }) => nodeId), ...comes];
   if (goes.length > comes.length) requireQuorum(request, parts.filter((id) => !isDown(byId.get(id))).length);
-  const guaranteed = parts.map(() => ({ ...LEAST }));
+  const guaranteed = parts.map(() => ({ ...MIN_AMOUNTS }));
   for (const name of RESOURCE_CLASSES) {
     const amounts = distributeClass(name, request, slices, stays, comes, byId);
     for (const [index, amount] of amounts.entries()) guaranteed[index]![name] = amount;
@@ -158,7 +158,7 @@ function chooseNodes(
   }
   requireCount(wish);
   if (wish <= slices.length) {
-    // The home goes last, and of the others those that are down, then those from which the least has to move.
+    // The primary goes last, and of the others those that are down, then those from which the least has to move.
     const order = [...slices].sort(
       (a, b) =>
         Number(a.isHome) - Number(b.isHome) ||
@@ -177,7 +177,7 @@ function chooseNodes(
   const candidates: ResizeNode[] = [];
   for (const node of nodes) {
     if (has.has(node.id)) continue;
-    const lacking = RESOURCE_CLASSES.filter((name) => node.free[name] < LEAST[name]);
+    const lacking = RESOURCE_CLASSES.filter((name) => node.free[name] < MIN_AMOUNTS[name]);
     if (node.closed !== null) rejected.push({ node: node.name, ...node.closed });
     else if (lacking.length > 0)
       rejected.push({
@@ -220,18 +220,18 @@ function distributeClass(
   const free = (nodeId: string): number => Math.max(0, byId.get(nodeId)?.free[name] ?? 0);
   const shares = [
     ...stays.map(({ nodeId, guaranteed, inUse }) => ({
-      least: Math.min(Math.max(LEAST[name], inUse[name]), guaranteed[name] + free(nodeId)),
-      most: guaranteed[name] + free(nodeId),
+      min: Math.min(Math.max(MIN_AMOUNTS[name], inUse[name]), guaranteed[name] + free(nodeId)),
+      max: guaranteed[name] + free(nodeId),
       weight: guaranteed[name],
     })),
     ...comes.map((nodeId) => ({
-      least: Math.min(LEAST[name], free(nodeId)),
-      most: free(nodeId),
+      min: Math.min(MIN_AMOUNTS[name], free(nodeId)),
+      max: free(nodeId),
       weight: mean,
     })),
   ];
-  const least = shares.reduce((sum, share) => sum + share.least, 0);
-  const most = shares.reduce((sum, share) => sum + share.most, 0);
+  const min = shares.reduce((sum, share) => sum + share.min, 0);
+  const max = shares.reduce((sum, share) => sum + share.max, 0);
   // Any slice of a replicated DRVM may have to hold all its files.
   const isReplicaDisk =
     name === 'diskGiB' && (request.replicas ?? 1) > 1 && (asked !== undefined || request.nodes !== null);
@@ -239,11 +239,11 @@ function distributeClass(
   const parts = distribute(total, isEven ? shares.map((share) => ({ ...share, weight: 1 })) : shares);
   if (parts !== null) return parts;
   const words = describeAmounts({ ...NOTHING, [name]: total });
-  const fits = describeAmounts({ ...NOTHING, [name]: total < least ? least : most });
-  const details = { class: name, requested: total, fits: total < least ? least : most };
-  if (total < least) {
+  const fits = describeAmounts({ ...NOTHING, [name]: total < min ? min : max });
+  const details = { class: name, requested: total, fits: total < min ? min : max };
+  if (total < min) {
     const used = stays
-      .filter(({ inUse }) => inUse[name] > LEAST[name])
+      .filter(({ inUse }) => inUse[name] > MIN_AMOUNTS[name])
       .map(({ node, inUse }) => `${describeAmounts({ ...NOTHING, [name]: inUse[name] })} on ${node}`);
     if (used.length === 0) {
       throw new DrvsError(
@@ -316,11 +316,11 @@ function ceilingsOf(
       );
     }
     const shares = parts.map((id, index) => ({
-      least: guaranteed[index]![name],
-      most: Math.max(guaranteed[index]![name], byId.get(id)?.capacity[name] ?? 0),
+      min: guaranteed[index]![name],
+      max: Math.max(guaranteed[index]![name], byId.get(id)?.capacity[name] ?? 0),
       weight: Math.max(1, guaranteed[index]![name]),
     }));
-    const most = shares.reduce((sum, share) => sum + share.most, 0);
+    const max = shares.reduce((sum, share) => sum + share.max, 0);
     const distributed = distribute(asked, shares);
     if (distributed === null) {
       throw new DrvsError(
@@ -328,8 +328,8 @@ function ceilingsOf(
         `a ceiling of ${describeAmounts({ ...NOTHING, [name]: asked })} exceeds the total capacity of its nodes`,
         {
           field: `ceiling.${name}`,
-          hint: `Request at most ${describeAmounts({ ...NOTHING, [name]: most })}.`,
-          details: { class: name, requested: asked, fits: most },
+          hint: `Request at most ${describeAmounts({ ...NOTHING, [name]: max })}.`,
+          details: { class: name, requested: asked, fits: max },
         },
       );
     }

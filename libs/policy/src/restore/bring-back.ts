@@ -34,31 +34,31 @@ export function bringBack(
   model: MigrationModel,
   because: Pick<PlanStep, 'reason' | 'why'>,
 ): BroughtBack {
-  const { drvm, from: home, to: away } = departure;
+  const { drvm, from: origin, to: away } = departure;
   const slice = state.nodes.has(away) ? state.findSlice(drvm, away) : undefined;
   if (!state.drvms.has(drvm) || !slice) return { rule: 'moved-on', words: '' };
   if (slice.stays !== undefined) return { rule: slice.stays, words: '' };
-  const unsuited = unsuitable(state, drvm, home);
+  const unsuited = unsuitable(state, drvm, origin);
   if (unsuited !== null) return unsuited;
   const here = [...state.processesOf(drvm)].filter(({ nodeId }) => nodeId === away);
   const isWhole = !departure.merges && amountsFit(slice.guaranteed, departure.guaranteed);
-  if (isWhole && state.findSlice(drvm, home) && !state.hasQuorumWithout(drvm, away))
+  if (isWhole && state.findSlice(drvm, origin) && !state.hasQuorumWithout(drvm, away))
     return { rule: 'quorum', words: '' };
   const { memoryOverheadMiB } = capabilitiesOf(state.drvms.get(drvm)?.dvos);
   const part = isWhole
     ? { guaranteed: slice.guaranteed, ceiling: slice.ceiling, held: slice.held, processes: here }
-    : partOf(slice, departure, here, state.findSlice(drvm, home) === undefined, memoryOverheadMiB);
+    : partOf(slice, departure, here, state.findSlice(drvm, origin) === undefined, memoryOverheadMiB);
   if (part === null) return { rule: 'moved-on', words: 'the remaining slice would be too small' };
-  const obstacle = (part.processes.length > 0 || slice.isSuspended) && state.cpuObstacle(drvm, away, home);
+  const obstacle = (part.processes.length > 0 || slice.isSuspended) && state.cpuObstacle(drvm, away, origin);
   if (obstacle) return { rule: 'cpu-mismatch', words: obstacle };
-  const free = state.freeOn(home);
-  const least = mapAmounts((name) =>
+  const free = state.freeOn(origin);
+  const min = mapAmounts((name) =>
     name === 'memoryMiB' && isWhole
       ? Math.max(part.guaranteed[name], slice.used[name])
       : part.guaranteed[name],
   );
-  if (!amountsFit(least, free)) {
-    return { rule: 'no-room', words: `${describeAmounts(least)} needed, ${describeAmounts(free)} free` };
+  if (!amountsFit(min, free)) {
+    return { rule: 'no-room', words: `${describeAmounts(min)} needed, ${describeAmounts(free)} free` };
   }
   const cost = migrationCost(
     part.processes.map(({ imageBytes }) => imageBytes),
@@ -70,12 +70,12 @@ export function bringBack(
     action: 'move-slice',
     drvm,
     from: away,
-    to: home,
+    to: origin,
     guaranteed: part.guaranteed,
     ceiling: part.ceiling,
-    held: mapAmounts((name) => Math.max(least[name], Math.min(part.held[name], free[name]))),
+    held: mapAmounts((name) => Math.max(min[name], Math.min(part.held[name], free[name]))),
     pids: part.processes.map(({ pid }) => pid),
-    merges: state.findSlice(drvm, home) !== undefined,
+    merges: state.findSlice(drvm, origin) !== undefined,
     bytes: cost.bytes,
     pauseMs: cost.pauseMs,
     seconds: cost.seconds,

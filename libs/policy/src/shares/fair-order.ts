@@ -31,14 +31,14 @@ export function dominantShare(
   used: Readonly<Record<string, number>>,
   total: Readonly<Record<string, number>>,
 ): DominantShare {
-  let most: DominantShare = { share: 0, class: null };
+  let max: DominantShare = { share: 0, class: null };
   for (const name of Object.keys(used).sort()) {
     const there = total[name] ?? 0;
     if (there <= 0) continue;
     const share = (used[name] ?? 0) / there;
-    if (share > most.share) most = { share, class: name };
+    if (share > max.share) max = { share, class: name };
   }
-  return most;
+  return max;
 }
 
 /**
@@ -65,15 +65,15 @@ export function fairOrder<D extends WaitingDemand>(
   const order: D[] = [];
   while (order.length < demands.length) {
     let best: (typeof tenants)[number] | null = null;
-    let least = Number.POSITIVE_INFINITY;
+    let min = Number.POSITIVE_INFINITY;
     for (const tenant of tenants) {
       const head = tenant.queue[tenant.next];
       if (!head) continue;
       const share = dominantShare(tenant.used, total).share / tenant.weight;
       const rival = best?.queue[best.next];
-      if (share < least || (share === least && rival && older(head, rival) < 0)) {
+      if (share < min || (share === min && rival && older(head, rival) < 0)) {
         best = tenant;
-        least = share;
+        min = share;
       }
     }
     const met = best?.queue[best.next++];

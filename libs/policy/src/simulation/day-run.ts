@@ -14,7 +14,7 @@ import { capacityOf } from '../snapshot/amounts.js';
 import type { NodeRecord, ProcessRecord } from '../snapshot/cluster-snapshot.js';
 import { Ledger } from '../snapshot/ledger.js';
 import type { Contender } from './contenders.js';
-import { type DayLaws, levelAt, type SliceShape, type Workload, wanderAt } from './laws.js';
+import { type DayModel, levelAt, type SliceShape, type Workload, wanderAt } from './day-model.js';
 import { type DayResult, Meter } from './meter.js';
 import { POWER_OFF_WINDOW_SECONDS, thresholdPolicy } from './threshold-policy.js';
 
@@ -23,7 +23,6 @@ const DAY_SLOTS = 86_400 / TICK_S;
 const HOUR_MS = 3_600_000;
 /** Nodes are emptied less often than load is balanced: it is the greater upheaval. */
 const CONSOLIDATE_EVERY_TICKS = 3;
-/** Past days that the forecast knows. */
 const PAST_DAYS = 3;
 /** From the moment that a need shows until a new limit is in force. */
 const REACTION_S = 5;
@@ -33,11 +32,10 @@ const NOTHING = new Float64Array(RESOURCE_CLASSES.length);
 /** A batch that has waited for so long is refused. */
 const PATIENCE_MS = HOUR_MS;
 
-type Batch = DayLaws['batches'][number];
+type Batch = DayModel['batches'][number];
 
-/** One contender's day. */
 export class DayRun {
-  readonly #laws: DayLaws;
+  readonly #model: DayModel;
   readonly #contender: Contender;
   readonly #hours: number;
   readonly #seed: number;
@@ -59,11 +57,11 @@ export class DayRun {
   #nextNode = 0;
 
   constructor(
-    laws: DayLaws,
+    model: DayModel,
     contender: Contender,
     day: { hours: number; seed: number; policy: PlannerPolicy },
   ) {
-    this.#laws = laws;
+    this.#model = model;
     this.#contender = contender;
     this.#hours = day.hours;
     this.#seed = day.seed;
@@ -71,17 +69,18 @@ export class DayRun {
     this.#state = new ClusterState({
       id: `day-${day.seed}`,
       atMs: 0,
-      nodes: laws.nodes,
+      nodes: model.nodes,
       drvms: [],
       slices: [],
       processes: [],
       movesLastHour: 0,
     });
-    this.#history = contender.isPlanned && !contender.usesThresholds && laws.hasPast ? this.#pastDays() : [];
+    this.#history = contender.isPlanned && !contender.usesThresholds && model.hasPast ? this.#pastDays() : [];
     const { placement } = contender;
     // What was there before the day was placed one by one, with no thought of the morrow.
     const ledger = new Ledger(this.#state.snapshot(), { moves: false });
-    for (const workload of laws.residents) this.#place(workload, placement, Number.POSITIVE_INFINITY, ledger);
+    for (const workload of model.residents)
+      this.#place(workload, placement, Number.POSITIVE_INFINITY, ledger);
   }
 
   run(): DayResult {
@@ -98,7 +97,7 @@ export class DayRun {
 
   #comeAndGo(): void {
     const { atMs } = this.#state;
-    const { batches } = this.#laws;
+    const { batches } = this.#model;
     for (const [id, { untilMs }] of this.#present) {
       if (untilMs > atMs) continue;
       this.#state.removeDrvm(id);
@@ -123,7 +122,7 @@ export class DayRun {
 
   #fail(): void {
     const { atMs } = this.#state;
-    const { failures } = this.#laws;
+    const { failures } = this.#model;
     for (const { nodeId, repairedAtMs } of failures.slice(0, this.#nextFailure)) {
       const node = this.#state.nodes.get(nodeId) as NodeRecord;
       if (node.state === 'down' && repairedAtMs <= atMs)
@@ -350,7 +349,7 @@ export class DayRun {
     for (const node of taken) mask[node] = 0;
     if (placement === 'tightest') return ledger.tightestFit(amounts, 0, mask, ledger.floorFree);
     let best = -1;
-    let most = -1;
+    let max = -1;
     for (let tried = 0; tried < ledger.nodeCount; tried++) {
       const node = placement === 'next' ? (this.#nextNode + tried) % ledger.nodeCount : tried;
       if (mask[node] === 0 || ledger.isOpen[node] === 0) continue;
@@ -358,18 +357,18 @@ export class DayRun {
       if (amounts.some((amount, c) => amount > ledger.free[at + c])) continue;
       if (placement === 'next') this.#nextNode = node + 1;
       if (placement !== 'emptiest') return node;
-      if (ledger.free[at] <= most) continue;
-      most = ledger.free[at];
+      if (ledger.free[at] <= max) continue;
+      max = ledger.free[at];
       best = node;
     }
     return best;
   }
 
-  /** What was wanted on the days before, by slot: the same laws, other chances. Known to the forecast alone. */
+  /** What was wanted on the days before, by slot: the same model with other random numbers. Known to the forecast alone. */
   #pastDays(): number[][] {
     return Array.from({ length: PAST_DAYS }, (_, day) => {
       const slots = Array.from({ length: DAY_SLOTS }, () => 0);
-      for (const workload of [...this.#laws.residents, ...this.#laws.batches]) {
+      for (const workload of [...this.#model.residents, ...this.#model.batches]) {
         const guaranteed = workload.slices.reduce((sum, slice) => sum + slice.guaranteed.cpuMilli, 0);
         const isBatch = 'fromMs' in workload;
         const { fromMs, durationMs } = workload as Batch;

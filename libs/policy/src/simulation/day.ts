@@ -1,10 +1,10 @@
 import { DrvsError } from '@drvs/contracts';
 import type { PlannerPolicy } from '../planner-policy.js';
 import { CONTENDERS, type Contender, type ContenderName } from './contenders.js';
+import { dayModel } from './day-model.js';
 import { DayRun } from './day-run.js';
-import { dayLaws } from './laws.js';
 import type { DayResult } from './meter.js';
-import { traceLaws } from './trace/trace-laws.js';
+import { traceModel } from './trace/trace-model.js';
 import type { Trace } from './trace/trace-reader.js';
 
 export interface DayOptions {
@@ -14,7 +14,7 @@ export interface DayOptions {
   policy: PlannerPolicy;
   /** All, when left out. */
   contenders?: readonly ContenderName[];
-  /** What runs, in place of the synthetic laws; nodes and their failures stay those of the laws. */
+  /** What runs, in place of the synthetic workload; nodes and their failures stay those of the model. */
   trace?: Trace;
 }
 
@@ -33,8 +33,8 @@ export interface DayReport {
   contenders: ({ name: ContenderName } & DayResult)[];
 }
 
-export const NODES_MAX = 20_000;
-export const HOURS_MAX = 24 * 7;
+export const MAX_NODES = 20_000;
+export const MAX_HOURS = 24 * 7;
 /** Relative error of floating-point sums: a cluster of one node meets its bound exactly. */
 const ROUNDING = 1e-9;
 
@@ -45,16 +45,16 @@ const ROUNDING = 1e-9;
  */
 export function simulateDay(options: DayOptions): DayReport {
   const { nodes, hours, seed, policy } = options;
-  requireWhole('nodes', nodes, 1, NODES_MAX);
-  requireWhole('hours', hours, 1, HOURS_MAX);
+  requireWhole('nodes', nodes, 1, MAX_NODES);
+  requireWhole('hours', hours, 1, MAX_HOURS);
   requireWhole('seed', seed, 0, 2 ** 32 - 1);
   const { trace } = options;
-  const laws = trace ? traceLaws(nodes, hours, seed, trace.jobs) : dayLaws(nodes, hours, seed);
+  const model = trace ? traceModel(nodes, hours, seed, trace.jobs) : dayModel(nodes, hours, seed);
   const wanted = options.contenders ?? CONTENDERS.map(({ name }) => name);
   const violations: string[] = [];
   const results = wanted.map((name) => {
     const contender = CONTENDERS.find((candidate) => candidate.name === name) as Contender;
-    const run = new DayRun(laws, contender, { hours, seed, policy });
+    const run = new DayRun(model, contender, { hours, seed, policy });
     const result = run.run();
     if (result.overAllocations > 0)
       violations.push(`${name} over-allocated a node ${result.overAllocations} times`);
@@ -66,8 +66,8 @@ export function simulateDay(options: DayOptions): DayReport {
     seed,
     nodes,
     virtualSeconds: hours * 3600,
-    drvms: { residents: laws.residents.length, batches: laws.batches.length },
-    failures: laws.failures.length,
+    drvms: { residents: model.residents.length, batches: model.batches.length },
+    failures: model.failures.length,
     ...(trace ? { trace: { format: trace.format, lines: trace.lines, unused: trace.unused } } : {}),
     events: results.reduce((sum, { steps }) => sum + steps, 0),
     violations,
@@ -75,13 +75,9 @@ export function simulateDay(options: DayOptions): DayReport {
   };
 }
 
-function requireWhole(field: string, value: number, least: number, most: number): void {
-  if (Number.isInteger(value) && value >= least && value <= most) return;
-  throw new DrvsError(
-    'InvalidInput',
-    `${field} must be a whole number from ${least} to ${most}, not ${value}`,
-    {
-      field,
-    },
-  );
+function requireWhole(field: string, value: number, min: number, max: number): void {
+  if (Number.isInteger(value) && value >= min && value <= max) return;
+  throw new DrvsError('InvalidInput', `${field} must be a whole number from ${min} to ${max}, not ${value}`, {
+    field,
+  });
 }

@@ -53,7 +53,7 @@ export interface PowerModel {
   bootSeconds: number;
   /** Something can switch it on again, and its owner lets it be switched off. */
   isControlled: boolean;
-  /** It once failed to come back: it is not switched off or counted upon until somebody has looked. */
+  /** It once failed to come back: it is not switched off or counted upon until an operator has checked it. */
   hasFailedToWake: boolean;
 }
 
@@ -112,7 +112,7 @@ export interface SliceRecord {
   isHome?: boolean;
   /** It has the only image of its suspended DRVM's programs. */
   hasImage?: boolean;
-  /** Bytes that go with it besides its processes, where they are more than SLICE_STATE_BYTES: the files of a home. */
+  /** Bytes that go with it besides its processes, where they are more than SLICE_STATE_BYTES: the files of a primary. */
   stateBytes?: number;
   /** Of a stopped slice that has released its CPU and memory: its guarantee when it runs again. */
   toStart?: ResourceAmounts;

@@ -20,7 +20,7 @@ describe('the ledger', () => {
           const wanted = Float64Array.of(cpu, memory, 1, 0);
           const mask = ledger.eligibleFor(0);
           let best = -1;
-          let least = Number.POSITIVE_INFINITY;
+          let min = Number.POSITIVE_INFINITY;
           for (const [n, node] of ledger.nodes.entries()) {
             const free = RESOURCE_CLASSES.map((_, c) => ledger.free[n * CLASS_COUNT + c] - wanted[c]);
             if (node.state !== 'up' || node.isCordoned || mask[n] === 0 || free.some((left) => left < 0))
@@ -29,8 +29,8 @@ describe('the ledger', () => {
               const capacity = ledger.capacity[n * CLASS_COUNT + c];
               return sum + (capacity > 0 ? amount * (1 / capacity) : 0);
             }, 0);
-            if (left >= least) continue;
-            least = left;
+            if (left >= min) continue;
+            min = left;
             best = n;
           }
           expect(ledger.tightestFit(wanted, 0, mask)).toBe(best);

@@ -22,7 +22,7 @@ export interface Relocation {
 
 /**
  * A fork of the allocations, from which a plan deducts as it goes. Nodes, slices and processes are numbers here, and
- * amounts lie in flat arrays (`index * CLASS_COUNT + class`): a search looks at 1,000 nodes in microseconds.
+ * amounts lie in flat arrays (`index * CLASS_COUNT + class`): a search scans 1,000 nodes in microseconds.
  * All amounts are integers, so sums are exact, whatever the order in which they were added and taken away.
  *
  * Kept at all times, for each node and class: free = capacity - sum of held, floorFree = capacity - sum of floors.
@@ -273,7 +273,7 @@ export class Ledger {
     const disk = amounts[offset + 2];
     const network = amounts[offset + 3];
     let best = -1;
-    let least = Number.POSITIVE_INFINITY;
+    let min = Number.POSITIVE_INFINITY;
     for (let node = 0, at = 0; at < capacity.length; node++, at += CLASS_COUNT) {
       const cpuLeft = free[at] - cpu;
       if (cpuLeft < 0) continue;
@@ -286,8 +286,8 @@ export class Ledger {
         memoryLeft * inverse[at + 1] +
         diskLeft * inverse[at + 2] +
         networkLeft * inverse[at + 3];
-      if (left >= least || (mask[node] & isOpen[node]) === 0) continue;
-      least = left;
+      if (left >= min || (mask[node] & isOpen[node]) === 0) continue;
+      min = left;
       best = node;
     }
     return best;
@@ -384,7 +384,6 @@ export class Ledger {
     return isPinned ? this.whyPinned(slice) : null;
   }
 
-  /** Why a pinned process of this slice stays. */
   whyPinned(slice: number): 'pinned-process' | 'pinned-task' | 'no-migration' {
     const { migration } = this.capabilitiesOf(slice);
     if (migration === null) return 'no-migration';
@@ -405,8 +404,8 @@ export class Ledger {
     const held = this.sliceHeld.slice(from, from + CLASS_COUNT);
     this.#take(slice, source);
     for (let c = 0; c < CLASS_COUNT; c++) {
-      const most = Math.min(this.sliceHeld[from + c], this.free[target * CLASS_COUNT + c]);
-      this.sliceHeld[from + c] = Math.max(this.sliceFloor[from + c], most);
+      const max = Math.min(this.sliceHeld[from + c], this.free[target * CLASS_COUNT + c]);
+      this.sliceHeld[from + c] = Math.max(this.sliceFloor[from + c], max);
     }
     this.#put(slice, target);
     return { slice, source, held };
@@ -418,7 +417,6 @@ export class Ledger {
     this.#put(slice, source);
   }
 
-  /** Changes what a slice holds of one class. */
   hold(slice: number, c: number, amount: number): void {
     const at = slice * CLASS_COUNT + c;
     this.free[this.sliceNode[slice] * CLASS_COUNT + c] += this.sliceHeld[at] - amount;
@@ -593,7 +591,6 @@ const isRising = (guaranteed: number, held: number, ceiling: number): boolean =>
 const areWhole = ({ cpuMilli, memoryMiB, diskGiB, networkMbps }: ResourceAmounts): boolean =>
   isWhole(cpuMilli) && isWhole(memoryMiB) && isWhole(diskGiB) && isWhole(networkMbps);
 
-/** The amounts at `index` of one of the ledger's arrays. */
 export function read(array: Float64Array, index: number): ResourceAmounts {
   const at = index * CLASS_COUNT;
   return {

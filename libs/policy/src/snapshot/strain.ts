@@ -3,7 +3,7 @@
  * M/M/c system in the approximation of Sakasegawa (1977), u^sqrt(2(c+1)) / (1-u), with c vCPUs and utilisation u.
  * It is almost nothing below 60 % of a large node and grows steeply above 80 %: moves are worth making where
  * somebody waits, and equal bars are no goal of their own. From 85 % on it goes on as its tangent, or as one
- * process for each vCPU that is missing where that is more: overload has a finite price that tells more from less.
+ * process for each vCPU that is missing where that is more: overload has a finite price that distinguishes more from less.
  */
 export function strainOf(loadMilli: number, capacityMilli: number): number {
   if (loadMilli <= 0) return 0;

@@ -18,7 +18,7 @@ export interface TargetWish {
   rank: Uint32Array;
 }
 
-/** The best node for a slice to move to, or -1. Looks at every node once. */
+/** The best node for a slice to move to, or -1. Checks every node once. */
 export function findTarget(ledger: Ledger, slice: number, wish: TargetWish): number {
   const room = wish.room === 'free' ? ledger.free : ledger.floorFree;
   const eligible = ledger.targetsFor(slice);

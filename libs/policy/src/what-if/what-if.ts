@@ -16,7 +16,6 @@ export interface Supposition {
   /** All processes want so many times the CPU that they want now. */
   load: number;
   removeDrvms: readonly string[];
-  /** Nodes like one that is there, empty and on. */
   addNodes: readonly { id: string; name: string; like: string }[];
   removeNodes: readonly string[];
   addDrvms: readonly SupposedDrvm[];

@@ -86,7 +86,7 @@ describe('An export', () => {
     const { control, store, folder } = open();
     control.writeFile('/home/thesis', randomBytes(100_000));
     store.sync(null);
-    await store.sealResting(0);
+    await store.storeChecksums(0);
     store.close();
     const path = readdirSync(folder, { recursive: true })
       .map((name) => join(folder, name))

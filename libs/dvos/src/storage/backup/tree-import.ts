@@ -3,7 +3,7 @@
  * the old files, and the next start removes what was imported. All state is in the tree, so replicas replay the steps.
  */
 import { type ArchiveBatch, type ArchiveEntry, type ArchiveTotals, DrvsError } from '@drvs/contracts';
-import { INODE_MAX, NAME_MAX_BYTES, PATH_MAX_BYTES } from '../../abi/file-limits.js';
+import { MAX_INODES, MAX_NAME_BYTES, MAX_PATH_BYTES } from '../../abi/file-limits.js';
 import { OK } from '../../abi/statuses.js';
 import { FILE_DIRECTORY, FILE_REGULAR, FILE_SYMLINK } from '../../abi/vfs-calls.js';
 import { damagedFile } from '../vfs/damage.js';
@@ -40,10 +40,10 @@ export function requireImportable(vfs: VfsState, { files, bytes }: ArchiveTotals
       },
     );
   }
-  if (count > SPARE_INODES && count + files > INODE_MAX) {
+  if (count > SPARE_INODES && count + files > MAX_INODES) {
     throw new DrvsError(
       'InsufficientResources',
-      `the ${files} files of the backup and the ${count} present ones exceed the limit of ${INODE_MAX}`,
+      `the ${files} files of the backup and the ${count} present ones exceed the limit of ${MAX_INODES}`,
       { hint: 'Remove files or snapshots first, or restore it as a new DRVM (--as NAME).' },
     );
   }
@@ -125,7 +125,7 @@ function makeEntry(
   kind: keyof typeof FILE_KINDS,
   target: string,
 ): Inode | null {
-  return Buffer.byteLength(target) > PATH_MAX_BYTES
+  return Buffer.byteLength(target) > MAX_PATH_BYTES
     ? null
     : make(vfs, parent, name, FILE_KINDS[kind], target);
 }
@@ -157,7 +157,7 @@ const find = (top: Inode, path: string): Inode | undefined =>
   path.split('/').reduce<Inode | undefined>((inode, name) => inode?.entries?.get(name)?.inode, top);
 
 const isName = (name: string): boolean =>
-  !['', '.', '..'].includes(name) && !name.includes('\0') && Buffer.byteLength(name) <= NAME_MAX_BYTES;
+  !['', '.', '..'].includes(name) && !name.includes('\0') && Buffer.byteLength(name) <= MAX_NAME_BYTES;
 
 function staged(vfs: VfsState, session: string): Inode {
   const top = find(vfs.tree.root, `${SNAPSHOTS}/${UNFINISHED}${session}`);

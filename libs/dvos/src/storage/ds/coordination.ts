@@ -27,7 +27,7 @@ export class Coordination {
   readonly #services: readonly (LockService | GroupService)[];
   readonly #port: ServerPort;
   /** The messages of calls that wait, to be put back for the next instance. */
-  readonly #unanswered = new Map<Endpoint, { message: Message; data: Uint8Array }>();
+  readonly #waiting = new Map<Endpoint, { message: Message; data: Uint8Array }>();
 
   constructor(port: ServerPort, handover: { locks?: LocksHandover; groups?: GroupsHandover } = {}) {
     this.#port = port;
@@ -56,7 +56,7 @@ export class Coordination {
     this.#services = [this.locks, this.groups];
   }
 
-  /** `data` begins with `name`. @returns false for a malformed call, which is not answered */
+  /** `data` begins with `name`. @returns false for a malformed call, which gets no reply */
   serve(original: Message, data: Uint8Array, name: string): boolean {
     const { source, type, words } = original;
     const value = data.length > words[2]! ? new Uint8Array(data.subarray(words[2]!)) : NO_BYTES;
@@ -68,7 +68,7 @@ export class Coordination {
     if ((isLockCall(type) ? this.locks : this.groups).isWaiting(source)) {
       const message = new Message();
       message.copyFrom(original);
-      this.#unanswered.set(source, { message, data: new Uint8Array(data) });
+      this.#waiting.set(source, { message, data: new Uint8Array(data) });
     }
     return true;
   }
@@ -78,23 +78,23 @@ export class Coordination {
   }
 
   cancel(endpoint: Endpoint): void {
-    this.#unanswered.delete(endpoint);
+    this.#waiting.delete(endpoint);
     for (const service of this.#services) service.cancel(endpoint);
   }
 
   detach(endpoint: Endpoint): void {
-    this.#unanswered.delete(endpoint);
+    this.#waiting.delete(endpoint);
     for (const service of this.#services) service.detach(endpoint);
   }
 
   putBackWaiting(): void {
-    for (const [caller, { message, data }] of this.#unanswered) this.#port.putBack(caller, message, data);
-    this.#unanswered.clear();
+    for (const [caller, { message, data }] of this.#waiting) this.#port.putBack(caller, message, data);
+    this.#waiting.clear();
     for (const service of this.#services) service.forgetWaiting();
   }
 
   #reply(to: Endpoint, status: number, message: Message, data?: Uint8Array): void {
-    this.#unanswered.delete(to);
+    this.#waiting.delete(to);
     message.type = status;
     this.#port.reply(to, message, data);
   }

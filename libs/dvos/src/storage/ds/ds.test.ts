@@ -32,7 +32,7 @@ import fc from 'fast-check';
 import { type Credentials, ROOT } from '../../abi/credentials.js';
 import * as calls from '../../abi/ds-calls.js';
 import type { ServerPort } from '../../abi/server.js';
-import { DsHandover, DsServer, UNTOLD_MOST } from './ds.js';
+import { DsHandover, DsServer, MAX_UNDELIVERED_CHANGES } from './ds.js';
 
 const { DS_EXCLUSIVE, DS_NOHANG, DS_SHARED, DS_WITH_STATE } = calls;
 const [A, B, C, D] = [101, 102, 103, 104];
@@ -40,17 +40,17 @@ const [A, B, C, D] = [101, 102, 103, 104];
 /** DS with callers. */
 class World {
   nowMs = 0;
-  /** The answer to each caller's latest call; null while it waits. */
-  readonly answers = new Map<number, { message: Message; data: Buffer } | null>();
+  /** The reply to each caller's latest call; null while it waits. */
+  readonly replies = new Map<number, { message: Message; data: Buffer } | null>();
   readonly users = new Map<number, Credentials>();
   readonly dead = new Set<number>();
   readonly #givenBack: [Message, Uint8Array][] = [];
   readonly #port: ServerPort = {
     reply: (to, original, data) => {
-      if (this.answers.get(to) !== null) throw new Error(`${to} is answered, and does not wait`);
+      if (this.replies.get(to) !== null) throw new Error(`${to} gets a reply, but does not wait`);
       const message = new Message();
       message.copyFrom(original);
-      this.answers.set(to, { message, data: Buffer.from(data ?? []) });
+      this.replies.set(to, { message, data: Buffer.from(data ?? []) });
     },
     putBack: (_caller, message, data) => void this.#givenBack.push([message, data]),
     now: () => this.nowMs,
@@ -76,7 +76,7 @@ class World {
   ask(who: number, type: number, name: string, words: number[] = [], value = ''): number {
     const message = new Message();
     message.words.set([who, type, Buffer.byteLength(name), ...words]);
-    if (type !== INTERRUPT_MESSAGE) this.answers.set(who, null);
+    if (type !== INTERRUPT_MESSAGE) this.replies.set(who, null);
     const data = Buffer.from(name + value);
     this.ds.onMessage(message, data);
     data.fill(0);
@@ -84,12 +84,12 @@ class World {
   }
 
   status(who: number): number {
-    return this.answers.get(who)?.message.type ?? SUSPENDED;
+    return this.replies.get(who)?.message.type ?? SUSPENDED;
   }
 
   kill(who: number): void {
     this.dead.add(who);
-    this.answers.delete(who);
+    this.replies.delete(who);
     this.ds.control.detach(who as Endpoint);
   }
 
@@ -117,7 +117,7 @@ test('names that come and go do not pile up for a subscriber that never asks', (
   expect(world.ds.subscriptions.get(A as Endpoint)!.changed.size).toBe(4_096);
 });
 
-const textFor = (who: number) => world.answers.get(who)!.data.toString();
+const textFor = (who: number) => world.replies.get(who)!.data.toString();
 
 test('many subscribers that never ask are bounded together, and one that keeps up is not harmed', () => {
   for (let who = A; who < A + 200; who++) world.ask(who, calls.DS_SUBSCRIBE, '');
@@ -127,7 +127,7 @@ test('many subscribers that never ask are bounded together, and one that keeps u
     expect(textFor(A)).toBe(String(name));
   }
   const untold = world.ds.control.handover().subscriptions.flatMap(([, , names]) => names);
-  expect(untold.length).toBeLessThanOrEqual(UNTOLD_MOST);
+  expect(untold.length).toBeLessThanOrEqual(MAX_UNDELIVERED_CHANGES);
   expect(world.ask(B, calls.DS_CHECK, '')).toBe(EINVAL);
 });
 
@@ -158,7 +158,7 @@ describe.each(['uid:7/x', 'gid:70/x', 'gid:71/x'])('the name %s', (name) => {
     for (const call of [calls.DS_UNLOCK, calls.DS_GROUP_LEAVE]) expect(world.ask(A, call, name)).toBe(OK);
   });
 
-  test('is neither listed nor told to others', () => {
+  test('is neither listed nor reported to others', () => {
     for (const who of [A, B]) world.ask(who, calls.DS_SUBSCRIBE, '');
     world.ask(C, calls.DS_PUBLISH, name);
     expect([A, B].map((who) => world.ask(who, calls.DS_LIST, ''))).toEqual([name.length + 1, 0]);
@@ -172,7 +172,7 @@ describe('locks', () => {
   const unlock = (who: number, name = 'l') => world.ask(who, calls.DS_UNLOCK, name);
   const barrier = (who: number, parties: number, name = 'b') =>
     world.ask(who, calls.DS_BARRIER, name, [0, parties]);
-  const token = (who: number) => world.answers.get(who)!.message.doubles[calls.DS_TOKEN]!;
+  const token = (who: number) => world.replies.get(who)!.message.doubles[calls.DS_TOKEN]!;
 
   test('a reader does not overtake a waiting writer, whichever asks the next instance first', () => {
     expect([lock(A, DS_SHARED), lock(B), lock(C, DS_SHARED)]).toEqual([OK, SUSPENDED, SUSPENDED]);
@@ -203,7 +203,7 @@ describe('locks', () => {
     expect(statuses(B, C)).toEqual([EINTR, OK]);
   });
 
-  test('a grant that its caller never hears of is released', () => {
+  test('a grant that its caller never receives is released', () => {
     lock(A);
     lock(B);
     world.ds.control.putBackWaiting();
@@ -261,7 +261,7 @@ describe('locks', () => {
     world.ask(B, calls.DS_LOCK, 'l', [DS_EXCLUSIVE], 'beto');
     world.kill(A);
     world.ask(C, calls.DS_LEADER, 'l');
-    expect([world.answers.get(C)!.data.toString(), token(C)]).toEqual(['beto', token(B)]);
+    expect([world.replies.get(C)!.data.toString(), token(C)]).toEqual(['beto', token(B)]);
   });
 
   test('misuse is refused', () => {
@@ -314,7 +314,7 @@ describe('groups', () => {
   function drain(who: number): string[] {
     const events: string[] = [];
     while (receive(who, DS_NOHANG) >= 0) {
-      const { message, data } = world.answers.get(who)!;
+      const { message, data } = world.replies.get(who)!;
       const [, , kind, member, view] = message.words;
       const content = kind === GroupEventKind.View ? new Int32Array(Uint8Array.from(data).buffer) : data;
       events.push(`${view} ${GroupEventKind[kind!]} ${member} ${content}`.trim());
@@ -404,7 +404,7 @@ describe('groups', () => {
 test('holders, queues, tokens and events survive in the handover of release 0.1.0', () => {
   const text = readFileSync(new URL('handover.golden.json', import.meta.url), 'utf8');
   world = new World(DsHandover.parse(JSON.parse(text)));
-  const token = (who: number) => world.answers.get(who)!.message.doubles[calls.DS_TOKEN];
+  const token = (who: number) => world.replies.get(who)!.message.doubles[calls.DS_TOKEN];
   for (const who of [C, B]) world.ask(who, calls.DS_LOCK, 'l', [DS_EXCLUSIVE]);
   world.ask(D, calls.DS_LEADER, 'l');
   expect([textFor(D), token(D)]).toEqual(['ana', 5_000_000]);
@@ -414,7 +414,7 @@ test('holders, queues, tokens and events survive in the handover of release 0.1.
   expect([receive(), receive(), textFor(A), receive()]).toEqual([4, 2, 'hi', EAGAIN]);
 });
 
-test('any calls, signals and deaths get the same answers when DS moves after each, and leave nothing behind', () => {
+test('any calls, signals and deaths get the same replies when DS moves after each, and leave nothing behind', () => {
   const DEATH = -1;
   const types = Object.values(calls).filter(
     (type) => typeof type === 'number' && type >= calls.DS_LOCK,
@@ -437,12 +437,10 @@ test('any calls, signals and deaths get the same answers when DS moves after eac
         if (type === DEATH) {
           own.kill(who);
           processes[slot]! += processes.length;
-        } else if (type === INTERRUPT_MESSAGE || own.answers.get(who) !== null)
+        } else if (type === INTERRUPT_MESSAGE || own.replies.get(who) !== null)
           own.ask(who, type, object, words, value);
         if (moves) own.move();
-        return [...own.answers]
-          .map(([to, answer]) => `${to} ${answer?.message.words} ${answer?.data}`)
-          .join();
+        return [...own.replies].map(([to, reply]) => `${to} ${reply?.message.words} ${reply?.data}`).join();
       });
       for (const who of processes) own.kill(who);
       const { locks, groups } = own.ds.control.handover();

@@ -37,19 +37,18 @@ import { mayUse } from './access.js';
 import { Coordination, isCoordinationCall } from './coordination.js';
 import { nameOf, textOf } from './names.js';
 
-const ENTRIES_MOST = 4_096;
+const MAX_ENTRIES = 4_096;
 /** Names and values together: they are in the container's memory. */
-const BYTES_MOST = 8 * 1_048_576;
-const SUBSCRIPTIONS_MOST = 4_096;
-/** Changes that all subscribers together have yet to be told. */
-export const UNTOLD_MOST = 131_072;
-/** A listing has to fit into one answer. */
-const LIST_BYTES_MOST = 32_768;
+const MAX_BYTES = 8 * 1_048_576;
+const MAX_SUBSCRIPTIONS = 4_096;
+export const MAX_UNDELIVERED_CHANGES = 131_072;
+/** A listing has to fit into one reply. */
+const MAX_LIST_BYTES = 32_768;
 
 export const DsHandover = z.object({
   /** Name, value (base64), version. */
   entries: z.array(z.tuple([z.string(), z.string(), z.int()])),
-  /** Who, what names begin with, names that have changed and that it has not been told. */
+  /** The subscriber, its prefix, and the changed names not yet delivered. */
   subscriptions: z.array(z.tuple([z.int(), z.string(), z.array(z.string())])),
   locks: LocksHandover.optional(),
   groups: GroupsHandover.optional(),
@@ -63,11 +62,11 @@ interface Entry {
 
 interface Subscription {
   readonly prefix: string;
-  /** In the order in which they changed first since they were told. */
+  /** In the order of their first change since the last delivery. */
   readonly changed: Set<string>;
 }
 
-/** DS for its neighbours in the home container. */
+/** DS's interface to the other servers in its container. */
 export interface DsControl {
   /** `isDamaged`: what cannot be read is left out: single names, or all locks, or all groups. */
   handover(isDamaged?: boolean): DsHandover;
@@ -75,7 +74,7 @@ export interface DsControl {
   parties(service: 'locks' | 'groups'): number[] | undefined;
   /** The process has ended: it subscribes to nothing, holds nothing, and leaves its groups. */
   detach(endpoint: Endpoint): void;
-  /** Those who wait are given back, so that DS owes nobody an answer; only while servers are paused. */
+  /** Returns waiting calls to IPC, so that DS owes no reply. Only while servers are paused. */
   putBackWaiting(): void;
 }
 
@@ -93,11 +92,11 @@ export class DsServer implements Server {
   /** Those who wait for a change, with their requests. */
   readonly waiting = new Map<Endpoint, Message>();
   #bytes = 0;
-  readonly #answer = new Message();
+  readonly #replyMessage = new Message();
   readonly coordination: Coordination;
   readonly #credentialsOf: (endpoint: Endpoint) => Credentials | undefined;
 
-  /** @param credentialsOf undefined unless `detach` is still to come for the process; followers must get the same answers */
+  /** @param credentialsOf undefined unless `detach` is still to come for the process; replicas must get the same results */
   constructor(
     port: ServerPort,
     credentialsOf: (endpoint: Endpoint) => Credentials | undefined,
@@ -199,7 +198,7 @@ export class DsServer implements Server {
     if (former !== undefined && flags & DS_NEW) return EEXIST;
     const value = new Uint8Array(data.subarray(length));
     const bytes = this.#bytes - (former?.value.length ?? 0) + value.length;
-    if (bytes > BYTES_MOST || (former === undefined && this.entries.size >= ENTRIES_MOST)) return ENOSPC;
+    if (bytes > MAX_BYTES || (former === undefined && this.entries.size >= MAX_ENTRIES)) return ENOSPC;
     const version = (former?.version ?? 0) + 1;
     this.#put(name, value, version);
     this.#changed(name);
@@ -233,7 +232,7 @@ export class DsServer implements Server {
 
   #subscribe(source: Endpoint, flags: number, prefix: string | null): number {
     if (prefix === null) return EINVAL;
-    if (!this.subscriptions.has(source) && this.subscriptions.size >= SUBSCRIPTIONS_MOST) return ENOSPC;
+    if (!this.subscriptions.has(source) && this.subscriptions.size >= MAX_SUBSCRIPTIONS) return ENOSPC;
     const changed = new Set(flags & DS_INITIAL ? this.#namesBelow(source, prefix) : []);
     this.subscriptions.set(source, { prefix, changed });
     this.#dropSlowest();
@@ -244,7 +243,7 @@ export class DsServer implements Server {
     const { source, words } = request;
     const subscription = this.subscriptions.get(source);
     if (subscription === undefined) return EINVAL;
-    if (this.#tell(source, subscription)) return null;
+    if (this.#deliver(source, subscription)) return null;
     if (words[3]! & DS_NOHANG) return EAGAIN;
     const kept = new Message();
     kept.copyFrom(request);
@@ -252,8 +251,8 @@ export class DsServer implements Server {
     return null;
   }
 
-  /** @returns whether there was something to tell. */
-  #tell(to: Endpoint, { changed }: Subscription): boolean {
+  /** @returns whether there was a change to deliver. */
+  #deliver(to: Endpoint, { changed }: Subscription): boolean {
     const [name] = changed;
     if (name === undefined) return false;
     changed.delete(name);
@@ -267,21 +266,21 @@ export class DsServer implements Server {
       if (!name.startsWith(subscription.prefix) || !this.#mayUse(endpoint, name)) continue;
       subscription.changed.add(name);
       // Names that exist are bounded; those that are gone would pile up for who never asks.
-      if (subscription.changed.size > ENTRIES_MOST && !this.entries.has(name))
+      if (subscription.changed.size > MAX_ENTRIES && !this.entries.has(name))
         subscription.changed.delete(name);
-      if (this.waiting.delete(endpoint)) this.#tell(endpoint, subscription);
+      if (this.waiting.delete(endpoint)) this.#deliver(endpoint, subscription);
     }
     this.#dropSlowest();
   }
 
-  /** Beyond UNTOLD_MOST, those who are furthest behind lose their subscriptions. */
+  /** Beyond MAX_UNDELIVERED_CHANGES, those who are furthest behind lose their subscriptions. */
   #dropSlowest(): void {
     let untold = 0;
     for (const { changed } of this.subscriptions.values()) untold += changed.size;
-    if (untold <= UNTOLD_MOST) return;
+    if (untold <= MAX_UNDELIVERED_CHANGES) return;
     const slowestFirst = [...this.subscriptions].sort(([, a], [, b]) => b.changed.size - a.changed.size);
     for (const [endpoint, { changed }] of slowestFirst) {
-      if (untold <= UNTOLD_MOST) return;
+      if (untold <= MAX_UNDELIVERED_CHANGES) return;
       untold -= changed.size;
       this.subscriptions.delete(endpoint);
     }
@@ -295,7 +294,7 @@ export class DsServer implements Server {
     const fitting: string[] = [];
     for (let bytes = 0, i = 0; i < names.length; i++) {
       bytes += Buffer.byteLength(names[i]!) + 1;
-      if (bytes > LIST_BYTES_MOST) break;
+      if (bytes > MAX_LIST_BYTES) break;
       fitting.push(`${names[i]}\0`);
     }
     const data = Buffer.from(fitting.join(''));
@@ -304,10 +303,10 @@ export class DsServer implements Server {
   }
 
   #reply(to: Endpoint, type: number, data?: Uint8Array, word = 0): void {
-    this.#answer.clear();
-    this.#answer.type = type;
-    this.#answer.words[2] = word;
-    this.#port.reply(to, this.#answer, data);
+    this.#replyMessage.clear();
+    this.#replyMessage.type = type;
+    this.#replyMessage.words[2] = word;
+    this.#port.reply(to, this.#replyMessage, data);
   }
 }
 

@@ -10,7 +10,6 @@ import { nameOf, parseName, type RemoteExtent } from './format.js';
 import type { ExtentHost } from './host.js';
 import type { Slices } from './slices.js';
 
-/** Names in one request. */
 const BATCH_NAMES = 1_000;
 /** A scrub reads 50 MiB/s at most. */
 const SCRUB_BYTES_PER_MS = 52_428;

@@ -208,7 +208,7 @@ export class Evictions {
       });
       hooks.unused({ key, copies });
     } catch (error) {
-      // The map may name the copies or not: the next sweep tells.
+      // The map may name the copies or not: the next sweep finds out.
       slices.failure = (error as Error).message;
     } finally {
       this.underWay--;

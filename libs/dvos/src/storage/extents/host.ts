@@ -41,7 +41,7 @@ export interface ExtentHost {
   /** Resolves with true once no copy of the store that lacks a change made so far can become the primary's. */
   checkpoint(): Promise<boolean>;
   lineage(): number;
-  /** Calls that were told to wait may succeed now. */
+  /** Calls that had to wait may succeed now. */
   wake(): void;
   /** A copy was found damaged or missing, and has been replaced, or cannot be. */
   report(kind: 'repaired' | 'damaged', key: number, node: number): void;

@@ -144,8 +144,6 @@ export class Placer implements Overflow {
     return !this.#isClosed;
   }
 
-  // ── Overflow
-
   read(extent: RemoteExtent, offset: number, target: Uint8Array, isLong: boolean): number {
     return this.#reads.read(extent, offset, target, isLong);
   }

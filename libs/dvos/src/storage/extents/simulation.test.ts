@@ -71,7 +71,7 @@ const MISTAKES: [name: string, copies: number, plant: Plant][] = [
   ],
   ['an extent gets one copy where two are due', 2, { host: () => ({ copies: 1 }) }],
   [
-    'the replica is not told where extents are',
+    'the replica does not learn where extents are',
     2,
     { host: (_host, cluster) => ({ change: (change) => cluster.primary.vfs.control.changeExtents(change) }) },
   ],

@@ -47,7 +47,7 @@ function contentOf(vfs: FileControl, path: string): Uint8Array | undefined {
   try {
     return vfs.readWhole(path, TREE_BATCH_BYTES);
   } catch (error) {
-    // The client then requests this file by itself and gets the error, so the rest of the tree is still copied.
+    // The client then requests this file separately and gets the error, so the rest of the tree is still copied.
     if (error instanceof DrvsError) return undefined;
     throw error;
   }

@@ -1,7 +1,7 @@
 import { DrvsError } from '@drvs/contracts';
 import { statusName } from '@drvs/drvmm-core';
 import { ROOT } from '../../abi/credentials.js';
-import { RAM_MAX_BYTES } from '../../abi/file-limits.js';
+import { MAX_RAM_BYTES } from '../../abi/file-limits.js';
 import { EIO, ENOENT, ENOSPC, ENOTDIR, OK } from '../../abi/statuses.js';
 import { FILE_DIRECTORY, FILE_REGULAR } from '../../abi/vfs-calls.js';
 import { damagedFile } from './damage.js';
@@ -109,7 +109,7 @@ export class AbsolutePaths {
         throw new DrvsError('InvalidInput', `${path}: a component of the path is not a directory`);
       case ENOSPC:
         if (this.vfs.lookup.parent.ram) {
-          const text = `${path} could not be ${done}: /run has room for ${RAM_MAX_BYTES} bytes`;
+          const text = `${path} could not be ${done}: /run has room for ${MAX_RAM_BYTES} bytes`;
           throw new DrvsError('InsufficientResources', text, { hint: 'Remove files there, or use /tmp.' });
         }
         if (this.vfs.store.status() === ENOSPC) {

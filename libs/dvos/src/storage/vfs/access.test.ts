@@ -82,7 +82,7 @@ describe('files of several users', () => {
     expect([resized(ANA), resized(LUIS)]).toEqual([OK, ENOTCAPABLE]);
   });
 
-  test('belong to who makes them, also after a move of home and a restart', () => {
+  test('belong to their creator, also after a switchover and a restart', () => {
     make(ANA, 'home/ana/notes');
     make(BOSS, 'home/ana/order');
     expect(ownerOf('home/ana/notes')).toEqual([1, 1, '644']);
@@ -127,7 +127,7 @@ describe('files of several users', () => {
     expect(call(LUIS, VFS_UNLINK, 'home/ana/notes')).toBe(EACCES);
     expect(rename(LUIS, 'home/ana/notes', 'home/ana/taken')).toBe(EACCES);
     expect(call(LUIS, VFS_MKDIR, 'home/ana/new')).toBe(EACCES);
-    // What makes no difference is told as it is.
+    // A change that makes no difference succeeds.
     expect(call(LUIS, VFS_MKDIR, 'home/ana')).toBe(EEXIST);
     expect(call(LUIS, VFS_UNLINK, 'home/ana/none')).toBe(ENOENT);
     chmod(BOSS, 'tmp', 0o1777);

@@ -10,7 +10,7 @@ export const WRITE = 2;
 /** Of directories: to look names up there. */
 export const EXECUTE = 1;
 
-/** New files there are of its group. */
+/** On a directory: new files inherit its group. */
 export const SET_GROUP = 0o2000;
 /** Names there are taken away only by the owners of their files, or its own. */
 const STICKY = 0o1000;

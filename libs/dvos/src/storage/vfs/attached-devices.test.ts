@@ -37,7 +37,7 @@ const DEV = 3;
 
 /** What the line says next; what was written to it is in `heard`. */
 let says: string[];
-let heard: string[];
+let written: string[];
 let replies: { to: Endpoint; type: number; text: string }[];
 let givenBack: { caller: Endpoint; message: Message; data: Uint8Array }[];
 let store: MemoryStore;
@@ -82,7 +82,7 @@ function announce(devices: unknown): void {
   vfs.onMessage(message, Buffer.from(JSON.stringify({ life: 'first', devices })));
 }
 
-/** Makes a call. @returns what it is answered, or null while it waits. */
+/** Makes a call. @returns its reply, or null while it waits. */
 function ask(
   from: Endpoint,
   type: number,
@@ -99,10 +99,10 @@ function ask(
   return replies.find(({ to }) => to === from) ?? null;
 }
 
-/** As `ask`, until it is answered. */
+/** As `ask`, but waits for the reply. */
 function askWaiting(...call: Parameters<typeof ask>): { type: number; text: string } {
-  const answer = ask(...call);
-  if (answer !== null) return answer;
+  const outcome = ask(...call);
+  if (outcome !== null) return outcome;
   settle();
   return replies.find(({ to }) => to === call[0])!;
 }
@@ -124,7 +124,7 @@ const attach = (endpoint: Endpoint, stdinPath: string | null = null): void =>
 
 beforeEach(() => {
   says = [];
-  heard = [];
+  written = [];
   replies = [];
   givenBack = [];
   work = [];
@@ -138,7 +138,7 @@ beforeEach(() => {
         backEnd.hasRead(id, text === undefined ? EAGAIN : Buffer.from(text));
       }),
     write: (id, bytes) => {
-      heard.push(Buffer.from(bytes).toString());
+      written.push(Buffer.from(bytes).toString());
       work.push(() => backEnd.hasWritten(id, bytes.length));
     },
     close: () => {},
@@ -166,7 +166,7 @@ describe('devices of hosts', () => {
     settle();
     expect(replies).toEqual([{ to: ONE, type: 5, text: 'hello' }]);
     expect(askWaiting(ONE, VFS_WRITE, [[FD, fd]], 'answer').type).toBe(6);
-    expect(heard).toEqual(['answer']);
+    expect(written).toEqual(['answer']);
     expect(ask(ONE, VFS_READ, [[FD, fd]])).toBeNull();
     announce([]);
     expect(replies).toEqual([{ to: ONE, type: ENODEV, text: '' }]);
@@ -187,7 +187,7 @@ describe('devices of hosts', () => {
     expect(open(OTHER, 'host/node2/line')).toBeGreaterThan(DEV);
   });
 
-  it('go on at another home where they were, for those who wait too', () => {
+  it('continue at a new primary, waiting calls included', () => {
     const fd = open(ONE, 'host/node2/line');
     says.push('one');
     expect(askWaiting(ONE, VFS_READ, [[FD, fd]]).text).toBe('one');
@@ -220,7 +220,7 @@ describe('devices of hosts', () => {
       { to: ONE, type: 3, text: 'one' },
       { to: OTHER, type: 3, text: '' },
     ]);
-    expect(heard).toEqual(['two']);
+    expect(written).toEqual(['two']);
   });
 
   it('give a replica that was copied while they were in use the same replies as the primary', () => {
@@ -251,7 +251,7 @@ describe('devices of hosts', () => {
     expect(replica.control.handover().attached).toEqual(primary.control.handover().attached);
   });
 
-  it('that another life of the DRVM had are not there', () => {
+  it('of an earlier run of the DRVM are gone', () => {
     start();
     expect(vfs.control.list('/dev').some(({ path }) => path === '/dev/host')).toBe(false);
     attach(ONE);

@@ -66,7 +66,7 @@ export class AttachedDevices {
         },
         plugged: (device, name, diskBytes) => this.#host.plugged(device, name, diskBytes),
         unplugged: (device, name) => this.#host.unplugged(device, name),
-        // At once: the registry tells a failure only to those who ask before this returns.
+        // At once: the registry reports a failure only to those who ask before this returns.
         changed: (device) => {
           this.#host.waiting.changed(device);
           this.#host.waiting.revive();
@@ -75,8 +75,6 @@ export class AttachedDevices {
       handover,
     );
   }
-
-  // ── from the containers
 
   /** @returns whether the message was about devices. */
   take(message: Message, data: Uint8Array): boolean {
@@ -101,8 +99,6 @@ export class AttachedDevices {
   nodeLeft(index: number): void {
     this.#registry.nodeLeft(index);
   }
-
-  // ── from processes
 
   /** @returns OK: then it is to be installed; a status; or SUSPENDED. */
   open(device: number, isExclusive: boolean, request: Message, data: Uint8Array): number {
@@ -170,8 +166,6 @@ export class AttachedDevices {
   gone(caller: Endpoint): void {
     this.#registry.gone(caller);
   }
-
-  // ── home moves
 
   handover(): DevicesHandover {
     return this.#registry.handover();

@@ -9,7 +9,7 @@ import { dataPath, HostFileStore } from './host-store.js';
 import { resize } from './link.js';
 import { VfsServer } from './main.js';
 import { PAGE_BYTES } from './page-cache.js';
-import { PageSums } from './page-sums.js';
+import { PageChecksums } from './page-sums.js';
 
 const base = mkdtempSync(join(tmpdir(), 'drvs-sums-'));
 afterAll(() => rmSync(base, { recursive: true, force: true }));
@@ -18,8 +18,8 @@ afterAll(() => rmSync(base, { recursive: true, force: true }));
 const UNSYNCED: HostFiles = { ...hostFiles, sync() {}, syncFolder() {}, async syncLater() {} };
 
 function open(dataFolder = mkdtempSync(join(base, 'store-')), host = UNSYNCED) {
-  const troubles: (string | null)[] = [];
-  const store = new HostFileStore({ dataFolder, host, onTrouble: (trouble) => troubles.push(trouble) });
+  const problems: (string | null)[] = [];
+  const store = new HostFileStore({ dataFolder, host, onTrouble: (problem) => problems.push(problem) });
   const devices = { terminal: { write: () => 0, at: () => undefined }, random: () => {} };
   const { control, state } = new VfsServer({
     port: new DirectSystem().port,
@@ -32,7 +32,7 @@ function open(dataFolder = mkdtempSync(join(base, 'store-')), host = UNSYNCED) {
     store,
     control,
     state,
-    troubles,
+    problems,
     inode: () => state.tree.root.entries!.get('file')!.inode,
   };
 }
@@ -50,8 +50,8 @@ const action = fc.constantFrom(
   'append',
   'resize',
   'flush',
-  'seal',
-  'sealing',
+  'checksum',
+  'checksumming',
   'snapshot',
   'crash',
   'stop',
@@ -74,8 +74,8 @@ it('no history of writes, snapshots and crashes looks like damage, and any flipp
             append: () => write(disk.inode().size, length, i + 1),
             resize: () => expect(resize(disk.state, disk.inode(), at)).toBe(0),
             flush: () => disk.store.flush(),
-            seal: () => disk.store.sealResting(0),
-            sealing: () => void disk.store.sealResting(0),
+            checksum: () => disk.store.storeChecksums(0),
+            checksumming: () => void disk.store.storeChecksums(0),
             snapshot: () => disk.control.makeDirectory(`/.snapshots/${i}`, true),
             crash: () => disk.store.abandon(),
             stop: () => disk.store.close(),
@@ -108,7 +108,7 @@ it.each([
   const { control, store, dataFolder, inode } = open();
   control.writeFile('/file', Buffer.alloc(100, 1));
   store.flush();
-  await store.sealResting(0);
+  await store.storeChecksums(0);
   control.writeFile('/file', Buffer.alloc(100, 2), { offset: 100 });
   store.flush();
   store.abandon();
@@ -119,23 +119,26 @@ it.each([
 });
 
 it('a checksum file that is changed or cut counts as none', () => {
-  const sums = new PageSums(0);
+  const sums = new PageChecksums(0);
   sums.size = 40_000;
   sums.set(1, Buffer.alloc(PAGE_BYTES, 1));
   const bytes = sums.encode();
-  expect(PageSums.decode(bytes, 0)?.encode()).toEqual(bytes);
+  expect(PageChecksums.decode(bytes, 0)?.encode()).toEqual(bytes);
   fc.assert(
     fc.property(fc.nat(bytes.length - 1), fc.integer({ min: 1, max: 255 }), (at, mask) => {
       const changed = Buffer.from(bytes);
       changed[at]! ^= mask;
-      expect([PageSums.decode(changed, 0), PageSums.decode(bytes.subarray(0, at), 0)]).toEqual([null, null]);
+      expect([PageChecksums.decode(changed, 0), PageChecksums.decode(bytes.subarray(0, at), 0)]).toEqual([
+        null,
+        null,
+      ]);
     }),
   );
 });
 
 it('a full disk is reported as such until there is room', () => {
   let free = 2 ** 30;
-  const { store, control, troubles } = open(undefined, { ...UNSYNCED, free: () => free });
+  const { store, control, problems } = open(undefined, { ...UNSYNCED, free: () => free });
   free = 0;
   store.tick();
   expect(() => control.writeFile('/file', Buffer.alloc(1))).toThrow(
@@ -143,6 +146,6 @@ it('a full disk is reported as such until there is room', () => {
   );
   free = 2 ** 30;
   store.tick();
-  expect(troubles).toEqual(['the disk of the node is full', null]);
+  expect(problems).toEqual(['the disk of the node is full', null]);
   store.abandon();
 });

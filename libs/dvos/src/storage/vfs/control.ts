@@ -1,7 +1,7 @@
 import { type Attach, DrvsError } from '@drvs/contracts';
 import type { DeviceContacts, DeviceMoveProgress, Endpoint, Message } from '@drvs/drvmm-core';
 import type { Credentials } from '../../abi/credentials.js';
-import { OPEN_MAX, PREOPEN_MAX } from '../../abi/file-limits.js';
+import { MAX_OPEN_FILES, MAX_PREOPENS } from '../../abi/file-limits.js';
 import { FILE_REGULAR, RIGHT, RIGHTS_DEVICE, RIGHTS_DIRECTORY, RIGHTS_FILE } from '../../abi/vfs-calls.js';
 import type { ExtentChange } from '../extents/extent-store.js';
 import { isAttached } from './attached-devices.js';
@@ -42,10 +42,10 @@ export class VfsControl extends FileControl {
 
   /** Gives a new process its standard streams and preopened directories. */
   attach(endpoint: Endpoint, { stdinPath, directories, ttyId, client, isReplicated }: AttachOptions): void {
-    if (directories.length > PREOPEN_MAX) {
+    if (directories.length > MAX_PREOPENS) {
       throw new DrvsError(
         'InvalidInput',
-        `${directories.length} directories; at most ${PREOPEN_MAX} can be opened`,
+        `${directories.length} directories; at most ${MAX_PREOPENS} can be opened`,
       );
     }
     const opened = directories.map(({ path, as }) => ({ inode: this.paths.directory(path), as }));
@@ -119,7 +119,7 @@ export class VfsControl extends FileControl {
   /** Descriptors that are open already stay so. */
   limitFiles(endpoint: Endpoint, limit: number): void {
     const process = this.vfs.processes.get(endpoint);
-    if (process) process.most = Math.min(limit, OPEN_MAX);
+    if (process) process.maxOpen = Math.min(limit, MAX_OPEN_FILES);
   }
 
   /** From now on the process is refused what a recovery could not reproduce. */
@@ -204,7 +204,6 @@ export class VfsControl extends FileControl {
     this.vfs.sockets.nodeLost(index);
   }
 
-  /** The node has left the DRVM, and its devices with it. */
   nodeLeft(index: number): void {
     this.vfs.attached.nodeLeft(index);
     this.vfs.folders.nodeLeft(index);

@@ -2,7 +2,7 @@ import { DrvsError } from '@drvs/contracts';
 import type { Inode } from './inode.js';
 import { SNAPSHOTS } from './snapshots.js';
 
-/** EIO, as users outside the DRVM are told. */
+/** EIO, for users outside the DRVM. */
 export const damagedFile = (path: string, done: string): DrvsError =>
   new DrvsError(
     'StorageDamaged',

@@ -1,4 +1,4 @@
-/** Character devices of the file tree: their numbers, and what answers behind them (MINIX's dmap). */
+/** Character devices of the file tree: their numbers, and their drivers (MINIX's dmap). */
 
 import { ENODEV, ENOSPC, EPERM } from '../../abi/statuses.js';
 import { DEVICE_CLOCK, DEVICE_FULL, DEVICE_NULL, DEVICE_RANDOM, DEVICE_ZERO } from './device-numbers.js';
@@ -6,13 +6,13 @@ import type { OpenTerminal } from './terminal-files.js';
 
 const encoder = new TextEncoder();
 
-/** What VFS asks of TTY: like MINIX's driver protocol, but a call, since both are servers of the home container. */
+/** What VFS asks of TTY: like MINIX's driver protocol, but a call, since both are servers of the primary. */
 export interface TerminalDriver {
   /** To a log. `minor` is line * 2 + (0 stdout, 1 stderr). @returns bytes taken, or a negative status. */
   write(minor: number, bytes: Uint8Array): number;
   /** As `OutputStore.retain`. */
   retain?(line: number, offset: number | null): void;
-  /** undefined: it is no more. */
+  /** undefined: the terminal is closed. */
   at(id: number): OpenTerminal | undefined;
 }
 

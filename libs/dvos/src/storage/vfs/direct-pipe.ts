@@ -1,6 +1,6 @@
 /**
  * A busy pipe between two nodes becomes a connection (../../inet), so that its bytes go straight from the writer's node to the
- * reader's, many writes at a time. Its descriptors stay what they are; VFS answers IS_STREAM for them, as for a socket's.
+ * reader's, many writes at a time. Its descriptors stay what they are; VFS replies IS_STREAM for them, as for a socket's.
  */
 import type { Endpoint } from '@drvs/drvmm-core';
 import { FD_NONBLOCK } from '../../abi/vfs-calls.js';
@@ -13,7 +13,7 @@ export const DIRECT_AFTER_BYTES = 1_048_576;
 /** A read that empties the pipe counts as so much at least: a long dialogue of few bytes gains by a connection, too. */
 export const READ_COST_BYTES = 1024;
 /** Each begins with up to a pipe's content beyond the room that connections have. */
-const DIRECT_ENDS_MOST = 512;
+const MAX_DIRECT_ENDS = 512;
 
 /**
  * Makes the connection, with what the pipe holds at its beginning, if one process reads and another one elsewhere writes. (An
@@ -25,9 +25,9 @@ export function connectIfBusy(vfs: VfsState, filp: Filp, writer: Endpoint): void
   if (pipe.carriedBytes < DIRECT_AFTER_BYTES || filp.references > 1 || readingEnd?.references !== 1) return;
   const from = vfs.placeOf?.(writer);
   const to = vfs.placeOf?.(pipe.reader);
-  // It is looked at again when it has carried as much once more.
+  // It is checked again when it has carried as much once more.
   pipe.carriedBytes = 0;
-  if (from === undefined || to === undefined || from === to || vfs.pipeMemory.directEnds >= DIRECT_ENDS_MOST)
+  if (from === undefined || to === undefined || from === to || vfs.pipeMemory.directEnds >= MAX_DIRECT_ENDS)
     return;
   const connection = vfs.sockets.nextConnection++;
   const open = (each: Filp, place: number, peer: number, written?: Uint8Array): void => {

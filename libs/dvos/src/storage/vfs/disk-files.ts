@@ -39,7 +39,7 @@ export function writeDisk(
   const length = flags & FD_APPEND ? 0 : Math.min(data.length, inode.size - position);
   if (data.length === 0) return 0;
   if (length <= 0) return ENOSPC;
-  vfs.answer.words[MEDIUM] = MEDIUM_DISK;
+  vfs.reply.words[MEDIUM] = MEDIUM_DISK;
   const isDurable = (flags & (FD_DSYNC | FD_SYNC)) !== 0;
   const wanted = { kind: DEV_WRITE, offset: position, length, flags: isDurable ? DEVICE_DURABLE : 0 };
   return vfs.attached.transfer(inode.device, wanted, request, data.subarray(0, length)) as number;

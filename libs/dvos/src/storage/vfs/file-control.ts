@@ -14,13 +14,13 @@ import type { Inode } from './inode.js';
 import { move, removeDirectory, removeFile, resize } from './link.js';
 import { FOLLOW, KEEP_LAST } from './path.js';
 import { isVirtual } from './procfs.js';
-import { type ProgramFile, programIn, SCRIPTS_MOST, scriptOf } from './program-file.js';
+import { MAX_SCRIPT_DEPTH, type ProgramFile, programIn, scriptOf } from './program-file.js';
 import { isPosition, readContent, writeAt } from './read-write.js';
 import { scriptLine } from './script.js';
 import { emptyDirectory, hasSnapshots, takeSnapshot } from './snapshots.js';
 import type { VfsState } from './state.js';
 
-const READ_FILE_MAX_BYTES = 1_048_576;
+const MAX_READ_FILE_BYTES = 1_048_576;
 const MODE_MASK = 0o7777;
 
 /** File operations by absolute path, for the DRVM's administration. Failures throw DrvsError. */
@@ -31,15 +31,15 @@ export class FileControl {
     this.paths = new AbsolutePaths(vfs);
   }
 
-  /** Returns a copy of at most READ_FILE_MAX_BYTES. */
+  /** Returns a copy of at most MAX_READ_FILE_BYTES. */
   readFile(
     path: string,
     offset = 0,
-    length = READ_FILE_MAX_BYTES,
+    length = MAX_READ_FILE_BYTES,
   ): { bytes: Uint8Array; size: number; eof: boolean } {
     const inode = this.paths.regular(path);
     if (!isPosition(offset) || !isPosition(length)) throw invalidRange(path, offset, length);
-    const bytes = new Uint8Array(Math.max(0, Math.min(length, READ_FILE_MAX_BYTES, inode.size - offset)));
+    const bytes = new Uint8Array(Math.max(0, Math.min(length, MAX_READ_FILE_BYTES, inode.size - offset)));
     this.paths.check(readContent(this.vfs, inode, offset, bytes), path, 'read');
     return { bytes, size: inode.size, eof: offset + bytes.length >= inode.size };
   }
@@ -49,7 +49,7 @@ export class FileControl {
     const inode = this.paths.regular(path);
     const line = scriptLine(this.vfs, inode);
     if (line === null) return programIn(this.vfs, inode, path);
-    if (depth === SCRIPTS_MOST) {
+    if (depth === MAX_SCRIPT_DEPTH) {
       throw new DrvsError('InvalidInput', `${path}: too many levels of script interpreters`);
     }
     try {
@@ -159,7 +159,6 @@ export class FileControl {
     else this.paths.made(this.vfs.make(FILE_DIRECTORY, 0o755), path);
   }
 
-  /** Creates a symbolic link. */
   link(target: string, path: string): void {
     if (this.paths.find(path, KEEP_LAST)) throw new DrvsError('AlreadyExists', `${path} exists`);
     this.paths.made(this.vfs.make(FILE_SYMLINK, 0o777, 0, target), path);
@@ -214,7 +213,6 @@ export class FileControl {
     this.paths.check(removeDirectory(this.vfs), path, 'removed');
   }
 
-  /** One step of a restore from a backup. */
   importArchive(step: ImportStep): void {
     importStep(this.vfs, step);
   }

@@ -1,6 +1,6 @@
 import type { Endpoint } from '@drvs/drvmm-core';
 import { type Credentials, ROOT } from '../../abi/credentials.js';
-import { OPEN_MAX, OWN_OPEN_MAX } from '../../abi/file-limits.js';
+import { MAX_OPEN_FILES, MAX_OWN_OPEN_FILES } from '../../abi/file-limits.js';
 import { EBADF, EMFILE, ENOTCAPABLE } from '../../abi/statuses.js';
 import type { Inode } from './inode.js';
 import type { LockedRange, LockHolder } from './range-lock.js';
@@ -34,25 +34,23 @@ export interface Descriptor {
   inheriting: number;
   /** Of directories that were opened to the process at its start: the name it knows them by. */
   readonly preopenName: Uint8Array | null;
-  /** No directory, but among them at the start of a program: who looks for directories goes past it. */
+  /** No directory, but among them at the start of a program: a scan for preopens skips it. */
   readonly isPassed?: boolean;
   /** A program that the process goes on with does not get it. */
   closesAtExec: boolean;
 }
 
-/** The descriptors of one process. */
 export class ProcessFiles {
   readonly #descriptors: (Descriptor | null)[] = [];
   /** No descriptor below it is free. */
   #firstFree = 0;
-  /** How many it has. */
   count = 0;
   /** Bits of a mode that new files do not get. */
   umask = 0o022;
   /** Whose it is: decides which files it may open. */
   credentials: Credentials = ROOT;
   /** Its numbers are below this. */
-  most = OPEN_MAX;
+  maxOpen = MAX_OPEN_FILES;
   /** It may go on from a backup on another node, so it must use nothing that exists only on a node or outside. */
   isReplicated = false;
   /** Parts of files that are locked for the process itself (range-lock.ts). */
@@ -62,7 +60,7 @@ export class ProcessFiles {
     readonly endpoint: Endpoint,
     /** The TTY line that is its controlling terminal. */
     readonly line: number,
-    /** What is left of SHARED_OPEN_MAX. */
+    /** What is left of MAX_SHARED_OPEN_FILES. */
     private readonly shared: { left: number },
   ) {}
 
@@ -75,23 +73,23 @@ export class ProcessFiles {
 
   /** Whether `add` will find a number. */
   get isFull(): boolean {
-    return this.#firstFree >= this.most || !this.#hasRoom;
+    return this.#firstFree >= this.maxOpen || !this.#hasRoom;
   }
 
   get #hasRoom(): boolean {
-    return this.count < OWN_OPEN_MAX || this.shared.left > 0;
+    return this.count < MAX_OWN_OPEN_FILES || this.shared.left > 0;
   }
 
   /** Whether there is room for a child with so many descriptors. */
   mayPassOn(count = this.count): boolean {
-    return count - OWN_OPEN_MAX <= Math.max(0, this.shared.left);
+    return count - MAX_OWN_OPEN_FILES <= Math.max(0, this.shared.left);
   }
 
   /** @returns the lowest free number that is at least `least`, or EMFILE. */
-  add(descriptor: Descriptor, least = 0): number {
-    let fd = Math.max(this.#firstFree, least);
+  add(descriptor: Descriptor, min = 0): number {
+    let fd = Math.max(this.#firstFree, min);
     while (this.#descriptors[fd]) fd++;
-    if (fd >= this.most || !this.#hasRoom) return EMFILE;
+    if (fd >= this.maxOpen || !this.#hasRoom) return EMFILE;
     this.#put(fd, descriptor);
     return fd;
   }
@@ -102,7 +100,7 @@ export class ProcessFiles {
     if (!descriptor) return null;
     this.#descriptors[fd] = null;
     descriptor.filp.references--;
-    if (this.count-- > OWN_OPEN_MAX) this.shared.left++;
+    if (this.count-- > MAX_OWN_OPEN_FILES) this.shared.left++;
     if (fd < this.#firstFree) this.#firstFree = fd;
     return descriptor;
   }
@@ -132,14 +130,14 @@ export class ProcessFiles {
   passOn(child: ProcessFiles): void {
     child.umask = this.umask;
     child.credentials = this.credentials;
-    child.most = this.most;
+    child.maxOpen = this.maxOpen;
   }
 
   #put(fd: number, descriptor: Descriptor): void {
     while (this.#descriptors.length < fd) this.#descriptors.push(null);
     this.#descriptors[fd] = descriptor;
     descriptor.filp.references++;
-    if (++this.count > OWN_OPEN_MAX) this.shared.left--;
-    while (this.#firstFree < OPEN_MAX && this.#descriptors[this.#firstFree]) this.#firstFree++;
+    if (++this.count > MAX_OWN_OPEN_FILES) this.shared.left--;
+    while (this.#firstFree < MAX_OPEN_FILES && this.#descriptors[this.#firstFree]) this.#firstFree++;
   }
 }

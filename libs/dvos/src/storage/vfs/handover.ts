@@ -20,8 +20,8 @@ import type { VfsState } from './state.js';
 
 /**
  * What VFS knows that its journal does not say: who has what open, and where; files without a name that are open; and
- * the cookies of open directories, so that a listing goes on where it was. It goes from one home to the next when
- * home moves.
+ * the cookies of open directories, so that a listing goes on where it was. It is sent to the next primary at
+ * a switchover.
  */
 const Orphan = z.object({
   number: z.int(),
@@ -31,7 +31,7 @@ const Orphan = z.object({
   uid: z.int().default(0),
   gid: z.int().default(0),
   size: z.number(),
-  /** Where the store has its bytes; of a home that does not say so, under its own number. */
+  /** Where the store has its bytes; if an older primary omits it, under its own number. */
   content: z.int().optional(),
   isInRam: z.boolean().optional(),
   parent: z.int().nullable(),
@@ -143,7 +143,7 @@ export function packVfs(vfs: VfsState, isDamaged = false): VfsHandover {
     line: process.line,
     umask: process.umask,
     credentials: process.credentials,
-    most: process.most,
+    most: process.maxOpen,
     ...(process.isReplicated && { isReplicated: true }),
     locks: packLocks(process),
     descriptors: [...process.numbers()].map((fd): VfsHandover['processes'][number]['descriptors'][number] => {
@@ -269,7 +269,7 @@ export function unpackVfs(vfs: VfsState, handover: VfsHandover): void {
     const process = new ProcessFiles(endpoint as Endpoint, line, vfs.descriptorRoom);
     process.umask = umask ?? process.umask;
     process.credentials = credentials ?? process.credentials;
-    process.most = most ?? process.most;
+    process.maxOpen = most ?? process.maxOpen;
     process.isReplicated = isReplicated ?? false;
     for (const [fd, place, rights, inheriting, name, closesAtExec, isPassed] of descriptors) {
       const filp = files[place];

@@ -3,7 +3,6 @@ import {
   fdatasync,
   fdatasyncSync,
   fstatSync,
-  fsyncSync,
   ftruncateSync,
   mkdirSync,
   openSync,
@@ -16,6 +15,7 @@ import {
   writevSync,
 } from 'node:fs';
 import { promisify } from 'node:util';
+import { syncPath } from '@drvs/drvmm-core/storage';
 
 /**
  * What the file system needs of the machine under it. Sizes and positions are bytes; what fails throws the host's error,
@@ -35,17 +35,16 @@ export interface HostFiles {
   resize(file: number, size: number): void;
   /** The bytes and the length of the file are durable. */
   sync(file: number): void;
-  /** The names in the folder are durable. */
   syncFolder(path: string): void;
   /** Makes a file or folder durable while everything else goes on; one that is gone need not be. */
   syncLater(path: string): Promise<void>;
   /** -1: there is none. */
   sizeOf(path: string): number;
-  /** One that is not there is removed already. */
+  /** Succeeds if the file does not exist. */
   remove(path: string): void;
   /** Replaces what has the name; a crash finds the one or the other. */
   rename(from: string, to: string): void;
-  /** With those above it. */
+  /** Creates missing parents too. */
   makeFolder(path: string): void;
   /** Names in a folder; none when there is no such folder. */
   list(path: string): string[];
@@ -56,7 +55,6 @@ export interface HostFiles {
 const datasync = promisify(fdatasync);
 const codeOf = (error: unknown): string | undefined => (error as NodeJS.ErrnoException).code;
 
-/** Those of this machine. */
 export const hostFiles: HostFiles = {
   open: (path, makes) => openSync(path, makes ? 'w+' : 'r+', 0o600),
   close: closeSync,
@@ -65,14 +63,7 @@ export const hostFiles: HostFiles = {
   write: writevSync,
   resize: ftruncateSync,
   sync: fdatasyncSync,
-  syncFolder(path) {
-    const folder = openSync(path, 'r');
-    try {
-      fsyncSync(folder);
-    } finally {
-      closeSync(folder);
-    }
-  },
+  syncFolder: syncPath,
   async syncLater(path) {
     let file: number;
     try {

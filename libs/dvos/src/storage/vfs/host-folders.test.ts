@@ -16,7 +16,7 @@ const READER = 100 as Endpoint;
 const NODE = 1;
 const PATH = 'dev/host/node2/docs/text';
 let system: AskedVfs;
-/** What the node has been asked, and not answered yet. */
+/** Requests that the node has not replied to yet. */
 let asked: { kind: number; request: number; about: Record<string, unknown> }[];
 
 beforeEach(() => {
@@ -41,7 +41,7 @@ function announce(...names: string[]): void {
   fromNode(message, JSON.stringify(names));
 }
 
-function answer(data: string, status: number = OK): void {
+function respond(data: string, status: number = OK): void {
   const message = new Message();
   putFolderReply(message, asked.shift()!.request, status);
   fromNode(message, data);
@@ -55,14 +55,14 @@ const page = (inode: number): string =>
 
 const open = () => system.ask(READER, VFS_OPEN, { [FD]: 3, [RIGHTS]: RIGHT.FD_READ }, PATH);
 
-it('calls wait for what the node has to tell, and names serve the next ones for a moment', () => {
+it('calls wait for the node to reply, and names serve the next ones for a moment', () => {
   expect(open()).toBeUndefined();
   expect(asked).toMatchObject([{ kind: FOLDER_LIST, about: { folder: 'node2/docs', path: [] } }]);
-  answer(page(7));
+  respond(page(7));
   const fd = system.answers.get(READER)!.type;
   expect(system.read(READER, fd)).toBeUndefined();
   expect(asked).toMatchObject([{ kind: FOLDER_READ, about: { path: ['text'], inode: 7, offset: 0 } }]);
-  answer('hello');
+  respond('hello');
   expect(system.answers.get(READER)!.text).toBe('hello');
   expect(open()!.type).toBe(fd + 1);
   expect(system.write(READER, fd, 'x')!.type).toBe(EROFS);
@@ -71,14 +71,14 @@ it('calls wait for what the node has to tell, and names serve the next ones for 
   expect(open()).toBeUndefined();
 });
 
-it('an open file is there at the next home; it gives EIO while its node is lost, and ENODEV when it is taken away', () => {
+it('an open file is there at the next primary; it gives EIO while its node is lost, and ENODEV when it is taken away', () => {
   open();
-  answer(page(7));
+  respond(page(7));
   const fd = system.answers.get(READER)!.type;
   expect(system.read(READER, fd)).toBeUndefined();
   system.vfs.control.putBackWaiting();
   system.move(system.vfs.control.handover());
-  // The answer to the former home is none to this one, which asks again when the node has heard of it.
+  // The new primary ignores the reply to the former one, and asks again once the node knows of it.
   const late = asked.splice(0, 1);
   expect(asked).toMatchObject([{ about: { inode: 7 } }]);
   expect(asked[0]!.request).not.toBe(late[0]!.request);
@@ -94,7 +94,7 @@ it('an open file is there at the next home; it gives EIO while its node is lost,
   announce('node2/docs');
   asked = [];
   expect(system.read(READER, fd)).toBeUndefined();
-  answer('hello');
+  respond('hello');
   expect(system.answers.get(READER)!.text).toBe('hello');
   announce();
   expect(system.read(READER, fd)!.type).toBe(ENODEV);

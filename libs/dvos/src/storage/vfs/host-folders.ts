@@ -25,10 +25,10 @@ import type { WaitingCalls } from './waiting-calls.js';
 /** What is known of a directory serves others for so long; who asks later gets what is so then. */
 const FRESH_MS = 1_000;
 /** Names that are kept, of all directories together: beyond that, those of directories that nobody has open go. */
-const NAMES_KEPT_MOST = 65_536;
-/** A home that is lost may have asked so much more than the one that follows it knows: answers to that must be none to this one. */
+const MAX_CACHED_NAMES = 65_536;
+/** A lost primary may have sent this many requests that its successor does not know of; their replies must not match. */
 const REQUESTS_AHEAD = 2 ** 16;
-/** Their numbers are beyond those of /proc, and made of the host's, so that they stay when home moves. */
+/** Their numbers are beyond those of /proc, and made of the host's, so that they survive a switchover. */
 const FIRST_IMPORTED = 2 ** 49;
 
 /** A folder, on the node of the container with this index. */
@@ -36,7 +36,7 @@ export interface Folder {
   /** NODE/NAME */
   readonly name: string;
   readonly index: number;
-  /** Its container does not answer: all that is asked is EIO. */
+  /** Its container is unreachable: every request gives EIO. */
   isLost: boolean;
 }
 
@@ -60,7 +60,7 @@ export class ImportedInode extends Inode {
     return this.number - FIRST_IMPORTED;
   }
 
-  /** As the host tells it now. */
+  /** As the host reports it now. */
   learn({ mode, size, modifiedMs }: Pick<FolderEntry, 'mode' | 'size' | 'modifiedMs'>): void {
     this.mode = mode;
     this.size = size;
@@ -79,7 +79,6 @@ interface Listing {
   readonly found: FolderEntry[];
 }
 
-/** What a process reads. */
 interface Reading {
   readonly folder: Folder;
   readonly reader: Endpoint;
@@ -88,7 +87,7 @@ interface Reading {
   outcome: Uint8Array | number;
 }
 
-/** A request that has no answer yet. */
+/** A request that has no reply yet. */
 interface Asked {
   readonly for: Listing | Reading;
   readonly kind: number;
@@ -98,7 +97,7 @@ interface Asked {
 export interface HostFoldersHost {
   readonly port: ServerPort;
   readonly waiting: WaitingCalls;
-  /** It is to be found under its name. */
+  /** Mounts the folder under its name. */
   plugged(name: string, root: Inode): void;
   unplugged(name: string): void;
 }
@@ -108,7 +107,7 @@ export const FoldersHandover = z.object({
   nextRequest: z.int(),
 });
 
-/** An open file, for another home. */
+/** An open file, for the next primary. */
 export const ImportedFile = z.object({
   folder: z.string(),
   path: z.array(z.string()),
@@ -132,13 +131,11 @@ export class HostFolders {
   /** Directories with names, those first whose came first. */
   readonly #named = new Set<ImportedInode>();
   #namesKept = 0;
-  /** No number comes again, also not at the next home: answers to the former one may still be on their way. */
+  /** Numbers are never reused, even by the next primary: replies to the former one may still be in flight. */
   #next = 1;
   readonly #message = new Message();
 
   constructor(private readonly host: HostFoldersHost) {}
-
-  // ── from the containers
 
   /** @returns whether the message was about folders. */
   take(message: Message, data: Uint8Array): boolean {
@@ -176,7 +173,7 @@ export class HostFolders {
       this.#fail(folder, ENODEV);
     }
     for (const name of names) if (!this.#folders.has(name)) this.#plug({ name, index, isLost: false });
-    // It may have answered a home that was no longer there.
+    // It may have replied to a primary that was no longer there.
     for (const [number, asked] of this.#asked)
       if (folderOf(asked.for).index === index) this.#send(number, asked);
   }
@@ -234,7 +231,7 @@ export class HostFolders {
     this.#named.add(directory);
     this.#namesKept += found.length;
     for (const other of this.#named) {
-      if (this.#namesKept <= NAMES_KEPT_MOST) break;
+      if (this.#namesKept <= MAX_CACHED_NAMES) break;
       if (other !== directory && other.opens === 0) this.#dropNames(other);
     }
   }
@@ -251,7 +248,7 @@ export class HostFolders {
     if (this.#named.delete(directory)) this.#namesKept -= directory.entries!.size;
   }
 
-  /** All that is asked of the folder ends so. */
+  /** Fails all pending requests to the folder. */
   #fail(folder: Folder, status: number): void {
     for (const [number, { for: asked }] of [...this.#asked]) {
       if (folderOf(asked) !== folder) continue;
@@ -261,14 +258,11 @@ export class HostFolders {
     }
   }
 
-  // ── from processes
-
   /** How new names must be for this caller. */
   since(caller: Endpoint): number {
     return this.#since.get(caller) ?? this.host.port.now() - FRESH_MS;
   }
 
-  /** The call waits for the names in a directory. */
   awaitNames(directory: ImportedInode, request: Message, data: Uint8Array): void {
     const { waiting, port } = this.host;
     const { source } = request;
@@ -310,13 +304,13 @@ export class HostFolders {
     return SUSPENDED;
   }
 
-  /** The caller has been answered, or waits no longer. */
+  /** The caller has its reply, or waits no longer. */
   gone(caller: Endpoint): void {
     if (this.#since.size > 0) this.#since.delete(caller);
     if (this.#readings.size > 0) this.#readings.delete(caller);
   }
 
-  /** Nothing has been asked, and no names are known, as at a home that has just begun. */
+  /** Forgets all requests and names, as on a new primary. */
   forget(): void {
     this.#next = (this.#next + REQUESTS_AHEAD) % 2 ** 30;
     this.#asked.clear();
@@ -348,8 +342,6 @@ export class HostFolders {
     this.host.port.post(to, this.#message, Buffer.from(JSON.stringify(request)));
   }
 
-  // ── home moves
-
   handover(): z.infer<typeof FoldersHandover> {
     return { folders: [...this.#folders.values()], nextRequest: this.#next };
   }
@@ -359,9 +351,9 @@ export class HostFolders {
     for (const folder of folders) this.#plug({ ...folder });
   }
 
-  /** A file that was open at another home. */
+  /** A file that was open at the former primary. */
   reopened({ folder: name, path, about }: ImportedFile): Inode {
-    // Who has one of a folder that is gone is told so with each call.
+    // If its folder is gone, each call on the file fails.
     const folder = this.#folders.get(name) ?? { name, index: 0, isLost: true };
     const inode = new ImportedInode(folder, path, about);
     if (inode.entries) inode.parent = directoryAt(folder, path.slice(0, -1));

@@ -88,7 +88,7 @@ describe('files on the host', () => {
     for (const name of ['kept', 'damaged', 'rewritten'])
       vfs.control.writeFile(`/home/${name}`, pattern(name.length, 0, 50_000), { parents: true });
     store.flush();
-    await store.sealResting(0);
+    await store.storeChecksums(0);
     vfs.control.writeFile('/home/rewritten', pattern(9, 100, 10), { offset: 100 });
     store.close();
     const dataOf = (seed: number) => {
@@ -190,8 +190,8 @@ describe('files on the host', () => {
           }
           const bytes = after.vfs.control.readWhole(path(number), 2 ** 24);
           expect(Buffer.from(bytes).equals(pattern(number, 0, bytes.length))).toBe(true);
-          const least = synced.get(path(number));
-          if (least !== undefined) expect(bytes.length).toBe(least);
+          const min = synced.get(path(number));
+          if (min !== undefined) expect(bytes.length).toBe(min);
         }
         after.store.close();
         rmSync(data, { recursive: true });

@@ -3,7 +3,7 @@
  *
  *   vfs/metadata         the journal (journal.ts)
  *   vfs/data/xx/number   the contents of one file each; hexadecimal, xx the last two digits (data-files.ts)
- *   vfs/sums/number      their checksums (seals.ts)
+ *   vfs/sums/number      their checksums (checksums.ts)
  *
  * Writes are buffered (buffered-files.ts) and flushed every FLUSH_MS, when many pages are dirty, on sync and on close. This
  * file keeps the order that makes a crash harmless: first data, then the journal records that depend on it; data that those
@@ -109,7 +109,7 @@ export class HostFileStore extends BufferedFiles implements BackingStore {
     void this.syncDeferred();
     this.#removeInTime();
     this.#merge();
-    void this.sealResting();
+    void this.storeChecksums();
   }
 
   /** Null if the files are new, or were written by a release without stamps. */
@@ -398,7 +398,7 @@ export class HostFileStore extends BufferedFiles implements BackingStore {
       try {
         this.scrubJournal();
         if (this.#journal.markSynced()) this.#journal.write();
-        this.seals.sealAll();
+        this.seals.storeAll();
       } catch (error) {
         // The files are stored; the next start computes their checksums.
         this.health.failed(error);
@@ -422,9 +422,9 @@ export class HostFileStore extends BufferedFiles implements BackingStore {
     this.#journal.close();
   }
 
-  /** Stores the checksums of files that have not changed for `restMs`. */
-  sealResting(restMs?: number): Promise<void> {
-    return this.seals.sealResting(() => this.health.status === OK, restMs);
+  /** Stores the checksums of files that have not changed for `idleMs`. */
+  storeChecksums(idleMs?: number): Promise<void> {
+    return this.seals.storeChecksums(() => this.health.status === OK, idleMs);
   }
 
   /** Rewrites a damaged journal from the tree in memory. @returns whether it had to. @throws the host's error */

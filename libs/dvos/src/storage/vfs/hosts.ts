@@ -7,14 +7,14 @@ import { FOLLOW, UNCONFINED } from './path.js';
 import { readContent } from './read-write.js';
 import type { VfsCall, VfsState } from './state.js';
 
-const HOSTS_MAX_BYTES = 65_536;
+const MAX_HOSTS_BYTES = 65_536;
 
 /** `localhost`, a node of the DRVM, or what /etc/hosts has; what is outside, the node where the caller is asks its host for. */
 export const resolve: VfsCall = (vfs, _process, _request, data) => {
   const name = Buffer.from(data).toString('utf8').toLowerCase();
   const address = vfs.sockets.addressOf(name) ?? addressIn(hostsFile(vfs), name);
   if (address === undefined) return ENOENT;
-  vfs.answer.words[ADDRESS] = address;
+  vfs.reply.words[ADDRESS] = address;
   return OK;
 };
 
@@ -23,7 +23,7 @@ function hostsFile(vfs: VfsState): string {
   if (lookup.run(tree.root, tree.root, '/etc/hosts', FOLLOW | UNCONFINED) !== OK) return '';
   const { inode } = lookup;
   if (inode === null || inode.kind !== FILE_REGULAR) return '';
-  const content = new Uint8Array(Math.min(inode.size, HOSTS_MAX_BYTES));
+  const content = new Uint8Array(Math.min(inode.size, MAX_HOSTS_BYTES));
   return readContent(vfs, inode, 0, content) === OK ? Buffer.from(content).toString('utf8') : '';
 }
 

@@ -1,5 +1,5 @@
 import { EAGAIN, type Endpoint } from '@drvs/drvmm-core';
-import { OPEN_MAX } from '../../abi/file-limits.js';
+import { MAX_OPEN_FILES } from '../../abi/file-limits.js';
 import { EBADCALL, EBADF, OK } from '../../abi/statuses.js';
 import { type Descriptor, ProcessFiles } from './filedes.js';
 import type { VfsState } from './state.js';
@@ -30,7 +30,7 @@ export function inherit(
   }
   for (const [to, fd] of pairs ?? []) {
     const descriptor = from.find(fd, 0);
-    if (typeof descriptor === 'number' || to < 0 || to >= OPEN_MAX) return EBADF;
+    if (typeof descriptor === 'number' || to < 0 || to >= MAX_OPEN_FILES) return EBADF;
     const before = given.get(to);
     const isAmongDirectories = to > STANDARD_ERROR && descriptor.preopenName === null;
     given.set(to, isAmongDirectories ? { ...descriptor, isPassed: true } : descriptor);

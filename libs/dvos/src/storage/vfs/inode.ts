@@ -109,7 +109,6 @@ export const AWAITS_NAMES = -(2 ** 30) - 1;
 /** A file of any kind. It lives as long as it has a name or is open. */
 export class Inode {
   links = 0;
-  /** Its owner and its group. */
   uid = 0;
   gid = 0;
   /** Descriptors' open files (filps) on it. */

@@ -16,7 +16,7 @@ import { dirname } from 'node:path';
 import { DrvsError } from '@drvs/contracts';
 import { crc32c } from '@drvs/drvmm-core';
 import { type HostFiles, hostFiles } from './host-files.js';
-import { decodeRecord, encodeRecord, type MetadataRecord, RECORD_MAX_BYTES } from './metadata-record.js';
+import { decodeRecord, encodeRecord, MAX_RECORD_BYTES, type MetadataRecord } from './metadata-record.js';
 
 const MAGIC = Buffer.from('DRVSVFS1');
 const HEADER_BYTES = 16;
@@ -125,7 +125,7 @@ export class Journal {
       throw this.#damaged(0, 'its header is not that of a file-system journal');
     }
     let at = HEADER_BYTES;
-    let tellsSynced = false;
+    let hasSyncMarks = false;
     for (let next = recordEnd(bytes, at, size); next >= 0; next = recordEnd(bytes, at, size)) {
       const sequence = bytes.readUInt32LE(at + 4);
       if (sequence !== (this.#sequence + 1) >>> 0) {
@@ -133,7 +133,7 @@ export class Journal {
       }
       try {
         const record = decodeRecord(bytes.subarray(at + RECORD_HEADER_BYTES, next));
-        if (record.kind === 'synced') tellsSynced = true;
+        if (record.kind === 'synced') hasSyncMarks = true;
         else apply(record);
       } catch (error) {
         throw this.#damaged(at, `record ${sequence} does not fit: ${(error as Error).message}`);
@@ -146,7 +146,7 @@ export class Journal {
       if (end < 0 || bytes.readUInt32LE(later + 4) <= this.#sequence) continue;
       const record = decodeRecord(bytes.subarray(later + RECORD_HEADER_BYTES, end));
       // A journal from before there were such records says nothing: then no whole record is thrown away.
-      if (record.kind === 'synced' ? record.sequence > this.#sequence : !tellsSynced)
+      if (record.kind === 'synced' ? record.sequence > this.#sequence : !hasSyncMarks)
         throw this.#damaged(at, `the record there is incomplete, but the one at byte ${later} is intact`);
     }
     return at;
@@ -162,7 +162,7 @@ export class Journal {
 
   append(record: MetadataRecord): void {
     this.markSynced();
-    const needed = this.#filled + RECORD_HEADER_BYTES + RECORD_MAX_BYTES;
+    const needed = this.#filled + RECORD_HEADER_BYTES + MAX_RECORD_BYTES;
     if (needed > this.#buffer.length) {
       const grown = Buffer.alloc(Math.max(needed, this.#buffer.length * 2));
       this.#buffer.copy(grown, 0, 0, this.#filled);
@@ -220,7 +220,7 @@ export class Journal {
     let length = 0;
     let sequence = 0;
     try {
-      const bytes = Buffer.alloc(JOURNAL_BUFFER_BYTES + RECORD_HEADER_BYTES + RECORD_MAX_BYTES);
+      const bytes = Buffer.alloc(JOURNAL_BUFFER_BYTES + RECORD_HEADER_BYTES + MAX_RECORD_BYTES);
       let filled = header().copy(bytes);
       const flush = (): void => {
         for (let done = 0; done < filled; )

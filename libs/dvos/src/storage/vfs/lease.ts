@@ -30,7 +30,7 @@ export function offerLease(vfs: VfsState, { endpoint }: ProcessFiles, { filp, ri
     return;
   const version = vfs.lessor?.grant(endpoint, inode.number);
   if (!version) return;
-  const { words, doubles } = vfs.answer;
+  const { words, doubles } = vfs.reply;
   words[LEASE_KIND] = references > 1 ? LEASE_OF_CONTENT : LEASE_WITH_POSITION;
   doubles[LEASE_VERSION] = version;
   doubles[LEASE_INODE] = inode.number;

@@ -1,6 +1,6 @@
 /** link, unlink, rmdir, rename, symlink, readlink, ftruncate, allocate (MINIX's link.c). */
 
-import { FILE_MAX_BYTES, INODE_COST_BYTES, LINK_MAX, MAX_HARD_LINKS } from '../../abi/file-limits.js';
+import { INODE_COST_BYTES, MAX_FILE_BYTES, MAX_HARD_LINKS, MAX_LINKS } from '../../abi/file-limits.js';
 import {
   EBUSY,
   EEXIST,
@@ -54,7 +54,7 @@ export const link: VfsCall = (vfs, process, { words }, data) => {
   if (mustBeDirectory) return ENOENT;
   if (inode.entries) return EPERM;
   if (!inode.ram !== !parent.ram) return EXDEV;
-  if (inode.links >= LINK_MAX) return EMLINK;
+  if (inode.links >= MAX_LINKS) return EMLINK;
   if (vfs.tree.hardLinks >= MAX_HARD_LINKS || vfs.tree.usedBytes + INODE_COST_BYTES > vfs.limitBytes)
     return ENOSPC;
   status = vfs.store.status();
@@ -203,7 +203,7 @@ export const allocate: VfsCall = (vfs, process, { words, doubles }) => {
 /** A regular file's new size; bytes that were not there read as zeros. */
 export function resize(vfs: VfsState, inode: Inode, size: number): number {
   if (!isPosition(size)) return EINVAL;
-  if (size > FILE_MAX_BYTES) return EFBIG;
+  if (size > MAX_FILE_BYTES) return EFBIG;
   const grows = size > inode.size;
   if (grows) {
     const status = vfs.store.status();

@@ -64,7 +64,7 @@ describe('locks of files', () => {
     expect(system.answers.get(THREE)?.type).toBe(OK);
   });
 
-  it('are there at the next home, and who waits for one still does', () => {
+  it('survive a switchover, with their waiters', () => {
     flock(ONE, EXCLUSIVE);
     expect(flock(TWO, EXCLUSIVE)).toBeUndefined();
     system.vfs.control.putBackWaiting();

@@ -32,7 +32,7 @@ export interface VfsOptions {
   devices: DeviceDrivers;
   /** Bytes that all files may occupy (the DRVM's disk). */
   limitBytes: number;
-  /** What another home had open: this VFS goes on where that one stopped. */
+  /** What the former primary had open: this VFS goes on where that one stopped. */
   handover?: VfsHandover;
   /** Without one, no node caches files. */
   lessor?: Lessor;
@@ -42,7 +42,7 @@ export interface VfsOptions {
   onDevice?(isThere: boolean, path: string): void;
   /** A process has run into a limit. */
   onLimited?(endpoint: Endpoint, text: string): void;
-  /** A call has met a damaged page. @returns whether it comes again after a repair, and so gets no answer now */
+  /** A call has met a damaged page. @returns whether it is retried after a repair, and so gets no reply now */
   awaitsRepair?(message: Message, data: Uint8Array): boolean;
   /** The same for a call that waits for a remote extent, or for room in the store. */
   awaitsExtents?(message: Message, data: Uint8Array): boolean;
@@ -60,7 +60,7 @@ export interface VfsOptions {
  *                               descriptors (filedes)    InodeTree ◀─ replay ─  FileStore
  *                                                            └── record ──────────▶ (journal, pages)
  *
- * Everything is answered within `onMessage`, except what must be durable first, which is answered when it is, and what
+ * Every call gets its reply within `onMessage`, except one that must be durable first, and one that
  * waits for a pipe or a device: that is served again when there is something (waiting-calls).
  */
 export class VfsServer implements Server {
@@ -163,12 +163,12 @@ export class VfsServer implements Server {
     attached.continueCopies();
   }
 
-  /** @returns whether the call has been answered. */
+  /** @returns whether the call has its reply. */
   #serve(message: Message, data: Uint8Array): boolean {
     const state = this.state;
-    const { answer } = state;
+    const { reply } = state;
     const { source } = message;
-    answer.clear();
+    reply.clear();
     state.ride = undefined;
     const process = state.processes.get(source);
     const call = table[message.type];
@@ -198,8 +198,8 @@ export class VfsServer implements Server {
     if (result === EMFILE && process)
       this.#onLimited?.(source, `has ${process.count} files open, which is its limit`);
     if (result === ENOSPC) this.#onLimited?.(source, 'has no disk space left');
-    answer.type = result;
-    state.port.reply(source, answer, state.ride);
+    reply.type = result;
+    state.port.reply(source, reply, state.ride);
     return true;
   }
 

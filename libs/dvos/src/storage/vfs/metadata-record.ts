@@ -81,7 +81,7 @@ interface Owner {
 }
 
 /** The longest record: a symbolic link's target and a name, with room to spare. */
-export const RECORD_MAX_BYTES = 8192;
+export const MAX_RECORD_BYTES = 8192;
 
 const KINDS = [
   'make',
@@ -131,7 +131,7 @@ class Writer {
   }
 }
 
-/** Writes the record at `start`, where RECORD_MAX_BYTES must be free. @returns where it ends. */
+/** Writes the record at `start`, where MAX_RECORD_BYTES must be free. @returns where it ends. */
 export function encodeRecord(record: MetadataRecord, bytes: Buffer, start: number): number {
   const to = new Writer(bytes, start);
   to.u8(KINDS.indexOf(record.kind));

@@ -1,6 +1,6 @@
 /** dup, dup2, cloexec, renumber, sync, fsync, fdatasync, advise (MINIX's misc.c). */
 import type { Message } from '@drvs/drvmm-core';
-import { OPEN_MAX } from '../../abi/file-limits.js';
+import { MAX_OPEN_FILES } from '../../abi/file-limits.js';
 import { EBADF, EINVAL, OK } from '../../abi/statuses.js';
 import { ADVICE, CLOEXEC, FD, RIGHT, SECOND_FD } from '../../abi/vfs-calls.js';
 import { flushDisk, isDisk } from './disk-files.js';
@@ -10,16 +10,16 @@ import type { VfsCall, VfsState } from './state.js';
 export const dup: VfsCall = (vfs, process, { words }) => {
   const descriptor = process.find(words[FD]!, 0);
   if (typeof descriptor === 'number') return descriptor;
-  const least = words[SECOND_FD]!;
-  if (least < 0 || least >= OPEN_MAX) return EINVAL;
-  return vfs.install(process, { ...descriptor, closesAtExec: false }, false, least);
+  const min = words[SECOND_FD]!;
+  if (min < 0 || min >= MAX_OPEN_FILES) return EINVAL;
+  return vfs.install(process, { ...descriptor, closesAtExec: false }, false, min);
 };
 
 export const dup2: VfsCall = (vfs, process, { words }) => {
   const descriptor = process.find(words[FD]!, 0);
   if (typeof descriptor === 'number') return descriptor;
   const to = words[SECOND_FD]!;
-  if (to < 0 || to >= OPEN_MAX) return EBADF;
+  if (to < 0 || to >= MAX_OPEN_FILES) return EBADF;
   if (to === words[FD]) return to;
   vfs.drop(process, to);
   return vfs.install(process, { ...descriptor, closesAtExec: false }, false, to);

@@ -195,7 +195,7 @@ export const lseek: VfsCall = (vfs, process, { words, doubles }) => {
   const position = from + offset;
   if (!Number.isSafeInteger(position) || position < 0) return EINVAL;
   filp.position = position;
-  vfs.answer.doubles[POSITION] = position;
+  vfs.reply.doubles[POSITION] = position;
   return OK;
 };
 

@@ -6,7 +6,6 @@ export interface Overlay {
   base: number;
   /** Bytes that are seen of the base, where there is no page of its own. */
   visible: number;
-  /** Its own pages. */
   readonly own: Set<number>;
   /** Those of them that the journal does not know yet. */
   readonly fresh: Set<number>;
@@ -50,7 +49,6 @@ export class Overlays {
     return true;
   }
 
-  /** Records that make all of this. */
   *records(): Generator<MetadataRecord> {
     for (const [content, { base, visible, own, fresh }] of this.#all) {
       yield { kind: 'overlay', content, base, visible };
@@ -131,7 +129,7 @@ export class Overlays {
   }
 }
 
-/** As few as there are runs. */
+/** One record for each run of pages. */
 export function* pageRecords(content: number, pages: Iterable<number>): Generator<MetadataRecord> {
   let first = -1;
   let count = 0;

@@ -23,11 +23,10 @@ export class Page {
   }
 }
 
-/** What is cached of one file. */
 export class CachedFile {
   readonly pages = new Map<number, Page>();
   readonly dirty = new Set<Page>();
-  /** Length of the host's file, -1 when it has not been looked at. */
+  /** Length of the host's file, -1 if unknown. */
   hostSize = -1;
 
   constructor(readonly inode: number) {}

@@ -19,7 +19,7 @@ export function sumOf(page: Uint8Array, length = PAGE_BYTES): number {
  *
  *   "DRVSSUM1", f64 bytes covered, u32 CRC-32 of each page (the last one filled up with zeros), u32 CRC-32C of all that
  */
-export class PageSums {
+export class PageChecksums {
   /** Sparse: a page without an entry is a hole, unless it is in the gap. */
   readonly #pages: number[] = [];
   /** Bytes that were found on disk without checksums. A page in which the gap begins has a sum of what precedes it. */
@@ -32,13 +32,13 @@ export class PageSums {
   }
 
   /** @returns null when the bytes are torn or damaged */
-  static decode(bytes: Buffer, sizeOnDisk: number): PageSums | null {
+  static decode(bytes: Buffer, sizeOnDisk: number): PageChecksums | null {
     const end = bytes.length - SUM_BYTES;
     if (end < HEADER_BYTES || !bytes.subarray(0, 8).equals(MAGIC)) return null;
     const covered = bytes.readDoubleLE(8);
     if (end !== HEADER_BYTES + pagesOf(covered) * SUM_BYTES) return null;
     if (bytes.readUInt32LE(end) !== crc32c(bytes, 0, end)) return null;
-    const sums = new PageSums(Math.max(covered, sizeOnDisk));
+    const sums = new PageChecksums(Math.max(covered, sizeOnDisk));
     for (let at = HEADER_BYTES; at < end; at += SUM_BYTES) sums.#pages.push(bytes.readUInt32LE(at));
     sums.#gapFrom = covered;
     return sums;

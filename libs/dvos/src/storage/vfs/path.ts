@@ -6,7 +6,7 @@
  */
 
 import { type Credentials, ROOT, ROOT_UID } from '../../abi/credentials.js';
-import { NAME_MAX_BYTES, PATH_MAX_BYTES, SYMLINK_MAX } from '../../abi/file-limits.js';
+import { MAX_NAME_BYTES, MAX_PATH_BYTES, MAX_SYMLINKS } from '../../abi/file-limits.js';
 import {
   EACCES,
   EILSEQ,
@@ -33,7 +33,7 @@ const decoder = new TextDecoder('utf-8', { fatal: true });
 
 /** @returns the path as text, or a negative status. */
 export function decodePath(bytes: Uint8Array): string | number {
-  if (bytes.length > PATH_MAX_BYTES) return ENAMETOOLONG;
+  if (bytes.length > MAX_PATH_BYTES) return ENAMETOOLONG;
   let text: string;
   try {
     text = decoder.decode(bytes);
@@ -53,7 +53,7 @@ export class Lookup {
   inode: Inode | null = null;
   /** Directories in whose places others are found. */
   readonly mounts = new Map<Inode, Inode>();
-  /** Who looks, and makes what is made under the name that is found. */
+  /** The user that resolves paths, and owns what is created at them. */
   credentials: Credentials = ROOT;
   /** Names must be those of this time or later (Inode.namesSince). */
   since = 0;
@@ -83,7 +83,7 @@ export class Lookup {
         directory = directory.parent!;
         continue;
       }
-      if (name.length * 3 > NAME_MAX_BYTES && Buffer.byteLength(name) > NAME_MAX_BYTES) return ENAMETOOLONG;
+      if (name.length * 3 > MAX_NAME_BYTES && Buffer.byteLength(name) > MAX_NAME_BYTES) return ENAMETOOLONG;
       const status = directory.namesSince(this.since);
       if (status !== OK) {
         this.awaited = directory;
@@ -101,7 +101,7 @@ export class Lookup {
       }
       const follows = !isLast || flags & FOLLOW || (this.mustBeDirectory && !(flags & KEEP_LAST));
       if (inode.kind === FILE_SYMLINK && follows) {
-        if (++followed > SYMLINK_MAX) return ELOOP;
+        if (++followed > MAX_SYMLINKS) return ELOOP;
         const { target } = inode;
         if (target.charCodeAt(0) === SLASH) {
           if (start !== root) return ENOTCAPABLE;

@@ -2,12 +2,12 @@ import { EAGAIN, ENFILE, type Endpoint, EPIPE } from '@drvs/drvmm-core';
 import { beforeEach, describe, expect, it } from '@jest/globals';
 import fc from 'fast-check';
 import {
-  OPEN_MAX,
-  OWN_OPEN_MAX,
+  MAX_ALL_PIPES_BYTES,
+  MAX_OPEN_FILES,
+  MAX_OWN_OPEN_FILES,
+  MAX_PIPE_BYTES,
+  MAX_PIPES,
   PIPE_BUF_BYTES,
-  PIPE_MAX_BYTES,
-  PIPES_MAX,
-  PIPES_MAX_BYTES,
 } from '../../abi/file-limits.js';
 import { EBADF, EINVAL, EMFILE, ENOTCAPABLE, ESPIPE, OK } from '../../abi/statuses.js';
 import {
@@ -39,7 +39,7 @@ import { AskedVfs } from './testing/asked-vfs.js';
 describe('the bytes of a pipe', () => {
   it('come out as they went in, whatever the sizes', () => {
     fc.assert(
-      fc.property(fc.array(fc.tuple(fc.boolean(), fc.nat(PIPE_MAX_BYTES)), { maxLength: 60 }), (steps) => {
+      fc.property(fc.array(fc.tuple(fc.boolean(), fc.nat(MAX_PIPE_BYTES)), { maxLength: 60 }), (steps) => {
         const pipe = new Pipe(new PipeMemory());
         let written = 0;
         let read = 0;
@@ -47,7 +47,7 @@ describe('the bytes of a pipe', () => {
           const bytes = new Uint8Array(size);
           if (isWrite) {
             for (let i = 0; i < size; i++) bytes[i] = (written + i) % 251;
-            expect(pipe.room).toBe(PIPE_MAX_BYTES - (written - read));
+            expect(pipe.room).toBe(MAX_PIPE_BYTES - (written - read));
             written += pipe.write(bytes);
           } else {
             const count = pipe.read(bytes);
@@ -63,15 +63,15 @@ describe('the bytes of a pipe', () => {
 
   it('have room for an atomic write even when other pipes hold all that pipes may hold', () => {
     const memory = new PipeMemory();
-    const full = new Uint8Array(PIPE_MAX_BYTES);
-    for (let i = 0; i * (PIPE_MAX_BYTES - PIPE_BUF_BYTES) < PIPES_MAX_BYTES; i++)
+    const full = new Uint8Array(MAX_PIPE_BYTES);
+    for (let i = 0; i * (MAX_PIPE_BYTES - PIPE_BUF_BYTES) < MAX_ALL_PIPES_BYTES; i++)
       new Pipe(memory).write(full);
-    expect(memory.extraBytes).toBe(PIPES_MAX_BYTES);
+    expect(memory.extraBytes).toBe(MAX_ALL_PIPES_BYTES);
     const pipe = new Pipe(memory);
     expect(pipe.write(full)).toBe(PIPE_BUF_BYTES);
     expect(pipe.room).toBe(0);
     pipe.free();
-    expect(memory.extraBytes).toBe(PIPES_MAX_BYTES);
+    expect(memory.extraBytes).toBe(MAX_ALL_PIPES_BYTES);
   });
 });
 
@@ -129,13 +129,13 @@ describe('a pipe between two processes', () => {
   it('takes up to PIPE_BUF bytes as one or not at all, and of more what there is room for', () => {
     const { reader, writer } = between();
     const room = PIPE_BUF_BYTES - 1;
-    expect(write(ONE, writer, new Uint8Array(PIPE_MAX_BYTES - room))).toMatchObject({
-      type: PIPE_MAX_BYTES - room,
+    expect(write(ONE, writer, new Uint8Array(MAX_PIPE_BYTES - room))).toMatchObject({
+      type: MAX_PIPE_BYTES - room,
     });
     expect(system.poll(ONE, writer, POLL_WRITE)).toBe(POLL_NOTHING_YET);
     expect(write(ONE, writer, new Uint8Array(PIPE_BUF_BYTES + 1))).toMatchObject({ type: room });
     expect(write(ONE, writer, 'atom')).toBeUndefined();
-    expect(read(OTHER, reader)).toMatchObject({ type: PIPE_MAX_BYTES });
+    expect(read(OTHER, reader)).toMatchObject({ type: MAX_PIPE_BYTES });
     expect(system.answers.get(ONE)).toMatchObject({ type: 4 });
     expect(read(OTHER, reader)).toMatchObject({ text: 'atom' });
     expect(system.poll(ONE, writer, POLL_WRITE)).toBe(POLL_READY);
@@ -143,7 +143,7 @@ describe('a pipe between two processes', () => {
 
   it('refuses a writer when nobody can read any more, also one who waits', () => {
     const { reader, writer } = between();
-    write(ONE, writer, new Uint8Array(PIPE_MAX_BYTES));
+    write(ONE, writer, new Uint8Array(MAX_PIPE_BYTES));
     expect(write(ONE, writer, 'too much')).toBeUndefined();
     close(OTHER, reader);
     expect(system.answers.get(ONE)).toMatchObject({ type: EPIPE });
@@ -160,7 +160,7 @@ describe('a pipe between two processes', () => {
     }
     expect(read(OTHER, reader)).toMatchObject({ type: EAGAIN });
     expect(system.poll(OTHER, reader, POLL_READ)).toBe(POLL_NOTHING_YET);
-    write(ONE, writer, new Uint8Array(PIPE_MAX_BYTES));
+    write(ONE, writer, new Uint8Array(MAX_PIPE_BYTES));
     expect(write(ONE, writer, 'x')).toMatchObject({ type: EAGAIN });
   });
 
@@ -180,7 +180,7 @@ describe('a pipe between two processes', () => {
     expect(read(OTHER, reader)).toMatchObject({ text: 'kept' });
   });
 
-  it('goes with the home of the DRVM, with its bytes and with those who wait', () => {
+  it('survives a switchover, with its bytes and its waiters', () => {
     const { reader, writer } = between();
     const [full, filling] = pipe();
     write(ONE, filling, 'on its way');
@@ -197,7 +197,7 @@ describe('a pipe between two processes', () => {
 
   it('cannot be made without end', () => {
     let made = 0;
-    for (let process = 0; made < PIPES_MAX; process++) {
+    for (let process = 0; made < MAX_PIPES; process++) {
       const endpoint = (200 + process) as Endpoint;
       system.vfs.control.attach(endpoint, { stdinPath: null, directories: [], ttyId: 8 });
       let type = OK as number;
@@ -205,7 +205,7 @@ describe('a pipe between two processes', () => {
         ({ type } = system.ask(endpoint, VFS_PIPE, {})!);
         if (type === OK) made++;
       }
-      expect(type).toBe(made < PIPES_MAX ? EMFILE : ENFILE);
+      expect(type).toBe(made < MAX_PIPES ? EMFILE : ENFILE);
     }
     system.vfs.control.detach(200 as Endpoint);
     pipe();
@@ -215,15 +215,15 @@ describe('a pipe between two processes', () => {
 describe('copies of descriptors', () => {
   it('take the lowest free number from the one that is asked for', () => {
     const [reader] = pipe();
-    const dup = (least: number) => system.ask(ONE, VFS_DUP, { [FD]: reader, [SECOND_FD]: least })!.type;
+    const dup = (min: number) => system.ask(ONE, VFS_DUP, { [FD]: reader, [SECOND_FD]: min })!.type;
     expect([dup(0), dup(10), dup(10), dup(7)]).toEqual([5, 10, 11, 7]);
-    expect([dup(-1), dup(OPEN_MAX)]).toEqual([EINVAL, EINVAL]);
+    expect([dup(-1), dup(MAX_OPEN_FILES)]).toEqual([EINVAL, EINVAL]);
   });
 
   it('take the place of another file with dup2, and of themselves', () => {
     const [reader, writer] = pipe();
     const dup2 = (fd: number, to: number) => system.ask(ONE, VFS_DUP2, { [FD]: fd, [SECOND_FD]: to })!.type;
-    expect([dup2(writer, 1), dup2(writer, writer), dup2(writer, OPEN_MAX), dup2(99, 1)]).toEqual([
+    expect([dup2(writer, 1), dup2(writer, writer), dup2(writer, MAX_OPEN_FILES), dup2(99, 1)]).toEqual([
       1,
       writer,
       EBADF,
@@ -234,7 +234,7 @@ describe('copies of descriptors', () => {
     expect(read(ONE, reader)).toMatchObject({ text: 'to the pipe' });
   });
 
-  it('are bounded for all processes together, also at the next home, and a modest process still gets its own', () => {
+  it('are bounded for all processes together, also at the next primary, and a modest process still gets its own', () => {
     const dup = (from: Endpoint) => system.ask(from, VFS_DUP, { [FD]: 1 })!.type;
     const modest = 999 as Endpoint;
     const { control } = system.vfs;
@@ -249,9 +249,9 @@ describe('copies of descriptors', () => {
     system.vfs.control.fork(modest, greedy);
     while (dup(greedy) >= 0);
     while (dup(modest) >= 0);
-    expect(system.vfs.state.processes.get(modest)!.count).toBe(OWN_OPEN_MAX);
+    expect(system.vfs.state.processes.get(modest)!.count).toBe(MAX_OWN_OPEN_FILES);
     system.vfs.onGone(greedy);
-    expect(dup(modest)).toBe(OWN_OPEN_MAX);
+    expect(dup(modest)).toBe(MAX_OWN_OPEN_FILES);
   });
 
   it('stay open at exec, also those of a descriptor that does not', () => {

@@ -1,6 +1,6 @@
 /** Pipes (MINIX's pipe.c): bytes between processes of any nodes, kept by VFS until they are read. */
 import { EAGAIN, ENFILE, type Endpoint, EPIPE, type Message, NONE, SUSPENDED } from '@drvs/drvmm-core';
-import { PIPE_BUF_BYTES, PIPE_MAX_BYTES, PIPES_MAX, PIPES_MAX_BYTES } from '../../abi/file-limits.js';
+import { MAX_ALL_PIPES_BYTES, MAX_PIPE_BYTES, MAX_PIPES, PIPE_BUF_BYTES } from '../../abi/file-limits.js';
 import { copyBytes } from '../../abi/first-bytes.js';
 import { EINVAL, EMFILE, OK } from '../../abi/statuses.js';
 import {
@@ -16,7 +16,7 @@ import {
 import { connectIfBusy, READ_COST_BYTES } from './direct-pipe.js';
 import { type Descriptor, Filp } from './filedes.js';
 import { Inode } from './inode.js';
-import { tellStream } from './socket-calls.js';
+import { replyWithStream } from './socket-calls.js';
 import type { VfsCall, VfsState } from './state.js';
 
 /** `minor` of a pipe's two open files. */
@@ -25,7 +25,6 @@ export const WRITING_END = 1;
 
 const END_RIGHTS = RIGHT.FD_FDSTAT_SET_FLAGS | RIGHT.FD_FILESTAT_GET | RIGHT.POLL_FD_READWRITE;
 
-/** What all pipes hold together. */
 export class PipeMemory {
   pipes = 0;
   /** Beyond PIPE_BUF_BYTES for each. */
@@ -36,7 +35,7 @@ export class PipeMemory {
 
 /**
  * The bytes of one pipe, in a ring that grows as it is used: a pipe always has room for PIPE_BUF_BYTES, and for up to
- * PIPE_MAX_BYTES while all pipes together do not hold too much.
+ * MAX_PIPE_BYTES while all pipes together do not hold too much.
  */
 export class Pipe {
   /** Open files on each end. */
@@ -60,13 +59,13 @@ export class Pipe {
 
   /** Bytes that a write finds room for. */
   get room(): number {
-    const growth = Math.min(PIPE_MAX_BYTES - this.#ring.length, PIPES_MAX_BYTES - this.memory.extraBytes);
+    const growth = Math.min(MAX_PIPE_BYTES - this.#ring.length, MAX_ALL_PIPES_BYTES - this.memory.extraBytes);
     return this.#ring.length - this.#length + Math.max(0, growth);
   }
 
   /** @returns how many bytes were taken out, at most `most`. */
-  read(target: Uint8Array, most = target.length): number {
-    const count = Math.min(most, this.#length);
+  read(target: Uint8Array, max = target.length): number {
+    const count = Math.min(max, this.#length);
     const first = Math.min(count, this.#ring.length - this.#start);
     copyBytes(this.#ring, this.#start, target, 0, first);
     copyBytes(this.#ring, 0, target, first, count - first);
@@ -87,7 +86,7 @@ export class Pipe {
     return count;
   }
 
-  /** All that it holds, which stays in it. */
+  /** The buffered bytes, without consuming them. */
   content(): Uint8Array {
     const bytes = new Uint8Array(this.#length);
     const first = Math.min(this.#length, this.#ring.length - this.#start);
@@ -106,8 +105,8 @@ export class Pipe {
   #grow(needed: number): void {
     let size = this.#ring.length;
     while (size < needed) size *= 2;
-    const most = this.#ring.length + PIPES_MAX_BYTES - this.memory.extraBytes;
-    const ring = new Uint8Array(Math.min(size, PIPE_MAX_BYTES, most));
+    const max = this.#ring.length + MAX_ALL_PIPES_BYTES - this.memory.extraBytes;
+    const ring = new Uint8Array(Math.min(size, MAX_PIPE_BYTES, max));
     ring.set(this.content());
     this.memory.extraBytes += ring.length - this.#ring.length;
     this.#ring = ring;
@@ -129,7 +128,7 @@ export class PipeInode extends Inode {
 export const pipe: VfsCall = (vfs, process, { words }) => {
   if (words[PIPE_FLAGS]! & ~PIPE_CLOSE_AT_EXEC) return EINVAL;
   if (process.isFull) return EMFILE;
-  if (vfs.pipeMemory.pipes >= PIPES_MAX) return ENFILE;
+  if (vfs.pipeMemory.pipes >= MAX_PIPES) return ENFILE;
   const inode = new PipeInode(new Pipe(vfs.pipeMemory), vfs.now());
   const closesAtExec = (words[PIPE_FLAGS]! & PIPE_CLOSE_AT_EXEC) !== 0;
   const end = (minor: number, right: number): number =>
@@ -146,15 +145,15 @@ export const pipe: VfsCall = (vfs, process, { words }) => {
     vfs.drop(process, reader);
     return writer;
   }
-  vfs.answer.words[PIPE_READER] = reader;
-  vfs.answer.words[PIPE_WRITER] = writer;
+  vfs.reply.words[PIPE_READER] = reader;
+  vfs.reply.words[PIPE_WRITER] = writer;
   return OK;
 };
 
 /** What there is, at most `length` bytes; 0 when nobody can write any more. */
 export function readPipe(vfs: VfsState, descriptor: Descriptor, length: number, request: Message): number {
   const { filp } = descriptor;
-  if (filp.end !== null) return tellStream(vfs, descriptor, filp.end);
+  if (filp.end !== null) return replyWithStream(vfs, descriptor, filp.end);
   const { pipe } = filp.inode as PipeInode;
   if (length === 0) return 0;
   const count = pipe.read(vfs.buffer, length);
@@ -163,7 +162,7 @@ export function readPipe(vfs: VfsState, descriptor: Descriptor, length: number, 
     pipe.readingEnd = filp;
     pipe.carriedBytes += pipe.length === 0 ? Math.max(count, READ_COST_BYTES) : count;
     vfs.ride = vfs.riding.of(count);
-    vfs.answer.words[READ_IS_ALL] = 1;
+    vfs.reply.words[READ_IS_ALL] = 1;
     vfs.waiting.changed(pipe);
     return count;
   }
@@ -180,7 +179,7 @@ export function writePipe(vfs: VfsState, descriptor: Descriptor, request: Messag
   if (pipe.readers === 0) return EPIPE;
   if (data.length === 0) return 0;
   connectIfBusy(vfs, filp, request.source);
-  if (filp.end !== null) return tellStream(vfs, descriptor, filp.end);
+  if (filp.end !== null) return replyWithStream(vfs, descriptor, filp.end);
   const needed = data.length <= PIPE_BUF_BYTES ? data.length : 1;
   if (pipe.room >= needed) {
     const count = pipe.write(data);
@@ -192,14 +191,13 @@ export function writePipe(vfs: VfsState, descriptor: Descriptor, request: Messag
   return SUSPENDED;
 }
 
-/** An open file on a pipe comes. */
 export function openedPipe({ inode, minor }: Filp): void {
   if (!(inode instanceof PipeInode)) return;
   if (minor === READING_END) inode.pipe.readers++;
   else inode.pipe.writers++;
 }
 
-/** It goes: those at the other end hear of it. */
+/** Closes it, and wakes the waiters at the other end. */
 export function closedPipe(vfs: VfsState, { inode, minor, end }: Filp): void {
   if (!(inode instanceof PipeInode)) return;
   const { pipe } = inode;

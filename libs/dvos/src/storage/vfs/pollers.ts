@@ -40,7 +40,7 @@ export class Pollers {
     if (callers !== undefined) for (const caller of callers) this.#due.add(caller);
   }
 
-  /** @param again makes a call again, and returns whether it has been answered */
+  /** @param again retries a call, and returns whether it has its reply */
   revive(again: (request: Request) => boolean): void {
     if (this.#due.size === 0) return;
     for (const caller of this.#due) {

@@ -115,7 +115,7 @@ async function live(host: FailingHost, steps: readonly Step[]): Promise<Expected
           expected.of(nameOf(file)).push(expected.of(snapshotOf(step.at) + nameOf(file)).at(-1)!);
         vfs.rename(snapshotOf(step.at), '/');
       } else if (step.do === 'flush') store.tick();
-      else if (step.do === 'rest') await store.sealResting(0);
+      else if (step.do === 'rest') await store.storeChecksums(0);
       else if (step.do === 'fsync' || step.do === 'fdatasync') {
         const isDataOnly = step.do === 'fdatasync';
         const status = await new Promise<number>((resolve) => store.syncLater(null, isDataOnly, resolve));
@@ -263,7 +263,7 @@ describe('files when the power fails', () => {
   });
 
   it.each([
-    ['at home', false],
+    ['on the primary', false],
     ['at a follower that has taken over', true],
   ])('after many small writes, each with a sync of its data, %s', async (_where, isDeferred) => {
     for (const lastAt of [20_000, 50_000]) {

@@ -38,14 +38,14 @@ const PROCESS = {
 
 let system: AskedVfs;
 let view: ProcView;
-let looks: number;
+let refreshes: number;
 let nowMs: number;
 
 beforeEach(() => {
   system = new AskedVfs();
   nowMs = 1_000_000;
   system.port.now = () => nowMs;
-  looks = 0;
+  refreshes = 0;
   view = {
     processes: [PROCESS],
     nodes: [
@@ -64,20 +64,20 @@ beforeEach(() => {
 function show(): void {
   const { control } = system.vfs;
   control.whenAsked(() => {
-    looks++;
+    refreshes++;
     setImmediate(() => control.showProc(view));
   });
 }
 
-/** The answer to a call with a path, which may have to wait for a look at the DRVM. */
+/** The reply to a call with a path, which may have to wait for a view of the DRVM. */
 async function ask(
   type: number,
   path: string,
   words: Record<number, number> = {},
   caller = ONE,
 ): Promise<number> {
-  const answer = system.ask(caller, type, { [FD]: 3, [LOOKUP]: 1, ...words }, path);
-  if (answer !== undefined) return answer.type;
+  const reply = system.ask(caller, type, { [FD]: 3, [LOOKUP]: 1, ...words }, path);
+  if (reply !== undefined) return reply.type;
   await new Promise((resolve) => setImmediate(resolve));
   return system.answers.get(caller)!.type;
 }
@@ -89,7 +89,7 @@ async function read(path: string): Promise<string> {
 }
 
 describe('/proc', () => {
-  it('tells of each process, wherever it is, and of the nodes', async () => {
+  it('describes each process, wherever it is, and the nodes', async () => {
     expect(await read('proc/12/status')).toBe(
       'Name:\tprimes\nState:\trunning\nPid:\t12\nPPid:\t0\nPgid:\t12\nSid:\t12\n' +
         'Uid:\t0\t1000\t0\nGid:\t0\t0\t0\nGroups:\t\nNode:\tnode2\nCpu:\t1500\n' +
@@ -106,7 +106,7 @@ describe('/proc', () => {
     );
     expect(await read('proc/uptime')).toBe('12.34\n');
     expect(await read('proc/meminfo')).toBe('MemTotal:\t1024 kB\nMemFree:\t768 kB\n');
-    expect(looks).toBe(1);
+    expect(refreshes).toBe(1);
   });
 
   it('is of one moment for a while, and then of a new one', async () => {
@@ -116,10 +116,10 @@ describe('/proc', () => {
     nowMs += 1_000;
     expect(await open('proc/12/status')).toBe(ENOENT);
     expect(system.read(ONE, status)!.text).toContain('Pid:\t12');
-    expect(looks).toBe(2);
+    expect(refreshes).toBe(2);
   });
 
-  it('is looked at by a follower that takes over while home was looking', async () => {
+  it('is refreshed by a replica that takes over during a refresh', async () => {
     system.vfs.control.whenAsked(() => {});
     expect(system.ask(ONE, VFS_OPEN, { [FD]: 3 }, 'proc/uptime')).toBeUndefined();
     system.vfs.control.putBackWaiting();
@@ -127,13 +127,13 @@ describe('/proc', () => {
     expect(await read('proc/uptime')).toBe('12.34\n');
   });
 
-  it('is looked at anew for everybody who comes', async () => {
+  it('is refreshed for each new reader', async () => {
     expect(await read('proc/12/node')).toBe('node2\n');
     view = { ...view, processes: [{ ...PROCESS, node: 'node1' }] };
     const directories = [{ path: '/', as: '/' }];
     system.vfs.control.attach(TWO, { stdinPath: null, directories, ttyId: 8 });
     expect(await ask(VFS_OPEN, 'proc/12/node', { [RIGHTS]: RIGHT.FD_READ }, TWO)).toBeGreaterThan(0);
-    expect(looks).toBe(2);
+    expect(refreshes).toBe(2);
   });
 
   it('is shown to who has waited for it, however long it took to be made', async () => {
@@ -146,7 +146,7 @@ describe('/proc', () => {
       },
     };
     expect(await read('proc/12/node')).toBe('node2\n');
-    expect(looks).toBe(1);
+    expect(refreshes).toBe(1);
   });
 
   it('cannot be changed, by programs or from outside', async () => {
@@ -161,7 +161,7 @@ describe('/proc', () => {
     expect(() => control.rename('/tmp', '/proc/tmp')).toThrow('is read-only');
   });
 
-  it('goes on being read at another home', async () => {
+  it('can be read on at a new primary', async () => {
     const status = await open('proc/12/status');
     system.move(VfsHandover.parse(JSON.parse(JSON.stringify(system.vfs.control.handover()))));
     show();

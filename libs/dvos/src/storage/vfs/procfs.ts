@@ -1,7 +1,7 @@
 /** /proc: what the DRVM's processes and nodes are doing, as files. */
 import type { Endpoint } from '@drvs/drvmm-core';
 import type { Credentials } from '../../abi/credentials.js';
-import { INODE_MAX, RAM_MAX_BYTES } from '../../abi/file-limits.js';
+import { MAX_INODES, MAX_RAM_BYTES } from '../../abi/file-limits.js';
 import { noIo, type ProcessIo } from '../../abi/process-io.js';
 import { OK } from '../../abi/statuses.js';
 import { FILE_DIRECTORY, FILE_REGULAR } from '../../abi/vfs-calls.js';
@@ -17,7 +17,7 @@ export interface ProcProcess {
   readonly state: string;
   readonly cpuMs: number;
   readonly memoryBytes: number;
-  /** Left out where its node has not answered. */
+  /** Left out where its node has not responded. */
   readonly ipc?: { readonly calls: number; readonly latencyUs: number };
   readonly io?: ProcessIo;
   readonly nice: number;
@@ -44,13 +44,13 @@ export interface ProcDisk {
   readonly ramBytes: number;
 }
 
-/** One of the instances of a server: at home, or beside it. */
+/** One of the instances of a server: the primary, or a replica. */
 export interface ProcInstance {
   readonly server: string;
   readonly node: string;
-  /** `home` answers everything, a `reader` what changes nothing, a `copy` nothing while there is a home. */
+  /** `home`, the primary, serves everything; a `reader` serves reads; a `copy` is on standby. */
   readonly role: 'home' | 'reader' | 'copy';
-  /** Batches of what happened at home that it has still to take. */
+  /** The primary's batches that it has not applied yet. */
   readonly lag: number;
   readonly answered: number;
 }
@@ -63,17 +63,17 @@ export interface ServiceRow {
   readonly asked: number;
 }
 
-/** One look at the whole DRVM. */
+/** One consistent view of the whole DRVM. */
 export interface ProcView {
   readonly processes: readonly ProcProcess[];
   readonly nodes: readonly ProcNode[];
   readonly services: readonly ServiceRow[];
   readonly fleets: readonly ProcInstance[];
-  /** What SCHED tells of itself. */
+  /** SCHED's own state. */
   readonly sched: string;
-  /** Since the DRVM's home began. */
+  /** Since the DRVM's primary started. */
   readonly uptimeMs: number;
-  /** Where the files are besides home: on how many nodes they should be in all, and what the latest copy has cost. */
+  /** The replicas of the files: on how many nodes they should be in all, and what the latest copy has cost. */
   readonly replicas: {
     readonly wanted: number;
     readonly names: readonly string[];
@@ -81,7 +81,7 @@ export interface ProcView {
   };
 }
 
-/** A look serves for so long: `ps` reads many files, and they should be of one moment. */
+/** A view is used this long: `ps` reads many files, and they should be of one moment. */
 const FRESH_MS = 200;
 /** Inodes of files that are no file system's; their numbers are beyond those of the tree. */
 const FIRST_VIRTUAL = 2 ** 48;
@@ -93,7 +93,7 @@ export function isVirtual(inode: Inode): boolean {
   return inode.number >= FIRST_VIRTUAL;
 }
 
-/** A file whose content was made when it was looked at; who has it open reads that to its end. */
+/** A generated file; its contents stay fixed while it is open. */
 export class TextInode extends Inode {
   readonly bytes: Uint8Array;
 
@@ -105,7 +105,7 @@ export class TextInode extends Inode {
   }
 }
 
-/** What there is about one process: made when somebody looks into it, as hardly anybody does. */
+/** The directory of one process, generated on first use. */
 class ProcessDirectory extends Inode {
   #process: ProcProcess;
   #isFilled = false;
@@ -116,7 +116,7 @@ class ProcessDirectory extends Inode {
     this.#process = process;
   }
 
-  /** As it is at a later look. */
+  /** Applies a newer view. */
   update(process: ProcProcess, at: number): void {
     this.#process = process;
     this.#isFilled = false;
@@ -165,15 +165,15 @@ class ProcRoot extends Inode {
 }
 
 /**
- * The tree below /proc. It is made anew from one look at the whole DRVM when somebody uses it and the last look is old;
+ * The tree below /proc. It is rebuilt from a view of the whole DRVM when it is used and the last view is old;
  * names that stay keep their places in listings.
  */
 export class ProcFs {
   readonly root: Inode = new ProcRoot(FIRST_VIRTUAL, FILE_DIRECTORY, 0o555, 0, '', 0);
-  /** Asked for a view, which comes by `show`; home sets it. */
+  /** Requests a view, which arrives through `show`. Set by the primary. */
   whenAsked: () => void = () => {};
   #shownAt = Number.NEGATIVE_INFINITY;
-  /** Who has begun to read the latest look, and who waits for the next. */
+  /** The processes that have begun to read the latest view, and those that wait for the next. */
   #readers = new Set<Endpoint>();
   #awaiting = new Set<Endpoint>();
   #isAsked = false;
@@ -182,14 +182,14 @@ export class ProcFs {
     this.root.links = 1;
   }
 
-  /** What was open at another home: a file with what it read there (base64), or (null) the directory. */
+  /** What was open at the former primary: a file with what it read there (base64), or (null) the directory. */
   reopened(text: string | null): Inode {
     return text === null
       ? this.root
       : new TextInode(FIRST_VIRTUAL, Buffer.from(text, 'base64').toString(), 0);
   }
 
-  /** Whoever has begun to read one look goes on with it; all others get what is so when they come. */
+  /** A process that has begun to read a view keeps it; all others get a fresh one. */
   isFreshFor(reader: Endpoint): boolean {
     return this.#readers.has(reader) && this.now() < this.#shownAt + FRESH_MS;
   }
@@ -202,7 +202,7 @@ export class ProcFs {
     this.whenAsked();
   }
 
-  /** Nobody has read or awaits anything, as at a home that has just begun. */
+  /** Forgets all readers and waiters, as on a new primary. */
   forget(): void {
     this.#shownAt = Number.NEGATIVE_INFINITY;
     this.#isAsked = false;
@@ -224,7 +224,7 @@ export class ProcFs {
       uptime: `${(uptimeMs / 1000).toFixed(2)}\n`,
       meminfo: memoryLines(nodes),
       mounts: 'drvs / drvs rw 0 0\nproc /proc proc ro 0 0\nramfs /run ramfs rw 0 0\n',
-      statvfs: `/ ${disk.limitBytes} ${disk.usedBytes} ${INODE_MAX} ${disk.files}\n/run ${RAM_MAX_BYTES} ${disk.ramBytes} ${INODE_MAX} ${disk.files}\n`,
+      statvfs: `/ ${disk.limitBytes} ${disk.usedBytes} ${MAX_INODES} ${disk.files}\n/run ${MAX_RAM_BYTES} ${disk.ramBytes} ${MAX_INODES} ${disk.files}\n`,
       rdisk: replicaLines(replicas),
       services: services.map(serviceLine).join(''),
       fleets: fleets.map(instanceLine).join(''),

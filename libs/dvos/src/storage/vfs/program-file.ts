@@ -11,11 +11,11 @@ import { nameOf, placeOf, scriptLine } from './script.js';
 import { AWAITS_PROC, type VfsState } from './state.js';
 
 /** A program larger than this is refused: it would not fit a frame once instrumented. */
-export const PROGRAM_BYTES_MOST = 32 * 1024 * 1024;
-/** For somebody, at least. */
+export const MAX_PROGRAM_BYTES = 32 * 1024 * 1024;
+/** Any of the execute bits. */
 const EXECUTABLE = 0o111;
 /** A script may be the interpreter of another, so often. */
-export const SCRIPTS_MOST = 4;
+export const MAX_SCRIPT_DEPTH = 4;
 
 /** A file as a program. Its hash is kept with it until its content changes, so that starting it again reads nothing. */
 export interface ProgramFile {
@@ -33,10 +33,10 @@ export const argumentsFor = ({ interpreted }: ProgramFile, args: readonly string
 
 /** @throws DrvsError PayloadTooLarge; StorageDamaged when the host cannot read it. */
 export function programIn(vfs: VfsState, inode: Inode, path: string): ProgramFile {
-  if (inode.size > PROGRAM_BYTES_MOST) {
+  if (inode.size > MAX_PROGRAM_BYTES) {
     throw new DrvsError(
       'PayloadTooLarge',
-      `${path} has ${inode.size} bytes; the limit for a program is ${PROGRAM_BYTES_MOST}`,
+      `${path} has ${inode.size} bytes; the limit for a program is ${MAX_PROGRAM_BYTES}`,
     );
   }
   const readAll = () => {
@@ -85,7 +85,7 @@ export function programFor(
   const name = Buffer.from(path).toString();
   const line = scriptLine(vfs, inode);
   if (line === null) return programIn(vfs, inode, name);
-  if (depth === SCRIPTS_MOST) return ELOOP;
+  if (depth === MAX_SCRIPT_DEPTH) return ELOOP;
   const place = placeOf(process, line[0]);
   if (place === null) return ENOENT;
   const interpreter = programFor(vfs, endpoint, place.fd, Buffer.from(place.rest), depth + 1);

@@ -24,7 +24,7 @@ import { isOwner, mayAccess } from './access.js';
 import type { ProcessFiles } from './filedes.js';
 import type { Inode } from './inode.js';
 import { FOLLOW } from './path.js';
-import { tellStream } from './socket-calls.js';
+import { replyWithStream } from './socket-calls.js';
 import { SocketInode } from './socket-table.js';
 import type { VfsCall, VfsState } from './state.js';
 import { visibleKind } from './terminal-files.js';
@@ -72,8 +72,8 @@ const CHANGING = { ofDirectory: RIGHT.PATH_FILESTAT_SET_TIMES, ofFile: RIGHT.FD_
 export const owner: VfsCall = (vfs, process, request, data) => {
   const inode = fileOf(vfs, process, request, data, LOOKING);
   if (typeof inode === 'number') return inode;
-  vfs.answer.words[USER] = inode.uid;
-  vfs.answer.words[GROUP] = inode.gid;
+  vfs.reply.words[USER] = inode.uid;
+  vfs.reply.words[GROUP] = inode.gid;
   return inode.mode;
 };
 
@@ -112,11 +112,11 @@ export const umask: VfsCall = (_vfs, process, { words }) => {
 export const fdstat: VfsCall = (vfs, process, { words }) => {
   const descriptor = process.find(words[FD]!, 0);
   if (typeof descriptor === 'number') return descriptor;
-  const answer = vfs.answer.words;
-  answer[FDSTAT_KIND] = visibleKind(descriptor.filp.inode);
-  answer[FDSTAT_FLAGS] = descriptor.filp.flags;
-  answer[FDSTAT_RIGHTS] = descriptor.rights;
-  answer[FDSTAT_INHERITING] = descriptor.inheriting;
+  const reply = vfs.reply.words;
+  reply[FDSTAT_KIND] = visibleKind(descriptor.filp.inode);
+  reply[FDSTAT_FLAGS] = descriptor.filp.flags;
+  reply[FDSTAT_RIGHTS] = descriptor.rights;
+  reply[FDSTAT_INHERITING] = descriptor.inheriting;
   return OK;
 };
 
@@ -127,7 +127,7 @@ export const setFlags: VfsCall = (vfs, process, { words }) => {
   descriptor.filp.flags = words[FD_FLAGS]!;
   const { inode } = descriptor.filp;
   const end = inode instanceof SocketInode ? inode.socket.end : descriptor.filp.end;
-  return end === null ? OK : tellStream(vfs, descriptor, end);
+  return end === null ? OK : replyWithStream(vfs, descriptor, end);
 };
 
 export const setRights: VfsCall = (_vfs, process, { words }) => {

@@ -1,13 +1,13 @@
 /**
  * ramfs, at /run: files that never reach a disk. They are inodes of the same tree below a root of their own, whose records are
- * not journalled and whose bytes are in the inodes. They go along when home moves, and are gone when the DRVM starts anew.
+ * not journalled and whose bytes are in the inodes. They survive a switchover, and are gone when the DRVM starts anew.
  */
 import { z } from 'zod';
 import { BLOCK_BYTES } from '../../abi/file-limits.js';
 import { OK } from '../../abi/statuses.js';
 import type { Inode } from './inode.js';
 import type { InodeTree } from './inode-tree.js';
-import { decodeRecord, encodeRecord, RECORD_MAX_BYTES } from './metadata-record.js';
+import { decodeRecord, encodeRecord, MAX_RECORD_BYTES } from './metadata-record.js';
 import type { ContentStore } from './store.js';
 
 /** The bytes of one file, in blocks; a hole has none. */
@@ -55,7 +55,7 @@ export const RamHandover = z.object({
 type RamHandover = z.infer<typeof RamHandover>;
 
 export function packRam(tree: InodeTree): RamHandover {
-  const bytes = Buffer.alloc(RECORD_MAX_BYTES);
+  const bytes = Buffer.alloc(MAX_RECORD_BYTES);
   const blocksOf = ({ number, ram }: Inode): RamHandover['blocks'] =>
     Array.from(ram?.blocks ?? [], ([start, block]) => [number, start, Buffer.from(block).toString('base64')]);
   return {

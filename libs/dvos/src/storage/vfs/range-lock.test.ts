@@ -64,7 +64,7 @@ describe('locks of parts of a file', () => {
     expect(lock(ONE, EXCLUSIVE, -1, 4)).toBe(EINVAL);
   });
 
-  it('are waited for, are there at the next home, and go with the open file', () => {
+  it('are waited for, survive a switchover, and go with the open file', () => {
     lock(ONE, EXCLUSIVE, 8, 8);
     expect(lock(TWO, SHARED, 0, 9)).toBeUndefined();
     system.vfs.control.putBackWaiting();

@@ -27,8 +27,8 @@ export const OF_PROCESS = 16;
 /** In addition to the kind: only asks whether the lock could be had. */
 export const TEST = 32;
 
-/** Parts that a holder may have locked: each request looks at all of them. */
-const RANGES_MOST = 1_024;
+/** Parts that a holder may have locked: each request scans all of them. */
+const MAX_RANGES = 1_024;
 /** The end of all that a file may ever hold. */
 const EVER = Number.MAX_SAFE_INTEGER;
 
@@ -56,7 +56,7 @@ export const lockRange: VfsCall = (vfs, process, request, data) => {
   if (operation & TEST) return OK;
   const ranges = without(holder.ranges, from, to);
   if (kind !== UNLOCK) ranges.push({ from, to, kind });
-  if (ranges.length > RANGES_MOST) return ENOLCK;
+  if (ranges.length > MAX_RANGES) return ENOLCK;
   setRanges(vfs, inode, holder, ranges);
   return OK;
 };

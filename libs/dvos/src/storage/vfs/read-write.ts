@@ -1,6 +1,6 @@
 /** read, write, pread, pwrite, getdents (MINIX's read.c and write.c). */
 import type { Message } from '@drvs/drvmm-core';
-import { BLOCK_BYTES, FILE_MAX_BYTES } from '../../abi/file-limits.js';
+import { BLOCK_BYTES, MAX_FILE_BYTES } from '../../abi/file-limits.js';
 import {
   EFBIG,
   EINVAL,
@@ -55,7 +55,7 @@ export const read: VfsCall = (vfs, process, request, data) => {
   if (filp.inode instanceof SocketInode) return readSocket(vfs, descriptor, length, request);
   if (filp.inode.kind === FILE_CHARACTER_DEVICE) {
     if (isAttached(filp.inode.device)) {
-      vfs.answer.words[READ_IS_ALL] = 1;
+      vfs.reply.words[READ_IS_ALL] = 1;
       const bytes = vfs.attached.read(filp, length, request, data);
       if (typeof bytes === 'number') return bytes;
       vfs.ride = bytes;
@@ -96,7 +96,7 @@ function readFile(
   data: Uint8Array,
 ): number {
   const { inode } = filp;
-  if (!(inode instanceof TextInode)) vfs.answer.words[MEDIUM] = MEDIUM_DISK;
+  if (!(inode instanceof TextInode)) vfs.reply.words[MEDIUM] = MEDIUM_DISK;
   if (inode instanceof ImportedInode) return readImported(vfs, inode, position, length, request, data);
   return isDisk(filp) ? readDisk(vfs, filp, position, length, request) : readAt(vfs, inode, position, length);
 }
@@ -161,8 +161,8 @@ export function isPosition(value: number): boolean {
 
 function synced(vfs: VfsState, process: ProcessFiles, filp: Filp, count: number): number {
   if (!(filp.flags & (FD_DSYNC | FD_SYNC)) || count === 0 || filp.inode.ram) {
-    vfs.answer.words[WRITE_IS_BUFFERED] = 1;
-    vfs.answer.words[MEDIUM] = MEDIUM_DISK;
+    vfs.reply.words[WRITE_IS_BUFFERED] = 1;
+    vfs.reply.words[MEDIUM] = MEDIUM_DISK;
     return count;
   }
   return vfs.replySynced(process, filp.inode, count, !(filp.flags & FD_SYNC));
@@ -200,7 +200,7 @@ export function writeAt(
   if (inode.entries) return EISDIR;
   let data = bytes;
   if (data.length === 0) return 0;
-  if (position + data.length > FILE_MAX_BYTES) return EFBIG;
+  if (position + data.length > MAX_FILE_BYTES) return EFBIG;
   const { size } = inode;
   if (position + data.length > size) {
     const room = vfs.roomFor(inode) + blocksOf(size);

@@ -23,8 +23,8 @@ const BY_DESCRIPTOR: ReadonlySet<number> = new Set([VFS_PREAD, VFS_FSTAT, VFS_GE
 export const READS: ReadonlySet<number> = new Set([...BY_PATH, ...BY_DESCRIPTOR]);
 
 /**
- * Answers one of `READS`, as any copy of VFS can whose files are those of home. The answer is in `message`.
- * @returns what rides with it, valid until the next call; null: home is to be asked
+ * Serves one of `READS`, as any copy of VFS can whose files are those of the primary. The reply is in `message`.
+ * @returns its data, valid until the next call; null: the primary must be asked
  */
 export function answerRead(vfs: VfsState, message: Message, data: Uint8Array): Uint8Array | null {
   const { type, words } = message;
@@ -32,16 +32,16 @@ export function answerRead(vfs: VfsState, message: Message, data: Uint8Array): U
   if (process === undefined) return null;
   if (BY_DESCRIPTOR.has(type)) {
     const descriptor = process.find(words[FD]!, 0);
-    // Of /proc, of disks and folders of hosts, home knows more than its copies.
+    // Only the primary knows /proc, and the disks and folders of hosts.
     if (typeof descriptor === 'number' || isVirtual(descriptor.filp.inode) || isDisk(descriptor.filp))
       return null;
   }
-  vfs.answer.clear();
+  vfs.reply.clear();
   vfs.ride = undefined;
   const result = table[type]!(vfs, process, message, data);
   if (result === SUSPENDED || result === AWAITS_NAMES || result === EIO) return null;
   if (BY_PATH.has(type) && vfs.foundVirtual) return null;
-  message.copyFrom(vfs.answer);
+  message.copyFrom(vfs.reply);
   message.type = result;
   return vfs.ride ?? NO_BYTES;
 }

@@ -7,7 +7,7 @@ import type { Inode } from './inode.js';
 import type { VfsState } from './state.js';
 
 /** Linux's bound for the first line. */
-const LINE_BYTES_MOST = 256;
+const MAX_LINE_BYTES = 256;
 const MARK = 0x2123; // "#!", little-endian
 const decoder = new TextDecoder();
 
@@ -17,7 +17,7 @@ export function scriptLine(vfs: VfsState, inode: Inode): readonly [string, ...st
   const mark = new Uint8Array(2);
   if (vfs.storeOf(inode).read(inode.content, 0, mark) !== OK || (mark[0]! | (mark[1]! << 8)) !== MARK)
     return null;
-  const bytes = new Uint8Array(Math.min(LINE_BYTES_MOST, inode.size));
+  const bytes = new Uint8Array(Math.min(MAX_LINE_BYTES, inode.size));
   if (vfs.storeOf(inode).read(inode.content, 0, bytes) !== OK) return null;
   const [line = ''] = decoder.decode(bytes).slice(2).split('\n', 1);
   const [, interpreter, argument] = /^\s*(\S+)\s*(.*?)\s*$/.exec(line) ?? [];

@@ -1,12 +1,13 @@
 import { dirname, join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { Deadline } from '@drvs/drvmm-core/async';
 import type { HostFiles } from './host-files.js';
 import { PAGE_BYTES } from './page-cache.js';
-import { PageSums } from './page-sums.js';
+import { PageChecksums } from './page-sums.js';
 
 /** Checksums are stored this long after a file's first append or its last overwrite; at once for appends that were synced. */
-const SEAL_AFTER_MS = 5_000;
-/** A seal is written whole, so that of a large file is renewed less often: a second later for each GiB. */
+const STORE_AFTER_MS = 5_000;
+/** A checksum file is written whole, so that of a large file is rewritten less often: a second later for each GiB. */
 const BYTES_PER_MS = 2 ** 20;
 /** Files that share the syncs of their folders. */
 const BATCH_FILES = 64;
@@ -15,14 +16,14 @@ const PART_PAGES = 16;
 const PAUSE_MS = 5;
 /** The agent kills a container that takes five seconds to stop. */
 const CLOSE_WITHIN_MS = 1_500;
-/** Sealed files whose sums are in memory. */
+/** Files with stored checksums that are also kept in memory. */
 const MAX_LOADED = 256;
 
-/** A file whose seal does not cover all of it. */
-interface Unsealed {
-  readonly sums: PageSums;
-  /** Bytes that its seal covers, or the one that is being made. */
-  sealedBytes: number;
+/** A file whose stored checksums do not cover all of it. */
+interface PendingFile {
+  readonly sums: PageChecksums;
+  /** Bytes that its checksum file covers, or will once it is written. */
+  storedBytes: number;
   since: number;
   overwrites: number;
   isSynced: boolean;
@@ -30,15 +31,15 @@ interface Unsealed {
 
 /**
  * Checksums of file data. Each page gets one in memory when it is written, and every read from the disk is verified.
- * A file's seal, `vfs/sums/number`, stores those of a prefix that is durable. An append leaves it valid; before an
+ * The checksum file, `vfs/sums/number`, stores those of a prefix that is durable. An append leaves it valid; before an
  * overwrite it is removed, durably. So a sum that differs is always damage, never a write that a crash has cut in two.
- * A seal that is not whole was being written when power failed, and counts as none.
+ * An incomplete checksum file was being written when power failed, and counts as none.
  */
 export class Seals {
-  readonly #sealed = new Set<number>();
-  readonly #loaded = new Map<number, PageSums>();
-  readonly #unsealed = new Map<number, Unsealed>();
-  #isSealing = false;
+  readonly #stored = new Set<number>();
+  readonly #loaded = new Map<number, PageChecksums>();
+  readonly #pending = new Map<number, PendingFile>();
+  #isStoring = false;
   #isClosed = false;
 
   constructor(
@@ -51,26 +52,26 @@ export class Seals {
 
   /** Forgets those of files that are gone. */
   load(contents: ReadonlyMap<number, number>): void {
-    for (const name of this.host.list(this.folder)) this.#sealed.add(Number.parseInt(name, 16));
+    for (const name of this.host.list(this.folder)) this.#stored.add(Number.parseInt(name, 16));
     // Their numbers may be given again.
-    this.#break([...this.#sealed].filter((content) => !contents.has(content)));
-    for (const [content, size] of contents) if (size > 0 && !this.#sealed.has(content)) this.of(content);
+    this.#invalidate([...this.#stored].filter((content) => !contents.has(content)));
+    for (const [content, size] of contents) if (size > 0 && !this.#stored.has(content)) this.of(content);
   }
 
   /** The files that have data. */
   contents(): number[] {
-    return [...new Set([...this.#sealed, ...this.#unsealed.keys()])];
+    return [...new Set([...this.#stored, ...this.#pending.keys()])];
   }
 
   /** @throws the host's error */
-  of(content: number): PageSums {
-    const known = this.#unsealed.get(content)?.sums ?? this.#loaded.get(content);
+  of(content: number): PageChecksums {
+    const known = this.#pending.get(content)?.sums ?? this.#loaded.get(content);
     if (known !== undefined) return known;
     const size = Math.max(0, this.host.sizeOf(this.pathOf(content)));
-    const stored = this.#sealed.has(content) ? PageSums.decode(this.#readSeal(content), size) : null;
-    if (stored === null) this.#break([content]);
-    const sums = stored ?? new PageSums(size);
-    if (sums.covered < sums.size) return this.#unseal(content, sums).sums;
+    const stored = this.#stored.has(content) ? PageChecksums.decode(this.#readFile(content), size) : null;
+    if (stored === null) this.#invalidate([content]);
+    const sums = stored ?? new PageChecksums(size);
+    if (sums.covered < sums.size) return this.#markPending(content, sums).sums;
     if (this.#loaded.size >= MAX_LOADED) this.#loaded.delete(this.#loaded.keys().next().value!);
     this.#loaded.set(content, sums);
     return sums;
@@ -80,13 +81,13 @@ export class Seals {
   willChange(changes: readonly (readonly [content: number, from: number])[]): void {
     const overwritten: number[] = [];
     for (const [content, from] of changes) {
-      const file = this.#unseal(content, this.of(content));
+      const file = this.#markPending(content, this.of(content));
       if (from >= file.sums.size) continue;
       file.overwrites++;
       file.since = performance.now();
-      if (from < file.sealedBytes) overwritten.push(content);
+      if (from < file.storedBytes) overwritten.push(content);
     }
-    this.#break(overwritten);
+    this.#invalidate(overwritten);
   }
 
   /** The file is about to be cut. @param lastPage what its new last page holds, if that is known. @throws the host's error */
@@ -101,16 +102,15 @@ export class Seals {
   }
 
   synced(content: number): void {
-    const file = this.#unsealed.get(content);
+    const file = this.#pending.get(content);
     if (file !== undefined) file.isSynced = true;
   }
 
-  /** The file is gone. */
   remove(content: number): void {
-    if (this.#sealed.has(content)) this.host.remove(this.#path(content));
-    this.#sealed.delete(content);
+    if (this.#stored.has(content)) this.host.remove(this.#path(content));
+    this.#stored.delete(content);
     this.#loaded.delete(content);
-    this.#unsealed.delete(content);
+    this.#pending.delete(content);
   }
 
   close(): void {
@@ -127,25 +127,26 @@ export class Seals {
   }
 
   /** Stores the checksums that are due. `isWritable`: no write has failed, so the host has what they say. */
-  async sealResting(isWritable: () => boolean, restMs = SEAL_AFTER_MS): Promise<void> {
-    if (this.#isSealing) return;
-    this.#isSealing = true;
+  async storeChecksums(isWritable: () => boolean, idleMs = STORE_AFTER_MS): Promise<void> {
+    if (this.#isStoring) return;
+    this.#isStoring = true;
     const now = performance.now();
-    const due = [...this.#unsealed].filter(([, { since, isSynced, overwrites, sums }]) => {
-      const waitMs = isSynced && overwrites === 0 ? Math.min(restMs, sums.size / BYTES_PER_MS) : restMs;
+    const due = [...this.#pending].filter(([, { since, isSynced, overwrites, sums }]) => {
+      const waitMs = isSynced && overwrites === 0 ? Math.min(idleMs, sums.size / BYTES_PER_MS) : idleMs;
       return now - since >= waitMs;
     });
     try {
       while (due.length > 0)
-        await this.#seal(due.splice(0, BATCH_FILES), () => !this.#isClosed && isWritable());
+        await this.#store(due.splice(0, BATCH_FILES), () => !this.#isClosed && isWritable());
     } catch {
-      // What is written next tells of the disk's trouble. The checksums stay in memory, and are tried again.
+      // The next write reports the disk's failure. The checksums stay in memory, and are retried.
     }
-    this.#isSealing = false;
+    this.#isStoring = false;
   }
 
-  async #seal(files: readonly [number, Unsealed][], mayGoOn: () => boolean): Promise<void> {
-    const isPresent = (content: number, file: Unsealed) => mayGoOn() && this.#unsealed.get(content) === file;
+  async #store(files: readonly [number, PendingFile][], mayGoOn: () => boolean): Promise<void> {
+    const isPresent = (content: number, file: PendingFile) =>
+      mayGoOn() && this.#pending.get(content) === file;
     for (const [content, file] of files)
       await this.#fillGap(content, file.sums, () => isPresent(content, file));
     if (!mayGoOn()) return;
@@ -154,7 +155,7 @@ export class Seals {
         since: performance.now(),
         isSynced: false,
         overwrites: 0,
-        sealedBytes: file.sums.covered,
+        storedBytes: file.sums.covered,
       });
       return { content, file, bytes: file.sums.encode() };
     });
@@ -163,12 +164,12 @@ export class Seals {
       await this.host.syncLater(path);
     for (const { content, file, bytes } of taken) {
       if (!isPresent(content, file) || file.overwrites > 0) continue;
-      this.#writeSeal(content, bytes);
-      if (file.sealedBytes === file.sums.size) this.#unsealed.delete(content);
+      this.#writeFile(content, bytes);
+      if (file.storedBytes === file.sums.size) this.#pending.delete(content);
     }
   }
 
-  async #fillGap(content: number, sums: PageSums, mayGoOn: () => boolean): Promise<void> {
+  async #fillGap(content: number, sums: PageChecksums, mayGoOn: () => boolean): Promise<void> {
     for (let count = 1; sums.covered < sums.size && mayGoOn(); count++) {
       if (this.verified(content, Math.floor(sums.covered / PAGE_BYTES)) === null) return;
       if (count % PART_PAGES === 0) await sleep(PAUSE_MS);
@@ -176,11 +177,11 @@ export class Seals {
   }
 
   /** Before a clean stop: stores as many checksums as there is time for. @throws the host's error */
-  sealAll(): void {
-    const deadline = performance.now() + CLOSE_WITHIN_MS;
+  storeAll(): void {
+    const deadline = new Deadline(CLOSE_WITHIN_MS);
     const synced = new Set<string>();
-    for (const [content, { sums }] of this.#unsealed) {
-      if (performance.now() > deadline) return;
+    for (const [content, { sums }] of this.#pending) {
+      if (deadline.hasPassed) return;
       const [path, ...folders] = this.#toSync(content);
       if (sums.covered === 0 || this.host.sizeOf(path) < 0) continue;
       withFile(this.host, path, false, (file) => this.host.sync(file));
@@ -188,44 +189,44 @@ export class Seals {
         if (!synced.has(folder)) this.host.syncFolder(folder);
         synced.add(folder);
       }
-      this.#writeSeal(content, sums.encode());
+      this.#writeFile(content, sums.encode());
     }
   }
 
   #toSync(content: number): [file: string, ...folders: string[]] {
     const path = this.pathOf(content);
-    return this.#sealed.has(content) ? [path] : [path, dirname(path), dirname(dirname(path))];
+    return this.#stored.has(content) ? [path] : [path, dirname(path), dirname(dirname(path))];
   }
 
-  #unseal(content: number, sums: PageSums): Unsealed {
-    let file = this.#unsealed.get(content);
+  #markPending(content: number, sums: PageChecksums): PendingFile {
+    let file = this.#pending.get(content);
     if (file !== undefined) return file;
-    file = { sums, sealedBytes: sums.covered, since: performance.now(), overwrites: 0, isSynced: false };
+    file = { sums, storedBytes: sums.covered, since: performance.now(), overwrites: 0, isSynced: false };
     this.#loaded.delete(content);
-    this.#unsealed.set(content, file);
+    this.#pending.set(content, file);
     return file;
   }
 
-  #break(contents: readonly number[]): void {
-    const sealed = contents.filter((content) => this.#sealed.has(content));
-    if (sealed.length === 0) return;
-    for (const content of sealed) this.host.remove(this.#path(content));
+  #invalidate(contents: readonly number[]): void {
+    const stale = contents.filter((content) => this.#stored.has(content));
+    if (stale.length === 0) return;
+    for (const content of stale) this.host.remove(this.#path(content));
     this.host.syncFolder(this.folder);
-    for (const content of sealed) this.#sealed.delete(content);
+    for (const content of stale) this.#stored.delete(content);
   }
 
-  #readSeal(content: number): Buffer {
+  #readFile(content: number): Buffer {
     const path = this.#path(content);
     const bytes = Buffer.alloc(Math.max(0, this.host.sizeOf(path)));
     if (bytes.length > 0) readInto(this.host, path, bytes, 0);
     return bytes;
   }
 
-  /** In place: a seal only grows. */
-  #writeSeal(content: number, bytes: Buffer): void {
+  /** In place: a checksum file only grows. */
+  #writeFile(content: number, bytes: Buffer): void {
     const path = this.#path(content);
     withFile(this.host, path, this.host.sizeOf(path) < 0, (file) => {
-      this.#sealed.add(content);
+      this.#stored.add(content);
       for (let done = 0; done < bytes.length; ) done += this.host.write(file, [bytes.subarray(done)], done);
     });
   }

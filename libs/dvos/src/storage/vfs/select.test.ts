@@ -1,14 +1,14 @@
 import type { Endpoint } from '@drvs/drvmm-core';
 import { beforeEach, expect, it } from '@jest/globals';
-import { PIPE_MAX_BYTES } from '../../abi/file-limits.js';
+import { MAX_PIPE_BYTES } from '../../abi/file-limits.js';
 import {
   PIPE_READER,
   PIPE_WRITER,
-  POLL_ANSWER_BYTES,
   POLL_HUNG_UP,
   POLL_NOTHING_YET,
   POLL_READ,
   POLL_READY,
+  POLL_RESULT_BYTES,
   POLL_WRITE,
   SELECT_WAITS,
   VFS_PIPE,
@@ -39,7 +39,7 @@ function watch(kind = POLL_READ): void {
 }
 
 const states = () =>
-  pipes.map((_, at) => system.answers.get(POLLER)?.data.readInt32LE(at * POLL_ANSWER_BYTES + 4));
+  pipes.map((_, at) => system.answers.get(POLLER)?.data.readInt32LE(at * POLL_RESULT_BYTES + 4));
 
 it('a select goes on waiting when a reader has taken what came', () => {
   watch();
@@ -51,14 +51,14 @@ it('a select goes on waiting when a reader has taken what came', () => {
   expect(system.vfs.state.waiting.pollers.size).toBe(0);
 });
 
-it('it hears of room to write', () => {
-  for (const { writer } of pipes) system.write(WRITER, writer, new Uint8Array(PIPE_MAX_BYTES));
+it('it is woken by room to write', () => {
+  for (const { writer } of pipes) system.write(WRITER, writer, new Uint8Array(MAX_PIPE_BYTES));
   watch(POLL_WRITE);
   system.read(READER, pipes[0].reader);
   expect(states()).toEqual([POLL_READY, POLL_NOTHING_YET]);
 });
 
-it('it hears of the end of the last writer', () => {
+it('it is woken by the end of the last writer', () => {
   system.close(POLLER, pipes[0].writer);
   watch();
   for (const child of [WRITER, READER]) system.vfs.onGone(child);
@@ -68,7 +68,7 @@ it('it hears of the end of the last writer', () => {
 it.each([
   ['is cancelled', () => system.vfs.onCancelled(POLLER)],
   ['is overtaken by the next call', () => system.read(POLLER, pipes[0].reader)],
-])('one that %s is never answered', (_how, giveUp) => {
+])('one that %s never gets a reply', (_how, giveUp) => {
   watch();
   giveUp();
   system.write(WRITER, pipes[1].writer, 'late');

@@ -7,11 +7,11 @@ import { BLOCK_BYTES, PIPE_BUF_BYTES } from '../../abi/file-limits.js';
 import { EINVAL, OK } from '../../abi/statuses.js';
 import {
   FILE_CHARACTER_DEVICE,
-  POLL_ANSWER_BYTES,
   POLL_HUNG_UP,
   POLL_NOTHING_YET,
   POLL_READ,
   POLL_READY,
+  POLL_RESULT_BYTES,
   POLL_WRITE,
   RIGHT,
   SELECT_WAITS,
@@ -27,16 +27,16 @@ import { inputOf, isLine, terminalOf } from './terminal-files.js';
 
 export const select: VfsCall = (vfs, process, request, data) => {
   const count = data.length / 8;
-  if (!Number.isInteger(count) || count * POLL_ANSWER_BYTES > vfs.buffer.length) return EINVAL;
+  if (!Number.isInteger(count) || count * POLL_RESULT_BYTES > vfs.buffer.length) return EINVAL;
   const asked = new DataView(data.buffer, data.byteOffset, data.length);
-  const answers = new DataView(vfs.buffer.buffer);
+  const results = new DataView(vfs.buffer.buffer);
   const { pollers } = vfs.waiting;
   const isRevived = pollers.has(request.source);
   const awaited = new Set<Awaited>();
   let waits = request.words[SELECT_WAITS] === 1 && count > 0;
   for (let i = 0; i < count; i++) {
     const kind = asked.getInt32(i * 8 + 4, true);
-    const at = i * POLL_ANSWER_BYTES;
+    const at = i * POLL_RESULT_BYTES;
     const descriptor = process.find(asked.getInt32(i * 8, true), RIGHT.POLL_FD_READWRITE);
     let status = OK;
     let bytes = 0;
@@ -74,14 +74,14 @@ export const select: VfsCall = (vfs, process, request, data) => {
     else bytes = Math.max(0, descriptor.filp.inode.size - descriptor.filp.position);
     if (bytes === SUSPENDED) [bytes, state] = [0, POLL_NOTHING_YET];
     waits &&= state === POLL_NOTHING_YET;
-    answers.setInt32(at, status, true);
-    answers.setInt32(at + 4, state, true);
-    answers.setFloat64(at + 8, bytes, true);
+    results.setInt32(at, status, true);
+    results.setInt32(at + 4, state, true);
+    results.setFloat64(at + 8, bytes, true);
   }
   if (waits) {
     if (!isRevived) pollers.add(awaited, request, data);
     return SUSPENDED;
   }
-  vfs.ride = vfs.buffer.subarray(0, count * POLL_ANSWER_BYTES);
+  vfs.ride = vfs.buffer.subarray(0, count * POLL_RESULT_BYTES);
   return OK;
 };

@@ -3,7 +3,7 @@
  * back what only it has. They share their data with the files (overlays.ts). Renaming one to `/` makes all files what they were then.
  */
 
-import { INODE_COST_BYTES, INODE_MAX, MAX_HARD_LINKS } from '../../abi/file-limits.js';
+import { INODE_COST_BYTES, MAX_HARD_LINKS, MAX_INODES } from '../../abi/file-limits.js';
 import { EEXIST, EINVAL, ENOSPC, OK } from '../../abi/statuses.js';
 import { FILE_DIRECTORY, FILE_REGULAR, FILE_SYMLINK } from '../../abi/vfs-calls.js';
 import type { Entry, Inode } from './inode.js';
@@ -111,7 +111,7 @@ function copy(vfs: VfsState, source: Inode, name: string): number {
   const inodes = [...new Set(found.map(({ inode }) => inode))];
   const bytes = inodes.reduce((sum, { size }) => sum + blocksOf(size), found.length * INODE_COST_BYTES);
   if (tree.hardLinks + found.length - inodes.length > MAX_HARD_LINKS) return ENOSPC;
-  if (tree.count + found.length >= INODE_MAX || tree.usedBytes + bytes > vfs.limitBytes) return ENOSPC;
+  if (tree.count + found.length >= MAX_INODES || tree.usedBytes + bytes > vfs.limitBytes) return ENOSPC;
   if (store.map.layouts.size > 0 && !store.map.hasRoomFor([...tree.inodes(), ...inodes])) return ENOSPC;
   const top = make(vfs, source, snapshots, UNFINISHED + name);
   const copies = new Map<Inode, Inode>([[source, top]]);

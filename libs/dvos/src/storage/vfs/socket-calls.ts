@@ -1,6 +1,6 @@
 /** socket, bind, listen, connect, accept, their names, datagrams (BSD's calls, as MINIX's sdev.c has them). */
 import { type Message, SUSPENDED } from '@drvs/drvmm-core';
-import { BACKLOG_MAX, BLOCK_BYTES, DATAGRAM_MAX_BYTES, SOCKETS_MAX } from '../../abi/file-limits.js';
+import { BLOCK_BYTES, MAX_BACKLOG, MAX_DATAGRAM_BYTES, MAX_SOCKETS } from '../../abi/file-limits.js';
 import {
   EAFNOSUPPORT,
   EAGAIN,
@@ -21,8 +21,8 @@ import {
 import * as calls from '../../abi/vfs-calls.js';
 import { isLoopback, LOOPBACK, nodeOfAddress } from '../../sockets/addresses.js';
 import { NOWHERE } from '../../sockets/stream-end.js';
+import { BufferedEnd } from './buffered-connection.js';
 import { type Descriptor, Filp, type ProcessFiles } from './filedes.js';
-import { KeptEnd } from './kept-connection.js';
 import { refuse } from './replicated-callers.js';
 import { type OpenEnd, Socket, SocketInode } from './socket-table.js';
 import type { VfsCall, VfsState } from './state.js';
@@ -41,7 +41,7 @@ const socketOf = ({ filp }: Descriptor): Socket => (filp.inode as SocketInode).s
 /** @returns its number, EMFILE or ENFILE */
 function install(vfs: VfsState, process: ProcessFiles, made: Socket, flags: number): number {
   if (process.isFull) return EMFILE;
-  if (vfs.sockets.count >= SOCKETS_MAX) return ENFILE;
+  if (vfs.sockets.count >= MAX_SOCKETS) return ENFILE;
   vfs.sockets.count++;
   made.isOfReplicated = process.isReplicated;
   return vfs.install(process, {
@@ -79,7 +79,7 @@ export const listen: VfsCall = (vfs, process, request) => {
   if (listener.isConnected) return EISCONN;
   const status = listener.hasPort ? OK : vfs.sockets.bind(listener, 0, 0);
   if (status !== OK) return status;
-  listener.backlog = Math.min(Math.max(1, request.words[calls.BACKLOG]!), BACKLOG_MAX);
+  listener.backlog = Math.min(Math.max(1, request.words[calls.BACKLOG]!), MAX_BACKLOG);
   return OK;
 };
 
@@ -112,7 +112,7 @@ export const connect: VfsCall = (vfs, process, request, data) => {
   asking.remote = remote;
   if (!asking.isStream) return OK;
   if (listener !== undefined && (asking.isOfReplicated || listener.isOfReplicated)) {
-    const ends = KeptEnd.pair(vfs.pipeMemory);
+    const ends = BufferedEnd.pair(vfs.pipeMemory);
     if (ends === null) return ENFILE;
     asking.kept = ends[0];
     listener.keptCallers.push({ kept: ends[1], from: asking.local, to: remote.address });
@@ -126,7 +126,7 @@ export const connect: VfsCall = (vfs, process, request, data) => {
     listener.callers.push({ end, from: asking.local, to: remote.address });
     vfs.waiting.changed(listener);
   }
-  return tellStream(vfs, descriptor, end);
+  return replyWithStream(vfs, descriptor, end);
 };
 
 export const accept: VfsCall = (vfs, process, request, data) => {
@@ -148,17 +148,17 @@ export const accept: VfsCall = (vfs, process, request, data) => {
   const fd = install(vfs, process, made, flags);
   if (fd < 0) return fd;
   vfs.waiting.changed(listener);
-  tellName(vfs, caller.from);
+  replyWithAddress(vfs, caller.from);
   if ('kept' in caller) {
     made.kept = listener.keptCallers.shift()!.kept;
-    vfs.answer.words[calls.IS_KEPT] = 1;
+    vfs.reply.words[calls.IS_BUFFERED] = 1;
     return fd;
   }
   listener.callers.shift();
   const { connection, place: peer } = caller.end;
   const end: OpenEnd = { connection, side: 1, place: words[calls.NODE]!, peer, isDialled: false };
   vfs.sockets.connected(made, end, (flags & calls.FD_NONBLOCK) !== 0);
-  tellStream(vfs, process.find(fd, 0) as Descriptor, end);
+  replyWithStream(vfs, process.find(fd, 0) as Descriptor, end);
   return fd;
 };
 
@@ -166,26 +166,25 @@ export const nameOf: VfsCall = (vfs, process, request) => {
   const descriptor = find(process, request);
   if (typeof descriptor === 'number') return descriptor;
   const { local, remote } = socketOf(descriptor);
-  if (request.words[calls.OF_PEER] === 0) tellName(vfs, local);
+  if (request.words[calls.OF_PEER] === 0) replyWithAddress(vfs, local);
   else if (remote === null) return ENOTCONN;
-  else tellName(vfs, remote);
+  else replyWithAddress(vfs, remote);
   return OK;
 };
 
-function tellName({ answer }: VfsState, { address, port }: { address: number; port: number }): void {
-  answer.words[calls.ADDRESS] = address;
-  answer.words[calls.PORT] = port;
+function replyWithAddress({ reply }: VfsState, { address, port }: { address: number; port: number }): void {
+  reply.words[calls.ADDRESS] = address;
+  reply.words[calls.PORT] = port;
 }
 
 // ── streams: their bytes are with the containers
 
-/** Answers which connection the descriptor is. */
-export function tellStream({ answer }: VfsState, { rights }: Descriptor, end: OpenEnd): number {
+export function replyWithStream({ reply }: VfsState, { rights }: Descriptor, end: OpenEnd): number {
   if (end.isLost) return ECONNRESET;
-  answer.doubles[calls.STREAM_CONNECTION] = end.connection;
-  answer.words[calls.STREAM_SIDE] = end.side;
-  answer.words[calls.STREAM_PLACE] = end.place;
-  answer.words[calls.STREAM_RIGHTS] = rights;
+  reply.doubles[calls.STREAM_CONNECTION] = end.connection;
+  reply.words[calls.STREAM_SIDE] = end.side;
+  reply.words[calls.STREAM_PLACE] = end.place;
+  reply.words[calls.STREAM_RIGHTS] = rights;
   return calls.IS_STREAM;
 }
 
@@ -194,9 +193,9 @@ export const stream: VfsCall = (vfs, process, request) => {
   if (typeof descriptor === 'number') return descriptor;
   const { end, isStream, kept } = socketOf(descriptor);
   if (!isStream) return OK;
-  vfs.answer.words[calls.IS_KEPT] = Number(kept !== null);
+  vfs.reply.words[calls.IS_BUFFERED] = Number(kept !== null);
   if (kept !== null) return kept.shutDown(vfs.waiting, request.words[calls.SHUT]!);
-  return end === null ? ENOTCONN : tellStream(vfs, descriptor, end);
+  return end === null ? ENOTCONN : replyWithStream(vfs, descriptor, end);
 };
 
 // ── datagrams: VFS keeps them until they are read
@@ -219,10 +218,10 @@ function send(
   node: number,
 ): number {
   const from = socketOf(descriptor);
-  if (from.isStream) return from.end === null ? ENOTCONN : tellStream(vfs, descriptor, from.end);
+  if (from.isStream) return from.end === null ? ENOTCONN : replyWithStream(vfs, descriptor, from.end);
   const target = to ?? from.remote;
   if (target === null) return ENOTCONN;
-  if (data.length > DATAGRAM_MAX_BYTES) return EMSGSIZE;
+  if (data.length > MAX_DATAGRAM_BYTES) return EMSGSIZE;
   const { address, port } = target;
   const isInside = isLoopback(address) || vfs.sockets.nodes.has(nodeOfAddress(address) ?? NOWHERE);
   if (!isInside) return ENETUNREACH;
@@ -231,10 +230,10 @@ function send(
   const source = { address: vfs.sockets.sourceFor(from, address, node), port: from.local.port };
   const receiver = vfs.sockets.find(from.kind, address, port);
   const { remote } = receiver ?? {};
-  const isHeard = !remote || (remote.address === source.address && remote.port === source.port);
-  if (receiver !== undefined && isHeard)
+  const isAccepted = !remote || (remote.address === source.address && remote.port === source.port);
+  if (receiver !== undefined && isAccepted)
     vfs.sockets.deliver(receiver, { from: source, data: new Uint8Array(data) });
-  vfs.answer.words[calls.MEDIUM] = calls.MEDIUM_NETWORK;
+  vfs.reply.words[calls.MEDIUM] = calls.MEDIUM_NETWORK;
   return data.length;
 }
 
@@ -254,7 +253,7 @@ function receive(
 ): number {
   const to = socketOf(descriptor);
   if (to.kept !== null) return to.kept.read(vfs, descriptor.filp, length, request, isPeeking);
-  if (to.isStream) return to.end === null ? ENOTCONN : tellStream(vfs, descriptor, to.end);
+  if (to.isStream) return to.end === null ? ENOTCONN : replyWithStream(vfs, descriptor, to.end);
   const datagram = to.datagrams[0];
   if (datagram === undefined) {
     if (descriptor.filp.flags & calls.FD_NONBLOCK) return EAGAIN;
@@ -263,17 +262,17 @@ function receive(
   }
   if (!isPeeking) {
     vfs.sockets.read(to);
-    vfs.answer.words[calls.MEDIUM] = calls.MEDIUM_NETWORK;
+    vfs.reply.words[calls.MEDIUM] = calls.MEDIUM_NETWORK;
   }
   vfs.ride = datagram.data.subarray(0, length);
-  tellName(vfs, datagram.from);
-  vfs.answer.words[calls.DATAGRAM_BYTES] = datagram.data.length;
+  replyWithAddress(vfs, datagram.from);
+  vfs.reply.words[calls.DATAGRAM_BYTES] = datagram.data.length;
   return vfs.ride.length;
 }
 
 export function readSocket(vfs: VfsState, descriptor: Descriptor, length: number, request: Message): number {
   const count = receive(vfs, descriptor, length, request, false);
-  vfs.answer.words[calls.READ_IS_ALL] = 1;
+  vfs.reply.words[calls.READ_IS_ALL] = 1;
   return count;
 }
 

@@ -1,7 +1,7 @@
 import { z } from 'zod';
 import { FILE_STREAM_SOCKET } from '../../abi/vfs-calls.js';
 import { ANY_ADDRESS } from '../../sockets/addresses.js';
-import { KeptEnd } from './kept-connection.js';
+import { BufferedEnd } from './buffered-connection.js';
 import type { Pipe } from './pipe.js';
 import { Socket, type SocketTable } from './socket-table.js';
 
@@ -36,7 +36,7 @@ const OpenSocket = z.object({
   datagrams: z.array(z.object({ from: Name, data: z.string() })),
 });
 
-/** What the next home must know of sockets. Their connections are in the containers, and stay there. */
+/** What the next primary must know of sockets. Their connections are in the containers, and stay there. */
 export const SocketsHandover = z.object({
   nextConnection: z.int(),
   nodes: z.array(z.tuple([z.int(), z.string()])),
@@ -68,7 +68,7 @@ export function packSockets(
   sockets: readonly Socket[],
   placeOf: (pipe: Pipe) => number,
 ): SocketsHandover {
-  const packKept = (end: KeptEnd): Kept => [
+  const packKept = (end: BufferedEnd): Kept => [
     placeOf(end.incoming),
     placeOf(end.outgoing),
     end.isReading,
@@ -118,8 +118,8 @@ export function unpackSockets(
   if (handover === undefined) return [];
   table.nextConnection = handover.nextConnection;
   table.nodes = new Map(handover.nodes);
-  const unpackKept = ([incoming, outgoing, isReading, isWriting]: Kept): KeptEnd =>
-    new KeptEnd(pipes[incoming]!, pipes[outgoing]!, isReading, isWriting);
+  const unpackKept = ([incoming, outgoing, isReading, isWriting]: Kept): BufferedEnd =>
+    new BufferedEnd(pipes[incoming]!, pipes[outgoing]!, isReading, isWriting);
   return handover.open.map(({ kind, local, remote, hasPort, backlog, callers, end, datagrams, ...rest }) => {
     const socket = new Socket(kind);
     table.count++;

@@ -1,14 +1,14 @@
 /** Sockets by their names: who listens where, and which connection each descriptor is. Their bytes do not pass here. */
 import { Message, SYSTASK } from '@drvs/drvmm-core';
-import { ALL_DATAGRAMS_MAX_BYTES, DATAGRAMS_MAX_BYTES } from '../../abi/file-limits.js';
+import { MAX_ALL_DATAGRAMS_BYTES, MAX_SOCKET_DATAGRAMS_BYTES } from '../../abi/file-limits.js';
 import * as inet from '../../abi/inet-protocol.js';
 import type { ServerPort } from '../../abi/server.js';
 import { EADDRINUSE, EADDRNOTAVAIL, EINVAL, OK } from '../../abi/statuses.js';
 import { FILE_DATAGRAM_SOCKET, FILE_STREAM_SOCKET } from '../../abi/vfs-calls.js';
 import { ANY_ADDRESS, addressOfNode, isLoopback, LOOPBACK, nodeOfAddress } from '../../sockets/addresses.js';
 import { NOWHERE } from '../../sockets/stream-end.js';
+import type { BufferedEnd } from './buffered-connection.js';
 import { Inode } from './inode.js';
-import type { KeptEnd } from './kept-connection.js';
 import type { WaitingCalls } from './waiting-calls.js';
 
 /** An IPv4 address and a port. */
@@ -43,7 +43,7 @@ export interface Caller {
 
 /** The same with a connection that VFS keeps: `kept` is the side for whoever accepts. */
 export interface KeptCaller extends Omit<Caller, 'end'> {
-  readonly kept: KeptEnd;
+  readonly kept: BufferedEnd;
 }
 
 export interface Datagram {
@@ -62,7 +62,7 @@ export class Socket {
   /** A replicated process has made it: VFS keeps its connections, which are then in these two. */
   isOfReplicated = false;
   keptCallers: KeptCaller[] = [];
-  kept: KeptEnd | null = null;
+  kept: BufferedEnd | null = null;
   /** Of datagrams: what is to be read. */
   datagrams: Datagram[] = [];
   bytes = 0;
@@ -116,8 +116,6 @@ export class SocketTable {
     private readonly waiting: WaitingCalls,
   ) {}
 
-  // ── names
-
   /** @returns OK, EADDRINUSE, EADDRNOTAVAIL (no node has the address) or EINVAL */
   bind(socket: Socket, address: number, port: number): number {
     if (socket.hasPort || socket.isConnected || port < 0 || port > LAST_PORT) return EINVAL;
@@ -141,7 +139,7 @@ export class SocketTable {
     this.#byPort.set(keyOfPort(socket.kind, name.port), [...this.#at(socket.kind, name.port), socket]);
   }
 
-  /** Who hears what is sent there: one that is bound to that address rather than one that is to all. */
+  /** The receiver for an address: a socket bound to it is preferred to a wildcard one. */
   find(kind: number, address: number, port: number): Socket | undefined {
     const at = this.#at(kind, port);
     return (
@@ -175,8 +173,6 @@ export class SocketTable {
     }
     return 0;
   }
-
-  // ── connections
 
   /** The end is this socket's: its container makes it. */
   connected(socket: Socket, end: OpenEnd, isNonblocking: boolean): void {
@@ -212,7 +208,7 @@ export class SocketTable {
       if (others.length > 0) this.#byPort.set(key, others);
       else this.#byPort.delete(key);
     }
-    for (const { end } of socket.callers) this.#tell(inet.INET_REFUSE, end);
+    for (const { end } of socket.callers) this.#notify(inet.INET_REFUSE, end);
     socket.callers = [];
     for (const { kept } of socket.keptCallers.splice(0)) kept.close(this.waiting);
     socket.kept?.close(this.waiting);
@@ -224,10 +220,10 @@ export class SocketTable {
 
   close(end: OpenEnd): void {
     this.#ends.delete(inet.keyOf(end.connection, end.side));
-    for (const place of [end.place, ...(end.former ?? [])]) this.#tell(inet.INET_CLOSE, { ...end, place });
+    for (const place of [end.place, ...(end.former ?? [])]) this.#notify(inet.INET_CLOSE, { ...end, place });
   }
 
-  #tell(kind: number, { connection, side, place }: OpenEnd): void {
+  #notify(kind: number, { connection, side, place }: OpenEnd): void {
     this.#about(kind, connection, side);
     this.port.post(SYSTASK(place), this.#message);
   }
@@ -241,13 +237,12 @@ export class SocketTable {
     return message;
   }
 
-  // ── datagrams
-
   /** It is there to be read; where there is no room for it, it is lost. */
   deliver(to: Socket, datagram: Datagram): void {
     const { length } = datagram.data;
     const isFull =
-      to.bytes + length > DATAGRAMS_MAX_BYTES || this.#datagramBytes + length > ALL_DATAGRAMS_MAX_BYTES;
+      to.bytes + length > MAX_SOCKET_DATAGRAMS_BYTES ||
+      this.#datagramBytes + length > MAX_ALL_DATAGRAMS_BYTES;
     if (isFull) return;
     to.datagrams.push(datagram);
     to.bytes += length;
@@ -261,8 +256,6 @@ export class SocketTable {
     this.#datagramBytes -= length;
   }
 
-  // ── from the containers
-
   /** @returns whether the message was about connections */
   take({ type, source, words, doubles }: Message, data: Uint8Array): boolean {
     const place = SYSTASK(0) - source;
@@ -272,7 +265,7 @@ export class SocketTable {
     if (type === inet.INET_PLACED) {
       const end = this.#ends.get(inet.keyOf(connection, side));
       if (end !== undefined) moved(end, place);
-      else this.#tell(inet.INET_CLOSE, { connection, side, place, peer: NOWHERE, isDialled: false });
+      else this.#notify(inet.INET_CLOSE, { connection, side, place, peer: NOWHERE, isDialled: false });
     } else if (type === inet.INET_CALLED) {
       const from = { address: words[inet.ADDRESS]!, port: words[inet.PORT]! };
       this.#called(connection, place, from, words[inet.TO_PORT]!);
@@ -286,11 +279,11 @@ export class SocketTable {
     const to = addressOfNode(place);
     const listener = this.find(FILE_STREAM_SOCKET, to, port);
     const end: OpenEnd = { connection, side: 0, place, peer: NOWHERE, isDialled: false };
-    // Said again to another home.
+    // Repeated to a new primary.
     const isKnown = this.#ends.has(inet.keyOf(connection, 1));
     if (isKnown || listener?.callers.some((caller) => caller.end.connection === connection)) return;
     if (listener === undefined || listener.isOfReplicated || listener.queued >= listener.backlog) {
-      this.#tell(inet.INET_REFUSE, end);
+      this.#notify(inet.INET_REFUSE, end);
       return;
     }
     listener.callers.push({ end, from, to });
@@ -302,11 +295,11 @@ export class SocketTable {
     for (const end of this.#ends.values()) if (end.place === index) end.isLost = true;
   }
 
-  /** The container's INET has lost its ends. Those that are being made at this moment have heard nothing of it. */
+  /** The container's INET has lost its ends. Those that are being made at this moment are not affected. */
   #restarted(place: number): void {
     for (const end of this.#ends.values()) {
       const peer = this.#ends.get(inet.keyOf(end.connection, 1 - end.side))?.place ?? end.peer;
-      if (!end.isLost && (end.place === place || peer === place)) this.#tell(inet.INET_RESET, end);
+      if (!end.isLost && (end.place === place || peer === place)) this.#notify(inet.INET_RESET, end);
     }
     this.nodeLost(place);
     for (const listener of [...this.#byPort.values()].flat()) {
@@ -315,13 +308,13 @@ export class SocketTable {
     }
   }
 
-  /** What the home before this one had said to the container, or had been told, may have been lost with it. */
+  /** Messages between the former primary and the container may have been lost. */
   #compare(place: number, data: Uint8Array): void {
     const keys = new Set(new Float64Array(new Uint8Array(data).buffer));
     for (const key of keys) {
       if (this.#ends.has(key)) continue;
       const [connection, side] = [Math.floor(key / 2), key % 2];
-      this.#tell(inet.INET_CLOSE, { connection, side, place, peer: NOWHERE, isDialled: false });
+      this.#notify(inet.INET_CLOSE, { connection, side, place, peer: NOWHERE, isDialled: false });
     }
     for (const [key, end] of this.#ends) {
       if (end.place === place && !keys.has(key) && !end.isDialled && !end.isLost) this.open(end, null, false);

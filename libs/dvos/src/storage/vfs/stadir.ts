@@ -42,12 +42,12 @@ export const stat: VfsCall = (vfs, process, { words }, data) => {
   const follow = words[LOOKUP]! & LOOKUP_FOLLOW ? FOLLOW : 0;
   const status = vfs.find(process, words[FD]!, RIGHT.PATH_FILESTAT_GET, data, follow);
   if (status !== OK) return status;
-  return vfs.lookup.inode ? describe(vfs.answer, vfs.lookup.inode) : ENOENT;
+  return vfs.lookup.inode ? describe(vfs.reply, vfs.lookup.inode) : ENOENT;
 };
 
 export const fstat: VfsCall = (vfs, process, { words }) => {
   const descriptor = process.find(words[FD]!, RIGHT.FD_FILESTAT_GET);
-  return typeof descriptor === 'number' ? descriptor : describe(vfs.answer, descriptor.filp.inode);
+  return typeof descriptor === 'number' ? descriptor : describe(vfs.reply, descriptor.filp.inode);
 };
 
 function describe({ words, doubles }: Message, inode: Inode): number {

@@ -1,10 +1,10 @@
 import { type Endpoint, MAX_RIDING_BYTES, Message, SUSPENDED } from '@drvs/drvmm-core';
 import {
   INODE_COST_BYTES,
-  INODE_MAX,
-  LINK_MAX,
-  RAM_MAX_BYTES,
-  SHARED_OPEN_MAX,
+  MAX_INODES,
+  MAX_LINKS,
+  MAX_RAM_BYTES,
+  MAX_SHARED_OPEN_FILES,
 } from '../../abi/file-limits.js';
 import { FirstBytes } from '../../abi/first-bytes.js';
 import type { ServerPort } from '../../abi/server.js';
@@ -57,29 +57,28 @@ const CHANGING_RIGHTS =
 export class VfsState {
   readonly tree: InodeTree;
   readonly processes = new Map<Endpoint, ProcessFiles>();
-  readonly descriptorRoom = { left: SHARED_OPEN_MAX };
+  readonly descriptorRoom = { left: MAX_SHARED_OPEN_FILES };
   readonly lookup = new Lookup();
   readonly pipeMemory = new PipeMemory();
   readonly proc: ProcFs;
   /** Open files that have a lock on theirs. */
   readonly locks = new Map<Inode, Set<Filp>>();
-  /** Who has parts of a file locked. */
   readonly rangeLocks = new Map<Inode, Set<LockHolder>>();
   readonly sockets: SocketTable;
   readonly attachments: Attachments;
   /** The reply under construction. */
-  readonly answer = new Message();
+  readonly reply = new Message();
   /** That of a call which was suspended. */
   readonly #late = new Message();
-  /** What rides with it. */
+  /** The data of the reply. */
   ride: Uint8Array | undefined;
-  /** Room for what rides. */
+  /** Space for that data. */
   readonly buffer = new Uint8Array(MAX_RIDING_BYTES);
   readonly riding = new FirstBytes(this.buffer);
   /** Stands in front of the store while a backup reads the files. */
   exporting: (ContentStore & Pick<FileStore, 'discard'>) | null = null;
 
-  /** A process has run into a limit: its user is to be told. */
+  /** Notifies the user that a process has reached a limit. */
   onLimited?: (endpoint: Endpoint, text: string) => void;
 
   constructor(
@@ -88,7 +87,7 @@ export class VfsState {
     readonly devices: DeviceDrivers,
     readonly attached: AttachedDevices,
     readonly folders: HostFolders,
-    /** Calls that cannot be answered yet. */
+    /** Calls that cannot complete yet. */
     readonly waiting: WaitingCalls,
     /** Bytes that all files may occupy. */
     public limitBytes: number,
@@ -118,7 +117,7 @@ export class VfsState {
 
   /** Bytes by which the file system of the inode may still grow. */
   roomFor(inode: Inode): number {
-    return inode.ram ? RAM_MAX_BYTES - this.tree.ramBytes : this.limitBytes - this.tree.usedBytes;
+    return inode.ram ? MAX_RAM_BYTES - this.tree.ramBytes : this.limitBytes - this.tree.usedBytes;
   }
 
   /** Keeps the inode's size and times as they are now, before a record that builds on them. */
@@ -148,16 +147,16 @@ export class VfsState {
   roomForInode(): number {
     const status = this.store.status();
     if (status !== OK) return status;
-    if (this.tree.count >= INODE_MAX) return ENOSPC;
+    if (this.tree.count >= MAX_INODES) return ENOSPC;
     return this.tree.usedBytes + INODE_COST_BYTES > this.limitBytes ? ENOSPC : OK;
   }
 
-  /** A new file under the name found by the latest look-up, of who has looked. @returns it, or a negative status. */
+  /** A new file under the name found by the latest look-up, owned by its user. @returns it, or a negative status. */
   make(file: number, mode: number, device = 0, target = ''): Inode | number {
     const { parent, name, credentials } = this.lookup;
     const status = this.roomForInode();
     if (status !== OK) return status;
-    if (file === FILE_DIRECTORY && parent.links >= LINK_MAX) return EMLINK;
+    if (file === FILE_DIRECTORY && parent.links >= MAX_LINKS) return EMLINK;
     const inode = this.tree.nextNumber;
     const inherited = parent.mode & SET_GROUP;
     this.commit({
@@ -223,10 +222,10 @@ export class VfsState {
   }
 
   /** A new hold on an open file. @returns its number, the lowest free one from `least` on, or EMFILE. */
-  install(process: ProcessFiles, descriptor: Descriptor, isExclusive = false, least = 0): number {
+  install(process: ProcessFiles, descriptor: Descriptor, isExclusive = false, min = 0): number {
     const { filp } = descriptor;
     const isNew = filp.references === 0;
-    const fd = process.add(descriptor, least);
+    const fd = process.add(descriptor, min);
     if (fd < 0 || !isNew) return fd;
     this.tree.opened(filp.inode);
     openedPipe(filp);

@@ -1,10 +1,10 @@
 import type { MetadataRecord } from './metadata-record.js';
 
 /**
- * Where VFS keeps what must outlive the container. Synchronous: VFS answers within the call that asks.
+ * Where VFS keeps what must outlive the container. Synchronous: VFS replies within the call that asks.
  *
- * The order of a change: VFS applies it to its tree, then tells the store. What has been told is kept in that order;
- * it is durable after the next `sync`, and after a crash what is found is a prefix of what was told.
+ * The order of a change: VFS applies it to its tree, then passes it to the store, which keeps that order;
+ * it is durable after the next `sync`, and after a crash what is found is a prefix of the changes.
  * `inode` is the number of its content (`Inode.content`).
  * Positions and sizes are bytes. Calls that return a status return OK, ENOSPC or EIO; they throw nothing.
  */
@@ -16,7 +16,6 @@ export interface FileStore {
    * @throws DrvsError naming the file when what is stored is damaged.
    */
   load(source: MetadataSource): void;
-  /** Keeps a record. */
   append(record: MetadataRecord): void;
   /** Fills `target` with the file's bytes from `position`; where nothing was written, with zeros. */
   read(inode: number, position: number, target: Uint8Array): number;

@@ -66,11 +66,11 @@ export function minorOf({ device }: Inode, { line }: ProcessFiles): number {
   return device >= FIRST_TERMINAL_DEVICE ? (FIRST_TERMINAL_LINE + device - FIRST_TERMINAL_DEVICE) * 2 : 0;
 }
 
-/** Of an open file on a line: null, when that is a log; ENXIO when the terminal is no more. Followers have no terminals. */
+/** Of an open file on a line: null, when that is a log; ENXIO when the terminal is no more. Replicas have no terminals. */
 export function terminalOf(vfs: VfsState, { minor }: Filp, isRevived = false): OpenTerminal | null | number {
   const line = minor >>> 1;
   if (line < FIRST_TERMINAL_LINE) return null;
-  // What is being served then is another one's call, which followers must have.
+  // What is being served then is another one's call, which replicas must have.
   if (!isRevived) vfs.port.isOwn();
   return vfs.devices.terminal.at(line - FIRST_TERMINAL_LINE) ?? ENXIO;
 }
@@ -88,7 +88,7 @@ export function readLine(vfs: VfsState, filp: Filp, length: number, request: Mes
     vfs.waiting.add(source, request, NO_BYTES);
     return SUSPENDED;
   }
-  vfs.answer.words[READ_IS_ALL] = 1;
+  vfs.reply.words[READ_IS_ALL] = 1;
   if (count > 0) vfs.ride = target.subarray(0, count);
   return count;
 }
@@ -141,8 +141,8 @@ function control(vfs: VfsState, terminal: OpenTerminal, words: Int32Array, data:
     case TTY_SET_GROUP:
       return terminal.setForeground(value);
     case TTY_GET_SIZE:
-      vfs.answer.words[IOCTL_VALUE] = terminal.rows;
-      vfs.answer.words[IOCTL_COLUMNS] = terminal.columns;
+      vfs.reply.words[IOCTL_VALUE] = terminal.rows;
+      vfs.reply.words[IOCTL_COLUMNS] = terminal.columns;
       return OK;
     case TTY_SET_SIZE:
       return terminal.setSize(value, words[IOCTL_COLUMNS]!);

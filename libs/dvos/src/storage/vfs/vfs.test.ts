@@ -1,7 +1,7 @@
 import { type Endpoint, Message, VFS } from '@drvs/drvmm-core';
 import { beforeEach, describe, expect, it } from '@jest/globals';
 import fc from 'fast-check';
-import { OPEN_MAX, RAM_MAX_BYTES } from '../../abi/file-limits.js';
+import { MAX_OPEN_FILES, MAX_RAM_BYTES } from '../../abi/file-limits.js';
 import {
   EBADCALL,
   EBADF,
@@ -213,7 +213,7 @@ describe('descriptors', () => {
 
   it('are the lowest free numbers, and bounded', () => {
     open(ONE, 'file', OPEN_CREATE);
-    for (let fd = 5; fd < OPEN_MAX; fd++) expect(open(ONE, 'file')).toBe(fd);
+    for (let fd = 5; fd < MAX_OPEN_FILES; fd++) expect(open(ONE, 'file')).toBe(fd);
     expect(open(ONE, 'file')).toBe(EMFILE);
     expect(open(ONE, 'another', OPEN_CREATE)).toBe(EMFILE);
     expect(stat('another').type).toBe(ENOENT);
@@ -298,9 +298,9 @@ describe('files', () => {
 });
 
 describe('ramfs', () => {
-  const textOf = (path: string) => Buffer.from(vfs.control.readWhole(path, RAM_MAX_BYTES)).toString();
+  const textOf = (path: string) => Buffer.from(vfs.control.readWhole(path, MAX_RAM_BYTES)).toString();
 
-  it('goes along to the next home, with what is open and has no name, and never comes to the store', () => {
+  it('survives a switchover, with what is open and has no name, and never comes to the store', () => {
     const records = store.records.length;
     vfs.control.writeFile('/run/below/sparse', Buffer.from('across'), { parents: true, offset: 8190 });
     vfs.control.writeFile('/run/gone', Buffer.from('still open'));
@@ -317,7 +317,7 @@ describe('ramfs', () => {
   });
 
   it('has a limit of its own, and shares no names with the disk', () => {
-    vfs.control.writeFile('/run/all', new Uint8Array(RAM_MAX_BYTES));
+    vfs.control.writeFile('/run/all', new Uint8Array(MAX_RAM_BYTES));
     expect(() => vfs.control.writeFile('/run/more', Buffer.from('x'))).toThrow('/run has');
     vfs.control.writeFile('/tmp/other', Buffer.from('x'));
     expect(() => vfs.control.rename('/run/all', '/tmp/all')).toThrow('a separate file system');

@@ -8,7 +8,7 @@ interface WaitingCall {
   readonly on: Awaited;
   readonly message: Message;
   data: Uint8Array;
-  /** No: it has been answered, and is kept for the next one of its caller that waits for the same. */
+  /** No: it has completed, and is kept for the next one of its caller that waits for the same. */
   isWaiting: boolean;
   /** Those that wait for the same are a ring, in order of arrival. */
   next: WaitingCall;
@@ -19,9 +19,9 @@ const NO_BYTES = new Uint8Array(0);
 
 /**
  * A call that waits has had no effect yet: when what it waits for changes, it is made again from its beginning, and may
- * then wait again. So nothing of it is state: it can be forgotten, or given back for another home to answer.
+ * then wait again. So nothing of it is state: it can be forgotten, or given back for the next primary to serve.
  *
- * `changed` may be said in the middle of a call; the others are made again by `revive`, when that one is answered.
+ * `changed` may be said in the middle of a call; the others are made again by `revive`, when that one has completed.
  */
 export class WaitingCalls {
   readonly pollers = new Pollers();
@@ -33,7 +33,7 @@ export class WaitingCalls {
 
   constructor(
     private readonly port: ServerPort,
-    /** Makes the call again. @returns whether it has been answered. */
+    /** Retries the call. @returns whether it has completed. */
     private readonly again: (call: Request) => boolean,
   ) {}
 
@@ -120,12 +120,12 @@ export class WaitingCalls {
     const call = this.#byCaller.get(caller);
     if (!call?.isWaiting) return;
     this.#remove(call);
-    const answer = new Message();
-    answer.type = EINTR;
-    this.port.reply(caller, answer);
+    const reply = new Message();
+    reply.type = EINTR;
+    this.port.reply(caller, reply);
   }
 
-  /** Home moves: those who wait are given back, and ask again, here or where home is then. */
+  /** For a switchover: returns the waiting calls to IPC, which resends them to whichever node is the primary then. */
   putBack(): void {
     for (const { caller, message, data, isWaiting } of this.#byCaller.values())
       if (isWaiting) this.port.putBack(caller, message, data);

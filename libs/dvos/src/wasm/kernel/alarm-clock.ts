@@ -1,7 +1,7 @@
 import { Heap, type HeapEntry } from './heap.js';
 
-/** setTimeout's longest, about 24 days; a later sleeper is looked at again then. */
-const TIMEOUT_MOST_MS = 0x7fff_ffff;
+/** setTimeout's longest, about 24 days; a later sleeper is checked again then. */
+const MAX_TIMEOUT_MS = 0x7fff_ffff;
 
 /** One timer for all who sleep. Times are those of performance.now(). */
 export class AlarmClock<S extends HeapEntry> {
@@ -10,7 +10,7 @@ export class AlarmClock<S extends HeapEntry> {
   #timerAt = Number.POSITIVE_INFINITY;
   #isClosed = false;
 
-  /** @param ring told of each whose time has come; it sleeps no more by then */
+  /** @param ring called for each sleeper that is due, after it was removed */
   constructor(private readonly ring: (sleeper: S) => void) {}
 
   get size(): number {
@@ -55,7 +55,7 @@ export class AlarmClock<S extends HeapEntry> {
     }
     this.#timerAt = first.heapKey;
     // Timers of Node count whole milliseconds and may fire early by a part of one.
-    const delay = Math.ceil(Math.min(TIMEOUT_MOST_MS, Math.max(0, first.heapKey - performance.now())));
+    const delay = Math.ceil(Math.min(MAX_TIMEOUT_MS, Math.max(0, first.heapKey - performance.now())));
     this.#timer = setTimeout(() => {
       this.#timer = null;
       this.check();

@@ -3,7 +3,7 @@ export interface CachedDescriptor {
   readonly inode: number;
   /** Null: it is shared with other descriptors, so that VFS alone moves it. */
   position: number | null;
-  /** VFS has yet to be told the position. */
+  /** The position has not been sent to VFS yet. */
   hasMoved: boolean;
 }
 

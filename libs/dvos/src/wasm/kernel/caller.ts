@@ -20,7 +20,7 @@ import type { CachedDescriptors } from './cached-descriptors.js';
  *   caller.step = 1;
  *   if (caller.sendrec(VFS) === SUSPENDED) return SUSPENDED;
  * }
- * // Here both when the server answered at once and when the process was away meanwhile.
+ * // Here both when the server replied at once and when the process was away meanwhile.
  * if (caller.outcome < 0) return errnoOf(caller.outcome);
  * … caller.message is the reply, caller.replyData() the bytes that rode with it …
  * ```
@@ -65,7 +65,7 @@ export interface Caller {
   /**
    * Sends `message` (with `data` riding along, at most MAX_RIDING_BYTES, copied before this returns) and waits for the
    * reply. @returns OK (the reply is in `message`, `outcome` is OK), SUSPENDED, or a negative status (also in `outcome`).
-   * A server's own refusal is in the reply's `type`, not here: `outcome` tells only whether there is a reply.
+   * A server's own refusal is in the reply's `type`, not here: `outcome` says only whether there is a reply.
    */
   sendrec(to: Endpoint, data?: Uint8Array): number;
 
@@ -76,7 +76,7 @@ export interface Caller {
   cancelAt(monotonicMs: number): number;
 
   /**
-   * @param isLight it is also entered again when the kernel is told to rouse the process, and after a migration
+   * @param isLight it is also entered again when the kernel wakes the process, and after a migration
    * @returns SUSPENDED; the call is entered again when the process's monotonic clock has reached the time.
    */
   sleepUntil(monotonicMs: number, isLight?: boolean): number;

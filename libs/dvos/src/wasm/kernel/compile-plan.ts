@@ -19,7 +19,7 @@ export function planCompilation({ residentBytes, expensive }: CompileCost, freeB
   const budget = Math.min(MAX_OPTIMIZER_BYTES, (freeBytes - residentBytes) * OPTIMIZER_SHARE);
   const excluded = expensive.filter(({ optimizerBytes }) => optimizerBytes > budget);
   const optimizer = expensive.reduce(
-    (most, { optimizerBytes }) => (optimizerBytes > budget ? most : Math.max(most, optimizerBytes)),
+    (max, { optimizerBytes }) => (optimizerBytes > budget ? max : Math.max(max, optimizerBytes)),
     0,
   );
   // The calling thread and one background thread compile at the same time.

@@ -1,4 +1,4 @@
-/** Calls of the `dvos` module about locks and their kin, and about process groups. DS answers them. */
+/** Calls of the `dvos` module about locks and other synchronization, and about process groups. DS serves them. */
 import { EFAULT } from '@drvs/drvmm-core';
 import * as calls from '../../abi/ds-calls.js';
 import { isInside } from '../wasi/guest-memory.js';

@@ -3,11 +3,11 @@ import { CpuAllowance } from './cpu-allowance.js';
 
 const PERIOD_MS = 20;
 const CALL_MS = 0.1;
-/** From an answer to the next call, for who calls from another node. */
+/** From a reply to the next call, for a caller on another node. */
 const WAY_MS = 0.3;
 
 /**
- * A second of a container with `limit` of a CPU, in which a guest always computes and somebody calls a server, again after each answer.
+ * A second of a container with `limit` of a CPU, in which a guest always computes and somebody calls a server, again after each reply.
  * The host holds all of the container for the rest of a period once its share of that is used.
  */
 function second(limit: number, isAsked: boolean): { calls: number; guestMs: number } {
@@ -53,7 +53,7 @@ test.each([0.1, 0.2, 0.5, 0.9])(
   'with %d of a CPU, a server is not held by the host because guests compute',
   (limit) => {
     const asked = second(limit, true);
-    // Between the bursts of a guest that is never held it would answer 200 times.
+    // Between the bursts of a guest that is never held it would reply 200 times.
     expect(asked.calls).toBeGreaterThan(500);
     expect(asked.guestMs).toBeGreaterThan(0.45 * limit * 1_000);
     // While nobody asks, all is for guests.

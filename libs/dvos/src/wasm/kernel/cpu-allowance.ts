@@ -1,16 +1,16 @@
 /** Guests run at most so long before the event loop serves I/O. */
 const BURST_MS = 4;
-const BURST_LEAST_MS = 0.25;
+const MIN_BURST_MS = 0.25;
 /** The host gives a container its CPU over periods of 20 ms. Guests save up no more than one gives, and take it in so many parts. */
 const HOST_PERIOD_MS = 20;
 const PARTS = 4;
 /**
  * What servers use counts so often against what guests earn. Once would leave nothing over: servers would have used the last of it
- * each time, and wait for the host's next period before they answer again.
+ * each time, and wait for the host's next period before they reply again.
  */
 const SERVERS_WEIGHT = 2;
 /** Part of the limit that guests earn however much the servers do. */
-const GUESTS_LEAST = 0.5;
+const MIN_GUEST_SHARE = 0.5;
 
 /**
  * How much of a container's CPU its guests may use. The host holds the whole container when it has used its share, servers included, and then
@@ -33,7 +33,7 @@ export class CpuAllowance {
   set limit(limit: number) {
     this.#limit = limit;
     const part = (HOST_PERIOD_MS * limit) / PARTS;
-    this.burstMs = limit >= 1 ? BURST_MS : Math.min(BURST_MS, Math.max(BURST_LEAST_MS, part));
+    this.burstMs = limit >= 1 ? BURST_MS : Math.min(BURST_MS, Math.max(MIN_BURST_MS, part));
   }
 
   /**
@@ -46,7 +46,7 @@ export class CpuAllowance {
     this.now = now;
     this.cpuMs = cpuMs;
     if (this.#limit === 1) return 0;
-    const left = Math.max(GUESTS_LEAST * earned, earned - SERVERS_WEIGHT * serversMs);
+    const left = Math.max(MIN_GUEST_SHARE * earned, earned - SERVERS_WEIGHT * serversMs);
     this.#creditMs = Math.min(HOST_PERIOD_MS * this.#limit, this.#creditMs + left) - guestMs;
     return Math.max(0, -this.#creditMs / this.#limit);
   }

@@ -1,4 +1,4 @@
-/** Calls of the `dvos` module about names and values that programs share. DS answers them. */
+/** Calls of the `dvos` module about names and values that programs share. DS serves them. */
 import { DS, E2BIG, EFAULT, MAX_RIDING_BYTES, SUSPENDED } from '@drvs/drvmm-core';
 import { DS_CHECK, DS_DELETE, DS_LIST, DS_PUBLISH, DS_RETRIEVE, DS_SUBSCRIBE } from '../../abi/ds-calls.js';
 import { isInside } from '../wasi/guest-memory.js';
@@ -32,7 +32,7 @@ export function askDs(
   return c.outcome < 0 ? c.outcome : c.message.type;
 }
 
-/** The same, and as much of the answer as there is room for. @returns the length of all of it */
+/** The same, and as much of the reply as there is room for. @returns the length of all of it */
 export function fetch(c: Caller, [pointer, room]: Piece, ask: () => number): number {
   if (!isInside(c, pointer, room)) return EFAULT;
   const length = ask();

@@ -131,7 +131,7 @@ export function dvosCalls(node: NodeView): SystemCalls {
         if (!inMemory(process, at, size)) return EFAULT;
         process.step = 1;
         if (size > MAX_RIDING_BYTES && !process.host.memory.hasRoom(process.terms, size)) return ENOMEM;
-        // Into bytes of its own: the process's memory may be elsewhere when the answer comes.
+        // Into bytes of its own: the process's memory may be elsewhere when the reply comes.
         const copy = new Uint8Array(size);
         const status = process.host.ipc.safecopyFrom(
           process.endpoint,

@@ -1,4 +1,4 @@
-/** Calls of the `dvos` module about files: what POSIX has and WASI lacks. VFS answers them. */
+/** Calls of the `dvos` module about files: what POSIX has and WASI lacks. VFS serves them. */
 import { EFAULT, OK, SUSPENDED } from '@drvs/drvmm-core';
 import { TERMIOS_BYTES } from '../../abi/termios.js';
 import {
@@ -87,7 +87,7 @@ export const fileCalls = {
     c.view().setInt32((pointer >>> 0) + 4, c.message.words[PIPE_WRITER]!, true);
     return OK;
   },
-  dup: (c: Caller, fd: number, least: number) => ask(c, VFS_DUP, fd, { [SECOND_FD]: least }),
+  dup: (c: Caller, fd: number, min: number) => ask(c, VFS_DUP, fd, { [SECOND_FD]: min }),
   dup2(c: Caller, fd: number, to: number): number {
     c.streams.forget(c.endpoint, to);
     return ask(c, VFS_DUP2, fd, { [SECOND_FD]: to });

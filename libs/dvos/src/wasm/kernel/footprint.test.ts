@@ -18,15 +18,15 @@ test.each([
   ['globals', program(times(2_000, () => '(global (mut i32) (i32.const 0))')), [], 32],
   ['environment', program(''), ['x'.repeat(MIB)], 3],
   ['records alone', program('', REST, 0), [], 512],
-])('processes fill a node with their %s', async (_what, wat, env, most) => {
+])('processes fill a node with their %s', async (_what, wat, env, max) => {
   const { kernel } = makeMachine(8);
   const { hash, bytes } = build(wat);
   const module = await kernel.modules.add(hash, bytes);
   expect(() => {
-    for (let pid = 1; pid <= most + 1; pid++)
+    for (let pid = 1; pid <= max + 1; pid++)
       kernel.start({ endpoint: endpointOf(pid), pid, args: [], env, programHash: hash }, module);
   }).toThrow(/are free there/);
-  expect(kernel.size).toBeGreaterThan(most / 2);
+  expect(kernel.size).toBeGreaterThan(max / 2);
   kernel.endAll(endingOfExit(0));
   expect(kernel.memoryBytes).toBe(0);
 });

@@ -20,7 +20,7 @@ export function fixedBytesOf({ args, env }: ProcessIdentity, { meta }: CompiledM
   return bytes;
 }
 
-/** What is set aside between its turns: its stack, what signal handlers have interrupted, and a copy from a grant. */
+/** What is saved between its turns: its stack, what signal handlers have interrupted, and a copy from a grant. */
 export function savedBytesOf({ savedStack, interrupted, reply }: GuestProcess): number {
   let bytes = savedStack.length;
   if (reply !== null && reply.length > MAX_RIDING_BYTES) bytes += reply.length;

@@ -10,14 +10,14 @@ const endpointOf = (pid: number) => (0x2_0000 + 29 + pid) as Endpoint;
 /** Does in the kernel what PM has done for a fork, and for an exec of `program`. */
 function bindPm({ kernel }: Machine, program = ''): void {
   let lastPid = 1;
-  const answer = new Message();
+  const reply = new Message();
   const serve = (source: Endpoint, type: number) => {
-    answer.clear();
+    reply.clear();
     try {
       if (type === PM_FORK) {
         const pid = ++lastPid;
         kernel.fork(source, { endpoint: endpointOf(pid), pid });
-        answer.type = pid;
+        reply.type = pid;
       } else {
         const { hash } = build(program);
         kernel.exec(
@@ -26,9 +26,9 @@ function bindPm({ kernel }: Machine, program = ''): void {
         );
       }
     } catch {
-      answer.type = -11;
+      reply.type = -11;
     }
-    kernel.ipc.reply(PM, source, answer);
+    kernel.ipc.reply(PM, source, reply);
   };
   kernel.ipc.bind(
     PM,

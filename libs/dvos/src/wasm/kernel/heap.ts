@@ -50,13 +50,13 @@ export class Heap<S extends HeapEntry> {
     const heap = this.#heap;
     let index = start;
     for (;;) {
-      let least = index;
+      let min = index;
       for (let child = 2 * index + 1; child <= 2 * index + 2; child++) {
-        if (child < heap.length && heap[child].heapKey < heap[least].heapKey) least = child;
+        if (child < heap.length && heap[child].heapKey < heap[min].heapKey) min = child;
       }
-      if (least === index) return;
-      this.#swap(least, index);
-      index = least;
+      if (min === index) return;
+      this.#swap(min, index);
+      index = min;
     }
   }
 

@@ -67,7 +67,7 @@ export interface PackedRecord {
 }
 
 /** A record with more header than this is not one (arguments and environment are bounded far below). */
-const HEADER_BYTES_MOST = 64 * 1024 * 1024;
+const MAX_HEADER_BYTES = 64 * 1024 * 1024;
 
 export function packRecord({ record, stack, reply, ipc }: PackedRecord): Uint8Array {
   const header = Buffer.from(JSON.stringify(record));
@@ -84,7 +84,7 @@ export function packRecord({ record, stack, reply, ipc }: PackedRecord): Uint8Ar
 export function unpackRecord(bytes: Uint8Array): PackedRecord {
   if (bytes.length < 4) throw damaged('no record');
   const headerBytes = new DataView(bytes.buffer, bytes.byteOffset, 4).getUint32(0, true);
-  if (headerBytes > HEADER_BYTES_MOST || 4 + headerBytes > bytes.length) throw damaged('a truncated record');
+  if (headerBytes > MAX_HEADER_BYTES || 4 + headerBytes > bytes.length) throw damaged('a truncated record');
   const record = JSON.parse(Buffer.from(bytes.subarray(4, 4 + headerBytes)).toString()) as ProcessRecord;
   if (record.loaderVersion !== LOADER_VERSION) {
     throw damaged(`it was made by ${record.loaderVersion}, this node has ${LOADER_VERSION}`);

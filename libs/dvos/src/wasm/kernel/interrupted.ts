@@ -1,11 +1,11 @@
 import type { GuestProcess } from './process.js';
-import { STACK_BYTES_MOST } from './stack-slot.js';
+import { MAX_STACK_BYTES } from './stack-slot.js';
 
 /** Handlers within each other: twice as many as there are signals. */
-const NESTED_MOST = 64;
+const MAX_NESTED_HANDLERS = 64;
 
 /**
- * What was set aside for the handler of a signal: the program, or another handler, in the call or at the safe point where it
+ * What was suspended for the handler of a signal: the program, or another handler, in the call or at the safe point where it
  * was, with all that this call still needs. It goes with the process wherever that goes.
  */
 export interface Interrupted {
@@ -22,10 +22,10 @@ export interface Interrupted {
   readonly reply: Uint8Array;
 }
 
-/** Whether there is room for one more handler: what is set aside lies in the kernel's memory, not in the process's. */
+/** Whether there is room for one more handler: saved stacks are in the kernel's memory, not in the process's. */
 export function mayNest({ interrupted, savedStackBytes }: GuestProcess): boolean {
   const bytes = interrupted.reduce((sum, { stack }) => sum + stack.length, savedStackBytes);
-  return interrupted.length < NESTED_MOST && bytes <= STACK_BYTES_MOST;
+  return interrupted.length < MAX_NESTED_HANDLERS && bytes <= MAX_STACK_BYTES;
 }
 
 export function interruptedOf(process: GuestProcess): Interrupted {

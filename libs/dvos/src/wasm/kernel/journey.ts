@@ -25,7 +25,7 @@ export function packProcess(process: GuestProcess, ipc: Uint8Array): PackedRecor
     globals: machine?.globals ?? [],
     tables: machine?.tables ?? [],
     wait: process.wait,
-    // What a light sleeper waits for may happen on its way: it looks again at once.
+    // What a light sleeper waits for may happen during the move, so it checks again at once.
     wakeAt: process.isLightSleeper ? 0 : Number.isFinite(process.wakeAt) ? process.wakeAt : null,
     isStopped: process.isStopped,
     step: process.step,

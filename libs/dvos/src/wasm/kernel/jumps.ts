@@ -15,7 +15,7 @@ import { SIGSEGV } from '../../abi/signals.js';
 import { isInside } from '../wasi/guest-memory.js';
 import { resume } from './interrupted.js';
 import type { GuestProcess } from './process.js';
-import { STACK_BYTES_MOST } from './stack-slot.js';
+import { MAX_STACK_BYTES } from './stack-slot.js';
 
 /** Five i32: of the stack all bytes, and those that follow here; the C program's stack pointer; the depth of signal handlers; a mark. */
 const HEADER_BYTES = 20;
@@ -58,7 +58,7 @@ function jump(process: GuestProcess, at: number): boolean {
   const outside = length - keptLength;
   if (word(4) !== MARK || outside < 0 || !isInside(process, at + HEADER_BYTES, keptLength)) return false;
   // The program may have written anything there.
-  if (length > STACK_BYTES_MOST || keptLength < 0 || depth < 0) return false;
+  if (length > MAX_STACK_BYTES || keptLength < 0 || depth < 0) return false;
   const kept = process.bytes().slice(at + HEADER_BYTES, at + HEADER_BYTES + keptLength);
   while (process.interrupted.length > depth) resume(process, process.interrupted.pop()!);
   const { savedStack, savedStackBytes } = process;

@@ -67,7 +67,7 @@ describe('kernel', () => {
       signal: 'SIGXCPU',
       reason: expect.stringMatching(/0.01 s/),
     });
-    /** Takes memory by the page until it gets no more, and tells how many it has. */
+    /** Takes memory by the page until it gets no more, and prints how many it has. */
     const hog = `(module ${IMPORTS} (memory (export "memory") 1) (func (export "_start")
       (loop $more (br_if $more (i32.ne (memory.grow (i32.const 1)) (i32.const -1))))
       (drop (call $number (memory.size) (i32.const 0)))))`;
@@ -82,7 +82,7 @@ describe('kernel', () => {
     ]);
   });
 
-  test('a process moved in mid-computation prints what it would have printed at home', async () => {
+  test('a process moved in mid-computation prints what it would have printed without the move', async () => {
     const lines: string[] = [];
     let here = makeMachine(64, lines);
     // Compiled beforehand: the process would run on, perhaps to its end, while a target compiles.
@@ -246,7 +246,7 @@ describe('kernel', () => {
     expect(await machine.ended(1)).toEqual({ exitCode: 143, signal: 'SIGTERM', reason: null });
   });
 
-  test('a loop of system calls alone is set aside in time too', async () => {
+  test('a loop of system calls alone is preempted in time too', async () => {
     const machine = makeMachine();
     let ticks = 0;
     const ticker = setInterval(() => ticks++, 1);
@@ -278,7 +278,7 @@ describe('kernel', () => {
     for (let pid = 1; pid <= 1000; pid++) expect((await machine.ended(pid)).exitCode).toBe(pid & 0xff);
   });
 
-  test('more processes than there may be machines take turns in being put away, and keep their memory', async () => {
+  test('more processes than there may be machines take turns in being evicted, and keep their memory', async () => {
     const machine = makeMachine(64, [], 8);
     const wat = `(module ${IMPORTS} (memory (export "memory") 1)
       (global $rounds (mut i32) (i32.const 0))

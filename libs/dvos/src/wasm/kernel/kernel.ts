@@ -17,7 +17,6 @@ import { PAGE_BYTES } from '../../loader/shared-memory.js';
 import type { GuestStreams } from '../../sockets/guest-streams.js';
 import { AlarmClock } from './alarm-clock.js';
 import { fixedBytesOf, footprintOf } from './footprint.js';
-import { HeadStart } from './head-start.js';
 import { packRecord, unpackRecord } from './image.js';
 import type { InputLog, PackedLog } from './input-log.js';
 import { packProcess, unpackProcess } from './journey.js';
@@ -38,6 +37,7 @@ import { Machines } from './machines.js';
 import { MemoryLedger } from './memory-ledger.js';
 import { type FindMemory, MemoryWaits } from './memory-waits.js';
 import { type CompiledModule, isCheapToCompile, type Modules } from './modules.js';
+import { PostCopy } from './post-copy.js';
 import { type Alarm, GuestProcess, type ProcessHost, type ProcessIdentity, Wait } from './process.js';
 import type { Processor } from './processor.js';
 import { Scheduler } from './scheduler.js';
@@ -66,10 +66,10 @@ export interface ProcessOutline extends ProcessIdentity {
   readonly memoryPages: number;
 }
 
-/** What `alarm` can answer. */
-const ALARM_MOST_MS = 0x7fff_ffff;
+/** The largest value that `alarm` can return. */
+const MAX_ALARM_MS = 0x7fff_ffff;
 /** Migrations remembered as called off: more than can be under way in a DRVM. */
-const CALLED_OFF_MOST = 4096;
+const MAX_CALLED_OFF = 4096;
 
 export interface KernelOptions {
   readonly ipc: IpcKernel;
@@ -80,8 +80,8 @@ export interface KernelOptions {
   readonly answerHere?: ProcessHost['answerHere'];
   /** Memory that all guests of this container may have together. */
   readonly memoryLimitBytes: number;
-  /** WebAssembly instances alive at a time; more processes are put away in turn. */
-  readonly liveMachinesMost?: number;
+  /** WebAssembly instances alive at a time; more processes are evicted in turn. */
+  readonly maxLiveMachines?: number;
   /** A process of this container has ended and is gone from it. */
   onEnded(identity: ProcessIdentity, ending: Ending, cpuMs: number): void;
   /** For a process that outgrows the limit. Default: it is refused at once. */
@@ -110,7 +110,7 @@ export class Kernel implements ProcessHost {
   /** By the migration's id. */
   readonly #arrivals = new Map<number, Arrival>();
   /** Of arrivals by post-copy, until just after their activation. */
-  readonly #headStarts = new Map<GuestProcess, HeadStart>();
+  readonly #headStarts = new Map<GuestProcess, PostCopy>();
   readonly #calledOff = new Set<number>();
   readonly #alarms = new AlarmClock<Alarm>((alarm) => this.#ringAlarm(alarm));
   readonly #onEnded: KernelOptions['onEnded'];
@@ -133,7 +133,7 @@ export class Kernel implements ProcessHost {
     this.#onEnded = options.onEnded;
     this.#onLimited = options.onLimited;
     this.#logOf = options.logOf;
-    this.scheduler = new Scheduler(this, (process) => this.#bury(process), options.liveMachinesMost);
+    this.scheduler = new Scheduler(this, (process) => this.#bury(process), options.maxLiveMachines);
   }
 
   get memoryBytes(): number {
@@ -153,8 +153,6 @@ export class Kernel implements ProcessHost {
     return this.#processes.size;
   }
 
-  // ---- ProcessHost
-
   reserve(bytes: number): boolean {
     return this.memory.reserve(bytes);
   }
@@ -167,14 +165,12 @@ export class Kernel implements ProcessHost {
     this.scheduler.wake(process);
   }
 
-  /** What the process sleeps for may be there: it is to look again. */
+  /** Wakes a light sleeper, so that it checks its condition again. */
   rouse(endpoint: Endpoint): void {
     const process = this.#processes.get(endpoint);
     if (process?.wait === Wait.ipcOrClock) process.cancelCall();
     else if (process?.wait === Wait.clock && process.isLightSleeper) this.scheduler.wake(process);
   }
-
-  // ---- processes
 
   has(endpoint: Endpoint): boolean {
     return this.#processes.has(endpoint);
@@ -274,7 +270,7 @@ export class Kernel implements ProcessHost {
     throw new DrvsError('StateConflict', `process ${process.pid} is not in a call`);
   }
 
-  /** `reason` is told to who asks how it ended. */
+  /** `reason` is reported with its exit status. */
   signal(endpoint: Endpoint, number: number, reason: string | null = null): SignalEffect {
     const process = this.#processes.get(endpoint);
     if (process === undefined) return { found: false, change: null };
@@ -324,7 +320,7 @@ export class Kernel implements ProcessHost {
   }
 
   /**
-   * Tells servers again of signals for their waiting callers; to be called every second or so. The call is asked anew when home
+   * Notifies servers again of signals for their waiting callers; to be called every second or so. The call is resent when the primary
    * moves, is lost or restarts its servers, but an interrupt that came meanwhile is not.
    */
   repeatInterrupts(): void {
@@ -338,7 +334,7 @@ export class Kernel implements ProcessHost {
     const left = Number.isFinite(alarm.dueMs) ? Math.max(1, Math.ceil(alarm.dueMs - now)) : 0;
     alarm.dueMs = ms === 0 ? Number.POSITIVE_INFINITY : now + ms;
     this.#armAlarm(process);
-    return Math.min(left, ALARM_MOST_MS);
+    return Math.min(left, MAX_ALARM_MS);
   }
 
   #armAlarm({ alarm, clockOffsetMs }: GuestProcess): void {
@@ -529,7 +525,7 @@ export class Kernel implements ProcessHost {
     if (!this.reserve(THREAD_BYTES))
       throw this.memory.refusal('the thread for post-copy', THREAD_BYTES, DEFAULT_TERMS);
     try {
-      const headStart = new HeadStart(process);
+      const headStart = new PostCopy(process);
       this.#headStarts.set(process, headStart);
       return headStart.ready;
     } catch (error) {
@@ -539,7 +535,7 @@ export class Kernel implements ProcessHost {
   }
 
   /** Of a process that comes by post-copy. */
-  headStartOf(id: number): HeadStart | undefined {
+  headStartOf(id: number): PostCopy | undefined {
     return this.#headStarts.get(this.#arriving(id).process);
   }
 
@@ -562,7 +558,7 @@ export class Kernel implements ProcessHost {
 
   /**
    * The record of migration `id` has come. @throws DrvsError as `expect`, and when the record is not whole.
-   * @param missingParts as in `HeadStart.begin`
+   * @param missingParts as in `PostCopy.begin`
    */
   arrive(id: number, recordBytes: Uint8Array, missingParts?: readonly number[]): void {
     const packed = unpackRecord(recordBytes);
@@ -635,7 +631,7 @@ export class Kernel implements ProcessHost {
   callOff(id: number): void {
     this.#calledOff.add(id);
     for (const oldest of this.#calledOff) {
-      if (this.#calledOff.size <= CALLED_OFF_MOST) break;
+      if (this.#calledOff.size <= MAX_CALLED_OFF) break;
       this.#calledOff.delete(oldest);
     }
     const arrival = this.#arrivals.get(id);
@@ -670,7 +666,7 @@ export class Kernel implements ProcessHost {
     return process;
   }
 
-  /** Removes a copy that has been replaced, between turns. Nobody is told of its end. */
+  /** Removes a copy that has been replaced, between turns. Its end is not reported. */
   discard(endpoint: Endpoint, ending: Ending): void {
     const process = this.#processes.get(endpoint);
     if (process === undefined) return;

@@ -142,7 +142,7 @@ export function restoreTables(
   });
 }
 
-/** One for all parts: a buffer for each would soon make the engine look for garbage in all that it has. */
+/** One for all parts: a buffer for each would soon make the engine run a full garbage collection. */
 let partBuffer: Uint8Array | null = null;
 
 /**
@@ -211,7 +211,6 @@ export function* changedBlocks(memory: Uint8Array, shadow: Uint8Array): Generato
   for (const block of nonZeroBlocks(memory.subarray(shadow.length))) yield first + block;
 }
 
-/** Numbers of the blocks that are not all zero. */
 export function* nonZeroBlocks(memory: Uint8Array): Generator<number> {
   const blocks = memory.length / BLOCK_BYTES;
   const bytes = Buffer.from(memory.buffer, memory.byteOffset, memory.length);

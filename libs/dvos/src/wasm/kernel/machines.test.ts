@@ -6,7 +6,7 @@ afterEach(closeMachines);
 describe('a machine that is used again', () => {
   test('has nothing of the process before, however that ended', async () => {
     const machine = makeMachine();
-    // Says what it finds and leaves other values everywhere; ends by itself, by a trap, or by a signal as it sleeps.
+    // Says what it finds and leaves other values everywhere; ends normally, by a trap, or by a signal as it sleeps.
     const program = `(module ${IMPORTS} (memory (export "memory") 2)
       (data (i32.const 60000) "\\05")
       (global $global (mut i32) (i32.const 6))

@@ -4,11 +4,11 @@ import { applyPart, memoryParts } from './machine-state.js';
 import { type CompiledModule, sharedModuleOf } from './modules.js';
 
 /** Machines that wait for another process have so much memory together: it fits beside the DVOS in its part of the node's. */
-const IDLE_BYTES_MOST = 16 * 1024 * 1024;
+const MAX_IDLE_BYTES = 16 * 1024 * 1024;
 /** To clean a larger one takes longer than to make one, of which only the pages that are used are ever made. */
-const KEPT_BYTES_MOST = 2 * 1024 * 1024;
+const MAX_KEPT_BYTES = 2 * 1024 * 1024;
 /** So much memory of machines that are gone may wait for the collector. */
-const DROPPED_BYTES_MOST = 16 * 1024 * 1024;
+const MAX_DROPPED_BYTES = 16 * 1024 * 1024;
 
 /** What instantiation gives a machine: its globals, and the memory that is not zero. */
 export interface Beginning {
@@ -62,9 +62,9 @@ export class Machines {
 
   /** V8 does not count shared memories, so they are no reason for it to collect garbage: so many bytes are garbage now. */
   dropped(bytes: number): void {
-    const isDue = this.#droppedBytes > DROPPED_BYTES_MOST;
+    const isDue = this.#droppedBytes > MAX_DROPPED_BYTES;
     this.#droppedBytes += bytes;
-    if (isDue || this.#droppedBytes <= DROPPED_BYTES_MOST) return;
+    if (isDue || this.#droppedBytes <= MAX_DROPPED_BYTES) return;
     setImmediate(() => {
       this.#droppedBytes = 0;
       giveMemoryBack();
@@ -72,25 +72,25 @@ export class Machines {
   }
 
   /** One of at most so many pages with something in it, which the caller overwrites as a whole; null: there is none. */
-  reuse(module: CompiledModule, pagesMost: number): WebAssembly.Exports | null {
-    return this.#take(module, (pages) => pages <= pagesMost) ?? null;
+  reuse(module: CompiledModule, maxPages: number): WebAssembly.Exports | null {
+    return this.#take(module, (pages) => pages <= maxPages) ?? null;
   }
 
-  /** The process has ended, and its machine is at rest. */
+  /** The process has ended, and its machine is idle. */
   keep(module: CompiledModule, exports: WebAssembly.Exports): void {
     const bytes = sizeOf(module, exports);
     // A program that has dropped its passive data would miss it.
-    if (module.meta.hasPassiveData !== false || bytes > KEPT_BYTES_MOST) return;
+    if (module.meta.hasPassiveData !== false || bytes > MAX_KEPT_BYTES) return;
     const others = this.#idle.get(module) ?? [];
     this.#idle.delete(module);
     this.#idle.set(module, others);
     others.push(exports);
     this.#idleBytes += bytes;
     for (const [longest, machines] of this.#idle) {
-      while (this.#idleBytes > IDLE_BYTES_MOST && machines.length > 0) {
+      while (this.#idleBytes > MAX_IDLE_BYTES && machines.length > 0) {
         this.#idleBytes -= sizeOf(longest, machines.shift()!);
       }
-      if (this.#idleBytes <= IDLE_BYTES_MOST) return;
+      if (this.#idleBytes <= MAX_IDLE_BYTES) return;
       this.#idle.delete(longest);
     }
   }

@@ -40,9 +40,9 @@ function pieceOf(
   c: Caller,
   { memory, twin, length }: Mapping,
   at: number,
-  most: number,
+  max: number,
 ): [Uint8Array, Uint8Array] {
-  const end = Math.min(length, at + most);
+  const end = Math.min(length, at + max);
   return [c.bytes().subarray(memory + at, memory + end), c.bytes().subarray(twin + at, twin + end)];
 }
 

@@ -7,7 +7,7 @@ afterEach(closeMachines);
 const MIB = 1_048_576;
 const SIGUSR1 = 10;
 
-/** Computes until SIGUSR1 and a while longer; then tells what each request for so many MiB gives. Its handler tells 7. */
+/** Computes until SIGUSR1 and a while longer; then prints what each request for so many MiB gives. Its handler prints 7. */
 const program = (...mibs: number[]) => `(module ${IMPORTS}
   (import "dvos" "sigaction" (func $sigaction (param i32 i32) (result i32)))
   (memory (export "memory") 1) (table 3 funcref) (elem (i32.const 2) $handler)
@@ -21,9 +21,9 @@ const program = (...mibs: number[]) => `(module ${IMPORTS}
     ${mibs.map((mib) => `(drop (call $number (memory.grow (i32.const ${mib * 16})) (i32.const 0)))`).join('')}))`;
 
 function machineThatAsks(memoryMiB: number) {
-  const asked: { bytes: number; answer(isFound: boolean): void }[] = [];
+  const asked: { bytes: number; reply(isFound: boolean): void }[] = [];
   const machine = makeMachine(memoryMiB, [], undefined, (_process, bytes) => {
-    return new Promise((answer) => asked.push({ bytes, answer }));
+    return new Promise((reply) => asked.push({ bytes, reply }));
   });
   const release = async () => {
     await until(() => machine.lines.length > 0);
@@ -45,7 +45,7 @@ describe('memory.grow beyond the limit', () => {
     kernel.signal(endpointOf(1), SIGUSR1);
     await until(() => lines.length === 4);
     kernel.memoryLimitBytes = 512 * MIB;
-    asked[0]!.answer(true);
+    asked[0]!.reply(true);
     await machine.ended(1);
     expect(lines).toEqual(['0', '0', '7', '7', '1']);
     expect(asked.map(({ bytes }) => bytes)).toEqual([300 * MIB]);
@@ -56,7 +56,7 @@ describe('memory.grow beyond the limit', () => {
     await start(machine, program(20, 20, 1));
     await machine.release();
     await until(() => machine.asked.length === 1);
-    machine.asked[0]!.answer(false);
+    machine.asked[0]!.reply(false);
     await machine.ended(1);
     expect(machine.lines).toEqual(['0', '7', '-1', '-1', '1']);
     expect(machine.asked).toHaveLength(1);

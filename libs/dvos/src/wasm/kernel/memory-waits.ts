@@ -52,7 +52,7 @@ export class MemoryWaits {
 
   async #search(process: GuestProcess, bytes: number, search: Search): Promise<void> {
     search.isUnderWay = true;
-    // Not within its turn: it has to be set aside first.
+    // Not within its turn: it has to be suspended first.
     await Promise.resolve();
     const isFound = ++search.attempts <= MAX_ATTEMPTS && (await this.find!(process, bytes));
     search.isUnderWay = false;

@@ -1,4 +1,4 @@
-/** Calls of the `dvos` module about processes. PM answers them. */
+/** Calls of the `dvos` module about processes. PM serves them. */
 import { E2BIG, EAGAIN, EFAULT, EINVAL, MAX_RIDING_BYTES, OK, PM, SUSPENDED } from '@drvs/drvmm-core';
 import {
   PM_EXEC,
@@ -44,17 +44,16 @@ export function askPm(c: Caller, call: number, a = 0, b = 0): number {
   return c.outcome < 0 ? c.outcome : c.message.type;
 }
 
-/** The same where the second word of the reply is the answer. */
+/** The same where the second word of the reply is the result. */
 function secondOf(c: Caller, call: number, a = 0): number {
   const status = askPm(c, call, a);
   return status < 0 ? status : c.message.words[2]!;
 }
 
-/** Who is refused a child hears of it so much later: a fork bomb that has filled the DRVM leaves its CPU to the others. */
+/** A refused fork returns only after this delay: a fork bomb that has filled the DRVM leaves its CPU to the others. */
 const REFUSAL_DELAY_MS = 500;
 const STEP_REFUSED = 2;
 
-/** The result of a call that makes a child. */
 function childOrRefusal(c: Caller, result: number): number {
   if (c.step === STEP_REFUSED) return EAGAIN;
   if (result !== EAGAIN) return result;
@@ -70,7 +69,7 @@ function piece(c: Caller, pointer: number, length: number): Uint8Array | number 
 }
 
 /** Sends PM pieces of the guest's memory (pointer, length), with their lengths from word 2 on. @returns its reply's type, or SUSPENDED. */
-function tellPm(c: Caller, call: number, places: readonly number[]): number {
+function sendToPm(c: Caller, call: number, places: readonly number[]): number {
   if (c.step === 0) {
     c.message.clear();
     c.message.type = call;
@@ -155,9 +154,9 @@ export const processCalls = {
   },
 
   setgroups: (c: Caller, count: number, groups: number) =>
-    tellPm(c, PM_SETGROUPS, [groups, GROUP_BYTES * Math.max(0, count)]),
-  login: (c: Caller, ...texts: number[]) => tellPm(c, PM_LOGIN, texts),
-  passwd: (c: Caller, ...texts: number[]) => tellPm(c, PM_PASSWD, texts),
+    sendToPm(c, PM_SETGROUPS, [groups, GROUP_BYTES * Math.max(0, count)]),
+  login: (c: Caller, ...texts: number[]) => sendToPm(c, PM_LOGIN, texts),
+  passwd: (c: Caller, ...texts: number[]) => sendToPm(c, PM_PASSWD, texts),
 
   fork: (c: Caller) => childOrRefusal(c, askPm(c, PM_FORK)),
   fork_on: (c: Caller, index: number) => childOrRefusal(c, askPm(c, PM_FORK, 1, index)),

@@ -28,7 +28,7 @@ import type { Account, MemoryLedger } from './memory-ledger.js';
 import type { MemoryWaits } from './memory-waits.js';
 import type { CompiledModule } from './modules.js';
 import { SignalState } from './signal-state.js';
-import { Habit } from './vcpu/habit.js';
+import { CallProfile } from './vcpu/call-profile.js';
 import type { VcpuThread } from './vcpu/thread.js';
 import { WriteTracker, type WriteWatch } from './write-tracker.js';
 
@@ -117,7 +117,7 @@ export class GuestProcess extends GuestMachine implements Caller, Owner, HeapEnt
   /** For the kernel's thread, or for a vCPU. */
   isQueued = false;
   thread: VcpuThread | null = null;
-  readonly habit = new Habit();
+  readonly profile = new CallProfile();
   isStopped = false;
   isFrozen = false;
   /** The call in which it was suspended has its result already. */

@@ -15,17 +15,17 @@ import { runTurn } from './turn.js';
  * come into the kernel.
  *
  * The imports are the same functions for every process (the running one is `current`), so a process costs no closures.
- * A call that is answered at once costs a bound check and the call itself, and allocates nothing. Whatever changes
+ * A call that completes at once costs a bound check and the call itself, and allocates nothing. Whatever changes
  * state here is reached through a gate that has proved that there is stack for it (`stack-gate.ts`); a RangeError in
  * the other calls harms the guest alone.
  */
 
 /** A turn of a process, ms, while not too many want one. */
 export const SLICE_MS = 2;
-/** System calls between two looks at the clock: they cost about a microsecond each, fuel does not count them. */
+/** System calls between two readings of the clock: they cost about a microsecond each, fuel does not count them. */
 const CALLS_PER_CLOCK = 64;
 /** More than the host takes at a time. */
-const TAKEN_MOST_MS = 50;
+const MAX_TAKEN_MS = 50;
 /** A turn with less than this part left is over. */
 const SLICE_REST = 0.15;
 
@@ -43,7 +43,7 @@ export class Processor {
   current: GuestProcess | null = null;
   /** How long turns are now. */
   sliceMs = SLICE_MS;
-  /** System calls in the present or latest turn, but for those that a vCPU thread answers itself. */
+  /** System calls in the present or latest turn, but for those that a vCPU thread serves itself. */
   calls = 0;
 
   /** In the order of KNOWN_IMPORTS. */
@@ -92,7 +92,7 @@ export class Processor {
   }
 
   /**
-   * One turn, from now on: `began`, as whoever asks has just looked at the clock. Afterwards the process is suspended or over.
+   * One turn, from now on: `began` is the clock reading that the caller has just taken. Afterwards the process is suspended or over.
    * @param isBrief it ends with the first call or safe point: the process goes on elsewhere
    * @returns milliseconds that it has used
    */
@@ -114,11 +114,11 @@ export class Processor {
   }
 
   /**
-   * While guests ran for some time the thread had so much less CPU. The clock tells it late and of all of them together; whose
+   * While guests ran for some time the thread had so much less CPU. The clock reports it late and for all of them together; whose
    * turn it was shows in fuel that has lasted for too long.
    */
   taken(ms: number): void {
-    this.#takenMs = Math.min(TAKEN_MOST_MS, this.#takenMs + ms);
+    this.#takenMs = Math.min(MAX_TAKEN_MS, this.#takenMs + ms);
   }
 
   /** Makes the running process come to the kernel's attention at its present system call. */

@@ -8,10 +8,10 @@ import { VcpuPool } from './vcpu/pool.js';
 
 /** Where so many want to run that a round would take longer than this, their turns are shorter, but not below the least. */
 const ROUND_MS = 250;
-const SLICE_LEAST_MS = SLICE_MS / 8;
+const MIN_SLICE_MS = SLICE_MS / 8;
 /**
  * Machines (WebAssembly instances) alive at most: V8 reserves about 10 GiB of address space for each one's memory and
- * fails near 16,000. Beyond this, waiting processes are put away.
+ * fails near 16,000. Beyond this, waiting processes are evicted.
  */
 export const LIVE_MACHINES_MOST = 8192;
 /** Part of the difference by which the measured share of the CPU follows the last burst. */
@@ -40,14 +40,13 @@ export class Scheduler {
   readonly #allowance = new CpuAllowance(performance.now(), threadCpuMs());
   readonly processor: Processor;
   readonly vcpus: VcpuPool;
-  /** All that vCPU threads have used. */
   #vcpuMs = 0;
 
   constructor(
     host: Pick<ProcessHost, 'processor' | 'memoryLimitBytes' | 'reserve' | 'release'>,
     /** The process's turn has ended it. */
     private readonly onEnded: (process: GuestProcess) => void,
-    private readonly liveMost = LIVE_MACHINES_MOST,
+    private readonly maxLive = LIVE_MACHINES_MOST,
   ) {
     this.processor = host.processor;
     this.vcpus = new VcpuPool(host, {
@@ -150,9 +149,9 @@ export class Scheduler {
     let now = began;
     for (;;) {
       // Processes on vCPUs wait for the event loop with each of their calls.
-      const burstMs = this.vcpus.size > 0 ? SLICE_LEAST_MS : this.#allowance.burstMs;
+      const burstMs = this.vcpus.size > 0 ? MIN_SLICE_MS : this.#allowance.burstMs;
       // (In one turn a thousand may have been woken.)
-      const sliceMs = Math.min(SLICE_MS, burstMs, Math.max(SLICE_LEAST_MS, ROUND_MS / this.#queue.length));
+      const sliceMs = Math.min(SLICE_MS, burstMs, Math.max(MIN_SLICE_MS, ROUND_MS / this.#queue.length));
       this.processor.sliceMs = sliceMs;
       const process = this.#queue.shift();
       if (process === undefined) break;
@@ -194,7 +193,7 @@ export class Scheduler {
       process.ending = endingOfSignal(SIGKILL, 'out of memory: the node has no room for the process');
     } else {
       ms = this.processor.run(process, now, this.vcpus.awaits(process) && this.runnable > 0);
-      if (this.vcpus.isOn) process.habit.note(ms, this.processor.calls);
+      if (this.vcpus.isOn) process.profile.note(ms, this.processor.calls);
       // Who waits begins anew. So does who had far too much: it was held up, and has not had it.
       const leftMs = process.creditMs - ms;
       process.creditMs = process.canRun && leftMs >= -this.processor.sliceMs ? leftMs : 0;
@@ -214,11 +213,11 @@ export class Scheduler {
   /** Gives the process a machine if it has none. @returns false when the node has no room for another */
   makeLive(process: GuestProcess): boolean {
     if (process.isLive) return true;
-    if (this.#live.size >= this.liveMost) this.#putSomeAway();
+    if (this.#live.size >= this.maxLive) this.#evictSome();
     try {
       process.materialize();
     } catch {
-      this.#putSomeAway();
+      this.#evictSome();
       try {
         process.materialize();
       } catch {
@@ -230,7 +229,7 @@ export class Scheduler {
   }
 
   /** An eighth of the live machines, the oldest first. */
-  #putSomeAway(): void {
+  #evictSome(): void {
     let wanted = Math.ceil(this.#live.size / 8);
     for (const process of this.#live) {
       if (this.vcpus.has(process)) continue;
@@ -253,7 +252,6 @@ class RunQueue {
     this.length++;
   }
 
-  /** Before all others. */
   unshift(process: GuestProcess): void {
     if (this.length === this.#slots.length) this.#double();
     this.#head = (this.#head + this.#slots.length - 1) & (this.#slots.length - 1);

@@ -6,7 +6,7 @@ const KEPT_MS = 5_000;
 
 /**
  * Buffers for copies of memories that are leaving. What is given back serves the next for a while: a node that is emptied
- * would otherwise ask the system for the memory of all its processes once more, page by page, and the engine would look
+ * would otherwise ask the system for the memory of all its processes once more, page by page, and the engine would search
  * through all that it has for what it can throw away.
  */
 export class Shadows {
@@ -14,7 +14,7 @@ export class Shadows {
   #spareBytes = 0;
   #expiry: NodeJS.Timeout | null = null;
 
-  /** What is in it is not defined. */
+  /** Its contents are undefined. */
   take(bytes: number): Uint8Array {
     const index = this.#spare.findIndex(({ byteLength }) => byteLength >= bytes);
     if (index === -1) return copyTarget(bytes);

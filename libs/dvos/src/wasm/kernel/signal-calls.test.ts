@@ -134,7 +134,7 @@ describe('signals that are caught', () => {
     expect(machine.lines).toEqual(['0', '0', '0', '0', '10', '512']);
   });
 
-  test('an alarm ends a program that does not catch it, and tells what was left', async () => {
+  test('an alarm ends a program that does not catch it, and returns what was left', async () => {
     const machine = makeMachine();
     await start(
       machine,

@@ -1,7 +1,7 @@
 import {
+  MAX_SIGNALS,
   SIGCONT,
   SIGKILL,
-  SIGNALS_MOST,
   SIGSTOP,
   type SignalAction,
   signalByNumber,
@@ -36,7 +36,7 @@ export class SignalState {
   setDisposition(signal: number, disposition: number): number | null {
     if (signalByNumber(signal) === undefined || UNSTOPPABLE & bitOf(signal)) return null;
     const former = this.dispositionOf(signal);
-    this.#dispositions ??= new Int32Array(SIGNALS_MOST + 1);
+    this.#dispositions ??= new Int32Array(MAX_SIGNALS + 1);
     this.#dispositions[signal] = disposition;
     return former;
   }

@@ -1,4 +1,4 @@
-/** Calls of the `dvos` module about sockets: what BSD has and WASI lacks. VFS answers them, but for the state of connections. */
+/** Calls of the `dvos` module about sockets: what BSD has and WASI lacks. VFS serves them, but for the state of connections. */
 import {
   EFAULT,
   EINPROGRESS,
@@ -11,22 +11,22 @@ import {
   OK,
   SUSPENDED,
 } from '@drvs/drvmm-core';
-import { DATAGRAM_MAX_BYTES } from '../../abi/file-limits.js';
+import { MAX_DATAGRAM_BYTES } from '../../abi/file-limits.js';
 import { countRead, countWrite } from '../../abi/process-io.js';
 import * as calls from '../../abi/vfs-calls.js';
 import { parseAddress } from '../../sockets/addresses.js';
 import type { StreamEnd } from '../../sockets/stream-end.js';
 import { isInside } from '../wasi/guest-memory.js';
-import { isKept, reach, STREAM_WAIT, streamOf, waitFor } from '../wasi/streams.js';
+import { isBuffered, reach, STREAM_WAIT, streamOf, waitFor } from '../wasi/streams.js';
 import { ASKED, begin, mustWait, result } from '../wasi/vfs-request.js';
 import type { Caller } from './caller.js';
 import { ask } from './file-calls.js';
 
 const NAME_BYTES = 8;
-const HOST_NAME_MAX_BYTES = 255;
+const MAX_HOST_NAME_BYTES = 255;
 /** In `scratch`: 1 once VFS has done its part. */
 const PHASE = 2;
-const LOOK_AGAIN_MS = 1_000;
+const RECHECK_MS = 1_000;
 
 /** Options of getsockopt and setsockopt, with Linux's numbers. */
 const SO_REUSEADDR = 2;
@@ -79,12 +79,12 @@ export const socketCalls = {
     const words = { [calls.SOCKET_FLAGS]: flags, [calls.NODE]: c.streams.node };
     const made = ask(c, calls.VFS_ACCEPT, fd, words);
     if (made < 0) return made;
-    if (!isKept(c)) c.streams.learn(c.endpoint, made, c.message);
+    if (!isBuffered(c)) c.streams.learn(c.endpoint, made, c.message);
     putName(c, pointer);
     return made;
   },
 
-  /** To a process of the DRVM it is done when that is found to listen; to a host outside, when that has answered. */
+  /** To a process of the DRVM it is done when that is found to listen; to a host outside, when that has responded. */
   connect(c: Caller, fd: number, address: number, port: number): number {
     if (c.scratch[PHASE] === 0) {
       const words = { [calls.ADDRESS]: address, [calls.PORT]: port, [calls.NODE]: c.streams.node };
@@ -107,7 +107,7 @@ export const socketCalls = {
     if (!isInside(c, pointer, length)) return EFAULT;
     const at = pointer >>> 0;
     const words = { [calls.ADDRESS]: address, [calls.PORT]: port, [calls.NODE]: c.streams.node };
-    if (length >>> 0 > DATAGRAM_MAX_BYTES) return EMSGSIZE;
+    if (length >>> 0 > MAX_DATAGRAM_BYTES) return EMSGSIZE;
     const sent = ask(c, calls.VFS_SENDTO, fd, words, c.bytes().subarray(at, at + (length >>> 0)));
     if (sent > 0) countWrite(c.io, c.message);
     return sent === calls.IS_STREAM ? ENOTSUP : sent;
@@ -133,7 +133,7 @@ export const socketCalls = {
     const end = endOf(c, fd);
     if (option === SO_TYPE) {
       if (typeof end !== 'number' || end === ENOTCONN) return calls.FILE_STREAM_SOCKET;
-      if (end === OK && isKept(c)) return calls.FILE_STREAM_SOCKET;
+      if (end === OK && isBuffered(c)) return calls.FILE_STREAM_SOCKET;
       return end === OK ? calls.FILE_DATAGRAM_SOCKET : end;
     }
     if (typeof end === 'number') return end === ENOTCONN ? OK : end;
@@ -149,7 +149,7 @@ export const socketCalls = {
   /** What the DRVM does not know is asked of the node's own resolver, where programs may reach what is outside. */
   resolve(c: Caller, name: number, length: number, pointer: number): number {
     if (!isInside(c, name, length) || !isInside(c, pointer, 4)) return EFAULT;
-    if (length >>> 0 > HOST_NAME_MAX_BYTES) return ENAMETOOLONG;
+    if (length >>> 0 > MAX_HOST_NAME_BYTES) return ENAMETOOLONG;
     const bytes = c.bytes().slice(name >>> 0, (name >>> 0) + (length >>> 0));
     const text = Buffer.from(bytes).toString('utf8');
     let address = parseAddress(text) ?? ENOENT;
@@ -162,7 +162,7 @@ export const socketCalls = {
     if (address < 0 && !c.isReplicated) address = c.streams.lookUp(text, c.endpoint);
     if (address === SUSPENDED) {
       c.step = STREAM_WAIT;
-      return c.sleepUntil(c.monotonicMs() + LOOK_AGAIN_MS, true);
+      return c.sleepUntil(c.monotonicMs() + RECHECK_MS, true);
     }
     if (address < 0) return address;
     c.view().setUint32(pointer >>> 0, address, true);

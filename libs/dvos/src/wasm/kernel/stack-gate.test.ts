@@ -108,13 +108,13 @@ async function run(body: Body, levels: number): Promise<End> {
 /** The largest number of levels with which the process comes to its own end, once its code is as fast as it gets. */
 async function deepest(body: Body): Promise<number> {
   for (let warm = 0; warm < 200; warm++) await run(body, 1_000);
-  let [most, least] = [200_000, 1];
-  while (most - least > 1) {
-    const middle = (most + least) >> 1;
-    if ((await run(body, middle)).exitCode === 0) least = middle;
-    else most = middle;
+  let [max, min] = [200_000, 1];
+  while (max - min > 1) {
+    const middle = (max + min) >> 1;
+    if ((await run(body, middle)).exitCode === 0) min = middle;
+    else max = middle;
   }
-  return least;
+  return min;
 }
 
 let limit = 0;
@@ -153,7 +153,7 @@ describe('stack gate', () => {
       expect(endings.own).toBeGreaterThan(0);
       expect(endings.overflow).toBeGreaterThan(0);
       expect(failures).not.toHaveBeenCalled();
-      // Nothing is left half done: the same calls still work, and the servers and the kernel answer.
+      // Nothing is left half done: the same calls still work, and the servers and the kernel respond.
       expect((await run(body, 10)).exitCode).toBe(0);
       expect(((await call('process.list', {})) as { pid: number; exit: unknown }[]).length).toBe(0);
     },

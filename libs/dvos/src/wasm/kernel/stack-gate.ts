@@ -8,7 +8,7 @@ import { Section } from '../../loader/sections.js';
  * Gates between guests and the kernel: before a system call touches anything, it is proved that the thread's stack
  * has room for all that the kernel may do.
  *
- * A guest runs on the same native stack as the kernel, and may come with any depth of it left. V8 answers a lack of
+ * A guest runs on the same native stack as the kernel, and may come with any depth of it left. V8 reacts to a lack of
  * stack by a RangeError wherever it happens to be, which would leave a server or the IPC kernel half-way through a
  * change. So each call of a guest that changes state passes through a small WebAssembly function of its own:
  *

@@ -5,7 +5,7 @@ const STACK_PAGES = 64;
 /** Where the asyncify header `{i32 position, i32 end}` is; the slot begins behind it. Any place but 0. */
 export const STACK_HEADER = 16;
 const STACK_BASE = STACK_HEADER + 8;
-export const STACK_BYTES_MOST = STACK_PAGES * PAGE_BYTES - STACK_BASE;
+export const MAX_STACK_BYTES = STACK_PAGES * PAGE_BYTES - STACK_BASE;
 /**
  * A saved stack gets room in steps of this, so that a process whose depth varies a little does not allocate; and it is copied
  * with all its room, from views that are there already: making one takes longer than copying so little.
@@ -52,7 +52,7 @@ export class StackSlot {
     const length = this.#header[0] - STACK_BASE;
     if (keeper.savedStack.length < length || keeper.savedStack.length > 4 * length + SAVED_STACK_STEP) {
       const room = Math.ceil(length / SAVED_STACK_STEP) * SAVED_STACK_STEP;
-      keeper.savedStack = new Uint8Array(Math.min(room, STACK_BYTES_MOST));
+      keeper.savedStack = new Uint8Array(Math.min(room, MAX_STACK_BYTES));
     }
     const { savedStack } = keeper;
     savedStack.set(
@@ -63,6 +63,6 @@ export class StackSlot {
 
   #setLength(length: number): void {
     this.#header[0] = STACK_BASE + length;
-    this.#header[1] = STACK_BASE + STACK_BYTES_MOST;
+    this.#header[1] = STACK_BASE + MAX_STACK_BYTES;
   }
 }

@@ -1,4 +1,4 @@
-/** Calls of the `dvos` module about priorities, limits and nodes. PM answers them. */
+/** Calls of the `dvos` module about priorities, limits and nodes. PM serves them. */
 import { EFAULT, OK, PM, SUSPENDED } from '@drvs/drvmm-core';
 import {
   HARD,
@@ -18,7 +18,7 @@ import { askPm } from './process-calls.js';
 const RLIMIT_BYTES = 16;
 const NONE = 2n ** 64n - 1n;
 /** Bytes of a bit for each node that there can be. */
-const AFFINITY_BYTES_MOST = 128;
+const MAX_AFFINITY_BYTES = 128;
 
 export const termsCalls = {
   getpriority: (c: Caller, pid: number) => askPm(c, PM_GETPRIORITY, pid),
@@ -64,7 +64,7 @@ export const termsCalls = {
     if (c.step === 0) {
       if (!isInside(c, pointer, length)) return EFAULT;
       const at = pointer >>> 0;
-      const bits = c.bytes().slice(at, at + Math.min(length >>> 0, AFFINITY_BYTES_MOST));
+      const bits = c.bytes().slice(at, at + Math.min(length >>> 0, MAX_AFFINITY_BYTES));
       c.message.clear();
       c.message.type = PM_SETAFFINITY;
       c.message.words[2] = pid;

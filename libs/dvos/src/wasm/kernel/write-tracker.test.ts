@@ -89,8 +89,8 @@ describe('write tracking', () => {
     ['on the kernel’s thread', 1000, undefined],
     ['on vCPUs', 2000, undefined],
     ['while it is put away again and again', 1000, 1],
-  ])('makes an exact copy of a process that runs %s', async (_where, cpuMilli, liveMachinesMost) => {
-    const { kernel, ...rest } = makeMachine(1024, [], liveMachinesMost);
+  ])('makes an exact copy of a process that runs %s', async (_where, cpuMilli, maxLiveMachines) => {
+    const { kernel, ...rest } = makeMachine(1024, [], maxLiveMachines);
     const { scheduler } = kernel;
     scheduler.cpuMilli = cpuMilli;
     for (const pid of [1, 2]) await start({ kernel, ...rest }, SCATTER, pid);

@@ -97,7 +97,6 @@ export class WriteWatch {
     this.tracker.unwatch(this);
   }
 
-  /** For the tracker. */
   add(block: number): void {
     if (block >= this.#isWritten.length) {
       const larger = new Uint8Array(2 * (block + 1));

@@ -1,12 +1,12 @@
 /** clock_*, poll_oneoff. */
 import { EINTR, ETIMEDOUT, SUSPENDED } from '@drvs/drvmm-core';
 import {
-  POLL_ANSWER_BYTES,
   POLL_HUNG_UP,
   POLL_IS_STREAM,
   POLL_NOTHING_YET,
   POLL_READ,
   POLL_READY,
+  POLL_RESULT_BYTES,
   POLL_WRITE,
   RIGHT,
   RIGHTS_SOCKET,
@@ -22,7 +22,7 @@ import { ASK_AGAIN_MS } from './streams.js';
 import { isClock, MONOTONIC, REALTIME, readClock, setNanos, THREAD_CPU, toMs } from './time.js';
 import { ASKED, begin, mustWait, result } from './vfs-request.js';
 
-/** Clocks are told in microseconds' steps: finer ones would measure only this system. */
+/** Clocks are reported in steps of a microsecond: finer ones would measure only this system. */
 const RESOLUTION_MS = 0.001;
 
 export function clock_res_get(c: Caller, clock: number, address: number): number {
@@ -52,7 +52,7 @@ const UNSTABLE: SubscriptionLayout = { bytes: 56, clock: 24, timeout: 32, flags:
 /** event: u64 userdata, u16 error, u8 kind, then at 16 u64 bytes and u16 flags. */
 const EVENT_BYTES = 32;
 /** What one SELECT can ask about. */
-export const SUBSCRIPTIONS_MAX = 4096;
+export const MAX_SUBSCRIPTIONS = 4096;
 const TAG_CLOCK = 0;
 const TAG_READ = 1;
 const TAG_WRITE = 2;
@@ -100,7 +100,7 @@ function poll(
   stored: number,
 ): number {
   const length = count >>> 0;
-  if (length === 0 || length > SUBSCRIPTIONS_MAX) return ERRNO.INVAL;
+  if (length === 0 || length > MAX_SUBSCRIPTIONS) return ERRNO.INVAL;
   const isValid =
     isInside(c, input, length * layout.bytes) &&
     isInside(c, output, length * EVENT_BYTES) &&
@@ -115,24 +115,24 @@ function poll(
     const asked = descriptorsOf(c, layout, start, length);
     if (asked < 0) return -asked;
     if (c.step === LOOKING && asked > 0 && mustWaitForSelect(c, asked, ASKED)) return SUSPENDED;
-    let answers: Uint8Array | null = null;
+    let results: Uint8Array | null = null;
     if (c.step === ASKED || (c.step === WATCHING && c.outcome !== ETIMEDOUT)) {
       if (result(c) < 0) return errnoOf(result(c));
-      answers = c.replyData();
+      results = c.replyData();
       // The process has come here meanwhile; or VFS was asked about connections, which are asked here.
-      if (answers.length !== asked * POLL_ANSWER_BYTES || learnStreams(c, answers)) {
+      if (results.length !== asked * POLL_RESULT_BYTES || learnStreams(c, results)) {
         c.step = LOOKING;
         continue;
       }
     }
     const streams = pollStreams(c, layout, start, length);
-    const isReady = (answers !== null && !isNothingYet(answers)) || streams === READY;
+    const isReady = (results !== null && !isNothingYet(results)) || streams === READY;
     const deadline = earliest(c, layout, start, length);
     const now = c.monotonicMs();
     if (isReady || deadline <= now) {
-      // What was ready at the first question has not timed out, however long the answer or a migration took.
+      // What was ready at the first request has not timed out, however long the reply or a migration took.
       const at = isReady && c.scratch[HAS_WAITED] === 0 ? c.scratch[BEGAN]! : now;
-      const events = putEvents(c, layout, start, output >>> 0, length, answers, at);
+      const events = putEvents(c, layout, start, output >>> 0, length, results, at);
       c.view().setUint32(stored >>> 0, events, true);
       return ERRNO.SUCCESS;
     }
@@ -161,9 +161,9 @@ function mustWaitForSelect(c: Caller, count: number, step: typeof ASKED | typeof
 }
 
 /** Whether each of the descriptors asked about has to be waited for. */
-function isNothingYet(answers: Uint8Array): boolean {
-  const view = new DataView(answers.buffer, answers.byteOffset, answers.length);
-  for (let at = 0; at < answers.length; at += POLL_ANSWER_BYTES)
+function isNothingYet(results: Uint8Array): boolean {
+  const view = new DataView(results.buffer, results.byteOffset, results.length);
+  for (let at = 0; at < results.length; at += POLL_RESULT_BYTES)
     if (view.getInt32(at + 4, true) !== POLL_NOTHING_YET) return false;
   return true;
 }
@@ -208,13 +208,13 @@ function streamAt(c: Caller, view: DataView, at: number): OpenStream | undefined
 }
 
 /** Notes which of the descriptors in `staging` VFS says to be connections. @returns whether there are any */
-function learnStreams(c: Caller, answers: Uint8Array): boolean {
-  const answer = new DataView(answers.buffer, answers.byteOffset, answers.length);
+function learnStreams(c: Caller, results: Uint8Array): boolean {
+  const resultView = new DataView(results.buffer, results.byteOffset, results.length);
   let hasSome = false;
-  for (let i = 0, at = 0; at < answers.length; i++, at += POLL_ANSWER_BYTES) {
-    if (answer.getInt32(at + 4, true) !== POLL_IS_STREAM) continue;
-    const where = answer.getInt32(at, true);
-    const name = { connection: answer.getFloat64(at + 8, true), side: where & 1, place: where >> 1 };
+  for (let i = 0, at = 0; at < results.length; i++, at += POLL_RESULT_BYTES) {
+    if (resultView.getInt32(at + 4, true) !== POLL_IS_STREAM) continue;
+    const where = resultView.getInt32(at, true);
+    const name = { connection: resultView.getFloat64(at + 8, true), side: where & 1, place: where >> 1 };
     c.streams.put(c.endpoint, stagingView.getInt32(i * 8, true), { name, rights: RIGHTS_SOCKET });
     hasSome = true;
   }
@@ -265,13 +265,13 @@ function putEvents(
   start: number,
   output: number,
   length: number,
-  answers: Uint8Array | null,
+  results: Uint8Array | null,
   now: number,
 ): number {
   const guest = c.view();
   const input = c.bytes().slice(start, start + length * layout.bytes);
   const view = new DataView(input.buffer);
-  const answer = answers && new DataView(answers.buffer, answers.byteOffset, answers.length);
+  const resultView = results && new DataView(results.buffer, results.byteOffset, results.length);
   let events = 0;
   let asked = 0;
   for (let i = 0; i < length; i++) {
@@ -292,13 +292,13 @@ function putEvents(
       if (state === POLL_HUNG_UP) flags = HANG_UP;
       bytes = tag === TAG_READ ? end!.readable : end!.writable;
     } else {
-      if (answer === null) continue;
-      const place = asked++ * POLL_ANSWER_BYTES;
-      const state = answer.getInt32(place + 4, true);
+      if (resultView === null) continue;
+      const place = asked++ * POLL_RESULT_BYTES;
+      const state = resultView.getInt32(place + 4, true);
       if (state === POLL_NOTHING_YET) continue;
       if (state === POLL_HUNG_UP) flags = HANG_UP;
-      errno = errnoOf(answer.getInt32(place, true));
-      bytes = answer.getFloat64(place + 8, true);
+      errno = errnoOf(resultView.getInt32(place, true));
+      bytes = resultView.getFloat64(place + 8, true);
     }
     const to = output + events++ * EVENT_BYTES;
     guest.setBigUint64(to, view.getBigUint64(at, true), true);

@@ -263,7 +263,7 @@ function noteWholeEntries(c: Caller, start: number, length: number): void {
   }
 }
 
-/** Requests that have only a descriptor and answer only a status. */
+/** Requests that have only a descriptor and return only a status. */
 function plain(call: number) {
   return (c: Caller, fd: number): number => {
     if (c.step === 0) {

@@ -136,7 +136,7 @@ function perform(machine: Machine, step: Step): unknown {
       return filestat(machine.call('fd_filestat_get', step.fd, OUT));
     case 'fdstat': {
       const errno = machine.call('fd_fdstat_get', step.fd, OUT);
-      // uvwasi tells the host's flags, not WASI's.
+      // uvwasi returns the host's flags, not WASI's.
       return [errno, memory()[OUT]];
     }
     case 'write': {
@@ -274,7 +274,7 @@ describe('WASI calls against those of node:wasi', () => {
   it.each([
     ['at once', false],
     ['after suspension at every request', true],
-  ])('answers the same to the same sequence, %s', (_name, suspends) => {
+  ])('gives the same results for the same sequence, %s', (_name, suspends) => {
     fc.assert(
       fc.property(fc.array(step, { maxLength: 80, size: 'max' }), (steps) => {
         const folder = join(root, String(count++));
@@ -282,7 +282,7 @@ describe('WASI calls against those of node:wasi', () => {
         const [one, other] = [ours(suspends), theirs(folder)];
         for (const each of steps) {
           const [mine, reference] = [perform(one, each), perform(other, each)];
-          expect({ ...each, answer: mine }).toEqual({ ...each, answer: reference });
+          expect({ ...each, reply: mine }).toEqual({ ...each, reply: reference });
         }
         rmSync(folder, { recursive: true });
       }),

@@ -1,4 +1,4 @@
-/** args_*, environ_*: answered from the kernel's record of the process. */
+/** args_*, environ_*: served from the kernel's record of the process. */
 import type { Caller } from '../kernel/caller.js';
 import { ERRNO } from './errno.js';
 import { isInside } from './guest-memory.js';

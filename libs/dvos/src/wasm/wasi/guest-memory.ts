@@ -8,7 +8,7 @@ import type { Caller } from '../kernel/caller.js';
 import { ERRNO } from './errno.js';
 
 /** Vectors of one read or write (IOV_MAX of Linux). */
-export const IOV_MAX = 1024;
+export const MAX_IOVECS = 1024;
 const IOV_BYTES = 8;
 const TWO_32 = 2 ** 32;
 
@@ -16,7 +16,6 @@ const TWO_32 = 2 ** 32;
 export const staging = new Uint8Array(MAX_RIDING_BYTES);
 const staged = new FirstBytes(staging);
 
-/** Whether `length` bytes at the address are all memory. */
 export function isInside(caller: Caller, address: number, length: number): boolean {
   return (address >>> 0) + (length >>> 0) <= caller.bytes().length;
 }
@@ -29,7 +28,7 @@ export function vectorLength(caller: Caller, vectors: number, count: number): nu
   const size = caller.bytes().length;
   const start = vectors >>> 0;
   const length = count >>> 0;
-  if (length > IOV_MAX) return -ERRNO.INVAL;
+  if (length > MAX_IOVECS) return -ERRNO.INVAL;
   if (start + length * IOV_BYTES > size) return -ERRNO.FAULT;
   const view = caller.view();
   let total = 0;

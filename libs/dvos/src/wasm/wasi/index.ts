@@ -65,7 +65,6 @@ export const wasiCalls: Record<string, SystemCall> = createWasiCalls((target) =>
   randomFillSync(target);
 });
 
-/** What it binds to imports from `wasi_unstable`. */
 export const wasiUnstableCalls: Record<string, SystemCall> = {
   ...wasiCalls,
   fd_seek: unstable.unstable_fd_seek,

@@ -63,7 +63,7 @@ export function path_open(
   return ERRNO.SUCCESS;
 }
 
-/** Requests that have only a path and answer only a status. */
+/** Requests that have only a path and return only a status. */
 function plain(call: number) {
   return (c: Caller, fd: number, path: number, length: number): number => {
     if (c.step === 0) {

@@ -28,7 +28,7 @@ export function sched_yield(c: Caller): number {
 }
 
 /** node:crypto's functions take no more at a time. */
-const RANDOM_MAX_BYTES = 65_536;
+const MAX_RANDOM_BYTES = 65_536;
 
 export function randomCall(fill: (target: Uint8Array) => void): SystemCall {
   return (c: Caller, address: number, length: number): number => {
@@ -36,8 +36,8 @@ export function randomCall(fill: (target: Uint8Array) => void): SystemCall {
     const start = address >>> 0;
     const end = start + (length >>> 0);
     const bytes = c.bytes();
-    for (let at = start; at < end; at += RANDOM_MAX_BYTES) {
-      fill(bytes.subarray(at, Math.min(at + RANDOM_MAX_BYTES, end)));
+    for (let at = start; at < end; at += MAX_RANDOM_BYTES) {
+      fill(bytes.subarray(at, Math.min(at + MAX_RANDOM_BYTES, end)));
     }
     return ERRNO.SUCCESS;
   };

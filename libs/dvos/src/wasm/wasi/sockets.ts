@@ -20,7 +20,16 @@ import type { OpenStream } from '../../sockets/guest-streams.js';
 import type { Caller } from '../kernel/caller.js';
 import { ERRNO, errnoOf } from './errno.js';
 import { gather, isInside, scatter, vectorLength } from './guest-memory.js';
-import { BROKEN, brokenPipe, failed, isKept, reach, readStream, streamOf, writeStream } from './streams.js';
+import {
+  BROKEN,
+  brokenPipe,
+  failed,
+  isBuffered,
+  reach,
+  readStream,
+  streamOf,
+  writeStream,
+} from './streams.js';
 import { ASKED, begin, mustWait, result } from './vfs-request.js';
 
 /** WASI's riflags and roflags. */
@@ -41,7 +50,7 @@ export function sock_accept(c: Caller, fd: number, flags: number, resultAddress:
   }
   const made = result(c);
   if (made < 0) return errnoOf(made);
-  if (!isKept(c)) c.streams.learn(c.endpoint, made, c.message);
+  if (!isBuffered(c)) c.streams.learn(c.endpoint, made, c.message);
   c.view().setUint32(resultAddress >>> 0, made, true);
   return ERRNO.SUCCESS;
 }
@@ -83,7 +92,7 @@ export function sock_recv(
     if (got > 0) scatter(c, vectors, count >>> 0, scratch[DONE]!, c.replyData());
     if (got >= 0) countRead(c.io, c.message);
     scratch[DONE]! += Math.max(0, got);
-    if (got <= 0 || !isKept(c) || flags !== RECV_WAITALL || scratch[DONE] === total) break;
+    if (got <= 0 || !isBuffered(c) || flags !== RECV_WAITALL || scratch[DONE] === total) break;
     c.step = NEXT;
   }
   c.view().setUint32(sizeAddress >>> 0, scratch[DONE]!, true);
@@ -124,7 +133,7 @@ export function sock_send(
     if (sent < 0 && scratch[DONE] === 0) return sent === EPIPE ? brokenPipe(c) : errnoOf(sent);
     if (sent >= 0) countWrite(c.io, c.message);
     scratch[DONE]! += Math.max(0, sent);
-    if (sent <= 0 || !isKept(c) || scratch[DONE] === total) break;
+    if (sent <= 0 || !isBuffered(c) || scratch[DONE] === total) break;
     c.step = NEXT;
   }
   c.view().setUint32(sizeAddress >>> 0, scratch[DONE]!, true);
@@ -138,9 +147,9 @@ export function sock_shutdown(c: Caller, fd: number, how: number): number {
       c.message.words[SHUT] = how;
       if (mustWait(c)) return SUSPENDED;
     }
-    const answer = result(c);
-    if (isKept(c)) return how === 0 ? ERRNO.INVAL : errnoOf(answer);
-    if (answer !== IS_STREAM) return answer < 0 ? errnoOf(answer) : ERRNO.NOTCONN;
+    const outcome = result(c);
+    if (isBuffered(c)) return how === 0 ? ERRNO.INVAL : errnoOf(outcome);
+    if (outcome !== IS_STREAM) return outcome < 0 ? errnoOf(outcome) : ERRNO.NOTCONN;
     c.streams.learn(c.endpoint, fd, c.message);
   }
   if (how < 1 || how > (SHUT_READ | SHUT_WRITE)) return ERRNO.INVAL;

@@ -1,7 +1,7 @@
 /** Connections: what is written and read goes by the container's own end of them (sockets/), not by VFS. */
 import { EAGAIN, ECONNRESET, EINTR, EPIPE, SUSPENDED } from '@drvs/drvmm-core';
 import { SIGPIPE } from '../../abi/signals.js';
-import { IS_KEPT, RIGHT } from '../../abi/vfs-calls.js';
+import { IS_BUFFERED, RIGHT } from '../../abi/vfs-calls.js';
 import type { OpenStream } from '../../sockets/guest-streams.js';
 import type { StreamEnd } from '../../sockets/stream-end.js';
 import type { Caller } from '../kernel/caller.js';
@@ -12,7 +12,7 @@ import { gather, scatter } from './guest-memory.js';
 export const BROKEN = 3;
 /** Step of a call that sleeps until something has changed at an end, or the end is here. */
 export const STREAM_WAIT = 4;
-/** In `scratch`: bytes done, and since when the end has been looked for. */
+/** In `scratch`: bytes done, and since when the end has been waited for. */
 const DONE = 0;
 const MISSED = 3;
 /** An end that is elsewhere is asked for again so often, and given up after so long. */
@@ -30,7 +30,7 @@ export function streamOf(c: Caller, fd: number): OpenStream | undefined {
 }
 
 /** Whether the reply is about a connection whose bytes pass through VFS. */
-export const isKept = (c: Caller): boolean => c.outcome >= 0 && c.message.words[IS_KEPT] === 1;
+export const isBuffered = (c: Caller): boolean => c.outcome >= 0 && c.message.words[IS_BUFFERED] === 1;
 
 /** The end, here; or SUSPENDED while it comes from where it was, or EINTR or ECONNRESET. */
 export function reach(c: Caller, fd: number): StreamEnd | number {

@@ -1,5 +1,5 @@
 import { SUSPENDED, VFS } from '@drvs/drvmm-core';
-import { PATH_MAX_BYTES } from '../../abi/file-limits.js';
+import { MAX_PATH_BYTES } from '../../abi/file-limits.js';
 import { FD } from '../../abi/vfs-calls.js';
 import type { Caller } from '../kernel/caller.js';
 import { ERRNO, errnoOf } from './errno.js';
@@ -8,7 +8,6 @@ import { isInside, staging } from './guest-memory.js';
 /** Step of a system call whose request is with VFS. */
 export const ASKED = 1;
 
-/** Begins a request. */
 export function begin(caller: Caller, call: number, fd: number): void {
   caller.message.clear();
   caller.message.type = call;
@@ -33,7 +32,7 @@ export function resultErrno(caller: Caller): number {
 /** SUCCESS when a path can be taken from there. */
 export function checkPath(caller: Caller, address: number, length: number): number {
   if (!isInside(caller, address, length)) return ERRNO.FAULT;
-  return length >>> 0 > PATH_MAX_BYTES ? ERRNO.NAMETOOLONG : ERRNO.SUCCESS;
+  return length >>> 0 > MAX_PATH_BYTES ? ERRNO.NAMETOOLONG : ERRNO.SUCCESS;
 }
 
 /** A checked path, as bytes of the guest's memory. */

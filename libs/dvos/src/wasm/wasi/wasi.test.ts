@@ -113,7 +113,7 @@ describe('system calls', () => {
   });
 
   it.each([false, true])(
-    'answer an errno to whatever a hostile guest passes (suspending: %s)',
+    'return an errno for whatever a hostile guest passes (suspending: %s)',
     (suspends) => {
       const int = fc.oneof(
         fc.integer({ min: -2, max: 8 }),
@@ -191,7 +191,7 @@ describe('system calls', () => {
     expect([one.view().getUint32(0, true), one.view().getUint32(4, true)]).toEqual([1, 4]);
   });
 
-  it('tell a filestat exactly, to the nanosecond', () => {
+  it('report a filestat exactly, to the nanosecond', () => {
     const one = guest();
     const fd = open(one, 'tmp/file');
     const [access, modified] = [1_234_567_890_123_456_789n, 987_654_321_000_000_001n];
@@ -238,7 +238,7 @@ describe('system calls', () => {
     expect(one.call('path_open', 3, 0, PATH, length, 0, BigInt(RIGHT.FD_READ), 0n, 0, OUT)).toBe(0);
   });
 
-  it('tell the names of opened directories', () => {
+  it('report the names of opened directories', () => {
     const one = guest();
     expect(one.call('fd_prestat_get', 3, OUT)).toBe(0);
     expect([one.view().getUint32(OUT, true), one.view().getUint32(OUT + 4, true)]).toEqual([0, 5]);
@@ -366,7 +366,7 @@ describe('poll_oneoff', () => {
     expect([one.step, ...one.scratch]).toEqual([0, 0, 0, 0, 0]);
   });
 
-  it('reports no timeout beside a descriptor that was ready at once, however late the answer comes', () => {
+  it('reports no timeout beside a descriptor that was ready at once, however late the reply comes', () => {
     const one = guest();
     const sendrec = one.sendrec.bind(one);
     one.sendrec = (to, data) => {
@@ -394,7 +394,7 @@ describe('poll_oneoff', () => {
   });
 
   it.each([false, true])(
-    'answers at once for descriptors, with an error for each that is none (%s)',
+    'returns at once for descriptors, with an error for each that is none (%s)',
     (suspends) => {
       const one = guest({ suspends });
       const fd = open(one, 'tmp/file');
@@ -428,7 +428,7 @@ describe('poll_oneoff', () => {
 describe('a pipe', () => {
   const PIPE = 2048;
 
-  it('gives what there is, and tells a writer whom nobody reads by SIGPIPE and EPIPE', () => {
+  it('gives what there is, and gives a writer without a reader SIGPIPE and EPIPE', () => {
     const one = guest({}, { ...calls, ...(fileCalls as Record<string, SystemCall>) });
     expect(one.call('pipe', PIPE, 0)).toBe(OK);
     const reader = one.view().getInt32(PIPE, true);

@@ -1,13 +1,13 @@
 import { isNumber, type TraceFormat, type TraceJob } from './trace-format.js';
 import type { TraceRow } from './trace-row.js';
 
-/** Machines of the trace: 96 cores; their memory is not told, taken for 4 GiB a core. */
+/** Machines of the trace: 96 cores; their memory is not recorded, and assumed to be 4 GiB a core. */
 const MACHINE_CORES = 96;
 const MACHINE_MEMORY_MIB = MACHINE_CORES * 4096;
-const INSTANCES_MAX = 100_000;
+const MAX_INSTANCES = 100_000;
 /** Samples are kept as means of this length. */
 const SAMPLE_MS = 600_000;
-const SAMPLES_MAX = 9 * 144;
+const MAX_SAMPLES = 9 * 144;
 
 /** An empty field is an incomplete record; a line that ends early is malformed. */
 function requireColumn(row: TraceRow, index: number, name: string): void {
@@ -42,25 +42,25 @@ export const alibabaBatchInstance: TraceFormat = {
       const fromMs = (measured(row, 5, 'start_time') ?? 0) * 1000;
       const untilMs = (measured(row, 6, 'end_time') ?? 0) * 1000;
       const average = measured(row, 10, 'cpu_avg');
-      const most = measured(row, 11, 'cpu_max');
+      const max = measured(row, 11, 'cpu_max');
       const memory = percent(row, 13, 'mem_max') ?? percent(row, 12, 'mem_avg');
       // What had not begun or not ended has a time of 0.
       if (
         fromMs === 0 ||
         untilMs <= fromMs ||
         average === null ||
-        most === null ||
+        max === null ||
         memory === null ||
-        most === 0
+        max === 0
       )
         return null;
       return {
         name: `${row.text(2, 'job_name')}/${row.text(0, 'instance_name')}`,
         fromMs,
         untilMs,
-        cpuMilli: most * 10,
+        cpuMilli: max * 10,
         memoryMiB: (memory / 100) * MACHINE_MEMORY_MIB,
-        level: Math.min(1, average / most),
+        level: Math.min(1, average / max),
       };
     },
     end: () => [],
@@ -80,7 +80,7 @@ export const alibabaBatchTask: TraceFormat = {
     row(row): TraceJob | null {
       requireColumn(row, 6, 'end_time');
       const instances = measured(row, 1, 'instance_num') ?? 0;
-      if (instances > INSTANCES_MAX) throw row.fault('instance_num', `is above ${INSTANCES_MAX}`);
+      if (instances > MAX_INSTANCES) throw row.fault('instance_num', `is above ${MAX_INSTANCES}`);
       const fromMs = (measured(row, 5, 'start_time') ?? 0) * 1000;
       const untilMs = (measured(row, 6, 'end_time') ?? 0) * 1000;
       const cpu = measured(row, 7, 'plan_cpu');
@@ -122,12 +122,12 @@ export const alibabaMachineUsage: TraceFormat = {
         const name = row.text(0, 'machine_id');
         const slot = Math.floor((row.number(1, 'time_stamp') * 1000) / SAMPLE_MS);
         const cpu = measured(row, 2, 'cpu_util_percent');
-        if (slot >= SAMPLES_MAX) throw row.fault('time_stamp', 'is after the nine days of the trace');
+        if (slot >= MAX_SAMPLES) throw row.fault('time_stamp', 'is after the nine days of the trace');
         // Values out of 0 to 100 mark what could not be measured.
         if (cpu === null || cpu > 100) return null;
         const machine = machines.get(name) ?? {
-          sums: new Float32Array(SAMPLES_MAX),
-          counts: new Uint16Array(SAMPLES_MAX),
+          sums: new Float32Array(MAX_SAMPLES),
+          counts: new Uint16Array(MAX_SAMPLES),
           first: slot,
           last: slot,
           memory: 0,
@@ -149,15 +149,15 @@ export const alibabaMachineUsage: TraceFormat = {
             if (counts[slot] > 0) before = sums[slot] / counts[slot];
             levels[slot - first] = before;
           }
-          const most = levels.reduce((a, b) => Math.max(a, b), 0.01);
+          const max = levels.reduce((a, b) => Math.max(a, b), 0.01);
           yield {
             name,
             fromMs: first * SAMPLE_MS,
             untilMs: (last + 1) * SAMPLE_MS,
-            cpuMilli: most * MACHINE_CORES * 1000,
+            cpuMilli: max * MACHINE_CORES * 1000,
             memoryMiB: (memory / 100) * MACHINE_MEMORY_MIB,
             level: null,
-            samples: { everyMs: SAMPLE_MS, levels: levels.map((level) => level / most) },
+            samples: { everyMs: SAMPLE_MS, levels: levels.map((level) => level / max) },
           };
         }
       },

@@ -10,10 +10,10 @@ const SCHEDULE = 1;
 const UPDATE_RUNNING = 8;
 /** EVICT, FAIL, FINISH, KILL, LOST. */
 const ENDS: ReadonlySet<number> = new Set([2, 3, 4, 5, 6]);
-const EVENTS_MAX = 8;
+const MAX_EVENTS = 8;
 /** The time of what happened after the trace's end. */
 const AFTER_END = 2 ** 63 - 1;
-/** Requests are parts of the largest machine, whose size is not told; taken for that of the largest node here. */
+/** Requests are parts of the largest machine, whose size is not recorded; assumed to be that of the largest node here. */
 const LARGEST_CPU_MILLI = 32_000;
 const LARGEST_MEMORY_MIB = 128 * 1024;
 
@@ -35,8 +35,8 @@ export const googleTaskEvents: TraceFormat = {
       row(row): TraceJob | null {
         const microseconds = row.number(TIME, 'timestamp');
         const event = row.number(EVENT, 'event type');
-        if (!Number.isInteger(event) || event > EVENTS_MAX)
-          throw row.fault('event type', `is ${event}, not 0 to ${EVENTS_MAX}`);
+        if (!Number.isInteger(event) || event > MAX_EVENTS)
+          throw row.fault('event type', `is ${event}, not 0 to ${MAX_EVENTS}`);
         const name = `${row.text(JOB, 'job ID')}/${row.text(TASK, 'task index')}`;
         const atMs = microseconds / 1000;
         const known = running.get(name);

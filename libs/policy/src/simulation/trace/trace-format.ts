@@ -10,7 +10,7 @@ export interface TraceJob {
   /** Requested; in time it uses `levels` of it. */
   cpuMilli: number;
   memoryMiB: number;
-  /** What it used as a part of what it requested; null where the trace does not tell. */
+  /** What it used as a part of what it requested; null where the trace does not record it. */
   level: number | null;
   /** What it used from sample to sample, for those that are sampled. */
   samples?: { everyMs: number; levels: Float32Array };

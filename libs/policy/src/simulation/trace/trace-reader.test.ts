@@ -13,7 +13,7 @@ function read(lines: readonly string[], options: Partial<TraceOptions> = {}): Tr
 }
 
 describe('a trace', () => {
-  it.each(TRACE_FORMATS)('of the kind %s is told by its first line, and gives jobs', (format) => {
+  it.each(TRACE_FORMATS)('of the kind %s is recognized by its first line, and gives jobs', (format) => {
     const trace = read(sampleTrace(format, 3));
     expect(trace.format).toBe(format);
     expect(trace.jobs.length).toBeGreaterThan(10);

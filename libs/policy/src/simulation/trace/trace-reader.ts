@@ -16,11 +16,11 @@ const FORMATS: readonly TraceFormat[] = [
 export const TRACE_FORMATS: readonly TraceFormatName[] = FORMATS.map(({ name }) => name);
 
 /** What is kept of a trace at most, under way or within the hours that are simulated: some 200 MiB. */
-const JOBS_MAX = 200_000;
-const LINE_LENGTH_MAX = 4096;
+const MAX_JOBS = 200_000;
+const MAX_LINE_LENGTH = 4096;
 
 export interface TraceOptions {
-  /** Null: told from the first line. */
+  /** Null: detected from the first line. */
   format: TraceFormatName | null;
   /** Hours of the trace that are left out before the day begins. */
   fromHours: number;
@@ -59,8 +59,8 @@ export class TraceReader {
 
   line(text: string): void {
     this.#lines++;
-    if (text.length > LINE_LENGTH_MAX)
-      throw new TraceRow(this.#lines, []).fault('the line', `is longer than ${LINE_LENGTH_MAX} characters`);
+    if (text.length > MAX_LINE_LENGTH)
+      throw new TraceRow(this.#lines, []).fault('the line', `is longer than ${MAX_LINE_LENGTH} characters`);
     const trimmed = text.trim();
     if (trimmed === '') return;
     const row = new TraceRow(this.#lines, trimmed.split(','));
@@ -96,10 +96,10 @@ export class TraceReader {
 
   #requireRoom(): void {
     const kept = this.#jobs.length + (this.#parser?.open ?? 0);
-    if (kept <= JOBS_MAX) return;
+    if (kept <= MAX_JOBS) return;
     throw new DrvsError(
       'InvalidInput',
-      `line ${this.#lines} of the trace: more than ${JOBS_MAX} jobs would have to be kept at once`,
+      `line ${this.#lines} of the trace: more than ${MAX_JOBS} jobs would have to be kept at once`,
       { field: 'trace', hint: 'Simulate fewer hours (--hours), or a part of the trace (--trace-share 0.1).' },
     );
   }

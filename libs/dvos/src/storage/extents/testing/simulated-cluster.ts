@@ -21,7 +21,7 @@ export interface SimulatedNode {
   isRetiring: boolean;
 }
 
-/** Its timer does nothing: the simulation decides when it is tended. */
+/** Its timer does nothing: the simulation decides when it ticks. */
 class SteppedStore extends HostFileStore {
   override tick(): void {}
 

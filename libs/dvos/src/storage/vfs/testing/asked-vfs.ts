@@ -3,7 +3,7 @@ import type { ServerPort } from '../../../abi/server.js';
 import {
   FD,
   LENGTH,
-  POLL_ANSWER_BYTES,
+  POLL_RESULT_BYTES,
   VFS_CLOSE,
   VFS_READ,
   VFS_SELECT,
@@ -22,7 +22,6 @@ export interface Answer {
 }
 
 const LOGS: TerminalDriver = { write: (_minor, bytes) => bytes.length, at: () => undefined };
-/** What a read asks for. */
 const READ_BYTES = 65_536;
 
 /** VFS with its processes only as endpoints, for tests of calls that wait. */
@@ -61,13 +60,13 @@ export class AskedVfs {
     });
   }
 
-  /** Another home, with the same files. */
+  /** Simulates a switchover. */
   move(handover: VfsHandover): void {
     this.vfs = this.#start(handover);
     for (const { message, data } of this.givenBack.splice(0)) this.vfs.onMessage(message, data);
   }
 
-  /** Makes a call. @returns its answer; undefined: it waits, and `answers` will have it. */
+  /** Makes a call. @returns its reply; undefined: it waits, and `replies` will have it. */
   ask(
     from: Endpoint,
     type: number,
@@ -95,6 +94,6 @@ export class AskedVfs {
     asked.writeInt32LE(fd);
     asked.writeInt32LE(kind, 4);
     const { data } = this.ask(from, VFS_SELECT, {}, asked)!;
-    return data.subarray(0, POLL_ANSWER_BYTES).readInt32LE(4);
+    return data.subarray(0, POLL_RESULT_BYTES).readInt32LE(4);
   }
 }

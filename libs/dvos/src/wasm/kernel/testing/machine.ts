@@ -66,7 +66,7 @@ const machines: Machine[] = [];
 export function makeMachine(
   memoryMiB = 64,
   lines: string[] = [],
-  liveMachinesMost?: number,
+  maxLiveMachines?: number,
   findMemory?: FindMemory,
 ): Machine {
   const endings = new Map<number, Ending>();
@@ -83,7 +83,7 @@ export function makeMachine(
     }),
     modules: new Modules(),
     memoryLimitBytes: memoryMiB * 1_048_576,
-    liveMachinesMost,
+    maxLiveMachines,
     findMemory,
     onLimited: ({ pid }, text) => limitWarnings.push(`${pid} ${text}`),
     onEnded: ({ pid }, ending) => {

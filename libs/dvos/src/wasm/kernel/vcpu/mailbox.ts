@@ -1,7 +1,7 @@
 import type { MessagePort } from 'node:worker_threads';
 import type { KnownImport } from '../../../loader/imports.js';
 import type { ModuleMeta } from '../../../loader/meta.js';
-import { type SavedStack, STACK_BYTES_MOST } from '../stack-slot.js';
+import { MAX_STACK_BYTES, type SavedStack } from '../stack-slot.js';
 
 /**
  * The shared memory between the kernel's thread and one vCPU thread. `state` says whose move it is, and only that side
@@ -67,7 +67,7 @@ const FIELDS = Field.arguments + 4;
 export const GROW = -1;
 
 /** Compilers make a handful; a program with more stays on the kernel's thread. */
-export const GLOBALS_MOST = 4096;
+export const MAX_GLOBALS = 4096;
 
 export interface ThreadData {
   readonly version: number;
@@ -95,7 +95,7 @@ export interface Mail {
 const Word = { state: 0, order: 1, threadBell: 2, kernelBell: 3 } as const;
 const FIELDS_AT = 16;
 const GLOBALS_AT = FIELDS_AT + 8 * FIELDS;
-const STACK_AT = GLOBALS_AT + 8 * GLOBALS_MOST;
+const STACK_AT = GLOBALS_AT + 8 * MAX_GLOBALS;
 
 export class Mailbox {
   readonly fields: Float64Array;
@@ -104,11 +104,11 @@ export class Mailbox {
   readonly #integers: BigInt64Array;
   readonly #stack: Uint8Array;
 
-  constructor(readonly buffer = new SharedArrayBuffer(STACK_AT + STACK_BYTES_MOST)) {
+  constructor(readonly buffer = new SharedArrayBuffer(STACK_AT + MAX_STACK_BYTES)) {
     this.#words = new Int32Array(buffer, 0, FIELDS_AT / 4);
     this.fields = new Float64Array(buffer, FIELDS_AT, FIELDS);
-    this.#numbers = new Float64Array(buffer, GLOBALS_AT, GLOBALS_MOST);
-    this.#integers = new BigInt64Array(buffer, GLOBALS_AT, GLOBALS_MOST);
+    this.#numbers = new Float64Array(buffer, GLOBALS_AT, MAX_GLOBALS);
+    this.#integers = new BigInt64Array(buffer, GLOBALS_AT, MAX_GLOBALS);
     this.#stack = new Uint8Array(buffer, STACK_AT);
   }
 
@@ -140,8 +140,8 @@ export class Mailbox {
     this.#ring(Word.threadBell);
   }
 
-  /** Calls `look` now and whenever the kernel's bell has rung, from the event loop, until it answers false. */
-  async watch(look: () => boolean): Promise<void> {
+  /** Calls `check` now and whenever the kernel's bell has rung, from the event loop, until it returns false. */
+  async watch(check: () => boolean): Promise<void> {
     for (;;) {
       const rung = Atomics.waitAsync(
         this.#words,
@@ -149,7 +149,7 @@ export class Mailbox {
         Atomics.load(this.#words, Word.kernelBell),
       );
       // The wait that has just begun must end, too: V8 would keep the mailbox for it.
-      if (!look()) return this.ringKernel();
+      if (!check()) return this.ringKernel();
       await rung.value;
     }
   }

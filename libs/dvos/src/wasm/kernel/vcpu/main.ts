@@ -23,10 +23,10 @@ import {
 } from './mailbox.js';
 import { PageTable } from './page-table.js';
 
-/** Between two looks at the clock and at the kernel's order: about a tenth of a millisecond. */
-const FUEL_PER_LOOK = 20_000;
+/** Between two checks of the clock and of the kernel's order: about a tenth of a millisecond. */
+const FUEL_PER_CHECK = 20_000;
 /** Memories of so many bytes may wait for this thread's collector. */
-const DROPPED_BYTES_MOST = 2 * 1024 * 1024;
+const MAX_DROPPED_BYTES = 2 * 1024 * 1024;
 
 interface Machine {
   readonly exports: GuestExports;
@@ -88,7 +88,7 @@ class Vcpu implements Clocks {
   #readMail(): void {
     for (let mail = receiveMessageOnPort(this.data.port); mail; mail = receiveMessageOnPort(this.data.port))
       this.#take(mail.message as Mail);
-    if (this.#droppedBytes <= DROPPED_BYTES_MOST) return;
+    if (this.#droppedBytes <= MAX_DROPPED_BYTES) return;
     this.#droppedBytes = 0;
     giveMemoryBack();
   }
@@ -121,7 +121,7 @@ class Vcpu implements Clocks {
       this.#followGrowth();
       this.#mailbox.takeContext(exports, globals, this.#stack);
       this.#slot.load(this.#stack);
-      exports[FUEL].value = FUEL_PER_LOOK;
+      exports[FUEL].value = FUEL_PER_CHECK;
       this.#isRewinding = true;
       exports.asyncify_start_rewind(STACK_HEADER);
       enterGuest(exports, fields[Field.handler]!, fields[Field.signal]!);
@@ -141,7 +141,7 @@ class Vcpu implements Clocks {
     if (this.#mailbox.order === Order.abandon) throw new Error('the kernel has abandoned the process');
   }
 
-  /** Memory grows on the kernel's thread, and V8 tells the others only when it comes to it. Growing by nothing asks now. */
+  /** Memory grows on the kernel's thread, and V8 notifies the others only later. Growing by nothing asks now. */
   #followGrowth(): void {
     const machine = this.#current!;
     if (machine.view.byteLength === this.#fields[Field.memoryBytes]) return;
@@ -149,7 +149,7 @@ class Vcpu implements Clocks {
     machine.view = new DataView(machine.exports.memory.buffer);
   }
 
-  /** @returns whether the import that asks is the one at which the process had been set aside */
+  /** @returns whether the import that asks is the one at which the process had been suspended */
   #arrives(): boolean {
     if (!this.#isRewinding) return false;
     this.#isRewinding = false;
@@ -171,7 +171,7 @@ class Vcpu implements Clocks {
       return;
     }
     if (this.#arrives()) return;
-    this.#current!.exports[FUEL].value = FUEL_PER_LOOK;
+    this.#current!.exports[FUEL].value = FUEL_PER_CHECK;
     const isOver = performance.now() - this.#began >= this.#fields[Field.turnMs]!;
     if (isOver || this.#mailbox.order !== Order.none) this.#leave(State.preempted);
   }
@@ -215,7 +215,7 @@ class Vcpu implements Clocks {
     return fields[Field.result]!;
   }
 
-  /** Programs look at the clock in their inner loops. A call that is wrong gets its error from the kernel. */
+  /** Programs read the clock in their inner loops. A call that is wrong gets its error from the kernel. */
   #readClock(call: number, clock: number, _precision: bigint, pointer: number): number {
     const { view } = this.#current!;
     const address = pointer >>> 0;

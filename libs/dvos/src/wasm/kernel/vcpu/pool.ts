@@ -1,16 +1,16 @@
 import type { GuestProcess, ProcessHost } from '../process.js';
-import { GLOBALS_MOST } from './mailbox.js';
+import { MAX_GLOBALS } from './mailbox.js';
 import { type Queued, RunQueues } from './run-queues.js';
 import { THREAD_BYTES, VcpuThread } from './thread.js';
 
 /** A turn on a vCPU: long against the 0.05 ms between two turns, short against the host's period of 20 ms. */
 const TURN_MS = 8;
 /** With Node's own threads, within the 256 that a container may have. */
-const THREADS_MOST = 192;
+const MAX_THREADS = 192;
 /** Of the guests' memory: in a small DRVM with many vCPUs, threads must not crowd out the programs. */
-const THREADS_PART_MOST = 0.35;
-/** Processes on vCPUs. Their machines are never put away, so they must be few among those that may be live. */
-const MEMBERS_MOST = 2048;
+const MAX_THREADS_SHARE = 0.35;
+/** Processes on vCPUs. Their machines are never evicted, so they must be few among those that may be live. */
+const MAX_MEMBERS = 2048;
 /** Sharing a memory copies it once. A process is worth that when it has computed for so long, or before it grows larger than this. */
 const SHARE_AFTER_MS = 10;
 const SHARE_ABOVE_BYTES = 16 * 1024 * 1024;
@@ -28,7 +28,6 @@ export interface PoolEvents {
   called(process: GuestProcess): void;
   /** It wants no vCPU any more: it has got a signal, was stopped or frozen, or has ended. */
   returned(process: GuestProcess): void;
-  /** A thread has used so much CPU. */
   used(cpuMs: number): void;
 }
 
@@ -65,7 +64,7 @@ export class VcpuPool {
 
   /** vCPUs of the container. With one, the kernel's thread is that one. */
   set count(count: number) {
-    this.#limit = count > 1 ? Math.min(count, THREADS_MOST) : 0;
+    this.#limit = count > 1 ? Math.min(count, MAX_THREADS) : 0;
     this.#dispatch();
   }
 
@@ -94,7 +93,7 @@ export class VcpuPool {
 
   /** Whether the process would be taken back after one call. */
   awaits(process: GuestProcess): boolean {
-    return this.isOn && process.habit.isComputing && this.#isUp && this.has(process);
+    return this.isOn && process.profile.isComputing && this.#isUp && this.has(process);
   }
 
   /** Whether a memory of that size is better shared from the first than copied later. */
@@ -151,7 +150,7 @@ export class VcpuPool {
   #memberOf(process: GuestProcess): Member | null {
     const known = this.#members.get(process);
     if (known !== undefined) return known;
-    if (this.#members.size >= MEMBERS_MOST || process.module.meta.globals.length > GLOBALS_MOST) return null;
+    if (this.#members.size >= MAX_MEMBERS || process.module.meta.globals.length > MAX_GLOBALS) return null;
     const member = { process, vcpu: this.#members.size % this.#limit, heapKey: 0, heapIndex: -1 };
     this.#members.set(process, member);
     return member;
@@ -192,7 +191,7 @@ export class VcpuPool {
   /** Starts a thread if there are fewer than `wanted`, and may be more. */
   #grow(wanted: number): void {
     if (this.#hasFailed || this.#threads.size >= Math.min(wanted, this.#limit)) return;
-    const fits = (this.#threads.size + 1) * THREAD_BYTES <= THREADS_PART_MOST * this.memory.memoryLimitBytes;
+    const fits = (this.#threads.size + 1) * THREAD_BYTES <= MAX_THREADS_SHARE * this.memory.memoryLimitBytes;
     if (!fits || !this.memory.reserve(THREAD_BYTES)) return;
     let vcpu = 0;
     while (this.#threads.has(vcpu)) vcpu++;
@@ -206,25 +205,25 @@ export class VcpuPool {
   }
 
   #startThread(vcpu: number): VcpuThread {
-    let toldMs = 0;
+    let reportedMs = 0;
     const thread: VcpuThread = new VcpuThread({
       idle: () => {
         this.#starting.delete(vcpu);
-        this.events.used(thread.cpuMs - toldMs);
-        toldMs = thread.cpuMs;
+        this.events.used(thread.cpuMs - reportedMs);
+        reportedMs = thread.cpuMs;
         this.#feed(vcpu, thread);
         this.#dispatch();
       },
       called: (process) => {
-        process.habit.note(0, 1);
-        if (!process.habit.isComputing) thread.recall();
-        thread.answer();
+        process.profile.note(0, 1);
+        if (!process.profile.isComputing) thread.recall();
+        thread.reply();
       },
       returned: (process, isPreempted, ranMs) => {
         const member = this.#members.get(process)!;
         this.running--;
         member.heapKey += ranMs / process.weight;
-        if (process.habit.isComputing) process.habit.note(ranMs, 0);
+        if (process.profile.isComputing) process.profile.note(ranMs, 0);
         if (!wantsOnlyCpu(process)) this.events.returned(process);
         else if (isPreempted) this.#enqueue(member);
         else this.events.called(process);
@@ -260,4 +259,4 @@ export class VcpuPool {
 }
 
 const wantsOnlyCpu = (process: GuestProcess): boolean =>
-  process.habit.isComputing && process.canRun && process.signals.due === 0;
+  process.profile.isComputing && process.canRun && process.signals.due === 0;

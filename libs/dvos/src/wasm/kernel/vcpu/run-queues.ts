@@ -3,7 +3,7 @@ import { Heap, type HeapEntry } from '../heap.js';
 /** So much further behind a process must be to be taken from another vCPU, whose caches have its memory. */
 const AFFINITY_MS = 16;
 /** Nobody is further behind than this: turns that a process did not want, or could not use, are not saved up. */
-const LAG_MOST_MS = 4 * AFFINITY_MS;
+const MAX_LAG_MS = 4 * AFFINITY_MS;
 
 /** `heapKey` is its virtual time: the milliseconds that it has run, divided by its weight. */
 export interface Queued extends HeapEntry {
@@ -23,7 +23,7 @@ export class RunQueues<Entry extends Queued> {
   #now = 0;
 
   add(entry: Entry): void {
-    entry.heapKey = Math.max(entry.heapKey, this.#now - LAG_MOST_MS);
+    entry.heapKey = Math.max(entry.heapKey, this.#now - MAX_LAG_MS);
     while (this.#queues.length <= entry.vcpu) this.#queues.push(new Heap());
     this.#queues[entry.vcpu]!.add(entry);
     this.size++;

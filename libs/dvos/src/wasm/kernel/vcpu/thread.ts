@@ -26,7 +26,7 @@ const MAIN = new URL('../../../../dist/wasm/kernel/vcpu/main.js', import.meta.ur
 const grow = (process: GuestProcess, pages: number): number =>
   mustWaitToGrow(process, pages) ? MUST_WAIT : growMemory(process, pages);
 
-/** Told from the event loop, never from within a turn on the kernel's thread. */
+/** Called from the event loop, never from within a turn on the kernel's thread. */
 export interface ThreadEvents {
   /** It can take a process: it has started, or a turn is over. */
   idle(): void;
@@ -78,7 +78,7 @@ export class VcpuThread {
     this.#worker = new Worker(MAIN, { name: 'vcpu', workerData, transferList: [port], execArgv: [] });
     this.#worker.on('error', (error) => this.#fail(error));
     void this.#mailbox.watch(() => {
-      if (!this.#isClosed) this.#look();
+      if (!this.#isClosed) this.#poll();
       return !this.#isClosed;
     });
   }
@@ -119,7 +119,7 @@ export class VcpuThread {
   }
 
   /** Lets a process that waits for the kernel go on: makes its call, or says that its page is there. */
-  answer(): void {
+  reply(): void {
     if (!this.#isAsking) return;
     this.#isAsking = false;
     const { process } = this;
@@ -148,14 +148,14 @@ export class VcpuThread {
     if (process === this.process) {
       this.#mailbox.order = Order.abandon;
       this.#detach();
-      this.answer();
+      this.reply();
     }
     this.#machines.delete(process);
     this.#port.postMessage({ machine } satisfies Mail);
     this.#mailbox.ringThread();
   }
 
-  /** Ends the thread at once; nothing more is told. */
+  /** Ends the thread at once; no more events follow. */
   close(): void {
     this.#isClosed = true;
     this.isIdle = false;
@@ -177,7 +177,7 @@ export class VcpuThread {
     return process;
   }
 
-  #look(): void {
+  #poll(): void {
     const { state, fields } = this.#mailbox;
     if (state === State.starting || state === State.running || this.isIdle || this.#isAsking) return;
     if (state !== State.calling && state !== State.faulting) {
@@ -185,7 +185,7 @@ export class VcpuThread {
       return;
     }
     this.#isAsking = true;
-    if (this.process === null) this.answer();
+    if (this.process === null) this.reply();
     else if (state === State.calling) this.events.called(this.process, fields[Field.call] === GROW);
     else this.events.faulted?.(fields[Field.page]!);
   }

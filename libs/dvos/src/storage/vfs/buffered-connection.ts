@@ -3,7 +3,7 @@
  * them; this one is two pipes, which VFS keeps, so that a recovered process finds every byte where it was.
  */
 import { EAGAIN, EPIPE, type Message, SUSPENDED } from '@drvs/drvmm-core';
-import { PIPES_MAX } from '../../abi/file-limits.js';
+import { MAX_PIPES } from '../../abi/file-limits.js';
 import { EINVAL, OK } from '../../abi/statuses.js';
 import * as calls from '../../abi/vfs-calls.js';
 import type { Filp } from './filedes.js';
@@ -14,7 +14,7 @@ import type { WaitingCalls } from './waiting-calls.js';
 const NO_BYTES = new Uint8Array(0);
 
 /** One side. It counts as the reader of one pipe and the writer of the other until it is shut down or closed. */
-export class KeptEnd {
+export class BufferedEnd {
   constructor(
     readonly incoming: Pipe,
     readonly outgoing: Pipe,
@@ -27,22 +27,22 @@ export class KeptEnd {
   }
 
   /** Both sides of a new connection; null when there are too many pipes. */
-  static pair(memory: PipeMemory): [KeptEnd, KeptEnd] | null {
-    if (memory.pipes + 2 > PIPES_MAX) return null;
+  static pair(memory: PipeMemory): [BufferedEnd, BufferedEnd] | null {
+    if (memory.pipes + 2 > MAX_PIPES) return null;
     const [one, other] = [new Pipe(memory), new Pipe(memory)];
-    return [new KeptEnd(one, other), new KeptEnd(other, one)];
+    return [new BufferedEnd(one, other), new BufferedEnd(other, one)];
   }
 
   read(vfs: VfsState, filp: Filp, length: number, request: Message, isPeeking: boolean): number {
     const { incoming } = this;
-    vfs.answer.words[calls.IS_KEPT] = 1;
+    vfs.reply.words[calls.IS_BUFFERED] = 1;
     if (length === 0 || !this.isReading) return 0;
     if (incoming.length === 0)
       return incoming.writers === 0 ? 0 : wait(vfs, filp, incoming, request, NO_BYTES);
     if (isPeeking) vfs.ride = incoming.content().subarray(0, length);
     else {
       vfs.ride = vfs.riding.of(incoming.read(vfs.buffer, length));
-      vfs.answer.words[calls.MEDIUM] = calls.MEDIUM_NETWORK;
+      vfs.reply.words[calls.MEDIUM] = calls.MEDIUM_NETWORK;
       vfs.waiting.changed(incoming);
     }
     return vfs.ride.length;
@@ -51,10 +51,10 @@ export class KeptEnd {
   /** What there is room for: the caller comes again with the rest. */
   write(vfs: VfsState, filp: Filp, request: Message, data: Uint8Array): number {
     const { outgoing } = this;
-    vfs.answer.words[calls.IS_KEPT] = 1;
+    vfs.reply.words[calls.IS_BUFFERED] = 1;
     if (!this.isWriting || outgoing.readers === 0) return EPIPE;
     if (outgoing.room === 0 && data.length > 0) return wait(vfs, filp, outgoing, request, data);
-    vfs.answer.words[calls.MEDIUM] = calls.MEDIUM_NETWORK;
+    vfs.reply.words[calls.MEDIUM] = calls.MEDIUM_NETWORK;
     vfs.waiting.changed(outgoing);
     return outgoing.write(data);
   }

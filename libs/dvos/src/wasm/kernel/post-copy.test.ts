@@ -26,7 +26,7 @@ const ACCESSES: [string, number[]][] = [
   [`(i32.store (i32.shl (memory.grow (i32.const 1)) (i32.const 16)) (i32.load ${at(17)}))`, [17]],
 ];
 
-/** Fills its memory and says so; then makes the accesses, and tells its pid and a sum of all memory. */
+/** Fills its memory and says so; then makes the accesses, and prints its pid and a sum of all memory. */
 const PROGRAM = `(module ${IMPORTS}
   (memory (export "memory") ${PARTS * PART_PAGES}) (data $passive "abc")
   (func (export "_start") (local $at i32) (local $sum i32)

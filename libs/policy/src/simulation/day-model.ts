@@ -1,20 +1,21 @@
 import type { ResourceAmounts } from '@drvs/contracts';
 import { randomFrom } from '../plan/seed.js';
+import { bareDrvm } from '../snapshot/bare-records.js';
 import type { DrvmRecord, NodeRecord } from '../snapshot/cluster-snapshot.js';
 
 /**
- * The laws of a synthetic day at a university: which nodes there are, which DRVMs departments keep, what they want at
+ * The model of a synthetic day at a university: which nodes there are, which DRVMs departments keep, what they want at
  * which hour, which batches come, which nodes fail. Everything follows from the seed, and nothing from what any
- * planner does, so that all contenders live through the same day. docs/reference/simulation.md states them for people.
+ * planner does, so that all contenders live through the same day. docs/reference/simulation.md describes it.
  */
-export interface DayLaws {
+export interface DayModel {
   nodes: NodeRecord[];
   /** There from the start, until the end. */
   residents: Workload[];
   /** In the order in which they come. */
   batches: (Workload & { fromMs: number; durationMs: number })[];
   failures: { nodeId: string; atMs: number; repairedAtMs: number }[];
-  /** Whether days before followed the same laws, so that a forecast can know them. */
+  /** Whether days before followed the same model, so that a forecast can know them. */
   hasPast: boolean;
 }
 
@@ -27,7 +28,7 @@ export interface Workload {
   /** Hours by which its day is earlier or later. */
   shiftHours: number;
   slices: SliceShape[];
-  /** Of the guarantee, from sample to sample since `fromMs`: of a trace that tells it. */
+  /** Of the guarantee, from sample to sample since `fromMs`: of a trace that records it. */
   samples?: { fromMs: number; everyMs: number; levels: Float32Array };
 }
 
@@ -50,7 +51,6 @@ const NODES_PER_RACK = 20;
 /** Batches that come in an hour, per node; three times as many from 17 to 23. */
 const BATCHES_PER_NODE_HOUR = 0.025;
 const EVENING_FACTOR = 3;
-/** Failures per node and day. */
 const FAILURES_PER_NODE_DAY = 1 / 400;
 const REPAIR_MS = 4 * HOUR_MS;
 const CEILING_FACTOR = 2.5;
@@ -63,7 +63,7 @@ const NODE_KINDS = [
   { upTo: 1, cpu: 8, gib: 32, idleWatts: 60, fullWatts: 140, bootSeconds: 90 },
 ] as const;
 
-export function dayLaws(nodeCount: number, hours: number, seed: number): DayLaws {
+export function dayModel(nodeCount: number, hours: number, seed: number): DayModel {
   const random = randomFrom(seed);
   const whole = (from: number, to: number): number => from + Math.floor(random() * (to - from + 1));
   const nodes = makeNodes(nodeCount, random);
@@ -76,7 +76,7 @@ export function dayLaws(nodeCount: number, hours: number, seed: number): DayLaws
     const kind = chance < 0.7 ? 'office' : chance < 0.9 ? 'research' : 'service';
     const slices = Array.from({ length: whole(1, 6) }, () => makeSlice(whole(1, 4), CEILING_FACTOR, random));
     residents.push({
-      drvm: makeDrvm(`${kind}${number}`, `department${number % departments}`),
+      drvm: bareDrvm(`${kind}${number}`, `department${number % departments}`),
       number,
       kind,
       peak: 0.7 + 1.1 * random(),
@@ -85,7 +85,7 @@ export function dayLaws(nodeCount: number, hours: number, seed: number): DayLaws
     });
     given += slices.reduce((sum, { guaranteed }) => sum + guaranteed.cpuMilli, 0);
   }
-  const batches: DayLaws['batches'] = [];
+  const batches: DayModel['batches'] = [];
   const rateMax = BATCHES_PER_NODE_HOUR * nodeCount * EVENING_FACTOR;
   // A Poisson process of the greatest rate, thinned to that of the hour (Lewis and Shedler 1979).
   for (let atMs = 0; ; ) {
@@ -94,7 +94,7 @@ export function dayLaws(nodeCount: number, hours: number, seed: number): DayLaws
     if (random() > (isEvening(atMs) ? 1 : 1 / EVENING_FACTOR)) continue;
     const number = residents.length + batches.length;
     batches.push({
-      drvm: makeDrvm(`batch${number}`, `department${whole(0, departments - 1)}`),
+      drvm: bareDrvm(`batch${number}`, `department${whole(0, departments - 1)}`),
       number,
       kind: 'batch',
       peak: 1.6,
@@ -117,8 +117,8 @@ export function failuresOf(
   nodes: readonly NodeRecord[],
   hours: number,
   random: () => number,
-): DayLaws['failures'] {
-  const failures: DayLaws['failures'] = [];
+): DayModel['failures'] {
+  const failures: DayModel['failures'] = [];
   for (const { id } of nodes) {
     if (random() >= (FAILURES_PER_NODE_DAY * hours) / 24) continue;
     const atMs = random() * hours * HOUR_MS;
@@ -189,18 +189,6 @@ function makeNode(n: number, random: () => number): NodeRecord {
     coldSinceMs: null,
   };
 }
-
-export const makeDrvm = (name: string, tenant: string): DrvmRecord => ({
-  id: name,
-  name,
-  tenant,
-  weight: 1,
-  isExclusive: false,
-  requires: [],
-  tolerates: [],
-  avoids: [],
-  replicasApart: 'node',
-});
 
 function makeSlice(cpu: number, ceilingFactor: number, random: () => number): SliceShape {
   const guaranteed = {

@@ -11,7 +11,7 @@ import type { Balancing } from './balance.js';
  * and counts as any other. Of two that are to be apart the one that costs less moves.
  * @param only the DRVM, by its number, whose slices may move; all without it
  */
-export function mendRules(
+export function fixViolations(
   { ledger, input, rank, movedSlices, movedProcesses, budget, rejections }: Balancing,
   only: number | null = null,
 ): PlanStep[] {

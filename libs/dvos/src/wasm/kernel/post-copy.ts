@@ -2,7 +2,7 @@ import { DrvsError } from '@drvs/contracts';
 import { PAGE_BYTES } from '../../loader/shared-memory.js';
 import { PART_PAGES } from './machine-state.js';
 import { type GuestProcess, Wait } from './process.js';
-import { GLOBALS_MOST } from './vcpu/mailbox.js';
+import { MAX_GLOBALS } from './vcpu/mailbox.js';
 import { PageTable } from './vcpu/page-table.js';
 import { VcpuThread } from './vcpu/thread.js';
 
@@ -13,7 +13,7 @@ import { VcpuThread } from './vcpu/thread.js';
  * Its first system call waits for the commit, which comes when all pages are there. So nobody sees anything of the head
  * start before that, and a migration that fails goes on from the frozen copy at the source, as any other.
  */
-export class HeadStart {
+export class PostCopy {
   /** The thread has its code. @throws DrvsError MigrationFailed */
   readonly ready: Promise<void>;
   /** The page that the process waits for. */
@@ -37,7 +37,7 @@ export class HeadStart {
       {
         idle: resolve,
         called: (_process, isGrowth) => {
-          if (isGrowth || this.#whenOver !== null) this.#thread.answer();
+          if (isGrowth || this.#whenOver !== null) this.#thread.reply();
           else this.#stand();
         },
         faulted: (page) => {
@@ -78,7 +78,7 @@ export class HeadStart {
     const { process } = this;
     const mayRun =
       process.isSuspended && process.wait === Wait.turn && !process.isStopped && process.signals.due === 0;
-    if (!mayRun || !this.#thread.isIdle || process.module.meta.globals.length > GLOBALS_MOST) return;
+    if (!mayRun || !this.#thread.isIdle || process.module.meta.globals.length > MAX_GLOBALS) return;
     if (missingParts === undefined) this.#table.expect(0, process.memoryBytes / PAGE_BYTES);
     for (const part of missingParts ?? []) this.#table.expect(part * PART_PAGES, (part + 1) * PART_PAGES);
     this.#since = performance.now();
@@ -95,7 +95,7 @@ export class HeadStart {
   finish(whenOver: () => void): void {
     this.#whenOver = whenOver;
     this.#thread.recall();
-    this.#thread.answer();
+    this.#thread.reply();
   }
 
   close(): void {
@@ -112,6 +112,6 @@ export class HeadStart {
     if (this.wanted === null || this.#table.isMissing(this.wanted)) return;
     this.wanted = null;
     this.#since = performance.now();
-    this.#thread.answer();
+    this.#thread.reply();
   }
 }
